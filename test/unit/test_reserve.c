@@ -13,10 +13,14 @@
 #define MINUTE (60 * SECOND)
 #define QUOTA UINT64_C(1600000)
 
-static Bytes
-text(const char *key)
+/* User 0 is nobody who can be told apart. */
+static const Taker *
+by(uint32_t user, const char *key)
 {
-	return (Bytes){(const uint8_t *) key, strlen(key)};
+	static Taker taker;
+
+	taker = (Taker){.key = {(const uint8_t *) key, strlen(key)}, .user = user, .has_others = true};
+	return &taker;
 }
 
 static void
@@ -81,21 +85,49 @@ nobody_uses_up_the_reserve(void **state)
 	reserve = (Reserve){.history_ns = 10 * MINUTE};
 	for (uint64_t now = MINUTE; now < 11 * MINUTE; now += SECOND / 10)
 	{
-		while (reserve_ration(&reserve, now, text("/configmaps/bad/a"), 100000, left - greedy))
+		while (reserve_ration(&reserve, now, by(0, "/configmaps/bad/a"), 100000, left - greedy))
 			greedy += 100000;
-		assert_true(reserve_ration(&reserve, now, text("/leases/nodes/1"), 500, left - greedy));
-		assert_true(reserve_ration(&reserve, now, text("leader"), 500, left - greedy));
+		assert_true(reserve_ration(&reserve, now, by(0, "/leases/nodes/1"), 500, left - greedy));
+		assert_true(reserve_ration(&reserve, now, by(0, "leader"), 500, left - greedy));
 	}
 	/* In the time after which history may go, more than half of the reserve is left. */
 	assert_in_range(greedy, left / 8, left / 2);
 	/* All keys of a directory share a ration. */
 	assert_false(
-		reserve_ration(&reserve, 11 * MINUTE, text("/configmaps/bad/b"), 100000, left - greedy));
+		reserve_ration(&reserve, 11 * MINUTE, by(0, "/configmaps/bad/b"), 100000, left - greedy));
 	assert_true(
-		reserve_ration(&reserve, 11 * MINUTE, text("/configmaps/good/b"), 100000, left - greedy));
+		reserve_ration(&reserve, 11 * MINUTE, by(0, "/configmaps/good/b"), 100000, left - greedy));
 	/* It comes back with time, and a long entry fits then, too. */
-	assert_true(reserve_ration(&reserve, 21 * MINUTE, text("/configmaps/bad/b"), left, left));
-	assert_false(reserve_ration(&reserve, 21 * MINUTE, text("/configmaps/bad/b"), 1, left));
+	assert_true(reserve_ration(&reserve, 21 * MINUTE, by(0, "/configmaps/bad/b"), left, left));
+	assert_false(reserve_ration(&reserve, 21 * MINUTE, by(0, "/configmaps/bad/b"), 1, left));
+}
+
+/* One user writes without end into ever new directories. */
+static void
+no_user_does_either(void **state)
+{
+	static Reserve reserve;
+	uint64_t left = 128 << 20;
+	uint64_t greedy = 0;
+	Taker alone;
+
+	(void) state;
+	reserve = (Reserve){.history_ns = 10 * MINUTE};
+	for (int i = 0; i < 10000; i++)
+	{
+		char key[32];
+
+		snprintf(key, sizeof(key), "/tenants/a/%d/state", i);
+		if (reserve_ration(&reserve, MINUTE, by(1, key), 100000, left - greedy))
+			greedy += 100000;
+		assert_true(
+			reserve_ration(&reserve, MINUTE, by(2, "/tenants/b/leader"), 500, left - greedy));
+	}
+	assert_in_range(greedy, left / 4, left / 2);
+	/* Nobody needs the rest while others write nothing. */
+	alone = *by(1, "/tenants/a/1/state");
+	alone.has_others = false;
+	assert_true(reserve_ration(&reserve, MINUTE, &alone, 100000, left - greedy));
 }
 
 static void
@@ -121,6 +153,7 @@ main(void)
 		cmocka_unit_test(a_state_ends_with_distance),
 		cmocka_unit_test(the_last_minutes_stay),
 		cmocka_unit_test(nobody_uses_up_the_reserve),
+		cmocka_unit_test(no_user_does_either),
 		cmocka_unit_test(what_is_left),
 	};
 

@@ -513,12 +513,13 @@ typedef struct Shares
 	uint64_t round;
 	/* For each of the last rounds, the number of the latest entry or message before it. */
 	uint64_t begins[ROUNDS];
-	uint64_t settled;  /* the number up to which everything was settled at the last look */
-	uint64_t limit;    /* what each user may take in this round */
-	uint64_t adapted;  /* the same if several users write, as far as it is known by now */
-	uint64_t idles;    /* ShmPositions.applier_idles when `adapted` was last changed */
-	uint64_t user;     /* who was served last */
-	uint64_t mixed_ns; /* when different users have last written; 0: that has never happened */
+	uint64_t settled; /* the number up to which everything was settled at the last look */
+	uint64_t limit;   /* what each user may take in this round */
+	uint64_t adapted; /* the same if several users write, as far as it is known by now */
+	uint64_t idles;   /* ShmPositions.applier_idles when `adapted` was last changed */
+	uint64_t user;    /* who was served last */
+	uint64_t
+		mixed_until_ns; /* different users have written lately: until then none counts as alone */
 	/* The shares for which backends wait.  So many of the first ones were not asked in this round. */
 	Share *first;
 	Share *last;
@@ -548,8 +549,8 @@ extern void shares_begin_round(Consensus *c);
  * budget of writes?  Then the slot is noted, and shares_next() returns it later.
  */
 extern bool shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece);
-/* Counts a proposal that is taken.  `piece` is its first piece. */
-extern void shares_count(Consensus *c, const ProposalPiece *piece);
+/* Counts a proposal that is taken.  `piece` is its first piece.  What is refused uses up no budget. */
+extern void shares_count(Consensus *c, const ProposalPiece *piece, bool is_accepted);
 /* Notes that the log has an entry of this kind from another member's client.  `user` is as in entry_user(). */
 extern void shares_see_others(Consensus *c, uint32_t kind, uint32_t user);
 /*

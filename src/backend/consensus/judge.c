@@ -491,6 +491,7 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 	uint64_t used = c->append.root.pages_used * SHM_FRAME_BYTES;
 	uint64_t least = atomic_load_explicit(&c->shm->root->full_quota_pages, memory_order_relaxed);
 	uint64_t quota = c->options.quota;
+	Taker taker = {.user = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT)};
 	uint64_t left;
 	bool takes_new;
 
@@ -505,8 +506,8 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 	left = Min(left, left_on_disk(c, used, &takes_new));
 	if ((piece->flags & PROPOSAL_CREATES) != 0 && !takes_new)
 		return RUSD_NOSPACE;
-	return reserve_ration(&c->reserve, c->now_ns, judge_first_key(piece, payload),
-						  piece->total_length, left)
-			   ? RUSD_OK
-			   : RUSD_NOSPACE;
+	taker.key = judge_first_key(piece, payload);
+	taker.has_others = c->now_ns < c->shares.mixed_until_ns;
+	return reserve_ration(&c->reserve, c->now_ns, &taker, piece->total_length, left) ? RUSD_OK
+																					 : RUSD_NOSPACE;
 }

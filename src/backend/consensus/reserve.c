@@ -5,7 +5,7 @@
  * The reserve is a quarter of the quota, beyond it.  The data file has room for twice the quota, so as much
  * again is left for deletions and compactions.  The reserve has to last until old versions may go, because each
  * write that replaces a value leaves one.  So a directory of keys may take only a part of it in that
- * time.  Otherwise one client that writes without end would stop the heartbeats of all others.
+ * time, and so may a user.  Otherwise one client that writes without end would stop the heartbeats of all others.
  *
  * src/backend/consensus/reserve.c
  */
@@ -21,7 +21,9 @@
 /* History goes when only this part of the quota is left. */
 #define NEAR_PART 8
 /* A directory may take this part of what is left of the reserve. */
-#define RATION_PART 4
+#define DIRECTORY_PART 4
+/* The same for a user.  His directories may be many, and others need the rest. */
+#define USER_PART 2
 /* New keys may take this part of the reserve.  They stay, while what exists only leaves old versions. */
 #define NEW_PART 4
 
@@ -74,20 +76,39 @@ reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision)
 	return oldest;
 }
 
-bool
-reserve_ration(Reserve *reserve, uint64_t now_ns, Bytes key, uint64_t bytes, uint64_t left)
+/* What was taken counts less and less, until history of that time may go. */
+static void
+let_pass(Ration *ration, uint64_t now_ns, uint64_t history_ns)
 {
-	const uint8_t *end = key.length == 0 ? NULL : memrchr(key.data, '/', key.length);
-	size_t length = end == NULL ? 0 : (size_t) (end - key.data);
-	Ration *ration = &reserve->rations[crc32c(0, key.data, length) % RATIONS];
-	double most = (double) left / RATION_PART;
-	double passed = (double) (now_ns - ration->at_ns) / (double) Max(reserve->history_ns, 1);
+	double passed = (double) (now_ns - ration->at_ns) / (double) Max(history_ns, 1);
 
 	ration->bytes *= 1 - Min(passed, 1.0);
 	ration->at_ns = now_ns;
-	/* While half of the ration is left, an entry fits, however long it is. */
-	if (ration->bytes > most / 2 && ration->bytes + (double) bytes > most)
+}
+
+/* While half of the ration is left, an entry fits, however long it is. */
+static bool
+fits(const Ration *ration, double bytes, double most)
+{
+	return ration->bytes <= most / 2 || ration->bytes + bytes <= most;
+}
+
+bool
+reserve_ration(Reserve *reserve, uint64_t now_ns, const Taker *taker, uint64_t bytes, uint64_t left)
+{
+	Bytes key = taker->key;
+	const uint8_t *end = key.length == 0 ? NULL : memrchr(key.data, '/', key.length);
+	size_t length = end == NULL ? 0 : (size_t) (end - key.data);
+	Ration *directory = &reserve->directories[crc32c(0, key.data, length) % RATIONS];
+	Ration *user = &reserve->users[taker->user % RATIONS];
+	double added = (double) bytes;
+
+	let_pass(directory, now_ns, reserve->history_ns);
+	let_pass(user, now_ns, reserve->history_ns);
+	if (!fits(directory, added, (double) left / DIRECTORY_PART) ||
+		(taker->user != 0 && taker->has_others && !fits(user, added, (double) left / USER_PART)))
 		return false;
-	ration->bytes += (double) bytes;
+	directory->bytes += added;
+	user->bytes += added;
 	return true;
 }

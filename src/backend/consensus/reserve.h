@@ -14,7 +14,7 @@
 #define HISTORY_NOTES 10
 #define RATIONS 1024
 
-/* What the keys of a directory have taken of the reserve. */
+/* What the keys of a directory, or a user, have taken of the reserve. */
 typedef struct Ration
 {
 	double bytes; /* at the time at_ns; it gets less by itself */
@@ -28,8 +28,17 @@ typedef struct Reserve
 	uint64_t notes;
 	int64_t revisions[HISTORY_NOTES]; /* a ring */
 	int64_t old_revision;             /* until the ring is full: one that is old enough, or 0 */
-	Ration rations[RATIONS];
+	Ration directories[RATIONS];
+	Ration users[RATIONS];
 } Reserve;
+
+/* Who takes some of the reserve. */
+typedef struct Taker
+{
+	Bytes key;       /* that the entry changes first */
+	uint32_t user;   /* 0: nobody who can be told apart */
+	bool has_others; /* other users write, too */
+} Taker;
 
 /*
  * Tells how full a member is that uses so many bytes.  `told` is what it has said last.  Quota and reserve
@@ -47,10 +56,10 @@ extern bool reserve_is_near(uint64_t quota, uint64_t used);
 extern int64_t reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision);
 
 /*
- * May an entry with this key take so many bytes of the reserve?  `left` is what is left of it.  All keys of a
- * directory, which means up to the last "/", share a ration.
+ * May an entry take so many bytes of the reserve?  `left` is what is left of it.  All keys of a directory, which
+ * means up to the last "/", share a ration.  So do all that a user writes, while others write, too.
  */
-extern bool reserve_ration(Reserve *reserve, uint64_t now_ns, Bytes key, uint64_t bytes,
+extern bool reserve_ration(Reserve *reserve, uint64_t now_ns, const Taker *taker, uint64_t bytes,
 						   uint64_t left);
 /* How much is left of quota and reserve, but at most the reserve. */
 extern uint64_t reserve_left(uint64_t quota, uint64_t used);

@@ -201,7 +201,6 @@ shares_begin_round(Consensus *c)
 	Shares *shares = &c->shares;
 	uint64_t settled = settled_number(c);
 	uint64_t settled_before = shares->settled;
-	bool is_alone = shares->mixed_ns == 0 || c->now_ns - shares->mixed_ns >= ALONE_NS;
 
 	read_budgets(c);
 	shares->served = NULL;
@@ -225,7 +224,7 @@ shares_begin_round(Consensus *c)
 	shares->wait_for_round = false;
 	shares->round++;
 	shares->begins[shares->round % ROUNDS] = latest_number(c);
-	shares->limit = is_alone ? SHARE_MAX : shares->adapted;
+	shares->limit = c->now_ns < shares->mixed_until_ns ? shares->adapted : SHARE_MAX;
 	shares->unasked = shares->count;
 }
 
@@ -289,15 +288,8 @@ may_take(Consensus *c, Share *share)
 	return false;
 }
 
-/* raft refuses such a proposal, because its client has given up. */
-static bool
-is_late(const Consensus *c, const ProposalPiece *piece)
-{
-	return piece->deadline_ns != 0 && c->now_ns >= piece->deadline_ns;
-}
-
 void
-shares_count(Consensus *c, const ProposalPiece *piece)
+shares_count(Consensus *c, const ProposalPiece *piece, bool is_accepted)
 {
 	Shares *shares = &c->shares;
 	Share *share = share_of(c, piece->user, piece->kind);
@@ -308,7 +300,7 @@ shares_count(Consensus *c, const ProposalPiece *piece)
 	 */
 	if (has_left(shares, share))
 		share->taken += piece->total_length + PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
-	if (!is_late(c, piece))
+	if (is_accepted)
 		pay(c, share);
 	/*
 	 * Entries that members make themselves have no user.  A login or a command now and then is no reason
@@ -318,7 +310,7 @@ shares_count(Consensus *c, const ProposalPiece *piece)
 		judge_kind_is_urgent(piece->kind))
 		return;
 	if (shares->user != 0)
-		shares->mixed_ns = c->now_ns;
+		shares->mixed_until_ns = c->now_ns + ALONE_NS;
 	shares->user = piece->user;
 }
 
@@ -328,7 +320,7 @@ shares_see_others(Consensus *c, uint32_t kind, uint32_t user)
 {
 	if (judge_kind_is_urgent(kind))
 		return;
-	c->shares.mixed_ns = c->now_ns;
+	c->shares.mixed_until_ns = c->now_ns + ALONE_NS;
 	if (unlikely(c->shares.budgeted_end > 0))
 		pay(c, share_of(c, (uint64_t) user << PROPOSAL_USER_SHIFT, kind));
 }
@@ -396,8 +388,10 @@ shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece)
 	Share *share = share_of(c, piece->user, piece->kind);
 	/* Those of the same user who wait already come first. */
 	bool comes_first = share->first == NULL || share == shares->served;
+	/* The client has given up, and raft will refuse the proposal. */
+	bool is_late = piece->deadline_ns != 0 && c->now_ns >= piece->deadline_ns;
 
-	if (likely(comes_first && may_take(c, share)) || handover_is_leaving(c) || is_late(c, piece))
+	if (likely(comes_first && may_take(c, share)) || handover_is_leaving(c) || is_late)
 		return false;
 	begin_to_wait(c, slot, share, share->last);
 	count(c->shm->areas[PROC_RAFT], is_used_up(c, share) ? COUNTER_BUDGET_HELD : COUNTER_HELD, 1);

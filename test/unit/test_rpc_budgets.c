@@ -95,7 +95,12 @@ heartbeats_in_a_full_prefix(void **state)
 		call_end(client);
 	}
 	assert_int_equal(code, 8);
-	assert_in_range(length, 1000, 1200);
+	assert_in_range(length, 930, 1000);
+	/* They also go on where the budget was set to less than what there is. */
+	set_bytes("a/", 1000);
+	put_now("a/2", 900);
+	put_now("a/2", 901);
+	expect_exceeded(begin_put("a/2", 1000), "a/");
 }
 
 /* A key counts in the budget of each of its prefixes. */
@@ -111,7 +116,7 @@ prefix_in_a_prefix(void **state)
 	expect_exceeded(begin_put("a/b/2", 150), "a/");
 }
 
-/* Requests that come at once see the same state, and count together. */
+/* Requests that come at once see the same state, and count together, in each budget. */
 static void
 many_at_once(void **state)
 {
@@ -119,11 +124,12 @@ many_at_once(void **state)
 
 	(void) state;
 	set_bytes("a/", 1000);
+	set_bytes("a/bcd/", 10000);
 	for (size_t i = 0; i < lengthof(clients); i++)
 	{
-		char key[8];
+		char key[16];
 
-		snprintf(key, sizeof(key), "a/%zu", i);
+		snprintf(key, sizeof(key), "a/bcd/%zu", i);
 		clients[i] = begin_put(key, 400);
 	}
 	for (size_t i = 0; i < lengthof(clients); i++)

@@ -57,11 +57,6 @@ budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 /* What a new key takes besides its own bytes and those of its value: revisions, lease, lengths. */
 #define MORE_BYTES 32
 /*
- * A heartbeat has a time in its value, whose length may differ by some bytes.  So values that exist may
- * grow by less than MORE_BYTES at a time, until they exceed the budget by this part of it.
- */
-#define HEARTBEAT_PART 64
-/*
  * What was let pass counts for no longer than this without a new root.  raft may have refused it, and if
  * nobody else writes there is none.
  */
@@ -87,6 +82,47 @@ growth_of(const Snapshot *snapshot, const Op *op, uint64_t *growth)
 }
 
 /*
+ * A heartbeat has a time or a number in its value, whose length differs by some bytes.  It goes on however much
+ * is stored.  So that such steps do not add up, its length is compared with that of the oldest version that is
+ * left.  Returns RUSD_BUDGET_EXCEEDED if the put is no heartbeat.
+ */
+static Status
+judge_heartbeat(const Snapshot *snapshot, const Op *op, uint64_t growth)
+{
+	RangeItem item;
+	int64_t oldest;
+	Status status;
+
+	if (growth >= MORE_BYTES)
+		return RUSD_BUDGET_EXCEEDED;
+	status = range_get(snapshot, op->key, INT64_MAX, 0, &item);
+	if (status != RUSD_OK)
+		return status;
+	oldest = Max(snapshot->root.compacted, item.create_revision);
+	if (oldest < item.mod_revision)
+		status = range_get(snapshot, op->key, oldest + 1, 0, &item);
+	if (status == RUSD_OK && op->value.length >= item.value_length + MORE_BYTES)
+		status = RUSD_BUDGET_EXCEEDED;
+	return status;
+}
+
+/* Returns where the bytes of this budget are kept, or may replace those of another one. */
+static StoredBytes *
+place_of(Rpc *rpc, uint64_t id)
+{
+	StoredBytes *oldest = rpc->stored;
+
+	for (size_t i = 0; i < lengthof(rpc->stored); i++)
+	{
+		if (rpc->stored[i].budget == id)
+			return &rpc->stored[i];
+		if (rpc->stored[i].read_ns < oldest->read_ns)
+			oldest = &rpc->stored[i];
+	}
+	return oldest;
+}
+
+/*
  * Returns what the prefix stores.  Requests of one turn see the same root, so what they add is counted
  * here until there is a newer one.
  */
@@ -94,8 +130,7 @@ static Status
 stored_by(Rpc *rpc, const Snapshot *snapshot, const BudgetState *budget, uint64_t id,
 		  uint64_t **bytes)
 {
-	/* Prefixes of the same key have different lengths. */
-	StoredBytes *stored = &rpc->stored[budget->length % lengthof(rpc->stored)];
+	StoredBytes *stored = place_of(rpc, id);
 	UsageSize size;
 	Status status;
 
@@ -120,8 +155,7 @@ static Status
 judge_growth(Rpc *rpc, const Snapshot *snapshot, const Op *op, BudgetState *budget)
 {
 	Bytes prefix = op->key;
-	uint64_t growth, most;
-	uint64_t id;
+	uint64_t growth, id;
 	Status status;
 
 	if (!budget_of_key(rpc->shm, prefix, budget, &id))
@@ -137,11 +171,10 @@ judge_growth(Rpc *rpc, const Snapshot *snapshot, const Op *op, BudgetState *budg
 		if (status != RUSD_OK)
 			return status;
 		*bytes += growth;
-		most = budget->limits[BUDGET_BYTES];
-		if (growth < MORE_BYTES)
-			most += most / HEARTBEAT_PART;
-		if (*bytes > most)
-			return RUSD_BUDGET_EXCEEDED;
+		if (*bytes > budget->limits[BUDGET_BYTES])
+			status = judge_heartbeat(snapshot, op, growth);
+		if (status != RUSD_OK)
+			return status;
 		/* A shorter prefix of the key may have a budget too. */
 		prefix.length = budget->length - 1;
 	} while (budget_of_key(rpc->shm, prefix, budget, &id));

@@ -347,6 +347,27 @@ allow_request(const Asking *asking, Rights rights, const ProtobufCMessage *reque
 
 /* ==== the verdict ==== */
 
+/*
+ * May the connection be one of this user's?  Lease keep-alives have no budget: a client that comes back must not
+ * lose its leases because its old connections have not ended yet.  So they do not make the connection his, either.
+ */
+static Status
+judge_connection(Rpc *rpc, const Identity *who, const ProtobufCMessage *request)
+{
+	if (unlikely(budgets_exist(rpc->shm)))
+	{
+		Status status;
+
+		if (request->descriptor == &etcdserverpb__lease_keep_alive_request__descriptor)
+			return RUSD_OK;
+		status = budgets_judge_user(rpc, who);
+		if (status != RUSD_OK)
+			return status;
+	}
+	show_user(rpc, who->name);
+	return RUSD_OK;
+}
+
 static Status
 judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const ProtobufCMessage *request)
 {
@@ -359,10 +380,8 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 	{
 		if (rights != RIGHTS_NOBODY)
 			status = identify(call, snapshot, &state, &asking.who);
-		if (unlikely(budgets_exist(call->rpc->shm)) && status == RUSD_OK && asking.who != NULL)
-			status = budgets_judge_user(call->rpc, asking.who);
-		if (asking.who != NULL && likely(status != RUSD_BUDGET_EXCEEDED))
-			show_user(call->rpc, asking.who->name);
+		if (asking.who != NULL && status == RUSD_OK)
+			status = judge_connection(call->rpc, asking.who, request);
 		/* An inner call tells its owner who asks. */
 		if (asking.who != NULL && (call->method == NULL || unlikely(call->rpc->audited != 0)))
 			call_keep_user(call, asking.who->name);

@@ -516,16 +516,16 @@ allocate_for_client(const Connection *connection, uint32_t *slot)
  * address of the machine does not.
  */
 static bool
-allocate_for_near(const Connection *connection, const struct sockaddr_storage *address,
-				  uint32_t *slot)
+allocate_for_near(const Connection *connection, uint32_t *slot)
 {
 	uint32_t first = shm_first_shared(&node.layout) - node.layout.local_slots, left = 0;
-	struct sockaddr_storage own;
-	socklen_t length = sizeof(own);
+	struct sockaddr_storage own, other;
+	socklen_t own_length = sizeof(own), other_length = sizeof(other);
 
 	if (connection->listener != LISTENER_CLIENT ||
-		getsockname(connection->socket, (struct sockaddr *) &own, &length) != 0 ||
-		!sharing_is_same_address(&own, address))
+		getsockname(connection->socket, (struct sockaddr *) &own, &own_length) != 0 ||
+		getpeername(connection->socket, (struct sockaddr *) &other, &other_length) != 0 ||
+		!sharing_is_same_address(&own, &other))
 		return false;
 	for (uint32_t i = first; i < first + NEAR_SLOTS; i++)
 		left += slots_are_free(node.shm, i, 1);
@@ -599,7 +599,7 @@ begin_service(Connection *connection, uint32_t *slot)
 {
 	if (sharing_serve_secured(connection, slot))
 		return true;
-	if (*slot != UINT32_MAX)
+	if (*slot != UINT32_MAX || allocate_for_near(connection, slot))
 		return start_process(connection, *slot);
 	if (connection->keys >= 0)
 		close(connection->keys);
@@ -637,9 +637,9 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 	}
 	else if (!allocate_slot(connection, address, &slot))
 	{
-		if (sharing_serve(connection, address))
+		if (sharing_serve(connection, address, UINT32_MAX))
 			return;
-		if (!allocate_for_near(connection, address, &slot))
+		if (!allocate_for_near(connection, &slot))
 		{
 			refuse_connection(connection->socket,
 							  "all connections of --max-connections are in use");

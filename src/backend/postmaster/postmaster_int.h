@@ -164,7 +164,10 @@ extern void accepting_turn_away(const ListenSocket *listen_socket);
 
 /* Returns true if a client at this address may begin a handshake now. */
 extern bool handshakes_have_room(uint64_t origin);
-/* Returns true if the oldest handshake takes so long that its client may be silent on purpose. */
+/*
+ * Returns true if clients may be silent on purpose: the oldest handshake takes so long, or so many come to
+ * nothing.
+ */
 extern bool handshakes_take_long(void);
 /* Returns how many clients from there are with handshakers. */
 extern uint32_t handshakes_from(uint64_t origin);
@@ -265,9 +268,11 @@ extern void handshakes_ended(const Child *child);
 /* ---- sharing.c ---- */
 /*
  * Gives a connection to a process that serves others of the same client, or makes such a process.
- * Returns false if that is not possible.  Then the caller still has the socket.
+ * Returns false if that is not possible.  Then the caller still has the socket.  `own` is the slot that the
+ * connection had for its handshake, or UINT32_MAX.
  */
-extern bool sharing_serve(const Connection *connection, const struct sockaddr_storage *address);
+extern bool sharing_serve(const Connection *connection, const struct sockaddr_storage *address,
+						  uint32_t own);
 /*
  * Allocates a slot for a connection that cannot share a process.  Takes all the slots that a shared
  * process would get.  Returns false if none are left.

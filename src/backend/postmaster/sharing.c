@@ -65,10 +65,10 @@ first_slot(uint32_t group)
 	return shm_first_shared(&node.layout) + group * node.layout.group_slots;
 }
 
-static Group *
-group_of(uint32_t slot)
+static uint32_t
+group_number(uint32_t slot)
 {
-	return &groups[(slot - shm_first_shared(&node.layout)) / node.layout.group_slots];
+	return (slot - shm_first_shared(&node.layout)) / node.layout.group_slots;
 }
 
 /* The process ends when it reads the end of the socket. */
@@ -136,19 +136,32 @@ sharing_end_idle(void)
 	end_idle(IDLE_NS);
 }
 
+/* Is the group free, but for the slot `own`? */
+static bool
+is_unused(uint32_t group, uint32_t own)
+{
+	uint32_t first = first_slot(group), end = first + node.layout.group_slots;
+
+	if (groups != NULL && groups[group].pid != 0)
+		return false;
+	if (own < first || own >= end)
+		return slots_are_free(node.shm, first, end - first);
+	return slots_are_free(node.shm, first, own - first) &&
+		   slots_are_free(node.shm, own + 1, end - own - 1);
+}
+
 /*
- * Finds a group of slots that nobody uses.  The last ones are for clients that have few processes,
- * so whoever has thousands of connections keeps nobody out.  Returns UINT32_MAX if there is none.
+ * Finds a group of slots that nobody uses but the slot `own`.  The last ones are for clients that have few
+ * processes, so whoever has thousands of connections keeps nobody out.  Returns UINT32_MAX if there is none.
  */
 static uint32_t
-find_free(uint64_t origin)
+find_free(uint64_t origin, uint32_t own)
 {
 	uint32_t count = node.layout.group_count, free = 0, found = UINT32_MAX;
 
 	for (uint32_t i = count; i-- > 0;)
 	{
-		if ((groups != NULL && groups[i].pid != 0) ||
-			!slots_are_free(node.shm, first_slot(i), node.layout.group_slots))
+		if (!is_unused(i, own))
 			continue;
 		found = i;
 		free++;
@@ -164,7 +177,7 @@ find_free(uint64_t origin)
 bool
 sharing_allocate_alone(uint64_t origin, uint32_t *slot)
 {
-	uint32_t group = find_free(origin);
+	uint32_t group = find_free(origin, UINT32_MAX);
 
 	return group != UINT32_MAX && slot_allocate_among(node.shm, first_slot(group), 1, slot);
 }
@@ -255,7 +268,7 @@ make_groups(void)
 }
 
 bool
-sharing_serve(const Connection *connection, const struct sockaddr_storage *address)
+sharing_serve(const Connection *connection, const struct sockaddr_storage *address, uint32_t own)
 {
 	uint32_t number;
 
@@ -268,7 +281,7 @@ sharing_serve(const Connection *connection, const struct sockaddr_storage *addre
 	for (uint32_t i = 0; i < node.layout.group_count; i++)
 		if (can_join(&groups[i], connection, address) && pass(i, connection))
 			return true;
-	number = find_free(connection->origin);
+	number = find_free(connection->origin, own);
 	return number != UINT32_MAX && begin_group(number, connection, address) &&
 		   pass(number, connection);
 }
@@ -295,14 +308,23 @@ sharing_serve_secured(const Connection *connection, uint32_t *slot)
 {
 	struct sockaddr_storage address;
 	socklen_t length = sizeof(address);
+	uint32_t group;
 
 	if (*slot < shm_first_shared(&node.layout) || *slot >= shm_end_of_backends(&node.layout))
 		return false;
-	endings_free_slot(*slot);
+	/* Other processes have to let go of a slot before it is free again.  So it is given back last. */
 	if (getpeername(connection->socket, (struct sockaddr *) &address, &length) == 0 &&
-		sharing_serve(connection, &address))
+		sharing_serve(connection, &address, *slot))
+	{
+		endings_free_slot(*slot);
 		return true;
-	if (!sharing_allocate_alone(connection->origin, slot))
+	}
+	group = find_free(connection->origin, *slot);
+	/* The connection gets a process of its own.  It keeps its slot if that is the only one in use there. */
+	if (group != UINT32_MAX && is_unused(group_number(*slot), *slot))
+		return false;
+	endings_free_slot(*slot);
+	if (group == UINT32_MAX || !slot_allocate_among(node.shm, first_slot(group), 1, slot))
 		*slot = UINT32_MAX;
 	return false;
 }
@@ -316,7 +338,7 @@ sharing_take_back(uint32_t slot, uint32_t generation)
 	if (groups == NULL || slot < shm_first_shared(&node.layout) ||
 		slot >= shm_end_of_backends(&node.layout) || !slot_is_live(node.shm, slot, generation))
 		return;
-	group = group_of(slot);
+	group = &groups[group_number(slot)];
 	if (group->pid == 0 || group->used == 0 || handshakes_have(slot))
 		return;
 	endings_free_slot(slot);
@@ -327,7 +349,7 @@ sharing_take_back(uint32_t slot, uint32_t generation)
 void
 sharing_ended(const Child *child)
 {
-	Group *group = group_of(child->slot);
+	Group *group = &groups[group_number(child->slot)];
 
 	for (uint32_t slot = slot_next_live(node.shm, child->slot); slot < child->slot + child->places;
 		 slot = slot_next_live(node.shm, slot + 1))

@@ -8,6 +8,7 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -121,6 +122,8 @@ secure_take_over(const Connection *connection, Stream *stream)
 
 	/* Records need a few buffers only, and a heap of their own would cost more. */
 	tls_heap_leave();
+	/* A handshaker that somebody has taken over may have written nothing.  This process may serve others, too. */
+	(void) fcntl(connection->keys, F_SETFL, O_NONBLOCK);
 	if (read(connection->keys, &secured, sizeof(secured)) == sizeof(secured))
 		status = tls_take_over(stream, connection->socket, &secured);
 	explicit_bzero(&secured, sizeof(secured));

@@ -172,6 +172,7 @@ write_pem(const char *path, EVP_PKEY *key, X509 *certificate)
 static bool
 make_both(const char *urls, const SelfSigned *files)
 {
+	bool before = tls_erase_freed(true);
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	X509 *certificate = X509_new();
 	bool done = key != NULL && certificate != NULL && fill_certificate(certificate, key, urls) &&
@@ -180,6 +181,7 @@ make_both(const char *urls, const SelfSigned *files)
 
 	X509_free(certificate);
 	EVP_PKEY_free(key);
+	(void) tls_erase_freed(before);
 	return done;
 }
 

@@ -256,14 +256,15 @@ Status
 tls_load_key(const char *path, EVP_PKEY **result, char *message, size_t size)
 {
 	Found found = {.any = false};
+	bool before;
 	Status status;
 
 	tls_set_up_memory();
-	(void) tls_erase_freed(true);
+	before = tls_erase_freed(true);
 	status = tls_files_load(path, PEM_STRING_PKCS8INF, tls_files_take_key, &found, message, size);
 	if (status != RUSD_OK)
 		EVP_PKEY_free(found.key);
-	(void) tls_erase_freed(false);
+	(void) tls_erase_freed(before);
 	*result = status == RUSD_OK ? found.key : NULL;
 	return status;
 }

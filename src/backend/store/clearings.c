@@ -228,7 +228,8 @@ clear_is_possible(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys
 	status = clear_is_allowed(snapshot, from, end, keys + changes, result);
 	if (!*result)
 		return status;
-	most += changes;
+	/* The entry's own puts may have attached keys.  Its deletions may be many more, but attach none. */
+	most += Min(changes, ATTACHED_MOST);
 	status = lease_count_between(snapshot, from, end, most, attached);
 	*result = *attached <= most;
 	return status;

@@ -434,6 +434,7 @@ appended_keys_fill_pages(void **state)
 
 	(void) state;
 	begin_run(&run, &shapes[3]);
+	run.writer.is_appended = true;
 	for (uint64_t revision = 1; revision <= 20000; revision++)
 	{
 		TreeKey key = {.hi = revision};
@@ -462,6 +463,38 @@ appended_keys_fill_pages(void **state)
 	check_run(&run);
 	/* A hundredth of the cells is left.  They must lie in few pages. */
 	assert_true(space_pages_used(run.space) <= 8);
+	end_run(&run);
+}
+
+/* Keys are loaded in their order, and then each value gets a little longer.  No leaf is split for that. */
+static void
+ordered_keys_leave_room(void **state)
+{
+	static const uint8_t value[280];
+	uint64_t pages = 0;
+	Run run;
+
+	(void) state;
+	begin_run(&run, &shapes[3]);
+	for (size_t length = 256; length <= sizeof(value); length += 24)
+	{
+		pages = space_pages_used(run.space);
+		for (uint64_t number = 1; number <= 2000; number++)
+		{
+			TreeKey key = {.hi = number};
+
+			if (length > 256)
+				assert_int_equal(tree_delete(&run.writer, &key), RUSD_OK);
+			assert_int_equal(
+				tree_insert(&run.writer, &key, 0, (Bytes){NULL, 0}, (Bytes){value, length}),
+				RUSD_OK);
+		}
+		publish(&run);
+	}
+	check_run(&run);
+	/* 24 cells fill seven eighths of a leaf. */
+	assert_in_range(pages, 2000 / 25, 2000 / 23);
+	assert_in_range(space_pages_used(run.space), pages, pages + 1);
 	end_run(&run);
 }
 
@@ -782,6 +815,7 @@ main(int argc, char **argv)
 		cmocka_unit_test(empty_trees_have_nothing),
 		cmocka_unit_test(a_chain_dies_unread),
 		cmocka_unit_test(appended_keys_fill_pages),
+		cmocka_unit_test(ordered_keys_leave_room),
 		cmocka_unit_test(appending_keeps_the_order),
 		cmocka_unit_test(versions_of_hot_keys_fill_pages),
 		WITH(random_work, 0),

@@ -20,6 +20,11 @@
  */
 #define MERGE_BELOW (TREE_PAGE_ROOM / 3)
 #define MERGE_FILL (TREE_PAGE_ROOM * 5 / 6)
+/*
+ * Keys that come in their order fill a leaf up to this.  Their cells get longer by some bytes when they are
+ * replaced, and then each full leaf would become two half empty ones.
+ */
+#define ORDERED_FILL (TREE_PAGE_ROOM * 7 / 8)
 
 static void
 tree_path_copy_content(TreePage *to, const TreePage *from)
@@ -285,8 +290,7 @@ same_key_bytes(const void *left_cell, const void *right_cell)
 
 /*
  * Returns how many cells stay in the left page.  Usually each page gets about half of the bytes.
- * But if keys are appended in order, only the last cell moves to the right page, so that the left
- * page stays full.
+ * But if keys are appended in order, the left page keeps up to `kept` bytes.  Otherwise `kept` is 0.
  *
  * The new cell may be a new version of a key.  The old versions of this key come directly after it.
  * If the page would be split between these old versions, all of them move to the right page.  The
@@ -294,16 +298,20 @@ same_key_bytes(const void *left_cell, const void *right_cell)
  * versions.
  */
 static uint32_t
-split_place(const CellSpan *cells, uint32_t count, uint32_t position, bool is_leaf, bool appended)
+split_place(const CellSpan *cells, uint32_t count, uint32_t position, bool is_leaf, uint32_t kept)
 {
 	uint32_t total = 0;
 	uint32_t left = 0;
 	uint32_t place = 0;
 
-	if (appended)
-		return count - 1;
 	for (uint32_t i = 0; i < count; i++)
 		total += cells[i].length + (uint32_t) sizeof(TreeSlot);
+	if (kept > 0)
+	{
+		for (place = count; place == count || total > kept; place--)
+			total -= cells[place - 1].length + (uint32_t) sizeof(TreeSlot);
+		return place;
+	}
 	/* A cell takes at most a quarter of a page, so both halves have room for their cells. */
 	while (place < count - 1 && left + (cells[place].length + sizeof(TreeSlot)) / 2 < total / 2)
 		left += cells[place++].length + (uint32_t) sizeof(TreeSlot);
@@ -335,6 +343,7 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, const void *cell, ui
 	uint32_t position = path->steps[step].position;
 	TreePage *right = fresh_page(writer, page->level);
 	bool appended = position == page->header.used && path_is_rightmost(path, step);
+	uint32_t kept = page_is_leaf(page) && !writer->is_appended ? ORDERED_FILL : TREE_PAGE_ROOM;
 	uint32_t count;
 	uint32_t place;
 
@@ -344,10 +353,10 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, const void *cell, ui
 			(count - position) * sizeof(CellSpan));
 	work.cells[position] = (CellSpan){cell, length};
 	count++;
-	place = split_place(work.cells, count, position, page_is_leaf(page), appended);
+	place = split_place(work.cells, count, position, page_is_leaf(page), appended ? kept : 0);
 	Check(place > 0 && place < count); /* no page is empty */
 
-	if (!appended)
+	if (!appended || place < position)
 		page_fill(page, page->level, work.cells, place);
 	if (page_is_leaf(page))
 	{

@@ -845,6 +845,32 @@ test_replay_waits_for_frames(void **state)
 	replay_in_parts(node_create_sized(300, 16 * 1024 * 1024));
 }
 
+/* A long replay is one batch, but for its last entries. */
+static void
+test_long_replay(void **state)
+{
+	Node *node = node_create_sized(4000, 16 * 1024 * 1024);
+	char key[16];
+	RootState root;
+
+	(void) state;
+	for (int i = 0; i < 20000; i++)
+	{
+		(void) snprintf(key, sizeof(key), "key%d", i * 7 % 20000);
+		(void) append_put(node, key, "1", 0, node->shm->incarnation + 1);
+	}
+	node->shm->recovered->hard_state.commit_index = node->index;
+	commit(node);
+	assert_int_equal(applier_step(node->applier), RUSD_OK);
+	assert_int_equal(atomic_load(&node->shm->positions->applied_index), 15000);
+	assert_int_equal(applier_step(node->applier), RUSD_OK);
+	assert_int_equal(atomic_load(&node->shm->positions->applied_index), 15512);
+	settle(node);
+	shm_root_read(node->shm, &root);
+	assert_int_equal(root.revision, 20001);
+	node_destroy(node);
+}
+
 /* A checkpoint with more pages than the disk has room for would fail, and without one the log could not go on. */
 static void
 test_replay_waits_for_blocks(void **state)
@@ -1034,6 +1060,7 @@ main(void)
 		cmocka_unit_test(test_defragment_without_room),
 		cmocka_unit_test(test_gap),
 		cmocka_unit_test(test_replay_waits_for_frames),
+		cmocka_unit_test(test_long_replay),
 		cmocka_unit_test(test_replay_waits_for_blocks),
 		cmocka_unit_test(test_kept_values_wait_for_frames),
 		cmocka_unit_test(test_nothing_to_wait_for),

@@ -23,6 +23,11 @@
 
 /* At this interval the applier looks at all slots, also at those without a mark. */
 #define LOOK_NS UINT64_C(100000000)
+/* Work between two batches may take this part of the time of the first one. */
+#define UPKEEP_PART 3
+#define UPKEEP_MOST_NS UINT64_C(2000000)
+/* A batch of a replay ends after this time, so that the process hears when it has to stop. */
+#define REPLAY_NS UINT64_C(5000000000)
 
 static Status
 make_store(Applier *applier, FileOps *fs, PageAccess access, int64_t quota)
@@ -263,6 +268,17 @@ applier_next_record(Applier *applier, uint64_t limit, WalRecord *record)
 }
 
 /*
+ * Nobody waits for the answers of a replay, and nobody reads its roots.  After each publication the leaves would be
+ * copied again, which takes most of the time of a put.  So it is one batch, as far as there is memory.
+ */
+static bool
+replay_goes_on(const Applier *applier, uint64_t took_ns)
+{
+	return took_ns < REPLAY_NS &&
+		   replay_is_long(applier->shm, store_root(applier->store)->applied_index);
+}
+
+/*
  * An entry that lacks frames stays in applier->held.  Its bytes stay valid in the WAL buffers until
  * the reader reads the next record.
  */
@@ -272,6 +288,7 @@ apply_batch(Applier *applier, bool *did)
 	uint64_t limit = positions_committed(applier->shm->positions);
 	uint64_t bytes = 0;
 	uint32_t entries = 0;
+	uint64_t began;
 	uint64_t now;
 	WalRecord record;
 	bool fits = true;
@@ -283,8 +300,10 @@ apply_batch(Applier *applier, bool *did)
 		wal_buffers_let_go(applier->shm);
 		return RUSD_OK;
 	}
-	now = applier->clock->monotonic_ns(applier->clock);
-	for (; entries < BATCH_ENTRIES && bytes < BATCH_BYTES && !frames_are_full(applier->shm);
+	began = now = applier->clock->monotonic_ns(applier->clock);
+	for (; ((entries < BATCH_ENTRIES && bytes < BATCH_BYTES) ||
+			replay_goes_on(applier, now - began)) &&
+		   !frames_are_full(applier->shm);
 		 entries++)
 	{
 		status = applier_next_record(applier, limit, &record);
@@ -351,9 +370,12 @@ applier_show_work(const Applier *applier)
 		work_end(area);
 }
 
-/* Does background work between batches, in small steps, so that no batch waits long. */
+/*
+ * Does background work between batches, in small steps, so that no batch waits long.  Behind a long batch a
+ * compaction goes on until `until_ns`.  With one step for each batch it would get a tenth of the time in a storm.
+ */
 static Status
-upkeep(Applier *applier, bool *did)
+upkeep(Applier *applier, uint64_t until_ns, bool *did)
 {
 	uint64_t promised =
 		atomic_load_explicit(&applier->shm->requests->frames_promised, memory_order_relaxed);
@@ -366,23 +388,30 @@ upkeep(Applier *applier, bool *did)
 	if (applier->lacking > 0)
 		return room_step(applier, did);
 	status = defragment_step(applier, promised, did);
-	if (status == RUSD_OK)
-		status = compaction_step(applier, promised, did);
+	for (bool goes_on = true; status == RUSD_OK && goes_on;)
+	{
+		goes_on = false;
+		status = compaction_step(applier, promised, &goes_on);
+		*did |= goes_on;
+		goes_on = goes_on && applier->clock->monotonic_ns(applier->clock) < until_ns &&
+				  !frames_are_full(applier->shm);
+	}
 	applier_show_work(applier);
 	return status;
 }
 
 static Status
-applier_work(Applier *applier, bool *did)
+applier_work(Applier *applier, uint64_t began_ns, bool *did)
 {
 	Status status = applier->lacking > 0 ? RUSD_OK : apply_batch(applier, did);
+	uint64_t now = applier->clock->monotonic_ns(applier->clock);
 
 	if (status == RUSD_OK)
 		status = see_removal(applier);
 	if (status == RUSD_OK)
 		*did |= checkpointer_serve(applier);
 	if (status == RUSD_OK)
-		status = upkeep(applier, did);
+		status = upkeep(applier, now + Min((now - began_ns) / UPKEEP_PART, UPKEEP_MOST_NS), did);
 	if (status == RUSD_OK && unlikely(!applier->has_replayed))
 		replay_look(applier);
 	return status;
@@ -411,7 +440,7 @@ step(Applier *applier)
 	holders_step(applier, now);
 	status = install_step(applier, &did);
 	if (status == RUSD_OK && !install_is_under_way(applier))
-		status = applier_work(applier, &did);
+		status = applier_work(applier, now, &did);
 	if (status != RUSD_OK)
 		return status;
 	if (!did || all)

@@ -230,11 +230,16 @@ extern bool memory_is_held(const Applier *applier);
  * ends old snapshots.
  */
 extern void memory_step(Applier *applier);
+/* Is much of the replay left behind this index, and is there memory for it? */
+extern bool replay_is_long(const Shm *shm, uint64_t applied_index);
 /*
  * To be called before an entry that takes at most so many frames.  Free frames that still have memory
  * give it back, if the entry could take the buffers beyond their limit otherwise.
  */
 extern void memory_for_entry(Applier *applier, uint64_t frames);
+
+/* In warming.c.  To be called once, when the store is open.  The thread ends by itself. */
+extern void warming_begin(Shm *shm);
 
 /* The following functions are in defragment.c. */
 extern void defragment_begin(Applier *applier, const EntryHeader *header);

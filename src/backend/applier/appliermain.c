@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "applier/applier.h"
+#include "applier_int.h"
 #include "ipc/latch.h"
 #include "ipc/process.h"
 #include "ipc/requests.h"
@@ -67,6 +67,7 @@ applier_main(void)
 
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
+	warming_begin(my_shm);
 	tables = TABLES_MOST + my_shm->layout.buffer_count * TABLES_FOR_BUFFER;
 	for (;;)
 	{

@@ -23,6 +23,15 @@
  */
 #define RUNS_A_TURN 16
 #define SLOW_NS UINT64_C(1000000000)
+/* The last entries of a replay come in ordinary batches.  If one of them has ended the node, the log tells which. */
+#define REPLAY_LAST 5000
+
+bool
+replay_is_long(const Shm *shm, uint64_t applied_index)
+{
+	return applied_index + REPLAY_LAST < shm->recovered->hard_state.commit_index &&
+		   !frames_are_many(shm);
+}
 
 bool
 memory_is_held(const Applier *applier)

@@ -7,3 +7,4 @@ SERVER_OBJS += src/backend/applier/defragment.o
 SERVER_OBJS += src/backend/applier/holders.o
 SERVER_OBJS += src/backend/applier/install.o
 SERVER_OBJS += src/backend/applier/memory.o
+SERVER_OBJS += src/backend/applier/warming.o

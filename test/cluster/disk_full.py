@@ -67,6 +67,24 @@ def disk_full(program: str, place: str) -> None:
         client.close()
 
 
+def scattered(program: str, place: str) -> None:
+    """All leaves lose some keys on a full disk.  Their new pages do not fit beside the old ones at once, but the node gets room from inside."""
+    with Node(program, ["--log-level=warn", "--wal-segment-size=1048576"], directory=place) as server:
+        client = Client(server.endpoint)
+        written, error = 0, None
+        while error is None:
+            error = error_of(client.put, b"k%05d" % written, os.urandom(1000))
+            written += error is None
+        print("# after %d writes: %s" % (written, error))
+        for first in range(0, written, 200):
+            client.call("KV/Txn", client.message("TxnRequest", success=[
+                client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k%05d" % i)) for i in range(first, first + 200, 2)]))
+        client.call("KV/Compact", client.message("CompactionRequest", revision=client.range(b"k00001").header.revision))
+        wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 120)
+        check(client.range(b"k", b"l", count_only=True).count == written // 2, "an answered write is lost")
+        client.close()
+
+
 def disarm(client: Client) -> None:
     for alarm in client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms:
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=2, alarm=alarm.alarm, memberID=alarm.memberID))
@@ -217,6 +235,7 @@ def main() -> None:
     args = p.parse_args()
     tap = Tap()
     tap.run("a full disk of %d MiB" % SIZE_MIB, with_tmpfs, args.server)
+    tap.run("the same, and each leaf loses some keys", with_tmpfs, args.server, scattered)
     for size in INSIDE_MIB:
         tap.run("a full disk of %d MiB is put right from inside" % size, with_tmpfs, args.server, from_inside, size)
     tap.run("a full btrfs of %d MiB is put right from inside" % BTRFS_MIB, with_btrfs, args.server)

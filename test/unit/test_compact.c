@@ -739,6 +739,37 @@ test_shrinking(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Nothing moves while clients are filling the gaps.  When they have stopped, the file gets shorter. */
+static void
+test_no_shrinking_in_a_storm(void **state)
+{
+	static char value[8100];
+	Fixture *fixture = fixture_create(8000, -1);
+	_Atomic uint64_t *durable = &fixture->shm->positions->durable_root;
+	const RootState *root = store_root(fixture->store);
+	uint64_t end;
+
+	(void) state;
+	memset(value, 'v', sizeof(value) - 1);
+	for (int i = 0; i < 5000; i++)
+		(void) fixture_put(fixture, "key", value);
+	(void) fixture_put(fixture, "last", value);
+	(void) fixture_compact(fixture, fixture->model.revision, false);
+	fixture_finish_background(fixture);
+	end = root->pages_end;
+	for (int checkpoints = 0; checkpoints < 6; checkpoints++)
+	{
+		for (int i = 0; checkpoints < 2 && i < 400; i++)
+			(void) fixture_put(fixture, "key", value);
+		atomic_store(durable, root->number);
+		fixture_finish_background(fixture);
+		if (checkpoints < 2)
+			assert_true(root->pages_end >= end - 10 && fixture->store->shrink.end == UINT64_MAX);
+	}
+	assert_in_range(root->pages_end, 800, 1200);
+	fixture_destroy(fixture);
+}
+
 /* All values of a leaf together are longer than what one step copies, and still move in one pass. */
 static void
 test_shrinking_moves_large_values(void **state)
@@ -829,6 +860,7 @@ main(void)
 		cmocka_unit_test(test_pace),
 		cmocka_unit_test(test_values_of_absent_leaves),
 		cmocka_unit_test(test_shrinking),
+		cmocka_unit_test(test_no_shrinking_in_a_storm),
 		cmocka_unit_test(test_shrinking_moves_large_values),
 		cmocka_unit_test(test_defragment_waits),
 	};

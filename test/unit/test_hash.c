@@ -284,6 +284,55 @@ test_random_hashes(void **state)
 	}
 }
 
+static uint32_t
+count_slices(Fixture *fixture)
+{
+	uint32_t slices = 0;
+
+	for (; fixture->store->compaction.hashing || slices == 0; slices++)
+		assert_int_equal(store_background(fixture->store, 0), RUSD_OK);
+	fixture_finish_background(fixture);
+	return slices;
+}
+
+/*
+ * A compaction reads few of the changes that this process has written.  It reads those from before a restart, and
+ * those before a deletion of many keys.  The hash is the same either way.
+ */
+static void
+test_changes_are_not_read_again(void **state)
+{
+	Fixture *fixture = fixture_create(8000, -1);
+	Model *model = &fixture->model;
+	EntryLevel level = {.level = LEVEL_CLEARED};
+	char key[16];
+
+	(void) state;
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
+	fixture->links = true;
+	for (int round = 0; round < 3; round++)
+	{
+		int64_t revision;
+		uint32_t wanted;
+
+		for (int i = 0; i < 5000; i++)
+		{
+			(void) snprintf(key, sizeof(key), "key%d", round == 2 && i < 4000 ? i : i % 10);
+			(void) fixture_put(fixture, key, key + i % 4);
+			if (i == 4000 && round == 1)
+				fixture_restart(fixture);
+			if (i == 4000 && round == 2)
+				(void) fixture_delete(fixture, "key", "kez");
+		}
+		revision = model->revision - 7;
+		wanted = make_hash(fixture, revision, true).value;
+		assert_int_equal(fixture_compact(fixture, revision, false).status, RUSD_OK);
+		assert_int_equal(count_slices(fixture) > 15, round > 0);
+		assert_int_equal(hash_kv(fixture, revision).value, wanted);
+	}
+	fixture_destroy(fixture);
+}
+
 /* The first read of an absent page only asks for it. */
 static Status
 read_later(PageAccess *access)
@@ -422,10 +471,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_as_etcd),       cmocka_unit_test(test_revisions),
-		cmocka_unit_test(test_kept),          cmocka_unit_test(test_no_key_alive),
-		cmocka_unit_test(test_random_hashes), cmocka_unit_test(test_hash_all),
-		cmocka_unit_test(test_several_walks), cmocka_unit_test(test_steps_among_clearings),
+		cmocka_unit_test(test_as_etcd),
+		cmocka_unit_test(test_revisions),
+		cmocka_unit_test(test_kept),
+		cmocka_unit_test(test_no_key_alive),
+		cmocka_unit_test(test_random_hashes),
+		cmocka_unit_test(test_hash_all),
+		cmocka_unit_test(test_changes_are_not_read_again),
+		cmocka_unit_test(test_several_walks),
+		cmocka_unit_test(test_steps_among_clearings),
 	};
 
 	return fixture_run("hash", tests, lengthof(tests));

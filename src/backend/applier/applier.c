@@ -26,7 +26,7 @@
 /* Work between two batches may take this part of the time of the first one. */
 #define UPKEEP_PART 3
 #define UPKEEP_MOST_NS UINT64_C(2000000)
-/* A batch of a replay ends after this time, so that the process hears when it has to stop. */
+/* A batch of a replay ends after this time, so that the checkpointer gets a root if it waits for one. */
 #define REPLAY_NS UINT64_C(5000000000)
 
 static Status

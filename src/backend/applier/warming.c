@@ -21,6 +21,10 @@
 #include "applier_int.h"
 #include "ipc/positions.h"
 
+#ifndef MADV_POPULATE_WRITE
+#define MADV_POPULATE_WRITE 23
+#endif
+
 /* The thread warms so many frames at a time, and is at most twice as many ahead. */
 #define STEP_FRAMES 256
 /* It ends when the applier has not come to them after so many milliseconds. */

@@ -57,6 +57,7 @@ write_clearing(Store *store, Bytes from, Bytes end, TreeRoot tree, uint64_t keys
 	Status status;
 
 	tell_cleared(store, store->main);
+	hash_marks_forget(store);
 	memcpy(bounds, from.data, from.length);
 	if (end.length > 0)
 		memcpy(bounds + from.length, end.data, end.length);

@@ -139,6 +139,8 @@ begin_job(Store *store)
 		/* Each walk over the keys reads all of them. */
 		compaction->hash.linked.living.most =
 			(uint32_t) (store_sorting_bytes(buffers) / sizeof(OldVersion));
+		hash_linked_know(&compaction->hash,
+						 hash_marks_between(&compaction->marks, job->previous, job->revision));
 	}
 	compaction->next_main = job->previous > 0 ? (uint64_t) job->previous : 0;
 	compaction->next_sub = 0;
@@ -216,12 +218,18 @@ hash_slice(Store *store, uint64_t began)
  * the frames that are promised to proposals.  The first removal of each slice is an exception: it
  * may use them, because in a full cache all free frames are promised, and nothing could ever be
  * removed without this exception.
+ *
+ * The next checkpoint must find room on the disk for all pages that a removal has changed.  So on a full disk,
+ * each slice waits until a checkpoint has the one before it.
  */
 static bool
 removal_fits(const Store *store, uint64_t promised)
 {
+	uint64_t durable =
+		atomic_load_explicit(&store->shm->positions->durable_root, memory_order_relaxed);
 	uint64_t needed = removal_pages(store);
-	uint64_t available = space_frames_free(store->space);
+	uint64_t available = durable >= store->compaction.removed ? space_frames_free(store->space)
+															  : store_frames_free(store);
 
 	return available >= needed && available - needed >= promised;
 }
@@ -337,7 +345,16 @@ compaction_slice(Store *store, uint64_t promised, uint64_t began)
 	if (!compaction->begun)
 		begin_job(store);
 	from = place_of(compaction);
-	status = compaction->hashing ? hash_slice(store, began) : removal_slice(store, promised, began);
+	if (compaction->hashing)
+		status = hash_slice(store, began);
+	else
+	{
+		uint64_t taken = pages_taken(store);
+
+		status = removal_slice(store, promised, began);
+		if (pages_taken(store) != taken)
+			compaction->removed = space_root(store->space);
+	}
 	to = place_of(compaction);
 	compaction->tries = from.hi == to.hi && from.lo == to.lo ? compaction->tries + 1 : 0;
 	return status;

@@ -18,24 +18,53 @@ put_big_endian(uint8_t *out, uint64_t value)
 		out[i] = (uint8_t) value;
 }
 
+/* The key of etcd's record comes first. */
+static void
+hash_place(uint64_t main, uint64_t sub, uint8_t flags, uint32_t *crc, uint64_t *length)
+{
+	uint8_t bytes[18] = {[8] = '_', [17] = 't'};
+	size_t count = (flags & RECORD_TOMBSTONE) != 0 ? 18 : 17;
+
+	put_big_endian(bytes, main);
+	put_big_endian(bytes + 9, sub);
+	*crc = crc32c(*crc, bytes, count);
+	*length += count;
+}
+
+void
+hash_new_version(Place place, Bytes key, const TreeValue *version, uint32_t *crc, uint64_t *length)
+{
+	RangeItem item = {.cell.key_length = key.length};
+
+	if ((version->flags & RECORD_TOMBSTONE) == 0)
+	{
+		KeyRecord record;
+
+		Check(version->head.length == sizeof(record));
+		memcpy(&record, version->head.data, sizeof(record));
+		item.create_revision = record.create_revision;
+		item.mod_revision = (int64_t) place.main;
+		item.version = record.version;
+		item.lease = record.lease;
+		item.value_length = version->body.length;
+	}
+	hash_place(place.main, place.sub, version->flags, crc, length);
+	*crc = item_checksum(*crc, &item, key, version->body);
+	*length += item_length(&item, ITEM_FULL);
+}
+
 Status
 hash_version(PageAccess *access, const TreeCell *version, uint32_t *crc, uint64_t *length)
 {
-	bool is_tombstone = (version->flags & RECORD_TOMBSTONE) != 0;
 	uint8_t buffer[4096];
-	size_t got = is_tombstone ? 18 : 17;
+	size_t got;
 	ItemEncoder encoder;
 	RangeItem item;
 	Status status = item_from_version(version, &item);
 
 	if (status != RUSD_OK)
 		return status;
-	put_big_endian(buffer, ~version->hi);
-	buffer[8] = '_';
-	put_big_endian(buffer + 9, ~version->lo);
-	buffer[17] = 't';
-	*crc = crc32c(*crc, buffer, got);
-	*length += got;
+	hash_place(~version->hi, ~version->lo, version->flags, crc, length);
 	/* Of a deletion only the key is encoded. */
 	encoder_begin(&encoder, &item, ITEM_FULL, 0);
 	while (!encoder_is_done(&encoder))

@@ -11,6 +11,7 @@
  */
 #include "rusd.h"
 
+#include "port/crc32c.h"
 #include "store_int.h"
 
 enum
@@ -221,6 +222,19 @@ item_put(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out)
 		out += item->value_length;
 	}
 	return put_tail(item, form, out);
+}
+
+uint32_t
+item_checksum(uint32_t crc, const RangeItem *item, Bytes key, Bytes value)
+{
+	uint8_t small[ITEM_SMALL_BYTES];
+
+	crc = crc32c(crc, small, (size_t) (encode_put_head(item, ITEM_FULL, 0, small) - small));
+	crc = crc32c(crc, key.data, key.length);
+	crc = crc32c(crc, small, (size_t) (put_middle(item, ITEM_FULL, small) - small));
+	if (value.length > 0)
+		crc = crc32c(crc, value.data, value.length);
+	return crc32c(crc, small, (size_t) (put_tail(item, ITEM_FULL, small) - small));
 }
 
 void

@@ -9,8 +9,9 @@
  * the checksum of the whole follows from those of its parts.  The old ones come from the last to the first,
  * so each is joined in front of those behind it.
  *
- * The walk that finds them reads all keys in their order.  So it also hashes the versions above the compaction
- * point that live.  To read each of them later, in the order of revisions, would cost a page or two.
+ * The applier knows the checksum of most changes already (hashmarks.c), and these are not read.  The walk that
+ * finds the old versions reads all keys in their order.  So it also hashes the versions of earlier changes that
+ * live.  To read each of them later, in the order of revisions, would cost a page or two.
  *
  * If no key lives at the hashed revision, clients get a hash of all that lived at the compaction point
  * (MAINT-32).
@@ -111,6 +112,7 @@ hash_change(HashJob *job, const Snapshot *snapshot, const Change *change, uint32
 static Status
 hash_changes(HashJob *job, const Snapshot *snapshot, uint32_t records)
 {
+	const HashedPart *known = &job->linked.known;
 	ChangeWalk walk;
 	Status status = changes_from(&walk, snapshot, job->next_main, job->next_sub);
 
@@ -118,6 +120,13 @@ hash_changes(HashJob *job, const Snapshot *snapshot, uint32_t records)
 	{
 		uint32_t crc = job->crc;
 
+		if (walk.change.main == known->from)
+		{
+			job->crc = crc32c_join(crc, known->crc, known->length);
+			job->next_main = (uint64_t) known->to;
+			job->next_sub = 0;
+			return RUSD_AGAIN;
+		}
 		job->next_main = (uint64_t) walk.change.main;
 		job->next_sub = walk.change.sub;
 		if (records-- == 0)
@@ -155,6 +164,14 @@ hash_linked_begin(HashJob *job)
 	living_begin(&job->linked.living, job->revision, job->revision);
 	job->next_main = (uint64_t) Max(job->compacted, 0) + 1;
 	job->next_sub = 0;
+}
+
+void
+hash_linked_know(HashJob *job, HashedPart part)
+{
+	job->linked.known = part;
+	if (part.from != 0)
+		living_begin(&job->linked.living, job->revision, part.from - 1);
 }
 
 Status

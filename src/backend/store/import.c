@@ -80,6 +80,7 @@ take_lease(Store *store, TreeCursor *cursor, Bytes key)
 	TreeCell version;
 	Status status = tree_overwrite(&store->keys, &place, rungs + offset, lease);
 
+	hash_marks_forget(store);
 	if (status == RUSD_OK && is_linked)
 	{
 		status = tree_seek(cursor, &store->access, store->revisions.root, &change);

@@ -22,6 +22,7 @@ SERVER_OBJS += src/backend/store/full.o
 SERVER_OBJS += src/backend/store/growth.o
 SERVER_OBJS += src/backend/store/hash.o
 SERVER_OBJS += src/backend/store/hashlinked.o
+SERVER_OBJS += src/backend/store/hashmarks.o
 SERVER_OBJS += src/backend/store/history.o
 SERVER_OBJS += src/backend/store/import.o
 SERVER_OBJS += src/backend/store/keygroups.o

@@ -59,6 +59,7 @@ record_change(Store *store, Bytes key, const TreeCell *replaced, const TreeValue
 	uint8_t *next = store->version_head;
 	Bytes parts[4] = {{(const uint8_t *) &head, sizeof(head)}};
 
+	hash_marks_add(store, key, new);
 	if (replaced != NULL)
 	{
 		head.main = ~replaced->hi;

@@ -6,6 +6,9 @@
  * checkpoint is durable.  Then pages are moved from the end of the file into the gaps.  The checkpoint
  * after that frees their old places, and the checkpointer cuts the file.
  *
+ * While clients write so fast that they will soon fill the gaps, nothing moves.  The file would grow again at once,
+ * and writes wait while the file system cuts off gigabytes.
+ *
  * src/backend/store/shrink.c
  */
 #include "rusd.h"
@@ -15,11 +18,15 @@
 
 /* Nobody has asked for it, so a step copies at most about so many overflow pages. */
 #define OVERFLOW_PER_STEP 512
+/* Gaps are soon filled if that takes no more than so many checkpoints. */
+#define SOON_CHECKPOINTS 16
 
 void
 shrink_begin(Store *store)
 {
-	store->shrink = (Shrink){.after_root = space_root(store->space), .end = UINT64_MAX};
+	store->shrink = (Shrink){.after_root = space_root(store->space),
+							 .end = UINT64_MAX,
+							 .used = space_pages_used(store->space)};
 }
 
 bool
@@ -48,13 +55,18 @@ shrink_step(Store *store, uint64_t promised)
 		space_reclaim(store->space);
 		end = space_pages_end(store->space);
 		/* The last pass may have gained nothing, for example because of a slow reader. */
-		shrink->moves = end < shrink->end && file_is_loose(end, used);
-		shrink->end = end;
-		if (!shrink->moves)
+		if (end >= shrink->end || !file_is_loose(end, used))
 		{
 			shrink->after_root = 0;
 			return RUSD_OK;
 		}
+		if (used > shrink->used + (end - used) / SOON_CHECKPOINTS)
+		{
+			shrink_begin(store);
+			return RUSD_OK;
+		}
+		shrink->moves = true;
+		shrink->end = end;
 		move_restart(store);
 	}
 	/* An entry may wait for frames although none are promised. */
@@ -64,6 +76,7 @@ shrink_step(Store *store, uint64_t promised)
 	{
 		shrink->moves = false;
 		shrink->after_root = space_root(store->space);
+		shrink->used = space_pages_used(store->space);
 	}
 	/* The pager reads the next page.  More free frames would not help. */
 	return status == RUSD_AGAIN ? RUSD_OK : status;

@@ -52,6 +52,8 @@ extern uint64_t item_field_length(const RangeItem *item, ItemForm form);
 extern bool item_is_inline(const RangeItem *item, ItemForm form);
 /* Writes the whole field and returns its end.  If `tag` is 0, writes only the KeyValue. */
 extern uint8_t *item_put(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out);
+/* Goes on with the checksum over the KeyValue of an item whose key and value lie elsewhere. */
+extern uint32_t item_checksum(uint32_t crc, const RangeItem *item, Bytes key, Bytes value);
 /* If `tag` is 0, the encoder returns only the KeyValue, without a tag and a length. */
 extern void encoder_begin(ItemEncoder *encoder, const RangeItem *item, ItemForm form, uint8_t tag);
 extern bool encoder_is_done(const ItemEncoder *encoder);
@@ -467,10 +469,20 @@ typedef enum HashStage
 	HASH_CHANGES
 } HashStage;
 
+/* The checksum of all changes from revision `from` up to the one before `to`.  Both are 0 if none is known. */
+typedef struct HashedPart
+{
+	int64_t from;
+	int64_t to;
+	uint64_t length;
+	uint32_t crc;
+} HashedPart;
+
 /* For hashlinked.c. */
 typedef struct HashLinked
 {
 	HashStage stage;
+	HashedPart known; /* these changes are not read */
 	Living living;
 	OldVersion youngest; /* that the last walk has found */
 	OldVersion last;     /* that was joined */
@@ -509,8 +521,13 @@ extern void hash_job_end(HashJob *job);
 /* digest.c: goes on with the checksum *crc, and adds the length of what was hashed to *length. */
 extern Status hash_version(PageAccess *access, const TreeCell *version, uint32_t *crc,
 						   uint64_t *length);
+/* The same for a version that is being written. */
+extern void hash_new_version(Place place, Bytes key, const TreeValue *version, uint32_t *crc,
+							 uint64_t *length);
 /* The same as the functions of a HashJob without "linked". */
 extern void hash_linked_begin(HashJob *job);
+/* May be called before the first step. */
+extern void hash_linked_know(HashJob *job, HashedPart part);
 extern Status hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records);
 /* The applier calls this to store the hash of a finished compaction. */
 extern void hash_keep(HashKept *kept, int64_t revision, int64_t compact_revision, uint32_t hash);
@@ -563,6 +580,23 @@ typedef struct Cut
 	uint64_t next_sub; /* for CUT_VALUES and CUT_LAST */
 } Cut;
 
+/* For hashmarks.c: the checksum of what was written before a revision, and its length. */
+typedef struct HashMark
+{
+	int64_t main;
+	uint64_t length;
+	uint32_t crc;
+} HashMark;
+
+#define HASH_MARKS 4096
+
+typedef struct HashMarks
+{
+	HashMark written; /* up to the newest change */
+	uint64_t count;   /* how many were ever set; the ring has the last ones */
+	HashMark ring[HASH_MARKS];
+} HashMarks;
+
 typedef struct Compaction
 {
 	CompactionJob queue[COMPACTIONS_QUEUED]; /* the compaction in [0] is under way */
@@ -570,10 +604,12 @@ typedef struct Compaction
 	bool begun;
 	bool hashing;
 	HashJob hash;
+	HashMarks marks;
 	uint64_t next_main; /* where the removal goes on */
 	uint64_t next_sub;
 	Cut cut;
 	uint64_t worked_ns; /* end of the last slice */
+	uint64_t removed;   /* the root without what the last slice has removed */
 	uint32_t tries;     /* slices in a row that have ended where they began */
 	Pace pace;
 	bool hurries; /* a defragmentation waits for it */
@@ -584,6 +620,7 @@ typedef struct Shrink
 {
 	uint64_t after_root; /* it goes on when this root is durable; 0: there is nothing to do */
 	uint64_t end;        /* of the pages, when the last pass began */
+	uint64_t used;       /* pages, when it began to wait for that root */
 	bool moves;
 } Shrink;
 
@@ -663,6 +700,14 @@ extern bool store_repeats(const Store *store);
  * entry.
  */
 extern Status scratch_reserve(Scratch *scratch, uint64_t bytes);
+
+/* ---- hashmarks.c ---- */
+/* Hashes the change (store->main, store->sub), which writes this version. */
+extern void hash_marks_add(Store *store, Bytes key, const TreeValue *version);
+/* To be called when the history gets changes that were not added, or when one of them is altered. */
+extern void hash_marks_forget(Store *store);
+/* Returns as many as are known of the changes above revision `after`, up to revision `last`. */
+extern HashedPart hash_marks_between(const HashMarks *marks, int64_t after, int64_t last);
 
 /* ---- kv.c: functions return RUSD_OK, or an error of reading a page ---- */
 /*

@@ -11,6 +11,7 @@
 #include "cmocka_all.h"
 #include "ipc/area.h"
 #include "ipc/positions.h"
+#include "ipc/requests.h"
 #include "store/events.h"
 #include "store_fixture.h"
 
@@ -739,6 +740,33 @@ test_shrinking(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Half of the file is free, which is too little for a disk with room.  On a full one the pages move. */
+static void
+test_shrinking_on_a_full_disk(void **state)
+{
+	static char value[8100];
+
+	(void) state;
+	memset(value, 'v', sizeof(value) - 1);
+	for (int is_full = 0; is_full < 2; is_full++)
+	{
+		Fixture *fixture = fixture_create(6000, -1);
+		const RootState *root = store_root(fixture->store);
+
+		for (int i = 0; i < 1000; i++)
+			(void) fixture_put(fixture, "key", value);
+		atomic_store(&fixture->shm->requests->data_limit, is_full ? 900 : 0);
+		(void) fixture_compact(fixture, 500, false);
+		for (int checkpoints = 0; checkpoints < 5; checkpoints++)
+		{
+			fixture_finish_background(fixture);
+			atomic_store(&fixture->shm->positions->durable_root, root->number);
+		}
+		assert_int_equal(root->pages_end < 800, is_full);
+		fixture_destroy(fixture);
+	}
+}
+
 /* Nothing moves while clients are filling the gaps.  When they have stopped, the file gets shorter. */
 static void
 test_no_shrinking_in_a_storm(void **state)
@@ -860,6 +888,7 @@ main(void)
 		cmocka_unit_test(test_pace),
 		cmocka_unit_test(test_values_of_absent_leaves),
 		cmocka_unit_test(test_shrinking),
+		cmocka_unit_test(test_shrinking_on_a_full_disk),
 		cmocka_unit_test(test_no_shrinking_in_a_storm),
 		cmocka_unit_test(test_shrinking_moves_large_values),
 		cmocka_unit_test(test_defragment_waits),

@@ -7,13 +7,14 @@
  * after that frees their old places, and the checkpointer cuts the file.
  *
  * While clients write so fast that they will soon fill the gaps, nothing moves.  The file would grow again at once,
- * and writes wait while the file system cuts off gigabytes.
+ * and the moved pages would be written for nothing.
  *
  * src/backend/store/shrink.c
  */
 #include "rusd.h"
 
 #include "ipc/positions.h"
+#include "ipc/requests.h"
 #include "store_int.h"
 
 /* Nobody has asked for it, so a step copies at most about so many overflow pages. */
@@ -39,6 +40,16 @@ shrink_is_due(const Store *store)
 			   store->shrink.after_root;
 }
 
+/*
+ * On a full disk even a few pages at the end of the file count.  The reserve lies behind the last one, and the member
+ * stays full until the disk has room for it.
+ */
+static bool
+is_too_long(const Store *store, uint64_t end, uint64_t used)
+{
+	return file_is_loose(end, used) || (shm_disk_is_full(store->shm) && end > used + used / 4);
+}
+
 Status
 shrink_step(Store *store, uint64_t promised)
 {
@@ -55,7 +66,7 @@ shrink_step(Store *store, uint64_t promised)
 		space_reclaim(store->space);
 		end = space_pages_end(store->space);
 		/* The last pass may have gained nothing, for example because of a slow reader. */
-		if (end >= shrink->end || !file_is_loose(end, used))
+		if (end >= shrink->end || !is_too_long(store, end, used))
 		{
 			shrink->after_root = 0;
 			return RUSD_OK;

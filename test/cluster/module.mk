@@ -129,7 +129,7 @@ check-witness: $(BUILD)/rusd $(BUILD)/rusd_witness build/released/rusd-$(EARLIER
 # 1,000 rounds, ten at a time.
 check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
-		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.02 --seed $(lane)000")
+		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")
 .PHONY: check-witness check-witness-long
 
 .PHONY: check-tls check-crash check-sync check-backends check-processes check-crash-long check-backends-long

@@ -150,7 +150,7 @@ def each_goes(options: argparse.Namespace, seed: int) -> int:
     random.Random(seed).shuffle(faults)
     taken = 0
     with Witness(options.witness) as witness, far_away(witness) as url, two(options.server, url, seed=seed) as cluster:
-        writers = Writers(cluster.members.values(), options.rest, patience=1)
+        writers = Writers(cluster.members.values(), options.rest, patience=1, loyal=True)
         try:
             for who, how in faults:
                 leader, follower = wait_well(cluster)

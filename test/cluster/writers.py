@@ -18,20 +18,24 @@ TOO_LONG = 60.0                 # seconds for one write, whatever happens
 
 class Writers:
     """nodes: the members that the clients know; it may be changed at any time.  longest: seconds for one write with all its attempts; gap:
-    between two acknowledgements of any client.  rest: seconds of each client after each write; patience: after how many it tries another member."""
+    between two acknowledgements of any client.  rest: seconds of each client after each write; patience: after how many it tries another member.
 
-    def __init__(self, nodes: Iterable[Node], rest: float = 0.0, patience: float = 5.0) -> None:
+    loyal: each member also has a client that never leaves it.  Otherwise all clients may be waiting at a member that is gone, and the gap tells of
+    their patience, not of the cluster."""
+
+    def __init__(self, nodes: Iterable[Node], rest: float = 0.0, patience: float = 5.0, loyal: bool = False) -> None:
         self.nodes, self.rest, self.patience, self.acknowledged, self.lost_patience = list(nodes), rest, patience, {}, []
         self.longest = self.gap = 0.0
         self.stage, self.gap_at, self.problems = "at the beginning", "", {}
         self.last = time.monotonic()
         self.stopping, self.lock = threading.Event(), threading.Lock()
-        self.threads = [threading.Thread(target=self.run, args=(i,)) for i in range(CLIENTS)]
+        self.threads = [threading.Thread(target=self.run, args=(i,)) for i in range(CLIENTS + (len(self.nodes) if loyal else 0))]
         for thread in self.threads:
             thread.start()
 
     def run(self, number: int) -> None:
         at = n = number
+        moves = number < CLIENTS
         node, client = None, None
         while not self.stopping.is_set() and not self.lost_patience:
             key, value, began = b"w-%d-%d" % (number, n), b"%d" % n, time.monotonic()
@@ -44,11 +48,12 @@ class Writers:
                 if problem is None:
                     break
                 client.close()
-                client, at = None, at + 1
-                self.failed(node, problem, time.monotonic() - began)
-                if self.lost_patience:
+                client, at = None, at + moves
+                if moves:
+                    self.failed(node, problem, time.monotonic() - began)
+                if self.lost_patience or (self.stopping.is_set() and not moves):
                     return
-                self.stopping.wait(0.01)
+                self.stopping.wait(0.01 if moves else 0.05)
             self.succeeded(key, value, began)
             n += 1
             if self.rest > 0:

@@ -13,10 +13,10 @@
  */
 #include "rusd.h"
 
-#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <time.h>
 
 #include "applier_int.h"
 #include "ipc/positions.h"
@@ -79,7 +79,7 @@ warm(void *arg)
 		{
 			if (waited == PATIENCE_MS || !has_much_left(shm))
 				return NULL;
-			(void) poll(NULL, 0, 1);
+			(void) nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
 		}
 		before = next - 1;
 	}

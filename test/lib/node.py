@@ -509,6 +509,13 @@ class Client:
         return stub.future(request, timeout=timeout, metadata=self.metadata)
 
     def call(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
+        try:
+            return self.begin(method, request, timeout).result()
+        except self.grpc.RpcError as error:
+            # connect() has no such error for an IP address.  Debian's grpc reads errno too late, and has sent nothing.
+            if not re.search(r"^failed to connect .* ipv[46]:\S+ No such file or directory$", error.details() or ""):
+                raise
+        self.grpc.channel_ready_future(self.channel).result(timeout)
         return self.begin(method, request, timeout).result()
 
     def stream(self, method: str, request: Any, timeout: float = PATIENCE, metadata: Sequence[tuple[str, str]] | None = None) -> Any:

@@ -20,10 +20,10 @@ Found = Dict[str, float]
 PAIRS = 7                       # of runs with and without an audit log
 
 
-def start(args: argparse.Namespace, name: str) -> Node:
+def start(args: argparse.Namespace, name: str, *flags: str) -> Node:
     if name == "rusd":
-        return Node(args.server, ["--log-level=error"])
-    return Node(args.etcd, ["--log-level=error", "--snapshot-count=100000000"])
+        return Node(args.server, ["--log-level=error", *flags])
+    return Node(args.etcd, ["--log-level=error", "--snapshot-count=100000000", *flags])
 
 
 def log_in(server: Node) -> str:

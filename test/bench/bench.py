@@ -26,6 +26,7 @@ import learners
 import limits
 import listing
 import memory
+import neighbours
 import nodes
 import rival
 import single
@@ -37,7 +38,7 @@ import overtls
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
-         "nodes": nodes.heartbeats,
+         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

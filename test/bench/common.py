@@ -52,7 +52,7 @@ def pause(seconds: float) -> None:
 
 
 class Writing:
-    """A client that puts, ten at a time if nothing else is said, until it is told to stop.  mode: "put" or "renew"."""
+    """A client that puts, ten at a time if nothing else is said, until it is told to stop.  mode: "put", "renew", or "list" for one that reads."""
 
     def __init__(self, args: argparse.Namespace, server: Node, mode: str = "put", **options: int | str) -> None:
         self.process = subprocess.Popen(load_command(args, server, mode, {"c": 1, "m": 10, "n": 100000000, **options}), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

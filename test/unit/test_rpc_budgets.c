@@ -95,7 +95,8 @@ heartbeats_in_a_full_prefix(void **state)
 		call_end(client);
 	}
 	assert_int_equal(code, 8);
-	assert_in_range(length, 930, 1000);
+	/* The budget is used up at 960 bytes, and that is more than a heartbeat grows. */
+	assert_int_equal(length, 970);
 	/* They also go on where the budget was set to less than what there is. */
 	set_bytes("a/", 1000);
 	put_now("a/2", 900);

@@ -158,9 +158,33 @@ without_an_answer_the_leader_steps_down(void **state)
 	receive(&world,
 			(RaftMessage){.kind = MESSAGE_VOTE_ANSWER, .from = WITNESS, .term = 4, .reject = true});
 	assert_false(raft_holds_witness(&world.raft));
-	for (int i = 0; i < 2 * ELECTION && world.raft.role == ROLE_LEADER; i++)
+	for (int silent = SILENCE + 1; silent < 2 * ELECTION; silent++)
 		step(&world, TICK);
 	assert_int_equal(world.raft.role, ROLE_FOLLOWER);
+}
+
+/* The leader counts who it hears once in an election timeout.  The other member may go at any time between. */
+static void
+a_vote_that_comes_late_needs_no_election(void **state)
+{
+	(void) state;
+	for (int together = 0; together < ELECTION; together++)
+	{
+		World world = {0};
+
+		lead_pair(&world);
+		for (int i = 0; i < together; i++)
+		{
+			step(&world, TICK);
+			answer(&world, 11);
+		}
+		for (int silent = 0; silent < 2 * ELECTION - 1; silent++)
+			step(&world, TICK);
+		hear_vote(&world);
+		step(&world, TICK);
+		assert_true(raft_holds_witness(&world.raft));
+		assert_int_equal(world.raft.hard_state.term, 4);
+	}
 }
 
 /* The disk of A stands still, but it answers heartbeats. */
@@ -631,6 +655,7 @@ main(void)
 		cmocka_unit_test(a_member_without_a_connection_is_missed_sooner),
 		cmocka_unit_test(who_holds_the_witness_waits_for_its_own_disk),
 		cmocka_unit_test(without_an_answer_the_leader_steps_down),
+		cmocka_unit_test(a_vote_that_comes_late_needs_no_election),
 		cmocka_unit_test(entries_that_wait_too_long_are_a_reason_to_ask),
 		cmocka_unit_test(a_slow_member_is_no_reason_to_ask),
 		cmocka_unit_test(the_witness_hears_little_while_the_members_are_together),

@@ -41,6 +41,8 @@
 #define LOOK_MS 30000
 /* The same if the witness has not answered. */
 #define LOOK_AGAIN_MS 5000
+/* While the store does not have the witness yet, this process looks there so often. */
+#define STORE_LOOK_MS 20
 
 typedef struct Asker
 {
@@ -95,8 +97,14 @@ witness_find(Asker *asker)
 {
 	char text[CONFIG_URL_SIZE];
 
-	if (!find_url(asker, text))
-		return false;
+	/* The store lags behind the configuration, most of all after a start.  raft may need the witness soon. */
+	while (!find_url(asker, text))
+	{
+		if (stop_requested)
+			return false;
+		(void) latch_wait(my_latch, STORE_LOOK_MS, WAIT_EVENT_WITNESS);
+		latch_reset(my_latch);
+	}
 	if (strncmp(text, WITNESS_URL_FILE, strlen(WITNESS_URL_FILE)) != 0)
 		return config_urls(text, &asker->server, 1) == 1;
 	snprintf(asker->directory, sizeof(asker->directory), "%s", text + strlen(WITNESS_URL_FILE));
@@ -465,7 +473,6 @@ peer_witness_main(void)
 	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, asker->to);
 	witness_name(my_shm->recovered->cluster_id, asker->to, asker->talk.name);
 	peer_route_to(&asker->route, &asker->access, asker->to, "witness");
-	/* The store may lag behind the configuration.  Then the postmaster starts this process again. */
 	if (!witness_find(asker))
 		_exit(0);
 	while (!stop_requested)

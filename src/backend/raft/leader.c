@@ -371,17 +371,29 @@ raft_is_settled(const Raft *raft)
 
 /* ==== time ==== */
 
+/* Has a majority answered within so many ticks? */
 static bool
-quorum_is_heard(const Raft *raft)
+quorum_is_heard(const Raft *raft, uint32_t ticks)
 {
 	uint32_t heard = raft_holds_witness(raft) ? 1 : 0;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 		if (raft_is_voter(raft, i) && !raft_is_witness(raft, i) &&
-			(raft->progress[i].id == raft->member_id ||
-			 raft->progress[i].silent_ticks <= raft->options.election_ticks))
+			(raft->progress[i].id == raft->member_id || raft->progress[i].silent_ticks <= ticks))
 			heard++;
 	return heard >= raft_majority(raft);
+}
+
+/*
+ * The witness may be far away.  If the leader stepped down while its vote is on the way, nobody else could
+ * get the vote, and this member would need a whole election.  So it waits for two election timeouts, which
+ * is the longest time that any leader stays without a majority.
+ */
+static bool
+waits_for_witness(const Raft *raft)
+{
+	return raft->witness.asked_term == raft->hard_state.term && !raft_holds_witness(raft) &&
+		   quorum_is_heard(raft, 2 * raft->options.election_ticks - 1);
 }
 
 /*
@@ -414,11 +426,11 @@ raft_leader_tick(Raft *raft, RaftUpdate *update)
 			progress->waited_ticks >= 10 * raft->options.election_ticks)
 			offer_again(raft, progress);
 	}
-	if (++raft->leader_elapsed >= raft->options.election_ticks)
+	if (++raft->leader_elapsed >= raft->options.election_ticks && !waits_for_witness(raft))
 	{
 		raft->leader_elapsed = 0;
 		/* Raft 6.2: a leader that hears no majority for an election timeout steps down. */
-		if (!quorum_is_heard(raft))
+		if (!quorum_is_heard(raft, raft->options.election_ticks))
 		{
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 			return;

@@ -120,13 +120,13 @@ check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER)
 	@test/run-tap $(if $(V),-v) "test/cluster/upgrade.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --earlier build/released/rusd-$(EARLIER)"
 .PHONY: check-upgrade
 
-# Two members and a witness.  Each of them is killed, stopped and ended so many times.  ONLY: tests whose names have this text.
-TURNS ?= 1
+# Two members and a witness.  TURNS: so many rounds of two faults.  ONLY: tests whose names have this text.
+TURNS ?= 5
 ONLY ?=
 check-witness: $(BUILD)/rusd $(BUILD)/rusd_witness build/released/rusd-$(EARLIER)
 	@test/run-tap $(if $(V),-v) -t 86400 "test/cluster/witness.py --server $(BUILD)/rusd --witness $(BUILD)/rusd_witness \
 		--earlier build/released/rusd-$(EARLIER) --rounds $(TURNS) $(if $(ONLY),--only $(ONLY)) $(seed)"
-# 1,000 rounds, ten at a time: three quarters of an hour.
+# 1,000 rounds, ten at a time: twenty minutes.  V=1 shows after how much time writes have gone on.
 check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
 		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")

@@ -1,10 +1,10 @@
 #!/usr/bin/python3
 """Two members and a witness: any one of the three may go while clients write.  Whoever lacks acknowledged writes waits.
 
-    witness.py --server build/gcc/rusd --witness build/gcc/rusd_witness [--rounds 1] [--seed N] [--rest SECONDS]
+    witness.py --server build/gcc/rusd --witness build/gcc/rusd_witness [--rounds 5] [--seed N] [--rest SECONDS]
 
---rest lets clients pause after each write, so that many rounds can run at a time.  --earlier names a program whose level has no witness.  --etcd
-names one of etcd, whose cluster then keeps the votes, too.
+A round is one fault, and a second one on top of it.  --rest lets clients pause after each write, so that many rounds can run at a time.
+--earlier names a program whose level has no witness.  --etcd names one of etcd, whose cluster then keeps the votes, too.
 
 test/cluster/witness.py
 """
@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import functools
+import itertools
 import os
 import random
 import shutil
@@ -19,11 +21,12 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                                                            # noqa: E402
-from cluster import Cluster, Member                                                                                    # noqa: E402
+from cluster import ELECTION_MS, Cluster, Member                                                                       # noqa: E402
 from node import Client, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, send, wait_until  # noqa: E402
 from router import UNKNOWN, Router                                                                                     # noqa: E402
 from writers import Writers                                                                                            # noqa: E402
@@ -35,6 +38,11 @@ AWAY = "the witness does not answer"
 LOST = "the witness has lost its record: remove it, and add it anew"
 LOW_LEVEL = "the cluster does not take this kind of request yet"
 FAR = 0.1                       # seconds to a witness on the other side of the world, and the same back
+GOES = ("is killed", "is stopped", "is ended")
+FAULTS = [(who, how) for who in ("leader", "follower") for how in (*GOES, "loses its disk", "loses the line to the witness", "loses both lines")]
+FAULTS += [("witness", how) for how in GOES] + [("follower", "loses the line to the other member")]
+ROUNDS_OF_A_CLUSTER = 5         # a leader that goes back to the members again and again waits longer each time
+COPY = "this data directory is a copy, and may lack writes: start the other member"
 
 
 class Witness:
@@ -65,16 +73,21 @@ class Witness:
 
 
 @contextlib.contextmanager
-def far_away(witness: Witness) -> Iterator[str]:
-    """Yields a URL at which the witness answers after a while."""
+def far_away(witness: Witness) -> Iterator[tuple[str, Router]]:
+    """Yields a URL at which the witness answers after a while, and the router of the lines to it."""
     port = free_ports(1)[0]
     router = Router({"witness": (port, int(witness.url.rpartition(":")[2]))}, 0)
     try:
-        router.rule(UNKNOWN, "witness", delay=FAR)
-        router.rule("witness", UNKNOWN, delay=FAR)
-        yield "http://127.0.0.1:%d" % port
+        for name in (UNKNOWN, "m0", "m1"):
+            set_line(router, name, "witness", delay=FAR)
+        yield "http://127.0.0.1:%d" % port, router
     finally:
         router.close()
+
+
+def set_line(router: Router, one: str, other: str, **rule: str | float) -> None:
+    router.rule(one, other, **rule)
+    router.rule(other, one, **rule)
 
 
 def errors_of(member: Member) -> list[str]:
@@ -133,51 +146,75 @@ def lacks_writes_of(member: Member, other: Member) -> bool:
     return "waiting for member %s, which may have answered writes that this member lacks" % other.name in errors_of(member)
 
 
+class Site:
+    """Two members and a witness that is far away, and what can happen to them."""
+
+    def __init__(self, cluster: Cluster, witness: Witness, far: Router) -> None:
+        self.cluster, self.witness, self.far = cluster, witness, far
+        self.leader, self.follower = wait_well(cluster)
+        self.pids = {"leader": family_of(self.leader), "follower": family_of(self.follower), "witness": witness.family()}
+        self.disks = {"leader": self.leader.of_kind("walwriter"), "follower": self.follower.of_kind("walwriter")}
+        self.gone: set[str] = set()
+        far.owners({name: member.pid for name, member in cluster.members.items()})
+
+    def harm(self, who: str, how: str) -> None:
+        member = self.leader if who == "leader" else self.follower
+        if how in ("is killed", "is ended"):
+            send(self.pids[who][:1] if how == "is ended" else self.pids[who], signal.SIGTERM if how == "is ended" else signal.SIGKILL)
+            self.gone.add(who)
+        if how in ("is stopped", "loses its disk"):
+            send(self.pids[who] if how == "is stopped" else self.disks[who], signal.SIGSTOP)
+        if how in ("loses the line to the other member", "loses both lines"):
+            set_line(self.cluster.router, "m0", "m1", cut="hold")
+        if how in ("loses the line to the witness", "loses both lines"):
+            set_line(self.far, member.name, "witness", cut="hold")
+
+    def heal(self) -> None:
+        self.cluster.heal()
+        for name in self.cluster.members:
+            set_line(self.far, name, "witness", delay=FAR)
+        for pids in self.pids.values():
+            send(pids, signal.SIGCONT)
+        if "witness" in self.gone:
+            self.witness.kill()
+            self.witness.start()
+        members = {who: member for who, member in (("leader", self.leader), ("follower", self.follower)) if who in self.gone}
+        for who, member in members.items():
+            member.wait()
+            wait_until(lambda w=who: not any(map(alive, self.pids[w])), "all processes of the member end")
+        self.cluster.start(members.values())
+
+
 def any_one_may_go(options: argparse.Namespace) -> None:
-    """On a busy machine each leader of a round may have served alone.  Then another round has to show that a follower takes over."""
-    taken = turn = 0
-    while turn < options.rounds or (taken == 0 and turn < options.rounds + 5):
-        print("# --only any --seed %d" % (options.seed + turn), flush=True)
-        taken += each_goes(options, options.seed + turn)
-        turn += 1
-    check(taken > 0, "the follower never takes over")
+    """Takes the pairs of faults in an order that the seed decides.  The first fault of each round is one that the cluster survives.  On a busy machine each
+    leader may have served alone.  Then further rounds have to show that a follower takes over."""
+    pairs = list(itertools.permutations(FAULTS, 2))
+    random.Random(options.seed).shuffle(pairs)
+    rounds = list(itertools.islice(itertools.cycle(pairs), options.rounds))
+    taken = sum(two_go(options, rounds[at:at + ROUNDS_OF_A_CLUSTER]) for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER))
+    check(taken > 0 or two_go(options, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER) > 0, "the follower never takes over")
 
 
-def each_goes(options: argparse.Namespace, seed: int) -> int:
-    """Leader, follower and witness are killed, stopped and ended, and the line between the members is cut, in some order.  Writes go on each time, and
-    none is lost.  Returns how often the follower has taken over."""
-    faults = [(who, how) for who in ("leader", "follower", "witness") for how in ("killed", "stopped", "ended")] + [("line", "cut")]
-    random.Random(seed).shuffle(faults)
-    taken = 0
-    with Witness(options.witness) as witness, far_away(witness) as url, two(options.server, url, seed=seed) as cluster:
+def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> int:
+    """Writes go on after the first fault.  Whatever the second one does, no write is lost.  Returns how often the follower has taken over."""
+    taken, chooser = 0, random.Random(options.seed)
+    with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
         writers = Writers(cluster.members.values(), options.rest, patience=1, loyal=True)
         try:
-            for who, how in faults:
-                leader, follower = wait_well(cluster)
-                if who == "line":
-                    cluster.router.rule("m0", "m1", cut="hold")
-                    cluster.router.rule("m1", "m0", cut="hold")
-                    writers.wait_progress("the line is cut")
-                    cluster.heal()
-                    continue
-                victim = {"leader": leader, "follower": follower, "witness": witness}[who]
-                pids = victim.family() if who == "witness" else family_of(victim)
-                if how == "ended":
-                    send(pids[:1], signal.SIGTERM)
-                else:
-                    send(pids, signal.SIGKILL if how == "killed" else signal.SIGSTOP)
-                # On a busy machine the follower may have been late, so that the leader was alone when it died.  Then its return is waited for.
-                writers.wait_progress("the %s is %s" % (who, how), unless=lambda w=who, a=leader, b=follower: w == "leader" and lacks_writes_of(b, a))
-                taken += who == "leader" and not lacks_writes_of(follower, leader)
-                if how == "stopped":
-                    send(pids, signal.SIGCONT)
-                elif who == "witness":
-                    victim.kill()
-                    victim.start()
-                else:
-                    victim.wait()
-                    wait_until(lambda p=pids: not any(alive(pid) for pid in p), "all processes of the member end")
-                    cluster.start([victim])
+            for first, second in rounds:
+                site = Site(cluster, witness, far)
+                writers.wait_progress("all is well", 1)
+                writers.gap = 0.0
+                site.harm(*first)
+                # On a busy machine the follower may have been late, so that the leader was alone when it went.  Then its return is waited for.
+                waits = functools.partial(lacks_writes_of, site.follower, site.leader) if first[0] == "leader" else lambda: False
+                writers.wait_progress("the %s %s" % first, unless=waits)
+                taken += first[0] == "leader" and first[1] in ("is killed", "is stopped") and not waits()
+                outcome = "the follower waits for it" if waits() else "writes go on after %.2f s" % writers.gap
+                print("# the %s %s: %s; then the %s %s" % (*first, outcome, *second), flush=True)
+                site.harm(*second)
+                time.sleep(chooser.uniform(0, 3 * ELECTION_MS / 1000))              # how long the faults last
+                site.heal()
             wait_well(cluster)
         finally:
             writers.finish()
@@ -231,6 +268,92 @@ def the_newest_writes_are_lost(options: argparse.Namespace) -> None:
         members = client.call("Cluster/MemberList", client.message("MemberListRequest")).members
         check(len(members) == 1, "the member is not alone: %s" % members)
         client.close()
+
+
+def kill_all(cluster: Cluster, witness: Witness) -> None:
+    """The witness goes first, so that its record names neither member."""
+    witness.kill()
+    for member in cluster.members.values():
+        member.stop(signal.SIGKILL)
+    witness.start()
+
+
+def a_copy_waits(options: argparse.Namespace) -> None:
+    """The members were together, so the witness cannot know that the copy lacks a write."""
+    with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
+        other, copied = wait_well(cluster)
+        kill_all(cluster, witness)
+        shutil.copytree(copied.data, copied.data + ".copy")
+        cluster.start()
+        wait_well(cluster)
+        cluster.all_write(b"after the copy", SOON)
+        kill_all(cluster, witness)
+        shutil.rmtree(copied.data)
+        os.rename(copied.data + ".copy", copied.data)
+        os.remove(copied.logfile)
+        copied.launch()
+        copied.tells(COPY, "the log does not say why it waits")
+        client = Client(copied.endpoint)
+        copied.tells("there is no leader yet", "a copy has got the vote")
+        cluster.start([other])
+        copied.wait_ready()
+        check(client.range(b"after the copy").count == 1, "a write is lost")
+        client.close()
+        # Now it is the original.  So is a directory that was moved, if the operator says so.
+        wait_well(cluster)
+        kill_all(cluster, witness)
+        cluster.start([copied])
+        copied.stop()
+        shutil.copytree(copied.data, copied.data + ".copy")
+        shutil.rmtree(copied.data)
+        os.rename(copied.data + ".copy", copied.data)
+        os.remove(copied.logfile)
+        copied.launch()
+        copied.tells(COPY, "a directory that was moved is no copy")
+        os.remove(os.path.join(copied.stored, "original"))
+        copied.wait_ready()
+
+
+def two_clusters_with_one_name(options: argparse.Namespace) -> None:
+    """A cluster that is founded anew with the same flags has the same id.  Its votes are not those of the old one."""
+    with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
+        leader, follower = wait_well(cluster)
+        name = leader.told_status().header.cluster_id
+        follower.stop()
+        wait_until(lambda: ALONE in errors_of(leader), "the leader serves alone", SOON)
+        leader.stop()
+        for member in cluster.members.values():
+            os.rename(member.data, member.data + ".old")
+        cluster.start()
+        give_witness(cluster, witness.url)
+        check(leader.told_status().header.cluster_id == name, "the new cluster has another id")
+        takes_over(cluster)
+        for member in cluster.members.values():
+            member.stop()
+            shutil.rmtree(member.data)
+            os.rename(member.data + ".old", member.data)
+        os.remove(follower.logfile)
+        follower.launch()
+        follower.tells("waiting for a member, which may have answered writes that this one lacks", "the old cluster has lost its vote")
+        cluster.start([leader])
+
+
+def three_become_two(options: argparse.Namespace) -> None:
+    with Witness(options.witness) as witness, Cluster(options.server, 3) as cluster:
+        cluster.start()
+        writers = Writers(cluster.members.values(), rest=0.01)
+        try:
+            give_witness(cluster, witness.url)
+            third = cluster.members["m2"]
+            writers.forget(third)
+            client = Client(cluster.members["m0"].endpoint)
+            change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=third.told_status().header.member_id))
+            client.close()
+            cluster.members.pop("m2").remove()
+            takes_over(cluster)
+        finally:
+            writers.finish()
+        writers.all_is_there(cluster.members.values())
 
 
 def changes_of_members(options: argparse.Namespace) -> None:
@@ -358,7 +481,7 @@ def main() -> None:
     parser.add_argument("--witness", required=True)
     parser.add_argument("--earlier", default="")
     parser.add_argument("--etcd", default=shutil.which("etcd") or "")
-    parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
     parser.add_argument("--rest", type=float, default=0.0)
     parser.add_argument("--only", default="")
@@ -368,6 +491,9 @@ def main() -> None:
         ("any one of the three may go", any_one_may_go),
         ("who lacks acknowledged writes waits", who_lacks_writes_waits),
         ("the disk with the newest writes is lost", the_newest_writes_are_lost),
+        ("an old copy of a data directory waits", a_copy_waits),
+        ("two clusters with one name have a vote each", two_clusters_with_one_name),
+        ("three members become two and a witness", three_become_two),
         ("the witness is added, lost, removed, and added anew", changes_of_members),
         ("a third member joins, and the witness leaves", a_third_member_joins),
         ("a directory keeps the votes", in_a_directory),

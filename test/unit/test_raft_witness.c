@@ -489,6 +489,24 @@ the_members_are_asked_first(void **state)
 	}
 	step(&world, TICK);
 	assert_non_null(said(&world, MESSAGE_VOTE, WITNESS));
+	/* The witness has a whole timeout for its answer. */
+	assert_int_equal(world.raft.elapsed, 0);
+}
+
+static void
+who_takes_over_from_an_ill_leader_asks_at_once(void **state)
+{
+	(void) state;
+	for (int is_ill = 0; is_ill <= 1; is_ill++)
+	{
+		World world = {0};
+
+		start_pair(&world);
+		receive(&world,
+				(RaftMessage){.kind = MESSAGE_TIMEOUT_NOW, .from = A, .term = 3, .is_ill = is_ill});
+		assert_non_null(said(&world, MESSAGE_VOTE, A));
+		assert_int_equal(said(&world, MESSAGE_VOTE, WITNESS) != NULL, is_ill);
+	}
 }
 
 /* The other one has raised the term, and may be unable to win. */
@@ -666,6 +684,7 @@ main(void)
 		cmocka_unit_test(a_follower_takes_over_with_the_witness),
 		cmocka_unit_test(nobody_stands_against_a_member_that_is_well),
 		cmocka_unit_test(the_members_are_asked_first),
+		cmocka_unit_test(who_takes_over_from_an_ill_leader_asks_at_once),
 		cmocka_unit_test(a_leader_that_meets_a_higher_term_stands_at_once),
 		cmocka_unit_test(a_configuration_has_one_witness_beside_two_members),
 		cmocka_unit_test(a_change_needs_voters_that_can_be_reached),

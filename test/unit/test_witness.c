@@ -196,6 +196,7 @@ of_two_who_replace_a_record_one_wins(void **state)
 		assert_int_equal(witness_store_replace(directory, name, number, "late"), RUSD_AGAIN);
 		/* An old listing does no harm. */
 		assert_int_equal(witness_store_replace(directory, name, number / 2, "old"), RUSD_AGAIN);
+		assert_int_equal(witness_store_replace(directory, name, number + 2, "lost"), RUSD_AGAIN);
 		assert_int_equal(witness_store_read(directory, name, &stored), RUSD_OK);
 		assert_int_equal(stored.number, number + 1);
 		assert_string_equal(stored.text, "next");

@@ -6,6 +6,7 @@
  *	  accept.c	a link that another member has made: passes messages to raft; and connections that this
  *				member lends
  *	  borrow.c	uses connections that another member lends
+ *	  original.c	finds out whether the data directory is a copy
  *	  witness.c	asks the witness what raft wants to know
  *	  serve.c	sends the state of this member to another one
  *	  fetch.c	fetches the state of another member
@@ -156,6 +157,13 @@ StaticAssert(sizeof(PeerLoan) == 32, "the layout of the wire");
 
 /* The main function for LINK_LENT. */
 does_not_return extern void peer_lend_main(void);
+
+/* ---- original.c ---- */
+
+/* Is the data directory a copy of the one that original_is_this() has seen last?  False if nobody knows. */
+extern bool original_is_another(void);
+/* If this fails, a later copy is not noticed. */
+extern void original_is_this(void);
 
 /* ---- witness.c ---- */
 /* The main function for LINK_WITNESS. */

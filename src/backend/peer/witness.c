@@ -24,10 +24,12 @@
 #include "activity/metrics.h"
 #include "format/entry.h"
 #include "ipc/area.h"
+#include "ipc/control.h"
 #include "ipc/latch.h"
 #include "ipc/link.h"
 #include "ipc/marks.h"
 #include "ipc/positions.h"
+#include "pagecache/checkpoint.h"
 #include "peer_int.h"
 #include "port/largestatic.h"
 #include "store/store.h"
@@ -53,6 +55,7 @@ typedef struct Asker
 	PeerRoute route;
 	PeerWire wire;
 	WitnessTalk talk;
+	bool is_copy; /* the data directory may lack writes that this member has acknowledged */
 	bool has_question;
 	RaftMessage question; /* the newest one of raft */
 	uint64_t look_ns;     /* when this process reads the record by itself */
@@ -302,14 +305,14 @@ note_asking(void)
 
 /* ---- questions ------------------------------------------------------------------------------- */
 
-/* The member whose log this one would have to show, if the answer is no because of that. */
+/* Returns the member whose log this one would have to show, by the record as it was last read, or 0. */
 static uint64_t
-refused_for(const Asker *asker, const RaftMessage *answer)
+awaited_member(const Asker *asker)
 {
 	const char *text = asker->talk.known.text;
 	WitnessRecord record;
 
-	if (!answer->reject || witness_text_read(text, strlen(text), &record) != RUSD_OK ||
+	if (witness_text_read(text, strlen(text), &record) != RUSD_OK ||
 		record.member == asker->question.from || record.term < asker->question.log_term)
 		return 0;
 	return record.member;
@@ -353,6 +356,9 @@ answer_question(Asker *asker)
 	Status status;
 
 	asker->has_question = false;
+	/* This member may have caught up since the last refusal. */
+	if (asker->talk.known.number != 0 && awaited_member(asker) == 0)
+		note_names(asker, 0);
 	note_asking();
 	status = discuss(asker, &answer);
 	/* The witness may have closed the old connection, or may have been started again. */
@@ -363,7 +369,7 @@ answer_question(Asker *asker)
 	{
 		if (answer.kind == MESSAGE_VOTE_ANSWER && !answer.reject)
 			count(my_area, COUNTER_WITNESS_VOTES, 1);
-		note_names(asker, refused_for(asker, &answer));
+		note_names(asker, answer.reject ? awaited_member(asker) : 0);
 		tell_raft(&answer);
 	}
 	if (status != RUSD_IO)
@@ -437,6 +443,27 @@ may_ask(const Asker *asker)
 	return atomic_load_explicit(flushed, memory_order_seq_cst) >= asker->question.depends_on;
 }
 
+/*
+ * A member that is ready has applied an entry of this start, so it lacks nothing.  An operator who knows
+ * that the copy is the newest one deletes the file.
+ */
+static void
+judge_directory(Asker *asker)
+{
+	ControlState control;
+	bool was_copy = asker->is_copy;
+
+	shm_control_read(my_shm, &control);
+	asker->is_copy = !control.ready && original_is_another();
+	if (!asker->is_copy)
+		original_is_this();
+	else if (!was_copy)
+		log_warn(
+			"this data directory is a copy, and may lack writes: start the other member, or, if "
+			"this member has not run since the copy was made, delete the file",
+			LOG_TEXT("file", ORIGINAL_FILE));
+}
+
 /* ---- the process ----------------------------------------------------------------------------- */
 
 /* Sleeps until there is something to do, and notices if the witness closes the connection. */
@@ -475,11 +502,15 @@ peer_witness_main(void)
 	peer_route_to(&asker->route, &asker->access, asker->to, "witness");
 	if (!witness_find(asker))
 		_exit(0);
+	judge_directory(asker);
 	while (!stop_requested)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
 
 		witness_take_questions(asker);
+		if (asker->is_copy)
+			judge_directory(asker);
+		asker->has_question = asker->has_question && !asker->is_copy;
 		if (asker->has_question && may_ask(asker))
 			answer_question(asker);
 		else if (now >= asker->look_ns)

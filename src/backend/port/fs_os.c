@@ -55,6 +55,22 @@ fs_is_overwritten_in_place(int file)
 		   (ioctl(file, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) != 0);
 }
 
+/* A copy may get the inode of a file that was just deleted.  Not every file system knows the time of birth. */
+bool
+fs_identity(int file, char text[FS_IDENTITY_BYTES])
+{
+	struct statx status;
+
+	if (statx(file, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &status) != 0)
+		return false;
+	if ((status.stx_mask & STATX_BTIME) == 0)
+		status.stx_btime = (struct statx_timestamp){.tv_sec = 0};
+	snprintf(text, FS_IDENTITY_BYTES, "inode=%" PRIu64 " born=%" PRId64 ".%09u\n",
+			 (uint64_t) status.stx_ino, (int64_t) status.stx_btime.tv_sec,
+			 status.stx_btime.tv_nsec);
+	return true;
+}
+
 /* Makes btrfs overwrite blocks in place.  That can fail, for example on zoned disks. */
 static void
 overwrite_in_place(int file)

@@ -181,6 +181,9 @@ raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update)
 	raft->witness.asked_ticks = 0;
 	if (kind == MESSAGE_PRE_VOTE)
 		return;
+	/* A candidate that has waited for the members gives the witness a whole timeout, too. */
+	if (raft->role == ROLE_CANDIDATE && raft->witness.asked_term != raft->hard_state.term)
+		raft->elapsed = 0;
 	raft->witness.asked_term = raft->hard_state.term;
 	if (raft->role == ROLE_LEADER && FAULT(witness_counted_when_asked))
 		raft->witness.is_held = true;
@@ -227,6 +230,15 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	if (pre_vote && witness_bit(raft) != 0)
 		raft_ask_witness(raft, MESSAGE_PRE_VOTE, update);
 	count_votes(raft, update);
+}
+
+/* If the disk of the leader stands still, its vote will not come.  Then only the witness can give a majority of two. */
+void
+raft_take_over(Raft *raft, const RaftMessage *timeout_now, RaftUpdate *update)
+{
+	raft_campaign(raft, false, true, update);
+	if (timeout_now->is_ill && witness_bit(raft) != 0 && raft->voters_count == 3)
+		raft_ask_witness(raft, MESSAGE_VOTE, update);
 }
 
 static uint32_t

@@ -253,7 +253,7 @@ step_receive(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 			break;
 		case MESSAGE_TIMEOUT_NOW:
 			if (raft->role != ROLE_LEADER && may_campaign(raft))
-				raft_campaign(raft, false, true, update);
+				raft_take_over(raft, message, update);
 			break;
 		case MESSAGE_SNAPSHOT:
 			raft_receive_snapshot(raft, message, update);

@@ -131,6 +131,8 @@ extern void raft_election_tick(Raft *raft, RaftUpdate *update);
 extern void raft_new_timeout(Raft *raft);
 extern void raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *update);
 extern void raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update);
+/* The leader has told this member to stand for election. */
+extern void raft_take_over(Raft *raft, const RaftMessage *timeout_now, RaftUpdate *update);
 /* A candidate becomes a follower, because the votes for it do not count any more. */
 extern void raft_give_up_election(Raft *raft, RaftUpdate *update);
 extern void raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update);

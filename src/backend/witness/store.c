@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "port/fs.h"
@@ -96,7 +97,8 @@ witness_store_read(int directory, const char *name, WitnessStored *stored)
 Status
 witness_store_replace(int directory, const char *name, uint64_t number, const char *text)
 {
-	char next[NUMBER_MAX];
+	char old[NUMBER_MAX], next[NUMBER_MAX];
+	struct stat link;
 	Status status = RUSD_OK;
 	int folder;
 
@@ -108,8 +110,12 @@ witness_store_replace(int directory, const char *name, uint64_t number, const ch
 	folder = open_folder(directory, name);
 	if (folder < 0)
 		return RUSD_IO;
+	record_write_number(number, old);
 	record_write_number(number + 1, next);
-	if (symlinkat(text, folder, next) != 0)
+	/* If somebody has deleted the links, what a member remembers must not make a new record. */
+	if (number != 0 && fstatat(folder, old, &link, AT_SYMLINK_NOFOLLOW) != 0)
+		status = errno == ENOENT ? RUSD_AGAIN : RUSD_IO;
+	else if (symlinkat(text, folder, next) != 0)
 		status = errno == EEXIST ? RUSD_AGAIN : RUSD_IO;
 	else if (fs_sync_directory(folder) != 0)
 		status = RUSD_IO;

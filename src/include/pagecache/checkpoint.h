@@ -24,6 +24,7 @@
 #include "port/fs.h"
 
 #define CONTROL_FILE "control"
+#define ORIGINAL_FILE "original" /* names the control file: peer/original.c */
 #define CONTROL_MAGIC 0x4c525443 /* "CTRL" */
 #define CONTROL_VERSION 2
 #define CONTROL_COPY_BYTES 4096 /* the file has two copies, at 0 and at 4096 */

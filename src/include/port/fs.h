@@ -90,6 +90,12 @@ extern int fs_sync_directory(int directory);
  */
 extern bool fs_each(int at, const char *path,
 					bool (*visit)(void *arg, int folder, const char *name), void *arg);
+/*
+ * Makes a line of text that is the same as long as the file exists, and is another one for a copy of it.
+ * Returns false with errno.
+ */
+#define FS_IDENTITY_BYTES 80
+extern bool fs_identity(int file, char text[FS_IDENTITY_BYTES]);
 /* Returns false only for files on btrfs that are copied on write. */
 extern bool fs_is_overwritten_in_place(int file);
 

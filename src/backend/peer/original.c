@@ -1,0 +1,60 @@
+/*
+ * original.c
+ *	  Finds out whether the data directory is a copy, which may be older than the directory that this member
+ *	  has used last.
+ *
+ * While the members are together, the witness learns nothing of their writes.  So it would vote for an old
+ * copy, and the writes since then would be lost.  But a copy of a file is another file to the kernel, and
+ * the control file is only ever overwritten in place.  So ORIGINAL_FILE names the control file as the kernel
+ * knows it.  In a copy the name is wrong.  A snapshot of a whole disk is not noticed.
+ *
+ * Only the link to the witness uses this.
+ *
+ * src/backend/peer/original.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+
+#include "pagecache/checkpoint.h"
+#include "peer_int.h"
+#include "port/fs.h"
+
+static bool
+name_control_file(char name[FS_IDENTITY_BYTES])
+{
+	int file = my_fs->open(my_fs, CONTROL_FILE, O_RDONLY);
+	bool has_name = file >= 0 && fs_identity(file, name);
+
+	if (file >= 0)
+		my_fs->close(my_fs, file);
+	return has_name;
+}
+
+bool
+original_is_another(void)
+{
+	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES] = "";
+	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
+
+	if (file < 0)
+		return false;
+	(void) my_fs->pread(my_fs, file, noted, sizeof(noted) - 1, 0);
+	my_fs->close(my_fs, file);
+	/* After a crash, or on a full disk, the file may be empty. */
+	return *noted != '\0' && name_control_file(name) && strcmp(name, noted) != 0;
+}
+
+void
+original_is_this(void)
+{
+	char name[FS_IDENTITY_BYTES];
+	int file;
+
+	if (!name_control_file(name) ||
+		(file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDWR | O_CREAT | O_TRUNC)) < 0)
+		return;
+	/* It is not synced, because each start writes it again. */
+	(void) my_fs->pwrite(my_fs, file, name, strlen(name), 0);
+	my_fs->close(my_fs, file);
+}

@@ -14,15 +14,16 @@ import itertools
 import os
 import re
 import resource
+import socket
 import sys
 from collections.abc import Iterable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from frames import Frames                                               # noqa: E402
+from frames import PREFACE, Frames                                      # noqa: E402
 from group import Group, Grouped                                        # noqa: E402
 from node import Client, Node, Tap, check, promised_to, wait_until      # noqa: E402
 
-MANY = 1100
+MANY, HOSTILE = 1100, 5000
 PROMISED_MOST = 1200 << 10
 LARGE = 1 << 20
 SMALL_MACHINE = 512 << 20
@@ -103,6 +104,17 @@ def shares(server: str) -> None:
         check(all(ask(one) == 200 for one in served), "a connection has ended")
 
 
+def hostile(server: str) -> None:
+    """One client opens thousands of connections, far more than there are places, and keeps them."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+    with Node(server, ["--max-connections=500"]) as node, contextlib.ExitStack() as stack:
+        for number in range(HOSTILE):
+            stack.enter_context(socket.create_connection(("127.0.0.1", node.client), source_address=("127.0.0.2", 0))).send(PREFACE)
+            if number % 250 == 249:
+                other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=30, source_address=("127.0.1.%d" % (1 + number // 250), 0))
+                check(ask(stack.enter_context(contextlib.closing(other))) == 200, "another client is kept out")
+
+
 def near(server: str) -> None:
     """Clients at many addresses have used up all connections.  One on the machine itself gets in, but cannot take all places there."""
     with Node(server, ["--max-connections=8"]) as node, contextlib.ExitStack() as stack:
@@ -151,10 +163,18 @@ def streams(server: str) -> None:
 def too_many_streams(server: str) -> None:
     """Streams for which there is no memory are refused, and say why.  Those that run go on."""
     with Node(server, ["--backend-memory=16MiB"]) as node, contextlib.closing(Client(node.endpoint)) as client, Frames(node.client) as frames:
+        lock = client.vectors.TYPES["v3lockpb.LockRequest"](name=b"lock")
+        held = client.call("Lock/Lock", lock).key
+        waiting = frames.open("v3lockpb.Lock/Lock", lock, more=False)
+        lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=600)).ID
+        keeping = frames.open("Lease/LeaseKeepAlive", client.message("LeaseKeepAliveRequest", ID=lease))
         watches = watch(frames, client, range(STREAMS // 2))
         check(0 < len(watches) < STREAMS // 2, "%d are not refused" % len(watches))
         check(not any(end.startswith("reset") for end in frames.ends.values()), "a stream ends without a reason")
         hear(frames, client, watches)
+        client.call("Lock/Unlock", client.vectors.TYPES["v3lockpb.UnlockRequest"](key=held))
+        frames.read(lambda: waiting in frames.ends, "the lock goes to who has waited for it")
+        check(waiting in frames.messages and keeping not in frames.ends, "lock or keepalives have ended: %s" % [frames.ends.get(s) for s in (waiting, keeping)])
 
 
 def main() -> None:
@@ -165,6 +185,7 @@ def main() -> None:
     tap.run("more than a thousand clients", many, server)
     tap.run("with little memory", little_memory, server)
     tap.run("shares by address", shares, server)
+    tap.run("a hostile client with %d connections" % HOSTILE, hostile, server)
     tap.run("a place for operators", near, server)
     tap.run("a stream for each of %d watches" % STREAMS, streams, server)
     tap.run("more streams than there is memory for", too_many_streams, server)

@@ -19,6 +19,7 @@ from node import PATIENCE, check
 
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 ACK, END_STREAM, END_HEADERS = 1, 1, 4
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 WINDOW = (1 << 31) - 1
 
 
@@ -43,7 +44,7 @@ class Frames:
         self.messages: Dict[int, List[bytes]] = collections.defaultdict(list)
         self.ends: Dict[int, str] = {}
         self.gone = ""
-        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, WINDOW)) +
+        self.socket.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, WINDOW)) +
                             frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW - 65535)))
 
     def __enter__(self) -> Frames:
@@ -55,8 +56,8 @@ class Frames:
     def open(self, method: str, message: Any, more: bool = True) -> int:
         """Opens a stream of requests, sends the first one, and returns the stream's number.  more: it is not the only one."""
         stream, self.next = self.next, self.next + 2
-        body = message.SerializeToString()
-        fields = ((b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/etcdserverpb." + method.encode()), (b":authority", b"test"),
+        body, path = message.SerializeToString(), "/%s%s" % ("" if "." in method else "etcdserverpb.", method)
+        fields = ((b":method", b"POST"), (b":scheme", b"http"), (b":path", path.encode()), (b":authority", b"test"),
                   (b"content-type", b"application/grpc"), (b"te", b"trailers"))
         self.socket.sendall(frame(HEADERS, END_HEADERS, stream, b"".join(field(*one) for one in fields)) +
                             frame(DATA, 0 if more else END_STREAM, stream, struct.pack(">BI", 0, len(body)) + body))

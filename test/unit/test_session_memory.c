@@ -68,8 +68,8 @@ what_is_taken_is_shown(void **state)
 	assert_true(atomic_load(&claims[PROC_ESSENTIAL_COUNT].memory_taken) >= 3 * MIB + 1000);
 	give(&one, 3 * MIB);
 	give(&one, 1000);
-	/* The process keeps one chunk for its next request. */
-	assert_true(atomic_load(&claims[PROC_ESSENTIAL_COUNT].memory_taken) <= MEMORY_CHUNK);
+	/* An idle connection has no claim, whatever it has needed before. */
+	assert_int_equal(atomic_load(&claims[PROC_ESSENTIAL_COUNT].memory_taken), 0);
 	give(&one, MEMORY_FREE);
 	assert_int_equal(one.used, 0);
 }

@@ -186,7 +186,7 @@ grpc_message(RpcCall *call, bool half_closed)
 RpcCall *
 grpc_call(Rpc *rpc, NetCall *net)
 {
-	RpcCall *call = call_create(rpc);
+	RpcCall *call = budget_admits(rpc->budget) ? call_create(rpc) : NULL;
 
 	net->user = call;
 	if (unlikely(call == NULL))

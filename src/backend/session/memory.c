@@ -90,14 +90,23 @@ memory_give(MemoryBudget *budget, size_t bytes)
 
 	Check(bytes <= memory->used);
 	memory->used -= bytes;
-	/* Keeps up to one chunk more than needed, so that not every request must claim memory. */
-	needed = AlignUp(memory->used, MEMORY_CHUNK);
+	/* Keeps no chunk for the next request: thousands of idle connections would have all there is. */
+	needed = AlignUp(memory->used - Min(memory->used, MEMORY_FREE), MEMORY_CHUNK);
 	if (unlikely(memory->claimed > needed))
 	{
 		memory->claimed = needed;
 		atomic_store_explicit(&memory->shm->claims[memory->slot].memory_taken, needed,
 							  memory_order_relaxed);
 	}
+}
+
+/* A call that waits for a lock, and a stream of keepalives, need memory again and again. */
+static bool
+memory_is_tight(const MemoryBudget *budget)
+{
+	const SessionMemory *memory = (const SessionMemory *) budget;
+
+	return memory->used > MEMORY_FREE + memory->own_limit - memory->own_limit / 16;
 }
 
 static SessionMemory *
@@ -126,7 +135,10 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 					uint64_t largest_request)
 {
 	*memory = (SessionMemory){
-		.budget = {.take = memory_take, .give = memory_give, .reserve = &memory->reserve},
+		.budget = {.take = memory_take,
+				   .give = memory_give,
+				   .reserve = &memory->reserve,
+				   .is_tight = memory_is_tight},
 		.reserve = {.take = memory_take_reserve, .give = memory_give_reserve},
 		.shm = shm,
 		.slot = slot,

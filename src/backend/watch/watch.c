@@ -157,7 +157,8 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 	}
 	answer.id = wish.id;
 	given = add_answer(stream, &answer);
-	status = watch_create(stream, &wish, given);
+	status = budget_admits(stream->call->rpc->budget) ? watch_create(stream, &wish, given)
+													  : RUSD_MEMORY_EXCEEDED;
 	/* There is no room for this one.  The other watches of the stream go on. */
 	if (status != RUSD_OK)
 		*given = (WatchAnswer){.id = -1,

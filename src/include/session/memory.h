@@ -9,11 +9,12 @@
  * claims are checked.
  *
  * Each backend may use its first MEMORY_FREE bytes without a claim.  They are enough for small
- * requests, and belong to the fixed memory of the process (postmaster/sizing.c).  So most
- * connections never add up the totals.
+ * requests and a dozen watches, and belong to the fixed memory of the process (postmaster/sizing.c).
+ * So most connections never add up the totals.
  *
  * What keeps a connection alive, such as the frames of HTTP/2, may exceed each limit by an eighth.
- * So a connection whose requests have used up the memory goes on.
+ * So a connection whose requests have used up the memory goes on.  New calls and watches leave the last
+ * sixteenth of a backend's limit to those that run.
  *
  * One backend may take at most a quarter of --backend-memory, but always enough for one request.
  * So a client cannot starve the others with requests that it never completes.  A broken or hostile
@@ -30,7 +31,7 @@
 #define MEMORY_CHUNK (128 * 1024)
 /* The reserve beyond a limit of this many bytes. */
 #define MEMORY_RESERVE(limit) ((limit) / 8)
-#define MEMORY_FREE MEMORY_CHUNK /* bytes of each backend that do not count towards any limit */
+#define MEMORY_FREE (192 * 1024) /* bytes of each backend that do not count towards any limit */
 /*
  * Memory for connections to --listen-metrics-urls, in addition to --backend-memory.  So monitors
  * are served even if clients have used up --backend-memory.  One answer with all metrics takes

@@ -28,7 +28,16 @@ struct MemoryBudget
 	 * end without.  NULL: there is no such reserve.
 	 */
 	MemoryBudget *reserve;
+	/* Is so little left that it is needed for what has begun already?  NULL: never. */
+	bool (*is_tight)(const MemoryBudget *budget);
 };
+
+/* Whoever is about to begin something new for a client asks this first. */
+static inline bool
+budget_admits(const MemoryBudget *budget)
+{
+	return budget->is_tight == NULL || !budget->is_tight(budget);
+}
 
 typedef struct ArenaChunk ArenaChunk;
 typedef struct Arena

@@ -3,7 +3,8 @@
     with ControlPlane(endpoints, directory) as plane:
         plane.post("/api/v1/namespaces", {...})
 
-Both programs are built once, by go, into build/ (twenty minutes on two cores).  Pods are made and nobody runs them.
+Both programs are built once, by go, into build/ (twenty minutes on two cores), unless the variable KUBERNETES names a directory that has them.
+Pods are made and nobody runs them.
 
 test/clients/controlplane.py
 """
@@ -23,7 +24,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from node import TOP, Failure, free_ports, wait_until                   # noqa: E402
 
 VERSION = "1.37.3"
-PLACE = os.path.join(TOP, "build", "kubernetes-" + VERSION)
+PLACE = os.environ.get("KUBERNETES") or os.path.join(TOP, "build", "kubernetes-" + VERSION)
 PROGRAMS = ["kube-apiserver", "kube-controller-manager"]
 TOKEN = "of-the-test"
 SHOP = "/api/v1/namespaces/shop"

@@ -21,7 +21,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -213,7 +212,7 @@ def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tupl
                 outcome = "the follower waits for it" if waits() else "writes go on after %.2f s" % writers.gap
                 print("# the %s %s: %s; then the %s %s" % (*first, outcome, *second), flush=True)
                 site.harm(*second)
-                time.sleep(chooser.uniform(0, 3 * ELECTION_MS / 1000))              # how long the faults last
+                writers.stopping.wait(chooser.uniform(0, 3 * ELECTION_MS / 1000))   # how long the faults last
                 site.heal()
             wait_well(cluster)
         finally:

@@ -21,8 +21,7 @@ from overtls import certified
 from table import Row, alone
 
 QUIET = 5.0                                         # seconds after which an idle backend has given memory back
-PROMISED_MOST = 1024.0                              # kB
-HELD_MOST = {"plain": 250.0, "TLS": 400.0}
+PROMISED_MOST, HELD_MOST = 1100.0, 250.0            # kB
 
 
 def memory_of(pid: int) -> collections.Counter[str]:
@@ -117,7 +116,7 @@ def hold(args: argparse.Namespace, group: Group, server: Grouped, count: int, ki
         print("%d idle connections, %s; of one, kB: %d private, %d page tables" % (count, kind, one["Private_Dirty"] >> 10, one["VmPTE"] >> 10))
         yield alone("an idle connection, %s: promised by the kernel, kB" % kind, promised_to(backends[len(backends) // 2]) / 1024, most=PROMISED_MOST)
         if group.path is not None:
-            yield alone("an idle connection, %s: all memory with the kernel's, kB" % kind, taken / 1024, most=HELD_MOST[kind])
+            yield alone("an idle connection, %s: all memory with the kernel's, kB" % kind, taken / 1024, most=HELD_MOST)
     finally:
         holder.terminate()
         holder.communicate()

@@ -39,7 +39,10 @@ pages_shm_create(uint64_t frames)
 
 	assert_int_equal(shm_create(&layout, false, &shm), RUSD_OK);
 	for (uint32_t slot = 0; slot < layout.slot_count; slot++)
+	{
 		atomic_store(&shm->heads[slot].state, SLOT_LIVE);
+		atomic_fetch_or(&shm->live_slots[slot / 64], UINT64_C(1) << slot % 64);
+	}
 	return shm;
 }
 

@@ -51,6 +51,11 @@ pinset_read(PinSet *set, const Shm *shm)
 		const BackendArea *area = shm->areas[slot];
 		uint64_t results;
 
+		if (slot % 64 == 0 && slot_word_is_free(shm, slot / 64))
+		{
+			slot += 63;
+			continue;
+		}
 		/* The pins of a dead process count until its slot is cleared. */
 		if (atomic_load_explicit(&shm->heads[slot].state, memory_order_relaxed) == SLOT_FREE)
 			continue;

@@ -295,3 +295,24 @@ constants_share(void)
 	close(file);
 	return shared;
 }
+
+/* ==== code ==== */
+
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25 /* since Linux 6.1 */
+#endif
+
+/*
+ * A new process inherits no page tables for code.  It maps 800 pages again, in 50 faults, and unmaps them
+ * when it ends.  With huge pages these are three entries, and need no tables of their own.  Many kernels and
+ * file systems cannot do that for a file, and refuse.
+ */
+void
+code_use_huge_pages(void)
+{
+	/* The linker makes these two. */
+	extern char __executable_start[], etext[];
+	size_t bytes = AlignUp((size_t) (etext - __executable_start), (size_t) 2 * 1024 * 1024);
+
+	(void) madvise(__executable_start, bytes, MADV_COLLAPSE);
+}

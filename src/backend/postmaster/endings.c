@@ -281,5 +281,4 @@ endings_reap(void)
 		else
 			logging_ended(pid);
 	}
-	node_free_dead_slots();
 }

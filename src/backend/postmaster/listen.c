@@ -361,6 +361,7 @@ listen_peer_name(const struct sockaddr_storage *address, char *buffer, size_t si
  */
 
 #define HELD_MAX 2048
+#define ORIGIN_OF_NOBODY UINT64_MAX /* a multicast address */
 #define TELL_AGAIN_NS (60 * NS_PER_S)
 
 typedef struct Held
@@ -672,7 +673,8 @@ accepting_serve_held(void)
 	uint64_t crowded = 0; /* an address that has to wait */
 	uint32_t i = 0;
 
-	while (i < held_count)
+	/* If there is no room for an address without handshakes, there is none for anybody. */
+	while (i < held_count && handshakes_have_room(ORIGIN_OF_NOBODY))
 	{
 		struct sockaddr_storage address;
 		socklen_t length = sizeof(address);

@@ -109,6 +109,7 @@ static volatile sig_atomic_t got_stop; /* the signal's number */
 static volatile sig_atomic_t got_quit;
 static volatile sig_atomic_t got_reload;
 static volatile sig_atomic_t got_inject;
+static volatile sig_atomic_t got_child;
 static bool had_terminal; /* at the start */
 static bool outlives_terminal;
 
@@ -155,9 +156,11 @@ on_signal(int signal, siginfo_t *info, void *context)
 		got_reload = 1;
 	else if (signal == SIGUSR2)
 		got_inject = 1;
+	else if (signal == SIGCHLD)
+		got_child = 1;
 }
 
-/* The signals that we handle are blocked except in ppoll(), so handlers run at one place only. */
+/* The signals that we handle are blocked except in and after ppoll(), so handlers run at one place only. */
 static void
 signals_install(sigset_t *while_waiting)
 {
@@ -182,6 +185,16 @@ signals_install(sigset_t *while_waiting)
 	sigprocmask(SIG_BLOCK, &blocked, while_waiting);
 	for (size_t i = 0; i < lengthof(handled); i++)
 		sigdelset(while_waiting, handled[i]);
+}
+
+/* If a socket is ready, ppoll() runs no handler.  While clients keep coming, no signal would be seen. */
+static void
+signals_let_in(const sigset_t *while_waiting)
+{
+	sigset_t blocked;
+
+	sigprocmask(SIG_SETMASK, while_waiting, &blocked);
+	sigprocmask(SIG_SETMASK, &blocked, NULL);
 }
 
 /* Handles the signals that have come since the last call. */
@@ -446,6 +459,30 @@ wait_ms(void)
 	return (int) Min((node.state_deadline_ns - now) / NS_PER_MS + 1, HOUSEKEEPING_MS);
 }
 
+static void
+look_now_and_then(void)
+{
+	static uint64_t told_ns; /* when the lines that were left out were last counted in the log */
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+
+	/*
+	 * Read changed certificate files, even if nobody connects.  Members may stay connected for
+	 * longer than a certificate is valid.
+	 */
+	if (tls_in_use() && now >= node.look_again_ns)
+	{
+		node.look_again_ns = now + CERTIFICATES_LOOK_S * NS_PER_S;
+		(void) tls_contexts_look();
+		handshakes_look();
+	}
+	logging_look();
+	if (now - told_ns >= LOG_LOOK_MS * NS_PER_MS)
+	{
+		told_ns = now;
+		log_tell_left_out();
+	}
+}
+
 /* While the node stops, links stay as they are: raft may need them to hand leadership over. */
 static void
 update_links(void)
@@ -499,8 +536,6 @@ wait_for_events(const sigset_t *while_waiting)
 	int timeout_ms = wait_ms();
 	struct timespec timeout = {.tv_sec = timeout_ms / 1000,
 							   .tv_nsec = (long) (timeout_ms % 1000) * 1000000};
-	static uint64_t told_ns; /* when the lines that were left out were last counted in the log */
-	uint64_t now;
 	int ready;
 
 	handshakes_poll(polled);
@@ -512,25 +547,17 @@ wait_for_events(const sigset_t *while_waiting)
 									 .events = POLLIN};
 	ready = ppoll(polled, (nfds_t) (HANDSHAKERS_MAX + count), timeout_ms < 0 ? NULL : &timeout,
 				  while_waiting);
+	if (ready > 0)
+		signals_let_in(while_waiting);
 	signals_take();
-	endings_reap();
-	/*
-	 * Read changed certificate files, even if nobody connects.  Members may stay connected for
-	 * longer than a certificate is valid.
-	 */
-	now = clock_os.monotonic_ns(&clock_os);
-	if (tls_in_use() && now >= node.look_again_ns)
+	/* To find out that no child has ended, the kernel looks at each one. */
+	if (got_child)
 	{
-		node.look_again_ns = now + CERTIFICATES_LOOK_S * NS_PER_S;
-		(void) tls_contexts_look();
-		handshakes_look();
+		got_child = 0;
+		endings_reap();
 	}
-	logging_look();
-	if (now - told_ns >= LOG_LOOK_MS * NS_PER_MS)
-	{
-		told_ns = now;
-		log_tell_left_out();
-	}
+	node_free_dead_slots();
+	look_now_and_then();
 	endings_kill_named();
 	endings_see_removal();
 	orders_pass();

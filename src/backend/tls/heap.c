@@ -56,10 +56,11 @@ typedef struct Heap
 	uint32_t usable; /* the pieces before this one can be written */
 	uint32_t hint;   /* no piece between `begin` and this one is free */
 	uint32_t large;  /* where the search for a large gap begins */
-	HeapWord words[HEAP_PIECES / WORD_PIECES];
 } Heap;
 
+/* Each new process writes the first one, which lies with the other small variables. */
 static Heap heap;
+static HeapWord words[HEAP_PIECES / WORD_PIECES];
 
 void
 tls_heap_open(void)
@@ -91,7 +92,7 @@ heap_find(uint32_t at, uint32_t end, bool taken)
 
 	for (; at < end; at = (at / WORD_PIECES + 1) * WORD_PIECES)
 	{
-		uint64_t found = (heap.words[at / WORD_PIECES].taken ^ flip) & from;
+		uint64_t found = (words[at / WORD_PIECES].taken ^ flip) & from;
 
 		if (found != 0)
 			return Min(end, at / WORD_PIECES * WORD_PIECES + (uint32_t) __builtin_ctzll(found));
@@ -106,13 +107,13 @@ heap_last_piece(uint32_t at)
 	uint64_t from = ~UINT64_C(0) << at % WORD_PIECES;
 	uint32_t word = at / WORD_PIECES;
 
-	while ((heap.words[word].last & from) == 0)
+	while ((words[word].last & from) == 0)
 	{
 		from = ~UINT64_C(0);
 		word++;
-		Check(word < lengthof(heap.words));
+		Check(word < lengthof(words));
 	}
-	return word * WORD_PIECES + (uint32_t) __builtin_ctzll(heap.words[word].last & from);
+	return word * WORD_PIECES + (uint32_t) __builtin_ctzll(words[word].last & from);
 }
 
 static void
@@ -122,7 +123,7 @@ heap_mark(uint32_t at, uint32_t count, bool taken)
 	{
 		uint32_t here = Min(count, WORD_PIECES - at % WORD_PIECES);
 		uint64_t bits = ~UINT64_C(0) >> (WORD_PIECES - here) << at % WORD_PIECES;
-		uint64_t *word = &heap.words[at / WORD_PIECES].taken;
+		uint64_t *word = &words[at / WORD_PIECES].taken;
 
 		*word = taken ? *word | bits : *word & ~bits;
 		at += here;
@@ -144,11 +145,11 @@ heap_grow(uint32_t needed)
 void
 tls_heap_inherit(void)
 {
-	uint32_t word = lengthof(heap.words);
+	uint32_t word = lengthof(words);
 
 	if (heap.memory == NULL)
 		return;
-	while (word > 0 && heap.words[word - 1].taken == 0)
+	while (word > 0 && words[word - 1].taken == 0)
 		word--;
 	heap.begin = heap.hint = heap.large = AlignUp(word * WORD_PIECES, pieces_of_page());
 	heap.end = HEAP_PIECES;
@@ -179,8 +180,7 @@ tls_heap_take(size_t size)
 	if (count >= LARGE_PIECES)
 		heap.large = at;
 	heap_mark(at, count, true);
-	heap.words[(at + count - 1) / WORD_PIECES].last |= UINT64_C(1)
-													   << (at + count - 1) % WORD_PIECES;
+	words[(at + count - 1) / WORD_PIECES].last |= UINT64_C(1) << (at + count - 1) % WORD_PIECES;
 	return heap.memory + (size_t) at * PIECE_BYTES;
 }
 
@@ -214,7 +214,7 @@ tls_heap_give(const void *memory)
 	if (at < heap.begin)
 		return;
 	last = heap_last_piece(at);
-	heap.words[last / WORD_PIECES].last &= ~(UINT64_C(1) << last % WORD_PIECES);
+	words[last / WORD_PIECES].last &= ~(UINT64_C(1) << last % WORD_PIECES);
 	heap_mark(at, last - at + 1, false);
 	heap.hint = Min(heap.hint, at);
 	if (last - at + 1 >= LARGE_PIECES)

@@ -44,7 +44,7 @@ give_memory(void *memory, const char *file, int line)
 	(void) file;
 	(void) line;
 	if (erasing && memory != NULL)
-		OPENSSL_cleanse(memory, size_of_memory(memory));
+		explicit_bzero(memory, size_of_memory(memory));
 	if (tls_heap_has(memory))
 		tls_heap_give(memory);
 	else

@@ -68,7 +68,7 @@ StaticAssert(LOG_MESSAGE_BYTES == LOG_LIMIT_SHOWN, "a message fits into its buff
 static Shared shared_at_start = {.level = LOG_INFO};
 static Shared *shared = &shared_at_start;
 static bool limited = false;
-static char process_kind[32] = "";
+static const char *process_kind = "";
 static int process_pid = 0;
 static bool must_not_block = false;
 static uint64_t dropped = 0;
@@ -106,7 +106,7 @@ log_enabled(LogLevel level)
 void
 log_set_process(const char *kind)
 {
-	(void) snprintf(process_kind, sizeof(process_kind), "%s", kind);
+	process_kind = kind;
 	process_pid = getpid();
 	dropped = 0;
 }

@@ -212,4 +212,15 @@ slot_is_live(const Shm *shm, uint32_t slot, uint32_t generation)
  */
 extern uint32_t slot_next_live(const Shm *shm, uint32_t from);
 
+/*
+ * Are the 64 slots from word * 64 on all free?  A slot that dies gets its second bit before it loses the
+ * first one, so they are read in this order.
+ */
+static inline bool
+slot_word_is_free(const Shm *shm, uint32_t word)
+{
+	return atomic_load_explicit(&shm->live_slots[word], memory_order_acquire) == 0 &&
+		   atomic_load_explicit(&shm->dead_slots[word], memory_order_acquire) == 0;
+}
+
 #endif /* IPC_SLOT_H */

@@ -38,5 +38,7 @@ extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
  * to each child any more.
  */
 extern size_t constants_share(void);
+/* For the postmaster, too.  Asks the kernel to keep the code of this program in huge pages. */
+extern void code_use_huge_pages(void);
 
 #endif

@@ -124,7 +124,7 @@ extern Status log_open(const char *level, const char *format, const char *output
 extern void log_reopen(void);
 /* Changes the level of all processes of the node at once. */
 extern Status log_set_level(const char *level);
-/* `kind`, such as "backend", is in each line of this process.  To be called after each fork. */
+/* `kind`, such as "backend", is in each line of this process, and is not copied.  To be called after each fork. */
 extern void log_set_process(const char *kind);
 /*
  * If `nonblocking` is set, this process drops lines instead of waiting for an output.  Processes

@@ -35,6 +35,7 @@ import sustained
 import table
 import three
 import overtls
+import past
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
@@ -42,7 +43,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
-         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many,
+         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past,
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json}

@@ -7,16 +7,20 @@ test/bench/cost.py
 from __future__ import annotations
 
 import argparse
+import collections
+import contextlib
+import re
 from collections.abc import Iterator, Mapping
 
 from cluster import Cluster
-from common import ETCD, RUNS, load, share, sized
+from common import ETCD, RUNS, load, pause, share, sized
 from node import Node
-from table import Row, beside
+from table import Row, alone, beside
 from three import TIMES
 
 # Puts under way, how many are made in a run, and the goal for rusd's time divided by etcd's.
 STEPS = ((1, 2000, 0.25), (8, 10000, None), (64, 40000, None))
+IDLE = 5.0                      # seconds
 
 
 def spent(members: Mapping[str, Node]) -> dict[str, float]:
@@ -68,9 +72,27 @@ def compare(args: argparse.Namespace, what: str, rivals: Mapping[str, tuple[Node
         yield beside("%s, puts under way: %d; processor time a put, us" % (what, streams), ours["all"], theirs["all"], most=goal)
 
 
+def wakes(node: Node) -> collections.Counter[str]:
+    """How often the processes of each kind have fallen asleep so far."""
+    found: collections.Counter[str] = collections.Counter()
+    for pid, kind in node.processes().items():
+        with contextlib.suppress(OSError), open("/proc/%d/status" % pid) as f:
+            found[kind] += int(re.findall(r"^voluntary_ctxt_switches:\s+(\d+)", f.read(), re.M)[0])
+    return found
+
+
+def idle(node: Node) -> Row:
+    before = wakes(node)
+    pause(IDLE)
+    found = {kind: count / IDLE for kind, count in (wakes(node) - before).most_common()}
+    print("an idle node; wakes a second: %s" % ", ".join("%s %.1f" % pair for pair in found.items()))
+    return alone("an idle node: wakes a second of the process with most, at ten heartbeats", round(max(found.values())), most=10)
+
+
 def puts(args: argparse.Namespace) -> Iterator[Row]:
     flags = {"rusd": TIMES, ETCD: TIMES + ["--snapshot-count=100000000"]}
     with Node(args.server, flags["rusd"]) as ours, Node(args.etcd, flags[ETCD]) as real:
+        yield idle(ours)
         yield from compare(args, "one member", {"rusd": (ours, {"one": ours}), ETCD: (real, {"one": real})})
     with Cluster(args.server, 3, flags=flags["rusd"]) as ours, Cluster(args.etcd, 3, flags=flags[ETCD]) as real:
         rivals = {}

@@ -172,6 +172,7 @@ def too_many_streams(server: str) -> None:
         check(0 < len(watches) < STREAMS // 2, "%d are not refused" % len(watches))
         check(not any(end.startswith("reset") for end in frames.ends.values()), "a stream ends without a reason")
         hear(frames, client, watches)
+        wait_until(lambda: node.metrics()["rusd_memory_refused_total"] > 0, "the refusals are counted")
         client.call("Lock/Unlock", client.vectors.TYPES["v3lockpb.UnlockRequest"](key=held))
         frames.read(lambda: waiting in frames.ends, "the lock goes to who has waited for it")
         check(waiting in frames.messages and keeping not in frames.ends, "lock or keepalives have ended: %s" % [frames.ends.get(s) for s in (waiting, keeping)])

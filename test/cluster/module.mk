@@ -126,7 +126,7 @@ ONLY ?=
 check-witness: $(BUILD)/rusd $(BUILD)/rusd_witness build/released/rusd-$(EARLIER)
 	@test/run-tap $(if $(V),-v) -t 86400 "test/cluster/witness.py --server $(BUILD)/rusd --witness $(BUILD)/rusd_witness \
 		--earlier build/released/rusd-$(EARLIER) --rounds $(TURNS) $(if $(ONLY),--only $(ONLY)) $(seed)"
-# 1,000 rounds, ten at a time: twenty minutes.  V=1 shows after how much time writes have gone on.
+# 1,000 rounds, ten at a time: eight minutes.  V=1 shows after how much time writes have gone on.
 check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
 		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")

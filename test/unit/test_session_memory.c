@@ -19,17 +19,17 @@
 #define SLOTS (PROC_ESSENTIAL_COUNT + BACKENDS)
 
 static Shm shm;
-static SlotHead heads[SLOTS];
+static _Atomic uint64_t live[MARK_WORDS];
 static SlotClaim claims[SLOTS];
 
 static int
 set_up(void **state)
 {
 	(void) state;
-	shm = (Shm){.layout.slot_count = SLOTS, .heads = heads, .claims = claims};
+	shm = (Shm){.layout.slot_count = SLOTS, .live_slots = live, .claims = claims};
 	memset(claims, 0, sizeof(claims));
 	for (int i = 0; i < SLOTS; i++)
-		atomic_store(&heads[i].state, SLOT_LIVE);
+		atomic_fetch_or(&live[i / 64], UINT64_C(1) << i % 64);
 	return 0;
 }
 
@@ -167,7 +167,7 @@ all_together_keep_to_the_limit(void **state)
 	assert_true(taken > 4 * MIB - 20000 - BACKENDS * (size_t) MEMORY_CHUNK);
 	/* A dead one's share is free at once. */
 	assert_false(take(&all[1], 500000));
-	atomic_store(&heads[PROC_ESSENTIAL_COUNT].state, SLOT_DEAD);
+	atomic_fetch_and(&live[0], ~(UINT64_C(1) << PROC_ESSENTIAL_COUNT));
 	assert_true(take(&all[1], 400000));
 }
 

@@ -21,7 +21,7 @@
  * The applier looks for work this often even if nobody wakes it.  A broken process can delete the
  * marks of waiting backends, and a checkpoint may end without waking the applier.
  */
-#define TICK_MS 50
+#define TICK_MS 100
 
 /*
  * The values at the previous call of wake_postmaster().  The postmaster is woken only if one of

@@ -31,30 +31,39 @@ name_control_file(char name[FS_IDENTITY_BYTES])
 	return has_name;
 }
 
+/* After a crash, or on a full disk, the file may be empty. */
+static void
+read_noted(char noted[FS_IDENTITY_BYTES])
+{
+	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
+
+	memset(noted, 0, FS_IDENTITY_BYTES);
+	if (file < 0)
+		return;
+	(void) my_fs->pread(my_fs, file, noted, FS_IDENTITY_BYTES - 1, 0);
+	my_fs->close(my_fs, file);
+}
+
 bool
 original_is_another(void)
 {
-	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES] = "";
-	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
+	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
 
-	if (file < 0)
-		return false;
-	(void) my_fs->pread(my_fs, file, noted, sizeof(noted) - 1, 0);
-	my_fs->close(my_fs, file);
-	/* After a crash, or on a full disk, the file may be empty. */
+	read_noted(noted);
 	return *noted != '\0' && name_control_file(name) && strcmp(name, noted) != 0;
 }
 
 void
 original_is_this(void)
 {
-	char name[FS_IDENTITY_BYTES];
+	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
 	int file;
 
-	if (!name_control_file(name) ||
+	read_noted(noted);
+	if (!name_control_file(name) || strcmp(name, noted) == 0 ||
 		(file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDWR | O_CREAT | O_TRUNC)) < 0)
 		return;
-	/* It is not synced, because each start writes it again. */
+	/* It is not synced, because the witness may be needed now.  The next start makes up for a loss. */
 	(void) my_fs->pwrite(my_fs, file, name, strlen(name), 0);
 	my_fs->close(my_fs, file);
 }

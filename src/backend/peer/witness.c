@@ -444,7 +444,7 @@ may_ask(const Asker *asker)
 }
 
 /*
- * A member that is ready has applied an entry of this start, so it lacks nothing.  An operator who knows
+ * A member that is ready has applied an entry of this start, so it lacks nothing that the other member has.  An operator who knows
  * that the copy is the newest one deletes the file.
  */
 static void

@@ -14,15 +14,10 @@ session_memory_total(const Shm *shm, uint64_t most_of_one)
 {
 	uint64_t total = 0;
 
-	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm->layout.slot_count; slot++)
-	{
-		uint64_t taken =
-			atomic_load_explicit(&shm->claims[slot].memory_taken, memory_order_relaxed);
-
-		if (taken != 0 &&
-			atomic_load_explicit(&shm->heads[slot].state, memory_order_acquire) == SLOT_LIVE)
-			total += Min(taken, most_of_one);
-	}
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
+		 slot = slot_next_live(shm, slot + 1))
+		total += Min(atomic_load_explicit(&shm->claims[slot].memory_taken, memory_order_relaxed),
+					 most_of_one);
 	return total;
 }
 
@@ -102,11 +97,13 @@ memory_give(MemoryBudget *budget, size_t bytes)
 
 /* A call that waits for a lock, and a stream of keepalives, need memory again and again. */
 static bool
-memory_is_tight(const MemoryBudget *budget)
+memory_refuses_new(MemoryBudget *budget)
 {
-	const SessionMemory *memory = (const SessionMemory *) budget;
+	SessionMemory *memory = (SessionMemory *) budget;
+	bool is_tight = memory->used > MEMORY_FREE + memory->own_limit - memory->own_limit / 16;
 
-	return memory->used > MEMORY_FREE + memory->own_limit - memory->own_limit / 16;
+	memory->refused += is_tight;
+	return is_tight;
 }
 
 static SessionMemory *
@@ -138,7 +135,7 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.budget = {.take = memory_take,
 				   .give = memory_give,
 				   .reserve = &memory->reserve,
-				   .is_tight = memory_is_tight},
+				   .refuses_new = memory_refuses_new},
 		.reserve = {.take = memory_take_reserve, .give = memory_give_reserve},
 		.shm = shm,
 		.slot = slot,

@@ -28,6 +28,7 @@
 #ifndef IPC_SLOT_H
 #define IPC_SLOT_H
 
+#include "ipc/marks.h"
 #include "ipc/shmem.h"
 
 typedef enum ProcKind
@@ -205,12 +206,32 @@ slot_is_live(const Shm *shm, uint32_t slot, uint32_t generation)
 		   atomic_load_explicit(&head->generation, memory_order_relaxed) == generation;
 }
 
+/* Returns the first slot of a bitmap that is not below `from`, or MAX_SLOTS. */
+static inline uint32_t
+slot_next_among(const _Atomic uint64_t *slots, uint32_t from)
+{
+	for (uint32_t word = from / 64; word < MARK_WORDS; word++)
+	{
+		uint64_t bits = atomic_load_explicit(&slots[word], memory_order_acquire);
+
+		if (word == from / 64)
+			bits &= ~UINT64_C(0) << from % 64;
+		if (bits != 0)
+			return word * 64 + (uint32_t) __builtin_ctzll(bits);
+	}
+	return MAX_SLOTS;
+}
+
 /*
  * Returns the first live slot that is not below `from`, or MAX_SLOTS.  There are thousands of slots,
  * and most are free.  So whoever looks at all processes again and again uses this, and not the
  * heads.
  */
-extern uint32_t slot_next_live(const Shm *shm, uint32_t from);
+static inline uint32_t
+slot_next_live(const Shm *shm, uint32_t from)
+{
+	return slot_next_among(shm->live_slots, from);
+}
 
 /*
  * Are the 64 slots from word * 64 on all free?  A slot that dies gets its second bit before it loses the

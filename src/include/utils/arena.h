@@ -29,14 +29,14 @@ struct MemoryBudget
 	 */
 	MemoryBudget *reserve;
 	/* Is so little left that it is needed for what has begun already?  NULL: never. */
-	bool (*is_tight)(const MemoryBudget *budget);
+	bool (*refuses_new)(MemoryBudget *budget);
 };
 
 /* Whoever is about to begin something new for a client asks this first. */
 static inline bool
-budget_admits(const MemoryBudget *budget)
+budget_admits(MemoryBudget *budget)
 {
-	return budget->is_tight == NULL || !budget->is_tight(budget);
+	return budget->refuses_new == NULL || !budget->refuses_new(budget);
 }
 
 typedef struct ArenaChunk ArenaChunk;

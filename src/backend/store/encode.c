@@ -69,18 +69,28 @@ item_from_cell(const TreeCell *cell, RangeItem *item)
 
 	if (unlikely(cell->value_inline.length < rungs + sizeof(record)))
 		return RUSD_DAMAGED;
-	item->cell = *cell;
-	/* Whoever reads the item needs no rungs. */
-	item->cell.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
-	item->cell.value_inline.data += rungs;
-	item->cell.value_inline.length -= rungs;
-	item->cell.value_length -= rungs;
-	memcpy(&record, item->cell.value_inline.data, sizeof(record));
+	memcpy(&record, cell->value_inline.data + rungs, sizeof(record));
+	/*
+	 * Whoever reads the item needs no rungs.  The cell was written a moment ago, field by field.  A copy of it
+	 * as a whole would wait for these writes, and make a list a tenth slower.
+	 */
+	item->cell = (TreeCell){
+		.key_inline = {cell->key_inline.data, cell->key_inline.length},
+		.key_length = cell->key_length,
+		.hi = cell->hi,
+		.lo = cell->lo,
+		.value_inline = {cell->value_inline.data + rungs, cell->value_inline.length - rungs},
+		.value_length = cell->value_length - rungs,
+		.key_overflow_page = cell->key_overflow_page,
+		.key_overflow_birth = cell->key_overflow_birth,
+		.value_overflow_page = cell->value_overflow_page,
+		.value_overflow_birth = cell->value_overflow_birth,
+		.flags = cell->flags & ((1 << RECORD_RUNGS_SHIFT) - 1)};
 	item->create_revision = record.create_revision;
 	item->mod_revision = (int64_t) ~cell->hi;
 	item->version = record.version;
 	item->lease = record.lease;
-	item->value_length = item->cell.value_length - sizeof(record);
+	item->value_length = cell->value_length - rungs - sizeof(record);
 	return RUSD_OK;
 }
 
@@ -125,7 +135,7 @@ item_field_length(const RangeItem *item, ItemForm form)
 	return field_length(item_length(item, form));
 }
 
-void
+__attribute__((flatten)) void
 store_weigh_keys(const TreeCell *cell, TreeSum *sum)
 {
 	RangeItem item;

@@ -30,10 +30,11 @@ is_older(const Living *living, const OldVersion *a, const OldVersion *b)
 /* The youngest version is on top. */
 DEFINE_HEAP(versions, OldVersion, const Living *, is_older)
 
+/* Each further walk reads all keys again.  With the buffers of a node of 2 GiB, one is enough for 1.4 million. */
 uint64_t
 store_sorting_bytes(uint64_t buffer_bytes)
 {
-	return Max(LIVING_BYTES, buffer_bytes / 32);
+	return Max(LIVING_BYTES, buffer_bytes / 16);
 }
 
 Status

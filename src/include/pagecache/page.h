@@ -291,7 +291,7 @@ page_follow_file(Shm *shm)
  * faults for each.  A frame takes 16 bytes of them, but much more if its neighbours are not used.  So
  * the applier may have this many bytes more for each of the buffers.
  */
-#define TABLES_FOR_BUFFER 64
+#define TABLES_FOR_BUFFER 128
 /* Returns how many bytes of page tables a backend may have now. */
 extern uint64_t page_tables_share(const Shm *shm);
 /* Frees the page tables of this process for shared memory and for the data file. */

@@ -45,6 +45,18 @@ def log_in(server: Node) -> str:
     return token
 
 
+def log_in_other(server: Node) -> str:
+    """A second user with the same role.  Returns his token."""
+    client = Client(server.endpoint)
+    client.log_in("root", "r")
+    client.call("Auth/UserAdd", client.message("AuthUserAddRequest", name="other", password="o"))
+    client.call("Auth/UserGrantRole", client.message("AuthUserGrantRoleRequest", user="other", role="clients"))
+    client.log_in("other", "o")
+    token: str = client.metadata[0][1]
+    client.close()
+    return token
+
+
 def audited(args: argparse.Namespace) -> Iterator[Row]:
     """Gets and puts with every line of the audit log, beside the same without it.  Both take turns, so what else the machine does meets both of a pair."""
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, Node(args.server, ["--log-level=error"]) as free, \

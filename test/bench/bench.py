@@ -33,13 +33,14 @@ import single
 import snapshot
 import sustained
 import table
+import tenants
 import three
 import overtls
 import past
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
-         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours,
+         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "tenants": tenants.tenants,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
@@ -47,7 +48,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json}
-WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners"}
+WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants"}
 
 
 def options() -> argparse.Namespace:

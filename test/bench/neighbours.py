@@ -7,9 +7,8 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator
 
-from access import Found, log_in, start
+from access import Found, log_in, log_in_other, start
 from common import ETCD, KEYS, Writing, load, pause, sized
-from node import Client
 from table import Row, alone
 
 SECONDS = 10
@@ -23,13 +22,7 @@ def measured(args: argparse.Namespace, name: str) -> list[dict[str, Found]]:
     scenes = []
     with start(args, name, "--quota-backend-bytes=%d" % (32 << 30)) as server:
         load(args, server, "fill", c=4, m=50, v=EVENT)
-        greedy, client = log_in(server), Client(server.endpoint)
-        client.log_in("root", "r")
-        client.call("Auth/UserAdd", client.message("AuthUserAddRequest", name="other", password="o"))
-        client.call("Auth/UserGrantRole", client.message("AuthUserGrantRoleRequest", user="other", role="clients"))
-        client.log_in("other", "o")
-        modest = client.metadata[0][1]
-        client.close()
+        greedy, modest = log_in(server), log_in_other(server)
         begin = {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
                  "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
                  "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)}

@@ -33,6 +33,7 @@ from writers import Writers                                                     
 SOON = 60.0
 TOGETHER = 300.0                # if members come and go, a leader waits longer and longer until it does without the witness again
 ALONE = "this member serves alone: new writes are on its disk only"
+ASKED = "this member has asked for the vote of the witness: the other one may not be able to take over"
 AWAY = "the witness does not answer"
 LOST = "the witness has lost its record: remove it, and add it anew"
 LOW_LEVEL = "the cluster does not take this kind of request yet"
@@ -190,13 +191,15 @@ def any_one_may_go(options: argparse.Namespace) -> None:
     pairs = list(itertools.permutations(FAULTS, 2))
     random.Random(options.seed).shuffle(pairs)
     rounds = list(itertools.islice(itertools.cycle(pairs), options.rounds))
-    taken = sum(two_go(options, rounds[at:at + ROUNDS_OF_A_CLUSTER]) for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER))
-    check(taken > 0 or two_go(options, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER) > 0, "the follower never takes over")
+    taken = [outcome for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER) for outcome in two_go(options, rounds[at:at + ROUNDS_OF_A_CLUSTER])]
+    check(any(taken) or any(two_go(options, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER)), "the follower never takes over")
+    check(taken.count(False) <= 5 + len(taken) / 10, "the follower has waited for %d of %d leaders that were gone" % (taken.count(False), len(taken)))
 
 
-def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> int:
-    """Writes go on after the first fault.  Whatever the second one does, no write is lost.  Returns how often the follower has taken over."""
-    taken, chooser = 0, random.Random(options.seed)
+def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> list[bool]:
+    """Writes go on after the first fault.  Whatever the second one does, no write is lost.  For each leader that was gone, returns whether the follower
+    has taken over."""
+    taken, chooser = [], random.Random(options.seed)
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
         writers = Writers(cluster.members.values(), options.rest, patience=1, loyal=True)
         try:
@@ -208,7 +211,8 @@ def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tupl
                 # On a busy machine the follower may have been late, so that the leader was alone when it went.  Then its return is waited for.
                 waits = functools.partial(lacks_writes_of, site.follower, site.leader) if first[0] == "leader" else lambda: False
                 writers.wait_progress("the %s %s" % first, unless=waits)
-                taken += first[0] == "leader" and first[1] in ("is killed", "is stopped") and not waits()
+                if first in (("leader", "is killed"), ("leader", "is stopped")):
+                    taken.append(not waits())
                 outcome = "the follower waits for it" if waits() else "writes go on after %.2f s" % writers.gap
                 print("# the %s %s: %s; then the %s %s" % (*first, outcome, *second), flush=True)
                 site.harm(*second)
@@ -248,6 +252,27 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         check(client.range(b"alone").count == 1, "the write that one member answered alone is lost")
         client.close()
         wait_well(cluster)
+
+
+def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
+    """The witness may have voted, and would then refuse the other member.  So the cluster is not well before its next term."""
+    with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
+        def has_asked() -> bool:
+            return ASKED in errors_of(site.leader)
+        # The leader gives up soon after its question, so a busy machine may not see that it has asked.
+        for _ in range(10):
+            site = Site(cluster, witness, far)
+            term = site.leader.told_status().raftTerm
+            site.harm("leader", "loses the line to the witness")
+            site.harm("follower", "is stopped")
+            seen = []
+            wait_until(lambda: seen.append(has_asked()) or seen[-1] or site.leader.told_status().leader == 0, "the leader misses the other member", SOON)
+            site.heal()
+            leader, _ = wait_well(cluster)
+            if seen[-1]:
+                check(leader.told_status().raftTerm > term, "all seems well in the term in which the witness was asked")
+                return
+        check(False, "the leader never tells that it has asked")
 
 
 def the_newest_writes_are_lost(options: argparse.Namespace) -> None:
@@ -489,6 +514,7 @@ def main() -> None:
     tests: list[tuple[str, Callable[[argparse.Namespace], object]]] = [
         ("any one of the three may go", any_one_may_go),
         ("who lacks acknowledged writes waits", who_lacks_writes_waits),
+        ("a question that the witness has not answered is told", a_question_without_an_answer_is_told),
         ("the disk with the newest writes is lost", the_newest_writes_are_lost),
         ("an old copy of a data directory waits", a_copy_waits),
         ("two clusters with one name have a vote each", two_clusters_with_one_name),

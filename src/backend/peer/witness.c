@@ -444,8 +444,8 @@ may_ask(const Asker *asker)
 }
 
 /*
- * A member that is ready has applied an entry of this start, so it lacks nothing that the other member has.  An operator who knows
- * that the copy is the newest one deletes the file.
+ * A member that is ready has applied an entry of this start, so it lacks nothing that the other member
+ * has.  An operator who knows that the copy is the newest one deletes the file.
  */
 static void
 judge_directory(Asker *asker)

@@ -232,7 +232,10 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	count_votes(raft, update);
 }
 
-/* If the disk of the leader stands still, its vote will not come.  Then only the witness can give a majority of two. */
+/*
+ * If the disk of the leader stands still, its vote will not come.  Then only the witness can give a
+ * majority of two.
+ */
 void
 raft_take_over(Raft *raft, const RaftMessage *timeout_now, RaftUpdate *update)
 {

@@ -317,7 +317,7 @@ maintenance_downgrade(RpcCall *call)
 
 /* The most alarms that an answer lists. */
 #define ALARMS_MAX 256
-#define OWN_ERRORS_MAX 13
+#define OWN_ERRORS_MAX 14
 
 /* ---- Alarm ---- */
 
@@ -462,6 +462,9 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 		{atomic_load_explicit(&shm->root->follows, memory_order_relaxed) != 0,
 		 status_text(RUSD_FOLLOWING)},
 		{control->holds_witness != 0, "this member serves alone: new writes are on its disk only"},
+		{control->asked_witness != 0 && control->holds_witness == 0,
+		 "this member has asked for the vote of the witness: the other one may not be able to take "
+		 "over"},
 		{waits, text->awaited},
 		{has_witness && witness.is_away, "the witness does not answer"},
 		{has_witness && witness.is_lost,

@@ -45,6 +45,8 @@ typedef struct ControlState
 	 * until the members lead a term without the witness.
 	 */
 	uint64_t holds_witness;
+	/* 1: this leader has asked for that vote.  The witness may have given it, even if no answer has come. */
+	uint64_t asked_witness;
 } ControlState;
 
 #define ILL_FLUSH 1

@@ -673,8 +673,7 @@ accepting_serve_held(void)
 	uint64_t crowded = 0; /* an address that has to wait */
 	uint32_t i = 0;
 
-	/* If there is no room for an address without handshakes, there is none for anybody. */
-	while (i < held_count && handshakes_have_room(ORIGIN_OF_NOBODY))
+	while (i < held_count)
 	{
 		struct sockaddr_storage address;
 		socklen_t length = sizeof(address);
@@ -683,6 +682,9 @@ accepting_serve_held(void)
 
 		if ((i > 0 && next.origin == crowded) || !handshakes_have_room(next.origin))
 		{
+			/* If there is no room for an address without handshakes, there is none for anybody. */
+			if (next.origin != crowded && !handshakes_have_room(ORIGIN_OF_NOBODY))
+				return;
 			crowded = next.origin;
 			i++;
 			continue;

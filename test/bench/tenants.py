@@ -56,20 +56,21 @@ WAYS = {"large transactions": transaction, "sorted lists": sorted_list, "thousan
 
 
 @contextlib.contextmanager
-def hostile(members: list[Node], token: str, way: Callable[[Client], Callable[[], Any]]) -> Iterator[None]:
-    over = threading.Event()
+def hostile(members: list[Node], token: str, way: Callable[[Client], Callable[[], Any]]) -> Iterator[list[bool]]:
+    """Yields a list that grows with each thing that he has done, and tells whether it has succeeded."""
+    over, done = threading.Event(), []
 
     def run(member: Node) -> None:
         with contextlib.closing(Client(member.endpoint)) as client:
             client.metadata = (("token", token),)
             act = way(client)
             while not over.is_set():
-                error_of(act)
+                done.append(error_of(act) is None)
     threads = [threading.Thread(target=run, args=(members[n % len(members)],)) for n in range(CONNECTIONS)]
     for thread in threads:
         thread.start()
     try:
-        yield
+        yield done
     finally:
         over.set()
         for thread in threads:
@@ -93,7 +94,7 @@ def tenants(args: argparse.Namespace) -> Iterator[Row]:
         quiet = modest(args, leader, own)
         print("    %-22s %7.0f puts/s %7.0f gets/s" % ("alone", quiet["put"], quiet["get"]), flush=True)
         for name, way in WAYS.items():
-            with hostile(list(cluster.members.values()), greedy, way):
+            with hostile(list(cluster.members.values()), greedy, way) as done:
                 found = modest(args, leader, own)
-            print("    %-22s %7.0f puts/s %7.0f gets/s" % (name, found["put"], found["get"]), flush=True)
+            print("    %-22s %7.0f puts/s %7.0f gets/s; the hostile one: %.0f a second" % (name, found["put"], found["get"], sum(done) / sized(args, SECONDS)), flush=True)
             yield alone("beside a tenant's %s: part of the rate alone" % name, min(found[mode] / quiet[mode] for mode in quiet), least=KEPT)

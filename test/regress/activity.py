@@ -241,6 +241,36 @@ def busy_user(ctl: str, server: str) -> None:
             client.close()
 
 
+def busy_reader(server: str) -> None:
+    """A user with many long reads pauses, but only while somebody else is there."""
+    with node.Node(server) as own:
+        # Backends inherit it.  So twelve of them are too many on any machine.
+        os.sched_setaffinity(own.pid, sorted(os.sched_getaffinity(0))[:2])
+        readers = [node.Client(own.endpoint) for _ in range(12)]
+        for n in range(80):
+            readers[0].call("KV/Txn", readers[0].message("TxnRequest", success=[
+                readers[0].message("RequestOp", request_put=readers[0].message("PutRequest", key=b"k%d-%d" % (n, i), value=b"%d" % i)) for i in range(128)]))
+        request = readers[0].message("RangeRequest", key=b"k", range_end=b"l", sort_order=2, sort_target=4, limit=1)
+
+        def pauses_after_reading() -> float:
+            for call in [reader.begin("KV/Range", request) for _ in range(5) for reader in readers]:
+                node.check(call.result().kvs[0].value == b"99", "the answer is wrong")
+            return own.metrics()["rusd_connection_pauses_total"]
+        node.check(pauses_after_reading() + pauses_after_reading() == 0, "a user pauses who is alone")
+        # Without users each address is one.
+        host, _, port = own.endpoint.rpartition(":")
+        other = http.client.HTTPConnection(host, int(port), timeout=node.PATIENCE, source_address=("127.0.0.2", 0))
+
+        def pauses_beside_other() -> bool:
+            other.request("POST", "/v3/kv/range", '{"key": "aw=="}')
+            node.check("header" in json.loads(other.getresponse().read()), "the other one is not served")
+            return pauses_after_reading() > 0
+        node.wait_until(pauses_beside_other, "the busy user pauses")
+        other.close()
+        for reader in readers:
+            reader.close()
+
+
 def long_work(ctl: str, server: str) -> None:
     """A defragmentation waits for a checkpoint that does not come, and is shown until it has ended."""
     def works() -> list[Call]:
@@ -311,6 +341,7 @@ def main() -> None:
     tap.run("all of it works through any member", any_member, args.ctl, args.server)
     tap.run("requests over JSON are shown and cancelled", over_json, args.ctl, args.server)
     tap.run("a busy user delays nobody, and is shown", busy_user, args.ctl, args.server)
+    tap.run("a user with many long reads pauses beside others", busy_reader, args.server)
     tap.run("long work is shown", long_work, args.ctl, args.server)
     tap.run("--follow shows it live", live, args.ctl, args.server)
     tap.run("an id that names nothing is refused", wrong_ids, args.ctl, args.server)

@@ -16,17 +16,23 @@
 static sigjmp_buf fault_return;
 
 Shm *
-fixture_shm(uint32_t backends, bool sealed)
+fixture_shm_with_log(uint32_t backends, bool sealed, uint32_t log_bytes)
 {
 	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + backends,
-						.wal_buffer_bytes = 1 << 20,
-						.wal_segment_bytes = 1 << 22,
+						.wal_buffer_bytes = log_bytes,
+						.wal_segment_bytes = 4 * log_bytes,
 						.frame_count = 1024};
 	Shm *shm = NULL;
 
 	if (shm_create(&layout, sealed, &shm) != RUSD_OK)
 		abort();
 	return shm;
+}
+
+Shm *
+fixture_shm(uint32_t backends, bool sealed)
+{
+	return fixture_shm_with_log(backends, sealed, FIXTURE_LOG_BYTES);
 }
 
 static void

@@ -20,8 +20,11 @@
 #define UNDER_TSAN 0
 #endif
 
-/* 5 + backends slots, 1 MiB of WAL buffers, 1,024 frames. */
+#define FIXTURE_LOG_BYTES (1 << 20)
+
+/* 5 + backends slots, FIXTURE_LOG_BYTES of WAL buffers, 1,024 frames. */
 extern Shm *fixture_shm(uint32_t backends, bool sealed);
+extern Shm *fixture_shm_with_log(uint32_t backends, bool sealed, uint32_t log_bytes);
 
 /* Whether writing (or reading) this byte raises SIGSEGV or SIGBUS.  Does not change the byte. */
 extern bool write_faults(volatile uint8_t *at);

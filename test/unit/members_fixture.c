@@ -465,7 +465,7 @@ lose_all(Node *node)
 }
 
 static void
-begin_node(Net *net, uint32_t number)
+begin_node(Net *net, uint32_t number, uint32_t log_bytes)
 {
 	Node *node = &net->nodes[number];
 	ConsensusOptions options = {.clock = &net->clock,
@@ -505,7 +505,7 @@ begin_node(Net *net, uint32_t number)
 	node->seen = calloc(SEEN_MAX, sizeof(*node->seen));
 	node->inbox = calloc(QUEUE_MAX, sizeof(*node->inbox));
 	assert_true(node->seen != NULL && node->inbox != NULL);
-	node->shm = fixture_shm(8, false);
+	node->shm = fixture_shm_with_log(8, false, log_bytes);
 	node->shm->incarnation = 1000 + number; /* every run is the same */
 	shm_root_write(node->shm, &(RootState){.revision = 1, .compacted = -1, .frames_free = FRAMES});
 	found = node->shm->recovered;
@@ -526,8 +526,8 @@ begin_node(Net *net, uint32_t number)
 	assert_int_equal(consensus_create(node->shm, &options, &node->consensus), RUSD_OK);
 }
 
-Net *
-begin_compacting(uint64_t period_ns, uint64_t revisions)
+static Net *
+begin_net(uint64_t period_ns, uint64_t revisions, uint32_t log_bytes)
 {
 	Net *net = calloc(1, sizeof(*net));
 
@@ -537,7 +537,7 @@ begin_compacting(uint64_t period_ns, uint64_t revisions)
 	net->compaction_period_ns = period_ns;
 	net->compaction_revisions = revisions;
 	for (uint32_t i = 0; i < MEMBERS; i++)
-		begin_node(net, i);
+		begin_node(net, i, log_bytes);
 	ticks(net, 40);
 	for (uint32_t i = 0; i < MEMBERS; i++)
 		assert_int_equal(control(&net->nodes[i]).ready, 1);
@@ -547,7 +547,19 @@ begin_compacting(uint64_t period_ns, uint64_t revisions)
 Net *
 begin_ready(void)
 {
-	return begin_compacting(0, 0);
+	return begin_net(0, 0, FIXTURE_LOG_BYTES);
+}
+
+Net *
+begin_with_log(uint32_t bytes)
+{
+	return begin_net(0, 0, bytes);
+}
+
+Net *
+begin_compacting(uint64_t period_ns, uint64_t revisions)
+{
+	return begin_net(period_ns, revisions, FIXTURE_LOG_BYTES);
 }
 
 void

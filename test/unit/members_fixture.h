@@ -111,6 +111,8 @@ extern void isolate(Net *net, const Node *node, bool cut);
 
 /* Returns a cluster that has a leader, and in which all members have connected to each other. */
 extern Net *begin_ready(void);
+/* The same for a test that writes more than FIXTURE_LOG_BYTES. */
+extern Net *begin_with_log(uint32_t bytes);
 /* The same with automatic compaction; for the arguments see ConsensusOptions. */
 extern Net *begin_compacting(uint64_t period_ns, uint64_t revisions);
 /* Checks that all appliers got the same entries. */

@@ -115,6 +115,12 @@ place_of_last(const Backend *backend)
 	return 0;
 }
 
+static bool
+is_held(const Backend *backend)
+{
+	return atomic_load(&backend->node->shm->ring_tails[backend->writer.slot].held_since_ns) != 0;
+}
+
 /* ---- one member ------------------------------------------------------------------------------- */
 
 /* [consensus-16] Also through a follower, and the other way round. */
@@ -210,43 +216,147 @@ the_largest_request_fits(void **state)
 	end_net(net);
 }
 
-/* An applier without work needs more entries under way.  One that always has some does not. */
+/*
+ * The storm goes on for some rounds.  Each entry under way delays all by `each_ns`.  Returns how many
+ * entries are under way at the end.
+ */
+static uint64_t
+under_way_after(Net *net, Backend *storm, int times, bool is_idle, uint64_t each_ns)
+{
+	uint64_t taken = 0;
+
+	for (int n = 0; n <= times; n++)
+	{
+		taken = control(storm->node).last_index;
+		hold_appliers(net, true);
+		put_many(storm, 120);
+		settle(net);
+		taken = control(storm->node).last_index - taken;
+		net->now_ns += taken * each_ns;
+		if (is_idle)
+			atomic_fetch_add(&storm->node->shm->positions->applier_idles, 1);
+		hold_appliers(net, false);
+		for (uint32_t i = 0; i < MEMBERS; i++)
+			net->nodes[i].seen_count = 0;
+	}
+	return taken;
+}
+
+/*
+ * An applier without work needs more entries under way.  One that always has some does not, and neither
+ * does one whose entries would only wait for something else.
+ */
 static void
 shares_follow_the_applier(void **state)
 {
-	static const struct
-	{
-		int times, puts;
-		bool is_idle;
-	} steps[] = {{0, 0, false}, {4, 120, true}, {16, 100, false}};
 	Net *net = begin_mixed();
-	Node *leads = leader(net);
-	Backend storm = begin_user(leads, STORM);
-	uint64_t taken[lengthof(steps)];
+	Backend storm = begin_user(leader(net), STORM);
 
 	(void) state;
-	for (size_t i = 0; i < lengthof(steps); i++)
+	assert_in_range(under_way_after(net, &storm, 0, false, 0), UNDER_WAY - 4, UNDER_WAY);
+	assert_in_range(under_way_after(net, &storm, 12, true, 0), UNDER_WAY * 5 / 4, 119);
+	assert_in_range(under_way_after(net, &storm, 16, false, 0), UNDER_WAY - 4, UNDER_WAY + 4);
+	end_net(net);
+
+	net = begin_mixed();
+	storm = begin_user(leader(net), STORM);
+	(void) under_way_after(net, &storm, 4, false, MS / 10);
+	assert_in_range(under_way_after(net, &storm, 24, true, MS / 10), UNDER_WAY - 4,
+					UNDER_WAY * 3 / 2);
+	end_net(net);
+}
+
+/* ---- large entries ---------------------------------------------------------------------------- */
+
+/* It is longer than the ring, so its backend may have to go on later. */
+typedef struct Large
+{
+	Backend backend;
+	ProposalPiece head;
+	uint32_t offset;
+	alignas(8) uint8_t payload[130 * 1024];
+} Large;
+
+static void
+begin_large(Large *large)
+{
+	static const uint8_t value[128 * 1024];
+	OpHeader put = {.kind = OP_PUT};
+	uint32_t length = op_encode(large->payload + sizeof(EntryHeader), &put, (Bytes){value, 1},
+								(Bytes){NULL, 0}, (Bytes){value, sizeof(value)});
+
+	large->backend.writer.outstanding = 0;
+	large->offset = 0;
+	large->head = (ProposalPiece){.sequence = proposal_begin(&large->backend.writer),
+								  .total_length = length + sizeof(EntryHeader),
+								  .kind = ENTRY_PUT,
+								  .user = large->backend.user};
+}
+
+/* Returns false if the backend is held. */
+static bool
+go_on_with_large(Net *net, Large *large)
+{
+	while (large->offset < large->head.total_length && !is_held(&large->backend))
 	{
-		for (int n = 0; n < steps[i].times; n++)
-		{
-			hold_appliers(net, true);
-			put_many(&storm, steps[i].puts);
-			settle(net);
-			if (steps[i].is_idle)
-				atomic_fetch_add(&leads->shm->positions->applier_idles, 1);
-			hold_appliers(net, false);
-		}
-		taken[i] = control(leads).last_index;
-		hold_appliers(net, true);
-		put_many(&storm, 200);
+		(void) proposal_put(&large->backend.writer, &large->head, large->payload, &large->offset);
 		settle(net);
-		taken[i] = control(leads).last_index - taken[i];
+	}
+	return !is_held(&large->backend);
+}
+
+/*
+ * Each large entry takes a tick, and another user writes a small one in each tick if `beside` is not NULL.
+ * Small ones of the first user are no reason for a rest.  Returns how many large ones are applied in 100 ticks.
+ */
+static uint32_t
+large_ones_applied(Net *net, Node *node, Node *beside)
+{
+	static Large large;
+	Backend own = begin_user(node, STORM);
+	Backend small = begin_user(beside != NULL ? beside : node, QUIET);
+	uint32_t proposed = 0;
+
+	large = (Large){.backend = begin_user(node, STORM)};
+	for (uint64_t end_ns = net->now_ns + 10000 * MS; net->now_ns < end_ns;)
+	{
+		put_many(&small, beside != NULL);
+		settle(net);
+		put_many(&own, 1);
+		settle(net);
+		assert_false(is_held(&small) || is_held(&own));
+		hold_appliers(net, true);
+		if (count_before(&large.backend, node->seen_count) == proposed)
+		{
+			begin_large(&large);
+			proposed++;
+		}
+		if (!go_on_with_large(net, &large))
+			ticks(net, 1);
+		if (go_on_with_large(net, &large))
+			ticks(net, 1);
 		hold_appliers(net, false);
 	}
-	assert_in_range(taken[0], UNDER_WAY - 4, UNDER_WAY);
-	assert_in_range(taken[1], UNDER_WAY * 5 / 4, 199);
-	assert_in_range(taken[2], UNDER_WAY - 4, UNDER_WAY);
-	end_net(net);
+	return count_before(&large.backend, node->seen_count);
+}
+
+/* He might do the same at each of the three members, so he gets a sixth of the time at one. */
+static void
+large_entries_leave_time_to_small_ones(void **state)
+{
+	(void) state;
+	for (int way = 0; way < 6; way++)
+	{
+		Net *net = begin_with_log(16 << 20);
+		Node *beside[] = {leader(net), follower(net), NULL};
+		uint32_t applied = large_ones_applied(net, beside[way % 2], beside[way / 2]);
+
+		if (beside[way / 2] == NULL)
+			assert_int_equal(applied, 100);
+		else
+			assert_in_range(applied, 100 / 6 - 2, 100 / 6 + 4);
+		end_net(net);
+	}
 }
 
 /* ---- what matters most ------------------------------------------------------------------------ */
@@ -325,12 +435,6 @@ nobody_waits_while_one_user_writes(void **state)
 }
 
 /* ---- backends that wait ----------------------------------------------------------------------- */
-
-static bool
-is_held(const Backend *backend)
-{
-	return atomic_load(&backend->node->shm->ring_tails[backend->writer.slot].held_since_ns) != 0;
-}
 
 static void
 who_waits_is_seen(void **state)
@@ -577,6 +681,7 @@ main(void)
 		cmocka_unit_test(cost_counts_not_requests),
 		cmocka_unit_test(the_largest_request_fits),
 		cmocka_unit_test(shares_follow_the_applier),
+		cmocka_unit_test(large_entries_leave_time_to_small_ones),
 		cmocka_unit_test(commands_pass_the_writes_of_their_user),
 		cmocka_unit_test(nobody_waits_while_one_user_writes),
 		cmocka_unit_test(who_waits_is_seen),

@@ -269,7 +269,7 @@ static void
 test_long_ranges_are_read_in_slices(void **state)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-	const uint32_t keys = 4 * KEYS_PER_SLICE;
+	const uint32_t keys = 120000, slices = keys / KEYS_PER_SLICE;
 	Etcdserverpb__RangeResponse *response;
 	Client *range;
 
@@ -281,7 +281,7 @@ test_long_ranges_are_read_in_slices(void **state)
 	/* A filter that only the last key passes. */
 	request.min_mod_revision = store_root(fixture->store)->revision;
 	range = call_begin("/etcdserverpb.KV/Range", &request);
-	assert_in_range(turns_of_range(range), 3, 5);
+	assert_in_range(turns_of_range(range), slices - 1, slices + 1);
 	response = range_response(range);
 	assert_int_equal(response->count, keys);
 	assert_int_equal(response->n_kvs, 1);
@@ -294,7 +294,7 @@ test_long_ranges_are_read_in_slices(void **state)
 	request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD;
 	request.limit = keys - 1;
 	range = call_begin("/etcdserverpb.KV/Range", &request);
-	assert_in_range(turns_of_range(range), 15, 18);
+	assert_in_range(turns_of_range(range), 4 * slices - 1, 4 * slices + 8);
 	response = range_response(range);
 	assert_int_equal(response->n_kvs, keys - 1);
 	assert_true(response->more);

@@ -9,7 +9,6 @@
 #include <crypt.h>
 #include <openssl/evp.h>
 #include <pthread.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 
@@ -17,6 +16,7 @@
 #include "ipc/latch.h"
 #include "ipc/slot.h"
 #include "port/clock.h"
+#include "port/proc.h"
 #include "utils/config.h"
 #include "utils/log.h"
 
@@ -193,10 +193,7 @@ typedef struct Waiting
 uint32_t
 turns_most(void)
 {
-	cpu_set_t cores;
-	int count = sched_getaffinity(0, sizeof(cores), &cores) == 0 ? CPU_COUNT(&cores) : 1;
-
-	return (uint32_t) Min(Max(count / 2, 1), TURNS_MAX);
+	return Min(Max(proc_cores() / 2, 1), TURNS_MAX);
 }
 
 /* Puts the backend at the end of the queue of backends that want to hash. */

@@ -285,7 +285,7 @@ append_copy(Consensus *c, const WalRecordHeader *record)
 	if (header.id.member_id == c->raft.member_id && header.id.incarnation == c->shm->incarnation)
 		requests_seen(c, &header.id, record->index);
 	else if (header.id.member_id != 0)
-		shares_see_others(c, record->kind, entry_user(&header));
+		shares_see_others(c, record, entry_user(&header));
 }
 
 void

@@ -478,6 +478,15 @@ extern Status judge_forwarded(Consensus *c, const ProposalPiece *piece, uint64_t
 /* The smallest share: about 20 puts of 1,000 bytes. */
 #define SHARE_MIN (UINT64_C(128) * 1024)
 
+/* A user has a share for each of these, unless he has a budget of writes. */
+typedef enum Lane
+{
+	LANE_SMALL,
+	LANE_LARGE,
+	LANE_URGENT,
+	LANE_COUNT
+} Lane;
+
 typedef struct Held Held;
 
 /*
@@ -486,8 +495,9 @@ typedef struct Held Held;
  */
 typedef struct Share
 {
-	uint64_t round; /* the last round in which somebody asked */
-	uint64_t taken; /* what was taken in that round, and too much in earlier ones */
+	uint64_t round;    /* the last round in which somebody asked */
+	uint64_t taken;    /* what was taken in that round, and too much in earlier ones */
+	uint64_t rests_ns; /* his large entries have used up his time until then */
 	Held *first;
 	Held *last;
 	bool is_listed;     /* it is in the list that begins with Shares.first */
@@ -507,19 +517,35 @@ struct Held
 	Held *after;
 };
 
+/* How long entries take until they are settled.  One entry at a time is watched for that. */
+typedef struct Timing
+{
+	uint64_t number; /* of the entry that is watched; 0: none is */
+	uint64_t length;
+	uint64_t began_ns;
+	uint64_t small_ns; /* what small entries take now */
+	uint64_t least_ns; /* what they take while the shares are smallest */
+	uint64_t large_ns; /* what a large entry takes beyond that, for each LARGE_BYTES */
+} Timing;
+
 typedef struct Shares
 {
 	uint64_t term;
 	uint64_t round;
 	/* For each of the last rounds, the number of the latest entry or message before it. */
 	uint64_t begins[ROUNDS];
-	uint64_t settled; /* the number up to which everything was settled at the last look */
-	uint64_t limit;   /* what each user may take in this round */
-	uint64_t adapted; /* the same if several users write, as far as it is known by now */
-	uint64_t idles;   /* ShmPositions.applier_idles when `adapted` was last changed */
-	uint64_t user;    /* who was served last */
+	uint64_t settled;    /* the number up to which everything was settled at the last look */
+	uint64_t limit;      /* what each user may take in this round */
+	uint64_t adapted;    /* the same if several users write, as far as it is known by now */
+	uint64_t idles;      /* ShmPositions.applier_idles when `adapted` was last changed */
+	uint64_t idle_round; /* the round in which that had last risen */
+	uint64_t user;       /* who was served last */
 	uint64_t
 		mixed_until_ns; /* different users have written lately: until then none counts as alone */
+	Timing timing;
+	uint64_t large_user; /* who has had a large entry taken last */
+	uint64_t others_ns;  /* when somebody else has last written a small one */
+	uint64_t told_turn;  /* when cores_note_user() was called last */
 	/* The shares for which backends wait.  So many of the first ones were not asked in this round. */
 	Share *first;
 	Share *last;
@@ -527,7 +553,7 @@ typedef struct Shares
 	uint32_t unasked;
 	Share *served; /* the share that shares_next() has served last */
 	Held *held;    /* [slot_count] */
-	Share places[2][SHARES];
+	Share places[LANE_COUNT][SHARES];
 	/* What somebody waits for who has been asked: the next round, or this time (UINT64_MAX: none). */
 	bool wait_for_round;
 	uint64_t due_ns;
@@ -550,9 +576,12 @@ extern void shares_begin_round(Consensus *c);
  */
 extern bool shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece);
 /* Counts a proposal that is taken.  `piece` is its first piece.  What is refused uses up no budget. */
-extern void shares_count(Consensus *c, const ProposalPiece *piece, bool is_accepted);
-/* Notes that the log has an entry of this kind from another member's client.  `user` is as in entry_user(). */
-extern void shares_see_others(Consensus *c, uint32_t kind, uint32_t user);
+extern void shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded,
+						 bool is_accepted);
+/* To be called when a proposal of this member has got its index, or was sent to the leader. */
+extern void shares_passed_on(Consensus *c, const ProposalPiece *piece);
+/* Notes that the log has this entry from another member's client.  `user` is as in entry_user(). */
+extern void shares_see_others(Consensus *c, const WalRecordHeader *record, uint32_t user);
 /*
  * Returns the next slot that has waited for this round, or 0 if there is none.  The slot is not noted
  * any more.
@@ -561,10 +590,10 @@ extern uint32_t shares_next(Consensus *c);
 /* The slot that shares_next() has returned is to be the next one again. */
 extern void shares_put_back(Consensus *c, uint32_t slot);
 extern void shares_forget_slot(Consensus *c, uint32_t slot);
-/* Returns the index that must be applied before the next round can begin, or 0 if nobody waits for it. */
+/* Returns the index that must be applied for the next round, or to know what a large entry takes.  0: none. */
 extern uint64_t shares_wanted_applied(const Consensus *c);
 
-/* Returns how long raft may sleep until a user may write again who has used up his budget. */
+/* Returns how long raft may sleep until a user may write again who rests, or has used up his budget. */
 extern uint64_t shares_sleep_ns(const Consensus *c);
 
 /* Is the slot noted? */

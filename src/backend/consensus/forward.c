@@ -183,7 +183,7 @@ forwarded_take(Consensus *c, const PeerMessage *message)
 	if (unlikely(status == RUSD_NO_ROOM))
 		status = RUSD_AGAIN;
 	sender->number = message->number;
-	shares_count(c, &piece, status == RUSD_OK);
+	shares_count(c, &piece, true, status == RUSD_OK);
 	if (status == RUSD_OK)
 		status = append_proposal(c, &piece, &message->id, message->payload.data, pages);
 	if (status != RUSD_OK)

@@ -11,6 +11,8 @@
  * A follower does the same with what it sends to the leader.  The leader counts what other members
  * send, but takes it at once, because those behind it may be of other users.
  *
+ * A single entry may be larger than many shares.  While others write small ones, its user rests after it.
+ *
  * While only one user writes, his share is as large as it may ever be.  Nobody would gain anything
  * if he waited.
  *
@@ -23,6 +25,7 @@
 
 #include "activity/metrics.h"
 #include "consensus_int.h"
+#include "ipc/cores.h"
 #include "ipc/positions.h"
 
 /*
@@ -39,6 +42,14 @@
 #define PAGES_COUNTED 4096
 /* Users count as alone again when nobody else has written for this time. */
 #define ALONE_NS UINT64_C(60000000000)
+
+/* An entry of so many bytes or more is large. */
+#define LARGE_BYTES SHARE_MIN
+/* Large entries leave time to small ones as long as these come at least so often. */
+#define SMALL_NS UINT64_C(250000000)
+/* A user rests only when he owes more time than this.  So a large value now and then costs him nothing. */
+#define REST_CREDIT_NS UINT64_C(100000000)
+#define REST_MAX_NS UINT64_C(1000000000)
 
 /* A budget is so many writes in this time.  A user may make them at once, if he has made none before. */
 #define BUDGET_PERIOD_NS UINT64_C(1000000000)
@@ -147,7 +158,7 @@ shares_sleep_ns(const Consensus *c)
 			   : due_ns - c->now_ns;
 }
 
-/* ---- rounds ----------------------------------------------------------------------------------- */
+/* ---- how long entries take -------------------------------------------------------------------- */
 
 /* Returns the number of the latest entry, or of the latest message to the leader. */
 static uint64_t
@@ -168,6 +179,60 @@ settled_number(const Consensus *c)
 															  : requests->settled;
 }
 
+/* Do others write small entries, which would have to wait behind large ones? */
+static bool
+others_write(const Consensus *c)
+{
+	return c->now_ns < c->shares.mixed_until_ns && c->now_ns < c->shares.others_ns + SMALL_NS;
+}
+
+/* Large entries are rare, so one of them is watched in place of a small one. */
+void
+shares_passed_on(Consensus *c, const ProposalPiece *piece)
+{
+	Timing *timing = &c->shares.timing;
+	bool is_large = piece->total_length >= LARGE_BYTES;
+
+	if (timing->number != 0 && (!is_large || timing->length >= LARGE_BYTES))
+		return;
+	/* Who is alone may have a long queue, and that tells nothing of what one entry takes. */
+	if (is_large && !others_write(c))
+		return;
+	timing->number = latest_number(c);
+	timing->length = piece->total_length;
+	timing->began_ns = c->now_ns;
+}
+
+/*
+ * Returns a mean in which the new time counts for one part.  A disk may stand still for a moment, and raft
+ * is not woken when a small entry is settled.  So a very long time counts only as a long one.
+ */
+static uint64_t
+mean_with(uint64_t mean_ns, uint64_t new_ns, uint64_t parts)
+{
+	return mean_ns == 0 ? new_ns : (mean_ns * (parts - 1) + Min(new_ns, 3 * mean_ns)) / parts;
+}
+
+static void
+take_time(Shares *shares, uint64_t now_ns)
+{
+	Timing *timing = &shares->timing;
+	uint64_t took_ns = now_ns - timing->began_ns;
+
+	timing->number = 0;
+	if (timing->length >= LARGE_BYTES)
+	{
+		took_ns = Min(took_ns - Min(took_ns, timing->least_ns), REST_MAX_NS);
+		timing->large_ns = mean_with(timing->large_ns, took_ns * LARGE_BYTES / timing->length, 4);
+		return;
+	}
+	timing->small_ns = mean_with(timing->small_ns, took_ns, 8);
+	if (shares->limit == SHARE_MIN || timing->small_ns < timing->least_ns)
+		timing->least_ns = mean_with(timing->least_ns, timing->small_ns, 8);
+}
+
+/* ---- rounds ----------------------------------------------------------------------------------- */
+
 /* Returns the number that must be settled before the next round begins. */
 static uint64_t
 needed_number(const Shares *shares)
@@ -177,20 +242,23 @@ needed_number(const Shares *shares)
 
 /*
  * A slow disk or a distant member needs more entries under way for the same rate.  If the applier has
- * had nothing to do while proposals waited, there were too few.  Otherwise there may be more than
- * necessary, and they only delay others.  An applier without work costs more than a short delay, so
- * the limit rises faster than it falls.
+ * had nothing to do while proposals waited, there may be too few.  But if entries take longer than with the
+ * smallest shares, more of them would only stand in a queue, and delay others.
  */
 static void
 adapt_limit(Consensus *c)
 {
 	Shares *shares = &c->shares;
+	const Timing *timing = &shares->timing;
 	uint64_t idles = atomic_load_explicit(&c->shm->positions->applier_idles, memory_order_relaxed);
-	bool was_idle = idles != shares->idles;
 
+	/* With distant members all rounds that are under way are settled at once, after one wait of the applier. */
+	if (idles != shares->idles)
+		shares->idle_round = shares->round;
 	shares->idles = idles;
-	if (was_idle)
-		shares->adapted = Min(shares->adapted + shares->adapted / 8, SHARE_MAX);
+	if (shares->round < shares->idle_round + ROUNDS &&
+		timing->small_ns <= timing->least_ns + timing->least_ns / 8)
+		shares->adapted = Min(shares->adapted + shares->adapted / 32, SHARE_MAX);
 	else
 		shares->adapted = Max(shares->adapted - shares->adapted / 32, SHARE_MIN);
 }
@@ -210,7 +278,10 @@ shares_begin_round(Consensus *c)
 		shares->term = c->raft.hard_state.term;
 		memset(shares->begins, 0, sizeof(shares->begins));
 		settled_before = 0;
+		shares->timing.number = 0;
 	}
+	if (shares->timing.number != 0 && settled >= shares->timing.number)
+		take_time(shares, c->now_ns);
 	shares->settled = settled;
 	if (unlikely(c->now_ns >= shares->due_ns))
 	{
@@ -219,7 +290,8 @@ shares_begin_round(Consensus *c)
 	}
 	if (settled < needed_number(shares) && !handover_is_leaving(c))
 		return;
-	if (shares->wait_for_round && settled_before < needed_number(shares))
+	if (shares->wait_for_round && settled_before < needed_number(shares) &&
+		c->now_ns < shares->mixed_until_ns)
 		adapt_limit(c);
 	shares->wait_for_round = false;
 	shares->round++;
@@ -232,28 +304,41 @@ uint64_t
 shares_wanted_applied(const Consensus *c)
 {
 	const Shares *shares = &c->shares;
+	const Timing *timing = &shares->timing;
+	uint64_t number = UINT64_MAX;
 
 	/* If some were not asked in this round, they wait for something else. */
-	if (likely(!shares->wait_for_round) || shares->unasked > 0 || !has_leader(c))
+	if (unlikely(shares->wait_for_round) && shares->unasked == 0)
+		number = needed_number(shares);
+	if (unlikely(timing->length >= LARGE_BYTES) && timing->number > settled_number(c))
+		number = Min(number, timing->number);
+	if (likely(number == UINT64_MAX) || !has_leader(c))
 		return 0;
 	if (c->raft.role == ROLE_LEADER)
-		return Max(needed_number(shares), 1);
-	return c->raft.applied_index + (settled_number(c) < needed_number(shares) ? 1 : 0);
+		return Max(number, 1);
+	return c->raft.applied_index + (settled_number(c) < number ? 1 : 0);
 }
 
 /* ---- what a user has taken -------------------------------------------------------------------- */
 
 /* [consensus-16] What matters most is counted apart.  So it never waits for the other proposals of its user. */
+static Lane
+lane_of(uint32_t kind, uint64_t length)
+{
+	if (judge_kind_is_urgent(kind))
+		return LANE_URGENT;
+	return length >= LARGE_BYTES ? LANE_LARGE : LANE_SMALL;
+}
+
 static Share *
-share_of(Consensus *c, uint64_t user, uint32_t kind)
+share_of(Consensus *c, uint64_t user, Lane lane)
 {
 	Shares *shares = &c->shares;
-	bool is_urgent = judge_kind_is_urgent(kind);
 	Share *share = NULL;
 
-	if (unlikely(shares->budgeted_end > 0) && !is_urgent)
+	if (unlikely(shares->budgeted_end > 0) && lane != LANE_URGENT)
 		share = budgeted_share(shares, (uint32_t) (user >> PROPOSAL_USER_SHIFT));
-	return share != NULL ? share : &shares->places[is_urgent][user % SHARES];
+	return share != NULL ? share : &shares->places[lane][user % SHARES];
 }
 
 /* Who has taken more than his share has less in the next rounds. */
@@ -281,6 +366,11 @@ may_take(Consensus *c, Share *share)
 		shares->wait_for_round = true;
 		return false;
 	}
+	if (unlikely(share->rests_ns > c->now_ns + REST_CREDIT_NS))
+	{
+		shares->due_ns = Min(shares->due_ns, share->rests_ns - REST_CREDIT_NS);
+		return false;
+	}
 	if (likely(!is_used_up(c, share)))
 		return true;
 	shares->due_ns =
@@ -288,41 +378,86 @@ may_take(Consensus *c, Share *share)
 	return false;
 }
 
-void
-shares_count(Consensus *c, const ProposalPiece *piece, bool is_accepted)
+/*
+ * Whoever comes after a large entry waits until that is written and applied, however small the shares
+ * are.  So its user rests afterwards, and the others have the log to themselves meanwhile.  He may do the
+ * same at each voter.  So he rests for longer if there are more, and all together leave half of the time.
+ */
+static void
+begin_rest(Consensus *c, Share *share, uint64_t length)
+{
+	uint64_t takes_ns = c->shares.timing.large_ns * length / LARGE_BYTES;
+
+	share->rests_ns = Max(share->rests_ns, c->now_ns) + 2 * takes_ns * c->raft.voters_count;
+	share->rests_ns = Min(share->rests_ns, c->now_ns + REST_MAX_NS);
+}
+
+/* Finds out whether different users write. */
+static void
+note_user(Consensus *c, uint64_t user, Lane lane)
 {
 	Shares *shares = &c->shares;
-	Share *share = share_of(c, piece->user, piece->kind);
 
-	/*
-	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a
-	 * debt: the user's clients at this member would wait for ever.
-	 */
-	if (has_left(shares, share))
-		share->taken += piece->total_length + PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
-	if (is_accepted)
-		pay(c, share);
 	/*
 	 * Entries that members make themselves have no user.  A login or a command now and then is no reason
 	 * to hold a user back who is alone otherwise.
 	 */
-	if (likely(piece->user == shares->user) || piece->user == 0 ||
-		judge_kind_is_urgent(piece->kind))
+	if (user == 0 || lane == LANE_URGENT)
 		return;
-	if (shares->user != 0)
+	if (unlikely(lane == LANE_LARGE))
+		shares->large_user = user;
+	else if (user != shares->large_user)
+		shares->others_ns = c->now_ns;
+	if (unlikely(user != shares->user) && shares->user != 0)
 		shares->mixed_until_ns = c->now_ns + ALONE_NS;
-	shares->user = piece->user;
+	shares->user = user;
 }
 
-/* Without a budget their users are not known here, so each of them counts as another one. */
-void
-shares_see_others(Consensus *c, uint32_t kind, uint32_t user)
+/* No backend of this member tells of those who write through other members. */
+static void
+tell_cores(Consensus *c, uint32_t user)
 {
-	if (judge_kind_is_urgent(kind))
+	if (c->shares.told_turn != c->turn)
+		cores_note_user(c->shm->cores, user, c->now_ns);
+	c->shares.told_turn = c->turn;
+}
+
+void
+shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool is_accepted)
+{
+	Lane lane = lane_of(piece->kind, piece->total_length);
+	Share *share = share_of(c, piece->user, lane);
+
+	/*
+	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a
+	 * debt: the user's clients at this member would wait for ever.  He rests for it where he has asked.
+	 */
+	if (has_left(&c->shares, share))
+		share->taken += piece->total_length + PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
+	if (is_accepted)
+		pay(c, share);
+	if (unlikely(lane == LANE_LARGE) && is_accepted && !is_forwarded && others_write(c))
+		begin_rest(c, share, piece->total_length);
+	if (is_forwarded && piece->user != 0 && lane != LANE_URGENT)
+		tell_cores(c, (uint32_t) piece->user);
+	note_user(c, piece->user, lane);
+}
+
+/* An entry names its user only by his number, if he has one.  So most of them count as somebody else. */
+void
+shares_see_others(Consensus *c, const WalRecordHeader *record, uint32_t user)
+{
+	Shares *shares = &c->shares;
+	Lane lane = lane_of(record->kind, record->length);
+
+	if (lane == LANE_URGENT)
 		return;
-	c->shares.mixed_until_ns = c->now_ns + ALONE_NS;
-	if (unlikely(c->shares.budgeted_end > 0))
-		pay(c, share_of(c, (uint64_t) user << PROPOSAL_USER_SHIFT, kind));
+	if (lane == LANE_SMALL && (user == 0 || user != shares->large_user >> PROPOSAL_USER_SHIFT))
+		shares->others_ns = c->now_ns;
+	tell_cores(c, CORES_OTHER_MEMBERS);
+	shares->mixed_until_ns = c->now_ns + ALONE_NS;
+	if (unlikely(shares->budgeted_end > 0))
+		pay(c, share_of(c, (uint64_t) user << PROPOSAL_USER_SHIFT, lane));
 }
 
 /* ---- who waits -------------------------------------------------------------------------------- */
@@ -385,7 +520,7 @@ bool
 shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece)
 {
 	Shares *shares = &c->shares;
-	Share *share = share_of(c, piece->user, piece->kind);
+	Share *share = share_of(c, piece->user, lane_of(piece->kind, piece->total_length));
 	/* Those of the same user who wait already come first. */
 	bool comes_first = share->first == NULL || share == shares->served;
 	/* The client has given up, and raft will refuse the proposal. */

@@ -9,3 +9,4 @@ SERVER_OBJS += src/backend/ipc/process.o
 SERVER_OBJS += src/backend/ipc/inject.o
 SERVER_OBJS += src/backend/ipc/interest.o
 SERVER_OBJS += src/backend/ipc/interests.o
+SERVER_OBJS += src/backend/ipc/cores.o

@@ -14,6 +14,7 @@
 #include "ipc/area.h"
 #include "ipc/budgets.h"
 #include "ipc/control.h"
+#include "ipc/cores.h"
 #include "ipc/inject.h"
 #include "ipc/interest.h"
 #include "ipc/latch.h"

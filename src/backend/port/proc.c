@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -296,6 +297,16 @@ constants_share(void)
 	return shared;
 }
 
+/* ==== cores ==== */
+
+uint32_t
+proc_cores(void)
+{
+	cpu_set_t cores;
+
+	return sched_getaffinity(0, sizeof(cores), &cores) == 0 ? (uint32_t) CPU_COUNT(&cores) : 1;
+}
+
 /* ==== code ==== */
 
 #ifndef MADV_COLLAPSE
@@ -306,6 +317,9 @@ constants_share(void)
  * A new process inherits no page tables for code.  It maps 800 pages again, in 50 faults, and unmaps them
  * when it ends.  With huge pages these are three entries, and need no tables of their own.  Many kernels and
  * file systems cannot do that for a file, and refuse.
+ *
+ * Constants follow the code, so the range is rounded up.  What it gains so is less than a huge page, so the kernel
+ * leaves other mappings there as they are.
  */
 void
 code_use_huge_pages(void)

@@ -16,6 +16,8 @@
 #ifndef SESSION_INT_H
 #define SESSION_INT_H
 
+#include "ipc/cores.h"
+#include "ipc/waitevent.h"
 #include "line.h"
 #include "net/net.h"
 #include "pagecache/page.h"
@@ -55,6 +57,10 @@ typedef struct Session
 	Rpc *rpc;
 	SessionMemory memory;
 	SessionPages pages;
+	CoreUse use;
+	uint32_t cores;      /* how many its user may take beside others */
+	uint64_t begun_seen; /* Rpc.begun_count at the last turn */
+	bool pauses;         /* it does nothing before due_ns */
 	const ClockOps *clock;
 	uint64_t now_ns; /* what session_read_clock() has returned last */
 	/* When to take the next turn even if nothing happens.  0: at once; UINT64_MAX: never. */
@@ -102,6 +108,13 @@ extern bool session_begin(Session *session, const Connection *connection, const 
 extern void session_turn(Session *session);
 /* `happened` is what latch_wait_socket() returns. */
 extern void session_hear(Session *session, int happened);
+
+static inline WaitEvent
+session_wait_event(const Session *session)
+{
+	return session->pauses ? WAIT_EVENT_CORES : WAIT_EVENT_CLIENT;
+}
+
 /* Returns how many ms a process may sleep that has work at this time, or -1 for ever. */
 extern int session_sleep_ms(uint64_t due_ns, uint64_t now_ns);
 

@@ -163,7 +163,7 @@ take_turns(Several *several)
 			wait_event_end(WAIT_EVENT_NONE);
 			served->has_news = false;
 			session_turn(&served->session);
-			(void) wait_event_begin(WAIT_EVENT_CLIENT);
+			(void) wait_event_begin(session_wait_event(&served->session));
 		}
 		if (served->session.phase == SESSION_OVER)
 		{

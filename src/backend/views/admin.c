@@ -117,8 +117,9 @@ fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
 	const char *waits_for = waits[state];
 	char id[CONNECTION_NAME_BYTES];
 
-	/* The process waits in the middle of a step for a page of the store. */
-	if (wait_event == WAIT_EVENT_PAGE_WANTED && (state == LIST_NONE || state == LIST_SLICE))
+	/* The process pauses, or waits in the middle of a step for a page of the store. */
+	if (wait_event == WAIT_EVENT_CORES ||
+		(wait_event == WAIT_EVENT_PAGE_WANTED && (state == LIST_NONE || state == LIST_SLICE)))
 		waits_for = wait_event_name(wait_event);
 	else if (is_held_back(call->rpc->shm, name->slot, facts))
 		waits_for = atomic_load(&call->rpc->shm->ring_tails[name->slot].held_by_budget) != 0

@@ -54,6 +54,7 @@ RUSD_COUNTER(TLS_HANDSHAKES, "rusd_tls_handshakes_total", "result=\"full\"", "TL
 RUSD_COUNTER(TLS_RESUMED, "rusd_tls_handshakes_total", "result=\"resumed\"", "TLS handshakes of clients and members: full, resumed by a ticket, refused.")
 RUSD_COUNTER(TLS_REFUSED, "rusd_tls_handshakes_total", "result=\"refused\"", "TLS handshakes of clients and members: full, resumed by a ticket, refused.")
 RUSD_COUNTER(HELD, "rusd_writes_held_total", "", "Times that writes of a connection had to wait because their user had had his share.")
+RUSD_COUNTER(PAUSED, "rusd_connection_pauses_total", "", "Times that a connection had to pause because its user had had his part of the cores.")
 RUSD_COUNTER(BUDGET_HELD, "rusd_budget_writes_held_total", "", "Times that writes of a connection had to wait because their user had used up his budget.")
 RUSD_COUNTER(BUDGET_BYTES, "rusd_budget_refused_total", "budget=\"bytes\"", "Requests that were refused because a budget was used up.")
 RUSD_COUNTER(BUDGET_WATCHES, "rusd_budget_refused_total", "budget=\"watches\"", "Requests that were refused because a budget was used up.")

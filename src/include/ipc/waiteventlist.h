@@ -22,6 +22,7 @@ RUSD_WAIT(CHECKPOINT_FLUSH, "checkpoint-flush", "checkpointer waits until the lo
 RUSD_WAIT(CONTROL_SYNC, "control-sync", "The control record is written and synced.")
 RUSD_WAIT(HANDSHAKE, "handshake", "A handshaker, backend or peer waits for a client to go on with the TLS handshake.")
 RUSD_WAIT(CLIENT, "client", "A backend waits for its client, or for an answer to a proposal.")
+RUSD_WAIT(CORES, "cores", "A backend pauses, because its user has had his part of the cores.")
 RUSD_WAIT(PEER_CONNECT, "peer-connect", "A peer waits until its connection to another member is made.")
 RUSD_WAIT(PEER_PAUSE, "peer-pause", "A peer waits before it tries to connect again.")
 RUSD_WAIT(WITNESS, "witness", "A peer waits for an answer of the witness, or for raft to ask something.")

@@ -33,6 +33,9 @@ typedef enum CgroupLimit
  */
 extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 
+/* Returns on how many cores this process may run. */
+extern uint32_t proc_cores(void);
+
 /*
  * For the postmaster, before its first fork().  Returns how many bytes the kernel need not promise
  * to each child any more.

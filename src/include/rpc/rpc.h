@@ -25,10 +25,10 @@
 /* A smaller answer is encoded at once.  A larger one is made while the client takes it. */
 #define SMALL_ANSWER (32 * 1024)
 /*
- * In a turn, a call looks at this many keys of a range.  That takes some milliseconds.  If the range
- * has more, the call goes on in later turns.
+ * In a turn, a call looks at this many keys of a range.  That takes a fraction of a millisecond.
+ * If the range has more, the call goes on in later turns.  Between them others get the core.
  */
-#define KEYS_PER_SLICE 30000
+#define KEYS_PER_SLICE 1500
 /* etcd cannot send a longer message (KV-45). */
 #define LARGEST_ANSWER INT32_MAX
 /*

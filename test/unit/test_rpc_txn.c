@@ -358,6 +358,25 @@ test_transactions(void **state)
 	assert_true(kinds[2] > 50);
 }
 
+/* The applier tells only the first TXN_CHOICES branches.  Every third compare fails. */
+static void
+test_more_branches_than_are_told(void **state)
+{
+	TestOp compares[TXN_CHOICES + 10], inner[lengthof(compares)];
+	TestOp txn = {.kind = OP_TXN, .then_ops = inner, .then_count = lengthof(inner)};
+
+	(void) state;
+	arena_init(&requests, NULL);
+	for (size_t i = 0; i < lengthof(inner); i++)
+	{
+		compares[i] = (TestOp){.kind = OP_COMPARE, .key = bytes_of("none"), .number = i % 3 == 0};
+		inner[i] = (TestOp){.kind = OP_TXN, .compares = &compares[i], .compare_count = 1};
+	}
+	turn();
+	assert_int_equal(answer_as_model(&txn), 1);
+	arena_destroy(&requests);
+}
+
 /* Begins a transaction that puts this many keys and asks for no values. */
 static Client *
 begin_puts(uint32_t count)
@@ -475,6 +494,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_transactions),      TEST(test_counts_between_changes),
+		TEST(test_transactions),      TEST(test_more_branches_than_are_told),
 		TEST(test_negative_revision), TEST(test_large_answer_without_pin),
 		TEST(test_proposed_again),
 	};

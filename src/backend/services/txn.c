@@ -26,12 +26,13 @@ typedef struct TxnState
 /* ==== answers ==== */
 
 /*
- * The applier tells only two things: the main revision at which the transaction has run, and the
- * state that has its effects.  The rest follows from the store, which can show this state as it was
- * at an earlier moment.  Such a moment is called a view.  At the view (main, 0) the store is as it
- * was before the transaction.  So this view tells whether the compares hold.  An operation has the
- * view (main, sub) if the operations before it have made sub changes.  This view has the keys that
- * a range returns, the keys that a delete has deleted, and the value that a put has replaced.
+ * The applier tells only three things: the main revision at which the transaction has run, the
+ * state that has its effects, and the first branches that it has taken.  The rest follows from the
+ * store, which can show this state as it was at an earlier moment.  Such a moment is called a view.
+ * At the view (main, 0) the store is as it was before the transaction.  So this view tells whether
+ * further compares hold.  An operation has the view (main, sub) if the operations before it have
+ * made sub changes.  This view has the keys that a range returns, the keys that a delete has deleted,
+ * and the value that a put has replaced.
  *
  * This file goes through the request and its program at the same time, but only through the
  * branches that were taken.  It makes a Node for each operation, and adds up the lengths.  Then it
@@ -67,9 +68,10 @@ typedef struct Walk
 	RpcCall *call;
 	const Snapshot *snapshot;
 	const uint8_t *ops;
-	const bool *holds; /* whether the compares hold; NULL: not known yet */
-	int64_t main;      /* the main revision at which the transaction has run */
-	uint64_t sub;      /* how many changes the operations so far have made */
+	uint64_t choices; /* whether the compares hold, as in Reply.value */
+	uint32_t ordinal; /* how many transactions the walk has entered */
+	int64_t main;     /* the main revision at which the transaction has run */
+	uint64_t sub;     /* how many changes the operations so far have made */
 	Node *first;
 	Node **end;
 	uint32_t nodes;
@@ -209,9 +211,13 @@ walk_txn(Walk *walk, const Etcdserverpb__TxnRequest *txn, uint32_t *offset, bool
 		op_at(walk->ops, at - (uint32_t) sizeof(OpHeader), &other);
 		*offset = (uint32_t) other.header->number;
 	}
-	*succeeded = walk->holds == NULL || *walk->holds;
-	if (txn->n_compare > 0 && walk->holds == NULL)
+	if (txn->n_compare == 0)
+		*succeeded = true;
+	else if (likely(walk->ordinal < TXN_CHOICES))
+		*succeeded = (walk->choices >> walk->ordinal & 1) != 0;
+	else
 		status = store_compare(walk->snapshot, walk->ops, &op, walk->main, succeeded);
+	walk->ordinal++;
 	if (*succeeded)
 	{
 		branch = txn->success;
@@ -325,6 +331,7 @@ make_answer(Walk *walk, int64_t revision, Maker *maker)
 
 	walk->end = &walk->first;
 	walk->sub = 0;
+	walk->ordinal = 0;
 	status = walk_txn(walk, walk->call->request, &offset, &succeeded, &maker->length);
 	if (status != RUSD_OK)
 		return status;
@@ -350,7 +357,6 @@ typedef struct ReadTxn
 {
 	Walk walk;
 	Maker maker;
-	bool holds; /* the compares hold */
 } ReadTxn;
 
 /* A nested transaction does not count as a range, even if it only reads (TXN-35, TXN-37). */
@@ -396,7 +402,7 @@ read_txn(RpcCall *call)
 	const Etcdserverpb__TxnRequest *txn = call->request;
 	Etcdserverpb__RequestOp *const *branch = txn->success;
 	size_t count = txn->n_success;
-	bool serializable = true;
+	bool serializable = true, holds = true;
 	SharedSnapshot *shared;
 	ReadTxn *read;
 	Status status;
@@ -410,18 +416,16 @@ read_txn(RpcCall *call)
 	read = arena_zalloc(&call->arena, sizeof(*read));
 	if (read == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	read->holds = true;
 	read->walk = (Walk){.measuring = {.shared = shared, .left = KEYS_PER_SLICE},
 						.call = call,
 						.ops = ((TxnState *) call->state)->payload + sizeof(EntryHeader),
 						.snapshot = &shared->snapshot,
-						.holds = &read->holds,
 						.main = shared->snapshot.root.revision + 1};
 	op_at(read->walk.ops, 0, &op);
 	if (txn->n_compare > 0)
-		status =
-			store_compare(&shared->snapshot, read->walk.ops, &op, read->walk.main, &read->holds);
-	if (!read->holds)
+		status = store_compare(&shared->snapshot, read->walk.ops, &op, read->walk.main, &holds);
+	read->walk.choices = holds;
+	if (!holds)
 	{
 		branch = txn->failure;
 		count = txn->n_failure;
@@ -451,6 +455,7 @@ write_replied(RpcCall *call, const Reply *reply)
 	Walk walk = {.measuring = {.left = UINT64_MAX},
 				 .call = call,
 				 .ops = state->payload + sizeof(EntryHeader),
+				 .choices = reply->value,
 				 .main = reply_main(reply)};
 	Snapshot snapshot;
 	Maker maker;

@@ -15,12 +15,7 @@
 
 #include "store_int.h"
 
-#define CHOICES_REMEMBERED 64
-
-/*
- * Bit n is set if all compares of transaction n were true.  Transactions are numbered from 0, in
- * the order in which they are executed.
- */
+/* The first `known` of the bits that TXN_CHOICES describes. */
 typedef struct Choices
 {
 	uint64_t bits;
@@ -53,7 +48,7 @@ choose(PathWalk *walk, const Op *txn, bool *holds)
 		return RUSD_OK;
 	}
 	status = store_compare(walk->snapshot, walk->ops, txn, walk->main, holds);
-	if (status == RUSD_OK && ordinal == choices->known && ordinal < CHOICES_REMEMBERED)
+	if (status == RUSD_OK && ordinal == choices->known && ordinal < TXN_CHOICES)
 	{
 		choices->bits |= (uint64_t) *holds << ordinal;
 		choices->known++;

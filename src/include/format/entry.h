@@ -144,6 +144,12 @@ entry_user(const EntryHeader *header)
 	return header->flags >> ENTRY_USER_SHIFT;
 }
 
+/*
+ * The applier tells the backend which branches a transaction has taken.  Bit n is set if the compares of
+ * the nth OP_TXN that it has executed hold.  There are bits for so many of them.
+ */
+#define TXN_CHOICES 64
+
 typedef enum OpKind
 {
 	OP_PUT = 1,

@@ -13,7 +13,7 @@ from typing import List, NamedTuple, Optional
 
 from common import ETCD, VALUE, Writing, load, pause, sized
 from compaction import LIMIT, on_disk
-from node import Client, Node, kill_together
+from node import Client, Failure, Node, kill_together
 from table import Row, alone, beside
 from watching import Listener
 
@@ -80,6 +80,20 @@ def until_it_answers(args: argparse.Namespace, server: Node, mode: str) -> float
     return time.monotonic() - began
 
 
+def has_followed(server: Node, listener: Listener) -> bool:
+    """Has the watch got all events?  A server that cancels it has less to do from then on, and is measured all the same."""
+    client = Client(server.endpoint)
+    client.put(b"~", b"the end")
+    client.close()
+    try:
+        listener.end()
+    except Failure as failure:
+        if "a watch was cancelled" not in str(failure):
+            raise
+        return False
+    return True
+
+
 def measured(args: argparse.Namespace, name: str, program: str, mode: str) -> Storm:
     """One server at a time, because the other one's last compaction may still go on."""
     found = []
@@ -90,11 +104,8 @@ def measured(args: argparse.Namespace, name: str, program: str, mode: str) -> St
             print("    %-8s minute %2d %9.0f /s   longest %5.2f s   server cpu %6.2f us   disk %6.0f MB   written %s bytes for a byte put" % (
                 name, number, minute.rate, minute.longest, minute.cpu, minute.disk, "?" if minute.written is None else "%.1f" % minute.written), flush=True)
             found.append(minute)
-        if listener:
-            client = Client(server.endpoint)
-            client.put(b"~", b"the end")
-            client.close()
-            listener.end()
+        if listener and not has_followed(server, listener):
+            print("    %-8s has cancelled the watch, which was more than %d revisions behind at a compaction" % (name, WATCHED), flush=True)
         returned = until_it_answers(args, server, mode)
         print("    %-8s answers %.2f s after its start, when it was killed in the middle of the writes" % (name, returned), flush=True)
     return Storm(found, returned)

@@ -356,9 +356,6 @@ answer_question(Asker *asker)
 	Status status;
 
 	asker->has_question = false;
-	/* This member may have caught up since the last refusal. */
-	if (asker->talk.known.number != 0 && awaited_member(asker) == 0)
-		note_names(asker, 0);
 	note_asking();
 	status = discuss(asker, &answer);
 	/* The witness may have closed the old connection, or may have been started again. */
@@ -369,6 +366,7 @@ answer_question(Asker *asker)
 	{
 		if (answer.kind == MESSAGE_VOTE_ANSWER && !answer.reject)
 			count(my_area, COUNTER_WITNESS_VOTES, 1);
+		atomic_store_explicit(&my_area->witness_term, answer.term, memory_order_relaxed);
 		note_names(asker, answer.reject ? awaited_member(asker) : 0);
 		tell_raft(&answer);
 	}

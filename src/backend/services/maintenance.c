@@ -442,7 +442,8 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 	const Shm *shm = rpc->shm;
 	WitnessSeen witness = {.names = 0};
 	bool has_witness = link_see_witness(shm, rpc->now_ns, &witness);
-	bool waits = has_witness && !leader_known && witness.names != 0;
+	bool waits =
+		has_witness && !leader_known && witness.names != 0 && control->term <= witness.term;
 	uint32_t full = atomic_load_explicit(&shm->root->full, memory_order_relaxed);
 	const struct
 	{

@@ -124,6 +124,8 @@ typedef struct BackendArea
 	 * lacks.  0: it does not refuse.
 	 */
 	_Atomic uint64_t witness_names;
+	_Atomic uint64_t
+		witness_term; /* of its last answer.  In a later term the member may have caught up */
 	/* -- Watches. -- */
 	cache_aligned InterestHead interest;
 	/* -- What operators see. -- */

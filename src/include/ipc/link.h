@@ -77,6 +77,7 @@ typedef struct WitnessSeen
 	 * lacks.  0: it does not refuse.
 	 */
 	uint64_t names;
+	uint64_t term;      /* up to which that holds */
 	uint64_t silent_ns; /* the time since its last answer */
 } WitnessSeen;
 

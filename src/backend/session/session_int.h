@@ -61,6 +61,7 @@ typedef struct Session
 	uint32_t cores;      /* how many its user may take beside others */
 	uint64_t begun_seen; /* Rpc.begun_count at the last turn */
 	bool pauses;         /* it does nothing before due_ns */
+	int reads_later;     /* what `reads` is after the pause */
 	const ClockOps *clock;
 	uint64_t now_ns; /* what session_read_clock() has returned last */
 	/* When to take the next turn even if nothing happens.  0: at once; UINT64_MAX: never. */

@@ -111,9 +111,6 @@ path_descend(TreeWriter *writer, const TreeKey *key, TreePath *path, bool *equal
 			status = inner_search(&writer->access, page, key, position);
 		if (page_is_leaf(page))
 			return status;
-		if (status == RUSD_OK && unlikely(writer->access.wants_neighbours) &&
-			page_is_absent(&writer->access, inner_cell(page, *position)->child))
-			tree_expect_children(&writer->access, page, *position - Min(*position, PAGES_NEXT / 2));
 		if (status == RUSD_OK)
 			status = tree_child(&writer->access, page, *position, &page);
 	}

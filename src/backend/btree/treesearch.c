@@ -244,8 +244,11 @@ Status
 tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const TreePage **child)
 {
 	const InnerCell *cell = inner_cell(parent, position);
-	Status status = tree_page(access, cell->child, cell->birth, child);
+	Status status;
 
+	if (unlikely(access->wants_neighbours) && page_is_absent(access, cell->child))
+		tree_expect_children(access, parent, position - Min(position, PAGES_NEXT / 2));
+	status = tree_page(access, cell->child, cell->birth, child);
 	if (unlikely(status != RUSD_OK))
 		return status;
 	/*

@@ -97,7 +97,8 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	if (found->apply == NULL)
 		return RUSD_INVALID; /* a kind of a later version, which this node cannot apply */
 	Assert(entry_check(kind, payload, length) == RUSD_OK);
-	store->keys.access.wants_neighbours = store_repeats(store);
+	/* Compares and deletes look for their keys before the tree's writer does. */
+	store->access.wants_neighbours = store->keys.access.wants_neighbours = store_repeats(store);
 	store->index = index;
 	store->main = store->state.revision + 1;
 	store->sub = 0;

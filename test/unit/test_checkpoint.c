@@ -713,6 +713,28 @@ checkpoints_come_by_time_and_by_log(void **state)
 	memory_files_destroy(files);
 }
 
+static void
+checkpoints_come_by_entries(void **state)
+{
+	MemoryFiles *files = memory_files_create(4);
+	Node node;
+	uint64_t durable;
+
+	(void) state;
+	write_first_control(memory_files_ops(files));
+	assert_int_equal(node_start(&node, files), RUSD_OK);
+	node_work(&node, 10, 0);
+	assert_int_equal(node_checkpoint(&node), RUSD_OK);
+	durable = atomic_load(&node.shm->positions->durable_index);
+	node_work(&node, 10, 0);
+	atomic_store(&node.shm->positions->applied_index, durable + CHECKPOINT_ENTRIES);
+	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_AGAIN);
+	atomic_fetch_add(&node.shm->positions->applied_index, 1);
+	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_OK);
+	node_stop(&node);
+	memory_files_destroy(files);
+}
+
 /* So that syncs of the log do not wait for it: unless it is late, or somebody waits for it. */
 static void
 a_checkpoint_takes_its_time(void **state)
@@ -746,6 +768,9 @@ a_checkpoint_takes_its_time(void **state)
 	atomic_store(&node.shm->positions->applied_position, 250);
 	assert_false(checkpointer_may_rest(timed));
 	atomic_store(&node.shm->positions->applied_position, 0);
+	atomic_fetch_add(&node.shm->positions->applied_index, CHECKPOINT_ENTRIES);
+	assert_false(checkpointer_may_rest(timed));
+	atomic_fetch_sub(&node.shm->positions->applied_index, CHECKPOINT_ENTRIES);
 	assert_true(checkpointer_may_rest(timed));
 	atomic_fetch_add(&node.shm->requests->checkpoint_wanted, 1);
 	assert_false(checkpointer_may_rest(timed));
@@ -1186,6 +1211,7 @@ main(void)
 		cmocka_unit_test(roots_may_shrink_while_room_is_looked_for),
 		cmocka_unit_test(the_log_is_waited_for),
 		cmocka_unit_test(checkpoints_come_by_time_and_by_log),
+		cmocka_unit_test(checkpoints_come_by_entries),
 		cmocka_unit_test(a_checkpoint_takes_its_time),
 		cmocka_unit_test(a_hurried_checkpoint_waits_for_the_disk),
 		cmocka_unit_test(the_file_shrinks_but_not_under_an_old_reader),

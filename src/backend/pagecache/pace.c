@@ -2,8 +2,8 @@
  * pace.c
  *	  Decides when a checkpoint is due, and how fast its pages are written.
  *
- * Checkpointer only.  A checkpoint is due after a time, after an amount of log, or when the frames
- * take too much memory, whichever comes first.
+ * Checkpointer only.  A checkpoint is due after a time, after so many bytes or entries of log, or when
+ * the frames take too much memory, whichever comes first.
  *
  * src/backend/pagecache/pace.c
  */
@@ -17,7 +17,7 @@
 
 /*
  * All pages should be written when this fraction of interval_ns has passed, or when the log has
- * grown by this fraction of log_bytes.
+ * grown by this fraction of what makes a checkpoint due.
  */
 #define DONE_BY 0.5
 /* When pages take this part of the buffers that the disk does not have, it gets them without rests. */
@@ -37,13 +37,18 @@
 /* The time between two checkpoints while most of the data file is free. */
 #define SHRINK_INTERVAL_NS UINT64_C(10000000000)
 
-static uint64_t
-log_behind(const Checkpointer *checkpointer, uint64_t position)
+/* How much was applied since this place of the log.  At 1 a checkpoint is due. */
+static double
+log_gone(const Checkpointer *checkpointer, uint64_t position, uint64_t index)
 {
-	uint64_t log =
-		atomic_load_explicit(&checkpointer->shm->positions->applied_position, memory_order_relaxed);
+	const ShmPositions *positions = checkpointer->shm->positions;
+	uint64_t bytes = atomic_load_explicit(&positions->applied_position, memory_order_relaxed);
+	uint64_t entries = atomic_load_explicit(&positions->applied_index, memory_order_relaxed);
 
-	return log > position ? log - position : 0;
+	bytes -= Min(bytes, position);
+	entries -= Min(entries, index);
+	return Max((double) bytes / (double) checkpointer->log_bytes,
+			   (double) entries / CHECKPOINT_ENTRIES);
 }
 
 /*
@@ -106,7 +111,8 @@ pace_is_due(const Checkpointer *checkpointer, uint64_t now)
 		   release_needs_checkpoint(checkpointer) ||
 		   (is_behind(checkpointer, fresh) &&
 			fresh > usable_frames(checkpointer->shm) / SOON_PART) ||
-		   log_behind(checkpointer, checkpointer->log_position) > checkpointer->log_bytes;
+		   log_gone(checkpointer, checkpointer->log_position,
+					checkpointer->record.root.applied_index) > 1;
 }
 
 static bool
@@ -126,12 +132,11 @@ checkpointer_may_rest(const Checkpointer *checkpointer)
 {
 	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
 	double time_gone = (double) (now - checkpointer->begun_ns) / (double) interval(checkpointer);
-	double log_gone = (double) log_behind(checkpointer, checkpointer->root_log_position) /
-					  (double) checkpointer->log_bytes;
+	double gone = Max(time_gone, log_gone(checkpointer, checkpointer->root_log_position,
+										  checkpointer->root.applied_index));
 
 	return checkpointer->phase == PHASE_WRITE && !somebody_waits(checkpointer) &&
-		   Max(time_gone, log_gone) * (double) checkpointer->to_write <
-			   DONE_BY * (double) checkpointer->written;
+		   gone * (double) checkpointer->to_write < DONE_BY * (double) checkpointer->written;
 }
 
 void

@@ -139,6 +139,12 @@ StaticAssert(sizeof(MapHeader) == 24, "disk format");
 
 typedef struct Checkpointer Checkpointer;
 
+/*
+ * A checkpoint is due after so many entries, however short they are.  The time of a replay follows their
+ * number more than their length, because each of them has to find its leaf.
+ */
+#define CHECKPOINT_ENTRIES 320000
+
 /* Publishes durable_root and durable_index from the control record, which must exist. */
 extern Status checkpointer_create(Shm *shm, FileOps *fs, const ClockOps *clock,
 								  uint64_t interval_ns, uint64_t log_bytes, Checkpointer **result);

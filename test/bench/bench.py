@@ -37,10 +37,11 @@ import tenants
 import three
 import overtls
 import past
+import plane
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
-         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "tenants": tenants.tenants,
+         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

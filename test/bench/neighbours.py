@@ -5,7 +5,7 @@ test/bench/neighbours.py
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from access import Found, log_in, log_in_other, start
 from common import ETCD, KEYS, Writing, load, pause, sized
@@ -13,31 +13,39 @@ from table import Row, alone
 
 SECONDS = 10
 EVENT = 1000                    # bytes
+QUOTA = "--quota-backend-bytes=%d" % (32 << 30)
 # Who is at work.  The storm comes first, because a user counts as alone only if nobody else has written for a minute.
 SCENES = (("storm",), ("other",), ("other", "storm"), ("other", "storm", "lists"))
 
 
-def measured(args: argparse.Namespace, name: str) -> list[dict[str, Found]]:
+def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]]) -> list[dict[str, Found]]:
     """For each scene, what each of its clients has found."""
     scenes = []
-    with start(args, name, "--quota-backend-bytes=%d" % (32 << 30)) as server:
-        load(args, server, "fill", c=4, m=50, v=EVENT)
-        greedy, modest = log_in(server), log_in_other(server)
-        begin = {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
-                 "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
-                 "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)}
-        for scene in SCENES:
-            running = {who: begin[who]() for who in scene}
-            pause(sized(args, SECONDS))
-            scenes.append({who: writing.stop() for who, writing in running.items()})
-            print("    %-6s %s" % (name, "   ".join("%s: %.0f /s, p99 %.1f ms" % (who, f["rate"], f["p99_us"] / 1e3) for who, f in scenes[-1].items())), flush=True)
+    for scene in SCENES:
+        running = {who: begin[who]() for who in scene}
+        pause(sized(args, SECONDS))
+        scenes.append({who: writing.stop() for who, writing in running.items()})
+        print("    %-6s %s" % (name, "   ".join("%s: %.*f /s, p99 %.1f ms" % (who, f["rate"] < 10, f["requests"] / f["seconds"], f["p99_us"] / 1e3)
+                                                for who, f in scenes[-1].items())), flush=True)
     return scenes
 
 
-def neighbours(args: argparse.Namespace) -> Iterator[Row]:
-    print("a storm of puts of 1,000 bytes, 1,000 at once; ten clients that list 10,000 such keys; another user's transactions:")
-    both = [measured(args, name) for name in ("rusd", ETCD)]
+def rows(both: list[list[dict[str, Found]]]) -> Iterator[Row]:
     for scene, what in ((2, "beside a storm"), (3, "beside a storm and lists")):
         yield alone("another user's p99 %s, ms" % what, *(found[scene]["other"]["p99_us"] / 1e3 for found in both), most=10)
         yield alone("the same, times that when he is alone", *(found[scene]["other"]["p99_us"] / found[1]["other"]["p99_us"] for found in both), most=2)
     yield alone("the storm beside the other user, part of its rate alone", *(found[2]["storm"]["rate"] / found[0]["storm"]["rate"] for found in both), least=0.9)
+
+
+def measured(args: argparse.Namespace, name: str) -> list[dict[str, Found]]:
+    with start(args, name, QUOTA) as server:
+        load(args, server, "fill", c=4, m=50, v=EVENT)
+        greedy, modest = log_in(server), log_in_other(server)
+        return play(args, name, {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
+                                 "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
+                                 "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)})
+
+
+def neighbours(args: argparse.Namespace) -> Iterator[Row]:
+    print("a storm of puts of 1,000 bytes, 1,000 at once; ten clients that list 10,000 such keys; another user's transactions:")
+    yield from rows([measured(args, name) for name in ("rusd", ETCD)])

@@ -61,10 +61,11 @@ def build() -> None:
 
 
 class ControlPlane:
-    """prefix: of its keys, so that several can have one server.  compaction: how often it removes older revisions."""
+    """prefix: of its keys, so that several can have one server.  compaction: how often it removes older revisions.  is_controlled: it has
+    controllers."""
 
-    def __init__(self, endpoints: List[str], directory: str, prefix: str = "/test", compaction: str = "5s") -> None:
-        self.endpoints, self.directory, self.prefix, self.compaction = endpoints, directory, prefix, compaction
+    def __init__(self, endpoints: List[str], directory: str, prefix: str = "/test", compaction: str = "5s", is_controlled: bool = True) -> None:
+        self.endpoints, self.directory, self.prefix, self.compaction, self.is_controlled = endpoints, directory, prefix, compaction, is_controlled
         self.port, self.controllers_port = free_ports(2)
         self.key = os.path.join(directory, "accounts.key")
         subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
@@ -84,7 +85,7 @@ class ControlPlane:
     def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
         self.kill()
         if kind is not None:
-            for program in PROGRAMS:
+            for program in PROGRAMS[:1 + self.is_controlled]:
                 with open(os.path.join(self.directory, program + ".log"), errors="replace") as file:
                     print("".join("#   %s: %s" % (program, line[:300]) for line in file.readlines()[-12:]))
 
@@ -98,13 +99,15 @@ class ControlPlane:
                 process.kill()
                 process.wait()
 
-    def start(self) -> None:
+    def start(self, seconds: float = 120) -> None:
         self.server = self.launch(
             "kube-apiserver", "--etcd-servers=" + ",".join(self.endpoints), "--etcd-prefix=" + self.prefix, "--etcd-compaction-interval=" + self.compaction,
             "--bind-address=127.0.0.1", "--secure-port=%d" % self.port, "--cert-dir=certificates", "--token-auth-file=tokens", "--authorization-mode=RBAC",
             "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=accounts.key",
             "--service-account-signing-key-file=accounts.key", "--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none")
-        wait_until(self.is_ready, "the API server is ready", 120, every=0.2)
+        wait_until(self.is_ready, "the API server is ready", seconds, every=0.2)
+        if not self.is_controlled:
+            return
         self.controllers = self.launch("kube-controller-manager", "--kubeconfig=config", "--leader-elect", "--service-account-private-key-file=accounts.key",
                                        "--use-service-account-credentials", "--bind-address=127.0.0.1", "--secure-port=%d" % self.controllers_port)
 

@@ -58,11 +58,14 @@ typedef struct Controller
 	const char *name;
 	const char *file; /* name of the file with the limit in version 2 */
 	const char *file_v1;
+	/* A limit on time has a period.  It follows in the same file in version 2, and stands here in version 1. */
+	const char *period_v1;
 } Controller;
 
 static const Controller controllers[] = {
-	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes"},
-	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max"},
+	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL},
+	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL},
+	[CGROUP_CORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"},
 };
 
 /* One line of /proc/self/mountinfo. */
@@ -135,22 +138,37 @@ own_group(const char *root, const char *controller, char group[PATH_MAX])
 	return found;
 }
 
-static uint64_t
-read_limit(const char *root, const char *mount, const char *group, const char *name)
+/* Reads up to two numbers.  Returns how many there are; "max" and -1 are none. */
+static int
+read_numbers(FILE *file, long long *first, long long *second)
 {
-	FILE *file = cgroup_open_file(root, mount, group, name);
-	unsigned long long value;
 	int found;
 
 	if (file == NULL)
-		return UINT64_MAX;
-	found = fscanf(file, "%llu", &value);
+		return 0;
+	found = fscanf(file, "%lld %lld", first, second);
 	fclose(file);
-	return found == 1 ? value : UINT64_MAX;
+	return found > 0 && *first >= 0 ? found : 0;
 }
 
 static uint64_t
-least_around(const char *root, const Mount *mount, char *group, const char *name)
+read_limit(const char *root, const Mount *mount, const char *group, const Controller *controller)
+{
+	bool is_v1 = strcmp(mount->type, "cgroup") == 0;
+	const char *name = is_v1 ? controller->file_v1 : controller->file;
+	long long value, period = 1, unused;
+
+	if (read_numbers(cgroup_open_file(root, mount->point, group, name), &value, &period) == 0)
+		return UINT64_MAX;
+	if (is_v1 && controller->period_v1 != NULL &&
+		read_numbers(cgroup_open_file(root, mount->point, group, controller->period_v1), &period,
+					 &unused) == 0)
+		return UINT64_MAX;
+	return period > 0 ? (uint64_t) (value / period + (value % period != 0)) : UINT64_MAX;
+}
+
+static uint64_t
+least_around(const char *root, const Mount *mount, char *group, const Controller *controller)
 {
 	uint64_t least = UINT64_MAX;
 	size_t above = strcmp(mount->root, "/") == 0 ? 0 : strlen(mount->root);
@@ -162,7 +180,7 @@ least_around(const char *root, const Mount *mount, char *group, const char *name
 		group = strchr(group, '\0');
 	for (;;)
 	{
-		uint64_t here = read_limit(root, mount->point, group, name);
+		uint64_t here = read_limit(root, mount, group, controller);
 		char *last = strrchr(group, '/');
 
 		least = Min(least, here);
@@ -200,10 +218,10 @@ cgroup_limit(const char *root, CgroupLimit limit)
 		if (!read_mount(line, &mount))
 			continue;
 		if (strcmp(mount.type, "cgroup2") == 0 && own_group(root, NULL, group))
-			here = least_around(root, &mount, group, controller->file);
+			here = least_around(root, &mount, group, controller);
 		else if (strcmp(mount.type, "cgroup") == 0 && list_has(mount.options, controller->name) &&
 				 own_group(root, controller->name, group))
-			here = least_around(root, &mount, group, controller->file_v1);
+			here = least_around(root, &mount, group, controller);
 		least = Min(least, here);
 	}
 	free(line);
@@ -299,12 +317,22 @@ constants_share(void)
 
 /* ==== cores ==== */
 
+static uint64_t cores_allowed = UINT64_MAX;
+
+void
+proc_read_core_limit(void)
+{
+	cores_allowed = Max(cgroup_limit("", CGROUP_CORES), 1);
+}
+
 uint32_t
 proc_cores(void)
 {
 	cpu_set_t cores;
 
-	return sched_getaffinity(0, sizeof(cores), &cores) == 0 ? (uint32_t) CPU_COUNT(&cores) : 1;
+	return sched_getaffinity(0, sizeof(cores), &cores) == 0
+			   ? (uint32_t) Min((uint64_t) CPU_COUNT(&cores), cores_allowed)
+			   : 1;
 }
 
 /* ==== code ==== */

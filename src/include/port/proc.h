@@ -23,7 +23,8 @@ extern uint64_t proc_kilobytes(const char *text, const char *name);
 typedef enum CgroupLimit
 {
 	CGROUP_MEMORY, /* bytes */
-	CGROUP_PIDS
+	CGROUP_PIDS,
+	CGROUP_CORES /* processor time, rounded up to whole cores */
 } CgroupLimit;
 
 /*
@@ -35,6 +36,8 @@ extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 
 /* Returns on how many cores this process may run. */
 extern uint32_t proc_cores(void);
+/* For the postmaster.  From now on proc_cores() also heeds the limit of the control group, in children too. */
+extern void proc_read_core_limit(void);
 
 /*
  * For the postmaster, before its first fork().  Returns how many bytes the kernel need not promise

@@ -48,11 +48,11 @@ class Rivals:
             server.remove()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def compare(self, mode: str, what: str, streams: int, count: int) -> Row:
+    def compare(self, mode: str, what: str, streams: int, count: int, **options: int) -> Row:
         results = {name: [] for name in self.servers}
         for _ in range(RUNS):
             for name, server in self.servers.items():
-                results[name].append(load(self.args, server, mode, c=10, m=streams, n=share(self.args, name, count) if streams > 1 else sized(self.args, count)))
+                results[name].append(load(self.args, server, mode, c=10, m=streams, n=share(self.args, name, count) if streams > 1 else sized(self.args, count), **options))
         top = {name: fastest(r) for name, r in results.items()}
         print("TLS, one node, 10 connections: %s:" % what)
         for name, r in top.items():
@@ -67,7 +67,8 @@ def requests(args: argparse.Namespace) -> Iterator[Row]:
 
 
 def connections(args: argparse.Namespace) -> Iterator[Row]:
-    """kubeadm makes RSA keys."""
+    """kubeadm makes RSA keys.  One client that connects again and again keeps its processes; many clients each get a new one."""
     for keys, what in ((RSA, "RSA keys of 2048 bits"), (P256, "keys on P-256")):
         with Rivals(args, keys) as rivals:
             yield rivals.compare("connect", "new connections a second, each for one get, %s" % what, 1, 2000)
+            yield rivals.compare("connect", "the same, each from another address", 1, 2000, a=1, A=1)

@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""A node that may have few processes: connections of one client share one.
+"""Connections of one client share a process: where a node may have few processes, and if the client connects very often.
 
     sharing.py --server build/gcc/rusd --ctl build/gcc/rusdctl
 
-Needs root, to run the node as a user who has no other processes.
+The former needs root, to run the node as a user who has no other processes.
 
 test/cluster/sharing.py
 """
@@ -13,11 +13,13 @@ import argparse
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import resource
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterable
@@ -26,7 +28,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                             # noqa: E402
 from frames import Frames                                               # noqa: E402
-from node import PATIENCE, PATIENT, Client, Node, Tap, Tls, check, free_ports, send, wait_until  # noqa: E402
+from node import PATIENCE, PATIENT, Client, Node, Tap, Tls, check, free_ports, send, title_of, wait_until  # noqa: E402
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
@@ -120,12 +122,30 @@ def lock(node: Node, operator: Client, client: int) -> None:
         wait_for(1)
 
 
+def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames) -> None:
+    """Connections of a client have long reads beside another one.  They pause, in a shared process too, and all of them go on afterwards."""
+    for number in range(40):
+        operator.call("KV/Txn", operator.message("TxnRequest", success=[
+            operator.message("RequestOp", request_put=operator.message("PutRequest", key=b"long %d %d" % (number, i), value=b"%d" % i)) for i in range(128)]))
+    largest = operator.message("RangeRequest", key=b"long", range_end=b"lonh", sort_order=2, sort_target=4, limit=1)
+
+    def has_paused() -> bool:
+        work([other], operator, 0)
+        check(all(b"99" in answer for answer in ask(all_frames * 20, "KV/Range", itertools.repeat(largest))), "an answer is wrong")
+        return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
+    before = node.metrics()["rusd_connection_pauses_total"]
+    wait_until(has_paused, "the connections have paused often")
+
+
 def share(server: str, ctl: str) -> str | None:
     if os.geteuid() != 0:
         return "needs root"
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with Limited(server) as node, contextlib.ExitStack() as stack:
+        # Backends inherit it.  So twenty of them are too many on any machine.
+        os.sched_setaffinity(node.pid, sorted(os.sched_getaffinity(0))[:2])
+
         def connect(client: int) -> list[Frames]:
             return [stack.enter_context(Frames(node.client, address(client))) for _ in range(CONNECTIONS)]
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
@@ -137,6 +157,7 @@ def share(server: str, ctl: str) -> str | None:
         with Frames(node.client, address(CLIENTS)) as one_more:
             work([one_more], operator, 2)
         lock(node, operator, CLIENTS - 1)
+        pause(node, operator, all_frames[:20] + all_frames[CONNECTIONS - 2:CONNECTIONS], all_frames[-1])
 
         # One connection ends, and its process goes on.
         shown = activity(node, ctl)
@@ -182,6 +203,20 @@ def secured(server: str) -> str | None:
     return None
 
 
+def start_certified(node: Node) -> tuple[int, dict[str, ssl.SSLContext]]:
+    """Returns a second port, which has TLS, and what two clients show there."""
+    authority = Authority(node.directory, "authority")
+    cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
+    contexts = {name: Tls(authority.cert, *authority.issue(name)).context() for name in ("anna", "bert")}
+    for name in os.listdir(node.directory):
+        os.chmod(os.path.join(node.directory, name), 0o644)
+    port, = free_ports(1)
+    node.flags = ["--listen-client-urls=http://127.0.0.1:%d,https://127.0.0.1:%d" % (node.client, port), "--client-cert-auth",
+                  "--trusted-ca-file=" + authority.cert, "--cert-file=" + cert, "--key-file=" + key]
+    node.start()
+    return port, contexts
+
+
 def share_secured(server: str, ctl: str) -> str | None:
     """With TLS 1.3 too.  Who shows another certificate gets another process, also from the same address."""
     if os.geteuid() != 0:
@@ -189,15 +224,7 @@ def share_secured(server: str, ctl: str) -> str | None:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with Limited(server, start=False) as node, contextlib.ExitStack() as stack:
-        authority = Authority(node.directory, "authority")
-        cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
-        contexts = {name: Tls(authority.cert, *authority.issue(name)).context() for name in ("anna", "bert")}
-        for name in os.listdir(node.directory):
-            os.chmod(os.path.join(node.directory, name), 0o644)
-        port, = free_ports(1)
-        node.flags = ["--listen-client-urls=http://127.0.0.1:%d,https://127.0.0.1:%d" % (node.client, port), "--client-cert-auth",
-                      "--trusted-ca-file=" + authority.cert, "--cert-file=" + cert, "--key-file=" + key]
-        node.start()
+        port, contexts = start_certified(node)
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         all_frames = {name: [stack.enter_context(Frames(port, address(client), context)) for client in range(3) for _ in range(60)]
                       for name, context in contexts.items()}
@@ -218,6 +245,71 @@ def share_secured(server: str, ctl: str) -> str | None:
     return None
 
 
+def shared_processes(node: Node) -> set[int]:
+    return {pid for pid in node.of_kind("backend") if ", shared" in title_of(pid)}
+
+
+def rush(node: Node, operator: Client, *place: Any) -> None:
+    """So many connections end at once that their client counts as frequent.  `place` is for Frames."""
+    with contextlib.ExitStack() as stack:
+        before = set(node.of_kind("backend"))
+        work([stack.enter_context(Frames(*place)) for _ in range(70)], operator, 0)
+    wait_until(lambda: set(node.of_kind("backend")) <= before | shared_processes(node), "their processes have ended")
+
+
+def frequent(server: str, ctl: str) -> None:
+    """Who connects very often with a certificate gets his process again, but nobody else does."""
+    with Node(server, start=False) as node, contextlib.ExitStack() as stack:
+        port, contexts = start_certified(node)
+        operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
+
+        def visit(client: int, name: str) -> tuple[Frames, int]:
+            """A connection that works, and its process."""
+            frames = stack.enter_context(Frames(port, address(client), contexts[name]))
+            work([frames], operator, 1)
+            return frames, activity(node, ctl)[name_of(frames)]["pid"]
+
+        def leave(frames: Frames) -> None:
+            name = name_of(frames)
+            frames.socket.close()
+            wait_until(lambda: name not in activity(node, ctl), "a connection has ended")
+
+        def stays() -> tuple[Frames, int] | None:
+            rush(node, operator, port, address(1), contexts["anna"])
+            frames, process = visit(1, "anna")
+            return (frames, process) if process in shared_processes(node) else leave(frames)
+
+        leave(visit(1, "anna")[0])
+        visit(1, "anna")
+        check(not shared_processes(node), "a process stays for a client that has come twice")
+        last, process = wait_until(stays, "a process stays for a frequent client")
+        beside, other = visit(1, "anna")
+        check(other != process, "the process has two connections at once")
+        kept = shared_processes(node)
+        for turn in range(6):       # more often than the process has slots
+            leave(last)
+            check(turn > 0 or not kept & {visit(1, "bert")[1], visit(2, "anna")[1]}, "another client gets the process")
+            last, process = visit(1, "anna")
+            check(process in kept, "the client does not get its process again")
+        os.kill(process, signal.SIGKILL)
+        check(is_over(last), "the connection of a dead process goes on")
+        work([beside, visit(1, "anna")[0]], operator, 2)
+        check(node.stop() == -signal.SIGTERM, "the node does not stop as it should")
+
+
+def frequent_without_name(server: str) -> None:
+    """An address alone may stand for many clients."""
+    port, = free_ports(1)
+    with Node(server, start=False) as node:
+        node.flags = ["--auto-tls", "--listen-client-urls=http://127.0.0.1:%d,https://127.0.0.1:%d" % (node.client, port)]
+        node.start()
+        with contextlib.closing(Client(node.endpoint)) as operator:
+            for place in ((node.client, address(1)), (port, address(2), Tls().context())):
+                for _ in range(2):
+                    rush(node, operator, *place)
+                check(not shared_processes(node), "a process stays for a client without a certificate")
+
+
 def main() -> None:
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     options.add_argument("--server", required=True)
@@ -227,6 +319,8 @@ def main() -> None:
     tap.run("%d connections with %d processes" % (CLIENTS * CONNECTIONS, PROCESSES), share, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("connections with TLS beside them", secured, arguments.server)
     tap.run("connections with TLS share processes, too", share_secured, arguments.server, os.path.abspath(arguments.ctl))
+    tap.run("a frequent client keeps its process", frequent, arguments.server, os.path.abspath(arguments.ctl))
+    tap.run("but not without a certificate", frequent_without_name, arguments.server)
     tap.end()
 
 

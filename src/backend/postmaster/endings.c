@@ -238,6 +238,8 @@ child_ended(Child *child, int wait_status)
 				node_begin_kill(NODE_FAILED);
 			}
 		}
+		if (ended.kind == PROC_BACKEND && ended.places == 1)
+			sharing_count_end(ended.origin);
 		if (ended.places > 1)
 			sharing_ended(&ended);
 		else

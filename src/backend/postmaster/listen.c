@@ -555,7 +555,7 @@ allocate_slot(const Connection *connection, const struct sockaddr_storage *addre
 	return allocate_for_client(connection, slot) ||
 		   (connection->listener == LISTENER_METRICS &&
 			slot_allocate_for_metrics(node.shm, slot)) ||
-		   (connection->transport != TRANSPORT_PLAIN &&
+		   (connection->transport != TRANSPORT_PLAIN && node.layout.processes_are_scarce &&
 			(has_handshaker(&listen_sockets[connection->listen_number])
 				 ? sharing_allocate_for_handshake(connection, address, slot)
 				 : sharing_allocate_alone(connection->origin, slot)));
@@ -598,7 +598,8 @@ start_process(Connection *connection, uint32_t slot)
 static bool
 begin_service(Connection *connection, uint32_t *slot)
 {
-	if (sharing_serve_secured(connection, slot))
+	if (node.layout.processes_are_scarce ? sharing_serve_secured(connection, slot)
+										 : sharing_serve_frequent(connection, *slot))
 		return true;
 	if (*slot != UINT32_MAX || allocate_for_near(connection, slot))
 		return start_process(connection, *slot);
@@ -638,7 +639,7 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 	}
 	else if (!allocate_slot(connection, address, &slot))
 	{
-		if (sharing_serve(connection, address, UINT32_MAX))
+		if (node.layout.processes_are_scarce && sharing_serve(connection, address, UINT32_MAX))
 			return;
 		if (!allocate_for_near(connection, &slot))
 		{

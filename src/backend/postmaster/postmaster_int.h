@@ -289,6 +289,13 @@ extern bool sharing_allocate_for_handshake(const Connection *connection,
  * Otherwise returns false, and *slot is for a process of its own, or UINT32_MAX if there is none.
  */
 extern bool sharing_serve_secured(const Connection *connection, uint32_t *slot);
+/*
+ * Where processes are not scarce.  Gives a connection of a frequent client to a process that has stayed for this
+ * client, or that will stay, and gives the slot back.  Otherwise returns false.
+ */
+extern bool sharing_serve_frequent(const Connection *connection, uint32_t slot);
+/* Call it when a backend with one connection has ended. */
+extern void sharing_count_end(uint64_t origin);
 /* A shared process says that the connection in this slot is over. */
 extern void sharing_take_back(uint32_t slot, uint32_t generation);
 /* Ends shared processes that have had no connection for a while. */

@@ -1,6 +1,6 @@
 /*
  * sharing.c
- *	  Where processes are scarce: connections of one client share a process.
+ *	  Connections of one client share a process: where processes are scarce, and if it connects very often.
  *
  * Usually each connection has a process of its own.  If the machine allows fewer processes than
  * --max-connections, only half of them serve one connection each (sizing.c).  When those are in use,
@@ -16,6 +16,11 @@
  * A connection with TLS is passed on after a handshaker has shaken hands, with the keys.  Its client is an
  * address and the name in its certificate.  If a backend has to make the handshake, the connection takes a
  * group for itself.
+ *
+ * Where processes are not scarce, a few groups are there for frequent clients, which connect anew for each
+ * request.  To make and end a process would be half of what such a request costs.  So the process stays, and
+ * gets the client's next connection, but never two at once.  A client needs a certificate for that, because
+ * an address alone may stand for many.
  *
  * src/backend/postmaster/sharing.c
  */
@@ -39,12 +44,22 @@
  * once if few groups are free.
  */
 #define IDLE_NS (10 * NS_PER_S)
+/*
+ * A client is frequent if connections from its address end more often than once in this time, and it is
+ * so many of them ahead of that rate.
+ */
+#define FREQUENT_NS (20 * NS_PER_MS)
+#define FREQUENT_AHEAD 32
+#define FREQUENT_ADDRESSES 61
+/* Its process gets connections only for so long.  So nothing stays for good that one of them has left there. */
+#define FREQUENT_LIFE_NS (60 * NS_PER_S)
 
 typedef struct Group
 {
-	pid_t pid;                       /* the process that has these slots; 0: there is none */
-	int socket;                      /* for further connections; -1: the process gets none */
-	uint32_t used;                   /* how many connections the process has */
+	pid_t pid;     /* the process that has these slots; 0: there is none */
+	int socket;    /* for further connections; -1: the process gets none */
+	uint32_t used; /* how many connections the process has */
+	uint64_t begun_ns;
 	uint64_t idle_since_ns;          /* if it has none */
 	uint32_t listen_number;          /* where its client has connected */
 	uint64_t file_generation;        /* of the data file that it can read */
@@ -52,7 +67,16 @@ typedef struct Group
 	char peer_name[SECURED_NAME_BYTES];
 } Group;
 
+/* Each connection from the address that ends moves until_ns on by FREQUENT_NS. */
+typedef struct Ends
+{
+	uint64_t origin;
+	uint64_t until_ns;
+} Ends;
+
 static Group *groups;
+/* Addresses may push each other out.  Then a frequent client is found later. */
+static Ends ends_by_origin[FREQUENT_ADDRESSES];
 /*
  * A client's connection for which a process is being made.  The process inherits the descriptors,
  * but gets the connection like all others.
@@ -111,10 +135,18 @@ name_of(const Connection *connection)
 }
 
 static bool
+takes_more(const Group *group)
+{
+	return group->file_generation == node.shm->file_generation &&
+		   (node.layout.processes_are_scarce ||
+			(group->used == 0 &&
+			 clock_os.monotonic_ns(&clock_os) - group->begun_ns < FREQUENT_LIFE_NS));
+}
+
+static bool
 can_join(const Group *group, const Connection *connection, const struct sockaddr_storage *address)
 {
-	return comes_from(group, connection, address) &&
-		   group->file_generation == node.shm->file_generation &&
+	return comes_from(group, connection, address) && takes_more(group) &&
 		   strcmp(group->peer_name, name_of(connection)) == 0;
 }
 
@@ -217,6 +249,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 {
 	Group *group = &groups[number];
 	const int bytes = QUEUE_BYTES;
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
 	Connection several = *connection;
 	int ends[2];
 
@@ -227,7 +260,8 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 	}
 	(void) setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 	*group = (Group){.socket = ends[0],
-					 .idle_since_ns = clock_os.monotonic_ns(&clock_os),
+					 .begun_ns = now_ns,
+					 .idle_since_ns = now_ns,
 					 .listen_number = connection->listen_number,
 					 .address = *address};
 	snprintf(group->peer_name, sizeof(group->peer_name), "%s", name_of(connection));
@@ -241,7 +275,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 	close(ends[1]);
 	if (group->pid == 0)
 		close_socket(group);
-	else
+	else if (node.layout.processes_are_scarce)
 		log_info("processes are scarce: connections of a client share one",
 				 LOG_INTEGER("pid", group->pid), LOG_TEXT("remote-addr", connection->peer));
 	return group->pid != 0;
@@ -267,23 +301,71 @@ make_groups(void)
 		groups[i].socket = -1;
 }
 
-bool
-sharing_serve(const Connection *connection, const struct sockaddr_storage *address, uint32_t own)
+static bool
+pass_to_known(const Connection *connection, const struct sockaddr_storage *address)
+{
+	page_follow_file(node.shm);
+	for (uint32_t i = 0; groups != NULL && i < node.layout.group_count; i++)
+		if (can_join(&groups[i], connection, address) && pass(i, connection))
+			return true;
+	return false;
+}
+
+static bool
+pass_to_new(const Connection *connection, const struct sockaddr_storage *address, uint32_t own)
 {
 	uint32_t number;
 
-	if (node.layout.group_count == 0 || address->ss_family == AF_UNIX ||
-		(connection->transport != TRANSPORT_PLAIN && connection->keys < 0))
-		return false;
 	if (groups == NULL)
 		make_groups();
-	page_follow_file(node.shm);
-	for (uint32_t i = 0; i < node.layout.group_count; i++)
-		if (can_join(&groups[i], connection, address) && pass(i, connection))
-			return true;
 	number = find_free(connection->origin, own);
 	return number != UINT32_MAX && begin_group(number, connection, address) &&
 		   pass(number, connection);
+}
+
+bool
+sharing_serve(const Connection *connection, const struct sockaddr_storage *address, uint32_t own)
+{
+	Assert(node.layout.processes_are_scarce);
+	return address->ss_family != AF_UNIX &&
+		   (connection->transport == TRANSPORT_PLAIN || connection->keys >= 0) &&
+		   (pass_to_known(connection, address) || pass_to_new(connection, address, own));
+}
+
+void
+sharing_count_end(uint64_t origin)
+{
+	Ends *ends = &ends_by_origin[origin % FREQUENT_ADDRESSES];
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+	uint64_t from_ns = ends->origin == origin ? Max(ends->until_ns, now_ns) : now_ns;
+
+	*ends = (Ends){origin, Min(from_ns + FREQUENT_NS, now_ns + 2 * FREQUENT_AHEAD * FREQUENT_NS)};
+}
+
+static bool
+is_frequent(uint64_t origin)
+{
+	const Ends *ends = &ends_by_origin[origin % FREQUENT_ADDRESSES];
+
+	return ends->origin == origin &&
+		   ends->until_ns > clock_os.monotonic_ns(&clock_os) + FREQUENT_AHEAD * FREQUENT_NS;
+}
+
+bool
+sharing_serve_frequent(const Connection *connection, uint32_t slot)
+{
+	struct sockaddr_storage address;
+	socklen_t length = sizeof(address);
+
+	if (node.layout.group_count == 0 || connection->keys < 0 || *name_of(connection) == '\0' ||
+		getpeername(connection->socket, (struct sockaddr *) &address, &length) != 0 ||
+		address.ss_family == AF_UNIX)
+		return false;
+	if (!pass_to_known(connection, &address) &&
+		!(is_frequent(connection->origin) && pass_to_new(connection, &address, UINT32_MAX)))
+		return false;
+	endings_free_slot(slot);
+	return true;
 }
 
 bool

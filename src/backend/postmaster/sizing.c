@@ -42,6 +42,12 @@
  * --max-connections.
  */
 #define SPARE_PART 8
+/*
+ * So many processes may stay for frequent clients.  Each has a few slots, because the slot of a connection
+ * that has ended is not free at once.
+ */
+#define FREQUENT_PROCESSES 32
+#define FREQUENT_SLOTS 4
 
 #define MIB ((uint64_t) 1024 * 1024)
 /*
@@ -267,6 +273,7 @@ sizing_share(ShmLayout *layout, uint64_t wanted, uint64_t processes, uint64_t sl
 	uint64_t common = groups - GROUPS_SPARE(groups);
 	uint64_t places = (wanted - Min(wanted, alone) + common - 1) / common;
 
+	layout->processes_are_scarce = true;
 	layout->spare_slots = 0;
 	layout->group_count = (uint32_t) groups;
 	layout->group_slots =
@@ -322,7 +329,16 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 	}
 	layout->spare_slots = (uint32_t) Min(wanted / SPARE_PART + 1, allowed - Min(allowed, wanted));
 	if (wanted + layout->spare_slots <= processes)
+	{
+		if (clients_have_tls() &&
+			wanted + layout->spare_slots + FREQUENT_PROCESSES * FREQUENT_SLOTS <=
+				Min(processes, slots))
+		{
+			layout->group_count = FREQUENT_PROCESSES;
+			layout->group_slots = FREQUENT_SLOTS;
+		}
 		return (uint32_t) wanted;
+	}
 	log_info("there may be fewer processes than connections: when half of them are in use, further "
 			 "connections of a client share one",
 			 LOG_UNSIGNED("processes", processes), LOG_TEXT("by", by_processes));
@@ -387,10 +403,11 @@ sizing_log_bound(const ShmLayout *layout)
 	uint64_t shared = shm_bytes(layout) + buffers;
 	uint64_t fixed = BACKEND_FIXED + SOCKET_BUFFERS + TABLES_LEAST + (tls_in_use() ? TLS_FIXED : 0);
 	uint64_t monitors = layout->metrics_slots > 0 ? MEMORY_FOR_METRICS : 0;
+	uint64_t reserved_groups =
+		layout->processes_are_scarce ? GROUPS_SPARE(layout->group_count) : layout->group_count;
 	/* One client may have so many. */
 	uint64_t clients = connections - layout->metrics_slots - layout->local_slots -
-					   layout->spare_slots -
-					   GROUPS_SPARE(layout->group_count) * layout->group_slots;
+					   layout->spare_slots - reserved_groups * layout->group_slots;
 	uint64_t bound = shared + connections * fixed + TABLES_TOGETHER +
 					 (uint64_t) config.backend_memory +
 					 MEMORY_RESERVE((uint64_t) config.backend_memory) + monitors +

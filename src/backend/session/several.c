@@ -2,8 +2,8 @@
  * several.c
  *	  A backend that serves several connections of one client.
  *
- * The postmaster makes such a process where processes are scarce (postmaster/sharing.c), and passes
- * the connections to it.  Each has a slot of its own, and is served as by a process of its own.  But
+ * The postmaster makes such a process where processes are scarce, and for frequent clients
+ * (postmaster/sharing.c).  It passes the connections to it.  Each has a slot of its own, and is served as by a process of its own.  But
  * they take turns, so one that takes long keeps the others of its client waiting.
  *
  * src/backend/session/several.c

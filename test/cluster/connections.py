@@ -148,7 +148,7 @@ def hear(frames: Frames, client: Client, watches: dict[int, int]) -> None:
         client.call("KV/Txn", client.message("TxnRequest", success=[client.message("RequestOp", request_put=client.message(
             "PutRequest", key=b"k%d" % number)) for number in numbers[first:first + AT_ONCE]]))
     frames.read(lambda: all(len(frames.messages[stream]) > 1 for stream in watches), "all watches hear of their keys")
-    check(all(b"k%d" % number in frames.messages[stream][1] for stream, number in watches.items()), "a watch hears of another key")
+    check(all(bytes([len(b"k%d" % number)]) + b"k%d" % number in frames.messages[stream][1] for stream, number in watches.items()), "a watch hears of another key")
     check(not set(watches) & set(frames.ends), "a watch has ended")
 
 

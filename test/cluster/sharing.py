@@ -22,7 +22,7 @@ import socket
 import ssl
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -153,7 +153,6 @@ def share(server: str, ctl: str) -> str | None:
         work(all_frames, operator, 1)
         audited(node, all_frames)
         hear(all_frames, operator)
-        check(len(node.processes()) < PROCESSES, "there are %d processes" % len(node.processes()))
         with Frames(node.client, address(CLIENTS)) as one_more:
             work([one_more], operator, 2)
         lock(node, operator, CLIENTS - 1)
@@ -230,7 +229,9 @@ def share_secured(server: str, ctl: str) -> str | None:
                       for name, context in contexts.items()}
         for turn in range(2):
             work([frames for name in contexts for frames in all_frames[name]], operator, turn)
-        check(len(node.processes()) < PROCESSES, "there are %d processes" % len(node.processes()))
+        shown = activity(node, ctl)
+        anna, bert = ({shown[name_of(frames)]["pid"] for frames in all_frames[name]} for name in contexts)
+        check(not anna & bert, "clients with different certificates share a process")
 
         # The processes die while somebody is in his handshake.
         with socket.create_connection(("127.0.0.1", port), PATIENCE, source_address=(address(0), 0)) as begun:
@@ -255,6 +256,18 @@ def rush(node: Node, operator: Client, *place: Any) -> None:
         before = set(node.of_kind("backend"))
         work([stack.enter_context(Frames(*place)) for _ in range(70)], operator, 0)
     wait_until(lambda: set(node.of_kind("backend")) <= before | shared_processes(node), "their processes have ended")
+
+
+def counted(node: Node, frames: Frames, operator: Client, leave: Callable[[Frames], None]) -> None:
+    """The processor time of a process counts while it has no connection.  Monitors would take a fall for a restart."""
+    def seconds() -> float:
+        return node.metrics()["process_cpu_seconds_total"]
+    request, began = operator.message("RangeRequest", key=b"key", range_end=b"kez", sort_order=2, sort_target=4, limit=1), seconds()
+    wait_until(lambda: ask([frames] * 100, "KV/Range", itertools.repeat(request)) and seconds() > began + 0.4, "the process has worked")
+    before = seconds()
+    leave(frames)
+    # The backend that has served a scrape may just be ending.
+    check(seconds() > before - 0.1, "the processor time has fallen")
 
 
 def frequent(server: str, ctl: str) -> None:
@@ -291,6 +304,8 @@ def frequent(server: str, ctl: str) -> None:
             check(turn > 0 or not kept & {visit(1, "bert")[1], visit(2, "anna")[1]}, "another client gets the process")
             last, process = visit(1, "anna")
             check(process in kept, "the client does not get its process again")
+        counted(node, last, operator, leave)
+        last, process = visit(1, "anna")
         os.kill(process, signal.SIGKILL)
         check(is_over(last), "the connection of a dead process goes on")
         work([beside, visit(1, "anna")[0]], operator, 2)

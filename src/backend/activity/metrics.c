@@ -103,7 +103,7 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 	uint64_t ring_bytes = 0;
 	uint64_t memory = 0;
 	uint64_t streams = 0;
-	int32_t pid = 0;
+	int32_t group_pid = 0; /* of the latest group of slots */
 	uint32_t slot;
 
 	*started_ns = UINT64_MAX;
@@ -111,7 +111,13 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 	{
 		const BackendArea *area = shm->areas[slot];
 		uint32_t state = atomic_load_explicit(&shm->heads[slot].state, memory_order_acquire);
+		int32_t pid = atomic_load_explicit(&shm->heads[slot].group_pid, memory_order_relaxed);
 
+		if (pid != 0)
+		{
+			group_pid = pid;
+			procinfo_add(info, pid, false);
+		}
 		states[state < lengthof(states) ? state : SLOT_DEAD]++;
 		if (state == SLOT_FREE)
 			continue;
@@ -123,13 +129,9 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 		streams += atomic_load_explicit(&area->streams, memory_order_relaxed);
 		if (slot < PROC_ESSENTIAL_COUNT)
 			*started_ns = Min(*started_ns, metrics_load(&shm->heads[slot].started_ns));
-		/* The slots of a process that serves several connections lie side by side. */
-		if (state == SLOT_LIVE &&
-			pid != atomic_load_explicit(&shm->heads[slot].pid, memory_order_relaxed))
-		{
-			pid = atomic_load_explicit(&shm->heads[slot].pid, memory_order_relaxed);
+		pid = atomic_load_explicit(&shm->heads[slot].pid, memory_order_relaxed);
+		if (state == SLOT_LIVE && pid != 0 && pid != group_pid)
 			procinfo_add(info, pid, false);
-		}
 	}
 	metrics_head(page, "rusd_slots", "gauge", "Places for processes, by state.");
 	metrics_add(page, states[SLOT_FREE], "rusd_slots{state=\"free\"}");

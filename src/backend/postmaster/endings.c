@@ -239,7 +239,7 @@ child_ended(Child *child, int wait_status)
 			}
 		}
 		if (ended.kind == PROC_BACKEND && ended.places == 1)
-			sharing_count_end(ended.origin);
+			sharing_count_end(&ended);
 		if (ended.places > 1)
 			sharing_ended(&ended);
 		else

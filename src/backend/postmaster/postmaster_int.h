@@ -294,8 +294,8 @@ extern bool sharing_serve_secured(const Connection *connection, uint32_t *slot);
  * client, or that will stay, and gives the slot back.  Otherwise returns false.
  */
 extern bool sharing_serve_frequent(const Connection *connection, uint32_t slot);
-/* Call it when a backend with one connection has ended. */
-extern void sharing_count_end(uint64_t origin);
+/* Call it when a backend with one connection has ended, before its slot is given back. */
+extern void sharing_count_end(const Child *child);
 /* A shared process says that the connection in this slot is over. */
 extern void sharing_take_back(uint32_t slot, uint32_t generation);
 /* Ends shared processes that have had no connection for a while. */

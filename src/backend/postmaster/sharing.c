@@ -45,11 +45,12 @@
  */
 #define IDLE_NS (10 * NS_PER_S)
 /*
- * A client is frequent if connections from its address end more often than once in this time, and it is
- * so many of them ahead of that rate.
+ * A client is frequent if short connections from its address end more often than once in this time, and it is
+ * so many of them ahead of that rate.  Long ones that are replaced together would keep the groups for good.
  */
 #define FREQUENT_NS (20 * NS_PER_MS)
 #define FREQUENT_AHEAD 32
+#define SHORT_NS (10 * NS_PER_S)
 #define FREQUENT_ADDRESSES 61
 /* Its process gets connections only for so long.  So nothing stays for good that one of them has left there. */
 #define FREQUENT_LIFE_NS (60 * NS_PER_S)
@@ -67,7 +68,7 @@ typedef struct Group
 	char peer_name[SECURED_NAME_BYTES];
 } Group;
 
-/* Each connection from the address that ends moves until_ns on by FREQUENT_NS. */
+/* Each short connection from the address that ends moves until_ns on by FREQUENT_NS. */
 typedef struct Ends
 {
 	uint64_t origin;
@@ -93,6 +94,13 @@ static uint32_t
 group_number(uint32_t slot)
 {
 	return (slot - shm_first_shared(&node.layout)) / node.layout.group_slots;
+}
+
+static void
+set_pid(uint32_t group, pid_t pid)
+{
+	groups[group].pid = pid;
+	atomic_store_explicit(&node.shm->heads[first_slot(group)].group_pid, pid, memory_order_relaxed);
 }
 
 /* The process ends when it reads the end of the socket. */
@@ -269,7 +277,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 	several.keys = -1;
 	several.places = node.layout.group_slots;
 	waiting = connection;
-	group->pid = child_start(node.shm, PROC_BACKEND, first_slot(number), &several);
+	set_pid(number, child_start(node.shm, PROC_BACKEND, first_slot(number), &several));
 	waiting = NULL;
 	group->file_generation = node.shm->file_generation;
 	close(ends[1]);
@@ -333,13 +341,17 @@ sharing_serve(const Connection *connection, const struct sockaddr_storage *addre
 }
 
 void
-sharing_count_end(uint64_t origin)
+sharing_count_end(const Child *child)
 {
-	Ends *ends = &ends_by_origin[origin % FREQUENT_ADDRESSES];
+	Ends *ends = &ends_by_origin[child->origin % FREQUENT_ADDRESSES];
+	uint64_t started_ns =
+		atomic_load_explicit(&node.shm->heads[child->slot].started_ns, memory_order_relaxed);
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-	uint64_t from_ns = ends->origin == origin ? Max(ends->until_ns, now_ns) : now_ns;
+	uint64_t from_ns = ends->origin == child->origin ? Max(ends->until_ns, now_ns) : now_ns;
 
-	*ends = (Ends){origin, Min(from_ns + FREQUENT_NS, now_ns + 2 * FREQUENT_AHEAD * FREQUENT_NS)};
+	if (clock_os.wall_ns(&clock_os) - started_ns < SHORT_NS)
+		*ends = (Ends){child->origin,
+					   Min(from_ns + FREQUENT_NS, now_ns + 2 * FREQUENT_AHEAD * FREQUENT_NS)};
 }
 
 static bool
@@ -439,7 +451,7 @@ sharing_ended(const Child *child)
 		if (!handshakes_have(slot))
 			endings_free_slot(slot);
 	close_socket(group);
-	group->pid = 0;
+	set_pid(group_number(child->slot), 0);
 }
 
 void

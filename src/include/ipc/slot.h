@@ -78,6 +78,8 @@ typedef struct SlotHead
 	/* An administrator's order to this backend: an EndNotice (ipc/ending.h). */
 	_Atomic uint64_t end_change_count; /* 0: there is none */
 	_Atomic uint64_t end_words[END_NOTICE_WORDS];
+	/* The process that has a group of slots from this one on, even while it has no connection; else 0. */
+	_Atomic int32_t group_pid;
 } SlotHead;
 
 typedef struct SlotAck

@@ -28,6 +28,7 @@
  */
 
 static uint8_t key[32];
+static bool has_key;
 /*
  * The badges that the audit logger has checked most recently.  It remembers them, because each
  * check takes a microsecond.
@@ -37,13 +38,16 @@ static AuditBadge known[UINT8_MAX + 1];
 bool
 audit_make_key(void)
 {
+	has_key = true;
 	return RAND_bytes(key, sizeof(key)) == 1;
 }
 
 void
 audit_forget_key(void)
 {
-	OPENSSL_cleanse(key, sizeof(key));
+	/* Without an audit log, a write would only give each process a copy of the page. */
+	if (has_key)
+		OPENSSL_cleanse(key, sizeof(key));
 }
 
 static void

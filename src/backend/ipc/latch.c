@@ -169,7 +169,8 @@ sleep_futex(Latch *latch, int timeout_ms)
 static int
 sleep_poll(struct pollfd *descriptors, nfds_t count, int timeout_ms)
 {
-	static sigset_t mask;
+	/* The compiler would align it like large variables, and a backend would change one more page for it. */
+	static alignas(8) sigset_t mask;
 	static bool mask_known;
 	struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000L};
 

@@ -654,18 +654,18 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 		handshakes_add(connection, slot);
 }
 
+static void
+serve_secured(Connection *connection, uint32_t slot)
+{
+	know_listener(connection);
+	(void) begin_service(connection, &slot);
+}
+
 void
 accepting_serve_secured(void)
 {
-	Connection connection;
-	uint32_t slot;
-
 	/* There are at most --max-handshakes. */
-	while (handshakes_next(&connection, &slot))
-	{
-		know_listener(&connection);
-		(void) begin_service(&connection, &slot);
-	}
+	handshakes_take_answers(serve_secured);
 }
 
 void

@@ -177,12 +177,10 @@ extern bool handshakes_have(uint32_t slot);
 extern bool handshakes_give(const Connection *connection, uint32_t slot);
 /* The process in the slot makes the handshake itself. */
 extern void handshakes_add(const Connection *connection, uint32_t slot);
-/*
- * Finds a connection that comes back from a handshaker, and the slot that was kept for it.  Returns
- * false if there is none.  connection->peer is valid until the next call.
- */
-extern bool handshakes_next(Connection *connection, uint32_t *slot);
-/* Sets what to wait for.  After ppoll() call handshakes_see(), and then handshakes_next(). */
+typedef void (*ServeConnection)(Connection *connection, uint32_t slot);
+/* Calls serve() for each connection that comes back from a handshaker, with the slot that was kept for it. */
+extern void handshakes_take_answers(ServeConnection serve);
+/* Sets what to wait for.  After ppoll() call handshakes_see(), and then handshakes_take_answers(). */
 extern void handshakes_poll(struct pollfd polled[static HANDSHAKERS_MAX]);
 extern void handshakes_see(const struct pollfd polled[static HANDSHAKERS_MAX]);
 /* Call it every few seconds.  Ends handshakers that are old, or that do not go on. */

@@ -252,6 +252,8 @@ typedef struct Side
 	TlsOptions options;
 	/* The state of the files when they were last read, whether they could be used or not. */
 	FileMark marks[FILES];
+	int64_t
+		expires; /* tls_context_expires(), which takes too long to be asked for each connection */
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;
@@ -403,7 +405,7 @@ static void
 warn_of_end(Side *side)
 {
 	int64_t now = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
-	int64_t ends = tls_context_expires(side->context);
+	int64_t ends = side->expires;
 	time_t at = (time_t) ends;
 	char text[32] = "";
 	struct tm parts;
@@ -445,6 +447,7 @@ tls_contexts_load(Side *side)
 	side->context = context;
 	side->version++;
 	side->tickets_made_ns = clock_os.monotonic_ns(&clock_os);
+	side->expires = tls_context_expires(context);
 	side->warned_at = 0;
 	if (first)
 	{

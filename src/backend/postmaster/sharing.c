@@ -18,7 +18,7 @@
  * group for itself.
  *
  * Where processes are not scarce, a few groups are there for frequent clients, which connect anew for each
- * request.  To make and end a process would be half of what such a request costs.  So the process stays, and
+ * request.  To make and end a process would be a third of what such a request costs.  So the process stays, and
  * gets the client's next connection, but never two at once.  A client needs a certificate for that, because
  * an address alone may stand for many.
  *

@@ -252,8 +252,8 @@ typedef struct Side
 	TlsOptions options;
 	/* The state of the files when they were last read, whether they could be used or not. */
 	FileMark marks[FILES];
-	int64_t
-		expires; /* tls_context_expires(), which takes too long to be asked for each connection */
+	/* From tls_context_expires(), which takes too long to be asked for each connection. */
+	int64_t expires;
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;

@@ -90,21 +90,33 @@ object_created(uint64_t i)
 	return i;
 }
 
+/* The same as sprintf() with "%0*x" or "%0*u", which would take a third of the client's time. */
+static char *
+put_digits(char *at, uint64_t number, unsigned base, int count)
+{
+	for (int i = count - 1; i >= 0; i--, number /= base)
+		at[i] = "0123456789abcdef"[number % base];
+	return at + count;
+}
+
 size_t
 object_key(uint64_t number, char key[OBJECT_KEY_BYTES])
 {
 	const Kind *kind = kind_of(&number);
 	bool is_event = kind == &kinds[lengthof(kinds) - 1];
 	uint64_t name = is_event ? number / EVENTS_OF_A_POD : number;
-	int length = sprintf(key, "/registry/%s/", kind->path);
+	char *at = stpcpy(stpcpy(key, "/registry/"), kind->path);
 
 	if (kind->has_namespace)
-		length += sprintf(key + length, "team-%04" PRIu64 "/", name % NAMESPACES);
-	length += sprintf(key + length, "web-%08x", mixed(name, 32));
+		at = put_digits(stpcpy(at, "/team-"), name % NAMESPACES, 10, 4);
+	at = put_digits(stpcpy(at, "/web-"), mixed(name, 32), 16, 8);
 	if (is_event)
-		length += sprintf(key + length, ".17f3a%03x%08x", (unsigned) (number % EVENTS_OF_A_POD),
-						  mixed(number, 32));
-	return (size_t) length;
+	{
+		at = put_digits(stpcpy(at, ".17f3a"), number % EVENTS_OF_A_POD, 16, 3);
+		at = put_digits(at, mixed(number, 32), 16, 8);
+	}
+	*at = '\0';
+	return (size_t) (at - key);
 }
 
 /* What most of an object consists of: words that come again and again, and numbers that do not. */

@@ -136,13 +136,20 @@ void
 wire_open_from(Wire *wire, uint32_t host, int port, const nghttp2_session_callbacks *callbacks,
 			   int32_t window, void *user)
 {
+	static nghttp2_option *option;
 	nghttp2_settings_entry settings[] = {
 		{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
 		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window == 0 ? 65535 : (uint32_t) window}};
 
 	*wire = (Wire){.host = host};
 	socket_open(wire, port, window == 0);
-	if (nghttp2_session_client_new(&wire->session, callbacks, user) != 0)
+	if (option == NULL && nghttp2_option_new(&option) == 0)
+	{
+		/* The client takes its time from the cores of the server.  So it neither checks headers nor keeps ended streams. */
+		nghttp2_option_set_no_http_messaging(option, 1);
+		nghttp2_option_set_no_closed_streams(option, 1);
+	}
+	if (nghttp2_session_client_new2(&wire->session, callbacks, user, option) != 0)
 		die("nghttp2");
 	nghttp2_submit_settings(wire->session, NGHTTP2_FLAG_NONE, settings, lengthof(settings));
 	if (window != 0)

@@ -13,7 +13,7 @@ import signal
 import struct
 import sys
 import tempfile
-from typing import List
+from typing import List, Tuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                             # noqa: E402
@@ -214,6 +214,29 @@ def a_compaction_tells(program: str) -> None:
         expect_alarm(cluster, number_of(cluster.members["m2"]))
 
 
+def hash_at(member: Member, revision: int) -> Tuple[int, int]:
+    client = Client(member.endpoint, member.tls)
+    try:
+        answer = client.call("Maintenance/HashKV", client.message("HashKVRequest", revision=revision))
+        return answer.hash, answer.compact_revision
+    finally:
+        client.close()
+
+
+def a_large_store_is_read_only_to_compare(program: str) -> None:
+    """Only m0 has the gate.  The others finish the hash of a compaction when they are asked, and cannot after the next one (D61)."""
+    with Cluster(program, 3, flags=ELECTION) as cluster:
+        gated, other = cluster.members["m0"], cluster.members["m1"]
+        gated.flags += COMPACTIONS
+        cluster.start()
+        revisions = [write(gated, b"large%d" % n, bytes([n]) * (1 << 20)) for n in range(72)][-3:]
+        for revision in revisions:
+            compact(gated, revision)
+            wait_until(lambda revision=revision: hash_at(other, revision) == hash_at(gated, revision), "the hashes are the same", every=0.1)
+        wait_until(lambda: error_of(hash_at, other, revisions[1]) is not None, "the hash of an earlier compaction is gone", every=0.1)
+        check(hash_at(gated, revisions[1])[1] == revisions[0], "the member that compares has not kept it")
+
+
 def without_a_majority_nobody_is_named(program: str) -> None:
     with begun(program, COMPACTIONS) as cluster:
         for name, value in (("m1", SPOILT), ("m2", SPOILT[::-1])):
@@ -278,6 +301,7 @@ ALONE = [
     ("sound members raise no alarm", sound_members_raise_none),
     ("nobody compares unasked", nobody_compares_unasked),
     ("the hash of a compaction tells who has other data", a_compaction_tells),
+    ("a compaction of a large store reads it only where members compare", a_large_store_is_read_only_to_compare),
     ("where no majority holds the same nobody is named", without_a_majority_nobody_is_named),
     ("a member with other data does not start", the_start_fails),
     ("members that compare start together", all_start_at_once),

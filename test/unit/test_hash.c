@@ -221,15 +221,21 @@ test_no_key_alive(void **state)
 	fixture_destroy(fixture);
 }
 
-/* All at random; the compaction's hash too, and the corner where nothing is kept. */
+/*
+ * All at random; the compaction's hash too, and the corner where nothing is kept.  Every second store counts as
+ * large.
+ */
 static void
 test_random_hashes(void **state)
 {
+	uint64_t usual = whole_hash_most_bytes;
+
 	(void) state;
 	for (uint64_t seed = 1; seed <= 8; seed++)
 	{
 		Fixture *fixture = fixture_create(30000, -1);
 
+		whole_hash_most_bytes = seed % 2 == 0 ? usual : 0;
 		fixture->seed = seed * 77;
 		for (int round = 0; round < 4; round++)
 		{
@@ -293,6 +299,46 @@ count_slices(Fixture *fixture)
 		assert_int_equal(store_background(fixture->store, 0), RUSD_OK);
 	fixture_finish_background(fixture);
 	return slices;
+}
+
+/* A compaction of a large store does not read the keys that live.  Its hash can be had until the next one. */
+static void
+test_large_store_is_not_read(void **state)
+{
+	Fixture *fixture = fixture_create(8000, -1);
+	EntryLevel level = {.level = LEVEL_CLEARED};
+	uint64_t usual = whole_hash_most_bytes;
+	int64_t before = 0;
+	char key[16];
+
+	(void) state;
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
+	fixture->links = true;
+	for (int round = 0; round < 4; round++)
+	{
+		int64_t revision;
+		Hash wanted, found;
+
+		for (int i = 0; i < (round == 0 ? 5000 : 300); i++)
+		{
+			(void) snprintf(key, sizeof(key), "key%d", i * (round + 1));
+			(void) fixture_put(fixture, key, key + round);
+		}
+		whole_hash_most_bytes = round < 2 ? usual : 0;
+		revision = fixture->model.revision - 7;
+		wanted = make_hash(fixture, revision, true);
+		assert_int_equal(fixture_compact(fixture, revision, false).status, RUSD_OK);
+		assert_int_equal(count_slices(fixture) > 15, round == 1);
+		(void) fixture_put(fixture, "key4999",
+						   key); /* replaces an old version that the hash covers */
+		found = hash_kv(fixture, revision);
+		assert_int_equal(found.value, wanted.value);
+		assert_int_equal(found.compact_revision, wanted.compact_revision);
+		assert_int_equal(hash_kv(fixture, before).status, round < 3 ? RUSD_OK : RUSD_COMPACTED);
+		before = revision;
+	}
+	whole_hash_most_bytes = usual;
+	fixture_destroy(fixture);
 }
 
 /*
@@ -478,6 +524,7 @@ main(void)
 		cmocka_unit_test(test_random_hashes),
 		cmocka_unit_test(test_hash_all),
 		cmocka_unit_test(test_changes_are_not_read_again),
+		cmocka_unit_test(test_large_store_is_not_read),
 		cmocka_unit_test(test_several_walks),
 		cmocka_unit_test(test_steps_among_clearings),
 	};

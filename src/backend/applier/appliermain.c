@@ -68,6 +68,8 @@ applier_main(void)
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
 	warming_begin(my_shm);
+	if (config_gate("CompactHashCheck"))
+		whole_hash_most_bytes = UINT64_MAX;
 	tables = TABLES_MOST + my_shm->layout.buffer_count * TABLES_FOR_BUFFER;
 	for (;;)
 	{

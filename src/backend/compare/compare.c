@@ -487,7 +487,7 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
  * There are two ways, each with an interval of its own.  The first compares the newest revision
  * (--corrupt-check-time, MAINT-70).  Every member reads all of its data for that.  The second
  * compares the hashes that members have kept of their compactions (feature gate CompactHashCheck,
- * MAINT-71), which costs nothing.
+ * MAINT-71).  With that gate the applier keeps whole hashes only.
  *
  * An alarm stops all writes.  So a difference at the newest revision counts only if a second
  * comparison, right after the first, finds it too.  The first one may be wrong, because a

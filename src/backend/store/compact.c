@@ -5,7 +5,8 @@
  * Applier only.  Applying the entry sets RootState.compacted; from then on, reads below that
  * revision fail (COMPACT-4).  Compactions are worked off one after the other (COMPACT-11), each in
  * two parts.  First the applier computes the hash that HashKV will give for this revision
- * (MAINT-34), before anything is removed.  Then it removes the old versions (remove.c).
+ * (MAINT-34), in a large store only its part that cannot be had later.  Then it removes the old
+ * versions (remove.c).
  *
  * Between hash and removal the applier waits for watches that still have to read changes at or
  * below R.  Before it publishes the first slice, it stores ShmRoot.removal_begun, which tells
@@ -37,6 +38,8 @@
  * most this time.  Then it tries to go on.
  */
 #define PAGER_NS UINT64_C(100000000)
+
+uint64_t whole_hash_most_bytes = 64 * 1024 * 1024;
 
 static void
 enqueue(Store *store, CompactionJob job)
@@ -141,6 +144,10 @@ begin_job(Store *store)
 			(uint32_t) (store_sorting_bytes(buffers) / sizeof(OldVersion));
 		hash_linked_know(&compaction->hash,
 						 hash_marks_between(&compaction->marks, job->previous, job->revision));
+		compaction->hash_is_whole = store->turned == 0 || job->previous <= 0 ||
+									store->state.pages_used <= whole_hash_most_bytes / PAGE_BYTES;
+		if (!compaction->hash_is_whole)
+			hash_linked_changes_only(&compaction->hash);
 	}
 	compaction->next_main = job->previous > 0 ? (uint64_t) job->previous : 0;
 	compaction->next_sub = 0;
@@ -153,7 +160,12 @@ finish_job(Store *store)
 	const CompactionJob job = compaction->queue[0];
 
 	if (job.hashed)
-		hash_keep(store->shm->hashes_kept, job.revision, job.previous, compaction->hash.crc);
+		hash_keep(store->shm->hashes_kept,
+				  &(KeptHash){.revision = job.revision,
+							  .compact_revision = job.previous,
+							  .hash = compaction->hash.crc,
+							  .changes_length = compaction->hash.linked.changes_length,
+							  .is_whole = compaction->hash_is_whole});
 	hash_job_end(&compaction->hash);
 	store->state.compaction_done = job.revision;
 	compaction->hurries = false;

@@ -20,6 +20,9 @@
  * leaves out what was compacted.  The hash of a compaction does that too.  Its set is never empty,
  * because it has the newest record at the revision, even a tombstone.
  *
+ * A compaction of a large store hashes only the changes that it removes.  What is older and still lives can
+ * be read until the next compaction, so HashKV adds it if somebody asks.
+ *
  * src/backend/store/hash.c
  */
 #include "rusd.h"
@@ -34,9 +37,7 @@ struct HashKv
 {
 	Snapshot snapshot;
 	HashJob job;
-	int64_t hash_revision;
-	bool is_kept; /* `kept` already holds the answer */
-	KeptHash kept;
+	bool is_kept; /* `job` has the answer from the beginning */
 };
 
 struct HashAll
@@ -242,7 +243,7 @@ hash_job_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
 /* ---- hashes of finished compactions ---------------------------------------- */
 
 void
-hash_keep(HashKept *kept, int64_t revision, int64_t compact_revision, uint32_t hash)
+hash_keep(HashKept *kept, const KeptHash *hash)
 {
 	uint64_t count = atomic_load_explicit(&kept->change_count, memory_order_relaxed);
 	uint64_t place = count / 2 % HASHES_KEPT;
@@ -253,10 +254,13 @@ hash_keep(HashKept *kept, int64_t revision, int64_t compact_revision, uint32_t h
 	 */
 	atomic_store_explicit(&kept->change_count, count + 1, memory_order_relaxed);
 	atomic_thread_fence(memory_order_release);
-	atomic_store_explicit(&kept->kept[place].revision, revision, memory_order_relaxed);
-	atomic_store_explicit(&kept->kept[place].compact_revision, compact_revision,
+	atomic_store_explicit(&kept->kept[place].revision, hash->revision, memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].compact_revision, hash->compact_revision,
 						  memory_order_relaxed);
-	atomic_store_explicit(&kept->kept[place].hash, hash, memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].hash, hash->hash, memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].changes_length, hash->changes_length,
+						  memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].is_whole, hash->is_whole, memory_order_relaxed);
 	atomic_store_explicit(&kept->change_count, count + 2, memory_order_release);
 }
 
@@ -283,7 +287,10 @@ hashes_kept(const HashKept *kept, KeptHash hashes[HASHES_KEPT])
 				.revision = atomic_load_explicit(&kept->kept[i].revision, memory_order_relaxed),
 				.compact_revision =
 					atomic_load_explicit(&kept->kept[i].compact_revision, memory_order_relaxed),
-				.hash = (uint32_t) atomic_load_explicit(&kept->kept[i].hash, memory_order_relaxed)};
+				.hash = (uint32_t) atomic_load_explicit(&kept->kept[i].hash, memory_order_relaxed),
+				.changes_length =
+					atomic_load_explicit(&kept->kept[i].changes_length, memory_order_relaxed),
+				.is_whole = atomic_load_explicit(&kept->kept[i].is_whole, memory_order_relaxed)};
 			found += hashes[found].revision > 0;
 		}
 		atomic_thread_fence(memory_order_acquire);
@@ -315,25 +322,31 @@ Status
 hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members, HashKv **result)
 {
 	const RootState *root = &snapshot->root;
+	KeptHash kept = {.compact_revision = root->compacted};
+	bool has_kept = find_kept(snapshot->access->shm->hashes_kept, revision, &kept);
 	HashKv *hash;
 	bool is_linked;
 	Status status = level_links(snapshot, &is_linked);
 
 	if (status != RUSD_OK)
 		return status;
+	if (!kept.is_whole && revision > 0 && (revision > root->revision || revision < root->compacted))
+		return revision > root->revision ? RUSD_FUTURE_REV : RUSD_COMPACTED;
 	hash = calloc(1, sizeof(*hash));
 	if (hash == NULL)
 		return RUSD_NO_MEMORY;
-	hash->is_kept = find_kept(snapshot->access->shm->hashes_kept, revision, &hash->kept);
-	if (!hash->is_kept && revision > 0 && (revision > root->revision || revision < root->compacted))
-	{
-		free(hash);
-		return revision > root->revision ? RUSD_FUTURE_REV : RUSD_COMPACTED;
-	}
 	hash->snapshot = *snapshot;
-	hash->hash_revision = revision == 0 ? root->revision : revision;
-	hash_job_begin(&hash->job, is_linked, hash->hash_revision, root->compacted, among_members);
+	hash->is_kept = kept.is_whole;
+	hash_job_begin(&hash->job, is_linked, revision == 0 ? root->revision : revision,
+				   kept.compact_revision, among_members || has_kept);
 	hash->job.linked.living.most = SORTED_MOST;
+	if (kept.is_whole)
+		hash->job.crc = kept.hash;
+	else if (has_kept)
+		hash_linked_know(&hash->job, (HashedPart){.from = kept.compact_revision + 1,
+												  .to = revision + 1,
+												  .length = kept.changes_length,
+												  .crc = kept.hash});
 	*result = hash;
 	return RUSD_OK;
 }
@@ -341,16 +354,14 @@ hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members, Ha
 Status
 hash_kv_step(HashKv *hash, uint32_t *value, int64_t *compact_revision, int64_t *hash_revision)
 {
-	Status status;
+	Status status = RUSD_OK;
 
-	*hash_revision = hash->hash_revision;
-	*compact_revision = hash->is_kept ? hash->kept.compact_revision : hash->job.compacted;
-	*value = hash->kept.hash;
-	if (hash->is_kept)
-		return RUSD_OK;
-	if (snapshot_is_ended(&hash->snapshot))
-		return RUSD_SNAPSHOT_ENDED;
-	status = hash_job_step(&hash->job, &hash->snapshot, RECORDS_PER_STEP);
+	if (!hash->is_kept)
+		status = snapshot_is_ended(&hash->snapshot)
+					 ? RUSD_SNAPSHOT_ENDED
+					 : hash_job_step(&hash->job, &hash->snapshot, RECORDS_PER_STEP);
+	*hash_revision = hash->job.revision;
+	*compact_revision = hash->job.compacted;
 	*value = hash->job.crc;
 	return status;
 }

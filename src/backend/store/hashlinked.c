@@ -91,22 +91,23 @@ find_hashed(HashLinked *linked, uint64_t main, uint32_t sub)
 }
 
 static Status
-hash_change(HashJob *job, const Snapshot *snapshot, const Change *change, uint32_t *crc)
+hash_change(HashJob *job, const Snapshot *snapshot, const Change *change, uint32_t *crc,
+			uint64_t *length)
 {
 	const OldVersion *hashed =
 		find_hashed(&job->linked, (uint64_t) change->main, (uint32_t) change->sub);
 	VersionSource source;
 	TreeCell version;
-	uint64_t length = 0;
 	Status status;
 
 	if (hashed != NULL)
 	{
 		*crc = crc32c_join(*crc, hashed->crc, hashed->length);
+		*length += hashed->length;
 		return RUSD_OK;
 	}
 	status = change_version(&source, snapshot, change, &version);
-	return status == RUSD_OK ? hash_version(snapshot->access, &version, crc, &length) : status;
+	return status == RUSD_OK ? hash_version(snapshot->access, &version, crc, length) : status;
 }
 
 static Status
@@ -114,27 +115,30 @@ hash_changes(HashJob *job, const Snapshot *snapshot, uint32_t records)
 {
 	const HashedPart *known = &job->linked.known;
 	ChangeWalk walk;
-	Status status = changes_from(&walk, snapshot, job->next_main, job->next_sub);
+	Status status;
 
+	/* The history may not have these changes any more. */
+	if (job->next_main == (uint64_t) known->from)
+	{
+		job->crc = crc32c_join(job->crc, known->crc, known->length);
+		job->linked.changes_length += known->length;
+		job->next_main = (uint64_t) known->to;
+	}
+	status = changes_from(&walk, snapshot, job->next_main, job->next_sub);
 	for (; status == RUSD_OK && walk.change.main <= job->revision; status = changes_next(&walk))
 	{
 		uint32_t crc = job->crc;
+		uint64_t length = 0;
 
-		if (walk.change.main == known->from)
-		{
-			job->crc = crc32c_join(crc, known->crc, known->length);
-			job->next_main = (uint64_t) known->to;
-			job->next_sub = 0;
-			return RUSD_AGAIN;
-		}
 		job->next_main = (uint64_t) walk.change.main;
 		job->next_sub = walk.change.sub;
-		if (records-- == 0)
+		if (walk.change.main == known->from || records-- == 0)
 			return RUSD_AGAIN;
-		status = hash_change(job, snapshot, &walk.change, &crc);
+		status = hash_change(job, snapshot, &walk.change, &crc, &length);
 		if (status != RUSD_OK)
 			return status;
 		job->crc = crc;
+		job->linked.changes_length += length;
 		job->next_sub++;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
@@ -172,6 +176,13 @@ hash_linked_know(HashJob *job, HashedPart part)
 	job->linked.known = part;
 	if (part.from != 0)
 		living_begin(&job->linked.living, job->revision, part.from - 1);
+}
+
+void
+hash_linked_changes_only(HashJob *job)
+{
+	job->linked.stage = HASH_CHANGES;
+	job->crc = 0;
 }
 
 Status

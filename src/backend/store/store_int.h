@@ -490,6 +490,7 @@ typedef struct HashLinked
 	uint32_t next;       /* the first of them that may belong to the next change */
 	uint32_t behind;     /* the checksum of those that are joined */
 	uint64_t behind_length;
+	uint64_t changes_length; /* of those that are hashed */
 } HashLinked;
 
 typedef struct HashJob
@@ -528,9 +529,11 @@ extern void hash_new_version(Place place, Bytes key, const TreeValue *version, u
 extern void hash_linked_begin(HashJob *job);
 /* May be called before the first step. */
 extern void hash_linked_know(HashJob *job, HashedPart part);
+/* The same.  The job leaves out the versions up to the compaction point, and all that stands before them. */
+extern void hash_linked_changes_only(HashJob *job);
 extern Status hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records);
 /* The applier calls this to store the hash of a finished compaction. */
-extern void hash_keep(HashKept *kept, int64_t revision, int64_t compact_revision, uint32_t hash);
+extern void hash_keep(HashKept *kept, const KeptHash *hash);
 
 /* ---- the writer's side ----------------------------------------------------- */
 #define COMPACTIONS_QUEUED 16
@@ -603,6 +606,7 @@ typedef struct Compaction
 	uint32_t count;
 	bool begun;
 	bool hashing;
+	bool hash_is_whole; /* see KeptHash */
 	HashJob hash;
 	HashMarks marks;
 	uint64_t next_main; /* where the removal goes on */

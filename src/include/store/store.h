@@ -166,14 +166,19 @@ typedef struct HashKept
 		_Atomic int64_t revision; /* 0: none */
 		_Atomic int64_t compact_revision;
 		_Atomic uint64_t hash;
+		_Atomic uint64_t changes_length;
+		_Atomic bool is_whole;
 	} kept[HASHES_KEPT];
 } HashKept;
-/* One kept hash: what HashKV answers for that revision. */
+/* One kept hash: what HashKV answers for that revision, or a part of that. */
 typedef struct KeptHash
 {
 	int64_t revision;
 	int64_t compact_revision;
 	uint32_t hash;
+	uint64_t changes_length; /* of what was hashed of the changes since `compact_revision` */
+	/* False: `hash` covers only these changes.  HashKV has to read the older versions that still live. */
+	bool is_whole;
 } KeptHash;
 /* The newest hash comes first. */
 extern uint32_t hashes_kept(const HashKept *kept, KeptHash hashes[HASHES_KEPT]);
@@ -206,6 +211,11 @@ typedef struct Store Store;
 
 /* Only a deletion of at least so many keys is made as a whole (store/clear.c).  Tests change it. */
 extern uint64_t clear_keys_least;
+/*
+ * The whole hash of a compaction needs all keys that live.  The applier reads them only if the store has at most so
+ * many bytes in use.  It raises the number if members compare these hashes.
+ */
+extern uint64_t whole_hash_most_bytes;
 
 typedef struct ApplyResult
 {

@@ -7,10 +7,15 @@
  */
 #include "rusd.h"
 
+#include <sched.h>
+#include <unistd.h>
+
+#include "../../src/backend/applier/applier_int.h"
 #include "cmocka_all.h"
 #include "ipc/positions.h"
 #include "ipc/requests.h"
 #include "node_fixture.h"
+#include "port/madvise.h"
 #include "store/snapshot.h"
 
 #define MANY_FRAMES (8 * 1024)
@@ -275,6 +280,52 @@ frames_stay_warm_while_writes_need_them(void **state)
 	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
 }
 
+/* Returns how many frames really have memory, whatever the counts say. */
+static uint64_t
+frames_in_memory(const Shm *shm)
+{
+	static unsigned char present[MANY_FRAMES * (PAGE_BYTES / HALF_BYTES)];
+	size_t unit = (size_t) sysconf(_SC_PAGESIZE);
+	uint64_t bytes = 0;
+
+	assert_int_equal(mincore(shm->frames, MANY_FRAMES * PAGE_BYTES, present), 0);
+	for (size_t i = 0; i < MANY_FRAMES * PAGE_BYTES / unit; i++)
+		bytes += (present[i] & 1u) * unit;
+	return bytes / PAGE_BYTES;
+}
+
+/* The next frames get memory when many were filled just now.  If nobody comes to them, they lose it again. */
+static void
+frames_are_warmed_in_a_storm(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	Shm *shm = node->shm;
+	uint64_t now = 0;
+	uint64_t before;
+
+	shm->layout.buffer_count = shm->layout.frame_count / 2;
+	for (uint64_t key = 0; key < 300; key++)
+	{
+		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
+		assert_int_equal(commit(node), RUSD_OK);
+		if (key < 20)
+			assert_false(warming_step(shm, now += SECOND));
+	}
+	if (sysconf(_SC_PAGESIZE) > HALF_BYTES ||
+		madvise(shm->frames, PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
+		skip();
+	before = frames_in_memory(shm);
+	assert_true(warming_step(shm, now += SECOND));
+	while (frames_in_memory(shm) < before + 256)
+		(void) sched_yield();
+	while (warming_step(shm, now += SECOND))
+		assert_in_range(frames_in_memory(shm), before, before + 512);
+	assert_int_equal(frames_in_memory(shm), before);
+	/* The checkpointer checks the number in each page that it writes. */
+	assert_int_equal(checkpoint(node), RUSD_OK);
+}
+
 int
 main(void)
 {
@@ -284,6 +335,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(pages_far_apart_leave_together, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(checkpoints_come_before_readers_end, set_up,
 										pair_tear_down),
+		cmocka_unit_test_setup_teardown(frames_are_warmed_in_a_storm, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_stay_warm_while_writes_need_them, set_up,
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(pages_written_meanwhile_leave_at_once, set_up,

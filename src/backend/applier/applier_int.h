@@ -238,8 +238,11 @@ extern bool replay_is_long(const Shm *shm, uint64_t applied_index);
  */
 extern void memory_for_entry(Applier *applier, uint64_t frames);
 
-/* In warming.c.  To be called once, when the store is open.  The thread ends by itself. */
-extern void warming_begin(Shm *shm);
+/*
+ * In warming.c.  To be called between two turns.  Starts the thread if it is of use, and tidies up when it has
+ * ended.  Returns whether there is one.
+ */
+extern bool warming_step(Shm *shm, uint64_t now);
 
 /* The following functions are in defragment.c. */
 extern void defragment_begin(Applier *applier, const EntryHeader *header);

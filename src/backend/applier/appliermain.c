@@ -67,7 +67,6 @@ applier_main(void)
 
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
-	warming_begin(my_shm);
 	if (config_gate("CompactHashCheck"))
 		whole_hash_most_bytes = UINT64_MAX;
 	tables = TABLES_MOST + my_shm->layout.buffer_count * TABLES_FOR_BUFFER;
@@ -76,6 +75,7 @@ applier_main(void)
 		latch_reset(my_latch);
 		do
 		{
+			(void) warming_step(my_shm, clock_os.monotonic_ns(&clock_os));
 			status = applier_step(applier);
 			wake_postmaster(&told);
 		} while (status == RUSD_OK);

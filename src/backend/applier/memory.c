@@ -71,7 +71,7 @@ memory_for_entry(Applier *applier, uint64_t frames)
 {
 	const Shm *shm = applier->shm;
 
-	if (shm->layout.buffer_count == shm->layout.frame_count)
+	if (!frames_are_limited(shm))
 		return;
 	while (unlikely(frames_with_memory(shm) + frames > shm->layout.buffer_count) &&
 		   store_give_back(applier->store, RUNS_A_TURN))

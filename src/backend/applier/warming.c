@@ -1,13 +1,14 @@
 /*
  * warming.c
- *	  Gives frames their memory ahead of a long replay, on another core.
+ *	  Gives frames their memory on another core, just before the applier takes them.
  *
- * A thread of process applier.  After a start no frame has memory, and a replay would spend half of its time in
- * page faults.  It must be a thread, because another process has page tables of its own.
+ * A thread of process applier, which lives while many frames without memory are taken: in a long replay, and while
+ * a storm of writes makes the store grow.  The applier would spend half of its time in page faults then.  It must be
+ * a thread, because another process has page tables of its own.
  *
  * The applier takes the lowest free frame [pagecache-1], so the thread knows which come next.  It writes nothing,
- * neither pages nor counts.  So the frames that it is ahead count as empty, and they are the next to be taken.
- * If there is no thread to be had, or the kernel is older than Linux 5.14, the replay only takes longer.
+ * neither pages nor counts.  So the frames that it is ahead count as empty.  When it has ended, the applier makes
+ * them so.  If there is no thread to be had, or the kernel is older than Linux 5.14, the applier only takes longer.
  *
  * src/backend/applier/warming.c
  */
@@ -15,21 +16,32 @@
 
 #include <pthread.h>
 #include <signal.h>
-#include <sys/mman.h>
 #include <time.h>
 
 #include "applier_int.h"
 #include "ipc/positions.h"
-
-#ifndef MADV_POPULATE_WRITE
-#define MADV_POPULATE_WRITE 23
-#endif
+#include "port/madvise.h"
 
 /* The thread warms so many frames at a time, and is at most twice as many ahead. */
 #define STEP_FRAMES 256
+/* The applier looks this often.  The thread begins if as many frames have got memory since the last look. */
+#define LOOK_NS UINT64_C(100000000)
 /* It ends when the applier has not come to them after so many milliseconds. */
 #define PATIENCE_MS 1000
 #define STACK_BYTES (256 * 1024)
+
+/* While the thread runs, it owns the fields up to `is_refused`. */
+static struct
+{
+	uint64_t
+		taken;     /* the applier has taken the frames before this one that the thread has warmed */
+	uint64_t next; /* the thread has warmed none from this one on */
+	bool is_refused;
+	bool runs;
+	pthread_t thread;
+	uint64_t filled; /* frames_with_memory() at `looked_ns` */
+	uint64_t looked_ns;
+} warming;
 
 static bool
 is_cold(const Shm *shm, uint64_t frame)
@@ -38,69 +50,108 @@ is_cold(const Shm *shm, uint64_t frame)
 		   atomic_load_explicit(&shm->page_meta[frame].state, memory_order_relaxed) == PAGE_FREE;
 }
 
-/* Warms the next cold frames from *next on, and advances it.  Returns false if it cannot go on. */
+/* Advances *first to the next cold frame before `end`.  Returns how many follow each other there, up to `most`. */
+static uint64_t
+cold_run(const Shm *shm, uint64_t *first, uint64_t end, uint64_t most)
+{
+	uint64_t run = 0;
+
+	while (*first < end && !is_cold(shm, *first))
+		(*first)++;
+	while (run < Min(most, end - *first) && is_cold(shm, *first + run))
+		run++;
+	return run;
+}
+
+/* Returns false if it cannot go on. */
 static bool
-warm_step(const Shm *shm, uint64_t *next)
+warm_step(const Shm *shm)
 {
 	for (uint64_t left = STEP_FRAMES; left > 0;)
 	{
-		uint64_t run = 0;
+		uint64_t run = cold_run(shm, &warming.next, shm->layout.frame_count, left);
+		uint8_t *frames = shm->frames + warming.next * PAGE_BYTES;
 
-		while (*next < shm->layout.frame_count && !is_cold(shm, *next))
-			(*next)++;
-		while (run < left && is_cold(shm, *next + run))
-			run++;
-		if (*next == shm->layout.frame_count ||
-			madvise(shm->frames + *next * PAGE_BYTES, run * PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
+		if (run == 0)
 			return false;
-		*next += run;
+		warming.next += run;
 		left -= run;
+		if (madvise(frames, run * PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
+		{
+			warming.is_refused = errno == EINVAL;
+			return false;
+		}
 	}
 	return true;
-}
-
-static bool
-has_much_left(const Shm *shm)
-{
-	return replay_is_long(
-		shm, atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed));
 }
 
 static void *
 warm(void *arg)
 {
 	const Shm *shm = arg;
-	uint64_t next = 0;
-	uint64_t before = PAGE_NONE; /* the last frame of the step before this one */
+	uint64_t before = 0; /* the end of the step before this one */
 
-	while (has_much_left(shm) && warm_step(shm, &next))
+	while (!frames_are_many(shm) && warm_step(shm))
 	{
-		for (int waited = 0; is_cold(shm, before); waited++)
+		for (int waited = 0; before > 0 && is_cold(shm, before - 1); waited++)
 		{
-			if (waited == PATIENCE_MS || !has_much_left(shm))
+			if (waited == PATIENCE_MS)
 				return NULL;
 			(void) nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
 		}
-		before = next - 1;
+		warming.taken = before;
+		before = warming.next;
 	}
 	return NULL;
 }
 
-void
+static void
 warming_begin(Shm *shm)
 {
 	pthread_attr_t attributes;
-	pthread_t thread;
 	sigset_t all, before;
 
-	if (!has_much_left(shm) || pthread_attr_init(&attributes) != 0)
+	if (warming.is_refused || frames_are_many(shm) || pthread_attr_init(&attributes) != 0)
 		return;
-	(void) pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
+	warming.taken = warming.next = 0;
 	(void) pthread_attr_setstacksize(&attributes, STACK_BYTES);
 	/* Signals are for the thread that applies. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	(void) pthread_create(&thread, &attributes, warm, shm);
+	warming.runs = pthread_create(&warming.thread, &attributes, warm, shm) == 0;
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	pthread_attr_destroy(&attributes);
+}
+
+/* Nobody counts the memory of frames that were warmed in vain, so it is given back. */
+static void
+warming_end(Shm *shm)
+{
+	uint64_t run;
+
+	warming.runs = false;
+	if (!frames_are_limited(shm))
+		return;
+	for (uint64_t first = warming.taken;
+		 (run = cold_run(shm, &first, warming.next, UINT64_MAX)) > 0; first += run)
+		(void) shm_frames_empty(shm, first * PAGE_BYTES, run * PAGE_BYTES);
+}
+
+bool
+warming_step(Shm *shm, uint64_t now)
+{
+	uint64_t filled, applied;
+
+	if (now - warming.looked_ns < LOOK_NS)
+		return warming.runs;
+	filled = frames_with_memory(shm);
+	applied = atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed);
+	if (warming.runs && pthread_tryjoin_np(warming.thread, NULL) == 0)
+		warming_end(shm);
+	else if (!warming.runs &&
+			 (filled >= warming.filled + STEP_FRAMES || replay_is_long(shm, applied)))
+		warming_begin(shm);
+	warming.filled = filled;
+	warming.looked_ns = now;
+	return warming.runs;
 }

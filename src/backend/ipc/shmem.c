@@ -170,8 +170,8 @@ frames_needed(const Shm *shm)
 	return all - Min(all, spare);
 }
 
-static bool
-shmem_is_limited(const Shm *shm)
+bool
+frames_are_limited(const Shm *shm)
 {
 	return shm->layout.buffer_count < shm->layout.frame_count;
 }
@@ -179,7 +179,8 @@ shmem_is_limited(const Shm *shm)
 uint64_t
 frames_most(const Shm *shm)
 {
-	return shmem_is_limited(shm) ? shm->layout.buffer_count - shm->layout.entry_count : UINT64_MAX;
+	return frames_are_limited(shm) ? shm->layout.buffer_count - shm->layout.entry_count
+								   : UINT64_MAX;
 }
 
 uint64_t
@@ -195,13 +196,13 @@ frames_kept(const Shm *shm)
 {
 	uint64_t kept = atomic_load_explicit(&shm->positions->frames_kept, memory_order_relaxed);
 
-	return shmem_is_limited(shm) ? Min(kept, shm->layout.buffer_count) : UINT64_MAX;
+	return frames_are_limited(shm) ? Min(kept, shm->layout.buffer_count) : UINT64_MAX;
 }
 
 bool
 frames_are_many(const Shm *shm)
 {
-	return shmem_is_limited(shm) && FRAMES_RESERVE * frames_left(shm) < frames_most(shm);
+	return frames_are_limited(shm) && FRAMES_RESERVE * frames_left(shm) < frames_most(shm);
 }
 
 bool
@@ -209,7 +210,7 @@ frames_are_full(const Shm *shm)
 {
 	bool stuck = atomic_load_explicit(&shm->requests->frames_stuck, memory_order_relaxed) != 0;
 
-	return shmem_is_limited(shm) &&
+	return frames_are_limited(shm) &&
 		   frames_needed(shm) >= (stuck ? shm->layout.buffer_count : frames_most(shm));
 }
 

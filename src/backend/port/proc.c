@@ -10,10 +10,10 @@
 #include <limits.h>
 #include <sched.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "port/madvise.h"
 #include "port/proc.h"
 
 /* ==== /proc ==== */
@@ -336,10 +336,6 @@ proc_cores(void)
 }
 
 /* ==== code ==== */
-
-#ifndef MADV_COLLAPSE
-#define MADV_COLLAPSE 25 /* since Linux 6.1 */
-#endif
 
 /*
  * A new process inherits no page tables for code.  It maps 800 pages again, in 50 faults, and unmaps them

@@ -20,6 +20,13 @@
  * grown by this fraction of what makes a checkpoint due.
  */
 #define DONE_BY 0.5
+/*
+ * If a checkpoint lacks this part of its pages to keep that pace, the disk gets larger portions: what it takes in 4 ms,
+ * but at most 2 MiB.
+ */
+#define LATE_BY 0.05
+#define PORTIONS_A_SECOND 250
+#define PORTION_PAGES 256
 /* When pages take this part of the buffers that the disk does not have, it gets them without rests. */
 #define HURRY_PART 2
 /* While that is so, the next checkpoint begins when this part of the buffers has new pages. */
@@ -127,16 +134,41 @@ somebody_waits(const Checkpointer *checkpointer)
 		   frames_are_full(checkpointer->shm) || blocks_are_short(checkpointer);
 }
 
-bool
-checkpointer_may_rest(const Checkpointer *checkpointer)
+/* Returns how much of the time, or of the log, is gone that this checkpoint may take.  At 1 it should be done. */
+static double
+share_gone(const Checkpointer *checkpointer)
 {
 	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
 	double time_gone = (double) (now - checkpointer->begun_ns) / (double) interval(checkpointer);
-	double gone = Max(time_gone, log_gone(checkpointer, checkpointer->root_log_position,
-										  checkpointer->root.applied_index));
 
+	return Max(time_gone, log_gone(checkpointer, checkpointer->root_log_position,
+								   checkpointer->root.applied_index)) /
+		   DONE_BY;
+}
+
+bool
+checkpointer_may_rest(const Checkpointer *checkpointer)
+{
 	return checkpointer->phase == PHASE_WRITE && !somebody_waits(checkpointer) &&
-		   gone * (double) checkpointer->to_write < DONE_BY * (double) checkpointer->written;
+		   share_gone(checkpointer) * (double) checkpointer->to_write <
+			   (double) checkpointer->written;
+}
+
+/*
+ * The next sync of the log waits for all that the disk was given, so portions are small.  But after each one
+ * this process waits for the disk, and then for a core.  In a storm it would fall behind by that.
+ */
+uint64_t
+pace_portion(const Checkpointer *checkpointer)
+{
+	const Shm *shm = checkpointer->shm;
+	uint64_t speed = atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed);
+	bool is_late = (share_gone(checkpointer) - LATE_BY) * (double) checkpointer->to_write >
+				   (double) checkpointer->written;
+
+	if (!is_late && !is_behind(checkpointer, fresh_pages(shm)))
+		return RUN_BYTES;
+	return Max(Min(speed / PORTIONS_A_SECOND, PORTION_PAGES), RUN_PAGES) * PAGE_BYTES;
 }
 
 void

@@ -32,6 +32,7 @@ from node import PATIENCE, PATIENT, Client, Node, Tap, Tls, check, free_ports, s
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
+YIELDING = 10                       # the nice value of long reads that give way
 USER = 100000 + os.getpid()
 
 
@@ -122,12 +123,17 @@ def lock(node: Node, operator: Client, client: int) -> None:
         wait_for(1)
 
 
-def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames) -> None:
-    """Connections of a client have long reads beside another one.  They pause, in a shared process too, and all of them go on afterwards."""
-    for number in range(40):
+def long_read(operator: Client, transactions: int) -> Any:
+    """Puts keys, and returns a request that has to read all of them."""
+    for number in range(transactions):
         operator.call("KV/Txn", operator.message("TxnRequest", success=[
             operator.message("RequestOp", request_put=operator.message("PutRequest", key=b"long %d %d" % (number, i), value=b"%d" % i)) for i in range(128)]))
-    largest = operator.message("RangeRequest", key=b"long", range_end=b"lonh", sort_order=2, sort_target=4, limit=1)
+    return operator.message("RangeRequest", key=b"long", range_end=b"lonh", sort_order=2, sort_target=4, limit=1)
+
+
+def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames) -> None:
+    """Connections of a client have long reads beside another one.  They pause, in a shared process too, and all of them go on afterwards."""
+    largest = long_read(operator, 40)
 
     def has_paused() -> bool:
         work([other], operator, 0)
@@ -135,6 +141,42 @@ def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames)
         return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
     before = node.metrics()["rusd_connection_pauses_total"]
     wait_until(has_paused, "the connections have paused often")
+
+
+def priorities(node: Node) -> set[int]:
+    """Returns the nice values that threads of backends have."""
+    found = set()
+    for pid in node.of_kind("backend"):
+        with contextlib.suppress(OSError):
+            found |= {os.getpriority(os.PRIO_PROCESS, int(thread)) for thread in os.listdir("/proc/%d/task" % pid)}
+    return found
+
+
+def long_reads_yield(server: str) -> str | None:
+    """[session-8] They do so only beside another client.  Afterwards the connections have their priority again."""
+    usual = os.getpriority(os.PRIO_PROCESS, 0)
+    if usual >= YIELDING:
+        return "the test has a low priority itself"
+    with Node(server, ["--max-connections=50"]) as node, contextlib.ExitStack() as stack:
+        os.sched_setaffinity(node.pid, sorted(os.sched_getaffinity(0))[:2])
+        operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
+        busy = [stack.enter_context(Frames(node.client)) for _ in range(8)]
+        largest = long_read(operator, 200)
+
+        def priorities_after_reads() -> set[int]:
+            check(all(b"99" in answer for answer in ask(busy * 4, "KV/Range", itertools.repeat(largest))), "an answer is wrong")
+            return priorities(node)
+
+        def yields() -> bool:
+            ask([other], "KV/Range", [operator.message("RangeRequest", key=b"none")])
+            return priorities_after_reads() == {usual, YIELDING}
+        check(all(priorities_after_reads() == {usual} for _ in range(5)), "a client yields who is alone")
+        other = stack.enter_context(Frames(node.client, address(1)))
+        wait_until(yields, "long reads yield")
+        wait_until(lambda: priorities_after_reads() == {usual}, "the connections have their priority again")
+        wait_until(yields, "long reads yield again")
+        wait_until(lambda: priorities(node) == {usual}, "idle connections keep no thread")
+    return None
 
 
 def share(server: str, ctl: str) -> str | None:
@@ -334,6 +376,7 @@ def main() -> None:
     tap.run("%d connections with %d processes" % (CLIENTS * CONNECTIONS, PROCESSES), share, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("connections with TLS beside them", secured, arguments.server)
     tap.run("connections with TLS share processes, too", share_secured, arguments.server, os.path.abspath(arguments.ctl))
+    tap.run("long reads of a busy client yield to others", long_reads_yield, arguments.server)
     tap.run("a frequent client keeps its process", frequent, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("but not without a certificate", frequent_without_name, arguments.server)
     tap.end()

@@ -572,6 +572,12 @@ hasher_next(Hasher *hasher, uint64_t now_ns)
 	return job;
 }
 
+bool
+hasher_is_idle(const Hasher *hasher)
+{
+	return hasher == NULL || hasher->count == 0;
+}
+
 uint64_t
 hasher_due(const Hasher *hasher)
 {

@@ -327,6 +327,7 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 			   LOG_UNSIGNED("asked", wanted), LOG_UNSIGNED("allowed", most), LOG_TEXT("by", by));
 		wanted = most;
 	}
+	layout->threads_are_spare = processes / 3 >= wanted + FREQUENT_PROCESSES;
 	layout->spare_slots = (uint32_t) Min(wanted / SPARE_PART + 1, allowed - Min(allowed, wanted));
 	if (wanted + layout->spare_slots <= processes)
 	{

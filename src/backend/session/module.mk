@@ -1,3 +1,4 @@
+SERVER_OBJS += src/backend/session/alone.o
 SERVER_OBJS += src/backend/session/line.o
 SERVER_OBJS += src/backend/session/memory.o
 SERVER_OBJS += src/backend/session/secure.o

@@ -9,7 +9,7 @@
  * 		latch_reset(...);			before the next turn looks for work, or a wake is lost
  * 		session_hear(session, happened);
  *
- * session.c sleeps for a process with one connection, and several.c for one with several.
+ * alone.c sleeps for a process with one connection, and several.c for one with several.
  *
  * src/backend/session/session_int.h
  */
@@ -58,10 +58,11 @@ typedef struct Session
 	SessionMemory memory;
 	SessionPages pages;
 	CoreUse use;
-	uint32_t cores;      /* how many its user may take beside others */
-	uint64_t begun_seen; /* Rpc.begun_count at the last turn */
-	bool pauses;         /* it does nothing before due_ns */
-	int reads_later;     /* what `reads` is after the pause */
+	uint32_t cores;           /* how many its user may take beside others */
+	uint64_t begun_seen;      /* Rpc.begun_count at the last turn */
+	bool pauses;              /* it does nothing before due_ns */
+	uint64_t yields_until_ns; /* until then its long reads have a low priority */
+	int reads_later;          /* what `reads` is after the pause */
 	const ClockOps *clock;
 	uint64_t now_ns; /* what session_read_clock() has returned last */
 	/* When to take the next turn even if nothing happens.  0: at once; UINT64_MAX: never. */
@@ -100,6 +101,8 @@ typedef struct Session
  * If memory runs out, the kernel kills backends before other processes.
  */
 extern void session_give_up_rights(uint32_t places);
+/* Only the latter, for a process that has given up its rights already. */
+extern void session_offer_to_die(void);
 /*
  * Begins to serve a connection in the slot my_slot.  `session` must be filled with zeros.
  * `secured` is as for session_main().  Returns false if the client has gone already, or cannot be

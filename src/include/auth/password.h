@@ -83,6 +83,8 @@ extern HashJob *hasher_next(Hasher *hasher, uint64_t now_ns);
  * UINT64_MAX if it need not do so before something wakes it.
  */
 extern uint64_t hasher_due(const Hasher *hasher);
+/* Has it no job?  `hasher` may be NULL. */
+extern bool hasher_is_idle(const Hasher *hasher);
 
 /*
  * Makes the hash of a user from an entry in a log of etcd.  `encoded` is the hash in base64.  An

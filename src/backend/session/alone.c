@@ -1,0 +1,185 @@
+/*
+ * alone.c
+ *	  The loop of a backend that serves one connection.
+ *
+ * Whoever wakes on a core on which a long read runs, waits until the kernel ends that read's time slice.  A write
+ * wakes five processes, and so waits for several slices.  With a low priority the read gives way at once.  But
+ * without a privilege nobody gets his priority back.  So the process keeps its own, and has a second thread for such
+ * turns of a busy user.  The first one waits meanwhile: only one of them works at any time.
+ *
+ * src/backend/session/alone.c
+ */
+#include "rusd.h"
+
+#include <malloc.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "auth/password.h"
+#include "ipc/latch.h"
+#include "ipc/process.h"
+#include "session_int.h"
+
+/* As much as a process usually has.  Only what is used takes memory. */
+#define STACK_BYTES (8 * 1024 * 1024)
+#define GUARD_BYTES (256 * 1024)
+/* The thread ends when it has had no turn for this time.  A thread that could not be made is not tried sooner. */
+#define KEPT_NS UINT64_C(1000000000)
+
+static Session alone;
+
+/* ---- turns with a low priority ---- */
+
+/* The semaphores hand over the other fields, and all other memory of the process. */
+static struct
+{
+	bool runs;
+	uint64_t used_ns;
+	pthread_t thread;
+	uint8_t *stack;
+	sem_t begin;
+	sem_t end;
+} yielding;
+
+static void
+take(sem_t *semaphore)
+{
+	while (sem_wait(semaphore) != 0)
+		Check(errno == EINTR);
+}
+
+static void *
+work_yielding(void *arg)
+{
+	process_yields();
+	for (take(&yielding.begin); yielding.runs; take(&yielding.begin))
+	{
+		session_turn(&alone);
+		(void) sem_post(&yielding.end);
+	}
+	return arg;
+}
+
+/*
+ * The thread has the same signals blocked as this one, because it may sleep on the latch for a page.  A stack of
+ * the C library would stay when the thread has ended, and count against the memory that the kernel promises.
+ */
+static bool
+yielding_begin(void)
+{
+	pthread_attr_t attributes;
+	bool runs = false;
+
+	yielding.stack = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_NONE,
+						  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+	if (yielding.stack == MAP_FAILED)
+		return false;
+	/* Otherwise the thread would get a heap of its own, and the process would keep the free memory of both. */
+	(void) mallopt(M_ARENA_MAX, 1);
+	if (pthread_attr_init(&attributes) == 0)
+	{
+		runs = mprotect(yielding.stack + GUARD_BYTES, STACK_BYTES, PROT_READ | PROT_WRITE) == 0 &&
+			   sem_init(&yielding.begin, 0, 0) == 0 && sem_init(&yielding.end, 0, 0) == 0 &&
+			   pthread_attr_setstack(&attributes, yielding.stack + GUARD_BYTES, STACK_BYTES) == 0 &&
+			   pthread_create(&yielding.thread, &attributes, work_yielding, NULL) == 0;
+		pthread_attr_destroy(&attributes);
+	}
+	if (!runs)
+		(void) munmap(yielding.stack, GUARD_BYTES + STACK_BYTES);
+	return runs;
+}
+
+/* Ends the thread if it is not needed any more. */
+static void
+yielding_tidy(void)
+{
+	if (alone.now_ns < yielding.used_ns + KEPT_NS)
+	{
+		/* The end of a pause must stay as it is.  A turn follows it anyway. */
+		if (!alone.pauses)
+			alone.due_ns = Min(alone.due_ns, yielding.used_ns + KEPT_NS);
+		return;
+	}
+	yielding.runs = false;
+	(void) sem_post(&yielding.begin);
+	pthread_join(yielding.thread, NULL);
+	(void) munmap(yielding.stack, GUARD_BYTES + STACK_BYTES);
+}
+
+/*
+ * [session-8] Does a connection that has had to pause go on with a long read?  Events do not count, because a watch
+ * that falls behind may be cancelled.  A thread that hashes a password would inherit the priority, and other
+ * clients wait for its end.
+ */
+static bool
+should_yield(const Session *session)
+{
+	const Rpc *rpc = session->rpc;
+	bool sends = session->unsent_length > 0 || session->more;
+
+	return unlikely(session->now_ns < session->yields_until_ns) && !session->pauses &&
+		   session->phase == SESSION_SERVES && my_shm->layout.threads_are_spare &&
+		   hasher_is_idle(rpc->hasher) &&
+		   (rpc->lists[LIST_SLICE].first != NULL || (sends && rpc->watches == NULL));
+}
+
+/* ---- the loop ---- */
+
+static void
+take_turn(void)
+{
+	bool yields = should_yield(&alone);
+
+	if (yields && !yielding.runs && alone.now_ns - yielding.used_ns >= KEPT_NS)
+	{
+		yielding.runs = yielding_begin();
+		yielding.used_ns = alone.now_ns;
+	}
+	if (yields && yielding.runs)
+	{
+		(void) sem_post(&yielding.begin);
+		take(&yielding.end);
+		yielding.used_ns = alone.now_ns;
+	}
+	else
+		session_turn(&alone);
+	if (unlikely(yielding.runs))
+		yielding_tidy();
+}
+
+/*
+ * Sleeps until there is something to do.  If nothing is wanted of the socket, waits only for the
+ * latch.  If the socket is closed, a wait for the socket would return at once, again and again.
+ */
+static int
+session_sleep(const Session *session)
+{
+	int wanted = session->wanted | session->reads, happened = 0;
+	int limit_ms = session_sleep_ms(session->due_ns, session->now_ns);
+
+	if (wanted != 0)
+		happened = latch_wait_socket(my_latch, session->stream.socket, wanted, limit_ms,
+									 WAIT_EVENT_CLIENT);
+	else
+		(void) latch_wait(my_latch, limit_ms, session_wait_event(session));
+	/* Reset the latch before the next turn looks for work.  Otherwise a wake-up could be lost. */
+	latch_reset(my_latch);
+	return happened;
+}
+
+does_not_return void
+session_main(const Connection *connection, const Stream *secured)
+{
+	process_title("backend %s", connection->peer);
+	if (secured == NULL)
+		session_give_up_rights(1);
+	else
+		session_offer_to_die();
+	if (!session_begin(&alone, connection, secured))
+		_exit(0);
+	for (take_turn(); alone.phase != SESSION_OVER; take_turn())
+		session_hear(&alone, session_sleep(&alone));
+	_exit(0);
+}

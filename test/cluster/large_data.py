@@ -23,7 +23,7 @@ import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
+sys.path[1:1] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
 from askers import Asker, Hashes                                            # noqa: E402
 from changes import Write, Writer                                           # noqa: E402
 from common import load                                                     # noqa: E402

@@ -33,9 +33,9 @@
 /* While the thread runs, it owns the fields up to `is_refused`. */
 static struct
 {
-	uint64_t
-		taken;     /* the applier has taken the frames before this one that the thread has warmed */
-	uint64_t next; /* the thread has warmed none from this one on */
+	/* Frames that were warmed, and are not taken yet, lie from `taken` to `next` - 1. */
+	uint64_t taken;
+	uint64_t next;
 	bool is_refused;
 	bool runs;
 	pthread_t thread;
@@ -48,6 +48,13 @@ is_cold(const Shm *shm, uint64_t frame)
 {
 	return frame < shm->layout.frame_count &&
 		   atomic_load_explicit(&shm->page_meta[frame].state, memory_order_relaxed) == PAGE_FREE;
+}
+
+/* Have the buffers room for the frames that the thread is ahead? */
+static bool
+has_room(const Shm *shm)
+{
+	return !frames_are_many(shm) && frames_with_memory(shm) + 2 * STEP_FRAMES <= frames_most(shm);
 }
 
 /* Advances *first to the next cold frame before `end`.  Returns how many follow each other there, up to `most`. */
@@ -91,7 +98,7 @@ warm(void *arg)
 	const Shm *shm = arg;
 	uint64_t before = 0; /* the end of the step before this one */
 
-	while (!frames_are_many(shm) && warm_step(shm))
+	while (has_room(shm) && warm_step(shm))
 	{
 		for (int waited = 0; before > 0 && is_cold(shm, before - 1); waited++)
 		{
@@ -111,7 +118,7 @@ warming_begin(Shm *shm)
 	pthread_attr_t attributes;
 	sigset_t all, before;
 
-	if (warming.is_refused || frames_are_many(shm) || pthread_attr_init(&attributes) != 0)
+	if (warming.is_refused || !has_room(shm) || pthread_attr_init(&attributes) != 0)
 		return;
 	warming.taken = warming.next = 0;
 	(void) pthread_attr_setstacksize(&attributes, STACK_BYTES);

@@ -3,7 +3,7 @@
  *	  The loop of a backend that serves one connection.
  *
  * Whoever wakes on a core on which a long read runs, waits until the kernel ends that read's time slice.  A write
- * wakes five processes, and so waits for several slices.  With a low priority the read gives way at once.  But
+ * wakes four processes, and so waits for several slices.  With a low priority the read gives way at once.  But
  * without a privilege nobody gets his priority back.  So the process keeps its own, and has a second thread for such
  * turns of a busy user.  The first one waits meanwhile: only one of them works at any time.
  *

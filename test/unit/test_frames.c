@@ -310,18 +310,21 @@ frames_are_warmed_in_a_storm(void **state)
 		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
 		assert_int_equal(commit(node), RUSD_OK);
 		if (key < 20)
-			assert_false(warming_step(shm, now += SECOND));
+			warming_step(shm, now += SECOND);
 	}
 	if (sysconf(_SC_PAGESIZE) > HALF_BYTES ||
 		madvise(shm->frames, PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
 		skip();
 	before = frames_in_memory(shm);
-	assert_true(warming_step(shm, now += SECOND));
+	assert_in_range(before, 300, frames_with_memory(shm));
+	warming_step(shm, now += SECOND);
 	while (frames_in_memory(shm) < before + 256)
 		(void) sched_yield();
-	while (warming_step(shm, now += SECOND))
+	while (frames_in_memory(shm) != before)
+	{
 		assert_in_range(frames_in_memory(shm), before, before + 512);
-	assert_int_equal(frames_in_memory(shm), before);
+		warming_step(shm, now += SECOND);
+	}
 	/* The checkpointer checks the number in each page that it writes. */
 	assert_int_equal(checkpoint(node), RUSD_OK);
 }

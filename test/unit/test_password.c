@@ -194,18 +194,29 @@ what_is_refused(void **state)
 	shm_destroy(shm);
 }
 
+/* The linker sends the calls of crypt_rn() here. */
+extern char *__real_crypt_rn(const char *secret, const char *setting, void *room, int bytes);
+extern char *__wrap_crypt_rn(const char *secret, const char *setting, void *room, int bytes);
+
+static _Thread_local char hashed_with[8];
+
+char *
+__wrap_crypt_rn(const char *secret, const char *setting, void *room, int bytes)
+{
+	(void) snprintf(hashed_with, sizeof(hashed_with), "%.7s", setting);
+	return __real_crypt_rn(secret, setting, room, bytes);
+}
+
 /* [auth-3]: if the user has no hash, the password is hashed all the same. */
 static void
 unknown_names_take_as_long(void **state)
 {
 	static const char no_hash[PASSWORD_HASH_BYTES];
-	struct crypt_data *room = calloc(1, sizeof(*room));
 
 	(void) state;
-	assert_non_null(room);
-	assert_int_equal(password_check("p", 4, no_hash, room), RUSD_AUTH_FAILED);
-	assert_memory_equal(room->output, "$2b$04$", 7);
-	free(room);
+	hashed_with[0] = '\0';
+	assert_int_equal(password_check("p", 4, no_hash), RUSD_AUTH_FAILED);
+	assert_string_equal(hashed_with, "$2b$04$");
 }
 
 static void

@@ -240,9 +240,9 @@ extern void memory_for_entry(Applier *applier, uint64_t frames);
 
 /*
  * In warming.c.  To be called between two turns.  Starts the thread if it is of use, and tidies up when it has
- * ended.  Returns whether there is one.
+ * ended.
  */
-extern bool warming_step(Shm *shm, uint64_t now);
+extern void warming_step(Shm *shm, uint64_t now);
 
 /* The following functions are in defragment.c. */
 extern void defragment_begin(Applier *applier, const EntryHeader *header);

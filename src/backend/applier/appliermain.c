@@ -75,7 +75,7 @@ applier_main(void)
 		latch_reset(my_latch);
 		do
 		{
-			(void) warming_step(my_shm, clock_os.monotonic_ns(&clock_os));
+			warming_step(my_shm, clock_os.monotonic_ns(&clock_os));
 			status = applier_step(applier);
 			wake_postmaster(&told);
 		} while (status == RUSD_OK);

@@ -14,13 +14,12 @@
  */
 #include "rusd.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <time.h>
 
 #include "applier_int.h"
 #include "ipc/positions.h"
 #include "port/madvise.h"
+#include "port/thread.h"
 
 /* The thread warms so many frames at a time, and is at most twice as many ahead. */
 #define STEP_FRAMES 256
@@ -38,7 +37,7 @@ static struct
 	uint64_t next;
 	bool is_refused;
 	bool runs;
-	pthread_t thread;
+	Thread thread;
 	uint64_t filled; /* frames_with_memory() at `looked_ns` */
 	uint64_t looked_ns;
 } warming;
@@ -115,19 +114,10 @@ warm(void *arg)
 static void
 warming_begin(Shm *shm)
 {
-	pthread_attr_t attributes;
-	sigset_t all, before;
-
-	if (warming.is_refused || !has_room(shm) || pthread_attr_init(&attributes) != 0)
+	if (warming.is_refused || !has_room(shm))
 		return;
 	warming.taken = warming.next = 0;
-	(void) pthread_attr_setstacksize(&attributes, STACK_BYTES);
-	/* Signals are for the thread that applies. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	warming.runs = pthread_create(&warming.thread, &attributes, warm, shm) == 0;
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	pthread_attr_destroy(&attributes);
+	warming.runs = thread_start(&warming.thread, STACK_BYTES, 0, warm, shm) == 0;
 }
 
 /* Nobody counts the memory of frames that were warmed in vain, so it is given back. */
@@ -144,21 +134,20 @@ warming_end(Shm *shm)
 		(void) shm_frames_empty(shm, first * PAGE_BYTES, run * PAGE_BYTES);
 }
 
-bool
+void
 warming_step(Shm *shm, uint64_t now)
 {
 	uint64_t filled, applied;
 
 	if (now - warming.looked_ns < LOOK_NS)
-		return warming.runs;
+		return;
 	filled = frames_with_memory(shm);
 	applied = atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed);
-	if (warming.runs && pthread_tryjoin_np(warming.thread, NULL) == 0)
+	if (warming.runs && thread_try_join(&warming.thread))
 		warming_end(shm);
 	else if (!warming.runs &&
 			 (filled >= warming.filled + STEP_FRAMES || replay_is_long(shm, applied)))
 		warming_begin(shm);
 	warming.filled = filled;
 	warming.looked_ns = now;
-	return warming.runs;
 }

@@ -12,15 +12,12 @@
 #include "tls/keys.h"
 
 /* ---- password.c: any thread may call these ---- */
-/* The bytes that libcrypt needs for one hash.  Zero them before their first use. */
-#define PASSWORD_ROOM 32768
-
 /*
  * Returns RUSD_AUTH_FAILED if the password is wrong.  The call always takes as long as making a
  * hash.
  */
 must_check extern Status password_check(const char *secret, int cost,
-										const char hash[PASSWORD_HASH_BYTES], void *room);
+										const char hash[PASSWORD_HASH_BYTES]);
 
 /* Returns how many backends may hash at the same time: half of the cores, but at least one. */
 extern uint32_t turns_most(void);

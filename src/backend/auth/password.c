@@ -8,15 +8,13 @@
 
 #include <crypt.h>
 #include <openssl/evp.h>
-#include <pthread.h>
-#include <signal.h>
-#include <sys/mman.h>
 
 #include "auth_int.h"
 #include "ipc/latch.h"
 #include "ipc/slot.h"
 #include "port/clock.h"
 #include "port/proc.h"
+#include "port/thread.h"
 #include "utils/config.h"
 #include "utils/log.h"
 
@@ -35,8 +33,6 @@
 #define PREFIX "$2b$"
 #define MINOR 2     /* index of the letter in which "$2a$" and "$2b$" differ */
 #define SALT_END 29 /* length of prefix, cost and salt */
-
-StaticAssert(sizeof(struct crypt_data) == PASSWORD_ROOM, "room for one hash");
 
 static bool
 cost_is_good(int64_t cost)
@@ -64,10 +60,11 @@ password_announce_cost(void)
  * `hash`.
  */
 static Status
-password_run(const char *secret, const char *setting, char hash[PASSWORD_HASH_BYTES],
-			 struct crypt_data *room)
+password_run(const char *secret, const char *setting, char hash[PASSWORD_HASH_BYTES])
 {
-	const char *made = crypt_rn(secret, setting, room, sizeof(*room));
+	/* libcrypt erases the password here before it returns. */
+	struct crypt_data room = {0};
+	const char *made = crypt_rn(secret, setting, &room, sizeof(room));
 
 	if (made == NULL || strlen(made) != PASSWORD_HASH_BYTES - 1)
 		return RUSD_INVALID;
@@ -77,8 +74,7 @@ password_run(const char *secret, const char *setting, char hash[PASSWORD_HASH_BY
 
 /* Makes a hash.  `salt` has PASSWORD_SALT_BYTES bytes, or is NULL for a random salt. */
 static Status
-hash_with_salt(const char *secret, int cost, const char *salt, char hash[PASSWORD_HASH_BYTES],
-			   struct crypt_data *room)
+password_hash(const char *secret, int cost, const char *salt, char hash[PASSWORD_HASH_BYTES])
 {
 	char setting[CRYPT_GENSALT_OUTPUT_SIZE];
 	Status status;
@@ -86,17 +82,10 @@ hash_with_salt(const char *secret, int cost, const char *salt, char hash[PASSWOR
 	if (crypt_gensalt_rn(PREFIX, (unsigned long) cost, salt, salt == NULL ? 0 : PASSWORD_SALT_BYTES,
 						 setting, sizeof(setting)) == NULL)
 		return RUSD_IO;
-	status = password_run(secret, setting, hash, room);
+	status = password_run(secret, setting, hash);
 	if (status == RUSD_OK)
 		hash[MINOR] = 'a';
 	return status;
-}
-
-/* `room` has PASSWORD_ROOM bytes.  libcrypt erases the password there before the call returns. */
-static Status
-password_hash(const char *secret, int cost, char hash[PASSWORD_HASH_BYTES], void *room)
-{
-	return hash_with_salt(secret, cost, NULL, hash, room);
 }
 
 /* Compares all bytes, so that the time of the call does not show where they differ. */
@@ -111,7 +100,7 @@ password_are_equal(const char *left, const char *right, size_t length)
 }
 
 Status
-password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES], void *room)
+password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES])
 {
 	char setting[CRYPT_GENSALT_OUTPUT_SIZE], made[PASSWORD_HASH_BYTES];
 	Status status = RUSD_INVALID;
@@ -120,7 +109,7 @@ password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES
 	{
 		memcpy(setting, hash, PASSWORD_HASH_BYTES);
 		setting[MINOR] = PREFIX[MINOR];
-		status = password_run(secret, setting, made, room);
+		status = password_run(secret, setting, made);
 	}
 	if (status == RUSD_OK)
 		return password_are_equal(made + SALT_END, hash + SALT_END,
@@ -131,7 +120,7 @@ password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES
 	 * There is no valid hash, for example because the user does not exist.  This refusal must take
 	 * as long as a real comparison, so that its time does not show the reason.
 	 */
-	status = password_hash(secret, cost, made, room);
+	status = password_hash(secret, cost, NULL, made);
 	return status == RUSD_OK ? RUSD_AUTH_FAILED : status;
 }
 
@@ -140,8 +129,6 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
 				char hash[PASSWORD_HASH_BYTES])
 {
 	const size_t length = (PASSWORD_HASH_BYTES - 1) / 3 * 4;
-	struct crypt_data *room;
-	Status status;
 
 	hash[0] = '\0';
 	if (encoded[0] != '\0')
@@ -155,12 +142,7 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
 	}
 	if (password[0] == '\0')
 		return RUSD_OK;
-	room = calloc(1, sizeof(*room));
-	if (room == NULL)
-		return RUSD_NO_MEMORY;
-	status = hash_with_salt(password, password_cost(), salt, hash, room);
-	free(room);
-	return status;
+	return password_hash(password, password_cost(), salt, hash);
 }
 
 /* ==== whose turn it is ==== */
@@ -290,9 +272,7 @@ turn_end(Shm *shm, uint32_t slot)
  */
 
 #define NS_PER_MS 1000000
-#define STACK_BYTES (128 * 1024) /* arm64 demands as much for a thread */
-#define GUARD_BYTES (64 * 1024)  /* a multiple of the page size on any machine */
-#define WORK_BYTES (GUARD_BYTES + STACK_BYTES + PASSWORD_ROOM)
+#define STACK_BYTES (192 * 1024)
 /*
  * A backend that leaves the queue wakes the backends that may hash next, but a killed backend
  * cannot do that.  So each waiting backend also checks its place in the queue at intervals.  The
@@ -325,8 +305,7 @@ struct Hasher
 	 * thread uses only `shm`, `slot`, `wake` and `arg`, which never change.
 	 */
 	HashJob *job; /* NULL if there is no thread */
-	pthread_t thread;
-	uint8_t *work; /* the guard pages, the stack, and libcrypt's memory */
+	Thread thread;
 	int cost;
 	_Atomic bool finished;
 };
@@ -427,56 +406,13 @@ hash(void *arg)
 {
 	Hasher *hasher = arg;
 	HashJob *job = hasher->job;
-	void *room = hasher->work + GUARD_BYTES + STACK_BYTES;
 
-	job->status = job->check ? password_check(job->secret, hasher->cost, job->hash, room)
-							 : password_hash(job->secret, hasher->cost, job->hash, room);
+	job->status = job->check ? password_check(job->secret, hasher->cost, job->hash)
+							 : password_hash(job->secret, hasher->cost, NULL, job->hash);
 	turn_end(hasher->shm, hasher->slot);
 	atomic_store_explicit(&hasher->finished, true, memory_order_release);
 	hasher->wake(hasher->arg);
 	return NULL;
-}
-
-static bool
-hasher_make_room(Hasher *hasher)
-{
-	void *work = mmap(NULL, WORK_BYTES, PROT_READ | PROT_WRITE,
-					  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-
-	if (work == MAP_FAILED)
-		return false;
-	hasher->work = work;
-	/* The thread can work even if one of these two calls fails. */
-	(void) madvise(work, WORK_BYTES, MADV_DONTDUMP);
-	(void) mprotect(work, GUARD_BYTES, PROT_NONE);
-	return true;
-}
-
-static void
-give_room(Hasher *hasher)
-{
-	munmap(hasher->work, WORK_BYTES);
-	hasher->work = NULL;
-}
-
-/* Returns 0, or an error number. */
-static int
-start_thread(Hasher *hasher)
-{
-	pthread_attr_t attributes;
-	sigset_t all, before;
-	int error = pthread_attr_init(&attributes);
-
-	if (error != 0)
-		return error;
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_attr_setstack(&attributes, hasher->work + GUARD_BYTES, STACK_BYTES);
-	if (error == 0)
-		error = pthread_create(&hasher->thread, &attributes, hash, hasher);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	pthread_attr_destroy(&attributes);
-	return error;
 }
 
 /* Returns 0 or an error number. */
@@ -485,16 +421,13 @@ begin_first(Hasher *hasher)
 {
 	int error;
 
-	if (!hasher_make_room(hasher))
-		return errno;
 	hasher->job = hasher->first;
 	hasher->cost = password_cost();
 	atomic_store_explicit(&hasher->finished, false, memory_order_relaxed);
-	error = start_thread(hasher);
+	error = thread_start(&hasher->thread, STACK_BYTES, THREAD_IS_SECRET, hash, hasher);
 	if (error != 0)
 	{
 		hasher->job = NULL;
-		give_room(hasher);
 		return error;
 	}
 	hasher->first = hasher->first->next;
@@ -508,8 +441,7 @@ end_thread(Hasher *hasher)
 {
 	HashJob *job = hasher->job;
 
-	pthread_join(hasher->thread, NULL);
-	give_room(hasher);
+	thread_join(&hasher->thread);
 	hasher->job = NULL;
 	hasher_give_back(hasher, job, job->status);
 }

@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "activity/metrics.h"
+#include "auth/password.h"
 #include "front_int.h"
 #include "ipc/area.h"
 #include "ipc/control.h"
@@ -632,6 +633,17 @@ bool
 front_is_busy(const Rpc *rpc)
 {
 	return rpc->live_count > 0;
+}
+
+/*
+ * Events do not count, because a watch that falls behind may be cancelled.  A thread that hashes a password would
+ * inherit the priority, and other clients wait for its end.
+ */
+bool
+front_may_give_way(const Rpc *rpc, bool sends)
+{
+	return hasher_is_idle(rpc->hasher) &&
+		   (rpc->lists[LIST_SLICE].first != NULL || (sends && rpc->watches == NULL));
 }
 
 bool

@@ -12,19 +12,17 @@
 #include "rusd.h"
 
 #include <malloc.h>
-#include <pthread.h>
 #include <semaphore.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
-#include "auth/password.h"
+#include "front/front.h"
 #include "ipc/latch.h"
 #include "ipc/process.h"
+#include "port/thread.h"
 #include "session_int.h"
 
 /* As much as a process usually has.  Only what is used takes memory. */
 #define STACK_BYTES (8 * 1024 * 1024)
-#define GUARD_BYTES (256 * 1024)
 /* The thread ends when it has had no turn for this time.  A thread that could not be made is not tried sooner. */
 #define KEPT_NS UINT64_C(1000000000)
 
@@ -37,8 +35,7 @@ static struct
 {
 	bool runs;
 	uint64_t used_ns;
-	pthread_t thread;
-	uint8_t *stack;
+	Thread thread;
 	sem_t begin;
 	sem_t end;
 } yielding;
@@ -62,33 +59,14 @@ work_yielding(void *arg)
 	return arg;
 }
 
-/*
- * The thread has the same signals blocked as this one, because it may sleep on the latch for a page.  A stack of
- * the C library would stay when the thread has ended, and count against the memory that the kernel promises.
- */
+/* The thread needs the signals of this one, because it may sleep on the latch for a page. */
 static bool
 yielding_begin(void)
 {
-	pthread_attr_t attributes;
-	bool runs = false;
-
-	yielding.stack = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_NONE,
-						  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-	if (yielding.stack == MAP_FAILED)
-		return false;
 	/* Otherwise the thread would get a heap of its own, and the process would keep the free memory of both. */
 	(void) mallopt(M_ARENA_MAX, 1);
-	if (pthread_attr_init(&attributes) == 0)
-	{
-		runs = mprotect(yielding.stack + GUARD_BYTES, STACK_BYTES, PROT_READ | PROT_WRITE) == 0 &&
-			   sem_init(&yielding.begin, 0, 0) == 0 && sem_init(&yielding.end, 0, 0) == 0 &&
-			   pthread_attr_setstack(&attributes, yielding.stack + GUARD_BYTES, STACK_BYTES) == 0 &&
-			   pthread_create(&yielding.thread, &attributes, work_yielding, NULL) == 0;
-		pthread_attr_destroy(&attributes);
-	}
-	if (!runs)
-		(void) munmap(yielding.stack, GUARD_BYTES + STACK_BYTES);
-	return runs;
+	return sem_init(&yielding.begin, 0, 0) == 0 && sem_init(&yielding.end, 0, 0) == 0 &&
+		   thread_start(&yielding.thread, STACK_BYTES, THREAD_HEARS, work_yielding, NULL) == 0;
 }
 
 /* Ends the thread if it is not needed any more. */
@@ -104,25 +82,16 @@ yielding_tidy(void)
 	}
 	yielding.runs = false;
 	(void) sem_post(&yielding.begin);
-	pthread_join(yielding.thread, NULL);
-	(void) munmap(yielding.stack, GUARD_BYTES + STACK_BYTES);
+	thread_join(&yielding.thread);
 }
 
-/*
- * [session-8] Does a connection that has had to pause go on with a long read?  Events do not count, because a watch
- * that falls behind may be cancelled.  A thread that hashes a password would inherit the priority, and other
- * clients wait for its end.
- */
+/* [session-8] Does a connection that has had to pause go on with a long read? */
 static bool
 should_yield(const Session *session)
 {
-	const Rpc *rpc = session->rpc;
-	bool sends = session->unsent_length > 0 || session->more;
-
 	return unlikely(session->now_ns < session->yields_until_ns) && !session->pauses &&
 		   session->phase == SESSION_SERVES && my_shm->layout.threads_are_spare &&
-		   hasher_is_idle(rpc->hasher) &&
-		   (rpc->lists[LIST_SLICE].first != NULL || (sends && rpc->watches == NULL));
+		   front_may_give_way(session->rpc, session->unsent_length > 0 || session->more);
 }
 
 /* ---- the loop ---- */

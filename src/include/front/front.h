@@ -39,6 +39,11 @@ extern void front_rest(Rpc *rpc);
 /* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);
+/*
+ * Does the next turn go on with a long read, and may it have a low priority?  `sends` tells whether bytes wait for
+ * the socket.
+ */
+extern bool front_may_give_way(const Rpc *rpc, bool sends);
 
 /*
  * When the client has gone, some calls must undo their work.  For example, they release a lock.

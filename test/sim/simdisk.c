@@ -403,6 +403,13 @@ sim_write_back(FileOps *self, int file, uint64_t offset, uint64_t length)
 	return disk->is_cut ? -EIO : 0;
 }
 
+/* This promises nothing, so nothing happens. */
+static void
+sim_write_soon(FileOps *self, int file, uint64_t offset, uint64_t length)
+{
+	Check(offset + length <= inode_of((SimDisk *) self, file)->live_size);
+}
+
 static int64_t
 sim_size(FileOps *self, int file)
 {
@@ -547,6 +554,7 @@ install(SimDisk *disk)
 		.pread = sim_pread,
 		.pwrite = sim_pwrite,
 		.write_back = sim_write_back,
+		.write_soon = sim_write_soon,
 		.map = sim_map,
 		.unmap = sim_unmap,
 		.sync = sim_sync,

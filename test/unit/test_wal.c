@@ -23,6 +23,7 @@
 
 #define SEGMENT 16384
 #define BUFFERS 16384
+#define LARGE_SEGMENT (2 * 1024 * 1024) /* it is filled in many slices */
 
 typedef struct Fixture
 {
@@ -88,11 +89,11 @@ settle(Fixture *f)
 }
 
 static int
-set_up_with(void **state, uint64_t buffer_bytes, bool long_batches)
+set_up_with(void **state, uint64_t segment_bytes, uint64_t buffer_bytes, bool long_batches)
 {
 	const ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
 							  .wal_buffer_bytes = buffer_bytes,
-							  .wal_segment_bytes = SEGMENT,
+							  .wal_segment_bytes = segment_bytes,
 							  .wal_long_batches = long_batches,
 							  .frame_count = 64};
 	RaftConfiguration configuration = {.member_count = 1, .members = {{.id = 22}}};
@@ -101,7 +102,7 @@ set_up_with(void **state, uint64_t buffer_bytes, bool long_batches)
 	assert_non_null(f);
 	assert_int_equal(shm_create(&layout, false, &f->shm), RUSD_OK);
 	f->disk = sim_disk_create(7);
-	assert_int_equal(wal_initialize(&f->disk->ops, SEGMENT, 11, 22, &configuration, NULL, 0),
+	assert_int_equal(wal_initialize(&f->disk->ops, segment_bytes, 11, 22, &configuration, NULL, 0),
 					 RUSD_OK);
 	assert_int_equal(recover(f, 0), RUSD_OK);
 	begin(f, false);
@@ -113,13 +114,19 @@ set_up_with(void **state, uint64_t buffer_bytes, bool long_batches)
 static int
 set_up(void **state)
 {
-	return set_up_with(state, BUFFERS, false);
+	return set_up_with(state, SEGMENT, BUFFERS, false);
 }
 
 static int
 set_up_long(void **state)
 {
-	return set_up_with(state, 4 * SEGMENT, true);
+	return set_up_with(state, SEGMENT, 4 * SEGMENT, true);
+}
+
+static int
+set_up_large(void **state)
+{
+	return set_up_with(state, LARGE_SEGMENT, 2 * LARGE_SEGMENT, false);
 }
 
 static int
@@ -228,6 +235,47 @@ one_put_is_one_write_and_one_sync(void **state)
 		assert_int_equal(f->disk->writes, writes + 1);
 		assert_int_equal(f->disk->syncs, syncs + 1);
 	}
+}
+
+/* Writes without a pause, and returns the number of flushes.  If a segment is not ready in time, append() fails. */
+static uint64_t
+storm_up_to(Fixture *f, uint64_t position)
+{
+	uint64_t flushes = 0;
+
+	for (; flushed(f) < position; flushes++)
+	{
+		assert_int_equal(append(f, 20000), RUSD_OK);
+		assert_int_equal(wal_writer_step(f->writer), RUSD_OK);
+		atomic_store(&f->shm->positions->applied_position, flushed(f));
+	}
+	return flushes;
+}
+
+/* Only the end of each preparation costs syncs besides those of the log. */
+static void
+a_busy_log_does_not_wait_for_zeros(void **state)
+{
+	Fixture *f = *state;
+	uint64_t syncs = f->disk->syncs;
+	uint64_t flushes = storm_up_to(f, flushed(f) + 3 * LARGE_SEGMENT);
+
+	assert_in_range(f->disk->syncs - syncs, flushes, flushes + 3 * 3);
+}
+
+/* A follower would have to wait for it at the end of the segment [wal-8]. */
+static void
+a_busy_log_gets_its_spare_early(void **state)
+{
+	Fixture *f = *state;
+
+	end(f);
+	assert_int_equal(recover(f, 0), RUSD_OK);
+	(void) f->disk->ops.unlink(&f->disk->ops, WAL_SPARE_NAME);
+	begin(f, false);
+	assert_false(atomic_load(&f->shm->segments->has_spare));
+	(void) storm_up_to(f, flushed(f) + LARGE_SEGMENT / 4 * 3);
+	assert_true(atomic_load(&f->shm->segments->has_spare));
 }
 
 static void
@@ -1377,6 +1425,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		WAL_TEST(a_log_is_extended),
 		WAL_TEST(one_put_is_one_write_and_one_sync),
+		cmocka_unit_test_setup_teardown(a_busy_log_does_not_wait_for_zeros, set_up_large,
+										tear_down),
+		cmocka_unit_test_setup_teardown(a_busy_log_gets_its_spare_early, set_up_large, tear_down),
 		WAL_TEST(all_that_gathered_is_one_write),
 		WAL_TEST(torn_tail_is_cut),
 		cmocka_unit_test_setup_teardown(long_batches_take_three_quarters_of_a_segment, set_up_long,

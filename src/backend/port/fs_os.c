@@ -264,6 +264,14 @@ os_write_back(FileOps *self, int file, uint64_t offset, uint64_t length)
 	return errno == ENOSYS || errno == EINVAL || errno == ESPIPE ? 1 : -EIO;
 }
 
+/* Without a flag that waits, the kernel keeps an error of the disk for the next sync. */
+static void
+os_write_soon(FileOps *self, int file, uint64_t offset, uint64_t length)
+{
+	(void) self;
+	(void) sync_file_range(file, (off_t) offset, (off_t) length, SYNC_FILE_RANGE_WRITE);
+}
+
 static const uint8_t *
 os_map(FileOps *self, int file, uint64_t length)
 {
@@ -463,6 +471,7 @@ fs_os_open(const char *directory)
 		.pread = os_pread,
 		.pwrite = os_pwrite,
 		.write_back = os_write_back,
+		.write_soon = os_write_soon,
 		.map = os_map,
 		.unmap = os_unmap,
 		.expect = os_expect,

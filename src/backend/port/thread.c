@@ -13,7 +13,7 @@
 
 #include "port/thread.h"
 
-/* No function has a larger frame, so none can jump over the guard. */
+/* Many pages, so that a function with a large frame does not jump over them. */
 #define GUARD_BYTES (256 * 1024)
 
 static int

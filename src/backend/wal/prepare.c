@@ -26,7 +26,9 @@
 #include "ipc/slot.h"
 #include "wal_int.h"
 
+/* A new file is filled in slices.  Each is a multiple of SLICE_LEAST, and at most SLICE_BYTES. */
 #define SLICE_BYTES (1024 * 1024)
+#define SLICE_LEAST (128 * 1024)
 #define RETRY_NS ((uint64_t) 1000 * 1000 * 1000)
 /*
  * When the disk was full, no log is kept for the archive or for other members until this time has
@@ -495,25 +497,28 @@ give_up_spare(WalSupply *supply)
 }
 
 /*
- * walwriter cannot flush the log while it fills a slice.  So while the log is busy, the next
- * segment is filled at most twice as fast as the log grows, and the spare segment at most as fast
- * as the log grows.
+ * Returns how much of the new file should be filled by now.  A flush has to wait for the zeros that the disk got
+ * before it.  So while the log is busy, the file is filled twice as fast as the log grows.
  */
-static bool
-may_fill(const WalSupply *supply, Wanted wanted, bool busy)
+static uint64_t
+filling_due(const WalSupply *supply, bool busy)
 {
 	const Shm *shm = supply->shm;
-	uint64_t used;
+	uint64_t used = atomic_load_explicit(&shm->positions->flushed, memory_order_relaxed) %
+					shm->layout.wal_segment_bytes;
 
-	if (supply->retry_at != 0 && supply->clock->monotonic_ns(supply->clock) < supply->retry_at)
-		return false;
 	/* If no_room is set, proposals wait for this segment, and the log hardly grows. */
 	if (!busy || atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) != 0)
-		return true;
-	used = atomic_load_explicit(&shm->positions->flushed, memory_order_relaxed) %
-		   shm->layout.wal_segment_bytes;
-	return supply->filled <= (wanted == WANT_SEGMENT ? 2 * used : used) ||
-		   supply->filled == shm->layout.wal_segment_bytes;
+		return shm->layout.wal_segment_bytes;
+	return 2 * used;
+}
+
+static bool
+may_fill(const WalSupply *supply, uint64_t due)
+{
+	if (supply->retry_at != 0 && supply->clock->monotonic_ns(supply->clock) < supply->retry_at)
+		return false;
+	return supply->filled <= due || supply->filled == supply->shm->layout.wal_segment_bytes;
 }
 
 /*
@@ -595,18 +600,25 @@ wal_prepare_begin_file(WalSupply *supply)
 	return supply->file < 0 ? wal_prepare_failed(supply, supply->file) : RUSD_OK;
 }
 
-/* Fills a slice and syncs it at once, so that no sync has much to write. */
+/*
+ * Fills the file up to `due`, or by a whole slice if that is less.  A busy log must not wait for a sync of the zeros,
+ * and its next flush keeps them from piling up on the disk.  Otherwise a sync of each slice does that.
+ */
 static Status
-fill_slice(WalSupply *supply)
+fill_slice(WalSupply *supply, uint64_t due, bool busy)
 {
 	FileOps *fs = supply->fs;
-	uint64_t length = Min(supply->shm->layout.wal_segment_bytes - supply->filled, SLICE_BYTES);
-	ssize_t written = fs->pwrite(fs, supply->file, supply->zeros, length, supply->filled);
-	int result;
+	uint64_t end =
+		Min((due / SLICE_LEAST + 1) * SLICE_LEAST, supply->shm->layout.wal_segment_bytes);
+	uint64_t length = Min(end - supply->filled, SLICE_BYTES);
+	ssize_t result;
 
-	if (written < 0)
-		return wal_prepare_failed(supply, written);
-	result = fs->sync(fs, supply->file);
+	Assert(supply->filled < end);
+	result = fs->pwrite(fs, supply->file, supply->zeros, length, supply->filled);
+	if (result >= 0 && busy && fs->write_soon != NULL)
+		fs->write_soon(fs, supply->file, supply->filled, length);
+	else if (result >= 0)
+		result = fs->sync(fs, supply->file);
 	if (result < 0)
 		return wal_prepare_failed(supply, result);
 	supply->filled += length;
@@ -708,6 +720,7 @@ Status
 wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 {
 	Wanted wanted = what_is_wanted(supply);
+	uint64_t due = filling_due(supply, busy);
 	/* Does the checkpointer need room, for a checkpoint or for the data file? */
 	bool makes_room =
 		spare_is_wanted(supply) ||
@@ -726,7 +739,7 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 			 supply->clock->monotonic_ns(supply->clock) >= supply->spare_at &&
 			 next_is_untouched(supply))
 		status = give_up_spare(supply);
-	else if (wanted == WANT_NOTHING || !may_fill(supply, wanted, busy))
+	else if (wanted == WANT_NOTHING || !may_fill(supply, due))
 	{
 		if (has_too_many(supply))
 			status = remove_oldest(supply);
@@ -737,7 +750,7 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 		if (supply->file < 0)
 			status = wal_prepare_begin_file(supply);
 		else if (supply->filled < supply->shm->layout.wal_segment_bytes)
-			status = fill_slice(supply);
+			status = fill_slice(supply, due, busy);
 		else
 			status = wanted == WANT_SEGMENT ? finish_segment(supply) : finish_spare(supply);
 		wait_event_end(before);

@@ -33,6 +33,8 @@ struct FileOps
 	 * May be NULL.
 	 */
 	int (*write_back)(FileOps *self, int file, uint64_t offset, uint64_t length);
+	/* Gives this range to the disk, and does not wait for it.  The next sync() tells of errors.  May be NULL. */
+	void (*write_soon)(FileOps *self, int file, uint64_t offset, uint64_t length);
 	/*
 	 * Maps the file into read-only memory, which always shows the present contents of the file,
 	 * even after the file is closed.  Nobody may read behind the end of the file.  If the result is

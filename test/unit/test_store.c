@@ -1119,6 +1119,25 @@ test_values_around_the_limit(void **state)
 	}
 }
 
+/* A store that grows has each small value once, in leaves that are seven eighths full. */
+static void
+test_first_versions_are_stored_once(void **state)
+{
+	Fixture *fixture = fixture_create(1000, -1);
+	char key[16], value[501] = "";
+
+	(void) state;
+	memset(value, 'v', sizeof(value) - 1);
+	for (int i = 0; i < 1000; i++)
+	{
+		(void) snprintf(key, sizeof(key), "%04d", i);
+		(void) fixture_put(fixture, key, value);
+	}
+	fixture_check(fixture);
+	assert_in_range(store_root(fixture->store)->pages_used * PAGE_BYTES, 500000, 850000);
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
@@ -1130,6 +1149,7 @@ main(void)
 		cmocka_unit_test(test_delete_many),
 		cmocka_unit_test(test_deletions_at_once),
 		cmocka_unit_test(test_values_around_the_limit),
+		cmocka_unit_test(test_first_versions_are_stored_once),
 		cmocka_unit_test(test_snapshots),
 		cmocka_unit_test(test_reply_snapshots),
 		cmocka_unit_test(test_replies_of_old_trees),

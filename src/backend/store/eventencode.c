@@ -3,7 +3,7 @@
  *	  Encodes a change as protobuf's Event, straight from the pages.
  *
  * For backends.  Usually the record of the change has both the new version and the replaced one, so
- * nothing is searched for.  A small event is written in one go.
+ * nothing is searched for, unless the key is new.  A small event is written in one go.
  * Keys and values in overflow pages come piece by piece.
  *
  * src/backend/store/eventencode.c

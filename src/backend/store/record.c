@@ -3,7 +3,8 @@
  *	  Writes the record of a change into the history, and links the new version with the replaced one.
  *
  * Applier only.  A long value is not copied: its overflow pages move from the replaced cell to the record.
- * The record has the new version, too, if there is room.  So an event needs no search.
+ * The record has the new version, too, if there is room.  So an event needs no search.  But a store that grows
+ * would have all its small values twice, so the first version of a key is left out.
  *
  * Rung i of a version is the latest earlier change of its key with a level above i.  A quarter of all
  * changes have level 1 or more, a quarter of these level 2 or more, and so on.  The new version takes the
@@ -68,7 +69,8 @@ record_change(Store *store, Bytes key, const TreeCell *replaced, const TreeValue
 		parts[3] = replaced->value_inline;
 		count = build_rungs(replaced, store->state.compacted, rungs);
 	}
-	if (tree_record_has_room(key.length, sizeof(head) + length + parts[3].length))
+	if (replaced != NULL &&
+		tree_record_has_room(key.length, sizeof(head) + length + parts[3].length))
 	{
 		head.new_length = (uint16_t) length;
 		parts[1] = new->head;

@@ -131,18 +131,6 @@ def long_read(operator: Client, transactions: int) -> Any:
     return operator.message("RangeRequest", key=b"long", range_end=b"lonh", sort_order=2, sort_target=4, limit=1)
 
 
-def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames) -> None:
-    """Connections of a client have long reads beside another one.  They pause, in a shared process too, and all of them go on afterwards."""
-    largest = long_read(operator, 40)
-
-    def has_paused() -> bool:
-        work([other], operator, 0)
-        check(all(b"99" in answer for answer in ask(all_frames * 20, "KV/Range", itertools.repeat(largest))), "an answer is wrong")
-        return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
-    before = node.metrics()["rusd_connection_pauses_total"]
-    wait_until(has_paused, "the connections have paused often")
-
-
 def priorities(node: Node) -> set[int]:
     """Returns the nice values that threads of backends have."""
     found = set()
@@ -150,6 +138,20 @@ def priorities(node: Node) -> set[int]:
         with contextlib.suppress(OSError):
             found |= {os.getpriority(os.PRIO_PROCESS, int(thread)) for thread in os.listdir("/proc/%d/task" % pid)}
     return found
+
+
+def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames) -> None:
+    """Connections of a client have long reads beside another one.  They pause, in a shared process too, and all of them go on afterwards.
+    Processes are scarce, and a thread counts as one.  So no backend makes a thread for such reads."""
+    largest = long_read(operator, 40)
+
+    def has_paused() -> bool:
+        work([other], operator, 0)
+        check(all(b"99" in answer for answer in ask(all_frames * 20, "KV/Range", itertools.repeat(largest))), "an answer is wrong")
+        check(len(priorities(node)) == 1, "a backend has a thread with a low priority")
+        return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
+    before = node.metrics()["rusd_connection_pauses_total"]
+    wait_until(has_paused, "the connections have paused often")
 
 
 def long_reads_yield(server: str) -> str | None:

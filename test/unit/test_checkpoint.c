@@ -827,6 +827,56 @@ a_hurried_checkpoint_waits_for_the_disk(void **state)
 	memory_files_destroy(files);
 }
 
+static uint64_t longest_portion;
+
+static int
+note_portion(FileOps *self, int file, uint64_t offset, uint64_t length)
+{
+	(void) self;
+	(void) file;
+	(void) offset;
+	longest_portion = Max(longest_portion, length);
+	return 0;
+}
+
+/* Returns the most pages that the disk gets at once, if the checkpoint begins to write so late. */
+static uint64_t
+portion_after(uint64_t late_ns)
+{
+	MemoryFiles *files = memory_files_create(4);
+	Node node;
+	Checkpointer *timed = start_timed(&node, files);
+
+	for (uint64_t i = 0; i < 300; i++)
+	{
+		TreeKey key = {.bytes = {(uint8_t *) "k", 1}, .hi = i};
+
+		model_tree_insert(&node.model, &node.writer, &key, 1, i, 8000);
+	}
+	node_publish(&node);
+	node.fs->write_back = note_portion;
+	longest_portion = 0;
+	/* The disk takes 64 pages in 4 ms. */
+	atomic_store(&node.shm->positions->write_speed, 16000);
+	assert_int_equal(checkpointer_step(timed), RUSD_OK);
+	node_hand_over(&node, 0);
+	test_now_ns += late_ns;
+	while (atomic_load(&node.shm->positions->pages_written) < 200)
+		assert_int_equal(checkpointer_step(timed), RUSD_OK);
+	checkpointer_destroy(timed);
+	node_stop(&node);
+	memory_files_destroy(files);
+	return longest_portion / PAGE_BYTES;
+}
+
+static void
+a_late_checkpoint_gives_larger_portions(void **state)
+{
+	(void) state;
+	assert_in_range(portion_after(0), 16, 31);
+	assert_in_range(portion_after(500), 64, 79);
+}
+
 static void
 the_file_shrinks_but_not_under_an_old_reader(void **state)
 {
@@ -1214,6 +1264,7 @@ main(void)
 		cmocka_unit_test(checkpoints_come_by_entries),
 		cmocka_unit_test(a_checkpoint_takes_its_time),
 		cmocka_unit_test(a_hurried_checkpoint_waits_for_the_disk),
+		cmocka_unit_test(a_late_checkpoint_gives_larger_portions),
 		cmocka_unit_test(the_file_shrinks_but_not_under_an_old_reader),
 		cmocka_unit_test(every_damaged_byte_is_found),
 		cmocka_unit_test(misplaced_and_stale_pages_are_found),

@@ -84,11 +84,11 @@ tree_move_has_room(const TreeWriter *writer, uint64_t pages, const TreeMoveBound
 /* ---- filling ---- */
 
 /*
- * A leaf with less than LEAF_BELOW is filled up to LEAF_FILL.  Room for a few small cells is left, because the
- * first new one would split a full leaf.
+ * A leaf with less than LEAF_BELOW is filled up to LEAF_FILL.  Some room is left, because cells get longer by
+ * some bytes when they are replaced, and the first of them would split a full leaf.
  */
 #define LEAF_BELOW (TREE_PAGE_ROOM * 7 / 8)
-#define LEAF_FILL (TREE_PAGE_ROOM * 15 / 16)
+#define LEAF_FILL (TREE_PAGE_ROOM * 31 / 32)
 
 typedef struct FillWork
 {

@@ -189,6 +189,24 @@ refusals(void **state)
 	expect("/v3/kv/range", "{\"key\":\"YQ==\"}", 400, "{\"code\":3,\"message\":\"");
 }
 
+static bool
+is_nearly_used_up(MemoryBudget *memory)
+{
+	(void) memory;
+	return true;
+}
+
+/* D14: the last memory of a connection is for what has begun. */
+static void
+nothing_begins_on_the_last_memory(void **state)
+{
+	(void) state;
+	budget.budget.refuses_new = is_nearly_used_up;
+	expect("/v3/kv/range", "{\"key\":\"YQ==\"}", 429, "{\"code\":8,\"message\":\"");
+	budget.budget.refuses_new = NULL;
+	expect("/v3/kv/range", "{\"key\":\"YQ==\"}", 200, "{\"header\":");
+}
+
 /* Each JSON value is one request.  The stream ends at the first value that is broken. */
 static void
 keepalive_reads_one_value_after_the_other(void **state)
@@ -331,6 +349,7 @@ main(void)
 		TEST(put_and_range),
 		TEST(large_answer),
 		TEST(refusals),
+		TEST(nothing_begins_on_the_last_memory),
 		TEST(keepalive_reads_one_value_after_the_other),
 		TEST(watch_has_a_line_for_each_message),
 		TEST(requests_come_message_by_message),

@@ -282,18 +282,21 @@ blocks_tell_room(const Checkpointer *checkpointer)
 }
 
 /*
- * Was nothing published for a while?  Pages at the end of the file often become free only after the
+ * Was nothing written for a while?  Pages at the end of the file often become free only after the
  * last checkpoint, for example those that a defragmentation has moved.
+ *
+ * A replay publishes nothing for seconds, but takes pages.  It will need the end of the file again, and its
+ * reads would have to wait while the kernel cuts that off.
  */
 static bool
 is_quiet(Checkpointer *checkpointer, uint64_t now)
 {
-	RootState root;
+	uint64_t taken =
+		atomic_load_explicit(&checkpointer->shm->positions->pages_taken, memory_order_relaxed);
 
-	shm_root_read(checkpointer->shm, &root);
-	if (root.number != checkpointer->quiet_root)
+	if (taken != checkpointer->quiet_taken)
 	{
-		checkpointer->quiet_root = root.number;
+		checkpointer->quiet_taken = taken;
 		checkpointer->quiet_ns = now;
 	}
 	return now - checkpointer->quiet_ns >= QUIET_NS;

@@ -720,7 +720,7 @@ Status
 wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 {
 	Wanted wanted = what_is_wanted(supply);
-	uint64_t due = filling_due(supply, busy);
+	uint64_t due = wanted == WANT_NOTHING ? 0 : filling_due(supply, busy);
 	/* Does the checkpointer need room, for a checkpoint or for the data file? */
 	bool makes_room =
 		spare_is_wanted(supply) ||

@@ -14,6 +14,8 @@
 #	make check-mutations-unit           with a mistake switched in, the test that must notice it fails (test/sim/mutations.txt)
 #	make build/gcc/test/unit/test_wal   builds one, to run it by hand
 
+STORE_FIXTURE := test/unit/store_fixture.o test/unit/store_model.o test/unit/tree_check.o
+
 UNIT_TESTS :=
 -include $(wildcard test/unit/test_*.mk)
 UNIT ?= $(UNIT_TESTS)

@@ -78,6 +78,10 @@ typedef struct TestOp
 
 /* What the view (main, sub) sees of key; NULL. */
 extern const ModelVersion *model_get(const Model *model, Bytes key, int64_t main, uint64_t sub);
+extern const ModelVersion *model_newest(const Model *model, Bytes key, int64_t main, uint64_t sub);
+/* Live keys that are attached to the lease, ascending; the caller frees the array. */
+extern size_t model_attached(const Model *model, int64_t lease, Bytes **keys);
+extern void model_revoke(Model *model, int64_t lease);
 /* Live keys of the interval at the view, ascending; the caller frees the array. */
 extern size_t model_range(const Model *model, Bytes key, Bytes end, int64_t main, uint64_t sub,
 						  const ModelVersion ***found);
@@ -143,6 +147,8 @@ extern Snapshot fixture_snapshot(Fixture *fixture);
 /* All three trees hang together; the trees of versions, what is attached to leases and the table of leases agree with each other and with
  * the model. */
 extern void fixture_check(Fixture *fixture);
+/* COMPACT-7: at revisions from `from` on, every key is as the model has it. */
+extern void fixture_check_reads(Fixture *fixture, int64_t from);
 
 /* Runs the tests with versions that are not linked, with linked ones, and with a change in the middle. */
 struct CMUnitTest;

@@ -76,43 +76,6 @@ test_tombstones(void **state)
 	fixture_destroy(fixture);
 }
 
-/* COMPACT-7: at every revision from `from` on, every key is as it was before. */
-static void
-check_reads(Fixture *fixture, const Model *before, int64_t from)
-{
-	Snapshot snapshot = fixture_snapshot(fixture);
-
-	for (int64_t revision = Max(from, 1); revision <= fixture->model.revision;
-		 revision += 1 + (int64_t) random_below(fixture, 9))
-	{
-		const ModelVersion **found;
-		static const uint8_t zero[1];
-		RangeSpec spec = {.key = {zero, 1}, .range_end = {zero, 1}, .view_main = revision + 1};
-		size_t keys = model_range(before, spec.key, spec.range_end, revision + 1, 0, &found);
-		RangeReader *reader;
-		int64_t count;
-		uint64_t bytes;
-		bool more;
-
-		assert_int_equal(range_open(&snapshot, &spec, &reader), RUSD_OK);
-		assert_int_equal(range_measure(reader, &count, &bytes, &more), RUSD_OK);
-		assert_int_equal(count, keys);
-		range_close(reader);
-		for (size_t i = 0; i < keys; i++)
-		{
-			RangeItem item;
-
-			assert_int_equal(range_get(&snapshot, found[i]->key, revision + 1, 0, &item), RUSD_OK);
-			assert_int_equal(item.mod_revision, found[i]->main);
-			assert_int_equal(item.create_revision, found[i]->create);
-			assert_int_equal(item.version, found[i]->version);
-			assert_int_equal(item.value_length, found[i]->value.length);
-		}
-		free(found);
-	}
-	snapshot_unpin(&snapshot);
-}
-
 /* Random histories; compactions in slices, with writes and other compactions between, and restarts
  * in the middle. */
 static void
@@ -137,7 +100,7 @@ test_random_compactions(void **state)
 			{
 				assert_int_equal(store_background(fixture->store, 0), RUSD_OK);
 				(void) store_publish(fixture->store);
-				check_reads(fixture, model, revision);
+				fixture_check_reads(fixture, revision);
 				if (slice < 4)
 					fixture_history(fixture, 10);
 				if (slice == 2 && round % 2 == 0 && model->revision > model->compacted)
@@ -152,43 +115,6 @@ test_random_compactions(void **state)
 			model_compact(model, model->compacted);
 			fixture_check(fixture);
 		}
-		fixture_destroy(fixture);
-	}
-}
-
-/* The cluster gets LEVEL_LINKED while a compaction hashes, while it removes, or after it. */
-static void
-test_links_from_now_on(void **state)
-{
-	(void) state;
-	for (uint32_t slices = 0; slices < 24; slices++)
-	{
-		Fixture *fixture = fixture_create(8000, -1);
-		EntryLevel level = {.level = LEVEL_LINKED};
-		Model *model = &fixture->model;
-		int64_t revision;
-
-		fixture_history(fixture, 400);
-		revision = model->revision - (int64_t) slices;
-		(void) fixture_compact(fixture, revision, false);
-		for (uint32_t i = 0; i < slices && store_has_background(fixture->store); i++)
-		{
-			assert_int_equal(store_background(fixture->store, 0), RUSD_OK);
-			(void) store_publish(fixture->store);
-		}
-		(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-		fixture->links = true;
-		fixture_history(fixture, 30);
-		if (slices % 3 == 0)
-			fixture_restart(fixture);
-		fixture_finish_background(fixture);
-		check_reads(fixture, model, revision);
-		fixture_check(fixture);
-		/* The first compaction above that revision removes what is not linked. */
-		(void) fixture_compact(fixture, model->revision - 5, false);
-		fixture_finish_background(fixture);
-		check_reads(fixture, model, model->compacted);
-		fixture_check(fixture);
 		fixture_destroy(fixture);
 	}
 }
@@ -251,44 +177,6 @@ test_hash_passes_new_keys(void **state)
 	fixture_destroy(fixture);
 }
 
-static uint32_t
-count_cells(Fixture *fixture)
-{
-	TreeCursor cursor;
-	uint32_t count = 0;
-
-	for (Status status = tree_seek(&cursor, &fixture->reader, store_root(fixture->store)->keys,
-								   &(TreeKey){.hi = 0});
-		 status == RUSD_OK; status = tree_next(&cursor))
-		count++;
-	return count;
-}
-
-/* A store that is full has no later revision.  So what is compacted there has to go at once. */
-static void
-test_compacted_where_the_level_rose(void **state)
-{
-	Fixture *fixture = fixture_create(8000, -1);
-	EntryLevel level = {.level = LEVEL_LINKED};
-	char key[16];
-
-	(void) state;
-	for (int i = 0; i < 300; i++)
-	{
-		(void) snprintf(key, sizeof(key), "key%d", i % 50);
-		(void) fixture_put(fixture, key, "1");
-	}
-	(void) fixture_delete(fixture, "key7", NULL);
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	fixture->links = true;
-	(void) fixture_compact(fixture, fixture->model.revision, false);
-	fixture_finish_background(fixture);
-	/* The deletion stays for a watch that begins there. */
-	assert_int_equal(count_cells(fixture), 50);
-	fixture_check(fixture);
-	fixture_destroy(fixture);
-}
-
 /* The pager brings the page at once. */
 static Status
 read_now(PageAccess *access)
@@ -334,7 +222,7 @@ test_missing_pages(void **state)
 			fixture_change_overflow(fixture, PAGE_ABSENT, PAGE_RESIDENT);
 			(void) store_publish(fixture->store);
 		}
-		check_reads(fixture, model, model->compacted);
+		fixture_check_reads(fixture, model->compacted);
 		model_compact(model, model->compacted);
 		fixture_check(fixture);
 		fixture_destroy(fixture);
@@ -873,10 +761,8 @@ main(void)
 		cmocka_unit_test(test_points),
 		cmocka_unit_test(test_tombstones),
 		cmocka_unit_test(test_random_compactions),
-		cmocka_unit_test(test_links_from_now_on),
 		cmocka_unit_test(test_hash_gets_on),
 		cmocka_unit_test(test_hash_passes_new_keys),
-		cmocka_unit_test(test_compacted_where_the_level_rose),
 		cmocka_unit_test(test_missing_pages),
 		cmocka_unit_test(test_physical),
 		cmocka_unit_test(test_many_waiting),

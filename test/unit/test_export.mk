@@ -1,2 +1,2 @@
 UNIT_TESTS += test_export
-test_export_EXTRA := test/unit/auth_fixture.o test/unit/store_fixture.o test/unit/tree_check.o
+test_export_EXTRA := test/unit/auth_fixture.o $(STORE_FIXTURE)

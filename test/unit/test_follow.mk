@@ -1,2 +1,2 @@
 UNIT_TESTS += test_follow
-test_follow_EXTRA := test/unit/store_fixture.o test/unit/tree_check.o
+test_follow_EXTRA := $(STORE_FIXTURE)

@@ -1,2 +1,2 @@
 UNIT_TESTS += test_import
-test_import_EXTRA := test/unit/store_fixture.o test/unit/tree_check.o
+test_import_EXTRA := $(STORE_FIXTURE)

@@ -1,2 +1,2 @@
 UNIT_TESTS += test_rpc_activity
-test_rpc_activity_EXTRA := test/unit/rpc_fixture.o test/unit/store_fixture.o test/unit/tree_check.o
+test_rpc_activity_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE)

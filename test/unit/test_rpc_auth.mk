@@ -1,2 +1,2 @@
 UNIT_TESTS += test_rpc_auth
-test_rpc_auth_EXTRA := test/unit/rpc_fixture.o test/unit/store_fixture.o test/unit/tree_check.o test/unit/auth_fixture.o
+test_rpc_auth_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE) test/unit/auth_fixture.o

@@ -1,12 +1,12 @@
 # The store's tests share a fixture, a model and the modules below the store.
-STORE_TESTS := test_store test_range test_txn test_compact test_events test_hash test_history test_system test_level test_lease \
+STORE_TESTS := test_store test_range test_txn test_compact test_changeover test_events test_hash test_history test_system test_level test_lease \
 	test_usage test_users test_budgets test_verdict test_full test_searches
 UNIT_TESTS += $(STORE_TESTS)
 STORE_TEST_OBJS := $(patsubst %.c,%.o,$(wildcard src/backend/store/*.c src/backend/btree/*.c \
 	src/backend/pagecache/*.c src/backend/ipc/*.c src/backend/utils/*.c src/backend/port/*.c \
 	src/backend/format/*.c))
 $(foreach test,$(STORE_TESTS),$(eval $(test)_OBJS := $(STORE_TEST_OBJS)) \
-	$(eval $(test)_EXTRA := test/unit/store_fixture.o test/unit/tree_check.o))
+	$(eval $(test)_EXTRA := $(STORE_FIXTURE)))
 test_users_EXTRA += test/unit/auth_fixture.o
 test_verdict_EXTRA += test/unit/auth_fixture.o
 test_budgets_EXTRA += test/unit/auth_fixture.o
@@ -16,5 +16,5 @@ test_events_EXTRA += gen/proto/auth.pb-c.o gen/proto/kv.pb-c.o gen/proto/rpc.pb-
 
 # Not a test: what it costs.  make build/gcc/test/unit/bench_store
 $(BUILD)/test/unit/bench_store: $(BUILD)/test/unit/bench_store.o \
-	$(addprefix $(BUILD)/,$(STORE_TEST_OBJS) test/unit/store_fixture.o test/unit/tree_check.o)
+	$(addprefix $(BUILD)/,$(STORE_TEST_OBJS) $(STORE_FIXTURE))
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS) $(TEST_LIBS)

@@ -67,15 +67,27 @@ node_stop(Node *node)
 	node->shm = NULL;
 }
 
-bool node_has_halves;
+bool node_is_newest;
 
 int
 node_run(const struct CMUnitTest *tests, size_t count)
 {
-	int failed = _cmocka_run_group_tests("whole pages", tests, count, NULL, NULL);
+	int failed = _cmocka_run_group_tests("level 1", tests, count, NULL, NULL);
 
-	node_has_halves = true;
-	return failed + _cmocka_run_group_tests("halves of pages", tests, count, NULL, NULL);
+	node_is_newest = true;
+	return failed + _cmocka_run_group_tests("newest level", tests, count, NULL, NULL);
+}
+
+static void
+begin_at_newest_level(Store *store)
+{
+	EntryLevel entry = {.level = RUSD_LEVEL};
+	EntryBody body = {.data = (const uint8_t *) &entry, .length = sizeof(entry)};
+
+	if (store_level(store) == RUSD_LEVEL)
+		return;
+	assert_int_equal(apply_level(store, &body, NULL), RUSD_OK);
+	(void) store_publish(store);
 }
 
 /* Makes a new member or recovers what is on the disk. */
@@ -125,9 +137,8 @@ node_start_frames(Node *node, SimDisk *disk, uint64_t member, uint64_t frames)
 		assert_true(disk->is_cut);
 		return status;
 	}
-	if (node_has_halves)
-		node->applier->store->keys.halves = node->applier->store->revisions.halves =
-			node->applier->store->system.halves = true;
+	if (node_is_newest)
+		begin_at_newest_level(node->applier->store);
 	checkpointer_reserve(node->checkpointer, 16);
 	wal_appender_init(&node->appender, node->shm, node->shm->recovered->log_end,
 					  node->shm->recovered->previous_crc);
@@ -251,7 +262,7 @@ put(Node *node, uint64_t key, uint64_t value, size_t length)
 	static uint8_t bytes[2 * 8192];
 	uint32_t total;
 
-	if (node_has_halves && length == 7000)
+	if (node_is_newest && length == 7000)
 		length = value % 2 == 0 ? HALF_VALUE : 12000;
 	for (size_t i = 0; i < length; i++)
 		bytes[i] = (uint8_t) (value * 31 + i * 7 + i / 256);

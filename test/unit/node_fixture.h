@@ -68,11 +68,11 @@ extern Status put_many(Node *node, uint64_t from, uint64_t to, uint64_t seed);
 /* The members know so much from now on. */
 extern Status raise_level(Node *node, uint32_t level);
 /*
- * Nodes that start split pages, as from LEVEL_HALVES on.  There is no entry for it, because tests count
+ * New nodes have RUSD_LEVEL, not level 1.  There is no entry for it, because tests count
  * theirs.  Values of 7,000 bytes get other lengths, so that half a page is enough for their ends.
  */
-extern bool node_has_halves;
-/* Runs the tests without halves of pages, and with them.  Returns how many have failed. */
+extern bool node_is_newest;
+/* Runs the tests at level 1, and at the newest one.  Returns how many have failed. */
 extern int node_run(const struct CMUnitTest *tests, size_t count);
 /* As long as many objects of Kubernetes: half a page, and some bytes in the cell. */
 #define HALF_VALUE 4280

@@ -276,6 +276,98 @@ a_crash_around_a_full_disk_loses_nothing(void **state)
 	}
 }
 
+/* A store of level 1 gets so many entries, and then the newest level.  Two compactions follow, among more entries. */
+#define UNLINKED_ENTRIES 260
+#define CHANGING_ENTRIES 24
+
+static Status
+append_next(Node *node)
+{
+	uint64_t index = node->index;
+
+	if (index == UNLINKED_ENTRIES)
+		return raise_level(node, RUSD_LEVEL);
+	/* The first compaction lies below the revision at which the level rose, and the second one above. */
+	if (index == UNLINKED_ENTRIES + 4)
+		return compact(node, UNLINKED_ENTRIES / 2);
+	if (index == UNLINKED_ENTRIES + 16)
+		return compact(node, UNLINKED_ENTRIES + 8);
+	if (index > 60 && index % 7 == 0)
+		return delete_key(node, index % 60);
+	return put_many(node, index, index + 1, 0);
+}
+
+/* One checkpoint follows the other, so that some have half a removal.  Sets *flushed to the last entry that must stay. */
+static Status
+change_over(Node *node, uint64_t *flushed)
+{
+	Status status = RUSD_OK;
+	RootState root = {.applied_index = 0};
+
+	while (status == RUSD_OK && (root.applied_index < UNLINKED_ENTRIES + CHANGING_ENTRIES ||
+								 root.compaction_done < root.compacted))
+	{
+		bool did = false;
+
+		for (int i = 0; i < 4 && node->index < UNLINKED_ENTRIES + CHANGING_ENTRIES; i++)
+			if (status == RUSD_OK)
+				status = append_next(node);
+		commit_soon(node);
+		atomic_fetch_add(&node->shm->requests->checkpoint_wanted, 1);
+		node->now_ns += SECOND / 10;
+		if (status == RUSD_OK)
+			status = node_turn(node, &did);
+		while (status == RUSD_OK)
+			status = checkpointer_step(node->checkpointer);
+		status = status == RUSD_AGAIN ? RUSD_OK : status;
+		shm_root_read(node->shm, &root);
+		*flushed = root.applied_index;
+	}
+	return status == RUSD_OK ? checkpoint(node) : status;
+}
+
+static void
+a_crash_in_the_change_over_loses_nothing(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	uint32_t half_done = 0;
+	bool finished = false;
+	uint64_t flushed;
+
+	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
+	while (node->index < UNLINKED_ENTRIES)
+		assert_int_equal(append_next(node), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	assert_int_equal(checkpoint(node), RUSD_OK);
+	node_stop(node);
+	sim_disk_kill(pair->disks[0]);
+	sim_disk_destroy(pair->disks[1]);
+	pair->disks[1] = sim_disk_copy(pair->disks[0], 1);
+	assert_int_equal(node_begin(&pair->target, pair->disks[1], 1), RUSD_OK);
+	assert_int_equal(change_over(&pair->target, &flushed), RUSD_OK);
+	for (uint64_t calls = 0; !finished; calls++)
+	{
+		SimDisk *disk = sim_disk_copy(pair->disks[0], calls + 1);
+		RootState root;
+
+		assert_true(calls < 2000);
+		assert_int_equal(node_begin(node, disk, 1), RUSD_OK);
+		disk->power_left = calls;
+		finished = change_over(node, &flushed) == RUSD_OK;
+		assert_true(finished || disk->is_cut);
+		restart(node, 1);
+		shm_root_read(node->shm, &root);
+		half_done += root.compacted > UNLINKED_ENTRIES && root.compaction_done < root.compacted;
+		assert_true(node->index >= flushed);
+		assert_int_equal(change_over(node, &flushed), RUSD_OK);
+		assert_same_state(node, &pair->target);
+		node_stop(node);
+		sim_disk_destroy(disk);
+	}
+	assert_true(half_done > 10);
+}
+
 int
 main(void)
 {
@@ -289,7 +381,13 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_crash_while_pages_move_loses_nothing, pair_set_up,
 										pair_tear_down),
 	};
+	const struct CMUnitTest from_level_1[] = {
+		cmocka_unit_test_setup_teardown(a_crash_in_the_change_over_loses_nothing, pair_set_up,
+										pair_tear_down),
+	};
+	int failed;
 
 	(void) log_open("fatal", "json", "stderr");
-	return node_run(tests, lengthof(tests));
+	failed = cmocka_run_group_tests(from_level_1, NULL, NULL);
+	return failed + node_run(tests, lengthof(tests));
 }

@@ -10,7 +10,7 @@
  */
 #include "rusd.h"
 
-#include "btree/btree.h"
+#include "../../src/backend/btree/btree_int.h"
 #include "ipc/area.h"
 #include "ipc/root.h"
 #include "ipc/slot.h"
@@ -608,6 +608,37 @@ leaves_are_filled(void **state)
 	end_run(&run);
 }
 
+/* Cubes modulo this prime are all different, and in no order. */
+#define SMALL_CELLS 10007
+
+static void
+filled_leaves_have_little_room_left(void **state)
+{
+	TreeResume *resume = tree_resume_create();
+	TreeMoveBounds bounds = {.fills = true};
+	uint8_t value[40] = {0};
+	uint64_t percent = 0;
+	TreeCursor cursor;
+	Run run;
+
+	(void) state;
+	begin_run(&run, &shapes[2]);
+	bounds.access = &run.writer.access;
+	for (uint64_t i = 0; i < SMALL_CELLS; i++)
+		assert_int_equal(tree_insert(&run.writer, &(TreeKey){.hi = i * i * i % SMALL_CELLS}, 0,
+									 (Bytes){NULL, 0}, (Bytes){value, sizeof(value)}),
+						 RUSD_OK);
+	for (bool done = false; !done;)
+		assert_int_equal(tree_move_down(&run.writer, resume, &bounds, &done), RUSD_OK);
+	for (Status status = tree_seek(&cursor, bounds.access, run.writer.root, &(TreeKey){.hi = 0});
+		 status == RUSD_OK; status = tree_next(&cursor))
+		percent += 100 * page_filled((const TreePage *) cursor.path[cursor.depth - 1].page) /
+				   TREE_PAGE_ROOM;
+	assert_in_range(percent / SMALL_CELLS, 94, 96);
+	tree_resume_destroy(resume);
+	end_run(&run);
+}
+
 static void
 pages_move_down(void **state)
 {
@@ -838,6 +869,7 @@ main(int argc, char **argv)
 		WITH(leaves_are_filled, 8),
 		WITH(leaves_are_filled, 9),
 		WITH(leaves_are_filled, 10),
+		cmocka_unit_test(filled_leaves_have_little_room_left),
 		WITH(pages_move_down, 0),
 		WITH(pages_move_down, 4),
 		WITH(pages_move_down, 6),

@@ -201,57 +201,58 @@ take_reply(Client *client, Member *member, const Reply *reply)
 
 /* ---- reads ---- */
 
-static uint64_t
-number_read(Client *client, const Snapshot *snapshot, uint32_t key, int64_t *modified,
-			Status *status)
+/* Compares what a key had at a revision with the model.  Returns false if it cannot be read. */
+static bool
+check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t key,
+			int64_t revision)
 {
+	World *world = member->world;
 	char name[4];
 	char digits[17] = "";
 	RangeItem item;
 	TreeHint hint = {0};
+	uint64_t number;
+	Status status;
 
 	snprintf(name, sizeof(name), "k%02u", key);
-	*modified = 0;
-	*status = range_get(snapshot, (Bytes){(const uint8_t *) name, 3}, snapshot->root.revision + 1,
-						0, &item);
-	if (*status == RUSD_OK)
+	status = range_get(snapshot, (Bytes){(const uint8_t *) name, 3}, revision + 1, 0, &item);
+	if (status == RUSD_OK)
+		status = tree_read_value(&client->access, &item.cell, sizeof(KeyRecord), (uint8_t *) digits,
+								 16, &hint);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 	{
-		*modified = item.mod_revision;
-		*status = tree_read_value(&client->access, &item.cell, sizeof(KeyRecord),
-								  (uint8_t *) digits, 16, &hint);
+		if (!member->disk->is_cut)
+			sim_violation(world, member, "no part fails", "a read: %s", status_text(status));
+		return false;
 	}
-	if (*status == RUSD_NOT_FOUND)
-		*status = RUSD_OK;
-	return strtoull(digits, NULL, 16);
+	number = strtoull(digits, NULL, 16);
+	if (number != model_value(&world->model, key, revision))
+		sim_violation(world, member, "reads see what was written",
+					  "client %u reads value %" PRIu64 " of key %u at revision %" PRId64
+					  ", which is %" PRIu64,
+					  client->number, number, key, revision,
+					  model_value(&world->model, key, revision));
+	return true;
 }
 
+/* The client reads at the newest revision, and at one of those that are not compacted. */
 static void
 check_read(Client *client, Member *member, const ClientOp *op, const Snapshot *snapshot)
 {
 	World *world = member->world;
 	Model *model = &world->model;
 	int64_t revision = snapshot->root.revision;
+	int64_t oldest = Max(snapshot->root.compacted, 1);
 	bool local = op->kind == OP_IS_LOCAL_READ;
-	int64_t modified;
-	Status status;
-	uint64_t number = number_read(client, snapshot, op->key, &modified, &status);
 
-	if (status != RUSD_OK)
-	{
-		if (!member->disk->is_cut)
-			sim_violation(world, member, "no part fails", "a read: %s", status_text(status));
-		return;
-	}
 	if (revision > model->revision)
 		sim_violation(world, member, "reads see what is committed",
 					  "client %u reads revision %" PRId64 ", committed is %" PRId64, client->number,
 					  revision, model->revision);
-	else if (number != model_value(model, op->key, revision))
-		sim_violation(world, member, "reads see what was written",
-					  "client %u reads value %" PRIu64 " of key %u at revision %" PRId64
-					  ", which is %" PRIu64,
-					  client->number, number, op->key, revision,
-					  model_value(model, op->key, revision));
+	else if (!check_value(client, member, snapshot, op->key, revision) ||
+			 !check_value(client, member, snapshot, op->key,
+						  oldest + (int64_t) world->ops_begun % (revision - oldest + 1)))
+		return;
 	if (!local && revision < op->seen)
 		sim_violation(world, member, "no linearizable read is stale",
 					  "client %u reads at revision %" PRId64 ", but %" PRId64

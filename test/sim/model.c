@@ -382,6 +382,9 @@ model_apply(World *world, Committed *entry, uint64_t index, const uint8_t *paylo
 		else
 			model->compacted = compact.revision;
 	}
+	else if (entry->kind == ENTRY_LEVEL && model->compacted > 0)
+		sim_tell(world, NULL, SIM_CHANGED_OVER, ((const EntryLevel *) (const void *) body)->level,
+				 (uint64_t) model->revision);
 	else if (entry->kind == ENTRY_MEMBER)
 		change_members(world, entry, index, body);
 	else if (entry->kind == ENTRY_LEASE_GRANT)

@@ -457,12 +457,20 @@ peer_request_max(PeerOps *self, uint64_t to)
 	return UINT32_MAX;
 }
 
+/*
+ * In every third run the others seem to have an older program at first, so that a store with history changes
+ * over.  That program knows leases, but no witness.
+ */
 static uint32_t
 peer_level(PeerOps *self, uint64_t to)
 {
-	(void) self;
+	const World *world = member_of(self)->world;
+	uint64_t seed = world->options.seed;
+	bool is_upgraded = seed % 3 != 0 || world->first_entries > world->first_members ||
+					   world->now > seed % 31 * SIM_SECOND;
+
 	(void) to;
-	return RUSD_LEVEL;
+	return is_upgraded ? RUSD_LEVEL : entry_level(ENTRY_POINT);
 }
 
 void

@@ -39,6 +39,7 @@ SIM_EVENT(VOIDED, false, "entry {a} of term {b} takes the place of others")
 SIM_EVENT(CONFIGURED, true, "{ma} becomes a voter (1), a learner (2) or is removed (3): {b}")
 SIM_EVENT(WITNESS_AGREES, true, "the witness votes for {ma} in term {b}, or would")
 SIM_EVENT(WITNESS_REFUSES, true, "the witness does not vote for {ma} in term {b}")
+SIM_EVENT(CHANGED_OVER, true, "a store with history gets level {a} at revision {b}")
 SIM_EVENT(FULL, false, "{ma} has room (0), lets go on what exists (1), or stops (2): {b}")
 /* ---- the network ---- */
 SIM_EVENT(PARTITION, true, "the cluster is split: members {a} (bits) from the others")

@@ -6,6 +6,8 @@
  */
 #include "rusd.h"
 
+#include <sys/mman.h>
+
 #include "ipc/latch.h"
 #include "ipc/slot.h"
 #include "sim.h"
@@ -31,6 +33,15 @@ getrandom(void *buffer, size_t length, unsigned flags)
 		current_world->salt_state = random.state;
 	memcpy(buffer, &bits, length);
 	return (ssize_t) length;
+}
+
+/* Frames that are emptied get zeros, but keep their memory.  To fault it in again would take a third of the time. */
+int
+madvise(void *begin, size_t length, int advice)
+{
+	if (advice == MADV_REMOVE)
+		memset(begin, 0, length);
+	return 0;
 }
 
 /* ---- the queue: a heap by time, then by the order of adding ---- */

@@ -291,7 +291,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
         node.start()
         for turn in range(ROUNDS):
             clients = [Client(x.endpoint) for x in (node, reference)]
-            if turn in (0, 1, ROUNDS - 1):
+            if turn in (0, 2):
                 same_history(clients[0], clients[1], first)
             for x in clients:
                 change(x, random.Random(turn), CHANGES)
@@ -304,6 +304,10 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
             node.stop(signal.SIGKILL)
             node.start()
         check(raised(node), "the level has not risen")
+        clients = [Client(x.endpoint) for x in (node, reference)]
+        same_history(clients[0], clients[1], first)
+        for x in clients:
+            x.close()
 
 
 def too_old_to_join(program: str, earlier: str, ctl: str) -> None:

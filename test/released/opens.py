@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What was stored by earlier versions opens, whole, and what was written against them still finds its names.
+"""What was stored by earlier versions opens, whole, and changes over.  What was written against them still finds its names.
 
     opens.py --server build/gcc/rusd --ctl build/gcc/rusdctl
 
@@ -12,12 +12,15 @@ import glob
 import itertools
 import json
 import os
+import pathlib
+import random
 import tempfile
+from typing import Any
 
 from names import all_names
-from stored import HERE, NO_PASSWORD, Client, Member, State, read_state, secret_of, take_addresses, unpack, wait_until
+from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases, read_state, secret_of, take_addresses, unpack, wait_until
 from cluster import Cluster
-from node import Tap, check, error_of
+from node import Tap, change_members, check, defined, error_of, kill_together
 
 
 def administrator(member: Member, want: State) -> Client:
@@ -48,7 +51,7 @@ def compare(member: Member, want: State) -> None:
 
 def write(member: Member, want: State) -> None:
     """Alarms are taken back as they were stored, then it takes a write."""
-    client = administrator(member, want)
+    client = as_root(member, want)
     try:
         for alarm in client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms:
             client.call("Maintenance/Alarm", client.message("AlarmRequest", action=2, memberID=alarm.memberID, alarm=alarm.alarm))
@@ -56,6 +59,59 @@ def write(member: Member, want: State) -> None:
         check(failed is None, "a write fails: %s" % (failed,))
         check(client.range(b"k/000").kvs[0].value == b"by a later version", "what was written is not there")
     finally:
+        client.close()
+
+
+def as_root(member: Member, want: State) -> Client:
+    client = Client(member.endpoint)
+    if want.get("auth", {}).get("enabled"):
+        client.log_in("root", secret_of("root"))
+    return client
+
+
+def keys_at(client: Client, revision: int = 0) -> list[Any]:
+    return list(client.range(b"\0", b"\0", revision=revision).kvs)
+
+
+def raise_level(members: list[Member], want: State) -> None:
+    """Only the leader finishes an upgrade.  A member that has never started would keep the level down."""
+    clients = [as_root(member, want) for member in members]
+    client = clients[0]
+    for listed in client.call("Cluster/MemberList", client.message("MemberListRequest")).members:
+        if not listed.name:
+            change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=listed.ID))
+    newest = defined("RUSD_LEVEL", "format/entry.h")
+
+    def has_risen() -> bool:
+        for each in clients:
+            error_of(administer, each, "FinishUpgrade")
+        return all(pathlib.Path(member.stored, "RUSD_VERSION").read_text().strip() == newest for member in members)
+    wait_until(has_risen, "all members have the newest level", every=0.1)
+    for each in clients:
+        each.close()
+
+
+def change_over(members: list[Member], want: State) -> None:
+    """The cluster gets the newest level, and replaces old versions by new ones.  A compaction removes the old ones, and all members are killed."""
+    client = as_root(members[0], want)
+    m = client.message
+    past = {revision: keys_at(client, revision) for revision in (want["first"], (want["first"] + want["last"]) // 2, want["last"])}
+    raise_level(members, want)
+    keys = [kv.key for kv in keys_at(client)]
+    client.call("KV/Txn", m("TxnRequest", success=[m("RequestOp", request_put=m("PutRequest", key=key, ignore_value=True, ignore_lease=True)) for key in keys[::3][:100]]))
+    newest = client.call("KV/Txn", m("TxnRequest", success=[m("RequestOp", request_delete_range=m("DeleteRangeRequest", key=key)) for key in keys[::7][:100]])).header.revision
+    for revision, kvs in past.items():
+        check(keys_at(client, revision) == kvs, "revision %d has other keys at the newest level" % revision)
+    left = keys_at(client), leases(client)
+    client.call("KV/Compact", m("CompactionRequest", revision=newest, physical=True))
+    client.close()
+    kill_together(members, random.Random(0))
+    for member in members:
+        member.launch()
+    for member in members:
+        member.wait_ready()
+        client = as_root(member, want)
+        check((keys_at(client), leases(client)) == left, "%s has other keys or leases after the change-over" % member.name)
         client.close()
 
 
@@ -76,6 +132,7 @@ def opens(program: str, archive: str) -> None:
                 member.launch()
                 check(member.wait() == 0 and member.logged("permanently removed from the cluster"), "%s was removed, and does not know: %s" % (member.name, member.log()[-3:]))
             write(staying[0], want)
+            change_over(staying, want)
         except BaseException:
             for member in members:
                 member.explain()

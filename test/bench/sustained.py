@@ -30,6 +30,7 @@ class Minute(NamedTuple):
     longest: float              # seconds
     cpu: float                  # microseconds of all its processes for a put
     disk: float                 # MB
+    held: float                 # bytes on disk for a byte of the live data and of what was put in this minute
     written: Optional[float]    # bytes that reached the device, for a byte put
 
 
@@ -57,8 +58,9 @@ def minutes(args: argparse.Namespace, server: Node, mode: str) -> Iterator[Minut
     for _ in range(MINUTES):
         cpu, written = server.cpu(), written_to(server.data)
         found = writing.during(max(1, sized(args, MINUTE)))
-        now = written_to(server.data)
-        yield Minute(found["rate"], found["max_us"] / 1e6, (server.cpu() - cpu) * 1e6 / found["requests"], on_disk(server),
+        now, disk = written_to(server.data), on_disk(server)
+        yield Minute(found["rate"], found["max_us"] / 1e6, (server.cpu() - cpu) * 1e6 / found["requests"], disk,
+                     disk * 1e6 / (sized(args, KEYS) + found["requests"]) / (KEY + VALUE),
                      None if now is None or written is None else (now - written) / found["requests"] / (KEY + VALUE))
         compact(server)
     writing.stop()
@@ -118,6 +120,7 @@ def rows(what: str, storm: Storm, rival: Storm) -> Iterator[Row]:
     yield alone("the same: processor time for one, us", sum(m.cpu for m in ours) / len(ours), sum(m.cpu for m in real) / len(real), most=10)
     yield alone("the same: the longest wait, s", max(m.longest for m in ours), max(m.longest for m in real), most=0.1)
     yield alone("the same: disk at its fullest, MB", max(m.disk for m in ours), max(m.disk for m in real))
+    yield alone("the same: times the live data and a minute's puts", max(m.held for m in ours), max(m.held for m in real), most=3)
     if ours[0].written is not None and real[0].written is not None:
         yield alone("the same: bytes written for a byte put", sum(m.written or 0 for m in ours) / len(ours), sum(m.written or 0 for m in real) / len(real), most=6)
     yield alone("the same: from a start after SIGKILL to the first answer, s", storm.returned, rival.returned, most=3)

@@ -15,7 +15,7 @@
 #include "store/lease.h"
 #include "store_int.h"
 
-/* The size of a cell in the tree by key or in the tree by revision, without its key and value. */
+/* The size of a cell in the tree by key or in the history, without its key and value. */
 #define CELL_BYTES 48
 /*
  * The size of a cell that attaches a key to a lease, without the key.  The cell also holds the name
@@ -42,7 +42,7 @@ growth_overflow(uint64_t length)
 
 /*
  * A long key may be written three times: in the tree by key, again when its page splits, and in the
- * tree by revision.
+ * history.
  */
 uint64_t
 growth_long_key(uint64_t length)

@@ -26,7 +26,7 @@
 typedef struct Beside
 {
 	bool has_older;
-	TreeKey older; /* in the tree by revision */
+	TreeKey older; /* in the history */
 	bool is_replaced;
 } Beside;
 

@@ -9,7 +9,7 @@
  * deleted has the flag RECORD_LIVE.  Only such a cell has weights: 1, its encoded bytes, and its
  * encoded bytes without value and lease.  A deletion is a cell with RECORD_TOMBSTONE and no value.
  *
- * Tree by revision: ("", main, sub) -> key, with RECORD_TOMBSTONE for a deletion.  From LEVEL_LINKED on the tree
+ * History: ("", main, sub) -> key, with RECORD_TOMBSTONE for a deletion.  From LEVEL_LINKED on the tree
  * by key has only the newest version of each key, and this one also the versions before and after each change.
  *
  * System tree: name -> record (system.h).

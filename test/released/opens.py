@@ -20,7 +20,7 @@ from typing import Any
 from names import all_names
 from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases, read_state, secret_of, take_addresses, unpack, wait_until
 from cluster import Cluster
-from node import Tap, change_members, check, defined, error_of, kill_together
+from node import Failure, Tap, change_members, check, defined, error_of, kill_together
 
 
 def administrator(member: Member, want: State) -> Client:
@@ -73,38 +73,49 @@ def keys_at(client: Client, revision: int = 0) -> list[Any]:
     return list(client.range(b"\0", b"\0", revision=revision).kvs)
 
 
-def raise_level(members: list[Member], want: State) -> None:
+def raise_level(members: list[Member], clients: list[Client]) -> None:
     """Only the leader finishes an upgrade.  A member that has never started would keep the level down."""
-    clients = [as_root(member, want) for member in members]
-    client = clients[0]
-    for listed in client.call("Cluster/MemberList", client.message("MemberListRequest")).members:
+    for listed in clients[0].call("Cluster/MemberList", clients[0].message("MemberListRequest")).members:
         if not listed.name:
-            change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=listed.ID))
+            change_members(clients[0], "MemberRemove", clients[0].message("MemberRemoveRequest", ID=listed.ID))
     newest = defined("RUSD_LEVEL", "format/entry.h")
+    refusals = []
 
     def has_risen() -> bool:
-        for each in clients:
-            error_of(administer, each, "FinishUpgrade")
+        refusals[:] = [error_of(administer, client, "FinishUpgrade") for client in clients]
         return all(pathlib.Path(member.stored, "RUSD_VERSION").read_text().strip() == newest for member in members)
-    wait_until(has_risen, "all members have the newest level", every=0.1)
-    for each in clients:
-        each.close()
+    try:
+        wait_until(has_risen, "all members have the newest level", every=0.1)
+    except Failure:
+        print("# the members answer: %s" % refusals)
+        raise
+
+
+def replace_some(client: Client) -> list[Any]:
+    """Puts some keys again as they are, and deletes some.  Returns the keys that must be left."""
+    m, kvs = client.message, keys_at(client)
+    again, deleted = kvs[::3][:100], kvs[::7][:100]
+    puts = [m("RequestOp", request_put=m("PutRequest", key=kv.key, ignore_value=True, ignore_lease=True)) for kv in again]
+    revision = client.call("KV/Txn", m("TxnRequest", success=puts)).header.revision
+    client.call("KV/Txn", m("TxnRequest", success=[m("RequestOp", request_delete_range=m("DeleteRangeRequest", key=kv.key)) for kv in deleted]))
+    for kv in again:
+        kv.version, kv.mod_revision = kv.version + 1, revision
+    gone = {kv.key for kv in deleted}
+    return [kv for kv in kvs if kv.key not in gone]
 
 
 def change_over(members: list[Member], want: State) -> None:
-    """The cluster gets the newest level, and replaces old versions by new ones.  A compaction removes the old ones, and all members are killed."""
-    client = as_root(members[0], want)
-    m = client.message
-    past = {revision: keys_at(client, revision) for revision in (want["first"], (want["first"] + want["last"]) // 2, want["last"])}
-    raise_level(members, want)
-    keys = [kv.key for kv in keys_at(client)]
-    client.call("KV/Txn", m("TxnRequest", success=[m("RequestOp", request_put=m("PutRequest", key=key, ignore_value=True, ignore_lease=True)) for key in keys[::3][:100]]))
-    newest = client.call("KV/Txn", m("TxnRequest", success=[m("RequestOp", request_delete_range=m("DeleteRangeRequest", key=key)) for key in keys[::7][:100]])).header.revision
-    for revision, kvs in past.items():
-        check(keys_at(client, revision) == kvs, "revision %d has other keys at the newest level" % revision)
-    left = keys_at(client), leases(client)
-    client.call("KV/Compact", m("CompactionRequest", revision=newest, physical=True))
-    client.close()
+    """The cluster gets the newest level, and replaces old versions by new ones.  It compacts, and all members are killed."""
+    clients = [as_root(member, want) for member in members]
+    past = {revision: keys_at(clients[0], revision) for revision in (want["first"], (want["first"] + want["last"]) // 2, want["last"])}
+    raise_level(members, clients)
+    left = replace_some(clients[0]), leases(clients[0])
+    for member, client in zip(members, clients, strict=True):
+        check(all(keys_at(client, revision) == kvs for revision, kvs in past.items()), "%s has another past at the newest level" % member.name)
+    newest = clients[0].range(b"x").header.revision
+    clients[0].call("KV/Compact", clients[0].message("CompactionRequest", revision=newest, physical=True))
+    for client in clients:
+        client.close()
     kill_together(members, random.Random(0))
     for member in members:
         member.launch()
@@ -112,6 +123,7 @@ def change_over(members: list[Member], want: State) -> None:
         member.wait_ready()
         client = as_root(member, want)
         check((keys_at(client), leases(client)) == left, "%s has other keys or leases after the change-over" % member.name)
+        check("compacted" in str(error_of(keys_at, client, newest - 1)), "%s has lost the compaction" % member.name)
         client.close()
 
 

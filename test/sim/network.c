@@ -459,7 +459,7 @@ peer_request_max(PeerOps *self, uint64_t to)
 
 /*
  * In every third run the others seem to have an older program at first, so that a store with history changes
- * over.  That program knows leases, but no witness.
+ * over.  That program knows leases.  It knows no witness, so clusters with one are left out.
  */
 static uint32_t
 peer_level(PeerOps *self, uint64_t to)

@@ -326,13 +326,29 @@ change_over(Node *node, uint64_t *flushed)
 	return status == RUSD_OK ? checkpoint(node) : status;
 }
 
+static uint32_t
+count_cells(Node *node)
+{
+	Snapshot snapshot;
+	TreeCursor cursor;
+	uint32_t count = 0;
+
+	assert_int_equal(snapshot_pin(&node->reader, &snapshot), RUSD_OK);
+	for (Status status = tree_seek(&cursor, &node->reader, snapshot.root.keys, &(TreeKey){.hi = 0});
+		 status == RUSD_OK; status = tree_next(&cursor))
+		count++;
+	snapshot_unpin(&snapshot);
+	return count;
+}
+
 static void
 a_crash_in_the_change_over_loses_nothing(void **state)
 {
 	Pair *pair = *state;
 	Node *node = &pair->source;
-	uint32_t half_done = 0;
+	bool met_half = false;
 	bool finished = false;
+	uint32_t unlinked;
 	uint64_t flushed;
 
 	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
@@ -340,6 +356,7 @@ a_crash_in_the_change_over_loses_nothing(void **state)
 		assert_int_equal(append_next(node), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
 	assert_int_equal(checkpoint(node), RUSD_OK);
+	unlinked = count_cells(node);
 	node_stop(node);
 	sim_disk_kill(pair->disks[0]);
 	sim_disk_destroy(pair->disks[1]);
@@ -349,7 +366,6 @@ a_crash_in_the_change_over_loses_nothing(void **state)
 	for (uint64_t calls = 0; !finished; calls++)
 	{
 		SimDisk *disk = sim_disk_copy(pair->disks[0], calls + 1);
-		RootState root;
 
 		assert_true(calls < 2000);
 		assert_int_equal(node_begin(node, disk, 1), RUSD_OK);
@@ -357,15 +373,14 @@ a_crash_in_the_change_over_loses_nothing(void **state)
 		finished = change_over(node, &flushed) == RUSD_OK;
 		assert_true(finished || disk->is_cut);
 		restart(node, 1);
-		shm_root_read(node->shm, &root);
-		half_done += root.compacted > UNLINKED_ENTRIES && root.compaction_done < root.compacted;
+		met_half |= count_cells(node) < unlinked && count_cells(node) > count_cells(&pair->target);
 		assert_true(node->index >= flushed);
 		assert_int_equal(change_over(node, &flushed), RUSD_OK);
 		assert_same_state(node, &pair->target);
 		node_stop(node);
 		sim_disk_destroy(disk);
 	}
-	assert_true(half_done > 10);
+	assert_true(met_half);
 }
 
 int

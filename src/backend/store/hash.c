@@ -83,7 +83,7 @@ hash_job_end(HashJob *job)
 	living_end(&job->linked.living);
 }
 
-/* In the history, the value of a cell is the key.  *key is valid until the next call. */
+/* The value of a record that is not linked is the key.  *key is valid until the next call. */
 static Status
 key_of(HashJob *job, PageAccess *access, const TreeCell *cell, Bytes *key)
 {

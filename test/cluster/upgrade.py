@@ -291,7 +291,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
         node.start()
         for turn in range(ROUNDS):
             clients = [Client(x.endpoint) for x in (node, reference)]
-            if turn in (0, 2):
+            if turn in (0, 1, 2, ROUNDS - 1):
                 same_history(clients[0], clients[1], first)
             for x in clients:
                 change(x, random.Random(turn), CHANGES)

@@ -25,7 +25,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import alone                                                            # noqa: E402
 from certs import Authority                                             # noqa: E402
 from cluster import Cluster, Member                                     # noqa: E402
-from node import Client, Tap, check, children_of, title_of, wait_until  # noqa: E402
+from node import Client, Tap, check, send, wait_until  # noqa: E402
 
 SOON = 30.0
 ELSEWHERE = "127.0.0.2"         # m2 listens there, and connects from 127.0.0.1 like all others
@@ -128,9 +128,7 @@ def one_link_is_refused(program: str) -> None:
         late = cluster.members["m2"]
         for old, new in zip(certificates.both_files, certificates.refused_files):
             shutil.copy(new, old)
-        for pid in children_of(late.pid):
-            if "peer entries to" in title_of(pid):
-                os.kill(pid, signal.SIGKILL)
+        send(late.titled("peer entries to"), signal.SIGKILL)
         late.tells(LENDS, "nobody lends it a connection for the missing link")
         cluster.all_write(b"l", SOON)
 

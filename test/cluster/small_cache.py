@@ -16,7 +16,6 @@ import collections
 import os
 import random
 import re
-import signal
 import subprocess
 import sys
 import threading
@@ -28,7 +27,7 @@ from askers import ENDED, Asker, Hashes, difference                         # no
 from changes import Writer                                                  # noqa: E402
 from highest import Highest                                                 # noqa: E402
 from model import Model, Query, answer_of                                   # noqa: E402
-from node import Client, Failure, Node, Tap, check, error_of, wait_until    # noqa: E402
+from node import Client, Failure, Node, Tap, check, error_of, standing_still, wait_until    # noqa: E402
 from torture import ESSENTIAL, injection_points, kill_something     # noqa: E402
 
 MIB = 1 << 20
@@ -57,25 +56,6 @@ def frames_memory(server: Node) -> Optional[int]:
         except OSError:
             pass
     return None
-
-
-class Stopped:
-    """A process that stands still until the end of a with statement.  The node may have ended it by then, because others waited for it."""
-
-    def __init__(self, pid: int) -> None:
-        self.pid = pid
-
-    def send(self, number: int) -> None:
-        try:
-            os.kill(self.pid, number)
-        except ProcessLookupError:
-            pass
-
-    def __enter__(self) -> None:
-        self.send(signal.SIGSTOP)
-
-    def __exit__(self, *_: object) -> None:
-        self.send(signal.SIGCONT)
 
 
 class Troubles:
@@ -107,7 +87,7 @@ class Troubles:
         """A process stands still at any instruction, and goes on."""
         pids = self.server.of_kind(kind)
         if pids:
-            with Stopped(self.chooser.choice(pids)):
+            with standing_still(self.chooser.choice(pids)):
                 self.pause()
         return "stopped " + kind
 
@@ -229,7 +209,7 @@ class Torture:
         for _ in range(STOPS):
             call = client.begin("KV/Range", client.message("RangeRequest", **ALL.fields()), 60)
             self.troubles.clock.wait(self.chooser.random() * READING)
-            with Stopped(reader):
+            with standing_still(reader):
                 goal = self.model.revision + OVERWRITTEN
                 wait_until(lambda: self.writer.crashed or self.model.revision > goal, "clients write while a reader stands still", 60)
             error = error_of(call.result)

@@ -8,12 +8,14 @@ test/cluster/sync.py
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, error_of, wait_until         # noqa: E402
+from cluster import Cluster         # noqa: E402
+from node import Client, Node, Tap, check, error_of, standing_still, wait_until         # noqa: E402
 
 HELD_FOR = 1.0                  # seconds that each write waits in vain
 
@@ -101,6 +103,30 @@ def failing(program: str) -> None:
         client.close()
 
 
+def flushed_while_sent(program: str) -> None:
+    """An entry is flushed and applied while the link to a member copies it from the WAL buffers.  The link reads it again from its segment."""
+    with Cluster(program, 3, flags=["--log-level=debug", "--election-timeout=5000", "--raft-read-timeout=60s"]) as cluster:
+        cluster.start()
+        cluster.all_write(b"a", 60)
+        leader = cluster.members[cluster.wait_leader(60)]
+        slow, fast = leader.titled("peer entries to")
+        client = Client(leader.endpoint)
+        earlier = len(leader.log())
+        with contextlib.ExitStack() as later:
+            with standing_still(fast):
+                leader.inject("peer-copies-entry=wait")
+                put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"v"), 60)
+                wait_until(leader.is_held, "a link is held")
+                later.enter_context(standing_still(slow))
+                leader.inject("")
+            put.result()
+            # The applier has passed the first entry's batch when it answers for the second one.
+            client.put(b"l", b"v")
+        client.close()
+        cluster.hashes_agree(60)
+        check(not any("entries for another member are not in the log" in line for line in leader.log()[earlier:]), "the link has lost the message")
+
+
 def main() -> None:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--server", required=True)
@@ -110,6 +136,7 @@ def main() -> None:
     tap.run("killed while fdatasync is held", killed_while_held, args.server)
     tap.run("stopped while fdatasync is held", stopped_while_held, args.server)
     tap.run("fdatasync fails: the node stops, nothing was answered", failing, args.server)
+    tap.run("flushed while a link copies it: the entry is sent all the same", flushed_while_sent, args.server)
     tap.end()
 
 

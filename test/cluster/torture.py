@@ -42,9 +42,9 @@ ESSENTIAL = ["raft", "walwriter", "applier", "pager", "checkpointer"]
 
 
 def injection_points() -> list[str]:
-    """Names of all points in the source that can kill."""
+    """Names of all points in the source that a node without other members passes."""
     text = subprocess.run(["grep", "-rhoE", r'INJECT(_ERROR)?\("[a-z0-9-]+"', os.path.join(TOP, "src", "backend")], capture_output=True, text=True).stdout
-    return sorted(set(re.findall(r'"([a-z0-9-]+)"', text)))
+    return sorted(set(re.findall(r'"(?!peer-)([a-z0-9-]+)"', text)))
 
 
 class Write:

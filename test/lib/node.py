@@ -8,6 +8,7 @@ test/lib/node.py
 """
 from __future__ import annotations
 
+import contextlib
 import http.client
 import os
 import queue
@@ -22,7 +23,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
@@ -332,6 +333,10 @@ class Node:
     def of_kind(self, kind: str) -> list[int]:
         return [pid for pid, k in self.processes().items() if k == kind]
 
+    def titled(self, text: str) -> list[int]:
+        """The children that have this text in their title."""
+        return [pid for pid in children_of(self.pid) if text in title_of(pid)]
+
     def cpu(self) -> float:
         """Seconds of processor time that all its processes have used, the ended ones too."""
         ticks = 0
@@ -378,6 +383,16 @@ def send(pids: Iterable[int], number: int) -> None:
             os.kill(pid, number)
         except ProcessLookupError:
             pass
+
+
+@contextlib.contextmanager
+def standing_still(*pids: int) -> Iterator[None]:
+    """The processes stand still until the end of a with statement.  The node may have ended them by then, because others waited for them."""
+    send(pids, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        send(pids, signal.SIGCONT)
 
 
 def kill_together(nodes: Iterable[Node], chooser: random.Random) -> None:

@@ -22,7 +22,8 @@ from typing import Any
 import grpc
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, change_members, check, error_of, free_ports, wait_until          # noqa: E402
+from cluster import Cluster         # noqa: E402
+from node import Client, Node, Tap, change_members, check, error_of, free_ports, standing_still, wait_until          # noqa: E402
 
 QUIET = ["--log-level=warn"]
 SOON = 30.0
@@ -247,30 +248,26 @@ def followers_are_removed(program: str) -> None:
         client.close()
 
 
-def removed_through_itself(program: str) -> None:
-    """CLUSTER-33, CLUSTER-34: a follower answers the request that removes it.  It does not apply any later entries, and its open calls fail when
-    it stops."""
-    with Three(program) as three:
-        place = (three.leader() + 1) % 3
-        goes = three.nodes[place]
-        put_until(goes, b"k", b"v")
+def removed_through_itself(program: str, gets_entries: bool) -> None:
+    """CLUSTER-33, CLUSTER-34: a follower answers the request that removes it, also if it learns of its removal only when the others refuse it.  It
+    does not apply any later entries, and its open calls fail when it stops."""
+    with Cluster(program, 3, flags=QUIET + ["--strict-reconfig-check=false", "--election-timeout=5000"]) as cluster:
+        cluster.start()
+        cluster.all_write(b"k", SOON)
+        stays = cluster.members[cluster.wait_leader(SOON)]
+        goes = next(node for node in cluster.members.values() if node is not stays)
         client = Client(goes.endpoint)
-        remove = client.message("MemberRemoveRequest", ID=three.ids[place])
-
-        def answer() -> Any:
-            try:
-                return client.call("Cluster/MemberRemove", remove, SOON)
-            except grpc.RpcError as error:
-                check(error.details() == "etcdserver: unhealthy cluster", "%s" % error)
-        left = wait_until(answer, "members have been connected for long enough").members
-        check(sorted(m.ID for m in left) == sorted(i for i in three.ids if i != three.ids[place]), "listed: %s" % left)
+        before, header = members(client, linearizable=True)
+        with standing_still(*([] if gets_entries else goes.titled("peer entries from"))):
+            left = client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=header.member_id), SOON).members
+        check(sorted(m.ID for m in left) == sorted(set(before) - {header.member_id}), "listed: %s" % left)
         put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"lost"), SOON)
         check(goes.wait(SOON) == 0, "it ended with status %s" % goes.process.returncode)
         told = put.exception()
         # "server stopped", or an error of the client library if the connection ended before
         check(told is not None and told.code() == grpc.StatusCode.UNAVAILABLE and "timed out" not in told.details(), "what it had under way: %s" % told)
         client.close()
-        put_until(three.nodes[(place + 1) % 3], b"k", b"still")
+        put_until(stays, b"k", b"still")
 
 
 class Founder(Joiner):
@@ -447,7 +444,8 @@ def main() -> None:
     tap.run("dead_member_is_replaced", dead_member_is_replaced, program)
     tap.run("running_member_is_replaced", running_member_is_replaced, program)
     tap.run("followers_are_removed", followers_are_removed, program)
-    tap.run("removed_through_itself", removed_through_itself, program)
+    tap.run("removed_through_itself", removed_through_itself, program, True)
+    tap.run("removed_through_itself, without the leader's last message", removed_through_itself, program, False)
     tap.run("lost_data_do_not_found_anew", lost_data_do_not_found_anew, program)
     tap.run("founders_do_not_wait_for_each_other", founders_do_not_wait_for_each_other, program)
     tap.run("who_waits_for_others_says_so", who_waits_for_others_says_so, program)

@@ -11,6 +11,7 @@
 #include "follow.pb-c.h"
 #include "ipc/control.h"
 #include "ipc/link.h"
+#include "ipc/requests.h"
 #include "ipc/ring.h"
 #include "ipc/root.h"
 #include "services/services.h"
@@ -292,14 +293,14 @@ typedef struct MemberList
 	size_t count;
 } MemberList;
 
-/* Reads all members, in ascending order of their ids (CLUSTER-4). */
+/* Reads all members but `except`, in ascending order of their ids (CLUSTER-4). */
 static Status
-read_members(const Snapshot *snapshot, MemberList *list)
+read_members(const Snapshot *snapshot, uint64_t except, MemberList *list)
 {
 	uint64_t after = 0;
 	Status status = RUSD_OK;
 
-	for (list->count = 0; list->count < MEMBERS_MAX; list->count++)
+	for (list->count = 0; list->count < MEMBERS_MAX;)
 	{
 		StoreMember *stored = &list->stored[list->count];
 		Etcdserverpb__Member *member;
@@ -308,7 +309,13 @@ read_members(const Snapshot *snapshot, MemberList *list)
 		if (status != RUSD_OK)
 			break;
 		after = stored->id;
+		if (stored->id == except)
+		{
+			store_member_free(stored);
+			continue;
+		}
 		member = list->pointers[list->count] = &list->members[list->count];
+		list->count++;
 		etcdserverpb__member__init(member);
 		member->id = stored->id;
 		member->name = stored->name;
@@ -335,12 +342,13 @@ answer_from(RpcCall *call, const Snapshot *snapshot, const MemberChange *change)
 	Etcdserverpb__Member member = ETCDSERVERPB__MEMBER__INIT;
 	MemberList *list = arena_alloc(&call->arena, sizeof(*list));
 	Etcdserverpb__ResponseHeader header;
+	bool removes = change != NULL && change->entry.action == MEMBER_REMOVE;
 	Status status;
 
 	if (list == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	header_fill_at(call->rpc, &header, 0);
-	status = read_members(snapshot, list);
+	status = read_members(snapshot, removes ? change->entry.member_id : 0, list);
 	response.header = added.header = &header;
 	response.n_members = added.n_members = list->count;
 	response.members = added.members = list->pointers;
@@ -378,6 +386,19 @@ answer_change(RpcCall *call)
 	Status status = snapshot_current(call->rpc, &shared);
 
 	return status == RUSD_OK ? answer_from(call, &shared->snapshot, call->state) : status;
+}
+
+/*
+ * The last word of a call that removes this member.  The leader tells a removed member of the commit
+ * only once, and that message may be lost.  Then this member never applies its removal, but learns
+ * of it when the others refuse it.  The client has got what it asked for all the same (CLUSTER-34).
+ */
+static Status
+answer_own_removal(RpcCall *call)
+{
+	if (atomic_load_explicit(&call->rpc->shm->requests->member_removed, memory_order_relaxed) == 0)
+		return RUSD_AGAIN;
+	return answer_change(call);
 }
 
 /* ---- proposing a change ---- */
@@ -444,6 +465,9 @@ cluster_propose_change(RpcCall *call)
 	call->bounded = change->entry.action == MEMBER_PROMOTE;
 	if (status != RUSD_OK)
 		return status;
+	if (change->entry.action == MEMBER_REMOVE &&
+		change->entry.member_id == rpc_control(call->rpc)->member_id)
+		call->last_word = answer_own_removal;
 	call->on_reply = change_replied;
 	return propose(call, ENTRY_MEMBER, change->payload, change->length, 0);
 }

@@ -15,6 +15,7 @@
 #include "ipc/area.h"
 #include "ipc/latch.h"
 #include "ipc/marks.h"
+#include "ipc/rangetree.h"
 #include "ipc/root.h"
 #include "ipc/slot.h"
 
@@ -376,6 +377,50 @@ equal_watches_cost_the_applier_nothing(void **state)
 	assert_false(interests_take(world->interests, true));
 	put(world, "/registry/pods/default/a");
 	assert_true(was_woken(world, watcher));
+	end_world(world);
+}
+
+/* Returns how many of the ranges that the backend shows contain the key. */
+static uint32_t
+shown_with(World *world, Watcher *watcher, const char *key)
+{
+	const InterestRange *ranges = world->shm->areas[watcher->slot]->interest_ranges;
+	InterestBound bound;
+	uint32_t count = 0;
+
+	show_and_take(world, watcher);
+	bound_of_key((Bytes){(const uint8_t *) key, strlen(key)}, INTEREST_KEY_BYTES, &bound);
+	for (uint32_t place = 0; place < INTEREST_RANGES; place++)
+		count += bound_compare(&ranges[place].begin, &bound) <= 0 &&
+				 bound_compare(&bound, &ranges[place].end) < 0;
+	return count;
+}
+
+/* The applier visits each of them for each change.  Keys below a prefix have little in common, and stay as they are. */
+static void
+few_ranges_overlap(void **state)
+{
+	World *world = begin_world(0);
+	Watcher *nested = &world->watchers[0], *staggered = &world->watchers[1],
+			*usual = &world->watchers[2];
+
+	(void) state;
+	(void) add(usual, "a", "b");
+	for (int i = 0; i < 900; i++)
+	{
+		char key[16], end[16];
+
+		snprintf(key, sizeof(key), "a%03d", 899 - i);
+		snprintf(end, sizeof(end), "z%03d", i);
+		(void) add(nested, key, end);
+		(void) add(usual, key, "");
+		snprintf(key, sizeof(key), "a%03d", i);
+		(void) add(staggered, key, end);
+		assert_in_range(shown_with(world, nested, "m"), 1, 16);
+		assert_in_range(shown_with(world, staggered, "m"), 1, 16);
+	}
+	assert_int_equal(shown_with(world, usual, "a123"), 2);
+	assert_int_equal(shown_with(world, usual, "a1234"), 1);
 	end_world(world);
 }
 
@@ -765,6 +810,7 @@ main(void)
 		cmocka_unit_test(long_keys_are_never_missed),
 		cmocka_unit_test(more_ranges_than_places_are_joined),
 		cmocka_unit_test(equal_watches_cost_the_applier_nothing),
+		cmocka_unit_test(few_ranges_overlap),
 		cmocka_unit_test(who_has_not_read_is_not_woken_again),
 		cmocka_unit_test(what_is_unsent_holds_compactions_whoever_noted_it),
 		cmocka_unit_test(an_installed_state_is_a_change_for_all_who_watch),

@@ -235,11 +235,10 @@ range_remove(RangeNode *tree, RangeNode *node)
 /* ==== the backend's side of interest.h ==== */
 
 /*
- *   applier.
- *
  * Equal ranges are kept once, with the number of their watches.  Each has a place in the table.  If
  * there are more ranges than places, all bounds are cut shorter until they fit, so that ranges with
- * the same beginning become one.  They stay short until the last watch has gone.
+ * the same beginning become one.  They stay short until the last watch has gone.  The same happens if too many
+ * ranges overlap: the applier visits each range that contains a changed key, and all writers wait for that.
  *
  * Who may read what, and when.  The backend writes ranges and the list of changed places, then
  * stores the generation (release).  The applier loads it (acquire), copies the table, and stores
@@ -253,6 +252,9 @@ range_remove(RangeNode *tree, RangeNode *node)
  * least one of the two sees the other's store.  If it is the backend, it sets its own latch and
  * looks again.  If it is the applier, it wakes the backend.
  */
+
+/* So many ranges of a backend may have a key in common. */
+#define OVERLAP_MOST 16
 
 /* A range in the table; its place is node.place. */
 typedef struct Wanted
@@ -346,31 +348,59 @@ insert_shorter(Interest *interest, RangeNode *tree)
 	interest_forget(interest, wanted);
 }
 
+/* The ends of those ranges that contain the begin of the range that was visited last. */
+typedef struct Overlap
+{
+	const InterestBound *ends[OVERLAP_MOST];
+	uint32_t count;
+} Overlap;
+
+/* Have OVERLAP_MOST ranges of the tree a key of `range` in common?  Visits them in the order of their begins. */
+static bool
+is_crowded(const RangeNode *node, const InterestRange *range, Overlap *overlap)
+{
+	for (; node != NULL && bound_compare(&range->begin, node->highest) < 0; node = node->child[1])
+	{
+		uint32_t open = 0;
+
+		if (is_crowded(node->child[0], range, overlap))
+			return true;
+		if (bound_compare(&range->end, &node->range.begin) <= 0)
+			return false;
+		if (bound_compare(&node->range.end, &range->begin) <= 0)
+			continue;
+		for (uint32_t i = 0; i < overlap->count; i++)
+			if (bound_compare(&node->range.begin, overlap->ends[i]) < 0)
+				overlap->ends[open++] = overlap->ends[i];
+		overlap->ends[open] = &node->range.end;
+		overlap->count = open + 1;
+		if (overlap->count == OVERLAP_MOST)
+			return true;
+	}
+	return false;
+}
+
 Status
 interest_add(Interest *interest, Bytes key, Bytes range_end, uint64_t *ticket)
 {
 	InterestRange range;
 	Wanted *wanted;
 
-	range_cut(key, range_end, interest->limit, &range);
-	wanted = (Wanted *) range_find(interest->tree, &range);
-	if (wanted == NULL && interest->count == INTEREST_RANGES)
+	/* Shorter bounds make ranges equal, and equal ranges need only one place.  In the end all are equal. */
+	for (;;)
 	{
-		/*
-		 * Shorten the bounds of all ranges until some ranges are equal.  Equal ranges need only one
-		 * place.
-		 */
-		while (interest->count == INTEREST_RANGES)
-		{
-			RangeNode *tree = interest->tree;
+		RangeNode *tree = interest->tree;
 
-			interest->limit--;
-			interest->tree = NULL;
-			interest->count = 0;
-			insert_shorter(interest, tree);
-		}
 		range_cut(key, range_end, interest->limit, &range);
-		wanted = (Wanted *) range_find(interest->tree, &range);
+		wanted = (Wanted *) range_find(tree, &range);
+		if (wanted != NULL || (interest->count < INTEREST_RANGES &&
+							   !is_crowded(tree, &range, &(Overlap){.count = 0})))
+			break;
+		Assert(interest->limit > 0);
+		interest->limit--;
+		interest->tree = NULL;
+		interest->count = 0;
+		insert_shorter(interest, tree);
 	}
 	if (wanted == NULL)
 	{

@@ -10,6 +10,7 @@
 
 #include "../../src/backend/consensus/consensus_int.h"
 #include "cmocka_all.h"
+#include "ipc/area.h"
 #include "ipc/leases.h"
 #include "ipc/positions.h"
 #include "ipc/root.h"
@@ -405,6 +406,55 @@ many_run_out_in_portions(void **state)
 	end_net(net);
 }
 
+/* A client's write stands behind no more than these.  The next ones follow without a pause. */
+static void
+few_keys_are_deleted_at_once(void **state)
+{
+	Net *net = begin_new();
+	Node *node = leader(net);
+	uint64_t before = node->consensus->raft.last_index;
+
+	(void) state;
+	for (int64_t id = 1; id <= 20; id++)
+		for (uint32_t i = 0; i < MEMBERS; i++)
+			leases_put(net->nodes[i].shm, &(LeaseState){.id = id,
+														.ttl = TTL,
+														.granted_at = 1000000,
+														.applied_ns = net->now_ns,
+														.keys = 500});
+	ticks(net, TTL * SECOND - 1);
+	node->applier_stands = true;
+	ticks(net, LATE);
+	assert_int_equal(node->consensus->raft.last_index, before + 4);
+	assert_int_equal(atomic_load(&node->shm->areas[PROC_RAFT]->applied_wanted), before + 4);
+	node->applier_stands = false;
+	settle(net);
+	assert_int_equal(leases_count(node->shm), 0);
+	end_net(net);
+}
+
+static void
+a_large_table_is_searched_in_several_turns(void **state)
+{
+	Net *net = begin_new();
+	Node *node = leader(net);
+	uint64_t sleep_ns;
+
+	(void) state;
+	for (int64_t id = 1; id <= 40000; id++)
+		leases_put(node->shm, &(LeaseState){.id = id,
+											.ttl = id < 40000 ? 1000 : TTL,
+											.granted_at = 1000000,
+											.applied_ns = net->now_ns});
+	node->consensus->lessor.over_looked_ns = 0;
+	(void) consensus_step(node->consensus, &sleep_ns);
+	assert_in_range(node->consensus->lessor.search.place, 1, 20000);
+	assert_int_equal(sleep_ns, 0);
+	lives_for(net, node, 40000, TTL * SECOND - 1);
+	assert_int_equal(leases_count(node->shm), 39999);
+	end_net(net);
+}
+
 /*
  * The revocations of a leader reach nobody, and the next leader's entries take their place in the log.
  * When the first one leads again, it must not wait until the log is as long as it was.
@@ -576,6 +626,8 @@ main(void)
 		cmocka_unit_test(what_was_decided_before_another_led_is_void),
 		cmocka_unit_test(a_new_leader_gives_all_of_it_and_an_election_timeout),
 		cmocka_unit_test(many_run_out_in_portions),
+		cmocka_unit_test(few_keys_are_deleted_at_once),
+		cmocka_unit_test(a_large_table_is_searched_in_several_turns),
 		cmocka_unit_test(revocations_that_were_lost_hold_up_no_others),
 		cmocka_unit_test(what_is_taken_over_does_not_run_out_at_once),
 		cmocka_unit_test(what_long_leases_have_left_outlasts_a_leader),

@@ -758,6 +758,17 @@ typedef struct LeaseOver
 	uint64_t granted_at; /* identifies the lease, because a later lease may get the same place */
 } LeaseOver;
 
+/* A search for leases whose time is up.  In a large table it takes several turns. */
+typedef struct LeaseSearch
+{
+	uint32_t place;  /* where it goes on; 0: none is under way */
+	uint64_t turn;   /* in which it went on last */
+	bool has_missed; /* a lease could not be read, because the applier was changing it */
+	/* leases_changes() and Lessor.skipped_ns when it began */
+	uint64_t changes;
+	uint64_t skipped_ns;
+} LeaseSearch;
+
 /* At most this many leases are revoked together (LEASE-23).  More of them could delay other writes. */
 #define OVER_MAX 500
 /* The most leases in one entry with remaining times. */
@@ -792,6 +803,7 @@ typedef struct Lessor
 	 * table was being changed at that moment, and the next check reads all leases again.
 	 */
 	uint64_t looked_changes;
+	LeaseSearch search;
 	/*
 	 * The leases in `over` are revoked when a quorum has confirmed `over_round`, if this member still
 	 * leads in `over_term`.
@@ -865,6 +877,10 @@ extern void lessor_has_read(Consensus *c, bool is_all);
  */
 extern void lessor_revoke(Consensus *c);
 extern void lessor_note_left(Consensus *c);
+/* Has this turn left a search unfinished? */
+extern bool lessor_can_go_on(const Consensus *c);
+/* The index that must be applied before the next revocations, or 0. */
+extern uint64_t lessor_wanted_applied(const Consensus *c);
 
 /* Answers a question of a backend of this member, or keeps it until it can be answered. */
 extern void leaseasks_add(Consensus *c, uint32_t slot, uint32_t generation,

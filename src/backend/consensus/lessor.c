@@ -38,6 +38,10 @@
 /* Expired leases are looked for twice a second, and long leases to note every minute. */
 #define OVER_EVERY_NS UINT64_C(500000000)
 #define LEFT_EVERY_NS UINT64_C(60000000000)
+/* A turn looks at so many places of the table, which takes a fraction of a millisecond. */
+#define PLACES_A_TURN 16384
+/* Revocations are appended together until they delete so many keys, which takes some milliseconds. */
+#define KEYS_AT_ONCE 2000
 /*
  * The remaining time of a lease is written to the log only if it is at least LEFT_SECONDS shorter
  * than the time that the log already contains for this lease (LEASE-60).
@@ -101,6 +105,8 @@ lessor_has_read(Consensus *c, bool is_all)
 	lessor->looked_changes = 1;
 	lessor->spreads = leases_count(c->shm) >= SPREAD_FROM;
 	memset(&lessor->spread, 0, sizeof(lessor->spread));
+	lessor->search.place = 0;
+	lessor->over_index = 0; /* revocations of an earlier term may have been removed from the log */
 	lessor->renewed_count = 0;
 	lessor->left_index = 0;
 	if (lessor->capacity > 0)
@@ -233,11 +239,15 @@ lessor_ask(Consensus *c, int64_t id, bool renews, LeaseTime *time)
  * member still leads.  The revocation gets an index in the same term or none at all.
  */
 
-/* Lists leases whose time is up, at most OVER_MAX of them. */
+/*
+ * Goes on with the search for leases whose time is up, which lists at most OVER_MAX of them.  When it has ended,
+ * search.place is 0.
+ */
 static void
 find_over(Consensus *c)
 {
 	Lessor *lessor = &c->lessor;
+	LeaseSearch *search = &lessor->search;
 	const Shm *shm = c->shm;
 	uint64_t changes = leases_changes(shm);
 	/*
@@ -246,10 +256,14 @@ find_over(Consensus *c)
 	 */
 	bool knows_all = changes == lessor->looked_changes && changes % 2 == 0;
 	uint32_t end = leases_end(shm);
-	bool saw_all = true;
+	uint32_t last = Min(end, search->place + PLACES_A_TURN);
 
-	for (uint32_t place = 0; place < end && lessor->over_count < OVER_MAX; place++)
+	if (search->place == 0)
+		*search = (LeaseSearch){.changes = changes, .skipped_ns = lessor->skipped_ns};
+	search->turn = c->turn;
+	for (; search->place < last && lessor->over_count < OVER_MAX; search->place++)
 	{
+		uint32_t place = search->place;
 		LeaseState lease;
 		Status status;
 
@@ -257,20 +271,28 @@ find_over(Consensus *c)
 			lessor->ends[place].ns > lessor->read_ns)
 			continue;
 		status = leases_read(shm, place, &lease);
-		saw_all &= status != RUSD_AGAIN;
+		search->has_missed |= status == RUSD_AGAIN;
 		if (status == RUSD_OK && end_of(c, place, &lease)->ns <= lessor->read_ns)
 			lessor->over[lessor->over_count++] =
 				(LeaseOver){.place = place, .granted_at = lease.granted_at};
 	}
-	if (saw_all && lessor->over_count < OVER_MAX)
+	if (search->place < end && lessor->over_count < OVER_MAX)
+		return;
+	search->place = 0;
+	if (!search->has_missed && lessor->over_count < OVER_MAX)
 	{
-		lessor->looked_skipped_ns = lessor->skipped_ns;
-		lessor->looked_changes = changes;
+		lessor->looked_skipped_ns = search->skipped_ns;
+		lessor->looked_changes = search->changes;
 	}
+	if (lessor->over_count > 0)
+		lessor->over_round = confirm_want(c);
 }
 
-/* Appends a revocation.  If there is no room now, a later search finds the same lease again. */
-static void
+/*
+ * Appends a revocation, and returns how many keys it deletes.  If there is no room now, a later search finds
+ * the same lease again.
+ */
+static uint64_t
 revoke(Consensus *c, const LeaseOver *over)
 {
 	EntryLeaseRevoke entry = {.granted_at = over->granted_at};
@@ -279,50 +301,70 @@ revoke(Consensus *c, const LeaseOver *over)
 	uint64_t index;
 
 	if (leases_read(c->shm, over->place, &lease) != RUSD_OK || lease.granted_at != over->granted_at)
-		return;
+		return 0;
 	pages = lease_revoke_pages(c->shm, &lease, c->append.root.pages_used);
 	if (pages_judge(c, PAGES_FOR_DELETION, pages) != RUSD_OK)
-		return;
+		return 0;
 	entry.id = lease.id;
 	index = append_own(c, c->lessor.over_term, ENTRY_LEASE_REVOKE, &entry, sizeof(entry), pages);
 	if (index == 0)
-		return;
+		return 0;
 	c->lessor.over_index = index;
 	count(c->shm->areas[PROC_RAFT], COUNTER_LEASES_EXPIRED, 1);
+	return lease.keys;
+}
+
+/* Revokes the first of the listed leases.  The others wait until these are applied, so that clients come in between. */
+static void
+revoke_some(Consensus *c)
+{
+	Lessor *lessor = &c->lessor;
+	uint32_t done = 0;
+
+	for (uint64_t keys = 0; done < lessor->over_count && keys < KEYS_AT_ONCE; done++)
+		keys += revoke(c, &lessor->over[done]);
+	lessor->over_count -= done;
+	memmove(lessor->over, lessor->over + done, lessor->over_count * sizeof(lessor->over[0]));
+}
+
+uint64_t
+lessor_wanted_applied(const Consensus *c)
+{
+	const Lessor *lessor = &c->lessor;
+
+	return lessor->over_count > 0 && c->raft.applied_index < lessor->over_index ? lessor->over_index
+																				: 0;
+}
+
+bool
+lessor_can_go_on(const Consensus *c)
+{
+	return c->lessor.search.place != 0 && c->lessor.search.turn == c->turn;
 }
 
 void
 lessor_revoke(Consensus *c)
 {
 	Lessor *lessor = &c->lessor;
-	const Raft *raft = &c->raft;
-	bool is_new_term = lessor->over_term != raft->hard_state.term;
 
-	if (lessor->over_count > 0)
+	if (!lessor_counts(c) || c->raft.applied_index < lessor->over_index ||
+		(c->append.root.alarms & ROOT_ALARM_CORRUPT) != 0)
+		return;
+	if (lessor->search.place == 0 && lessor->over_count > 0)
 	{
-		if (confirm_index(c, lessor->over_round) == 0)
-			return;
-		for (uint32_t i = 0; i < lessor->over_count; i++)
-			revoke(c, &lessor->over[i]);
-		lessor->over_count = 0;
+		if (confirm_index(c, lessor->over_round) != 0)
+			revoke_some(c);
 		return;
 	}
-	/*
-	 * The next search must wait until the revocations of this term are applied.  It does not wait
-	 * for revocations of an earlier term, because they may have been removed from the log.
-	 */
-	if (c->now_ns - lessor->over_looked_ns < OVER_EVERY_NS || !lessor_counts(c) ||
-		(raft->applied_index < lessor->over_index && !is_new_term) ||
-		(c->append.root.alarms & ROOT_ALARM_CORRUPT) != 0 || handover_waits(c) ||
-		handover_is_leaving(c))
-		return;
-	lessor->over_looked_ns = c->now_ns;
+	if (lessor->search.place == 0)
+	{
+		if (c->now_ns - lessor->over_looked_ns < OVER_EVERY_NS || handover_waits(c) ||
+			handover_is_leaving(c))
+			return;
+		lessor->over_looked_ns = c->now_ns;
+		lessor->over_term = lessor->term;
+	}
 	find_over(c);
-	if (is_new_term)
-		lessor->over_index = 0;
-	lessor->over_term = raft->hard_state.term;
-	if (lessor->over_count > 0)
-		lessor->over_round = confirm_want(c);
 }
 
 /* ==== noting in the log how much time is left ==== */

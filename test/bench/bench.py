@@ -31,6 +31,7 @@ import nodes
 import rival
 import single
 import snapshot
+import stalls
 import sustained
 import table
 import tenants
@@ -41,7 +42,7 @@ import plane
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
-         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants,
+         "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

@@ -16,15 +16,15 @@ from common import KEYS, Writing, load, pause, sized
 from node import Client, Node, error_of
 from table import Row, alone
 from three import TIMES
+from txns import put, transaction
 
 SECONDS = 4
 CONNECTIONS = 12                # of the hostile tenant
 KEPT = 0.8 / 2                  # of the rate alone: four fifths of what half the machine gives
 
 
-def transaction(client: Client) -> Callable[[], Any]:
-    puts = [client.message("RequestOp", request_put=client.message("PutRequest", key=b"key-large-%d" % n, value=b"v" * 10000)) for n in range(128)]
-    request = client.message("TxnRequest", success=puts)
+def large_transaction(client: Client) -> Callable[[], Any]:
+    request = transaction(client, [put(client, b"key-large-%d" % n, b"v" * 10000) for n in range(128)])
     return lambda: client.call("KV/Txn", request)
 
 
@@ -52,7 +52,7 @@ def logins(client: Client) -> Callable[[], Any]:
     return lambda: client.call("Auth/Authenticate", client.message("AuthenticateRequest", name="client", password="c"))
 
 
-WAYS = {"large transactions": transaction, "sorted lists": sorted_list, "thousands of watches": watches, "leases": leases, "logins": logins}
+WAYS = {"large transactions": large_transaction, "sorted lists": sorted_list, "thousands of watches": watches, "leases": leases, "logins": logins}
 
 
 @contextlib.contextmanager

@@ -274,6 +274,7 @@ typedef struct Large
 	Backend backend;
 	ProposalPiece head;
 	uint32_t offset;
+	bool is_short; /* its work makes it large */
 	alignas(8) uint8_t payload[130 * 1024];
 } Large;
 
@@ -282,14 +283,16 @@ begin_large(Large *large)
 {
 	static const uint8_t value[128 * 1024];
 	OpHeader put = {.kind = OP_PUT};
-	uint32_t length = op_encode(large->payload + sizeof(EntryHeader), &put, (Bytes){value, 1},
-								(Bytes){NULL, 0}, (Bytes){value, sizeof(value)});
+	uint32_t length =
+		op_encode(large->payload + sizeof(EntryHeader), &put, (Bytes){value, 1}, (Bytes){NULL, 0},
+				  (Bytes){value, large->is_short ? 1 : sizeof(value)});
 
 	large->backend.writer.outstanding = 0;
 	large->offset = 0;
 	large->head = (ProposalPiece){.sequence = proposal_begin(&large->backend.writer),
 								  .total_length = length + sizeof(EntryHeader),
 								  .kind = ENTRY_PUT,
+								  .work = large->is_short ? sizeof(value) : 0,
 								  .user = large->backend.user};
 }
 
@@ -310,14 +313,14 @@ go_on_with_large(Net *net, Large *large)
  * Small ones of the first user are no reason for a rest.  Returns how many large ones are applied in 100 ticks.
  */
 static uint32_t
-large_ones_applied(Net *net, Node *node, Node *beside)
+large_ones_applied(Net *net, Node *node, Node *beside, bool is_short)
 {
 	static Large large;
 	Backend own = begin_user(node, STORM);
 	Backend small = begin_user(beside != NULL ? beside : node, QUIET);
 	uint32_t proposed = 0;
 
-	large = (Large){.backend = begin_user(node, STORM)};
+	large = (Large){.backend = begin_user(node, STORM), .is_short = is_short};
 	for (uint64_t end_ns = net->now_ns + 10000 * MS; net->now_ns < end_ns;)
 	{
 		put_many(&small, beside != NULL);
@@ -345,13 +348,14 @@ static void
 large_entries_leave_time_to_small_ones(void **state)
 {
 	(void) state;
-	for (int way = 0; way < 6; way++)
+	for (int way = 0; way < 12; way++)
 	{
 		Net *net = begin_with_log(16 << 20);
 		Node *beside[] = {leader(net), follower(net), NULL};
-		uint32_t applied = large_ones_applied(net, beside[way % 2], beside[way / 2]);
+		uint32_t applied =
+			large_ones_applied(net, beside[way % 2], beside[way / 4], way / 2 % 2 == 1);
 
-		if (beside[way / 2] == NULL)
+		if (beside[way / 4] == NULL)
 			assert_int_equal(applied, 100);
 		else
 			assert_in_range(applied, 100 / 6 - 2, 100 / 6 + 4);

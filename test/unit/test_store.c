@@ -159,21 +159,28 @@ count_keys(Fixture *fixture, const Snapshot *snapshot)
 }
 
 static uint64_t
+pages_estimated(const Snapshot *snapshot, uint32_t kind, const Text *entry, uint64_t value_max)
+{
+	EntryNeeds needs;
+
+	assert_int_equal(store_estimate(snapshot, kind, entry->data, entry->length,
+									&(EntryLimits){.value_max = value_max}, &needs),
+					 RUSD_OK);
+	return needs.pages;
+}
+
+static uint64_t
 pages_to_delete(Fixture *fixture, const Snapshot *snapshot, const char *from, const char *to)
 {
 	OpHeader header = {.kind = OP_DELETE};
 	uint64_t body[16];
-	uint64_t pages = 0;
 	uint32_t length =
 		op_encode((uint8_t *) body, &header, bytes_of(from), bytes_of(to), (Bytes){0});
 
 	fixture->payload.length = 0;
 	text_add(&fixture->payload, &(EntryHeader){{0}, 0, 0}, sizeof(EntryHeader));
 	text_add(&fixture->payload, body, length);
-	assert_int_equal(store_estimate(snapshot, ENTRY_DELETE_RANGE, fixture->payload.data,
-									fixture->payload.length, 0, &pages),
-					 RUSD_OK);
-	return pages;
+	return pages_estimated(snapshot, ENTRY_DELETE_RANGE, &fixture->payload, 0);
 }
 
 /*
@@ -992,9 +999,7 @@ test_estimate(void **state)
 		text_free(&entry);
 		before = store_root(fixture->store)->frames_free;
 		(void) fixture_op(fixture, &op);
-		assert_int_equal(store_estimate(&snapshot, kind, fixture->payload.data,
-										fixture->payload.length, 0, &pages),
-						 RUSD_OK);
+		pages = pages_estimated(&snapshot, kind, &fixture->payload, 0);
 		(void) store_publish(fixture->store);
 		after = store_root(fixture->store)->frames_free;
 		if (before > after)
@@ -1027,20 +1032,15 @@ test_estimate_of_what_may_come(void **state)
 	(void) state;
 	(void) put_number(fixture, 1, 10);
 	snapshot = fixture_snapshot(fixture);
-	assert_int_equal(store_estimate(&snapshot, ENTRY_PUT, entry.data, entry.length, 0, &now),
-					 RUSD_OK);
+	now = pages_estimated(&snapshot, ENTRY_PUT, &entry, 0);
 	/* While no other entry is under way, no value can grow. */
-	assert_int_equal(store_estimate(&snapshot, ENTRY_PUT, entry.data, entry.length, large, &later),
-					 RUSD_OK);
+	later = pages_estimated(&snapshot, ENTRY_PUT, &entry, large);
 	assert_int_equal(later, now);
 	atomic_store(promised, 1000);
-	assert_int_equal(store_estimate(&snapshot, ENTRY_PUT, entry.data, entry.length, large, &later),
-					 RUSD_OK);
+	later = pages_estimated(&snapshot, ENTRY_PUT, &entry, large);
 	assert_int_equal(later, now + 99);
 	/* Never more than a quarter of the cache. */
-	assert_int_equal(
-		store_estimate(&snapshot, ENTRY_PUT, entry.data, entry.length, 100 * large, &later),
-		RUSD_OK);
+	later = pages_estimated(&snapshot, ENTRY_PUT, &entry, 100 * large);
 	assert_int_equal(later, now + 500);
 	snapshot_unpin(&snapshot);
 	/* The value has grown in the trees being built, although nothing was published. */
@@ -1052,13 +1052,10 @@ test_estimate_of_what_may_come(void **state)
 
 	entry = encode_entry(&delete);
 	snapshot = fixture_snapshot(fixture);
-	assert_int_equal(
-		store_estimate(&snapshot, ENTRY_DELETE_RANGE, entry.data, entry.length, 0, &now), RUSD_OK);
+	now = pages_estimated(&snapshot, ENTRY_DELETE_RANGE, &entry, 0);
 	/* What others have reserved does not count. */
 	atomic_store(promised, 77);
-	assert_int_equal(
-		store_estimate(&snapshot, ENTRY_DELETE_RANGE, entry.data, entry.length, 0, &later),
-		RUSD_OK);
+	later = pages_estimated(&snapshot, ENTRY_DELETE_RANGE, &entry, 0);
 	assert_int_equal(later, now);
 	for (uint32_t i = 0; i < 300; i++)
 		(void) put_number(fixture, i, 2000);

@@ -16,8 +16,6 @@
 /* ==== compaction ==== */
 
 /*
- *   end.
- *
  * Process applier.  The removal of old data waits for watches that still have to read some of it.
  * A client that reads is told of a change within milliseconds.  So a compaction ends only the
  * watches of clients that do not read (WATCH-32), or whose backend has not come to its watches for
@@ -103,13 +101,19 @@ compaction_step(Applier *applier, uint64_t promised, bool *did)
  * still for ever.
  */
 
+/*
+ * While so many frames are free, no reader is ended for a proposal that raft has refused.  Anybody can make one that
+ * seems to need all frames.
+ */
+#define FRAMES_ENOUGH 32768
+
 bool
 frames_are_short(const Applier *applier)
 {
 	uint64_t wanted =
 		atomic_load_explicit(&applier->shm->requests->frames_wanted, memory_order_acquire);
 
-	return wanted > store_root(applier->store)->frames_free ||
+	return Min(wanted, FRAMES_ENOUGH) > store_root(applier->store)->frames_free ||
 		   applier->lacking > store_frames_free(applier->store);
 }
 
@@ -123,7 +127,7 @@ room_make_room(Applier *applier)
 
 	if (wanted <= store_root(applier->store)->frames_free)
 		return false;
-	changed = store_make_room(applier->store, wanted);
+	changed = store_make_room(applier->store, Min(wanted, FRAMES_ENOUGH));
 	if (changed)
 		store_publish_counts(applier->store);
 	/*

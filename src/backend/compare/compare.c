@@ -358,6 +358,7 @@ alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 	alignas(8) uint8_t payload[sizeof(header) + sizeof(alarm)];
 	ProposalPiece piece = {
 		.total_length = sizeof(payload), .kind = ENTRY_ALARM, .flags = PROPOSAL_FREES_SPACE};
+	EntryNeeds needs;
 	Snapshot snapshot;
 	bool is_done;
 	Status status = snapshot_pin(access, &snapshot);
@@ -368,10 +369,11 @@ alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 	memcpy(payload, &header, sizeof(header));
 	memcpy(payload + sizeof(header), &alarm, sizeof(alarm));
 	status =
-		store_estimate(&snapshot, ENTRY_ALARM, payload, sizeof(payload), 0, &piece.frames_needed);
+		store_estimate(&snapshot, ENTRY_ALARM, payload, sizeof(payload), &(EntryLimits){0}, &needs);
 	snapshot_unpin(&snapshot);
 	if (is_done || status != RUSD_OK || !proposal_may_begin(writer))
 		return status == RUSD_OK ? RUSD_AGAIN : status;
+	piece.frames_needed = needs.pages;
 	piece.sequence = header.id.sequence = proposal_begin(writer);
 	memcpy(payload, &header, sizeof(header));
 	/* The ring may be full, if raft has not taken an earlier proposal out of it yet. */

@@ -153,8 +153,6 @@ peer_frame_unseal(const uint8_t *bytes, size_t length)
 /* ==== checks ==== */
 
 /*
- *   peer.
- *
  * It checks only what could harm this process.  It cannot tell whether a message is true.
  */
 

@@ -11,7 +11,8 @@
  * A follower does the same with what it sends to the leader.  The leader counts what other members
  * send, but takes it at once, because those behind it may be of other users.
  *
- * A single entry may be larger than many shares.  While others write small ones, its user rests after it.
+ * A single entry may be larger than many shares.  While others write small ones, its user rests after it.  A
+ * short entry is large too if it makes much work, such as a compare of all keys.
  *
  * While only one user writes, his share is as large as it may ever be.  Nobody would gain anything
  * if he waited.
@@ -186,12 +187,19 @@ others_write(const Consensus *c)
 	return c->now_ns < c->shares.mixed_until_ns && c->now_ns < c->shares.others_ns + SMALL_NS;
 }
 
+/* How many bytes the proposal counts as.  A backend may have written any number for its work. */
+static uint64_t
+weight_of(const ProposalPiece *piece)
+{
+	return piece->total_length + Min(piece->work, UINT32_MAX);
+}
+
 /* Large entries are rare, so one of them is watched in place of a small one. */
 void
 shares_passed_on(Consensus *c, const ProposalPiece *piece)
 {
 	Timing *timing = &c->shares.timing;
-	bool is_large = piece->total_length >= LARGE_BYTES;
+	bool is_large = weight_of(piece) >= LARGE_BYTES;
 
 	if (timing->number != 0 && (!is_large || timing->length >= LARGE_BYTES))
 		return;
@@ -199,7 +207,7 @@ shares_passed_on(Consensus *c, const ProposalPiece *piece)
 	if (is_large && !others_write(c))
 		return;
 	timing->number = latest_number(c);
-	timing->length = piece->total_length;
+	timing->length = weight_of(piece);
 	timing->began_ns = c->now_ns;
 }
 
@@ -425,7 +433,7 @@ tell_cores(Consensus *c, uint32_t user)
 void
 shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool is_accepted)
 {
-	Lane lane = lane_of(piece->kind, piece->total_length);
+	Lane lane = lane_of(piece->kind, weight_of(piece));
 	Share *share = share_of(c, piece->user, lane);
 
 	/*
@@ -433,11 +441,12 @@ shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool i
 	 * debt: the user's clients at this member would wait for ever.  He rests for it where he has asked.
 	 */
 	if (has_left(&c->shares, share))
-		share->taken += piece->total_length + PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
+		share->taken += piece->total_length + Min(piece->work, SHARE_MAX) +
+						PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
 	if (is_accepted)
 		pay(c, share);
 	if (unlikely(lane == LANE_LARGE) && is_accepted && !is_forwarded && others_write(c))
-		begin_rest(c, share, piece->total_length);
+		begin_rest(c, share, weight_of(piece));
 	if (is_forwarded && piece->user != 0 && lane != LANE_URGENT)
 		tell_cores(c, (uint32_t) piece->user);
 	note_user(c, piece->user, lane);
@@ -520,7 +529,7 @@ bool
 shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece)
 {
 	Shares *shares = &c->shares;
-	Share *share = share_of(c, piece->user, lane_of(piece->kind, piece->total_length));
+	Share *share = share_of(c, piece->user, lane_of(piece->kind, weight_of(piece)));
 	/* Those of the same user who wait already come first. */
 	bool comes_first = share->first == NULL || share == shares->served;
 	/* The client has given up, and raft will refuse the proposal. */

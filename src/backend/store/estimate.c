@@ -1,6 +1,6 @@
 /*
  * estimate.c
- *	  Tells what an entry takes: an upper bound of its pages in the cache, and its cost against the quota.
+ *	  Tells what an entry takes: an upper bound of its pages in the cache, the applier's work, and its cost against the quota.
  *
  * The pages are estimated twice.  First a backend does so, before it proposes the entry.  raft sets
  * that many frames aside until the entry is applied, and refuses the proposal if they are not free.
@@ -10,6 +10,10 @@
  *
  * growth.c does the arithmetic for each change.  The sums in the trees tell how many keys a
  * deletion meets, and how long they are.
+ *
+ * A short entry may keep the applier busy for long, and all other writes wait meanwhile.  So the backend
+ * also tells its work, and raft lets the user pay for that as for so many bytes (consensus/shares.c).  But an
+ * entry is one step.  So a transaction is refused if it would do the work of very many requests.
  *
  * src/backend/store/estimate.c
  */
@@ -30,12 +34,21 @@
 /* For so many keys a deletion takes few pages, even if each of them is in a leaf of its own. */
 #define KEYS_UNCOUNTED 1000
 
+/* The work for a key that is compared.  Its unit is what a byte of a large entry takes. */
+#define WORK_COMPARED 16
+/* The work for a key that is deleted by itself, or for a lease among whose keys a deletion has to look. */
+#define WORK_SEARCHED 256
+/* So much work counts as one operation of a transaction. */
+#define WORK_OF_OP (256 * 1024)
+/* A range counts at least so much, because it may get more keys until the entry is applied. */
+#define WORK_OF_RANGE (WORK_OF_OP / 4)
+
 typedef struct Estimate
 {
 	const Snapshot *snapshot;
 	Depths depths;
-	/* Length of the longest value that a put with ignore_value may find and keep. */
-	uint64_t value_max;
+	/* NULL in the applier, which cannot refuse an entry and only asks for its pages. */
+	const EntryLimits *limits;
 	/* So many keys of a range that is deleted as a whole may have a lease. */
 	uint64_t attached_most;
 	/* Pages for old values that are kept (ignore_value).  Each may grow to value_max bytes. */
@@ -43,6 +56,11 @@ typedef struct Estimate
 	/* Pages for the puts found so far.  A later delete in the same entry may delete their keys. */
 	uint64_t put;
 	uint64_t pages;
+	uint64_t changes; /* keys that the operations so far put or delete */
+	uint64_t work;
+	/* The work that counts against the limit of operations, and the largest part of it. */
+	uint64_t counted;
+	uint64_t counted_most;
 } Estimate;
 
 static Status
@@ -78,6 +96,54 @@ detach(const Estimate *estimate, uint64_t keys)
 						 atomic_load_explicit(&leases->key_bytes, memory_order_relaxed));
 }
 
+/* Counts work that a transaction can repeat at will.  What it does only once is never too much. */
+static Status
+count_work(Estimate *estimate, uint64_t work)
+{
+	estimate->counted += work;
+	estimate->counted_most = Max(estimate->counted_most, work);
+	if (estimate->limits != NULL &&
+		estimate->counted - estimate->counted_most > estimate->limits->ops_max * WORK_OF_OP)
+		return RUSD_TOO_MANY_OPS;
+	return RUSD_OK;
+}
+
+/* The applier may stop at the first key.  But it looks at all of them if the compare holds (TXN-24). */
+static Status
+add_compare(Estimate *estimate, const Op *op)
+{
+	const Snapshot *snapshot = estimate->snapshot;
+	TreeSum sum;
+	TreeKey from;
+	TreeKey to;
+	bool has_to;
+	uint64_t work;
+	Status status;
+
+	if (op->range_end.length == 0 || estimate->limits == NULL ||
+		!interval_bounds(op->key, op->range_end, &from, &to, &has_to))
+		return RUSD_OK;
+	status = tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &from,
+					  has_to ? &to : NULL, &sum);
+	if (status != RUSD_OK)
+		return status;
+	work = sum.weight[0] * (WORK_COMPARED + op->value.length / 8);
+	estimate->work += work;
+	return count_work(estimate, Max(work, WORK_OF_RANGE));
+}
+
+/* After many changes of the same entry, even a range of few keys becomes a clearing (clearings.c). */
+static Status
+add_deleted_keys(Estimate *estimate, uint64_t keys)
+{
+	estimate->changes += keys;
+	if (keys == 0 || estimate->changes < clear_keys_least)
+		return RUSD_OK;
+	estimate->work +=
+		WORK_SEARCHED * Min(leases_count(estimate->snapshot->access->shm), ATTACHED_MOST);
+	return count_work(estimate, WORK_OF_RANGE);
+}
+
 static Status
 add_delete(Estimate *estimate, const Op *op)
 {
@@ -93,6 +159,7 @@ add_delete(Estimate *estimate, const Op *op)
 	Status status;
 
 	estimate->pages += growth_put(&estimate->depths, op->key.length, 0) + detach(estimate, 1);
+	estimate->changes += op->range_end.length == 0;
 	if (op->range_end.length == 0 || !interval_bounds(op->key, op->range_end, &from, &to, &has_to))
 		return RUSD_OK;
 	/*
@@ -105,6 +172,8 @@ add_delete(Estimate *estimate, const Op *op)
 	status = tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &from,
 					  has_to ? &to : NULL, &sum);
 	if (status == RUSD_OK)
+		status = add_deleted_keys(estimate, sum.weight[0]);
+	if (status == RUSD_OK)
 		status = clear_is_possible(snapshot, op->key, has_to ? op->range_end : (Bytes){0},
 								   sum.weight[0], 0, estimate->attached_most, &clears, &attached);
 	if (status != RUSD_OK)
@@ -112,6 +181,7 @@ add_delete(Estimate *estimate, const Op *op)
 	/* Earlier changes of the same entry may let a clearing become possible, but never impossible. */
 	if (clears || !is_first)
 		estimate->pages += growth_clear(&estimate->depths);
+	estimate->work += WORK_SEARCHED * (clears ? attached : sum.weight[0]);
 	if (clears)
 	{
 		estimate->pages += detach(estimate, attached);
@@ -140,9 +210,15 @@ add_put(Estimate *estimate, const Op *op)
 		if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 			return status;
 		length = status == RUSD_OK ? item.value_length : 0;
-		if (length < estimate->value_max)
-			estimate->grown += growth_overflow(estimate->value_max) - growth_overflow(length);
+		if (estimate->limits != NULL && length < estimate->limits->value_max)
+			estimate->grown +=
+				growth_overflow(estimate->limits->value_max) - growth_overflow(length);
+		estimate->work += length;
+		status = count_work(estimate, length);
+		if (status != RUSD_OK)
+			return status;
 	}
+	estimate->changes++;
 	pages = growth_put(&estimate->depths, op->key.length, length) + detach(estimate, 1);
 	if (op->header->number != 0)
 		pages += growth_attach(&estimate->depths, op->key.length);
@@ -165,6 +241,8 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 			status = add_put(estimate, &op);
 		else if (op.header->kind == OP_DELETE)
 			status = add_delete(estimate, &op);
+		else if (op.header->kind == OP_COMPARE)
+			status = add_compare(estimate, &op);
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -216,9 +294,11 @@ pages_lease_revoke(Estimate *estimate, const EntryBody *body)
 	uint32_t place;
 
 	/* The lease is not found while the applier changes it.  The applier estimates again anyway. */
-	if (leases_find(estimate->snapshot->access->shm, revoke->id, &place, &lease) == RUSD_OK)
-		estimate->pages = growth_revoke(&estimate->depths, estimate->snapshot->root.pages_used,
-										lease.keys, lease.key_bytes);
+	if (leases_find(estimate->snapshot->access->shm, revoke->id, &place, &lease) != RUSD_OK)
+		return RUSD_OK;
+	estimate->pages = growth_revoke(&estimate->depths, estimate->snapshot->root.pages_used,
+									lease.keys, lease.key_bytes);
+	estimate->work = (uint64_t) WORK_SEARCHED * lease.keys;
 	return RUSD_OK;
 }
 
@@ -425,22 +505,25 @@ estimate_entry(Estimate *estimate, const EntryBody *body)
 
 Status
 store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, size_t length,
-			   uint64_t value_max, uint64_t *pages)
+			   const EntryLimits *limits, EntryNeeds *needs)
 {
 	const Shm *shm = snapshot->access->shm;
 	Estimate estimate = {
-		.snapshot = snapshot, .value_max = value_max, .attached_most = ATTACHED_MOST_AHEAD};
+		.snapshot = snapshot, .limits = limits, .attached_most = ATTACHED_MOST_AHEAD};
 	uint64_t promised = atomic_load_explicit(&shm->requests->frames_promised, memory_order_relaxed);
 	EntryBody body = entry_body(kind, payload, length);
 	Status status = estimate_entry(&estimate, &body);
 
+	if (status != RUSD_OK)
+		return status;
 	/*
 	 * `grown` assumes that each kept value has the greatest possible length.  But a value can grow
 	 * only by an entry that is not applied yet, and its pages are among those that are promised.
 	 * Without the other limit, a small cache would refuse transactions that keep many values.
 	 */
-	*pages = estimate.pages + Min(estimate.grown, Min(promised, shm->layout.frame_count / 4));
-	return status;
+	needs->pages = estimate.pages + Min(estimate.grown, Min(promised, shm->layout.frame_count / 4));
+	needs->work = estimate.work;
+	return RUSD_OK;
 }
 
 Status

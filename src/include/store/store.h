@@ -183,14 +183,28 @@ typedef struct KeptHash
 /* The newest hash comes first. */
 extern uint32_t hashes_kept(const HashKept *kept, KeptHash hashes[HASHES_KEPT]);
 
+typedef struct EntryLimits
+{
+	/*
+	 * The length of the longest value that a key can have.  A put with ignore_value keeps the key's present
+	 * value, and another put may replace that by a longer one before this put is applied.
+	 */
+	uint64_t value_max;
+	uint64_t ops_max; /* --max-txn-ops */
+} EntryLimits;
+
+typedef struct EntryNeeds
+{
+	uint64_t pages; /* at most */
+	uint64_t work;  /* the applier takes as long as if the entry had so many more bytes */
+} EntryNeeds;
+
 /*
- * Estimates how many pages the applier needs at most for this proposal, and stores the number in
- * *pages.  `value_max` is the length of the longest value that a key can have.  It is needed for a
- * put with ignore_value, which keeps the key's present value.  Another put may replace that value
- * by a longer one before this put is applied.
+ * Estimates what the applier needs for this proposal.  Returns RUSD_TOO_MANY_OPS if that is the work of
+ * more operations than are allowed (doc/compatibility.md, D4).
  */
 extern Status store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload,
-							 size_t length, uint64_t value_max, uint64_t *pages);
+							 size_t length, const EntryLimits *limits, EntryNeeds *needs);
 
 /*
  * Does what exists go on when this member is full?  Then the log says who is full, and the entries are judged

@@ -1,0 +1,142 @@
+#!/usr/bin/python3
+"""Short transactions that would keep the applier busy for long, or seem to need all pages.  What they cost others: make bench, part stalls.
+
+    much_work.py --server build/gcc/rusd
+
+test/cluster/much_work.py
+"""
+from __future__ import annotations
+
+import argparse
+import hashlib
+import os
+import sys
+from collections.abc import Iterable
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from node import Client, Node, Tap, check, error_of     # noqa: E402
+from txns import compare_all, deletion, keeping, put, transaction         # noqa: E402
+
+QUIET = ["--log-level=error"]
+TOO_MANY = ("INVALID_ARGUMENT", "etcdserver: too many operations in txn request")
+KEYS = 20000
+
+
+def fill(client: Client, keys: Iterable[bytes], value: bytes = b"") -> None:
+    puts = [put(client, key, value) for key in keys]
+    for first in range(0, len(puts), 100):
+        client.call("KV/Txn", transaction(client, puts[first:first + 100]))
+
+
+def nested(client: Client, groups: Iterable[Any]) -> Any:
+    return transaction(client, [client.message("RequestOp", request_txn=group) for group in groups])
+
+
+def refused_unless_allowed(server: Node, request: Any) -> None:
+    """It changes nothing, and is taken when the operator has allowed more operations."""
+    client = Client(server.endpoint)
+    before = client.range(b"k").header.revision
+    error = error_of(client.call, "KV/Txn", request)
+    check(error == TOO_MANY, "it is answered with %s" % (error,))
+    check(client.range(b"k").header.revision == before, "it has changed something")
+    client.close()
+    server.stop()
+    server.flags.append("--max-txn-ops=256")
+    server.start()
+    client = Client(server.endpoint)
+    check(client.call("KV/Txn", request, 120).header.revision == before + 1, "with a higher limit it has changed nothing")
+    client.close()
+
+
+def compares(program: str) -> None:
+    """D4: besides its largest compare a transaction may compare 16,384 keys for each operation that is allowed."""
+    with Node(program, QUIET) as server:
+        client = Client(server.endpoint)
+        fill(client, (b"key%05d" % n for n in range(KEYS)))
+        most = 1 + 128 * 16384 // KEYS
+        check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)] * most), 120).succeeded, "the compares do not hold")
+        check(client.call("KV/Txn", transaction(client, [], [compare_all(client)] * 128), 120).succeeded, "who only reads has a limit")
+        refused_unless_allowed(server, transaction(client, [put(client, b"k")], [compare_all(client)] * (most + 1)))
+        client.close()
+
+
+def one_compare_is_never_too_much(program: str) -> None:
+    with Node(program, QUIET) as server:
+        client = Client(server.endpoint)
+        fill(client, (b"key%05d" % n for n in range(KEYS)))
+        client.close()
+        server.stop()
+        server.flags.append("--max-txn-ops=1")
+        server.start()
+        client = Client(server.endpoint)
+        check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)])).succeeded, "the compare does not hold")
+        client.close()
+
+
+def compares_of_empty_ranges(program: str) -> None:
+    """These ranges may have many keys when the entry is applied."""
+    with Node(program, QUIET) as server:
+        client = Client(server.endpoint)
+        groups = [transaction(client, [put(client, b"k%d" % n)], [compare_all(client)] * 60) for n in range(9)]
+        client.call("KV/Txn", nested(client, groups[:8]))
+        refused_unless_allowed(server, nested(client, groups))
+        client.close()
+
+
+def kept_values(program: str) -> None:
+    with Node(program, QUIET) as server:
+        client = Client(server.endpoint)
+        keys = [b"key%d" % n for n in range(34)]
+        for key in keys:
+            client.put(key, b"v" * (1 << 20))
+        client.call("KV/Txn", transaction(client, [keeping(client, key) for key in keys[:33]]), 120)
+        refused_unless_allowed(server, transaction(client, [keeping(client, key) for key in keys]))
+        client.close()
+
+
+def deletions(program: str) -> None:
+    """Without nesting no number of compares and deletions is too high, as long as the compares meet few keys."""
+    with Node(program, QUIET) as server:
+        client = Client(server.endpoint)
+        keys = [b"d%03d/%d" % (n, i) for n in range(720) for i in range(10)]
+        ranges = [deletion(client, b"d%03d/" % n, b"d%03d0" % n) for n in range(720)]
+        fill(client, keys)
+        flat = transaction(client, ranges[:128], [compare_all(client)] * 128)
+        flat.failure.extend(ranges[128:256])
+        client.call("KV/Txn", flat)
+        fill(client, keys)
+        refused_unless_allowed(server, nested(client, (transaction(client, ranges[n:n + 60]) for n in range(0, 720, 60))))
+        client.close()
+
+
+def what_is_refused_ends_no_reader(program: str) -> None:
+    """The estimate of this transaction is more than all pages.  A backup that holds replaced pages meanwhile is complete."""
+    with Node(program, QUIET) as server:
+        client, reader = Client(server.endpoint), Client(server.endpoint, window=65535)
+        keys = [b"key%d" % n for n in range(1000)]
+        fill(client, keys, b"x" * 10000)
+        backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"), 600)
+        parts = [next(backup)]
+        fill(client, keys, b"y")
+        many = nested(client, [transaction(client, [deletion(client, b"a", b"b")] * 42)] * 42)
+        error = error_of(client.call, "KV/Txn", nested(client, [many] * 20))
+        check(error == ("UNKNOWN", "etcdserver: too many requests"), "it is answered with %s" % (error,))
+        fill(client, keys, b"z")
+        content = b"".join(part.blob for part in [*parts, *backup])
+        check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the backup does not have the hash that it ends with")
+        client.close()
+        reader.close()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", required=True)
+    program = parser.parse_args().server
+    tap = Tap()
+    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, kept_values, deletions, what_is_refused_ends_no_reader):
+        tap.run(test.__name__, test, program)
+    tap.end()
+
+
+main()

@@ -5,7 +5,9 @@
  *		listen PORT fanout [-c CONNECTIONS] [-w WATCHES] [-n PUTS] [-m AT-ONCE]   all watch one key, which is put meanwhile
  *		listen PORT hold   [-c CONNECTIONS] [-w WATCHES]                          each watches a key of its own, until SIGTERM
  *		listen PORT follow [-c CONNECTIONS] [-w WATCHES] [-r REVISION]            all watch everything, until the key "~" is put
+ *		listen PORT follow [...] -k KEY -e END                                    all watch that range
  *		listen PORT keep   [-c CONNECTIONS] [-l LEASES] [-n KEEPALIVES] [-m AT-ONCE]   grants them, then keeps them alive
+ *		listen PORT ...    -t TOKEN                                               as that user
  *
  * WATCHES are those of one connection, all on one stream.  "ready" is printed when all watches or leases are there, then one line
  * of results: name=value ...  One thread, epoll, nghttp2.
@@ -58,6 +60,8 @@ static int port, connections = 10;
 static uint64_t watches = 100, wanted = 10000, at_once = 10, leases = 100000, first_revision;
 
 static char authority[32];
+static const char *followed = "a", *followed_end = ""; /* empty: there is no end */
+static const char *token = ""; /* of a user */
 static nghttp2_session_callbacks *callbacks;
 static int epoll;
 static uint64_t created, events, begun, answered, finished;
@@ -89,11 +93,11 @@ give_body(nghttp2_session *session, int32_t id, uint8_t *buffer, size_t room, ui
 static void
 stream_open(Stream *stream, const char *path)
 {
-	nghttp2_nv fields[] = {GRPC_FIELDS(path, authority)};
+	nghttp2_nv fields[] = {GRPC_FIELDS(path, authority), NV("token", token)};
 	nghttp2_data_provider provider = {.source = {.ptr = stream}, .read_callback = give_body};
 
 	stream->id = nghttp2_submit_request(stream->connection->wire.session, NULL, fields,
-										lengthof(fields), &provider, stream);
+										lengthof(fields) - (*token == '\0'), &provider, stream);
 	if (stream->id < 0)
 		die("a request");
 }
@@ -131,7 +135,7 @@ say_watches(Stream *stream, uint64_t number)
 	{
 		snprintf(key, sizeof(key), "idle%" PRIu64, number * watches + i);
 		if (mode == MODE_FOLLOW)
-			say_watch(stream, "a", "\0", 1);
+			say_watch(stream, followed, followed_end, Max(strlen(followed_end), 1));
 		else
 			say_watch(stream, mode == MODE_HOLD ? key : "watched", NULL, 0);
 	}
@@ -415,13 +419,13 @@ options(int argc, char **argv)
 	if (argc < 3 || mode == lengthof(names))
 	{
 		fprintf(stderr, "usage: listen PORT fanout|hold|follow|keep [-c N] [-w N] [-n N] [-m N] "
-						"[-l N] [-r N]\n");
+						"[-l N] [-r N] [-t TOKEN] [-k KEY] [-e END]\n");
 		exit(2);
 	}
 	port = atoi(argv[1]);
 	snprintf(authority, sizeof(authority), "127.0.0.1:%s", argv[1]);
 	optind = 3;
-	while ((option = getopt(argc, argv, "c:w:n:m:l:r:")) != -1)
+	while ((option = getopt(argc, argv, "c:w:n:m:l:r:t:k:e:")) != -1)
 	{
 		uint64_t value = optarg != NULL ? strtoull(optarg, NULL, 10) : 0;
 
@@ -444,6 +448,15 @@ options(int argc, char **argv)
 				break;
 			case 'r':
 				first_revision = value;
+				break;
+			case 'k':
+				followed = optarg;
+				break;
+			case 'e':
+				followed_end = optarg;
+				break;
+			case 't':
+				token = optarg;
 				break;
 			default:
 				exit(2);

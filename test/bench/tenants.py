@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import signal
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -16,11 +17,14 @@ from common import KEYS, Writing, load, pause, sized
 from node import Client, Node, error_of
 from table import Row, alone
 from three import TIMES
-from txns import put, transaction
+from txns import compare_all, put, transaction
+from watching import Listener
 
 SECONDS = 4
 CONNECTIONS = 12                # of the hostile tenant
 KEPT = 0.8 / 2                  # of the rate alone: four fifths of what half the machine gives
+# Lets the hostile tenant begin.  What it returns ends him, and tells how much he has got done in a second.
+Hostile = Callable[[argparse.Namespace, list[Node], str], Callable[[], float]]
 
 
 def large_transaction(client: Client) -> Callable[[], Any]:
@@ -28,53 +32,56 @@ def large_transaction(client: Client) -> Callable[[], Any]:
     return lambda: client.call("KV/Txn", request)
 
 
+def compares(client: Client) -> Callable[[], Any]:
+    request = transaction(client, [put(client, b"key-compared")], [compare_all(client)] * 20)
+    return lambda: client.call("KV/Txn", request)
+
+
 def sorted_list(client: Client) -> Callable[[], Any]:
     return lambda: client.range(b"key", b"kez", sort_order=2, sort_target=4, limit=10)
-
-
-def watches(client: Client) -> Callable[[], Any]:
-    """Nobody reads their events."""
-    def watch() -> None:
-        say, answers = client.duplex("Watch/Watch", client.metadata)
-        for _ in range(500):
-            say(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"key", range_end=b"kez")))
-        pause(1)
-        answers.cancel()
-    return watch
-
-
-def leases(client: Client) -> Callable[[], Any]:
-    request = client.message("LeaseGrantRequest", TTL=2)
-    return lambda: [call.exception() for call in [client.begin("Lease/LeaseGrant", request) for _ in range(50)]]
 
 
 def logins(client: Client) -> Callable[[], Any]:
     return lambda: client.call("Auth/Authenticate", client.message("AuthenticateRequest", name="client", password="c"))
 
 
-WAYS = {"large transactions": large_transaction, "sorted lists": sorted_list, "thousands of watches": watches, "leases": leases, "logins": logins}
+def in_threads(way: Callable[[Client], Callable[[], Any]]) -> Hostile:
+    """For requests that cost the client little, compared with the server."""
+    def begin(args: argparse.Namespace, members: list[Node], token: str) -> Callable[[], float]:
+        over, done = threading.Event(), []
 
+        def run(member: Node) -> None:
+            with contextlib.closing(Client(member.endpoint)) as client:
+                client.metadata = (("token", token),)
+                act = way(client)
+                while not over.is_set():
+                    done.append(error_of(act) is None)
 
-@contextlib.contextmanager
-def hostile(members: list[Node], token: str, way: Callable[[Client], Callable[[], Any]]) -> Iterator[list[bool]]:
-    """Yields a list that grows with each thing that he has done, and tells whether it has succeeded."""
-    over, done = threading.Event(), []
-
-    def run(member: Node) -> None:
-        with contextlib.closing(Client(member.endpoint)) as client:
-            client.metadata = (("token", token),)
-            act = way(client)
-            while not over.is_set():
-                done.append(error_of(act) is None)
-    threads = [threading.Thread(target=run, args=(members[n % len(members)],)) for n in range(CONNECTIONS)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield done
-    finally:
-        over.set()
+        def end() -> float:
+            over.set()
+            for thread in threads:
+                thread.join()
+            return sum(done) / sized(args, SECONDS)
+        threads = [threading.Thread(target=run, args=(members[n % len(members)],)) for n in range(CONNECTIONS)]
         for thread in threads:
-            thread.join()
+            thread.start()
+        return end
+    return begin
+
+
+def watches(args: argparse.Namespace, members: list[Node], token: str) -> Callable[[], float]:
+    """Each put of the other tenant is an event for all of them."""
+    running = [Listener(args, member, "follow", c=CONNECTIONS // len(members), w=500, k="key", e="kez", t=token) for member in members]
+    return lambda: sum(client.end(signal.SIGTERM)["rate"] for client in running)
+
+
+def leases(args: argparse.Namespace, members: list[Node], token: str) -> Callable[[], float]:
+    running = [Writing(args, member, "grant", c=CONNECTIONS // len(members), m=50, t=token) for member in members]
+    return lambda: sum(client.stop()["rate"] for client in running)
+
+
+WAYS = {"large transactions": in_threads(large_transaction), "compares of all keys": in_threads(compares), "sorted lists": in_threads(sorted_list),
+        "thousands of watches": watches, "logins": in_threads(logins), "leases": leases}
 
 
 def modest(args: argparse.Namespace, member: Node, token: str) -> dict[str, float]:
@@ -94,7 +101,10 @@ def tenants(args: argparse.Namespace) -> Iterator[Row]:
         quiet = modest(args, leader, own)
         print("    %-22s %7.0f puts/s %7.0f gets/s" % ("alone", quiet["put"], quiet["get"]), flush=True)
         for name, way in WAYS.items():
-            with hostile(list(cluster.members.values()), greedy, way) as done:
+            end = way(args, list(cluster.members.values()), greedy)
+            try:
                 found = modest(args, leader, own)
-            print("    %-22s %7.0f puts/s %7.0f gets/s; the hostile one: %.0f a second" % (name, found["put"], found["get"], sum(done) / sized(args, SECONDS)), flush=True)
+            finally:
+                done = end()
+            print("    %-22s %7.0f puts/s %7.0f gets/s; the hostile one: %.0f a second" % (name, found["put"], found["get"], done), flush=True)
             yield alone("beside a tenant's %s: part of the rate alone" % name, min(found[mode] / quiet[mode] for mode in quiet), least=KEPT)

@@ -23,7 +23,7 @@ Found = Dict[str, float]
 class Listener:
     """listen.c at work; it is ready when its watches or leases are there."""
 
-    def __init__(self, args: argparse.Namespace, server: Node, mode: str, **options: int) -> None:
+    def __init__(self, args: argparse.Namespace, server: Node, mode: str, **options: int | str) -> None:
         self.mode, program = mode, os.path.join(os.path.dirname(args.load), "listen")
         flags = [text for name, value in options.items() for text in ("-" + name, str(value))]
         self.process = subprocess.Popen([program, str(server.client), mode] + flags, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

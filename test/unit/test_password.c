@@ -274,7 +274,7 @@ jobs_given_up(void **state)
 	assert_int_equal(done, 2);
 	assert_int_equal(stopped, HASHER_JOBS_MAX - 2);
 	assert_int_equal(hasher_due(backend.hasher), UINT64_MAX);
-	assert_int_equal(shm->claims[backend.slot].hashes_since, 0);
+	assert_int_equal(shm->claims[backend.slot].hash_round, 0);
 	assert_int_equal(run(&backend, &jobs[0]), RUSD_OK);
 	hasher_destroy(backend.hasher);
 	shm_destroy(shm);
@@ -284,10 +284,10 @@ jobs_given_up(void **state)
 static void
 stands_last(const Shm *shm, uint32_t slot)
 {
-	uint64_t own = atomic_load(&shm->claims[slot].hashes_since);
+	uint64_t own = atomic_load(&shm->claims[slot].hash_round);
 
 	for (uint32_t i = PROC_ESSENTIAL_COUNT; own != 0 && i < shm->layout.slot_count; i++)
-		assert_true(atomic_load(&shm->claims[i].hashes_since) <= own);
+		assert_true(atomic_load(&shm->claims[i].hash_round) <= own);
 }
 
 static void
@@ -330,6 +330,34 @@ many_backends(void **state)
 		}
 	}
 	for (int i = 0; i < BACKENDS; i++)
+		hasher_destroy(backends[i].hasher);
+	shm_destroy(shm);
+}
+
+/* A client with many connections has one place in each round. */
+static void
+sources_take_turns(void **state)
+{
+	uint32_t turns = turns_most(), many = turns + 4;
+	Shm *shm = fixture_shm(many + 2, false);
+	Backend backends[64 + 6];
+	HashJob jobs[64 + 6] = {0};
+
+	(void) state;
+	for (uint32_t i = 0; i < many + 2; i++)
+	{
+		begin_backend(shm, &backends[i]);
+		atomic_store(&shm->claims[backends[i].slot].source, i < many ? 0 : i);
+		jobs[i].password = text("p");
+		assert_int_equal(hasher_begin(backends[i].hasher, &jobs[i]), RUSD_OK);
+	}
+	/* Nobody passes those that have their turn, nor the first that has waited. */
+	for (uint32_t i = 0; i <= turns; i++)
+		assert_int_equal(turn_place(shm, backends[i].slot), i);
+	assert_int_equal(turn_place(shm, backends[many].slot), turns + 1);
+	assert_int_equal(turn_place(shm, backends[many + 1].slot), turns + 2);
+	assert_int_equal(turn_place(shm, backends[many - 1].slot), many + 1);
+	for (uint32_t i = 0; i < many + 2; i++)
 		hasher_destroy(backends[i].hasher);
 	shm_destroy(shm);
 }
@@ -458,15 +486,11 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(hashes_of_others),
-		cmocka_unit_test(own_hashes),
-		cmocka_unit_test(what_is_refused),
-		cmocka_unit_test(costs),
-		cmocka_unit_test(jobs_given_up),
-		cmocka_unit_test(many_backends),
-		cmocka_unit_test(killed_in_its_turn),
-		cmocka_unit_test(without_memory),
-		cmocka_unit_test(unknown_names_take_as_long),
+		cmocka_unit_test(hashes_of_others),   cmocka_unit_test(own_hashes),
+		cmocka_unit_test(what_is_refused),    cmocka_unit_test(costs),
+		cmocka_unit_test(jobs_given_up),      cmocka_unit_test(many_backends),
+		cmocka_unit_test(sources_take_turns), cmocka_unit_test(killed_in_its_turn),
+		cmocka_unit_test(without_memory),     cmocka_unit_test(unknown_names_take_as_long),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

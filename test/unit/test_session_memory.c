@@ -29,8 +29,21 @@ set_up(void **state)
 	shm = (Shm){.layout.slot_count = SLOTS, .live_slots = live, .claims = claims};
 	memset(claims, 0, sizeof(claims));
 	for (int i = 0; i < SLOTS; i++)
+	{
 		atomic_fetch_or(&live[i / 64], UINT64_C(1) << i % 64);
+		atomic_store(&claims[i].source, (uint32_t) i);
+	}
 	return 0;
+}
+
+static uint64_t
+claimed_by_all(void)
+{
+	uint64_t total = 0;
+
+	for (int i = 0; i < SLOTS; i++)
+		total += atomic_load(&claims[i].memory_taken);
+	return total;
 }
 
 static SessionMemory
@@ -106,6 +119,25 @@ one_may_not_take_all(void **state)
 
 /* What keeps a connection alive may take an eighth more, of its own limit and of that for all. */
 static void
+one_source_leaves_an_eighth(void **state)
+{
+	SessionMemory other = backend(BACKENDS - 1, 64 * MIB, MIB);
+
+	(void) state;
+	for (uint32_t i = 0; i < BACKENDS - 1; i++)
+	{
+		SessionMemory greedy = backend(i, 64 * MIB, MIB);
+
+		atomic_store(&claims[greedy.slot].source, UINT32_MAX);
+		while (take(&greedy, MEMORY_CHUNK / 2))
+			;
+	}
+	assert_int_equal(claimed_by_all(), 56 * MIB);
+	assert_true(take(&other, MEMORY_FREE + 8 * MIB));
+	assert_false(take(&other, 1));
+}
+
+static void
 requests_leave_the_reserve(void **state)
 {
 	SessionMemory one = backend(0, 64 * MIB, MIB), large = backend(1, 8 * MIB, 8 * MIB);
@@ -161,7 +193,7 @@ all_together_keep_to_the_limit(void **state)
 	{
 		if (take(&all[round % BACKENDS], 10000))
 			taken += 10000;
-		assert_true(session_memory_total(&shm, UINT64_MAX) <= 4 * MIB); /* [session-2] */
+		assert_true(claimed_by_all() <= 4 * MIB); /* [session-2] */
 	}
 	/* Less is left than one request needs. */
 	assert_true(taken > 4 * MIB - 20000 - BACKENDS * (size_t) MEMORY_CHUNK);
@@ -236,10 +268,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(what_is_taken_is_shown),  TEST(small_ones_need_nobody),
-		TEST(one_may_not_take_all),    TEST(requests_leave_the_reserve),
-		TEST(one_request_always_fits), TEST(all_together_keep_to_the_limit),
-		TEST(nonsense_hurts_little),   TEST(claims_at_once_keep_to_the_limit),
+		TEST(what_is_taken_is_shown),
+		TEST(small_ones_need_nobody),
+		TEST(one_may_not_take_all),
+		TEST(one_source_leaves_an_eighth),
+		TEST(requests_leave_the_reserve),
+		TEST(one_request_always_fits),
+		TEST(all_together_keep_to_the_limit),
+		TEST(nonsense_hurts_little),
+		TEST(claims_at_once_keep_to_the_limit),
 	};
 
 	return cmocka_run_group_tests_name("session_memory", tests, NULL, NULL);

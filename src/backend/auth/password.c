@@ -12,7 +12,6 @@
 #include "auth_int.h"
 #include "ipc/latch.h"
 #include "ipc/slot.h"
-#include "port/clock.h"
 #include "port/proc.h"
 #include "port/thread.h"
 #include "utils/config.h"
@@ -148,15 +147,16 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
 /* ==== whose turn it is ==== */
 
 /*
- * For backends.  There is no list and no lock.  A backend that wants to hash writes the present
- * time into its SlotClaim.  The order of these times is the queue.  A backend has its turn when
- * fewer than turns_most() others stand before it.  It keeps its place until it has hashed one
- * password, and goes to the end of the queue for the next.  So a backend with many passwords does
- * not hold up the others.
+ * For backends.  There is no list and no lock.  A backend that wants to hash writes the number of a round into
+ * its SlotClaim.  The order of these numbers is the queue.  A backend has its turn when fewer than turns_most() others
+ * stand before it.  It keeps its place until it has hashed one password, and takes a new one for the next.
+ *
+ * It takes the round after those that have their turn, and after all other backends of its source.  So a client
+ * with many connections has one password hashed in each round, and does not hold up the others.
  *
  * Two backends, A and B, may come at the same time.  Each first writes 1, which stands before every
- * time, and only then reads the clock.  So if A does not see B, then B reads the clock later than
- * A, and stands after A.
+ * round, and only then looks at the others.  So if A does not see B and takes its turn, then B sees A, and stands
+ * after A.
  *
  * If a backend is killed, it leaves the queue with its slot.  It wakes nobody, so those that wait
  * look again by themselves.  A backend that an attacker controls could stay in front
@@ -168,7 +168,7 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
 
 typedef struct Waiting
 {
-	uint64_t since;
+	uint64_t round;
 	uint32_t slot;
 } Waiting;
 
@@ -178,50 +178,41 @@ turns_most(void)
 	return Min(Max(proc_cores() / 2, 1), TURNS_MAX);
 }
 
-/* Puts the backend at the end of the queue of backends that want to hash. */
-static void
-turn_want(Shm *shm, uint32_t slot)
-{
-	_Atomic uint64_t *since = &shm->claims[slot].hashes_since;
-
-	atomic_store_explicit(since, IS_COMING, memory_order_seq_cst);
-	atomic_store_explicit(since, clock_os.monotonic_ns(&clock_os), memory_order_seq_cst);
-}
-
-/* Returns when the backend in this slot began to wait or to hash.  Returns 0 if it does neither. */
+/* Returns the round in which the backend in this slot waits or hashes.  Returns 0 if it does neither. */
 static uint64_t
-since_of(const Shm *shm, uint32_t slot)
+round_of(const Shm *shm, uint32_t slot)
 {
-	uint64_t since = atomic_load_explicit(&shm->claims[slot].hashes_since, memory_order_seq_cst);
+	uint64_t round = atomic_load_explicit(&shm->claims[slot].hash_round, memory_order_seq_cst);
 
-	return since != 0 &&
+	return round != 0 &&
 				   atomic_load_explicit(&shm->heads[slot].state, memory_order_relaxed) == SLOT_LIVE
-			   ? since
+			   ? round
 			   : 0;
 }
 
 static bool
 is_before(const Waiting *left, const Waiting *right)
 {
-	return left->since != right->since ? left->since < right->since : left->slot < right->slot;
+	return left->round != right->round ? left->round < right->round : left->slot < right->slot;
 }
 
 uint32_t
 turn_place(const Shm *shm, uint32_t slot)
 {
-	Waiting own = {.since = since_of(shm, slot), .slot = slot};
+	Waiting own = {.round = round_of(shm, slot), .slot = slot};
 	uint32_t before = 0;
 
 	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
 	{
-		Waiting other = {.since = since_of(shm, i), .slot = i};
+		Waiting other = {.round = round_of(shm, i), .slot = i};
 
-		if (other.since != 0 && is_before(&other, &own))
+		if (other.round != 0 && is_before(&other, &own))
 			before++;
 	}
 	return before;
 }
 
+/* Those that are only coming are left out. */
 static uint32_t
 turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 {
@@ -229,10 +220,10 @@ turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 
 	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
 	{
-		Waiting next = {.since = since_of(shm, i), .slot = i};
+		Waiting next = {.round = round_of(shm, i), .slot = i};
 		uint32_t at;
 
-		if (next.since == 0 || (count == most && !is_before(&next, &first[most - 1])))
+		if (next.round <= IS_COMING || (count == most && !is_before(&next, &first[most - 1])))
 			continue;
 		for (at = count < most ? count++ : most - 1; at > 0 && is_before(&next, &first[at - 1]);
 			 at--)
@@ -242,6 +233,24 @@ turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 	return count;
 }
 
+static void
+turn_want(Shm *shm, uint32_t slot)
+{
+	SlotClaim *own = &shm->claims[slot];
+	uint32_t source = atomic_load_explicit(&own->source, memory_order_relaxed);
+	Waiting first[TURNS_MAX];
+	uint32_t count;
+	uint64_t last;
+
+	atomic_store_explicit(&own->hash_round, IS_COMING, memory_order_seq_cst);
+	count = turns_find_first(shm, first, turns_most());
+	last = count > 0 ? first[count - 1].round : IS_COMING;
+	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
+		if (atomic_load_explicit(&shm->claims[i].source, memory_order_relaxed) == source)
+			last = Max(last, round_of(shm, i));
+	atomic_store_explicit(&own->hash_round, last + 1, memory_order_seq_cst);
+}
+
 /* Leaves the queue, and wakes the backends that may hash next.  Any thread may call this. */
 static void
 turn_end(Shm *shm, uint32_t slot)
@@ -249,7 +258,7 @@ turn_end(Shm *shm, uint32_t slot)
 	Waiting first[TURNS_MAX];
 	uint32_t count;
 
-	atomic_store_explicit(&shm->claims[slot].hashes_since, 0, memory_order_seq_cst);
+	atomic_store_explicit(&shm->claims[slot].hash_round, 0, memory_order_seq_cst);
 	/*
 	 * Wakes all that may hash.  If two backends end their turns at the same time and each woke only
 	 * the next one, both might wake the same backend.
@@ -477,7 +486,7 @@ look_for_turn(Hasher *hasher, uint64_t now_ns)
 				 "the system allows another thread",
 				 LOG_ERRNO(error));
 	hasher->is_told = true;
-	/* The backend goes to the end of the queue, so the others do not wait for it. */
+	/* The backend takes a later place, so the others do not wait for it. */
 	turn_end(hasher->shm, hasher->slot);
 	turn_want(hasher->shm, hasher->slot);
 }

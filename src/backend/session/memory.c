@@ -9,46 +9,59 @@
 #include "ipc/slot.h"
 #include "session/memory.h"
 
-uint64_t
-session_memory_total(const Shm *shm, uint64_t most_of_one)
-{
-	uint64_t total = 0;
+/* The backends of one source leave this part of the memory to others. */
+#define OTHERS_PART 8
 
-	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
-		 slot = slot_next_live(shm, slot + 1))
-		total += Min(atomic_load_explicit(&shm->claims[slot].memory_taken, memory_order_relaxed),
-					 most_of_one);
-	return total;
-}
+/* The most that this backend, those of its source, and all together may have claimed. */
+typedef struct Limits
+{
+	uint64_t own;
+	uint64_t of_source;
+	uint64_t of_all;
+} Limits;
 
 /*
- * Claims this many bytes for this backend.  Returns false if all backends together would then have
- * more than `limit`.
+ * Claims this many bytes for this backend.  Returns false if its source, or all backends together, would then have
+ * too much.
  *
  * Each backend stores its own claim, passes the fence, and then adds up all claims.  So if two
  * backends claim memory at the same time, at least one of them sees both claims.
  */
 static bool
-claim(SessionMemory *memory, uint64_t total, uint64_t limit)
+claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 {
+	const Shm *shm = memory->shm;
 	uint64_t most_of_one = memory->own_limit + MEMORY_RESERVE(memory->own_limit);
-	_Atomic uint64_t *own = &memory->shm->claims[memory->slot].memory_taken;
+	SlotClaim *own = &shm->claims[memory->slot];
+	uint32_t source = atomic_load_explicit(&own->source, memory_order_relaxed);
+	uint64_t of_source = 0, of_all = 0;
 
-	atomic_store_explicit(own, total, memory_order_relaxed);
+	atomic_store_explicit(&own->memory_taken, total, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
-	if (session_memory_total(memory->shm, most_of_one) > limit)
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
+		 slot = slot_next_live(shm, slot + 1))
 	{
-		atomic_store_explicit(own, memory->claimed, memory_order_relaxed);
+		const SlotClaim *other = &shm->claims[slot];
+		uint64_t taken =
+			Min(atomic_load_explicit(&other->memory_taken, memory_order_relaxed), most_of_one);
+
+		of_all += taken;
+		if (atomic_load_explicit(&other->source, memory_order_relaxed) == source)
+			of_source += taken;
+	}
+	if (of_source > limits->of_source || of_all > limits->of_all)
+	{
+		atomic_store_explicit(&own->memory_taken, memory->claimed, memory_order_relaxed);
 		return false;
 	}
 	memory->claimed = total;
 	return true;
 }
 
-/* `own_limit` and `limit` are those of the SessionMemory, with or without the reserve. */
 static bool
-take_within(SessionMemory *memory, size_t bytes, uint64_t own_limit, uint64_t limit)
+take_within(SessionMemory *memory, size_t bytes, const Limits *limits)
 {
+	uint64_t own_limit = limits->own;
 	uint64_t wanted = memory->used + bytes;
 
 	/* More than own_limit may be claimed already, for the reserve. */
@@ -58,8 +71,8 @@ take_within(SessionMemory *memory, size_t bytes, uint64_t own_limit, uint64_t li
 
 		/* Claims a whole chunk if possible, so that the next requests need no claim. */
 		if (bytes > own_limit || beyond > own_limit ||
-			(!claim(memory, Min(AlignUp(beyond, MEMORY_CHUNK), own_limit), limit) &&
-			 !claim(memory, beyond, limit)))
+			(!claim(memory, Min(AlignUp(beyond, MEMORY_CHUNK), own_limit), limits) &&
+			 !claim(memory, beyond, limits)))
 			return false;
 	}
 	memory->used = wanted;
@@ -70,8 +83,12 @@ static bool
 memory_take(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
+	Limits limits = {.own = memory->own_limit,
+					 .of_source =
+						 Max(memory->limit - memory->limit / OTHERS_PART, memory->own_limit),
+					 .of_all = memory->limit};
 
-	if (likely(take_within(memory, bytes, memory->own_limit, memory->limit)))
+	if (likely(take_within(memory, bytes, &limits)))
 		return true;
 	memory->refused++;
 	return false;
@@ -116,9 +133,11 @@ static bool
 memory_take_reserve(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = memory_of_reserve(budget);
+	Limits limits = {.own = memory->own_limit + MEMORY_RESERVE(memory->own_limit),
+					 .of_source = UINT64_MAX,
+					 .of_all = memory->limit + MEMORY_RESERVE(memory->limit)};
 
-	return take_within(memory, bytes, memory->own_limit + MEMORY_RESERVE(memory->own_limit),
-					   memory->limit + MEMORY_RESERVE(memory->limit));
+	return take_within(memory, bytes, &limits);
 }
 
 static void

@@ -104,10 +104,12 @@ typedef struct SlotClaim
 {
 	_Atomic uint64_t memory_taken; /* bytes of --backend-memory */
 	/*
-	 * The backend has been hashing a password, or waiting for its turn to do so (auth/password.c),
-	 * since this time in ns.  This field is 0 if the backend does neither.
+	 * The round in which the backend hashes a password, or waits to do so (auth/password.c).  This field is 0 if
+	 * the backend does neither.
 	 */
-	_Atomic uint64_t hashes_since;
+	_Atomic uint64_t hash_round;
+	/* Stands for the name in the client's certificate, or else for its address.  Equal ones count together. */
+	_Atomic uint32_t source;
 } SlotClaim;
 
 /* There is room for four connections with each of 31 other members, and for four more. */

@@ -17,7 +17,8 @@
  * sixteenth of a backend's limit to those that run.
  *
  * One backend may take at most a quarter of --backend-memory, but always enough for one request.
- * So a client cannot starve the others with requests that it never completes.  A broken or hostile
+ * All backends of one source (SlotClaim) leave an eighth.  So a client cannot starve the others with requests that it
+ * never completes, unless it has several addresses or certificates.  A broken or hostile
  * backend may write any total, so no total counts for more than the most that one backend may take.
  *
  * src/include/session/memory.h
@@ -66,11 +67,5 @@ session_memory_left(const SessionMemory *memory)
 
 	return most - Min(most, memory->used);
 }
-
-/*
- * Returns how much all backends have claimed.  No backend counts for more than `most_of_one` bytes,
- * because a hostile one may write any total.
- */
-extern uint64_t session_memory_total(const Shm *shm, uint64_t most_of_one);
 
 #endif /* SESSION_MEMORY_H */

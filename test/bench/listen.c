@@ -61,7 +61,7 @@ static uint64_t watches = 100, wanted = 10000, at_once = 10, leases = 100000, fi
 
 static char authority[32];
 static const char *followed = "a", *followed_end = ""; /* empty: there is no end */
-static const char *token = ""; /* of a user */
+static const char *token = "";                         /* of a user */
 static nghttp2_session_callbacks *callbacks;
 static int epoll;
 static uint64_t created, events, begun, answered, finished;

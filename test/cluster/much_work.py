@@ -15,12 +15,16 @@ from collections.abc import Iterable
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster     # noqa: E402
 from node import Client, Node, Tap, check, error_of     # noqa: E402
 from txns import compare_all, deletion, keeping, put, transaction         # noqa: E402
 
-QUIET = ["--log-level=error"]
+# With these times a request may take two minutes.
+QUIET = ["--log-level=error", "--heartbeat-interval=5000", "--election-timeout=50000"]
+NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
 TOO_MANY = ("INVALID_ARGUMENT", "etcdserver: too many operations in txn request")
 KEYS = 20000
+QUOTA = 32 << 20
 
 
 def fill(client: Client, keys: Iterable[bytes], value: bytes = b"") -> None:
@@ -95,6 +99,25 @@ def kept_values(program: str) -> None:
         client.close()
 
 
+def kept_values_leave_the_reserve(program: str) -> None:
+    """The cluster is full.  Each of these short puts leaves a large old version.  They are refused before the heartbeats of others are."""
+    with Cluster(program, 3, flags=["--log-level=error", "--election-timeout=5000", "--quota-backend-bytes=%d" % QUOTA]) as cluster:
+        cluster.start()
+        cluster.all_write(b"/heartbeats/a", 60)
+        leader = cluster.wait_leader(60)
+        client = Client(next(member for name, member in cluster.members.items() if name != leader).endpoint)
+        keep = transaction(client, [keeping(client, b"/large/0")])
+        for attempts in ((error_of(client.put, b"/large/%d" % n, b"v" * 200000) for n in range(1000)),
+                         (error_of(client.call, "KV/Txn", keep) for _ in range(1000))):
+            error = next(filter(None, attempts), None)
+            check(error == NO_SPACE, "they are answered with %s" % (error,))
+        check(client.range(b"/large/0").kvs[0].version > 1, "what exists does not go on")
+        used = cluster.members[leader].told_status().dbSizeInUse
+        check(used < QUOTA + QUOTA // 8, "more than half of the reserve is gone: %d bytes are in use" % used)
+        client.put(b"/heartbeats/a", b"1")
+        client.close()
+
+
 def deletions(program: str) -> None:
     """Without nesting no number of compares and deletions is too high, as long as the compares meet few keys."""
     with Node(program, QUIET) as server:
@@ -134,7 +157,8 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     program = parser.parse_args().server
     tap = Tap()
-    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, kept_values, deletions, what_is_refused_ends_no_reader):
+    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, kept_values, kept_values_leave_the_reserve, deletions,
+                 what_is_refused_ends_no_reader):
         tap.run(test.__name__, test, program)
     tap.end()
 

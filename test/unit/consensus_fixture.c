@@ -356,6 +356,7 @@ propose(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames,
 	backend->head.kind = (uint16_t) kind;
 	backend->head.flags = flags;
 	backend->head.frames_needed = frames;
+	backend->head.user = backend->user;
 	backend->offset = 0;
 	return put_pieces(backend);
 }

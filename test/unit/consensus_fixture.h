@@ -57,6 +57,7 @@ typedef struct Backend
 {
 	ProposalWriter writer;
 	uint32_t slot;
+	uint64_t user;
 	ProposalPiece head;
 	uint8_t *payload;
 	uint32_t offset;

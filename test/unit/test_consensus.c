@@ -291,6 +291,8 @@ an_applier_far_behind_stops_proposals(void **state)
 	{
 		if (!proposal_may_begin(&backend.writer))
 			backend.writer.outstanding = 0; /* answers are not what is tested */
+		/* One user would be held back before he has so many entries under way. */
+		backend.user = accepted;
 		assert_true(propose(&backend, ENTRY_PUT, 1, 0, 0));
 		world->frames_free = UINT32_MAX;
 		publish_root(world, atomic_load(&world->shm->positions->applied_index));

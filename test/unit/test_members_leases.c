@@ -388,21 +388,20 @@ many_run_out_in_portions(void **state)
 {
 	Net *net = begin_new();
 	Backend near = begin_backend(leader(net));
-	uint32_t most = 0;
+	uint64_t before;
 
 	(void) state;
 	put_many(net, 1200, 1000000);
 	ticks(net, TTL * SECOND - 1);
 	assert_int_equal(leases_count(near.node->shm), 1200);
-	for (int i = 0; i < 4 * SECOND; i++)
-	{
-		uint32_t before = leases_count(near.node->shm);
-
-		ticks(net, 1);
-		most = Max(most, before - leases_count(near.node->shm));
-	}
+	before = near.node->consensus->raft.last_index;
+	near.node->applier_stands = true;
+	ticks(net, LATE);
+	assert_int_equal(near.node->consensus->raft.last_index, before + 500);
+	/* The last ones may be somebody else's, so they follow without a pause. */
+	near.node->applier_stands = false;
+	settle(net);
 	assert_int_equal(leases_count(near.node->shm), 0);
-	assert_int_equal(most, 500);
 	end_net(net);
 }
 

@@ -397,7 +397,7 @@ taken_while_appliers_stand(Net *net, Node *node)
 	uint64_t before = control(leader(net)).last_index;
 	uint64_t taken;
 
-	storm.frames = 15;
+	storm.frames = 0;     /* it counts as a put all the same */
 	node->seen_count = 0; /* an earlier backend may have had the same slot */
 	hold_appliers(net, true);
 	put_many(&storm, 250);

@@ -1009,6 +1009,42 @@ test_estimate(void **state)
 	fixture_destroy(fixture);
 }
 
+/* The pages that the applier wants for a transaction that deletes the range so often. */
+static uint64_t
+pages_of_deletions(Fixture *fixture, const char *from, uint32_t count)
+{
+	Text entry = encode_entry(
+		&(TestOp){.kind = OP_DELETE, .key = bytes_of(from), .range_end = bytes_of("key0")});
+	Text all = {0};
+	uint64_t pages;
+
+	text_add(&all, entry.data, sizeof(EntryHeader));
+	for (uint32_t i = 0; i < count; i++)
+		text_add(&all, entry.data + sizeof(EntryHeader), entry.length - sizeof(EntryHeader));
+	assert_int_equal(store_frames_needed(fixture->store, ENTRY_TXN, all.data, all.length, &pages),
+					 RUSD_OK);
+	text_free(&entry);
+	text_free(&all);
+	return pages;
+}
+
+/* The keys may come after raft has found room for the transaction.  They count once, however often they are deleted. */
+static void
+test_estimate_of_ranges_that_overlap(void **state)
+{
+	Fixture *fixture = fixture_create(2000, -1);
+	uint64_t once, often;
+
+	(void) state;
+	for (uint32_t i = 0; i < 300; i++)
+		(void) put_number(fixture, i, 100);
+	once = pages_of_deletions(fixture, "key/", 1) - pages_of_deletions(fixture, "key/x", 1);
+	often = pages_of_deletions(fixture, "key/", 200) - pages_of_deletions(fixture, "key/x", 200);
+	assert_true(once > 10);
+	assert_int_equal(often, once);
+	fixture_destroy(fixture);
+}
+
 /*
  * Until an entry is applied, the value that it keeps may grow, and the range that it deletes may
  * get more keys.
@@ -1160,6 +1196,7 @@ main(void)
 		cmocka_unit_test(test_defragment),
 		cmocka_unit_test(test_defragment_waits_for_pages),
 		cmocka_unit_test(test_estimate),
+		cmocka_unit_test(test_estimate_of_ranges_that_overlap),
 		cmocka_unit_test(test_estimate_of_what_may_come),
 	};
 

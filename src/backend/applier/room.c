@@ -101,19 +101,13 @@ compaction_step(Applier *applier, uint64_t promised, bool *did)
  * still for ever.
  */
 
-/*
- * While so many frames are free, no reader is ended for a proposal that raft has refused.  Anybody can make one that
- * seems to need all frames.
- */
-#define FRAMES_ENOUGH 32768
-
 bool
 frames_are_short(const Applier *applier)
 {
 	uint64_t wanted =
 		atomic_load_explicit(&applier->shm->requests->frames_wanted, memory_order_acquire);
 
-	return Min(wanted, FRAMES_ENOUGH) > store_root(applier->store)->frames_free ||
+	return wanted > store_root(applier->store)->frames_free ||
 		   applier->lacking > store_frames_free(applier->store);
 }
 
@@ -127,7 +121,7 @@ room_make_room(Applier *applier)
 
 	if (wanted <= store_root(applier->store)->frames_free)
 		return false;
-	changed = store_make_room(applier->store, Min(wanted, FRAMES_ENOUGH));
+	changed = store_make_room(applier->store, wanted);
 	if (changed)
 		store_publish_counts(applier->store);
 	/*

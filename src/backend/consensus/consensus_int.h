@@ -384,6 +384,12 @@ typedef enum PageNeed
 	PAGES_FOR_COMPACTION, /* a compaction or an alarm */
 } PageNeed;
 
+/*
+ * A put takes this many pages when each tree of the store has only one page.  For larger trees the
+ * backend's estimate is higher.  No entry counts as less.
+ */
+#define PATH_PAGES 11
+
 /* Pages for the entries of one batch, until they are applied. */
 typedef struct Reservation
 {
@@ -411,10 +417,10 @@ typedef struct Pages
 
 /*
  * Are `count` pages free for an entry with this need?  Returns RUSD_NO_ROOM if they may be when the
- * entries that have reserved pages are applied.  Otherwise asks the applier to free some, and returns
- * RUSD_TOO_MANY_REQUESTS.
+ * entries that have reserved pages are applied.  Otherwise asks the applier to make `asked` pages
+ * free for it, and returns RUSD_TOO_MANY_REQUESTS.
  */
-extern Status pages_judge(Consensus *c, PageNeed need, uint64_t count);
+extern Status pages_judge(Consensus *c, PageNeed need, uint64_t count, uint64_t asked);
 /* Asks the applier to take back pages until `wanted` are free. */
 extern void pages_ask(Consensus *c, uint64_t wanted);
 /* Reserves pages for an entry of the open batch. */
@@ -806,7 +812,7 @@ typedef struct Lessor
 	LeaseSearch search;
 	/*
 	 * The leases in `over` are revoked when a quorum has confirmed `over_round`, if this member still
-	 * leads in `over_term`.
+	 * leads in `over_term`.  While the search adds to them, `over_round` is 0.
 	 */
 	uint64_t over_term;
 	uint64_t over_round;

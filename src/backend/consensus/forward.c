@@ -57,6 +57,7 @@ forward_send(Consensus *c, const RequestId *id, const ProposalPiece *piece, uint
 	message.flags = piece->flags;
 	message.user = piece->user;
 	message.frames_needed = piece->frames_needed;
+	message.work = piece->work;
 	message.payload = (Bytes){payload, piece->total_length};
 	requests_sent(c, id, message.raft.term, message.number);
 #ifdef USE_FAULTS
@@ -166,6 +167,7 @@ forwarded_take(Consensus *c, const PeerMessage *message)
 						   .kind = (uint16_t) message->entry_kind,
 						   .flags = (uint16_t) message->flags,
 						   .frames_needed = message->frames_needed,
+						   .work = message->work,
 						   .user = message->user};
 	Sender *sender = open_sender(c, message);
 	Status status = RUSD_LEADER_CHANGED;

@@ -52,7 +52,7 @@ pages_ask(Consensus *c, uint64_t wanted)
 }
 
 Status
-pages_judge(Consensus *c, PageNeed need, uint64_t count)
+pages_judge(Consensus *c, PageNeed need, uint64_t count, uint64_t asked)
 {
 	Pages *pages = &c->pages;
 	uint32_t all = c->shm->layout.frame_count;
@@ -64,12 +64,11 @@ pages_judge(Consensus *c, PageNeed need, uint64_t count)
 	uint64_t left = (need == PAGES_FOR_GROWTH ? Max(Min(all / 32, 1024), 32) : 0) +
 					(need != PAGES_FOR_COMPACTION ? COMPACTION_PAGES : 0);
 	uint64_t used = pages->reserved + left;
-	uint64_t wanted;
+	/* Nobody needs more pages than the cache has. */
+	uint64_t wanted = Min(used + Min(asked, all), all);
 
 	if (used <= pages->free && count <= pages->free - used)
 		return RUSD_OK;
-	/* Nobody needs more pages than the cache has. */
-	wanted = Min(used + Min(count, all), all);
 	if (left <= pages->free && count <= pages->free - left)
 	{
 		pages->awaited_turn = c->turn;
@@ -272,10 +271,10 @@ static const uint8_t kinds[ENTRY_KIND_END] = {
 };
 
 /*
- * A put takes this many pages when each tree of the store has only one page.  For larger trees the
- * backend's estimate is higher.
+ * To free pages the applier ends the readers that hold them.  Anybody can make a transaction that seems to need all
+ * pages, by repeating an operation.  So no more than these are asked for on its behalf.
  */
-#define PATH_PAGES 11
+#define TXN_PAGES_ASKED 32768
 
 /*
  * On a full disk what exists waits so long for the pages that were replaced.  They come back with the next
@@ -412,7 +411,8 @@ judge_room(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 	if (status != RUSD_OK)
 		return status;
 	*pages = Max(piece->frames_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
-	return pages_judge(c, need, *pages);
+	return pages_judge(c, need, *pages,
+					   piece->kind == ENTRY_TXN ? Min(*pages, TXN_PAGES_ASKED) : *pages);
 }
 
 Status
@@ -508,6 +508,8 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 		return RUSD_NOSPACE;
 	taker.key = judge_first_key(piece, payload);
 	taker.has_others = c->now_ns < c->shares.mixed_until_ns;
-	return reserve_ration(&c->reserve, c->now_ns, &taker, piece->total_length, left) ? RUSD_OK
-																					 : RUSD_NOSPACE;
+	/* A short put that keeps a large value leaves as much history as a long one. */
+	return reserve_ration(&c->reserve, c->now_ns, &taker, proposal_weight(piece), left)
+			   ? RUSD_OK
+			   : RUSD_NOSPACE;
 }

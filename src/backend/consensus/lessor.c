@@ -240,8 +240,8 @@ lessor_ask(Consensus *c, int64_t id, bool renews, LeaseTime *time)
  */
 
 /*
- * Goes on with the search for leases whose time is up, which lists at most OVER_MAX of them.  When it has ended,
- * search.place is 0.
+ * Goes on with the search for leases whose time is up.  When it has listed OVER_MAX of them, these are revoked, and
+ * then it goes on behind them.  So somebody else's lease does not wait for long, however many one user lets end.
  */
 static void
 find_over(Consensus *c)
@@ -258,9 +258,6 @@ find_over(Consensus *c)
 	uint32_t end = leases_end(shm);
 	uint32_t last = Min(end, search->place + PLACES_A_TURN);
 
-	if (search->place == 0)
-		*search = (LeaseSearch){.changes = changes, .skipped_ns = lessor->skipped_ns};
-	search->turn = c->turn;
 	for (; search->place < last && lessor->over_count < OVER_MAX; search->place++)
 	{
 		uint32_t place = search->place;
@@ -276,16 +273,16 @@ find_over(Consensus *c)
 			lessor->over[lessor->over_count++] =
 				(LeaseOver){.place = place, .granted_at = lease.granted_at};
 	}
-	if (search->place < end && lessor->over_count < OVER_MAX)
+	if (lessor->over_count == OVER_MAX || (search->place >= end && lessor->over_count > 0))
+		lessor->over_round = confirm_want(c);
+	if (search->place < end)
 		return;
 	search->place = 0;
-	if (!search->has_missed && lessor->over_count < OVER_MAX)
+	if (!search->has_missed)
 	{
 		lessor->looked_skipped_ns = search->skipped_ns;
 		lessor->looked_changes = search->changes;
 	}
-	if (lessor->over_count > 0)
-		lessor->over_round = confirm_want(c);
 }
 
 /*
@@ -303,7 +300,7 @@ revoke(Consensus *c, const LeaseOver *over)
 	if (leases_read(c->shm, over->place, &lease) != RUSD_OK || lease.granted_at != over->granted_at)
 		return 0;
 	pages = lease_revoke_pages(c->shm, &lease, c->append.root.pages_used);
-	if (pages_judge(c, PAGES_FOR_DELETION, pages) != RUSD_OK)
+	if (pages_judge(c, PAGES_FOR_DELETION, pages, pages) != RUSD_OK)
 		return 0;
 	entry.id = lease.id;
 	index = append_own(c, c->lessor.over_term, ENTRY_LEASE_REVOKE, &entry, sizeof(entry), pages);
@@ -325,15 +322,17 @@ revoke_some(Consensus *c)
 		keys += revoke(c, &lessor->over[done]);
 	lessor->over_count -= done;
 	memmove(lessor->over, lessor->over + done, lessor->over_count * sizeof(lessor->over[0]));
+	if (lessor->over_count == 0)
+		lessor->over_round = 0;
 }
 
 uint64_t
 lessor_wanted_applied(const Consensus *c)
 {
 	const Lessor *lessor = &c->lessor;
+	bool has_more = lessor->over_count > 0 || lessor->search.place != 0;
 
-	return lessor->over_count > 0 && c->raft.applied_index < lessor->over_index ? lessor->over_index
-																				: 0;
+	return has_more && c->raft.applied_index < lessor->over_index ? lessor->over_index : 0;
 }
 
 bool
@@ -348,23 +347,29 @@ lessor_revoke(Consensus *c)
 	Lessor *lessor = &c->lessor;
 
 	if (!lessor_counts(c) || c->raft.applied_index < lessor->over_index ||
-		(c->append.root.alarms & ROOT_ALARM_CORRUPT) != 0)
+		(c->append.root.alarms & ROOT_ALARM_CORRUPT) != 0 || handover_waits(c) ||
+		handover_is_leaving(c))
 		return;
-	if (lessor->search.place == 0 && lessor->over_count > 0)
+	if (lessor->over_round != 0)
 	{
-		if (confirm_index(c, lessor->over_round) != 0)
-			revoke_some(c);
+		if (confirm_index(c, lessor->over_round) == 0)
+			return;
+		revoke_some(c);
+		lessor->search.turn = c->turn;
 		return;
 	}
 	if (lessor->search.place == 0)
 	{
-		if (c->now_ns - lessor->over_looked_ns < OVER_EVERY_NS || handover_waits(c) ||
-			handover_is_leaving(c))
+		if (c->now_ns - lessor->over_looked_ns < OVER_EVERY_NS)
 			return;
 		lessor->over_looked_ns = c->now_ns;
 		lessor->over_term = lessor->term;
+		lessor->over_count = 0; /* a search of an earlier term may have left some */
+		lessor->search =
+			(LeaseSearch){.changes = leases_changes(c->shm), .skipped_ns = lessor->skipped_ns};
 	}
 	find_over(c);
+	lessor->search.turn = c->turn;
 }
 
 /* ==== noting in the log how much time is left ==== */

@@ -48,7 +48,7 @@ peer_frame_encode(const PeerMessage *message, uint32_t body_length, void *head)
 		.last_index = is_raft ? raft->last_index : message->last_index,
 		.round = is_raft ? raft->round : message->user,
 		.read_id = raft->read_id,
-		.refused_at = raft->refused_at,
+		.refused_at = is_raft ? raft->refused_at : message->work,
 		.number = message->number,
 		.frames_needed = message->frames_needed,
 		.id = message->id,
@@ -75,7 +75,7 @@ decode_raft(const PeerFrame *frame, const RaftRun *runs, RaftMessage *raft)
 						  .last_index = frame->kind == PEER_RAFT ? frame->last_index : 0,
 						  .round = frame->kind == PEER_RAFT ? frame->round : 0,
 						  .read_id = frame->read_id,
-						  .refused_at = frame->refused_at,
+						  .refused_at = frame->kind == PEER_RAFT ? frame->refused_at : 0,
 						  .run_count = frame->run_count,
 						  .reject = (frame->flags & FRAME_REJECT) != 0,
 						  .transfer = (frame->flags & FRAME_TRANSFER) != 0,
@@ -112,6 +112,7 @@ peer_frame_decode(const uint8_t *bytes, size_t length, PeerMessage *message)
 	message->entry_kind = frame->entry_kind;
 	message->flags = frame->proposal_flags;
 	message->frames_needed = frame->frames_needed;
+	message->work = frame->kind == PEER_RAFT ? 0 : frame->refused_at;
 	message->user = frame->kind == PEER_RAFT ? 0 : frame->round;
 	message->status = (Status) frame->status;
 	if (message->kind == PEER_RAFT)

@@ -30,8 +30,8 @@
 #include "ipc/positions.h"
 
 /*
- * The largest share (SHARE_MIN is the smallest).  With it a user can have some 4,000 of the smallest
- * puts under way, and with 5,000 everybody would be refused (APPLY_BACKLOG_MAX).
+ * The largest share (SHARE_MIN is the smallest).  With it a user can have some 4,400 of the smallest
+ * entries under way, and with 5,000 everybody would be refused (APPLY_BACKLOG_MAX).
  */
 #define SHARE_MAX (UINT64_C(3) * 1024 * 1024)
 /*
@@ -46,6 +46,11 @@
 
 /* An entry of so many bytes or more is large. */
 #define LARGE_BYTES SHARE_MIN
+/*
+ * So many bytes count as taking at least this time.  An estimate of work may be far too high.  Without this
+ * bound, some such entries would make all large ones seem cheap for long.
+ */
+#define LARGE_LEAST_NS UINT64_C(125000)
 /* Large entries leave time to small ones as long as these come at least so often. */
 #define SMALL_NS UINT64_C(250000000)
 /* A user rests only when he owes more time than this.  So a large value now and then costs him nothing. */
@@ -187,19 +192,12 @@ others_write(const Consensus *c)
 	return c->now_ns < c->shares.mixed_until_ns && c->now_ns < c->shares.others_ns + SMALL_NS;
 }
 
-/* How many bytes the proposal counts as.  A backend may have written any number for its work. */
-static uint64_t
-weight_of(const ProposalPiece *piece)
-{
-	return piece->total_length + Min(piece->work, UINT32_MAX);
-}
-
 /* Large entries are rare, so one of them is watched in place of a small one. */
 void
 shares_passed_on(Consensus *c, const ProposalPiece *piece)
 {
 	Timing *timing = &c->shares.timing;
-	bool is_large = weight_of(piece) >= LARGE_BYTES;
+	bool is_large = proposal_weight(piece) >= LARGE_BYTES;
 
 	if (timing->number != 0 && (!is_large || timing->length >= LARGE_BYTES))
 		return;
@@ -207,7 +205,7 @@ shares_passed_on(Consensus *c, const ProposalPiece *piece)
 	if (is_large && !others_write(c))
 		return;
 	timing->number = latest_number(c);
-	timing->length = weight_of(piece);
+	timing->length = proposal_weight(piece);
 	timing->began_ns = c->now_ns;
 }
 
@@ -231,7 +229,8 @@ take_time(Shares *shares, uint64_t now_ns)
 	if (timing->length >= LARGE_BYTES)
 	{
 		took_ns = Min(took_ns - Min(took_ns, timing->least_ns), REST_MAX_NS);
-		timing->large_ns = mean_with(timing->large_ns, took_ns * LARGE_BYTES / timing->length, 4);
+		took_ns = Max(took_ns * LARGE_BYTES / timing->length, LARGE_LEAST_NS);
+		timing->large_ns = mean_with(timing->large_ns, took_ns, 4);
 		return;
 	}
 	timing->small_ns = mean_with(timing->small_ns, took_ns, 8);
@@ -433,20 +432,20 @@ tell_cores(Consensus *c, uint32_t user)
 void
 shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool is_accepted)
 {
-	Lane lane = lane_of(piece->kind, weight_of(piece));
+	Lane lane = lane_of(piece->kind, proposal_weight(piece));
 	Share *share = share_of(c, piece->user, lane);
+	uint64_t pages = Min(Max(piece->frames_needed, PATH_PAGES), PAGES_COUNTED);
 
 	/*
 	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a
 	 * debt: the user's clients at this member would wait for ever.  He rests for it where he has asked.
 	 */
 	if (has_left(&c->shares, share))
-		share->taken += piece->total_length + Min(piece->work, SHARE_MAX) +
-						PAGE_COST * Min(piece->frames_needed, PAGES_COUNTED);
+		share->taken += piece->total_length + Min(piece->work, SHARE_MAX) + PAGE_COST * pages;
 	if (is_accepted)
 		pay(c, share);
 	if (unlikely(lane == LANE_LARGE) && is_accepted && !is_forwarded && others_write(c))
-		begin_rest(c, share, weight_of(piece));
+		begin_rest(c, share, proposal_weight(piece));
 	if (is_forwarded && piece->user != 0 && lane != LANE_URGENT)
 		tell_cores(c, (uint32_t) piece->user);
 	note_user(c, piece->user, lane);
@@ -529,7 +528,7 @@ bool
 shares_hold(Consensus *c, uint32_t slot, const ProposalPiece *piece)
 {
 	Shares *shares = &c->shares;
-	Share *share = share_of(c, piece->user, lane_of(piece->kind, weight_of(piece)));
+	Share *share = share_of(c, piece->user, lane_of(piece->kind, proposal_weight(piece)));
 	/* Those of the same user who wait already come first. */
 	bool comes_first = share->first == NULL || share == shares->served;
 	/* The client has given up, and raft will refuse the proposal. */

@@ -56,6 +56,17 @@ typedef struct Estimate
 	/* Pages for the puts found so far.  A later delete in the same entry may delete their keys. */
 	uint64_t put;
 	uint64_t pages;
+	/*
+	 * Pages for the keys in the ranges that the entry deletes, and an interval around all these ranges.  If `end` is
+	 * empty, it has no end.
+	 */
+	struct
+	{
+		uint64_t pages;
+		uint32_t count;
+		Bytes from;
+		Bytes end;
+	} ranges;
 	uint64_t changes; /* keys that the operations so far put or delete */
 	uint64_t work;
 	/* The work that counts against the limit of operations, and the largest part of it. */
@@ -96,6 +107,29 @@ detach(const Estimate *estimate, uint64_t keys)
 						 atomic_load_explicit(&leases->key_bytes, memory_order_relaxed));
 }
 
+/* Is the operation about a range that is not empty?  Then sets *end, which is empty if the range has no end. */
+static bool
+has_range(const Op *op, Bytes *end)
+{
+	TreeKey from;
+	TreeKey to;
+	bool has_to;
+
+	if (op->range_end.length == 0 || !interval_bounds(op->key, op->range_end, &from, &to, &has_to))
+		return false;
+	*end = has_to ? op->range_end : (Bytes){0};
+	return true;
+}
+
+/* Sums up the keys in [from, end).  If `end` is empty, there is no end. */
+static Status
+sum_keys(const Snapshot *snapshot, Bytes from, Bytes end, TreeSum *sum)
+{
+	return tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys,
+					&(TreeKey){.bytes = from}, end.length > 0 ? &(TreeKey){.bytes = end} : NULL,
+					sum);
+}
+
 /* Counts work that a transaction can repeat at will.  What it does only once is never too much. */
 static Status
 count_work(Estimate *estimate, uint64_t work)
@@ -112,19 +146,14 @@ count_work(Estimate *estimate, uint64_t work)
 static Status
 add_compare(Estimate *estimate, const Op *op)
 {
-	const Snapshot *snapshot = estimate->snapshot;
 	TreeSum sum;
-	TreeKey from;
-	TreeKey to;
-	bool has_to;
+	Bytes end;
 	uint64_t work;
 	Status status;
 
-	if (op->range_end.length == 0 || estimate->limits == NULL ||
-		!interval_bounds(op->key, op->range_end, &from, &to, &has_to))
+	if (estimate->limits == NULL || !has_range(op, &end))
 		return RUSD_OK;
-	status = tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &from,
-					  has_to ? &to : NULL, &sum);
+	status = sum_keys(estimate->snapshot, op->key, end, &sum);
 	if (status != RUSD_OK)
 		return status;
 	work = sum.weight[0] * (WORK_COMPARED + op->value.length / 8);
@@ -144,23 +173,72 @@ add_deleted_keys(Estimate *estimate, uint64_t keys)
 	return count_work(estimate, WORK_OF_RANGE);
 }
 
+/* The pages that it takes to delete these keys one by one. */
+static Status
+pages_by_key(const Estimate *estimate, Bytes from, Bytes end, const TreeSum *sum, uint64_t *pages)
+{
+	const Snapshot *snapshot = estimate->snapshot;
+	uint64_t leaves = sum->weight[0];
+	Status status = RUSD_OK;
+
+	if (leaves > KEYS_UNCOUNTED)
+		status = tree_count_leaves(snapshot->access, snapshot->root.keys, &(TreeKey){.bytes = from},
+								   end.length > 0 ? &(TreeKey){.bytes = end} : NULL, &leaves);
+	*pages = growth_delete(&estimate->depths, leaves, sum->weight[0], sum->weight[2]) +
+			 detach(estimate, sum->weight[0]);
+	return status;
+}
+
+static void
+add_range(Estimate *estimate, Bytes from, Bytes end, uint64_t pages)
+{
+	bool is_first = estimate->ranges.count++ == 0;
+
+	estimate->ranges.pages += pages;
+	if (is_first || compare_bytes(from, estimate->ranges.from) < 0)
+		estimate->ranges.from = from;
+	if (is_first || end.length == 0 ||
+		(estimate->ranges.end.length > 0 && compare_bytes(end, estimate->ranges.end) > 0))
+		estimate->ranges.end = end;
+}
+
+/*
+ * A key is deleted only once, in however many ranges it lies.  Otherwise a transaction could seem to need more pages
+ * than there are, and the applier would end all readers for it.
+ */
+static Status
+add_keys_of_ranges(Estimate *estimate)
+{
+	uint64_t most = UINT64_MAX;
+	TreeSum sum;
+	Status status = RUSD_OK;
+
+	if (estimate->ranges.count > 1 && estimate->ranges.pages > KEYS_UNCOUNTED)
+	{
+		status = sum_keys(estimate->snapshot, estimate->ranges.from, estimate->ranges.end, &sum);
+		if (status == RUSD_OK)
+			status =
+				pages_by_key(estimate, estimate->ranges.from, estimate->ranges.end, &sum, &most);
+	}
+	estimate->pages += Min(estimate->ranges.pages, most);
+	return status;
+}
+
 static Status
 add_delete(Estimate *estimate, const Op *op)
 {
 	const Snapshot *snapshot = estimate->snapshot;
 	TreeSum sum;
-	TreeKey from;
-	TreeKey to;
-	bool has_to;
+	Bytes end;
 	bool is_first = estimate->pages == 0;
 	bool clears = false;
 	uint64_t attached = 0;
-	uint64_t leaves;
+	uint64_t pages;
 	Status status;
 
 	estimate->pages += growth_put(&estimate->depths, op->key.length, 0) + detach(estimate, 1);
 	estimate->changes += op->range_end.length == 0;
-	if (op->range_end.length == 0 || !interval_bounds(op->key, op->range_end, &from, &to, &has_to))
+	if (!has_range(op, &end))
 		return RUSD_OK;
 	/*
 	 * The range may also match keys that earlier puts of this entry create.  Deleting a key takes no
@@ -169,13 +247,12 @@ add_delete(Estimate *estimate, const Op *op)
 	 */
 	estimate->pages += estimate->put;
 	estimate->put = 0; /* a key that was put can be deleted only once */
-	status = tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &from,
-					  has_to ? &to : NULL, &sum);
+	status = sum_keys(snapshot, op->key, end, &sum);
 	if (status == RUSD_OK)
 		status = add_deleted_keys(estimate, sum.weight[0]);
 	if (status == RUSD_OK)
-		status = clear_is_possible(snapshot, op->key, has_to ? op->range_end : (Bytes){0},
-								   sum.weight[0], 0, estimate->attached_most, &clears, &attached);
+		status = clear_is_possible(snapshot, op->key, end, sum.weight[0], 0,
+								   estimate->attached_most, &clears, &attached);
 	if (status != RUSD_OK)
 		return status;
 	/* Earlier changes of the same entry may let a clearing become possible, but never impossible. */
@@ -183,16 +260,10 @@ add_delete(Estimate *estimate, const Op *op)
 		estimate->pages += growth_clear(&estimate->depths);
 	estimate->work += WORK_SEARCHED * (clears ? attached : sum.weight[0]);
 	if (clears)
-	{
-		estimate->pages += detach(estimate, attached);
-		return RUSD_OK;
-	}
-	leaves = sum.weight[0];
-	if (leaves > KEYS_UNCOUNTED)
-		status = tree_count_leaves(snapshot->access, snapshot->root.keys, &from,
-								   has_to ? &to : NULL, &leaves);
-	estimate->pages += growth_delete(&estimate->depths, leaves, sum.weight[0], sum.weight[2]) +
-					   detach(estimate, sum.weight[0]);
+		pages = detach(estimate, attached);
+	else
+		status = pages_by_key(estimate, op->key, end, &sum, &pages);
+	add_range(estimate, op->key, end, pages);
 	return status;
 }
 
@@ -246,7 +317,7 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 		if (status != RUSD_OK)
 			return status;
 	}
-	return RUSD_OK;
+	return add_keys_of_ranges(estimate);
 }
 
 /*

@@ -74,7 +74,7 @@ typedef struct PeerFrame
 	uint64_t last_index; /* from RaftMessage if kind is PEER_RAFT, otherwise from PeerMessage */
 	uint64_t round; /* in a PROPOSE, PeerMessage.user: older programs send 0 there, and ignore it */
 	uint64_t read_id;
-	uint64_t refused_at;
+	uint64_t refused_at; /* in a PROPOSE, PeerMessage.work: the same holds for it */
 	uint64_t number;
 	uint64_t frames_needed;
 	RequestId id;

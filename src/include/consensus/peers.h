@@ -119,10 +119,11 @@ typedef struct PeerMessage
 	 * an array of LeaseTold.  It is 8-aligned.
 	 */
 	Bytes payload;
-	/* The next four fields are used in PROPOSE. */
+	/* The next five fields are used in PROPOSE. */
 	uint32_t entry_kind;
 	uint32_t flags;         /* PROPOSAL_... of ipc/ring.h */
 	uint64_t frames_needed; /* the backend's estimate */
+	uint64_t work;          /* the same; 0 from an older program */
 	uint64_t user;          /* ProposalPiece.user; 0: an older program has sent the message */
 	Status status;          /* used in REFUSED */
 } PeerMessage;

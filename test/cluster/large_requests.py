@@ -96,7 +96,7 @@ def page(port: int, path: str) -> tuple[int, str]:
 
 
 def unfinished_ones_are_bounded(program: str) -> None:
-    """Clients send all but the last byte of a JSON request.  They get no more memory than --backend-memory, and monitors are still served."""
+    """Clients send all but the last byte of a JSON request.  They get no more memory than --backend-memory, and monitors and others are still served."""
     port, = free_ports(1)
     # A build with sanitizers would keep what the backends have freed, and it would count here.
     with Node(program, ["--backend-memory=64MiB", "--listen-metrics-urls=http://127.0.0.1:%d" % port],
@@ -117,6 +117,11 @@ def unfinished_ones_are_bounded(program: str) -> None:
         check(taken <= (64 << 20) + CLIENTS * FREE, "%d bytes are taken" % taken)
         status, text = page(port, "/metrics")
         check(status == 200 and "\nrusd_memory_refused_total" in text, "a monitor gets %d %s" % (status, text[:100]))
+        other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=60, source_address=("127.0.0.2", 0))
+        other.request("POST", "/v3/kv/put", b'{"key":"YQ==","value":"%s"}' % (b"A" * 1000000))
+        answer = other.getresponse()
+        check(answer.status == 200, "a client with another address gets %d %s" % (answer.status, answer.read()[:100]))
+        other.close()
         for one in sockets:
             one.close()
 

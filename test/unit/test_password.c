@@ -357,6 +357,11 @@ sources_take_turns(void **state)
 	assert_int_equal(turn_place(shm, backends[many].slot), turns + 1);
 	assert_int_equal(turn_place(shm, backends[many + 1].slot), turns + 2);
 	assert_int_equal(turn_place(shm, backends[many - 1].slot), many + 1);
+	/* Logins that are given up leave their rounds to later ones.  Else a source could run away from the others. */
+	hasher_forget(backends[turns + 1].hasher, &jobs[turns + 1]);
+	assert_ptr_equal(hasher_next(backends[turns + 1].hasher, now()), &jobs[turns + 1]);
+	assert_int_equal(hasher_begin(backends[turns + 1].hasher, &jobs[turns + 1]), RUSD_OK);
+	assert_int_equal(turn_place(shm, backends[turns + 1].slot), turns + 3);
 	for (uint32_t i = 0; i < many + 2; i++)
 		hasher_destroy(backends[i].hasher);
 	shm_destroy(shm);

@@ -117,7 +117,6 @@ one_may_not_take_all(void **state)
 	give(&one, 16 * MIB);
 }
 
-/* What keeps a connection alive may take an eighth more, of its own limit and of that for all. */
 static void
 one_source_leaves_an_eighth(void **state)
 {
@@ -137,6 +136,7 @@ one_source_leaves_an_eighth(void **state)
 	assert_false(take(&other, 1));
 }
 
+/* What keeps a connection alive may take an eighth more, of its own limit and of that for all. */
 static void
 requests_leave_the_reserve(void **state)
 {

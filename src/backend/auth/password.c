@@ -151,7 +151,7 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
  * its SlotClaim.  The order of these numbers is the queue.  A backend has its turn when fewer than turns_most() others
  * stand before it.  It keeps its place until it has hashed one password, and takes a new one for the next.
  *
- * It takes the round after those that have their turn, and after all other backends of its source.  So a client
+ * It takes the first round after those that have their turn in which no other backend of its source waits.  So a client
  * with many connections has one password hashed in each round, and does not hold up the others.
  *
  * Two backends, A and B, may come at the same time.  Each first writes 1, which stands before every
@@ -233,6 +233,42 @@ turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 	return count;
 }
 
+/*
+ * Wakes all other backends that may hash.  If two backends end their turns at the same time and each woke only the
+ * next one, both might wake the same backend.
+ */
+static void
+wake_first(Shm *shm, uint32_t slot)
+{
+	Waiting first[TURNS_MAX];
+	uint32_t count = turns_find_first(shm, first, turns_most());
+
+	for (uint32_t i = 0; i < count; i++)
+		if (first[i].slot != slot)
+			latch_set(&shm->latches[first[i].slot]);
+}
+
+/* Returns the first round from `next` on in which no backend of the source waits. */
+static uint64_t
+free_round(const Shm *shm, uint32_t source, uint64_t next)
+{
+	uint64_t taken[MARK_WORDS] = {0};
+	uint32_t ahead = 0;
+
+	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
+	{
+		uint64_t distance = round_of(shm, i) - next;
+
+		if (distance < MAX_SLOTS &&
+			atomic_load_explicit(&shm->claims[i].source, memory_order_relaxed) == source)
+			taken[distance / 64] |= UINT64_C(1) << distance % 64;
+	}
+	/* There are fewer backends than slots, so one is free. */
+	while ((taken[ahead / 64] >> ahead % 64 & 1) != 0)
+		ahead++;
+	return next + ahead;
+}
+
 static void
 turn_want(Shm *shm, uint32_t slot)
 {
@@ -240,32 +276,22 @@ turn_want(Shm *shm, uint32_t slot)
 	uint32_t source = atomic_load_explicit(&own->source, memory_order_relaxed);
 	Waiting first[TURNS_MAX];
 	uint32_t count;
-	uint64_t last;
+	uint64_t next;
 
 	atomic_store_explicit(&own->hash_round, IS_COMING, memory_order_seq_cst);
 	count = turns_find_first(shm, first, turns_most());
-	last = count > 0 ? first[count - 1].round : IS_COMING;
-	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
-		if (atomic_load_explicit(&shm->claims[i].source, memory_order_relaxed) == source)
-			last = Max(last, round_of(shm, i));
-	atomic_store_explicit(&own->hash_round, last + 1, memory_order_seq_cst);
+	next = (count > 0 ? first[count - 1].round : IS_COMING) + 1;
+	atomic_store_explicit(&own->hash_round, free_round(shm, source, next), memory_order_seq_cst);
+	/* Who has looked meanwhile has found this backend in front. */
+	wake_first(shm, slot);
 }
 
-/* Leaves the queue, and wakes the backends that may hash next.  Any thread may call this. */
+/* Leaves the queue.  Any thread may call this. */
 static void
 turn_end(Shm *shm, uint32_t slot)
 {
-	Waiting first[TURNS_MAX];
-	uint32_t count;
-
 	atomic_store_explicit(&shm->claims[slot].hash_round, 0, memory_order_seq_cst);
-	/*
-	 * Wakes all that may hash.  If two backends end their turns at the same time and each woke only
-	 * the next one, both might wake the same backend.
-	 */
-	count = turns_find_first(shm, first, turns_most());
-	for (uint32_t i = 0; i < count; i++)
-		latch_set(&shm->latches[first[i].slot]);
+	wake_first(shm, slot);
 }
 
 /* ==== the passwords of a backend ==== */

@@ -492,6 +492,8 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 	uint64_t least = atomic_load_explicit(&c->shm->root->full_quota_pages, memory_order_relaxed);
 	uint64_t quota = c->options.quota;
 	Taker taker = {.user = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT)};
+	/* A short put that keeps a large value leaves as much history as a long one.  Other work needs no pages. */
+	uint64_t kept = Min(piece->work, Min(piece->frames_needed, UINT32_MAX) * SHM_FRAME_BYTES);
 	uint64_t left;
 	bool takes_new;
 
@@ -508,8 +510,7 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 		return RUSD_NOSPACE;
 	taker.key = judge_first_key(piece, payload);
 	taker.has_others = c->now_ns < c->shares.mixed_until_ns;
-	/* A short put that keeps a large value leaves as much history as a long one. */
-	return reserve_ration(&c->reserve, c->now_ns, &taker, proposal_weight(piece), left)
+	return reserve_ration(&c->reserve, c->now_ns, &taker, piece->total_length + kept, left)
 			   ? RUSD_OK
 			   : RUSD_NOSPACE;
 }

@@ -192,6 +192,13 @@ others_write(const Consensus *c)
 	return c->now_ns < c->shares.mixed_until_ns && c->now_ns < c->shares.others_ns + SMALL_NS;
 }
 
+/* How many bytes the proposal counts as.  A backend may have written any number for its work. */
+static uint64_t
+proposal_weight(const ProposalPiece *piece)
+{
+	return piece->total_length + Min(piece->work, UINT32_MAX);
+}
+
 /* Large entries are rare, so one of them is watched in place of a small one. */
 void
 shares_passed_on(Consensus *c, const ProposalPiece *piece)

@@ -252,7 +252,6 @@ name_client(Rpc *rpc)
 	/* An address and a user of the same name are not the same. */
 	rpc->user = client->user[0] != '\0' ? crc32c(1, client->user, strlen(client->user))
 										: crc32c(0, client->address, length);
-	atomic_store_explicit(&rpc->shm->claims[rpc->slot].source, rpc->user, memory_order_relaxed);
 	if (client->user[0] == '\0' || length + 1 >= room)
 		return;
 	table->client[length++] = ' ';

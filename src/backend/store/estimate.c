@@ -56,17 +56,9 @@ typedef struct Estimate
 	/* Pages for the puts found so far.  A later delete in the same entry may delete their keys. */
 	uint64_t put;
 	uint64_t pages;
-	/*
-	 * Pages for the keys in the ranges that the entry deletes, and an interval around all these ranges.  If `end` is
-	 * empty, it has no end.
-	 */
-	struct
-	{
-		uint64_t pages;
-		uint32_t count;
-		Bytes from;
-		Bytes end;
-	} ranges;
+	/* How many ranges the entry deletes, and the pages for their keys, each range taken by itself. */
+	uint32_t ranges;
+	uint64_t in_ranges;
 	uint64_t changes; /* keys that the operations so far put or delete */
 	uint64_t work;
 	/* The work that counts against the limit of operations, and the largest part of it. */
@@ -189,38 +181,71 @@ pages_by_key(const Estimate *estimate, Bytes from, Bytes end, const TreeSum *sum
 	return status;
 }
 
-static void
-add_range(Estimate *estimate, Bytes from, Bytes end, uint64_t pages)
+typedef struct KeyRange
 {
-	bool is_first = estimate->ranges.count++ == 0;
+	Bytes from;
+	Bytes end; /* empty: there is none */
+} KeyRange;
 
-	estimate->ranges.pages += pages;
-	if (is_first || compare_bytes(from, estimate->ranges.from) < 0)
-		estimate->ranges.from = from;
-	if (is_first || end.length == 0 ||
-		(estimate->ranges.end.length > 0 && compare_bytes(end, estimate->ranges.end) > 0))
-		estimate->ranges.end = end;
+static int
+compare_begins(const void *a, const void *b)
+{
+	return compare_bytes(((const KeyRange *) a)->from, ((const KeyRange *) b)->from);
+}
+
+/* Unites the first of these sorted ranges with those that overlap it.  Returns how many have become one. */
+static uint32_t
+unite_first(KeyRange *ranges, uint32_t count)
+{
+	Bytes *end = &ranges[0].end;
+	uint32_t i = 1;
+
+	for (; i < count && (end->length == 0 || compare_bytes(ranges[i].from, *end) < 0); i++)
+		if (end->length > 0 &&
+			(ranges[i].end.length == 0 || compare_bytes(ranges[i].end, *end) > 0))
+			*end = ranges[i].end;
+	return i;
 }
 
 /*
- * A key is deleted only once, in however many ranges it lies.  Otherwise a transaction could seem to need more pages
- * than there are, and the applier would end all readers for it.
+ * A key is deleted only once, in however many ranges it lies.  If it counted for each, a transaction could seem to need
+ * more pages than there are, and the applier would end all readers for it.  Without memory the higher estimate stays.
  */
 static Status
-add_keys_of_ranges(Estimate *estimate)
+count_keys_once(Estimate *estimate, const EntryBody *body)
 {
-	uint64_t most = UINT64_MAX;
-	TreeSum sum;
+	KeyRange *ranges = malloc(estimate->ranges * sizeof(*ranges));
+	uint32_t count = 0;
+	uint64_t once = 0;
 	Status status = RUSD_OK;
+	Op op;
 
-	if (estimate->ranges.count > 1 && estimate->ranges.pages > KEYS_UNCOUNTED)
+	if (ranges == NULL)
+		return RUSD_OK;
+	for (uint32_t offset = 0; offset < body->length; offset = op.next)
 	{
-		status = sum_keys(estimate->snapshot, estimate->ranges.from, estimate->ranges.end, &sum);
-		if (status == RUSD_OK)
-			status =
-				pages_by_key(estimate, estimate->ranges.from, estimate->ranges.end, &sum, &most);
+		Bytes end;
+
+		op_at(body->data, offset, &op);
+		if (op.header->kind == OP_DELETE && has_range(&op, &end))
+			ranges[count++] = (KeyRange){op.key, end};
 	}
-	estimate->pages += Min(estimate->ranges.pages, most);
+	Assert(count == estimate->ranges);
+	qsort(ranges, count, sizeof(*ranges), compare_begins);
+	for (uint32_t i = 0; i < count && status == RUSD_OK;)
+	{
+		KeyRange *range = &ranges[i];
+		uint64_t pages = 0;
+		TreeSum sum;
+
+		i += unite_first(range, count - i);
+		status = sum_keys(estimate->snapshot, range->from, range->end, &sum);
+		if (status == RUSD_OK)
+			status = pages_by_key(estimate, range->from, range->end, &sum, &pages);
+		once += pages;
+	}
+	free(ranges);
+	estimate->in_ranges = Min(estimate->in_ranges, once);
 	return status;
 }
 
@@ -263,7 +288,8 @@ add_delete(Estimate *estimate, const Op *op)
 		pages = detach(estimate, attached);
 	else
 		status = pages_by_key(estimate, op->key, end, &sum, &pages);
-	add_range(estimate, op->key, end, pages);
+	estimate->ranges++;
+	estimate->in_ranges += pages;
 	return status;
 }
 
@@ -301,12 +327,11 @@ add_put(Estimate *estimate, const Op *op)
 static Status
 pages_ops(Estimate *estimate, const EntryBody *body)
 {
+	Status status = RUSD_OK;
 	Op op;
 
-	for (uint32_t offset = 0; offset < body->length; offset = op.next)
+	for (uint32_t offset = 0; offset < body->length && status == RUSD_OK; offset = op.next)
 	{
-		Status status = RUSD_OK;
-
 		op_at(body->data, offset, &op);
 		if (op.header->kind == OP_PUT)
 			status = add_put(estimate, &op);
@@ -314,10 +339,11 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 			status = add_delete(estimate, &op);
 		else if (op.header->kind == OP_COMPARE)
 			status = add_compare(estimate, &op);
-		if (status != RUSD_OK)
-			return status;
 	}
-	return add_keys_of_ranges(estimate);
+	if (status == RUSD_OK && estimate->ranges > 1 && estimate->in_ranges > 0)
+		status = count_keys_once(estimate, body);
+	estimate->pages += estimate->in_ranges;
+	return status;
 }
 
 /*

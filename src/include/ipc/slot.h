@@ -108,7 +108,7 @@ typedef struct SlotClaim
 	 * the backend does neither.
 	 */
 	_Atomic uint64_t hash_round;
-	/* Stands for the name in the client's certificate, or else for its address.  Equal ones count together. */
+	/* Stands for the name in the client's certificate (--client-cert-auth), or else for its address. */
 	_Atomic uint32_t source;
 } SlotClaim;
 

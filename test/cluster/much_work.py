@@ -8,10 +8,11 @@ test/cluster/much_work.py
 from __future__ import annotations
 
 import argparse
+import contextlib
 import hashlib
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -37,9 +38,32 @@ def nested(client: Client, groups: Iterable[Any]) -> Any:
     return transaction(client, [client.message("RequestOp", request_txn=group) for group in groups])
 
 
+@contextlib.contextmanager
+def with_users(program: str) -> Iterator[Node]:
+    """The user "tenant" may read and write all keys, but is no administrator."""
+    with Node(program, QUIET + ["--bcrypt-cost=4"]) as server:
+        client = Client(server.endpoint)
+        message = client.message
+        everything = client.vectors.TYPES["authpb.Permission"](permType=2, key=b"\0", range_end=b"\0")
+        client.call("Auth/RoleAdd", message("AuthRoleAddRequest", name="tenant"))
+        client.call("Auth/RoleGrantPermission", message("AuthRoleGrantPermissionRequest", name="tenant", perm=everything))
+        for name in ("root", "tenant"):
+            client.call("Auth/UserAdd", message("AuthUserAddRequest", name=name, password="p"))
+            client.call("Auth/UserGrantRole", message("AuthUserGrantRoleRequest", user=name, role=name))
+        client.call("Auth/AuthEnable", message("AuthEnableRequest"))
+        client.close()
+        yield server
+
+
+def logged_in(server: Node, user: str) -> Client:
+    client = Client(server.endpoint)
+    client.log_in(user, "p")
+    return client
+
+
 def refused_unless_allowed(server: Node, request: Any) -> None:
     """It changes nothing, and is taken when the operator has allowed more operations."""
-    client = Client(server.endpoint)
+    client = logged_in(server, "tenant")
     before = client.range(b"k").header.revision
     error = error_of(client.call, "KV/Txn", request)
     check(error == TOO_MANY, "it is answered with %s" % (error,))
@@ -48,15 +72,15 @@ def refused_unless_allowed(server: Node, request: Any) -> None:
     server.stop()
     server.flags.append("--max-txn-ops=256")
     server.start()
-    client = Client(server.endpoint)
+    client = logged_in(server, "tenant")
     check(client.call("KV/Txn", request, 120).header.revision == before + 1, "with a higher limit it has changed nothing")
     client.close()
 
 
 def compares(program: str) -> None:
     """D4: besides its largest compare a transaction may compare 16,384 keys for each operation that is allowed."""
-    with Node(program, QUIET) as server:
-        client = Client(server.endpoint)
+    with with_users(program) as server:
+        client = logged_in(server, "tenant")
         fill(client, (b"key%05d" % n for n in range(KEYS)))
         most = 1 + 128 * 16384 // KEYS
         check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)] * most), 120).succeeded, "the compares do not hold")
@@ -66,31 +90,44 @@ def compares(program: str) -> None:
 
 
 def one_compare_is_never_too_much(program: str) -> None:
-    with Node(program, QUIET) as server:
-        client = Client(server.endpoint)
+    with with_users(program) as server:
+        client = logged_in(server, "tenant")
         fill(client, (b"key%05d" % n for n in range(KEYS)))
         client.close()
         server.stop()
         server.flags.append("--max-txn-ops=1")
         server.start()
-        client = Client(server.endpoint)
+        client = logged_in(server, "tenant")
         check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)])).succeeded, "the compare does not hold")
         client.close()
 
 
 def compares_of_empty_ranges(program: str) -> None:
     """These ranges may have many keys when the entry is applied."""
-    with Node(program, QUIET) as server:
-        client = Client(server.endpoint)
+    with with_users(program) as server:
+        client = logged_in(server, "tenant")
         groups = [transaction(client, [put(client, b"k%d" % n)], [compare_all(client)] * 60) for n in range(9)]
         client.call("KV/Txn", nested(client, groups[:8]))
         refused_unless_allowed(server, nested(client, groups))
         client.close()
 
 
-def kept_values(program: str) -> None:
-    with Node(program, QUIET) as server:
+def administrators_have_no_limit(program: str) -> None:
+    """Neither has anybody while authentication is off."""
+    with with_users(program) as server:
+        client = logged_in(server, "root")
+        request = nested(client, [transaction(client, [put(client, b"k%d" % n)], [compare_all(client)] * 60) for n in range(9)])
+        client.call("KV/Txn", request)
+        client.call("Auth/AuthDisable", client.message("AuthDisableRequest"))
+        client.close()
         client = Client(server.endpoint)
+        client.call("KV/Txn", request)
+        client.close()
+
+
+def kept_values(program: str) -> None:
+    with with_users(program) as server:
+        client = logged_in(server, "tenant")
         keys = [b"key%d" % n for n in range(34)]
         for key in keys:
             client.put(key, b"v" * (1 << 20))
@@ -120,8 +157,8 @@ def kept_values_leave_the_reserve(program: str) -> None:
 
 def deletions(program: str) -> None:
     """Without nesting no number of compares and deletions is too high, as long as the compares meet few keys."""
-    with Node(program, QUIET) as server:
-        client = Client(server.endpoint)
+    with with_users(program) as server:
+        client = logged_in(server, "tenant")
         keys = [b"d%03d/%d" % (n, i) for n in range(720) for i in range(10)]
         ranges = [deletion(client, b"d%03d/" % n, b"d%03d0" % n) for n in range(720)]
         fill(client, keys)
@@ -157,8 +194,8 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     program = parser.parse_args().server
     tap = Tap()
-    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, kept_values, kept_values_leave_the_reserve, deletions,
-                 what_is_refused_ends_no_reader):
+    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, administrators_have_no_limit, kept_values,
+                 kept_values_leave_the_reserve, deletions, what_is_refused_ends_no_reader):
         tap.run(test.__name__, test, program)
     tap.end()
 

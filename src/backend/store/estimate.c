@@ -13,7 +13,7 @@
  *
  * A short entry may keep the applier busy for long, and all other writes wait meanwhile.  So the backend
  * also tells its work, and raft lets the user pay for that as for so many bytes (consensus/shares.c).  But an
- * entry is one step.  So a transaction is refused if it would do the work of very many requests.
+ * entry is one step.  So the transaction of an ordinary user is refused if it would do the work of very many requests.
  *
  * src/backend/store/estimate.c
  */

@@ -190,7 +190,7 @@ typedef struct EntryLimits
 	 * value, and another put may replace that by a longer one before this put is applied.
 	 */
 	uint64_t value_max;
-	uint64_t ops_max; /* --max-txn-ops */
+	uint64_t ops_max; /* the work of so many operations is allowed */
 } EntryLimits;
 
 typedef struct EntryNeeds

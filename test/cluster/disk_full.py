@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from typing import BinaryIO
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -68,7 +69,7 @@ def disk_full(program: str, place: str) -> None:
 
 
 def scattered(program: str, place: str) -> None:
-    """All leaves lose some keys on a full disk.  Their new pages do not fit beside the old ones at once, but the node gets room from inside."""
+    """All leaves lose keys on a full disk.  Neither their new pages nor what is deleted fit at once, but the node gets room from inside."""
     with Node(program, ["--log-level=warn", "--wal-segment-size=1048576"], directory=place) as server:
         client = Client(server.endpoint)
         written, error = 0, None
@@ -76,12 +77,25 @@ def scattered(program: str, place: str) -> None:
             error = error_of(client.put, b"k%05d" % written, os.urandom(1000))
             written += error is None
         print("# after %d writes: %s" % (written, error))
-        for first in range(0, written, 200):
-            client.call("KV/Txn", client.message("TxnRequest", success=[
-                client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k%05d" % i)) for i in range(first, first + 200, 2)]))
-        client.call("KV/Compact", client.message("CompactionRequest", revision=client.range(b"k00001").header.revision))
+
+        def compact() -> None:
+            error = error_of(client.call, "KV/Compact", client.message("CompactionRequest", revision=client.range(b"k00001").header.revision))
+            check(error is None or error[0] == "OUT_OF_RANGE", "compaction fails on a full disk: %s" % (error,))
+
+        def deletes(first: int) -> bool:
+            error = error_of(client.call, "KV/Txn", client.message("TxnRequest", success=[
+                client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k%05d" % i))
+                for i in range(first, first + 160) if i % 4 != 1]), timeout=30)
+            if error is not None:
+                check(error[0] in CLEAR, "a deletion on a full disk fails with %s" % (error,))
+                compact()
+            return error is None
+        for first in range(0, written, 160):
+            wait_until(partial(deletes, first), "deletions go on after a compaction", 120)
+        server.tells("compact, or delete fewer keys", "the log does not tell what to do")
+        compact()
         wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 120)
-        check(client.range(b"k", b"l", count_only=True).count == written // 2, "an answered write is lost")
+        check(client.range(b"k", b"l", count_only=True).count == (written + 2) // 4, "an answered write is lost")
         client.close()
 
 

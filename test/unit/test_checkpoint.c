@@ -596,6 +596,34 @@ it_tells_how_much_may_be_written(void **state)
 	memory_files_destroy(files);
 }
 
+/* The log may need a while to give up its spare segment.  An applier that went on would fill that room, too. */
+static void
+the_applier_waits_through_the_first_failures(void **state)
+{
+	MemoryFiles *files = memory_files_create(5);
+	Node node;
+
+	(void) state;
+	write_first_control(memory_files_ops(files));
+	assert_int_equal(node_start(&node, files), RUSD_OK);
+	node_work(&node, 100, 0);
+	assert_int_equal(node_checkpoint(&node), RUSD_OK);
+	node.fs->room = room_of_100_pages;
+	checkpointer_reserve(node.checkpointer, 4);
+	memory_files_limit(files, memory_files_taken(files));
+	node_work(&node, 200, 0);
+	for (int failures = 1; failures <= 4; failures++)
+	{
+		assert_int_equal(node_checkpoint(&node), RUSD_NO_ROOM);
+		assert_int_equal(checkpointer_step(node.checkpointer), RUSD_AGAIN);
+		assert_int_equal(atomic_load(&node.shm->requests->data_blocks) != 0, failures < 4);
+		test_now_ns += UINT64_C(1000000000);
+	}
+	node.fs->room = NULL;
+	node_stop(&node);
+	memory_files_destroy(files);
+}
+
 static Node *shrinking;
 
 /* The first time there is no room, and then pages become free. */
@@ -1258,6 +1286,7 @@ main(void)
 		cmocka_unit_test(no_room_keeps_the_last_checkpoint),
 		cmocka_unit_test(room_is_kept_for_checkpoints),
 		cmocka_unit_test(it_tells_how_much_may_be_written),
+		cmocka_unit_test(the_applier_waits_through_the_first_failures),
 		cmocka_unit_test(roots_may_shrink_while_room_is_looked_for),
 		cmocka_unit_test(the_log_is_waited_for),
 		cmocka_unit_test(checkpoints_come_by_time_and_by_log),

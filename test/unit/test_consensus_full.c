@@ -165,6 +165,11 @@ a_full_disk_lets_go_on_what_exists(void **state)
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_NOSPACE);
 	atomic_store(limit, 301);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
+	/* The log has no segment to spare, so all that the put may take must fit. */
+	atomic_store(&world->shm->requests->data_blocks, 430);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_AGAIN);
+	atomic_store(&world->shm->requests->data_blocks, 440);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
 	atomic_store(limit, 0);
 	wait_ticks(world, 100);
 	atomic_store(&world->shm->segments->no_room, 0);
@@ -198,6 +203,56 @@ writes_wait_for_room_on_the_disk(void **state)
 	atomic_store(room, 301);
 	assert_int_equal(verdict_of_put(world, &backend, 0), RUSD_OK);
 	assert_int_equal(world->seen_count, 2);
+	end_world(world);
+}
+
+/* Returns why a proposal that frees space was refused, or RUSD_OK if it is in the log. */
+static Status
+verdict_of_freeing(World *world, Backend *backend, EntryKind kind)
+{
+	Reply reply;
+
+	propose(backend, kind, 0, 1, PROPOSAL_FREES_SPACE);
+	settle(world);
+	return reply_take(&backend->writer, &reply) ? (Status) reply.status : RUSD_OK;
+}
+
+/* Deletions take pages.  They leave the last ones that the disk has room for to the compaction. */
+static void
+deletions_leave_room_for_a_compaction(void **state)
+{
+	World *world = begin_ready();
+	_Atomic uint64_t *blocks = &world->shm->requests->data_blocks;
+	Backend backend;
+
+	(void) state;
+	begin_backend(world, &backend);
+	world->frames_free = FRAMES - 300;
+	atomic_store(blocks, 429);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
+	atomic_store(blocks, 428);
+	/* The checkpointer has not looked for more room yet. */
+	for (int i = 0; i < 2; i++)
+	{
+		assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_AGAIN);
+		wait_ticks(world, 100);
+	}
+	atomic_store(&world->shm->requests->data_limit, 200);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_AGAIN);
+	wait_ticks(world, 100);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_NOSPACE);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE), RUSD_NOSPACE);
+	/* Who wants to compact may have to log in. */
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_TOKEN), RUSD_OK);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_COMPACT), RUSD_OK);
+	/* Without a spare segment all that it may take must fit. */
+	atomic_store(blocks, 429);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_NOSPACE);
+	atomic_store(blocks, 440);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
+	atomic_store(blocks, 429);
+	atomic_store(&world->shm->segments->has_spare, 1);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
 	end_world(world);
 }
 
@@ -349,6 +404,7 @@ main(void)
 		cmocka_unit_test(it_says_how_full_it_is),
 		cmocka_unit_test(a_full_disk_lets_go_on_what_exists),
 		cmocka_unit_test(writes_wait_for_room_on_the_disk),
+		cmocka_unit_test(deletions_leave_room_for_a_compaction),
 		cmocka_unit_test(it_compacts_when_room_is_short),
 		cmocka_unit_test(who_is_away_is_not_full_for_long),
 		cmocka_unit_test(a_directory_has_a_ration),

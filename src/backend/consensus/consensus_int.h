@@ -475,6 +475,8 @@ extern Status judge_proposal(Consensus *c, const ProposalPiece *piece, uint64_t 
  * gets such proposals.
  */
 extern Status judge_forwarded(Consensus *c, const ProposalPiece *piece, uint64_t *pages);
+/* Has the disk room for a deletion of up to so many pages?  Returns RUSD_AGAIN if it may soon have, and else RUSD_NOSPACE. */
+extern Status judge_deletion(Consensus *c, uint64_t pages);
 
 /* ==== shares.c: lets the users take turns ==== */
 
@@ -1068,7 +1070,9 @@ typedef struct Fullness
 	 */
 	uint64_t disk_refused_ns;
 	uint64_t stuck_ns; /* since when the disk is so full that not even what exists goes on, or 0 */
-	uint64_t away_ns;  /* since when another member that is full has been away, or 0 */
+	uint64_t deletions_stuck_ns; /* the same for deletions */
+	bool refuses_deletions;      /* the log has told of that */
+	uint64_t away_ns;            /* since when another member that is full has been away, or 0 */
 } Fullness;
 
 typedef struct Levels

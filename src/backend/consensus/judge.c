@@ -277,10 +277,14 @@ static const uint8_t kinds[ENTRY_KIND_END] = {
 #define TXN_PAGES_ASKED 32768
 
 /*
- * On a full disk what exists waits so long for the pages that were replaced.  They come back with the next
+ * On a full disk deletions and what exists wait so long for the pages that were replaced.  They come back with the next
  * checkpoint, which is taken each second.  If none has helped for half of the time, readers hold them.
  */
 #define STUCK_NS UINT64_C(5000000000)
+/* Entries leave so many pages of the disk to a compaction.  That is enough for one slice of its removal. */
+#define REMOVAL_PAGES 128
+/* An entry that changes many keys usually takes less than this part of the pages that it may take. */
+#define SPARE_COVERS 4
 
 bool
 judge_kind_is_allowed(uint32_t kind)
@@ -345,35 +349,71 @@ serves_when_full(const Consensus *c)
 
 /* Are so few pages in use, or promised, that another entry may take some?  0: there is no limit. */
 static bool
-is_below(const Consensus *c, const _Atomic uint64_t *limit)
+is_below(const Consensus *c, uint64_t limit)
 {
-	uint64_t most = atomic_load_explicit(limit, memory_order_relaxed);
 	uint64_t all = c->shm->layout.frame_count;
 
-	return most == 0 || all - Min(c->pages.free, all) + c->pages.reserved < most;
+	return limit == 0 || all - Min(c->pages.free, all) + c->pages.reserved < limit;
 }
 
 /*
- * What exists goes on while the disk is full (store/full.c), until its part of the data file is used up.  Replaced
- * pages take some of it until the applier takes them back after a checkpoint.  A backup keeps only one copy of each
+ * Judges a proposal that may go on while the disk is full, until `limit` pages are in use.  Replaced pages count
+ * until the applier takes them back after a checkpoint, so it first has to wait.  A backup keeps only one copy of each
  * page, however often that is replaced.  So the applier is asked to end readers only if nothing else has helped.
  */
-static bool
-full_disk_lets_go_on(Consensus *c)
+static Status
+judge_reserve(Consensus *c, uint64_t limit, uint64_t *stuck_ns)
+{
+	bool fits = is_below(c, limit);
+
+	if (fits || !c->disk_is_full)
+	{
+		*stuck_ns = 0;
+		return fits ? RUSD_OK : RUSD_AGAIN;
+	}
+	c->fullness.disk_refused_ns = c->now_ns;
+	if (*stuck_ns == 0)
+		*stuck_ns = c->now_ns;
+	if (c->now_ns - *stuck_ns >= STUCK_NS / 2)
+		pages_ask(c, c->shm->layout.frame_count - limit + c->pages.reserved + PATH_PAGES);
+	return c->now_ns - *stuck_ns < STUCK_NS ? RUSD_AGAIN : RUSD_NOSPACE;
+}
+
+/*
+ * Returns how many pages may be in use before an entry that may take `pages`, or 0 if there is no limit.  If an entry
+ * took more than the disk has, no checkpoint would succeed again, and no compaction could free anything.  Entries
+ * take far fewer pages than they may.  So they can try, as long as the log has a spare segment for the checkpoint.
+ */
+static uint64_t
+limit_of_disk(const Consensus *c, uint64_t pages)
+{
+	const Shm *shm = c->shm;
+	uint64_t blocks = atomic_load_explicit(&shm->requests->data_blocks, memory_order_relaxed);
+	uint64_t left = REMOVAL_PAGES;
+
+	if (unlikely(c->disk_is_full))
+	{
+		bool can_spare =
+			atomic_load_explicit(&shm->segments->has_spare, memory_order_relaxed) != 0 &&
+			atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) == 0;
+		uint64_t covered = SPARE_COVERS * shm->layout.wal_segment_bytes / SHM_FRAME_BYTES;
+
+		left += can_spare ? pages - Min(pages, covered) : pages;
+	}
+	return blocks == 0 ? 0 : Max(blocks, left + 1) - left;
+}
+
+/* A deletion takes pages, too: its leaves are replaced, and the history keeps what it has deleted. */
+Status
+judge_deletion(Consensus *c, uint64_t pages)
 {
 	Fullness *fullness = &c->fullness;
-	uint64_t limit = atomic_load_explicit(&c->shm->requests->data_limit, memory_order_relaxed);
+	Status status = judge_reserve(c, limit_of_disk(c, pages), &fullness->deletions_stuck_ns);
 
-	if (is_below(c, &c->shm->requests->data_limit))
-	{
-		fullness->stuck_ns = 0;
-		return true;
-	}
-	if (fullness->stuck_ns == 0)
-		fullness->stuck_ns = c->now_ns;
-	if (c->now_ns - fullness->stuck_ns >= STUCK_NS / 2)
-		pages_ask(c, c->shm->layout.frame_count - limit + c->pages.reserved + PATH_PAGES);
-	return false;
+	if (status == RUSD_NOSPACE && !fullness->refuses_deletions)
+		log_warn("the full disk has no room for a deletion: compact, or delete fewer keys at once");
+	fullness->refuses_deletions = status == RUSD_NOSPACE;
+	return status;
 }
 
 /*
@@ -382,18 +422,24 @@ full_disk_lets_go_on(Consensus *c)
  * whether the proposal grows.
  */
 static Status
-judge_disk(Consensus *c, const ProposalPiece *piece)
+judge_disk(Consensus *c, const ProposalPiece *piece, uint64_t pages)
 {
+	const ShmRequests *requests = c->shm->requests;
 	uint32_t alarms = c->append.root.alarms;
 	bool goes_on = (piece->flags & PROPOSAL_GOES_ON) != 0 && (alarms & ROOT_FULL_SERVES) != 0;
+	uint64_t room = atomic_load_explicit(&requests->data_room, memory_order_relaxed);
 
 	if (likely(!c->disk_is_full))
-		return goes_on || is_below(c, &c->shm->requests->data_room) ? RUSD_OK : RUSD_AGAIN;
-	if (goes_on && full_disk_lets_go_on(c))
-		return RUSD_OK;
-	c->fullness.disk_refused_ns = c->now_ns;
+		return goes_on || is_below(c, room) ? RUSD_OK : RUSD_AGAIN;
 	if (goes_on)
-		return c->now_ns - c->fullness.stuck_ns < STUCK_NS ? RUSD_AGAIN : RUSD_NOSPACE;
+	{
+		uint64_t limit = atomic_load_explicit(&requests->data_limit, memory_order_relaxed);
+		uint64_t most = limit_of_disk(c, pages);
+
+		return judge_reserve(c, limit == 0 || (most != 0 && most < limit) ? most : limit,
+							 &c->fullness.stuck_ns);
+	}
+	c->fullness.disk_refused_ns = c->now_ns;
 	return serves_when_full(c) && (piece->flags & PROPOSAL_GROWS) == 0 ? RUSD_AGAIN : RUSD_NOSPACE;
 }
 
@@ -406,11 +452,14 @@ judge_room(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 	PageNeed need = !frees                 ? PAGES_FOR_GROWTH
 					: (kind & KIND_ALWAYS) ? PAGES_FOR_COMPACTION
 										   : PAGES_FOR_DELETION;
-	Status status = frees || handover_waits(c) ? RUSD_OK : judge_disk(c, piece);
+	bool deletes_keys = need == PAGES_FOR_DELETION && (kind & KIND_CLUSTER) == 0;
+	Status status = RUSD_OK;
 
+	*pages = Max(piece->frames_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
+	if ((!frees || deletes_keys) && !handover_waits(c))
+		status = frees ? judge_deletion(c, *pages) : judge_disk(c, piece, *pages);
 	if (status != RUSD_OK)
 		return status;
-	*pages = Max(piece->frames_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
 	return pages_judge(c, need, *pages,
 					   piece->kind == ENTRY_TXN ? Min(*pages, TXN_PAGES_ASKED) : *pages);
 }

@@ -300,7 +300,8 @@ revoke(Consensus *c, const LeaseOver *over)
 	if (leases_read(c->shm, over->place, &lease) != RUSD_OK || lease.granted_at != over->granted_at)
 		return 0;
 	pages = lease_revoke_pages(c->shm, &lease, c->append.root.pages_used);
-	if (pages_judge(c, PAGES_FOR_DELETION, pages, pages) != RUSD_OK)
+	if (judge_deletion(c, pages) != RUSD_OK ||
+		pages_judge(c, PAGES_FOR_DELETION, pages, pages) != RUSD_OK)
 		return 0;
 	entry.id = lease.id;
 	index = append_own(c, c->lessor.over_term, ENTRY_LEASE_REVOKE, &entry, sizeof(entry), pages);

@@ -28,6 +28,11 @@
 #define RESERVE_PAGES_MOST 8192
 /* This part of the reserve is left when the disk is found to be full.  Half of that is for deletions. */
 #define LEFT_WHEN_FULL 0.75
+/*
+ * After so many checkpoints in a row have failed, nobody waits for one any more.  The first ones may fail only because
+ * the log has not given up its spare segment yet.  Who went on then would make the next one too large.
+ */
+#define FAILURES_HOPELESS 4
 /* When nothing was written for this time, the file is cut to what it needs. */
 #define QUIET_NS UINT64_C(1000000000)
 
@@ -269,9 +274,8 @@ blocks_tell_room(const Checkpointer *checkpointer)
 	uint64_t pages = checkpointer->grown + (uint64_t) Max(room, 0) / 2 / PAGE_BYTES;
 	uint64_t left = (uint64_t) (LEFT_WHEN_FULL * (double) reserve_of(checkpointer));
 
-	/* While checkpoints fail, nobody waits for one. */
 	uint64_t reach =
-		room < 0 || checkpointer->failures > 0
+		room < 0 || checkpointer->failures >= FAILURES_HOPELESS
 			? 0
 			: blocks_within_reach(checkpointer->shm, fs, fs->size(fs, checkpointer->file));
 	ShmRequests *requests = checkpointer->shm->requests;

@@ -66,7 +66,8 @@ typedef struct ShmRequests
 	_Atomic uint64_t data_room;
 	/*
 	 * Written by the startup process, then by the checkpointer.  When the next entry needs more pages than
-	 * these, the applier waits for a checkpoint, because a larger one might find no room.  0: there is no such limit.
+	 * these, the applier waits for a checkpoint, because a larger one might find no room.  Proposals end a little
+	 * before.  0: there is no such limit.
 	 */
 	_Atomic uint64_t data_blocks;
 	/*

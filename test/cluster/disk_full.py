@@ -88,11 +88,12 @@ def scattered(program: str, place: str) -> None:
                 for i in range(first, first + 160) if i % 4 != 1]), timeout=30)
             if error is not None:
                 check(error[0] in CLEAR, "a deletion on a full disk fails with %s" % (error,))
+                if error[0] == "RESOURCE_EXHAUSTED":
+                    server.tells("compact, or delete fewer keys", "the log does not tell what to do")
                 compact()
             return error is None
         for first in range(0, written, 160):
             wait_until(partial(deletes, first), "deletions go on after a compaction", 120)
-        server.tells("compact, or delete fewer keys", "the log does not tell what to do")
         compact()
         wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 120)
         check(client.range(b"k", b"l", count_only=True).count == (written + 2) // 4, "an answered write is lost")

@@ -589,6 +589,8 @@ it_tells_how_much_may_be_written(void **state)
 	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_AGAIN);
 	assert_non_null(memory_files_bytes(files, "data.0", &bytes));
 	assert_int_equal(atomic_load(room), bytes / PAGE_BYTES + 50 - 30);
+	assert_int_equal(atomic_load(&node.shm->requests->data_most), bytes / PAGE_BYTES + 50);
+	assert_int_equal(atomic_load(&node.shm->requests->data_for_deletions), 15);
 	/* The next segment of the log may need all that is free. */
 	assert_int_equal(atomic_load(&node.shm->requests->data_blocks), bytes / PAGE_BYTES);
 	node.fs->room = NULL;

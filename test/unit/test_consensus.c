@@ -283,11 +283,12 @@ an_applier_far_behind_stops_proposals(void **state)
 	World *world = begin_ready();
 	Backend backend;
 	uint32_t accepted = 0;
-	Status status = RUSD_AGAIN;
+	bool is_refused = false;
+	Reply reply;
 
 	(void) state;
 	begin_backend(world, &backend);
-	while (status == RUSD_AGAIN && accepted < 6000)
+	while (!is_refused && accepted < 6000)
 	{
 		if (!proposal_may_begin(&backend.writer))
 			backend.writer.outstanding = 0; /* answers are not what is tested */
@@ -299,8 +300,8 @@ an_applier_far_behind_stops_proposals(void **state)
 		turn(world);
 		(void) fixture_flush(world->shm, true);
 		turn(world);
-		status = answer(&backend);
-		if (status == RUSD_AGAIN)
+		is_refused = reply_take(&backend.writer, &reply);
+		if (!is_refused)
 			accepted++;
 		/*
 		 * The applier has read all entries, so the WAL buffers are free.  But it has not applied
@@ -309,12 +310,12 @@ an_applier_far_behind_stops_proposals(void **state)
 		atomic_store(&world->shm->positions->applied_position,
 					 atomic_load(&world->shm->positions->flushed));
 	}
-	assert_int_equal(status, RUSD_TOO_MANY_REQUESTS);
 	assert_int_equal(accepted, 5001); /* RAFT-40: more than 5000 */
+	assert_int_equal(reply.status, RUSD_AGAIN);
 	atomic_store(&world->shm->positions->applied_index, control(world).commit_index);
 	propose(&backend, ENTRY_PUT, 1, 0, 0);
 	turn(world);
-	assert_int_equal(answer(&backend), RUSD_AGAIN);
+	assert_false(reply_take(&backend.writer, &reply));
 	end_world(world);
 }
 

@@ -165,11 +165,6 @@ a_full_disk_lets_go_on_what_exists(void **state)
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_NOSPACE);
 	atomic_store(limit, 301);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
-	/* The log has no segment to spare, so all that the put may take must fit. */
-	atomic_store(&world->shm->requests->data_blocks, 430);
-	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_AGAIN);
-	atomic_store(&world->shm->requests->data_blocks, 440);
-	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
 	atomic_store(limit, 0);
 	wait_ticks(world, 100);
 	atomic_store(&world->shm->segments->no_room, 0);
@@ -208,11 +203,11 @@ writes_wait_for_room_on_the_disk(void **state)
 
 /* Returns why a proposal that frees space was refused, or RUSD_OK if it is in the log. */
 static Status
-verdict_of_freeing(World *world, Backend *backend, EntryKind kind)
+verdict_of_freeing(World *world, Backend *backend, EntryKind kind, uint32_t pages)
 {
 	Reply reply;
 
-	propose(backend, kind, 0, 1, PROPOSAL_FREES_SPACE);
+	propose(backend, kind, 0, pages, PROPOSAL_FREES_SPACE);
 	settle(world);
 	return reply_take(&backend->writer, &reply) ? (Status) reply.status : RUSD_OK;
 }
@@ -222,37 +217,40 @@ static void
 deletions_leave_room_for_a_compaction(void **state)
 {
 	World *world = begin_ready();
-	_Atomic uint64_t *blocks = &world->shm->requests->data_blocks;
+	ShmRequests *requests = world->shm->requests;
 	Backend backend;
 
 	(void) state;
 	begin_backend(world, &backend);
 	world->frames_free = FRAMES - 300;
-	atomic_store(blocks, 429);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
-	atomic_store(blocks, 428);
+	world->root.pages_used = 300;
+	atomic_store(&requests->data_for_deletions, 50);
+	/* The deletion counts as 11 pages, and 128 are for the compaction. */
+	atomic_store(&requests->data_most, 440);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_OK);
+	atomic_store(&requests->data_most, 439);
 	/* The checkpointer has not looked for more room yet. */
 	for (int i = 0; i < 2; i++)
 	{
-		assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_AGAIN);
+		assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_AGAIN);
 		wait_ticks(world, 100);
 	}
-	atomic_store(&world->shm->requests->data_limit, 200);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_AGAIN);
+	atomic_store(&requests->data_limit, 200);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_AGAIN);
 	wait_ticks(world, 100);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_NOSPACE);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE), RUSD_NOSPACE);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_NOSPACE);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE, 1), RUSD_NOSPACE);
+	/* No reader holds any of the pages, so none is ended. */
+	assert_int_equal(atomic_load(&requests->frames_wanted), 0);
 	/* Who wants to compact may have to log in. */
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_TOKEN), RUSD_OK);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_COMPACT), RUSD_OK);
-	/* Without a spare segment all that it may take must fit. */
-	atomic_store(blocks, 429);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_NOSPACE);
-	atomic_store(blocks, 440);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
-	atomic_store(blocks, 429);
-	atomic_store(&world->shm->segments->has_spare, 1);
-	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE), RUSD_OK);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_TOKEN, 1), RUSD_OK);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_COMPACT, 1), RUSD_OK);
+	/* Much later a checkpoint may help again. */
+	wait_ticks(world, 700);
+	atomic_store(&requests->data_most, 478);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE, 200), RUSD_AGAIN);
+	atomic_store(&requests->data_most, 479);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE, 200), RUSD_OK);
 	end_world(world);
 }
 

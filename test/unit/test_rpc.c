@@ -468,10 +468,16 @@ test_refusals(void **state)
 	control.commit_index = fixture->index + 5001;
 	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
 	set_control();
-	expect_failure(begin_put("a", 1), RUSD_TOO_MANY_REQUESTS);
+	client = begin_put("a", 1);
+	later(SECOND * 9 / 10);
+	assert_false(client->answered);
+	later(SECOND / 5);
+	expect_failure(client, RUSD_TOO_MANY_REQUESTS);
+	/* A lag that is over soon fails nobody. */
+	client = begin_put("a", 1);
 	control.commit_index = fixture->index + 5000;
 	set_control();
-	client = begin_put("a", 1);
+	later(SECOND / 5);
 	serve_until(client);
 	call_end(client);
 	control.draining = 1;

@@ -1060,6 +1060,13 @@ typedef struct Compactor
 	int64_t *revisions; /* a ring: the revision of the store at each of the last checks */
 } Compactor;
 
+/* Proposals of one sort find no room on a full disk. */
+typedef struct Stuck
+{
+	uint64_t since_ns; /* 0: the last one has found room */
+	uint64_t last_ns;
+} Stuck;
+
 /* Compactions for room, and how full this member says that it is. */
 typedef struct Fullness
 {
@@ -1069,10 +1076,10 @@ typedef struct Fullness
 	 * disk has had room again for some time.
 	 */
 	uint64_t disk_refused_ns;
-	uint64_t stuck_ns; /* since when the disk is so full that not even what exists goes on, or 0 */
-	uint64_t deletions_stuck_ns; /* the same for deletions */
-	bool refuses_deletions;      /* the log has told of that */
-	uint64_t away_ns;            /* since when another member that is full has been away, or 0 */
+	Stuck renewals; /* what exists */
+	Stuck deletions;
+	bool refuses_deletions; /* the log has told of it */
+	uint64_t away_ns;       /* since when another member that is full has been away, or 0 */
 } Fullness;
 
 typedef struct Levels

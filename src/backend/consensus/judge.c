@@ -281,10 +281,10 @@ static const uint8_t kinds[ENTRY_KIND_END] = {
  * checkpoint, which is taken each second.  If none has helped for half of the time, readers hold them.
  */
 #define STUCK_NS UINT64_C(5000000000)
-/* Entries leave so many pages of the disk to a compaction.  That is enough for one slice of its removal. */
+/* If nothing was refused for this time, the next proposal waits anew. */
+#define STUCK_GAP_NS UINT64_C(60000000000)
+/* Deletions leave so many pages of the disk to a compaction.  That is enough for one slice of its removal. */
 #define REMOVAL_PAGES 128
-/* An entry that changes many keys usually takes less than this part of the pages that it may take. */
-#define SPARE_COVERS 4
 
 bool
 judge_kind_is_allowed(uint32_t kind)
@@ -359,56 +359,44 @@ is_below(const Consensus *c, uint64_t limit)
 /*
  * Judges a proposal that may go on while the disk is full, until `limit` pages are in use.  Replaced pages count
  * until the applier takes them back after a checkpoint, so it first has to wait.  A backup keeps only one copy of each
- * page, however often that is replaced.  So the applier is asked to end readers only if nothing else has helped.
+ * page, however often that is replaced.  So the applier is asked to end readers only if nothing else has helped, and
+ * if that can help.
  */
 static Status
-judge_reserve(Consensus *c, uint64_t limit, uint64_t *stuck_ns)
+judge_reserve(Consensus *c, uint64_t limit, Stuck *stuck)
 {
 	bool fits = is_below(c, limit);
 
 	if (fits || !c->disk_is_full)
 	{
-		*stuck_ns = 0;
+		stuck->since_ns = 0;
 		return fits ? RUSD_OK : RUSD_AGAIN;
 	}
-	c->fullness.disk_refused_ns = c->now_ns;
-	if (*stuck_ns == 0)
-		*stuck_ns = c->now_ns;
-	if (c->now_ns - *stuck_ns >= STUCK_NS / 2)
+	if (stuck->since_ns == 0 || c->now_ns - stuck->last_ns >= STUCK_GAP_NS)
+		stuck->since_ns = c->now_ns;
+	stuck->last_ns = c->fullness.disk_refused_ns = c->now_ns;
+	if (c->now_ns - stuck->since_ns >= STUCK_NS / 2 && c->append.root.pages_used < limit)
 		pages_ask(c, c->shm->layout.frame_count - limit + c->pages.reserved + PATH_PAGES);
-	return c->now_ns - *stuck_ns < STUCK_NS ? RUSD_AGAIN : RUSD_NOSPACE;
+	return c->now_ns - stuck->since_ns < STUCK_NS ? RUSD_AGAIN : RUSD_NOSPACE;
 }
 
 /*
- * Returns how many pages may be in use before an entry that may take `pages`, or 0 if there is no limit.  If an entry
- * took more than the disk has, no checkpoint would succeed again, and no compaction could free anything.  Entries
- * take far fewer pages than they may.  So they can try, as long as the log has a spare segment for the checkpoint.
+ * A deletion takes pages, too: its leaves are replaced, and the history keeps what it has deleted.  If deletions took
+ * more than the disk has, no checkpoint would succeed again, and no compaction could free anything.
+ *
+ * A deletion of many keys takes far fewer pages than it may.  So it needs no more than the part of the reserve that is
+ * for deletions.  Otherwise a large lease could never end.
  */
-static uint64_t
-limit_of_disk(const Consensus *c, uint64_t pages)
-{
-	const Shm *shm = c->shm;
-	uint64_t blocks = atomic_load_explicit(&shm->requests->data_blocks, memory_order_relaxed);
-	uint64_t left = REMOVAL_PAGES;
-
-	if (unlikely(c->disk_is_full))
-	{
-		bool can_spare =
-			atomic_load_explicit(&shm->segments->has_spare, memory_order_relaxed) != 0 &&
-			atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) == 0;
-		uint64_t covered = SPARE_COVERS * shm->layout.wal_segment_bytes / SHM_FRAME_BYTES;
-
-		left += can_spare ? pages - Min(pages, covered) : pages;
-	}
-	return blocks == 0 ? 0 : Max(blocks, left + 1) - left;
-}
-
-/* A deletion takes pages, too: its leaves are replaced, and the history keeps what it has deleted. */
 Status
 judge_deletion(Consensus *c, uint64_t pages)
 {
+	const ShmRequests *requests = c->shm->requests;
 	Fullness *fullness = &c->fullness;
-	Status status = judge_reserve(c, limit_of_disk(c, pages), &fullness->deletions_stuck_ns);
+	uint64_t most = atomic_load_explicit(&requests->data_most, memory_order_relaxed);
+	uint64_t part = atomic_load_explicit(&requests->data_for_deletions, memory_order_relaxed);
+	uint64_t left = REMOVAL_PAGES + Min(pages, part);
+	Status status =
+		judge_reserve(c, most == 0 ? 0 : Max(most, left + 1) - left, &fullness->deletions);
 
 	if (status == RUSD_NOSPACE && !fullness->refuses_deletions)
 		log_warn("the full disk has no room for a deletion: compact, or delete fewer keys at once");
@@ -422,7 +410,7 @@ judge_deletion(Consensus *c, uint64_t pages)
  * whether the proposal grows.
  */
 static Status
-judge_disk(Consensus *c, const ProposalPiece *piece, uint64_t pages)
+judge_disk(Consensus *c, const ProposalPiece *piece)
 {
 	const ShmRequests *requests = c->shm->requests;
 	uint32_t alarms = c->append.root.alarms;
@@ -432,13 +420,8 @@ judge_disk(Consensus *c, const ProposalPiece *piece, uint64_t pages)
 	if (likely(!c->disk_is_full))
 		return goes_on || is_below(c, room) ? RUSD_OK : RUSD_AGAIN;
 	if (goes_on)
-	{
-		uint64_t limit = atomic_load_explicit(&requests->data_limit, memory_order_relaxed);
-		uint64_t most = limit_of_disk(c, pages);
-
-		return judge_reserve(c, limit == 0 || (most != 0 && most < limit) ? most : limit,
-							 &c->fullness.stuck_ns);
-	}
+		return judge_reserve(c, atomic_load_explicit(&requests->data_limit, memory_order_relaxed),
+							 &c->fullness.renewals);
 	c->fullness.disk_refused_ns = c->now_ns;
 	return serves_when_full(c) && (piece->flags & PROPOSAL_GROWS) == 0 ? RUSD_AGAIN : RUSD_NOSPACE;
 }
@@ -457,7 +440,7 @@ judge_room(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 
 	*pages = Max(piece->frames_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
 	if ((!frees || deletes_keys) && !handover_waits(c))
-		status = frees ? judge_deletion(c, *pages) : judge_disk(c, piece, *pages);
+		status = frees ? judge_deletion(c, *pages) : judge_disk(c, piece);
 	if (status != RUSD_OK)
 		return status;
 	return pages_judge(c, need, *pages,
@@ -474,9 +457,9 @@ judge_proposal(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 		return RUSD_TIMEOUT;
 	if (status != RUSD_END)
 		return status;
-	/* RAFT-40: too many committed entries wait for the applier. */
+	/* RAFT-40: too many committed entries wait for the applier.  The backend decides when to give up. */
 	if (c->raft.commit_index > c->raft.applied_index + APPLY_BACKLOG_MAX)
-		return RUSD_TOO_MANY_REQUESTS;
+		return RUSD_AGAIN;
 	return c->raft.role == ROLE_LEADER ? judge_room(c, piece, pages) : RUSD_OK;
 }
 

@@ -271,18 +271,24 @@ blocks_tell_room(const Checkpointer *checkpointer)
 	/* Beside the file of the last generation this one has no blocks yet. */
 	bool is_known = checkpointer->reserve != 0 && !checkpointer->has_old && fs->room != NULL;
 	int64_t room = is_known ? fs->room(fs) : -1;
-	uint64_t pages = checkpointer->grown + (uint64_t) Max(room, 0) / 2 / PAGE_BYTES;
+	int64_t size = fs->size(fs, checkpointer->file);
+	uint64_t more = (uint64_t) Max(room, 0) / 2 / PAGE_BYTES;
+	uint64_t pages = checkpointer->grown + more;
 	uint64_t left = (uint64_t) (LEFT_WHEN_FULL * (double) reserve_of(checkpointer));
 
-	uint64_t reach =
-		room < 0 || checkpointer->failures >= FAILURES_HOPELESS
-			? 0
-			: blocks_within_reach(checkpointer->shm, fs, fs->size(fs, checkpointer->file));
+	uint64_t reach = room < 0 || checkpointer->failures >= FAILURES_HOPELESS
+						 ? 0
+						 : blocks_within_reach(checkpointer->shm, fs, size);
 	ShmRequests *requests = checkpointer->shm->requests;
 
 	atomic_store_explicit(&requests->data_room, room < 0 ? 0 : Max(pages, left + 1) - left,
 						  memory_order_relaxed);
 	atomic_store_explicit(&requests->data_blocks, reach, memory_order_relaxed);
+	/* It may be unknown which pages have blocks.  Deletions are the way out of a full disk, so for them all count. */
+	atomic_store_explicit(&requests->data_most,
+						  room < 0 || size < 0 ? 0 : (uint64_t) size / PAGE_BYTES + more,
+						  memory_order_relaxed);
+	atomic_store_explicit(&requests->data_for_deletions, left / 2, memory_order_relaxed);
 }
 
 /*

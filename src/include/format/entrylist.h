@@ -9,7 +9,8 @@
  *	  proposer	BACKEND: a backend for its client, and the leader's raft where it has reason to.
  *				MEMBER: the raft of each member, whether it leads or not.  LEADER: only the leader's raft.
  *	  space		what happens when disk or cache are short of space.  TAKES: the entry is refused.  FREES: it is
- *				accepted unless it contains a put.  ALWAYS: it is accepted and may use the reserve
+ *				accepted unless it contains a put, or deletions have used up the disk.
+ *				ALWAYS: it is accepted and may use the reserve
  *	  subject	DATA is refused under a CORRUPT alarm, CLUSTER is not (QUOTA-10)
  *	  payload	the data after the EntryHeader.  For `x` there are check_x() and describe_x() in
  *				format/entry.c, and json_x() in rusd_waldump/waldump.c

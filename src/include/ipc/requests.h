@@ -66,10 +66,13 @@ typedef struct ShmRequests
 	_Atomic uint64_t data_room;
 	/*
 	 * Written by the startup process, then by the checkpointer.  When the next entry needs more pages than
-	 * these, the applier waits for a checkpoint, because a larger one might find no room.  Proposals end a little
-	 * before.  0: there is no such limit.
+	 * these, the applier waits for a checkpoint, because a larger one might find no room.  0: there is no such limit.
 	 */
 	_Atomic uint64_t data_blocks;
+	/* Written by the checkpointer.  The disk has room for so many pages, with all of the reserve.  0: it does not know. */
+	_Atomic uint64_t data_most;
+	/* Written by the checkpointer.  So many pages of the reserve are for deletions. */
+	_Atomic uint64_t data_for_deletions;
 	/*
 	 * The checkpointer sets this to 1 if the disk has no room for a checkpoint.  While it is 1, the
 	 * walwriter must give up its spare segment.

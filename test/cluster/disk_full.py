@@ -77,6 +77,7 @@ def scattered(program: str, place: str) -> None:
             error = error_of(client.put, b"k%05d" % written, os.urandom(1000))
             written += error is None
         print("# after %d writes: %s" % (written, error))
+        refused = []
 
         def compact() -> None:
             error = error_of(client.call, "KV/Compact", client.message("CompactionRequest", revision=client.range(b"k00001").header.revision))
@@ -87,6 +88,7 @@ def scattered(program: str, place: str) -> None:
                 client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k%05d" % i))
                 for i in range(first, first + 160) if i % 4 != 1]), timeout=30)
             if error is not None:
+                refused.append(first)
                 check(error[0] in CLEAR, "a deletion on a full disk fails with %s" % (error,))
                 if error[0] == "RESOURCE_EXHAUSTED":
                     server.tells("compact, or delete fewer keys", "the log does not tell what to do")
@@ -94,6 +96,7 @@ def scattered(program: str, place: str) -> None:
             return error is None
         for first in range(0, written, 160):
             wait_until(partial(deletes, first), "deletions go on after a compaction", 120)
+        check(refused != [], "the disk cannot hold all that is deleted, but no deletion is refused")
         compact()
         wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 120)
         check(client.range(b"k", b"l", count_only=True).count == (written + 2) // 4, "an answered write is lost")

@@ -318,6 +318,8 @@ frames_are_warmed_in_a_storm(void **state)
 	before = frames_in_memory(shm);
 	assert_in_range(before, 300, frames_with_memory(shm));
 	warming_step(shm, now += SECOND);
+	/* The alarm ends a test whose thread never does its work. */
+	(void) alarm(600);
 	while (frames_in_memory(shm) < before + 256)
 		(void) sched_yield();
 	while (frames_in_memory(shm) != before)
@@ -325,6 +327,7 @@ frames_are_warmed_in_a_storm(void **state)
 		assert_in_range(frames_in_memory(shm), before, before + 512);
 		warming_step(shm, now += SECOND);
 	}
+	(void) alarm(0);
 	/* The checkpointer checks the number in each page that it writes. */
 	assert_int_equal(checkpoint(node), RUSD_OK);
 }

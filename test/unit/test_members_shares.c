@@ -605,6 +605,48 @@ a_budget_is_a_rate(void **state)
 	}
 }
 
+/* A user writes through so many members, and perhaps another one writes too.  Returns how many entries he gets under way. */
+static uint64_t
+under_way_through(uint32_t members, bool is_alone)
+{
+	Net *net = begin_mixed();
+	Backend storm[MEMBERS], other = begin_user(leader(net), OTHER);
+	uint64_t before, count;
+
+	for (uint32_t i = 0; i < members; i++)
+	{
+		storm[i] = begin_user(&net->nodes[i], BUDGETED);
+		storm[i].frames = 15;
+	}
+	/* The second time the members know who writes. */
+	for (int time = 0; time < 2; time++)
+	{
+		ticks(net, 5);
+		put_many(&other, is_alone ? 0 : 1);
+		for (uint32_t i = 0; i < members; i++)
+			put_many(&storm[i], 1);
+		settle(net);
+	}
+	before = control(leader(net)).last_index;
+	hold_appliers(net, true);
+	for (uint32_t i = 0; i < members; i++)
+		put_many(&storm[i], 200);
+	settle(net);
+	count = control(leader(net)).last_index - before;
+	end_net(net);
+	return count;
+}
+
+static void
+who_asks_more_members_gets_no_more(void **state)
+{
+	uint64_t through_one = under_way_through(1, false);
+
+	(void) state;
+	assert_in_range(under_way_through(MEMBERS, false), through_one / 2, through_one * 5 / 4);
+	assert_in_range(under_way_through(MEMBERS, true), through_one * 3 / 2, through_one * MEMBERS);
+}
+
 /* Also if their numbers have the same place in raft's table, and the budget of the first one ends. */
 static void
 users_are_told_apart(void **state)
@@ -692,6 +734,7 @@ main(void)
 		cmocka_unit_test(a_backend_that_waits_may_die),
 		cmocka_unit_test(a_new_leader_takes_what_waits),
 		cmocka_unit_test(a_budget_is_a_rate),
+		cmocka_unit_test(who_asks_more_members_gets_no_more),
 		cmocka_unit_test(users_are_told_apart),
 		cmocka_unit_test(administrators_have_no_budget),
 		cmocka_unit_test(late_writes_cost_nothing),

@@ -554,6 +554,11 @@ typedef struct Shares
 	uint64_t large_user; /* who has had a large entry taken last */
 	uint64_t others_ns;  /* when somebody else has last written a small one */
 	uint64_t told_turn;  /* when cores_note_user() was called last */
+	/* Entries name users by their numbers.  The latest one, and when it was last another than the one before. */
+	uint32_t number;
+	uint64_t numbers_ns;
+	uint64_t
+		elsewhere_ns[SHARES]; /* by that number: when he has last written through another member */
 	/* The shares for which backends wait.  So many of the first ones were not asked in this round. */
 	Share *first;
 	Share *last;

@@ -436,19 +436,55 @@ tell_cores(Consensus *c, uint32_t user)
 	c->shares.told_turn = c->turn;
 }
 
+/* `number` is that of the user of an entry.  0: an administrator, or anybody without authentication. */
+static void
+note_number(Consensus *c, uint32_t number, bool is_elsewhere)
+{
+	Shares *shares = &c->shares;
+
+	if (number != shares->number)
+		shares->numbers_ns = c->now_ns;
+	shares->number = number;
+	if (is_elsewhere && number != 0)
+		shares->elsewhere_ns[number % SHARES] = c->now_ns;
+}
+
+/*
+ * Each member gives a user a share.  So who writes through all of them would get several, and his entries count
+ * several times.  That holds only while other users write.
+ */
+static uint32_t
+times_counted(const Consensus *c, uint32_t number)
+{
+	const Shares *shares = &c->shares;
+	uint64_t elsewhere_ns = shares->elsewhere_ns[number % SHARES];
+
+	return number != 0 && elsewhere_ns != 0 &&
+				   c->now_ns < Min(elsewhere_ns, shares->numbers_ns) + SMALL_NS
+			   ? c->raft.voters_count
+			   : 1;
+}
+
 void
 shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool is_accepted)
 {
 	Lane lane = lane_of(piece->kind, proposal_weight(piece));
 	Share *share = share_of(c, piece->user, lane);
 	uint64_t pages = Min(Max(piece->frames_needed, PATH_PAGES), PAGES_COUNTED);
+	uint64_t cost = piece->total_length + Min(piece->work, SHARE_MAX) + PAGE_COST * pages;
+	uint32_t number = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT);
 
+	if (lane == LANE_SMALL && piece->user != 0)
+	{
+		note_number(c, number, is_forwarded);
+		cost *= is_forwarded ? 1 : times_counted(c, number);
+	}
 	/*
 	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a
 	 * debt: the user's clients at this member would wait for ever.  He rests for it where he has asked.
 	 */
 	if (has_left(&c->shares, share))
-		share->taken += piece->total_length + Min(piece->work, SHARE_MAX) + PAGE_COST * pages;
+		share->taken += cost;
 	if (is_accepted)
 		pay(c, share);
 	if (unlikely(lane == LANE_LARGE) && is_accepted && !is_forwarded && others_write(c))
@@ -469,6 +505,8 @@ shares_see_others(Consensus *c, const WalRecordHeader *record, uint32_t user)
 		return;
 	if (lane == LANE_SMALL && (user == 0 || user != shares->large_user >> PROPOSAL_USER_SHIFT))
 		shares->others_ns = c->now_ns;
+	if (lane == LANE_SMALL)
+		note_number(c, user, true);
 	tell_cores(c, CORES_OTHER_MEMBERS);
 	shares->mixed_until_ns = c->now_ns + ALONE_NS;
 	if (unlikely(shares->budgeted_end > 0))

@@ -596,6 +596,27 @@ test_same_range_again(void **state)
 	call_end(client);
 }
 
+/* [session-8] Events keep their priority, unless very many watches get them at once. */
+static void
+test_crowd_gives_way(void **state)
+{
+	Client *client = open_stream((Bytes){NULL, 0});
+
+	(void) state;
+	for (int watches = 150; watches <= 300; watches += 150)
+	{
+		for (int i = 0; i < 150; i++)
+			create_watch(client, "a", "", 0);
+		put("a", "1");
+		assert_int_equal(front_may_give_way(rpc, true), watches == 300);
+		for (int i = 0; i < watches; i++)
+			done(receive(client));
+		later(SECOND);
+		assert_false(front_may_give_way(rpc, true));
+	}
+	call_end(client);
+}
+
 /* [rpc-13] Until the applier has taken the range, it would not report a change in it. */
 static void
 test_created_when_the_applier_looks(void **state)
@@ -1107,6 +1128,7 @@ main(void)
 		TEST(test_created_when_the_applier_looks),
 		TEST(test_cancel_at_once),
 		TEST(test_same_range_again),
+		TEST(test_crowd_gives_way),
 		TEST(test_long_history),
 		TEST(test_previous_is_compacted),
 		TEST(test_overtaken_by_removal),

@@ -636,14 +636,15 @@ front_is_busy(const Rpc *rpc)
 }
 
 /*
- * Events do not count, because a watch that falls behind may be cancelled.  A thread that hashes a password would
- * inherit the priority, and other clients wait for its end.
+ * A watch that falls behind may be cancelled.  So events count only if very many watches get some at once.  A thread
+ * that hashes a password would inherit the priority, and other clients wait for its end.
  */
 bool
 front_may_give_way(const Rpc *rpc, bool sends)
 {
 	return hasher_is_idle(rpc->hasher) &&
-		   (rpc->lists[LIST_SLICE].first != NULL || (sends && rpc->watches == NULL));
+		   (rpc->lists[LIST_SLICE].first != NULL ||
+			(rpc->watches == NULL ? sends : rpc->now_ns < rpc->watches->crowded_until_ns));
 }
 
 bool

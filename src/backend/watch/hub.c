@@ -9,6 +9,10 @@
 #include "ipc/root.h"
 #include "watch/watch.h"
 
+/* So many watches are a crowd.  An API server of Kubernetes usually has fewer, one for each resource. */
+#define CROWD 250
+#define CROWDED_NS UINT64_C(100000000)
+
 /* ==== places ==== */
 
 /* ---- memory, which counts towards --backend-memory ---- */
@@ -65,6 +69,8 @@ count_place(const Watch *watch, uint32_t by)
 		hub->waiting[watch->place] += by;
 	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED)
 		hub->late += by;
+	if (unlikely(hub->late >= CROWD))
+		hub->crowded_until_ns = hub->rpc->now_ns + CROWDED_NS;
 }
 
 static void

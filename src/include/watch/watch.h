@@ -164,9 +164,10 @@ struct WatchHub
 	WatchList behind;
 	/* how many watches are WAITING, and how many watches are SEARCHED */
 	uint32_t waiting[WATCH_SEARCHED + 1];
-	uint32_t late;      /* how many watches still have something to read */
-	uint32_t late_told; /* the value of `late` that the gauges show */
-	int64_t unsent;     /* the oldest revision that a watch still has to send */
+	uint32_t late;             /* how many watches still have something to read */
+	uint32_t late_told;        /* the value of `late` that the gauges show */
+	uint64_t crowded_until_ns; /* very many watches have lately had something to read at once */
+	int64_t unsent;            /* the oldest revision that a watch still has to send */
 	/* a watch has changed its place, so `unsent` must be computed again */
 	bool has_moved;
 	Watch *found; /* watches that the present search has found */

@@ -240,6 +240,12 @@ deletions_leave_room_for_a_compaction(void **state)
 	wait_ticks(world, 100);
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_NOSPACE);
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_LEASE_REVOKE, 1), RUSD_NOSPACE);
+	/* A small one that fits does not make a large one wait anew. */
+	atomic_store(&requests->data_most, 440);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 200), RUSD_AGAIN);
+	wait_ticks(world, 100);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_OK);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 200), RUSD_NOSPACE);
 	/* No reader holds any of the pages, so none is ended. */
 	assert_int_equal(atomic_load(&requests->frames_wanted), 0);
 	/* Who wants to compact may have to log in. */

@@ -13,6 +13,7 @@
 #include "ipc/area.h"
 #include "ipc/leases.h"
 #include "ipc/positions.h"
+#include "ipc/requests.h"
 #include "ipc/root.h"
 #include "members_fixture.h"
 
@@ -432,6 +433,33 @@ few_keys_are_deleted_at_once(void **state)
 	end_net(net);
 }
 
+/* The disk has room for one revocation at a time.  The next one does not wait for the next search. */
+static void
+leases_end_on_a_tight_disk(void **state)
+{
+	Net *net = begin_new();
+	Node *node = leader(net);
+	const Consensus *c = node->consensus;
+	uint64_t before = c->raft.last_index;
+	uint64_t all = node->shm->layout.frame_count;
+
+	(void) state;
+	for (int64_t id = 1; id <= 20; id++)
+		for (uint32_t i = 0; i < MEMBERS; i++)
+			leases_put(net->nodes[i].shm,
+					   &(LeaseState){
+						   .id = id, .ttl = TTL, .granted_at = 1000000, .applied_ns = net->now_ns});
+	ticks(net, TTL * SECOND - 1);
+	atomic_store(&node->shm->requests->data_most, all - Min(c->pages.free, all) + 129);
+	node->applier_stands = true;
+	ticks(net, LATE);
+	assert_int_equal(c->raft.last_index, before + 1);
+	node->applier_stands = false;
+	settle(net);
+	assert_int_equal(leases_count(node->shm), 0);
+	end_net(net);
+}
+
 static void
 a_large_table_is_searched_in_several_turns(void **state)
 {
@@ -626,6 +654,7 @@ main(void)
 		cmocka_unit_test(a_new_leader_gives_all_of_it_and_an_election_timeout),
 		cmocka_unit_test(many_run_out_in_portions),
 		cmocka_unit_test(few_keys_are_deleted_at_once),
+		cmocka_unit_test(leases_end_on_a_tight_disk),
 		cmocka_unit_test(a_large_table_is_searched_in_several_turns),
 		cmocka_unit_test(revocations_that_were_lost_hold_up_no_others),
 		cmocka_unit_test(what_is_taken_over_does_not_run_out_at_once),

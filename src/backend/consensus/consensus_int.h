@@ -1081,10 +1081,10 @@ typedef struct Fullness
 	 * disk has had room again for some time.
 	 */
 	uint64_t disk_refused_ns;
-	Stuck renewals; /* what exists */
-	Stuck deletions;
-	bool refuses_deletions; /* the log has told of it */
-	uint64_t away_ns;       /* since when another member that is full has been away, or 0 */
+	Stuck renewals;     /* what exists */
+	Stuck deletions[2]; /* small ones, large ones */
+	uint64_t warned_ns; /* when the log has last told of a refused deletion, or 0 */
+	uint64_t away_ns;   /* since when another member that is full has been away, or 0 */
 } Fullness;
 
 typedef struct Levels

@@ -384,8 +384,8 @@ judge_reserve(Consensus *c, uint64_t limit, Stuck *stuck)
  * A deletion takes pages, too: its leaves are replaced, and the history keeps what it has deleted.  If deletions took
  * more than the disk has, no checkpoint would succeed again, and no compaction could free anything.
  *
- * A deletion of many keys takes far fewer pages than it may.  So it needs no more than the part of the reserve that is
- * for deletions.  Otherwise a large lease could never end.
+ * A deletion of many keys usually takes far fewer pages than it may.  So it counts as no more than the part of the
+ * reserve that is for deletions.  Otherwise a large lease could never end.
  */
 Status
 judge_deletion(Consensus *c, uint64_t pages)
@@ -395,12 +395,15 @@ judge_deletion(Consensus *c, uint64_t pages)
 	uint64_t most = atomic_load_explicit(&requests->data_most, memory_order_relaxed);
 	uint64_t part = atomic_load_explicit(&requests->data_for_deletions, memory_order_relaxed);
 	uint64_t left = REMOVAL_PAGES + Min(pages, part);
-	Status status =
-		judge_reserve(c, most == 0 ? 0 : Max(most, left + 1) - left, &fullness->deletions);
+	Status status = judge_reserve(c, most == 0 ? 0 : Max(most, left + 1) - left,
+								  &fullness->deletions[pages >= part]);
 
-	if (status == RUSD_NOSPACE && !fullness->refuses_deletions)
+	if (status == RUSD_NOSPACE &&
+		(fullness->warned_ns == 0 || c->now_ns - fullness->warned_ns >= SHORT_EVERY_NS))
+	{
+		fullness->warned_ns = c->now_ns;
 		log_warn("the full disk has no room for a deletion: compact, or delete fewer keys at once");
-	fullness->refuses_deletions = status == RUSD_NOSPACE;
+	}
 	return status;
 }
 

@@ -286,11 +286,10 @@ find_over(Consensus *c)
 }
 
 /*
- * Appends a revocation, and returns how many keys it deletes.  If there is no room now, a later search finds
- * the same lease again.
+ * Appends a revocation, and adds the keys that it deletes to *keys.  Returns false if there is no room for it now.
  */
-static uint64_t
-revoke(Consensus *c, const LeaseOver *over)
+static bool
+revoke(Consensus *c, const LeaseOver *over, uint64_t *keys)
 {
 	EntryLeaseRevoke entry = {.granted_at = over->granted_at};
 	LeaseState lease;
@@ -298,21 +297,25 @@ revoke(Consensus *c, const LeaseOver *over)
 	uint64_t index;
 
 	if (leases_read(c->shm, over->place, &lease) != RUSD_OK || lease.granted_at != over->granted_at)
-		return 0;
+		return true;
 	pages = lease_revoke_pages(c->shm, &lease, c->append.root.pages_used);
 	if (judge_deletion(c, pages) != RUSD_OK ||
 		pages_judge(c, PAGES_FOR_DELETION, pages, pages) != RUSD_OK)
-		return 0;
+		return false;
 	entry.id = lease.id;
 	index = append_own(c, c->lessor.over_term, ENTRY_LEASE_REVOKE, &entry, sizeof(entry), pages);
 	if (index == 0)
-		return 0;
+		return false;
 	c->lessor.over_index = index;
 	count(c->shm->areas[PROC_RAFT], COUNTER_LEASES_EXPIRED, 1);
-	return lease.keys;
+	*keys += lease.keys;
+	return true;
 }
 
-/* Revokes the first of the listed leases.  The others wait until these are applied, so that clients come in between. */
+/*
+ * Revokes the first of the listed leases.  The others wait until these are applied, so that clients come in between, and
+ * the pages that were reserved are free again.  If a lease finds no room even then, a later search finds it again.
+ */
 static void
 revoke_some(Consensus *c)
 {
@@ -320,7 +323,8 @@ revoke_some(Consensus *c)
 	uint32_t done = 0;
 
 	for (uint64_t keys = 0; done < lessor->over_count && keys < KEYS_AT_ONCE; done++)
-		keys += revoke(c, &lessor->over[done]);
+		if (!revoke(c, &lessor->over[done], &keys) && c->raft.applied_index < lessor->over_index)
+			break;
 	lessor->over_count -= done;
 	memmove(lessor->over, lessor->over + done, lessor->over_count * sizeof(lessor->over[0]));
 	if (lessor->over_count == 0)

@@ -32,7 +32,7 @@
 #define PUT_PAGES_MAX (11 * TREE_DEPTH_MAX + 15)
 
 /* For so many keys a deletion takes few pages, even if each of them is in a leaf of its own. */
-#define KEYS_UNCOUNTED 1000
+#define KEYS_UNCOUNTED 16
 
 /* The work for a key that is compared.  Its unit is what a byte of a large entry takes. */
 #define WORK_COMPARED 16

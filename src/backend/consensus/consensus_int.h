@@ -557,8 +557,8 @@ typedef struct Shares
 	/* Entries name users by their numbers.  The latest one, and when it was last another than the one before. */
 	uint32_t number;
 	uint64_t numbers_ns;
-	uint64_t
-		elsewhere_ns[SHARES]; /* by that number: when he has last written through another member */
+	/* By his number: when a user has last written through another member. */
+	uint64_t elsewhere_ns[SHARES];
 	/* The shares for which backends wait.  So many of the first ones were not asked in this round. */
 	Share *first;
 	Share *last;

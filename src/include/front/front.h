@@ -40,8 +40,8 @@ extern void front_rest(Rpc *rpc);
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);
 /*
- * Does the next turn go on with a long read or with the events of very many watches, and may it have a low priority?  `sends` tells whether bytes wait for
- * the socket.
+ * Does the next turn go on with a long read, or with the events of very many watches?  Then it may have a low
+ * priority.  `sends` tells whether bytes wait for the socket.
  */
 extern bool front_may_give_way(const Rpc *rpc, bool sends);
 

@@ -22,7 +22,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                     # noqa: E402
 from cluster import Cluster, Member, run_tests                                  # noqa: E402
-from node import Client, Node, Tls, alive, change_members, check, error_of, wait_until      # noqa: E402
+from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until      # noqa: E402
 
 SEED = 1                        # ports of the router, which only passes on bytes here
 QUIET = ["--log-level=info"]
@@ -662,8 +662,26 @@ def stranger_is_refused(cluster: Cluster) -> None:
         cluster.hashes_agree(30)
 
 
-def refusals(member: Member) -> int:
-    return sum("rejected connection" in line for line in member.log())
+def refusals(member: Member) -> list[str]:
+    return [line for line in member.log() if "rejected connection" in line]
+
+
+def loan_is_taken_back(program: str) -> None:
+    """A member comes late, and finds that the other one has begun to lend it a connection.  That ends without a warning of half a handshake."""
+    with Cluster(program, 2, None, QUIET + ["--peer-auto-tls"], scheme="https") as cluster:
+        cluster.start()
+        lender, late = members_of(cluster)
+        wait_until(lambda: all(len(m.of_kind("peer")) == 4 and len(m.titled("control") + m.titled("entries")) == 4 for m in (lender, late)), "there are only links")
+        before = refusals(late)
+        with standing_still(late.pid):
+            with standing_still(*late.titled("control to"), *late.titled("entries to")):
+                send(lender.titled(" from "), signal.SIGKILL)
+                wait_until(lambda: lender.titled("lends to"), "a connection is lent")
+            wait_until(lambda: lender.titled("control from") and lender.titled("entries from"), "the member connects")
+            lender.metrics()            # its postmaster has looked at the links since
+        late.metrics()                  # and this one has accepted the loan
+        wait_until(lambda: len(lender.of_kind("peer")) == len(late.of_kind("peer")) == 4, "the loan ends")
+        check(refusals(late) == before, "it warns: %s" % refusals(late)[len(before):])
 
 
 def certificates_are_renewed(program: str) -> None:
@@ -679,7 +697,6 @@ def certificates_are_renewed(program: str) -> None:
             cluster.start()
             for member in members_of(cluster):
                 member.tells("a certificate expires soon", "%s does not warn of it" % member.name)
-            refused = {m: refusals(m) for m in members_of(cluster)}
             made = {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
             authority.issue("member", ip="127.0.0.1")
             for member in members_of(cluster):
@@ -689,7 +706,9 @@ def certificates_are_renewed(program: str) -> None:
             wait_until(lambda: time.time() > began + life + 1, "the old certificate ends", limit=60)
             for member in members_of(cluster):
                 write_until(member, b"renewed", member.name.encode())
-                check(refusals(member) == refused[member], "%s refuses a member" % member.name)
+                # A member that starts asks the others for a short time only.  On a busy machine it gives up within the handshake.
+                refused = [line for line in refusals(member) if "the connection has ended" not in line]
+                check(not refused, "%s refuses a member: %s" % (member.name, refused))
                 check(not member.logged("a certificate has expired"), "%s has the old certificate still" % member.name)
             cluster.hashes_agree(30)
 
@@ -721,5 +740,6 @@ with tempfile.TemporaryDirectory(prefix="rusd-certs.") as certificates:
                ("links are made anew before a certificate ends", certificates_are_renewed),
                ("a leader is far behind with applying (RAFT-40)", applier_of_leader_lags),
                ("a hello that comes late", late_hello),
+               ("a loan that is not needed is taken back", loan_is_taken_back),
                ("who is no member removes nobody", others_refuse_in_their_name)],
               flags=[*QUIET, ELECTION, *own_flags], scheme="https", tls=own_tls)

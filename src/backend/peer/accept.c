@@ -455,6 +455,7 @@ peer_lend_main(void)
 	tls_contexts_keep(TLS_NO_SIDE);
 	if (stream_write(&wire.stream, (const uint8_t *) &loan, sizeof(loan)) != sizeof(loan))
 		_exit(0);
+	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_relaxed);
 	take_link(&wire, route->url->text, to);
 	_exit(0);
 }

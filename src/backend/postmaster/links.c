@@ -368,8 +368,12 @@ update_loan(Shm *shm, uint64_t member_id)
 
 	if (area == NULL || area->link_urls[0] == '\0' || has_connected(shm, member_id))
 	{
-		if (unused != NULL)
-			(void) kill(unused->pid, SIGTERM);
+		if (unused == NULL)
+			return true;
+		/* The member would take half a TLS handshake for a fault, and warn of it. */
+		if (atomic_load_explicit(&shm->areas[unused->slot]->link_is_up, memory_order_relaxed) == 0)
+			return false;
+		(void) kill(unused->pid, SIGTERM);
 		return true;
 	}
 	if (unused != NULL)

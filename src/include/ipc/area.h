@@ -85,7 +85,8 @@ typedef struct BackendArea
 	/* -- Fields of links. -- */
 	/* How many bytes this link has ever taken from its LinkRing. */
 	cache_aligned _Atomic uint64_t link_tail;
-	_Atomic uint32_t link_is_up; /* the link is connected, and the other member has accepted it */
+	/* The link is connected, and the other member has accepted it.  LINK_LENT: it is offered. */
+	_Atomic uint32_t link_is_up;
 	_Atomic uint32_t fetch_is_over; /* the fetched state has arrived, and raft knows it */
 	/* When the link came up, in ns of the monotonic clock.  Stored before link_is_up. */
 	_Atomic uint64_t link_up_ns;

@@ -27,7 +27,7 @@ from askers import ENDED, Asker, Hashes, difference                         # no
 from changes import Writer                                                  # noqa: E402
 from highest import Highest                                                 # noqa: E402
 from model import Model, Query, answer_of                                   # noqa: E402
-from node import Client, Failure, Node, Tap, check, error_of, standing_still, wait_until    # noqa: E402
+from node import SLOW_DISK, Client, Failure, Node, Tap, check, error_of, standing_still, wait_until    # noqa: E402
 from torture import ESSENTIAL, injection_points, kill_something     # noqa: E402
 
 MIB = 1 << 20
@@ -39,6 +39,8 @@ FILLED = 300                    # revisions before anybody asks
 STANDS = (0.1, 0.6)             # seconds that a process stands still
 STOPS, READING = 8, 0.05        # how many readers are stopped, and in how many seconds after they have begun
 OVERWRITTEN = 200               # revisions until they go on: 20 MB
+# Seconds for a request that reads the whole history.  In the end that has 200 MB, and other tests may keep the disk busy.
+ALL_READ = 300.0
 PAGE, LEAF, OVERFLOW = 8192, 1, 3
 OVERSHOOT = 4 * MIB             # what is being applied may need more than the buffers have left
 # A long answer may have begun when the damage is met.
@@ -187,9 +189,9 @@ class Torture:
         client = Client(server.endpoint)
         compacted = max(2, self.model.compacted(time.monotonic()))
         for revision in [self.model.revision, compacted, self.chooser.randint(compacted, self.model.revision)]:
-            got, expected = answer_of(client.range(b"a", b"\0", revision=revision)), self.model.answer(ALL, revision)
+            got, expected = answer_of(client.range(b"a", b"\0", ALL_READ, revision=revision)), self.model.answer(ALL, revision)
             check(got == expected, "revision %d: %s" % (revision, got != expected and difference(got, expected)))
-            self.hashes.tell(client.hash(revision))
+            self.hashes.tell(client.hash(revision, ALL_READ))
         client.close()
 
     # ---- afterwards ----
@@ -243,7 +245,7 @@ class Torture:
         self.compare(self.server)
         saved, data = (os.path.join(self.server.directory, name) for name in ("saved", "restored"))
         for words in (["--endpoints", self.server.endpoint, "--dial-timeout=60s", "snapshot", "save", saved], ["snapshot", "restore", saved, "--data-dir", data]):
-            done = subprocess.run([self.args.ctl, *words], capture_output=True, text=True, timeout=120)
+            done = subprocess.run([self.args.ctl, *words], capture_output=True, text=True, timeout=ALL_READ)
             check(done.returncode == 0, "%s: %s" % (" ".join(words), done.stderr))
         with Node(self.args.server, self.server.flags, start=False) as other:
             os.rename(data, other.data)
@@ -255,6 +257,7 @@ class Torture:
         """Pages of values and leaves are damaged.  Keys that need them give an error, all others are right, and after the repair all are.
 
         The leaf with the members stays whole.  Without it a node does not start, and that is right.  The first leaf with keys is always hit."""
+        self.server.stop()                          # it runs if the test before has failed
         name, = (name for name in os.listdir(self.server.stored) if re.fullmatch(r"data\.\d+", name))
         before = {}                                 # {place of a byte: (what it was, the page with the damage)}
         with open(os.path.join(self.server.stored, name), "r+b") as f:
@@ -288,12 +291,12 @@ class Torture:
             return sum("ready to serve client requests" in line for line in self.server.log())
         before = starts()
         self.server.launch()
-        wait_until(lambda: starts() > before, "the node serves")
+        wait_until(lambda: starts() > before, "the node serves", SLOW_DISK)
 
     def read_each(self) -> int:
         """Compares each key.  Returns how many give an error that names the damage."""
         client, wrong, now = Client(self.server.endpoint), 0, self.model.revision
-        calls = {key: client.begin("KV/Range", client.message("RangeRequest", key=key.encode(), revision=now)) for key in self.model.state}
+        calls = {key: client.begin("KV/Range", client.message("RangeRequest", key=key.encode(), revision=now), ALL_READ) for key in self.model.state}
         for key, call in calls.items():
             error = error_of(call.result)
             if error is None:

@@ -561,8 +561,8 @@ class Client:
             return found if "" not in found and len(found) == len(members) else None
         return wait_until(named, "all members have names")
 
-    def hash(self, revision: int = 0) -> Any:
-        return self.call("Maintenance/HashKV", self.message("HashKVRequest", revision=revision))
+    def hash(self, revision: int = 0, timeout: float = PATIENCE) -> Any:
+        return self.call("Maintenance/HashKV", self.message("HashKVRequest", revision=revision), timeout)
 
     def close(self) -> None:
         self.channel.close()

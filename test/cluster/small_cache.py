@@ -173,7 +173,7 @@ class Torture:
         for asker in self.askers:
             asker.stopped.set()
         for asker in self.askers:
-            asker.join(60)
+            asker.join(ALL_READ)
         self.writer.stopped.set()
         self.writer.join(60)
         self.alive()
@@ -209,7 +209,7 @@ class Torture:
         client, reader = self.reader()
         self.write()
         for _ in range(STOPS):
-            call = client.begin("KV/Range", client.message("RangeRequest", **ALL.fields()), 60)
+            call = client.begin("KV/Range", client.message("RangeRequest", **ALL.fields()), ALL_READ)
             self.troubles.clock.wait(self.chooser.random() * READING)
             with standing_still(reader):
                 goal = self.model.revision + OVERWRITTEN
@@ -257,7 +257,6 @@ class Torture:
         """Pages of values and leaves are damaged.  Keys that need them give an error, all others are right, and after the repair all are.
 
         The leaf with the members stays whole.  Without it a node does not start, and that is right.  The first leaf with keys is always hit."""
-        self.server.stop()                          # it runs if the test before has failed
         name, = (name for name in os.listdir(self.server.stored) if re.fullmatch(r"data\.\d+", name))
         before = {}                                 # {place of a byte: (what it was, the page with the damage)}
         with open(os.path.join(self.server.stored, name), "r+b") as f:
@@ -333,9 +332,10 @@ def main() -> None:
             if tap.bad:
                 tap.end()
         tap.run("the frames have no more memory than allowed", torture.bounded)
-        tap.run("stopped readers", torture.stopped_readers, node=server)
-        tap.run("a snapshot of it", torture.restored, node=server)
-        tap.run("damaged pages", torture.damaged, node=server)
+        # A test that fails leaves the node running, and the next one could not start it.
+        for name, test in [("stopped readers", torture.stopped_readers), ("a snapshot of it", torture.restored), ("damaged pages", torture.damaged)]:
+            if server.process.poll() is not None:
+                tap.run(name, test, node=server)
     tap.end()
 
 

@@ -647,6 +647,53 @@ who_asks_more_members_gets_no_more(void **state)
 	assert_in_range(under_way_through(MEMBERS, true), through_one * 3 / 2, through_one * MEMBERS);
 }
 
+/*
+ * For a while another user has written so many entries for eight of the first one.  Some ticks later, returns how many
+ * entries the first one gets under way.
+ */
+static uint64_t
+under_way_beside(uint64_t user, int of_other, int later)
+{
+	Net *net = begin_ready();
+	Backend storm = begin_user(leader(net), user),
+			other = begin_user(leader(net), user == OTHER ? BUDGETED : OTHER);
+	uint64_t before, count;
+
+	storm.frames = other.frames = 15;
+	for (int i = 0; i < 128; i++)
+	{
+		put_many(&other, of_other);
+		put_many(&storm, 8);
+		settle(net);
+		for (uint32_t member = 0; member < MEMBERS; member++)
+			net->nodes[member].seen_count = 0;
+	}
+	put_many(&storm, 1);
+	settle(net);
+	ticks(net, later);
+	before = control(leader(net)).last_index;
+	hold_appliers(net, true);
+	put_many(&storm, 200);
+	settle(net);
+	count = control(leader(net)).last_index - before;
+	end_net(net);
+	return count;
+}
+
+static void
+a_lead_over_busy_users_costs(void **state)
+{
+	uint64_t most = under_way_beside(BUDGETED, 1, 0);
+
+	(void) state;
+	assert_in_range(under_way_beside(BUDGETED, 2, 0), most / 5, most / 3);
+	assert_in_range(under_way_beside(BUDGETED, 4, 0), most / 3, most * 3 / 5);
+	assert_in_range(under_way_beside(BUDGETED, 8, 0), most * 3 / 4, most * 5 / 4);
+	/* Not when they have stopped, and not for administrators. */
+	assert_in_range(under_way_beside(BUDGETED, 2, 5), most * 3 / 4, most * 5 / 4);
+	assert_in_range(under_way_beside(OTHER, 2, 0), most * 3 / 4, most * 5 / 4);
+}
+
 /* Also if their numbers have the same place in raft's table, and the budget of the first one ends. */
 static void
 users_are_told_apart(void **state)
@@ -735,6 +782,7 @@ main(void)
 		cmocka_unit_test(a_new_leader_takes_what_waits),
 		cmocka_unit_test(a_budget_is_a_rate),
 		cmocka_unit_test(who_asks_more_members_gets_no_more),
+		cmocka_unit_test(a_lead_over_busy_users_costs),
 		cmocka_unit_test(users_are_told_apart),
 		cmocka_unit_test(administrators_have_no_budget),
 		cmocka_unit_test(late_writes_cost_nothing),

@@ -559,6 +559,9 @@ typedef struct Shares
 	uint64_t numbers_ns;
 	/* By his number: when a user has last written through another member. */
 	uint64_t elsewhere_ns[SHARES];
+	/* By his number: how many of the latest small entries of the whole cluster are a user's.  And their sum. */
+	uint16_t counted[SHARES];
+	uint32_t counted_all;
 	/* The shares for which backends wait.  So many of the first ones were not asked in this round. */
 	Share *first;
 	Share *last;

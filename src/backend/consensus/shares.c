@@ -11,6 +11,8 @@
  * A follower does the same with what it sends to the leader.  The leader counts what other members
  * send, but takes it at once, because those behind it may be of other users.
  *
+ * Who writes far more than all others together gets smaller shares, if these are busy too.
+ *
  * A single entry may be larger than many shares.  While others write small ones, its user rests after it.  A
  * short entry is large too if it makes much work, such as a compare of all keys.
  *
@@ -56,6 +58,13 @@
 /* A user rests only when he owes more time than this.  So a large value now and then costs him nothing. */
 #define REST_CREDIT_NS UINT64_C(100000000)
 #define REST_MAX_NS UINT64_C(1000000000)
+
+/* When so many entries are counted by their users, the counts are halved.  So the latest ones matter most. */
+#define COUNTED_MOST 4096
+/* The others are busy if so many of these are theirs: about a sixteenth. */
+#define BUSY_LEAST 192
+/* Beside busy users an entry counts up to so many times. */
+#define LEAD_MOST 4
 
 /* A budget is so many writes in this time.  A user may make them at once, if he has made none before. */
 #define BUDGET_PERIOD_NS UINT64_C(1000000000)
@@ -447,6 +456,30 @@ note_number(Consensus *c, uint32_t number, bool is_elsewhere)
 	shares->number = number;
 	if (is_elsewhere && number != 0)
 		shares->elsewhere_ns[number % SHARES] = c->now_ns;
+	shares->counted[number % SHARES]++;
+	if (likely(++shares->counted_all < COUNTED_MOST))
+		return;
+	shares->counted_all = 0;
+	for (uint32_t i = 0; i < SHARES; i++)
+		shares->counted_all += shares->counted[i] /= 2;
+}
+
+/*
+ * A user with few writes under way cannot use his whole share, so a storm beside him gets more than he does.  Who
+ * has lately had more entries than all others together pays for his lead.  But if the others write seldom, they would
+ * gain far less than he loses.  Number 0 may be many users, so it never pays.
+ */
+static uint64_t
+with_lead(const Consensus *c, uint32_t number, uint64_t cost)
+{
+	const Shares *shares = &c->shares;
+	uint64_t own = shares->counted[number % SHARES];
+	uint64_t others = shares->counted_all - own;
+
+	if (number == 0 || own <= others || others < BUSY_LEAST ||
+		c->now_ns >= shares->numbers_ns + SMALL_NS)
+		return cost;
+	return cost * Min(own, LEAD_MOST * others) / others;
 }
 
 /*
@@ -477,7 +510,8 @@ shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool i
 	if (lane == LANE_SMALL && piece->user != 0)
 	{
 		note_number(c, number, is_forwarded);
-		cost *= is_forwarded ? 1 : times_counted(c, number);
+		if (!is_forwarded)
+			cost = with_lead(c, number, cost * times_counted(c, number));
 	}
 	/*
 	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a

@@ -6,6 +6,8 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import functools
+import random
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -70,8 +72,20 @@ def many_leases(args: argparse.Namespace, server: Node, client: Client, _: conte
     return lambda: (client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=100)), pause(0.2))
 
 
+def many_keys(args: argparse.Namespace, server: Node, client: Client, _: contextlib.ExitStack, leased: bool = False) -> Act:
+    """If they have leases, they are like the events of Kubernetes: each thousand of them share one, wherever they lie."""
+    for _thousand in range(sized(args, 1000)):
+        lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=3600)).ID if leased else 0
+        keys = [b"/registry/events/team-%d/pod.%016x" % (number % 100, number) for number in (random.getrandbits(63) for _key in range(1000))]
+        for call in [client.begin("KV/Txn", transaction(client, [put(client, key, b"v" * 256, lease) for key in keys[n::8]])) for n in range(8)]:
+            call.result()
+    request = client.message("DeleteRangeRequest", key=b"/registry/events/", range_end=b"/registry/events0")
+    return lambda: (pause(0.5), client.call("KV/DeleteRange", request))
+
+
 WAYS = {"compares of 300,000 keys": compares, "puts that keep 10 MB": kept_values, "puts under 10,000 overlapping watches": overlapping_watches,
-        "200 leases of 896 keys that end": leases_that_end, "a million leases": many_leases}
+        "200 leases of 896 keys that end": leases_that_end, "a million leases": many_leases, "a million keys that are deleted": many_keys,
+        "the same with 1,000 leases": functools.partial(many_keys, leased=True)}
 
 
 def beside_it(args: argparse.Namespace, program: str, way: Callable[..., Act]) -> dict[str, float]:

@@ -176,7 +176,7 @@ revoke(Fixture *fixture)
 	began = now_us();
 	(void) fixture_entry(fixture, ENTRY_LEASE_REVOKE, &(EntryLeaseRevoke){.id = 1},
 						 sizeof(EntryLeaseRevoke));
-	(void) printf("# revoke of a lease with %d keys: %.0f ms\n", KEYS, (now_us() - began) / 1e3);
+	(void) printf("# revoke of a lease with %d keys: %.1f ms\n", KEYS, (now_us() - began) / 1e3);
 }
 
 /* The same for a DeleteRange. */

@@ -583,19 +583,27 @@ check_linked(Fixture *fixture, const Snapshot *snapshot)
 }
 
 void
-fixture_check(Fixture *fixture)
+fixture_check_pages(Fixture *fixture, const Snapshot *snapshot)
 {
-	Snapshot snapshot = fixture_snapshot(fixture);
-	const RootState *root = &snapshot.root;
+	const RootState *root = &snapshot->root;
 	TreeRoot clearing;
 	uint64_t bytes = 0;
 
 	check_tree(fixture, root->keys, store_weigh_keys, &bytes);
 	check_tree(fixture, root->revisions, store_weigh_changes, &bytes);
 	check_tree(fixture, root->system, store_weigh_count, &bytes);
-	for (uint32_t i = STORE_TREES; store_tree(&snapshot, i, &clearing) == RUSD_OK; i++)
+	for (uint32_t i = STORE_TREES; store_tree(snapshot, i, &clearing) == RUSD_OK; i++)
 		check_tree(fixture, clearing, store_weigh_keys, &bytes);
 	assert_int_equal(AlignUp(bytes, PAGE_BYTES) / PAGE_BYTES, root->pages_used);
+}
+
+void
+fixture_check(Fixture *fixture)
+{
+	Snapshot snapshot = fixture_snapshot(fixture);
+	const RootState *root = &snapshot.root;
+
+	fixture_check_pages(fixture, &snapshot);
 	assert_int_equal(root->revision, fixture->model.revision);
 	if (fixture->links)
 		check_linked(fixture, &snapshot);

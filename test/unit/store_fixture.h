@@ -144,7 +144,9 @@ extern uint64_t fixture_number_at(const Fixture *fixture, uint64_t place);
 /* Changes the state of the pages that have the ends of long keys and values: PAGE_RESIDENT, PAGE_ABSENT. */
 extern void fixture_change_overflow(Fixture *fixture, uint32_t from, uint32_t to);
 extern Snapshot fixture_snapshot(Fixture *fixture);
-/* All three trees hang together; the trees of versions, what is attached to leases and the table of leases agree with each other and with
+/* All trees hang together, and no page is lost. */
+extern void fixture_check_pages(Fixture *fixture, const Snapshot *snapshot);
+/* Besides, the trees of versions, what is attached to leases and the table of leases agree with each other and with
  * the model. */
 extern void fixture_check(Fixture *fixture);
 /* COMPACT-7: at revisions from `from` on, every key is as the model has it. */

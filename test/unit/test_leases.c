@@ -37,6 +37,7 @@ compare_all(const Shm *shm, const uint64_t *granted, uint32_t live)
 {
 	uint32_t found = 0;
 	uint64_t keys = 0;
+	uint64_t with_keys = 0;
 
 	for (uint32_t place = 0; place < leases_end(shm); place++)
 	{
@@ -49,12 +50,14 @@ compare_all(const Shm *shm, const uint64_t *granted, uint32_t live)
 		assert_in_range(lease.id, 0, IDS - 1);
 		assert_int_equal(lease.granted_at, granted[lease.id]);
 		keys += lease.keys;
+		with_keys += lease.keys > 0;
 		found++;
 	}
 	assert_int_equal(found, live);
 	assert_int_equal(leases_count(shm), live);
 	assert_int_equal(atomic_load(&shm->leases->keys), keys);
 	assert_int_equal(atomic_load(&shm->leases->key_bytes), keys * 10);
+	assert_int_equal(atomic_load(&shm->leases->with_keys), with_keys);
 }
 
 static void

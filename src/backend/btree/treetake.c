@@ -5,7 +5,7 @@
  * Applier only.  Pages whose cells all lie in the interval move as they are, unread.  Only the pages at its
  * two edges are divided.  So ten million cells cost no more than ten thousand.
  *
- * Pages at the edges may stay nearly empty.  They are merged when one of their cells is removed.
+ * Pages at the edges may stay nearly empty.  They are merged when one of their cells is removed, or by tree_mend_edge().
  *
  * src/backend/btree/treetake.c
  */
@@ -228,4 +228,24 @@ tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *
 	writer->root = outer.root;
 	*taken = inner.root;
 	return RUSD_OK;
+}
+
+/* The upper pages come first, because a page is merged only with one that has the same parent. */
+Status
+tree_mend_edge(TreeWriter *writer, const TreeKey *key)
+{
+	uint64_t levels;
+	Status status = tree_depth(&writer->access, writer->root, &levels);
+
+	for (int level = (int) levels - 2; level >= 0 && status == RUSD_OK; level--)
+	{
+		TreePath path;
+		bool equal;
+
+		status = path_descend(writer, key, &path, &equal);
+		path.depth -= level;
+		if (status == RUSD_OK && path.depth > 1)
+			status = path_settle(writer, &path);
+	}
+	return status;
 }

@@ -205,7 +205,10 @@ leases_count_keys(LeaseTable *table, const LeaseState *before, const LeaseState 
 {
 	uint64_t keys = atomic_load_explicit(&table->keys, memory_order_relaxed);
 	uint64_t bytes = atomic_load_explicit(&table->key_bytes, memory_order_relaxed);
+	uint64_t leases = atomic_load_explicit(&table->with_keys, memory_order_relaxed);
 
+	atomic_store_explicit(&table->with_keys, leases - (before->keys > 0) + (after->keys > 0),
+						  memory_order_relaxed);
 	atomic_store_explicit(&table->keys, keys - before->keys + after->keys, memory_order_relaxed);
 	atomic_store_explicit(&table->key_bytes, bytes - before->key_bytes + after->key_bytes,
 						  memory_order_relaxed);
@@ -315,6 +318,7 @@ leases_clear(Shm *shm)
 	table->maybe_free = 0;
 	atomic_store_explicit(&table->keys, 0, memory_order_relaxed);
 	atomic_store_explicit(&table->key_bytes, 0, memory_order_relaxed);
+	atomic_store_explicit(&table->with_keys, 0, memory_order_relaxed);
 	table_end_change(&table->change_count);
 }
 

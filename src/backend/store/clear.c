@@ -14,10 +14,13 @@
 #include "rusd.h"
 
 #include "activity/metrics.h"
+#include "ipc/leases.h"
 #include "store_int.h"
 
 /* A step that looks for values looks at so many keys. */
 #define KEYS_PER_STEP 200
+/* The end of a lease makes so many clearings at most, because some readers look at all of them. */
+#define RUNS_MOST 16
 
 static void
 tell_cleared(Store *store, int64_t revision)
@@ -103,43 +106,75 @@ clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted)
 {
 	Snapshot snapshot;
 	uint64_t keys;
-	uint64_t attached;
 	bool possible = false;
 	Status status = count_keys_between(store, from, end, &keys);
 
 	store_building(store, &snapshot);
 	if (status == RUSD_OK)
-		status = clear_is_possible(&snapshot, from, end, keys, store->sub, ATTACHED_MOST, &possible,
-								   &attached);
+		status = clear_is_possible(&snapshot, from, end, keys, store->sub, clear_leases_most(keys),
+								   &possible);
 	if (status != RUSD_OK || !possible)
 		return status;
-	if (attached > 0)
-		status = lease_detach_between(store, from, end);
+	status = lease_detach_between(store, from, end);
 	*deleted = keys;
 	return status == RUSD_OK ? clear_keys(store, from, end, keys) : status;
 }
 
-Status
-clear_lease(Store *store, int64_t id, uint64_t *deleted)
+/* Do so many keys of the lease follow each other, from its first one on? */
+static Status
+is_run(Store *store, int64_t id, uint64_t keys, bool *result)
 {
+	Bytes from;
+	Bytes end;
+	uint64_t all = 0;
+	Status status = lease_span(store, id, keys, &from, &end);
+
+	if (status == RUSD_OK)
+		status = count_keys_between(store, from, end, &all);
+	*result = all == keys;
+	return status;
+}
+
+/* Finds out how many of them do, by bisection.  If these are fewer than `least`, *run becomes 0. */
+static Status
+measure_run(Store *store, int64_t id, uint64_t least, uint64_t most, uint64_t *run)
+{
+	*run = 0;
+	for (uint64_t tried = least; tried <= most && tried > *run; tried = most - (most - *run) / 2)
+	{
+		bool holds;
+		Status status = is_run(store, id, tried, &holds);
+
+		if (status != RUSD_OK || (!holds && *run == 0))
+			return status;
+		if (holds)
+			*run = tried;
+		else
+			most = tried - 1;
+	}
+	return RUSD_OK;
+}
+
+Status
+clear_lease(Store *store, const LeaseState *lease, uint64_t left, uint64_t *run, bool *cleared)
+{
+	uint64_t least = Max(clear_keys_least, lease->keys / RUNS_MOST + 1);
 	Snapshot snapshot;
 	Bytes from;
 	Bytes end;
-	uint64_t attached;
-	uint64_t keys;
-	bool allowed = false;
-	Status status = lease_span(store, id, &from, &end, &attached);
+	Status status = measure_run(store, lease->id, least, left, run);
 
+	*cleared = false;
+	if (status != RUSD_OK || *run == 0)
+		return status;
+	status = lease_span(store, lease->id, *run, &from, &end);
 	store_building(store, &snapshot);
 	if (status == RUSD_OK)
-		status = count_keys_between(store, from, end, &keys);
-	if (status == RUSD_OK)
-		status = clear_is_allowed(&snapshot, from, end, keys, &allowed);
-	if (status != RUSD_OK || keys != attached || !allowed)
-		return status == RUSD_END ? RUSD_OK : status;
-	*deleted = keys;
-	status = clear_keys(store, from, end, keys);
-	return status == RUSD_OK ? lease_forget_keys(store, id) : status;
+		status = clear_is_allowed(&snapshot, from, end, *run, cleared);
+	if (status != RUSD_OK || !*cleared)
+		return status;
+	status = lease_forget_keys(store, lease, end);
+	return status == RUSD_OK ? clear_keys(store, from, end, *run) : status;
 }
 
 /* ---- between entries ---- */

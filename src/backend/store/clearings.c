@@ -14,6 +14,8 @@
  */
 #include "rusd.h"
 
+#include "ipc/leases.h"
+#include "store/lease.h"
 #include "store_int.h"
 
 /* Readers of earlier revisions look at all clearings. */
@@ -23,6 +25,14 @@
  * here or on another member, and no frames were set aside to delete the keys one by one.
  */
 #define KEYS_ALWAYS 10000
+/* With the name of its table before it, a bound also divides the keys of a lease. */
+#define BOUND_MOST (TREE_TAKE_BOUND_MAX - LEASE_TABLE_BYTES)
+/*
+ * So many leases are searched for the keys of any range, and one more for so many of its keys.  That still takes
+ * less time than to delete these one by one.
+ */
+#define LEASES_ALWAYS 1000
+#define KEYS_PER_LEASE 8
 
 uint64_t clear_keys_least = 1000;
 
@@ -208,29 +218,30 @@ clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 	Status status;
 
 	*result = false;
-	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > TREE_TAKE_BOUND_MAX ||
-		end.length > TREE_TAKE_BOUND_MAX)
+	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > BOUND_MOST ||
+		end.length > BOUND_MOST)
 		return RUSD_OK;
 	status = clearings_measure(snapshot, &count, &cleared);
 	*result = status == RUSD_OK && (count < CLEARINGS_MOST || keys >= KEYS_ALWAYS);
 	return status;
 }
 
+uint64_t
+clear_leases_most(uint64_t keys)
+{
+	return LEASES_ALWAYS + keys / KEYS_PER_LEASE;
+}
+
 Status
 clear_is_possible(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys, uint64_t changes,
-				  uint64_t most, bool *result, uint64_t *attached)
+				  uint64_t most, bool *result)
 {
-	Status status;
+	const LeaseTable *leases = snapshot->access->shm->leases;
 
 	*result = false;
-	if (keys == 0)
-		return RUSD_OK;
-	status = clear_is_allowed(snapshot, from, end, keys + changes, result);
-	if (!*result)
-		return status;
 	/* The entry's own puts may have attached keys.  Its deletions may be many more, but attach none. */
-	most += Min(changes, ATTACHED_MOST);
-	status = lease_count_between(snapshot, from, end, most, attached);
-	*result = *attached <= most;
-	return status;
+	if (keys == 0 || atomic_load_explicit(&leases->with_keys, memory_order_relaxed) >
+						 most + Min(changes, LEASES_ALWAYS))
+		return RUSD_OK;
+	return clear_is_allowed(snapshot, from, end, keys + changes, result);
 }

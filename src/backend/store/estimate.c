@@ -38,6 +38,8 @@
 #define WORK_COMPARED 16
 /* The work for a key that is deleted by itself, or for a lease among whose keys a deletion has to look. */
 #define WORK_SEARCHED 256
+/* The work for an edge of the keys that a lease loses at once. */
+#define WORK_DIVIDED 1024
 /* So much work counts as one operation of a transaction. */
 #define WORK_OF_OP (256 * 1024)
 /* A range counts at least so much, because it may get more keys until the entry is applied. */
@@ -49,8 +51,6 @@ typedef struct Estimate
 	Depths depths;
 	/* NULL in the applier, which cannot refuse an entry and only asks for its pages. */
 	const EntryLimits *limits;
-	/* So many keys of a range that is deleted as a whole may have a lease. */
-	uint64_t attached_most;
 	/* Pages for old values that are kept (ignore_value).  Each may grow to value_max bytes. */
 	uint64_t grown;
 	/* Pages for the puts found so far.  A later delete in the same entry may delete their keys. */
@@ -161,8 +161,19 @@ add_deleted_keys(Estimate *estimate, uint64_t keys)
 	if (keys == 0 || estimate->changes < clear_keys_least)
 		return RUSD_OK;
 	estimate->work +=
-		WORK_SEARCHED * Min(leases_count(estimate->snapshot->access->shm), ATTACHED_MOST);
+		WORK_SEARCHED * Min(leases_count(estimate->snapshot->access->shm), clear_leases_most(keys));
 	return count_work(estimate, WORK_OF_RANGE);
+}
+
+/*
+ * Returns how many leases may have keys if the deletion of a range is to count as a clearing.  The keys of the range
+ * allow more leases only in the first operation of an entry, because a later one may find fewer keys.  A backend
+ * allows half as many leases, because others may get keys until the entry's turn.
+ */
+static uint64_t
+leases_most(const Estimate *estimate, uint64_t keys, bool is_first)
+{
+	return clear_leases_most(is_first ? keys : 0) / (estimate->limits != NULL ? 2 : 1);
 }
 
 /* The pages that it takes to delete these keys one by one. */
@@ -257,7 +268,7 @@ add_delete(Estimate *estimate, const Op *op)
 	Bytes end;
 	bool is_first = estimate->pages == 0;
 	bool clears = false;
-	uint64_t attached = 0;
+	uint64_t edges = 0;
 	uint64_t pages;
 	Status status;
 
@@ -277,15 +288,17 @@ add_delete(Estimate *estimate, const Op *op)
 		status = add_deleted_keys(estimate, sum.weight[0]);
 	if (status == RUSD_OK)
 		status = clear_is_possible(snapshot, op->key, end, sum.weight[0], 0,
-								   estimate->attached_most, &clears, &attached);
+								   leases_most(estimate, sum.weight[0], is_first), &clears);
+	if (status == RUSD_OK && clears)
+		status = lease_count_edges(snapshot, op->key, end, &edges);
 	if (status != RUSD_OK)
 		return status;
 	/* Earlier changes of the same entry may let a clearing become possible, but never impossible. */
 	if (clears || !is_first)
 		estimate->pages += growth_clear(&estimate->depths);
-	estimate->work += WORK_SEARCHED * (clears ? attached : sum.weight[0]);
+	estimate->work += clears ? WORK_DIVIDED * edges : WORK_SEARCHED * sum.weight[0];
 	if (clears)
-		pages = detach(estimate, attached);
+		pages = detach(estimate, edges);
 	else
 		status = pages_by_key(estimate, op->key, end, &sum, &pages);
 	estimate->ranges++;
@@ -605,8 +618,7 @@ store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, 
 			   const EntryLimits *limits, EntryNeeds *needs)
 {
 	const Shm *shm = snapshot->access->shm;
-	Estimate estimate = {
-		.snapshot = snapshot, .limits = limits, .attached_most = ATTACHED_MOST_AHEAD};
+	Estimate estimate = {.snapshot = snapshot, .limits = limits};
 	uint64_t promised = atomic_load_explicit(&shm->requests->frames_promised, memory_order_relaxed);
 	EntryBody body = entry_body(kind, payload, length);
 	Status status = estimate_entry(&estimate, &body);
@@ -628,7 +640,7 @@ store_frames_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t 
 					uint64_t *pages)
 {
 	Snapshot snapshot;
-	Estimate estimate = {.snapshot = &snapshot, .attached_most = ATTACHED_MOST};
+	Estimate estimate = {.snapshot = &snapshot};
 	EntryBody body;
 	uint64_t reserve = find_takes(kind)->may_use_reserve ? 0 : compaction_reserve(store);
 	Status status;

@@ -16,6 +16,9 @@
 #include "store/lease.h"
 #include "store_int.h"
 
+/* After so many scattered keys of a lease that ends, the applier looks again whether the next ones lie together. */
+#define KEYS_PER_LOOK 128
+
 /* ---- entries ---- */
 
 Status
@@ -44,30 +47,44 @@ apply_lease_grant(Store *store, const EntryBody *body, ApplyResult *result)
 	return status == RUSD_OK ? lease_tell(store, &lease) : status;
 }
 
-/* Deletes the keys one by one in ascending order, each like a DeleteRange (LEASE-21). */
+/* Deletes so many keys of the lease one by one, each like a DeleteRange. */
 static Status
-delete_keys(Store *store, int64_t id)
+delete_singly(Store *store, int64_t id, uint64_t count)
 {
-	for (;;)
+	for (; count > 0; count--)
 	{
-		Snapshot snapshot;
-		LeaseKeys keys;
 		uint64_t deleted;
-		Status status;
+		Bytes key;
+		Status status = lease_copy_key(store, id, (Bytes){0}, &key);
 
-		store_building(store, &snapshot);
-		status = lease_keys_first(&keys, &snapshot, id);
 		if (status == RUSD_OK)
-			status = scratch_reserve(&store->key, keys.key_length);
-		if (status == RUSD_OK)
-			status = lease_keys_read(&keys, store->key.data);
-		if (status == RUSD_OK)
-			status = store_delete_range(store, (Bytes){store->key.data, keys.key_length},
-										(Bytes){0}, &deleted);
+			status = store_delete_range(store, key, (Bytes){0}, &deleted);
 		if (status != RUSD_OK)
-			return status == RUSD_END ? RUSD_OK : status;
+			return status;
 		Check(deleted == 1);
 	}
+	return RUSD_OK;
+}
+
+/* Deletes the keys in ascending order (LEASE-21).  Many that follow each other go at once. */
+static Status
+delete_keys(Store *store, const LeaseState *lease)
+{
+	Status status = RUSD_OK;
+
+	for (uint64_t left = lease->keys; left > 0 && status == RUSD_OK;)
+	{
+		uint64_t run;
+		bool cleared;
+
+		status = clear_lease(store, lease, left, &run, &cleared);
+		if (run == 0)
+			run = Min(left, Min(KEYS_PER_LOOK, clear_keys_least));
+		if (status == RUSD_OK && !cleared)
+			status = delete_singly(store, lease->id, run);
+		left -= run;
+	}
+	return status;
 }
 
 Status
@@ -76,8 +93,7 @@ apply_lease_revoke(Store *store, const EntryBody *body, ApplyResult *result)
 	const EntryLeaseRevoke *revoke = (const EntryLeaseRevoke *) (const void *) body->data;
 	LeaseState lease;
 	uint32_t place;
-	uint64_t deleted = 0;
-	Status status = RUSD_OK;
+	Status status;
 
 	if (leases_find(store->shm, revoke->id, &place, &lease) != RUSD_OK ||
 		(revoke->granted_at != 0 && revoke->granted_at != lease.granted_at))
@@ -90,13 +106,8 @@ apply_lease_revoke(Store *store, const EntryBody *body, ApplyResult *result)
 	if (revoke->granted_at != 0)
 		count(store->access.area, COUNTER_KEYS_EXPIRED, lease.keys);
 	leases_remove(store->shm, revoke->id);
-	if (lease.keys >= clear_keys_least)
-		status = clear_lease(store, revoke->id, &deleted);
-	if (status == RUSD_OK && deleted == 0)
-		status = delete_keys(store, revoke->id);
-	if (status != RUSD_OK)
-		return status;
-	return lease_remove_record(store, revoke->id);
+	status = delete_keys(store, &lease);
+	return status == RUSD_OK ? lease_remove_record(store, revoke->id) : status;
 }
 
 Status
@@ -140,6 +151,7 @@ load_lease(Store *store, const Snapshot *snapshot, const RecordWalk *walk)
 	{
 		lease.keys++;
 		lease.key_bytes += keys.key_length;
+		lease.longest_key = Max(lease.longest_key, keys.key_length);
 	}
 	return status == RUSD_END ? lease_tell(store, &lease) : status;
 }

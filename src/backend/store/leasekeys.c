@@ -7,6 +7,9 @@
  * (ipc/leases.h).  The newest version of a key names its lease too, and the same entry changes
  * both.
  *
+ * If many keys are deleted as a whole, their records are cut out of the tables.  If a lease
+ * loses all its keys, these are not even read.
+ *
  * src/backend/store/leasekeys.c
  */
 #include "rusd.h"
@@ -14,6 +17,9 @@
 #include "ipc/leases.h"
 #include "store/lease.h"
 #include "store_int.h"
+
+/* To cut a piece out of a table takes as long as to remove so many records. */
+#define DETACHED_SINGLY 16
 
 Status
 lease_tell(Store *store, const LeaseState *lease)
@@ -56,6 +62,7 @@ lease_attach(Store *store, int64_t id, Bytes key)
 		return status;
 	lease.keys++;
 	lease.key_bytes += key.length;
+	lease.longest_key = Max(lease.longest_key, key.length);
 	return lease_tell(store, &lease);
 }
 
@@ -79,99 +86,189 @@ lease_detach(Store *store, int64_t id, Bytes key)
 	return lease_tell(store, &lease);
 }
 
-Status
-lease_span(Store *store, int64_t id, Bytes *from, Bytes *end, uint64_t *keys)
+/* A zero byte follows the copy. */
+static Status
+copy_key(const LeaseKeys *keys, Scratch *scratch, Bytes *key)
 {
-	LeaseKeys first;
-	Snapshot snapshot;
-	RecordWalk last;
-	TreeHint hint = {0};
-	size_t head;
-	uint64_t length = 0;
-	Status status;
+	Status status = scratch_reserve(scratch, keys->key_length + 1);
 
-	store_building(store, &snapshot);
-	status = lease_keys_first(&first, &snapshot, id);
-	if (status == RUSD_OK)
-		status = system_last(&last, &snapshot, first.table);
-	if (status == RUSD_OK)
-		status = system_count(&snapshot, first.table, (Bytes){0}, (Bytes){0}, keys);
-	if (status == RUSD_OK)
-		status = scratch_reserve(&store->key, first.key_length);
-	if (status == RUSD_OK)
-		status = lease_keys_read(&first, store->key.data);
 	if (status != RUSD_OK)
 		return status;
-	head = strlen(first.table) + 1;
-	length = last.cursor.cell.key_length - head;
-	status = scratch_reserve(&store->value, length + 1);
-	if (status == RUSD_OK)
-		status = tree_read_key(snapshot.access, &last.cursor.cell, head, store->value.data, length,
-							   &hint);
-	if (status != RUSD_OK)
-		return status;
-	store->value.data[length] = 0; /* makes the next possible key */
-	*from = (Bytes){store->key.data, first.key_length};
-	*end = (Bytes){store->value.data, length + 1};
-	return RUSD_OK;
+	scratch->data[keys->key_length] = 0;
+	*key = (Bytes){scratch->data, keys->key_length};
+	return lease_keys_read(keys, scratch->data);
 }
 
 Status
-lease_forget_keys(Store *store, int64_t id)
+lease_copy_key(Store *store, int64_t id, Bytes from, Bytes *key)
+{
+	Snapshot snapshot;
+	LeaseKeys keys;
+	Status status;
+
+	store_building(store, &snapshot);
+	status = lease_keys_from(&keys, &snapshot, id, from);
+	return status == RUSD_OK ? copy_key(&keys, &store->key, key) : status;
+}
+
+/* ---- the first keys of a lease that ends ---- */
+
+Status
+lease_span(Store *store, int64_t id, uint64_t count, Bytes *from, Bytes *end)
+{
+	Snapshot snapshot;
+	LeaseKeys last;
+	Status status = lease_copy_key(store, id, (Bytes){0}, from);
+
+	Assert(count > 0);
+	store_building(store, &snapshot);
+	if (status == RUSD_OK)
+		status = lease_keys_nth(&last, &snapshot, id, count - 1);
+	if (status == RUSD_OK)
+		status = copy_key(&last, &store->value, end);
+	if (status == RUSD_OK)
+		end->length++; /* the zero byte makes the next possible key */
+	return status;
+}
+
+Status
+lease_forget_keys(Store *store, const LeaseState *lease, Bytes end)
 {
 	char table[LEASE_TABLE_BYTES];
 
-	lease_name_table(table, id);
-	return system_remove_all(store, table);
+	lease_name_table(table, lease->id);
+	return system_remove_between(store, table, (Bytes){0}, end, lease->longest_key);
 }
 
 /* ---- keys of all leases in an interval ---- */
 
-/* Detaches the keys of one lease. */
-static Status
-detach_some(Store *store, int64_t id, const char *table, Bytes from, Bytes end)
+/*
+ * Leases that lose all their keys, and whose tables follow each other.  Their records are removed together.  That
+ * is the rule for the events of Kubernetes, which has a lease for each thousand of them.
+ */
+typedef struct Emptied
 {
-	size_t head = strlen(table) + 1;
+	int64_t first; /* 0: there is none */
+	int64_t last;
+	uint64_t longest_key;
+} Emptied;
+
+static Status
+remove_emptied(Store *store, Emptied *emptied)
+{
+	char from[RECORD_ID_BYTES];
+	char end[RECORD_ID_BYTES];
+	Emptied all = *emptied;
+
+	*emptied = (Emptied){.first = 0};
+	if (all.first == 0)
+		return RUSD_OK;
+	return system_remove_between(store, LEASE_TABLES, record_id(from, (uint64_t) all.first),
+								 lease_behind_table(end, all.last),
+								 RECORD_ID_BYTES + all.longest_key);
+}
+
+static void
+detach_all(Store *store, LeaseState *lease, Emptied *emptied)
+{
+	if (emptied->first == 0)
+		emptied->first = lease->id;
+	emptied->last = lease->id;
+	emptied->longest_key = Max(emptied->longest_key, lease->longest_key);
+	lease->keys = lease->key_bytes = lease->longest_key = 0;
+	leases_put(store->shm, lease);
+}
+
+static Status
+detach_singly(Store *store, int64_t id, Bytes from, uint64_t count)
+{
 	Status status = RUSD_OK;
 
-	while (status == RUSD_OK)
+	for (; count > 0 && status == RUSD_OK; count--)
 	{
-		uint8_t *copy = NULL;
-		Snapshot snapshot;
-		RecordWalk walk;
-		Bytes name;
+		Bytes key;
 
-		store_building(store, &snapshot);
-		status = system_first(&walk, &snapshot, table, from);
+		status = lease_copy_key(store, id, from, &key);
 		if (status == RUSD_OK)
-			status = cell_key(snapshot.access, &walk.cursor.cell, &name, &copy);
-		if (status == RUSD_OK)
-		{
-			Bytes key = {name.data + head, name.length - head};
-
-			status = end.length > 0 && compare_bytes(key, end) >= 0 ? RUSD_END
-																	: lease_detach(store, id, key);
-		}
-		free(copy);
+			status = lease_detach(store, id, key);
 	}
-	return status == RUSD_END ? RUSD_OK : status;
+	return status;
+}
+
+/* Adds up the lengths of so many keys of the lease, beginning at `from`. */
+static Status
+measure_keys(Store *store, int64_t id, Bytes from, uint64_t count, uint64_t *bytes)
+{
+	Snapshot snapshot;
+	LeaseKeys keys;
+	Status status;
+
+	*bytes = 0;
+	store_building(store, &snapshot);
+	for (status = lease_keys_from(&keys, &snapshot, id, from); status == RUSD_OK;
+		 status = lease_keys_next(&keys))
+	{
+		*bytes += keys.key_length;
+		if (--count == 0)
+			break;
+	}
+	return status;
+}
+
+/*
+ * Detaches the keys in [from, end), of which there are so many.  The lease has others, too.  Only those are read of
+ * which there are fewer.
+ */
+static Status
+detach_some(Store *store, LeaseState *lease, Bytes from, Bytes end, uint64_t count)
+{
+	char table[LEASE_TABLE_BYTES];
+	uint64_t left = lease->keys - count;
+	uint64_t bytes = 0;
+	Status status = RUSD_OK;
+
+	if (count <= DETACHED_SINGLY)
+		return detach_singly(store, lease->id, from, count);
+	lease_name_table(table, lease->id);
+	if (count <= left)
+		status = measure_keys(store, lease->id, from, count, &bytes);
+	if (status == RUSD_OK)
+		status = system_remove_between(store, table, from, end, lease->longest_key);
+	if (status == RUSD_OK && count > left)
+		status = measure_keys(store, lease->id, (Bytes){0}, left, &bytes);
+	if (status != RUSD_OK)
+		return status;
+	lease->keys = left;
+	lease->key_bytes = count > left ? bytes : lease->key_bytes - bytes;
+	leases_put(store->shm, lease);
+	return RUSD_OK;
 }
 
 Status
 lease_detach_between(Store *store, Bytes from, Bytes end)
 {
-	char table[LEASE_TABLE_BYTES] = "";
+	Emptied emptied = {.first = 0};
 	int64_t id = 0;
 	Status status = RUSD_OK;
 
 	while (status == RUSD_OK)
 	{
 		Snapshot snapshot;
+		LeaseState lease;
+		uint64_t count;
+		uint32_t place;
 
 		store_building(store, &snapshot);
-		status = lease_next_table(&snapshot, table, &id);
-		if (status == RUSD_OK)
-			status = detach_some(store, id, table, from, end);
+		status = lease_count_next(&snapshot, from, end, &id, &count);
+		if (status != RUSD_OK)
+			return status == RUSD_END ? remove_emptied(store, &emptied) : status;
+		Check(leases_find(store->shm, id, &place, &lease) == RUSD_OK); /* [store-9] */
+		if (count >= lease.keys)
+			detach_all(store, &lease, &emptied);
+		else
+			status = remove_emptied(store, &emptied);
+		if (status == RUSD_OK && count > 0 && lease.keys > 0)
+			status = detach_some(store, &lease, from, end, count);
 	}
-	return status == RUSD_END ? RUSD_OK : status;
+	return status;
 }

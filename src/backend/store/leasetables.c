@@ -14,7 +14,7 @@
 void
 lease_name_table(char *name, int64_t lease)
 {
-	(void) snprintf(name, LEASE_TABLE_BYTES, "lease-key/%016" PRIx64, (uint64_t) lease);
+	(void) snprintf(name, LEASE_TABLE_BYTES, LEASE_TABLES "/%016" PRIx64, (uint64_t) lease);
 }
 
 static Status
@@ -26,10 +26,23 @@ measure_key(LeaseKeys *keys, Status status)
 }
 
 Status
-lease_keys_first(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease)
+lease_keys_from(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease, Bytes from)
 {
 	lease_name_table(keys->table, lease);
-	return measure_key(keys, system_first(&keys->walk, snapshot, keys->table, (Bytes){0}));
+	return measure_key(keys, system_first(&keys->walk, snapshot, keys->table, from));
+}
+
+Status
+lease_keys_first(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease)
+{
+	return lease_keys_from(keys, snapshot, lease, (Bytes){0});
+}
+
+Status
+lease_keys_nth(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease, uint64_t before)
+{
+	lease_name_table(keys->table, lease);
+	return measure_key(keys, system_nth(&keys->walk, snapshot, keys->table, before));
 }
 
 Status
@@ -48,47 +61,72 @@ lease_keys_read(const LeaseKeys *keys, uint8_t *buffer)
 						 keys->key_length, &hint);
 }
 
-Status
-lease_next_table(const Snapshot *snapshot, char *table, int64_t *id)
+/* The id with "0" behind it comes after the same with a slash. */
+Bytes
+lease_behind_table(char digits[RECORD_ID_BYTES], int64_t id)
 {
-	char from[RECORD_ID_BYTES + 1] = "";
-	char digits[RECORD_ID_BYTES] = "";
-	RecordWalk walk;
+	Bytes name = record_id(digits, (uint64_t) id);
+
+	digits[name.length++] = '0';
+	return name;
+}
+
+/* Has the table, which begins with this key, no others than those in [from, end)? */
+static Status
+lies_between(const Snapshot *snapshot, const char *table, Bytes first, Bytes from, Bytes end,
+			 bool *result)
+{
+	RecordWalk behind;
 	Status status;
 
-	/* The name with "0" behind the id comes after those with a slash. */
-	if (table[0] != 0)
-		(void) snprintf(from, sizeof(from), "%016" PRIx64 "0", (uint64_t) *id);
-	status =
-		system_first(&walk, snapshot, "lease-key", (Bytes){(const uint8_t *) from, strlen(from)});
+	*result = compare_bytes(first, from) >= 0;
+	if (!*result || end.length == 0)
+		return RUSD_OK;
+	status = system_first(&behind, snapshot, table, end);
+	*result = status == RUSD_END;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
+lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, int64_t *id, uint64_t *count)
+{
+	char table[LEASE_TABLE_BYTES];
+	char digits[RECORD_ID_BYTES];
+	RecordWalk walk;
+	Bytes first;
+	bool all;
+	Status status = system_first(&walk, snapshot, LEASE_TABLES, lease_behind_table(digits, *id));
+
 	if (status != RUSD_OK)
 		return status;
 	if (walk.key.length < RECORD_ID_BYTES)
 		return RUSD_DAMAGED;
 	memcpy(digits, walk.key.data, RECORD_ID_BYTES - 1);
+	digits[RECORD_ID_BYTES - 1] = 0;
 	*id = (int64_t) strtoull(digits, NULL, 16);
 	lease_name_table(table, *id);
-	return RUSD_OK;
+	/* Of a long key this is only the beginning.  At worst the keys are then counted. */
+	first = (Bytes){walk.key.data + RECORD_ID_BYTES, walk.key.length - RECORD_ID_BYTES};
+	/* A count would read most of the pages at both ends of the table, and take three times as long. */
+	status = lies_between(snapshot, table, first, from, end, &all);
+	*count = LEASE_ALL_KEYS;
+	return status != RUSD_OK || all ? status : system_count(snapshot, table, from, end, count);
 }
 
 Status
-lease_count_between(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t most, uint64_t *count)
+lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t *edges)
 {
-	char table[LEASE_TABLE_BYTES] = "";
+	uint64_t before = 0;
+	uint64_t count;
 	int64_t id = 0;
-	Status status = RUSD_OK;
+	Status status;
 
-	*count = 0;
-	for (uint64_t leases = 0; *count <= most; leases++)
+	*edges = 0;
+	while ((status = lease_count_next(snapshot, from, end, &id, &count)) == RUSD_OK)
 	{
-		uint64_t more = 0;
-
-		status = lease_next_table(snapshot, table, &id);
-		if (status == RUSD_OK)
-			status = system_count(snapshot, table, from, end, &more);
-		if (status != RUSD_OK)
-			return status == RUSD_END ? RUSD_OK : status;
-		*count = leases < most ? *count + more : UINT64_MAX;
+		if (count != LEASE_ALL_KEYS || before != LEASE_ALL_KEYS)
+			*edges += Min(count, 2);
+		before = count;
 	}
-	return status;
+	return status == RUSD_END ? RUSD_OK : status;
 }

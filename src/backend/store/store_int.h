@@ -245,21 +245,16 @@ typedef struct Piece
 extern Status piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub,
 						 Bytes place, bool before, Piece *piece);
 
-/*
- * So many keys are detached from their leases, one by one.  So many leases are looked at.  Before the entry is
- * proposed, fewer are allowed.  So those that others attach until its turn do no harm.
- */
-#define ATTACHED_MOST 1000
-#define ATTACHED_MOST_AHEAD 500
+/* Returns how many leases may have keys while so many keys are deleted as a whole. */
+extern uint64_t clear_leases_most(uint64_t keys);
 /*
  * Can the entry delete [from, end) as a whole, with so many keys in it?  If `end` is empty, there is no end.
- * `changes` is how many changes the entry has made before, and `most` one of the limits above.  If the answer is
- * yes before the entry, it is yes later, too, unless no key is left.  *attached becomes the number of keys that
- * have a lease.
+ * `changes` is how many changes the entry has made before, and `most` how many leases may have had keys then.  If the
+ * answer is yes before the entry, it is yes later, too, unless no key is left or `most` is lower.
  */
 extern Status clear_is_possible(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
-								uint64_t changes, uint64_t most, bool *result, uint64_t *attached);
-/* The same for a lease, whose keys are detached anyway. */
+								uint64_t changes, uint64_t most, bool *result);
+/* The same for keys of a lease that ends, which are detached anyway. */
 extern Status clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 							   bool *result);
 
@@ -776,11 +771,13 @@ extern uint64_t compaction_reserve(const Store *store);
 /* ---- clear.c ---- */
 /* Deletes [from, end) as a whole, if it can.  *deleted becomes the number of keys, or stays 0. */
 extern Status clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted);
+struct LeaseState;
 /*
- * The same for all keys of a lease that ends.  That is possible if they are many, and no other key lies
- * between them.
+ * The same for the first keys of a lease that ends, and has so many left.  *run becomes the number of those that no
+ * other key lies between, or 0 if they are few.  *cleared tells whether they were deleted.
  */
-extern Status clear_lease(Store *store, int64_t id, uint64_t *deleted);
+extern Status clear_lease(Store *store, const struct LeaseState *lease, uint64_t left,
+						  uint64_t *run, bool *cleared);
 /* Tells readers of the clearings in the trees that were opened. */
 extern Status clearings_load(Store *store);
 /*
@@ -894,7 +891,6 @@ extern uint64_t growth_revoke(const Depths *depths, uint64_t pages_used, uint64_
 							  uint64_t key_bytes);
 
 /* ---- leaserecord.c ---- */
-struct LeaseState;
 /* Like lease_hands(), but for the trees that are being built. */
 extern uint32_t lease_hands_now(const struct LeaseState *lease, uint32_t user);
 /*
@@ -906,27 +902,40 @@ extern Status lease_put_record(Store *store, const struct LeaseState *lease);
 extern Status lease_remove_record(Store *store, int64_t id);
 
 /* ---- leasetables.c ---- */
+/* The name of each table of attached keys begins with this, a slash and the id of its lease. */
+#define LEASE_TABLES "lease-key"
 /* `name` has room for LEASE_TABLE_BYTES. */
 extern void lease_name_table(char *name, int64_t lease);
-/* Goes to the next lease that has keys.  Before the first call, `table` is an empty string. */
-extern Status lease_next_table(const Snapshot *snapshot, char *table, int64_t *id);
+/* Returns a key of LEASE_TABLES that is behind the table of this lease, and before the next one. */
+extern Bytes lease_behind_table(char digits[RECORD_ID_BYTES], int64_t id);
+struct LeaseKeys;
+/* Like lease_keys_first(): the first key that is not below `from`, or the one with so many before it. */
+extern Status lease_keys_from(struct LeaseKeys *keys, const Snapshot *snapshot, int64_t lease,
+							  Bytes from);
+extern Status lease_keys_nth(struct LeaseKeys *keys, const Snapshot *snapshot, int64_t lease,
+							 uint64_t before);
 /*
- * Counts the keys in [from, end) that have a lease.  If there are more than `most`, or if more leases than that
- * have keys, *count is above `most`, and may be wrong.  If `end` is empty, there is no end.
+ * Moves *id, which is 0 at first, to the next lease that has keys.  Counts those of them in [from, end).  If `end`
+ * is empty, there is no end.  *count may be LEASE_ALL_KEYS instead, if the lease has no others.
  */
-extern Status lease_count_between(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t most,
-								  uint64_t *count);
+#define LEASE_ALL_KEYS UINT64_MAX
+extern Status lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, int64_t *id,
+							   uint64_t *count);
+/* Counts the ends of the pieces that all tables would lose.  Only there a leaf is written. */
+extern Status lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t *edges);
 
 /* ---- leasekeys.c: the id 0 means that there is no lease ---- */
 extern Status lease_attach(Store *store, int64_t id, Bytes key);
 extern Status lease_detach(Store *store, int64_t id, Bytes key);
+/* Copies the first key of the lease that is not below `from` into store->key. */
+extern Status lease_copy_key(Store *store, int64_t id, Bytes from, Bytes *key);
 /*
- * Finds the interval from the first key of the lease to the last one, and how many keys of it are in there.
- * The bounds are valid until the entry changes anything.
+ * Finds the interval that begins with the first key of the lease, and has so many of its keys.  The bounds are
+ * valid until the entry puts or deletes a single key.
  */
-extern Status lease_span(Store *store, int64_t id, Bytes *from, Bytes *end, uint64_t *keys);
-/* Detaches all keys from a lease that ends. */
-extern Status lease_forget_keys(Store *store, int64_t id);
+extern Status lease_span(Store *store, int64_t id, uint64_t count, Bytes *from, Bytes *end);
+/* Detaches the keys below `end` from a lease that ends. */
+extern Status lease_forget_keys(Store *store, const struct LeaseState *lease, Bytes end);
 /* Detaches the keys in [from, end) from their leases. */
 extern Status lease_detach_between(Store *store, Bytes from, Bytes end);
 /* Writes the lease into the table of leases, together with the present depth of the trees. */

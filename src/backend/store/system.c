@@ -196,33 +196,46 @@ system_count(const Snapshot *snapshot, const char *table, Bytes from, Bytes end,
 }
 
 Status
-system_last(RecordWalk *walk, const Snapshot *snapshot, const char *table)
+system_nth(RecordWalk *walk, const Snapshot *snapshot, const char *table, uint64_t before)
 {
+	TreeRoot root = snapshot->root.system;
+	TreeSum others;
 	Name first;
-	Name behind;
-	Status status = name_interval(table, (Bytes){0}, (Bytes){0}, &first, &behind);
+	Status status = name_make(&first, table, true, (Bytes){0});
 
 	walk->table = table;
 	if (status == RUSD_OK)
-		status = tree_seek_before(&walk->cursor, snapshot->access, snapshot->root.system,
-								  &(TreeKey){.bytes = behind.bytes});
+		status = tree_sum(snapshot->access, root, store_weigh_count, NULL,
+						  &(TreeKey){.bytes = first.bytes}, &others);
+	if (status == RUSD_OK)
+		status = tree_seek_weight(&walk->cursor, snapshot->access, root, store_weigh_count,
+								  others.weight[0] + before);
+	free(first.allocated);
 	return take_record(walk, status);
 }
 
 Status
-system_remove_all(Store *store, const char *table)
+system_remove_between(Store *store, const char *table, Bytes from, Bytes end, uint64_t longest)
 {
+	bool has_overflow = strlen(table) + 1 + longest > TREE_KEY_INLINE_MAX;
 	TreeWriter records = store->system;
 	Name first;
 	Name behind;
 	bool done;
-	Status status = name_interval(table, (Bytes){0}, (Bytes){0}, &first, &behind);
+	Status status = name_interval(table, from, end, &first, &behind);
 
 	if (status == RUSD_OK)
 		status = tree_take(&store->system, &(TreeKey){.bytes = first.bytes},
 						   &(TreeKey){.bytes = behind.bytes}, &records.root);
 	while (status == RUSD_OK && records.root.page != PAGE_NONE)
-		status = tree_cut(&records, &records.access, NULL, true, &done);
+		status = tree_cut(&records, &records.access, NULL, has_overflow, &done);
+	/* The estimates take the pages of the tables for half full (growth.c). */
+	if (status == RUSD_OK)
+		status = tree_mend_edge(&store->system, &(TreeKey){.bytes = first.bytes});
+	if (status == RUSD_OK)
+		status = tree_mend_edge(&store->system, &(TreeKey){.bytes = behind.bytes});
+	free(first.allocated);
+	free(behind.allocated);
 	return status;
 }
 

@@ -41,6 +41,7 @@ typedef struct LeaseState
 	uint64_t applied_ns;
 	uint64_t keys;
 	uint64_t key_bytes;
+	uint64_t longest_key; /* none of its keys has more bytes */
 	/*
 	 * The index of the latest entry that attached a key while authentication was on
 	 * (store/leaserecord.c).  0: none.
@@ -74,6 +75,7 @@ typedef struct LeaseTable
 	uint32_t maybe_free;
 	_Atomic uint64_t keys; /* keys attached to all leases */
 	_Atomic uint64_t key_bytes;
+	_Atomic uint64_t with_keys; /* leases that have any */
 	/* Depth of the store's deepest tree, to estimate how many pages a revocation needs. */
 	_Atomic uint64_t depth;
 	uint64_t used[LEASES_MAX / 64]; /* a bit for each used place; only for the applier */

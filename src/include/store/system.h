@@ -25,8 +25,12 @@ extern Bytes record_id(char digits[RECORD_ID_BYTES], uint64_t id);
 /* ---- applier: in the tree being built ---- */
 extern Status system_put(Store *store, const char *table, Bytes key, Bytes value);
 extern Status system_remove(Store *store, const char *table, Bytes key);
-/* Removes all records of the table that have a key.  It is meant for thousands of them. */
-extern Status system_remove_all(Store *store, const char *table);
+/*
+ * Removes the records with keys in [from, end), which have no values.  If `end` is empty, there is no end.  None
+ * of the keys has more bytes than `longest`.  If that is short, their leaves are not even read.
+ */
+extern Status system_remove_between(Store *store, const char *table, Bytes from, Bytes end,
+									uint64_t longest);
 
 /* ---- anyone with a snapshot ---- */
 extern Status system_find(const Snapshot *snapshot, const char *table, Bytes key, TreeCell *cell);
@@ -58,7 +62,8 @@ typedef struct RecordWalk
 extern Status system_first(RecordWalk *walk, const Snapshot *snapshot, const char *table,
 						   Bytes from);
 extern Status system_next(RecordWalk *walk);
-/* Goes to the last record of the table. */
-extern Status system_last(RecordWalk *walk, const Snapshot *snapshot, const char *table);
+/* Goes to the record that has so many others of the table before it. */
+extern Status system_nth(RecordWalk *walk, const Snapshot *snapshot, const char *table,
+						 uint64_t before);
 
 #endif /* STORE_SYSTEM_H */

@@ -56,6 +56,31 @@ make_store(Applier *applier, FileOps *fs, PageAccess access, int64_t quota)
 	return status;
 }
 
+/*
+ * A replay with as many entries as there are leaves may want most of these, in no order.  The pager reads
+ * them much faster in the order of the file.  If a page is damaged, the replay finds that out itself.
+ */
+static void
+expect_replay(const Applier *applier)
+{
+	Shm *shm = applier->shm;
+	const RootState *root = store_root(applier->store);
+	uint64_t committed = shm->recovered->hard_state.commit_index;
+	uint64_t most = committed - Min(committed, root->applied_index);
+	PageAccess access = applier->access;
+	uint64_t leaves;
+
+	if (shm->layout.cached_count > 0)
+		most = Min(most, shm->layout.cached_count);
+	access.wants_neighbours = true;
+	if (most == 0 ||
+		tree_mark_leaves(&access, root->keys, most, shm->replay_pages, &leaves) != RUSD_OK)
+		return;
+	atomic_store_explicit(&shm->positions->replay_pages_count, leaves, memory_order_relaxed);
+	atomic_store_explicit(&shm->positions->replay_pages_end,
+						  Min(root->pages_end, shm->layout.frame_count), memory_order_release);
+}
+
 Status
 applier_create(Shm *shm, FileOps *fs, const ClockOps *clock, PageAccess access, int64_t quota,
 			   Applier **result)
@@ -90,6 +115,7 @@ applier_create(Shm *shm, FileOps *fs, const ClockOps *clock, PageAccess access, 
 		applier_destroy(applier);
 		return status;
 	}
+	expect_replay(applier);
 	shm_configuration_write(shm, &applier->configuration);
 	atomic_store_explicit(&shm->root->is_replaying, 1, memory_order_relaxed);
 	(void) store_publish(applier->store);

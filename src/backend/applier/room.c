@@ -216,6 +216,7 @@ replay_look(Applier *applier)
 	/* A new leader may have voided the end of that log. */
 	if (root->applied_index < recovered->last_index && root->applied_term <= recovered->last_term)
 		return;
+	atomic_store_explicit(&applier->shm->positions->replay_pages_end, 0, memory_order_relaxed);
 	if (applier->replay_compacted == 0)
 		applier->replay_compacted = Max(root->compacted, 1);
 	if (root->compaction_done < Min(root->compacted, applier->replay_compacted))

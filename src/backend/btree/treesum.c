@@ -135,10 +135,25 @@ tree_sum(PageAccess *access, TreeRoot root, TreeWeigh weigh, const TreeKey *from
 	return status;
 }
 
+typedef struct LeafCount
+{
+	uint64_t count;
+	uint64_t most;
+	uint64_t *map; /* may be NULL */
+} LeafCount;
+
+static Status
+sum_count_leaf(const PageAccess *access, uint64_t number, LeafCount *leaves)
+{
+	if (leaves->map != NULL && number < access->shm->layout.frame_count)
+		leaves->map[number / 64] |= UINT64_C(1) << (number % 64);
+	return ++leaves->count > leaves->most ? RUSD_END : RUSD_OK;
+}
+
 /* Counts below this page.  If `from` or `to` is NULL, there is no bound on that side. */
 static Status
 sum_count_below(PageAccess *access, const TreePage *page, const TreeKey *from, const TreeKey *to,
-				uint64_t *leaves)
+				LeafCount *leaves)
 {
 	uint32_t low = 0;
 	uint32_t high = page->header.used - 1u;
@@ -156,7 +171,7 @@ sum_count_below(PageAccess *access, const TreePage *page, const TreeKey *from, c
 			continue;
 		if (page->level == 1)
 		{
-			++*leaves;
+			status = sum_count_leaf(access, inner_cell(page, i)->child, leaves);
 			continue;
 		}
 		status = tree_child(access, page, i, &child);
@@ -167,19 +182,39 @@ sum_count_below(PageAccess *access, const TreePage *page, const TreeKey *from, c
 	return status;
 }
 
-Status
-tree_count_leaves(PageAccess *access, TreeRoot root, const TreeKey *from, const TreeKey *to,
-				  uint64_t *leaves)
+static Status
+sum_count_tree(PageAccess *access, TreeRoot root, const TreeKey *from, const TreeKey *to,
+			   LeafCount *leaves)
 {
 	const TreePage *page;
 	Status status;
 
-	*leaves = 0;
 	if (root.page == PAGE_NONE)
 		return RUSD_OK;
 	status = tree_page(access, root.page, root.birth, &page);
-	if (status != RUSD_OK || !page_is_leaf(page))
-		return status != RUSD_OK ? status : sum_count_below(access, page, from, to, leaves);
-	*leaves = 1;
-	return RUSD_OK;
+	if (status != RUSD_OK)
+		return status;
+	return page_is_leaf(page) ? sum_count_leaf(access, root.page, leaves)
+							  : sum_count_below(access, page, from, to, leaves);
+}
+
+Status
+tree_count_leaves(PageAccess *access, TreeRoot root, const TreeKey *from, const TreeKey *to,
+				  uint64_t *leaves)
+{
+	LeafCount found = {.most = UINT64_MAX};
+	Status status = sum_count_tree(access, root, from, to, &found);
+
+	*leaves = found.count;
+	return status;
+}
+
+Status
+tree_mark_leaves(PageAccess *access, TreeRoot root, uint64_t most, uint64_t *map, uint64_t *leaves)
+{
+	LeafCount found = {.most = most, .map = map};
+	Status status = sum_count_tree(access, root, NULL, NULL, &found);
+
+	*leaves = found.count;
+	return status;
 }

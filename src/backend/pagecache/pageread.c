@@ -22,10 +22,16 @@
 #include "ipc/slot.h"
 #include "pagecache/checkpoint.h"
 #include "pagecache/page.h"
+#include "pagecache/space.h"
 #include "utils/log.h"
 
 /* The most pages that are read together: the page that was asked for, and those that follow it. */
 #define READ_AHEAD 16
+/* So many pages of a replay are checked in one step.  The disk is told of so many more beforehand. */
+#define REPLAY_STEP 256
+#define REPLAY_AHEAD 1024
+/* That begins when one in so many of them was read on request, because a replay may also change only a few keys. */
+#define REPLAY_SAMPLE 16
 
 struct Pager
 {
@@ -36,6 +42,12 @@ struct Pager
 	uint64_t generation;
 	uint64_t hand; /* the page at which the next forget_checks() begins */
 	bool has_lost; /* a page is damaged that no checkpoint has */
+	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
+	uint64_t replay_checked;
+	uint64_t replay_announced;
+	int64_t replay_ahead; /* how many lie between the two */
+	uint64_t requested;   /* pages that were read for other processes during the replay */
+
 	alignas(8) uint8_t run[READ_AHEAD * PAGE_BYTES]; /* pages, whose headers are read in place */
 };
 
@@ -144,13 +156,15 @@ find_loss(const Shm *shm, const PageMeta *meta, const PageHeader *page)
 			   : NULL;
 }
 
+/* If `is_wanted` is set, a process has asked for the first page. */
 static void
-check_run(Pager *pager, uint64_t first, uint32_t count)
+check_run(Pager *pager, uint64_t first, uint32_t count, bool is_wanted)
 {
 	Shm *shm = pager->shm;
 	size_t length = page_length(first);
 	ssize_t got = read_pages(pager, first, count);
 
+	pager->requested += is_wanted ? count : 0;
 	if (INJECT_ERROR("pager-read"))
 		got = -EIO;
 	for (uint32_t i = 0; i < count; i++)
@@ -171,7 +185,7 @@ check_run(Pager *pager, uint64_t first, uint32_t count)
 				page_note_next(meta, page_whole(first + i), ((const OverflowPage *) page)->next);
 		}
 		/* This page was only read ahead.  It is checked again when a process asks for it. */
-		else if (i > 0)
+		else if (i > 0 || !is_wanted)
 			state = PAGE_ABSENT;
 		else
 		{
@@ -198,12 +212,12 @@ serve_slot(Pager *pager, uint32_t slot)
 		uint32_t count = claim_run(shm, wanted - 1, READ_AHEAD);
 
 		if (count > 0)
-			check_run(pager, wanted - 1, count);
+			check_run(pager, wanted - 1, count, true);
 	}
 	latch_set(&shm->latches[slot]);
 }
 
-/* Raises a counter that is odd while the pager serves a slot.  Only the pager writes it. */
+/* Raises a counter that is odd while the pager reads pages.  Only the pager writes it. */
 static void
 count_service(Shm *shm)
 {
@@ -242,8 +256,73 @@ check_next(Pager *pager, uint32_t slot)
 	for (uint32_t i = 0; i < count; i++)
 	{
 		if (claim_run(shm, next[i], 1) > 0)
-			check_run(pager, next[i], 1);
+			check_run(pager, next[i], 1, true);
 	}
+}
+
+/* Advances *first to the next page of the replay before `end`.  Returns how many follow each other there. */
+static uint32_t
+replay_run(const Shm *shm, uint64_t *first, uint64_t end)
+{
+	uint32_t count = 0;
+
+	while (*first < end && !map_has(shm->replay_pages, *first))
+		*first += shm->replay_pages[*first / 64] == 0 ? Min(64 - *first % 64, end - *first) : 1;
+	while (count < Min(READ_AHEAD, end - *first) && map_has(shm->replay_pages, *first + count))
+		count++;
+	return count;
+}
+
+/* The disk reads these pages while the pager checks the ones before them. */
+static void
+announce_replay(Pager *pager, uint64_t end)
+{
+	FileOps *fs = pager->fs;
+
+	while (pager->replay_ahead < REPLAY_AHEAD && pager->replay_announced < end)
+	{
+		uint32_t count = replay_run(pager->shm, &pager->replay_announced, end);
+
+		count_service(pager->shm);
+		if (count > 0 && fs->expect != NULL && pager->file >= 0)
+			fs->expect(fs, pager->file, page_offset(pager->replay_announced), count * PAGE_BYTES);
+		count_service(pager->shm);
+		pager->replay_announced += count;
+		pager->replay_ahead += count;
+	}
+}
+
+/* Checks some of the pages that the applier has named for its replay.  Returns false if there is no need. */
+static bool
+check_replay(Pager *pager)
+{
+	Shm *shm = pager->shm;
+	const ShmPositions *positions = shm->positions;
+	uint64_t end = atomic_load_explicit(&positions->replay_pages_end, memory_order_acquire);
+
+	if (end == 0)
+		pager->requested = 0;
+	if (pager->replay_checked >= end ||
+		pager->requested * REPLAY_SAMPLE <
+			atomic_load_explicit(&positions->replay_pages_count, memory_order_relaxed))
+		return false;
+	announce_replay(pager, end);
+	for (uint32_t pages = 0; pages < REPLAY_STEP && pager->replay_checked < end;)
+	{
+		uint32_t count = replay_run(shm, &pager->replay_checked, end);
+		uint32_t claimed = claim_run(shm, pager->replay_checked, count);
+
+		count_service(shm);
+		if (claimed > 0)
+			check_run(pager, pager->replay_checked, claimed, false);
+		else
+			claimed = Min(count, 1); /* somebody has asked for it already */
+		count_service(shm);
+		pager->replay_checked += claimed;
+		pager->replay_ahead -= claimed;
+		pages += claimed;
+	}
+	return true;
 }
 
 static void
@@ -311,5 +390,7 @@ pager_step(Pager *pager)
 	/* forget_checks() must also run while no process asks for a page. */
 	if (status == RUSD_AGAIN)
 		forget_checks(pager);
+	if (check_replay(pager))
+		status = RUSD_OK;
 	return pager->has_lost ? RUSD_DAMAGED : status;
 }

@@ -563,8 +563,8 @@ space_allocate_half(PageSpace *space, PageKind kind)
 }
 
 /*
- * Returns false if the pager is checking the page at this moment.  That happens if a process has
- * asked for a page that no root reaches.
+ * Returns false if the pager is checking the page at this moment.  That happens if it reads ahead,
+ * or if a process has asked for a page that no root reaches.
  */
 static bool
 forget_page(PageSpace *space, uint64_t number)

@@ -34,7 +34,7 @@ pager_main(void)
 		latch_reset(my_latch);
 		if (stop_requested)
 			break;
-		while ((status = pager_step(pager)) == RUSD_OK)
+		while ((status = pager_step(pager)) == RUSD_OK && !stop_requested)
 			page_trim_tables(my_shm, TABLES_MOST);
 		if (status == RUSD_DAMAGED)
 			log_stop("a new page is damaged on the disk; the next start repeats it from the log");

@@ -931,12 +931,12 @@ extern Status lease_detach(Store *store, int64_t id, Bytes key);
 extern Status lease_copy_key(Store *store, int64_t id, Bytes from, Bytes *key);
 /*
  * Finds the interval that begins with the first key of the lease, and has so many of its keys.  The bounds are
- * valid until the entry puts or deletes a single key.
+ * in store->key and store->value.
  */
 extern Status lease_span(Store *store, int64_t id, uint64_t count, Bytes *from, Bytes *end);
 /* Detaches the keys below `end` from a lease that ends. */
 extern Status lease_forget_keys(Store *store, const struct LeaseState *lease, Bytes end);
-/* Detaches the keys in [from, end) from their leases. */
+/* Detaches the keys in [from, end) from their leases.  Uses store->key. */
 extern Status lease_detach_between(Store *store, Bytes from, Bytes end);
 /* Writes the lease into the table of leases, together with the present depth of the trees. */
 extern Status lease_tell(Store *store, const struct LeaseState *lease);

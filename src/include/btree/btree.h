@@ -118,6 +118,12 @@ extern Status tree_sum(PageAccess *access, TreeRoot root, TreeWeigh weigh, const
  */
 extern Status tree_count_leaves(PageAccess *access, TreeRoot root, const TreeKey *from,
 								const TreeKey *to, uint64_t *leaves);
+/*
+ * The same for the whole tree, and sets the bit in `map` for each of them.  The map has one for each frame.  Returns RUSD_END as
+ * soon as there are more than `most`.
+ */
+extern Status tree_mark_leaves(PageAccess *access, TreeRoot root, uint64_t most, uint64_t *map,
+							   uint64_t *leaves);
 
 /*
  * Reads the cell at this place of a leaf again.  The place is from the end of a cursor's path.  The root

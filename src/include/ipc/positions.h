@@ -100,7 +100,13 @@ typedef struct ShmPositions
 	 * the last one that was begun does not.
 	 */
 	_Atomic uint64_t pages_fresh;
-	/* Written by the pager, which makes it odd while it serves a slot. */
+	/*
+	 * Written by the applier when replay_pages is complete: how many bits are set, and where they end.  After
+	 * the replay the end is 0 again.
+	 */
+	_Atomic uint64_t replay_pages_count;
+	_Atomic uint64_t replay_pages_end;
+	/* Written by the pager, which makes it odd while it reads pages. */
 	cache_aligned _Atomic uint64_t page_service;
 	/* The remaining fields are written by the checkpointer. */
 	/* Number of the root that the latest finished checkpoint has written. */

@@ -311,9 +311,10 @@ typedef struct Pager Pager;
 extern Status pager_create(Shm *shm, FileOps *fs, PageIsSane is_sane, Pager **result);
 /*
  * Checks every page that a process has asked for, and wakes those who asked.  A damaged page
- * becomes PAGE_BROKEN, and its readers get RUSD_DAMAGED.  Returns RUSD_AGAIN if there is nothing to
- * do, and RUSD_DAMAGED if no checkpoint has the damaged page.  Then the node must stop before one has
- * it: the next start repeats the page from the log.
+ * becomes PAGE_BROKEN, and its readers get RUSD_DAMAGED.  Then checks some of Shm.replay_pages.
+ *
+ * Returns RUSD_AGAIN if there is nothing to do, and RUSD_DAMAGED if no checkpoint has the damaged page.
+ * Then the node must stop before one has it: the next start repeats the page from the log.
  */
 extern Status pager_step(Pager *pager);
 extern void pager_destroy(Pager *pager);

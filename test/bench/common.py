@@ -51,6 +51,9 @@ def pause(seconds: float) -> None:
     wait_until(lambda: time.monotonic() > end, "the time is over", seconds + 30, every=0.2)
 
 
+TIMED_OUT = "etcdserver: request timed out"
+
+
 class Writing:
     """A client that puts, ten at a time if nothing else is said, until it is told to stop.  mode: "put", "renew", or "list" for one that reads."""
 
@@ -67,11 +70,11 @@ class Writing:
         pause(seconds)
         return self.so_far()
 
-    def stop(self) -> dict[str, float]:
+    def stop(self, may_time_out: bool = False) -> dict[str, float]:
         """What it has measured since then."""
         self.process.terminate()
         out, errors = self.process.communicate()
-        return found_by("put", self.process.returncode, out, errors)
+        return found_by("put", 0 if may_time_out and TIMED_OUT in errors else self.process.returncode, out, errors)
 
 
 def sized(args: argparse.Namespace, count: int) -> int:

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from common import ETCD, Writing, load, pause, sized
+from common import ETCD, TIMED_OUT, Writing, load, pause, sized
 from node import Client, Failure, Node
 from table import Row, beside
 from txns import compare_all, keeping, put, transaction
@@ -89,7 +89,7 @@ WAYS = {"compares of 300,000 keys": compares, "puts that keep 10 MB": kept_value
 
 
 def beside_it(args: argparse.Namespace, program: str, way: Callable[..., Act]) -> dict[str, float]:
-    """What a client with another address measures, who makes one put at a time."""
+    """What a client with another address measures, who makes one put at a time.  etcd may stand still until requests time out."""
     with Node(program, ["--log-level=error", "--quota-backend-bytes=%d" % (8 << 30)]) as server, contextlib.ExitStack() as later:
         act = way(args, server, later.enter_context(contextlib.closing(Client(server.endpoint))), later)
         over, failures = threading.Event(), []
@@ -104,9 +104,9 @@ def beside_it(args: argparse.Namespace, program: str, way: Callable[..., Act]) -
         thread.start()
         pause(sized(args, SECONDS))
         over.set()
-        found = other.stop()
+        found = other.stop(may_time_out=program != args.server)
         thread.join()
-        if failures:
+        if failures and (program == args.server or TIMED_OUT not in str(failures[0])):
             raise Failure("the busy user: %s" % failures[0])
         return found
 

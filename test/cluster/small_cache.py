@@ -202,6 +202,14 @@ class Torture:
         check(all(memory <= size * MIB + OVERSHOOT for size, memory in self.memory.items()), "that is too much")
         return None if self.memory else "the memory of the frames cannot be seen without root"
 
+    def single_pages(self) -> None:
+        """After a start the applier finds its pages in the data file.  The kernel must not read others around them."""
+        self.server.start()
+        with open("/proc/%d/smaps" % self.server.of_kind("applier")[0]) as f:
+            flags = re.findall(r"/data\.\d+\n(?:.*\n)*?VmFlags:(.*)", f.read())
+        self.server.stop()
+        check(bool(flags) and all("rr" in line.split() for line in flags), "its mappings of the data file have the flags %s" % flags)
+
     def stopped_readers(self) -> None:
         """A backend is stopped while it reads everything.  It goes on when several times the buffers have been written, and its page frames with them."""
         self.server.start()
@@ -333,7 +341,8 @@ def main() -> None:
                 tap.end()
         tap.run("the frames have no more memory than allowed", torture.bounded)
         # A test that fails leaves the node running, and the next one could not start it.
-        for name, test in [("stopped readers", torture.stopped_readers), ("a snapshot of it", torture.restored), ("damaged pages", torture.damaged)]:
+        for name, test in [("the applier reads single pages", torture.single_pages), ("stopped readers", torture.stopped_readers),
+                           ("a snapshot of it", torture.restored), ("damaged pages", torture.damaged)]:
             if server.process.poll() is not None:
                 tap.run(name, test, node=server)
     tap.end()

@@ -63,8 +63,11 @@ applier_main(void)
 	Applier *applier;
 	Told told = {.removed = false};
 	uint64_t tables;
-	Status status = applier_create(my_shm, my_fs, &clock_os, access, quota, &applier);
+	Status status;
 
+	/* A write needs one leaf.  What lies around it in the file would only displace other pages. */
+	my_shm->reads_at_random = true;
+	status = applier_create(my_shm, my_fs, &clock_os, access, quota, &applier);
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
 	if (config_gate("CompactHashCheck"))

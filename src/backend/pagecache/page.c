@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 
 #include "ipc/area.h"
 #include "ipc/inject.h"
@@ -69,6 +70,9 @@ page_map_file(Shm *shm)
 		shm->file_generation = generation;
 		shm->fs->close(shm->fs, file);
 	}
+	if (shm->file_pages != NULL && shm->reads_at_random)
+		(void) madvise((void *) (uintptr_t) shm->file_pages, shm->layout.frame_count * PAGE_BYTES,
+					   MADV_RANDOM);
 	if (shm->file_pages != NULL)
 		return RUSD_OK;
 	log_error("the data file cannot be mapped into memory", LOG_TEXT("file", name),

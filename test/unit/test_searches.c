@@ -76,6 +76,36 @@ a_get_is_one_search(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Each page of a list has the number of all keys that follow.  The changes are too many to be counted. */
+static void
+a_page_of_the_past_searches_only_for_its_keys(void **state)
+{
+	Fixture *fixture = fixture_create(4000, -1);
+	RangeSpec spec = {
+		.key = bytes_of("key"), .range_end = bytes_of("kez"), .limit = 5, .field_tag = 0x12};
+	RangeReader *reader;
+	Snapshot snapshot;
+	uint64_t bytes;
+	int64_t count;
+	bool more;
+
+	(void) state;
+	put_keys(fixture, 300, 1);
+	spec.view_main = fixture->model.revision + 1;
+	put_keys(fixture, 400, 2);
+	snapshot = fixture_snapshot(fixture);
+	assert_int_equal(range_open(&snapshot, &spec, &reader), RUSD_OK);
+	searches = 0;
+	assert_int_equal(range_measure(reader, &count, &bytes, &more), RUSD_OK);
+	assert_int_equal(count, 300);
+	/* The hundred keys that are younger may have had an earlier life. */
+	if (fixture_links_after == 0)
+		assert_in_range(searches, 1, 250);
+	range_close(reader);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 static uint32_t
 hash_in_steps(const Snapshot *snapshot, bool is_linked, uint32_t records, uint32_t *of_keys)
 {
@@ -165,6 +195,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_is_one_search),
+		cmocka_unit_test(a_page_of_the_past_searches_only_for_its_keys),
 		cmocka_unit_test(a_hash_searches_once_for_a_version),
 		cmocka_unit_test(a_hash_of_old_versions_keeps_to_its_steps),
 		cmocka_unit_test(many_changes_of_one_revision_are_read_once),

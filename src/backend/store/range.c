@@ -187,6 +187,7 @@ tally(RangeReader *reader, uint64_t enough)
 	{
 		memset(found, 0, sizeof(*found));
 		begin_walk(reader, reader->descending && !reader->sorted);
+		reader->walk.only_counts = spec->count_only;
 	}
 	while (found->matches < enough && (status = walk_next(&reader->walk, &item)) == RUSD_OK)
 	{
@@ -198,7 +199,11 @@ tally(RangeReader *reader, uint64_t enough)
 		if (reader->sorted)
 			sorter_offer(&reader->sorter, &item);
 		else if (found->matches > limit)
+		{
+			/* The answer is complete, and it is known that there is more. */
+			reader->walk.only_counts = true;
 			continue;
+		}
 		found->bytes += item_field_length(&item, reader->form);
 	}
 	reader->tallying = status == RUSD_AGAIN;

@@ -281,6 +281,8 @@ typedef struct RangeWalk
 	 * interval.
 	 */
 	bool known;
+	/* The caller only counts the items.  So an item may be a newer version than the one that the view sees. */
+	bool only_counts;
 	bool started;
 	bool passed; /* the cursor is still at the key of the item that was returned last */
 	bool ended;  /* the piece has no more keys */

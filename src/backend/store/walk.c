@@ -56,6 +56,7 @@ walk_begin(RangeWalk *walk, const Snapshot *snapshot, Bytes key, Bytes range_end
 	walk->newest = newest;
 	walk->descending = descending;
 	walk->known = false;
+	walk->only_counts = false;
 	walk->started = false;
 	walk->passed = false;
 	walk->ended = !newest;
@@ -218,7 +219,14 @@ static Status
 look_in_history(const RangeWalk *walk, const TreeCell *first, TreeCell *version,
 				VersionPlace *place)
 {
+	RangeItem item;
+
 	*version = *first;
+	*place = VERSION_SEEN;
+	/* A key that lives, and was created before the view, has lived all the time. */
+	if (walk->only_counts && (first->flags & RECORD_LIVE) != 0 &&
+		item_from_cell(first, &item) == RUSD_OK && item.create_revision < walk->view_main)
+		return RUSD_OK;
 	return version_go_back(walk->access, walk->snapshot->root.revisions, walk->view_hi,
 						   walk->view_lo, version, place);
 }

@@ -105,8 +105,8 @@ tree_check_order(TreeCheck *check, const TreePage *page, uint32_t position)
 	Check(check->bytes != NULL);
 	memcpy(check->bytes, key.bytes, key.inline_length);
 	if (key.page != PAGE_NONE &&
-		chain_read(check->access, key.page, key.birth, 0, check->bytes + key.inline_length,
-				   key.length - key.inline_length, NULL, 0) != RUSD_OK)
+		chain_read(check->access, key.page, key.birth, check->bytes + key.inline_length,
+				   key.length - key.inline_length) != RUSD_OK)
 		return tree_check_complain(check, "key %u of page %" PRIu64 " cannot be read", position,
 								   page->header.number);
 	check->last = (TreeKey){.bytes = {check->bytes, key.length}, .hi = key.hi, .lo = key.lo};

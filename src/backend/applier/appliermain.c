@@ -66,7 +66,7 @@ applier_main(void)
 	Status status;
 
 	/* A write needs one leaf.  What lies around it in the file would only displace other pages. */
-	my_shm->reads_at_random = true;
+	page_read_at_random(my_shm);
 	status = applier_create(my_shm, my_fs, &clock_os, access, quota, &applier);
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));

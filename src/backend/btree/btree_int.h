@@ -225,15 +225,16 @@ extern Status inner_search(PageAccess *access, const TreePage *page, const TreeK
 extern Status key_compare(PageAccess *access, const CellKey *cell, const TreeKey *key, int *order);
 /* Gets a leaf or inner page.  Returns RUSD_DAMAGED if the page is of another kind. */
 extern Status tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **page);
-/*
- * Names some children as pages that are wanted soon, from the one at `first` on.  If one of them is asked for
- * next, the pager reads all of them.
- */
-extern void tree_expect_children(PageAccess *access, const TreePage *parent, uint32_t first);
 extern Status tree_child(PageAccess *access, const TreePage *parent, uint32_t position,
 						 const TreePage **child);
+/* For who will want the children behind it, too.  If the pager has to read this one, it reads some of those as well. */
+extern Status tree_child_in_order(PageAccess *access, const TreePage *parent, uint32_t position,
+								  const TreePage **child);
 
 /* ---- treechain.c: chains of overflow pages ---- */
+/* `rest`: how many bytes will be read of the chain, from this page on. */
+extern Status chain_page(PageAccess *access, uint64_t number, uint64_t birth, uint64_t rest,
+						 const OverflowPage **page);
 extern Status chain_write(TreeWriter *writer, Bytes bytes, uint64_t *page, uint64_t *birth);
 /*
  * *left is the number of bytes in this page of the chain and those after it.  Goes on to the next page, if
@@ -243,8 +244,8 @@ extern Status chain_step(PageAccess *access, uint64_t *page, uint64_t *birth, ui
 /* Returns how many of these bytes should lie in a chain, so that its pages are full.  `room` more fit elsewhere. */
 extern uint64_t chain_share(const TreeWriter *writer, uint64_t length, uint64_t room);
 extern Status chain_free(TreeWriter *writer, uint64_t page, uint64_t birth, uint64_t length);
-extern Status chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint64_t offset,
-						 uint8_t *buffer, uint64_t length, TreeHint *hint, uint64_t base);
+extern Status chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint8_t *buffer,
+						 uint64_t length);
 /* Compares the bytes of a chain with `bytes`, up to the end of the shorter one. */
 extern Status chain_compare(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length,
 							Bytes bytes, int *order);

@@ -11,12 +11,17 @@
 
 #include "btree_int.h"
 
-static Status
-chain_page(PageAccess *access, uint64_t number, uint64_t birth, const OverflowPage **page)
+Status
+chain_page(PageAccess *access, uint64_t number, uint64_t birth, uint64_t rest,
+		   const OverflowPage **page)
 {
 	const PageHeader *header;
-	Status status = page_get(access, number, birth, &header);
+	Status status;
 
+	/* The pages of a chain mostly follow each other in the file. */
+	if (unlikely(page_is_absent(access, number)) && rest > TREE_OVERFLOW_BYTES)
+		page_expect_following(access, number, (rest - 1) / TREE_OVERFLOW_BYTES);
+	status = page_get(access, number, birth, &header);
 	if (unlikely(status != RUSD_OK))
 		return status;
 	/*
@@ -93,7 +98,7 @@ chain_write(TreeWriter *writer, Bytes bytes, uint64_t *page, uint64_t *birth)
 }
 
 static Status
-chain_next(PageAccess *access, uint64_t *page, uint64_t *birth)
+chain_next(PageAccess *access, uint64_t *page, uint64_t *birth, uint64_t rest)
 {
 	const OverflowPage *from;
 	Status status;
@@ -110,7 +115,7 @@ chain_next(PageAccess *access, uint64_t *page, uint64_t *birth)
 			return RUSD_OK;
 		}
 	}
-	status = chain_page(access, *page, *birth, &from);
+	status = chain_page(access, *page, *birth, rest, &from);
 	if (status == RUSD_OK)
 	{
 		*page = from->next;
@@ -122,8 +127,10 @@ chain_next(PageAccess *access, uint64_t *page, uint64_t *birth)
 Status
 chain_step(PageAccess *access, uint64_t *page, uint64_t *birth, uint64_t *left)
 {
-	*left -= Min(*left, overflow_room(*page));
-	return *left > 0 ? chain_next(access, page, birth) : RUSD_OK;
+	uint64_t rest = *left;
+
+	*left -= Min(rest, overflow_room(*page));
+	return *left > 0 ? chain_next(access, page, birth, rest) : RUSD_OK;
 }
 
 static Status
@@ -166,13 +173,14 @@ chain_free(TreeWriter *writer, uint64_t page, uint64_t birth, uint64_t length)
 	return RUSD_OK;
 }
 
-Status
-chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint64_t offset, uint8_t *buffer,
-		   uint64_t length, TreeHint *hint, uint64_t base)
+/*
+ * The chain has the bytes of a key or value from `place` to `end`.  Reads `length` of them, from `offset`
+ * on.
+ */
+static Status
+chain_read_at(PageAccess *access, uint64_t page, uint64_t birth, uint64_t place, uint64_t end,
+			  uint64_t offset, uint8_t *buffer, uint64_t length, TreeHint *hint)
 {
-	uint64_t place = base; /* where the page's first byte stands in the key or value */
-
-	offset += base;
 	if (hint != NULL && hint->valid && hint->offset <= offset)
 	{
 		page = hint->page;
@@ -182,7 +190,7 @@ chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint64_t offset, u
 	while (length > 0)
 	{
 		const OverflowPage *from;
-		Status status = chain_page(access, page, birth, &from);
+		Status status = chain_page(access, page, birth, end - Min(end, place), &from);
 
 		if (status != RUSD_OK)
 			return status;
@@ -205,6 +213,12 @@ chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint64_t offset, u
 }
 
 Status
+chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint8_t *buffer, uint64_t length)
+{
+	return chain_read_at(access, page, birth, 0, length, 0, buffer, length, NULL);
+}
+
+Status
 chain_compare(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length, Bytes bytes,
 			  int *order)
 {
@@ -213,7 +227,7 @@ chain_compare(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length
 	{
 		const OverflowPage *from;
 		uint64_t part;
-		Status status = chain_page(access, page, birth, &from);
+		Status status = chain_page(access, page, birth, Min(length, bytes.length), &from);
 
 		if (status != RUSD_OK)
 			return status;
@@ -280,8 +294,8 @@ tree_chain_read_part(PageAccess *access, Bytes inline_bytes, uint64_t whole, uin
 		return RUSD_OK;
 	if (page == PAGE_NONE)
 		return RUSD_DAMAGED;
-	return chain_read(access, page, birth, offset - inline_bytes.length, buffer, length, hint,
-					  inline_bytes.length);
+	return chain_read_at(access, page, birth, inline_bytes.length, whole, offset, buffer, length,
+						 hint);
 }
 
 Status

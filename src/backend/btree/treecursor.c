@@ -89,18 +89,19 @@ cursor_descend(TreeCursor *cursor, PageAccess *access, TreeRoot root, const Tree
 }
 
 /*
- * The cursor will probably need the leaves after the next one, too.  If the next leaf must be read from
- * the disk, they are requested together.  If it is in memory, the processor loads the one behind it
- * meanwhile.  Lists of large objects take up to a seventh less time by that, but short lists take
- * longer.
+ * A cursor that has passed a whole leaf will probably need those after the next one, too.  So the processor loads
+ * the second one meanwhile.  Lists of large objects take up to a seventh less time by that, but short lists would
+ * take longer.
  */
-static void
-expect_leaves(const TreeCursor *cursor, const TreePage *parent, uint32_t position)
+static Status
+next_child(const TreeCursor *cursor, const TreePage *parent, uint32_t position,
+		   const TreePage **child)
 {
-	if (unlikely(page_is_absent(cursor->access, inner_cell(parent, position)->child)))
-		tree_expect_children(cursor->access, parent, position + 1);
-	else if (cursor->is_long && parent->level == 1 && position + 1 < parent->header.used)
+	if (!cursor->is_long)
+		return tree_child(cursor->access, parent, position, child);
+	if (parent->level == 1 && position + 1 < parent->header.used)
 		page_prefetch(cursor->access, inner_cell(parent, position + 1)->child);
+	return tree_child_in_order(cursor->access, parent, position, child);
 }
 
 /* The cursor stands after the last cell of its leaf.  Moves it to the next leaf. */
@@ -121,8 +122,7 @@ next_leaf(TreeCursor *cursor)
 	cursor->path[cursor->depth - 1].position++;
 	for (page = step_page(cursor, cursor->depth - 1); !page_is_leaf(page);)
 	{
-		expect_leaves(cursor, page, cursor->path[cursor->depth - 1].position);
-		status = tree_child(cursor->access, page, cursor->path[cursor->depth - 1].position, &page);
+		status = next_child(cursor, page, cursor->path[cursor->depth - 1].position, &page);
 		if (status != RUSD_OK)
 			return at_end(cursor, status);
 		cursor_push(cursor, page, 0);
@@ -293,11 +293,10 @@ next_weighted_leaf(TreeCursor *cursor, int step)
 	cursor->path[cursor->depth - 1].position = (uint32_t) position;
 	for (page = step_page(cursor, cursor->depth - 1); !page_is_leaf(page);)
 	{
-		Status status;
+		uint32_t at = cursor->path[cursor->depth - 1].position;
+		Status status = step > 0 ? next_child(cursor, page, at, &page)
+								 : tree_child(cursor->access, page, at, &page);
 
-		if (step > 0)
-			expect_leaves(cursor, page, cursor->path[cursor->depth - 1].position);
-		status = tree_child(cursor->access, page, cursor->path[cursor->depth - 1].position, &page);
 		if (status != RUSD_OK)
 			return at_end(cursor, status);
 		position = step > 0 ? 0 : page->header.used - 1;
@@ -309,6 +308,7 @@ next_weighted_leaf(TreeCursor *cursor, int step)
 			return at_end(cursor, RUSD_DAMAGED);
 		cursor_push(cursor, page, (uint32_t) position);
 	}
+	cursor->is_long = true;
 	return RUSD_OK;
 }
 

@@ -112,7 +112,7 @@ visit_leaves(TreeWriter *writer, PageAccess *access, const TreePage *parent, uin
 
 		if (!all && inner_cell(parent, i)->sum[2] == 0)
 			continue;
-		status = tree_child(access, parent, i, &leaf);
+		status = tree_child_in_order(access, parent, i, &leaf);
 		if (status == RUSD_OK)
 			status = visit_chains(writer, access, leaf);
 	}

@@ -64,8 +64,8 @@ tree_move_remember(TreeWriter *writer, TreeResume *resume, const TreePage *leaf)
 	resume->begun = true;
 	if (key.page == PAGE_NONE)
 		return RUSD_OK;
-	return chain_read(&writer->access, key.page, key.birth, 0, resume->bytes + key.inline_length,
-					  key.length - key.inline_length, NULL, 0);
+	return chain_read(&writer->access, key.page, key.birth, resume->bytes + key.inline_length,
+					  key.length - key.inline_length);
 }
 
 /*
@@ -183,7 +183,7 @@ fill_leaf(TreeWriter *writer, TreePath *path, const TreeMoveBounds *bounds)
 
 		if (position + 1 >= parent->header.used)
 			return RUSD_OK;
-		status = tree_child(bounds->access, parent, position + 1, &right);
+		status = tree_child_in_order(bounds->access, parent, position + 1, &right);
 		if (status != RUSD_OK)
 			return status;
 		count = cells_that_fit(path->steps[last].page, right);
@@ -212,9 +212,9 @@ read_chain(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length)
 
 	while (length > 0 && status == RUSD_OK)
 	{
-		const PageHeader *header;
+		const OverflowPage *overflow;
 
-		status = page_get(access, page, birth, &header);
+		status = chain_page(access, page, birth, length, &overflow);
 		if (status == RUSD_OK)
 			status = chain_step(access, &page, &birth, &length);
 	}
@@ -256,7 +256,7 @@ move_chain(TreeWriter *writer, uint64_t *page, uint64_t *birth, uint64_t length,
 	bytes = malloc(length);
 	if (bytes == NULL)
 		return RUSD_NO_MEMORY;
-	status = chain_read(&writer->access, old_page, old_birth, 0, bytes, length, NULL, 0);
+	status = chain_read(&writer->access, old_page, old_birth, bytes, length);
 	if (status == RUSD_OK)
 		status = chain_write(writer, (Bytes){bytes, length}, page, birth);
 	free(bytes);
@@ -415,6 +415,7 @@ find_leaf(const TreeWriter *writer, PageAccess *access, const TreeResume *resume
 							   cursor.path[cursor.depth - 1].position),
 					 &key);
 			status = key_compare(access, &key, &resume->key, &order);
+			cursor.is_long = true;
 			if (status == RUSD_OK && order == 0)
 				status = tree_next(&cursor);
 		}

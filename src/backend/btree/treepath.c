@@ -185,8 +185,8 @@ whole_key(TreeWriter *writer, const CellKey *key, uint8_t **bytes)
 	memcpy(*bytes, key->bytes, key->inline_length);
 	if (key->page == PAGE_NONE)
 		return RUSD_OK;
-	return chain_read(&writer->access, key->page, key->birth, 0, *bytes + key->inline_length,
-					  key->length - key->inline_length, NULL, 0);
+	return chain_read(&writer->access, key->page, key->birth, *bytes + key->inline_length,
+					  key->length - key->inline_length);
 }
 
 /*

@@ -214,8 +214,9 @@ tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **
 	return RUSD_OK;
 }
 
-void
-tree_expect_children(PageAccess *access, const TreePage *parent, uint32_t first)
+/* Names some children as pages that are wanted soon, from the one at `first` on. */
+static void
+expect_children(PageAccess *access, const TreePage *parent, uint32_t first)
 {
 	uint64_t next[PAGES_NEXT];
 	uint32_t count = 0;
@@ -247,7 +248,7 @@ tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const 
 	Status status;
 
 	if (unlikely(access->wants_neighbours) && page_is_absent(access, cell->child))
-		tree_expect_children(access, parent, position - Min(position, PAGES_NEXT / 2));
+		expect_children(access, parent, position - Min(position, PAGES_NEXT / 2));
 	status = tree_page(access, cell->child, cell->birth, child);
 	if (unlikely(status != RUSD_OK))
 		return status;
@@ -257,6 +258,15 @@ tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const 
 	 */
 	return likely((*child)->level + 1 == parent->level && (*child)->header.used > 0) ? RUSD_OK
 																					 : RUSD_DAMAGED;
+}
+
+Status
+tree_child_in_order(PageAccess *access, const TreePage *parent, uint32_t position,
+					const TreePage **child)
+{
+	if (unlikely(page_is_absent(access, inner_cell(parent, position)->child)))
+		expect_children(access, parent, position + 1);
+	return tree_child(access, parent, position, child);
 }
 
 Status

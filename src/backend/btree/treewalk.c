@@ -25,12 +25,13 @@ static Status
 next_of_chain(TreeWalk *walk, const PageHeader **page)
 {
 	const OverflowPage *overflow;
-	Status status = page_get(walk->access, walk->chain_page, walk->chain_birth, page);
+	Status status =
+		chain_page(walk->access, walk->chain_page, walk->chain_birth, walk->chain_left, &overflow);
 
 	if (status != RUSD_OK)
 		return status;
-	overflow = (const OverflowPage *) *page;
-	if ((*page)->kind != PAGE_OVERFLOW || (*page)->used == 0 || (*page)->used > walk->chain_left)
+	*page = &overflow->header;
+	if ((*page)->used > walk->chain_left)
 		return RUSD_DAMAGED;
 	walk->chain_left -= (*page)->used;
 	walk->chain_page = overflow->next;
@@ -107,7 +108,7 @@ tree_walk_next(TreeWalk *walk, const PageHeader **page)
 		}
 		else
 		{
-			status = tree_child(walk->access, at, position, &tree);
+			status = tree_child_in_order(walk->access, at, position, &tree);
 			if (status != RUSD_OK)
 				return status;
 			tree_walk_enter(walk, tree);

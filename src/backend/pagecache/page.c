@@ -26,6 +26,8 @@
 #include "utils/log.h"
 
 #define WAIT_TICK_MS 100
+/* Together with the page that is wanted, the pager reads so many in one call. */
+#define PAGES_GUESSED 15
 
 Status
 page_wait_latch(PageAccess *access)
@@ -50,6 +52,15 @@ ask_pager(PageAccess *access, uint64_t number)
 	latch_set(&access->shm->latches[PROC_PAGER]);
 }
 
+void
+page_read_at_random(Shm *shm)
+{
+	shm->reads_at_random = true;
+	if (shm->file_pages != NULL)
+		(void) madvise((void *) (uintptr_t) shm->file_pages, shm->layout.frame_count * PAGE_BYTES,
+					   MADV_RANDOM);
+}
+
 Status
 page_map_file(Shm *shm)
 {
@@ -70,9 +81,8 @@ page_map_file(Shm *shm)
 		shm->file_generation = generation;
 		shm->fs->close(shm->fs, file);
 	}
-	if (shm->file_pages != NULL && shm->reads_at_random)
-		(void) madvise((void *) (uintptr_t) shm->file_pages, shm->layout.frame_count * PAGE_BYTES,
-					   MADV_RANDOM);
+	if (shm->reads_at_random)
+		page_read_at_random(shm);
 	if (shm->file_pages != NULL)
 		return RUSD_OK;
 	log_error("the data file cannot be mapped into memory", LOG_TEXT("file", name),
@@ -109,6 +119,17 @@ page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count)
 		atomic_store_explicit(&next[i], numbers[i] + 1, memory_order_relaxed);
 	if (count < PAGES_NEXT)
 		atomic_store_explicit(&next[count], 0, memory_order_relaxed);
+}
+
+void
+page_expect_following(PageAccess *access, uint64_t number, uint64_t count)
+{
+	uint64_t next[PAGES_GUESSED];
+
+	count = Min(count, PAGES_GUESSED);
+	for (uint64_t i = 0; i < count; i++)
+		next[i] = number + i + 1;
+	page_expect(access, next, (uint32_t) count);
 }
 
 /*

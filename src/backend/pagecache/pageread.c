@@ -25,13 +25,28 @@
 #include "pagecache/space.h"
 #include "utils/log.h"
 
-/* The most pages that are read together: the page that was asked for, and those that follow it. */
+/* The most pages that are read together. */
 #define READ_AHEAD 16
 /* So many pages of a replay are checked in one step.  The disk is told of so many more beforehand. */
 #define REPLAY_STEP 256
 #define REPLAY_AHEAD 1024
 /* That begins when one in so many of them was read on request, because a replay may also change only a few keys. */
 #define REPLAY_SAMPLE 16
+
+/* Pages, or halves, that follow each other in the file. */
+typedef struct Run
+{
+	uint64_t first;
+	uint32_t count;
+} Run;
+
+/* What a process needs: first the page that it waits for, and then those that it has named. */
+typedef struct Wish
+{
+	uint32_t slot;
+	uint32_t count;
+	Run runs[1 + PAGES_NEXT];
+} Wish;
 
 struct Pager
 {
@@ -41,7 +56,12 @@ struct Pager
 	int file; /* -1: the file could not be opened */
 	uint64_t generation;
 	uint64_t hand; /* the page at which the next forget_checks() begins */
-	bool has_lost; /* a page is damaged that no checkpoint has */
+	uint64_t
+		entered; /* so many pages had come from the frames into the file cache at the last step */
+	bool is_scarce;  /* page_cache_is_scarce(), as of this step */
+	bool was_idle;   /* nobody had asked for a page in the last step */
+	Wish wishes[64]; /* those of one word of marks */
+	bool has_lost;   /* a page is damaged that no checkpoint has */
 	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
 	uint64_t replay_checked;
 	uint64_t replay_announced;
@@ -200,23 +220,6 @@ check_run(Pager *pager, uint64_t first, uint32_t count, bool is_wanted)
 	}
 }
 
-/* Reads page_wanted only once, because a backend can write anything there at any time. */
-static void
-serve_slot(Pager *pager, uint32_t slot)
-{
-	Shm *shm = pager->shm;
-	uint64_t wanted = atomic_load_explicit(&shm->areas[slot]->page_wanted, memory_order_acquire);
-
-	if (wanted != 0 && has_frame(shm, wanted - 1))
-	{
-		uint32_t count = claim_run(shm, wanted - 1, READ_AHEAD);
-
-		if (count > 0)
-			check_run(pager, wanted - 1, count, true);
-	}
-	latch_set(&shm->latches[slot]);
-}
-
 /* Raises a counter that is odd while the pager reads pages.  Only the pager writes it. */
 static void
 count_service(Shm *shm)
@@ -227,37 +230,75 @@ count_service(Shm *shm)
 						  memory_order_release);
 }
 
+/* The disk reads these pages while the pager checks others. */
+static void
+announce(Pager *pager, Run run)
+{
+	FileOps *fs = pager->fs;
+
+	if (run.count > 0 && fs->expect != NULL && pager->file >= 0)
+		fs->expect(fs, pager->file, page_offset(run.first), run.count * page_length(run.first));
+}
+
+static bool
+is_absent(const Shm *shm, uint64_t number)
+{
+	return has_frame(shm, number) && atomic_load_explicit(&page_meta_of(shm, number)->state,
+														  memory_order_relaxed) == PAGE_ABSENT;
+}
+
 /*
- * First informs the kernel about all pages that will be read.  So the disk can read them at the
- * same time.
+ * Reads each word only once, because a backend can write anything there at any time.
+ *
+ * If the file cache can hold all data, somebody will need the neighbours of the page, too.  Otherwise they
+ * would only displace other pages.
  */
 static void
-check_next(Pager *pager, uint32_t slot)
+hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 {
-	Shm *shm = pager->shm;
-	FileOps *fs = pager->fs;
-	uint64_t next[PAGES_NEXT];
-	uint32_t count = 0;
+	const BackendArea *area = pager->shm->areas[slot];
+	uint64_t wanted = atomic_load_explicit(&area->page_wanted, memory_order_acquire);
+	uint32_t most = pager->is_scarce ? 1 : READ_AHEAD;
+	Run *last = wish->runs;
 
+	/* If no page is wanted, this is PAGE_NONE, which has no frame. */
+	*last = (Run){.first = wanted - 1};
+	while (last->count < most && is_absent(pager->shm, last->first + last->count))
+		last->count++;
 	for (uint32_t i = 0; i < PAGES_NEXT; i++)
 	{
-		uint64_t number =
-			atomic_load_explicit(&shm->areas[slot]->pages_next[i], memory_order_relaxed);
+		uint64_t named = atomic_load_explicit(&area->pages_next[i], memory_order_relaxed);
 
-		if (number == 0 || !has_frame(shm, number - 1))
+		if (named-- == 0)
 			break;
-		if (atomic_load_explicit(&page_meta_of(shm, number - 1)->state, memory_order_relaxed) !=
-			PAGE_ABSENT)
+		if (!is_absent(pager->shm, named) || named - last->first < last->count)
 			continue;
-		next[count++] = number - 1;
-		if (fs->expect != NULL && pager->file >= 0)
-			fs->expect(fs, pager->file, page_offset(number - 1), page_length(number - 1));
+		if (named == last->first + last->count && last->count < READ_AHEAD)
+			last->count++;
+		else
+			*++last = (Run){.first = named, .count = 1};
 	}
-	for (uint32_t i = 0; i < count; i++)
+	wish->slot = slot;
+	wish->count = (uint32_t) (last - wish->runs) + 1;
+}
+
+/* Returns how many pages it has read. */
+static uint32_t
+serve_wish(Pager *pager, const Wish *wish)
+{
+	uint32_t pages = 0;
+
+	for (uint32_t i = 0; i < wish->count; i++)
 	{
-		if (claim_run(shm, next[i], 1) > 0)
-			check_run(pager, next[i], 1, true);
+		uint32_t count = claim_run(pager->shm, wish->runs[i].first, wish->runs[i].count);
+
+		if (count > 0)
+			check_run(pager, wish->runs[i].first, count, true);
+		if (i == 0)
+			latch_set(&pager->shm->latches[wish->slot]);
+		pages += count;
 	}
+	return pages;
 }
 
 /* Advances *first to the next page of the replay before `end`.  Returns how many follow each other there. */
@@ -273,19 +314,15 @@ replay_run(const Shm *shm, uint64_t *first, uint64_t end)
 	return count;
 }
 
-/* The disk reads these pages while the pager checks the ones before them. */
 static void
 announce_replay(Pager *pager, uint64_t end)
 {
-	FileOps *fs = pager->fs;
-
 	while (pager->replay_ahead < REPLAY_AHEAD && pager->replay_announced < end)
 	{
 		uint32_t count = replay_run(pager->shm, &pager->replay_announced, end);
 
 		count_service(pager->shm);
-		if (count > 0 && fs->expect != NULL && pager->file >= 0)
-			fs->expect(fs, pager->file, page_offset(pager->replay_announced), count * PAGE_BYTES);
+		announce(pager, (Run){pager->replay_announced, count});
 		count_service(pager->shm);
 		pager->replay_announced += count;
 		pager->replay_ahead += count;
@@ -335,22 +372,20 @@ forget_check(PageMeta *meta)
 
 /*
  * The kernel may drop a checked page from its file cache, and later read other contents from the
- * disk.  So each call marks some pages as unchecked.  If the cache holds N pages, N calls mark the
- * whole file.
+ * disk.  So some pages become unchecked for each one that `comes` into the cache.  If the cache holds N
+ * pages, the whole file is unchecked after N of them.
  */
 static void
-forget_checks(Pager *pager)
+forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 {
 	Shm *shm = pager->shm;
 	uint64_t cached = shm->layout.cached_count;
-	RootState root;
 
-	shm_root_read(shm, &root);
-	if (cached == 0 || root.pages_end <= cached)
+	if (cached == 0 || pages_end <= cached)
 		return;
-	for (uint64_t left = root.pages_end / cached + 1; left > 0; left--)
+	for (uint64_t left = Min(comes * pages_end / cached, pages_end); left > 0; left--)
 	{
-		pager->hand = pager->hand + 1 < root.pages_end ? pager->hand + 1 : 0;
+		pager->hand = pager->hand + 1 < pages_end ? pager->hand + 1 : 0;
 		if (atomic_load_explicit(&shm->page_meta[pager->hand].state, memory_order_relaxed) ==
 			PAGE_SPLIT)
 		{
@@ -362,34 +397,66 @@ forget_checks(Pager *pager)
 	}
 }
 
+/*
+ * Hears all of these slots first, so that the disk reads for them at the same time.  Returns how many
+ * pages it has read.
+ */
+static uint64_t
+serve_slots(Pager *pager, uint32_t word, uint64_t bits)
+{
+	Shm *shm = pager->shm;
+	uint32_t count = 0;
+	uint64_t pages = 0;
+
+	count_service(shm);
+	for (; bits != 0; bits &= bits - 1)
+	{
+		uint32_t slot = word * 64 + (uint32_t) __builtin_ctzll(bits);
+
+		if (slot < shm->layout.slot_count)
+			hear_wish(pager, slot, &pager->wishes[count++]);
+	}
+	/*
+	 * The first run is read at once, and not announced.  Only then does the kernel notice a reader who goes
+	 * through the file in its order, and reads ahead of him.
+	 */
+	for (uint32_t i = 0; i < count; i++)
+		for (uint32_t run = i == 0; run < pager->wishes[i].count; run++)
+			announce(pager, pager->wishes[i].runs[run]);
+	count_service(shm);
+	for (uint32_t i = 0; i < count; i++)
+	{
+		count_service(shm);
+		pages += serve_wish(pager, &pager->wishes[i]);
+		count_service(shm);
+	}
+	return pages;
+}
+
 Status
 pager_step(Pager *pager)
 {
 	Shm *shm = pager->shm;
+	uint64_t entered = atomic_load_explicit(&shm->positions->frames_emptied, memory_order_relaxed);
+	uint64_t comes = entered - pager->entered;
 	uint32_t word = 0;
 	uint64_t bits;
+	RootState root;
 	Status status = RUSD_AGAIN;
 
-	while (marks_take(shm->page_marks, &word, &bits))
+	shm_root_read(shm, &root);
+	pager->entered = entered;
+	pager->is_scarce = page_cache_is_scarce(shm, root.pages_end);
+	for (; marks_take(shm->page_marks, &word, &bits); word++)
 	{
-		for (; bits != 0; bits &= bits - 1)
-		{
-			uint32_t slot = word * 64 + (uint32_t) __builtin_ctzll(bits);
-
-			if (slot >= shm->layout.slot_count)
-				continue;
-			count_service(shm);
-			serve_slot(pager, slot);
-			check_next(pager, slot);
-			forget_checks(pager);
-			count_service(shm);
-			status = RUSD_OK;
-		}
-		word++;
+		comes += serve_slots(pager, word, bits);
+		status = RUSD_OK;
 	}
-	/* forget_checks() must also run while no process asks for a page. */
-	if (status == RUSD_AGAIN)
-		forget_checks(pager);
+	/* Other programs fill the cache, too.  So the checks of a quiet node are forgotten in the end. */
+	comes += status == RUSD_AGAIN && pager->was_idle;
+	pager->was_idle = status == RUSD_AGAIN;
+	/* If the data may fit, few pages are displaced by those that come. */
+	forget_checks(pager, root.pages_end, pager->is_scarce ? comes : 1);
 	if (check_replay(pager))
 		status = RUSD_OK;
 	return pager->has_lost ? RUSD_DAMAGED : status;

@@ -78,6 +78,9 @@ snapshot_pin(PageAccess *access, Snapshot *snapshot)
 		return RUSD_TIMEOUT_WAIT_APPLIED;
 	}
 	page_follow_file(access->shm);
+	if (page_cache_is_scarce(access->shm, snapshot->root.pages_end) &&
+		!access->shm->reads_at_random)
+		page_read_at_random(access->shm);
 	snapshot->access = access;
 	snapshot->pin = pin;
 	snapshot->newest_main = snapshot->root.revision;

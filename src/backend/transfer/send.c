@@ -260,8 +260,11 @@ copy_page(TransferSend *send, uint64_t number, uint8_t *to)
 	const PageHeader *page;
 	PageHeader header;
 	uint32_t crc;
-	Status status = page_get(send->access, number, birth, &page);
+	Status status;
 
+	if (page_is_absent(send->access, number))
+		page_expect_following(send->access, number, PAGES_NEXT);
+	status = page_get(send->access, number, birth, &page);
 	if (status != RUSD_OK)
 		return status;
 	memcpy(to, page, page_length(number));

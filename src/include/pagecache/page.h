@@ -254,6 +254,8 @@ page_prefetch(const PageAccess *access, uint64_t number)
  * them early.  There are PAGES_NEXT of them at most.
  */
 extern void page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count);
+/* The same for the `count` pages that follow this one in the file.  It is a guess, so only some are named. */
+extern void page_expect_following(PageAccess *access, uint64_t number, uint64_t count);
 
 /*
  * Maps the data file for this process, unless it is mapped already.  Returns RUSD_STOPPED if this
@@ -276,6 +278,16 @@ page_follow_file(Shm *shm)
 	if (page_file_is_old(shm))
 		page_drop_file(shm);
 }
+
+/* Would the data not fit into the file cache, even if no other file were there? */
+static inline bool
+page_cache_is_scarce(const Shm *shm, uint64_t pages_end)
+{
+	return shm->layout.cached_count > 0 && pages_end > 2 * shm->layout.cached_count;
+}
+
+/* From now on the kernel reads no other pages around one that this process touches in the data file. */
+extern void page_read_at_random(Shm *shm);
 
 /* ---- tables.c ---- */
 /*
@@ -310,8 +322,8 @@ typedef struct Pager Pager;
  */
 extern Status pager_create(Shm *shm, FileOps *fs, PageIsSane is_sane, Pager **result);
 /*
- * Checks every page that a process has asked for, and wakes those who asked.  A damaged page
- * becomes PAGE_BROKEN, and its readers get RUSD_DAMAGED.  Then checks some of Shm.replay_pages.
+ * Checks every page that a process has asked for or named, and wakes those who asked.  A damaged
+ * page becomes PAGE_BROKEN, and its readers get RUSD_DAMAGED.  Then checks some of Shm.replay_pages.
  *
  * Returns RUSD_AGAIN if there is nothing to do, and RUSD_DAMAGED if no checkpoint has the damaged page.
  * Then the node must stop before one has it: the next start repeats the page from the log.

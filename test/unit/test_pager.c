@@ -16,7 +16,7 @@
 #include "node_fixture.h"
 
 #define KEYS 1000
-#define LONG_VALUE 16000 /* two pages */
+#define LONG_VALUE 12000 /* two pages; at the newest level the first one is a half */
 
 /* A node that has just started, so that its pages are only on the disk. */
 typedef struct Cold
@@ -99,7 +99,7 @@ absent_run(const Cold *cold, uint32_t count)
 	for (uint32_t found = 0; found < count;)
 	{
 		assert_true(page-- > 0);
-		found = page_is_absent(&cold->node->reader, page) ? found + 1 : 0;
+		found = page_is_absent(cold->node->shm, page) ? found + 1 : 0;
 	}
 	return page;
 }
@@ -170,6 +170,21 @@ a_defragmentation_names_leaves(void **state)
 	assert_in_range(node->waits, 1, cold->leaves / 4);
 }
 
+/* A guess may name a page that nobody will ever need. */
+static void
+a_named_page_is_not_damaged_until_it_is_wanted(void **state)
+{
+	Cold *cold = *state;
+	uint64_t page = absent_run(cold, 4);
+	uint64_t named = page + 2;
+
+	sim_disk_inode(cold->node->disk, "data.0")->live[named * PAGE_BYTES + 100] ^= 1;
+	ask(cold->node, page, &named, 1);
+	assert_true(page_is_absent(cold->node->shm, named));
+	ask(cold->node, named, NULL, 0);
+	assert_int_equal(pages_in(cold, PAGE_BROKEN), 1);
+}
+
 /* [pager-2] */
 static void
 any_numbers_may_be_named(void **state)
@@ -231,6 +246,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_long_value_is_one_wait, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(only_a_long_list_names_leaves, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_defragmentation_names_leaves, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_named_page_is_not_damaged_until_it_is_wanted, set_up,
+										tear_down),
 		cmocka_unit_test_setup_teardown(any_numbers_may_be_named, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(checks_are_forgotten, set_up, tear_down),
 	};

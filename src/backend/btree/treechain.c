@@ -19,8 +19,9 @@ chain_page(PageAccess *access, uint64_t number, uint64_t birth, uint64_t rest,
 	Status status;
 
 	/* The pages of a chain mostly follow each other in the file. */
-	if (unlikely(page_is_absent(access, number)) && rest > TREE_OVERFLOW_BYTES)
-		page_expect_following(access, number, (rest - 1) / TREE_OVERFLOW_BYTES);
+	if (rest > overflow_room(number) && unlikely(page_is_absent(access->shm, number)))
+		page_expect_run(access, page_whole(number) + 1,
+						(rest - overflow_room(number) - 1) / TREE_OVERFLOW_BYTES + 1);
 	status = page_get(access, number, birth, &header);
 	if (unlikely(status != RUSD_OK))
 		return status;

@@ -415,7 +415,7 @@ find_leaf(const TreeWriter *writer, PageAccess *access, const TreeResume *resume
 							   cursor.path[cursor.depth - 1].position),
 					 &key);
 			status = key_compare(access, &key, &resume->key, &order);
-			cursor.is_long = true;
+			cursor.is_long = true; /* the walk is, though not this cursor */
 			if (status == RUSD_OK && order == 0)
 				status = tree_next(&cursor);
 		}

@@ -247,7 +247,7 @@ tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const 
 	const InnerCell *cell = inner_cell(parent, position);
 	Status status;
 
-	if (unlikely(access->wants_neighbours) && page_is_absent(access, cell->child))
+	if (unlikely(access->wants_neighbours) && page_is_absent(access->shm, cell->child))
 		expect_children(access, parent, position - Min(position, PAGES_NEXT / 2));
 	status = tree_page(access, cell->child, cell->birth, child);
 	if (unlikely(status != RUSD_OK))
@@ -264,7 +264,7 @@ Status
 tree_child_in_order(PageAccess *access, const TreePage *parent, uint32_t position,
 					const TreePage **child)
 {
-	if (unlikely(page_is_absent(access, inner_cell(parent, position)->child)))
+	if (unlikely(page_is_absent(access->shm, inner_cell(parent, position)->child)))
 		expect_children(access, parent, position + 1);
 	return tree_child(access, parent, position, child);
 }

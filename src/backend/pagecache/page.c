@@ -122,13 +122,13 @@ page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count)
 }
 
 void
-page_expect_following(PageAccess *access, uint64_t number, uint64_t count)
+page_expect_run(PageAccess *access, uint64_t first, uint64_t count)
 {
 	uint64_t next[PAGES_GUESSED];
 
 	count = Min(count, PAGES_GUESSED);
 	for (uint64_t i = 0; i < count; i++)
-		next[i] = number + i + 1;
+		next[i] = first + i;
 	page_expect(access, next, (uint32_t) count);
 }
 

@@ -55,7 +55,8 @@ struct Pager
 	PageIsSane is_sane;
 	int file; /* -1: the file could not be opened */
 	uint64_t generation;
-	uint64_t hand; /* the page at which the next forget_checks() begins */
+	uint64_t hand;      /* the page at which the next forget_checks() begins */
+	uint64_t hand_rest; /* what its division has left over */
 	uint64_t
 		entered; /* so many pages had come from the frames into the file cache at the last step */
 	bool is_scarce;  /* page_cache_is_scarce(), as of this step */
@@ -184,7 +185,6 @@ check_run(Pager *pager, uint64_t first, uint32_t count, bool is_wanted)
 	size_t length = page_length(first);
 	ssize_t got = read_pages(pager, first, count);
 
-	pager->requested += is_wanted ? count : 0;
 	if (INJECT_ERROR("pager-read"))
 		got = -EIO;
 	for (uint32_t i = 0; i < count; i++)
@@ -230,21 +230,17 @@ count_service(Shm *shm)
 						  memory_order_release);
 }
 
-/* The disk reads these pages while the pager checks others. */
+/* The disk reads these pages while the pager checks others.  The call blocks if the disk's queue is full. */
 static void
 announce(Pager *pager, Run run)
 {
 	FileOps *fs = pager->fs;
 
-	if (run.count > 0 && fs->expect != NULL && pager->file >= 0)
-		fs->expect(fs, pager->file, page_offset(run.first), run.count * page_length(run.first));
-}
-
-static bool
-is_absent(const Shm *shm, uint64_t number)
-{
-	return has_frame(shm, number) && atomic_load_explicit(&page_meta_of(shm, number)->state,
-														  memory_order_relaxed) == PAGE_ABSENT;
+	if (run.count == 0 || fs->expect == NULL || pager->file < 0)
+		return;
+	count_service(pager->shm);
+	fs->expect(fs, pager->file, page_offset(run.first), run.count * page_length(run.first));
+	count_service(pager->shm);
 }
 
 /*
@@ -263,7 +259,7 @@ hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 
 	/* If no page is wanted, this is PAGE_NONE, which has no frame. */
 	*last = (Run){.first = wanted - 1};
-	while (last->count < most && is_absent(pager->shm, last->first + last->count))
+	while (last->count < most && page_is_absent(pager->shm, last->first + last->count))
 		last->count++;
 	for (uint32_t i = 0; i < PAGES_NEXT; i++)
 	{
@@ -271,7 +267,7 @@ hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 
 		if (named-- == 0)
 			break;
-		if (!is_absent(pager->shm, named) || named - last->first < last->count)
+		if (!page_is_absent(pager->shm, named) || named - last->first < last->count)
 			continue;
 		if (named == last->first + last->count && last->count < READ_AHEAD)
 			last->count++;
@@ -282,22 +278,24 @@ hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 	wish->count = (uint32_t) (last - wish->runs) + 1;
 }
 
-/* Returns how many pages it has read. */
+/* Skips the pages that were read for another process meanwhile.  Returns how many it has read. */
 static uint32_t
-serve_wish(Pager *pager, const Wish *wish)
+serve_run(Pager *pager, Run run, bool is_wanted)
 {
 	uint32_t pages = 0;
 
-	for (uint32_t i = 0; i < wish->count; i++)
+	count_service(pager->shm);
+	for (uint32_t at = 0; at < run.count;)
 	{
-		uint32_t count = claim_run(pager->shm, wish->runs[i].first, wish->runs[i].count);
+		uint32_t count = claim_run(pager->shm, run.first + at, run.count - at);
 
 		if (count > 0)
-			check_run(pager, wish->runs[i].first, count, true);
-		if (i == 0)
-			latch_set(&pager->shm->latches[wish->slot]);
+			check_run(pager, run.first + at, count, is_wanted && at == 0);
 		pages += count;
+		at += Max(count, 1);
 	}
+	count_service(pager->shm);
+	pager->requested += pages;
 	return pages;
 }
 
@@ -321,9 +319,7 @@ announce_replay(Pager *pager, uint64_t end)
 	{
 		uint32_t count = replay_run(pager->shm, &pager->replay_announced, end);
 
-		count_service(pager->shm);
 		announce(pager, (Run){pager->replay_announced, count});
-		count_service(pager->shm);
 		pager->replay_announced += count;
 		pager->replay_ahead += count;
 	}
@@ -380,10 +376,12 @@ forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 {
 	Shm *shm = pager->shm;
 	uint64_t cached = shm->layout.cached_count;
+	uint64_t due = pager->hand_rest + Min(comes, cached) * pages_end;
 
 	if (cached == 0 || pages_end <= cached)
 		return;
-	for (uint64_t left = Min(comes * pages_end / cached, pages_end); left > 0; left--)
+	pager->hand_rest = due % cached;
+	for (uint64_t left = due / cached; left > 0; left--)
 	{
 		pager->hand = pager->hand + 1 < pages_end ? pager->hand + 1 : 0;
 		if (atomic_load_explicit(&shm->page_meta[pager->hand].state, memory_order_relaxed) ==
@@ -399,54 +397,59 @@ forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 
 /*
  * Hears all of these slots first, so that the disk reads for them at the same time.  Returns how many
- * pages it has read.
+ * pages were displaced from the file cache by that.  If the data may fit, that is few: one is counted for a slot.
  */
 static uint64_t
 serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 {
 	Shm *shm = pager->shm;
-	uint32_t count = 0;
+	Wish *end = pager->wishes;
 	uint64_t pages = 0;
 
-	count_service(shm);
 	for (; bits != 0; bits &= bits - 1)
 	{
 		uint32_t slot = word * 64 + (uint32_t) __builtin_ctzll(bits);
 
 		if (slot < shm->layout.slot_count)
-			hear_wish(pager, slot, &pager->wishes[count++]);
+			hear_wish(pager, slot, end++);
 	}
 	/*
-	 * The first run is read at once, and not announced.  Only then does the kernel notice a reader who goes
-	 * through the file in its order, and reads ahead of him.
+	 * What is waited for comes first.  The run that is read first is not announced.  Only then does the kernel
+	 * notice a reader who goes through the file in its order, and reads ahead of him.
 	 */
-	for (uint32_t i = 0; i < count; i++)
-		for (uint32_t run = i == 0; run < pager->wishes[i].count; run++)
-			announce(pager, pager->wishes[i].runs[run]);
-	count_service(shm);
-	for (uint32_t i = 0; i < count; i++)
+	for (const Wish *wish = pager->wishes + 1; wish < end; wish++)
+		announce(pager, wish->runs[0]);
+	for (const Wish *wish = pager->wishes; wish < end; wish++)
+		for (uint32_t i = 1; i < wish->count; i++)
+			announce(pager, wish->runs[i]);
+	for (const Wish *wish = pager->wishes; wish < end; wish++)
 	{
-		count_service(shm);
-		pages += serve_wish(pager, &pager->wishes[i]);
-		count_service(shm);
+		pages += serve_run(pager, wish->runs[0], true);
+		latch_set(&shm->latches[wish->slot]);
 	}
-	return pages;
+	for (const Wish *wish = pager->wishes; wish < end; wish++)
+		for (uint32_t i = 1; i < wish->count; i++)
+			pages += serve_run(pager, wish->runs[i], false);
+	return pager->is_scarce ? pages : (uint64_t) (end - pager->wishes);
 }
 
 Status
 pager_step(Pager *pager)
 {
 	Shm *shm = pager->shm;
-	uint64_t entered = atomic_load_explicit(&shm->positions->frames_emptied, memory_order_relaxed);
-	uint64_t comes = entered - pager->entered;
+	uint64_t entered =
+		atomic_load_explicit(&shm->positions->frames_emptied, memory_order_relaxed) +
+		atomic_load_explicit(&shm->positions->halves_emptied, memory_order_relaxed) / 2;
+	uint64_t comes;
 	uint32_t word = 0;
 	uint64_t bits;
 	RootState root;
 	Status status = RUSD_AGAIN;
 
 	shm_root_read(shm, &root);
-	pager->entered = entered;
 	pager->is_scarce = page_cache_is_scarce(shm, root.pages_end);
+	comes = pager->is_scarce ? entered - pager->entered : 0;
+	pager->entered = entered;
 	for (; marks_take(shm->page_marks, &word, &bits); word++)
 	{
 		comes += serve_slots(pager, word, bits);
@@ -455,8 +458,7 @@ pager_step(Pager *pager)
 	/* Other programs fill the cache, too.  So the checks of a quiet node are forgotten in the end. */
 	comes += status == RUSD_AGAIN && pager->was_idle;
 	pager->was_idle = status == RUSD_AGAIN;
-	/* If the data may fit, few pages are displaced by those that come. */
-	forget_checks(pager, root.pages_end, pager->is_scarce ? comes : 1);
+	forget_checks(pager, root.pages_end, comes);
 	if (check_replay(pager))
 		status = RUSD_OK;
 	return pager->has_lost ? RUSD_DAMAGED : status;

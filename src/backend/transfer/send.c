@@ -262,8 +262,8 @@ copy_page(TransferSend *send, uint64_t number, uint8_t *to)
 	uint32_t crc;
 	Status status;
 
-	if (page_is_absent(send->access, number))
-		page_expect_following(send->access, number, PAGES_NEXT);
+	if (page_is_absent(send->access->shm, number))
+		page_expect_run(send->access, number + 1, PAGES_NEXT);
 	status = page_get(send->access, number, birth, &page);
 	if (status != RUSD_OK)
 		return status;

@@ -222,10 +222,10 @@ extern bool page_is_awaited(PageAccess *access);
 
 /* Must the pager check this page before anybody can read it? */
 static inline bool
-page_is_absent(const PageAccess *access, uint64_t number)
+page_is_absent(const Shm *shm, uint64_t number)
 {
-	return number < access->shm->layout.frame_count &&
-		   atomic_load_explicit(&access->shm->page_meta[number].state, memory_order_relaxed) ==
+	return page_whole(number) < shm->layout.frame_count &&
+		   atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_relaxed) ==
 			   PAGE_ABSENT;
 }
 
@@ -254,8 +254,8 @@ page_prefetch(const PageAccess *access, uint64_t number)
  * them early.  There are PAGES_NEXT of them at most.
  */
 extern void page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count);
-/* The same for the `count` pages that follow this one in the file.  It is a guess, so only some are named. */
-extern void page_expect_following(PageAccess *access, uint64_t number, uint64_t count);
+/* The same for `count` pages, or halves, that follow each other in the file.  It is a guess, so only some are named. */
+extern void page_expect_run(PageAccess *access, uint64_t first, uint64_t count);
 
 /*
  * Maps the data file for this process, unless it is mapped already.  Returns RUSD_STOPPED if this

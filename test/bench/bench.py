@@ -22,6 +22,7 @@ import compaction
 import cost
 import crowd
 import elections
+import large
 import learners
 import limits
 import listing
@@ -46,7 +47,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
-         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past,
+         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past, "large": large.large,
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json}

@@ -84,6 +84,13 @@ ask(Node *node, uint64_t wanted, const uint64_t *named, uint32_t count)
 	assert_int_equal(pager_step(node->pager), RUSD_OK);
 }
 
+/* The reader has seen its page. */
+static void
+take(Node *node)
+{
+	assert_false(page_is_awaited(&node->reader));
+}
+
 static bool
 is_checked(const Cold *cold, uint64_t page)
 {
@@ -229,6 +236,7 @@ checks_are_forgotten(void **state)
 		assert_int_equal(pager_step(node->pager), RUSD_AGAIN);
 	}
 	ask(node, page, NULL, 0);
+	take(node);
 	for (steps = 0; is_checked(cold, page); steps++)
 	{
 		assert_in_range(steps, 0, cached + cached / 2);
@@ -236,6 +244,24 @@ checks_are_forgotten(void **state)
 	}
 	/* Not much sooner, for that would cost the readers of pages that are used often. */
 	assert_true(steps >= cached * 3 / 4);
+}
+
+/* [pager-3] Here each step forgets the checks of the whole file. */
+static void
+a_check_stays_until_its_reader_has_seen_it(void **state)
+{
+	Cold *cold = *state;
+	Node *node = cold->node;
+	uint64_t page = absent_run(cold, 1);
+
+	node->shm->layout.cached_count = 1;
+	ask(node, page, NULL, 0);
+	for (int steps = 0; steps < 3; steps++)
+		assert_int_equal(pager_step(node->pager), RUSD_AGAIN);
+	assert_true(is_checked(cold, page));
+	take(node);
+	assert_int_equal(pager_step(node->pager), RUSD_AGAIN);
+	assert_false(is_checked(cold, page));
 }
 
 int
@@ -250,6 +276,8 @@ main(void)
 										tear_down),
 		cmocka_unit_test_setup_teardown(any_numbers_may_be_named, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(checks_are_forgotten, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_check_stays_until_its_reader_has_seen_it, set_up,
+										tear_down),
 	};
 
 	return node_run(tests, lengthof(tests));

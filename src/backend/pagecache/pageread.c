@@ -61,8 +61,9 @@ struct Pager
 		entered; /* so many pages had come from the frames into the file cache at the last step */
 	bool is_scarce;  /* page_cache_is_scarce(), as of this step */
 	bool was_idle;   /* nobody had asked for a page in the last step */
-	Wish wishes[64]; /* those of one word of marks */
-	bool has_lost;   /* a page is damaged that no checkpoint has */
+	Wish wishes[64]; /* those of the word of marks that was served last */
+	uint32_t wish_count;
+	bool has_lost; /* a page is damaged that no checkpoint has */
 	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
 	uint64_t replay_checked;
 	uint64_t replay_announced;
@@ -358,12 +359,27 @@ check_replay(Pager *pager)
 	return true;
 }
 
+/* Was the page just read for a process that has not seen it yet? */
+static bool
+is_unseen(const Pager *pager, uint64_t number)
+{
+	for (const Wish *wish = pager->wishes; wish < pager->wishes + pager->wish_count; wish++)
+		if (wish->runs[0].first == number &&
+			atomic_load_explicit(&pager->shm->areas[wish->slot]->page_wanted,
+								 memory_order_relaxed) == number + 1)
+			return true;
+	return false;
+}
+
+/* [pager-3] If one wish fills the cache, its reader would otherwise ask for ever. */
 static void
-forget_check(PageMeta *meta)
+forget_check(const Pager *pager, uint64_t number)
 {
 	uint32_t state = PAGE_STORED;
 
-	(void) atomic_compare_exchange_strong(&meta->state, &state, PAGE_ABSENT);
+	if (!is_unseen(pager, number))
+		(void) atomic_compare_exchange_strong(&page_meta_of(pager->shm, number)->state, &state,
+											  PAGE_ABSENT);
 }
 
 /*
@@ -387,11 +403,11 @@ forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 		if (atomic_load_explicit(&shm->page_meta[pager->hand].state, memory_order_relaxed) ==
 			PAGE_SPLIT)
 		{
-			forget_check(&shm->half_meta[2 * pager->hand]);
-			forget_check(&shm->half_meta[2 * pager->hand + 1]);
+			forget_check(pager, PAGE_HALF + 2 * pager->hand);
+			forget_check(pager, PAGE_HALF + 2 * pager->hand + 1);
 		}
 		else
-			forget_check(&shm->page_meta[pager->hand]);
+			forget_check(pager, pager->hand);
 	}
 }
 
@@ -413,6 +429,7 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 		if (slot < shm->layout.slot_count)
 			hear_wish(pager, slot, end++);
 	}
+	pager->wish_count = (uint32_t) (end - pager->wishes);
 	/*
 	 * What is waited for comes first.  The run that is read first is not announced.  Only then does the kernel
 	 * notice a reader who goes through the file in its order, and reads ahead of him.
@@ -430,7 +447,7 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 	for (const Wish *wish = pager->wishes; wish < end; wish++)
 		for (uint32_t i = 1; i < wish->count; i++)
 			pages += serve_run(pager, wish->runs[i], false);
-	return pager->is_scarce ? pages : (uint64_t) (end - pager->wishes);
+	return pager->is_scarce ? pages : pager->wish_count;
 }
 
 Status

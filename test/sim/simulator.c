@@ -5,7 +5,7 @@
  *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME]
  *		simulator --seed S [--trace] [what cutting down has found]
  *
- * A process that dies takes one seed with it, which counts as failed.
+ * A process that dies takes one seed with it, which counts as failed.  So does a seed that never ends.
  *
  * test/sim/simulator.c
  */
@@ -15,6 +15,7 @@
 #include <malloc.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,6 +32,8 @@
 #define TWICE_EVERY 64
 /* A range of so many seeds must have everything in it. */
 #define COMPLETE_SEEDS 500
+/* No checker sees a loop within a step.  So a run ends after so much processor time: fifty times the usual. */
+#define ENDLESS_SECONDS 60
 
 #ifdef USE_FAULTS
 Fault fault_switched_in;
@@ -65,15 +68,24 @@ typedef struct Range
 
 /* ---- one seed ---- */
 
+static void
+run_bounded(World *world, const SimOptions *options)
+{
+	struct itimerval limit = {.it_value.tv_sec = ENDLESS_SECONDS};
+
+	Check(setitimer(ITIMER_VIRTUAL, &limit, NULL) == 0);
+	world_run(world, options);
+}
+
 static bool
 run_seed(World *world, const SimOptions *options, Worker *worker)
 {
-	world_run(world, options);
+	run_bounded(world, options);
 	if (!world->failed && options->seed % TWICE_EVERY == 0 && !options->narrate)
 	{
 		uint64_t hash = world->trace.hash;
 
-		world_run(world, options);
+		run_bounded(world, options);
 		if (world->trace.hash != hash)
 			sim_violation(world, NULL, "a seed repeats a run",
 						  "hashes are %" PRIx64 " and %" PRIx64, hash, world->trace.hash);
@@ -158,9 +170,12 @@ start_worker(const Range *range, Worker *worker)
 	worker->pid = pid;
 }
 
-/* Waits for all; a worker that died goes on behind the seed that killed it. */
+/*
+ * Waits for all; a worker that died goes on behind the seed that killed it.  After an endless seed it does not, and
+ * nothing is cut down: each further try might take as long.
+ */
 static void
-watch(const Range *range)
+watch(Range *range)
 {
 	uint64_t running = range->jobs;
 
@@ -176,10 +191,16 @@ watch(const Range *range)
 		running--;
 		if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 			continue;
+		note_failure(worker);
+		if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
+		{
+			printf("seed %" PRIu64 ": VIOLATION: it does not end\n", worker->next);
+			range->stop_at_failure = true;
+			continue;
+		}
 		printf("seed %" PRIu64 ": VIOLATION: the simulator itself dies (%s %d)\n", worker->next,
 			   WIFSIGNALED(status) ? "signal" : "status",
 			   WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
-		note_failure(worker);
 		worker->next += range->jobs;
 		start_worker(range, worker);
 		running++;
@@ -202,7 +223,7 @@ fails(const SimOptions *options)
 	{
 		World *world = world_create();
 
-		world_run(world, options);
+		run_bounded(world, options);
 		_exit(world->failed ? 1 : 0);
 	}
 	Check(waitpid(pid, &status, 0) == pid);

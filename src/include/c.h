@@ -28,6 +28,16 @@
 /* ---- 2. attributes ---- */
 #define likely(x) __builtin_expect(!!(x), 1)
 #define unlikely(x) __builtin_expect(!!(x), 0)
+/*
+ * Asks the processor to load a cache line, which need not exist.  gcc leaves out the call of a function that
+ * only prefetches, as one without any effect.  The empty instruction is such an effect.
+ */
+#define prefetch(...)                                                                              \
+	do                                                                                             \
+	{                                                                                              \
+		__builtin_prefetch(__VA_ARGS__);                                                           \
+		__asm__ volatile("");                                                                      \
+	} while (0)
 #define does_not_return _Noreturn
 #define printf_like(fmt, args) __attribute__((format(printf, fmt, args)))
 #define must_check __attribute__((warn_unused_result))

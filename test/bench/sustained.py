@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import List, NamedTuple, Optional
 
-from common import ETCD, VALUE, Writing, load, pause, sized
+from common import ETCD, VALUE, Writing, load, pause, share, sized
 from compaction import LIMIT, on_disk
 from node import Client, Failure, Node, kill_together
 from table import Row, alone, beside
@@ -20,6 +20,7 @@ from watching import Listener
 KEYS = 1000000
 MINUTES = 10
 MINUTE = 60
+KILLS = 8
 KEY = 16                        # bytes
 WATCHED = 100000                # revisions that a compaction leaves: etcd cancels a watch that is behind a compaction
 QUOTA = "--quota-backend-bytes=%d" % (32 << 30)
@@ -68,13 +69,13 @@ def minutes(args: argparse.Namespace, server: Node, mode: str) -> Iterator[Minut
 
 class Storm(NamedTuple):
     minutes: List[Minute]
-    returned: float             # seconds, see until_it_answers()
+    returned: float             # seconds: the longest of until_it_answers()
 
 
 def until_it_answers(args: argparse.Namespace, server: Node, mode: str) -> float:
-    """Seconds from a start until the server answers, after it was killed in the middle of the writes."""
+    """Seconds from a start until the server answers, after it was killed in the middle of the writes: at any point between two checkpoints."""
     writing = Writing(args, server, mode, c=10, m=100, k=sized(args, KEYS))
-    pause(sized(args, MINUTE) / 2)
+    pause(sized(args, MINUTE) * random.uniform(0.1, 0.2))
     kill_together([server], random.Random(0))
     writing.process.communicate()
     began = time.monotonic()
@@ -108,9 +109,9 @@ def measured(args: argparse.Namespace, name: str, program: str, mode: str) -> St
             found.append(minute)
         if listener and not has_followed(server, listener):
             print("    %-8s has cancelled the watch, which was more than %d revisions behind at a compaction" % (name, WATCHED), flush=True)
-        returned = until_it_answers(args, server, mode)
-        print("    %-8s answers %.2f s after its start, when it was killed in the middle of the writes" % (name, returned), flush=True)
-    return Storm(found, returned)
+        returned = sorted(until_it_answers(args, server, mode) for _ in range(share(args, name, KILLS)))
+        print("    %-8s answers %s s after its start, when it was killed in the middle of the writes" % (name, ", ".join("%.2f" % x for x in returned)), flush=True)
+    return Storm(found, returned[-1])
 
 
 def rows(what: str, storm: Storm, rival: Storm) -> Iterator[Row]:
@@ -123,7 +124,7 @@ def rows(what: str, storm: Storm, rival: Storm) -> Iterator[Row]:
     yield alone("the same: times the live data and a minute's puts", max(m.held for m in ours), max(m.held for m in real), most=3)
     if ours[0].written is not None and real[0].written is not None:
         yield alone("the same: bytes written for a byte put", sum(m.written or 0 for m in ours) / len(ours), sum(m.written or 0 for m in real) / len(real), most=6)
-    yield alone("the same: from a start after SIGKILL to the first answer, s", storm.returned, rival.returned, most=3)
+    yield alone("the same: from a start after SIGKILL to the first answer, at most, s", storm.returned, rival.returned, most=3)
 
 
 def sustained(args: argparse.Namespace) -> Iterator[Row]:

@@ -141,9 +141,10 @@ class Large:
         for thread in [writer, *readers]:
             thread.start()
         writer.stopped.wait(self.args.seconds)
+        written = writer.count - self.numbers       # it goes on until the slowest reader has his answer
         self.end(writer, *readers)
         done: collections.Counter[str] = sum((reader.done for reader in readers), collections.Counter())
-        print("# %d writes, asked: %s" % (writer.count, ", ".join("%s %d" % item for item in sorted(done.items()))))
+        print("# %d writes, asked: %s" % (written, ", ".join("%s %d" % item for item in sorted(done.items()))))
         check(all(done[kind] for kinds in ASKERS for kind in kinds), "not everything was answered")
 
     def scan(self) -> None:

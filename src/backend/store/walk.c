@@ -195,7 +195,8 @@ next_newest(RangeWalk *walk, RangeItem *item)
 		status = seek_piece(walk);
 	else
 		status = walk->descending ? tree_previous(cursor) : tree_next(cursor);
-	if (status == RUSD_OK)
+	/* [store-1] Nearly all cells live, and need not be weighed for that. */
+	if (status == RUSD_OK && (cursor->cell.flags & RECORD_LIVE) == 0)
 		status = walk->descending ? tree_previous_weighted(cursor, store_weigh_keys)
 								  : tree_next_weighted(cursor, store_weigh_keys);
 	if (status != RUSD_OK)

@@ -177,6 +177,20 @@ a_defragmentation_names_leaves(void **state)
 	assert_in_range(node->waits, 1, cold->leaves / 4);
 }
 
+/* Each of the 30 entries is a batch of the log, and needs another leaf.  No key is long. */
+static void
+writes_wait_for_their_leaves_together(void **state)
+{
+	Cold *cold = *state;
+	Node *node = cold->node;
+
+	for (uint64_t key = 1; key < KEYS; key += 2 * 17)
+		assert_int_equal(key % 3 == 0 ? delete_key(node, key) : put(node, key, 0, 10), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	/* Most waits are for the other trees, and for what this small cache has forgotten meanwhile. */
+	assert_in_range(node->waits, 1, 20);
+}
+
 /* A guess may name a page that nobody will ever need. */
 static void
 a_named_page_is_not_damaged_until_it_is_wanted(void **state)
@@ -274,6 +288,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_defragmentation_names_leaves, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_named_page_is_not_damaged_until_it_is_wanted, set_up,
 										tear_down),
+		cmocka_unit_test_setup_teardown(writes_wait_for_their_leaves_together, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(any_numbers_may_be_named, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(checks_are_forgotten, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_check_stays_until_its_reader_has_seen_it, set_up,

@@ -1340,6 +1340,45 @@ a_log_is_extended(void **state)
 	f->disk = mine;
 }
 
+/* The log goes round the buffers several times, so that older batches lie behind the last one of a segment. */
+static void
+the_applier_peeks_up_to_its_limit_or_the_end_of_the_segment(void **state)
+{
+	Fixture *f = *state;
+	WalReader *reader = NULL;
+	uint32_t cut_short = 0;
+
+	assert_int_equal(wal_reader_create(f->shm, NULL, f->appender.position, &reader), RUSD_OK);
+	while (f->appender.position < 4 * f->shm->layout.wal_buffer_bytes)
+	{
+		const WalRecordHeader *next[5];
+		uint64_t ends[5];
+		uint32_t expected = 0;
+		WalRecord record;
+
+		for (size_t i = 0; i < lengthof(ends); i++)
+		{
+			settle(f);
+			assert_int_equal(append(f, (uint32_t) (100 + f->index % 3 * 500)), RUSD_OK);
+			ends[i] = f->appender.position;
+		}
+		while (expected < 3 && (ends[expected + 1] - 1) / SEGMENT == (ends[0] - 1) / SEGMENT)
+			expected++;
+		cut_short += expected < 3;
+		assert_int_equal(wal_reader_next(reader, ends[3], &record), RUSD_OK);
+		assert_int_equal(wal_reader_peek(reader, ends[3], next, 1), Min(expected, 1));
+		assert_int_equal(wal_reader_peek(reader, ends[3], next, lengthof(next)), expected);
+		for (uint32_t i = 0; i < 4; i++)
+		{
+			assert_int_equal(wal_reader_next(reader, ends[4], &record), RUSD_OK);
+			assert_true(i >= expected || record.payload == (const uint8_t *) (next[i] + 1));
+		}
+		atomic_store(&f->shm->positions->applied_position, ends[4]);
+	}
+	assert_true(cut_short > 0);
+	wal_reader_destroy(reader);
+}
+
 /*
  * A peer that has sent everything goes on reading in the WAL buffers.  The batch that it read last
  * may have been overwritten since.  It can go on behind that batch, but not within it.
@@ -1439,6 +1478,7 @@ main(void)
 		WAL_TEST(buffers_wait_for_flush_and_apply),
 		WAL_TEST(a_reader_goes_on_behind_what_may_be_overwritten),
 		WAL_TEST(a_reader_stays_within_a_batch_that_is_overwritten),
+		WAL_TEST(the_applier_peeks_up_to_its_limit_or_the_end_of_the_segment),
 		WAL_TEST(batch_is_bounded),
 		WAL_TEST(commit_follows_ceiling_and_floor),
 		WAL_TEST(raft_is_woken_where_it_waits),

@@ -293,6 +293,20 @@ applier_next_record(Applier *applier, uint64_t limit, WalRecord *record)
 	return RUSD_OK;
 }
 
+/* Lets the store fetch the leaves of this record and the next ones together.  Returns for how many it has. */
+static uint32_t
+fetch_ahead(Applier *applier, uint64_t limit, const WalRecord *record)
+{
+	const WalRecordHeader *next[TREE_AHEAD_KEYS - 1];
+	uint32_t count = wal_reader_peek(applier->reader, limit, next, lengthof(next));
+	EntryBody bodies[TREE_AHEAD_KEYS];
+
+	bodies[0] = entry_body(record->header.kind, record->payload, record->header.length);
+	for (uint32_t i = 0; i < count; i++)
+		bodies[1 + i] = entry_body(next[i]->kind, (const uint8_t *) (next[i] + 1), next[i]->length);
+	return store_fetch_ahead(applier->store, bodies, 1 + count);
+}
+
 /*
  * Nobody waits for the answers of a replay, and nobody reads its roots.  After each publication the leaves would be
  * copied again, which takes most of the time of a put.  So it is one batch, as far as there is memory.
@@ -314,6 +328,7 @@ apply_batch(Applier *applier, bool *did)
 	uint64_t limit = positions_committed(applier->shm->positions);
 	uint64_t bytes = 0;
 	uint32_t entries = 0;
+	uint32_t fetched = 0;
 	uint64_t began;
 	uint64_t now;
 	WalRecord record;
@@ -335,6 +350,8 @@ apply_batch(Applier *applier, bool *did)
 		status = applier_next_record(applier, limit, &record);
 		if (status != RUSD_OK)
 			break;
+		if (entries == fetched)
+			fetched += fetch_ahead(applier, limit, &record);
 		status = room_for(applier, &record, &fits);
 		if (status != RUSD_OK)
 			return status;

@@ -89,18 +89,30 @@ cursor_descend(TreeCursor *cursor, PageAccess *access, TreeRoot root, const Tree
 }
 
 /*
- * A cursor that has passed a whole leaf will probably need those after the next one, too.  So the processor loads
- * the second one meanwhile.  Lists of large objects take up to a seventh less time by that, but short lists would
- * take longer.
+ * With each cell that the cursor passes, the processor loads the same part of the next leaf.  If it were asked for the
+ * whole leaf at once, it could not go on meanwhile.
  */
+static inline void
+prefetch_next_leaf(const TreeCursor *cursor)
+{
+	int last = cursor->depth - 1;
+	const TreePage *parent = step_page(cursor, last - 1);
+	uint32_t next = cursor->path[last - 1].position + 1;
+	uint32_t cells = step_page(cursor, last)->header.used;
+	uint32_t cell = cursor->path[last].position;
+
+	if (next < parent->header.used)
+		page_prefetch(cursor->access, inner_cell(parent, next)->child, PAGE_BYTES * cell / cells,
+					  PAGE_BYTES * (cell + 1) / cells);
+}
+
+/* A cursor that has passed a whole leaf will probably need those after the next one, too. */
 static Status
 next_child(const TreeCursor *cursor, const TreePage *parent, uint32_t position,
 		   const TreePage **child)
 {
 	if (!cursor->is_long)
 		return tree_child(cursor->access, parent, position, child);
-	if (parent->level == 1 && position + 1 < parent->header.used)
-		page_prefetch(cursor->access, inner_cell(parent, position + 1)->child);
 	return tree_child_in_order(cursor->access, parent, position, child);
 }
 
@@ -189,6 +201,8 @@ tree_next(TreeCursor *cursor)
 
 	if (unlikely(last < 0))
 		return RUSD_END;
+	if (cursor->is_long && last > 0)
+		prefetch_next_leaf(cursor);
 	if (unlikely(++cursor->path[last].position >= step_page(cursor, last)->header.used))
 	{
 		Status status = next_leaf(cursor);

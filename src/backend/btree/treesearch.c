@@ -1,6 +1,6 @@
 /*
  * treesearch.c
- *	  Compares keys, and finds the place of a key in a page.
+ *	  Compares keys, and finds the place of a key in a page, and the page below it.
  *
  * For any process.
  *
@@ -10,6 +10,9 @@
 
 #include "btree_int.h"
 #include "ipc/root.h"
+
+/* The header of a page, and the slots of a usual leaf. */
+#define SEARCHED_FIRST (4 * CACHE_LINE)
 
 static inline int
 tree_search_compare_numbers(uint64_t a, uint64_t b)
@@ -75,14 +78,10 @@ narrow_by_head(const TreePage *page, uint32_t head, uint32_t *low, uint32_t *hig
 	uint32_t from = *low;
 	uint32_t count = *high - *low;
 
-	while (count > 0)
-	{
-		uint32_t half = count / 2;
-		bool below = slots[from + half].head < head;
-
-		from = below ? from + half + 1 : from;
-		count = below ? count - half - 1 : half;
-	}
+	/* No branch depends on a head, because the processor would guess half of them wrong. */
+	for (; count > 1; count -= count / 2)
+		from += (slots[from + count / 2 - 1].head < head) * (count / 2);
+	from += count > 0 && slots[from].head < head;
 	*low = from;
 	if (from == *high || slots[from].head != head)
 	{
@@ -183,28 +182,13 @@ inner_search(PageAccess *access, const TreePage *page, const TreeKey *key, uint3
 	return status;
 }
 
-/* Fetches the cache lines that a search reads first, while page_get() looks at the page table. */
-static inline void
-prefetch_page(const PageAccess *access, uint64_t number)
-{
-	const uint8_t *frame;
-
-	if (unlikely(number >= access->shm->layout.frame_count))
-		return;
-	frame = access->shm->frames + number * PAGE_BYTES;
-	__builtin_prefetch(frame);
-	__builtin_prefetch(frame + 1 * CACHE_LINE);
-	__builtin_prefetch(frame + 2 * CACHE_LINE);
-	__builtin_prefetch(frame + 3 * CACHE_LINE);
-}
-
 Status
 tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **page)
 {
 	const PageHeader *header;
 	Status status;
 
-	prefetch_page(access, number);
+	page_prefetch(access, number, 0, SEARCHED_FIRST);
 	status = page_get(access, number, birth, &header);
 	if (unlikely(status != RUSD_OK))
 		return status;
@@ -241,6 +225,13 @@ tree_depth(PageAccess *access, TreeRoot root, uint64_t *depth)
 	return status;
 }
 
+/* The level must fall with each step.  Otherwise a damaged pointer could lead the search in a circle forever. */
+static inline bool
+page_is_child_of(const TreePage *child, const TreePage *parent)
+{
+	return child->level + 1 == parent->level && child->header.used > 0;
+}
+
 Status
 tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const TreePage **child)
 {
@@ -252,12 +243,7 @@ tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const 
 	status = tree_page(access, cell->child, cell->birth, child);
 	if (unlikely(status != RUSD_OK))
 		return status;
-	/*
-	 * The level must fall with each step.  Otherwise a damaged pointer could lead the search in a
-	 * circle forever.
-	 */
-	return likely((*child)->level + 1 == parent->level && (*child)->header.used > 0) ? RUSD_OK
-																					 : RUSD_DAMAGED;
+	return likely(page_is_child_of(*child, parent)) ? RUSD_OK : RUSD_DAMAGED;
 }
 
 Status
@@ -280,4 +266,108 @@ tree_cell_compare(PageAccess *access, const TreeCell *cell, Bytes bytes, int *or
 	TreeKey wanted = {.bytes = bytes};
 
 	return key_compare(access, &key, &wanted, order);
+}
+
+/* ---- several keys together ---- */
+
+/*
+ * A search learns of each page only from the one above it.  So it waits for one page at a time: for the disk if the
+ * data exceed the memory, and else for the processor's caches.  Both can fetch many at once.  Here all searches go
+ * down level by level, and name all pages of a level before they read the first one.
+ */
+StaticAssert(TREE_AHEAD_KEYS <= 1 + PAGES_NEXT, "the pager hears of all pages of a level");
+
+/* Where the search for one key has got to. */
+typedef struct Descent
+{
+	const InnerCell *parent;
+	const TreePage *page;
+} Descent;
+
+/* Names the children that the pager has to read.  It hears of them when the first one is asked for. */
+static void
+expect_absent(PageAccess *access, const Descent *descents, uint32_t count)
+{
+	uint64_t absent[TREE_AHEAD_KEYS];
+	uint32_t found = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		if (unlikely(page_is_absent(access->shm, descents[i].parent->child)))
+			absent[found++] = descents[i].parent->child;
+	if (found > 1)
+		page_expect(access, absent + 1, found - 1);
+}
+
+static void
+prefetch_slots(const TreePage *page)
+{
+	for (uint32_t i = 0; i < page->header.used; i += CACHE_LINE / sizeof(TreeSlot))
+		prefetch(&page->slots[i]);
+}
+
+/* Fetches the cells that a search for the key will probably read.  In an inner page it mostly takes the one before. */
+static void
+prefetch_cell(const TreePage *page, Bytes key)
+{
+	uint32_t low = 0;
+	uint32_t high = page->header.used;
+
+	narrow_by_head(page, key_head(key.data, key.length, page->prefix), &low, &high);
+	for (uint32_t i = low - (low > 0 && !page_is_leaf(page)); i < Min(high, low + 2); i++)
+	{
+		prefetch(page_cell(page, i));
+		prefetch((const uint8_t *) page_cell(page, i) + CACHE_LINE);
+	}
+}
+
+/* Each loop only asks for what the next one reads. */
+static Status
+descend_together(PageAccess *access, const Bytes *keys, Descent *descents, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		prefetch_cell(descents[i].page, keys[i]);
+	for (uint32_t i = 0; i < count; i++)
+	{
+		uint32_t position;
+		Status status =
+			inner_search(access, descents[i].page, &(TreeKey){.bytes = keys[i]}, &position);
+
+		if (status != RUSD_OK)
+			return status;
+		descents[i].parent = inner_cell(descents[i].page, position);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		page_prefetch(access, descents[i].parent->child, 0, SEARCHED_FIRST);
+	expect_absent(access, descents, count);
+	for (Descent *at = descents; at < descents + count; at++)
+	{
+		const TreePage *above = at->page;
+		Status status = tree_page(access, at->parent->child, at->parent->birth, &at->page);
+
+		if (status != RUSD_OK)
+			return status;
+		if (!page_is_child_of(at->page, above))
+			return RUSD_DAMAGED;
+		prefetch_slots(at->page);
+	}
+	return RUSD_OK;
+}
+
+void
+tree_fetch_ahead(PageAccess *access, TreeRoot root, const Bytes *keys, uint32_t count)
+{
+	Descent descents[TREE_AHEAD_KEYS];
+	const TreePage *top;
+
+	Assert(count <= TREE_AHEAD_KEYS);
+	if (count < 2 || root.page == PAGE_NONE ||
+		tree_page(access, root.page, root.birth, &top) != RUSD_OK || page_is_leaf(top))
+		return;
+	for (uint32_t i = 0; i < count; i++)
+		descents[i].page = top;
+	for (uint32_t level = top->level; level > 0; level--)
+		if (descend_together(access, keys, descents, count) != RUSD_OK)
+			return;
+	for (uint32_t i = 0; i < count; i++)
+		prefetch_cell(descents[i].page, keys[i]);
 }

@@ -102,6 +102,7 @@ struct PageSpace
 #define RECLAIM_DEATHS_PER_SLOT 16
 /* The most frames that lose their memory by one call of the kernel. */
 #define RUN_MOST 65536
+#define DEAD_AHEAD 16
 
 static void
 dead_push(DeadList *list, DeadPage page)
@@ -471,7 +472,17 @@ use_page(PageSpace *space, uint64_t page, PageKind kind)
 PageHeader *
 space_allocate(PageSpace *space, PageKind kind)
 {
-	return use_page(space, take_next(space), kind);
+	PageHeader *page = use_page(space, take_next(space), kind);
+	uint64_t next = bitmap_lowest(&space->warm);
+
+	/* The processor finds the next frame while the caller fills this one. */
+	if (next != PAGE_NONE)
+	{
+		prefetch(&space->shm->page_meta[next]);
+		prefetch(space->shm->frames + next * PAGE_BYTES);
+		prefetch(space->shm->frames + next * PAGE_BYTES + HALF_BYTES);
+	}
+	return page;
 }
 
 /* Keeps the next free page, and its neighbours if they are free, too. */
@@ -694,6 +705,14 @@ space_published(PageSpace *space)
 		space_reclaim(space);
 }
 
+/* The states of dead pages lie far apart.  So the processor fetches a later one while this one is settled. */
+static void
+dead_prefetch(const PageSpace *space, const DeadList *list, uint64_t place)
+{
+	if (place + DEAD_AHEAD < list->count)
+		prefetch(page_meta_of(space->shm, list->pages[place + DEAD_AHEAD].page));
+}
+
 /* Makes a dead page free, or puts it into the bucket of the root that can still see it. */
 static void
 settle(PageSpace *space, DeadPage dead)
@@ -732,7 +751,10 @@ settle_buckets(PageSpace *space)
 	}
 	space->bucket_count = kept;
 	for (uint64_t j = 0; j < loose.count; j++)
+	{
+		dead_prefetch(space, &loose, j);
 		settle(space, loose.pages[j]);
+	}
 	dead_release(&loose);
 }
 
@@ -772,7 +794,7 @@ space_reclaim(PageSpace *space)
 		 */
 		if (dead.death >= space->root || dead.death > pins->results_floor)
 			break;
-		space->queue.first++;
+		dead_prefetch(space, &space->queue, space->queue.first++);
 		settle(space, dead);
 	}
 	if (space->queue.first == space->queue.count)

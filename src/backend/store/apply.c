@@ -85,6 +85,37 @@ is_over_quota(const Store *store, const EntryBody *body)
 	return cost > 0 && size + cost >= (uint64_t) store->quota;
 }
 
+/* Adds the keys that the entry may look for, as far as there is room.  A transaction mostly puts what it has compared. */
+static uint32_t
+add_keys(const EntryBody *body, Bytes keys[TREE_AHEAD_KEYS], uint32_t count)
+{
+	Op op;
+
+	if (body->kind != ENTRY_PUT && body->kind != ENTRY_TXN && body->kind != ENTRY_DELETE_RANGE)
+		return count;
+	for (uint32_t offset = 0; offset < body->length && count < TREE_AHEAD_KEYS; offset = op.next)
+	{
+		op_at(body->data, offset, &op);
+		if (op.key.length > 0 && op.header->kind != OP_RANGE &&
+			(count == 0 || compare_bytes(op.key, keys[count - 1]) != 0))
+			keys[count++] = op.key;
+	}
+	return count;
+}
+
+uint32_t
+store_fetch_ahead(Store *store, const EntryBody *bodies, uint32_t count)
+{
+	Bytes keys[TREE_AHEAD_KEYS];
+	uint32_t found = 0;
+	uint32_t looked = 0;
+
+	while (looked < count && found < TREE_AHEAD_KEYS)
+		found = add_keys(&bodies[looked++], keys, found);
+	tree_fetch_ahead(&store->access, store->keys.root, keys, found);
+	return looked;
+}
+
 Status
 store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const uint8_t *payload,
 			size_t length, ApplyResult *result)
@@ -98,7 +129,8 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 		return RUSD_INVALID; /* a kind of a later version, which this node cannot apply */
 	Assert(entry_check(kind, payload, length) == RUSD_OK);
 	/* Compares and deletes look for their keys before the tree's writer does. */
-	store->access.wants_neighbours = store->keys.access.wants_neighbours = store_repeats(store);
+	store->access.wants_neighbours = store->keys.access.wants_neighbours =
+		store_repeats(store) && !page_cache_is_scarce(store->shm, store->state.pages_end);
 	store->index = index;
 	store->main = store->state.revision + 1;
 	store->sub = 0;

@@ -239,9 +239,7 @@ next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader *
 			;
 		else if (is_in_buffers(reader, walk->position))
 		{
-			found = (const WalBatchHeader *) (const void *) (shm->wal_buffers +
-															 walk->position %
-																 shm->layout.wal_buffer_bytes);
+			found = wal_batch_in_buffers(shm, walk->position);
 			walk->header = *found;
 			/*
 			 * If raft may have overwritten the header while it was copied, read the batch from its
@@ -250,7 +248,7 @@ next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader *
 			atomic_thread_fence(memory_order_acquire);
 			if (unlikely(!is_in_buffers(reader, walk->position)))
 				continue;
-			if (walk->header.magic != WAL_BATCH_MAGIC || walk->header.position != walk->position)
+			if (!wal_batch_is_at(&walk->header, walk->position))
 				found = NULL;
 			walk->in_buffers = true;
 		}
@@ -430,6 +428,35 @@ wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record)
 		record->payload = (const uint8_t *) (next + 1);
 		record->end = reader->batch_end;
 		return RUSD_OK;
+	}
+}
+
+uint32_t
+wal_reader_peek(const WalReader *reader, uint64_t limit, const WalRecordHeader **records,
+				uint32_t most)
+{
+	const WalRecordHeader *record = reader->record;
+	uint32_t left = reader->record_count - reader->record_number;
+	uint64_t position = reader->batch_end;
+	uint32_t count = 0;
+
+	Assert(reader->batch != NULL);
+	for (;;)
+	{
+		const WalBatchHeader *batch;
+
+		for (; left > 0 && count < most; left--, record = wal_record_next(record))
+			records[count++] = record;
+		if (count == most || position >= limit || !is_in_buffers(reader, position) ||
+			position % reader->shm->layout.wal_segment_bytes == 0)
+			return count;
+		batch = wal_batch_in_buffers(reader->shm, position);
+		if (!wal_batch_is_at(batch, position) ||
+			position + wal_batch_sectors(batch->length) > limit)
+			return count;
+		record = wal_batch_first_record(batch);
+		left = batch->record_count;
+		position += wal_batch_sectors(batch->length);
 	}
 }
 

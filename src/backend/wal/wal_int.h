@@ -53,4 +53,18 @@ extern Status wal_supply_step(WalSupply *supply, bool busy, const char **what, i
 /* Returns true if wal_supply_step() must be called again soon, even if nobody wakes walwriter. */
 extern bool wal_supply_is_hungry(const WalSupply *supply);
 
+/* The place of a position in the buffers.  Behind the last batch of a segment there is none: wal_batch_is_at() tells. */
+static inline const WalBatchHeader *
+wal_batch_in_buffers(const Shm *shm, uint64_t position)
+{
+	return (const WalBatchHeader *) (const void *) (shm->wal_buffers +
+													position % shm->layout.wal_buffer_bytes);
+}
+
+static inline bool
+wal_batch_is_at(const WalBatchHeader *batch, uint64_t position)
+{
+	return batch->magic == WAL_BATCH_MAGIC && batch->position == position;
+}
+
 #endif /* WAL_INT_H */

@@ -148,11 +148,9 @@ batches_end(const WalWriter *writer, uint64_t segment_end)
 
 	while (at < segment_end)
 	{
-		const WalBatchHeader *batch =
-			(const WalBatchHeader *) (const void *) (shm->wal_buffers +
-													 at % shm->layout.wal_buffer_bytes);
+		const WalBatchHeader *batch = wal_batch_in_buffers(shm, at);
 
-		if (batch->magic != WAL_BATCH_MAGIC || batch->position != at)
+		if (!wal_batch_is_at(batch, at))
 			break;
 		at += wal_batch_sectors(batch->length);
 	}

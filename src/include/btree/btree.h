@@ -125,6 +125,13 @@ extern Status tree_count_leaves(PageAccess *access, TreeRoot root, const TreeKey
 extern Status tree_mark_leaves(PageAccess *access, TreeRoot root, uint64_t most, uint64_t *map,
 							   uint64_t *leaves);
 
+#define TREE_AHEAD_KEYS 32
+/*
+ * For who will look for these keys next.  Fetches their pages together, which is faster than one by one.  If a page
+ * cannot be read, the search for its key will tell.
+ */
+extern void tree_fetch_ahead(PageAccess *access, TreeRoot root, const Bytes *keys, uint32_t count);
+
 /*
  * Reads the cell at this place of a leaf again.  The place is from the end of a cursor's path.  The root
  * must be the same.

@@ -230,11 +230,11 @@ page_is_absent(const Shm *shm, uint64_t number)
 }
 
 /*
- * Asks the processor to load a page into its cache, because it will be read soon.  The page need not
- * exist: the processor ignores an address that it cannot read.
+ * Asks the processor to load a part of a page into its cache, because it will be read soon.  The page
+ * need not exist: the processor ignores an address that it cannot read.
  */
 static inline void
-page_prefetch(const PageAccess *access, uint64_t number)
+page_prefetch(const PageAccess *access, uint64_t number, uint32_t from, uint32_t to)
 {
 	const Shm *shm = access->shm;
 	const uint8_t *pages = shm->frames;
@@ -245,8 +245,8 @@ page_prefetch(const PageAccess *access, uint64_t number)
 		pages = shm->file_pages;
 	if (pages == NULL)
 		return;
-	for (uint32_t line = 0; line < PAGE_BYTES; line += 64)
-		__builtin_prefetch(pages + number * PAGE_BYTES + line, 0, 2);
+	for (uint32_t line = from; line < to; line += CACHE_LINE)
+		prefetch(pages + number * PAGE_BYTES + line);
 }
 
 /*

@@ -269,6 +269,11 @@ extern void store_destroy(Store *store);
 extern Status store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term,
 						  const uint8_t *payload, size_t length, ApplyResult *result);
 /*
+ * These entries will probably be applied next.  Fetches the leaves of their first TREE_AHEAD_KEYS keys together, also
+ * those of branches that will not be taken.  Returns how many entries it has looked at.
+ */
+extern uint32_t store_fetch_ahead(Store *store, const EntryBody *bodies, uint32_t count);
+/*
  * Sets *pages to the number of frames that should be free before this entry is applied.  The
  * applier cannot wait for frames while it applies the entry.  The number includes a reserve: a
  * later compaction needs some free frames before it can free pages.

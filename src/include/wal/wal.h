@@ -165,6 +165,12 @@ extern void wal_reader_destroy(WalReader *reader);
  */
 extern Status wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record);
 /*
+ * For the applier, after wal_reader_next() has found a record.  Shows up to `most` of the records behind it, as far
+ * as that takes no read from a file.  Void and local ones are among them.  They are valid as long as that record.
+ */
+extern uint32_t wal_reader_peek(const WalReader *reader, uint64_t limit,
+								const WalRecordHeader **records, uint32_t most);
+/*
  * For peers.  raft does not wait for them before it overwrites the buffers.  So a peer must copy
  * the record, and then call this.  If it returns false, the copy may be wrong.  A new reader at
  * wal_reader_position() then finds the record in a segment.

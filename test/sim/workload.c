@@ -36,7 +36,7 @@ key_bytes(char name[4], uint32_t key)
 	return (Bytes){(const uint8_t *) name, 3};
 }
 
-/* Sixteen digits that tell the number, and now and then more than a page. */
+/* Sixteen digits that tell the number, and now and then more than a cell has room for. */
 static Bytes
 value_bytes(World *world, uint64_t number, uint8_t *buffer, size_t size)
 {

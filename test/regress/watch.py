@@ -26,7 +26,7 @@ from running import SOON, Running, endpoints_of                         # noqa: 
 
 
 def write(member: Node, key: bytes, value: bytes) -> int:
-    """Until it is acknowledged; returns the revision."""
+    """Until it is acknowledged; returns the revision.  A try that has failed may have been stored too."""
     import grpc
 
     def tried() -> int | None:
@@ -75,15 +75,17 @@ def members_are_killed(cluster: Cluster, ctl: str) -> None:
 def member_vanishes(cluster: Cluster, ctl: str) -> None:
     """It takes bytes and says nothing any more, as when its machine has lost its power."""
     members = list(cluster.members.values())
-    with Running(ctl, endpoints_of(cluster), "--keepalive-timeout=1s", "watch", "v", "-w", "json", "--rev", str(write(members[0], b"v", b"1"))) as watch:
+    first = write(members[0], b"v", b"1")
+    with Running(ctl, endpoints_of(cluster), "--keepalive-timeout=1s", "watch", "v", "-w", "json", "--rev", str(first)) as watch:
         wait_until(watch.events, "the watch has begun", SOON)
         family = [members[0].pid] + children_of(members[0].pid)
         try:
             send_all(family, signal.SIGSTOP)
-            told(watch, write(members[1], b"v", b"2"))
+            last = write(members[1], b"v", b"2")
+            told(watch, last)
         finally:
             send_all(family, signal.SIGCONT)
-        check([e[1] for e in watch.events()] == [0, 0], "twice told: %s" % watch.events())
+        check([e[0] for e in watch.events()] == list(range(first, last + 1)), "each of the revisions %d to %d is told once: %s" % (first, last, watch.events()))
 
 
 def history_is_gone(cluster: Cluster, ctl: str) -> None:

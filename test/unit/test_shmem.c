@@ -311,6 +311,43 @@ dropping_page_tables_changes_no_right(void **state)
 	shm_destroy(shm);
 }
 
+/* Counts the mappings of the frames that the kernel has marked "no huge pages". */
+static int
+frames_without_huge_pages(void)
+{
+	FILE *file = fopen("/proc/self/smaps", "r");
+	char line[1024];
+	bool is_frames = false;
+	int count = 0;
+
+	assert_non_null(file);
+	while (fgets(line, sizeof(line), file) != NULL)
+	{
+		is_frames |= strstr(line, "rusd-pages") != NULL;
+		if (strncmp(line, "VmFlags:", 8) != 0)
+			continue;
+		count += is_frames && strstr(line, " nh") != NULL;
+		is_frames = false;
+	}
+	(void) fclose(file);
+	return count;
+}
+
+static void
+frames_get_no_huge_pages(void **state)
+{
+	int before = frames_without_huge_pages();
+	Shm *shm;
+
+	(void) state;
+	if (access("/sys/kernel/mm/transparent_hugepage", F_OK) != 0)
+		skip();
+	shm = fixture_shm(BACKENDS, true);
+	page_drop_tables(shm);
+	assert_int_equal(frames_without_huge_pages(), before + 2);
+	shm_destroy(shm);
+}
+
 static void
 child_tries_to_get_it_back(Shm *shm, int memfd)
 {
@@ -713,6 +750,7 @@ main(void)
 		cmocka_unit_test(several_areas_may_be_ones_own),
 		cmocka_unit_test(nothing_gives_the_rights_back),
 		cmocka_unit_test(dropping_page_tables_changes_no_right),
+		cmocka_unit_test(frames_get_no_huge_pages),
 		cmocka_unit_test(what_a_backend_writes_is_seen),
 		cmocka_unit_test(marks_of_all_slots_are_taken_once),
 		cmocka_unit_test(the_last_slots_are_for_local_connections),

@@ -78,7 +78,14 @@ map_frames(const Shm *shm, int file, int rights)
 		file < 0 ? MAP_FAILED
 				 : mmap(NULL, frames_bytes(shm), rights, MAP_SHARED | MAP_NORESERVE, file, 0);
 
-	return frames == MAP_FAILED ? NULL : frames;
+	if (frames == MAP_FAILED)
+		return NULL;
+	/*
+	 * A host may give huge pages to all shared memory.  Then one frame would take 2 MiB, and could not
+	 * safely lose its memory alone (doc/reasons.md).  A kernel without huge pages refuses the call.
+	 */
+	(void) madvise(frames, frames_bytes(shm), MADV_NOHUGEPAGE);
+	return frames;
 }
 
 /* `sealed` says that there will be processes that may only read the frames. */

@@ -89,6 +89,29 @@ halves_leave_the_memory(void **state)
 	write_keys(node, 4, 3);
 }
 
+/* Whole pages and halves take turns in the file.  Each kind alone would need a write for every page. */
+static void
+halves_are_written_with_their_neighbours(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	RootState root;
+	uint64_t writes;
+	uint32_t hash;
+
+	node->shm->layout.buffer_count = node->shm->layout.frame_count;
+	for (uint64_t key = 0; key < KEYS; key++)
+		assert_int_equal(put(node, key, key, key % 3 == 0 ? 7000 : HALF_VALUE), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	hash = state_hash(node, &root);
+	writes = pair->disks[0]->writes;
+	assert_int_equal(checkpoint(node), RUSD_OK);
+	assert_in_range(pair->disks[0]->writes - writes, root.pages_used / RUN_PAGES,
+					root.pages_used / 4);
+	restart(node, 1);
+	assert_int_equal(state_hash(node, &root), hash);
+}
+
 static void
 halves_are_sent(void **state)
 {
@@ -223,6 +246,8 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(halves_leave_the_memory, set_up, pair_tear_down),
+		cmocka_unit_test_setup_teardown(halves_are_written_with_their_neighbours, set_up,
+										pair_tear_down),
 		cmocka_unit_test_setup_teardown(halves_are_sent, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(halves_are_joined, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(a_file_may_end_with_half_a_page, set_up, pair_tear_down),

@@ -6,7 +6,7 @@
  * revision fail (COMPACT-4).  Compactions are worked off one after the other (COMPACT-11), each in
  * two parts.  First the applier computes the hash that HashKV will give for this revision
  * (MAINT-34), in a large store only its part that cannot be had later.  Then it removes the old
- * versions (remove.c).
+ * versions: the linked ones by cut.c, the others by remove.c.
  *
  * Between hash and removal the applier waits for watches that still have to read changes at or
  * below R.  Before it publishes the first slice, it stores ShmRoot.removal_begun, which tells

@@ -765,6 +765,23 @@ checkpoints_come_by_entries(void **state)
 	memory_files_destroy(files);
 }
 
+/* The disk has most pages, and the frames are not full.  But writes are slowed down until memory comes back. */
+static void
+assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
+{
+	uint64_t buffers = shm->layout.buffer_count;
+	uint64_t others;
+
+	shm->layout.buffer_count = shm->layout.frame_count - 1;
+	assert_true(checkpointer_may_rest(checkpointer));
+	others = frames_left(shm) - frames_most(shm) / 16;
+	atomic_fetch_add(&shm->positions->frames_filled, others);
+	assert_false(frames_are_full(shm));
+	assert_false(checkpointer_may_rest(checkpointer));
+	atomic_fetch_sub(&shm->positions->frames_filled, others);
+	shm->layout.buffer_count = buffers;
+}
+
 /* So that syncs of the log do not wait for it: unless it is late, or somebody waits for it. */
 static void
 a_checkpoint_takes_its_time(void **state)
@@ -792,6 +809,7 @@ a_checkpoint_takes_its_time(void **state)
 	assert_false(checkpointer_may_rest(timed));
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	assert_true(checkpointer_may_rest(timed));
+	assert_no_rest_while_memory_is_short(node.shm, timed);
 	test_now_ns += 500;
 	assert_false(checkpointer_may_rest(timed));
 	test_now_ns -= 500;

@@ -122,6 +122,10 @@ pace_is_due(const Checkpointer *checkpointer, uint64_t now)
 					checkpointer->record.root.applied_index) > 1;
 }
 
+/*
+ * Writes wait long before the frames are full, because raft slows them down.  A rest would also delay the search
+ * for pages that may leave (release.c), which takes many steps in a large file.
+ */
 static bool
 somebody_waits(const Checkpointer *checkpointer)
 {
@@ -131,7 +135,7 @@ somebody_waits(const Checkpointer *checkpointer)
 			   atomic_load_explicit(&requests->checkpoint_done, memory_order_relaxed) ||
 		   generation_is_wanted(checkpointer) || shm_disk_is_full(checkpointer->shm) ||
 		   is_behind(checkpointer, fresh_pages(checkpointer->shm)) ||
-		   frames_are_full(checkpointer->shm) || blocks_are_short(checkpointer);
+		   frames_are_many(checkpointer->shm) || blocks_are_short(checkpointer);
 }
 
 /* Returns how much of the time, or of the log, is gone that this checkpoint may take.  At 1 it should be done. */

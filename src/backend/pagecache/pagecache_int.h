@@ -65,6 +65,44 @@ extern void pinset_sort(PinSet *set);
 extern uint64_t pinset_holder(const PinSet *set, uint64_t death);
 extern bool pinset_has(const PinSet *set, uint64_t root);
 
+/* ---- dead.c: pages that only older roots reach ---- */
+typedef struct DeadPage
+{
+	uint64_t page; /* its number, or that of a half */
+	uint64_t birth;
+	uint64_t death;
+} DeadPage;
+
+typedef struct DeadList
+{
+	DeadPage *pages;
+	uint64_t first; /* index of the first page that is still to be handled */
+	uint64_t count;
+	uint64_t capacity;
+} DeadList;
+
+typedef struct DeadBucket DeadBucket;
+
+/* In an empty one, all but `shm` is zero. */
+typedef struct DeadPages
+{
+	const Shm *shm;
+	uint64_t count;
+	DeadList queue;      /* in the order of their deaths */
+	DeadBucket *buckets; /* in ascending order of root */
+	uint32_t bucket_count;
+	uint32_t bucket_capacity;
+} DeadPages;
+
+/* Returns false if the page has to stay dead for now. */
+typedef bool (*MakeFree)(PageSpace *space, uint64_t number);
+
+extern void dead_add(DeadPages *dead, DeadPage page);
+/* Calls make_free() for each page that no reader can see.  `root` is the one being built. */
+extern void dead_settle(DeadPages *dead, const PinSet *pins, uint64_t root, MakeFree make_free,
+						PageSpace *space);
+extern void dead_destroy(DeadPages *dead);
+
 /* ---- map.c, files.c ---- */
 #define CONTROL_NEW_FILE CONTROL_FILE ".new"
 

@@ -3,18 +3,8 @@
  *	  Decides which pages are free: allocation, death and reuse.
  *
  * Applier only.  A page is free, used or dead.  The root being built reaches the used ones.  It
- * does not reach the dead ones, but a reader's older root may.  All pages from `end` on are free, and
+ * does not reach the dead ones, but a reader's older root may (dead.c).  All pages from `end` on are free, and
  * so are those in the set `free`, which are below `end`.
- *
- * Dead pages wait in a queue until the root of their death is published.  Then each is looked at
- * once.  If no pinned root can see it, it becomes free.  Otherwise it goes into the bucket of the
- * highest pinned root that can see it.  When that root is not pinned any more, the pages of its
- * bucket are looked at again.  So a page costs one look when it dies and one for each pin that held
- * it.  Nothing ever searches all dead pages, so a snapshot that is held for an hour does not make
- * puts slower.
- *
- * While its root stays pinned, a bucket need not be looked at again.  New readers pin the newest
- * published root, and that root does not reach the dead pages.
  *
  * A page may be split into two halves, for what does not need a whole one.  They live and die like pages.
  * The set `halves` has the free ones of pages that are split.  When both halves are free, the page is
@@ -31,28 +21,6 @@
 #include "pagecache/checkpoint.h"
 #include "pagecache/space.h"
 #include "pagecache_int.h"
-
-typedef struct DeadPage
-{
-	uint64_t page; /* its number, or that of a half */
-	uint64_t birth;
-	uint64_t death;
-} DeadPage;
-
-typedef struct DeadList
-{
-	DeadPage *pages;
-	uint64_t first; /* index of the first page that is still to be handled */
-	uint64_t count;
-	uint64_t capacity;
-} DeadList;
-
-/* The dead pages that the reader of one root can see. */
-typedef struct Bucket
-{
-	uint64_t root;
-	DeadList dead;
-} Bucket;
 
 struct PageSpace
 {
@@ -85,13 +53,10 @@ struct PageSpace
 	/* The last root that was handed to the checkpointer, or that recovery has found. */
 	uint64_t handed_root;
 	uint64_t hand; /* the page at which the next space_give_back() begins */
-	DeadList queue;
+	DeadPages dead;
 	uint64_t deaths; /* pages that died since the last reclaim */
 	uint64_t reclaim_at;
 	PinSet pins;
-	Bucket *buckets; /* in ascending order of root */
-	uint32_t bucket_count;
-	uint32_t bucket_capacity;
 };
 
 /*
@@ -102,43 +67,6 @@ struct PageSpace
 #define RECLAIM_DEATHS_PER_SLOT 16
 /* The most frames that lose their memory by one call of the kernel. */
 #define RUN_MOST 65536
-#define DEAD_AHEAD 16
-
-static void
-dead_push(DeadList *list, DeadPage page)
-{
-	if (list->count == list->capacity)
-	{
-		if (list->first > list->capacity / 2)
-		{
-			memmove(list->pages, list->pages + list->first,
-					(list->count - list->first) * sizeof(DeadPage));
-			list->count -= list->first;
-			list->first = 0;
-		}
-		else
-		{
-			uint64_t capacity = Max(list->capacity * 2, 64);
-			DeadPage *pages = realloc(list->pages, capacity * sizeof(DeadPage));
-
-			/*
-			 * If there is no memory for the list, the page cannot be noted, and would never become
-			 * free.  So the process ends, and the recovery frees the page.
-			 */
-			Check(pages != NULL);
-			list->pages = pages;
-			list->capacity = capacity;
-		}
-	}
-	list->pages[list->count++] = page;
-}
-
-static void
-dead_release(DeadList *list)
-{
-	free(list->pages);
-	memset(list, 0, sizeof(*list));
-}
 
 static void
 tell_fresh(PageSpace *space, uint64_t fresh)
@@ -186,6 +114,7 @@ space_create(Shm *shm, uint64_t root, const uint64_t *used, uint64_t end, PageSp
 	if (space == NULL)
 		return RUSD_NO_MEMORY;
 	space->shm = shm;
+	space->dead.shm = shm;
 	space->root = root + 1;
 	space->recovered_root = space->handed_root = root;
 	space->end = space->reached = end;
@@ -232,44 +161,13 @@ space_destroy(PageSpace *space)
 {
 	if (space == NULL)
 		return;
-	for (uint32_t i = 0; i < space->bucket_count; i++)
-		dead_release(&space->buckets[i].dead);
-	free(space->buckets);
-	dead_release(&space->queue);
+	dead_destroy(&space->dead);
 	pinset_destroy(&space->pins);
 	bitmap_destroy(&space->free);
 	bitmap_destroy(&space->warm);
 	bitmap_destroy(&space->halves);
 	free(space->used);
 	free(space);
-}
-
-/* Returns the bucket of a root, and makes one if there is none. */
-static Bucket *
-bucket_of(PageSpace *space, uint64_t root)
-{
-	uint32_t place = space->bucket_count;
-
-	/* The place is nearly always at the end. */
-	while (place > 0 && space->buckets[place - 1].root > root)
-		place--;
-	if (place > 0 && space->buckets[place - 1].root == root)
-		return &space->buckets[place - 1];
-	if (space->bucket_count == space->bucket_capacity)
-	{
-		uint32_t capacity = Max(space->bucket_capacity * 2, 16);
-		Bucket *buckets = realloc(space->buckets, capacity * sizeof(Bucket));
-
-		Check(buckets != NULL);
-		space->buckets = buckets;
-		space->bucket_capacity = capacity;
-	}
-	memmove(&space->buckets[place + 1], &space->buckets[place],
-			(space->bucket_count - place) * sizeof(Bucket));
-	space->bucket_count++;
-	memset(&space->buckets[place], 0, sizeof(Bucket));
-	space->buckets[place].root = root;
-	return &space->buckets[place];
 }
 
 /* PAGE_NONE if there is none. */
@@ -687,7 +585,7 @@ space_free(PageSpace *space, uint64_t number, uint64_t birth)
 		return;
 	}
 	Check(birth < space->root);
-	dead_push(&space->queue, dead);
+	dead_add(&space->dead, dead);
 	space->deaths++;
 }
 
@@ -703,59 +601,6 @@ space_published(PageSpace *space)
 	space->root++;
 	if (space->deaths >= space->reclaim_at)
 		space_reclaim(space);
-}
-
-/* The states of dead pages lie far apart.  So the processor fetches a later one while this one is settled. */
-static void
-dead_prefetch(const PageSpace *space, const DeadList *list, uint64_t place)
-{
-	if (place + DEAD_AHEAD < list->count)
-		prefetch(page_meta_of(space->shm, list->pages[place + DEAD_AHEAD].page));
-}
-
-/* Makes a dead page free, or puts it into the bucket of the root that can still see it. */
-static void
-settle(PageSpace *space, DeadPage dead)
-{
-	uint64_t holder = pinset_holder(&space->pins, dead.death);
-
-	if (holder != 0 && holder >= dead.birth)
-		dead_push(&bucket_of(space, holder)->dead, dead);
-	/*
-	 * If the pager is reading the page, the page goes into the bucket of root 0.  Nobody pins root
-	 * 0, so the next reclaim looks at the page again.
-	 */
-	else if (!make_free(space, dead.page))
-		dead_push(&bucket_of(space, 0)->dead, dead);
-}
-
-/* Looks again at the dead pages of all roots that are not pinned any more. */
-static void
-settle_buckets(PageSpace *space)
-{
-	uint32_t kept = 0;
-	DeadList loose = {0};
-
-	for (uint32_t i = 0; i < space->bucket_count; i++)
-	{
-		Bucket *bucket = &space->buckets[i];
-
-		if (pinset_has(&space->pins, bucket->root))
-		{
-			space->buckets[kept++] = *bucket;
-			continue;
-		}
-		for (uint64_t j = bucket->dead.first; j < bucket->dead.count; j++)
-			dead_push(&loose, bucket->dead.pages[j]);
-		dead_release(&bucket->dead);
-	}
-	space->bucket_count = kept;
-	for (uint64_t j = 0; j < loose.count; j++)
-	{
-		dead_prefetch(space, &loose, j);
-		settle(space, loose.pages[j]);
-	}
-	dead_release(&loose);
 }
 
 void
@@ -783,22 +628,7 @@ space_reclaim(PageSpace *space)
 		pinset_add(pins, handed->root.number);
 	pinset_sort(pins);
 	space->reclaim_at = RECLAIM_DEATHS + (uint64_t) RECLAIM_DEATHS_PER_SLOT * pins->slots_seen;
-
-	settle_buckets(space);
-	while (space->queue.first < space->queue.count)
-	{
-		DeadPage dead = space->queue.pages[space->queue.first];
-
-		/*
-		 * Until the first root without the page is published, new readers can still reach the page.
-		 */
-		if (dead.death >= space->root || dead.death > pins->results_floor)
-			break;
-		dead_prefetch(space, &space->queue, space->queue.first++);
-		settle(space, dead);
-	}
-	if (space->queue.first == space->queue.count)
-		space->queue.first = space->queue.count = 0;
+	dead_settle(&space->dead, pins, space->root, make_free, space);
 }
 
 bool
@@ -977,11 +807,7 @@ space_frames_free(const PageSpace *space)
 uint64_t
 space_pages_dead(const PageSpace *space)
 {
-	uint64_t dead = space->queue.count - space->queue.first;
-
-	for (uint32_t i = 0; i < space->bucket_count; i++)
-		dead += space->buckets[i].dead.count - space->buckets[i].dead.first;
-	return dead;
+	return space->dead.count;
 }
 
 uint64_t

@@ -52,7 +52,7 @@ check-large-data: $(BUILD)/rusd $(BUILD)/test/bench/load
 check-large-data-long:
 	+@$(MAKE) --no-print-directory check-large-data DATA=20GiB GROUP=1GiB SECONDS=600
 .PHONY: check-eviction check-large-data check-large-data-long
-# Puts over a million keys for so many seconds, and a minute more for the keys.  On a quiet machine no put waits longer than a second.
+# Puts over a million keys for so many seconds, and then keys that come and go.  On a quiet machine no put waits longer than a second.
 STORM ?= 600
 check-storm: $(BUILD)/rusd $(BUILD)/test/bench/load
 	@test/run-tap -v -t 7200 "test/cluster/storm.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load --seconds $(STORM)"

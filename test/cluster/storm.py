@@ -5,6 +5,8 @@
 
 1,000 puts are under way all the time, of values of 256 bytes, to keys at random.  Each minute the history is compacted.
 
+Then transactions create keys and delete as many, for a fifth of that time.  The removal of their tombstones has to keep up.
+
 test/cluster/storm.py
 """
 from __future__ import annotations
@@ -21,6 +23,8 @@ from node import Client, Node, Tap, check                                   # no
 
 CONNECTIONS, AT_ONCE = 10, 100
 MINUTE = 60.0
+TURNOVER = 64                   # keys that a transaction creates
+ROUNDS = 6
 LONGEST = 1.0                   # seconds that a put may wait
 
 
@@ -53,6 +57,21 @@ class Storm:
         print("# %.0f puts, %.0f a second, the longest took %.2f s" % (found["requests"], found["rate"], found["max_us"] / 1e6), flush=True)
         check(found["max_us"] / 1e6 <= LONGEST, "a put waited too long")
 
+    def churn(self) -> None:
+        """Each compaction begins when the one before has ended.  If removal were slower than the deletions, each would have more to do."""
+        writing = Writing(self.args, self.server, "churn", c=CONNECTIONS, m=10, l=TURNOVER, k=self.args.keys // 2)
+        revisions = [self.revision()]
+        try:
+            pause(self.args.seconds / 5)
+            for _ in range(ROUNDS):
+                revisions.append(self.client.put(b"round", b"").header.revision)
+                self.client.call("KV/Compact", self.client.message("CompactionRequest", revision=revisions[-1], physical=True), 10 * MINUTE)
+        finally:
+            writing.stop()
+        backlogs = [newer - older for older, newer in zip(revisions, revisions[1:])]
+        print("# revisions that each compaction had to remove: %s" % backlogs, flush=True)
+        check(backlogs[-1] < backlogs[0] / 2, "the removal does not catch up")
+
 
 def main() -> None:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -66,6 +85,7 @@ def main() -> None:
         storm = Storm(args, server)
         tap.run("the keys are written", storm.fill, node=server)
         tap.run("a storm of puts", storm.blow, node=server)
+        tap.run("a storm of new and deleted keys", storm.churn, node=server)
         storm.client.close()
     tap.end()
 

@@ -431,6 +431,7 @@ test_hand_over(void **state)
 	assert_int_equal(handed->root.applied_index, 2);
 	assert_int_equal(handed->root.applied_term, 1);
 	assert_int_equal(handed->root.revision, 2);
+	assert_int_equal(handed->keys_changed, 1);
 	assert_int_equal(handed->log_position, atomic_load(&node->shm->positions->appended));
 	assert_int_equal(handed->hard_state.commit_index, 2);
 	assert_int_equal(handed->hard_state.commit_term, 1);

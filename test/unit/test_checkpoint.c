@@ -191,6 +191,7 @@ node_hand_over(Node *node, uint64_t log_position)
 		return;
 	handed->root = node->root;
 	handed->log_position = log_position;
+	handed->keys_changed = atomic_load(&node->shm->positions->keys_changed);
 	handed->hard_state.term = 7;
 	handed->bitmap_bits = space_copy_used(node->space, node->shm->checkpoint_bitmap);
 	atomic_store(&handed->root_given, wanted);
@@ -765,6 +766,27 @@ checkpoints_come_by_entries(void **state)
 	memory_files_destroy(files);
 }
 
+static void
+checkpoints_come_by_changes(void **state)
+{
+	MemoryFiles *files = memory_files_create(4);
+	Node node;
+
+	(void) state;
+	write_first_control(memory_files_ops(files));
+	assert_int_equal(node_start(&node, files), RUSD_OK);
+	node_work(&node, 10, 0);
+	atomic_store(&node.shm->positions->keys_changed, 10);
+	assert_int_equal(node_checkpoint(&node), RUSD_OK);
+	node_work(&node, 10, 0);
+	atomic_fetch_add(&node.shm->positions->keys_changed, CHECKPOINT_CHANGES);
+	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_AGAIN);
+	atomic_fetch_add(&node.shm->positions->keys_changed, 1);
+	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_OK);
+	node_stop(&node);
+	memory_files_destroy(files);
+}
+
 /* The disk has most pages, and the frames are not full.  But writes are slowed down until memory comes back. */
 static void
 assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
@@ -1311,6 +1333,7 @@ main(void)
 		cmocka_unit_test(the_log_is_waited_for),
 		cmocka_unit_test(checkpoints_come_by_time_and_by_log),
 		cmocka_unit_test(checkpoints_come_by_entries),
+		cmocka_unit_test(checkpoints_come_by_changes),
 		cmocka_unit_test(a_checkpoint_takes_its_time),
 		cmocka_unit_test(a_hurried_checkpoint_waits_for_the_disk),
 		cmocka_unit_test(a_late_checkpoint_gives_larger_portions),

@@ -99,7 +99,6 @@ checkpointer_serve(Applier *applier)
 	if (wanted == atomic_load_explicit(&handed->root_given, memory_order_relaxed))
 		return false;
 	store_hand_over(applier->store, handed);
-	handed->pages_taken = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
 	handed->log_position = applier->log_position;
 	handed->hard_state = hard_state(applier, store_root(applier->store));
 	handed->generation = atomic_load_explicit(&shm->root->data_generation, memory_order_relaxed);

@@ -140,6 +140,8 @@ install_hand_over(Applier *applier, uint64_t wanted)
 
 	handed->root = applier->install.root;
 	handed->pages_taken = 0; /* the new store counts from the beginning */
+	handed->keys_changed =
+		atomic_load_explicit(&shm->positions->keys_changed, memory_order_relaxed);
 	handed->log_position = order->log_begin;
 	handed->hard_state = hard_state(applier, &applier->install.root);
 	handed->configuration = incoming->header.configuration;

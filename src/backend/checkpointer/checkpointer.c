@@ -28,9 +28,9 @@
 /* How long the process pauses after each few hundred KiB of a checkpoint that is not urgent. */
 #define REST_MS 25
 /*
- * A checkpoint begins when the log has grown by this much, or by CHECKPOINT_ENTRIES.  It is to be done when
- * half as much has been added.  If it keeps that pace, a recovery replays up to one and a half times
- * this amount.
+ * A checkpoint begins when the log has grown by this much, by CHECKPOINT_ENTRIES or by CHECKPOINT_CHANGES.
+ * It is to be done when half as much has been added.  If it keeps that pace, a recovery replays up to one
+ * and a half times this amount.
  */
 #define CHECKPOINT_LOG_BYTES (384 * UINT64_C(1024) * 1024)
 #define LEAST_LOG_BYTES (8 * UINT64_C(1024) * 1024)

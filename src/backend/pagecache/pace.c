@@ -2,8 +2,8 @@
  * pace.c
  *	  Decides when a checkpoint is due, and how fast its pages are written.
  *
- * Checkpointer only.  A checkpoint is due after a time, after so many bytes or entries of log, or when
- * the frames take too much memory, whichever comes first.
+ * Checkpointer only.  A checkpoint is due after a time, after so many bytes, entries or changes of keys in
+ * the log, or when the frames take too much memory, whichever comes first.
  *
  * src/backend/pagecache/pace.c
  */
@@ -46,16 +46,19 @@
 
 /* How much was applied since this place of the log.  At 1 a checkpoint is due. */
 static double
-log_gone(const Checkpointer *checkpointer, uint64_t position, uint64_t index)
+log_gone(const Checkpointer *checkpointer, const Applied *since)
 {
 	const ShmPositions *positions = checkpointer->shm->positions;
 	uint64_t bytes = atomic_load_explicit(&positions->applied_position, memory_order_relaxed);
 	uint64_t entries = atomic_load_explicit(&positions->applied_index, memory_order_relaxed);
+	uint64_t changes = atomic_load_explicit(&positions->keys_changed, memory_order_relaxed);
+	double work;
 
-	bytes -= Min(bytes, position);
-	entries -= Min(entries, index);
-	return Max((double) bytes / (double) checkpointer->log_bytes,
-			   (double) entries / CHECKPOINT_ENTRIES);
+	bytes -= Min(bytes, since->position);
+	entries -= Min(entries, since->index);
+	changes -= since->keys_changed;
+	work = Max((double) entries / CHECKPOINT_ENTRIES, (double) changes / CHECKPOINT_CHANGES);
+	return Max((double) bytes / (double) checkpointer->log_bytes, work);
 }
 
 /*
@@ -118,8 +121,7 @@ pace_is_due(const Checkpointer *checkpointer, uint64_t now)
 		   release_needs_checkpoint(checkpointer) ||
 		   (is_behind(checkpointer, fresh) &&
 			fresh > usable_frames(checkpointer->shm) / SOON_PART) ||
-		   log_gone(checkpointer, checkpointer->log_position,
-					checkpointer->record.root.applied_index) > 1;
+		   log_gone(checkpointer, &checkpointer->durable_applied) > 1;
 }
 
 /*
@@ -145,9 +147,7 @@ share_gone(const Checkpointer *checkpointer)
 	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
 	double time_gone = (double) (now - checkpointer->begun_ns) / (double) interval(checkpointer);
 
-	return Max(time_gone, log_gone(checkpointer, checkpointer->root_log_position,
-								   checkpointer->root.applied_index)) /
-		   DONE_BY;
+	return Max(time_gone, log_gone(checkpointer, &checkpointer->root_applied)) / DONE_BY;
 }
 
 bool

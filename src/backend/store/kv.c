@@ -12,9 +12,21 @@
 #include "rusd.h"
 
 #include "ipc/leases.h"
+#include "ipc/positions.h"
 #include "store_int.h"
 
 static const Bytes no_bytes;
+
+/* The checkpointer reads the count, because a replay takes time for each change. */
+static void
+count_change(Store *store)
+{
+	_Atomic uint64_t *changed = &store->shm->positions->keys_changed;
+
+	store->sub++;
+	atomic_store_explicit(changed, atomic_load_explicit(changed, memory_order_relaxed) + 1,
+						  memory_order_relaxed);
+}
 
 Status
 store_find_live(Store *store, Bytes key, TreeCell *cell)
@@ -73,7 +85,7 @@ store_change(Store *store, Bytes key, const TreeCell *live, uint8_t flags, Bytes
 								 no_bytes, key);
 	}
 	interests_match(store->interests, key, store->main);
-	store->sub++;
+	count_change(store);
 	return status;
 }
 
@@ -222,7 +234,7 @@ store_put(Store *store, const Op *op)
 	interests_match(store->interests, op->key, store->main);
 	if (status == RUSD_OK && unlikely(put.old_lease != put.record.lease))
 		status = move_lease(&put);
-	store->sub++;
+	count_change(store);
 	return status;
 }
 

@@ -190,4 +190,8 @@ store_hand_over(Store *store, struct CheckpointRoot *handed)
 {
 	handed->root = store->state;
 	handed->bitmap_bits = space_copy_used(store->space, store->shm->checkpoint_bitmap);
+	handed->pages_taken =
+		atomic_load_explicit(&store->shm->positions->pages_taken, memory_order_relaxed);
+	handed->keys_changed =
+		atomic_load_explicit(&store->shm->positions->keys_changed, memory_order_relaxed);
 }

@@ -78,6 +78,8 @@ typedef struct ShmPositions
 	 * builds.  While the applier applies a long entry, this number shows that it makes progress.
 	 */
 	cache_aligned _Atomic uint64_t pages_taken;
+	/* Written by the applier.  Counts the keys that it has put or deleted one by one, since the start. */
+	_Atomic uint64_t keys_changed;
 	/*
 	 * Written by the applier.  This number is odd while the applier may have pointers into frames.
 	 * It becomes odd before the applier reads or writes a page.

@@ -111,8 +111,9 @@ typedef struct CheckpointRoot
 	uint64_t log_position; /* the checkpoint waits until the log is flushed up to this position */
 	HardState hard_state;
 	RaftConfiguration configuration;
-	uint64_t bitmap_bits; /* how many pages shm->checkpoint_bitmap is for */
-	uint64_t pages_taken; /* ShmPositions.pages_taken when the root was published */
+	uint64_t bitmap_bits;  /* how many pages shm->checkpoint_bitmap is for */
+	uint64_t pages_taken;  /* ShmPositions.pages_taken when the root was published */
+	uint64_t keys_changed; /* and ShmPositions.keys_changed */
 	uint64_t generation;
 	LogBegin log_begin;
 } CheckpointRoot;
@@ -144,6 +145,8 @@ typedef struct Checkpointer Checkpointer;
  * number more than their length, because each of them has to find its leaf.
  */
 #define CHECKPOINT_ENTRIES 320000
+/* Or after so many changes of keys.  A transaction makes many, and so does the end of a lease. */
+#define CHECKPOINT_CHANGES (2 * CHECKPOINT_ENTRIES)
 
 /* Publishes durable_root and durable_index from the control record, which must exist. */
 extern Status checkpointer_create(Shm *shm, FileOps *fs, const ClockOps *clock,

@@ -55,7 +55,7 @@ TIMED_OUT = "etcdserver: request timed out"
 
 
 class Writing:
-    """A client that puts, ten at a time if nothing else is said, until it is told to stop.  mode: "put", "renew", or "list" for one that reads."""
+    """A client that puts, ten at a time if nothing else is said, until it is told to stop.  mode: "put", "renew", "churn", or "list" for one that reads."""
 
     def __init__(self, args: argparse.Namespace, server: Node, mode: str = "put", **options: int | str) -> None:
         self.process = subprocess.Popen(load_command(args, server, mode, {"c": 1, "m": 10, "n": 100000000, **options}), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

@@ -59,17 +59,21 @@ class Storm:
 
     def churn(self) -> None:
         """Each compaction begins when the one before has ended.  If removal were slower than the deletions, each would have more to do."""
-        writing = Writing(self.args, self.server, "churn", c=CONNECTIONS, m=10, l=TURNOVER, k=self.args.keys // 2)
+        living = self.args.keys // 2
+        writing = Writing(self.args, self.server, "churn", c=CONNECTIONS, m=10, l=TURNOVER, k=living)
         revisions = [self.revision()]
         try:
-            pause(self.args.seconds / 5)
+            before = writing.during(self.args.seconds / 5)
             for _ in range(ROUNDS):
                 revisions.append(self.client.put(b"round", b"").header.revision)
                 self.client.call("KV/Compact", self.client.message("CompactionRequest", revision=revisions[-1], physical=True), 10 * MINUTE)
         finally:
-            writing.stop()
+            beside = writing.stop()
         backlogs = [newer - older for older, newer in zip(revisions, revisions[1:])]
         print("# revisions that each compaction had to remove: %s" % backlogs, flush=True)
+        print("# %.0f transactions a second before, %.0f beside them" % (before["rate"], beside["rate"]), flush=True)
+        check(backlogs[0] * TURNOVER > living, "the storm was too short to delete a key")
+        check(beside["max_us"] / 1e6 <= LONGEST, "a transaction waited too long")
         check(backlogs[-1] < backlogs[0] / 2, "the removal does not catch up")
 
 

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "ipc/area.h"
 #include "ipc/slot.h"
 #include "wal/recovery.h"
 
@@ -347,8 +348,9 @@ put_pieces(Backend *backend)
 	return whole;
 }
 
-bool
-propose(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames, uint16_t flags)
+static void
+begin_proposal(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames,
+			   uint16_t flags)
 {
 	memset(&backend->head, 0, sizeof(backend->head));
 	backend->payload = make_payload(kind, value_length, &backend->head.total_length);
@@ -358,7 +360,27 @@ propose(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames,
 	backend->head.frames_needed = frames;
 	backend->head.user = backend->user;
 	backend->offset = 0;
+}
+
+bool
+propose(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames, uint16_t flags)
+{
+	begin_proposal(backend, kind, value_length, frames, flags);
 	return put_pieces(backend);
+}
+
+/* The fixture's largest request fits into the ring.  So the other pieces have to be taken back. */
+void
+propose_first_piece(Backend *backend, uint32_t value_length, uint64_t frames)
+{
+	_Atomic uint64_t *head = &backend->writer.shm->areas[backend->slot]->proposal_head;
+	uint64_t before = atomic_load(head);
+
+	begin_proposal(backend, ENTRY_PUT, value_length, frames, 0);
+	(void) proposal_put(&backend->writer, &backend->head, backend->payload, &backend->offset);
+	assert_true(backend->offset > PROPOSAL_PIECE_MAX);
+	backend->offset = PROPOSAL_PIECE_MAX;
+	atomic_store(head, before + sizeof(ProposalPiece) + PROPOSAL_PIECE_MAX);
 }
 
 uint64_t

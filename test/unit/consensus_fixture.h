@@ -85,6 +85,8 @@ extern uint8_t *make_payload(uint32_t kind, uint32_t value_length, uint32_t *len
 extern bool put_pieces(Backend *backend);
 extern bool propose(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t frames,
 					uint16_t flags);
+/* Begins a put, as if the ring had room for one piece only.  put_pieces() goes on with it. */
+extern void propose_first_piece(Backend *backend, uint32_t value_length, uint64_t frames);
 extern uint64_t hash_of_put(uint32_t value_length);
 extern Status answer(Backend *backend);
 extern World *world_of(PeerOps *peers);

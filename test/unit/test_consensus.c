@@ -199,15 +199,13 @@ pieces_are_collected_before_a_byte_is_logged(void **state)
 	World *world = begin_ready();
 	Backend large[2], small;
 	uint64_t before = atomic_load(&world->shm->positions->appended);
-	bool whole[2];
 
 	(void) state;
 	begin_backend(world, &large[0]);
 	begin_backend(world, &large[1]);
 	begin_backend(world, &small);
-	whole[0] = propose(&large[0], ENTRY_PUT, 200000, 30, 0);
-	whole[1] = propose(&large[1], ENTRY_PUT, 150000, 30, 0);
-	assert_false(whole[0] || whole[1]);
+	propose_first_piece(&large[0], 200000, 30);
+	propose_first_piece(&large[1], 150000, 30);
 	turn(world);
 	assert_int_equal(atomic_load(&world->shm->positions->appended), before);
 	/* A small request that comes later is not held up. */
@@ -215,12 +213,7 @@ pieces_are_collected_before_a_byte_is_logged(void **state)
 	turn(world);
 	settle(world);
 	assert_int_equal(world->seen_count, 1);
-	while (!whole[0] || !whole[1])
-	{
-		for (int i = 0; i < 2; i++)
-			whole[i] = whole[i] || put_pieces(&large[i]);
-		turn(world);
-	}
+	assert_true(put_pieces(&large[0]) && put_pieces(&large[1]));
 	settle(world);
 	assert_int_equal(world->seen_count, 3);
 	for (uint32_t i = 1; i < 3; i++)
@@ -332,7 +325,7 @@ a_refused_proposal_need_not_be_completed(void **state)
 	(void) state;
 	begin_backend(world, &backend);
 	atomic_store(&world->shm->segments->no_room, 1);
-	assert_false(propose(&backend, ENTRY_PUT, 200000, 30, 0));
+	propose_first_piece(&backend, 200000, 30);
 	settle(world);
 	assert_int_equal(answer(&backend), RUSD_NOSPACE);
 	free(backend.payload);
@@ -665,7 +658,7 @@ a_backend_that_dies_leaves_nothing(void **state)
 	for (int life = 0; life < 20; life++)
 	{
 		begin_backend(world, &backend);
-		assert_false(propose(&backend, ENTRY_PUT, 200000, 1, 0)); /* dies in the middle of it */
+		propose_first_piece(&backend, 200000, 1); /* dies in the middle of it */
 		turn(world);
 		free(backend.payload);
 		slot_mark_dead(world->shm, backend.slot);
@@ -688,26 +681,24 @@ who_sits_on_memory_loses_it(void **state)
 {
 	World *world = begin_ready();
 	Backend sitting[8], waiting;
-	bool whole;
 
 	(void) state;
 	/* The memory is four times the largest request. */
 	for (int i = 0; i < 5; i++)
 	{
 		begin_backend(world, &sitting[i]);
-		assert_false(propose(&sitting[i], ENTRY_PUT, 210000, 1, 0));
+		propose_first_piece(&sitting[i], 210000, 1);
 	}
 	turn(world);
 	begin_backend(world, &waiting);
-	whole = propose(&waiting, ENTRY_PUT, 215000, 1, 0);
-	for (int i = 0; i < 30 && !whole; i++)
+	assert_true(propose(&waiting, ENTRY_PUT, 215000, 1, 0));
+	settle(world);
+	assert_int_equal(world->seen_count, 0);
+	for (int i = 0; i < 30 && world->seen_count == 0; i++)
 	{
 		tick(world);
 		settle(world);
-		whole = put_pieces(&waiting);
 	}
-	assert_true(whole);
-	settle(world);
 	assert_int_equal(world->seen_count, 1);
 	assert_int_equal(world->seen[0].entry.id.slot, waiting.slot);
 	/* raft has told the backends whose proposals it gave up.  Their next proposals are taken. */

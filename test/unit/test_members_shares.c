@@ -268,7 +268,7 @@ shares_follow_the_applier(void **state)
 
 /* ---- large entries ---------------------------------------------------------------------------- */
 
-/* It is longer than the ring, so its backend may have to go on later. */
+/* It crosses the ring in pieces. */
 typedef struct Large
 {
 	Backend backend;

@@ -25,7 +25,7 @@
 #include "ipc_fixture.h"
 
 #define PROPOSALS (UNDER_TSAN ? 3000 : 60000)
-#define LARGEST (200 * 1024)
+#define LARGEST (PROPOSAL_RING_BYTES * 25 / 8)
 
 static Shm *
 one_backend(uint32_t *slot, ProposalWriter *writer)
@@ -104,6 +104,41 @@ one_piece_crosses_unchanged(void **state)
 }
 
 static void
+short_queues_touch_only_the_beginning(void **state)
+{
+	enum
+	{
+		QUEUE = 3,
+		LENGTH = 200,
+		QUEUE_BYTES = QUEUE * (sizeof(ProposalPiece) + LENGTH)
+	};
+	uint32_t slot;
+	ProposalWriter writer;
+	Shm *shm = one_backend(&slot, &writer);
+	uint8_t payload[LENGTH], got[PROPOSAL_PIECE_MAX];
+	ProposalPiece piece = {.total_length = LENGTH};
+
+	(void) state;
+	for (uint64_t first = 0; first * LENGTH < 2 * PROPOSAL_RING_BYTES; first += QUEUE)
+	{
+		for (uint64_t n = first; n < first + QUEUE; n++)
+		{
+			fill_payload(n, payload, LENGTH);
+			assert_true(proposal_put(&writer, &piece, payload, &(uint32_t){0}));
+		}
+		for (uint64_t n = first; n < first + QUEUE; n++)
+		{
+			fill_payload(n, payload, LENGTH);
+			assert_int_equal(proposal_take(shm, slot, &piece, got), RUSD_OK);
+			assert_memory_equal(got, payload, LENGTH);
+		}
+	}
+	for (size_t at = QUEUE_BYTES; at < PROPOSAL_RING_BYTES; at++)
+		assert_int_equal(shm->areas[slot]->proposals[at], 0);
+	shm_destroy(shm);
+}
+
+static void
 a_full_ring_wakes_its_writer(void **state)
 {
 	uint32_t slot, offset = 0;
@@ -120,7 +155,8 @@ a_full_ring_wakes_its_writer(void **state)
 	fill_payload(3, payload, LARGEST);
 	whole = proposal_put(&writer, &head, payload, &offset);
 	assert_false(whole);
-	assert_int_equal(offset, 3 * PROPOSAL_PIECE_MAX); /* a fourth does not fit with its header */
+	/* The headers take the room of the last piece. */
+	assert_int_equal(offset, PROPOSAL_RING_BYTES - PROPOSAL_PIECE_MAX);
 	while (!whole || received < LARGEST)
 	{
 		latch_reset(&shm->latches[slot]);
@@ -432,6 +468,7 @@ random_rings_never_reach_beyond_the_buffer(void **state)
 
 			memcpy(area->proposals + at, &length, sizeof(length));
 		}
+		atomic_store(&area->proposal_origin, fixture_random(&seed) * (round % 2 == 0 ? 8 : 1));
 		atomic_store(&area->proposal_head, atomic_load(&shm->ring_tails[slot].proposals) +
 											   fixture_random(&seed) % 9000 * 8);
 		while (proposal_take(shm, slot, &piece, bytes) == RUSD_OK)
@@ -491,6 +528,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_piece_crosses_unchanged),
+		cmocka_unit_test(short_queues_touch_only_the_beginning),
 		cmocka_unit_test(a_full_ring_wakes_its_writer),
 		cmocka_unit_test(places_are_counted_until_the_answer),
 		cmocka_unit_test(proposals_and_answers_stream_between_threads),

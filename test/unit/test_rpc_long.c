@@ -479,7 +479,7 @@ test_full_ring(void **state)
 
 	(void) state;
 	for (i = 0; i < 12; i++)
-		puts[i] = begin_put("big", 40000 + (size_t) i);
+		puts[i] = begin_put("big", PROPOSAL_RING_BYTES * 3 / 5 + (size_t) i);
 	small = begin_put("small", 1);
 	/* The ring has the whole first proposal and a part of the second. */
 	call_end(puts[1]); /* partly in the ring: the rest follows */

@@ -110,6 +110,10 @@ ring_read(const uint8_t *ring, size_t size, uint64_t at, void *bytes, size_t len
  * producer loads the tail (acquire) before it writes over these bytes.  Head and tail count all
  * bytes, or all replies, ever put in or taken.  They never wrap, because 2^64 is never reached.
  *
+ * Memory that a ring has touched never goes back to the kernel.  So a producer that finds the ring
+ * empty begins at its first byte again, and only a long queue reaches the other pages.  The
+ * consumer reads nothing in an empty ring, and sees the new origin with the next head.
+ *
  * A backend may be killed anywhere in proposal_put().  If it has not stored the head, the bytes
  * that it wrote after the old head do not count.  If it has stored the head but not set mark and
  * latch, raft finds the piece when it next looks at all rings, unless it has acknowledged the
@@ -125,6 +129,13 @@ static inline _Atomic uint64_t *
 tail_of(Shm *shm, uint32_t slot)
 {
 	return &shm->ring_tails[slot].proposals;
+}
+
+/* Returns where the byte with this count lies.  Any origin is harmless, because the ring wraps. */
+static inline uint64_t
+place_of(const BackendArea *area, uint64_t count)
+{
+	return count - atomic_load_explicit(&area->proposal_origin, memory_order_relaxed);
 }
 
 /* ---- backend ---- */
@@ -158,17 +169,20 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 	uint64_t begun = atomic_load_explicit(&area->proposal_head, memory_order_relaxed);
 	uint64_t end = begun;
 
+	if (begun == tail)
+		atomic_store_explicit(&area->proposal_origin, begun, memory_order_relaxed);
 	while (*offset < head->total_length)
 	{
 		uint32_t length = Min(head->total_length - *offset, PROPOSAL_PIECE_MAX);
 		uint64_t bytes = sizeof(*head) + AlignUp(length, 8);
+		uint64_t at = place_of(area, end);
 
 		if (bytes > PROPOSAL_RING_BYTES - (end - tail))
 			break;
 		head->offset = *offset;
 		head->length = length;
-		ring_write(area->proposals, PROPOSAL_RING_BYTES, end, head, sizeof(*head));
-		ring_write(area->proposals, PROPOSAL_RING_BYTES, end + sizeof(*head), payload + *offset,
+		ring_write(area->proposals, PROPOSAL_RING_BYTES, at, head, sizeof(*head));
+		ring_write(area->proposals, PROPOSAL_RING_BYTES, at + sizeof(*head), payload + *offset,
 				   length);
 		end += bytes;
 		*offset += length;
@@ -283,7 +297,7 @@ proposal_peek(Shm *shm, uint32_t slot, ProposalPiece *piece)
 		proposal_drop_all(shm, slot);
 		return RUSD_INVALID;
 	}
-	ring_read(area->proposals, PROPOSAL_RING_BYTES, tail, piece, sizeof(*piece));
+	ring_read(area->proposals, PROPOSAL_RING_BYTES, place_of(area, tail), piece, sizeof(*piece));
 	if (piece->length == 0 || piece->length > PROPOSAL_PIECE_MAX ||
 		piece->length > piece->total_length ||
 		piece->offset > piece->total_length - piece->length ||
@@ -304,8 +318,8 @@ proposal_accept(Shm *shm, uint32_t slot, const ProposalPiece *piece, uint8_t *bu
 	uint64_t taken, head;
 
 	if (buffer != NULL)
-		ring_read(area->proposals, PROPOSAL_RING_BYTES, tail + sizeof(*piece), buffer,
-				  piece->length);
+		ring_read(area->proposals, PROPOSAL_RING_BYTES, place_of(area, tail) + sizeof(*piece),
+				  buffer, piece->length);
 	taken = sizeof(*piece) + AlignUp(piece->length, 8);
 	atomic_store_explicit(tail_word, tail + taken, memory_order_seq_cst);
 	head = atomic_load_explicit(&area->proposal_head, memory_order_seq_cst);

@@ -18,7 +18,7 @@
 
 #define SNAPSHOT_PINS 16 /* how many snapshots a process can hold at once */
 #define PAGES_NEXT 31
-#define PROPOSAL_RING_BYTES (64 * 1024)
+#define PROPOSAL_RING_BYTES (256 * 1024)
 #define QUESTION_PLACES 256 /* a power of two, not below REPLY_PLACES */
 
 /* A question of a backend for its raft: see ipc/question.h. */
@@ -74,6 +74,8 @@ typedef struct BackendArea
 	/* -- Rings. -- */
 	/* How many bytes were ever put into the proposal ring. */
 	cache_aligned _Atomic uint64_t proposal_head;
+	/* The head when the ring was last found empty.  That byte is the first of `proposals`. */
+	_Atomic uint64_t proposal_origin;
 	/* Set while the process waits for room.  raft wakes it when the ring is half empty. */
 	_Atomic uint32_t proposal_waiting;
 	_Atomic uint64_t question_head; /* how many questions were ever put into their ring */

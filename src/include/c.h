@@ -46,6 +46,18 @@
 #define CACHE_LINE 64
 #define cache_aligned alignas(CACHE_LINE)
 
+/* Asks for all cache lines of this memory.  NULL, as at the end of a list, has none. */
+static inline void
+prefetch_bytes(const void *memory, size_t length)
+{
+	uintptr_t begin = (uintptr_t) memory;
+
+	if (memory == NULL)
+		return;
+	for (uintptr_t line = begin - begin % CACHE_LINE; line < begin + length; line += CACHE_LINE)
+		prefetch((const void *) line);
+}
+
 /* ---- 3. small arithmetic ---- */
 #define Min(a, b) ((a) < (b) ? (a) : (b))
 #define Max(a, b) ((a) > (b) ? (a) : (b))

@@ -118,6 +118,7 @@ window_refill(NetStream *stream)
 
 /* How many ended streams are kept for reuse. */
 #define FREE_STREAMS_MAX 256
+#define USUAL_MESSAGE 1024
 
 /* ---- memory ---- */
 
@@ -134,6 +135,10 @@ stream_create(NetSession *session, int32_t id)
 		h2->free_streams = stream->open.next;
 		h2->free_count--;
 		arena = stream->call.arena;
+		/* The processor fetches the room for the message, and the next stream, while the headers are read. */
+		prefetch_bytes(arena.next, USUAL_MESSAGE);
+		if (h2->free_streams != NULL)
+			prefetch_bytes(stream_of(h2->free_streams, open), sizeof(*stream));
 	}
 	else
 	{

@@ -22,6 +22,7 @@
  * of the stream, so more memory must be left.
  */
 #define STREAM_RESERVE_UNPOOLED (16 * 1024)
+#define FETCHED_AHEAD (4 * CACHE_LINE)
 #define CLASS_LARGE MEM_CLASSES
 #ifndef __has_feature /* only clang has it */
 #define __has_feature(x) 0
@@ -151,6 +152,8 @@ mem_alloc(NetMem *mem, size_t size)
 	if (likely(block != NULL))
 	{
 		mem->free[class] = block->next;
+		/* nghttp2 takes blocks of one size for one stream after the other. */
+		prefetch_bytes(block->next, Min(with_header, FETCHED_AHEAD));
 		return block + 1;
 	}
 	with_header = (size_t) 32 << class;

@@ -179,6 +179,7 @@ call_create(Rpc *rpc)
 	{
 		rpc->spare = call->next;
 		rpc->spare_count--;
+		prefetch_bytes(rpc->spare, sizeof(*call));
 	}
 	else if (!rpc->budget->take(rpc->budget, sizeof(*call)))
 		return NULL;

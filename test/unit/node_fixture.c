@@ -642,6 +642,17 @@ pair_set_up(void **state)
 }
 
 int
+source_set_up(void **state)
+{
+	Pair *pair;
+	int result = pair_set_up(state);
+
+	pair = *state;
+	assert_int_equal(node_begin(&pair->source, pair->disks[0], 1), RUSD_OK);
+	return result;
+}
+
+int
 pair_tear_down(void **state)
 {
 	Pair *pair = *state;

@@ -123,6 +123,7 @@ typedef struct Pair
 
 /* Fixture: two new disks, other seeds each time.  What was begun is stopped. */
 extern int pair_set_up(void **state);
+extern int source_set_up(void **state); /* the same, and the source has begun */
 extern int pair_tear_down(void **state);
 extern void make_source(Node *node, SimDisk *disk);
 /* A member that was left behind: less, other things, some of it, tail entries, not committed. */

@@ -56,8 +56,21 @@ make_store(Applier *applier, FileOps *fs, PageAccess access, int64_t quota)
 	return status;
 }
 
+/* A transaction may change many keys.  So many bytes of the log count as one change. */
+#define CHANGE_BYTES 256
+
+/* A guess that is too high costs little, because the pager waits until many leaves were asked for. */
+static uint64_t
+changes_to_replay(const NodeRecovered *found, uint64_t applied_index)
+{
+	uint64_t committed = found->hard_state.commit_index;
+	uint64_t bytes = found->commit_position - Min(found->commit_position, found->replay_position);
+
+	return Max(committed - Min(committed, applied_index), bytes / CHANGE_BYTES);
+}
+
 /*
- * A replay with as many entries as there are leaves may want most of these, in no order.  The pager reads
+ * A replay with as many changes as there are leaves may want most of these, in no order.  The pager reads
  * them much faster in the order of the file.  If a page is damaged, the replay finds that out itself.
  */
 static void
@@ -65,8 +78,7 @@ expect_replay(const Applier *applier)
 {
 	Shm *shm = applier->shm;
 	const RootState *root = store_root(applier->store);
-	uint64_t committed = shm->recovered->hard_state.commit_index;
-	uint64_t most = committed - Min(committed, root->applied_index);
+	uint64_t most = changes_to_replay(shm->recovered, root->applied_index);
 	PageAccess access = applier->access;
 	uint64_t leaves;
 

@@ -806,10 +806,10 @@ spoil_area(Shm *shm, uint32_t slot, uint64_t *seed)
 					   .kind = (uint32_t) (fixture_random(seed) % 4)};
 	atomic_store(&area->question_head, atomic_load(&shm->ring_tails[slot].questions) +
 										   fixture_random(seed) % (QUESTION_PLACES + 20));
-	atomic_store(&area->proposal_head, dice % 8 == 0
-										   ? fixture_random(seed)
-										   : atomic_load(&shm->ring_tails[slot].proposals) +
-												 fixture_random(seed) % 8200 * 8);
+	atomic_store(&area->proposal_head,
+				 dice % 8 == 0 ? fixture_random(seed)
+							   : atomic_load(&shm->ring_tails[slot].proposals) +
+									 fixture_random(seed) % (PROPOSAL_RING_BYTES / 8 + 8) * 8);
 }
 
 /* A backend writes nonsense again and again.  raft goes on serving the others. */

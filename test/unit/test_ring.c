@@ -469,8 +469,9 @@ random_rings_never_reach_beyond_the_buffer(void **state)
 			memcpy(area->proposals + at, &length, sizeof(length));
 		}
 		atomic_store(&area->proposal_origin, fixture_random(&seed) * (round % 2 == 0 ? 8 : 1));
-		atomic_store(&area->proposal_head, atomic_load(&shm->ring_tails[slot].proposals) +
-											   fixture_random(&seed) % 9000 * 8);
+		atomic_store(&area->proposal_head,
+					 atomic_load(&shm->ring_tails[slot].proposals) +
+						 fixture_random(&seed) % (PROPOSAL_RING_BYTES / 7) * 8);
 		while (proposal_take(shm, slot, &piece, bytes) == RUSD_OK)
 		{
 			assert_true(piece.length >= 1 && piece.length <= PROPOSAL_PIECE_MAX);

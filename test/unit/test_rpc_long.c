@@ -666,8 +666,6 @@ test_memory_runs_out(void **state)
 	budget.limit = SIZE_MAX;
 }
 
-/* ---- quota ---- */
-
 int
 main(void)
 {

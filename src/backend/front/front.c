@@ -440,6 +440,8 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 		if (call->stage == CALL_STREAMS)
 			call->sink.go_on(call->sink.asker, false);
 	run_list(rpc, LIST_RETRY);
+	if (unlikely(rpc->missed.count > 0))
+		page_fetch_missed(rpc->access, &rpc->missed);
 	run_list(rpc, LIST_READY);
 	call = rpc->lists[LIST_SLICE].first;
 	if (call != NULL)

@@ -183,6 +183,12 @@ page_fault(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader
 	{
 		if (access->wait == NULL)
 			return RUSD_DAMAGED;
+		if (access->missed != NULL)
+		{
+			Check(access->missed->count < lengthof(access->missed->numbers));
+			access->missed->numbers[access->missed->count++] = number;
+			break;
+		}
 		ask_pager(access, number);
 		asked = true;
 		status = access->wait(access);
@@ -194,20 +200,43 @@ page_fault(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader
 	return status;
 }
 
+static bool
+needs_pager(const Shm *shm, uint64_t number)
+{
+	uint32_t state = atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_acquire);
+
+	return state == PAGE_ABSENT || state == PAGE_BUSY;
+}
+
+void
+page_fetch_missed(PageAccess *access, PagesMissed *missed)
+{
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < missed->count; i++)
+	{
+		while (status == RUSD_OK && needs_pager(access->shm, missed->numbers[i]))
+		{
+			page_expect(access, missed->numbers + i + 1, missed->count - i - 1);
+			ask_pager(access, missed->numbers[i]);
+			status = access->wait(access);
+		}
+	}
+	ask_no_more(access);
+	missed->count = 0;
+}
+
 bool
 page_is_awaited(PageAccess *access)
 {
 	uint64_t wanted;
-	uint32_t state;
 
 	if (access->area == NULL)
 		return false;
 	wanted = atomic_load_explicit(&access->area->page_wanted, memory_order_relaxed);
 	if (wanted == 0)
 		return false;
-	state =
-		atomic_load_explicit(&page_meta_of(access->shm, wanted - 1)->state, memory_order_acquire);
-	if (state == PAGE_ABSENT || state == PAGE_BUSY)
+	if (needs_pager(access->shm, wanted - 1))
 		return true;
 	ask_no_more(access);
 	return false;

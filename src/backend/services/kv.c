@@ -69,12 +69,19 @@ read_keys(RpcCall *call, Status status, BeginAnswer *begin)
 		status =
 			begin(call, shared,
 				  (range->revision > 0 ? range->revision : shared->snapshot.root.revision) + 1);
-	if (status != RUSD_AGAIN)
+	/* Otherwise this step runs again. */
+	if (status != RUSD_AGAIN && call->list != LIST_READY)
 		count(call->rpc->area, COUNTER_RANGES, 1);
 	return status;
 }
 
 /* ==== Range ==== */
+
+/*
+ * After so many misses a get waits for its pages by itself.  In a small cache the pages that it had
+ * might be gone each time.
+ */
+#define MISSES_MOST 8
 
 /* An answer with several keys: header and keys, then `more` and `count`. */
 typedef struct KeysAnswer
@@ -96,7 +103,7 @@ is_simple_get(const Etcdserverpb__RangeRequest *range)
 
 /*
  * Answers a request for a single key.  This is faster than answer_keys().  Returns RUSD_AGAIN if
- * the answer is too large.
+ * the answer is too large, or if a page was missed.
  */
 static Status
 answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapshot *snapshot,
@@ -117,6 +124,9 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 		length = range_item_length(&item, range->keys_only);
 		if (length > SMALL_ANSWER)
 			return RUSD_AGAIN;
+		/* A value of several pages names them to the pager all at once, but only if it waits. */
+		if (length > PAGE_BYTES)
+			snapshot->access->missed = NULL;
 		at = put_frame(at, 2, length);
 		status = range_item_encode(snapshot, &item, range->keys_only, at);
 		if (status != RUSD_OK)
@@ -127,6 +137,31 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 	length = (size_t) (at - scratch);
 	traffic_read(call->rpc, range->key, length);
 	return call_answer(call, scratch, length);
+}
+
+/*
+ * A client may send many gets on one connection.  If each waited for its pages, the disk would read only one
+ * at a time.  So a get that lacks a page begins anew in the next turn, which first fetches the pages of all.
+ */
+static Status
+answer_or_put_off(RpcCall *call, const Snapshot *snapshot, int64_t view_main)
+{
+	PageAccess *access = snapshot->access;
+	PagesMissed *missed = &call->rpc->missed;
+	uint32_t before = missed->count;
+	Status status;
+
+	access->missed = call->misses < MISSES_MOST ? missed : NULL;
+	status = answer_get(call, call->request, snapshot, view_main);
+	access->missed = NULL;
+	if (likely(missed->count == before))
+		return status;
+	Assert(status == RUSD_AGAIN && missed->count == before + 1);
+	if (missed->count == lengthof(missed->numbers))
+		page_fetch_missed(access, missed);
+	call->misses++;
+	call_to_list(call, LIST_READY);
+	return RUSD_OK;
 }
 
 /* Encodes a small answer at once. */
@@ -175,7 +210,7 @@ begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 
 	if (is_simple_get(range))
 	{
-		Status status = answer_get(call, range, &shared->snapshot, view_main);
+		Status status = answer_or_put_off(call, &shared->snapshot, view_main);
 
 		if (status != RUSD_AGAIN)
 			return status;

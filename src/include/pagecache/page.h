@@ -150,6 +150,13 @@ page_note_next(PageMeta *meta, uint64_t number, uint64_t next)
 		atomic_store_explicit(&meta->to_next, (int32_t) distance, memory_order_relaxed);
 }
 
+/* Pages that several reads lack, so that the disk can fetch them together. */
+typedef struct PagesMissed
+{
+	uint32_t count;
+	uint64_t numbers[1 + PAGES_NEXT];
+} PagesMissed;
+
 /*
  * How a process reads pages.  If a page was not checked yet, page_fault() asks the pager for it and
  * calls wait().  If `area` and `wait` are both NULL, all pages must be in frames.
@@ -169,6 +176,8 @@ struct PageAccess
 	 */
 	Status (*wait)(PageAccess *access);
 	void *arg;
+	/* While this is set, page_fault() does not wait.  It notes the page here, and returns RUSD_AGAIN. */
+	PagesMissed *missed;
 	uint64_t waited_ns; /* how long a backend has waited for pages so far; 0 in other processes */
 	/* The process will soon want most leaves, as when the log is repeated after a start. */
 	bool wants_neighbours;
@@ -219,6 +228,12 @@ page_get(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader *
  * finished with the page that this process has asked for.
  */
 extern bool page_is_awaited(PageAccess *access);
+
+/*
+ * Waits until the pager has dealt with all of these pages, and empties the list.  The caller needs no pin,
+ * because no page is touched.  Failures are left to whoever reads the page.
+ */
+extern void page_fetch_missed(PageAccess *access, PagesMissed *missed);
 
 /* Must the pager check this page before anybody can read it? */
 static inline bool

@@ -288,7 +288,8 @@ struct RpcCall
 	Bytes user;
 
 	/* ---- what the call reads ---- */
-	bool keeps; /* the call needs its snapshot for longer than one turn */
+	bool keeps;     /* the call needs its snapshot for longer than one turn */
+	uint8_t misses; /* how often a get has begun anew, because it lacked a page */
 	/*
 	 * The answer is read from this snapshot.  It is NULL if the answer needs none, or if the
 	 * snapshot was released to make room.

@@ -84,6 +84,7 @@ struct Rpc
 	uint32_t generation;
 	Listener listener;
 	PageAccess *access;
+	PagesMissed missed; /* by gets that wait in LIST_READY */
 	BackendArea *area;
 	MemoryBudget *budget;
 	uint64_t request_limit_ns; /* T_req: 5 s and two election timeouts */

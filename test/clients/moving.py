@@ -21,13 +21,15 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from content import ENVIRONMENT, change, compare, fill, questions                   # noqa: E402
 from node import Client, Node, Tap, check, free_ports, wait_until                   # noqa: E402
 
+LAZY_DATABASE = ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]    # puts stay in etcd's log alone
+
 
 class Tools:
     def __init__(self, server: str, ctl: str, etcd: str) -> None:
         self.server, self.ctl, self.etcd = server, os.path.abspath(ctl), etcd
 
-    def run(self, *words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=120, check=False, env=ENVIRONMENT)
+    def run(self, *words: str, **variables: str) -> subprocess.CompletedProcess:
+        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=120, check=False, env={**ENVIRONMENT, **variables})
 
     def make(self, folder: str, *words: str) -> subprocess.CompletedProcess:
         """A directory of rusd's within that folder, for node()."""
@@ -59,7 +61,7 @@ def saved(tools: Tools) -> None:
         path = os.path.join(old.directory, "saved.db")
         with open(path, "w", encoding="ascii") as file:
             file.write("older")
-        done = tools.run("--endpoints", "127.0.0.1:1", "snapshot", "save", path)
+        done = tools.run("--endpoints", "127.0.0.1:1", "snapshot", "save", path, ETCDCTL_DIAL_TIMEOUT="1s", ETCDCTL_COMMAND_TIMEOUT="1s")
         with open(path, encoding="ascii") as file:
             check(done.returncode == 2 and file.read() == "older", "nobody is there: %s" % done.stderr)
         done = tools.run("--endpoints", old.endpoint, "snapshot", "save", path)
@@ -73,7 +75,7 @@ def saved(tools: Tools) -> None:
 
 def stopped(tools: Tools) -> None:
     """Not while it runs; and what stands in its log alone is taken over."""
-    with Node(tools.etcd, ["--backend-batch-interval=1h"]) as old:
+    with Node(tools.etcd, LAZY_DATABASE) as old:
         words = ["import", "--from-data-dir", old.data]
         write(old)
         expected = hash_of(old)
@@ -97,7 +99,7 @@ def copied(tools: Tools, old: Node) -> Node:
 
 def all_kinds(tools: Tools) -> None:
     """Nothing is in the database, all is in the log: each kind of change, and what was refused."""
-    with Node(tools.etcd, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000", "--bcrypt-cost=4"]) as old:
+    with Node(tools.etcd, LAZY_DATABASE + ["--bcrypt-cost=4"]) as old:
         fill(tools.ctl, old)
         change(tools.ctl, old)
         old.stop(signal.SIGKILL)
@@ -111,7 +113,8 @@ def all_kinds(tools: Tools) -> None:
 
 def killed_under_load(tools: Tools) -> None:
     """Whatever was acknowledged is there, and all is what etcd makes of it."""
-    with Node(tools.etcd) as old:
+    # Left to itself, etcd might write its database just before the kill.  Here only the defragmentation makes it do so.
+    with Node(tools.etcd, LAZY_DATABASE) as old:
         acknowledged: "list[list[int]]" = [[] for _ in range(8)]
 
         def put(writer: int) -> None:
@@ -123,16 +126,23 @@ def killed_under_load(tools: Tools) -> None:
             except Exception:                   # pylint: disable=broad-except    # it was killed
                 pass
             client.close()
+
+        def let_all_write() -> None:
+            enough = max(map(len, acknowledged)) + 150
+            wait_until(lambda: min(map(len, acknowledged)) > enough, "all have written")
         writers = [threading.Thread(target=put, args=(number,)) for number in range(len(acknowledged))]
         for writer in writers:
             writer.start()
-        wait_until(lambda: all(len(numbers) > 300 for numbers in acknowledged), "all have written")
+        let_all_write()
+        done = tools.run("--endpoints", old.endpoint, "defrag")
+        check(done.returncode == 0, done.stderr)
+        let_all_write()
         old.stop(signal.SIGKILL)
         for writer in writers:
             writer.join()
         done = tools.make(old.directory, "import", "--from-data-dir", old.data)
         check(done.returncode == 0, done.stderr)
-        check("applied the log entries that the database did not have" in done.stderr, "it was killed too late to tell: " + done.stderr)
+        check("applied the log entries that the database did not have" in done.stderr, done.stderr)
         with copied(tools, old) as other:
             expected = hash_of(other)
         with tools.node(old.directory) as new:

@@ -93,6 +93,7 @@ the_leaves_of_a_long_replay_are_checked_ahead(void **state)
 	assert_in_range(asked + inner, 0, leaves - 1);
 	assert_in_range(pages_checked_for(node, leaves - 1, 0, 100), 0, asked + inner);
 	assert_in_range(pages_checked_for(node, leaves, 0, 100), leaves, root.pages_used);
+	assert_in_range(pages_checked_for(node, 1, leaves * 100, 100), 0, asked + inner);
 	/* One large transaction may change a key in each leaf. */
 	assert_in_range(pages_checked_for(node, 1, leaves * 900, 100), leaves, root.pages_used);
 	assert_int_equal(state_hash(node, &root), hash);

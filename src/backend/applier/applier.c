@@ -59,7 +59,10 @@ make_store(Applier *applier, FileOps *fs, PageAccess access, int64_t quota)
 /* A transaction may change many keys.  So many bytes of the log count as one change. */
 #define CHANGE_BYTES 256
 
-/* A guess that is too high costs little, because the pager waits until many leaves were asked for. */
+/*
+ * A guess that is too high costs a walk over the inner pages, but no leaf.  The pager reads ahead only
+ * after many leaves were asked for.
+ */
 static uint64_t
 changes_to_replay(const NodeRecovered *found, uint64_t applied_index)
 {

@@ -185,11 +185,13 @@ is_open_stream(const RpcCall *call)
 	return call->stage == CALL_STREAMS && call->ending == RUSD_OK;
 }
 
-/* Does the call fail after T_req? */
+/* Does the call fail after T_req?  A get may wait longer for the disk, as in etcd. */
 static bool
 front_is_limited(const RpcCall *call)
 {
-	return call->bounded && !call->waits_for_others && is_waiting(call);
+	bool waits_for_page = call->misses > 0 && call->list == LIST_READY;
+
+	return call->bounded && !call->waits_for_others && !waits_for_page && is_waiting(call);
 }
 
 static void
@@ -439,9 +441,12 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 	while ((call = watches_next_woken(rpc)) != NULL)
 		if (call->stage == CALL_STREAMS)
 			call->sink.go_on(call->sink.asker, false);
-	run_list(rpc, LIST_RETRY);
+	/* The clients may have given up the gets that missed these pages. */
+	if (rpc->lists[LIST_READY].first == NULL)
+		rpc->missed.count = 0;
 	if (unlikely(rpc->missed.count > 0))
 		page_fetch_missed(rpc->access, &rpc->missed);
+	run_list(rpc, LIST_RETRY);
 	run_list(rpc, LIST_READY);
 	call = rpc->lists[LIST_SLICE].first;
 	if (call != NULL)

@@ -138,26 +138,26 @@ short_queues_touch_only_the_beginning(void **state)
 	shm_destroy(shm);
 }
 
+/* Sends a proposal that is three times as long as the ring. */
 static void
-a_full_ring_wakes_its_writer(void **state)
+overfill(Shm *shm, uint32_t slot, uint32_t ring_bytes)
 {
-	uint32_t slot, offset = 0;
+	uint32_t length = ring_bytes * 25 / 8, offset = 0;
 	ProposalWriter writer;
-	Shm *shm = one_backend(&slot, &writer);
-	uint8_t *payload = malloc(LARGEST), got[PROPOSAL_PIECE_MAX];
-	ProposalPiece head = {.total_length = LARGEST, .sequence = 1};
+	uint8_t *payload = malloc(length), got[PROPOSAL_PIECE_MAX];
+	ProposalPiece head = {.total_length = length, .sequence = 1};
 	ProposalPiece piece;
 	uint32_t received = 0, wakes = 0;
 	bool whole;
 
-	(void) state;
 	assert_non_null(payload);
-	fill_payload(3, payload, LARGEST);
+	proposal_writer_init(&writer, shm, slot);
+	fill_payload(3, payload, length);
 	whole = proposal_put(&writer, &head, payload, &offset);
 	assert_false(whole);
 	/* The headers take the room of the last piece. */
-	assert_int_equal(offset, PROPOSAL_RING_BYTES - PROPOSAL_PIECE_MAX);
-	while (!whole || received < LARGEST)
+	assert_int_equal(offset, ring_bytes - PROPOSAL_PIECE_MAX);
+	while (!whole || received < length)
 	{
 		latch_reset(&shm->latches[slot]);
 		assert_int_equal(proposal_take(shm, slot, &piece, got), RUSD_OK);
@@ -178,8 +178,23 @@ a_full_ring_wakes_its_writer(void **state)
 		}
 	}
 	assert_true(wakes >= 3 && wakes <= 8);
-	assert_int_equal(received, LARGEST);
+	assert_int_equal(received, length);
+	for (size_t at = ring_bytes; at < PROPOSAL_RING_BYTES; at++)
+		assert_int_equal(shm->areas[slot]->proposals[at], 0);
 	free(payload);
+}
+
+static void
+a_full_ring_wakes_its_writer(void **state)
+{
+	Shm *shm = fixture_shm(LONG_RING_SLOTS, false);
+	uint32_t slot = 0;
+
+	(void) state;
+	while (slot < LONG_RING_SLOTS)
+		assert_true(slot_allocate(shm, &slot));
+	overfill(shm, LONG_RING_SLOTS - 1, PROPOSAL_RING_BYTES);
+	overfill(shm, LONG_RING_SLOTS, SHORT_RING_BYTES);
 	shm_destroy(shm);
 }
 

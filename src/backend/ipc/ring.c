@@ -122,7 +122,7 @@ ring_read(const uint8_t *ring, size_t size, uint64_t at, void *bytes, size_t len
 
 StaticAssert((PROPOSAL_RING_BYTES & (PROPOSAL_RING_BYTES - 1)) == 0, "a power of two");
 StaticAssert(
-	PROPOSAL_RING_BYTES >= 2 * (PROPOSAL_PIECE_MAX + sizeof(ProposalPiece)),
+	SHORT_RING_BYTES >= 2 * (PROPOSAL_PIECE_MAX + sizeof(ProposalPiece)),
 	"a full piece fits into a ring that is half full, so the writer's wake cannot be missed");
 
 static inline _Atomic uint64_t *
@@ -136,6 +136,12 @@ static inline uint64_t
 place_of(const BackendArea *area, uint64_t count)
 {
 	return count - atomic_load_explicit(&area->proposal_origin, memory_order_relaxed);
+}
+
+static inline size_t
+ring_size(uint32_t slot)
+{
+	return slot < LONG_RING_SLOTS ? PROPOSAL_RING_BYTES : SHORT_RING_BYTES;
 }
 
 /* ---- backend ---- */
@@ -168,6 +174,7 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 	uint64_t tail = atomic_load_explicit(tail_of(writer->shm, writer->slot), memory_order_seq_cst);
 	uint64_t begun = atomic_load_explicit(&area->proposal_head, memory_order_relaxed);
 	uint64_t end = begun;
+	size_t size = ring_size(writer->slot);
 
 	if (begun == tail)
 		atomic_store_explicit(&area->proposal_origin, begun, memory_order_relaxed);
@@ -177,13 +184,12 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 		uint64_t bytes = sizeof(*head) + AlignUp(length, 8);
 		uint64_t at = place_of(area, end);
 
-		if (bytes > PROPOSAL_RING_BYTES - (end - tail))
+		if (bytes > size - (end - tail))
 			break;
 		head->offset = *offset;
 		head->length = length;
-		ring_write(area->proposals, PROPOSAL_RING_BYTES, at, head, sizeof(*head));
-		ring_write(area->proposals, PROPOSAL_RING_BYTES, at + sizeof(*head), payload + *offset,
-				   length);
+		ring_write(area->proposals, size, at, head, sizeof(*head));
+		ring_write(area->proposals, size, at + sizeof(*head), payload + *offset, length);
 		end += bytes;
 		*offset += length;
 	}
@@ -289,15 +295,16 @@ proposal_peek(Shm *shm, uint32_t slot, ProposalPiece *piece)
 	uint64_t head = atomic_load_explicit(&area->proposal_head, memory_order_acquire);
 	uint64_t tail = atomic_load_explicit(tail_of(shm, slot), memory_order_relaxed);
 	uint64_t filled = head - tail;
+	size_t size = ring_size(slot);
 
 	if (filled == 0)
 		return RUSD_AGAIN;
-	if (filled > PROPOSAL_RING_BYTES || filled < sizeof(*piece) || filled % 8 != 0)
+	if (filled > size || filled < sizeof(*piece) || filled % 8 != 0)
 	{
 		proposal_drop_all(shm, slot);
 		return RUSD_INVALID;
 	}
-	ring_read(area->proposals, PROPOSAL_RING_BYTES, place_of(area, tail), piece, sizeof(*piece));
+	ring_read(area->proposals, size, place_of(area, tail), piece, sizeof(*piece));
 	if (piece->length == 0 || piece->length > PROPOSAL_PIECE_MAX ||
 		piece->length > piece->total_length ||
 		piece->offset > piece->total_length - piece->length ||
@@ -315,15 +322,16 @@ proposal_accept(Shm *shm, uint32_t slot, const ProposalPiece *piece, uint8_t *bu
 	const BackendArea *area = shm->areas[slot];
 	_Atomic uint64_t *tail_word = tail_of(shm, slot);
 	uint64_t tail = atomic_load_explicit(tail_word, memory_order_relaxed);
+	size_t size = ring_size(slot);
 	uint64_t taken, head;
 
 	if (buffer != NULL)
-		ring_read(area->proposals, PROPOSAL_RING_BYTES, place_of(area, tail) + sizeof(*piece),
-				  buffer, piece->length);
+		ring_read(area->proposals, size, place_of(area, tail) + sizeof(*piece), buffer,
+				  piece->length);
 	taken = sizeof(*piece) + AlignUp(piece->length, 8);
 	atomic_store_explicit(tail_word, tail + taken, memory_order_seq_cst);
 	head = atomic_load_explicit(&area->proposal_head, memory_order_seq_cst);
-	if (head - tail > PROPOSAL_RING_BYTES / 2 && head - tail - taken <= PROPOSAL_RING_BYTES / 2 &&
+	if (head - tail > size / 2 && head - tail - taken <= size / 2 &&
 		atomic_load_explicit(&area->proposal_waiting, memory_order_seq_cst) != 0)
 		latch_set(&shm->latches[slot]);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "compare/compare.h"
+#include "ipc/area.h"
 #include "ipc/marks.h"
 #include "ipc/slot.h"
 #include "pagecache/checkpoint.h"
@@ -401,7 +402,9 @@ sizing_log_bound(const ShmLayout *layout)
 {
 	uint64_t connections = shm_end_of_backends(layout) - shm_first_backend(layout);
 	uint64_t buffers = layout->buffer_count * PAGE_BYTES;
-	uint64_t shared = shm_bytes(layout) + buffers;
+	uint64_t short_rings = layout->slot_count - Min(layout->slot_count, LONG_RING_SLOTS);
+	uint64_t shared =
+		shm_bytes(layout) - short_rings * (PROPOSAL_RING_BYTES - SHORT_RING_BYTES) + buffers;
 	uint64_t fixed = BACKEND_FIXED + SOCKET_BUFFERS + TABLES_LEAST + (tls_in_use() ? TLS_FIXED : 0);
 	uint64_t monitors = layout->metrics_slots > 0 ? MEMORY_FOR_METRICS : 0;
 	uint64_t reserved_groups =

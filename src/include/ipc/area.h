@@ -18,7 +18,12 @@
 
 #define SNAPSHOT_PINS 16 /* how many snapshots a process can hold at once */
 #define PAGES_NEXT 31
+/*
+ * A ring keeps the memory that it has touched.  So only the lowest slots, which are given out first, use all of theirs.
+ */
 #define PROPOSAL_RING_BYTES (256 * 1024)
+#define SHORT_RING_BYTES (PROPOSAL_RING_BYTES / 4)
+#define LONG_RING_SLOTS 512
 #define QUESTION_PLACES 256 /* a power of two, not below REPLY_PLACES */
 
 /* A question of a backend for its raft: see ipc/question.h. */

@@ -6,7 +6,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 bool
 is_zero_byte(Bytes bytes)

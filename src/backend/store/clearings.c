@@ -15,8 +15,8 @@
 #include "rusd.h"
 
 #include "ipc/leases.h"
+#include "reading.h"
 #include "store/lease.h"
-#include "store_int.h"
 
 /* Readers of earlier revisions look at all clearings. */
 #define CLEARINGS_MOST 32

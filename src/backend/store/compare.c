@@ -10,7 +10,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 /* The numbers are those of etcd's enums. */
 enum

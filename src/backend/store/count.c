@@ -16,7 +16,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 /* Finding out about one change takes about as long as looking at so many keys in a row. */
 #define KEYS_PER_CHANGE 16

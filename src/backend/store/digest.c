@@ -9,7 +9,7 @@
 #include "rusd.h"
 
 #include "port/crc32c.h"
-#include "store_int.h"
+#include "reading.h"
 
 static void
 put_big_endian(uint8_t *out, uint64_t value)

@@ -12,7 +12,7 @@
 #include "rusd.h"
 
 #include "port/crc32c.h"
-#include "store_int.h"
+#include "reading.h"
 
 enum
 {

@@ -10,8 +10,8 @@
  */
 #include "rusd.h"
 
+#include "reading.h"
 #include "store/events.h"
-#include "store_int.h"
 
 enum
 {

@@ -9,8 +9,8 @@
  */
 #include "rusd.h"
 
+#include "reading.h"
 #include "store/events.h"
-#include "store_int.h"
 
 int64_t
 changes_begin(const Snapshot *snapshot)

@@ -21,7 +21,7 @@
 #include "rusd.h"
 
 #include "port/crc32c.h"
-#include "store_int.h"
+#include "reading.h"
 
 /* Looks at some more keys.  Returns RUSD_END after the last one. */
 static Status

@@ -11,8 +11,8 @@
  */
 #include "rusd.h"
 
+#include "reading.h"
 #include "store/usage.h"
-#include "store_int.h"
 #include "utils/heap.h"
 
 /* ---- the largest rows ---- */

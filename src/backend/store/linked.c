@@ -8,7 +8,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 bool
 record_replaced(const TreeCell *record, TreeCell *old)

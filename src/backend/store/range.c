@@ -20,7 +20,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 /* After every LOOK_EVERY items, the walk checks whether the applier has ended the snapshot. */
 #define LOOK_EVERY 256

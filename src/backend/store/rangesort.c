@@ -12,7 +12,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 #include "utils/heap.h"
 
 Status

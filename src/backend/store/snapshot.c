@@ -30,7 +30,7 @@
 #include "ipc/area.h"
 #include "ipc/ring.h"
 #include "ipc/root.h"
-#include "store_int.h"
+#include "reading.h"
 
 #define RESULTS_MASK UINT64_C(0xffff)
 

@@ -16,7 +16,7 @@
  */
 #include "rusd.h"
 
-#include "store_int.h"
+#include "reading.h"
 
 void
 view_first(int64_t view_main, uint64_t view_sub, uint64_t *hi, uint64_t *lo)

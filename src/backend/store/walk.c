@@ -16,7 +16,7 @@
 #include "rusd.h"
 
 #include "ipc/root.h"
-#include "store_int.h"
+#include "reading.h"
 
 /* After this many steps over the versions of one key, a search is faster than further steps. */
 #define STEPS_BEFORE_SEEK 12

@@ -91,3 +91,17 @@ tick_until_it_asks(World *world)
 		step(world, TICK);
 	assert_int_equal(world->raft.role, ROLE_PRE_CANDIDATE);
 }
+
+void
+lead_three(World *world)
+{
+	start_three(world, (HardState){.term = 3, .commit_index = 9, .commit_term = 3}, 10, 3);
+	tick_until_it_asks(world);
+	receive(world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = A, .term = 4});
+	step(world, HARD_STATE_APPENDED(10, 5000));
+	step(world, FLUSHED(5000));
+	receive(world, (RaftMessage){.kind = MESSAGE_VOTE_ANSWER, .from = A, .term = 4});
+	assert_int_equal(world->raft.role, ROLE_LEADER);
+	step(world, APPENDED(11, 6000));
+	step(world, FLUSHED(6000));
+}

@@ -54,5 +54,10 @@ extern void acknowledge(World *world, uint64_t from, uint64_t index);
 /* What the last step has said to that member, or NULL. */
 extern const RaftMessage *said(const World *world, RaftMessageKind kind, uint64_t to);
 extern void tick_until_it_asks(World *world);
+/*
+ * Makes the member the leader of three in term 4.  Entry 11 is the first of the term, ends at
+ * position 6000 and is flushed here.
+ */
+extern void lead_three(World *world);
 
 #endif /* RAFT_FIXTURE_H */

@@ -812,3 +812,44 @@ fixture_history(Fixture *fixture, uint32_t entries)
 			(void) store_publish(fixture->store);
 	}
 }
+
+ApplyResult
+numbered_put_leased(Fixture *fixture, uint32_t number, size_t value_length, int64_t lease)
+{
+	static uint8_t value[10000];
+	uint64_t body[2000];
+	OpHeader header = {.kind = OP_PUT, .number = lease};
+	char key[32];
+	uint32_t length;
+
+	(void) snprintf(key, sizeof(key), "key/%08u", number);
+	length = op_encode((uint8_t *) body, &header, bytes_of(key), (Bytes){0},
+					   (Bytes){value, value_length});
+	return fixture_entry(fixture, ENTRY_PUT, body, length);
+}
+
+ApplyResult
+numbered_put(Fixture *fixture, uint32_t number, size_t value_length)
+{
+	return numbered_put_leased(fixture, number, value_length, 0);
+}
+
+uint64_t
+numbered_count(const Snapshot *snapshot)
+{
+	RangeSpec spec = {.key = bytes_of("key/"),
+					  .range_end = bytes_of("key0"),
+					  .view_main = snapshot->root.revision + 1,
+					  .count_only = true};
+	RangeReader *reader;
+	int64_t count;
+	uint64_t bytes;
+	bool more;
+
+	assert_int_equal(range_open(snapshot, &spec, &reader), RUSD_OK);
+	assert_int_equal(range_measure(reader, &count, &bytes, &more), RUSD_OK);
+	assert_int_equal(bytes, 0);
+	assert_false(more);
+	range_close(reader);
+	return (uint64_t) count;
+}

@@ -167,4 +167,10 @@ extern TestOp random_delete(Fixture *fixture);
 /* A history of so many entries of all kinds. */
 extern void fixture_history(Fixture *fixture, uint32_t entries);
 
+/* ---- keys "key/NUMBER", of which the model does not know ---- */
+extern ApplyResult numbered_put(Fixture *fixture, uint32_t number, size_t value_length);
+extern ApplyResult numbered_put_leased(Fixture *fixture, uint32_t number, size_t value_length,
+									   int64_t lease);
+extern uint64_t numbered_count(const Snapshot *snapshot);
+
 #endif /* STORE_FIXTURE_H */

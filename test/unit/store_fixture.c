@@ -172,11 +172,10 @@ fixture_number_at(const Fixture *fixture, uint64_t place)
 static void
 keep_page(Fixture *fixture, uint64_t number, bool used)
 {
-	const PageHeader *header = (const PageHeader *) (fixture->shm->frames + page_offset(number));
 	PageMeta *meta = page_meta_of(fixture->shm, number);
 
 	if (used)
-		atomic_store(&meta->birth, header->birth);
+		atomic_store(&meta->birth, page_in_frame(fixture->shm, number)->birth);
 	atomic_store(&meta->state, used ? PAGE_RESIDENT : PAGE_FREE);
 }
 
@@ -354,11 +353,10 @@ fixture_change_overflow(Fixture *fixture, uint32_t from, uint32_t to)
 	for (uint64_t place = 0; place < 3 * fixture->shm->layout.frame_count; place++)
 	{
 		uint64_t number = fixture_number_at(fixture, place);
-		const PageHeader *header =
-			(const PageHeader *) (fixture->shm->frames + page_offset(number));
 		_Atomic uint32_t *state = &page_meta_of(fixture->shm, number)->state;
 
-		if (atomic_load(state) == from && header->kind == PAGE_OVERFLOW)
+		if (atomic_load(state) == from &&
+			page_in_frame(fixture->shm, number)->kind == PAGE_OVERFLOW)
 			atomic_store(state, to);
 	}
 }

@@ -81,7 +81,7 @@ step(World *world)
 	/* The checkpointer takes back only as much as it has to. */
 	needed = Max(world->unwritten + world->held, FRAMES - FRAMES / FRAMES_RESERVE);
 	atomic_store(&world->positions.pages_taken, world->applied);
-	atomic_store(&world->positions.frames_filled, needed);
+	atomic_store(&world->positions.frames_given, needed);
 }
 
 static Seen
@@ -195,7 +195,7 @@ an_unknown_disk_slows_nobody(void **state)
 	(void) state;
 	world_begin(&world, 1000, 40, 0);
 	atomic_store(&world.positions.write_speed, 0);
-	atomic_store(&world.positions.frames_filled, FRAMES - 1);
+	atomic_store(&world.positions.frames_given, FRAMES - 1);
 	for (int i = 0; i < 100; i++, world.now += MS)
 		assert_int_equal(limit(&world), ALLOWANCE_UNLIMITED);
 }
@@ -208,7 +208,7 @@ nobody_waits_where_it_does_not_help(void **state)
 
 	(void) state;
 	world_begin(&world, 1000, 40, 0);
-	atomic_store(&world.positions.frames_filled, FRAMES);
+	atomic_store(&world.positions.frames_given, FRAMES);
 	assert_int_equal(limit(&world), world.applied);
 	atomic_store(&world.requests.frames_stuck, STUCK_BY_READERS);
 	assert_int_equal(limit(&world), ALLOWANCE_UNLIMITED);

@@ -832,6 +832,7 @@ write_corpus(const char *directory)
 		snprintf(name, sizeof(name), "%s/tree-%zu", directory, i);
 		file = fopen(name, "w");
 		assert_non_null(file);
+		/* No page has left its frame, so each has the one with its own number. */
 		assert_int_equal(fwrite(run.shm->frames, PAGE_BYTES, 8, file), 8);
 		assert_int_equal(fclose(file), 0);
 		end_run(&run);

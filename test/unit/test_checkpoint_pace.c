@@ -110,10 +110,10 @@ assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
 	shm->layout.buffer_count = shm->layout.frame_count - 1;
 	assert_true(checkpointer_may_rest(checkpointer));
 	others = frames_left(shm) - frames_most(shm) / 16;
-	atomic_fetch_add(&shm->positions->frames_filled, others);
+	atomic_fetch_add(&shm->positions->frames_given, others);
 	assert_false(frames_are_full(shm));
 	assert_false(checkpointer_may_rest(checkpointer));
-	atomic_fetch_sub(&shm->positions->frames_filled, others);
+	atomic_fetch_sub(&shm->positions->frames_given, others);
 	shm->layout.buffer_count = buffers;
 }
 

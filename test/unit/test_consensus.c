@@ -440,7 +440,7 @@ entries_wait_while_memory_is_short(void **state)
 	layout->buffer_count = 1000;
 	layout->entry_count = 200;
 	atomic_store(&positions->write_speed, 10000);
-	atomic_store(&positions->frames_filled, 750);
+	atomic_store(&positions->frames_given, 750);
 	for (uint32_t i = 0; i < 8; i++)
 	{
 		begin_backend(world, &backends[i]);

@@ -35,7 +35,7 @@ static void
 assert_limits(Shm *shm, uint64_t filled, uint64_t spare, bool many, bool full)
 {
 	atomic_store(&shm->positions->frames_filled, filled);
-	atomic_store(&shm->positions->frames_spare, spare);
+	atomic_store(&shm->positions->frames_given, filled - spare);
 	assert_int_equal(frames_are_many(shm), many);
 	assert_int_equal(frames_are_full(shm), full);
 }
@@ -49,12 +49,12 @@ frames_are_reserved_for_an_entry(void **state)
 
 	shm->layout.buffer_count = 1000;
 	shm->layout.entry_count = 200;
-	atomic_store(&shm->positions->frames_emptied, 0);
+	atomic_store(&shm->positions->frames_vacated, 0);
 	assert_limits(shm, 600, 0, false, false);
 	assert_limits(shm, 601, 0, true, false);
 	assert_limits(shm, 799, 0, true, false);
 	assert_limits(shm, 800, 0, true, true);
-	/* Free frames can give back their memory at once. */
+	/* Free frames are there for the next pages. */
 	assert_limits(shm, 1000, 201, true, false);
 	assert_limits(shm, 1000, 600, false, false);
 	atomic_store(&shm->requests->frames_stuck, STUCK_BY_READERS);
@@ -63,43 +63,6 @@ frames_are_reserved_for_an_entry(void **state)
 	/* There is memory for all frames. */
 	shm->layout.buffer_count = shm->layout.frame_count;
 	assert_limits(shm, shm->layout.frame_count, 0, false, false);
-}
-
-/*
- * A compaction frees every second page.  Before an entry that may need their memory, the applier gives
- * back all that is too much, not only a few frames.
- */
-static void
-free_frames_give_way(void **state)
-{
-	Pair *pair = *state;
-	Node *node = &pair->source;
-	ShmLayout *layout = &node->shm->layout;
-	uint64_t others;
-
-	layout->buffer_count = 512;
-	layout->entry_count = 64;
-	for (uint64_t key = 0; key < 100; key++)
-		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
-	assert_int_equal(commit(node), RUSD_OK);
-	for (uint64_t key = 0; key < 100; key += 2)
-		assert_int_equal(delete_key(node, key), RUSD_OK);
-	assert_int_equal(compact(node, 150), RUSD_OK);
-	assert_int_equal(commit(node), RUSD_OK);
-	assert_int_equal(checkpoint(node), RUSD_OK);
-	assert_true(atomic_load(&node->shm->positions->frames_spare) >= layout->entry_count);
-	/* As if other pages took memory too, and two thirds of the buffers were full. */
-	others = layout->buffer_count / 3 * 2 - frames_with_memory(node->shm);
-	atomic_fetch_sub(&node->shm->positions->frames_emptied, others);
-	assert_int_equal(put(node, 1, 1, 10), RUSD_OK);
-	/* The checkpointer does nothing meanwhile. */
-	while (wal_writer_step(node->writer) == RUSD_OK)
-		continue;
-	atomic_store(&node->shm->positions->committed_by_peers,
-				 atomic_load(&node->shm->positions->appended));
-	assert_int_equal(applier_step(node->applier), RUSD_OK);
-	/* A put may take this many pages. */
-	assert_true(frames_with_memory(node->shm) <= layout->buffer_count - 12 * TREE_DEPTH_MAX);
 }
 
 /*
@@ -112,7 +75,7 @@ pages_far_apart_leave_together(void **state)
 	Pair *pair = *state;
 	Node *node = &pair->source;
 	ShmLayout *layout = &node->shm->layout;
-	const _Atomic uint64_t *emptied = &node->shm->positions->frames_emptied;
+	const _Atomic uint64_t *vacated = &node->shm->positions->frames_vacated;
 	uint64_t most = 0;
 
 	for (uint64_t key = 0; key < 3000; key++)
@@ -135,11 +98,11 @@ pages_far_apart_leave_together(void **state)
 	layout->buffer_count = layout->frame_count / 8;
 	for (int turns = 0; turns < 20; turns++)
 	{
-		uint64_t before = atomic_load(emptied);
+		uint64_t before = atomic_load(vacated);
 		bool did = false;
 
 		assert_int_equal(node_turn(node, &did), RUSD_OK);
-		most = Max(most, atomic_load(emptied) - before);
+		most = Max(most, atomic_load(vacated) - before);
 	}
 	assert_true(most >= 450);
 }
@@ -237,6 +200,9 @@ pages_written_meanwhile_leave_at_once(void **state)
 		for (int i = 0; i < 10; i++)
 			assert_int_equal(node_turn(node, &did), RUSD_OK);
 		assert_int_equal(frames_left(node->shm), frames_most(node->shm));
+		/* The applier gives back a little in each turn. */
+		while (applier_step(node->applier) == RUSD_OK)
+			continue;
 		assert_true(frames_with_memory(node->shm) <= layout->buffer_count);
 		assert_int_equal(atomic_load(&node->shm->requests->frames_stuck), STUCK_NOT);
 		layout->buffer_count = layout->frame_count;
@@ -267,17 +233,37 @@ frames_stay_warm_while_writes_need_them(void **state)
 		assert_int_equal(commit(node), RUSD_OK);
 		assert_int_equal(checkpoint(node), RUSD_OK);
 		node->now_ns += 10 * SECOND;
+		assert_true(frames_with_memory(node->shm) >= before);
 		if (round == 4)
 			before = atomic_load(&positions->frames_filled);
 	}
-	assert_int_equal(atomic_load(&positions->frames_emptied), 0);
-	assert_in_range(atomic_load(&positions->frames_filled), before, before + 20);
+	/* The history may use up the cold frames that are kept for it. */
+	assert_in_range(atomic_load(&positions->frames_filled), before, before + 64);
 	for (int i = 0; i < 1000; i++)
 	{
 		node->now_ns += SECOND / 10;
 		assert_int_equal(node_turn(node, &did), RUSD_OK);
 	}
 	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
+}
+
+/* The buffers have room for all of it.  But what is written need not be in memory twice. */
+static void
+a_growing_store_uses_its_frames_again(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+
+	node->shm->layout.buffer_count = MANY_FRAMES - 1;
+	for (uint64_t key = 0; key < 3000; key++)
+	{
+		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
+		if (key % 50 == 49)
+			assert_int_equal(commit(node), RUSD_OK);
+		if (key % 300 == 299)
+			assert_int_equal(checkpoint(node), RUSD_OK);
+	}
+	assert_in_range(frames_with_memory(node->shm), 300, 1000);
 }
 
 /* Returns how many frames really have memory, whatever the counts say. */
@@ -337,9 +323,10 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(frames_are_reserved_for_an_entry, set_up, pair_tear_down),
-		cmocka_unit_test_setup_teardown(free_frames_give_way, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(pages_far_apart_leave_together, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(checkpoints_come_before_readers_end, set_up,
+										pair_tear_down),
+		cmocka_unit_test_setup_teardown(a_growing_store_uses_its_frames_again, set_up,
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_are_warmed_in_a_storm, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_stay_warm_while_writes_need_them, set_up,

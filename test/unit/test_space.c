@@ -7,6 +7,7 @@
  */
 #include "rusd.h"
 
+#include "../../src/backend/pagecache/pagecache_int.h"
 #include "ipc/area.h"
 #include "ipc/positions.h"
 #include "ipc/root.h"
@@ -70,7 +71,7 @@ world_end(World *world)
 	pages_shm_destroy(world->shm);
 }
 
-/* [pagecache-1]: the lowest free page whose frame has memory, or else the lowest free one. */
+/* [pagecache-1]: the lowest free page. */
 static uint64_t
 next_page(const World *world)
 {
@@ -80,10 +81,6 @@ next_page(const World *world)
 	for (uint64_t page = end; page-- > 0;)
 		if (world->lives[page].fate == FATE_FREE && !is_split(world, page))
 			lowest = page;
-	for (uint64_t page = 0; page < end; page++)
-		if (world->lives[page].fate == FATE_FREE && !is_split(world, page) &&
-			atomic_load(&world->shm->page_meta[page].state) == PAGE_SPARE)
-			return page;
 	return lowest;
 }
 
@@ -132,7 +129,7 @@ allocate_half(World *world)
 	if (is_known)
 		assert_int_equal(half, next);
 	assert_int_equal(header->birth, space_root(world->space));
-	assert_ptr_equal(header, world->shm->frames + half * HALF_BYTES);
+	assert_ptr_equal(header, page_in_frame(world->shm, header->number));
 	assert_int_equal(atomic_load(&page_meta_of(world->shm, header->number)->state), PAGE_RESIDENT);
 	*life = (Life){.fate = FATE_USED, .birth = header->birth};
 	return half;
@@ -199,27 +196,45 @@ can_be_seen(const World *world, const Life *life)
 	return false;
 }
 
+/* A page that is in its frame is not overwritten there, and does not lose its memory. */
 static bool
-has_memory(const World *world, uint64_t number)
+is_in_frame(const World *world, uint64_t number)
 {
-	uint32_t state = atomic_load(&page_meta_of(world->shm, number)->state);
+	const PageMeta *meta = page_meta_of(world->shm, number);
 
-	return state == PAGE_RESIDENT || state == PAGE_SPARE;
+	if (atomic_load(&meta->state) != PAGE_RESIDENT && atomic_load(&meta->state) != PAGE_LEAVING)
+		return false;
+	assert_int_equal(page_in_frame(world->shm, number)->number, number);
+	assert_int_equal(page_in_frame(world->shm, number)->birth, atomic_load(&meta->birth));
+	return true;
 }
 
+/* [pagecache-15].  Until the applier has seen a bit, its page may have been freed or used again. */
 static void
 check_memory(const World *world)
 {
-	uint64_t pages = 0;
-	uint64_t halves = 0;
+	uint64_t needed = 0, filled = 0, unseen = 0;
 
 	for (uint64_t page = 0; page < FRAMES; page++)
-		pages += has_memory(world, page);
-	for (uint64_t half = 0; half < 2 * FRAMES; half++)
-		halves += has_memory(world, PAGE_HALF + half);
-	assert_int_equal(atomic_load(&world->shm->positions->frames_filled), pages);
-	assert_int_equal(atomic_load(&world->shm->positions->halves_filled), halves);
-	assert_int_equal(frames_with_memory(world->shm), pages + (halves + 1) / 2);
+	{
+		needed += is_in_frame(world, page) + is_in_frame(world, PAGE_HALF + 2 * page) +
+					  is_in_frame(world, PAGE_HALF + 2 * page + 1) >
+				  0;
+		filled += frame_state(world->shm, page) != FRAME_COLD;
+		unseen += atomic_load(&world->shm->vacated_pages[page / 64]) >> page % 64 & 1;
+	}
+	assert_int_equal(frames_with_memory(world->shm), filled);
+	assert_in_range(needed, frames_with_pages(world->shm), frames_with_pages(world->shm) + unseen);
+}
+
+/* Plays the checkpointer. */
+static void
+let_leave(World *world, uint64_t number)
+{
+	if (!is_in_frame(world, number))
+		return;
+	atomic_store(&page_meta_of(world->shm, number)->state, PAGE_STORED);
+	frame_vacate(world->shm, page_whole(number));
 }
 
 /* [pagecache-2], [pagecache-3]: reused exactly when it cannot be seen. */
@@ -366,7 +381,7 @@ pages_are_reused_when_nobody_can_see_them(void **state)
 					world_pin(&world);
 					break;
 				case 9:
-					(void) space_give_back(world.space, 1);
+					(void) space_give_back(world.space);
 					break;
 				case 10:
 				case 11:
@@ -382,6 +397,8 @@ pages_are_reused_when_nobody_can_see_them(void **state)
 					free_some_half(&world);
 					break;
 				default:
+					let_leave(&world, page % 100);
+					let_leave(&world, PAGE_HALF + page % 200);
 					world_reclaim(&world);
 					break;
 			}
@@ -433,53 +450,75 @@ a_page_is_whole_again_when_both_halves_are_free(void **state)
 	world_end(&world);
 }
 
-/* While pages are moved to the beginning of the file, the places there matter, and not their memory. */
 static void
-low_pages_come_first_while_pages_move(void **state)
+pages_that_leave_pass_their_frames_on(void **state)
+{
+	World world;
+
+	(void) state;
+	world_begin(&world, 1);
+	for (uint64_t page = 0; page < FRAMES; page++)
+	{
+		if (page >= 10)
+			let_leave(&world, page - 10);
+		assert_int_equal(world_allocate(&world), page);
+		check_memory(&world);
+	}
+	assert_int_equal(frames_with_memory(world.shm), 10);
+	world_end(&world);
+}
+
+static void
+a_frame_stays_until_both_halves_are_gone(void **state)
+{
+	World world;
+
+	(void) state;
+	world_begin(&world, 1);
+	assert_int_equal(allocate_half(&world), 0);
+	let_leave(&world, PAGE_HALF + 0);
+	/* The applier uses the other half before it has heard of that. */
+	assert_int_equal(allocate_half(&world), 1);
+	assert_false(space_give_back(world.space));
+	assert_int_equal(frames_with_pages(world.shm), 1);
+	world_free(&world, PAGE_HALF + 1);
+	assert_true(space_give_back(world.space));
+	assert_int_equal(frames_with_memory(world.shm), 0);
+
+	assert_int_equal(allocate_half(&world), 1);
+	atomic_store(&world.shm->half_meta[1].state, PAGE_LEAVING);
+	world_free(&world, PAGE_HALF + 0);
+	assert_false(space_give_back(world.space));
+	let_leave(&world, PAGE_HALF + 1);
+	assert_true(space_give_back(world.space));
+	world_end(&world);
+}
+
+static void
+frames_stay_warm_for_a_received_state(void **state)
 {
 	World world;
 
 	(void) state;
 	world_begin(&world, 1);
 	for (int i = 0; i < 100; i++)
+	{
 		(void) world_allocate(&world);
-	for (uint64_t page = 10; page < 20; page++)
-		world_free(&world, page);
-	while (space_give_back(world.space, 1))
-		continue;
-	for (uint64_t page = 80; page < 90; page++)
-		world_free(&world, page);
-	space_pack(world.space, 15);
-	for (uint64_t page = 10; page < 15; page++)
-		assert_int_equal(space_allocate(world.space, PAGE_LEAF)->number, page);
-	/* Nothing is free below page 15 now. */
-	assert_int_equal(space_allocate(world.space, PAGE_LEAF)->number, 80);
-	world_end(&world);
-}
-
-/* The other half of each page stays in use, and keeps its memory. */
-static void
-free_halves_give_memory_back(void **state)
-{
-	const ShmPositions *positions;
-	World world;
-
-	(void) state;
-	world_begin(&world, 1);
-	positions = world.shm->positions;
-	for (uint64_t half = 0; half < 40; half++)
-		assert_int_equal(allocate_half(&world), half);
-	for (uint64_t half = 1; half < 40; half += 2)
-		world_free(&world, PAGE_HALF + half);
-	assert_int_equal(atomic_load(&positions->halves_filled), 40);
-	assert_int_equal(atomic_load(&positions->frames_spare), 10);
-	while (space_give_back(world.space, 1))
-		continue;
-	assert_int_equal(atomic_load(&positions->halves_filled), 20);
-	assert_int_equal(atomic_load(&positions->frames_spare), 0);
-	for (uint64_t half = 0; half < 40; half++)
-		assert_int_equal(atomic_load(&world.shm->half_meta[half].state),
-						 half % 2 == 0 ? PAGE_RESIDENT : PAGE_FREE);
+		(void) allocate_half(&world);
+	}
+	let_leave(&world, 0);
+	assert_true(space_give_back(world.space));
+	let_leave(&world, 149);
+	assert_true(space_empty_frames(world.space));
+	space_destroy(world.space);
+	assert_int_equal(space_create(world.shm, 0, NULL, 0, &world.space), RUSD_OK);
+	for (uint64_t pages = 1; pages <= FRAMES; pages++)
+	{
+		(void) space_allocate(world.space, PAGE_LEAF);
+		assert_int_equal(frames_with_memory(world.shm), Max(149, pages));
+		assert_int_equal(frames_with_pages(world.shm), pages);
+	}
+	check_memory(&world);
 	world_end(&world);
 }
 
@@ -487,16 +526,18 @@ static void
 pages_of_the_history_lie_together(void **state)
 {
 	World world;
-	uint64_t before = PAGE_NONE, neighbours = 0;
+	const PageHeader *last = NULL;
+	uint64_t before, neighbours = 0;
 
 	(void) state;
 	world_begin(&world, 1);
 	for (int i = 0; i < 200; i++)
 	{
-		uint64_t page = space_allocate_together(world.space, PAGE_LEAF)->number;
+		const PageHeader *page = space_allocate_together(world.space, PAGE_LEAF);
 
-		neighbours += page == before + 1;
-		before = page;
+		neighbours += last != NULL && page->number == last->number + 1 &&
+					  (const uint8_t *) page == (const uint8_t *) last + PAGE_BYTES;
+		last = page;
 		(void) space_allocate(world.space, PAGE_LEAF);
 		assert_int_equal(space_frames_free(world.space), FRAMES - 2 * (uint64_t) (i + 1));
 	}
@@ -671,8 +712,9 @@ main(void)
 		cmocka_unit_test(pages_are_reused_when_nobody_can_see_them),
 		cmocka_unit_test(a_page_that_lived_in_one_root_is_free_at_once),
 		cmocka_unit_test(a_page_is_whole_again_when_both_halves_are_free),
-		cmocka_unit_test(low_pages_come_first_while_pages_move),
-		cmocka_unit_test(free_halves_give_memory_back),
+		cmocka_unit_test(pages_that_leave_pass_their_frames_on),
+		cmocka_unit_test(a_frame_stays_until_both_halves_are_gone),
+		cmocka_unit_test(frames_stay_warm_for_a_received_state),
 		cmocka_unit_test(pages_of_the_history_lie_together),
 		cmocka_unit_test(pages_are_fresh_until_they_are_handed_over),
 		cmocka_unit_test(a_death_counts_when_its_root_is_published),

@@ -657,15 +657,8 @@ static void
 forget_long_values(Fixture *fixture)
 {
 	for (uint64_t place = 0; place < 3 * fixture->shm->layout.frame_count; place++)
-	{
-		uint64_t number = fixture_number_at(fixture, place);
-		PageHeader *header = (PageHeader *) (fixture->shm->frames + page_offset(number));
-		PageMeta *meta = page_meta_of(fixture->shm, number);
-
-		atomic_store(&meta->to_next, 0);
-		if (header->kind == PAGE_OVERFLOW && atomic_load(&meta->state) == PAGE_RESIDENT)
-			atomic_store(&meta->state, PAGE_ABSENT);
-	}
+		atomic_store(&page_meta_of(fixture->shm, fixture_number_at(fixture, place))->to_next, 0);
+	fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
 }
 
 /*

@@ -585,8 +585,7 @@ a_page_that_has_changed_on_the_disk_is_not_sent(void **state)
 	make_target(target, pair->disks[1], 8);
 	assert_int_equal(transfer_receive_create(target->shm, target->fs, &receive), RUSD_OK);
 	send = send_lacking(source, receive, &base);
-	root = (PageHeader *) (source->shm->frames +
-						   transfer_send_header(send)->root.keys.page * PAGE_BYTES);
+	root = page_in_frame(source->shm, transfer_send_header(send)->root.keys.page);
 	root->crc = ~page_checksum(root);
 	assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_DAMAGED);
 	transfer_send_destroy(send);

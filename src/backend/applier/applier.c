@@ -440,7 +440,7 @@ upkeep(Applier *applier, uint64_t until_ns, bool *did)
 	Status status;
 
 	*did |= room_take_back(applier);
-	memory_step(applier);
+	*did |= memory_step(applier);
 	if (frames_are_full(applier->shm))
 		return RUSD_OK;
 	if (applier->lacking > 0)

@@ -227,16 +227,11 @@ extern Status room_step(Applier *applier, bool *did);
 extern bool memory_is_held(const Applier *applier);
 /*
  * To be called in each turn.  If the frames use much memory, frees the memory of unused frames, and
- * ends old snapshots.
+ * ends old snapshots.  Returns true if it has freed some, and should soon be called again.
  */
-extern void memory_step(Applier *applier);
+extern bool memory_step(Applier *applier);
 /* Is much of the replay left behind this index, and is there memory for it? */
 extern bool replay_is_long(const Shm *shm, uint64_t applied_index);
-/*
- * To be called before an entry that takes at most so many frames.  Free frames that still have memory
- * give it back, if the entry could take the buffers beyond their limit otherwise.
- */
-extern void memory_for_entry(Applier *applier, uint64_t frames);
 
 /*
  * In warming.c.  To be called between two turns.  Starts the thread if it is of use, and tidies up when it has

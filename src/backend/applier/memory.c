@@ -2,8 +2,8 @@
  * memory.c
  *	  What the applier does while the frames take much memory.
  *
- * Process applier.  New pages need memory until a checkpoint has written them and the checkpointer
- * has taken that memory back (pagecache/release.c).  If clients write faster than that, nothing is
+ * Process applier.  New pages need frames until a checkpoint has written them and the checkpointer
+ * has let them leave (pagecache/release.c).  If clients write faster than that, nothing is
  * applied for a while.  raft takes no new proposals meanwhile, so clients wait a little longer.
  *
  * Free frames belong to the applier, so it gives back their memory itself.
@@ -17,11 +17,6 @@
 #include "ipc/requests.h"
 #include "ipc/slot.h"
 
-/*
- * So many groups of adjacent frames are emptied in one turn.  Each costs a call.  If the next entry
- * needs more memory, memory_for_entry() goes on.
- */
-#define RUNS_A_TURN 16
 #define SLOW_NS UINT64_C(1000000000)
 /* The last entries of a replay come in ordinary batches.  If one of them has ended the node, the log tells which. */
 #define REPLAY_LAST 5000
@@ -66,29 +61,16 @@ end_slow_readers(Applier *applier)
 	}
 }
 
-void
-memory_for_entry(Applier *applier, uint64_t frames)
-{
-	const Shm *shm = applier->shm;
-
-	if (!frames_are_limited(shm))
-		return;
-	while (unlikely(frames_with_memory(shm) + frames > shm->layout.buffer_count) &&
-		   store_give_back(applier->store, RUNS_A_TURN))
-		continue;
-}
-
-void
+bool
 memory_step(Applier *applier)
 {
 	Shm *shm = applier->shm;
 	bool many = frames_are_many(shm);
 
+	store_collect_frames(applier->store);
 	if (many && !applier->told_many)
 		latch_set(&shm->latches[PROC_CHECKPOINTER]);
 	applier->told_many = many;
-	if (frames_with_memory(shm) > frames_kept(shm))
-		(void) store_give_back(applier->store, RUNS_A_TURN);
 	/*
 	 * Takes back the pages that the last checkpoint has released.  That may already end the
 	 * shortage of memory.
@@ -96,4 +78,5 @@ memory_step(Applier *applier)
 	if (unlikely(frames_are_full(shm)) && store_make_room(applier->store, 0))
 		store_publish_counts(applier->store);
 	end_slow_readers(applier);
+	return frames_with_memory(shm) > frames_kept(shm) && store_give_back(applier->store);
 }

@@ -187,10 +187,7 @@ room_for(Applier *applier, const WalRecord *record, bool *fits)
 		return status;
 	}
 	if (needed <= store_frames_free(applier->store))
-	{
-		memory_for_entry(applier, needed);
 		return RUSD_OK;
-	}
 	*fits = false;
 	applier->held = *record;
 	applier->has_held = true;

@@ -6,7 +6,7 @@
  * a storm of writes makes the store grow.  The applier would spend half of its time in page faults then.  It must be
  * a thread, because another process has page tables of its own.
  *
- * The applier takes the lowest free frame [pagecache-1], so the thread knows which come next.  It writes nothing,
+ * The applier takes the lowest cold frame [pagecache-15], so the thread knows which come next.  It writes nothing,
  * neither pages nor counts.  So the frames that it is ahead count as empty.  When it has ended, the applier makes
  * them so.  If there is no thread to be had, or the kernel is older than Linux 5.14, the applier only takes longer.
  *
@@ -45,8 +45,7 @@ static struct
 static bool
 is_cold(const Shm *shm, uint64_t frame)
 {
-	return frame < shm->layout.frame_count &&
-		   atomic_load_explicit(&shm->page_meta[frame].state, memory_order_relaxed) == PAGE_FREE;
+	return frame < shm->layout.frame_count && frame_state(shm, frame) == FRAME_COLD;
 }
 
 /* Have the buffers room for the frames that the thread is ahead? */

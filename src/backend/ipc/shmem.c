@@ -52,7 +52,7 @@ typedef struct ShmRegion
 
 /*
  * The frames have room for every page that the data file may have, but memory only for pages that
- * are written into them.  The checkpointer gives that memory back when the data file has the pages.
+ * are written into them.  The applier gives that memory back when writes no longer need it.
  *
  * The kernel does not take memory back from a file with F_SEAL_FUTURE_WRITE.  All other regions are
  * in such a file, so the frames need another one, without that seal.  But whoever can open a file
@@ -156,25 +156,16 @@ shm_frames_empty(Shm *shm, uint64_t offset, uint64_t bytes)
 uint64_t
 frames_with_memory(const Shm *shm)
 {
-	const ShmPositions *positions = shm->positions;
-	uint64_t emptied = atomic_load_explicit(&positions->frames_emptied, memory_order_acquire);
-
-	uint64_t halves_emptied =
-		atomic_load_explicit(&positions->halves_emptied, memory_order_acquire);
-	uint64_t halves =
-		atomic_load_explicit(&positions->halves_filled, memory_order_relaxed) - halves_emptied;
-
-	return atomic_load_explicit(&positions->frames_filled, memory_order_relaxed) - emptied +
-		   (halves + 1) / 2;
+	return atomic_load_explicit(&shm->positions->frames_filled, memory_order_relaxed);
 }
 
-static uint64_t
-frames_needed(const Shm *shm)
+uint64_t
+frames_with_pages(const Shm *shm)
 {
-	uint64_t spare = atomic_load_explicit(&shm->positions->frames_spare, memory_order_relaxed);
-	uint64_t all = frames_with_memory(shm);
+	uint64_t vacated = atomic_load_explicit(&shm->positions->frames_vacated, memory_order_acquire);
+	uint64_t given = atomic_load_explicit(&shm->positions->frames_given, memory_order_relaxed);
 
-	return all - Min(all, spare);
+	return given - Min(given, vacated);
 }
 
 bool
@@ -195,7 +186,7 @@ frames_left(const Shm *shm)
 {
 	uint64_t most = frames_most(shm);
 
-	return most - Min(most, frames_needed(shm));
+	return most - Min(most, frames_with_pages(shm));
 }
 
 uint64_t
@@ -218,7 +209,7 @@ frames_are_full(const Shm *shm)
 	bool stuck = atomic_load_explicit(&shm->requests->frames_stuck, memory_order_relaxed) != 0;
 
 	return frames_are_limited(shm) &&
-		   frames_needed(shm) >= (stuck ? shm->layout.buffer_count : frames_most(shm));
+		   frames_with_pages(shm) >= (stuck ? shm->layout.buffer_count : frames_most(shm));
 }
 
 /* ==== all regions ==== */

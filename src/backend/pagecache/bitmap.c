@@ -87,3 +87,15 @@ bitmap_lowest(const Bitmap *bitmap)
 		place = place * 64 + (uint64_t) __builtin_ctzll(bitmap->levels[level][place]);
 	return place;
 }
+
+Neighbours
+bitmap_take_neighbours(Bitmap *bitmap)
+{
+	Neighbours taken = {.word = bitmap_lowest(bitmap) / 64};
+
+	Check(bitmap->members > 0);
+	taken.bits = bitmap->levels[0][taken.word];
+	for (Neighbours left = taken; left.bits != 0;)
+		bitmap_remove(bitmap, neighbours_take(&left));
+	return taken;
+}

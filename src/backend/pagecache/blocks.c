@@ -199,14 +199,19 @@ blocks_cut(Checkpointer *checkpointer)
 
 /* Does nobody need the data file for this page, or for its halves? */
 static bool
-is_not_in_file(const Shm *shm, uint64_t number)
+is_not_in_file(const Checkpointer *checkpointer, uint64_t number)
 {
-	uint32_t state = atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_acquire);
+	const PageMeta *meta = page_meta_of(checkpointer->shm, number);
+	const Release *release = &checkpointer->release;
+	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
 
 	if (state == PAGE_SPLIT)
-		return is_not_in_file(shm, PAGE_HALF + 2 * number) &&
-			   is_not_in_file(shm, PAGE_HALF + 2 * number + 1);
-	return state == PAGE_FREE || state == PAGE_SPARE || state == PAGE_RESIDENT;
+		return is_not_in_file(checkpointer, PAGE_HALF + 2 * number) &&
+			   is_not_in_file(checkpointer, PAGE_HALF + 2 * number + 1);
+	if (state != PAGE_RESIDENT)
+		return state == PAGE_FREE;
+	return page_whole(number) >= release->stayed_end ||
+		   atomic_load_explicit(&meta->birth, memory_order_relaxed) > release->stayed_birth;
 }
 
 Status
@@ -220,7 +225,7 @@ blocks_give_back(Checkpointer *checkpointer)
 	/* The file may end behind the first half of a page. */
 	for (pages = Min(((uint64_t) size + PAGE_BYTES - 1) / PAGE_BYTES,
 					 checkpointer->shm->layout.frame_count);
-		 pages > checkpointer->durable_end && is_not_in_file(checkpointer->shm, pages - 1); pages--)
+		 pages > checkpointer->durable_end && is_not_in_file(checkpointer, pages - 1); pages--)
 		continue;
 	return cut_to(checkpointer, size, pages);
 }

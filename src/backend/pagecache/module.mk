@@ -5,6 +5,7 @@ SERVER_OBJS += src/backend/pagecache/checkpoint.o
 SERVER_OBJS += src/backend/pagecache/control.o
 SERVER_OBJS += src/backend/pagecache/dead.o
 SERVER_OBJS += src/backend/pagecache/files.o
+SERVER_OBJS += src/backend/pagecache/frames.o
 SERVER_OBJS += src/backend/pagecache/generation.o
 SERVER_OBJS += src/backend/pagecache/map.o
 SERVER_OBJS += src/backend/pagecache/newpages.o

@@ -40,7 +40,6 @@
  */
 #define PERIOD_NS UINT64_C(30000000000)
 #define KEPT_TIMES 4
-#define KEPT_LEAST_PART 16 /* of the buffers */
 /* The time between two checkpoints while most of the data file is free. */
 #define SHRINK_INTERVAL_NS UINT64_C(10000000000)
 

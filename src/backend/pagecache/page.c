@@ -141,7 +141,6 @@ find_page(Shm *shm, uint64_t number, uint64_t birth, const PageHeader **page)
 {
 	const PageMeta *meta = page_meta_of(shm, number);
 	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
-	const uint8_t *pages = shm->frames;
 
 	if (state == PAGE_ABSENT || state == PAGE_BUSY)
 		return RUSD_AGAIN;
@@ -149,18 +148,19 @@ find_page(Shm *shm, uint64_t number, uint64_t birth, const PageHeader **page)
 	 * The birth differs from the expected one if a write was lost, if it went to the wrong place,
 	 * or if the reader has no pin.
 	 */
-	if (state == PAGE_FREE || state == PAGE_SPARE || state == PAGE_BROKEN || state == PAGE_SPLIT ||
+	if (state == PAGE_FREE || state == PAGE_BROKEN || state == PAGE_SPLIT ||
 		atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth)
 		return RUSD_DAMAGED;
-	if (state != PAGE_RESIDENT)
+	if (state == PAGE_RESIDENT)
+		*page = page_in_frame(shm, number);
+	else
 	{
 		Status status = page_map_file(shm);
 
 		if (status != RUSD_OK)
 			return status;
-		pages = shm->file_pages;
+		*page = (const PageHeader *) (shm->file_pages + page_offset(number));
 	}
-	*page = (const PageHeader *) (pages + page_offset(number));
 	return (*page)->number == number && (*page)->birth == birth ? RUSD_OK : RUSD_DAMAGED;
 }
 

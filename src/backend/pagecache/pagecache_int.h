@@ -39,6 +39,58 @@ bitmap_has(const Bitmap *bitmap, uint64_t member)
 	return (bitmap->levels[0][member / 64] >> (member % 64) & 1) != 0;
 }
 
+/* Numbers that lie near each other: the bits of one word of a set. */
+typedef struct Neighbours
+{
+	uint64_t word;
+	uint64_t bits;
+} Neighbours;
+
+/* Takes the lowest member out of the set, and all others of its word.  The set must not be empty. */
+extern Neighbours bitmap_take_neighbours(Bitmap *bitmap);
+
+/* Takes out the lowest one. */
+static inline uint64_t
+neighbours_take(Neighbours *neighbours)
+{
+	uint64_t bits = neighbours->bits;
+
+	Assert(bits != 0);
+	neighbours->bits &= bits - 1;
+	return neighbours->word * 64 + (uint64_t) __builtin_ctzll(bits);
+}
+
+/* ---- frames.c: which frame a page has.  Both halves of a page share one. ---- */
+typedef struct FramePool
+{
+	Shm *shm;
+	/* A frame below `end` has a page, or is in one of these three.  All others are cold. */
+	Bitmap warm;
+	Bitmap cold;
+	Neighbours held; /* for pages that are to lie together */
+	uint64_t end;
+	uint64_t in_use;
+	uint64_t filled;       /* ShmPositions.frames_filled */
+	uint64_t collected;    /* bits that were taken out of Shm.vacated_pages */
+	uint64_t vacated_word; /* where pool_collect() goes on */
+	uint64_t pages_end;    /* no page from here on has a frame, or a bit in Shm.vacated_pages */
+	uint64_t hand;         /* where pool_shrink() goes on */
+} FramePool;
+
+/* Takes over the frames as they are: after a received state was installed, they still have memory. */
+extern Status pool_create(FramePool *pool, Shm *shm, uint64_t pages_end);
+extern void pool_destroy(FramePool *pool);
+/* Gives the page a frame, unless it has one.  `together` is as in space_allocate_together(). */
+extern void pool_give(FramePool *pool, uint64_t page, bool together);
+/* Takes back the frame of the page, unless its state, or that of a half, says that it is needed. */
+extern void pool_take_back(FramePool *pool, uint64_t page);
+/* Does that for the pages that the checkpointer has named. */
+extern void pool_collect(FramePool *pool);
+/* See space_give_back(). */
+extern bool pool_shrink(FramePool *pool);
+/* For the checkpointer, after it has made the page, or one of its halves, PAGE_STORED. */
+extern void frame_vacate(Shm *shm, uint64_t page);
+
 /* ---- pinset.c: the roots that a process may be reading ---- */
 typedef struct PinSet
 {

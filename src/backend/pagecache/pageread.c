@@ -454,9 +454,7 @@ Status
 pager_step(Pager *pager)
 {
 	Shm *shm = pager->shm;
-	uint64_t entered =
-		atomic_load_explicit(&shm->positions->frames_emptied, memory_order_relaxed) +
-		atomic_load_explicit(&shm->positions->halves_emptied, memory_order_relaxed) / 2;
+	uint64_t entered = atomic_load_explicit(&shm->positions->frames_vacated, memory_order_relaxed);
 	uint64_t comes;
 	uint32_t word = 0;
 	uint64_t bits;

@@ -112,10 +112,16 @@ store_empty_frames(Store *store)
 	return space_empty_frames(store->space);
 }
 
-bool
-store_give_back(Store *store, uint64_t runs)
+void
+store_collect_frames(Store *store)
 {
-	return space_give_back(store->space, runs);
+	space_collect_frames(store->space);
+}
+
+bool
+store_give_back(Store *store)
+{
+	return space_give_back(store->space);
 }
 
 bool

@@ -87,16 +87,10 @@ typedef struct ShmPositions
 	_Atomic uint64_t applier_turn;
 	/* Written by the applier.  Counts how often it has found nothing to apply. */
 	_Atomic uint64_t applier_idles;
-	/*
-	 * Written by the applier.  Rises by one when a frame gets memory, and falls by one when the
-	 * applier frees the memory of a frame.  frames_with_memory() subtracts frames_emptied from
-	 * this.
-	 */
+	/* Written by the applier.  The number of frames that have memory. */
 	_Atomic uint64_t frames_filled;
-	/* Written by the applier.  The number of frames that have memory and hold no page. */
-	_Atomic uint64_t frames_spare;
-	/* Written by the applier.  As frames_filled, but for the halves of pages that are split. */
-	_Atomic uint64_t halves_filled;
+	/* Written by the applier.  Less frames_vacated, this is the number of frames that pages need. */
+	_Atomic uint64_t frames_given;
 	/*
 	 * Written by the applier.  The number of pages that the next checkpoint will have to write, and
 	 * the last one that was begun does not.
@@ -115,10 +109,8 @@ typedef struct ShmPositions
 	cache_aligned _Atomic uint64_t durable_root;
 	/* Applied index of that root.  Recovery does not need the log up to this index. */
 	_Atomic uint64_t durable_index;
-	/* Rises by one when the checkpointer frees the memory of a frame. */
-	_Atomic uint64_t frames_emptied;
-	/* The same for halves. */
-	_Atomic uint64_t halves_emptied;
+	/* Rises by one for each bit that the checkpointer has set in Shm.vacated_pages. */
+	_Atomic uint64_t frames_vacated;
 	/*
 	 * How many pages the checkpointer has written since the start.  This shows that it makes
 	 * progress.

@@ -2,9 +2,9 @@
  * page.h
  *	  The header of every page, and how a reader gets a page.
  *
- * The number of a page is its place in the data file, and also its frame: page n lies at n *
- * PAGE_BYTES in both.  New pages are written into frames.  When the disk has received them from the
- * checkpointer, their frames may lose their memory, and readers find them in the file, which each
+ * The number of a page is its place in the data file: page n lies at n * PAGE_BYTES.  New pages are
+ * written into frames of shared memory.  When the disk has received them from the checkpointer, their
+ * frames may go to other pages, and readers find them in the file, which each
  * process has mapped.  So the kernel's file cache holds what is often read, and the data may be
  * larger than the memory.
  *
@@ -27,8 +27,7 @@
  * A page may be split.  Then each half is like a page of its own, but for its length: it has a header, a
  * birth, a state, and is written and freed alone.  Half h of page n has the number PAGE_HALF + 2n + h.
  *
- * A half is as long as a page of the kernel, and begins where one does.  So the memory of a half can be
- * given back, and no write to the file touches the other one.
+ * A half is as long as a page of the kernel, and begins where one does.  So no write to the file touches the other one.
  */
 #define HALF_BYTES (PAGE_BYTES / 2)
 #define PAGE_HALF (UINT64_C(1) << 62)
@@ -64,7 +63,7 @@ typedef struct OverflowPage
 /*
  * Where a page is.  For each state, the list names the process that may change it.
  *
- * FREE, SPARE, BROKEN, SPLIT
+ * FREE, BROKEN, SPLIT
  *                      The applier.
  * ABSENT, STORED       The pager.  The applier too, but only to make the page free.  Both use
  *                      compare-and-swap, so only the first of them succeeds.
@@ -79,20 +78,19 @@ typedef struct OverflowPage
  */
 typedef enum PageState
 {
-	PAGE_FREE,     /* no root reaches the page, and its frame has no memory */
-	PAGE_SPARE,    /* no root reaches the page, and its frame has memory */
+	PAGE_FREE,     /* no root reaches the page */
 	PAGE_ABSENT,   /* it is in the data file, and the pager has to check it */
 	PAGE_BUSY,     /* the pager checks it */
 	PAGE_RESIDENT, /* it is in its frame */
-	PAGE_STORED,   /* it is in the data file, and its frame has no memory */
-	/* It is in the data file, but somebody may still read its frame, which has memory. */
+	PAGE_STORED,   /* it is in the data file, and nobody reads a frame of it */
+	/* It is in the data file, but somebody may still read its frame. */
 	PAGE_LEAVING,
 	PAGE_BROKEN, /* it is damaged, or the pager could not read it */
 	PAGE_SPLIT   /* its halves have states of their own */
 } PageState;
 
 /*
- * There is a PageMeta for each frame.  When a page is put into its place, `birth` is written first,
+ * There is a PageMeta for each page.  When a page is put into its place, `birth` is written first,
  * and then the state.
  */
 typedef struct PageMeta
@@ -126,7 +124,7 @@ page_length(uint64_t number)
 	return page_is_half(number) ? HALF_BYTES : PAGE_BYTES;
 }
 
-/* Where the page begins, in the data file and among the frames. */
+/* Where the page begins in the data file. */
 static inline uint64_t
 page_offset(uint64_t number)
 {
@@ -138,6 +136,30 @@ static inline PageMeta *
 page_meta_of(const Shm *shm, uint64_t number)
 {
 	return page_is_half(number) ? &shm->half_meta[number - PAGE_HALF] : &shm->page_meta[number];
+}
+
+/* For a page or a half that the caller has seen PAGE_RESIDENT, under a pin [pagecache-12]. */
+static inline PageHeader *
+page_in_frame(const Shm *shm, uint64_t number)
+{
+	ptrdiff_t frame = (ptrdiff_t) atomic_load_explicit(&shm->page_frames[page_whole(number)],
+													   memory_order_relaxed) -
+					  1;
+
+	return (PageHeader *) (shm->frames + frame * PAGE_BYTES + page_offset(number) % PAGE_BYTES);
+}
+
+typedef enum FrameState
+{
+	FRAME_COLD, /* it has no page, and no memory */
+	FRAME_WARM, /* it has no page, but memory */
+	FRAME_IN_USE
+} FrameState;
+
+static inline FrameState
+frame_state(const Shm *shm, uint64_t frame)
+{
+	return (FrameState) atomic_load_explicit(&shm->frame_states[frame], memory_order_relaxed);
 }
 
 /* Notes which page follows in the chain.  For the applier and the pager. */
@@ -211,7 +233,7 @@ page_get(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader *
 	if (unlikely(atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth))
 		return page_fault(access, number, birth, page);
 	if (likely(state == PAGE_RESIDENT))
-		*page = (const PageHeader *) (access->shm->frames + number * PAGE_BYTES);
+		*page = page_in_frame(access->shm, number);
 	else if (likely(state == PAGE_STORED && access->shm->file_pages != NULL))
 	{
 		*page = (const PageHeader *) (access->shm->file_pages + number * PAGE_BYTES);
@@ -252,16 +274,19 @@ static inline void
 page_prefetch(const PageAccess *access, uint64_t number, uint32_t from, uint32_t to)
 {
 	const Shm *shm = access->shm;
-	const uint8_t *pages = shm->frames;
+	const uint8_t *page;
 
 	if (number >= shm->layout.frame_count)
 		return;
-	if (atomic_load_explicit(&shm->page_meta[number].state, memory_order_relaxed) == PAGE_STORED)
-		pages = shm->file_pages;
-	if (pages == NULL)
+	prefetch(&shm->page_meta[number]);
+	if (atomic_load_explicit(&shm->page_frames[number], memory_order_relaxed) != 0)
+		page = (const uint8_t *) page_in_frame(shm, number);
+	else if (shm->file_pages != NULL)
+		page = shm->file_pages + number * PAGE_BYTES;
+	else
 		return;
 	for (uint32_t line = from; line < to; line += CACHE_LINE)
-		prefetch(pages + number * PAGE_BYTES + line);
+		prefetch(page + line);
 }
 
 /*
@@ -315,7 +340,7 @@ extern void page_read_at_random(Shm *shm);
 #define TABLES_MOST (4 * 1024 * 1024)
 /*
  * The applier writes into all frames that have memory.  Without page tables it would have two page
- * faults for each.  A frame takes 16 bytes of them, but much more if its neighbours are not used.  So
+ * faults for each.  A frame takes 16 bytes of them, and the pages that it reads in the file take more.  So
  * the applier may have this many bytes more for each of the buffers.
  */
 #define TABLES_FOR_BUFFER 128

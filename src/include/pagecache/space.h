@@ -66,7 +66,7 @@ extern Status space_create(Shm *shm, uint64_t root, const uint64_t *used, uint64
 extern void space_destroy(PageSpace *space);
 
 /*
- * Takes a free page, if possible one whose frame has memory, and the lowest of these.  There must be a
+ * Takes the lowest free page, and a frame for it.  There must be a
  * free page (store_frames_needed).
  */
 extern PageHeader *space_allocate(PageSpace *space, PageKind kind);
@@ -92,11 +92,13 @@ extern bool space_is_pinned(PageSpace *space);
  * can pin one.  Returns false if some pages are busy.  The caller must then call this again.
  */
 extern bool space_empty_frames(PageSpace *space);
+/* Takes back the frames that pages have left.  To be called in each turn: until then frames_left() may be too high. */
+extern void space_collect_frames(PageSpace *space);
 /*
- * Gives memory of free frames back to the kernel.  Does so for at most `runs` groups of
- * neighbouring frames.  Returns false if no memory was given back.
+ * Gives the memory of some neighbouring free frames back to the kernel.
+ *  Returns false if no memory was given back.
  */
-extern bool space_give_back(PageSpace *space, uint64_t runs);
+extern bool space_give_back(PageSpace *space);
 
 /* The highest page that is not free, or is kept for space_allocate_together(), + 1. */
 extern uint64_t space_pages_end(const PageSpace *space);

@@ -348,8 +348,9 @@ extern Status store_background(Store *store, uint64_t promised);
 extern bool store_make_room(Store *store, uint64_t frames);
 /* Ends all snapshots of roots below `root`.  Nobody can pin such a root again. */
 extern void store_end_snapshots(Store *store, uint64_t root);
-/* See space_give_back() and space_empty_frames(). */
-extern bool store_give_back(Store *store, uint64_t runs);
+/* See space_collect_frames(), space_give_back() and space_empty_frames(). */
+extern void store_collect_frames(Store *store);
+extern bool store_give_back(Store *store);
 extern bool store_empty_frames(Store *store);
 extern bool store_is_pinned(Store *store);
 /* Returns the revision up to which compaction has removed all old versions. */

@@ -96,7 +96,7 @@ extern bool space_empty_frames(PageSpace *space);
 extern void space_collect_frames(PageSpace *space);
 /*
  * Gives the memory of some neighbouring free frames back to the kernel.
- *  Returns false if no memory was given back.
+ * Returns false if no memory was given back.
  */
 extern bool space_give_back(PageSpace *space);
 

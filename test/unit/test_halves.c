@@ -67,7 +67,8 @@ halves_leave_the_memory(void **state)
 	write_keys(node, 1, 1);
 	write_keys(node, 2, 3);
 	hash = state_hash(node, &root);
-	for (int i = 0; i < 100; i++)
+	/* For a minute the frames stay warm. */
+	for (int i = 0; i < 900; i++)
 	{
 		bool did = false;
 
@@ -75,7 +76,7 @@ halves_leave_the_memory(void **state)
 		assert_int_equal(node_turn(node, &did), RUSD_OK);
 	}
 	assert_true(root.pages_used > BUFFERS / 2);
-	assert_in_range(frames_with_pages(node->shm), 0, BUFFERS / 2);
+	assert_in_range(frames_with_memory(node->shm), 0, BUFFERS / 2);
 	assert_in_range(count_halves(node, PAGE_STORED) + count_halves(node, PAGE_ABSENT), KEYS / 2,
 					2 * KEYS);
 	assert_int_equal(state_hash(node, &root), hash);

@@ -468,6 +468,27 @@ pages_that_leave_pass_their_frames_on(void **state)
 	world_end(&world);
 }
 
+/* Cold frames are kept for the history, but the buffers have no memory for them. */
+static void
+warm_frames_come_first_when_the_buffers_are_full(void **state)
+{
+	World world;
+
+	(void) state;
+	world_begin(&world, 1);
+	world.shm->layout.buffer_count = 100;
+	for (int i = 0; i < 99; i++)
+		(void) world_allocate(&world);
+	(void) space_allocate_together(world.space, PAGE_LEAF);
+	for (uint64_t page = 0; page < 99; page += 2)
+	{
+		world_free(&world, page);
+		(void) space_allocate_together(world.space, PAGE_LEAF);
+		assert_int_equal(frames_with_memory(world.shm), 100);
+	}
+	world_end(&world);
+}
+
 static void
 a_frame_stays_until_both_halves_are_gone(void **state)
 {
@@ -713,6 +734,7 @@ main(void)
 		cmocka_unit_test(a_page_that_lived_in_one_root_is_free_at_once),
 		cmocka_unit_test(a_page_is_whole_again_when_both_halves_are_free),
 		cmocka_unit_test(pages_that_leave_pass_their_frames_on),
+		cmocka_unit_test(warm_frames_come_first_when_the_buffers_are_full),
 		cmocka_unit_test(a_frame_stays_until_both_halves_are_gone),
 		cmocka_unit_test(frames_stay_warm_for_a_received_state),
 		cmocka_unit_test(pages_of_the_history_lie_together),

@@ -11,17 +11,18 @@
  */
 #include "rusd.h"
 
+#include "format/protobuf.h"
 #include "port/crc32c.h"
 #include "reading.h"
 
 enum
 {
-	TAG_KEY = 0x0a,
-	TAG_CREATE = 0x10,
-	TAG_MOD = 0x18,
-	TAG_VERSION = 0x20,
-	TAG_VALUE = 0x2a,
-	TAG_LEASE = 0x30
+	FIELD_KEY = 1,
+	FIELD_CREATE,
+	FIELD_MOD,
+	FIELD_VERSION,
+	FIELD_VALUE,
+	FIELD_LEASE
 };
 
 typedef enum ItemPart
@@ -35,24 +36,9 @@ typedef enum ItemPart
 } ItemPart;
 
 static inline uint64_t
-number_length(int64_t value)
-{
-	return value == 0 ? 0 : 1 + varint_length((uint64_t) value);
-}
-
-static inline uint8_t *
-number_put(uint8_t *out, uint8_t tag, int64_t value)
-{
-	if (value == 0)
-		return out;
-	*out++ = tag;
-	return varint_put(out, (uint64_t) value);
-}
-
-static inline uint64_t
 bytes_length(uint64_t length)
 {
-	return length == 0 ? 0 : 1 + varint_length(length) + length;
+	return length == 0 ? 0 : framed_size(length);
 }
 
 static inline bool
@@ -107,14 +93,10 @@ item_from_version(const TreeCell *cell, RangeItem *item)
 static inline uint64_t
 keys_length(const RangeItem *item)
 {
-	return bytes_length(item->cell.key_length) + number_length(item->create_revision) +
-		   number_length(item->mod_revision) + number_length(item->version);
-}
-
-static inline uint64_t
-field_length(uint64_t length)
-{
-	return 1 + varint_length(length) + length;
+	return bytes_length(item->cell.key_length) +
+		   varint_field_size((uint64_t) item->create_revision) +
+		   varint_field_size((uint64_t) item->mod_revision) +
+		   varint_field_size((uint64_t) item->version);
 }
 
 uint64_t
@@ -125,14 +107,14 @@ item_length(const RangeItem *item, ItemForm form)
 	if (form == ITEM_FULL)
 		length += bytes_length(item->value_length);
 	if (form != ITEM_KEYS)
-		length += number_length(item->lease);
+		length += varint_field_size((uint64_t) item->lease);
 	return length;
 }
 
 uint64_t
 item_field_length(const RangeItem *item, ItemForm form)
 {
-	return field_length(item_length(item, form));
+	return framed_size(item_length(item, form));
 }
 
 __attribute__((flatten)) void
@@ -148,9 +130,9 @@ store_weigh_keys(const TreeCell *cell, TreeSum *sum)
 	if (item_from_cell(cell, &item) != RUSD_OK)
 		return;
 	keys = keys_length(&item);
-	sum->weight[1] =
-		field_length(keys + bytes_length(item.value_length) + number_length(item.lease));
-	sum->weight[2] = field_length(keys);
+	sum->weight[1] = framed_size(keys + bytes_length(item.value_length) +
+								 varint_field_size((uint64_t) item.lease));
+	sum->weight[2] = framed_size(keys);
 }
 
 void
@@ -193,31 +175,29 @@ encode_put_head(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out)
 	if (tag != 0)
 	{
 		*out++ = tag;
-		out = varint_put(out, item_length(item, form));
+		out = put_varint(out, item_length(item, form));
 	}
 	if (item->cell.key_length == 0)
 		return out;
-	*out++ = TAG_KEY;
-	return varint_put(out, item->cell.key_length);
+	return put_frame(out, FIELD_KEY, item->cell.key_length);
 }
 
 /* Writes what stands between the bytes of key and value. */
 static uint8_t *
 put_middle(const RangeItem *item, ItemForm form, uint8_t *out)
 {
-	out = number_put(out, TAG_CREATE, item->create_revision);
-	out = number_put(out, TAG_MOD, item->mod_revision);
-	out = number_put(out, TAG_VERSION, item->version);
+	out = put_varint_field(out, FIELD_CREATE, (uint64_t) item->create_revision);
+	out = put_varint_field(out, FIELD_MOD, (uint64_t) item->mod_revision);
+	out = put_varint_field(out, FIELD_VERSION, (uint64_t) item->version);
 	if (!has_value(item, form))
 		return out;
-	*out++ = TAG_VALUE;
-	return varint_put(out, item->value_length);
+	return put_frame(out, FIELD_VALUE, item->value_length);
 }
 
 static uint8_t *
 put_tail(const RangeItem *item, ItemForm form, uint8_t *out)
 {
-	return form == ITEM_KEYS ? out : number_put(out, TAG_LEASE, item->lease);
+	return form == ITEM_KEYS ? out : put_varint_field(out, FIELD_LEASE, (uint64_t) item->lease);
 }
 
 uint8_t *

@@ -10,6 +10,7 @@
  */
 #include "rusd.h"
 
+#include "format/protobuf.h"
 #include "reading.h"
 #include "store/events.h"
 
@@ -85,7 +86,7 @@ event_begin(EventEncoder *encoder, const Snapshot *snapshot, const Change *chang
 	encoder->length = (encoder->is_delete ? 2 : 0) + item_field_length(&encoder->kv, ITEM_FULL);
 	if (encoder->has_previous)
 		encoder->length += item_field_length(&encoder->previous, ITEM_FULL);
-	*length = 1 + varint_length(encoder->length) + encoder->length;
+	*length = framed_size(encoder->length);
 	return RUSD_OK;
 }
 
@@ -93,7 +94,7 @@ static uint8_t *
 event_put_head(const EventEncoder *encoder, uint8_t *out)
 {
 	*out++ = TAG_EVENT;
-	out = varint_put(out, encoder->length);
+	out = put_varint(out, encoder->length);
 	if (!encoder->is_delete)
 		return out; /* PUT is 0, which protobuf leaves out */
 	*out++ = TAG_TYPE;
@@ -109,8 +110,7 @@ put_whole(EventEncoder *encoder, uint8_t *buffer, size_t max)
 {
 	uint8_t *out = buffer;
 
-	if (max < 1 + varint_length(encoder->length) + encoder->length ||
-		!item_is_inline(&encoder->kv, ITEM_FULL) ||
+	if (max < framed_size(encoder->length) || !item_is_inline(&encoder->kv, ITEM_FULL) ||
 		(encoder->has_previous && !item_is_inline(&encoder->previous, ITEM_FULL)))
 		return buffer;
 	out = item_put(&encoder->kv, ITEM_FULL, TAG_KV, event_put_head(encoder, out));

@@ -16,24 +16,6 @@
 #include "store/store.h"
 
 /* ---- encode.c: a KeyValue as protobuf has it ------------------------------- */
-static inline uint32_t
-varint_length(uint64_t value)
-{
-	return (uint32_t) (63 - __builtin_clzll(value | 1)) / 7 + 1;
-}
-
-static inline uint8_t *
-varint_put(uint8_t *out, uint64_t value)
-{
-	while (value >= 0x80)
-	{
-		*out++ = (uint8_t) (value | 0x80);
-		value >>= 7;
-	}
-	*out++ = (uint8_t) value;
-	return out;
-}
-
 /*
  * Fills *item from a cell that is not a tombstone.  Returns RUSD_DAMAGED if the cell has no
  * KeyRecord.

@@ -8,6 +8,7 @@
 
 #include "../common/jsontext.h"
 #include "ctl.h"
+#include "format/protobuf.h"
 #include "utils/units.h"
 #include "utils/utf8.h"
 
@@ -143,15 +144,11 @@ void
 print_protobuf(const ProtobufCMessage *message, bool delimited)
 {
 	size_t length = protobuf_c_message_get_packed_size(message);
-	uint8_t *bytes = ctl_alloc(Max(length, 1));
+	uint8_t *bytes = ctl_alloc(varint_size(length) + length);
+	uint8_t *at = delimited ? put_varint(bytes, length) : bytes;
 
-	protobuf_c_message_pack(message, bytes);
-	for (size_t left = length; delimited; left >>= 7)
-	{
-		putchar((int) ((left & 0x7f) | (left > 0x7f ? 0x80 : 0)));
-		delimited = left > 0x7f;
-	}
-	fwrite(bytes, 1, length, stdout);
+	at += protobuf_c_message_pack(message, at);
+	fwrite(bytes, 1, (size_t) (at - bytes), stdout);
 }
 
 bool

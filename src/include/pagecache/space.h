@@ -112,8 +112,8 @@ extern bool space_can_lower(const PageSpace *space, uint64_t number, uint64_t li
 /* Is this half among those that move, so that pages become free? */
 extern bool space_can_join(const PageSpace *space, uint64_t number);
 /*
- * To be called before pages from `end` on are moved to free ones below it.  From then on all free pages
- * below it are taken first.
+ * To be called before pages from `end` on are moved to free ones below it.  From then on a new half
+ * lies below it if it can, and space_can_join() tells which halves move.
  */
 extern void space_pack(PageSpace *space, uint64_t end);
 /*

@@ -61,7 +61,7 @@ flush_and_apply(Bench *bench)
 	atomic_store(&positions->written, appended);
 	atomic_store(&positions->flushed, appended);
 	atomic_store(&shm->segments->ready_end, appended / shm->layout.wal_segment_bytes + 3);
-	shm_bounds_read(shm, &ceiling, &floor);
+	Check(shm_bounds_read(shm, &ceiling, &floor));
 	if (floor == 0 || Min(appended, ceiling) < floor)
 		return;
 	atomic_store(&positions->committed_by_flush, Min(appended, ceiling));

@@ -102,7 +102,7 @@ fixture_flush(Shm *shm, bool disk_works)
 		atomic_store(&positions->written, appended);
 		atomic_store(&positions->flushed, appended);
 	}
-	shm_bounds_read(shm, &ceiling, &floor);
+	Check(shm_bounds_read(shm, &ceiling, &floor));
 	commit = Min(atomic_load(&positions->flushed), ceiling);
 	if (floor != 0 && commit >= floor && commit > atomic_load(&positions->committed_by_flush))
 		atomic_store(&positions->committed_by_flush, commit);

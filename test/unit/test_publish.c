@@ -66,7 +66,8 @@ read_all(void *arg)
 
 		shm_control_read(shm, &control);
 		shm_root_read(shm, &root);
-		shm_bounds_read(shm, &ceiling, &floor);
+		if (!shm_bounds_read(shm, &ceiling, &floor))
+			continue;
 		if (!is_whole(&control, sizeof(control), &last_control) ||
 			!is_whole(&root, sizeof(root), &last_root) || ceiling != floor * 7 ||
 			floor < last_floor)

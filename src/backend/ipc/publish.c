@@ -47,6 +47,8 @@
  */
 
 #define SPINS_BEFORE_YIELD 64
+/* raft may stand still while it changes the bounds, and the walwriter must not wait for it. */
+#define BOUND_ATTEMPTS 1000
 
 StaticAssert(sizeof(ControlState) % sizeof(uint64_t) == 0, "ControlState is whole words");
 StaticAssert(sizeof(RaftConfiguration) % sizeof(uint64_t) == 0, "RaftConfiguration is whole words");
@@ -203,23 +205,22 @@ shm_bounds_write(Shm *shm, uint64_t ceiling, uint64_t floor)
 	atomic_store_explicit(&positions->bound_change_count, count + 2, memory_order_seq_cst);
 }
 
-void
+bool
 shm_bounds_read(const Shm *shm, uint64_t *ceiling, uint64_t *floor)
 {
 	const ShmPositions *positions = shm->positions;
-	uint64_t before;
 
-	for (int spins = 0;; spins++)
+	for (int i = 0; i < BOUND_ATTEMPTS; i++)
 	{
-		before = atomic_load_explicit(&positions->bound_change_count, memory_order_seq_cst);
-		*ceiling = atomic_load_explicit(&positions->ceiling, memory_order_acquire);
+		uint64_t count = atomic_load_explicit(&positions->bound_change_count, memory_order_seq_cst);
+
+		*ceiling = atomic_load_explicit(&positions->ceiling, memory_order_seq_cst);
 		*floor = atomic_load_explicit(&positions->floor, memory_order_acquire);
-		if ((before & 1) == 0 &&
-			atomic_load_explicit(&positions->bound_change_count, memory_order_relaxed) == before)
-			return;
-		if (spins >= SPINS_BEFORE_YIELD)
-			sched_yield();
+		if (count % 2 == 0 &&
+			atomic_load_explicit(&positions->bound_change_count, memory_order_relaxed) == count)
+			return true;
 	}
+	return false;
 }
 
 /*

@@ -29,11 +29,6 @@
 #include "wal_int.h"
 
 /*
- * If raft changes `ceiling` and `floor` while walwriter reads them, walwriter tries again, at most
- * this many times in a turn.
- */
-#define BOUND_ATTEMPTS 1000
-/*
  * The log counts as busy for this time after a flush.  While it is busy, segments are prepared only
  * in small steps.
  */
@@ -181,23 +176,6 @@ wal_writer_sync_file(WalWriter *writer)
 	return RUSD_OK;
 }
 
-static bool
-read_bounds(const ShmPositions *positions, uint64_t *ceiling, uint64_t *floor)
-{
-	for (int i = 0; i < BOUND_ATTEMPTS; i++)
-	{
-		uint64_t count = atomic_load_explicit(&positions->bound_change_count, memory_order_seq_cst);
-
-		*ceiling = atomic_load_explicit(&positions->ceiling, memory_order_seq_cst);
-		*floor = atomic_load_explicit(&positions->floor, memory_order_relaxed);
-		atomic_thread_fence(memory_order_acquire);
-		if (count % 2 == 0 &&
-			atomic_load_explicit(&positions->bound_change_count, memory_order_relaxed) == count)
-			return true;
-	}
-	return false;
-}
-
 /*
  * Commits what was flushed, but nothing after `ceiling`, and nothing at all until the log is
  * flushed up to `floor`.  Returns false if these two limits could not be read.
@@ -209,7 +187,7 @@ wal_writer_publish_commit(WalWriter *writer)
 	ShmPositions *positions = shm->positions;
 	uint64_t ceiling = 0;
 	uint64_t floor = 0;
-	bool known = read_bounds(positions, &ceiling, &floor);
+	bool known = shm_bounds_read(shm, &ceiling, &floor);
 
 	if (known && floor != 0 && (writer->flushed >= floor || FAULT(published_below_floor)) &&
 		Min(writer->flushed, ceiling) > writer->committed)

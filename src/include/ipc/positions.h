@@ -165,6 +165,7 @@ typedef struct ShmWalSegments
 
 /* Only raft may call this. */
 extern void shm_bounds_write(Shm *shm, uint64_t ceiling, uint64_t floor);
-extern void shm_bounds_read(const Shm *shm, uint64_t *ceiling, uint64_t *floor);
+/* Returns false if raft is in the middle of a change. */
+extern bool shm_bounds_read(const Shm *shm, uint64_t *ceiling, uint64_t *floor);
 
 #endif /* IPC_POSITIONS_H */

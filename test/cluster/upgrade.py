@@ -279,7 +279,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
     """A node with much history gets the new program, and is killed again and again while it writes and compacts.  Another one stays as it is,
     and gets the same changes."""
     chooser = random.Random(1)
-    with Node(earlier, QUIET) as reference, Node(program, QUIET + SOON, start=False) as node:
+    with Node(earlier, QUIET) as reference, Node(program, ["--log-level=info"] + SOON, start=False) as node:
         client = Client(reference.endpoint)
         change(client, chooser, 3 * CHANGES)
         first = client.range(b"x").header.revision - 2 * CHANGES // 100
@@ -289,6 +289,8 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
         shutil.copytree(reference.data, node.data)
         reference.start()
         node.start()
+        node.tells("the store changes over", "the log does not tell from where on a compaction frees room")
+        check(not node.logged("has changed over"), "the log tells of the end before any compaction")
         for turn in range(ROUNDS):
             clients = [Client(x.endpoint) for x in (node, reference)]
             if turn in (0, 1, 2, ROUNDS - 1):
@@ -304,6 +306,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
             node.stop(signal.SIGKILL)
             node.start()
         check(raised(node), "the level has not risen")
+        node.tells("has changed over", "the log does not tell the end of the change-over")
         clients = [Client(x.endpoint) for x in (node, reference)]
         same_history(clients[0], clients[1], first)
         for x in clients:

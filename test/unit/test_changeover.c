@@ -158,6 +158,43 @@ test_restart_at_each_step(void **state)
 	}
 }
 
+/* An operator takes a figure that stays the same for a compaction that stands still. */
+static void
+test_progress_is_told(void **state)
+{
+	Fixture *fixture = fixture_create(8000, -1);
+	uint64_t done, all;
+	uint64_t steps = 0;
+	uint64_t revisions = 0;
+	char key[600];
+
+	(void) state;
+	for (int i = 0; i < 3000; i++)
+	{
+		(void) snprintf(key, sizeof(key), "%0500d", i % 50);
+		(void) fixture_put(fixture, key, "1");
+	}
+	link_from_now_on(fixture);
+	(void) fixture_compact(fixture, fixture->model.revision, false);
+	while (store_background(fixture->store, 0) == RUSD_OK &&
+		   store_compaction_progress(fixture->store, &done, &all))
+	{
+		(void) store_publish(fixture->store);
+		if (all == 0)
+		{
+			assert_int_equal(revisions, 0);
+			assert_int_equal(done, ++steps);
+			continue;
+		}
+		assert_int_equal(all, fixture->model.revision);
+		assert_in_range(done, revisions, all);
+		revisions = done;
+	}
+	assert_int_equal(store_compaction_finished(fixture->store), fixture->model.revision);
+	assert_true(steps > 10 && revisions > 0);
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
@@ -165,6 +202,7 @@ main(void)
 		cmocka_unit_test(test_links_from_now_on),
 		cmocka_unit_test(test_compacted_where_the_level_rose),
 		cmocka_unit_test(test_restart_at_each_step),
+		cmocka_unit_test(test_progress_is_told),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

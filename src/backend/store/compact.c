@@ -24,6 +24,7 @@
 #include "ipc/requests.h"
 #include "ipc/root.h"
 #include "store_int.h"
+#include "utils/log.h"
 
 /*
  * A compaction works in slices.  A slice ends after SLICE_NS, after it has looked at
@@ -133,7 +134,9 @@ begin_job(Store *store)
 
 	compaction->begun = true;
 	compaction->hashing = job->hashed;
+	compaction->advances = 0;
 	compaction->cut.stage = CUT_BEGINS;
+	compaction->cut.oldest = 0;
 	if (compaction->hashing)
 	{
 		uint64_t buffers = store->shm->layout.buffer_count * SHM_FRAME_BYTES;
@@ -167,6 +170,8 @@ finish_job(Store *store)
 							  .changes_length = compaction->hash.linked.changes_length,
 							  .is_whole = compaction->hash_is_whole});
 	hash_job_end(&compaction->hash);
+	if (Max(job.previous, 1) < store->turned && job.revision >= store->turned)
+		log_info("the store has changed over to its new layout");
 	store->state.compaction_done = job.revision;
 	compaction->hurries = false;
 	shrink_begin(store);
@@ -181,11 +186,20 @@ store_compaction_progress(const Store *store, uint64_t *done, uint64_t *all)
 	const Compaction *compaction = &store->compaction;
 	const CompactionJob *job = &compaction->queue[0];
 	uint64_t first = (uint64_t) Max(job->previous, 0);
+	uint64_t reached = store->turned != 0 ? compaction->cut.oldest : compaction->next_main;
 
 	if (compaction->count == 0)
 		return false;
-	*all = (uint64_t) job->revision - first;
-	*done = compaction->begun ? Min(compaction->next_main - first, *all) : 0;
+	if (compaction->begun && reached > first)
+	{
+		*all = (uint64_t) job->revision - first;
+		*done = Min(reached - first, *all);
+	}
+	else
+	{
+		*all = 0;
+		*done = compaction->begun ? compaction->advances : 0;
+	}
 	return true;
 }
 
@@ -369,6 +383,7 @@ compaction_slice(Store *store, uint64_t promised, uint64_t began)
 	}
 	to = place_of(compaction);
 	compaction->tries = from.hi == to.hi && from.lo == to.lo ? compaction->tries + 1 : 0;
+	compaction->advances += compaction->tries == 0;
 	return status;
 }
 

@@ -191,6 +191,7 @@ cut_history(Store *store, PageAccess *access, int64_t revision)
 
 	if (status != RUSD_OK || (int64_t) first.cell.hi >= revision)
 		return status == RUSD_OK ? RUSD_END : status;
+	store->compaction.cut.oldest = first.cell.hi;
 	/* No sum has counted the overflow pages of records that are not linked.  These come first. */
 	status = tree_cut(&store->revisions, access, &from,
 					  (first.cell.flags & (RECORD_LINKED | RECORD_CLEARED)) == 0, &done);

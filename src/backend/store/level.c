@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "store_int.h"
+#include "utils/log.h"
 
 #define RECORD "level"
 
@@ -53,6 +54,10 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 	if (store->turned == 0 && entry.level >= LEVEL_LINKED)
 	{
 		store->turned = store->state.revision;
+		if (store->turned > Max(store->state.compaction_done, 1) && !store_repeats(store))
+			log_info("the store changes over to a new layout: only a compaction at this revision "
+					 "or a later one frees room",
+					 LOG_UNSIGNED("revision", (uint64_t) store->turned));
 		/* Reads and estimates for the next entry need it.  Other levels are told with the next root. */
 		atomic_store_explicit(&store->shm->root->level, store->level, memory_order_release);
 	}

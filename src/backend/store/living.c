@@ -18,7 +18,6 @@
 
 /* One walk keeps so many versions, if nobody has said another number. */
 #define LIVING_MOST (LIVING_BYTES / sizeof(OldVersion))
-#define LIVING_FIRST 1024
 
 static bool
 is_older(const Living *living, const OldVersion *a, const OldVersion *b)

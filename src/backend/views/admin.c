@@ -264,12 +264,13 @@ static const struct
 {
 	const char *name;
 	const char *unit;
+	const char *early_unit; /* if it counts something else until it knows how much there is */
 } works[WORK_KIND_COUNT] = {
-	[WORK_CHECKPOINT] = {"checkpoint", "bytes"},
-	[WORK_COMPACTION] = {"compaction", "revisions"},
-	[WORK_DEFRAGMENTATION] = {"defragmentation", "passes"},
-	[WORK_STATE_SENT] = {"state sent", "bytes"},
-	[WORK_STATE_FETCHED] = {"state fetched", "bytes"},
+	[WORK_CHECKPOINT] = {"checkpoint", "bytes", NULL},
+	[WORK_COMPACTION] = {"compaction", "revisions", "steps"},
+	[WORK_DEFRAGMENTATION] = {"defragmentation", "passes", NULL},
+	[WORK_STATE_SENT] = {"state sent", "bytes", NULL},
+	[WORK_STATE_FETCHED] = {"state fetched", "bytes", NULL},
 };
 
 /* Only essential processes and links have long work. */
@@ -300,6 +301,8 @@ fill_works(RpcCall *call, Rusdpb__ActivityResponse *response)
 		message->age_ms = ms_since(atomic_load(&area->work_begun_ns), call->rpc->now_ns);
 		message->done = atomic_load(&area->work_done);
 		message->all = atomic_load(&area->work_all);
+		if (message->all == 0 && works[kind].early_unit != NULL)
+			message->unit = (char *) (uintptr_t) works[kind].early_unit;
 		message->member_id = atomic_load(&shm->heads[slot].member_id);
 		response->works[response->n_works++] = message;
 	}

@@ -321,8 +321,8 @@ extern bool store_removal_is_patient(const Store *store);
 /* Is a compaction under way, so that store_background() has work between batches? */
 extern bool store_has_background(const Store *store);
 /*
- * *all becomes the number of revisions that the compaction goes through.  *done becomes the number
- * of revisions that it has finished.  Returns false if no compaction is under way.
+ * A compaction first hashes and searches, and nobody knows how long: *all is 0, and *done counts its steps.
+ * Then it removes *all revisions, of which *done are gone.  Returns false if no compaction is under way.
  */
 extern bool store_compaction_progress(const Store *store, uint64_t *done, uint64_t *all);
 /*

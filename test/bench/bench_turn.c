@@ -24,7 +24,7 @@
 #define ME 0x4242
 #define BACKENDS 64
 #define FRAMES 1024
-#define FRAMES_FREE (1 << 20)
+#define PAGES_FREE (1 << 20)
 #define VALUE_BYTES 256
 #define TICK_NS UINT64_C(100000000)
 #define ROUNDS 5
@@ -56,7 +56,7 @@ flush_and_apply(Bench *bench)
 	uint64_t appended = atomic_load(&positions->appended);
 	uint64_t ceiling, floor;
 	ControlState control;
-	RootState root = {.frames_free = FRAMES_FREE};
+	RootState root = {.pages_free = PAGES_FREE};
 
 	atomic_store(&positions->written, appended);
 	atomic_store(&positions->flushed, appended);
@@ -137,8 +137,7 @@ propose(Bench *bench, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 	{
 		ProposalWriter *writer = &bench->writers[i % BACKENDS];
-		ProposalPiece head = {
-			.total_length = bench->length, .kind = ENTRY_PUT, .frames_needed = 20};
+		ProposalPiece head = {.total_length = bench->length, .kind = ENTRY_PUT, .pages_needed = 20};
 		uint32_t offset = 0;
 
 		/* The applier answers into rings that nobody looks at. */

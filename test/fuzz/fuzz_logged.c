@@ -36,8 +36,8 @@ apply(uint32_t kind, const uint8_t *payload, size_t length)
 	uint64_t frames;
 
 	if (entry_check(kind, payload, length) != RUSD_OK ||
-		store_frames_needed(store, kind, payload, length, &frames) != RUSD_OK ||
-		frames > store_frames_free(store))
+		store_pages_needed(store, kind, payload, length, &frames) != RUSD_OK ||
+		frames > store_pages_free(store))
 		return;
 	Check(store_apply(store, kind, ++last_index, 1, payload, length, &result) == RUSD_OK);
 }

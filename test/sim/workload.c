@@ -112,7 +112,7 @@ encode(World *world, const Member *member, ClientOp *op)
 	memset(op->payload, 0, sizeof(EntryHeader));
 	op->length = sizeof(EntryHeader);
 	/* Two users take turns, also over one connection. */
-	op->piece = (ProposalPiece){.frames_needed = 16, .user = 1 + op->number % 2};
+	op->piece = (ProposalPiece){.pages_needed = 16, .user = 1 + op->number % 2};
 	switch (op->kind)
 	{
 		case OP_IS_PUT:

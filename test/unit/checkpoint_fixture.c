@@ -107,7 +107,7 @@ node_publish(Node *node)
 	node->root.keys = node->writer.root;
 	node->root.pages_end = space_pages_end(node->space);
 	node->root.pages_used = space_pages_used(node->space);
-	node->root.frames_free = space_frames_free(node->space);
+	node->root.pages_free = space_pages_free(node->space);
 	shm_root_write(node->shm, &node->root);
 	space_published(node->space);
 	space_reclaim(node->space);

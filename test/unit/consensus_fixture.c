@@ -103,7 +103,7 @@ publish_root(World *world, uint64_t applied)
 	RootState root = world->root;
 
 	root.number = root.applied_index = applied;
-	root.frames_free = world->frames_free;
+	root.pages_free = world->pages_free;
 	atomic_store(&world->shm->root->level, world->level);
 	shm_root_write(world->shm, &root);
 }
@@ -229,7 +229,7 @@ begin_world_with(uint64_t quota, uint32_t level, uint32_t version, uint64_t leve
 	world->clock.monotonic_ns = clock_now;
 	world->clock.wall_ns = clock_now;
 	world->now_ns = 1000 * MS;
-	world->frames_free = FRAMES;
+	world->pages_free = FRAMES;
 	world->level = level;
 	world->shm = fixture_shm(BACKENDS, false);
 	found = world->shm->recovered;
@@ -357,7 +357,7 @@ begin_proposal(Backend *backend, uint32_t kind, uint32_t value_length, uint64_t 
 	backend->head.sequence = proposal_begin(&backend->writer);
 	backend->head.kind = (uint16_t) kind;
 	backend->head.flags = flags;
-	backend->head.frames_needed = frames;
+	backend->head.pages_needed = frames;
 	backend->head.user = backend->user;
 	backend->offset = 0;
 }

@@ -44,7 +44,7 @@ typedef struct World
 	Consensus *consensus;
 	WalReader *reader;
 	uint64_t sleep_ns;
-	uint64_t frames_free;
+	uint64_t pages_free;
 	uint32_t level; /* of the cluster */
 	uint32_t deaths_seen;
 	RootState

@@ -343,7 +343,7 @@ apply(Node *node)
 	assert_int_equal(status, RUSD_END);
 	slot_acknowledge_dead(node->shm, node->shm->applier_acks, &node->deaths_seen, NULL, NULL);
 	root.number = root.applied_index = applied;
-	root.frames_free = FRAMES;
+	root.pages_free = FRAMES;
 	root.alarms = node->alarms;
 	shm_root_write(node->shm, &root);
 	atomic_store(&positions->applied_index, applied);
@@ -507,7 +507,7 @@ begin_node(Net *net, uint32_t number, uint32_t log_bytes)
 	assert_true(node->seen != NULL && node->inbox != NULL);
 	node->shm = fixture_shm_with_log(8, false, log_bytes);
 	node->shm->incarnation = 1000 + number; /* every run is the same */
-	shm_root_write(node->shm, &(RootState){.revision = 1, .compacted = -1, .frames_free = FRAMES});
+	shm_root_write(node->shm, &(RootState){.revision = 1, .compacted = -1, .pages_free = FRAMES});
 	found = node->shm->recovered;
 	found->cluster_id = 0x777;
 	found->member_id = node->id;
@@ -615,7 +615,7 @@ put_into_ring(Backend *backend, uint32_t kind, uint8_t *payload, uint32_t length
 						  .kind = (uint16_t) kind,
 						  .deadline_ns = backend->deadline_ns,
 						  .user = backend->user,
-						  .frames_needed = backend->frames};
+						  .pages_needed = backend->frames};
 	uint32_t offset = 0;
 
 	assert_true(proposal_put(&backend->writer, &head, payload, &offset));

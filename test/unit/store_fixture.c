@@ -223,8 +223,8 @@ frames_told(const Fixture *fixture, uint32_t kind)
 	bool may_use_all = kind == ENTRY_COMPACT || kind == ENTRY_ALARM || kind == ENTRY_FULL;
 	uint64_t needed;
 
-	assert_int_equal(store_frames_needed(fixture->store, kind, fixture->payload.data,
-										 fixture->payload.length, &needed),
+	assert_int_equal(store_pages_needed(fixture->store, kind, fixture->payload.data,
+										fixture->payload.length, &needed),
 					 RUSD_OK);
 	return needed - (may_use_all ? 0 : compaction_reserve(fixture->store));
 }
@@ -233,7 +233,7 @@ ApplyResult
 fixture_request(Fixture *fixture, const EntryHeader *header, uint32_t kind, const void *body,
 				size_t length)
 {
-	uint64_t before = store_frames_free(fixture->store);
+	uint64_t before = store_pages_free(fixture->store);
 	ApplyResult result;
 	uint64_t told;
 
@@ -245,7 +245,7 @@ fixture_request(Fixture *fixture, const EntryHeader *header, uint32_t kind, cons
 	assert_int_equal(store_apply(fixture->store, kind, ++fixture->index, 1, fixture->payload.data,
 								 fixture->payload.length, &result),
 					 RUSD_OK);
-	assert_true(store_frames_free(fixture->store) + told >= before);
+	assert_true(store_pages_free(fixture->store) + told >= before);
 	return result;
 }
 

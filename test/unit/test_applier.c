@@ -606,10 +606,10 @@ test_compaction_is_asked_for(void **state)
 	node->now_ns += 2 * SECOND;
 	settle(node);
 	assert_int_equal(compacted_up_to(node), 50);
-	atomic_store(&requests->frames_wanted, 1000000);
+	atomic_store(&requests->pages_wanted, 1000000);
 	settle(node);
 	assert_int_equal(compacted_up_to(node), 60);
-	atomic_store(&requests->frames_wanted, 0);
+	atomic_store(&requests->pages_wanted, 0);
 	/* A defragmentation waits until the versions compacted before it can be removed. */
 	compact(node, 70, false);
 	assert_true(reply_take(&node->backend, &reply));
@@ -771,12 +771,12 @@ append_large(Node *node, const char *key, size_t value_length, uint16_t flags)
 }
 
 static uint64_t
-frames_free(const Node *node)
+pages_free(const Node *node)
 {
 	RootState root;
 
 	shm_root_read(node->shm, &root);
-	return root.frames_free;
+	return root.pages_free;
 }
 
 static uint64_t
@@ -930,7 +930,7 @@ test_nothing_to_wait_for(void **state)
 	int i;
 
 	(void) state;
-	for (i = 0; frames_free(node) > 12; i++)
+	for (i = 0; pages_free(node) > 12; i++)
 	{
 		char key[16];
 
@@ -939,9 +939,9 @@ test_nothing_to_wait_for(void **state)
 		commit(node);
 		(void) apply_up_to(node, node->index);
 		finish_checkpoint(node);
-		atomic_store(&node->shm->requests->frames_wanted, 299);
+		atomic_store(&node->shm->requests->pages_wanted, 299);
 		settle(node);
-		atomic_store(&node->shm->requests->frames_wanted, 0);
+		atomic_store(&node->shm->requests->pages_wanted, 0);
 	}
 	(void) append_put(node, "key0", "small", 0, node->shm->incarnation + 1);
 	commit(node);
@@ -964,7 +964,7 @@ test_no_needless_checkpoints(void **state)
 	(void) append_put(node, "a", "2", 0, node->shm->incarnation + 1);
 	commit(node);
 	settle(node);
-	atomic_store(&node->shm->requests->frames_wanted, 4000);
+	atomic_store(&node->shm->requests->pages_wanted, 4000);
 	settle(node);
 	finish_checkpoint(node);
 	settle(node);
@@ -1026,7 +1026,7 @@ test_holders_are_named(void **state)
 		atomic_store(&node->shm->areas[other]->result_pin, root.number << 16 | 1);
 		pass_time(node, 20);
 		assert_int_equal(atomic_load(named), 0);
-		atomic_store(&node->shm->requests->frames_wanted, 4000);
+		atomic_store(&node->shm->requests->pages_wanted, 4000);
 		settle(node);
 		if (!by_result)
 		{

@@ -414,7 +414,7 @@ work_as_an_array_does(const Shape *shape)
 	}
 	publish(&run);
 	space_reclaim(run.space);
-	assert_int_equal(space_frames_free(run.space), FRAMES);
+	assert_int_equal(space_pages_free(run.space), FRAMES);
 	end_run(&run);
 }
 
@@ -668,7 +668,7 @@ pages_move_down(void **state)
 	publish(&run);
 	space_reclaim(run.space);
 	used = space_pages_used(run.space);
-	free_before = space_frames_free(run.space);
+	free_before = space_pages_free(run.space);
 	bounds.limit = used;
 	space_pack(run.space, used);
 	bounds.access = &run.writer.access;
@@ -687,7 +687,7 @@ pages_move_down(void **state)
 	model_check_tree(&run.model, &run.writer.access, run.writer.root);
 	assert_int_equal(space_pages_used(run.space), used);
 	/* Halves that had a page for themselves share one now. */
-	assert_true(!shape->halves || space_frames_free(run.space) > free_before);
+	assert_true(!shape->halves || space_pages_free(run.space) > free_before);
 	/* Only one path, and the pages that are copied with it, may lie above the used pages. */
 	assert_true(space_pages_end(run.space) <= used + 16);
 	tree_resume_destroy(resume);
@@ -715,7 +715,7 @@ moving_leaves_frames_free(void **state)
 	(void) state;
 	begin_run(&run, &shapes[3]);
 	/* Fills the cache: small values first, long ones behind them. */
-	for (uint64_t i = 0; space_frames_free(run.space) > 250; i++)
+	for (uint64_t i = 0; space_pages_free(run.space) > 250; i++)
 		assert_int_equal(tree_insert(&run.writer, &(TreeKey){.hi = i}, 0, (Bytes){NULL, 0},
 									 (Bytes){body, i < 400 ? PAGE_BYTES : BODY}),
 						 RUSD_OK);
@@ -733,7 +733,7 @@ moving_leaves_frames_free(void **state)
 	{
 		assert_int_equal(tree_move_down(&run.writer, resume, &bounds, &done), RUSD_OK);
 		publish(&run);
-		assert_true(space_frames_free(run.space) >= KEPT);
+		assert_true(space_pages_free(run.space) >= KEPT);
 	} while (!done);
 	assert_true(space_pages_dead(run.space) >= 200);
 	check_run(&run);

@@ -250,7 +250,7 @@ room_is_kept_for_checkpoints(void **state)
 		assert_non_null(memory_files_bytes(files, "data.0", &before));
 		if (atomic_load(&requests->data_limit) == 0)
 		{
-			assert_true(before >= (FRAMES - node.root.frames_free + 4) * PAGE_BYTES);
+			assert_true(before >= (FRAMES - node.root.pages_free + 4) * PAGE_BYTES);
 			assert_true(before >= node.root.pages_end * PAGE_BYTES);
 			node_work(&node, 1, 0);
 			test_now_ns += UINT64_C(1000000);
@@ -363,7 +363,7 @@ allocate_while_pages_are_freed(FileOps *self, int file, uint64_t offset, uint64_
 	if (root.pages_end == 1)
 		return 0;
 	root.pages_end = 1;
-	root.frames_free = FRAMES - 1;
+	root.pages_free = FRAMES - 1;
 	shrinking->root = root;
 	shm_root_write(shrinking->shm, &root);
 	return -ENOSPC;

@@ -147,7 +147,7 @@ asking_for_a_free_page_loads_nothing(void **state)
 	space_free(after.space, victim, 1);
 	node_publish(&after);
 	assert_int_equal(node_checkpoint(&after), RUSD_OK);
-	free_frames = space_frames_free(after.space);
+	free_frames = space_pages_free(after.space);
 	atomic_store(&after.shm->areas[slot]->snapshot_pins[0], 0);
 	memory_files_on_read(files, reclaim_during_read, &after);
 	ask(after.shm, slot, victim + 1);
@@ -155,9 +155,9 @@ asking_for_a_free_page_loads_nothing(void **state)
 	assert_int_equal(atomic_load(&after.shm->positions->page_service) % 2, 0);
 	/* [pagecache-7]: not under the pager's hands, but afterwards. */
 	assert_int_equal(atomic_load(&after.shm->page_meta[victim].state), PAGE_STORED);
-	free_frames = space_frames_free(after.space);
+	free_frames = space_pages_free(after.space);
 	space_reclaim(after.space);
-	assert_int_equal(space_frames_free(after.space), free_frames + 1);
+	assert_int_equal(space_pages_free(after.space), free_frames + 1);
 	node_stop(&after);
 	node_stop(&node);
 	memory_files_destroy(files);

@@ -354,7 +354,7 @@ test_few_frames(void **state)
 	int pinned = 0;
 
 	(void) state;
-	for (; pinned < SNAPSHOT_PINS && store_root(fixture->store)->frames_free > 24; pinned++)
+	for (; pinned < SNAPSHOT_PINS && store_root(fixture->store)->pages_free > 24; pinned++)
 	{
 		for (int i = 0; i < 40; i++)
 			(void) fixture_put(fixture, i % 2 ? "a" : "b", "a value of some length");
@@ -393,7 +393,7 @@ test_full_cache(void **state)
 
 	(void) state;
 	memset(value, 'v', sizeof(value) - 1);
-	while (store_root(fixture->store)->frames_free > 60)
+	while (store_root(fixture->store)->pages_free > 60)
 	{
 		(void) fixture_put(fixture, "a", value);
 		(void) store_publish(fixture->store);
@@ -413,18 +413,18 @@ test_full_cache(void **state)
 	}
 	/* One removal in each slice, because all frames are promised.  Linked ones may go many at once. */
 	assert_true(fixture->links || slices > revision - 10);
-	assert_true(store_root(fixture->store)->frames_free > 300);
+	assert_true(store_root(fixture->store)->pages_free > 300);
 	for (int i = 0; i < 40; i++)
 		(void) fixture_put(fixture, "a", "small");
 	(void) store_publish(fixture->store);
 	revision = store_root(fixture->store)->revision;
-	free_before = store_root(fixture->store)->frames_free;
+	free_before = store_root(fixture->store)->pages_free;
 	assert_int_equal(fixture_compact(fixture, revision, true).status, RUSD_OK);
 	for (slices = 0; store_has_background(fixture->store); slices++)
 	{
 		assert_int_equal(store_background(fixture->store, free_before / 2), RUSD_OK);
 		(void) store_publish(fixture->store);
-		assert_true(store_root(fixture->store)->frames_free > free_before / 2 - 20);
+		assert_true(store_root(fixture->store)->pages_free > free_before / 2 - 20);
 	}
 	assert_in_range(slices, 1, 30);
 	fixture_destroy(fixture);

@@ -133,7 +133,7 @@ what_waits_becomes_one_batch_with_trusted_ids(void **state)
 	uint32_t perfect = 0;
 
 	(void) state;
-	world->frames_free = UINT32_MAX;
+	world->pages_free = UINT32_MAX;
 	publish_root(world, control(world).last_index);
 	for (uint32_t i = 0; i < BACKENDS; i++)
 	{
@@ -288,7 +288,7 @@ an_applier_far_behind_stops_proposals(void **state)
 		/* One user would be held back before he has so many entries under way. */
 		backend.user = accepted;
 		assert_true(propose(&backend, ENTRY_PUT, 1, 0, 0));
-		world->frames_free = UINT32_MAX;
+		world->pages_free = UINT32_MAX;
 		publish_root(world, atomic_load(&world->shm->positions->applied_index));
 		turn(world);
 		(void) fixture_flush(world->shm, true);
@@ -352,7 +352,7 @@ pages_are_reserved_until_applied(void **state)
 	propose(&large, ENTRY_PUT, 10, 929, 0);
 	turn(world);
 	assert_int_equal(answer(&large), RUSD_TOO_MANY_REQUESTS);
-	assert_int_equal(atomic_load(&world->shm->requests->frames_wanted), FRAMES);
+	assert_int_equal(atomic_load(&world->shm->requests->pages_wanted), FRAMES);
 	/* nothing can free more than the cache has, so this is not asked for */
 	assert_true(600 + 96 + 929 > FRAMES);
 	assert_int_equal(atomic_load(&world->shm->latches[PROC_APPLIER].word), 1);
@@ -370,7 +370,7 @@ pages_are_reserved_until_applied(void **state)
 	turn(world);
 	assert_int_equal(world->seen_count, 0);
 	/* The entries were applied.  They had reserved more than the 100 pages that they took. */
-	world->frames_free = 924;
+	world->pages_free = 924;
 	settle(world);
 	assert_int_equal(world->seen_count, 4);
 	assert_int_equal(world->seen[3].hash, hash_of_put(20));
@@ -382,7 +382,7 @@ pages_are_reserved_until_applied(void **state)
 	turn(world);
 	tick(world);
 	turn(world);
-	assert_int_equal(atomic_load(&world->shm->requests->frames_wanted), 0);
+	assert_int_equal(atomic_load(&world->shm->requests->pages_wanted), 0);
 	/* Sums that would overflow are refused like other large numbers. */
 	propose(&backend, ENTRY_PUT, 10, UINT64_MAX, 0);
 	turn(world);
@@ -398,7 +398,7 @@ static void
 promises_are_published(void **state)
 {
 	World *world = begin_ready();
-	_Atomic uint64_t *promised = &world->shm->requests->frames_promised;
+	_Atomic uint64_t *promised = &world->shm->requests->pages_promised;
 	Backend backend;
 
 	(void) state;

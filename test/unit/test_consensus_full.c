@@ -152,15 +152,15 @@ a_full_disk_lets_go_on_what_exists(void **state)
 	assert_int_equal(world->seen_count, 2);
 	assert_int_equal(world->seen[1].header.kind, ENTRY_PUT);
 	/* The last blocks of the data file are for deletions.  Some may come back when the applier has taken back pages. */
-	world->frames_free = FRAMES - 300;
+	world->pages_free = FRAMES - 300;
 	atomic_store(limit, 300);
 	settle(world);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_AGAIN);
 	/* A checkpoint gives them back.  Readers are ended only if that has not helped. */
-	assert_int_equal(atomic_load(&world->shm->requests->frames_wanted), 0);
+	assert_int_equal(atomic_load(&world->shm->requests->pages_wanted), 0);
 	wait_ticks(world, 30);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_AGAIN);
-	assert_true(atomic_load(&world->shm->requests->frames_wanted) > FRAMES - 300);
+	assert_true(atomic_load(&world->shm->requests->pages_wanted) > FRAMES - 300);
 	wait_ticks(world, 100);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_NOSPACE);
 	atomic_store(limit, 301);
@@ -188,7 +188,7 @@ writes_wait_for_room_on_the_disk(void **state)
 
 	(void) state;
 	begin_backend(world, &backend);
-	world->frames_free = FRAMES - 300;
+	world->pages_free = FRAMES - 300;
 	atomic_store(room, 300);
 	settle(world);
 	assert_int_equal(verdict_of_put(world, &backend, 0), RUSD_AGAIN);
@@ -222,7 +222,7 @@ deletions_leave_room_for_a_compaction(void **state)
 
 	(void) state;
 	begin_backend(world, &backend);
-	world->frames_free = FRAMES - 300;
+	world->pages_free = FRAMES - 300;
 	world->root.pages_used = 300;
 	atomic_store(&requests->data_for_deletions, 50);
 	/* The deletion counts as 11 pages, and 128 are for the compaction. */
@@ -247,7 +247,7 @@ deletions_leave_room_for_a_compaction(void **state)
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_OK);
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 200), RUSD_NOSPACE);
 	/* No reader holds any of the pages, so none is ended. */
-	assert_int_equal(atomic_load(&requests->frames_wanted), 0);
+	assert_int_equal(atomic_load(&requests->pages_wanted), 0);
 	/* Who wants to compact may have to log in. */
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_TOKEN, 1), RUSD_OK);
 	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_COMPACT, 1), RUSD_OK);

@@ -153,9 +153,9 @@ apply_deletion(World *world, uint32_t kind, const void *body, size_t length, uin
 		RUSD_OK);
 	text_free(&entry);
 	world->told = needs.pages;
-	world->used = store_frames_free(fixture->store);
+	world->used = store_pages_free(fixture->store);
 	(void) fixture_entry(fixture, kind, body, length);
-	world->used -= store_frames_free(fixture->store);
+	world->used -= store_pages_free(fixture->store);
 	assert_in_range(world->used, 0, world->told);
 	snapshot_unpin(&snapshot);
 

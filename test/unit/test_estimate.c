@@ -84,12 +84,12 @@ test_delete_from_full_leaves(void **state)
 		snapshot = fixture_snapshot(fixture);
 		clear_keys_least = UINT64_MAX;
 		pages = pages_to_delete(fixture, &snapshot, "key/", "key0");
-		before = store_root(fixture->store)->frames_free;
+		before = store_root(fixture->store)->pages_free;
 		(void) fixture_entry(
 			fixture, ENTRY_DELETE_RANGE, body,
 			op_encode((uint8_t *) body, &header, bytes_of("key/"), bytes_of("key0"), (Bytes){0}));
 		(void) store_publish(fixture->store);
-		assert_in_range(before - store_root(fixture->store)->frames_free, 1, pages);
+		assert_in_range(before - store_root(fixture->store)->pages_free, 1, pages);
 		snapshot_unpin(&snapshot);
 		fixture_destroy(fixture);
 	}
@@ -130,7 +130,7 @@ delete_many(bool clears)
 		assert_in_range(pages_to_delete(fixture, &snapshot, "key/00001", "key/00004"), pages / 20,
 						pages / 8);
 	length = op_encode((uint8_t *) body, &header, bytes_of("key/"), bytes_of("key0"), (Bytes){0});
-	used = store_root(fixture->store)->frames_free;
+	used = store_root(fixture->store)->pages_free;
 	result = fixture_entry(fixture, ENTRY_DELETE_RANGE, body, length);
 	assert_int_equal(result.value, 30000);
 	assert_int_equal(result.revision, 30002);
@@ -139,7 +139,7 @@ delete_many(bool clears)
 	 * were replaced.
 	 */
 	(void) store_publish(fixture->store);
-	used -= store_root(fixture->store)->frames_free;
+	used -= store_root(fixture->store)->pages_free;
 	snapshot_unpin(&snapshot);
 	snapshot = fixture_snapshot(fixture);
 	assert_int_equal(numbered_count(&snapshot), 0);
@@ -208,11 +208,11 @@ delete_after_others(uint32_t attached)
 		(void) numbered_put_leased(fixture, 9000 + i, 16, 1);
 	}
 	(void) store_publish(fixture->store);
-	before = store_root(fixture->store)->frames_free;
+	before = store_root(fixture->store)->pages_free;
 	clear_keys_least = 1000;
 	delete_between(fixture, "key/", "key0");
 	(void) store_publish(fixture->store);
-	assert_in_range(before - store_root(fixture->store)->frames_free, 1, pages);
+	assert_in_range(before - store_root(fixture->store)->pages_free, 1, pages);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
 }
@@ -244,13 +244,13 @@ test_estimate(void **state)
 		Text entry = encode_entry(&op);
 
 		assert_int_equal(
-			store_frames_needed(fixture->store, kind, entry.data, entry.length, &needed), RUSD_OK);
+			store_pages_needed(fixture->store, kind, entry.data, entry.length, &needed), RUSD_OK);
 		text_free(&entry);
-		before = store_root(fixture->store)->frames_free;
+		before = store_root(fixture->store)->pages_free;
 		(void) fixture_op(fixture, &op);
 		pages = pages_estimated(&snapshot, kind, &fixture->payload, 0);
 		(void) store_publish(fixture->store);
-		after = store_root(fixture->store)->frames_free;
+		after = store_root(fixture->store)->pages_free;
 		if (before > after)
 			assert_in_range(before - after, 0, Min(pages, needed));
 		snapshot_unpin(&snapshot);
@@ -270,7 +270,7 @@ pages_of_deletions(Fixture *fixture, const char *from, uint32_t count)
 	text_add(&all, entry.data, sizeof(EntryHeader));
 	for (uint32_t i = 0; i < count; i++)
 		text_add(&all, entry.data + sizeof(EntryHeader), entry.length - sizeof(EntryHeader));
-	assert_int_equal(store_frames_needed(fixture->store, ENTRY_TXN, all.data, all.length, &pages),
+	assert_int_equal(store_pages_needed(fixture->store, ENTRY_TXN, all.data, all.length, &pages),
 					 RUSD_OK);
 	text_free(&entry);
 	text_free(&all);
@@ -304,7 +304,7 @@ test_estimate_of_what_may_come(void **state)
 	Fixture *fixture = fixture_create(2000, -1);
 	TestOp keep = {.kind = OP_PUT, .key = bytes_of("key/00000001"), .flags = OP_IGNORE_VALUE};
 	TestOp delete = {.kind = OP_DELETE, .key = bytes_of("key/"), .range_end = bytes_of("key0")};
-	_Atomic uint64_t *promised = &fixture->shm->requests->frames_promised;
+	_Atomic uint64_t *promised = &fixture->shm->requests->pages_promised;
 	uint64_t large = 100 * TREE_OVERFLOW_BYTES;
 	uint64_t reserve = 24 + 16; /* of a compaction */
 	uint64_t now;
@@ -331,7 +331,7 @@ test_estimate_of_what_may_come(void **state)
 	/* The value has grown in the trees being built, although nothing was published. */
 	(void) numbered_put(fixture, 1, 9000);
 	assert_int_equal(
-		store_frames_needed(fixture->store, ENTRY_PUT, entry.data, entry.length, &later), RUSD_OK);
+		store_pages_needed(fixture->store, ENTRY_PUT, entry.data, entry.length, &later), RUSD_OK);
 	assert_int_equal(later, now + 1 + reserve);
 	text_free(&entry);
 
@@ -345,16 +345,16 @@ test_estimate_of_what_may_come(void **state)
 	for (uint32_t i = 0; i < 300; i++)
 		(void) numbered_put(fixture, i, 2000);
 	assert_int_equal(
-		store_frames_needed(fixture->store, ENTRY_DELETE_RANGE, entry.data, entry.length, &later),
+		store_pages_needed(fixture->store, ENTRY_DELETE_RANGE, entry.data, entry.length, &later),
 		RUSD_OK);
 	assert_true(later > now);
 	/* holds all pages that are replaced, so that they do not come back */
 	held = fixture_snapshot(fixture);
-	before = store_root(fixture->store)->frames_free;
+	before = store_root(fixture->store)->pages_free;
 	(void) fixture_entry(fixture, ENTRY_DELETE_RANGE, entry.data + sizeof(EntryHeader),
 						 entry.length - sizeof(EntryHeader));
 	(void) store_publish(fixture->store);
-	assert_in_range(before - store_root(fixture->store)->frames_free, 1, later);
+	assert_in_range(before - store_root(fixture->store)->pages_free, 1, later);
 	snapshot_unpin(&held);
 	snapshot_unpin(&snapshot);
 	text_free(&entry);

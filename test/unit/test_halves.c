@@ -161,7 +161,7 @@ halves_are_joined(void **state)
 	hash = state_hash(node, &before);
 	/* Two halves count as one page, wherever they are.  So there is room for new keys at once. */
 	assert_in_range(before.pages_used, KEYS / 4, KEYS / 3);
-	assert_true(frames - before.frames_free > KEYS / 2);
+	assert_true(frames - before.pages_free > KEYS / 2);
 	assert_int_equal(defragment(node), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
 	assert_int_equal(state_hash(node, &after), hash);

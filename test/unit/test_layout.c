@@ -76,7 +76,7 @@ static const Field fields[] = {
 	AT(stored_control + 1112, RootState, applied_term, 88, 2),
 	AT(stored_control + 1112, RootState, pages_end, 96, 1026),
 	AT(stored_control + 1112, RootState, pages_used, 104, 743),
-	AT(stored_control + 1112, RootState, frames_free, 112, 0x5fd13),
+	AT(stored_control + 1112, RootState, pages_free, 112, 0x5fd13),
 	AT(stored_control + 1112, RootState, alarms, 120, 0),
 	AT(stored_map, MapHeader, magic, 0, 0x50414d52),
 	AT(stored_map, MapHeader, version, 4, 1),

@@ -221,10 +221,10 @@ revoke_many(bool clears)
 	snapshot = fixture_snapshot(fixture); /* the snapshot keeps all pages that are replaced */
 	assert_int_equal(leases_find(fixture->shm, 77, &place, &lease), RUSD_OK);
 	told = lease_revoke_pages(fixture->shm, &lease, store_root(fixture->store)->pages_used);
-	used = store_root(fixture->store)->frames_free;
+	used = store_root(fixture->store)->pages_free;
 	assert_int_equal(revoke(fixture, 77), RUSD_OK);
 	(void) store_publish(fixture->store);
-	used -= store_root(fixture->store)->frames_free;
+	used -= store_root(fixture->store)->pages_free;
 	assert_in_range(told, used, clears ? UINT64_MAX : (fixture->links ? 7u : 6u) * used);
 	assert_true(!clears || used < 50);
 	snapshot_unpin(&snapshot);
@@ -294,13 +294,13 @@ a_revoke_takes_what_the_store_has_become(void **state)
 	snapshot = fixture_snapshot(fixture); /* the snapshot keeps all pages that are replaced */
 	assert_int_equal(leases_find(fixture->shm, 1, &place, &lease), RUSD_OK);
 	told = lease_revoke_pages(fixture->shm, &lease, store_root(fixture->store)->pages_used);
-	assert_int_equal(store_frames_needed(fixture->store, ENTRY_LEASE_REVOKE, (uint8_t *) &entry,
-										 sizeof(entry), &needed),
+	assert_int_equal(store_pages_needed(fixture->store, ENTRY_LEASE_REVOKE, (uint8_t *) &entry,
+										sizeof(entry), &needed),
 					 RUSD_OK);
-	used = store_root(fixture->store)->frames_free;
+	used = store_root(fixture->store)->pages_free;
 	assert_int_equal(revoke(fixture, 1), RUSD_OK);
 	(void) store_publish(fixture->store);
-	used -= store_root(fixture->store)->frames_free;
+	used -= store_root(fixture->store)->pages_free;
 	assert_in_range(needed, used, 4 * used);
 	assert_in_range(told, used, 4 * used);
 	snapshot_unpin(&snapshot);

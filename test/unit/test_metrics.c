@@ -41,7 +41,7 @@ setup(void **state)
 							.commit_index = 7,
 							.last_index = 9};
 	RootState root = {
-		.revision = 5, .compacted = 3, .pages_end = 20, .pages_used = 10, .frames_free = 80};
+		.revision = 5, .compacted = 3, .pages_end = 20, .pages_used = 10, .pages_free = 80};
 
 	(void) state;
 	assert_int_equal(shm_create(&layout, false, &shm), RUSD_OK);

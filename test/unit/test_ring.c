@@ -70,7 +70,7 @@ one_piece_crosses_unchanged(void **state)
 	Shm *shm = one_backend(&slot, &writer);
 	uint8_t payload[100], got[PROPOSAL_PIECE_MAX];
 	ProposalPiece head = {
-		.total_length = sizeof(payload), .kind = 7, .flags = 1, .frames_needed = 12};
+		.total_length = sizeof(payload), .kind = 7, .flags = 1, .pages_needed = 12};
 	ProposalPiece piece;
 	uint32_t word = 0;
 	uint64_t bits;
@@ -97,7 +97,7 @@ one_piece_crosses_unchanged(void **state)
 	assert_int_equal(piece.length, 100);
 	assert_int_equal(piece.kind, 7);
 	assert_int_equal(piece.flags, 1);
-	assert_int_equal(piece.frames_needed, 12);
+	assert_int_equal(piece.pages_needed, 12);
 	assert_memory_equal(got, payload, sizeof(payload));
 	assert_int_equal(proposal_take(shm, slot, &piece, got), RUSD_AGAIN);
 	shm_destroy(shm);

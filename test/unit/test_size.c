@@ -62,7 +62,7 @@ a_start_with_more_frames_counts_them_as_free(void **state)
 	shm_root_read(shm, &root);
 	shm_destroy(shm);
 	assert_in_range(root.pages_used, KEYS, FEW_FRAMES);
-	assert_int_equal(root.frames_free, MANY_FRAMES - root.pages_used);
+	assert_int_equal(root.pages_free, MANY_FRAMES - root.pages_used);
 }
 
 /*

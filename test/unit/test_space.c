@@ -265,7 +265,7 @@ world_reclaim(World *world)
 		if (life->fate != FATE_FREE || is_split(world, page))
 			end = page + 1;
 	}
-	assert_int_equal(space_frames_free(world->space), free_pages);
+	assert_int_equal(space_pages_free(world->space), free_pages);
 	assert_int_equal(space_pages_used(world->space), (used + 1) / 2);
 	/* Pages that wait for the history count as part of the file. */
 	assert_in_range(space_pages_end(world->space), end, world->has_history ? FRAMES : end);
@@ -358,7 +358,7 @@ pages_are_reused_when_nobody_can_see_them(void **state)
 				case 2:
 				case 3:
 					world_reclaim(&world);
-					if (space_frames_free(world.space) > 0 &&
+					if (space_pages_free(world.space) > 0 &&
 						space_pages_used(world.space) < FRAMES / 2)
 						(void) world_allocate(&world);
 					break;
@@ -387,7 +387,7 @@ pages_are_reused_when_nobody_can_see_them(void **state)
 				case 11:
 				case 12:
 					world_reclaim(&world);
-					if (space_frames_free(world.space) > 0 &&
+					if (space_pages_free(world.space) > 0 &&
 						space_pages_used(world.space) < FRAMES / 2)
 						(void) allocate_half(&world);
 					break;
@@ -417,7 +417,7 @@ a_page_that_lived_in_one_root_is_free_at_once(void **state)
 	world_begin(&world, 1);
 	page = world_allocate(&world);
 	world_free(&world, page);
-	assert_int_equal(space_frames_free(world.space), FRAMES);
+	assert_int_equal(space_pages_free(world.space), FRAMES);
 	assert_int_equal(world_allocate(&world), page);
 	world_end(&world);
 }
@@ -560,11 +560,11 @@ pages_of_the_history_lie_together(void **state)
 					  (const uint8_t *) page == (const uint8_t *) last + PAGE_BYTES;
 		last = page;
 		(void) space_allocate(world.space, PAGE_LEAF);
-		assert_int_equal(space_frames_free(world.space), FRAMES - 2 * (uint64_t) (i + 1));
+		assert_int_equal(space_pages_free(world.space), FRAMES - 2 * (uint64_t) (i + 1));
 	}
 	assert_true(neighbours > 190);
 	/* Those that wait for it are free for anybody before the last frames are gone. */
-	while (space_frames_free(world.space) > 0)
+	while (space_pages_free(world.space) > 0)
 		(void) space_allocate(world.space, PAGE_LEAF);
 	/* They are no part of the file if all pages behind them are free. */
 	world_end(&world);
@@ -618,10 +618,10 @@ a_death_counts_when_its_root_is_published(void **state)
 	world_free(&world, page);
 	/* The published root still has it. */
 	world_reclaim(&world);
-	assert_int_equal(space_frames_free(world.space), FRAMES - 1);
+	assert_int_equal(space_pages_free(world.space), FRAMES - 1);
 	world_publish(&world);
 	world_reclaim(&world);
-	assert_int_equal(space_frames_free(world.space), FRAMES);
+	assert_int_equal(space_pages_free(world.space), FRAMES);
 	world_end(&world);
 }
 
@@ -676,16 +676,16 @@ the_recovered_checkpoint_is_kept(void **state)
 	shm_root_write(shm, &(RootState){.number = 42});
 	space_published(space);
 	space_reclaim(space);
-	assert_int_equal(space_frames_free(space), FRAMES - 5);
+	assert_int_equal(space_pages_free(space), FRAMES - 5);
 	/* The pager has it in hand when the next checkpoint is durable. */
 	atomic_store(&shm->positions->durable_root, 42);
 	atomic_store(&shm->page_meta[4].state, PAGE_BUSY);
 	space_reclaim(space);
-	assert_int_equal(space_frames_free(space), FRAMES - 5);
+	assert_int_equal(space_pages_free(space), FRAMES - 5);
 	/* [pagecache-7] */
 	atomic_store(&shm->page_meta[4].state, PAGE_ABSENT);
 	space_reclaim(space);
-	assert_int_equal(space_frames_free(space), FRAMES - 4);
+	assert_int_equal(space_pages_free(space), FRAMES - 4);
 	assert_int_equal(atomic_load(&shm->page_meta[4].state), PAGE_FREE);
 	space_destroy(space);
 	pages_shm_destroy(shm);
@@ -713,7 +713,7 @@ every_frame_can_be_used(void **state)
 
 	(void) state;
 	world_begin(&world, 1);
-	while (space_frames_free(world.space) > 0)
+	while (space_pages_free(world.space) > 0)
 		(void) world_allocate(&world);
 	assert_int_equal(space_pages_end(world.space), FRAMES);
 	assert_false(space_can_lower(world.space, FRAMES - 1, FRAMES - 1));

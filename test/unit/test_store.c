@@ -561,7 +561,7 @@ test_make_room(void **state)
 	(void) numbered_put(fixture, 0, 1);
 	(void) store_publish(fixture->store);
 	atomic_store(&fixture->shm->positions->durable_root, store_root(fixture->store)->number);
-	before = store_root(fixture->store)->frames_free;
+	before = store_root(fixture->store)->pages_free;
 	(void) store_make_room(fixture->store, 1);
 	assert_false(snapshot_is_ended(&old));
 	(void) store_make_room(fixture->store, 990);
@@ -574,7 +574,7 @@ test_make_room(void **state)
 	assert_true(store_make_room(fixture->store, 990));
 	assert_true(snapshot_is_ended(&young));
 	(void) store_publish(fixture->store);
-	assert_true(store_root(fixture->store)->frames_free > before);
+	assert_true(store_root(fixture->store)->pages_free > before);
 	snapshot_unpin(&young);
 	fixture_destroy(fixture);
 }

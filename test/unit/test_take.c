@@ -253,11 +253,11 @@ whole_pages_go_unread(void **state)
 		}
 	assert_int_equal(status, RUSD_OK);
 	assert_true(leaves > 100);
-	before = space_frames_free(run->space);
+	before = space_pages_free(run->space);
 	assert_int_equal(tree_take(&run->writer, &(TreeKey){.bytes = {(const uint8_t *) "001000", 6}},
 							   &(TreeKey){.bytes = {(const uint8_t *) "039000", 6}}, &taken),
 					 RUSD_OK);
-	assert_in_range(before - space_frames_free(run->space), 1, 12);
+	assert_in_range(before - space_pages_free(run->space), 1, 12);
 	run_destroy(run);
 }
 

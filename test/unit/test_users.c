@@ -544,13 +544,13 @@ pages_of_a_role_that_goes(void **state)
 	(void) store_make_room(fixture->store, 0);
 	snapshot = fixture_snapshot(fixture); /* keeps all that is replaced */
 	assert_int_equal(
-		store_frames_needed(fixture->store, ENTRY_AUTH, (uint8_t *) &entry, length, &needed),
+		store_pages_needed(fixture->store, ENTRY_AUTH, (uint8_t *) &entry, length, &needed),
 		RUSD_OK);
-	used = store_root(fixture->store)->frames_free;
+	used = store_root(fixture->store)->pages_free;
 	assert_int_equal(
 		change_auth(fixture, AUTH_ROLE_DELETE, 0, bytes_of("r"), (Bytes){0}, (Bytes){0}), RUSD_OK);
 	(void) store_publish(fixture->store);
-	used -= store_root(fixture->store)->frames_free;
+	used -= store_root(fixture->store)->pages_free;
 	assert_in_range(needed, used, 6 * used);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);

@@ -601,13 +601,14 @@ metrics_of_store(MetricsPage *page, const Shm *shm, const MetricsOfStore *store)
 	metrics_gauge(page, "rusd_snapshot_pins", "Snapshots of the store that are held.", pins);
 	metrics_gauge(page, "rusd_result_pins", "Answers not yet read from the store.", results);
 	metrics_gauge(page, "rusd_frames_free",
-				  "Page frames that can be allocated before any is reclaimed.", root.frames_free);
-	metrics_gauge(page, "rusd_buffers_bytes", "Memory of new pages, which --shared-buffers bounds.",
+				  "Pages that the data file can still take before any is reclaimed.",
+				  root.pages_free);
+	metrics_gauge(page, "rusd_buffers_bytes",
+				  "Memory for new pages, which --shared-buffers bounds.",
 				  frames_with_memory(shm) * PAGE_BYTES);
-	metrics_gauge(page, "rusd_frames_used", "Page frames that hold something.",
-				  shm->layout.frame_count > root.frames_free
-					  ? shm->layout.frame_count - root.frames_free
-					  : 0);
+	metrics_gauge(
+		page, "rusd_frames_used", "Pages of the data file that hold something.",
+		shm->layout.frame_count > root.pages_free ? shm->layout.frame_count - root.pages_free : 0);
 }
 
 static void

@@ -436,7 +436,7 @@ static Status
 upkeep(Applier *applier, uint64_t until_ns, bool *did)
 {
 	uint64_t promised =
-		atomic_load_explicit(&applier->shm->requests->frames_promised, memory_order_relaxed);
+		atomic_load_explicit(&applier->shm->requests->pages_promised, memory_order_relaxed);
 	Status status;
 
 	*did |= room_take_back(applier);

@@ -135,7 +135,7 @@ struct Applier
 	uint32_t defragment_passes;
 	uint32_t defragment_failures; /* the number of checkpoints that had no room */
 	uint64_t defragment_end;      /* the value of pages_end when the pass began */
-	uint64_t defragment_free;     /* the same of frames_free */
+	uint64_t defragment_free;     /* the same of pages_free */
 	Answer answers[BATCH_ENTRIES];
 	uint32_t answer_count;
 	Later *later;
@@ -206,7 +206,7 @@ extern Status compaction_step(Applier *applier, uint64_t promised, bool *did);
 
 /* The following functions are in room.c. */
 /* Returns true if there are too few free frames for the waiting proposals or for the next entry. */
-extern bool frames_are_short(const Applier *applier);
+extern bool pages_are_short(const Applier *applier);
 /*
  * Takes back pages if proposals were refused for lack of them, or if the disk is full.  Returns
  * whether the published counts have changed.

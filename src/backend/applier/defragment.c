@@ -56,7 +56,7 @@ begin_pass(Applier *applier)
 	(void) store_make_room(applier->store, 0);
 	(void) store_publish(applier->store);
 	applier->defragment_end = store_root(applier->store)->pages_end;
-	applier->defragment_free = store_root(applier->store)->frames_free;
+	applier->defragment_free = store_root(applier->store)->pages_free;
 	store_defragment_begin(applier->store);
 	applier->defragment = DEFRAGMENT_MOVE;
 }
@@ -75,7 +75,7 @@ end_pass(Applier *applier)
 	 */
 	if (root->pages_end > root->pages_used + root->pages_used / 16 + 64 &&
 		(root->pages_end != applier->defragment_end ||
-		 root->frames_free > applier->defragment_free) &&
+		 root->pages_free > applier->defragment_free) &&
 		applier->defragment_passes < DEFRAGMENT_PASSES)
 	{
 		begin_pass(applier);

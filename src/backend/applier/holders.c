@@ -79,7 +79,7 @@ holders_step(Applier *applier, uint64_t now)
 		atomic_store_explicit(named, 0, memory_order_relaxed);
 	all = install_waits_for_readers(applier, now, PATIENCE_NS);
 	if (applier->past.ns == 0 || now - applier->holders_looked_ns < LOOK_NS ||
-		!(all || frames_are_short(applier) || memory_is_held(applier)))
+		!(all || pages_are_short(applier) || memory_is_held(applier)))
 		return;
 	applier->holders_looked_ns = now;
 	name = 0;

@@ -1,6 +1,6 @@
 /*
  * room.c
- *	  Frees page frames, for proposals that raft has refused and for the next entry.
+ *	  Frees pages of the data file, for proposals that raft has refused and for the next entry.
  *
  * src/backend/applier/room.c
  */
@@ -40,7 +40,7 @@
 static bool
 removal_waits(Applier *applier)
 {
-	bool asked = later_waits(applier) || frames_are_short(applier);
+	bool asked = later_waits(applier) || pages_are_short(applier);
 	int64_t unread = interests_oldest_unread(applier->interests);
 	bool is_full =
 		atomic_load_explicit(&applier->shm->root->full, memory_order_relaxed) != FULL_NOT ||
@@ -85,30 +85,30 @@ compaction_step(Applier *applier, uint64_t promised, bool *did)
 /* ==== room ==== */
 
 /*
- * Process applier.  An entry that has begun cannot wait for frames, so it waits before it begins.
+ * Process applier.  An entry that has begun cannot wait for pages, so it waits before it begins.
  * While clients write, raft refuses proposals that may not fit, and compaction and checkpoints have
  * time to free replaced pages.  After a start this is different: all entries of the log are
- * committed already and come at once.  Besides, raft has estimated the frames for an entry before
+ * committed already and come at once.  Besides, raft has estimated the pages for an entry before
  * the entries ahead of it were applied.  So each entry is measured against the trees that it is
  * applied to [applier-6].
  *
- * If there are too few frames, nothing is applied until the steps in this file have made room.
+ * If there are too few pages, nothing is applied until the steps in this file have made room.
  * They take pages back, compact, ask for a checkpoint, and end old snapshots.  This compaction may
- * use frames that are promised to proposals, because the waiting entry is one of them.
+ * use pages that are promised to proposals, because the waiting entry is one of them.
  *
- * A frame counts only if the disk has room for its page, too (ShmRequests.data_blocks).  A checkpoint that is
+ * A page counts only if the disk has room for it, too (ShmRequests.data_blocks).  A checkpoint that is
  * larger than the disk fails, and without one no segment of the log becomes free.  Then the member would stand
  * still for ever.
  */
 
 bool
-frames_are_short(const Applier *applier)
+pages_are_short(const Applier *applier)
 {
 	uint64_t wanted =
-		atomic_load_explicit(&applier->shm->requests->frames_wanted, memory_order_acquire);
+		atomic_load_explicit(&applier->shm->requests->pages_wanted, memory_order_acquire);
 
-	return wanted > store_root(applier->store)->frames_free ||
-		   applier->lacking > store_frames_free(applier->store);
+	return wanted > store_root(applier->store)->pages_free ||
+		   applier->lacking > store_pages_free(applier->store);
 }
 
 /* Takes pages back if raft has refused proposals for lack of them. */
@@ -116,10 +116,10 @@ static bool
 room_make_room(Applier *applier)
 {
 	uint64_t wanted =
-		atomic_load_explicit(&applier->shm->requests->frames_wanted, memory_order_acquire);
+		atomic_load_explicit(&applier->shm->requests->pages_wanted, memory_order_acquire);
 	bool changed;
 
-	if (wanted <= store_root(applier->store)->frames_free)
+	if (wanted <= store_root(applier->store)->pages_free)
 		return false;
 	changed = store_make_room(applier->store, wanted);
 	if (changed)
@@ -128,7 +128,7 @@ room_make_room(Applier *applier)
 	 * Some pages are needed by nothing but the latest checkpoint.  The next checkpoint releases
 	 * them.
 	 */
-	if (wanted > store_root(applier->store)->frames_free)
+	if (wanted > store_root(applier->store)->pages_free)
 		checkpoint_ask(applier);
 	return changed;
 }
@@ -171,14 +171,14 @@ room_for(Applier *applier, const WalRecord *record, bool *fits)
 	*fits = true;
 	/*
 	 * A local request is not applied, and neither is an entry that the checkpoint already contains.
-	 * So they need no frames.
+	 * So they need no pages.
 	 */
 	if (header->kind == ENTRY_DEFRAGMENT ||
 		header->index <= store_root(applier->store)->applied_index)
 		return RUSD_OK;
 	if (!applier->forced)
-		status = store_frames_needed(applier->store, header->kind, record->payload, header->length,
-									 &needed);
+		status = store_pages_needed(applier->store, header->kind, record->payload, header->length,
+									&needed);
 	applier->forced = false;
 	if (status != RUSD_OK)
 	{
@@ -186,15 +186,15 @@ room_for(Applier *applier, const WalRecord *record, bool *fits)
 				  LOG_TEXT("error", status_text(status)));
 		return status;
 	}
-	if (needed <= store_frames_free(applier->store))
+	if (needed <= store_pages_free(applier->store))
 		return RUSD_OK;
 	*fits = false;
 	applier->held = *record;
 	applier->has_held = true;
 	applier->lacking = needed;
-	log_debug("an entry waits for page frames", LOG_UNSIGNED("index", header->index),
+	log_debug("an entry waits for free pages", LOG_UNSIGNED("index", header->index),
 			  LOG_UNSIGNED("needed", needed),
-			  LOG_UNSIGNED("free", store_frames_free(applier->store)));
+			  LOG_UNSIGNED("free", store_pages_free(applier->store)));
 	return RUSD_OK;
 }
 
@@ -235,7 +235,7 @@ room_step(Applier *applier, bool *did)
 
 	if (store_make_room(applier->store, applier->lacking))
 		store_publish_counts(applier->store);
-	if (store_frames_free(applier->store) >= applier->lacking)
+	if (store_pages_free(applier->store) >= applier->lacking)
 	{
 		applier->warned_short = false;
 		applier->lacking = 0;
@@ -247,7 +247,7 @@ room_step(Applier *applier, bool *did)
 		return status;
 	checkpoint_ask(applier);
 	/* A checkpoint also makes the log shorter.  That may give the data file the room that it lacks. */
-	if (root->frames_free >= applier->lacking &&
+	if (root->pages_free >= applier->lacking &&
 		root->number != atomic_load(&applier->shm->positions->durable_root))
 	{
 		if (checkpoint_is_done(applier))
@@ -261,15 +261,15 @@ room_step(Applier *applier, bool *did)
 	if (store_pages_dead(applier->store) > 0 || removal_waits(applier))
 		return RUSD_OK;
 	/*
-	 * The entry is now applied even if too few frames seem to be free.  It may well fit, because
-	 * the estimate of the frames that it needs is an upper bound with a reserve.
+	 * The entry is now applied even if too few pages seem to be free.  It may well fit, because
+	 * the estimate of the pages that it needs is an upper bound with a reserve.
 	 */
 	if (!applier->warned_short)
 		log_warn("the data file may have too few free pages for an entry, which is applied anyway: "
 				 "if the node stops now, give it a larger --quota-backend-bytes or a larger disk",
 				 LOG_UNSIGNED("index", applier->held.header.index),
 				 LOG_UNSIGNED("needed", applier->lacking),
-				 LOG_UNSIGNED("free", store_frames_free(applier->store)));
+				 LOG_UNSIGNED("free", store_pages_free(applier->store)));
 	applier->warned_short = true;
 	applier->forced = true;
 	applier->lacking = 0;

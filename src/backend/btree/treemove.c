@@ -69,16 +69,15 @@ tree_move_remember(TreeWriter *writer, TreeResume *resume, const TreePage *leaf)
 }
 
 /*
- * A copy takes a free frame, and the frame of the old page becomes free only with the next
- * checkpoint [btree-7].  So bounds->kept_back frames are left for other changes.  A free frame may
- * have no memory, so frames_are_full() is checked too.
+ * A copy takes a free page, and the old page becomes free only with the next
+ * checkpoint [btree-7].  So bounds->kept_back pages are left for other changes.  The copy also needs
+ * a frame.
  */
 static bool
 tree_move_has_room(const TreeWriter *writer, uint64_t pages, const TreeMoveBounds *bounds)
 {
 	return !frames_are_full(writer->access.shm) &&
-		   space_frames_free(writer->space) >=
-			   bounds->kept_back + pages + tree_insert_pages(writer);
+		   space_pages_free(writer->space) >= bounds->kept_back + pages + tree_insert_pages(writer);
 }
 
 /* ---- filling ---- */

@@ -373,7 +373,7 @@ alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 	snapshot_unpin(&snapshot);
 	if (is_done || status != RUSD_OK || !proposal_may_begin(writer))
 		return status == RUSD_OK ? RUSD_AGAIN : status;
-	piece.frames_needed = needs.pages;
+	piece.pages_needed = needs.pages;
 	piece.sequence = header.id.sequence = proposal_begin(writer);
 	memcpy(payload, &header, sizeof(header));
 	/* The ring may be full, if raft has not taken an earlier proposal out of it yet. */

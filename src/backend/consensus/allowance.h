@@ -14,7 +14,7 @@
 #define ALLOWANCE_UNLIMITED UINT64_MAX
 /*
  * Entries are slowed down while less than this part of the frames is left.  The checkpointer begins to
- * take memory back earlier (FRAMES_RESERVE), so that nobody waits as long as the disk can follow.
+ * vacate frames earlier (FRAMES_RESERVE), so that nobody waits as long as the disk can follow.
  */
 #define ALLOWANCE_PART 8
 /* While the indexes are limited, allowance_limit() must be asked again after this time. */

@@ -56,7 +56,7 @@ forward_send(Consensus *c, const RequestId *id, const ProposalPiece *piece, uint
 	message.entry_kind = piece->kind;
 	message.flags = piece->flags;
 	message.user = piece->user;
-	message.frames_needed = piece->frames_needed;
+	message.pages_needed = piece->pages_needed;
 	message.work = piece->work;
 	message.payload = (Bytes){payload, piece->total_length};
 	requests_sent(c, id, message.raft.term, message.number);
@@ -166,7 +166,7 @@ forwarded_take(Consensus *c, const PeerMessage *message)
 						   .length = (uint32_t) message->payload.length,
 						   .kind = (uint16_t) message->entry_kind,
 						   .flags = (uint16_t) message->flags,
-						   .frames_needed = message->frames_needed,
+						   .pages_needed = message->pages_needed,
 						   .work = message->work,
 						   .user = message->user};
 	Sender *sender = open_sender(c, message);

@@ -47,7 +47,7 @@ pages_ask(Consensus *c, uint64_t wanted)
 	if (wanted <= c->pages.wanted)
 		return;
 	c->pages.wanted = wanted;
-	atomic_store_explicit(&c->shm->requests->frames_wanted, wanted, memory_order_release);
+	atomic_store_explicit(&c->shm->requests->pages_wanted, wanted, memory_order_release);
 	latch_set(&c->shm->latches[PROC_APPLIER]);
 }
 
@@ -134,7 +134,7 @@ pages_release(Consensus *c, const RootState *root)
 {
 	Pages *pages = &c->pages;
 
-	pages->free = root->frames_free;
+	pages->free = root->pages_free;
 	while (pages->reservation_count > 0)
 	{
 		const Reservation *oldest = reservation_at(c, 0);
@@ -150,7 +150,7 @@ pages_release(Consensus *c, const RootState *root)
 void
 pages_publish(const Consensus *c)
 {
-	_Atomic uint64_t *promised = &c->shm->requests->frames_promised;
+	_Atomic uint64_t *promised = &c->shm->requests->pages_promised;
 
 	if (atomic_load_explicit(promised, memory_order_relaxed) != c->pages.reserved)
 		atomic_store_explicit(promised, c->pages.reserved, memory_order_relaxed);
@@ -170,7 +170,7 @@ pages_tick(Consensus *c)
 	if (wanted == 0)
 	{
 		/* No proposal was refused since the last tick, so nobody waits for pages. */
-		atomic_store_explicit(&c->shm->requests->frames_wanted, 0, memory_order_relaxed);
+		atomic_store_explicit(&c->shm->requests->pages_wanted, 0, memory_order_relaxed);
 		return;
 	}
 	if (now_ns - pages->short_last_ns > SHORT_GAP_NS)
@@ -441,7 +441,7 @@ judge_room(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 	bool deletes_keys = need == PAGES_FOR_DELETION && (kind & KIND_CLUSTER) == 0;
 	Status status = RUSD_OK;
 
-	*pages = Max(piece->frames_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
+	*pages = Max(piece->pages_needed, PATH_PAGES + piece->total_length / SHM_FRAME_BYTES);
 	if ((!frees || deletes_keys) && !handover_waits(c))
 		status = frees ? judge_deletion(c, *pages) : judge_disk(c, piece);
 	if (status != RUSD_OK)
@@ -528,7 +528,7 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 	uint64_t quota = c->options.quota;
 	Taker taker = {.user = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT)};
 	/* A short put that keeps a large value leaves as much history as a long one.  Other work needs no pages. */
-	uint64_t kept = Min(piece->work, Min(piece->frames_needed, UINT32_MAX) * SHM_FRAME_BYTES);
+	uint64_t kept = Min(piece->work, Min(piece->pages_needed, UINT32_MAX) * SHM_FRAME_BYTES);
 	uint64_t left;
 	bool takes_new;
 

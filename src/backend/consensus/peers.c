@@ -50,7 +50,7 @@ peer_frame_encode(const PeerMessage *message, uint32_t body_length, void *head)
 		.read_id = raft->read_id,
 		.refused_at = is_raft ? raft->refused_at : message->work,
 		.number = message->number,
-		.frames_needed = message->frames_needed,
+		.pages_needed = message->pages_needed,
 		.id = message->id,
 		.depends_on = raft->depends_on,
 		.log_begin = raft->log_begin,
@@ -111,7 +111,7 @@ peer_frame_decode(const uint8_t *bytes, size_t length, PeerMessage *message)
 	message->last_index = frame->kind == PEER_RAFT ? 0 : frame->last_index;
 	message->entry_kind = frame->entry_kind;
 	message->flags = frame->proposal_flags;
-	message->frames_needed = frame->frames_needed;
+	message->pages_needed = frame->pages_needed;
 	message->work = frame->kind == PEER_RAFT ? 0 : frame->refused_at;
 	message->user = frame->kind == PEER_RAFT ? 0 : frame->round;
 	message->status = (Status) frame->status;

@@ -503,7 +503,7 @@ shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool i
 {
 	Lane lane = lane_of(piece->kind, proposal_weight(piece));
 	Share *share = share_of(c, piece->user, lane);
-	uint64_t pages = Min(Max(piece->frames_needed, PATH_PAGES), PAGES_COUNTED);
+	uint64_t pages = Min(Max(piece->pages_needed, PATH_PAGES), PAGES_COUNTED);
 	uint64_t cost = piece->total_length + Min(piece->work, SHARE_MAX) + PAGE_COST * pages;
 	uint32_t number = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT);
 

@@ -64,7 +64,7 @@ pages_to_have(const Checkpointer *checkpointer, uint64_t ahead)
 	RootState root;
 
 	shm_root_read(checkpointer->shm, &root);
-	return Min(frames, Max(root.pages_end, frames - root.frames_free + ahead));
+	return Min(frames, Max(root.pages_end, frames - root.pages_free + ahead));
 }
 
 /*

@@ -74,7 +74,7 @@ struct Pager
 };
 
 static bool
-has_frame(const Shm *shm, uint64_t number)
+fits_file(const Shm *shm, uint64_t number)
 {
 	return page_whole(number) < shm->layout.frame_count;
 }
@@ -88,7 +88,7 @@ claim_run(Shm *shm, uint64_t first, uint32_t most)
 {
 	uint32_t count = 0;
 
-	while (count < most && has_frame(shm, first + count))
+	while (count < most && fits_file(shm, first + count))
 	{
 		uint32_t state = PAGE_ABSENT;
 

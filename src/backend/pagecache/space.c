@@ -253,7 +253,7 @@ free_pages(PageSpace *space, uint64_t step)
 	{
 		uint64_t end = Min(AlignUp(space->end + 1, step), space->shm->layout.frame_count);
 
-		/* there are as many free pages as frames_free says [pagecache-4] */
+		/* there are as many free pages as pages_free says [pagecache-4] */
 		Check(space->end < end);
 		while (space->end < end)
 			bitmap_add(&space->free, space->end++);
@@ -540,7 +540,7 @@ space_pages_used(const PageSpace *space)
 }
 
 uint64_t
-space_frames_free(const PageSpace *space)
+space_pages_free(const PageSpace *space)
 {
 	return space->free.members + (uint64_t) __builtin_popcountll(space->held.bits) +
 		   space->shm->layout.frame_count - space->end;

@@ -365,8 +365,8 @@ sizing_layout(ShmLayout *layout)
 	 */
 	layout->cached_count = Max(others / 2 / PAGE_BYTES, 1);
 	/*
-	 * The kernel can free only whole pages of its own page size.  If they are larger than
-	 * HALF_BYTES, half a frame cannot be emptied alone.
+	 * The kernel can free only whole pages of its own page size.  With 16 or 64 KiB, emptying a frame
+	 * would destroy its neighbours.
 	 */
 	if (sysconf(_SC_PAGESIZE) > HALF_BYTES)
 	{

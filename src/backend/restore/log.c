@@ -39,8 +39,8 @@ restore_entry(Restore *restore, uint32_t kind, Bytes payload, Status *verdict)
 	Status status = entry_check(kind, payload.data, payload.length);
 
 	if (status == RUSD_OK)
-		status = store_frames_needed(restore->store, kind, payload.data, payload.length, &needed);
-	if (status == RUSD_OK && needed > store_frames_free(restore->store))
+		status = store_pages_needed(restore->store, kind, payload.data, payload.length, &needed);
+	if (status == RUSD_OK && needed > store_pages_free(restore->store))
 		status = RUSD_NO_MEMORY;
 	if (status == RUSD_OK)
 		status = store_apply(restore->store, kind, ++restore->index, BOOTSTRAP_TERM, payload.data,

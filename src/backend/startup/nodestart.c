@@ -175,7 +175,7 @@ first_control(NodeStart *start)
 	control->root = (RootState){.revision = 1,
 								.compacted = -1,
 								.compaction_done = -1,
-								.frames_free = start->shm->layout.frame_count,
+								.pages_free = start->shm->layout.frame_count,
 								.keys.page = PAGE_NONE,
 								.revisions.page = PAGE_NONE,
 								.system.page = PAGE_NONE};
@@ -194,7 +194,7 @@ fill_positions(NodeStart *start)
 	ShmPositions *positions = shm->positions;
 
 	/* The checkpoint may come from a node with another number of frames. */
-	root->frames_free = shm->layout.frame_count - Min(root->pages_used, shm->layout.frame_count);
+	root->pages_free = shm->layout.frame_count - Min(root->pages_used, shm->layout.frame_count);
 	shm_root_write(shm, root);
 	atomic_store(&positions->appended, found->log_end);
 	atomic_store(&positions->written, found->log_end);

@@ -22,7 +22,7 @@
 #define CLEARINGS_MOST 32
 /*
  * But so many keys always become one.  When their deletion was estimated, there may have been fewer clearings,
- * here or on another member, and no frames were set aside to delete the keys one by one.
+ * here or on another member, and no pages were set aside to delete the keys one by one.
  */
 #define KEYS_ALWAYS 10000
 /* With the name of its table before it, a bound also divides the keys of a lease. */

@@ -240,9 +240,9 @@ hash_slice(Store *store, uint64_t began)
 }
 
 /*
- * The frames of removed pages become free only at the next checkpoint.  So a removal must not use
- * the frames that are promised to proposals.  The first removal of each slice is an exception: it
- * may use them, because in a full cache all free frames are promised, and nothing could ever be
+ * Removed pages become free only at the next checkpoint.  So a removal must not use
+ * the pages that are promised to proposals.  The first removal of each slice is an exception: it
+ * may use them, because in a full data file all free pages are promised, and nothing could ever be
  * removed without this exception.
  *
  * The next checkpoint must find room on the disk for all pages that a removal has changed.  So on a full disk,
@@ -254,8 +254,8 @@ removal_fits(const Store *store, uint64_t promised)
 	uint64_t durable =
 		atomic_load_explicit(&store->shm->positions->durable_root, memory_order_relaxed);
 	uint64_t needed = removal_pages(store);
-	uint64_t available = durable >= store->compaction.removed ? space_frames_free(store->space)
-															  : store_frames_free(store);
+	uint64_t available = durable >= store->compaction.removed ? space_pages_free(store->space)
+															  : store_pages_free(store);
 
 	return available >= needed && available - needed >= promised;
 }
@@ -291,7 +291,7 @@ rests(Store *store)
 	Compaction *compaction = &store->compaction;
 	uint64_t now = now_ns(store);
 	uint64_t promised =
-		atomic_load_explicit(&store->shm->requests->frames_promised, memory_order_relaxed);
+		atomic_load_explicit(&store->shm->requests->pages_promised, memory_order_relaxed);
 	bool has_time;
 
 	if (now - compaction->worked_ns < PAGER_NS && page_is_awaited(&store->access))

@@ -3,10 +3,10 @@
  *	  Tells what an entry takes: an upper bound of its pages in the cache, the applier's work, and its cost against the quota.
  *
  * The pages are estimated twice.  First a backend does so, before it proposes the entry.  raft sets
- * that many frames aside until the entry is applied, and refuses the proposal if they are not free.
+ * that many pages aside until the entry is applied, and refuses the proposal if they are not free.
  * Until then other entries may change the state: a value that the entry keeps grows, or a deletion
  * meets more keys.  So the applier estimates again, from the trees being built, and waits if too
- * few frames are free.
+ * few pages are free.
  *
  * growth.c does the arithmetic for each change.  The sums in the trees tell how many keys a
  * deletion meets, and how long they are.
@@ -361,7 +361,7 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 
 /*
  * This also estimates the entry that begins a compaction, because that entry writes only a few
- * cells.  Later steps remove the old versions, and check for free frames themselves.
+ * cells.  Later steps remove the old versions, and check for free pages themselves.
  */
 static Status
 pages_records(Estimate *estimate, const EntryBody *body)
@@ -578,7 +578,7 @@ typedef struct Takes
 	bool may_use_reserve;
 } Takes;
 
-/* The column "space" of entrylist.h: may entries use the frames reserved for compactions? */
+/* The column "space" of entrylist.h: may entries use the pages reserved for compactions? */
 #define SPACE_TAKES false
 #define SPACE_FREES false
 #define SPACE_ALWAYS true
@@ -619,7 +619,7 @@ store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, 
 {
 	const Shm *shm = snapshot->access->shm;
 	Estimate estimate = {.snapshot = snapshot, .limits = limits};
-	uint64_t promised = atomic_load_explicit(&shm->requests->frames_promised, memory_order_relaxed);
+	uint64_t promised = atomic_load_explicit(&shm->requests->pages_promised, memory_order_relaxed);
 	EntryBody body = entry_body(kind, payload, length);
 	Status status = estimate_entry(&estimate, &body);
 
@@ -636,8 +636,8 @@ store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, 
 }
 
 Status
-store_frames_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t length,
-					uint64_t *pages)
+store_pages_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t length,
+				   uint64_t *pages)
 {
 	Snapshot snapshot;
 	Estimate estimate = {.snapshot = &snapshot};
@@ -646,7 +646,7 @@ store_frames_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t 
 	Status status;
 
 	*pages = reserve + PUT_PAGES_MAX + 4 * (length / TREE_OVERFLOW_BYTES + 1);
-	if (likely(kind == ENTRY_PUT && *pages <= store_frames_free(store)))
+	if (likely(kind == ENTRY_PUT && *pages <= store_pages_free(store)))
 	{
 		Op op;
 

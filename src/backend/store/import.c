@@ -13,7 +13,7 @@
 #include "store_int.h"
 
 /*
- * Returns RUSD_NO_MEMORY if too few frames are free for this version and for a compaction after it.
+ * Returns RUSD_NO_MEMORY if too few pages are free for this version and for a compaction after it.
  */
 static Status
 has_room(const Store *store, const ImportedVersion *version)
@@ -26,7 +26,7 @@ has_room(const Store *store, const ImportedVersion *version)
 	status = estimate_depths(&snapshot, &depths);
 	if (status == RUSD_OK && growth_put(&depths, version->key.length, version->value.length) +
 									 compaction_reserve(store) >
-								 store_frames_free(store))
+								 store_pages_free(store))
 		status = RUSD_NO_MEMORY;
 	return status;
 }

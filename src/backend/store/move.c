@@ -55,7 +55,7 @@ static bool
 disk_has_copies(const Store *store, uint64_t kept_back)
 {
 	return !shm_disk_is_full(store->shm) &&
-		   store_frames_free(store) >= kept_back + MOVE_LEAVES * tree_insert_pages(&store->keys);
+		   store_pages_free(store) >= kept_back + MOVE_LEAVES * tree_insert_pages(&store->keys);
 }
 
 /* The trees of clearings come last, the oldest one first.  Entries may add more meanwhile. */

@@ -17,7 +17,7 @@
 #include "activity/metrics.h"
 #include "store_int.h"
 
-/* Nothing is removed while fewer frames than this are free. */
+/* Nothing is removed while fewer pages than this are free. */
 #define REMOVAL_RESERVE 24
 /* The entry that begins a compaction takes at most this many pages. */
 #define COMPACT_ENTRY_PAGES 16

@@ -1,6 +1,6 @@
 /*
  * room.c
- *	  Finds free frames for the trees being built: takes pages back, and ends readers that hold the rest.
+ *	  Finds free pages for the trees being built: takes dead ones back, and ends readers that hold the rest.
  *
  * Applier only.
  *
@@ -17,10 +17,10 @@
 #include "store_int.h"
 
 uint64_t
-store_frames_free(const Store *store)
+store_pages_free(const Store *store)
 {
 	uint64_t most = atomic_load_explicit(&store->shm->requests->data_blocks, memory_order_relaxed);
-	uint64_t free = space_frames_free(store->space);
+	uint64_t free = space_pages_free(store->space);
 	uint64_t taken = store->shm->layout.frame_count - free;
 
 	return most == 0 ? free : Min(free, most - Min(taken, most));
@@ -125,16 +125,16 @@ store_give_back(Store *store)
 }
 
 bool
-store_make_room(Store *store, uint64_t frames)
+store_make_room(Store *store, uint64_t pages)
 {
-	uint64_t before = store->state.frames_free;
+	uint64_t before = store->state.pages_free;
 	/* This is read first, so that all that the checkpoint has released is taken back below. */
 	bool is_durable = atomic_load_explicit(&store->shm->positions->durable_root,
 										   memory_order_acquire) == store->state.number;
 
 	space_reclaim(store->space);
 	/* If only the disk lacks room, a checkpoint may help.  After it, only readers hold the pages. */
-	if ((is_durable ? store_frames_free(store) : space_frames_free(store->space)) < frames)
+	if ((is_durable ? store_pages_free(store) : space_pages_free(store->space)) < pages)
 		end_oldest_snapshot(store);
-	return space_frames_free(store->space) != before;
+	return space_pages_free(store->space) != before;
 }

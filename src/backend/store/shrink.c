@@ -80,8 +80,8 @@ shrink_step(Store *store, uint64_t promised)
 		shrink->end = end;
 		move_restart(store);
 	}
-	/* An entry may wait for frames although none are promised. */
-	promised = Max(promised, space_frames_free(store->space) / 2);
+	/* An entry may wait for pages although none are promised. */
+	promised = Max(promised, space_pages_free(store->space) / 2);
 	status = move_step(store, promised, &overflow_pages, &done);
 	if (status == RUSD_OK && done)
 	{
@@ -89,6 +89,6 @@ shrink_step(Store *store, uint64_t promised)
 		shrink->after_root = space_root(store->space);
 		shrink->used = space_pages_used(store->space);
 	}
-	/* The pager reads the next page.  More free frames would not help. */
+	/* The pager reads the next page.  More free pages would not help. */
 	return status == RUSD_AGAIN ? RUSD_OK : status;
 }

@@ -141,7 +141,7 @@ fill_counts(Store *store)
 
 	state->pages_end = space_pages_end(store->space);
 	state->pages_used = space_pages_used(store->space);
-	state->frames_free = space_frames_free(store->space);
+	state->pages_free = space_pages_free(store->space);
 	if (atomic_load_explicit(&store->shm->root->is_replaying, memory_order_relaxed) == 0)
 		store->size_pages = Max(store->size_pages, state->pages_used);
 	atomic_store_explicit(&store->shm->positions->size_pages, store->size_pages,

@@ -247,11 +247,11 @@ extern void compaction_resume(Store *store);
  * looks at the same change again.
  */
 extern Status remove_next(Store *store, PageAccess *access, int64_t revision);
-/* The most frames that one call of remove_next() takes. */
+/* The most pages that one call of remove_next() takes. */
 extern uint64_t removal_pages(const Store *store);
 /*
- * Returns the number of frames that must stay free when an entry is applied.  A compaction needs
- * these frames to make room again.
+ * Returns the number of pages that must stay free when an entry is applied.  A compaction needs
+ * these pages to make room again.
  */
 extern uint64_t compaction_reserve(const Store *store);
 

@@ -119,7 +119,7 @@ extern Status tree_sum(PageAccess *access, TreeRoot root, TreeWeigh weigh, const
 extern Status tree_count_leaves(PageAccess *access, TreeRoot root, const TreeKey *from,
 								const TreeKey *to, uint64_t *leaves);
 /*
- * The same for the whole tree, and sets the bit in `map` for each of them.  The map has one for each frame.  Returns RUSD_END as
+ * The same for the whole tree, and sets the bit in `map` for each of them.  The map has one for each page.  Returns RUSD_END as
  * soon as there are more than `most`.
  */
 extern Status tree_mark_leaves(PageAccess *access, TreeRoot root, uint64_t most, uint64_t *map,
@@ -284,7 +284,7 @@ extern Status tree_follow_chains(PageAccess *access, const TreeCell *cell);
 extern uint64_t tree_insert_pages(const TreeWriter *writer);
 /*
  * Defragmentation copies pages at or above `limit` to lower places.  A page stays where it is if
- * copying it would leave fewer than `kept_back` frames free.  Pages are first read by `access`.  If
+ * copying it would leave fewer than `kept_back` pages free.  Pages are first read by `access`.  If
  * its wait() returns an error, tree_move_down() returns it, and the next call begins at the same leaf.
  */
 typedef struct TreeMoveBounds

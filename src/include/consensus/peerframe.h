@@ -76,7 +76,7 @@ typedef struct PeerFrame
 	uint64_t read_id;
 	uint64_t refused_at; /* in a PROPOSE, PeerMessage.work: the same holds for it */
 	uint64_t number;
-	uint64_t frames_needed;
+	uint64_t pages_needed;
 	RequestId id;
 	/* The remaining fields are used only within one member.  They are 0 on the wire. */
 	uint64_t depends_on;

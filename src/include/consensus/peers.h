@@ -121,11 +121,11 @@ typedef struct PeerMessage
 	Bytes payload;
 	/* The next five fields are used in PROPOSE. */
 	uint32_t entry_kind;
-	uint32_t flags;         /* PROPOSAL_... of ipc/ring.h */
-	uint64_t frames_needed; /* the backend's estimate */
-	uint64_t work;          /* the same; 0 from an older program */
-	uint64_t user;          /* ProposalPiece.user; 0: an older program has sent the message */
-	Status status;          /* used in REFUSED */
+	uint32_t flags;        /* PROPOSAL_... of ipc/ring.h */
+	uint64_t pages_needed; /* the backend's estimate */
+	uint64_t work;         /* the same; 0 from an older program */
+	uint64_t user;         /* ProposalPiece.user; 0: an older program has sent the message */
+	Status status;         /* used in REFUSED */
 } PeerMessage;
 
 typedef struct PeerOps PeerOps;

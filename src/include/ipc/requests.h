@@ -119,12 +119,12 @@ typedef struct ShmRequests
 	_Atomic uint32_t links_made;
 	/*
 	 * Written by raft.  This is the number of pages that a refused proposal needs, or 0 if none was
-	 * refused.  The applier frees pages until RootState.frames_free is that high, and may end the
+	 * refused.  The applier frees pages until RootState.pages_free is that high, and may end the
 	 * oldest snapshots for it.
 	 */
-	cache_aligned _Atomic uint64_t frames_wanted;
+	cache_aligned _Atomic uint64_t pages_wanted;
 	/* Written by raft.  Counts the pages that are reserved for entries that are not applied yet. */
-	_Atomic uint64_t frames_promised;
+	_Atomic uint64_t pages_promised;
 	/*
 	 * Written by the applier: slot << 32 | generation of a backend that keeps pages which others
 	 * need.  0: there is no such backend.

@@ -36,7 +36,7 @@ typedef struct RootState
 	uint64_t pages_end;  /* the highest page that is not free, + 1: dbSize in pages */
 	uint64_t pages_used; /* pages that this root needs: dbSizeInUse in pages */
 	/* Pages that can be allocated before the applier must take some back from old roots. */
-	uint64_t frames_free;
+	uint64_t pages_free;
 	uint64_t alarms; /* ROOT_ALARM_... for the alarms of all members, and ROOT_FOLLOWS */
 } RootState;
 

@@ -67,7 +67,7 @@ extern void space_destroy(PageSpace *space);
 
 /*
  * Takes the lowest free page, and a frame for it.  There must be a
- * free page (store_frames_needed).
+ * free page (store_pages_needed).
  */
 extern PageHeader *space_allocate(PageSpace *space, PageKind kind);
 /* The same for half a page.  That needs a free page only if no half of a page that is split is free. */
@@ -104,7 +104,7 @@ extern bool space_give_back(PageSpace *space);
 extern uint64_t space_pages_end(const PageSpace *space);
 /* Pages that the root being built reaches.  Two halves count as one, wherever they are. */
 extern uint64_t space_pages_used(const PageSpace *space);
-extern uint64_t space_frames_free(const PageSpace *space);
+extern uint64_t space_pages_free(const PageSpace *space);
 /* Pages that are dead but not free yet, because of readers or the last checkpoint. */
 extern uint64_t space_pages_dead(const PageSpace *space);
 /* Would a copy of this page, or half, lie below `limit`, which the page itself does not? */

@@ -69,7 +69,7 @@ extern void range_limit(RangeReader *reader, uint64_t *left);
 extern Status range_measure(RangeReader *reader, int64_t *count, uint64_t *bytes, bool *more);
 /*
  * Returns RUSD_END when there are no more bytes.  Returns RUSD_SNAPSHOT_ENDED if the applier needed
- * the snapshot's frames.
+ * the snapshot's pages.
  */
 extern Status range_pull(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got);
 /*

@@ -274,17 +274,17 @@ extern Status store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t 
  */
 extern uint32_t store_fetch_ahead(Store *store, const EntryBody *bodies, uint32_t count);
 /*
- * Sets *pages to the number of frames that should be free before this entry is applied.  The
- * applier cannot wait for frames while it applies the entry.  The number includes a reserve: a
- * later compaction needs some free frames before it can free pages.
+ * Sets *pages to the number of pages that should be free before this entry is applied.  The
+ * applier cannot wait for pages while it applies the entry.  The number includes a reserve: a
+ * later compaction needs some free pages before it can free any.
  */
-extern Status store_frames_needed(Store *store, uint32_t kind, const uint8_t *payload,
-								  size_t length, uint64_t *pages);
+extern Status store_pages_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t length,
+								 uint64_t *pages);
 /*
- * Returns how many frames are free now for pages that the disk has room for.  The number in store_root() counts
- * all free frames, and may be out of date.
+ * Returns how many pages are free now, and have room on the disk.  The number in store_root() counts
+ * all free pages, and may be out of date.
  */
-extern uint64_t store_frames_free(const Store *store);
+extern uint64_t store_pages_free(const Store *store);
 /* Returns how much memory of its own the applier takes at most for the hash of a compaction. */
 extern uint64_t store_sorting_bytes(uint64_t buffer_bytes);
 /*
@@ -336,16 +336,16 @@ extern bool store_removal_waits(Store *store, int64_t unread, uint64_t now_ns,
  * Does one slice of the compaction, some tenths of a millisecond long (COMPACT-10).  The caller must
  * publish the trees afterwards.
  *
- * `promised` is the number of free frames that belong to proposals.  Only the first removal of the
- * slice may use them.  Returns RUSD_AGAIN if too few frames are free to remove anything.
+ * `promised` is the number of free pages that belong to proposals.  Only the first removal of the
+ * slice may use them.  Returns RUSD_AGAIN if too few pages are free to remove anything.
  */
 extern Status store_background(Store *store, uint64_t promised);
 /*
- * Takes back the pages that no reader holds.  If fewer than `frames` frames are free after that,
+ * Takes back the pages that no reader holds.  If fewer than `pages` are free after that,
  * also ends the snapshots of the oldest root that is pinned.  Returns true if the caller must
  * publish the counts.
  */
-extern bool store_make_room(Store *store, uint64_t frames);
+extern bool store_make_room(Store *store, uint64_t pages);
 /* Ends all snapshots of roots below `root`.  Nobody can pin such a root again. */
 extern void store_end_snapshots(Store *store, uint64_t root);
 /* See space_collect_frames(), space_give_back() and space_empty_frames(). */
@@ -375,7 +375,7 @@ extern void store_defragment_end(Store *store);
  * Moves some pages from the end of the file to lower places.  To be called between batches.  The
  * caller must publish the trees afterwards.
  *
- * `promised` is the number of free frames that must be left to others.  *done becomes true when the
+ * `promised` is the number of free pages that must be left to others.  *done becomes true when the
  * walk through all trees has ended.  The next call then begins another walk.
  *
  * Returns RUSD_AGAIN, and moves nothing, while a compaction has not ended, or while the pager still

@@ -16,7 +16,7 @@ check-asan:
 check-asan-run:
 	+@test/all/run-schedule asan
 
-# The full counts: at most an hour.  make fuzz and check-sim-wal-long have their own ten and twenty minutes.
+# The full counts: some 75 minutes on two cores.  make fuzz and check-sim-wal-long take twenty minutes each.
 check-long:
 	+@test/all/run-schedule long
 

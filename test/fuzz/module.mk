@@ -10,7 +10,7 @@
 # what it broke).  test/fuzz/make-corpus writes seeds for the formats that need checksums.
 #
 #	make check-fuzz-corpus              plain build: each file of each corpus once, TAP
-#	make fuzz SECONDS=60                clang and libFuzzer, that long for each of ten targets
+#	make fuzz SECONDS=60                clang and libFuzzer, that long for each target
 #	make fuzz FUZZ_ONLY="fuzz_entry"    these only
 #
 # New inputs of "make fuzz" are kept in build/fuzz-corpus/<target>, findings in build/fuzz-findings.

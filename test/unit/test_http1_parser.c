@@ -74,6 +74,7 @@ first_line_says_method_target_and_version(void **state)
 		{"GET * HTTP/1.1", 400},      {"GET a HTTP/1.1", 400},      {"GET  HTTP/1.1", 400},
 		{"GET /a\x01 HTTP/1.1", 400}, {"GET /\x7f HTTP/1.1", 400},  {"GET /a\rb HTTP/1.1", 400},
 		{"GET /%4 HTTP/1.1", 400},    {"GET /%zz HTTP/1.1", 400},   {"CONNECT a/b HTTP/1.1", 400},
+		{"CONNECT  HTTP/1.1", 400},
 	};
 
 	(void) state;

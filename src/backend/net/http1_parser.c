@@ -171,6 +171,8 @@ parse_line(char *line, size_t length, Http1Head *head)
 	line[length - VERSION_BYTES - 1] = *target++ = '\0';
 	if (*line == '\0' || !all_are(line, (size_t) (target - 1 - line), is_token))
 		return HTTP1_BAD_REQUEST ": invalid method";
+	if (*target == '\0')
+		return BAD_TARGET;
 	for (const char *c = target; c < line + length - VERSION_BYTES - 1; c++)
 		if (is_control(*c))
 			return BAD_TARGET;

@@ -166,6 +166,7 @@ test_progress_is_told(void **state)
 	uint64_t done, all;
 	uint64_t steps = 0;
 	uint64_t revisions = 0;
+	uint64_t last_steps = 0;
 	char key[600];
 
 	(void) state;
@@ -175,15 +176,22 @@ test_progress_is_told(void **state)
 		(void) fixture_put(fixture, key, "1");
 	}
 	link_from_now_on(fixture);
+	for (int i = 0; i < 500; i++)
+	{
+		(void) snprintf(key, sizeof(key), "k%d", i);
+		(void) fixture_put(fixture, key, "1");
+	}
+	(void) fixture_delete(fixture, "k", "l");
 	(void) fixture_compact(fixture, fixture->model.revision, false);
 	while (store_background(fixture->store, 0) == RUSD_OK &&
 		   store_compaction_progress(fixture->store, &done, &all))
 	{
 		(void) store_publish(fixture->store);
+		steps++;
 		if (all == 0)
 		{
-			assert_int_equal(revisions, 0);
-			assert_int_equal(done, ++steps);
+			assert_int_equal(done, steps);
+			last_steps += revisions > 0;
 			continue;
 		}
 		assert_int_equal(all, fixture->model.revision);
@@ -191,7 +199,7 @@ test_progress_is_told(void **state)
 		revisions = done;
 	}
 	assert_int_equal(store_compaction_finished(fixture->store), fixture->model.revision);
-	assert_true(steps > 10 && revisions > 0);
+	assert_true(steps > 10 && revisions > 0 && last_steps > 1);
 	fixture_destroy(fixture);
 }
 

@@ -260,6 +260,50 @@ checks_are_forgotten(void **state)
 	assert_true(steps >= cached * 3 / 4);
 }
 
+static uint64_t
+nothing_fetched(FileOps *self)
+{
+	(void) self;
+	return 0;
+}
+
+/* Reads the first pages of the file 30 times.  Returns how many had to be checked in the last round. */
+static uint64_t
+checks_of_hot_pages(Cold *cold, uint64_t pages)
+{
+	uint64_t checks = 0;
+
+	forget_pages(cold->node);
+	for (int round = 0; round < 30; round++)
+	{
+		checks = 0;
+		for (uint64_t page = 0; page < pages; page++)
+		{
+			if (!page_is_absent(cold->node->shm, page))
+				continue;
+			ask(cold->node, page, NULL, 0);
+			take(cold->node);
+			checks++;
+		}
+	}
+	return checks;
+}
+
+/* [pager-4] The memory holds half of the pages. */
+static void
+checks_end_if_the_hot_pages_fit(void **state)
+{
+	Cold *cold = *state;
+	ShmLayout *layout = &cold->node->shm->layout;
+	uint64_t all = cold->snapshot.root.pages_end;
+
+	layout->cached_count = all / 16;
+	layout->buffer_count = all / 2 - 2 * layout->cached_count;
+	cold->node->shm->fs->fetched = nothing_fetched;
+	assert_int_equal(checks_of_hot_pages(cold, all / 3), 0);
+	assert_true(checks_of_hot_pages(cold, all) > 0);
+}
+
 /* [pager-3] Here each step forgets the checks of the whole file. */
 static void
 a_check_stays_until_its_reader_has_seen_it(void **state)
@@ -291,6 +335,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(writes_wait_for_their_leaves_together, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(any_numbers_may_be_named, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(checks_are_forgotten, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(checks_end_if_the_hot_pages_fit, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_check_stays_until_its_reader_has_seen_it, set_up,
 										tear_down),
 	};

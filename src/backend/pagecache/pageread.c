@@ -57,11 +57,12 @@ struct Pager
 	uint64_t generation;
 	uint64_t hand;      /* the page at which the next forget_checks() begins */
 	uint64_t hand_rest; /* what its division has left over */
-	uint64_t
-		entered; /* so many pages had come from the frames into the file cache at the last step */
-	bool is_scarce;  /* page_cache_is_scarce(), as of this step */
-	bool was_idle;   /* nobody had asked for a page in the last step */
-	Wish wishes[64]; /* those of the word of marks that was served last */
+	uint64_t entered; /* pages that had come from the frames into the file cache at the last step */
+	uint64_t fetched; /* bytes that the disk had read for the pager at the last wish */
+	uint64_t displaced_rest; /* bytes that pages_displaced() has not counted yet */
+	bool is_scarce;          /* page_cache_is_scarce(), as of this step */
+	bool was_idle;           /* nobody had asked for a page in the last step */
+	Wish wishes[64];         /* those of the word of marks that was served last */
 	uint32_t wish_count;
 	bool has_lost; /* a page is damaged that no checkpoint has */
 	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
@@ -279,8 +280,8 @@ hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 	wish->count = (uint32_t) (last - wish->runs) + 1;
 }
 
-/* Skips the pages that were read for another process meanwhile.  Returns how many it has read. */
-static uint32_t
+/* Skips the pages that were read for another process meanwhile.  Returns how many bytes it has read. */
+static uint64_t
 serve_run(Pager *pager, Run run, bool is_wanted)
 {
 	uint32_t pages = 0;
@@ -297,7 +298,7 @@ serve_run(Pager *pager, Run run, bool is_wanted)
 	}
 	count_service(pager->shm);
 	pager->requested += pages;
-	return pages;
+	return pages * page_length(run.first);
 }
 
 /* Advances *first to the next page of the replay before `end`.  Returns how many follow each other there. */
@@ -412,15 +413,41 @@ forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 }
 
 /*
+ * Returns how many pages have left the file cache because the pager has `checked` so many bytes.  If the
+ * data may fit, that is few: one is counted for a wish.
+ *
+ * [pager-4] Otherwise it is what the disk has read.  If pages that were in the cache counted in full, each
+ * check would undo another one.  But the pager does not see what the disk reads for backends, and some
+ * kernels do not count reads.  So checks that would fill all memory count as one filling of the cache.
+ */
+static uint64_t
+pages_displaced(Pager *pager, uint64_t checked)
+{
+	const ShmLayout *layout = &pager->shm->layout;
+	uint64_t memory = layout->buffer_count + 2 * layout->cached_count;
+	uint64_t before = pager->fetched;
+	FileOps *fs = pager->fs;
+	uint64_t bytes;
+
+	pager->fetched = fs->fetched != NULL ? fs->fetched(fs) : before + checked;
+	if (!pager->is_scarce)
+		return pager->wish_count;
+	bytes = pager->displaced_rest +
+			Max(pager->fetched - before, checked * layout->cached_count / memory);
+	pager->displaced_rest = bytes % PAGE_BYTES;
+	return bytes / PAGE_BYTES;
+}
+
+/*
  * Hears all of these slots first, so that the disk reads for them at the same time.  Returns how many
- * pages were displaced from the file cache by that.  If the data may fit, that is few: one is counted for a slot.
+ * bytes it has checked.
  */
 static uint64_t
 serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 {
 	Shm *shm = pager->shm;
 	Wish *end = pager->wishes;
-	uint64_t pages = 0;
+	uint64_t bytes = 0;
 
 	for (; bits != 0; bits &= bits - 1)
 	{
@@ -441,13 +468,13 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 			announce(pager, wish->runs[i]);
 	for (const Wish *wish = pager->wishes; wish < end; wish++)
 	{
-		pages += serve_run(pager, wish->runs[0], true);
+		bytes += serve_run(pager, wish->runs[0], true);
 		latch_set(&shm->latches[wish->slot]);
 	}
 	for (const Wish *wish = pager->wishes; wish < end; wish++)
 		for (uint32_t i = 1; i < wish->count; i++)
-			pages += serve_run(pager, wish->runs[i], false);
-	return pager->is_scarce ? pages : pager->wish_count;
+			bytes += serve_run(pager, wish->runs[i], false);
+	return bytes;
 }
 
 Status
@@ -467,7 +494,7 @@ pager_step(Pager *pager)
 	pager->entered = entered;
 	for (; marks_take(shm->page_marks, &word, &bits); word++)
 	{
-		comes += serve_slots(pager, word, bits);
+		comes += pages_displaced(pager, serve_slots(pager, word, bits));
 		status = RUSD_OK;
 	}
 	/* Other programs fill the cache, too.  So the checks of a quiet node are forgotten in the end. */

@@ -17,6 +17,7 @@
 #include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -295,6 +296,16 @@ os_expect(FileOps *self, int file, uint64_t offset, uint64_t length)
 	(void) posix_fadvise(file, (off_t) offset, (off_t) length, POSIX_FADV_WILLNEED);
 }
 
+/* The kernel counts units of 512 bytes, and includes what it reads ahead. */
+static uint64_t
+os_fetched(FileOps *self)
+{
+	struct rusage usage;
+
+	(void) self;
+	return getrusage(RUSAGE_SELF, &usage) == 0 ? (uint64_t) usage.ru_inblock * 512 : 0;
+}
+
 /*
  * Never repeat a sync, not even after EINTR.  The kernel may have dropped the pages that it could
  * not write, and the second sync would succeed without them.
@@ -475,6 +486,7 @@ fs_os_open(const char *directory)
 		.map = os_map,
 		.unmap = os_unmap,
 		.expect = os_expect,
+		.fetched = os_fetched,
 		.sync = os_sync,
 		.size = os_size,
 		.truncate = os_truncate,

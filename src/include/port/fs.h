@@ -44,6 +44,8 @@ struct FileOps
 	void (*unmap)(FileOps *self, const uint8_t *bytes, uint64_t length);
 	/* Says that this range will be read soon.  Does not wait for the disk.  May be NULL. */
 	void (*expect)(FileOps *self, int file, uint64_t offset, uint64_t length);
+	/* How many bytes this process has read from disks so far, and not from the file cache.  May be NULL. */
+	uint64_t (*fetched)(FileOps *self);
 	/* Makes the data and the size of the file durable. */
 	int (*sync)(FileOps *self, int file);
 	int64_t (*size)(FileOps *self, int file);

@@ -260,11 +260,15 @@ checks_are_forgotten(void **state)
 	assert_true(steps >= cached * 3 / 4);
 }
 
+static uint64_t fetched_for_a_wish;
+
 static uint64_t
-nothing_fetched(FileOps *self)
+fetched(FileOps *self)
 {
+	static uint64_t bytes;
+
 	(void) self;
-	return 0;
+	return bytes += fetched_for_a_wish;
 }
 
 /* Reads the first pages of the file 30 times.  Returns how many had to be checked in the last round. */
@@ -289,19 +293,22 @@ checks_of_hot_pages(Cold *cold, uint64_t pages)
 	return checks;
 }
 
-/* [pager-4] The memory holds half of the pages. */
+/* [pager-4] The cache holds two fifths of the pages. */
 static void
 checks_end_if_the_hot_pages_fit(void **state)
 {
 	Cold *cold = *state;
-	ShmLayout *layout = &cold->node->shm->layout;
+	Shm *shm = cold->node->shm;
 	uint64_t all = cold->snapshot.root.pages_end;
 
-	layout->cached_count = all / 16;
-	layout->buffer_count = all / 2 - 2 * layout->cached_count;
-	cold->node->shm->fs->fetched = nothing_fetched;
+	shm->layout.cached_count = all / 5;
+	shm->fs->fetched = fetched;
+	fetched_for_a_wish = 0;
 	assert_int_equal(checks_of_hot_pages(cold, all / 3), 0);
 	assert_true(checks_of_hot_pages(cold, all) > 0);
+	/* Now other programs have taken the cache. */
+	fetched_for_a_wish = PAGE_BYTES;
+	assert_true(checks_of_hot_pages(cold, all / 3) > 0);
 }
 
 /* [pager-3] Here each step forgets the checks of the whole file. */

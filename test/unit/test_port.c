@@ -324,6 +324,36 @@ directory_may_be_renamed_while_open(void **state)
 	assert_int_equal(fs->unlink(fs, "after"), 0);
 }
 
+static uint64_t
+bytes_from_disks(void)
+{
+	char text[1024];
+
+	if (!proc_read(getpid(), "io", text, sizeof(text)))
+		return 0;
+	return strtoull(strstr(text, "read_bytes:") + strlen("read_bytes:"), NULL, 10);
+}
+
+/* A file system in memory fetches nothing.  So the kernel's other count of the same is the measure. */
+static void
+reads_from_the_disk_are_counted(void **state)
+{
+	static char buffer[64 * 1024];
+	FileOps *fs = *state;
+	int file = fs->open(fs, "file", O_RDWR | O_CREAT);
+	uint64_t least;
+	uint64_t fetched;
+
+	assert_int_equal(fs->pwrite(fs, file, buffer, sizeof(buffer), 0), sizeof(buffer));
+	assert_int_equal(fs->sync(fs, file), 0);
+	assert_int_equal(posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED), 0);
+	assert_int_equal(fs->pread(fs, file, buffer, sizeof(buffer), 0), sizeof(buffer));
+	least = bytes_from_disks() / 512 * 512;
+	fetched = fs->fetched(fs);
+	assert_in_range(fetched, least, bytes_from_disks());
+	fs->close(fs, file);
+}
+
 /* This device is always full.  Writing to it fails as on a full disk. */
 static void
 full_disk_is_told_apart(void **state)
@@ -414,6 +444,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(nothing_leaves_the_directory, make_directory,
 										remove_directory),
 		cmocka_unit_test_setup_teardown(directory_may_be_renamed_while_open, make_directory,
+										remove_directory),
+		cmocka_unit_test_setup_teardown(reads_from_the_disk_are_counted, make_directory,
 										remove_directory),
 		cmocka_unit_test(full_disk_is_told_apart),
 		cmocka_unit_test(nothing_waits_for_the_disk_if_told_so),

@@ -58,8 +58,7 @@ struct Pager
 	uint64_t hand;      /* the page at which the next forget_checks() begins */
 	uint64_t hand_rest; /* what its division has left over */
 	uint64_t entered; /* pages that had come from the frames into the file cache at the last step */
-	uint64_t fetched; /* bytes that the disk had read for the pager at the last wish */
-	uint64_t displaced_rest; /* bytes that pages_displaced() has not counted yet */
+	uint64_t displaced_rest; /* bytes that serve_and_count() has not counted yet */
 	bool is_scarce;          /* page_cache_is_scarce(), as of this step */
 	bool was_idle;           /* nobody had asked for a page in the last step */
 	Wish wishes[64];         /* those of the word of marks that was served last */
@@ -413,32 +412,6 @@ forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
 }
 
 /*
- * Returns how many pages have left the file cache because the pager has `checked` so many bytes.  If the
- * data may fit, that is few: one is counted for a wish.
- *
- * [pager-4] Otherwise it is what the disk has read.  If pages that were in the cache counted in full, each
- * check would undo another one.  But the pager does not see what the disk reads for backends, and some
- * kernels do not count reads.  So checks that would fill all memory count as one filling of the cache.
- */
-static uint64_t
-pages_displaced(Pager *pager, uint64_t checked)
-{
-	const ShmLayout *layout = &pager->shm->layout;
-	uint64_t memory = layout->buffer_count + 2 * layout->cached_count;
-	uint64_t before = pager->fetched;
-	FileOps *fs = pager->fs;
-	uint64_t bytes;
-
-	pager->fetched = fs->fetched != NULL ? fs->fetched(fs) : before + checked;
-	if (!pager->is_scarce)
-		return pager->wish_count;
-	bytes = pager->displaced_rest +
-			Max(pager->fetched - before, checked * layout->cached_count / memory);
-	pager->displaced_rest = bytes % PAGE_BYTES;
-	return bytes / PAGE_BYTES;
-}
-
-/*
  * Hears all of these slots first, so that the disk reads for them at the same time.  Returns how many
  * bytes it has checked.
  */
@@ -477,6 +450,27 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 	return bytes;
 }
 
+/*
+ * Serves the slots, and returns how many pages that has displaced from the file cache: as many as the disk
+ * has read.  If the data may fit, a wish displaces one at most.
+ *
+ * [pager-4] If a page that was in the cache counted in full, each check would undo another one.  But it must
+ * count, because the pager does not see what the disk reads for backends.  It counts half, as cached_count is
+ * half of the cache.  So checks go on for ever just if the pages that are read do not fit.
+ */
+static uint64_t
+serve_and_count(Pager *pager, uint32_t word, uint64_t bits)
+{
+	FileOps *fs = pager->fs;
+	uint64_t before = fs->fetched != NULL ? fs->fetched(fs) : 0;
+	uint64_t checked = serve_slots(pager, word, bits);
+	uint64_t fetched = fs->fetched != NULL ? fs->fetched(fs) - before : checked;
+	uint64_t bytes = pager->displaced_rest + Max(fetched, checked / 2);
+
+	pager->displaced_rest = bytes % PAGE_BYTES;
+	return pager->is_scarce ? bytes / PAGE_BYTES : Min(bytes / PAGE_BYTES, pager->wish_count);
+}
+
 Status
 pager_step(Pager *pager)
 {
@@ -494,7 +488,7 @@ pager_step(Pager *pager)
 	pager->entered = entered;
 	for (; marks_take(shm->page_marks, &word, &bits); word++)
 	{
-		comes += pages_displaced(pager, serve_slots(pager, word, bits));
+		comes += serve_and_count(pager, word, bits);
 		status = RUSD_OK;
 	}
 	/* Other programs fill the cache, too.  So the checks of a quiet node are forgotten in the end. */

@@ -190,7 +190,7 @@ store_compaction_progress(const Store *store, uint64_t *done, uint64_t *all)
 
 	if (compaction->count == 0)
 		return false;
-	/* The stages behind the history work on one revision, which may have deleted millions of keys. */
+	/* The stages after CUT_HISTORY work on one revision, which may have deleted millions of keys. */
 	if (compaction->begun && reached > first && compaction->cut.stage <= CUT_HISTORY)
 	{
 		*all = (uint64_t) job->revision - first;

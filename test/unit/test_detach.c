@@ -315,12 +315,27 @@ a_lease_in_many_pieces_makes_few_clearings(void **state)
 	world_destroy(world);
 }
 
+/* Each lease has keys all over the store: the first one half of them, the next one a quarter, and the last one a single key. */
+static void
+scattered_leases_of_any_size_end(void **state)
+{
+	World *world = world_create(16, 0);
+
+	(void) state;
+	for (uint32_t key = 0; key < KEYS; key++)
+		put(world, key, __builtin_ffs((int) key), key % 97 == 0);
+	for (int32_t i = 0; i < world->leases; i++)
+		end_lease(world, 1 + i * 7 % world->leases);
+	world_destroy(world);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(random_deletions),
 		cmocka_unit_test(keys_of_many_leases_take_few_pages),
+		cmocka_unit_test(scattered_leases_of_any_size_end),
 		cmocka_unit_test(tables_stay_dense),
 		cmocka_unit_test(a_lease_in_some_pieces_takes_few_pages),
 		cmocka_unit_test(a_lease_in_many_pieces_makes_few_clearings),

@@ -71,7 +71,7 @@ write_clearing(Store *store, Bytes from, Bytes end, TreeRoot tree, uint64_t keys
 			   : status;
 }
 
-/* Deletes the keys, of which none has a lease any more. */
+/* Deletes the keys.  The caller detaches them from their leases. */
 static Status
 clear_keys(Store *store, Bytes from, Bytes end, uint64_t keys)
 {
@@ -120,14 +120,14 @@ clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted)
 	return status == RUSD_OK ? clear_keys(store, from, end, keys) : status;
 }
 
-/* Do so many keys of the lease follow each other, from its first one on? */
+/* Do so many keys of the lease follow each other, after the first `done`? */
 static Status
-is_run(Store *store, int64_t id, uint64_t keys, bool *result)
+is_run(Store *store, int64_t id, uint64_t done, uint64_t keys, bool *result)
 {
 	Bytes from;
 	Bytes end;
 	uint64_t all = 0;
-	Status status = lease_span(store, id, keys, &from, &end);
+	Status status = lease_span(store, id, done, keys, &from, &end);
 
 	if (status == RUSD_OK)
 		status = count_keys_between(store, from, end, &all);
@@ -137,13 +137,13 @@ is_run(Store *store, int64_t id, uint64_t keys, bool *result)
 
 /* Finds out how many of them do, by bisection.  If these are fewer than `least`, *run becomes 0. */
 static Status
-measure_run(Store *store, int64_t id, uint64_t least, uint64_t most, uint64_t *run)
+measure_run(Store *store, int64_t id, uint64_t done, uint64_t least, uint64_t most, uint64_t *run)
 {
 	*run = 0;
 	for (uint64_t tried = least; tried <= most && tried > *run; tried = most - (most - *run) / 2)
 	{
 		bool holds;
-		Status status = is_run(store, id, tried, &holds);
+		Status status = is_run(store, id, done, tried, &holds);
 
 		if (status != RUSD_OK || (!holds && *run == 0))
 			return status;
@@ -156,25 +156,22 @@ measure_run(Store *store, int64_t id, uint64_t least, uint64_t most, uint64_t *r
 }
 
 Status
-clear_lease(Store *store, const LeaseState *lease, uint64_t left, uint64_t *run, bool *cleared)
+clear_lease(Store *store, const LeaseState *lease, uint64_t done, uint64_t *run, bool *cleared)
 {
 	uint64_t least = Max(clear_keys_least, lease->keys / RUNS_MOST + 1);
 	Snapshot snapshot;
 	Bytes from;
 	Bytes end;
-	Status status = measure_run(store, lease->id, least, left, run);
+	Status status = measure_run(store, lease->id, done, least, lease->keys - done, run);
 
 	*cleared = false;
 	if (status != RUSD_OK || *run == 0)
 		return status;
-	status = lease_span(store, lease->id, *run, &from, &end);
+	status = lease_span(store, lease->id, done, *run, &from, &end);
 	store_building(store, &snapshot);
 	if (status == RUSD_OK)
 		status = clear_is_allowed(&snapshot, from, end, *run, cleared);
-	if (status != RUSD_OK || !*cleared)
-		return status;
-	status = lease_forget_keys(store, lease, end);
-	return status == RUSD_OK ? clear_keys(store, from, end, *run) : status;
+	return status == RUSD_OK && *cleared ? clear_keys(store, from, end, *run) : status;
 }
 
 /* ---- between entries ---- */

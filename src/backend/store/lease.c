@@ -47,44 +47,55 @@ apply_lease_grant(Store *store, const EntryBody *body, ApplyResult *result)
 	return status == RUSD_OK ? lease_tell(store, &lease) : status;
 }
 
-/* Deletes so many keys of the lease one by one, each like a DeleteRange. */
+/* Deletes so many keys of the lease one by one, after the first `done`. */
 static Status
-delete_singly(Store *store, int64_t id, uint64_t count)
+delete_singly(Store *store, int64_t id, uint64_t done, uint64_t count)
 {
-	for (; count > 0; count--)
-	{
-		uint64_t deleted;
-		Bytes key;
-		Status status = lease_copy_key(store, id, (Bytes){0}, &key);
+	Snapshot snapshot;
+	LeaseKeys keys;
+	Status status;
 
+	store_building(store, &snapshot);
+	for (status = lease_keys_nth(&keys, &snapshot, id, done); status == RUSD_OK;
+		 status = lease_keys_next(&keys))
+	{
+		TreeCell live;
+		Bytes key;
+
+		status = lease_copy_key(&keys, &store->key, &key);
 		if (status == RUSD_OK)
-			status = store_delete_range(store, key, (Bytes){0}, &deleted);
-		if (status != RUSD_OK)
-			return status;
-		Check(deleted == 1);
+			status = store_find_live(store, key, &live);
+		Check(status != RUSD_NOT_FOUND); /* [store-9] */
+		if (status == RUSD_OK)
+			status = store_change(store, key, &live, RECORD_TOMBSTONE, (Bytes){0}, (Bytes){0});
+		if (status != RUSD_OK || --count == 0)
+			break;
 	}
-	return RUSD_OK;
+	return status;
 }
 
-/* Deletes the keys in ascending order (LEASE-21).  Many that follow each other go at once. */
+/*
+ * Deletes the keys in ascending order (LEASE-21).  Many that follow each other go at once.  The lease's table stays
+ * as it is until the end, so that one walk finds many keys, and one cut detaches all.
+ */
 static Status
 delete_keys(Store *store, const LeaseState *lease)
 {
 	Status status = RUSD_OK;
 
-	for (uint64_t left = lease->keys; left > 0 && status == RUSD_OK;)
+	for (uint64_t done = 0; done < lease->keys && status == RUSD_OK;)
 	{
 		uint64_t run;
 		bool cleared;
 
-		status = clear_lease(store, lease, left, &run, &cleared);
+		status = clear_lease(store, lease, done, &run, &cleared);
 		if (run == 0)
-			run = Min(left, Min(KEYS_PER_LOOK, clear_keys_least));
+			run = Min(lease->keys - done, Min(KEYS_PER_LOOK, clear_keys_least));
 		if (status == RUSD_OK && !cleared)
-			status = delete_singly(store, lease->id, run);
-		left -= run;
+			status = delete_singly(store, lease->id, done, run);
+		done += run;
 	}
-	return status;
+	return status == RUSD_OK ? lease_forget_keys(store, lease) : status;
 }
 
 Status

@@ -86,9 +86,8 @@ lease_detach(Store *store, int64_t id, Bytes key)
 	return lease_tell(store, &lease);
 }
 
-/* A zero byte follows the copy. */
-static Status
-copy_key(const LeaseKeys *keys, Scratch *scratch, Bytes *key)
+Status
+lease_copy_key(const LeaseKeys *keys, Scratch *scratch, Bytes *key)
 {
 	Status status = scratch_reserve(scratch, keys->key_length + 1);
 
@@ -99,45 +98,59 @@ copy_key(const LeaseKeys *keys, Scratch *scratch, Bytes *key)
 	return lease_keys_read(keys, scratch->data);
 }
 
+static Status
+detach_singly(Store *store, int64_t id, Bytes from, uint64_t count)
+{
+	Status status = RUSD_OK;
+
+	for (; count > 0 && status == RUSD_OK; count--)
+	{
+		Snapshot snapshot;
+		LeaseKeys keys;
+		Bytes key;
+
+		store_building(store, &snapshot);
+		status = lease_keys_from(&keys, &snapshot, id, from);
+		if (status == RUSD_OK)
+			status = lease_copy_key(&keys, &store->key, &key);
+		if (status == RUSD_OK)
+			status = lease_detach(store, id, key);
+	}
+	return status;
+}
+
+/* ---- the keys of a lease that ends ---- */
+
 Status
-lease_copy_key(Store *store, int64_t id, Bytes from, Bytes *key)
+lease_span(Store *store, int64_t id, uint64_t before, uint64_t count, Bytes *from, Bytes *end)
 {
 	Snapshot snapshot;
 	LeaseKeys keys;
 	Status status;
 
-	store_building(store, &snapshot);
-	status = lease_keys_from(&keys, &snapshot, id, from);
-	return status == RUSD_OK ? copy_key(&keys, &store->key, key) : status;
-}
-
-/* ---- the first keys of a lease that ends ---- */
-
-Status
-lease_span(Store *store, int64_t id, uint64_t count, Bytes *from, Bytes *end)
-{
-	Snapshot snapshot;
-	LeaseKeys last;
-	Status status = lease_copy_key(store, id, (Bytes){0}, from);
-
 	Assert(count > 0);
 	store_building(store, &snapshot);
+	status = lease_keys_nth(&keys, &snapshot, id, before);
 	if (status == RUSD_OK)
-		status = lease_keys_nth(&last, &snapshot, id, count - 1);
+		status = lease_copy_key(&keys, &store->key, from);
 	if (status == RUSD_OK)
-		status = copy_key(&last, &store->value, end);
+		status = lease_keys_nth(&keys, &snapshot, id, before + count - 1);
+	if (status == RUSD_OK)
+		status = lease_copy_key(&keys, &store->value, end);
 	if (status == RUSD_OK)
 		end->length++; /* the zero byte makes the next possible key */
 	return status;
 }
 
 Status
-lease_forget_keys(Store *store, const LeaseState *lease, Bytes end)
+lease_forget_keys(Store *store, const LeaseState *lease)
 {
 	char table[LEASE_TABLE_BYTES];
 
+	if (store->level < LEVEL_CLEARED || lease->keys < Min(DETACHED_SINGLY, clear_keys_least))
+		return detach_singly(store, lease->id, (Bytes){0}, lease->keys);
 	lease_name_table(table, lease->id);
-	return system_remove_between(store, table, (Bytes){0}, end, lease->longest_key);
+	return system_remove_between(store, table, (Bytes){0}, (Bytes){0}, lease->longest_key);
 }
 
 /* ---- keys of all leases in an interval ---- */
@@ -177,22 +190,6 @@ detach_all(Store *store, LeaseState *lease, Emptied *emptied)
 	emptied->longest_key = Max(emptied->longest_key, lease->longest_key);
 	lease->keys = lease->key_bytes = lease->longest_key = 0;
 	leases_put(store->shm, lease);
-}
-
-static Status
-detach_singly(Store *store, int64_t id, Bytes from, uint64_t count)
-{
-	Status status = RUSD_OK;
-
-	for (; count > 0 && status == RUSD_OK; count--)
-	{
-		Bytes key;
-
-		status = lease_copy_key(store, id, from, &key);
-		if (status == RUSD_OK)
-			status = lease_detach(store, id, key);
-	}
-	return status;
 }
 
 /* Adds up the lengths of so many keys of the lease, beginning at `from`. */

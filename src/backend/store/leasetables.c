@@ -41,6 +41,9 @@ lease_keys_first(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease)
 Status
 lease_keys_nth(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease, uint64_t before)
 {
+	/* A search takes less time than a count. */
+	if (before == 0)
+		return lease_keys_first(keys, snapshot, lease);
 	lease_name_table(keys->table, lease);
 	return measure_key(keys, system_nth(&keys->walk, snapshot, keys->table, before));
 }

@@ -260,10 +260,10 @@ extern uint64_t compaction_reserve(const Store *store);
 extern Status clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted);
 struct LeaseState;
 /*
- * The same for the first keys of a lease that ends, and has so many left.  *run becomes the number of those that no
- * other key lies between, or 0 if they are few.  *cleared tells whether they were deleted.
+ * The same for the keys of a lease that ends, after the first `done`.  *run becomes the number of those that no
+ * other key lies between, or 0 if they are few.  *cleared tells whether they were deleted.  They stay attached.
  */
-extern Status clear_lease(Store *store, const struct LeaseState *lease, uint64_t left,
+extern Status clear_lease(Store *store, const struct LeaseState *lease, uint64_t done,
 						  uint64_t *run, bool *cleared);
 /* Tells readers of the clearings in the trees that were opened. */
 extern Status clearings_load(Store *store);
@@ -414,15 +414,17 @@ extern Status lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end,
 /* ---- leasekeys.c: the id 0 means that there is no lease ---- */
 extern Status lease_attach(Store *store, int64_t id, Bytes key);
 extern Status lease_detach(Store *store, int64_t id, Bytes key);
-/* Copies the first key of the lease that is not below `from` into store->key. */
-extern Status lease_copy_key(Store *store, int64_t id, Bytes from, Bytes *key);
+struct LeaseKeys;
+/* Copies the key at which the walk stands.  A zero byte follows the copy. */
+extern Status lease_copy_key(const struct LeaseKeys *keys, Scratch *scratch, Bytes *key);
 /*
- * Finds the interval that begins with the first key of the lease, and has so many of its keys.  The bounds are
- * in store->key and store->value.
+ * Finds the interval that has `count` keys of the lease, after the first `before`.  The bounds are in store->key and
+ * store->value.
  */
-extern Status lease_span(Store *store, int64_t id, uint64_t count, Bytes *from, Bytes *end);
-/* Detaches the keys below `end` from a lease that ends. */
-extern Status lease_forget_keys(Store *store, const struct LeaseState *lease, Bytes end);
+extern Status lease_span(Store *store, int64_t id, uint64_t before, uint64_t count, Bytes *from,
+						 Bytes *end);
+/* Detaches all keys from a lease that ends. */
+extern Status lease_forget_keys(Store *store, const struct LeaseState *lease);
 /* Detaches the keys in [from, end) from their leases.  Uses store->key. */
 extern Status lease_detach_between(Store *store, Bytes from, Bytes end);
 /* Writes the lease into the table of leases, together with the present depth of the trees. */

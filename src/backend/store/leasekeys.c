@@ -7,8 +7,8 @@
  * (ipc/leases.h).  The newest version of a key names its lease too, and the same entry changes
  * both.
  *
- * If many keys are deleted as a whole, their records are cut out of the tables.  If a lease
- * loses all its keys, these are not even read.
+ * If many keys are deleted as a whole, or their lease ends, their records are cut out of the tables.
+ * To cut out a whole table, its records need not be read.
  *
  * src/backend/store/leasekeys.c
  */

@@ -323,7 +323,7 @@ scattered_leases_of_any_size_end(void **state)
 
 	(void) state;
 	for (uint32_t key = 0; key < KEYS; key++)
-		put(world, key, __builtin_ffs((int) key), key % 97 == 0);
+		put(world, key, __builtin_ffs((int) key), key % 97 == 0 || key % (3 * 512) == 0);
 	for (int32_t i = 0; i < world->leases; i++)
 		end_lease(world, 1 + i * 7 % world->leases);
 	world_destroy(world);

@@ -271,17 +271,20 @@ fetched(FileOps *self)
 	return bytes += fetched_for_a_wish;
 }
 
-/* Reads the first pages of the file 30 times.  Returns how many had to be checked in the last round. */
+/* Reads the first pages that are in use 30 times.  Returns how many had to be checked in the last round. */
 static uint64_t
 checks_of_hot_pages(Cold *cold, uint64_t pages)
 {
 	uint64_t checks = 0;
+	uint64_t end = 0;
 
 	forget_pages(cold->node);
+	for (; pages > 0 && end < cold->snapshot.root.pages_end; end++)
+		pages -= page_is_absent(cold->node->shm, end);
 	for (int round = 0; round < 30; round++)
 	{
 		checks = 0;
-		for (uint64_t page = 0; page < pages; page++)
+		for (uint64_t page = 0; page < end; page++)
 		{
 			if (!page_is_absent(cold->node->shm, page))
 				continue;
@@ -305,6 +308,7 @@ checks_end_if_the_hot_pages_fit(void **state)
 	shm->fs->fetched = fetched;
 	fetched_for_a_wish = 0;
 	assert_int_equal(checks_of_hot_pages(cold, all / 3), 0);
+	assert_true(checks_of_hot_pages(cold, all * 9 / 20) > 0);
 	assert_true(checks_of_hot_pages(cold, all) > 0);
 	/* Now other programs have taken the cache. */
 	fetched_for_a_wish = PAGE_BYTES;

@@ -1,6 +1,6 @@
 /*
  * test_net.c
- *	  Connections of HTTP/2 as net/ serves them: limits, pings, windows, header tables, the beginning and the end.
+ *	  Connections of HTTP/2 as net/ serves them: limits, windows, header tables, the beginning and the end.
  *
  * test/unit/test_net.c
  */
@@ -172,107 +172,6 @@ large_message_without_memory_is_refused(void **state)
 	}
 	assert_failed(stream, "200", "8", status_text(RUSD_MEMORY_EXCEEDED));
 	assert_ok(peer_unary(peer, "y", 1), "y", 1);
-}
-
-static void
-ping(unsigned times)
-{
-	for (unsigned i = 0; i < times; i++)
-	{
-		assert_int_equal(nghttp2_submit_ping(peer->client, 0, NULL), 0);
-		peer_pump(peer);
-	}
-}
-
-static void
-pings_that_come_too_often_end_the_connection(void **state)
-{
-	(void) state;
-	peer_init(peer, NULL);
-	ping(3);
-	assert_int_equal(peer->ping_acks, 3);
-	assert_int_equal(peer->goaways, 0);
-	ping(1);
-	assert_int_equal(peer->goaways, 1);
-	assert_int_equal(peer->goaway_code, NGHTTP2_ENHANCE_YOUR_CALM);
-	assert_string_equal(peer->goaway_text, "too_many_pings");
-	assert_int_equal(peer->status, RUSD_END);
-	assert_true(net_session_is_done(peer->server));
-}
-
-static void
-answers_forgive_pings(void **state)
-{
-	(void) state;
-	peer_init(peer, NULL);
-	for (int i = 0; i < 20; i++)
-	{
-		ping(2);
-		(void) peer_unary(peer, "x", 1);
-	}
-	assert_int_equal(peer->goaways, 0);
-}
-
-/*
- * gRPC's C core sends a ping in each round trip while it receives an answer.  So each piece of an
- * answer allows another ping.
- */
-static void
-each_piece_of_an_answer_forgives_pings(void **state)
-{
-	TestSource source = make_source(0);
-	PeerStream *stream;
-
-	(void) state;
-	peer->on_call = keep_call;
-	peer_init(peer, NULL);
-	stream = peer_unary(peer, "x", 1);
-	net_call_reply(kept, 500000, &source.source);
-	for (int i = 1; i <= 50; i++)
-	{
-		source.allowed = (uint64_t) i * 10000;
-		net_call_resume(kept);
-		peer_pump(peer);
-		ping(2);
-	}
-	assert_source_bytes(stream, 500000);
-	assert_int_equal(peer->goaways, 0);
-}
-
-static void
-pings_with_a_stream_may_come_every_five_seconds(void **state)
-{
-	(void) state;
-	peer->on_call = keep_call;
-	peer_init(peer, NULL);
-	(void) peer_unary(peer, "x", 1);
-	for (int i = 0; i < 10; i++)
-	{
-		peer->now_ns += 5 * SECOND;
-		ping(1);
-	}
-	assert_int_equal(peer->goaways, 0);
-	for (int i = 0; i < 4; i++)
-	{
-		peer->now_ns += 4 * SECOND;
-		ping(1);
-	}
-	assert_int_equal(peer->goaways, 1);
-}
-
-static void
-pings_without_a_stream_may_not(void **state)
-{
-	(void) state;
-	peer_init(peer, NULL);
-	ping(1);
-	for (int i = 0; i < 3; i++)
-	{
-		peer->now_ns += 60 * SECOND;
-		ping(1);
-	}
-	assert_int_equal(peer->goaways, 1);
-	assert_string_equal(peer->goaway_text, "too_many_pings");
 }
 
 static void
@@ -664,33 +563,6 @@ grpc_may_be_closed_out(void **state)
 }
 
 static void
-server_pings_who_is_silent(void **state)
-{
-	uint64_t due;
-
-	(void) state;
-	peer_init(peer, NULL);
-	(void) peer_unary(peer, "x", 1);
-	due = net_session_timers(peer->server, peer->now_ns);
-	assert_int_equal(due, peer->now_ns + 7200 * SECOND);
-	peer->now_ns = due;
-	due = net_session_timers(peer->server, peer->now_ns);
-	assert_int_equal(due, peer->now_ns + 20 * SECOND);
-	/* the ping was answered */
-	peer_pump(peer);
-	assert_int_equal(peer->pings, 1);
-	due = net_session_timers(peer->server, peer->now_ns);
-	assert_int_equal(due, peer->now_ns + 7200 * SECOND);
-	/* the ping was not answered */
-	peer->now_ns = due;
-	due = net_session_timers(peer->server, peer->now_ns);
-	(void) peer_discard(peer);
-	assert_false(net_session_is_done(peer->server));
-	(void) net_session_timers(peer->server, due);
-	assert_true(net_session_is_done(peer->server));
-}
-
-static void
 drain_lets_calls_finish(void **state)
 {
 	PeerStream *stream;
@@ -898,11 +770,6 @@ main(void)
 		TEST(without_memory_streams_are_refused),
 		TEST(the_reserve_is_enough_to_say_why),
 		TEST(large_message_without_memory_is_refused),
-		TEST(pings_that_come_too_often_end_the_connection),
-		TEST(answers_forgive_pings),
-		TEST(each_piece_of_an_answer_forgives_pings),
-		TEST(pings_with_a_stream_may_come_every_five_seconds),
-		TEST(pings_without_a_stream_may_not),
 		TEST(settings_flood_ends_the_connection),
 		TEST(rapid_reset_ends_the_connection),
 		TEST(queued_answers_are_bounded),
@@ -921,7 +788,6 @@ main(void)
 		TEST(http2_may_be_closed_out),
 		TEST(http1_may_be_closed_out),
 		TEST(grpc_may_be_closed_out),
-		TEST(server_pings_who_is_silent),
 		TEST(drain_lets_calls_finish),
 		TEST(a_request_behind_the_last_goaway_does_not_run),
 		TEST(cut_ends_all_streams),

@@ -115,7 +115,7 @@ begin_reply(NetStream *stream)
 	stream->answered = true;
 	/* In a streaming call the client may go on sending while it gets answers. */
 	stream->deaf = !stream->streaming;
-	session->h2.forgive_pings = true;
+	session->h2.pings.are_forgiven = true;
 	if (likely(!stream->gzip && stream->content_type.length == sizeof(PLAIN_TYPE) - 1))
 		result = nghttp2_submit_response(session->h2.ng, stream->id, plain_headers,
 										 lengthof(plain_headers), &provider);
@@ -148,7 +148,7 @@ grpc_fail(NetStream *stream, const char *http_status, int code, const char *text
 
 	stream->answered = stream->deaf = true;
 	stream->call.deadline_ns = UINT64_MAX;
-	session->h2.forgive_pings = true;
+	session->h2.pings.are_forgiven = true;
 	if (!response_content_type(stream, &headers[1]))
 		headers[1] = plain_headers[1];
 	headers[0].value = (uint8_t *) (uintptr_t) http_status;

@@ -1,9 +1,9 @@
 /*
  * h2.c
- *	  HTTP/2: nghttp2's callbacks, limits, pings, GOAWAY.
+ *	  HTTP/2: nghttp2's callbacks, limits, GOAWAY.
  *
  * For backends.  nghttp2 checks the rules of the protocol.  This file adds what nghttp2 does not
- * know: how many streams the server accepts, what etcd does about pings, and how a connection ends.
+ * know: how many streams the server accepts, and how a connection ends.
  *
  * src/backend/net/h2.c
  */
@@ -25,9 +25,6 @@
  */
 #define SETTINGS_BURST 100
 #define SETTINGS_RATE 10
-/* The least time between two pings while no stream is open (RPC-24). */
-#define IDLE_PING_MIN_NS (7200 * NS_PER_SECOND)
-#define PING_STRIKES_MAX 2
 
 static int
 h2_on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
@@ -96,16 +93,11 @@ close_connection(NetSession *session, uint32_t error_code, const char *reason)
 		session->h2.closed = true;
 }
 
-/*
- * Too many early pings end the connection (RPC-24).  The count begins again after each HEADERS or
- * DATA frame that the server sends.
- */
-static void
+static int
 on_ping(NetSession *session, const nghttp2_ping *ping)
 {
 	H2 *h2 = &session->h2;
-	uint64_t minimum = h2->open_count > 0 ? session->limits.keepalive_min_ns : IDLE_PING_MIN_NS;
-	uint64_t last_ns = h2->last_ping_ns;
+	Status status;
 
 	if (ping->hd.flags & NGHTTP2_FLAG_ACK)
 	{
@@ -121,19 +113,14 @@ on_ping(NetSession *session, const nghttp2_ping *ping)
 										 nghttp2_session_get_last_proc_stream_id(h2->ng),
 										 NGHTTP2_NO_ERROR, NULL, 0);
 		}
-		return;
+		return 0;
 	}
-	h2->last_ping_ns = session->now_ns;
-	if (h2->forgive_pings)
-	{
-		h2->forgive_pings = false;
-		h2->ping_strikes = 0;
-		return;
-	}
-	if (last_ns != 0 && session->now_ns - last_ns < minimum && !session->limits.pings_are_free)
-		h2->ping_strikes++;
-	if (h2->ping_strikes > PING_STRIKES_MAX)
+	if (h2->closing)
+		return 0;
+	status = h2_ping_received(session, ping->opaque_data);
+	if (status == RUSD_INVALID)
 		close_connection(session, NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
+	return status == RUSD_NO_MEMORY ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
 
 static int
@@ -190,8 +177,7 @@ h2_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 				grpc_remote_end(stream);
 			return 0;
 		case NGHTTP2_PING:
-			on_ping(session, &frame->ping);
-			return 0;
+			return on_ping(session, &frame->ping);
 		case NGHTTP2_SETTINGS:
 			return on_settings(session, &frame->settings);
 		default:
@@ -250,6 +236,7 @@ make_option(void)
 	if (nghttp2_option_new(&option) != 0)
 		return NULL;
 	nghttp2_option_set_no_auto_window_update(option, 1);
+	nghttp2_option_set_no_auto_ping_ack(option, 1);
 	/* grpc_headers.c checks the headers instead of nghttp2.  is_good_header() says why. */
 	nghttp2_option_set_no_http_messaging(option, 1);
 	/* Saves memory: otherwise nghttp2 keeps streams that have ended. */
@@ -367,7 +354,7 @@ h2_receive(NetSession *session, const uint8_t *data, size_t length)
 
 	if (session->h2.closing)
 		return RUSD_END;
-	session->h2.ping_is_out = false;
+	session->h2.pings.is_out = false;
 	do
 	{
 		status = h2_blocks_next(session, &input, &frames);
@@ -424,31 +411,14 @@ uint64_t
 h2_timers(NetSession *session)
 {
 	H2 *h2 = &session->h2;
-	uint64_t now_ns = session->now_ns, next_ns;
+	uint64_t pings_ns;
 
 	if (h2->closing)
 		return UINT64_MAX;
-	if (unlikely(h2->first_deadline_ns <= now_ns))
+	if (unlikely(h2->first_deadline_ns <= session->now_ns))
 		check_deadlines(session);
-	next_ns = h2->first_deadline_ns;
-	if (h2->ping_is_out)
-	{
-		if (h2->ping_due_ns <= now_ns)
-		{
-			session->end_reason = "keepalive ping was not answered";
-			session->ended = h2->closing = h2->closed = true;
-			return UINT64_MAX;
-		}
-		return Min(next_ns, h2->ping_due_ns);
-	}
-	if (unlikely(now_ns - session->received_ns >= session->limits.keepalive_interval_ns) &&
-		nghttp2_submit_ping(h2->ng, NGHTTP2_FLAG_NONE, NULL) == 0)
-	{
-		h2->ping_is_out = true;
-		h2->ping_due_ns = now_ns + session->limits.keepalive_timeout_ns;
-		return Min(next_ns, h2->ping_due_ns);
-	}
-	return Min(next_ns, session->received_ns + session->limits.keepalive_interval_ns);
+	pings_ns = h2_ping_timers(session);
+	return Min(h2->first_deadline_ns, pings_ns);
 }
 
 /*

@@ -208,7 +208,7 @@ frame_is_read(nghttp2_session *ng, NetStream *stream, Status status, size_t got,
 	 * Clients that receive much data send a ping in each round trip, to measure the bandwidth.
 	 * Such pings must not count as too many.
 	 */
-	stream->session->h2.forgive_pings = true;
+	stream->session->h2.pings.are_forgiven = true;
 	*data_flags |= NGHTTP2_DATA_FLAG_NO_COPY;
 	if (unlikely(status != RUSD_OK && status != RUSD_END))
 		result = end_of_stream(ng, stream, status, data_flags);
@@ -274,7 +274,7 @@ h2_data_send_data(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head
 									  NGHTTP2_NO_ERROR) != 0)
 			return NGHTTP2_ERR_CALLBACK_FAILURE;
 	}
-	return 0;
+	return h2_ping_data_sent(h2, length) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 void

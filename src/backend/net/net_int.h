@@ -283,6 +283,20 @@ typedef struct H2Blocks
 	bool is_given;
 } H2Blocks;
 
+/* What h2_ping.c remembers. */
+typedef struct Pings
+{
+	/* Those of the client (RPC-24). */
+	uint64_t last_ns;
+	unsigned strikes;
+	bool are_forgiven;      /* the server has sent HEADERS or DATA since the last one */
+	uint64_t held_until_ns; /* when a measuring ping is answered at the latest; 0: none waits */
+	uint64_t unmeasured;    /* bytes of DATA that were sent since the last such answer */
+	/* The server has sent one, and nothing has come from the client after it. */
+	bool is_out;
+	uint64_t due_ns; /* when the connection ends if the client stays silent */
+} Pings;
+
 typedef struct H2
 {
 	nghttp2_session *ng;
@@ -317,24 +331,18 @@ typedef struct H2
 	uint64_t large_bytes;
 	ListNode large;
 
-	/* Pings of the client (RPC-24). */
-	uint64_t last_ping_ns;
-	unsigned ping_strikes;
-	bool forgive_pings; /* the server has sent HEADERS or DATA since the client's last ping */
+	Pings pings;
 	/*
 	 * `settings_left` is how many SETTINGS frames the client may still send.  `settings_refill_ns`
 	 * is the time when this number was last raised.
 	 */
 	uint64_t settings_refill_ns;
 	unsigned settings_left;
-	/* The server has sent a ping, and nothing has come from the client after it. */
-	bool ping_is_out;
-	uint64_t ping_due_ns; /* when the connection ends if the client stays silent */
 
 	uint64_t first_deadline_ns; /* no open call has an earlier deadline */
 	bool heads_due;             /* h2_http_begin_due() has to be called */
 
-	/* The output, which h2_send.c and h2_send.c fill: the buffer of net_session_send(). */
+	/* The output, which h2_send.c fills: the buffer of net_session_send(). */
 	uint8_t *out;
 	size_t out_used;
 	size_t out_max;
@@ -412,6 +420,14 @@ extern void stream_reset(NetStream *stream, uint32_t error_code);
 extern void stream_answer_is_whole(NetStream *stream);
 /* Frees the memory of ended streams that are kept for reuse, except `keep` of them. */
 extern void stream_free_kept(NetSession *session);
+
+/* ---- h2_ping.c ---- */
+/* Answers a ping of the client, now or later.  Returns RUSD_INVALID if the client has sent too many. */
+extern Status h2_ping_received(NetSession *session, const uint8_t content[8]);
+/* To be called for each DATA frame.  Returns false if there is no memory. */
+extern bool h2_ping_data_sent(H2 *h2, size_t length);
+/* Returns when it has to be called again. */
+extern uint64_t h2_ping_timers(NetSession *session);
 
 /* ---- h2_send.c ---- */
 #define FRAME_HEADER_BYTES 9

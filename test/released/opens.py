@@ -22,6 +22,8 @@ from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases,
 from cluster import Cluster
 from node import Failure, Tap, change_members, check, defined, error_of, kill_together
 
+NEW_LAYOUT = 6                  # the level that has brought it
+
 
 def administrator(member: Member, want: State) -> Client:
     """Who may do everything.  If users were stored, their passwords are still right."""
@@ -73,17 +75,21 @@ def keys_at(client: Client, revision: int = 0) -> list[Any]:
     return list(client.range(b"\0", b"\0", revision=revision).kvs)
 
 
+def level_of(member: Member) -> int:
+    return int(pathlib.Path(member.stored, "RUSD_VERSION").read_text())
+
+
 def raise_level(members: list[Member], clients: list[Client]) -> None:
     """Only the leader finishes an upgrade.  A member that has never started would keep the level down."""
     for listed in clients[0].call("Cluster/MemberList", clients[0].message("MemberListRequest")).members:
         if not listed.name:
             change_members(clients[0], "MemberRemove", clients[0].message("MemberRemoveRequest", ID=listed.ID))
-    newest = defined("RUSD_LEVEL", "format/entry.h")
+    newest = int(defined("RUSD_LEVEL", "format/entry.h"))
     refusals = []
 
     def has_risen() -> bool:
         refusals[:] = [error_of(administer, client, "FinishUpgrade") for client in clients]
-        return all(pathlib.Path(member.stored, "RUSD_VERSION").read_text().strip() == newest for member in members)
+        return all(level_of(member) == newest for member in members)
     try:
         wait_until(has_risen, "all members have the newest level", every=0.1)
     except Failure:
@@ -108,12 +114,16 @@ def change_over(members: list[Member], want: State) -> None:
     """The cluster gets the newest level, and replaces old versions by new ones.  It compacts, and all members are killed."""
     clients = [as_root(member, want) for member in members]
     past = {revision: keys_at(clients[0], revision) for revision in (want["first"], (want["first"] + want["last"]) // 2, want["last"])}
+    has_old_layout = level_of(members[0]) < NEW_LAYOUT
     raise_level(members, clients)
     left = replace_some(clients[0]), leases(clients[0])
     for member, client in zip(members, clients, strict=True):
         check(all(keys_at(client, revision) == kvs for revision, kvs in past.items()), "%s has another past at the newest level" % member.name)
     newest = clients[0].range(b"x").header.revision
-    clients[0].call("KV/Compact", clients[0].message("CompactionRequest", revision=newest, physical=True))
+    clients[0].call("KV/Compact", clients[0].message("CompactionRequest", revision=newest, physical=not has_old_layout))
+    if has_old_layout:
+        for member in members:
+            member.tells("the store has changed over", "%s changes over in the background" % member.name)
     for client in clients:
         client.close()
     kill_together(members, random.Random(0))
@@ -132,7 +142,7 @@ def opens(program: str, archive: str) -> None:
         want = json.load(file)
     names = {member[0] for member in want["members"].values()}
     with tempfile.TemporaryDirectory(prefix="rusd-released.") as top:
-        members = [Member(program, top, name, [name]) for name in unpack(archive, top)]
+        members = [Member(program, top, name, [name], ("--log-level=info",)) for name in unpack(archive, top)]
         staying, removed = [m for m in members if m.name in names], [m for m in members if m.name not in names]
         try:
             for member in staying:

@@ -25,10 +25,6 @@ bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load list
 $(BUILD)/test/bench/bench_ipc: $(BUILD)/test/bench/bench_ipc.o $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
-# Gets and puts of the tree alone: no log, no network.
-$(BUILD)/test/bench/bench_btree: $(BUILD)/test/bench/bench_btree.o $(BUILD)/librusd.a
-	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
-
 # The consensus core alone.
 $(BUILD)/test/bench/bench_raft: $(BUILD)/test/bench/bench_raft.o $(BUILD)/test/unit/check_failed.o \
 		$(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c)))

@@ -12,8 +12,8 @@
  *
  * Clearings below R go as a whole (clear.c).
  *
- * The first compaction above the revision at which the cluster got its level also makes that walk.  Until
- * then, older versions that are not linked stand behind the newest one.  The walk removes them, and a
+ * The first compaction at or above the revision at which the cluster got its level also makes that walk.
+ * Until then, older versions that are not linked stand behind the newest one.  The walk removes them, and a
  * tombstone only after all that stood behind it.  So no old version comes to life again, also after a
  * crash.  A compaction below that revision removes nothing.
  *

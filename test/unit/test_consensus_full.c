@@ -260,6 +260,39 @@ deletions_leave_room_for_a_compaction(void **state)
 	end_world(world);
 }
 
+/*
+ * A disk at its limit has room again after each checkpoint, and is soon full again.  Nobody has waited
+ * meanwhile.  So the first who finds no room is neither refused for good, nor is a reader ended for him.
+ */
+static void
+a_disk_that_had_room_makes_all_wait_anew(void **state)
+{
+	World *world = begin_ready_of(UINT64_MAX);
+	ShmRequests *requests = world->shm->requests;
+	Backend backend;
+
+	(void) state;
+	begin_backend(world, &backend);
+	world->level = RUSD_LEVEL;
+	world->pages_free = FRAMES - 300;
+	atomic_store(&requests->data_most, 300);
+	atomic_store(&requests->data_for_deletions, 50);
+	for (int turn = 0; turn < 3; turn++)
+	{
+		atomic_store(&requests->data_limit, 300);
+		/* The second put finds the member full. */
+		for (int i = 0; i < 2; i++)
+			assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_AGAIN);
+		assert_int_equal(atomic_load(&world->shm->root->full), FULL_SERVES);
+		assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 1), RUSD_AGAIN);
+		assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 200), RUSD_AGAIN);
+		assert_int_equal(atomic_load(&requests->pages_wanted), 0);
+		atomic_store(&requests->data_limit, 0);
+		wait_ticks(world, 28);
+	}
+	end_world(world);
+}
+
 /* Revision n is that of second n.  Compactions for room keep a minute. */
 static void
 it_compacts_when_room_is_short(void **state)
@@ -409,6 +442,7 @@ main(void)
 		cmocka_unit_test(a_full_disk_lets_go_on_what_exists),
 		cmocka_unit_test(writes_wait_for_room_on_the_disk),
 		cmocka_unit_test(deletions_leave_room_for_a_compaction),
+		cmocka_unit_test(a_disk_that_had_room_makes_all_wait_anew),
 		cmocka_unit_test(it_compacts_when_room_is_short),
 		cmocka_unit_test(who_is_away_is_not_full_for_long),
 		cmocka_unit_test(a_directory_has_a_ration),

@@ -440,6 +440,8 @@ extern void pages_release(Consensus *c, const RootState *root);
 extern void pages_publish(const Consensus *c);
 extern void pages_tick(Consensus *c);
 
+/* Sets disk_is_full.  To be called at the beginning of each turn. */
+extern void judge_see_disk(Consensus *c);
 /*
  * Returns RUSD_NOSPACE if members are full, and the keys of the entry's directory have taken their part of the
  * reserve.  Only the leader checks this.  The payload must have passed entry_check().
@@ -1071,7 +1073,7 @@ typedef struct Compactor
 /* Proposals of one sort find no room on a full disk. */
 typedef struct Stuck
 {
-	uint64_t since_ns; /* 0: the last one has found room */
+	uint64_t since_ns; /* 0: the last one has found room, or the disk has had some since */
 	uint64_t last_ns;
 } Stuck;
 

@@ -356,6 +356,18 @@ is_below(const Consensus *c, uint64_t limit)
 	return limit == 0 || all - Min(c->pages.free, all) + c->pages.reserved < limit;
 }
 
+/* A disk at its limit has room after each checkpoint, for a moment.  Who finds none after that begins to wait anew. */
+void
+judge_see_disk(Consensus *c)
+{
+	Fullness *fullness = &c->fullness;
+	bool was_full = c->disk_is_full;
+
+	c->disk_is_full = shm_disk_is_full(c->shm);
+	if (unlikely(was_full) && !c->disk_is_full)
+		fullness->renewals = fullness->deletions[0] = fullness->deletions[1] = (Stuck){0};
+}
+
 /*
  * Judges a proposal that may go on while the disk is full, until `limit` pages are in use.  Replaced pages count
  * until the applier takes them back after a checkpoint, so it first has to wait.  A backup keeps only one copy of each

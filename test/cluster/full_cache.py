@@ -110,7 +110,7 @@ def many_stopped_readers(program: str) -> None:
         for i in range(100):
             client.put(b"k%02d" % (i % KEYS), b"y" * VALUE)
             readers.append(Client(server.endpoint, window=65535))
-            answer = readers[-1].stream("KV/RangeStream", client.message("RangeRequest", key=b"k", range_end=b"l"), 600)
+            answer = readers[-1].stream("KV/RangeStream", client.message("RangeRequest", key=b"k", range_end=b"l"))
             error_of(next, answer)
             if len(readers) > 6:
                 readers.pop(0).close()
@@ -119,7 +119,7 @@ def many_stopped_readers(program: str) -> None:
 
 
 def read_values(client: Client) -> Any:
-    return client.stream("Maintenance/Snapshot", client.message("SnapshotRequest"), 600)
+    return client.stream("Maintenance/Snapshot", client.message("SnapshotRequest"))
 
 
 def judge_snapshot(parts: list[Any]) -> None:

@@ -438,8 +438,8 @@ def without_quorum(cluster: Cluster) -> None:
         client.put(b"stream-%d" % n, b"x" * 100000)
     reader = connect(alone, window=65535)
     request = client.message("RangeRequest", key=b"stream-", range_end=b"stream.")
-    watched = reader.stream("KV/RangeStream", request, timeout=120, metadata=(("hasleader", "true"),))
-    other = reader.stream("KV/RangeStream", request, timeout=120)
+    watched = reader.stream("KV/RangeStream", request, metadata=(("hasleader", "true"),))
+    other = reader.stream("KV/RangeStream", request)
     next(watched), next(other)
     for member in others:
         member.stop()

@@ -176,7 +176,7 @@ def what_is_refused_ends_no_reader(program: str) -> None:
         client, reader = Client(server.endpoint), Client(server.endpoint, window=65535)
         keys = [b"key%d" % n for n in range(1000)]
         fill(client, keys, b"x" * 10000)
-        backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"), 600)
+        backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"))
         parts = [next(backup)]
         fill(client, keys, b"y")
         many = nested(client, [transaction(client, [deletion(client, b"a", b"b")] * 42)] * 42)

@@ -37,6 +37,7 @@ if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:           # nohup: this te
 
 PATIENCE = 30.0                 # seconds until something that has to come is given up
 SLOW_DISK = 120.0               # the same for a start or an end, for which a new node waits for the disk some forty times
+KEPT_OPEN = 600.0               # the same for a stream, which a test may leave unread while it does other things
 # For rusdctl and etcdctl where the server is there: by themselves they give up after 5 seconds, and a connection after 2.
 PATIENT = ["--command-timeout=60s", "--dial-timeout=60s"]
 _tick = threading.Event()       # never set: only waited on
@@ -533,7 +534,7 @@ class Client:
         self.grpc.channel_ready_future(self.channel).result(timeout)
         return self.begin(method, request, timeout).result()
 
-    def stream(self, method: str, request: Any, timeout: float = PATIENCE, metadata: Sequence[tuple[str, str]] | None = None) -> Any:
+    def stream(self, method: str, request: Any, timeout: float = KEPT_OPEN, metadata: Sequence[tuple[str, str]] | None = None) -> Any:
         """Begins a call that is answered with many messages; what is returned iterates over them."""
         path, req, rep, _ = self.vectors.METHODS[method]
         types = self.vectors.TYPES

@@ -5,6 +5,7 @@ test/bench/neighbours.py
 from __future__ import annotations
 
 import argparse
+import contextlib
 from collections.abc import Callable, Iterator
 
 from access import Found, log_in, log_in_other, start
@@ -16,6 +17,7 @@ EVENT = 1000                    # bytes
 QUOTA = "--quota-backend-bytes=%d" % (32 << 30)
 # Who is at work.  The storm comes first, because a user counts as alone only if nobody else has written for a minute.
 SCENES = (("storm",), ("other",), ("other", "storm"), ("other", "storm", "lists"))
+BESIDE = ((2, "beside a storm"), (3, "beside a storm and lists"))
 
 
 def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]]) -> list[dict[str, Found]]:
@@ -31,21 +33,30 @@ def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writ
 
 
 def rows(both: list[list[dict[str, Found]]]) -> Iterator[Row]:
-    for scene, what in ((2, "beside a storm"), (3, "beside a storm and lists")):
+    for scene, what in BESIDE:
         yield alone("another user's p99 %s, ms" % what, *(found[scene]["other"]["p99_us"] / 1e3 for found in both), most=10)
         yield alone("the same, times that when he is alone", *(found[scene]["other"]["p99_us"] / found[1]["other"]["p99_us"] for found in both), most=2)
     yield alone("the storm beside the other user, part of its rate alone", *(found[2]["storm"]["rate"] / found[0]["storm"]["rate"] for found in both), least=0.9)
 
 
-def measured(args: argparse.Namespace, name: str) -> list[dict[str, Found]]:
-    with start(args, name, QUOTA) as server:
-        load(args, server, "fill", c=4, m=50, v=EVENT)
-        greedy, modest = log_in(server), log_in_other(server)
-        return play(args, name, {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
-                                 "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
-                                 "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)})
+def measured(args: argparse.Namespace, name: str, count: int = 1) -> list[dict[str, Found]]:
+    """With a count of two servers, the other user has the second one for himself."""
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(start(args, name, QUOTA)) for _ in range(count)]
+        for server in servers:
+            load(args, server, "fill", c=4, m=50, v=EVENT)
+        greedy, *_ = [log_in(server) for server in servers]
+        modest = log_in_other(servers[-1])
+        return play(args, name if count == 1 else "apart",
+                    {"storm": lambda: Writing(args, servers[0], c=10, m=100, v=EVENT, t=greedy),
+                     "lists": lambda: Writing(args, servers[0], "list", c=10, m=1, l=KEYS, t=greedy),
+                     "other": lambda: Writing(args, servers[-1], "renew", c=1, m=1, t=modest)})
 
 
 def neighbours(args: argparse.Namespace) -> Iterator[Row]:
     print("a storm of puts of 1,000 bytes, 1,000 at once; ten clients that list 10,000 such keys; another user's transactions:")
     yield from rows([measured(args, name) for name in ("rusd", ETCD)])
+    # Two nodes share nothing but cores and disk.  So this shows what the machine adds to the wait.
+    apart = measured(args, "rusd", 2)
+    for scene, what in BESIDE:
+        yield alone("his p99 %s if he has a node of his own, ms" % what, apart[scene]["other"]["p99_us"] / 1e3)

@@ -643,21 +643,17 @@ who_asks_more_members_gets_no_more(void **state)
 	uint64_t through_one = under_way_through(1, false);
 
 	(void) state;
-	assert_in_range(under_way_through(MEMBERS, false), through_one / 2, through_one * 5 / 4);
-	assert_in_range(under_way_through(MEMBERS, true), through_one * 3 / 2, through_one * MEMBERS);
+	/* Each member gives him every third round.  These are two of the four that are under way now. */
+	assert_in_range(under_way_through(MEMBERS, false), through_one / 2, through_one * MEMBERS / 2);
+	assert_in_range(under_way_through(MEMBERS, true), through_one * 7 / 4, through_one * MEMBERS);
 }
 
-/*
- * For a while another user has written so many entries for eight of the first one.  Some ticks later, returns how many
- * entries the first one gets under way.
- */
-static uint64_t
-under_way_beside(uint64_t user, int of_other, int later)
+/* For a while another user writes so many entries for eight of the first one.  Returns the backend of the first one. */
+static Backend
+begin_lead(Net *net, uint64_t user, int of_other)
 {
-	Net *net = begin_ready();
 	Backend storm = begin_user(leader(net), user),
 			other = begin_user(leader(net), user == OTHER ? BUDGETED : OTHER);
-	uint64_t before, count;
 
 	storm.frames = other.frames = 15;
 	for (int i = 0; i < 128; i++)
@@ -670,6 +666,17 @@ under_way_beside(uint64_t user, int of_other, int later)
 	}
 	put_many(&storm, 1);
 	settle(net);
+	return storm;
+}
+
+/* Returns how many entries that user gets under way, some ticks later. */
+static uint64_t
+under_way_beside(uint64_t user, int of_other, int later)
+{
+	Net *net = begin_ready();
+	Backend storm = begin_lead(net, user, of_other);
+	uint64_t before, count;
+
 	ticks(net, later);
 	before = control(leader(net)).last_index;
 	hold_appliers(net, true);
@@ -692,6 +699,33 @@ a_lead_over_busy_users_costs(void **state)
 	/* Not when they have stopped, and not for administrators. */
 	assert_in_range(under_way_beside(BUDGETED, 2, 5), most * 3 / 4, most * 5 / 4);
 	assert_in_range(under_way_beside(OTHER, 2, 0), most * 3 / 4, most * 5 / 4);
+}
+
+/* Returns how many entries that user gets in one turn of raft. */
+static uint64_t
+at_once_beside(int of_other)
+{
+	Net *net = begin_ready();
+	Backend storm = begin_lead(net, BUDGETED, of_other);
+	uint64_t before = control(storm.node).last_index;
+	uint64_t sleep_ns, count;
+
+	put_many(&storm, 200);
+	assert_int_equal(consensus_step(storm.node->consensus, &sleep_ns), RUSD_OK);
+	count = control(storm.node).last_index - before;
+	end_net(net);
+	return count;
+}
+
+/* Smaller shares would cost his backends a wake for every few entries. */
+static void
+a_lead_costs_whole_rounds(void **state)
+{
+	uint64_t share = at_once_beside(8);
+
+	(void) state;
+	assert_in_range(share, 25, 40);
+	assert_int_equal(at_once_beside(2), share);
 }
 
 /* Also if their numbers have the same place in raft's table, and the budget of the first one ends. */
@@ -783,6 +817,7 @@ main(void)
 		cmocka_unit_test(a_budget_is_a_rate),
 		cmocka_unit_test(who_asks_more_members_gets_no_more),
 		cmocka_unit_test(a_lead_over_busy_users_costs),
+		cmocka_unit_test(a_lead_costs_whole_rounds),
 		cmocka_unit_test(users_are_told_apart),
 		cmocka_unit_test(administrators_have_no_budget),
 		cmocka_unit_test(late_writes_cost_nothing),

@@ -505,9 +505,10 @@ typedef struct Held Held;
  */
 typedef struct Share
 {
-	uint64_t round;    /* the last round in which somebody asked */
-	uint64_t taken;    /* what was taken in that round, and too much in earlier ones */
-	uint64_t rests_ns; /* his large entries have used up his time until then */
+	uint64_t round;     /* the last round in which somebody asked */
+	uint64_t taken;     /* what was taken in that round, and too much in earlier ones */
+	uint64_t surcharge; /* what counts in addition when that round is over */
+	uint64_t rests_ns;  /* his large entries have used up his time until then */
 	Held *first;
 	Held *last;
 	bool is_listed;     /* it is in the list that begins with Shares.first */

@@ -11,7 +11,7 @@
  * A follower does the same with what it sends to the leader.  The leader counts what other members
  * send, but takes it at once, because those behind it may be of other users.
  *
- * Who writes far more than all others together gets smaller shares, if these are busy too.
+ * Who writes far more than all others together gets fewer shares, if these are busy too.
  *
  * A single entry may be larger than many shares.  While others write small ones, its user rests after it.  A
  * short entry is large too if it makes much work, such as a compare of all keys.
@@ -364,7 +364,10 @@ share_of(Consensus *c, uint64_t user, Lane lane)
 	return share != NULL ? share : &shares->places[lane][user % SHARES];
 }
 
-/* Who has taken more than his share has less in the next rounds. */
+/*
+ * Who has taken more than his share has less in the next rounds.  If his entries count several times, he still gets a
+ * whole share at once, and then sits out some rounds.  One entry in each round would wake his backends for each.
+ */
 static bool
 has_left(const Shares *shares, Share *share)
 {
@@ -372,6 +375,8 @@ has_left(const Shares *shares, Share *share)
 
 	if (rounds > 0)
 	{
+		share->taken += share->surcharge;
+		share->surcharge = 0;
 		share->taken -= Min(share->taken, rounds * shares->limit);
 		share->round = shares->round;
 	}
@@ -506,19 +511,23 @@ shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool i
 	uint64_t pages = Min(Max(piece->pages_needed, PATH_PAGES), PAGES_COUNTED);
 	uint64_t cost = piece->total_length + Min(piece->work, SHARE_MAX) + PAGE_COST * pages;
 	uint32_t number = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT);
+	uint64_t surcharge = 0;
 
 	if (lane == LANE_SMALL && piece->user != 0)
 	{
 		note_number(c, number, is_forwarded);
 		if (!is_forwarded)
-			cost = with_lead(c, number, cost * times_counted(c, number));
+			surcharge = with_lead(c, number, cost * times_counted(c, number)) - cost;
 	}
 	/*
 	 * What comes from other members is taken at once, so it may be more than a share.  That must not grow into a
 	 * debt: the user's clients at this member would wait for ever.  He rests for it where he has asked.
 	 */
 	if (has_left(&c->shares, share))
+	{
 		share->taken += cost;
+		share->surcharge += surcharge;
+	}
 	if (is_accepted)
 		pay(c, share);
 	if (unlikely(lane == LANE_LARGE) && is_accepted && !is_forwarded && others_write(c))

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "ipc/cores.h"
 #include "ipc/positions.h"
 #include "ipc/requests.h"
 #include "utils/log.h"
@@ -224,7 +225,7 @@ note_portion(FileOps *self, int file, uint64_t offset, uint64_t length)
 
 /* Returns the most pages that the disk gets at once, if the checkpoint begins to write so late. */
 static uint64_t
-portion_after(uint64_t late_ns)
+portion_after(uint64_t late_ns, uint32_t users)
 {
 	MemoryFiles *files = memory_files_create(4);
 	Node node;
@@ -244,6 +245,8 @@ portion_after(uint64_t late_ns)
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	node_hand_over(&node, 0);
 	test_now_ns += late_ns;
+	for (uint32_t user = 0; user < users; user++)
+		cores_note_user(node.shm->cores, 1 + user, test_now_ns);
 	while (atomic_load(&node.shm->positions->pages_written) < 200)
 		assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	checkpointer_destroy(timed);
@@ -256,8 +259,10 @@ static void
 a_late_checkpoint_gives_larger_portions(void **state)
 {
 	(void) state;
-	assert_in_range(portion_after(0), 16, 31);
-	assert_in_range(portion_after(500), 64, 79);
+	assert_in_range(portion_after(0, 1), 16, 31);
+	assert_in_range(portion_after(500, 1), 64, 79);
+	/* The writes of another user would wait for them. */
+	assert_in_range(portion_after(500, 2), 16, 31);
 }
 
 int

@@ -32,6 +32,14 @@ cores_note_user(CoreAccounts *accounts, uint32_t user, uint64_t now_ns)
 		atomic_store(&accounts->other_ns, latest_ns);
 }
 
+bool
+cores_are_shared(const CoreAccounts *accounts, uint64_t now_ns)
+{
+	uint64_t other_ns = atomic_load(&accounts->other_ns);
+
+	return other_ns != 0 && now_ns < other_ns + CORES_ALONE_NS;
+}
+
 /* Returns by how much the user is ahead of his part afterwards. */
 static uint64_t
 pay_into(_Atomic uint64_t *account, uint64_t cost_ns, uint64_t now_ns)
@@ -49,7 +57,7 @@ uint64_t
 cores_pay(CoreAccounts *accounts, CoreUse *use, uint32_t user, uint32_t cores, uint64_t now_ns)
 {
 	uint64_t worked_ns = use->worked_ns;
-	uint64_t other_ns, ahead_ns;
+	uint64_t ahead_ns;
 
 	if (likely(worked_ns < PAY_NS && (!use->has_asked || now_ns - use->noted_ns < NOTE_NS)))
 		return 0;
@@ -59,8 +67,7 @@ cores_pay(CoreAccounts *accounts, CoreUse *use, uint32_t user, uint32_t cores, u
 	if (worked_ns < PAY_NS)
 		return 0;
 	use->worked_ns = 0;
-	other_ns = atomic_load(&accounts->other_ns);
-	if (other_ns == 0 || other_ns + CORES_ALONE_NS <= now_ns)
+	if (!cores_are_shared(accounts, now_ns))
 		return 0;
 	ahead_ns = pay_into(&accounts->paid_ns[user % CORES_ACCOUNTS], worked_ns / cores, now_ns);
 	/* The connection has an account of its own, too.  It pauses only as long as both are used up. */

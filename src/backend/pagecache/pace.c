@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "checkpoint_int.h"
+#include "ipc/cores.h"
 #include "ipc/positions.h"
 #include "ipc/requests.h"
 #include "ipc/root.h"
@@ -160,6 +161,8 @@ checkpointer_may_rest(const Checkpointer *checkpointer)
 /*
  * The next sync of the log waits for all that the disk was given, so portions are small.  But after each one
  * this process waits for the disk, and then for a core.  In a storm it would fall behind by that.
+ *
+ * But other users shall not wait for the storm's pages.  Beside them portions stay small, until writes wait for memory anyway.
  */
 uint64_t
 pace_portion(const Checkpointer *checkpointer)
@@ -170,6 +173,9 @@ pace_portion(const Checkpointer *checkpointer)
 				   (double) checkpointer->written;
 
 	if (!is_late && !is_behind(checkpointer, fresh_pages(shm)))
+		return RUN_BYTES;
+	if (cores_are_shared(shm->cores, checkpointer->clock->monotonic_ns(checkpointer->clock)) &&
+		!frames_are_many(shm))
 		return RUN_BYTES;
 	return Max(Min(speed / PORTIONS_A_SECOND, PORTION_PAGES), RUN_PAGES) * PAGE_BYTES;
 }

@@ -48,6 +48,8 @@ typedef struct CoreUse
 /* Of so many cores, returns how many one user may take beside others. */
 extern uint32_t cores_of_user(uint32_t cores);
 extern void cores_note_user(CoreAccounts *accounts, uint32_t user, uint64_t now_ns);
+/* Have different users been at work within CORES_ALONE_NS? */
+extern bool cores_are_shared(const CoreAccounts *accounts, uint64_t now_ns);
 /*
  * Pays use->worked_ns, unless that is too little to matter yet.  `cores` is what cores_of_user() returns.
  * Returns how long the connection must pause.

@@ -32,6 +32,7 @@ from node import PATIENCE, PATIENT, Client, Node, Tap, Tls, check, free_ports, s
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
+CROWD = 300                         # watches of one connection
 YIELDING = 10                       # the nice value of long reads that give way
 USER = 100000 + os.getpid()
 
@@ -178,6 +179,33 @@ def long_reads_yield(server: str) -> str | None:
         wait_until(lambda: priorities_after_reads() == {usual}, "the connections have their priority again")
         wait_until(yields, "long reads yield again")
         wait_until(lambda: priorities(node) == {usual}, "idle connections keep no thread")
+    return None
+
+
+def crowds_yield(server: str) -> str | None:
+    """[session-8] They do so only beside another client, and need no pause for it."""
+    usual = os.getpriority(os.PRIO_PROCESS, 0)
+    if usual >= YIELDING:
+        return "the test has a low priority itself"
+    with Node(server, ["--max-connections=50"]) as node, contextlib.closing(Client(node.endpoint)) as client:
+        say, answers = client.duplex("Watch/Watch")
+        for _ in range(CROWD):
+            say(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"watched")))
+            next(answers)
+
+        def priorities_after_events() -> set[int]:
+            client.put(b"watched", b"v")
+            check(all(next(answers).events[0].kv.value == b"v" for _ in range(CROWD)), "an event is wrong")
+            return priorities(node)
+
+        def yields() -> bool:
+            ask([other], "KV/Range", [client.message("RangeRequest", key=b"none")])
+            return priorities_after_events() == {usual, YIELDING}
+        check(all(priorities_after_events() == {usual} for _ in range(5)), "watches yield although their client is alone")
+        with Frames(node.client, address(1)) as other:
+            wait_until(yields, "the watches yield")
+        wait_until(lambda: priorities_after_events() == {usual}, "they have their priority again")
+        answers.cancel()
     return None
 
 
@@ -379,6 +407,7 @@ def main() -> None:
     tap.run("connections with TLS beside them", secured, arguments.server)
     tap.run("connections with TLS share processes, too", share_secured, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("long reads of a busy client yield to others", long_reads_yield, arguments.server)
+    tap.run("so does a crowd of watches", crowds_yield, arguments.server)
     tap.run("a frequent client keeps its process", frequent, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("but not without a certificate", frequent_without_name, arguments.server)
     tap.end()

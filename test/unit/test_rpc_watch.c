@@ -608,6 +608,7 @@ test_crowd_gives_way(void **state)
 		for (int i = 0; i < 150; i++)
 			create_watch(client, "a", "", 0);
 		put("a", "1");
+		assert_int_equal(front_serves_crowd(rpc), watches == 300);
 		assert_int_equal(front_may_give_way(rpc, true), watches == 300);
 		for (int i = 0; i < watches; i++)
 			done(receive(client));

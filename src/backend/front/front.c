@@ -642,6 +642,12 @@ front_is_busy(const Rpc *rpc)
 	return rpc->live_count > 0;
 }
 
+bool
+front_serves_crowd(const Rpc *rpc)
+{
+	return rpc->watches != NULL && rpc->now_ns < rpc->watches->crowded_until_ns;
+}
+
 /*
  * A watch that falls behind may be cancelled.  So events count only if very many watches get some at once.  A thread
  * that hashes a password would inherit the priority, and other clients wait for its end.
@@ -650,8 +656,8 @@ bool
 front_may_give_way(const Rpc *rpc, bool sends)
 {
 	return hasher_is_idle(rpc->hasher) &&
-		   (rpc->lists[LIST_SLICE].first != NULL ||
-			(rpc->watches == NULL ? sends : rpc->now_ns < rpc->watches->crowded_until_ns));
+		   (rpc->lists[LIST_SLICE].first != NULL || (rpc->watches == NULL && sends) ||
+			front_serves_crowd(rpc));
 }
 
 bool

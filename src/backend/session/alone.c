@@ -85,12 +85,19 @@ yielding_tidy(void)
 	thread_join(&yielding.thread);
 }
 
-/* [session-8] Does a connection that has had to pause go on with a long read? */
+/*
+ * [session-8] Does a connection that has had to pause go on with a long read?  A crowd of watches gives way to others
+ * even if it has not paused.  Their writes wake all its backends at once, just when these writes need the cores.
+ */
 static bool
 should_yield(const Session *session)
 {
-	return unlikely(session->now_ns < session->yields_until_ns) && !session->pauses &&
-		   session->phase == SESSION_SERVES && my_shm->layout.threads_are_spare &&
+	bool is_greedy =
+		session->now_ns < session->yields_until_ns ||
+		(front_serves_crowd(session->rpc) && cores_are_shared(my_shm->cores, session->now_ns));
+
+	return unlikely(is_greedy) && !session->pauses && session->phase == SESSION_SERVES &&
+		   my_shm->layout.threads_are_spare &&
 		   front_may_give_way(session->rpc, session->unsent_length > 0 || session->more);
 }
 

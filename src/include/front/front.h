@@ -39,8 +39,10 @@ extern void front_rest(Rpc *rpc);
 /* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);
+/* Do very many watches get events at once? */
+extern bool front_serves_crowd(const Rpc *rpc);
 /*
- * Does the next turn go on with a long read, or with the events of very many watches?  Then it may have a low
+ * Does the next turn go on with a long read, or with the events of such a crowd?  Then it may have a low
  * priority.  `sends` tells whether bytes wait for the socket.
  */
 extern bool front_may_give_way(const Rpc *rpc, bool sends);

@@ -7,20 +7,21 @@ from __future__ import annotations
 import argparse
 import contextlib
 import signal
+import statistics
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from access import log_in, log_in_other
 from cluster import Cluster
-from common import KEYS, Writing, load, pause, sized
-from node import Client, Node, error_of
+from common import KEYS, RUNS, Writing, load, pause, sized
+from node import Client, Node, error_of, wait_until
 from table import Row, alone
 from three import TIMES
 from txns import compare_all, put, transaction
 from watching import Listener
 
-SECONDS = 4
+SECONDS = 3
 CONNECTIONS = 12                # of the hostile tenant
 KEPT = 0.8 / 2                  # of the rate alone: four fifths of what half the machine gives
 # Lets the hostile tenant begin.  What it returns ends him, and tells how much he has got done in a second.
@@ -91,6 +92,11 @@ def modest(args: argparse.Namespace, member: Node, token: str) -> dict[str, floa
     return {mode: client.stop()["rate"] for mode, client in running.items()}
 
 
+def leases_left(member: Node) -> float:
+    metrics = member.metrics()
+    return metrics["etcd_debugging_lease_granted_total"] - metrics["etcd_debugging_lease_revoked_total"]
+
+
 def tenants(args: argparse.Namespace) -> Iterator[Row]:
     print("a tenant's 20 puts and 20 gets at once, on three members, beside a hostile tenant with %d connections:" % CONNECTIONS)
     with Cluster(args.server, 3, flags=TIMES + ["--quota-backend-bytes=%d" % (32 << 30)]) as cluster:
@@ -98,13 +104,18 @@ def tenants(args: argparse.Namespace) -> Iterator[Row]:
         leader = cluster.members[cluster.wait_leader(30)]
         load(args, leader, "fill", c=4, m=50)
         greedy, own = log_in(leader), log_in_other(leader)
-        quiet = modest(args, leader, own)
-        print("    %-22s %7.0f puts/s %7.0f gets/s" % ("alone", quiet["put"], quiet["get"]), flush=True)
         for name, way in WAYS.items():
-            end = way(args, list(cluster.members.values()), greedy)
-            try:
-                found = modest(args, leader, own)
-            finally:
-                done = end()
-            print("    %-22s %7.0f puts/s %7.0f gets/s; the hostile one: %.0f a second" % (name, found["put"], found["get"], done), flush=True)
-            yield alone("beside a tenant's %s: part of the rate alone" % name, min(found[mode] / quiet[mode] for mode in quiet), least=KEPT)
+            parts = []
+            # The speed of a machine drifts, so each run is compared with a quiet one just before it.
+            for _ in range(sized(args, RUNS)):
+                quiet = modest(args, leader, own)
+                end = way(args, list(cluster.members.values()), greedy)
+                try:
+                    found = modest(args, leader, own)
+                finally:
+                    done = end()
+                print("    %-22s %6.0f of %6.0f puts/s, %6.0f of %6.0f gets/s; the hostile one: %.0f a second" % (
+                    name, found["put"], quiet["put"], found["get"], quiet["get"], done), flush=True)
+                parts.append(min(found[mode] / quiet[mode] for mode in quiet))
+                wait_until(lambda: leases_left(leader) == 0, "the leases have ended")
+            yield alone("beside a tenant's %s: part of the rate alone" % name, statistics.median(parts), least=KEPT)

@@ -16,30 +16,36 @@ SECONDS = 10
 EVENT = 1000                    # bytes
 QUOTA = "--quota-backend-bytes=%d" % (32 << 30)
 # Who is at work.  The storm comes first, because a user counts as alone only if nobody else has written for a minute.
-SCENES = (("storm",), ("other",), ("other", "storm"), ("other", "storm", "lists"))
-BESIDE = ((2, "beside a storm"), (3, "beside a storm and lists"))
+SCENES = ("storm", "storm lists", "other", "other storm", "other storm lists")
+BESIDE = (("storm", "a storm"), ("storm lists", "a storm and lists"))
+# For each scene, what each of its clients has found.
+Scenes = dict[str, dict[str, Found]]
 
 
-def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]]) -> list[dict[str, Found]]:
-    """For each scene, what each of its clients has found."""
-    scenes = []
+def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]]) -> Scenes:
+    scenes = {}
     for scene in SCENES:
-        running = {who: begin[who]() for who in scene}
+        running = {who: begin[who]() for who in scene.split()}
         pause(sized(args, SECONDS))
-        scenes.append({who: writing.stop() for who, writing in running.items()})
+        scenes[scene] = {who: writing.stop() for who, writing in running.items()}
         print("    %-6s %s" % (name, "   ".join("%s: %.*f /s, p99 %.1f ms" % (who, f["rate"] < 10, f["requests"] / f["seconds"], f["p99_us"] / 1e3)
-                                                for who, f in scenes[-1].items())), flush=True)
+                                                for who, f in scenes[scene].items())), flush=True)
     return scenes
 
 
-def rows(both: list[list[dict[str, Found]]]) -> Iterator[Row]:
-    for scene, what in BESIDE:
-        yield alone("another user's p99 %s, ms" % what, *(found[scene]["other"]["p99_us"] / 1e3 for found in both), most=10)
-        yield alone("the same, times that when he is alone", *(found[scene]["other"]["p99_us"] / found[1]["other"]["p99_us"] for found in both), most=2)
-    yield alone("the storm beside the other user, part of its rate alone", *(found[2]["storm"]["rate"] / found[0]["storm"]["rate"] for found in both), least=0.9)
+def other_ms(found: Scenes, busy: str = "") -> float:
+    """The other user's p99, while these clients of the busy one are at work."""
+    return found[("other " + busy).strip()]["other"]["p99_us"] / 1e3
 
 
-def measured(args: argparse.Namespace, name: str, count: int = 1) -> list[dict[str, Found]]:
+def rows(both: list[Scenes]) -> Iterator[Row]:
+    for busy, what in BESIDE:
+        yield alone("another user's p99 beside %s, ms" % what, *(other_ms(found, busy) for found in both), most=10)
+        yield alone("the same, times that when he is alone", *(other_ms(found, busy) / other_ms(found) for found in both), most=2)
+        yield alone("the storm meanwhile, part of its rate without him", *(found["other " + busy]["storm"]["rate"] / found[busy]["storm"]["rate"] for found in both), least=0.9)
+
+
+def measured(args: argparse.Namespace, name: str, count: int = 1) -> Scenes:
     """With a count of two servers, the other user has the second one for himself."""
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(start(args, name, QUOTA)) for _ in range(count)]
@@ -58,5 +64,5 @@ def neighbours(args: argparse.Namespace) -> Iterator[Row]:
     yield from rows([measured(args, name) for name in ("rusd", ETCD)])
     # Two nodes share nothing but cores and disk.  So this shows what the machine adds to the wait.
     apart = measured(args, "rusd", 2)
-    for scene, what in BESIDE:
-        yield alone("his p99 %s if he has a node of his own, ms" % what, apart[scene]["other"]["p99_us"] / 1e3)
+    for busy, what in BESIDE:
+        yield alone("his p99 beside %s if he has a node of his own, ms" % what, other_ms(apart, busy))

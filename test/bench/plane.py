@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import neighbours
-from access import Found, start
+from access import start
 from common import ETCD, Writing, load, sized
 from limits import OBJECTS
 from node import Client, check
@@ -128,7 +128,7 @@ def fill(plane: ControlPlane, client: Client, objects: list[Wanted]) -> str:
     return "%d objects with %.0f MB; the API server is ready with them after %.0f s" % (len(objects), stored / 1e6, took)
 
 
-def measured(args: argparse.Namespace, name: str, objects: list[Wanted]) -> list[dict[str, Found]]:
+def measured(args: argparse.Namespace, name: str, objects: list[Wanted]) -> neighbours.Scenes:
     with tempfile.TemporaryDirectory(prefix="rusd-plane.") as directory, start(args, name, neighbours.QUOTA) as server, \
             ControlPlane(["http://" + server.endpoint], directory, prefix="/registry", compaction="1h", is_controlled=False) as plane:
         client = Client(server.endpoint)

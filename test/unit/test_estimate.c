@@ -361,28 +361,6 @@ test_estimate_of_what_may_come(void **state)
 	fixture_destroy(fixture);
 }
 
-/* Nobody else would pay for the entry by which the leader revokes the lease. */
-static void
-test_a_grant_pays_for_the_end(void **state)
-{
-	Fixture *fixture = fixture_create(2000, -1);
-	Snapshot snapshot = fixture_snapshot(fixture);
-	struct
-	{
-		EntryHeader header;
-		EntryLeaseGrant body;
-	} grant = {.body = {.id = 1, .ttl = 5, .granted = 5}};
-	EntryNeeds needs;
-
-	(void) state;
-	assert_int_equal(store_estimate(&snapshot, ENTRY_LEASE_GRANT, (const uint8_t *) &grant,
-									sizeof(grant), &(EntryLimits){0}, &needs),
-					 RUSD_OK);
-	assert_in_range(needs.work, 2048, 8192);
-	snapshot_unpin(&snapshot);
-	fixture_destroy(fixture);
-}
-
 int
 main(void)
 {
@@ -393,7 +371,6 @@ main(void)
 		cmocka_unit_test(test_estimate),
 		cmocka_unit_test(test_estimate_of_ranges_that_overlap),
 		cmocka_unit_test(test_estimate_of_what_may_come),
-		cmocka_unit_test(test_a_grant_pays_for_the_end),
 	};
 
 	return fixture_run("estimate", tests, lengthof(tests));

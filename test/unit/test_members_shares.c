@@ -16,6 +16,7 @@
 #include "ipc/budgets.h"
 #include "ipc/positions.h"
 #include "ipc/ring.h"
+#include "ipc/root.h"
 #include "ipc/slot.h"
 #include "members_fixture.h"
 
@@ -33,6 +34,12 @@ typedef struct Compact
 	EntryHeader header;
 	EntryCompact body;
 } Compact;
+
+typedef struct Grant
+{
+	EntryHeader header;
+	EntryLeaseGrant body;
+} Grant;
 
 static Backend
 begin_user(Node *node, uint64_t user)
@@ -198,6 +205,28 @@ cost_counts_not_requests(void **state)
 }
 
 /* A put that costs more than a share is taken as well.  Its user pays in the next rounds. */
+/* Grants and puts have the same pages here.  But the leader will make a second entry for each grant. */
+static void
+a_grant_pays_for_the_end_of_its_lease(void **state)
+{
+	Net *net = begin_mixed();
+	Backend grants = begin_user(leader(net), STORM), puts = begin_user(leader(net), OTHER);
+
+	(void) state;
+	atomic_store(&grants.node->shm->root->level, entry_level(ENTRY_LEASE_GRANT));
+	grants.frames = puts.frames = 16;
+	for (int64_t id = 1; id <= 200; id++)
+	{
+		Grant entry = {.body = {.id = id, .ttl = 5, .granted = 5}};
+
+		(void) put_into_ring(&grants, ENTRY_LEASE_GRANT, (uint8_t *) &entry, sizeof(entry));
+	}
+	put_many(&puts, 200);
+	settle(net);
+	assert_in_range(count_before(&grants, place_of_last(&puts)), 90, 120);
+	end_net(net);
+}
+
 static void
 the_largest_request_fits(void **state)
 {
@@ -806,6 +835,7 @@ main(void)
 		cmocka_unit_test(who_asks_little_waits_little),
 		cmocka_unit_test(who_has_more_connections_gets_no_more),
 		cmocka_unit_test(cost_counts_not_requests),
+		cmocka_unit_test(a_grant_pays_for_the_end_of_its_lease),
 		cmocka_unit_test(the_largest_request_fits),
 		cmocka_unit_test(shares_follow_the_applier),
 		cmocka_unit_test(large_entries_leave_time_to_small_ones),

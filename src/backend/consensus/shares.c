@@ -43,6 +43,11 @@
 #define PAGE_COST 256
 /* A large deletion costs no more than so many pages.  Otherwise its user would have to wait for long. */
 #define PAGES_COUNTED 4096
+/*
+ * The leader revokes a lease whose time is up, and that entry has no user.  So the grant pays for it, as for so many
+ * more pages.
+ */
+#define PAGES_OF_END 16
 /* Users count as alone again when nobody else has written for this time. */
 #define ALONE_NS UINT64_C(60000000000)
 
@@ -513,6 +518,8 @@ shares_count(Consensus *c, const ProposalPiece *piece, bool is_forwarded, bool i
 	uint32_t number = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT);
 	uint64_t surcharge = 0;
 
+	if (piece->kind == ENTRY_LEASE_GRANT)
+		cost += PAGE_COST * PAGES_OF_END;
 	if (lane == LANE_SMALL && piece->user != 0)
 	{
 		note_number(c, number, is_forwarded);

@@ -40,8 +40,6 @@
 #define WORK_SEARCHED 256
 /* The work for an edge of the keys that a lease loses at once. */
 #define WORK_DIVIDED 1024
-/* The work for the entry that ends a lease, without its keys.  It is about that of a put. */
-#define WORK_OF_END 4096
 /* So much work counts as one operation of a transaction. */
 #define WORK_OF_OP (256 * 1024)
 /* A range counts at least so much, because it may get more keys until the entry is applied. */
@@ -396,13 +394,7 @@ pages_auth(Estimate *estimate, const EntryBody *body)
 	return status;
 }
 
-/* The leader revokes a lease whose time is up, and no user pays for that entry.  So the grant does. */
-static Status
-pages_lease_grant(Estimate *estimate, const EntryBody *body)
-{
-	estimate->work = WORK_OF_END;
-	return pages_records(estimate, body);
-}
+#define pages_lease_grant pages_records
 
 static Status
 pages_lease_revoke(Estimate *estimate, const EntryBody *body)

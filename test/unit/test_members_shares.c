@@ -667,12 +667,12 @@ under_way_through(uint32_t members, bool is_alone)
 }
 
 static void
-who_asks_more_members_gets_no_more(void **state)
+who_asks_three_members_gets_half_as_much_again(void **state)
 {
 	uint64_t through_one = under_way_through(1, false);
 
 	(void) state;
-	/* Each member gives him every third round.  These are two of the four that are under way now. */
+	/* Each member gives him every third round.  That is two of the four that are under way. */
 	assert_in_range(under_way_through(MEMBERS, false), through_one / 2, through_one * MEMBERS / 2);
 	assert_in_range(under_way_through(MEMBERS, true), through_one * 7 / 4, through_one * MEMBERS);
 }
@@ -728,6 +728,30 @@ a_lead_over_busy_users_costs(void **state)
 	/* Not when they have stopped, and not for administrators. */
 	assert_in_range(under_way_beside(BUDGETED, 2, 5), most * 3 / 4, most * 5 / 4);
 	assert_in_range(under_way_beside(OTHER, 2, 0), most * 3 / 4, most * 5 / 4);
+}
+
+/* The shares have grown.  Then a user has a lead, and the applier has always work.  Returns what he gets under way soon after. */
+static uint64_t
+under_way_after_growth(int grown)
+{
+	Net *net = begin_mixed();
+	Backend first = begin_user(leader(net), BUDGETED), storm;
+	uint64_t count;
+
+	(void) under_way_after(net, &first, grown, true, 0);
+	storm = begin_lead(net, BUDGETED, 2);
+	count = under_way_after(net, &storm, 3, false, 0);
+	end_net(net);
+	return count;
+}
+
+static void
+shares_shrink_fast_beside_a_lead(void **state)
+{
+	uint64_t least = under_way_after_growth(0);
+
+	(void) state;
+	assert_in_range(under_way_after_growth(16), least, least * 5 / 4);
 }
 
 /* Returns how many entries that user gets in one turn of raft. */
@@ -845,8 +869,9 @@ main(void)
 		cmocka_unit_test(a_backend_that_waits_may_die),
 		cmocka_unit_test(a_new_leader_takes_what_waits),
 		cmocka_unit_test(a_budget_is_a_rate),
-		cmocka_unit_test(who_asks_more_members_gets_no_more),
+		cmocka_unit_test(who_asks_three_members_gets_half_as_much_again),
 		cmocka_unit_test(a_lead_over_busy_users_costs),
+		cmocka_unit_test(shares_shrink_fast_beside_a_lead),
 		cmocka_unit_test(a_lead_costs_whole_rounds),
 		cmocka_unit_test(users_are_told_apart),
 		cmocka_unit_test(administrators_have_no_budget),

@@ -560,6 +560,7 @@ typedef struct Shares
 	/* Entries name users by their numbers.  The latest one, and when it was last another than the one before. */
 	uint32_t number;
 	uint64_t numbers_ns;
+	uint64_t lead_until_ns; /* it counts until then that a user has paid for a lead */
 	/* By his number: when a user has last written through another member. */
 	uint64_t elsewhere_ns[SHARES];
 	/* By his number: how many of the latest small entries of the whole cluster are a user's.  And their sum. */

@@ -272,6 +272,9 @@ needed_number(const Shares *shares)
  * A slow disk or a distant member needs more entries under way for the same rate.  If the applier has
  * had nothing to do while proposals waited, there may be too few.  But if entries take longer than with the
  * smallest shares, more of them would only stand in a queue, and delay others.
+ *
+ * On busy cores these times vary so much that the limit would wander up and down by chance.  That would undo what a user
+ * pays for a lead.  So while one does, the limit shrinks faster than it grows.
  */
 static void
 adapt_limit(Consensus *c)
@@ -279,6 +282,7 @@ adapt_limit(Consensus *c)
 	Shares *shares = &c->shares;
 	const Timing *timing = &shares->timing;
 	uint64_t idles = atomic_load_explicit(&c->shm->positions->applier_idles, memory_order_relaxed);
+	uint64_t part = c->now_ns < shares->lead_until_ns ? 8 : 32;
 
 	/* With distant members all rounds that are under way are settled at once, after one wait of the applier. */
 	if (idles != shares->idles)
@@ -288,7 +292,7 @@ adapt_limit(Consensus *c)
 		timing->small_ns <= timing->least_ns + timing->least_ns / 8)
 		shares->adapted = Min(shares->adapted + shares->adapted / 32, SHARE_MAX);
 	else
-		shares->adapted = Max(shares->adapted - shares->adapted / 32, SHARE_MIN);
+		shares->adapted = Max(shares->adapted - shares->adapted / part, SHARE_MIN);
 }
 
 void
@@ -372,6 +376,7 @@ share_of(Consensus *c, uint64_t user, Lane lane)
 /*
  * Who has taken more than his share has less in the next rounds.  If his entries count several times, he still gets a
  * whole share at once, and then sits out some rounds.  One entry in each round would wake his backends for each.
+ * At a follower where nobody else writes, rounds without entries take no time.  So there he always has one share under way.
  */
 static bool
 has_left(const Shares *shares, Share *share)
@@ -480,15 +485,16 @@ note_number(Consensus *c, uint32_t number, bool is_elsewhere)
  * gain far less than he loses.  Number 0 may be many users, so it never pays.
  */
 static uint64_t
-with_lead(const Consensus *c, uint32_t number, uint64_t cost)
+with_lead(Consensus *c, uint32_t number, uint64_t cost)
 {
-	const Shares *shares = &c->shares;
+	Shares *shares = &c->shares;
 	uint64_t own = shares->counted[number % SHARES];
 	uint64_t others = shares->counted_all - own;
 
 	if (number == 0 || own <= others || others < BUSY_LEAST ||
 		c->now_ns >= shares->numbers_ns + SMALL_NS)
 		return cost;
+	shares->lead_until_ns = c->now_ns + SMALL_NS;
 	return cost * Min(own, LEAD_MOST * others) / others;
 }
 

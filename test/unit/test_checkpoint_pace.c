@@ -101,6 +101,18 @@ checkpoints_come_by_changes(void **state)
 	memory_files_destroy(files);
 }
 
+/* Leaves a sixteenth of the frames.  Returns how many it has taken. */
+static uint64_t
+make_memory_short(Shm *shm)
+{
+	uint64_t others;
+
+	shm->layout.buffer_count = shm->layout.frame_count - 1;
+	others = frames_left(shm) - frames_most(shm) / 16;
+	atomic_fetch_add(&shm->positions->frames_given, others);
+	return others;
+}
+
 /* The disk has most pages, and the frames are not full.  But writes are slowed down until memory comes back. */
 static void
 assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
@@ -110,8 +122,7 @@ assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
 
 	shm->layout.buffer_count = shm->layout.frame_count - 1;
 	assert_true(checkpointer_may_rest(checkpointer));
-	others = frames_left(shm) - frames_most(shm) / 16;
-	atomic_fetch_add(&shm->positions->frames_given, others);
+	others = make_memory_short(shm);
 	assert_false(frames_are_full(shm));
 	assert_false(checkpointer_may_rest(checkpointer));
 	atomic_fetch_sub(&shm->positions->frames_given, others);
@@ -225,7 +236,7 @@ note_portion(FileOps *self, int file, uint64_t offset, uint64_t length)
 
 /* Returns the most pages that the disk gets at once, if the checkpoint begins to write so late. */
 static uint64_t
-portion_after(uint64_t late_ns, uint32_t users)
+portion_after(uint64_t late_ns, uint32_t users, bool is_short)
 {
 	MemoryFiles *files = memory_files_create(4);
 	Node node;
@@ -247,6 +258,8 @@ portion_after(uint64_t late_ns, uint32_t users)
 	test_now_ns += late_ns;
 	for (uint32_t user = 0; user < users; user++)
 		cores_note_user(node.shm->cores, 1 + user, test_now_ns);
+	if (is_short)
+		(void) make_memory_short(node.shm);
 	while (atomic_load(&node.shm->positions->pages_written) < 200)
 		assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	checkpointer_destroy(timed);
@@ -259,10 +272,11 @@ static void
 a_late_checkpoint_gives_larger_portions(void **state)
 {
 	(void) state;
-	assert_in_range(portion_after(0, 1), 16, 31);
-	assert_in_range(portion_after(500, 1), 64, 79);
-	/* The writes of another user would wait for them. */
-	assert_in_range(portion_after(500, 2), 16, 31);
+	assert_in_range(portion_after(0, 1, false), 16, 31);
+	assert_in_range(portion_after(500, 1, false), 64, 79);
+	/* The writes of another user would wait for them.  But without memory all writes wait. */
+	assert_in_range(portion_after(500, 2, false), 16, 31);
+	assert_in_range(portion_after(500, 2, true), 64, 79);
 }
 
 int

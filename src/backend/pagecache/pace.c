@@ -162,7 +162,7 @@ checkpointer_may_rest(const Checkpointer *checkpointer)
  * The next sync of the log waits for all that the disk was given, so portions are small.  But after each one
  * this process waits for the disk, and then for a core.  In a storm it would fall behind by that.
  *
- * But other users shall not wait for the storm's pages.  Beside them portions stay small, until writes wait for memory anyway.
+ * But other users shall not wait for the storm's pages.  Beside them portions stay small, until memory gets short.
  */
 uint64_t
 pace_portion(const Checkpointer *checkpointer)

@@ -8,7 +8,8 @@
  * however many there are.
  *
  * There is no queue and no lock, so a backend may stop or die at any instruction.  Every backend may
- * write the accounts.  One that lies can slow others down, but only to CORES_OWN_PART.
+ * write the accounts.  One that lies can slow others down, but only to CORES_OWN_PART.  Or it makes the
+ * node act as if several users were there, which any second client does too.
  *
  * src/include/ipc/cores.h
  */

@@ -92,12 +92,15 @@ yielding_tidy(void)
 static bool
 should_yield(const Session *session)
 {
-	bool is_greedy =
+	bool is_greedy;
+
+	/* A connection that is ending may have no Rpc any more. */
+	if (session->phase != SESSION_SERVES || session->pauses)
+		return false;
+	is_greedy =
 		session->now_ns < session->yields_until_ns ||
 		(front_serves_crowd(session->rpc) && cores_are_shared(my_shm->cores, session->now_ns));
-
-	return unlikely(is_greedy) && !session->pauses && session->phase == SESSION_SERVES &&
-		   my_shm->layout.threads_are_spare &&
+	return unlikely(is_greedy) && my_shm->layout.threads_are_spare &&
 		   front_may_give_way(session->rpc, session->unsent_length > 0 || session->more);
 }
 

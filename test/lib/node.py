@@ -373,7 +373,8 @@ class Node:
 # ---- TAP ----
 
 # What the logs of all nodes so far tell of processes that have crashed by themselves.  Clients seldom notice it.  Tests kill by other signals.
-CRASH = re.compile("ended by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating)")
+# A sanitizer ends its process without a signal.
+CRASH = re.compile("ended by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating)|ERROR: AddressSanitizer|: runtime error: ")
 crashes: list[str] = []
 
 

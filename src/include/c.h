@@ -4,7 +4,7 @@
  *
  * Server files include rusd.h and tools rusd_fe.h.  Both begin with this file.
  *
- * Contents: 1. system headers  2. attributes  3. small arithmetic  4. assertions
+ * Contents: 1. system headers  2. attributes  3. small arithmetic  4. assertions  5. version
  *
  * src/include/c.h
  */
@@ -123,5 +123,9 @@ does_not_return extern void check_failed(const char *condition, const char *file
 #else
 #define Assert(condition) ((void) sizeof(condition))
 #endif
+
+/* ---- 5. version ---- */
+/* The minor version is at least RUSD_LEVEL.  debian/changelog must name the same version. */
+#define RUSD_VERSION_STRING "0.12.0"
 
 #endif /* C_H */

@@ -10,7 +10,6 @@
 #include "c.h"
 #include "utils/status.h"
 
-#define RUSD_VERSION_STRING "0.1.0"
 /*
  * The versions that rusd reports to clients.  Some clients use a feature only if the server reports
  * a certain version or a newer one (CLIENT-30).

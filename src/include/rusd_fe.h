@@ -14,7 +14,6 @@
 #include "c.h"
 #include "utils/status.h"
 
-#define RUSD_VERSION_STRING "0.1.0"
 #define ETCD_VERSION_STRING "3.7.1"
 
 #endif /* RUSD_FE_H */

@@ -18,7 +18,7 @@ docs: $(BUILD)/test/lint/docs
 lint: $(BUILD)/test/lint/docs $(COMPLETIONS_H)
 	@test/run-tap $(if $(V),-v) "test/lint/layers" "test/lint/headers '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' gcc clang" \
 		"test/lint/calls" "test/lint/circles '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' $(CC)" "test/lint/libraries" "test/lint/length" "test/lint/style" "test/lint/references" \
-		"test/lint/starts" \
+		"test/lint/prose" "test/lint/starts" \
 		"test/lint/usual '$(BASE_CFLAGS) -I$(BUILD)/gen/proto'" \
 		"test/lint/make-docs --check $<"
 

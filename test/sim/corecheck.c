@@ -5,15 +5,16 @@
  * test/sim/corecheck.c
  */
 #include "coremodel.h"
+#include "simterm.h"
 
 /* What leaves a member is true by what is durable there. */
 void
 check_packet(Model *model, Member *member, const Packet *packet)
 {
 	const RaftMessage *message = &packet->message;
-	uint64_t *vote = &member->votes[message->term];
+	uint64_t *vote = &member->votes[sim_term_counter(message->term)];
 
-	Check(message->term < INDEX_MAX);
+	Check(sim_term_counter(message->term) < INDEX_MAX);
 	if ((message->kind == MESSAGE_VOTE_ANSWER && !message->reject) || message->kind == MESSAGE_VOTE)
 	{
 		uint64_t candidate = message->kind == MESSAGE_VOTE ? member->id : message->to;
@@ -36,16 +37,17 @@ void
 check_leader(Model *model, Member *member)
 {
 	uint64_t term = member->raft.hard_state.term;
+	uint64_t counter = sim_term_counter(term);
 
 	if (member->raft.role != ROLE_LEADER)
 		return;
-	Check(term < INDEX_MAX);
-	if (model->leader_of_term[term] == member->id)
+	Check(counter < INDEX_MAX);
+	if (model->leader_of_term[counter] == member->id)
 		return;
-	if (model->leader_of_term[term] != 0)
+	if (model->leader_of_term[counter] != 0)
 		MODEL_FAIL(model, "members %" PRIu64 " and %" PRIu64 " lead term %" PRIu64,
-				   model->leader_of_term[term], member->id, term);
-	model->leader_of_term[term] = member->id;
+				   model->leader_of_term[counter], member->id, term);
+	model->leader_of_term[counter] = member->id;
 	model->counts.leaders++;
 	for (uint64_t index = member->base_index + 1; index <= model->committed_count; index++)
 	{

@@ -48,22 +48,24 @@ check_completeness(World *world, Member *member, uint64_t term)
 	}
 }
 
+/* Clients fence with the counter of a term, so even two terms that share a counter have one leader. */
 void
 logcheck_role(World *world, Member *member, const ControlState *control)
 {
+	uint64_t counter = sim_term_counter(control->term);
 	uint64_t *leader;
 
-	if (control->term >= lengthof(world->check.leader_of))
+	if (counter >= lengthof(world->check.leader_of))
 	{
-		sim_violation(world, member, "terms do not run away", "term %" PRIu64, control->term);
+		sim_violation(world, member, "terms do not run away", "term %" PRIu64, counter);
 		return;
 	}
 	if (control->role != ROLE_LEADER)
 		return;
-	leader = &world->check.leader_of[control->term];
+	leader = &world->check.leader_of[counter];
 	if (*leader != 0 && *leader != member->id)
 		sim_violation(world, member, "one leader a term", "two members lead term %" PRIu64,
-					  control->term);
+					  counter);
 	if (*leader == 0)
 		check_completeness(world, member, control->term);
 	*leader = member->id;

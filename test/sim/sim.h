@@ -33,6 +33,7 @@
 #include "ipc/slot.h"
 #include "pagecache/checkpoint.h"
 #include "simdisk.h"
+#include "simterm.h"
 #include "store/snapshot.h"
 #include "wal/recovery.h"
 #include "wal/wal.h"
@@ -151,7 +152,7 @@ typedef struct LogCheck
 	uint32_t *requests; /* hash table of indexes of entries with a request */
 	uint32_t request_mask;
 	RequestId *refused;       /* hash table: requests that were answered and are not committed */
-	uint64_t leader_of[4096]; /* member id + 1 by term; terms are few */
+	uint64_t leader_of[4096]; /* member id, by the counter of the term */
 	uint8_t **chunks;         /* payloads */
 	uint32_t chunk_count;
 	uint32_t chunk_used;

@@ -97,7 +97,7 @@ print_who(const Member *member)
 		printf("--                  ");
 	else
 		printf("m%u %-9s t%-5" PRIu64 " ", member->number + 1, member_role(member),
-			   member->control.term);
+			   sim_term_counter(member->control.term));
 }
 
 void

@@ -25,13 +25,16 @@ ssize_t
 getrandom(void *buffer, size_t length, unsigned flags)
 {
 	SimRandom random = {current_world == NULL ? 1 : current_world->salt_state};
-	uint64_t bits = sim_random(&random);
 
 	(void) flags;
-	Check(length <= sizeof(bits));
+	for (size_t done = 0; done < length; done += sizeof(uint64_t))
+	{
+		uint64_t bits = sim_random(&random);
+
+		memcpy((uint8_t *) buffer + done, &bits, Min(length - done, sizeof(bits)));
+	}
 	if (current_world != NULL)
 		current_world->salt_state = random.state;
-	memcpy(buffer, &bits, length);
 	return (ssize_t) length;
 }
 

@@ -487,6 +487,19 @@ add_states(MetricsPage *page, const Shm *shm)
 	}
 }
 
+static void
+add_conditions(MetricsPage *page, const Shm *shm)
+{
+	Conditions conditions;
+
+	conditions_read(shm, clock_os.monotonic_ns(&clock_os), &conditions);
+	metrics_head(page, "rusd_condition", "gauge",
+				 "1 if this member has the condition (doc/alerts.md), 0 otherwise.");
+	for (Condition i = 0; i < CONDITION_COUNT; i++)
+		metrics_add(page, conditions.is_raised[i], "rusd_condition{condition=\"%s\"}",
+					condition_name(i));
+}
+
 /*
  * Returns false if the leader is not known.  This is also the case if raft's loop stands still,
  * because another member may have become leader in the meantime.
@@ -522,6 +535,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	metrics_add(page, (control->ills & ILL_APPLY) != 0, "rusd_ill{work=\"apply\"}");
 	metrics_add(page, (control->ills & ILL_FLUSH) != 0, "rusd_ill{work=\"flush\"}");
 	metrics_add(page, (control->ills & ILL_PAGES) != 0, "rusd_ill{work=\"page-reads\"}");
+	add_conditions(page, shm);
 	add_states(page, shm);
 	(void) link_see_witness(shm, clock_os.monotonic_ns(&clock_os), &witness);
 	metrics_gauge(

@@ -1027,7 +1027,8 @@ typedef struct Health
 {
 	Watch applier;
 	Watch pager;
-	uint32_t ills; /* what stood still at the last health_look(): ILL_... flags */
+	uint32_t ills;   /* what stood still at the last health_look(): ILL_... flags */
+	bool is_corrupt; /* a condition with EFFECT_CORRUPT is raised */
 } Health;
 
 typedef struct Tell

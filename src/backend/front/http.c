@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "front_int.h"
+#include "ipc/condition.h"
 #include "ipc/control.h"
 #include "ipc/process.h"
 #include "ipc/ring.h"
@@ -494,13 +495,21 @@ check_read(HttpPage *page, bool serializable)
 }
 
 static const char *
+check_conditions(const HttpPage *page, ConditionEffect effect)
+{
+	return conditions_find(page->call->rpc->shm, page->call->rpc->now_ns, effect);
+}
+
+static const char *
 check_data_corruption(HttpPage *page)
 {
 	RootState root;
 
 	shm_root_read(page->call->rpc->shm, &root);
 	/* The bit is set while any member has the alarm CORRUPT. */
-	return (root.alarms & ROOT_ALARM_CORRUPT) != 0 ? "alarm activated: CORRUPT" : NULL;
+	if ((root.alarms & ROOT_ALARM_CORRUPT) != 0)
+		return "alarm activated: CORRUPT";
+	return check_conditions(page, EFFECT_CORRUPT);
 }
 
 static const char *
@@ -513,9 +522,11 @@ check_serializable_read(HttpPage *page)
 static const char *
 check_linearizable_read(HttpPage *page)
 {
+	const char *condition = check_conditions(page, EFFECT_UNREADY);
+
 	if (atomic_load_explicit(&page->call->rpc->shm->root->follows, memory_order_relaxed) != 0)
 		return status_text(RUSD_FOLLOWING);
-	return check_read(page, false);
+	return condition != NULL ? condition : check_read(page, false);
 }
 
 static const char *
@@ -546,6 +557,8 @@ serve_health(HttpPage *page)
 	}
 	else
 		reason = http_check_alarms(page, &shared->snapshot);
+	if (reason == NULL && !query_has(page, "exclude", "CORRUPT", false))
+		reason = check_conditions(page, EFFECT_CORRUPT);
 	if (reason == NULL && !serializable)
 	{
 		Status status = leader_status(page->call, rpc_control(page->call->rpc));

@@ -10,3 +10,4 @@ SERVER_OBJS += src/backend/ipc/inject.o
 SERVER_OBJS += src/backend/ipc/interest.o
 SERVER_OBJS += src/backend/ipc/interests.o
 SERVER_OBJS += src/backend/ipc/cores.o
+SERVER_OBJS += src/backend/ipc/condition.o

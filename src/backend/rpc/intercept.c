@@ -128,11 +128,13 @@ intercept(RpcCall *call, const ControlState *control)
 		status = snapshot_current(rpc, &shared);
 		if (status == RUSD_OK)
 			status = store_cluster_version(&shared->snapshot, version, sizeof(version));
-		if (status != RUSD_OK)
-			return status;
-		if (version[0] == '\0')
+		if (status == RUSD_OK && version[0] == '\0')
 			return RUSD_NOT_CAPABLE;
-		rpc->capable = true;
+		rpc->capable = status == RUSD_OK;
+		/* Status must respond in order to report that the store is unreadable. */
+		if (status != RUSD_OK && call->method->number != METHOD_STATUS)
+			return status;
+		status = RUSD_OK;
 	}
 	if (unlikely(control->is_learner) && !served_by_learner(call))
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;

@@ -8,6 +8,7 @@
 
 #include "bolt/digest.h"
 #include "export/export.h"
+#include "ipc/condition.h"
 #include "ipc/control.h"
 #include "ipc/link.h"
 #include "ipc/positions.h"
@@ -412,7 +413,8 @@ typedef struct StatusText
 	AlarmMember alarms[ALARMS_MAX];
 	char text[ALARMS_MAX][ALARM_TEXT_BYTES];
 	char awaited[2 * NAME_SHOWN_MAX];
-	char *errors[ALARMS_MAX + OWN_ERRORS_MAX];
+	char conditions[CONDITION_COUNT][CONDITION_TEXT_BYTES];
+	char *errors[ALARMS_MAX + OWN_ERRORS_MAX + CONDITION_COUNT + 1];
 	size_t count;
 } StatusText;
 
@@ -480,6 +482,21 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 			text->errors[text->count++] = (char *) (uintptr_t) errors[i].text;
 }
 
+static void
+list_conditions(const Rpc *rpc, StatusText *text)
+{
+	Conditions conditions;
+
+	conditions_read(rpc->shm, rpc->now_ns, &conditions);
+	for (Condition i = 0; i < CONDITION_COUNT; i++)
+	{
+		if (!conditions.is_raised[i])
+			continue;
+		condition_describe(i, conditions.details[i], text->conditions[i]);
+		text->errors[text->count++] = text->conditions[i];
+	}
+}
+
 /*
  * Describes the alarms as etcd does.  A member id of 0 is left out, and an unknown type is written
  * as its number.
@@ -536,8 +553,14 @@ maintenance_status(RpcCall *call)
 	status = store_cluster_version(&shared->snapshot, version, sizeof(version));
 	if (status == RUSD_OK)
 		status = maintenance_list_alarms(&shared->snapshot, text);
-	if (status != RUSD_OK)
+	if (status == RUSD_DAMAGED || status == RUSD_IO)
+	{
+		version[0] = '\0';
+		text->errors[text->count++] = (char *) (uintptr_t) "the store cannot be read";
+	}
+	else if (status != RUSD_OK)
 		return status;
+	list_conditions(rpc, text);
 	root = &shared->snapshot.root;
 	header_fill_at(rpc, &header, root->revision);
 	response.header = &header;

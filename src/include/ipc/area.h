@@ -11,6 +11,7 @@
 #ifndef IPC_AREA_H
 #define IPC_AREA_H
 
+#include "ipc/condition.h"
 #include "ipc/interest.h"
 #include "ipc/shmem.h"
 #include "ipc/shown.h"
@@ -144,6 +145,7 @@ typedef struct BackendArea
 	_Atomic uint32_t wait_event; /* WaitEvent */
 	_Atomic uint32_t streams;
 	char what[48]; /* what a link does, and for which member; ends with a NUL */
+	ConditionState conditions[CONDITION_COUNT];
 	/* -- Long work: see ipc/work.h. -- */
 	_Atomic uint32_t work; /* WorkKind */
 	_Atomic uint64_t work_begun_ns;

@@ -1,0 +1,22 @@
+/*
+ * conditionlist.h
+ *	  The conditions of a member: RUSD_CONDITION(symbol, name, effect, detail, text).
+ *
+ * name		The label in the metric rusd_condition.  It never changes once it is released.
+ * effect	A ConditionEffect.
+ * detail	A ConditionDetail: what the number means that is raised with the condition.
+ * text		The entry in the errors of the Status RPC.  rusdctl also shows a text that begins with
+ *			"the witness " in the row of the witness.
+ *
+ * Each condition needs an alert in contrib/monitoring/alerts.yml and a runbook in doc/alerts.md.
+ * Clients such as kubeadm may take any Status error for a failure, so a healthy member has none.
+ *
+ * There is no include guard, because the list is expanded several times.
+ *
+ * src/include/ipc/conditionlist.h
+ */
+RUSD_CONDITION(DATA_CORRUPT, "data-corrupt", CORRUPT, PAGE, "the data file is corrupt: replace this member or restore a backup")
+RUSD_CONDITION(WAL_CORRUPT, "wal-corrupt", CORRUPT, SEGMENT, "the WAL is corrupt or unreadable: see the server log")
+RUSD_CONDITION(HISTORY_MISMATCH, "history-mismatch", WARNING, MEMBER, "a peer has a different cluster history")
+RUSD_CONDITION(WITNESS_NOT_FENCED, "witness-not-fenced", WARNING, NONE, "the witness is not fenced yet: a former member could still win its vote")
+RUSD_CONDITION(WITNESS_CANNOT_VOTE, "witness-cannot-vote", WARNING, NONE, "the witness cannot vote: see the server log")

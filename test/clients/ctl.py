@@ -366,9 +366,9 @@ def tls_refusals(args: argparse.Namespace, cluster: Cluster, authority: Authorit
     good = {"ETCDCTL_CACERT": authority.cert, "ETCDCTL_CERT": cert, "ETCDCTL_KEY": key}
     cases = [
         ("wrong authority", dict(good, ETCDCTL_CACERT=other.cert), address, (2,), "TLS with https://127.0.0.1:\\d+: certificate CN=server: unable to get local issuer certificate"),
-        ("no client certificate", {"ETCDCTL_CACERT": authority.cert}, address, (1, 2), "certificate required|bad certificate|wants a certificate"),
+        ("no client certificate", {"ETCDCTL_CACERT": authority.cert}, address, (1, 2), "certificate required|bad certificate|require a client certificate"),
         ("a foreign client certificate", dict(good, ETCDCTL_CERT=foreign[0], ETCDCTL_KEY=foreign[1]), address, (1, 2), "unknown ca|bad certificate|may not accept the certificate"),
-        ("key of another certificate", dict(good, ETCDCTL_KEY=foreign[1]), address, (128,), "is not the key of the certificate in"),
+        ("key of another certificate", dict(good, ETCDCTL_KEY=foreign[1]), address, (128,), "key does not match the certificate in"),
         ("plain to a TLS port", {}, address.replace("https", "http"), (2,), "speaks TLS: the endpoint is https://"),
         ("wrong host", good, "https://localhost.localdomain:%d" % cluster.nodes[0].client, (2,), "ostname mismatch|lookup localhost.localdomain: "),
     ]

@@ -136,7 +136,7 @@ def to_a_time(program: str, ctl: str) -> None:
             check([kv.key for kv in other.range(b"\0", b"\0").kvs] == [b"early"], "what is there: %s" % other.range(b"\0", b"\0").kvs)
             other.close()
         for text in ("yesterday", "26-12-21 14:03:20"):
-            check("is no time like" in archive.restore(node, "--to-time=" + text).stderr, "%s is no time" % text)
+            check("is not a time such as" in archive.restore(node, "--to-time=" + text).stderr, "%s is no time" % text)
         client.close()
 
 
@@ -414,7 +414,7 @@ def damaged(program: str, ctl: str) -> None:
         middle = os.path.join(archive.place, archive.files(".part")[1])
         with open(middle, "rb") as file:
             whole = file.read()
-        for content, word in ((whole[:-9], "it is cut"), (whole[:200] + b"\xff" + whole[201:], "damaged"), (b"", "it is empty"), (b"x" * 999, "it is not a part of an archive"),
+        for content, word in ((whole[:-9], "file is truncated"), (whole[:200] + b"\xff" + whole[201:], "corrupt"), (b"", "file is empty"), (b"x" * 999, "not a WAL archive part"),
                               (None, "is missing")):
             os.unlink(middle)
             if content is not None:

@@ -70,8 +70,8 @@ def stop_in_vain(program: str, ctl: str, command: str) -> None:
         wait_until(lambda: node.logged("shutting down"), "the signal is seen")
         node.send(signal.SIGTERM)
         check(node.wait() == -signal.SIGTERM, "it ended by the signal")
-        node.tells("the node stops before all files are archived", "the log tells what waits")
-        check(not node.logged("processes did not leave in time"), "something was killed")
+        node.tells("shutting down before all files are archived", "the log tells what waits")
+        check(not node.logged("processes that did not exit in time"), "something was killed")
         check(not any(os.path.exists("/proc/%d" % pid) for pid in family), "a process is left")
         node.flags = ["--archive-command=cp %%p %s/%%f" % archive.place, *QUICK]
         node.start()
@@ -157,7 +157,7 @@ def forgotten_flag(program: str, ctl: str) -> None:
             put(one, b"a")
             return all(member.logged(text) for member in members)
         wait_until(lambda: tell(one, others, "another member archives the log, and this one does not"), "the others warn", SOON, every=0.1)
-        wait_until(lambda: tell(others[0], [one], "this member archives the log, and the leader does not"), "the one warns", SOON, every=0.1)
+        wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", SOON, every=0.1)
 
 
 def small_disk(program: str, place: str) -> None:

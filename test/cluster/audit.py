@@ -152,7 +152,7 @@ def fill_disk(program: str, place: str, on_failure: str, act: Callable[[Node, li
             wait_until(lambda: node.logged("could not write the audit log"), "the log tells it", 120)
             act(node, writers)
             os.unlink(foreign)
-            wait_until(lambda: node.logged("the audit log can be written again"), "the log tells that too", 120)
+            wait_until(lambda: node.logged("audit log is writable again"), "the log tells that too", 120)
             done = count(writers)
             wait_until(lambda: count(writers) > done + 500, "puts go on", 120)
         writers = write_while(node, scene)

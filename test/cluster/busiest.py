@@ -66,7 +66,7 @@ def found(ctl: str, program: str) -> None:
         table = subprocess.run([ctl, "--endpoints", server.endpoint, *PATIENT, "usage", "--writers"], capture_output=True, text=True).stdout
         check("leases" in table.splitlines()[3], table)
         table = subprocess.run([ctl, "--endpoints", server.endpoint, *PATIENT, "usage", "--writers", "/registry/leases/kube-node-lease/n"], capture_output=True, text=True).stdout
-        check("(all)" not in table and "ask for a shorter one" in table, "no sum tells that nothing was written to a long prefix: %s" % table)
+        check("(all)" not in table and "try a shorter prefix" in table, "no sum tells that nothing was written to a long prefix: %s" % table)
 
 
 def survives(ctl: str, program: str) -> None:
@@ -89,7 +89,7 @@ def survives(ctl: str, program: str) -> None:
             server.stop()
             figures.write(b"damaged")
         server.start()
-        wait_until(lambda: server.logged("a new one is begun"), "the log tells that the file was damaged")
+        wait_until(lambda: server.logged("creating a new one"), "the log tells that the file was damaged")
         check(writes(ctl, server, "") == 0, "a damaged file is begun anew")
 
 

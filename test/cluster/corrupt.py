@@ -285,12 +285,12 @@ def who_recovers_or_is_alone_compares_nothing(program: str) -> None:
     with begun(program, AT_START, count=1) as cluster:
         member = cluster.members["m0"]
         os.kill(member.of_kind("applier")[0], signal.SIGKILL)
-        wait_until(lambda: member.logged("making shared memory anew"), "the node recovers")
+        wait_until(lambda: member.logged("reinitializing shared memory"), "the node recovers")
         member.wait_ready()
         check(not member.logged("starting initial corruption check"), "the recovery compares")
         member.stop()
         member.start()
-        member.tells("there is no other member to compare the data with", "it compares alone")
+        member.tells("no other member is available for the corruption check", "it compares alone")
 
 
 ALONE = [

@@ -120,7 +120,7 @@ def directory_of_a_user(program: str) -> str | None:
         are_closed(server)
         # Then the user starts rusd himself.  The message names the files that root has made.
         server.before, server.program = AS_NOBODY, shutil.copy(program, server.directory)
-        server.refuses("has another user started rusd here?", '"owner-id":0')
+        server.refuses("has another user started rusd here", '"owner-id":0')
     return None
 
 

@@ -153,7 +153,7 @@ def from_inside(program: str, place: str) -> None:
         written = fill(client)
         client.close()
         server.stop()
-        for late in ("did not leave in time", "the last checkpoint takes too long", "connections did not end in time"):
+        for late in ("did not exit in time", "shutdown checkpoint timed out", "connections that did not finish in time"):
             check(not server.logged(late), "a stop on a full disk does not come to its end: %s" % late)
         server.start()
         client = Client(server.endpoint)

@@ -45,7 +45,7 @@ class Tools:
 
     def switch(self, old: Sequence[Node], new: Sequence[Node], *words: str) -> str:
         done = self.run(new, *self.words(old, new[0].directory), "--switch", *words)
-        check(done.returncode == 0 and "serves" in done.stdout, "the switch: %s%s" % (done.stdout, done.stderr))
+        check(done.returncode == 0 and "is serving" in done.stdout, "the switch: %s%s" % (done.stdout, done.stderr))
         return done.stdout
 
 
@@ -155,7 +155,7 @@ def refused(tools: Tools) -> None:
             old.stop(signal.SIGKILL)
         client.close()
         done = tools.run([new], "follow", "--switch", "--lost")
-        check(done.returncode == 0 and "serves" in done.stdout, done.stderr)
+        check(done.returncode == 0 and "is serving" in done.stdout, done.stderr)
         check("1" in tools.run([new], "get", "a").stdout, "it has what had come")
         lease = tools.run([new], "lease", "timetolive", "1").stdout
         check("granted with TTL(900s)" in lease or "granted with TTL(3600s)" in lease, "a lease of the last moment ends too: %s" % lease)
@@ -192,7 +192,7 @@ def lost_during_a_look(tools: Tools) -> None:
         with tools.follow([old], [new]) as command:
             wait_until(lambda: leases_told(old) > 0, "it asks for leases", every=0.001)
             old.stop(signal.SIGKILL)
-            wait_until(lambda: any("trying again" in line for line in command.complaints), "it says that it waits")
+            wait_until(lambda: any("retrying" in line for line in command.complaints), "it says that it waits")
             old.start()
             check(tools.run([old], "put", "a", "after").returncode == 0, "the old one serves again")
             wait_until(lambda: revision_of(new) == revision_of(old), "the new one has all")
@@ -262,7 +262,7 @@ def interrupted_while_stopping(tools: Tools) -> None:
         client.put(b"a", b"acknowledged")
         stop = "exec >%s/stopping 2>&1; kill -INT $PPID; while kill -0 $PPID; do :; done; kill -KILL %d" % (new.directory, old.pid)
         done = tools.run([new], *tools.words([old], new.directory), "--switch", "--stop-command", stop)
-        check(done.returncode != 0 and "takes no writes" in done.stderr and "--switch --lost" in done.stderr, done.stderr)
+        check(done.returncode != 0 and "rejects writes" in done.stderr and "--switch --lost" in done.stderr, done.stderr)
         check(error_of(client.put, b"a", b"late") is not None, "the old one takes no writes before it ends")
         old.wait()
         done = tools.run([new], "follow", "--switch", "--lost")
@@ -285,7 +285,7 @@ def silent_member(tools: Tools) -> None:
         check(done.returncode != 0 and "timed out" in done.stderr and "--switch --lost" in done.stderr, done.stderr)
         old.wait()
         done = tools.run([new], "follow", "--switch", "--lost")
-        check(done.returncode == 0 and "serves" in done.stdout, done.stderr)
+        check(done.returncode == 0 and "is serving" in done.stdout, done.stderr)
 
 
 def alarm_of_another_switch(tools: Tools) -> None:
@@ -413,7 +413,7 @@ def main() -> None:
              "large changes with new leases": large_changes, "half of a change": half_a_change,
              "the old one is stopped first": stopped_first, "an interrupt while it is stopped": interrupted_while_stopping,
              "an old member that is silent": silent_member,
-             "the alarm of another switch": alarm_of_another_switch,
+             "an alarm from another switch": alarm_of_another_switch,
              "a switch that is disturbed": disturbed, "three members under load": under_load}
     if has_to_be_upgraded(tools):
         tests = {"an old cluster that has to be upgraded first": too_old}

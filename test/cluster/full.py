@@ -121,7 +121,7 @@ def never_full(server: str, mode: str) -> None:
                 client.put(b"/new/%d/%d" % (turn, number), b"1")
             check(alarms(client) == [], "there is an alarm")
             client.close()
-        check(not node.logged("of the quota are used"), "the log says that little is left")
+        check(not node.logged("of the quota is used"), "the log says that little is left")
 
 
 def one_small_member(server: str) -> None:
@@ -167,7 +167,7 @@ def kills_at_each_step(clients: list[Client], members: list[Member], lap: int, k
         check(clients[0].range(b"/nodes/a").kvs[0].value == b"%d %d %0500d" % (lap, step, 99), "an answered heartbeat is lost")
 
     def cleaned() -> int:
-        return sum("history is compacted, because" in line for member in members for line in member.log())
+        return sum("compacting history because" in line for member in members for line in member.log())
 
     keys = 0
     while put(b"/much/%05d" % keys, os.urandom(50000)):

@@ -289,7 +289,7 @@ class Attack:
         check(set(kinds) == {"put", "again"} and kinds["again"] == 1, "%s, the last: %s" % (kinds, other.lines[-1:]))
 
     def memory_is_bounded(self) -> None:
-        said = next(json.loads(line) for line in self.node.log() if "the most memory that this configuration can use" in line)
+        said = next(json.loads(line) for line in self.node.log() if "maximum memory use of this configuration" in line)
         one = said["fixed-bytes-per-connection"] + said["backend-memory-bytes"] // 4
         together = said["bound-bytes"] - said["shared-bytes"]
         print("# a backend took %d of %d kB, all processes %d of %d kB" % tuple(x // 1024 for x in (self.watcher.most_of_one, one, self.watcher.most_of_all, together)))
@@ -309,7 +309,7 @@ class Attack:
 
     def no_secret_shows(self) -> None:
         places = self.places()
-        check(b"backend" in places["processes"] and b"rusd_slots" in places["metrics"] and b"password was refused" in places["log"], "too little was looked at")
+        check(b"backend" in places["processes"] and b"rusd_slots" in places["metrics"] and b"password authentication failed" in places["log"], "too little was looked at")
         check(find(places, self.secrets()) == HASHES_BELONG, "secrets were found: %s" % (find(places, self.secrets()) ^ HASHES_BELONG))      # [auth-2]
 
     def planted_secrets_show(self) -> None:

@@ -91,7 +91,7 @@ def stop_does_not_wait_for_a_reader(program: str) -> None:
             line.sendall(call(b"/etcdserverpb.KV/Txn", request))
             line.recv(1)
             server.stop()
-        check(not server.logged("connections did not end in time"), "its process was killed")
+        check(not server.logged("connections that did not finish in time"), "its process was killed")
 
 
 def half_a_preface_costs_nothing(program: str) -> None:

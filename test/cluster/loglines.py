@@ -238,7 +238,7 @@ def limits_change(cluster: Cluster) -> None:
     RELOAD.write("warning-unary-request-duration=1ns\nwarning-apply-duration=1ns\n")
     RELOAD.flush()
     member.send(signal.SIGHUP)
-    wait_until(lambda: member.logged("configuration has been read again"), "it is read")
+    wait_until(lambda: member.logged("configuration reloaded"), "it is read")
     client.put(b"quick", b"1")
     has_line(member, "request stats", response_type="/etcdserverpb.KV/Put", request_content='key:"quick" value_size:1 ')
     for kind, text in (("put", 'success:<request_put:<key:"quick" > > '), ("range", 'success:<request_range:<key:"quick" > > ')):

@@ -91,7 +91,7 @@ def rotated_under_load(program: str) -> None:
             found = collections.Counter(x["remote-addr"] for x in lines if x["msg"] == "closed a connection")
             check(sum(x.get("dropped-lines", 0) for x in lines) == 0, "lines were dropped")
             check(found == expected, "of %d lines %d are not there, %d too often" % (expected.total(), (expected - found).total(), (found - expected).total()))
-            check(sum(x["msg"] == "the logger has ended: log lines wait until the next one has started" for x in lines) == 5, "nobody tells of the loggers that were killed")
+            check(sum(x["msg"] == "logger exited: log lines are queued until it restarts" for x in lines) == 5, "nobody tells of the loggers that were killed")
 
 
 def last_words(program: str) -> None:
@@ -109,7 +109,7 @@ def last_words(program: str) -> None:
             node.wait()
             wait_until(lambda: not alive(logger), "the logger ends")
             node.start()
-            wait_until(lambda: "recovered the log" in [x["msg"] for x in lines_of(directory, "rusd")], "the log goes on")
+            wait_until(lambda: "recovered the WAL" in [x["msg"] for x in lines_of(directory, "rusd")], "the log goes on")
             node.stop()
             last = list(lines_of(directory, "rusd"))[-1]
             check(last["msg"] == "received signal; shutting down" or last["process"] != "logger", "the last line is %s" % last)
@@ -151,7 +151,7 @@ def moved_files(program: str) -> None:
         open(reload, "w").close()
         with Node(program, ["--log-outputs=" + log, "--config-reload=" + reload]) as node, socket.create_connection(("127.0.0.1", node.client)):
             wait_until(lambda: node.of_kind("backend"), "a backend that has nothing to do")
-            for text, told in (("log-level=info\n", "configuration has been read again"), ("log-level=loud\n", "could not reload the configuration")):
+            for text, told in (("log-level=info\n", "configuration reloaded"), ("log-level=loud\n", "could not reload the configuration")):
                 with open(reload, "w") as f:
                     f.write(text)
                 os.rename(log, moved)

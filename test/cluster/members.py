@@ -708,7 +708,7 @@ def certificates_are_renewed(program: str) -> None:
             for member in members_of(cluster):
                 write_until(member, b"renewed", member.name.encode())
                 # A member that starts asks the others for a short time only.  On a busy machine it gives up within the handshake.
-                refused = [line for line in refusals(member) if not re.search("the connection has ended|reset by peer|Broken pipe", line)]
+                refused = [line for line in refusals(member) if not re.search("connection closed|reset by peer|Broken pipe", line)]
                 check(not refused, "%s refuses a member: %s" % (member.name, refused))
                 check(not member.logged("a certificate has expired"), "%s has the old certificate still" % member.name)
             cluster.hashes_agree(30)

@@ -296,7 +296,7 @@ def lost_data_do_not_found_anew(program: str) -> None:
         shutil.rmtree(nodes[0].data)
         nodes[0].launch()
         check(nodes[0].wait(SOON) == 1, "it ended with status %s" % nodes[0].process.returncode)
-        check(nodes[0].logged("has already been bootstrapped, and its data are not here: bring them back, or remove the member and add it anew"),
+        check(nodes[0].logged("has already been bootstrapped, but its data is missing: restore the data directory, or remove and re-add the member"),
               "it does not say why, and what to do")
         # It asks the others before it makes any file.
         check(not os.path.exists(os.path.join(nodes[0].stored, "wal")), "it has begun a log")

@@ -97,9 +97,9 @@ def learner_gets_a_vote(program: str, ctl: str) -> None:
 
 CHECKED = ["--corrupt-check-time=200ms", "--log-level=info"]
 # What a member logs on its way back to the right data.
-STEPS = ["this member has other data than most others", "fetching the state of another member", "fetched the state of another member",
+STEPS = ["data differs from the majority", "fetching the state of another member", "fetched the state of another member",
          "a received snapshot is being installed", "a received snapshot was installed"]
-WELL = "this member has the same data as most others again"
+WELL = "data matches the majority again"
 
 
 def spoiled(cluster: Cluster, name: str) -> Member:
@@ -136,7 +136,7 @@ def a_leader_hands_over_first(program: str, ctl: str) -> None:
         member = spoiled(cluster, "m1")
         wait_until(lambda: member.logged(STEPS[0]) or cluster.lead("m1"), "it finds its own data wrong", 60)
         is_mended(cluster, member)
-        check(member.logged("its data are wrong"), "it has not handed over")
+        check(member.logged("data is corrupt"), "it has not handed over")
 
 
 def killed_at_each_step(program: str, ctl: str) -> None:

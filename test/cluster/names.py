@@ -82,7 +82,7 @@ def localhost(program: str, _: str) -> None:
                 cluster.start()
                 cluster.all_write(b"k", SOON)
                 for member in cluster.members.values():
-                    check(not member.logged("it does not name the host that the connection comes from"), "%s has refused somebody" % member.name)
+                    check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
 
 
 def several_names(program: str, _: str) -> None:
@@ -98,9 +98,9 @@ def several_names(program: str, _: str) -> None:
                 call_by_name(member, names)
             cluster.start()
             cluster.all_write(b"k", SOON)
-            refusal = "certificate CN=stranger: it does not name the host that the connection comes from"
+            refusal = "certificate CN=stranger: certificate does not match the remote address"
             for member in cluster.members.values():
-                check(not member.logged("it does not name the host that the connection comes from"), "%s has refused somebody" % member.name)
+                check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
             member = cluster.members["m0"]
             stranger = Tls(authority.cert, *authority.issue("stranger", dns="*.other.svc"))
             with socket.create_connection(("127.0.0.1", member.peer)) as s, stranger.context().wrap_socket(s, server_hostname=names["m0"]):
@@ -189,7 +189,7 @@ def own_name_comes_late(program: str, _: str) -> None:
         member = cluster.members["m0"]
         member.flags += ["--initial-cluster", "m0=http://node0:%d" % member.routed]
         member.launch()
-        member.tells("has no address yet", "it does not say for what it waits")
+        member.tells("in this member's URLs yet", "it does not say for what it waits")
         alone.put("/etc/hosts", "127.0.0.1 localhost node0\n")
         member.wait_ready()
 
@@ -212,7 +212,7 @@ def silent_resolver(program: str, _: str) -> None:
                 while b"elsewhere" not in server.recv(512):
                     pass
                 member.stop()
-            check(not member.logged("processes did not leave in time"), "the stop has waited for it")
+            check(not member.logged("processes that did not exit in time"), "the stop has waited for it")
     alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
 
 

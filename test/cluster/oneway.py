@@ -84,7 +84,7 @@ def a_new_cluster(program: str) -> None:
         cluster.all_write(b"k", SOON)
         late = cluster.members["m2"]
         late.tells(LENDS, "the log does not say why others connect for it")
-        cluster.members["m0"].tells("it does not name the host that the connection comes from", "nobody has refused it")
+        cluster.members["m0"].tells("certificate does not match the remote address", "nobody has refused it")
         if cluster.wait_leader(SOON) != "m2":
             move_leader(cluster, late)
             wait_until(lambda: cluster.leader() == "m2", "m2 leads")
@@ -153,8 +153,8 @@ def another_at_its_first_url(program: str) -> None:
             member.argv = with_two
         cluster.start()
         cluster.all_write(b"k", SOON)
-        other.tells("refused a member's connection", "m2 was not looked for at its first URL")
-        check(not other.logged("refused a connection that a member lends"), "a connection was lent to another member")
+        other.tells("rejected a peer connection", "m2 was not looked for at its first URL")
+        check(not other.logged("rejected a reverse connection"), "a connection was lent to another member")
 
 
 def pings_of_all(member: Member) -> float:
@@ -172,7 +172,7 @@ def without_tls(program: str) -> None:
         for name in ("m0", "m1"):
             member = cluster.members[name]
             member.wait_ready()
-            member.tells("it does not name the host that the connection comes from", "%s has not refused m2" % name)
+            member.tells("certificate does not match the remote address", "%s has not refused m2" % name)
             # A ping leaves each second, and a loan comes after one.
             wait_until(lambda m=member: pings_of_all(m) >= 4, "%s reaches m2" % name, every=0.1)
         check(not late.logged(LENDS) and not late.healthy(), "a connection is lent without TLS")
@@ -187,7 +187,7 @@ def nobody_reaches_it(program: str) -> None:
         for name in ("m0", "m1"):
             cluster.members[name].wait_ready()
             cluster.members[name].tells("certificate CN=nobody: hostname mismatch", "%s does not say why it does not connect" % name)
-            cluster.members[name].tells("certificate CN=nobody: it does not name the host", "%s does not say why it refuses m2" % name)
+            cluster.members[name].tells("certificate CN=nobody: certificate does not match the remote address", "%s does not say why it refuses m2" % name)
         late.tells("no connection to a member", "m2 does not say that it is alone")
         check(not late.healthy(), "it serves, though nobody reaches it")
 
@@ -200,7 +200,7 @@ def a_loan_for_another(program: str) -> None:
         with socket.create_connection(("127.0.0.1", member.peer), SOON) as s:
             s.sendall(struct.pack("<8sQQQ", b"LEND", 1, 2, 3))
             check(s.recv(100) == b"", "it is used")
-        member.tells("refused a connection that a member lends: it is meant for another one", "nobody has looked at it")
+        member.tells("rejected a reverse connection intended for another member", "nobody has looked at it")
         with socket.create_connection(("127.0.0.1", member.peer), SOON) as s:
             s.sendall(b"LEND")
             s.shutdown(socket.SHUT_WR)

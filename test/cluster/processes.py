@@ -196,7 +196,7 @@ def closed_window(program: str, line: str, ends: bool) -> None:
 
         def reloads(times: int) -> None:
             os.kill(pid, signal.SIGHUP)
-            wait_until(lambda: sum("configuration has been read again" in x for x in server.log()) >= times, "the operator's reload")
+            wait_until(lambda: sum("configuration reloaded" in x for x in server.log()) >= times, "the operator's reload")
         try:
             reloads(1)
             os.close(window)
@@ -391,7 +391,7 @@ def forced_always(program: str) -> None:
             client.close()
             server.stop(signal.SIGKILL if number == 0 else signal.SIGTERM)
             server.start()
-        server.tells("the member is alone already", "it does not tell what the flag does later")
+        server.tells("this is already the only member", "it does not tell what the flag does later")
 
 
 def both_families(program: str) -> str | None:

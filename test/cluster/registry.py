@@ -127,7 +127,7 @@ def users_later(program: str, service: str) -> str | None:
             founders[0].launch()
             wait_until(lambda: founders[0].logged("waiting for peers from discovery service"), "the first one waits")
             enable_users(client)
-            wait_until(lambda: founders[0].logged("the discovery service does not serve this member"), "it was refused once")
+            wait_until(lambda: founders[0].logged("discovery request failed"), "it was refused once")
             founders[1].launch()
             for founder in founders:
                 founder.wait_ready()
@@ -151,7 +151,7 @@ def strange_server(program: str, _: str) -> None:
             client.put(REGISTRY + b"t/_config/size", b"1")
             with Founder(program, "m0", "t", endpoint + "," + registry.endpoint) as member:
                 member.start()
-                check(member.logged("its answer is not one of etcd's"), "it tells why")
+                check(member.logged("not a valid etcd response"), "it tells why")
     finally:
         server.stop(None)
 
@@ -173,7 +173,7 @@ def rights(program: str, _: str) -> None:
         registry.stop()
         with Founder(program, "m0", "t", registry.endpoint, *more, "--discovery-password=right") as member:
             member.launch()
-            wait_until(lambda: member.logged("the discovery service does not serve this member"), "it tells what it waits for")
+            wait_until(lambda: member.logged("discovery request failed"), "it tells what it waits for")
             registry.start()
             member.wait_ready()
         more = ["--discovery-insecure-skip-tls-verify" if flag.startswith("--discovery-cacert=") else flag for flag in more]

@@ -259,7 +259,7 @@ def secured(server: str) -> str | None:
         node.start()
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         work([stack.enter_context(Frames(node.client, address(1))) for _ in range(PROCESSES)], operator, 1)
-        check("processes are scarce" in "".join(node.log()), "no process is shared")
+        check("approaching the PID limit" in "".join(node.log()), "no process is shared")
 
         def status(connection: http.client.HTTPConnection) -> int:
             with contextlib.closing(connection):

@@ -79,7 +79,7 @@ def stopped_while_held(program: str) -> None:
         wait_until(lambda: not server.of_kind("applier"), "the processes that do not need the log leave", 60)
         server.inject("")
         server.wait()
-        check(not server.logged("did not leave in time"), "processes were killed")
+        check(not server.logged("did not exit in time"), "processes were killed")
 
 
 def failing(program: str) -> None:

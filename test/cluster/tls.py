@@ -176,7 +176,7 @@ def host_names(program: str, files: Files) -> None:
         check(refusal(server.client, files.tls(files.client).context()) is None, "the host name is on the list")
         for pair, name in ((other, "other"), (nameless, "client.example")):
             check(refusal(server.client, files.tls(pair).context()) is not None, "%s has no host name of the list" % name)
-            told(server, "certificate CN=%s: none of its host names is on the list" % name)
+            told(server, "certificate CN=%s: none of the certificate's host names is allowed" % name)
 
 
 def renewed_authority(program: str, files: Files) -> None:
@@ -203,7 +203,7 @@ def lists_of_nobody(program: str, files: Files) -> None:
     flags = ["--cert-file", files.server[0], "--key-file", files.server[1], "--client-cert-allowed-hostname", "client.example"]
     with Node(program, flags, tls=Tls(files.authority.cert)) as server:
         check(refusal(server.client, Tls(files.authority.cert).context()) is None, "a client without a certificate is refused")
-        check(not is_rusd(program) or server.logged("everybody is let in"), "nobody is told")
+        check(not is_rusd(program) or server.logged("certificates are not required"), "nobody is told")
 
 
 def side_by_side(program: str, files: Files) -> None:
@@ -256,12 +256,12 @@ def refused_files(program: str, files: Files) -> None:
     missing = os.path.join(files.directory, "missing.pem")
     weak = files.authority.issue("weak", keys=("rsa:1016",))
     for flags, text in ((["--cert-file", missing], "%s: No such file or directory" % missing),
-                        (["--cert-file", files.server[1]], "%s: no CERTIFICATE is in it" % files.server[1]),
-                        (["--key-file", files.server[0]], "%s: no PRIVATE KEY is in it" % files.server[0]),
-                        (["--cert-file", weak[0], "--key-file", weak[1]], "%s: a key of this kind cannot be used" % weak[1]),
-                        (["--key-file", files.client[1]], "%s: is not the key of the certificate in %s" % (files.client[1], files.server[0])),
+                        (["--cert-file", files.server[1]], "%s: no CERTIFICATE found" % files.server[1]),
+                        (["--key-file", files.server[0]], "%s: no PRIVATE KEY found" % files.server[0]),
+                        (["--cert-file", weak[0], "--key-file", weak[1]], "%s: unsupported key type" % weak[1]),
+                        (["--key-file", files.client[1]], "%s: key does not match the certificate in %s" % (files.client[1], files.server[0])),
                         (["--trusted-ca-file", garbage], garbage),
-                        (["--client-crl-file", garbage], "%s: no X509 CRL is in it" % garbage),
+                        (["--client-crl-file", garbage], "%s: no X509 CRL found" % garbage),
                         (["--cipher-suites", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_X"], "unexpected TLS cipher suite \\\"TLS_X\\\"")):
         with Node(program, files.flags(crl=False) + flags, start=False, tls=files.tls(files.client)) as server:
             server.launch()
@@ -382,16 +382,16 @@ def reload_under_load(program: str, files: Files, rounds: int = 5) -> None:
                 t.join()
         if is_rusd(program):                        # etcd reads certificate and key one after the other.  In between they do not fit, and a connection fails.
             check(not failures, "; ".join(failures[:3]))
-            server.tells("is not the key of the certificate", "a certificate without its key is not told of")
+            server.tells("key does not match the certificate", "a certificate without its key is not told of")
             with open(cert, "w") as f:
                 f.write("nonsense")
             check(refusal(server.client, tls.context()) is None, "nonsense takes the place of a certificate")       # [tls-3]
-            server.tells("%s: no CERTIFICATE is in it" % cert, "the log does not say which file is no good")
+            server.tells("%s: no CERTIFICATE found" % cert, "the log does not say which file is no good")
             weak = files.authority.issue("weak", ip="127.0.0.1", dns="localhost", keys=("rsa:1016",))
             replace(key, weak[1])
             replace(cert, weak[0])
             check(refusal(server.client, tls.context()) is None, "a pair that cannot shake hands takes the place of one that can")
-            server.tells("%s: a key of this kind cannot be used" % key, "the log does not say why a pair cannot be used")
+            server.tells("%s: unsupported key type" % key, "the log does not say why a pair cannot be used")
             server.tells("a certificate expires soon", "nobody is warned of a certificate that ends tomorrow")
 
 
@@ -426,7 +426,7 @@ def handshakes(program: str, files: Files) -> None:
         waiting.join(60)
         check(answers == [None], "who waited is not served: %s" % answers)
         told(server, "the handshake did not end in time")
-        server.tells("--max-handshakes are under way", "the log does not say why others wait")
+        server.tells("--max-handshakes reached", "the log does not say why others wait")
         for s in held:
             s.close()
 
@@ -571,7 +571,7 @@ class PeerFiles:
         self.bad = [("of an unknown authority", files.stranger.issue("stranger", ip="127.0.0.1"), "certificate CN=stranger: unable to get local issuer certificate"),
                     ("that has expired", issue("expired-member", ip="127.0.0.1", seconds=-60), "certificate CN=expired-member: certificate has expired"),
                     ("that is revoked", self.revoked, "certificate CN=revoked-member: certificate revoked"),
-                    ("of another host", issue("elsewhere", ip="192.0.2.1", dns="elsewhere.invalid"), "certificate CN=elsewhere: it does not name the host that the connection comes from")]
+                    ("of another host", issue("elsewhere", ip="192.0.2.1", dns="elsewhere.invalid"), "certificate CN=elsewhere: certificate does not match the remote address")]
 
     def flags(self, pair: tuple[str, str] | None = None, *more: str) -> list[str]:
         cert, key = pair or self.good
@@ -615,8 +615,8 @@ def peer_names(program: str, files: Files) -> None:
     nameless = files.authority.issue("member.example", ip="127.0.0.1")
     second = files.authority.issue("second", ip="127.0.0.1", dns="member.example")
     for flag, good, bad, reason in (
-            ("--peer-cert-allowed-cn=member", (peers.good,), (peers.other, second), "its common name is not on the list of allowed ones"),
-            ("--peer-cert-allowed-hostname=member.example", (peers.good, second), (peers.other, nameless), "none of its host names is on the list of allowed ones")):
+            ("--peer-cert-allowed-cn=member", (peers.good,), (peers.other, second), "common name is not allowed"),
+            ("--peer-cert-allowed-hostname=member.example", (peers.good, second), (peers.other, nameless), "none of the certificate's host names is allowed")):
         with peer_node(program, peers, flag) as node:
             node.start()
             for pair in good:
@@ -692,7 +692,7 @@ def members_with_bad_certificates(program: str, files: Files) -> None:
     peers = PeerFiles(files)
     cert, key = os.path.join(files.directory, "changing.crt"), os.path.join(files.directory, "changing.key")
     names = "--peer-cert-allowed-cn=member,revoked-member,expired-member,stranger,elsewhere"
-    bad = peers.bad + [("of another name", peers.other, "certificate CN=other: its common name is not on the list of allowed ones")]
+    bad = peers.bad + [("of another name", peers.other, "certificate CN=other: common name is not allowed")]
 
     def show(pair: tuple[str, str]) -> None:
         replace(key, pair[1])

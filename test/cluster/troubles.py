@@ -252,7 +252,7 @@ def slow_disk(command: str, ctl: str, program: str) -> None:
     """A sync of one member's log takes until the member is called ill, which is longer than any sync of the others."""
     def slowest() -> dict[str, int]:
         """{member: ms}, of those whose disk is called slow"""
-        found = re.findall(r"<li>The disk of <bdi>(.*?)</bdi> was slow: a sync of the log took (?:up to (\d+) ms|more than 8 s)", told(command, ctl, leader))
+        found = re.findall(r"<li>The disk of <bdi>(.*?)</bdi> was slow: a WAL sync took (?:up to (\d+) ms|more than 8 s)", told(command, ctl, leader))
         return {name: int(ms or 16384) for name, ms in found}
 
     with Cluster(program, 3, flags=[*FLAGS, STEADY, "--leader-stall-timeout=4s"]) as cluster:
@@ -290,7 +290,7 @@ def slow_member(command: str, ctl: str, program: str) -> None:
 
 def leader_changes(command: str, ctl: str, program: str) -> None:
     def changes() -> int:
-        return int(re.search(r"<li>(\d+) changes of leader", told(command, ctl, anyone))[1])
+        return int(re.search(r"<li>(\d+) leader changes", told(command, ctl, anyone))[1])
 
     def leaders() -> set[str]:
         """Who has led, by the marks in the chart of events."""

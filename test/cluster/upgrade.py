@@ -118,7 +118,7 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
             wait_until(lambda: "until then each member can go back" in upgrade_told(ctl, nodes[0]), "the leader tells that the level waits", every=0.1)
             check([version_of(x) for x in nodes] == ["1"] * 3, "a directory has changed before the upgrade is finished")
             finished = ask_ctl(ctl, nodes[0], "finish-upgrade")
-            check(re.match(r"The cluster uses level \d+: no member can go back\n", finished.stdout) is not None, "finish-upgrade: %s" % finished)
+            check(re.match(r"The cluster uses level \d+: rollback is no longer possible\n", finished.stdout) is not None, "finish-upgrade: %s" % finished)
             check(ask_ctl(ctl, nodes[0], "finish-upgrade").returncode == 0 and not upgrade_told(ctl, nodes[0]), "it is not finished")
             for node in nodes:
                 wait_until(lambda n=node: raised(n), "%s has the new level" % node.name)

@@ -81,7 +81,7 @@ def offline(there: Installed) -> None:
 
 
 def proxies(there: Installed) -> None:
-    for word, instead in (("gateway", "any TCP proxy"), ("grpc-proxy", "connect clients to the members")):
+    for word, instead in (("gateway", "a TCP proxy"), ("grpc-proxy", "connect clients directly to the members")):
         status, _, err = there.run("etcd", word, "start", "--endpoints=127.0.0.1:1")
         check(status == 1 and instead in err, "%s: %d %s" % (word, status, err))
 

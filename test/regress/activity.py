@@ -82,7 +82,7 @@ def cancelled(ctl: str, server: node.Node, call: Call, result: Any, with_text: b
     node.check(error and error[0] == "CANCELLED", "%s: %s" % (call["method"], error))
     node.check(not with_text or "request cancelled by an administrator at 127.0.0.1:" in error[1], "the client learns who has done it: %s" % (error,))
     again = run(ctl, server, "cancel", call["id"])
-    node.check(again.returncode == 1 and "no member has it" in again.stderr, "the id names nothing else afterwards: " + again.stderr)
+    node.check(again.returncode == 1 and "not found on any member" in again.stderr, "the id names nothing else afterwards: " + again.stderr)
 
 
 def each_kind(ctl: str, server: str) -> None:
@@ -309,7 +309,7 @@ def wrong_ids(ctl: str, server: str) -> None:
     with node.Node(server) as own:
         whole = connections(ctl, own)[0]["id"]
         for words, text in ((["cancel"], "no ID given"), (["cancel", whole], "not of a request"), (["cancel", "x"], "not the id"), (["terminate", ""], "not the id"),
-                            (["terminate", "1.2.3"], "no member has it"), (["terminate", "-1.2.3"], ""), (["cancel", whole + ".0"], "not the id"),
+                            (["terminate", "1.2.3"], "not found on any member"), (["terminate", "-1.2.3"], ""), (["cancel", whole + ".0"], "not the id"),
                             (["cancel", whole + ".99999999999999999999999"], "not the id"), (["activity", "--sort", "x"], "invalid --sort")):
             done = run(ctl, own, *words)
             node.check(done.returncode != 0 and text in done.stderr, "%s: %s" % (words, done.stderr))

@@ -109,7 +109,7 @@ def http_statuses(ctl: str) -> None:
                          (500, "Unknown"), (502, "Unavailable"), (503, "Unavailable"), (504, "Unavailable")):
         with Proxy(status(number)) as proxy:
             got = run(ctl, proxy.endpoint, "put", "a", "1")
-            want = "Error: rpc error: code = %s desc = %s answered with HTTP status %d: a proxy, or no server of the etcd API\n"
+            want = "Error: rpc error: code = %s desc = %s returned HTTP status %d: it is a proxy or not an etcd API server\n"
             check(got == (1, "", want % (code, proxy.endpoint, number)), "%d: %s" % (number, got))
 
 
@@ -212,7 +212,7 @@ def mixed_up(ctl: str, server: str) -> None:
         authority = Authority(place, "authority")
         cert, key = authority.issue("server", ip="127.0.0.1")
         peers = "127.0.0.1:%d" % node.peer
-        members = "is where members speak to each other; clients are served at http://%s" % node.endpoint
+        members = "is a peer URL; clients are served at http://%s" % node.endpoint
         cases = [("https://" + node.endpoint, "speaks plain text, not TLS: the endpoint is http://%s" % node.endpoint), ("https://" + peers, members)]
         with Node(server, ["--cert-file", cert, "--key-file", key], tls=Tls(authority.cert)) as other:
             for endpoint, why in cases + [("http://" + other.endpoint, "speaks TLS: the endpoint is https://%s" % other.endpoint)]:

@@ -185,11 +185,11 @@ def silent_link(server: str) -> None:
 
         def count(member: Member, text: str) -> int:
             return sum(text in line for line in member.log())
-        ended, lost = count(patient, "a member's connection has ended"), count(other, "lost the connection to a member")
+        ended, lost = count(patient, "peer connection closed"), count(other, "lost the connection to a member")
         cluster.router.rule("m0", "m1", cut="hold")
         cluster.router.rule("m1", "m0", cut="hold")
         wait_until(lambda: count(other, "lost the connection to a member") > lost, "who sends gives it up")
-        check(count(patient, "a member's connection has ended") == ended, "who receives has given it up before")
+        check(count(patient, "peer connection closed") == ended, "who receives has given it up before")
 
 
 def certificate_for_members(server: str) -> None:

@@ -227,7 +227,7 @@ class Habit(Node):
 
     def said_today(self) -> dict[str, str]:
         """{old name: today's} of those that the log tells of."""
-        lines = [json.loads(line) for line in self.log() if "has another name today" in line]
+        lines = [json.loads(line) for line in self.log() if "has been renamed" in line]
         return {line["flag"]: line["today"] for line in lines}
 
 

@@ -176,7 +176,7 @@ def redacted(ctl: str, cluster: Cluster) -> None:
 def slow_disks(ctl: str, cluster: Cluster) -> None:
     """A disk is called slow if it certainly was, and no limit is told that the member does not know."""
     member = list(cluster.members.values())[1]
-    text = report_with(ctl, cluster, "a sync of the log took up to 512 ms")
+    text = report_with(ctl, cluster, "a WAL sync took up to 512 ms")
     check("took up to 128 ms" not in text, "one of 128 ms may have taken 65 ms")
     member.stop()
     make_figures(os.path.join(member.stored, "figures"), 1, time.time(), 16384)
@@ -187,7 +187,7 @@ def slow_disks(ctl: str, cluster: Cluster) -> None:
 
 def served_alone(ctl: str, cluster: Cluster) -> None:
     """The hours are added up, and the other members are not named."""
-    told = re.findall("<li>(.*) has logged (.*), last about .*:\\d\\d: (.*).</li>", report_with(ctl, cluster, "has logged"))
+    told = re.findall("<li>(.*) logged (.*), most recently around .*:\\d\\d: (.*).</li>", report_with(ctl, cluster, "logged"))
     check(told == [("<bdi>etcd-a</bdi>", "4 times", ALONE)], "it tells %s" % told)
 
 
@@ -198,7 +198,7 @@ def without_a_member(ctl: str, cluster: Cluster) -> None:
     done = subprocess.run([ctl, "--endpoints", first.endpoint, *PATIENT, "report"], capture_output=True, text=True)
     last.start()
     check(done.returncode != 0, "the exit status tells that a member is missing")
-    check(Page(done.stdout).text.count("has given no figures") == 1, done.stdout[-2000:])
+    check(Page(done.stdout).text.count("returned no statistics") == 1, done.stdout[-2000:])
 
 
 def refused(ctl: str, cluster: Cluster) -> None:

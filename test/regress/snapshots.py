@@ -260,7 +260,7 @@ def saved_at_one_time(place: Place) -> None:
         fcntl.flock(part, fcntl.LOCK_EX)
         save = [place.ctl, "--endpoints", node.endpoint, *ROOT, "snapshot", "save", file]
         done = run(*save)
-        check(done.returncode == 1 and "under way" in done.stderr, "%d, %s" % (done.returncode, done.stderr))
+        check(done.returncode == 1 and "in progress" in done.stderr, "%d, %s" % (done.returncode, done.stderr))
         fcntl.flock(part, fcntl.LOCK_UN)
         told(*save)
         check(os.stat(file).st_mode & 0o777 == 0o600, "only its owner reads it: there are passwords in it")
@@ -419,7 +419,7 @@ def offline(place: Place) -> None:
     newest = re.search(r"^revision (\d+)$", expected, re.M).group(1)
     check(hashed(place.file)[0] == re.search("^hash at %s: (\\d+)" % newest, expected, re.M).group(1), "the file: %s" % hashed(place.file))
     done = run(place.ctl, "inspect", "--data-dir", place.folder)
-    check(done.returncode == 1 and "no data" in done.stderr, done.stderr)
+    check(done.returncode == 1 and "no rusd or etcd data" in done.stderr, done.stderr)
 
 
 def offline_as_root(place: Place) -> "str | None":
@@ -466,7 +466,7 @@ def refused(place: Place) -> None:
     target = place.path("none")
     flipped = bytearray(whole)
     flipped[len(whole) // 2] ^= 1
-    cases = [(b"", "it is empty"), (b"#!/bin/sh\n" * 1000, "not a database"), (whole[:-32], "missing hash"), (whole[:5000], "it is cut"),
+    cases = [(b"", "file is empty"), (b"#!/bin/sh\n" * 1000, "not an etcd database"), (whole[:-32], "missing hash"), (whole[:5000], "truncated"),
              (whole[:-4096], "expected sha256 ["),
              (bytes(4096) + whole[4096:], "expected sha256 ["), (bytes(flipped), "expected sha256 ["), (whole[:-1] + bytes([whole[-1] ^ 1]), "expected sha256 [")]
     for content, words in cases:

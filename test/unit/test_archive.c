@@ -196,15 +196,14 @@ a_missing_part_is_named(void **state)
 	(void) state;
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 21, 30, 0);
-	assert_string_equal(choose(0, newest),
-						": the part of the log with the entries b to 14 is missing");
+	assert_string_equal(choose(0, newest), ": the WAL part with entries b to 14 is missing");
 	assert_string_equal(choose(20, newest), "21-30 ");
 	/* Nothing behind the target is needed. */
 	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "1-10 ");
 	assert_string_equal(choose(0, (RestoreTarget){.wall_ms = 5000}), "1-10 ");
 	/* The missing part tells what was written up to then. */
 	assert_string_equal(choose(0, (RestoreTarget){.wall_ms = 15000}),
-						": the part of the log with the entries b to 14 is missing");
+						": the WAL part with entries b to 14 is missing");
 }
 
 static void
@@ -213,10 +212,12 @@ a_damaged_part_is_named(void **state)
 	(void) state;
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 11, 20, 3);
-	assert_string_equal(choose(0, newest), "/000000000000000b-0000000000000014.part: it is cut");
+	assert_string_equal(choose(0, newest),
+						"/000000000000000b-0000000000000014.part: file is truncated");
 	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "1-10 ");
 	write_file("000000000000000b-0000000000000014.part", "", 0);
-	assert_string_equal(choose(0, newest), "/000000000000000b-0000000000000014.part: it is empty");
+	assert_string_equal(choose(0, newest),
+						"/000000000000000b-0000000000000014.part: file is empty");
 }
 
 static void
@@ -226,7 +227,7 @@ a_part_of_another_cluster_is_named(void **state)
 	add_part(CLUSTER + 1, 1, 10, 0);
 	assert_string_equal(
 		choose(0, newest),
-		"/0000000000000001-000000000000000a.part: it belongs to cluster 8, the backup to 7");
+		"/0000000000000001-000000000000000a.part: file belongs to cluster 8, the backup to 7");
 }
 
 static uint64_t
@@ -285,7 +286,7 @@ a_backup_behind_the_target_is_refused(void **state)
 {
 	(void) state;
 	add_part(CLUSTER, 1, 40, 0);
-	assert_non_null(strstr(choose(24, (RestoreTarget){.wall_ms = 21000}), "take an older one"));
+	assert_non_null(strstr(choose(24, (RestoreTarget){.wall_ms = 21000}), "use an older one"));
 	assert_string_equal(choose(19, (RestoreTarget){.wall_ms = 21000}), "1-40 ");
 }
 
@@ -333,9 +334,8 @@ a_time_that_came_twice_is_refused(void **state)
 		add_parts(all[i], 20000);
 		assert_string_equal(end_for(9999), "5");
 		assert_string_equal(end_for(19999),
-							": the clocks of the members differed, so that time came more than "
-							"once, first at revision 150 and last at revision 350: say with "
-							"--to-revision what is to be restored");
+							": the target time is ambiguous because of clock skew, first at "
+							"revision 150 and last at revision 350: use --to-revision");
 		assert_non_null(strstr(end_for(10000), "at revision 100 and last at revision 300:"));
 		assert_non_null(strstr(end_for(24999), "at revision 200 and last at revision 400:"));
 		assert_string_equal(end_for(25000), "45");

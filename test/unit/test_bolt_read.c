@@ -226,19 +226,19 @@ what_is_damaged_is_named(void **state)
 	{
 		void (*damage)(TestFile *file);
 		const char *words;
-	} known[] = {{not_a_database, "it is not a database of etcd's"},
-				 {other_version, "a format that is not known here"},
-				 {both_metas, "both of its first pages are damaged"},
-				 {behind_the_end, "something points to page 12, but there are only 12"},
-				 {other_number, "page 5 says that it is page 7"},
-				 {too_long, "page 6 reaches beyond the end of the file"},
-				 {of_no_kind, "page 5 is of the wrong kind: 16"},
+	} known[] = {{not_a_database, "not an etcd database"},
+				 {other_version, "unsupported database format"},
+				 {both_metas, "both meta pages are corrupt"},
+				 {behind_the_end, "reference to page 12, but there are only 12"},
+				 {other_number, "page 5 has the header of page 7"},
+				 {too_long, "page 6 extends beyond the end of the file"},
+				 {of_no_kind, "page 5 has unexpected type 16"},
 				 {too_many, "page 5 cannot hold 200 elements"},
 				 {none, "page 5 is empty"},
-				 {outside, "page 5 has a pair that does not lie within it: 0"},
+				 {outside, "page 5 has an element out of bounds: 0"},
 				 {twice, "page 5 has a key out of order: 0"},
 				 {in_a_circle, "page 4 has a key out of order: 0"},
-				 {in_a_circle_without_leaves, "pages point in a circle"}};
+				 {in_a_circle_without_leaves, "page references form a cycle"}};
 
 	(void) state;
 	for (size_t i = 0; i < lengthof(known); i++)
@@ -269,7 +269,7 @@ a_cut_file_is_damaged_wherever_it_was_cut(void **state)
 	make_file(&pages);
 	for (size_t length = 0; length < sizeof(pages.pages); length += 13)
 		assert_int_equal(bolt_open_bytes(&file, (Bytes){pages.pages[0], length}), RUSD_DAMAGED);
-	assert_non_null(strstr(file.message, "it is cut"));
+	assert_non_null(strstr(file.message, "file is truncated"));
 }
 
 /* Whichever byte is wrong, a walk over the file ends. */

@@ -237,27 +237,26 @@ what_is_no_certificate_is_told(void **state)
 	static uint8_t wide[2 * TEXT_SIZE] = {0xff, 0xfe};
 
 	(void) state;
-	has_no_certificate("", ": it is empty");
-	has_no_certificate("nonsense\n", ": no CERTIFICATE is in it");
-	has_no_certificate(key_text("ec", NULL), ": no CERTIFICATE is in it");
+	has_no_certificate("", ": file is empty");
+	has_no_certificate("nonsense\n", ": no CERTIFICATE found");
+	has_no_certificate(key_text("ec", NULL), ": no CERTIFICATE found");
 	has_no_certificate(join(without_end(one, 1), two),
-					   ": a line break is missing in it between END and BEGIN");
-	has_no_certificate(without_end(one, 40), ": a block of it is damaged, or cut off");
-	has_no_certificate(join(one, without_end(two, 40)), ": a block of it is damaged, or cut off");
+					   ": missing line break between END and BEGIN");
+	has_no_certificate(without_end(one, 40), ": a PEM block is corrupt or truncated");
+	has_no_certificate(join(one, without_end(two, 40)), ": a PEM block is corrupt or truncated");
 	has_no_certificate("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-					   ": a certificate in it is damaged");
+					   ": a certificate is corrupt");
 	has_no_certificate(replace(one, "-----BEGIN", "  -----BEGIN"),
-					   ": no line of it begins with -----BEGIN");
+					   ": no line begins with -----BEGIN");
 	has_no_certificate(
 		join(one, replace(two, "CERTIFICATE", "TRUSTED CERTIFICATE")),
-		": a TRUSTED CERTIFICATE has a form that only OpenSSL knows; convert it with "
-		"openssl x509");
+		": the TRUSTED CERTIFICATE format is specific to OpenSSL; convert it with openssl x509");
 	for (size_t i = 0; i < strlen(one); i++)
 		wide[2 + 2 * i] = (uint8_t) one[i];
 	assert_int_equal(certificates_in(wide, 2 + 2 * strlen(one)), 0);
-	is_refused(cert_path, ": it is text in UTF-16: save it as UTF-8");
+	is_refused(cert_path, ": file is encoded in UTF-16: save it as UTF-8");
 	assert_int_equal(certificates_in(wide + 2, 2 * strlen(one)), 0);
-	is_refused(cert_path, ": it is text in UTF-16: save it as UTF-8");
+	is_refused(cert_path, ": file is encoded in UTF-16: save it as UTF-8");
 }
 
 static void
@@ -285,14 +284,14 @@ keys_are_found_in_any_form(void **state)
 static void
 what_is_no_key_is_told(void **state)
 {
-	const char *encrypted = ": the key in it is encrypted; decrypt it with openssl pkey";
+	const char *encrypted = ": the key is encrypted; decrypt it with openssl pkey";
 
 	(void) state;
-	has_no_key(cert_text("ec"), ": no PRIVATE KEY is in it");
+	has_no_key(cert_text("ec"), ": no PRIVATE KEY found");
 	has_no_key(key_text("ec", EVP_aes_128_cbc()), encrypted);
 	has_no_key(old_key_text("ec", EVP_aes_128_cbc()), encrypted);
 	has_no_key("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n",
-			   ": the key in it is damaged, or of an unknown kind");
+			   ": the key is corrupt or of an unknown type");
 }
 
 static void
@@ -304,9 +303,9 @@ binary_files_have_one_thing(void **state)
 	(void) state;
 	assert_int_equal(certificates_in(bytes, (size_t) length), 1);
 	assert_int_equal(certificates_in(bytes, (size_t) length / 2), 0);
-	is_refused(cert_path, ": a certificate in it is damaged");
+	is_refused(cert_path, ": a certificate is corrupt");
 	assert_false(is_key(bytes, (size_t) length, "ec"));
-	is_refused(key_path, ": the key in it is damaged, or of an unknown kind");
+	is_refused(key_path, ": the key is corrupt or of an unknown type");
 	OPENSSL_free(bytes);
 	bytes = NULL;
 	length = i2d_PrivateKey(certs_key(&certs, "rsa"), &bytes);
@@ -367,17 +366,17 @@ a_pair_that_cannot_is_refused(void **state)
 {
 	(void) state;
 	assert_false(pair_works("rsa-1016", "", ""));
-	assert_non_null(strstr(message, "a key of this kind cannot be used"));
+	assert_non_null(strstr(message, "unsupported key type"));
 	assert_false(pair_works("ed448", "", ""));
-	assert_non_null(strstr(message, "a key of this kind cannot be used"));
+	assert_non_null(strstr(message, "unsupported key type"));
 	assert_false(pair_works("p224", "", ""));
-	assert_non_null(strstr(message, "a key of this kind cannot be used"));
+	assert_non_null(strstr(message, "unsupported key type"));
 	assert_false(pair_works("encipher", "", "TLS1.2"));
-	is_refused(cert_path, ": no handshake is possible with it: no shared cipher");
+	is_refused(cert_path, ": unusable for a TLS handshake: no shared cipher");
 	assert_false(works(cert_text("ec"), key_text("rsa", NULL), "", ""));
-	is_refused(key_path, join(": is not the key of the certificate in ", cert_path));
+	is_refused(key_path, join(": key does not match the certificate in ", cert_path));
 	assert_false(works(join(cert_text("ca"), cert_text("ec")), key_text("ec", NULL), "", ""));
-	assert_non_null(strstr(message, "but of a later one there, which has to come first"));
+	assert_non_null(strstr(message, "it matches a later one, which must come first"));
 }
 
 #define FOR_RSA "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
@@ -392,7 +391,7 @@ ciphers_are_of_the_pair(void **state)
 	(void) state;
 	assert_true(pair_works("ec", FOR_EC, "TLS1.2"));
 	assert_false(pair_works("rsa", FOR_EC, "TLS1.2"));
-	is_refused(cert_path, ": no handshake is possible with it: no shared cipher");
+	is_refused(cert_path, ": unusable for a TLS handshake: no shared cipher");
 	assert_true(pair_works("rsa", FOR_EC, ""));
 	/* those that OpenSSL lacks are passed over, unless there are no others */
 	assert_true(pair_works("rsa", MISSING "," FOR_RSA, "TLS1.2"));

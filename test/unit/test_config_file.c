@@ -98,7 +98,7 @@ all_forms_of_yaml_do(void **state)
 	assert_string_equal(config.name, "default");
 	file_accepted("# nothing\n");
 	assert_string_equal(config.name, "default");
-	told("the configuration file is empty - defaults count");
+	told("the configuration file is empty: using defaults");
 }
 
 /*
@@ -182,9 +182,9 @@ wrong_types_are_told_with_their_line(void **state)
 	file_refused("log-outputs: stderr\n",
 				 "line 1: \"log-outputs\" must be a list of strings, but is a string");
 	file_refused("log-outputs:\n- stderr\n- 5\n",
-				 "line 3: \"log-outputs\" must be a list of strings, but has a number in it");
+				 "line 3: \"log-outputs\" must be a list of strings, but contains a number");
 	file_refused("listen-client-urls: [http://127.0.0.1:1]\n",
-				 "line 1: \"listen-client-urls\" must be one string, with commas, but is a list");
+				 "line 1: \"listen-client-urls\" must be a comma-separated string, but is a list");
 	file_refused("listen-client-urls: http://127.0.0.1:1,bad\n",
 				 "line 1: invalid value \"http://127.0.0.1:1,bad\" of \"listen-client-urls\": URL "
 				 "scheme must be http, https, unix, or unixs: bad");
@@ -195,12 +195,12 @@ wrong_types_are_told_with_their_line(void **state)
 		"line 3: \"client-transport-security.allowed-cn\" is not supported by this version "
 		"of rusd yet");
 	file_refused("checkpoint-interval: soon\n",
-				 "line 1: invalid value \"soon\" of \"checkpoint-interval\": parse error: a time "
-				 "has a unit, as in 30s or 1h30m");
+				 "line 1: invalid value \"soon\" of \"checkpoint-interval\": parse error: a "
+				 "duration needs a unit, as in 30s or 1h30m");
 	file_refused("? [a]\n: b\n", "line 1: a key must be a string, but is a list");
 	file_refused("name: a\n~: b\n", "line 2: a key must be a string, but is null");
 	file_refused("max-txn-ops: !!int many\n",
-				 "line 1: the value must be a number, as its tag says");
+				 "line 1: the value must be a number to match its tag");
 	file_refused("- a\n- b\n",
 				 "line 1: the file must be a mapping of names to values, but is a list");
 }
@@ -219,7 +219,7 @@ what_is_no_yaml_is_refused(void **state)
 	assert_int_equal(parse(config_argument), 1);
 	write_config("name: \"a\\0b\"\n", 13);
 	assert_int_equal(parse(config_argument), 1);
-	told("is too long, or has a NUL in it");
+	told("is too long or contains a NUL byte");
 }
 
 static void
@@ -233,7 +233,7 @@ files_that_cannot_be_read_are_refused(void **state)
 			"could not open /nonexistent/file: No such file or directory");
 	refused("--config-file=/tmp", "/tmp: could not be read: Is a directory");
 	memset(large, '#', sizeof(large) - 1);
-	(void) snprintf(want, sizeof(want), "%s: is larger than 1048576 bytes", config_path);
+	(void) snprintf(want, sizeof(want), "%s: file is larger than 1048576 bytes", config_path);
 	write_config(large, sizeof(large) - 1);
 	refused(config_argument, want);
 }

@@ -17,21 +17,19 @@ unknown_keys_of_transport_security_are_refused(void **state)
 	(void) state;
 	file_refused(
 		"name: a\nclient-transport-security:\n  client_cert_auth: true\n",
-		"line 3: unknown key \"client-transport-security.client_cert_auth\", which may decide "
-		"who is let in: did you mean \"client-transport-security.client-cert-auth\"?");
+		"line 3: unknown key \"client-transport-security.client_cert_auth\", which may affect "
+		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
 	file_refused(
 		"peer-transport-security: {ca-file: x}\n",
-		"line 1: unknown key \"peer-transport-security.ca-file\", which may decide who is let "
-		"in");
+		"line 1: unknown key \"peer-transport-security.ca-file\", which may affect access control");
 	/* The right name in the wrong section. */
-	file_refused(
-		"client-transport-security: {tls-min-version: TLS1.3}\n",
-		"line 1: unknown key \"client-transport-security.tls-min-version\", which may decide "
-		"who is let in: did you mean \"tls-min-version\"?");
+	file_refused("client-transport-security: {tls-min-version: TLS1.3}\n",
+				 "line 1: unknown key \"client-transport-security.tls-min-version\", which may "
+				 "affect access control: did you mean \"tls-min-version\"?");
 	file_refused(
 		"client-transport-security: {client-transport-security: {client-cert-auth: true}}\n",
-		"line 1: unknown key \"client-transport-security.client-transport-security\", which "
-		"may decide who is let in: did you mean \"client-transport-security\"?");
+		"line 1: unknown key \"client-transport-security.client-transport-security\", which may "
+		"affect access control: did you mean \"client-transport-security\"?");
 	/*
 	 * An empty or false value cannot have been meant to keep anybody out.  The last key has no
 	 * flag, because rusd behaves like that anyway.
@@ -50,46 +48,40 @@ what_belongs_to_transport_security_is_refused_elsewhere(void **state)
 {
 	(void) state;
 	/* The key is not indented, so the section is empty. */
-	file_refused(
-		"client-transport-security:\nclient-cert-auth: true\n",
-		"line 2: unknown key \"client-cert-auth\", which may decide who is let in: did you "
-		"mean \"client-transport-security.client-cert-auth\"?");
-	file_refused(
-		"peer-cert-allowed-cn: [a]\n",
-		"line 1: unknown key \"peer-cert-allowed-cn\", which may decide who is let in: did you "
-		"mean \"peer-transport-security.allowed-cn\"?");
-	file_refused(
-		"clienttransportsecurity: {cert-file: a}\n",
-		"line 1: unknown key \"clienttransportsecurity\", which may decide who is let in: did "
-		"you mean \"client-transport-security\"?");
+	file_refused("client-transport-security:\nclient-cert-auth: true\n",
+				 "line 2: unknown key \"client-cert-auth\", which may affect access control: did "
+				 "you mean \"client-transport-security.client-cert-auth\"?");
+	file_refused("peer-cert-allowed-cn: [a]\n",
+				 "line 1: unknown key \"peer-cert-allowed-cn\", which may affect access control: "
+				 "did you mean \"peer-transport-security.allowed-cn\"?");
+	file_refused("clienttransportsecurity: {cert-file: a}\n",
+				 "line 1: unknown key \"clienttransportsecurity\", which may affect access "
+				 "control: did you mean \"client-transport-security\"?");
 	/* The key is nested too deeply. */
-	file_refused(
-		"name: a\nsecurity:\n  tls:\n  - trusted-ca-file: a\n",
-		"line 4: unknown key \"security.tls.-.trusted-ca-file\", which may decide who is let "
-		"in: did you mean \"client-transport-security.trusted-ca-file\"?");
+	file_refused("name: a\nsecurity:\n  tls:\n  - trusted-ca-file: a\n",
+				 "line 4: unknown key \"security.tls.-.trusted-ca-file\", which may affect access "
+				 "control: did you mean \"client-transport-security.trusted-ca-file\"?");
 	file_refused(
 		"socket-options:\n  reuse-port: true\n  peer-transport-security: {auto-tls: true}\n",
-		"line 3: unknown key \"socket-options.peer-transport-security\", which may decide who "
-		"is let in: did you mean \"peer-transport-security\"?");
+		"line 3: unknown key \"socket-options.peer-transport-security\", which may affect access "
+		"control: did you mean \"peer-transport-security\"?");
 	/*
 	 * A key with dots, as in other formats; then one that is nested more deeply than a line is
 	 * long.
 	 */
 	file_refused(
 		"client-transport-security.client-cert-auth: true\n",
-		"line 1: unknown key \"client-transport-security\\.client-cert-auth\", which may decide "
-		"who is let in: did you mean \"client-transport-security.client-cert-auth\"?");
-	file_refused(
-		"an-unknown-section-with-a-long-name:\n  and-a-second-one-that-is-as-long-as-it:\n"
-		"    and-a-third-one-that-is-longer-than-the-two-before-it-are:\n"
-		"      client-cert-auth: true\n",
-		"line 4: unknown key \"...client-cert-auth\", which may decide who is let in: did you "
-		"mean \"client-transport-security.client-cert-auth\"?");
+		"line 1: unknown key \"client-transport-security\\.client-cert-auth\", which may affect "
+		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
+	file_refused("an-unknown-section-with-a-long-name:\n  and-a-second-one-that-is-as-long-as-it:\n"
+				 "    and-a-third-one-that-is-longer-than-the-two-before-it-are:\n"
+				 "      client-cert-auth: true\n",
+				 "line 4: unknown key \"...client-cert-auth\", which may affect access control: "
+				 "did you mean \"client-transport-security.client-cert-auth\"?");
 	/* In a second document. */
-	file_refused(
-		"---\n# a title\n---\nclient-transport-security: {client-cert-auth: true}\n",
-		"line 4: unknown key \"further document.client-transport-security\", which may decide "
-		"who is let in: did you mean \"client-transport-security\"?");
+	file_refused("---\n# a title\n---\nclient-transport-security: {client-cert-auth: true}\n",
+				 "line 4: unknown key \"further document.client-transport-security\", which may "
+				 "affect access control: did you mean \"client-transport-security\"?");
 }
 
 /* etcd passes over all keys of transport security at the top of a file.  What keeps nobody out may be there. */
@@ -135,7 +127,7 @@ keys_without_restriction_are_passed_over_at_the_top(void **state)
 	for (size_t i = 0; i < lengthof(restricting); i++)
 	{
 		if (config_file_parse(restricting[i], strlen(restricting[i]), error) ||
-			strstr(error, "which may decide who is let in") == NULL)
+			strstr(error, "which may affect access control") == NULL)
 			fail_msg("%s: %s", restricting[i], error);
 	}
 }
@@ -144,20 +136,16 @@ static void
 misspelled_names_are_refused(void **state)
 {
 	(void) state;
-	file_refused(
-		"tls-min-verson: TLS1.3\n",
-		"line 1: unknown key \"tls-min-verson\", which may decide who is let in: did you mean "
-		"\"tls-min-version\"?");
-	file_refused("cipher-suite: [a]\n",
-				 "line 1: unknown key \"cipher-suite\", which may decide who is "
-				 "let in: did you mean \"cipher-suites\"?");
-	file_refused(
-		"listen-client-url: http://127.0.0.1:1\n",
-		"line 1: unknown key \"listen-client-url\", which may decide who is let in: did you "
-		"mean \"listen-client-urls\"?");
-	file_refused("auth_token: jwt\n",
-				 "line 1: unknown key \"auth_token\", which may decide who is let "
-				 "in: did you mean \"auth-token\"?");
+	file_refused("tls-min-verson: TLS1.3\n",
+				 "line 1: unknown key \"tls-min-verson\", which may affect access control: did you "
+				 "mean \"tls-min-version\"?");
+	file_refused("cipher-suite: [a]\n", "line 1: unknown key \"cipher-suite\", which may affect "
+										"access control: did you mean \"cipher-suites\"?");
+	file_refused("listen-client-url: http://127.0.0.1:1\n",
+				 "line 1: unknown key \"listen-client-url\", which may affect access control: did "
+				 "you mean \"listen-client-urls\"?");
+	file_refused("auth_token: jwt\n", "line 1: unknown key \"auth_token\", which may affect access "
+									  "control: did you mean \"auth-token\"?");
 }
 
 /* Keys that people add for their own tools. */
@@ -184,15 +172,13 @@ other_unknown_keys_are_passed_over(void **state)
 	/* An anchor that nobody refers to does not turn a key at the top into a template. */
 	file_accepted("trusted-ca-file: &ca /a\nclient-transport-security: {trusted-ca-file: *ca}\n");
 	assert_string_equal(config.trusted_ca_file, "/a");
-	file_refused(
-		"trusted-ca-file: &ca /a\n",
-		"line 1: unknown key \"trusted-ca-file\", which may decide who is let in: did you mean "
-		"\"client-transport-security.trusted-ca-file\"?");
-	file_refused(
-		"client-transport-securty: &x {client-cert-auth: true}\n"
-		"peer-transport-security: *x\n",
-		"line 1: unknown key \"client-transport-securty\", which may decide who is let in: did "
-		"you mean \"client-transport-security\"?");
+	file_refused("trusted-ca-file: &ca /a\n",
+				 "line 1: unknown key \"trusted-ca-file\", which may affect access control: did "
+				 "you mean \"client-transport-security.trusted-ca-file\"?");
+	file_refused("client-transport-securty: &x {client-cert-auth: true}\n"
+				 "peer-transport-security: *x\n",
+				 "line 1: unknown key \"client-transport-securty\", which may affect access "
+				 "control: did you mean \"client-transport-security\"?");
 }
 
 static void
@@ -214,8 +200,8 @@ values_that_mean_nothing_are_never_off(void **state)
 		"line 1: \"peer-transport-security.allowed-cn\" has an empty entry, or one with a comma, "
 		"or is too long");
 	file_accepted("client-transport-security:\n  client-cert-auth:\n");
-	told("a key has no value in the configuration file - its default "
-		 "counts\",\"key\":\"client-transport-security.client-cert-auth\",\"line\":2");
+	told("configuration key has no value: using the "
+		 "default\",\"key\":\"client-transport-security.client-cert-auth\",\"line\":2");
 	file_accepted("client-transport-security: {client-cert-auth: on, auto-tls: No}\n");
 	assert_true(config.client_cert_auth);
 	assert_false(config.auto_tls);
@@ -263,19 +249,15 @@ misspelled_variables_are_refused(void **state)
 
 	(void) state;
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "true", 1);
-	refused(
-		"",
-		"unknown environment variable ETCD_CLIENT_CERT_AUT, which may decide who is let in; did "
-		"you mean ETCD_CLIENT_CERT_AUTH?");
+	refused("", "unknown environment variable ETCD_CLIENT_CERT_AUT, which may affect access "
+				"control; did you mean ETCD_CLIENT_CERT_AUTH?");
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "/certs/client.crt", 1);
 	accepted("");
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "", 1);
 	accepted("");
 	(void) setenv("RUSD_TRUSTED-CA-FILE", "x", 1);
-	refused(
-		"",
-		"unknown environment variable RUSD_TRUSTED-CA-FILE, which may decide who is let in; did "
-		"you mean RUSD_TRUSTED_CA_FILE?");
+	refused("", "unknown environment variable RUSD_TRUSTED-CA-FILE, which may affect access "
+				"control; did you mean RUSD_TRUSTED_CA_FILE?");
 	(void) unsetenv("RUSD_TRUSTED-CA-FILE");
 	for (size_t i = 0; i < lengthof(others); i++)
 		(void) setenv(others[i], "x", 1);
@@ -302,8 +284,8 @@ a_misspelled_variable_is_harmless_where_nothing_is_lost(void **state)
 		"\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCD_LISTEN_PEER_"
 		"URL\"");
 	(void) setenv("ETCD_TRUSTED_CAFILE", "/ca", 1);
-	refused("", "unknown environment variable ETCD_TRUSTED_CAFILE, which may decide who is let in; "
-				"did you mean ETCD_TRUSTED_CA_FILE?");
+	refused("", "unknown environment variable ETCD_TRUSTED_CAFILE, which may affect access "
+				"control; did you mean ETCD_TRUSTED_CA_FILE?");
 	accepted("--trusted-ca-file=/ca");
 	(void) setenv("ETCD_TRUSTED_CA_FILE", "/ca", 1);
 	accepted("");
@@ -315,24 +297,23 @@ limits_without_effect_are_told(void **state)
 {
 	(void) state;
 	accepted("--trusted-ca-file=a");
-	told("a flag that restricts connections has no effect for a URL: without TLS, no certificates "
-		 "are checked\",\"url\":\"http://localhost:2379\",\"flag\":\"trusted-ca-file\"");
+	told("an access control flag has no effect for a URL: without TLS, no certificates are "
+		 "checked\",\"url\":\"http://localhost:2379\",\"flag\":\"trusted-ca-file\"");
 	accepted("--peer-crl-file=a");
 	told("\"url\":\"http://localhost:2380\",\"flag\":\"peer-crl-file\"");
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls --peer-client-cert-auth");
 	told("members with --peer-auto-tls do not check "
 		 "certificates\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-client-cert-auth\"");
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls");
-	not_told("a flag that restricts connections");
+	not_told("an access control flag");
 	/*
 	 * Without authorities of its own a cluster trusts those of the system.  Anybody can get a
 	 * certificate from them.
 	 */
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
 			 "--peer-client-cert-auth");
-	told("no trusted CA file is set, so certificates of all authorities that this system trusts "
-		 "are accepted: set the file of your own authority\","
-		 "\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-trusted-ca-file\"");
+	told("no trusted CA file is set, so certificates from any system CA are accepted: specify your "
+		 "own CA\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-trusted-ca-file\"");
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
 			 "--peer-client-cert-auth --peer-trusted-ca-file=a");
 	not_told("authorities");

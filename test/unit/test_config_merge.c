@@ -72,22 +72,20 @@ what_is_no_mapping_cannot_be_merged(void **state)
 	(void) state;
 	file_refused(
 		"client-transport-security:\n  <<: 5\n",
-		"line 2: what is merged by \"<<\" must be a mapping, or a list of mappings, but is a "
-		"number");
-	file_refused("x: &x\n<<: *x\n",
-				 "line 2: what is merged by \"<<\" must be a mapping, or a list of "
-				 "mappings, but is null");
+		"line 2: the value of \"<<\" must be a mapping or a list of mappings, but is a number");
+	file_refused(
+		"x: &x\n<<: *x\n",
+		"line 2: the value of \"<<\" must be a mapping or a list of mappings, but is null");
 	file_refused(
 		"name: a\n<<: [{a: b}, c]\n",
-		"line 2: what is merged by \"<<\" must be a mapping, or a list of mappings, but is a "
-		"string");
+		"line 2: the value of \"<<\" must be a mapping or a list of mappings, but is a string");
 	file_refused("x: &x {<<: *x}\n", "line 1: anchor \"x\" contains itself");
 	/* A quoted << is an ordinary key. */
 	file_accepted("'<<': {name: a}\n");
 	assert_string_equal(config.name, "default");
 	file_refused(
 		"client-transport-security: {'<<': {client-cert-auth: true}}\n",
-		"line 1: unknown key \"client-transport-security.<<\", which may decide who is let in");
+		"line 1: unknown key \"client-transport-security.<<\", which may affect access control");
 }
 
 /* etcd sets keys one after the other, so the last one counts.  The log says so. */
@@ -97,15 +95,15 @@ of_two_equal_keys_the_last_counts(void **state)
 	(void) state;
 	file_accepted("name: a\nname: b\n");
 	assert_string_equal(config.name, "b");
-	told("a key is there twice in the configuration file - the one that is set last "
-		 "counts\",\"key\":\"name\",\"line\":2");
+	told("duplicate key in the configuration file: using the last "
+		 "value\",\"key\":\"name\",\"line\":2");
 	file_accepted("name: a\n<<: {name: b}\n");
 	assert_string_equal(config.name, "b");
-	told("a key is there twice");
+	told("duplicate key");
 	file_accepted("name: a\nname:\n");
 	assert_string_equal(config.name, "default");
 	file_accepted("name: a\nname: a\n");
-	not_told("a key is there twice");
+	not_told("duplicate key");
 	/* Spellings of one key are set in the order of their bytes.  null sets nothing. */
 	file_accepted("max-txn-ops: 1\nMAX-TXN-OPS: 2\nName: a\nname: ~\n");
 	assert_int_equal(config.max_txn_ops, 1);
@@ -122,7 +120,7 @@ who_is_let_in_has_one_answer(void **state)
 	file_refused(
 		"client-transport-security:\n  client-cert-auth: true\n  client-cert-auth: false\n",
 		"line 3: \"client-transport-security.client-cert-auth\" is also set in line 2, and that "
-		"value would be ignored: leave one of them out");
+		"value would be ignored: remove one of them");
 	file_refused(
 		"client-transport-security:\n  client-cert-auth: true\n"
 		"  <<: {client-cert-auth: false}\n",
@@ -131,22 +129,21 @@ who_is_let_in_has_one_answer(void **state)
 	file_refused("client-transport-security: {client-cert-auth: true}\n"
 				 "client-transport-security: {cert-file: a}\n",
 				 "line 2: \"client-transport-security\" is also set in line 1, and that value "
-				 "would be ignored: leave one of them out");
-	file_refused(
-		"tls-min-version: TLS1.3\nTLS-min-version: TLS1.2\n",
-		"line 1: \"tls-min-version\" is also set in line 2, and that value would be ignored: leave "
-		"one of them out");
+				 "would be ignored: remove one of them");
+	file_refused("tls-min-version: TLS1.3\nTLS-min-version: TLS1.2\n",
+				 "line 1: \"tls-min-version\" is also set in line 2, and that value would be "
+				 "ignored: remove one of them");
 	/* An empty key must not replace a merged value here.  For other keys it means the default. */
 	file_refused("client-transport-security:\n  <<: {trusted-ca-file: a}\n  trusted-ca-file:\n",
 				 "line 3: \"client-transport-security.trusted-ca-file\" is also set in line 2, and "
-				 "that value would be ignored: leave one of them out");
+				 "that value would be ignored: remove one of them");
 	file_refused(
 		"<<: {peer-transport-security: {client-cert-auth: true}}\npeer-transport-security:\n",
 		"line 2: \"peer-transport-security\" is also set in line 1, and that value would be "
-		"ignored: leave one of them out");
+		"ignored: remove one of them");
 	file_accepted("<<: {name: a}\nname:\n");
 	assert_string_equal(config.name, "default");
-	told("a key is there twice");
+	told("duplicate key");
 	/*
 	 * The first section sets nothing that matters, so the second one may replace it.  That happens
 	 * if people add theirs behind that of a sample file.
@@ -171,9 +168,8 @@ static void
 a_section_replaces_a_merged_one(void **state)
 {
 	static const char message[] =
-		"a section replaces a merged section as a whole: this key of the merged one has no "
-		"effect\","
-		"\"key\":\"client-transport-security.trusted-ca-file\",\"line\":2";
+		"ignoring a merged key: its section is replaced as a "
+		"whole\",\"key\":\"client-transport-security.trusted-ca-file\",\"line\":2";
 
 	(void) state;
 	file_accepted(
@@ -187,7 +183,7 @@ a_section_replaces_a_merged_one(void **state)
 		"all: &all\n  client-transport-security: &tls {trusted-ca-file: ca, cert-file: a}\n"
 		"<<: *all\nclient-transport-security: {<<: *tls, cert-file: b}\n");
 	assert_string_equal(config.trusted_ca_file, "ca");
-	not_told("replaces a merged section");
+	not_told("ignoring a merged key");
 }
 
 /* Each level merges the level below it ten times. */
@@ -211,7 +207,7 @@ bombs_are_refused(void **state)
 	(void) snprintf(text + used, sizeof(text) - used, "<<: *l19\n");
 	write_config(text, strlen(text));
 	assert_int_equal(parse(config_argument), 1);
-	told("merges (\\\"<<\\\") bring more than 100000 keys");
+	told("merges (\\\"<<\\\") add more than 100000 keys");
 	/* The same with lists.  Each is looked at only once. */
 	for (int level = used = 0; level < 20; level++)
 	{
@@ -225,7 +221,7 @@ bombs_are_refused(void **state)
 	(void) snprintf(text + used, sizeof(text) - used, "log-outputs: *l19\n");
 	write_config(text, strlen(text));
 	assert_int_equal(parse(config_argument), 1);
-	told("must be a list of strings, but has a list in it");
+	told("must be a list of strings, but contains a list");
 }
 
 static void

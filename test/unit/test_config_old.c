@@ -74,10 +74,10 @@ an_old_name_does_what_todays_does(void **state)
 		assert_non_null(param_today(old));
 		taken = take(old->flag, value);
 		config_of_old = config;
-		(void) snprintf(
-			line, sizeof(line),
-			"\"msg\":\"flag has another name today\",\"flag\":\"%s\",\"today\":\"--%.*s%s\"",
-			old->flag, (int) length, old->today, old->today[length] == '*' ? value : "");
+		(void) snprintf(line, sizeof(line),
+						"\"msg\":\"flag has been renamed\",\"flag\":\"%s\",\"today\":\"--%.*s%s\"",
+						old->flag, (int) length, old->today,
+						old->today[length] == '*' ? value : "");
 		if (taken)
 			told(line);
 		(void) snprintf(today, sizeof(today), "--%.*s%s", (int) length, old->today,

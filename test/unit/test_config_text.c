@@ -104,40 +104,34 @@ what_editors_put_there_is_named(void **state)
 	(void) state;
 	file_refused("name: a\nclient-transport-security:\n\tclient-cert-auth: true\n",
 				 "line 3: found character that cannot start any token while scanning for the next "
-				 "token; there is a tab where it is indented (blanks belong there)");
-	file_refused(
-		"client-transport-security:\n\xc2\xa0 client-cert-auth: true\n",
-		"line 2: unknown key \"\xc2\xa0 client-cert-auth\", which may decide who is let in: did "
-		"you mean \"client-transport-security.client-cert-auth\"? There is a no-break space "
-		"(U+00A0) where a plain one belongs");
+				 "token; found a tab in the indentation (use spaces)");
+	file_refused("client-transport-security:\n\xc2\xa0 client-cert-auth: true\n",
+				 "line 2: unknown key \"\xc2\xa0 client-cert-auth\", which may affect access "
+				 "control: did you mean \"client-transport-security.client-cert-auth\"? Found a "
+				 "no-break space (U+00A0) instead of a plain one");
 	file_refused("name:\xc2\xa0"
 				 "a\nmax-txn-ops: 1\n",
-				 "line 2: mapping values are not allowed in this context; in line 1 there is a "
-				 "no-break space "
-				 "(U+00A0) where a plain one belongs");
-	file_refused(
-		"name:\xc2\xa0"
-		"a\n",
-		"line 1: the file must be a mapping of names to values, but is a string; there is a "
-		"no-break space (U+00A0) where a plain one belongs");
-	file_refused(
-		"name\xe2\x80\x8b: a\n",
-		"line 1: unknown key \"name\xe2\x80\x8b\": did you mean \"name\"? There is an invisible "
-		"character (U+200B) where a plain one belongs");
+				 "line 2: mapping values are not allowed in this context; in line 1 found a "
+				 "no-break space (U+00A0) instead of a plain one");
+	file_refused("name:\xc2\xa0"
+				 "a\n",
+				 "line 1: the file must be a mapping of names to values, but is a string; found a "
+				 "no-break space (U+00A0) instead of a plain one");
+	file_refused("name\xe2\x80\x8b: a\n",
+				 "line 1: unknown key \"name\xe2\x80\x8b\": did you mean \"name\"? Found an "
+				 "invisible character (U+200B) instead of a plain one");
 	file_refused("name: \xe2\x80\x9c"
 				 "a\xe2\x80\x9d\n",
-				 "line 1: \"name\" has a typographic quote (U+201C) where a plain one belongs");
-	file_refused(
-		"client-transport-security: {client\xe2\x80\x93"
-		"cert-auth: true}\n",
-		"line 1: unknown key \"client-transport-security.client\xe2\x80\x93"
-		"cert-auth\", which "
-		"may decide who is let in: did you mean \"client-transport-security.client-cert-auth\"? "
-		"There is a typographic dash (U+2013) where a plain one belongs");
-	file_refused(
-		"name: a\ndata-dir: /Gr\xf6\xdf"
-		"e\n",
-		"line 2: \"data-dir\" has a byte that is no text in UTF-8 (save the file as UTF-8)");
+				 "line 1: \"name\" has a typographic quote (U+201C) instead of a plain one");
+	file_refused("client-transport-security: {client\xe2\x80\x93"
+				 "cert-auth: true}\n",
+				 "line 1: unknown key \"client-transport-security.client\xe2\x80\x93"
+				 "cert-auth\", which may affect access control: did you mean "
+				 "\"client-transport-security.client-cert-auth\"? Found a typographic dash "
+				 "(U+2013) instead of a plain one");
+	file_refused("name: a\ndata-dir: /Gr\xf6\xdf"
+				 "e\n",
+				 "line 2: \"data-dir\" has an invalid UTF-8 byte (save the file as UTF-8)");
 	/* The message does not blame a quote that stands in a comment. */
 	file_refused("name: \"a # it\xe2\x80\x99s\n",
 				 "line 2: found unexpected end of stream while scanning a quoted scalar");
@@ -212,8 +206,8 @@ quotes_and_blanks_around_variables_are_left_out(void **state)
 		assert_true(config.client_cert_auth);
 		assert_string_equal(config.name, "true");
 		assert_string_equal(config.peer_cert_allowed_cn, "true");
-		told("\"msg\":\"quotes or blanks around the value of an environment variable are not part "
-			 "of it\",\"environment-variable\":\"ETCD_NAME\"");
+		told("\"msg\":\"ignoring quotes or whitespace around the value of an environment "
+			 "variable\",\"environment-variable\":\"ETCD_NAME\"");
 	}
 	(void) clear_environment(state);
 	/* Quotes and dashes inside a value belong to it, and so does one of two quotes. */
@@ -222,11 +216,11 @@ quotes_and_blanks_around_variables_are_left_out(void **state)
 	accepted("");
 	assert_string_equal(config.name, "it's \"me\" \xe2\x80\x93 a");
 	assert_string_equal(config.initial_cluster_token, "\"");
-	not_told("quotes or blanks");
+	not_told("quotes or whitespace");
 	(void) setenv("RUSD_ARCHIVE_COMMAND", "\"/my tools/copy\" \"%p\"", 1);
 	accepted("");
 	assert_string_equal(config.archive_command, "\"/my tools/copy\" \"%p\"");
-	not_told("quotes or blanks");
+	not_told("quotes or whitespace");
 	/* Nothing in quotes is an empty value, and an empty variable counts as not set. */
 	(void) setenv("ETCD_NAME", "\"\"", 1);
 	accepted("");
@@ -241,8 +235,8 @@ what_only_looks_like_a_quote_is_refused_around_variables(void **state)
 		const char *value;
 		const char *fault;
 	} cases[] = {
-		{"true\xc2\xa0", "a no-break space (U+00A0) where a plain one belongs"},
-		{"\xe2\x80\x9ctrue\xe2\x80\x9d", "a typographic quote (U+201C) where a plain one belongs"},
+		{"true\xc2\xa0", "a no-break space (U+00A0) instead of a plain one"},
+		{"\xe2\x80\x9ctrue\xe2\x80\x9d", "a typographic quote (U+201C) instead of a plain one"},
 	};
 	/* A boolean, a text and a list are treated alike. */
 	static const char *const names[] = {"ETCD_CLIENT_CERT_AUTH", "ETCD_NAME",
@@ -257,16 +251,15 @@ what_only_looks_like_a_quote_is_refused_around_variables(void **state)
 			char want[400];
 
 			(void) setenv(names[n], cases[i].value, 1);
-			(void) snprintf(want, sizeof(want), "invalid value \"%s\" for %s: it has %s",
+			(void) snprintf(want, sizeof(want), "invalid value \"%s\" for %s: it contains %s",
 							cases[i].value, names[n], cases[i].fault);
 			refused("", want);
 		}
 		(void) unsetenv(names[n]);
 	}
 	(void) setenv("ETCD_NAME", "a  # the first", 1);
-	refused("",
-			"invalid value \"a  # the first\" for ETCD_NAME: a comment follows it: leave it out "
-			"where the variable is set");
+	refused("", "invalid value \"a  # the first\" for ETCD_NAME: remove the trailing comment where "
+				"the variable is set");
 	(void) unsetenv("ETCD_NAME");
 	/* A byte order mark before the first line of a file. */
 	(void) setenv("\xef\xbb\xbf"
@@ -289,25 +282,21 @@ flags_are_read_like_variables(void **state)
 	assert_string_equal(config.data_dir, "/a");
 	assert_string_equal(config.wal_dir, "");
 	assert_true(config.client_cert_auth);
-	told("\"msg\":\"quotes or blanks around the value of a flag are not part of "
-		 "it\",\"flag\":\"data-dir\"");
+	told("\"msg\":\"ignoring quotes or whitespace around the value of a "
+		 "flag\",\"flag\":\"data-dir\"");
 	accepted("--name=a");
-	not_told("quotes or blanks");
-	usage_error(
-		"--client-cert-auth\r",
-		"flag provided but not defined: -client-cert-auth\\x0d: there is a carriage return (save "
-		"the file with the line ends of Unix)");
+	not_told("quotes or whitespace");
+	usage_error("--client-cert-auth\r",
+				"flag provided but not defined: -client-cert-auth\\x0d: found a carriage return "
+				"(save the file with Unix line endings)");
 	usage_error("--client\xe2\x80\x91"
 				"cert-auth",
 				"flag provided but not defined: -client\xe2\x80\x91"
-				"cert-auth: there is a typographic "
-				"dash (U+2011) where a plain one belongs");
-	refused("\xe2\x80\x94name=a",
-			"\"\xe2\x80\x94name=a\" is not a valid flag: there is a typographic dash "
-			"(U+2014) where a plain one belongs");
-	refused("--name=a \r",
-			"\"\r\" is not a valid flag: there is a carriage return (save the file with "
-			"the line ends of Unix)");
+				"cert-auth: found a typographic dash (U+2011) instead of a plain one");
+	refused("\xe2\x80\x94name=a", "\"\xe2\x80\x94name=a\" is not a valid flag: found a typographic "
+								  "dash (U+2014) instead of a plain one");
+	refused("--name=a \r", "\"\r\" is not a valid flag: found a carriage return (save the file "
+						   "with Unix line endings)");
 }
 
 /* For the file of --config-reload. */
@@ -328,14 +317,13 @@ lines_of_the_reload_file_are_read_alike(void **state)
 		assert_string_equal(config.log_level, "error");
 	}
 	write_config("warning-apply-duration=\"1s\"\n", 28);
-	refused(arguments, "invalid value for warning-apply-duration: parse error: a time has a unit, "
-					   "as in 30s or 1h30m");
+	refused(arguments, "invalid value for warning-apply-duration: parse error: a duration needs a "
+					   "unit, as in 30s or 1h30m");
 	write_config("log\xe2\x80\x93level=warn\n", 18);
-	refused(arguments,
-			"not a parameter and its value: log\xe2\x80\x93level; there is a typographic dash "
-			"(U+2013) where a plain one belongs");
+	refused(arguments, "expected name=value: log\xe2\x80\x93level; found a typographic dash "
+					   "(U+2013) instead of a plain one");
 	write_config("discovery-pasword=secret\n", 25);
-	refused(arguments, "not a parameter and its value: discovery-pasword");
+	refused(arguments, "expected name=value: discovery-pasword");
 }
 
 int

@@ -109,11 +109,11 @@ a_header_that_lies_is_refused(void **state)
 	(void) state;
 	header->last_revision++;
 	part_seal(header);
-	assert_string_equal(fault_of(&part, part.length), "its header does not fit its entries");
+	assert_string_equal(fault_of(&part, part.length), "header does not match the entries");
 	header->last_revision--;
 	header->version++;
 	part_seal(header);
-	assert_string_equal(fault_of(&part, part.length), "it is of a later version of rusd");
+	assert_string_equal(fault_of(&part, part.length), "written by a later version of rusd");
 	free(part.data);
 }
 

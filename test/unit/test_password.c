@@ -403,11 +403,11 @@ without_memory(void **state)
 	close(saved);
 	assert_true(pread(log, said, sizeof(said) - 1, 0) >= 0);
 	close(log);
-	line = strstr(said, "could not begin to hash a password");
+	line = strstr(said, "could not start password hashing");
 	assert_non_null(line); /* of the first backend */
-	line = strstr(line + 1, "could not begin to hash a password");
+	line = strstr(line + 1, "could not start password hashing");
 	assert_non_null(line); /* of the second one */
-	assert_null(strstr(line + 1, "could not begin to hash a password"));
+	assert_null(strstr(line + 1, "could not start password hashing"));
 	for (int i = 2; i-- > 0;)
 	{
 		assert_ptr_equal(wait_for_one(&backends[i]), &jobs[i]);

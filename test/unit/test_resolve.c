@@ -360,7 +360,7 @@ who_is_not_found_is_named(void **state)
 	NEEDS_SURROUNDINGS();
 	fails("node2.example", "lookup node2.example: no such host");
 	assert_null(resolve_until("silent.example", "2380", now + 50 * NS_PER_MS, error));
-	assert_string_equal(error, "lookup silent.example: no answer from DNS in time");
+	assert_string_equal(error, "lookup silent.example: DNS query timed out");
 }
 
 /* ---- names, and SRV records ---- */
@@ -414,7 +414,7 @@ records_are_found_in_search_domains(void **state)
 	assert_int_equal(records[1].port, 2380);
 	assert_int_equal(srv_lookup("_etcd-server._tcp.etcd", records, 1, error), -1);
 	assert_string_equal(error,
-						"lookup _etcd-server._tcp.etcd: malformed answer, or too many records");
+						"lookup _etcd-server._tcp.etcd: malformed response or too many records");
 	assert_int_equal(srv_lookup("_etcd-client._tcp.etcd", records, 2, error), -1);
 	assert_string_equal(error, "lookup _etcd-client._tcp.etcd: no such host");
 	/* The name is there, but has no such record. */

@@ -133,19 +133,18 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 		if (state == SLOT_LIVE && pid != 0 && pid != group_pid)
 			procinfo_add(info, pid, false);
 	}
-	metrics_head(page, "rusd_slots", "gauge", "Places for processes, by state.");
+	metrics_head(page, "rusd_slots", "gauge", "Process slots by state.");
 	metrics_add(page, states[SLOT_FREE], "rusd_slots{state=\"free\"}");
 	metrics_add(page, states[SLOT_LIVE], "rusd_slots{state=\"live\"}");
 	metrics_add(page, states[SLOT_DEAD], "rusd_slots{state=\"dead\"}");
 	metrics_gauge(page, "rusd_slots_live",
-				  "Slots in use: one for each process, or for each connection of a backend.",
+				  "Slots in use: one per process, or per connection of a backend.",
 				  states[SLOT_LIVE]);
 	metrics_gauge(page, "rusd_backends", "Client connections.", backends);
 	metrics_gauge(page, "rusd_streams", "Open HTTP/2 streams.", streams);
-	metrics_gauge(page, "rusd_proposal_ring_bytes",
-				  "Bytes of proposals that raft has not taken yet.", ring_bytes);
-	metrics_gauge(page, "rusd_backend_memory_bytes", "Memory of --backend-memory that is taken.",
-				  memory);
+	metrics_gauge(page, "rusd_proposal_ring_bytes", "Bytes of proposals queued for raft.",
+				  ring_bytes);
+	metrics_gauge(page, "rusd_backend_memory_bytes", "Bytes of --backend-memory in use.", memory);
 }
 
 static void
@@ -162,7 +161,7 @@ add_processes(MetricsPage *page, const ProcInfo *info, uint64_t started_ns)
 	 * is shown.
 	 */
 	metrics_gauge(page, "process_open_fds",
-				  "Number of open file descriptors of the process with the most.", info->open_fds);
+				  "Highest number of open file descriptors in any process.", info->open_fds);
 	metrics_gauge(page, "os_fd_used", "The same as process_open_fds.", info->open_fds);
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
 	{
@@ -447,7 +446,7 @@ activity_add_versions(MetricsPage *page, const ControlState *control, const char
 	metrics_head(page, "etcd_server_version", "gauge",
 				 "Which version is running. 1 for 'server_version' label with current version.");
 	metrics_add(page, 1, "etcd_server_version{server_version=\"%s\"}", ETCD_VERSION_STRING);
-	metrics_head(page, "rusd_version", "gauge", "Which version of rusd is running.");
+	metrics_head(page, "rusd_version", "gauge", "The running rusd version.");
 	metrics_add(page, 1, "rusd_version{version=\"%s\"}", RUSD_VERSION_STRING);
 	if (length > 0)
 	{
@@ -474,7 +473,7 @@ add_states(MetricsPage *page, const Shm *shm)
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 
 	metrics_head(page, "rusd_process_state_seconds", "gauge",
-				 "What the process does or waits for (doc/waitevents.md), and since when.");
+				 "Time spent in the current state or wait event (doc/waitevents.md).");
 	for (int kind = 0; kind < PROC_ESSENTIAL_COUNT; kind++)
 	{
 		const BackendArea *area = shm->areas[kind];
@@ -531,7 +530,8 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 				  "Whether or not this member is a learner. 1 if is, 0 otherwise.",
 				  control->is_learner);
 	metrics_head(page, "rusd_ill", "gauge",
-				 "1: this work makes no progress for --leader-stall-timeout; a leader hands over.");
+				 "1 if this activity has stalled for --leader-stall-timeout; a leader transfers "
+				 "leadership.");
 	metrics_add(page, (control->ills & ILL_APPLY) != 0, "rusd_ill{work=\"apply\"}");
 	metrics_add(page, (control->ills & ILL_FLUSH) != 0, "rusd_ill{work=\"flush\"}");
 	metrics_add(page, (control->ills & ILL_PAGES) != 0, "rusd_ill{work=\"page-reads\"}");
@@ -540,12 +540,10 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	(void) link_see_witness(shm, clock_os.monotonic_ns(&clock_os), &witness);
 	metrics_gauge(
 		page, "rusd_witness_held",
-		"1: this leader has the vote of the witness, and serves alone: new writes are on its "
-		"disk only.",
+		"1 if this leader serves alone with the witness's vote: new writes are not replicated.",
 		control->holds_witness);
-	metrics_head(
-		page, "rusd_witness_answered_seconds", "gauge",
-		"Seconds since the witness has last answered this member. 0: there is no witness.");
+	metrics_head(page, "rusd_witness_answered_seconds", "gauge",
+				 "Seconds since the witness last responded to this member; 0 without a witness.");
 	metrics_add(page, (double) witness.silent_ns / 1e9, "rusd_witness_answered_seconds");
 	metrics_gauge(page, "etcd_server_proposals_committed_total",
 				  "The total number of consensus proposals committed.", committed);
@@ -557,7 +555,8 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	metrics_head(page, "etcd_server_quota_backend_bytes", "gauge",
 				 "Current backend storage quota size in bytes.");
 	metrics_add(page, (double) store->quota, "etcd_server_quota_backend_bytes");
-	metrics_gauge(page, "rusd_quota_used_bytes", "What counts for the quota.", store->quota_used);
+	metrics_gauge(page, "rusd_quota_used_bytes", "Bytes counted against the quota.",
+				  store->quota_used);
 }
 
 static uint64_t
@@ -601,7 +600,7 @@ metrics_of_store(MetricsPage *page, const Shm *shm, const MetricsOfStore *store)
 				  root.pages_used * PAGE_BYTES);
 	metrics_gauge(page, "etcd_mvcc_db_open_read_transactions",
 				  "The number of currently open read transactions", pins);
-	metrics_gauge(page, "rusd_data_file_bytes", "Length of the data file.",
+	metrics_gauge(page, "rusd_data_file_bytes", "Size of the data file.",
 				  metrics_load(&shm->positions->file_bytes));
 	if (store->keys >= 0)
 		metrics_gauge(page, "etcd_debugging_mvcc_keys_total", "Total number of keys.",
@@ -611,17 +610,16 @@ metrics_of_store(MetricsPage *page, const Shm *shm, const MetricsOfStore *store)
 	metrics_head(page, "etcd_debugging_mvcc_compact_revision", "gauge",
 				 "The revision of the last compaction in store.");
 	metrics_add(page, (double) root.compacted, "etcd_debugging_mvcc_compact_revision");
-	metrics_gauge(page, "rusd_root_number", "Number of the newest root of the store.", root.number);
-	metrics_gauge(page, "rusd_snapshot_pins", "Snapshots of the store that are held.", pins);
-	metrics_gauge(page, "rusd_result_pins", "Answers not yet read from the store.", results);
-	metrics_gauge(page, "rusd_frames_free",
-				  "Pages that the data file can still take before any is reclaimed.",
+	metrics_gauge(page, "rusd_root_number", "Sequence number of the newest store root.",
+				  root.number);
+	metrics_gauge(page, "rusd_snapshot_pins", "Pinned store snapshots.", pins);
+	metrics_gauge(page, "rusd_result_pins", "Responses not yet read from the store.", results);
+	metrics_gauge(page, "rusd_frames_free", "Pages that can be allocated without reclaiming any.",
 				  root.pages_free);
-	metrics_gauge(page, "rusd_buffers_bytes",
-				  "Memory for new pages, which --shared-buffers bounds.",
+	metrics_gauge(page, "rusd_buffers_bytes", "Memory for new pages, limited by --shared-buffers.",
 				  frames_with_memory(shm) * PAGE_BYTES);
 	metrics_gauge(
-		page, "rusd_frames_used", "Pages of the data file that hold something.",
+		page, "rusd_frames_used", "Data file pages in use.",
 		shm->layout.frame_count > root.pages_free ? shm->layout.frame_count - root.pages_free : 0);
 }
 
@@ -636,25 +634,24 @@ metrics_of_log(MetricsPage *page, const Shm *shm)
 	metrics_gauge(page, "etcd_server_snapshot_apply_in_progress_total",
 				  "1 if the server is applying the incoming snapshot. 0 if none.",
 				  order.count != metrics_load(&shm->requests->install_done));
-	metrics_gauge(page, "rusd_wal_appended_bytes",
-				  "Position in the log up to which entries were appended.",
+	metrics_gauge(page, "rusd_wal_appended_bytes", "WAL position up to which entries are appended.",
 				  metrics_load(&shm->positions->appended));
-	metrics_gauge(page, "rusd_wal_flushed_bytes", "Position in the log up to which it is durable.",
+	metrics_gauge(page, "rusd_wal_flushed_bytes", "WAL position up to which entries are durable.",
 				  metrics_load(&shm->positions->flushed));
-	metrics_gauge(page, "rusd_wal_segments", "Files of the log.",
+	metrics_gauge(page, "rusd_wal_segments", "Number of WAL segments.",
 				  metrics_load(&shm->segments->count));
-	metrics_gauge(page, "rusd_wal_files_bytes", "Length of the files of the log.",
+	metrics_gauge(page, "rusd_wal_files_bytes", "Total size of WAL segments.",
 				  metrics_load(&shm->segments->count) * shm->layout.wal_segment_bytes);
 	metrics_gauge(page, "rusd_wal_no_room",
-				  "1: the disk has no room for log segments. A leader hands over; puts are refused "
-				  "if nobody else has room.",
+				  "1 if the WAL disk is full. A leader transfers leadership; puts are rejected if "
+				  "no other member has space.",
 				  atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed));
 	metrics_gauge(page, "rusd_data_no_room",
-				  "1: the disk has no room for the data file. A leader hands over; puts are "
-				  "refused if nobody else has room.",
+				  "1 if the data disk is full. A leader transfers leadership; puts are rejected if "
+				  "no other member has space.",
 				  metrics_load(&shm->requests->data_limit) != 0);
 	metrics_gauge(page, "rusd_checkpoint_root",
-				  "Number of the root of the last finished checkpoint.",
+				  "Root sequence number of the last completed checkpoint.",
 				  metrics_load(&shm->positions->durable_root));
 }
 

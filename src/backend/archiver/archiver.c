@@ -81,7 +81,7 @@ look_at_folder(Archiver *archiver)
 	Status status = waiting_look(my_fs, &archiver->waiting);
 
 	if (status != RUSD_OK)
-		log_warn("the folder of the archive cannot be read",
+		log_warn("could not read the archive staging directory",
 				 LOG_TEXT("error", status_text(status)));
 	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
 			  (int64_t) (archiver->waiting.bytes - archiver->told_bytes));
@@ -128,8 +128,7 @@ archiver_give_up(Archiver *archiver)
 														: archiver->waiting.oldest);
 		if (strcmp(name, archiver->sending.name) == 0)
 			sending_stop(&archiver->sending);
-		log_error("a file is deleted before it could be archived: there is no room for so many "
-				  "waiting files",
+		log_error("discarding a file that was not archived: too many files are awaiting archiving",
 				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes),
 				  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
 		count(my_area, COUNTER_ARCHIVE_LOST, 1);
@@ -161,7 +160,7 @@ copied(Archiver *archiver)
 		archiver->sending.is_wanted = false;
 	}
 	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
-		log_warn("a file was archived, but cannot be removed: it will be archived again",
+		log_warn("could not remove an archived file: it will be archived again",
 				 LOG_TEXT("file", archiver->sending.name));
 	look_at_folder(archiver);
 }
@@ -212,7 +211,7 @@ archiver_make_parts(Archiver *archiver)
 	if (status != RUSD_OK && status != RUSD_AGAIN)
 	{
 		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
-		log_warn("a part of the log could not be prepared for the archive; it will be tried again",
+		log_warn("could not prepare a WAL part for archiving: retrying later",
 				 LOG_TEXT("error", status_text(status)));
 	}
 	if (parts_take_gap(archiver->parts))
@@ -235,9 +234,8 @@ archiver_make_parts(Archiver *archiver)
 				entry_level(ENTRY_POINT))
 		{
 			archiver->warned_leader = true;
-			log_warn("this member archives the log, and the leader does not, so --archive-timeout "
-					 "has no "
-					 "effect: give all members the same --archive-dir or --archive-command");
+			log_warn("--archive-timeout has no effect because the leader does not archive: set the "
+					 "same --archive-dir or --archive-command on all members");
 		}
 	}
 	return status == RUSD_OK;
@@ -282,7 +280,7 @@ take_backup(Archiver *archiver)
 	{
 		archiver->backup_at_ns = archiver_now_ns() + BACKUP_PAUSE_NS;
 		if (!stop_requested)
-			log_warn("a backup cannot be taken now; it will be tried again",
+			log_warn("could not take a backup: retrying later",
 					 LOG_TEXT("error", status_text(status)));
 		return;
 	}
@@ -327,7 +325,7 @@ archiver_finish(Archiver *archiver)
 	uint64_t index;
 
 	if (status != RUSD_OK)
-		log_warn("the last part of the log could not be prepared for the archive",
+		log_warn("could not prepare the last WAL part for archiving",
 				 LOG_TEXT("error", status_text(status)));
 	look_at_folder(archiver);
 	if (sending->pid != 0 && backup_parse(sending->name, &index))
@@ -342,10 +340,10 @@ archiver_finish(Archiver *archiver)
 	}
 	sending_stop(sending);
 	if (archiver->waiting.files > 0)
-		log_warn("the node stops before all files are archived: they are copied after the next "
-				 "start",
-				 LOG_UNSIGNED("files", archiver->waiting.files),
-				 LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
+		log_warn(
+			"shutting down before all files are archived: archiving resumes at the next startup",
+			LOG_UNSIGNED("files", archiver->waiting.files),
+			LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
 }
 
 /* ---- the process ---- */
@@ -376,7 +374,7 @@ archiver_main(void)
 	status = archiver_begin(&archiver);
 	if (status != RUSD_OK)
 	{
-		log_warn("the archiver cannot begin", LOG_TEXT("error", status_text(status)));
+		log_warn("could not start the archiver", LOG_TEXT("error", status_text(status)));
 		_exit(1);
 	}
 	while (!stop_requested)

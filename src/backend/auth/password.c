@@ -508,8 +508,8 @@ look_for_turn(Hasher *hasher, uint64_t now_ns)
 		return;
 	}
 	if (!hasher->is_told)
-		log_warn("could not begin to hash a password: the client waits until there is memory and "
-				 "the system allows another thread",
+		log_warn("could not start password hashing: the client waits until memory and a thread are "
+				 "available",
 				 LOG_ERRNO(error));
 	hasher->is_told = true;
 	/* The backend takes a later place, so the others do not wait for it. */

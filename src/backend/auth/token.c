@@ -380,8 +380,7 @@ configure_read_options(char *list, Options *options, char message[MESSAGE_SIZE])
 		*value++ = '\0';
 		place = configure_place_of(options, name);
 		if (place == NULL)
-			log_warn("an option of --auth-token is unknown and has no effect",
-					 LOG_TEXT("option", name));
+			log_warn("ignoring unknown --auth-token option", LOG_TEXT("option", name));
 		else if (*place != NULL)
 			return refuse(message, "%s is given twice", name);
 		else
@@ -457,7 +456,7 @@ try_keys(const Options *options, char message[MESSAGE_SIZE])
 	length = signature_make(keys.method, keys.key, probe, signature);
 	if (length > 0 && signature_holds(keys.method, keys.key, probe, (Bytes){signature, length}))
 		return true;
-	return refuse(message, "%s: this key cannot sign by %s", options->private_key,
+	return refuse(message, "%s: this key cannot sign with %s", options->private_key,
 				  options->sign_method);
 }
 
@@ -466,9 +465,9 @@ set_up_jwt(const Options *options, char message[MESSAGE_SIZE])
 {
 	keys.ttl_ns = TTL_DEFAULT_NS;
 	if (token_is_given(options->ttl) && !duration_parse(options->ttl, &keys.ttl_ns))
-		return refuse(message, "ttl=%s is no duration like 10m or 1h30m", options->ttl);
+		return refuse(message, "ttl=%s is not a duration such as 10m or 1h30m", options->ttl);
 	if (keys.ttl_ns <= 0)
-		log_warn("ttl of --auth-token is not above 0: every token is invalid from the start");
+		log_warn("--auth-token ttl is not positive: all tokens expire immediately");
 	if (!token_is_given(options->sign_method))
 		return refuse(message, "sign-method is missing");
 	keys.method = sign_method_find(options->sign_method);
@@ -495,11 +494,11 @@ tokens_configure(void)
 	else if (good && strcmp(kind, "simple") != 0 && *kind != '\0')
 		good =
 			refuse(message,
-				   "\"%s\" is no kind of token: use simple, jwt, or an empty value for none", kind);
+				   "unknown token type \"%s\": use simple, jwt, or an empty value for none", kind);
 	if (!good)
 	{
 		tokens_forget_key();
-		log_error("--auth-token cannot be used", LOG_TEXT("reason", message));
+		log_error("invalid --auth-token", LOG_TEXT("reason", message));
 	}
 	free(text);
 	return good ? RUSD_OK : RUSD_INVALID;

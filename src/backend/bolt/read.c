@@ -113,11 +113,11 @@ choose_meta(BoltFile *file)
 	switch (Max(state, other))
 	{
 		case META_MISSING:
-			return bolt_read_damaged(file, "it is not a database of etcd's");
+			return bolt_read_damaged(file, "not an etcd database");
 		case META_OTHER:
-			return bolt_read_damaged(file, "it is a database of a format that is not known here");
+			return bolt_read_damaged(file, "unsupported database format version");
 		default:
-			return bolt_read_damaged(file, "both of its first pages are damaged");
+			return bolt_read_damaged(file, "both meta pages are corrupt");
 	}
 }
 
@@ -138,12 +138,12 @@ bolt_examine(BoltFile *file)
 	Status status = choose_meta(file);
 
 	if (status == RUSD_OK && file->meta.end > file->bytes.length / file->meta.page_size)
-		return bolt_read_damaged(file,
-								 "it is cut off: it has %zu bytes, but its database has %" PRIu64
-								 " pages of %" PRIu32 " bytes",
-								 file->bytes.length +
-									 (file->digest != NULL ? BOLT_DIGEST_BYTES : 0),
-								 file->meta.end, file->meta.page_size);
+		return bolt_read_damaged(
+			file,
+			"file is truncated: it has %zu bytes, but the database has %" PRIu64
+			" pages of %" PRIu32 " bytes",
+			file->bytes.length + (file->digest != NULL ? BOLT_DIGEST_BYTES : 0), file->meta.end,
+			file->meta.page_size);
 	return status;
 }
 
@@ -171,9 +171,9 @@ map(BoltFile *file, int descriptor)
 	if (fstat(descriptor, &about) != 0)
 		return bolt_read_unreadable(file);
 	if (!S_ISREG(about.st_mode))
-		return bolt_read_damaged(file, "it is not a file");
+		return bolt_read_damaged(file, "not a regular file");
 	if (about.st_size == 0)
-		return bolt_read_damaged(file, "it is empty");
+		return bolt_read_damaged(file, "file is empty");
 	mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, descriptor, 0);
 	if (mapping == MAP_FAILED)
 		return bolt_read_unreadable(file);
@@ -237,7 +237,7 @@ bolt_read_enter(BoltCursor *cursor, Bytes page)
 	BoltPage header = header_of(page);
 
 	if (header.kind != BOLT_LEAF && header.kind != BOLT_BRANCH)
-		return bolt_read_damaged(file, "page %" PRIu64 " is of the wrong kind: %u", header.id,
+		return bolt_read_damaged(file, "page %" PRIu64 " has unexpected type %u", header.id,
 								 header.kind);
 	if (header.count > (page.length - sizeof(header)) / sizeof(BoltLeaf))
 		return bolt_read_damaged(file, "page %" PRIu64 " cannot hold %u elements", header.id,
@@ -245,7 +245,7 @@ bolt_read_enter(BoltCursor *cursor, Bytes page)
 	if (header.count == 0 && (cursor->depth > 0 || header.kind == BOLT_BRANCH))
 		return bolt_read_damaged(file, "page %" PRIu64 " is empty", header.id);
 	if (cursor->depth == BOLT_DEPTH_MAX)
-		return bolt_read_damaged(file, "page %" PRIu64 " is too deep: pages point in a circle",
+		return bolt_read_damaged(file, "page %" PRIu64 " is too deep: page references form a cycle",
 								 header.id);
 	cursor->path[cursor->depth].page = page;
 	cursor->path[cursor->depth++].position = 0;
@@ -262,15 +262,15 @@ enter_number(BoltCursor *cursor, uint64_t number)
 
 	if (number < 2 || number >= file->meta.end)
 		return bolt_read_damaged(
-			file, "something points to page %" PRIu64 ", but there are only %" PRIu64, number,
+			file, "reference to page %" PRIu64 ", but there are only %" PRIu64 " pages", number,
 			file->meta.end);
 	page = (Bytes){file->bytes.data + number * size, size};
 	header = header_of(page);
 	if (header.id != number)
-		return bolt_read_damaged(file, "page %" PRIu64 " says that it is page %" PRIu64, number,
+		return bolt_read_damaged(file, "page %" PRIu64 " has the header of page %" PRIu64, number,
 								 header.id);
 	if (header.overflow >= file->meta.end - number)
-		return bolt_read_damaged(file, "page %" PRIu64 " reaches beyond the end of the file",
+		return bolt_read_damaged(file, "page %" PRIu64 " extends beyond the end of the file",
 								 number);
 	page.length += header.overflow * size;
 	return bolt_read_enter(cursor, page);
@@ -304,9 +304,8 @@ take_pair(BoltCursor *cursor, bool is_first)
 	if (!bolt_read_take_bytes(page, offset, leaf.pos, leaf.key_len, &cursor->key) ||
 		!bolt_read_take_bytes(page, offset, (uint64_t) leaf.pos + leaf.key_len, leaf.value_len,
 							  &cursor->value))
-		return bolt_read_damaged(
-			file, "page %" PRIu64 " has a pair that does not lie within it: %" PRIu32,
-			header_of(page).id, position);
+		return bolt_read_damaged(file, "page %" PRIu64 " has an element out of bounds: %" PRIu32,
+								 header_of(page).id, position);
 	if (!is_first && compare_bytes(before, cursor->key) >= 0)
 		return bolt_read_damaged(file, "page %" PRIu64 " has a key out of order: %" PRIu32,
 								 header_of(page).id, position);
@@ -376,7 +375,8 @@ enter_bucket(BoltCursor *cursor, BoltFile *file, const Bytes *bucket)
 	if (head.root != 0 || bucket == NULL)
 		status = enter_number(cursor, head.root);
 	else if (bucket->length < sizeof(head) + sizeof(BoltPage))
-		status = bolt_read_damaged(file, "a small bucket is too short: %zu bytes", bucket->length);
+		status =
+			bolt_read_damaged(file, "an inline bucket is too short: %zu bytes", bucket->length);
 	else
 		status = bolt_read_enter(
 			cursor, (Bytes){bucket->data + sizeof(head), bucket->length - sizeof(head)});
@@ -432,7 +432,7 @@ enter_named(BoltCursor *cursor, BoltFile *file, const char *bucket)
 	if (status != RUSD_OK)
 		return status;
 	if (!cursor->is_bucket)
-		return bolt_read_damaged(file, "%s is no bucket", bucket);
+		return bolt_read_damaged(file, "%s is not a bucket", bucket);
 	return enter_bucket(cursor, file, &found);
 }
 

@@ -73,8 +73,8 @@ figures_file_complain(FiguresFile *file, Status status)
 		return;
 	file->complaint = status;
 	if (status != RUSD_OK)
-		log_warn("could not write the file of figures, so new figures are only in memory: check "
-				 "the owner of the file, and the room on the disk",
+		log_warn("could not write the statistics file, so new statistics are kept only in memory: "
+				 "check the file's owner and free disk space",
 				 LOG_TEXT("file", FIGURES_FILE), LOG_TEXT("error", status_text(status)));
 }
 
@@ -184,13 +184,13 @@ figures_file_open_file(FiguresFile *file, Figures *figures)
 		 * copy of that hour is whole.
 		 */
 		if (damaged > 1)
-			log_warn("the figures of some hours are damaged, and are left out",
-					 LOG_TEXT("file", FIGURES_FILE), LOG_UNSIGNED("hours", damaged));
+			log_warn("skipping corrupt hourly statistics", LOG_TEXT("file", FIGURES_FILE),
+					 LOG_UNSIGNED("hours", damaged));
 		return RUSD_OK;
 	}
 	if (file->file >= 0)
 	{
-		log_warn("the file of figures is damaged or of another version: a new one is begun",
+		log_warn("statistics file is corrupt or from another version: creating a new one",
 				 LOG_TEXT("file", FIGURES_FILE));
 		close_file(file);
 	}
@@ -550,7 +550,7 @@ collector_main(void)
 
 	if (status != RUSD_OK)
 	{
-		log_warn("the collector cannot begin", LOG_TEXT("error", status_text(status)));
+		log_warn("could not start the collector", LOG_TEXT("error", status_text(status)));
 		_exit(1);
 	}
 	process_yields();

@@ -22,8 +22,8 @@ static const struct
 	const char *message;
 } stages[] = {
 	{0, ""},
-	{45, "three quarters of the quota are used: rusdctl usage tells what could go"},
-	{54, "nine tenths of the quota are used: rusdctl usage tells what could go"},
+	{45, "75% of the quota is used: run rusdctl usage to see what can be freed"},
+	{54, "90% of the quota is used: run rusdctl usage to see what can be freed"},
 };
 
 uint32_t

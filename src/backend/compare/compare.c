@@ -160,7 +160,7 @@ take_hash(void *taker, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE]
 		asked->answer->revision = json_integer_value(json_object_get(header, "revision"));
 	}
 	else
-		snprintf(error, PEER_ASK_ERROR_SIZE, "another member answers at its URL");
+		snprintf(error, PEER_ASK_ERROR_SIZE, "a different member responded at its URL");
 	json_decref(object);
 	return is_right ? RUSD_OK : RUSD_IO;
 }
@@ -169,7 +169,7 @@ static Status
 compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_t revision,
 						  uint64_t limit_ns, MemberHash *answer)
 {
-	char headers[96], body[48], error[PEER_ASK_ERROR_SIZE] = "it has no URL";
+	char headers[96], body[48], error[PEER_ASK_ERROR_SIZE] = "member has no URL";
 	Asked who = {.cluster_id = cluster_id, .answer = answer};
 	PeerQuestion question = {.path = "/members/hashkv",
 							 .headers = headers,
@@ -195,7 +195,7 @@ compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_
 							  (int) (left_ns / NS_PER_MS) + 1, error);
 	}
 	if (status != RUSD_OK && !stop_requested)
-		log_info("the data of a member are not compared", LOG_ID("remote-peer-id", answer->id),
+		log_info("skipping a member in the corruption check", LOG_ID("remote-peer-id", answer->id),
 				 LOG_INTEGER("revision", revision), LOG_TEXT("reason", error));
 	return status;
 }
@@ -409,7 +409,7 @@ compare_start_compare(PageAccess *access, uint64_t *member_id)
 
 	if (status == RUSD_OK && hashes.member_count == 1)
 	{
-		log_info("there is no other member to compare the data with");
+		log_info("no other member is available for the corruption check");
 		return RUSD_OK;
 	}
 	if (status == RUSD_OK)
@@ -424,8 +424,7 @@ compare_start_compare(PageAccess *access, uint64_t *member_id)
 
 		if (other->compact_revision != own->compact_revision)
 		{
-			log_info("did not compare the data with a peer: this member and the peer are compacted "
-					 "up to different revisions",
+			log_info("skipping a peer in the corruption check: compact revisions differ",
 					 LOG_ID("remote-peer-id", other->id),
 					 LOG_INTEGER("local-compact-revision", own->compact_revision),
 					 LOG_INTEGER("remote-compact-revision", other->compact_revision));
@@ -500,11 +499,10 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 
 /* What the log says of a member: with a majority that agrees, and without one. */
 #define DIFFERS                                                                                    \
-	"a member has other data than the others: if it does not mend itself, remove it, and add it "  \
-	"anew"
+	"a member's data differs from the majority: unless it repairs itself, remove and re-add it"
 #define DIFFERS_FROM_LEADER                                                                        \
-	"a member has other data than the leader, and no majority agrees: find out which of them is "  \
-	"right before you replace one"
+	"a member's data differs from the leader's, and no majority agrees: determine which is "       \
+	"correct before replacing either"
 
 typedef struct Compare
 {
@@ -635,7 +633,7 @@ look_at_newest(Compare *compare)
 		if (status != RUSD_OK)
 		{
 			if (!stop_requested)
-				log_warn("the data of members could not be compared",
+				log_warn("could not run the corruption check",
 						 LOG_TEXT("error", status_text(status)));
 			return;
 		}
@@ -747,10 +745,9 @@ begin_mending(Compare *compare)
 	/* If there is such a file, an earlier attempt was broken off. */
 	if (result != 0 && result != -EEXIST)
 	{
-		log_error(
-			"this member has other data than most others, and cannot keep its data file while "
-			"it fetches the right data: remove it, and add it anew",
-			LOG_ERRNO(-result));
+		log_error("data differs from the majority, and the data file cannot be preserved during "
+				  "repair: remove and re-add this member",
+				  LOG_ERRNO(-result));
 		return;
 	}
 	compare->keeps_damaged = true;
@@ -759,8 +756,8 @@ begin_mending(Compare *compare)
 					   &reply) != RUSD_OK)
 		return;
 	compare->mend_asked_ns = compare_now_ns();
-	log_warn("this member has other data than most others: it fetches the state of the leader, and "
-			 "keeps its old data file until its data are right",
+	log_warn("data differs from the majority: restoring from a leader snapshot; the old data file "
+			 "is kept until the repair is verified",
 			 LOG_TEXT("file", DAMAGED));
 }
 
@@ -777,7 +774,7 @@ end_mending(Compare *compare, bool has_alarm)
 	else if (my_fs->unlink(my_fs, DAMAGED) == 0)
 	{
 		compare->keeps_damaged = false;
-		log_info("this member has the same data as most others again");
+		log_info("data matches the majority again");
 	}
 }
 

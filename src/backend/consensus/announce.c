@@ -155,9 +155,9 @@ forget_who_is_away(Consensus *c)
 	{
 		c->fullness.away_ns = 0;
 		if (append_own(c, c->raft.hard_state.term, ENTRY_FULL, &entry, sizeof(entry), 0) != 0)
-			log_info(
-				"a member that was full has been away for a minute, and does not count any more",
-				LOG_ID("member-id", entry.member_id));
+			log_info("clearing the out-of-space state of a member that has been unreachable for a "
+					 "minute",
+					 LOG_ID("member-id", entry.member_id));
 	}
 }
 
@@ -195,7 +195,7 @@ fullness_step(Consensus *c)
 	if (likely(entry.revision == 0) || !compact(c, &entry))
 		return;
 	c->fullness.compact_to = 0;
-	log_info("history is compacted, because the quota or the disk of a member is nearly used up",
+	log_info("compacting history because a member's quota or disk is nearly full",
 			 LOG_INTEGER("revision", entry.revision));
 }
 
@@ -319,8 +319,8 @@ raise_level(Consensus *c)
 		!levels_put(c, ENTRY_LEVEL, &entry, sizeof(entry)))
 		return;
 	levels_know(c, 0);
-	log_info("all members know a higher level, and the cluster uses it from now on: no member can "
-			 "go back to a version of rusd with a lower level",
+	log_info("enabling a higher feature level: rollback to a rusd version with a lower level is no "
+			 "longer possible",
 			 LOG_UNSIGNED("cluster-level", entry.level));
 }
 
@@ -418,7 +418,7 @@ promote(Consensus *c, uint64_t member_id)
 
 	if (append_room(c, wal_record_bytes(piece.total_length)) &&
 		append_proposal(c, &piece, &nobody, (const uint8_t *) &entry, 0) == RUSD_OK)
-		log_info("a learner has caught up and gets a vote", LOG_ID("member-id", member_id));
+		log_info("promoting a learner that has caught up", LOG_ID("member-id", member_id));
 }
 
 void

@@ -127,7 +127,7 @@ static void
 drop_nonsense(Carrier *carrier, uint32_t slot, Incoming *in, const char *what)
 {
 	if (!in->told)
-		log_warn("dropped malformed messages of a peer process", LOG_UNSIGNED("slot", slot),
+		log_warn("dropped malformed messages from a peer process", LOG_UNSIGNED("slot", slot),
 				 LOG_TEXT("reason", what));
 	in->told = true;
 	assembly_clear(&in->assembly, &carrier->memory);
@@ -158,7 +158,7 @@ take_piece(Carrier *carrier, uint32_t slot, Incoming *in)
 		return RUSD_NO_MEMORY;
 	if (status != RUSD_OK)
 	{
-		drop_nonsense(carrier, slot, in, "its ring is in an impossible state");
+		drop_nonsense(carrier, slot, in, "invalid ring state");
 		return RUSD_AGAIN;
 	}
 	proposal_accept(carrier->shm, slot, &piece, place);
@@ -237,7 +237,7 @@ next_of(Carrier *carrier, uint32_t slot, bool appends, PeerMessage *message)
 			return true;
 		}
 		if (!take_report(carrier, in))
-			drop_nonsense(carrier, slot, in, "it has sent neither a message nor a report");
+			drop_nonsense(carrier, slot, in, "record is neither a message nor a report");
 		assembly_clear(&in->assembly, &carrier->memory);
 	}
 }

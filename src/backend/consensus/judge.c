@@ -180,8 +180,8 @@ pages_tick(Consensus *c)
 		(pages->short_told_ns != 0 && now_ns - pages->short_told_ns < SHORT_EVERY_NS))
 		return;
 	pages->short_told_ns = now_ns;
-	log_warn("the data file has no free pages: writes are refused until a compaction frees some; "
-			 "if none does, give the node a larger --quota-backend-bytes or a larger disk",
+	log_warn("the data file has no free pages: writes are rejected until a compaction frees some; "
+			 "if none does, increase --quota-backend-bytes or disk space",
 			 LOG_UNSIGNED("frames-free", pages->free),
 			 LOG_UNSIGNED("frames-used", c->shm->layout.frame_count - pages->free),
 			 LOG_UNSIGNED("frames-wanted", wanted));
@@ -414,7 +414,7 @@ judge_deletion(Consensus *c, uint64_t pages)
 		(fullness->warned_ns == 0 || c->now_ns - fullness->warned_ns >= SHORT_EVERY_NS))
 	{
 		fullness->warned_ns = c->now_ns;
-		log_warn("the full disk has no room for a deletion: compact, or delete fewer keys at once");
+		log_warn("not enough disk space for a deletion: compact, or delete fewer keys at once");
 	}
 	return status;
 }

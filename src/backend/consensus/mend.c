@@ -61,11 +61,11 @@ mend_step(Consensus *c)
 	else if (c->now_ns - mend->going_ns > GIVE_UP_ELECTIONS * c->election_ns)
 	{
 		mend->ended = mend->begun;
-		log_warn("the other members cannot go on while this one fetches their state: it will try "
-				 "again later");
+		log_warn(
+			"postponing repair: the cluster cannot commit while this member fetches a snapshot");
 	}
 	else if (raft->role == ROLE_LEADER)
-		handover_begin(c, "its data are wrong");
+		handover_begin(c, "data is corrupt");
 	/*
 	 * It asks again and again, because the leader may have changed, its state may have been too old,
 	 * and the process that fetches it may have died.  That does not disturb a transfer under way.

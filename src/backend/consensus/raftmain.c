@@ -120,7 +120,7 @@ raft_main(void)
 	status = consensus_create(my_shm, &options, &consensus);
 	free((void *) (uintptr_t) options.publication.data); /* consensus_create() has made a copy */
 	if (status != RUSD_OK)
-		log_stop("raft could not begin", LOG_TEXT("error", status_text(status)));
+		log_stop("could not start raft", LOG_TEXT("error", status_text(status)));
 	for (;;)
 	{
 		uint64_t sleep_ns;

@@ -138,7 +138,7 @@ etcdlog_take_entry(EtcdLog *log, const Message *message)
 	else
 		log->count = 0;
 	if (!etcdlog_make_room(log))
-		return etcdlog_fail(log, RUSD_NO_MEMORY, "there is no memory for its entries");
+		return etcdlog_fail(log, RUSD_NO_MEMORY, "out of memory for WAL entries");
 	log->entries[log->count++] = entry;
 	return RUSD_OK;
 }
@@ -284,7 +284,7 @@ etcdlog_map_file(EtcdLog *log, const char *path, Bytes *bytes)
 	if (file != NULL && fd >= 0 && fstat(fd, &about) == 0)
 		mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	if (mapping == MAP_FAILED)
-		(void) etcdlog_fail(log, RUSD_IO, "%s cannot be read: %s", path, strerror(errno));
+		(void) etcdlog_fail(log, RUSD_IO, "could not read %s: %s", path, strerror(errno));
 	if (fd >= 0)
 		close(fd);
 	if (mapping == MAP_FAILED)
@@ -309,11 +309,10 @@ read_files(EtcdLog *log, const char *folder, struct dirent **names, int count)
 	while (first >= 0 && first_index(names[first]->d_name, &index) && index > log->applied + 1)
 		first--;
 	if (count <= 0)
-		return etcdlog_fail(log, RUSD_IO, "%s: there are no log files of etcd", folder);
+		return etcdlog_fail(log, RUSD_IO, "%s: no etcd WAL files found", folder);
 	if (first < 0)
 		return etcdlog_fail(log, RUSD_DAMAGED,
-							"%s: the log does not reach back to entry %" PRIu64
-							", which the database has",
+							"%s: the WAL does not reach back to the database's entry %" PRIu64,
 							folder, log->applied);
 	for (int i = first; i < count && status == RUSD_OK; i++)
 	{

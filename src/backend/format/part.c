@@ -133,17 +133,17 @@ const char *
 part_header_fault(const PartHeader *header, size_t length)
 {
 	if (length < sizeof(*header))
-		return "it is cut: not even its header is whole";
+		return "header is truncated";
 	if (header->magic != PART_MAGIC)
-		return "it is not a part of an archive";
+		return "not a WAL archive part";
 	if (header->crc != part_header_crc(header))
-		return "its header is damaged";
+		return "header is corrupt";
 	if (header->version != PART_VERSION)
-		return "it is of a later version of rusd";
+		return "written by a later version of rusd";
 	if (length - sizeof(*header) < header->records_bytes)
-		return "it is cut";
+		return "file is truncated";
 	if (length - sizeof(*header) > header->records_bytes)
-		return "it is longer than its header says";
+		return "file is longer than its header specifies";
 	return NULL;
 }
 
@@ -163,14 +163,14 @@ records_fault(PartHeader *seen, Bytes records)
 
 		if (left < sizeof(*record) || wal_record_bytes(record->length) > left ||
 			record->index == 0 || (seen->last_index != 0 && record->index != seen->last_index + 1))
-			return "its entries do not follow each other";
+			return "entries are not consecutive";
 		if (entry_check(record->kind, at + sizeof(*record), record->length) != RUSD_OK)
-			return "it has an entry that this version of rusd does not know";
+			return "entry type is unknown to this version of rusd";
 		part_note(seen, record, at + sizeof(*record));
 		at += wal_record_bytes(record->length);
 		left -= wal_record_bytes(record->length);
 	}
-	return seen->last_index == 0 ? "it has no entries" : NULL;
+	return seen->last_index == 0 ? "file has no entries" : NULL;
 }
 
 const char *
@@ -184,7 +184,7 @@ part_fault(Bytes bytes)
 	if (fault != NULL)
 		return fault;
 	if (crc32c(0, records.data, records.length) != header->records_crc)
-		return "its entries are damaged";
+		return "entries are corrupt";
 	part_begin(&seen, header->cluster_id);
 	fault = records_fault(&seen, records);
 	if (fault != NULL)
@@ -192,5 +192,5 @@ part_fault(Bytes bytes)
 	seen.records_bytes = header->records_bytes;
 	seen.records_crc = header->records_crc;
 	part_seal(&seen);
-	return seen.crc == header->crc ? NULL : "its header does not fit its entries";
+	return seen.crc == header->crc ? NULL : "header does not match the entries";
 }

@@ -269,7 +269,7 @@ handshaker_main(int postmaster)
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK || handshaker.events < 0 ||
 		epoll_ctl(handshaker.events, EPOLL_CTL_ADD, postmaster, &event) != 0)
 	{
-		log_warn("a handshaker cannot begin", LOG_ERRNO(errno));
+		log_warn("could not start a handshaker", LOG_ERRNO(errno));
 		_exit(1);
 	}
 	while (!stop_requested && (!handshaker.is_leaving || !TAILQ_EMPTY(&handshaker.clients)))

@@ -186,9 +186,9 @@ bus_handler(int signal_number, siginfo_t *info, void *context)
 {
 	const char *cause =
 		shm_contains(my_shm, info->si_addr)
-			? "the kernel has no memory for a page of the shared buffers, perhaps because of "
-			  "vm.overcommit_memory=2: lower --shared-buffers, or raise vm.overcommit_ratio"
-			: "the data file cannot be read: see the kernel's log for an error of the disk";
+			? "out of memory for a shared buffer page, possibly because of vm.overcommit_memory=2: "
+			  "lower --shared-buffers or raise vm.overcommit_ratio"
+			: "could not read the data file: check the kernel log for disk errors";
 
 	(void) signal_number;
 	(void) context;

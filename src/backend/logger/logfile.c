@@ -495,7 +495,7 @@ log_file_append(int file, const char *line, size_t length, int64_t begin)
 			int error = errno;
 
 			if (ftruncate(file, begin) != 0)
-				log_warn("a line of the log was written only in part", LOG_ERRNO(errno));
+				log_warn("a log line was only partially written", LOG_ERRNO(errno));
 			errno = error;
 			return false;
 		}
@@ -513,7 +513,7 @@ logfile_tell(LogFile *log, bool written)
 				  LOG_ERRNO(errno));
 	if (!written || log->lost == 0)
 		return;
-	log_warn("a log file can be written again", LOG_TEXT("path", log->path),
+	log_warn("log file is writable again", LOG_TEXT("path", log->path),
 			 LOG_UNSIGNED("lost-lines", log->lost));
 	log->lost = 0;
 }

@@ -68,7 +68,7 @@ rotation_parse(const char *json, Rotation *rotation, char error[ROTATION_ERROR_S
 	if (!json_is_object(root))
 	{
 		(void) snprintf(error, ROTATION_ERROR_SIZE, "improperly formatted log rotation config: %s",
-						root == NULL ? why.text : "it is no JSON object");
+						root == NULL ? why.text : "not a JSON object");
 		json_decref(root);
 		return RUSD_INVALID;
 	}

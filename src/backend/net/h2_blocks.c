@@ -235,7 +235,7 @@ hold(NetSession *session, H2Blocks *blocks, Bytes *input, Status *status)
 
 		if (held->used + part > HELD_MAX)
 		{
-			session->end_reason = "the headers of a request are too long";
+			session->end_reason = "request headers are too long";
 			*status = RUSD_INVALID;
 			return false;
 		}

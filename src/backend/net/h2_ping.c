@@ -94,7 +94,7 @@ keep_alive(NetSession *session)
 	}
 	else if (pings->due_ns <= now_ns)
 	{
-		session->end_reason = "keepalive ping was not answered";
+		session->end_reason = "keepalive ping timed out";
 		session->ended = h2->closing = h2->closed = true;
 		return UINT64_MAX;
 	}

@@ -676,7 +676,7 @@ http1_timers(NetSession *session)
 		return UINT64_MAX;
 	if (session->now_ns - http1->begun_ns < HEADER_TIMEOUT_NS)
 		return http1->begun_ns + HEADER_TIMEOUT_NS;
-	session->end_reason = "the header of a request did not come in time";
+	session->end_reason = "timed out reading request headers";
 	session->ended = http1->stop = true;
 	return UINT64_MAX;
 }

@@ -350,7 +350,7 @@ headers_done(NetLink *link)
 		return;
 	if (link->dials && strcmp(link->status, "200") != 0)
 	{
-		end_link(link, CODE_UNKNOWN, "the other side answers, but not by gRPC");
+		end_link(link, CODE_UNKNOWN, "response is not gRPC");
 		return;
 	}
 	link->is_open = true;
@@ -367,14 +367,14 @@ link_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 	if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK))
 		memcpy(&link->answered, frame->ping.opaque_data, sizeof(link->answered));
 	if (frame->hd.type == NGHTTP2_GOAWAY)
-		end_link(link, CODE_UNAVAILABLE, "the other side goes away");
+		end_link(link, CODE_UNAVAILABLE, "remote side sent GOAWAY");
 	if (frame->hd.stream_id != link->stream_id || frame->hd.stream_id == 0)
 		return 0;
 	if (frame->hd.type == NGHTTP2_HEADERS)
 		headers_done(link);
 	if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
 		(frame->hd.flags & NGHTTP2_FLAG_END_STREAM))
-		end_link(link, CODE_UNAVAILABLE, "the other side has ended the stream");
+		end_link(link, CODE_UNAVAILABLE, "remote side closed the stream");
 	return 0;
 }
 

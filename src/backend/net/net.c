@@ -132,10 +132,10 @@ sniff(NetSession *session, const uint8_t *data, size_t length)
 	}
 	if (session->sniffed == NGHTTP2_CLIENT_MAGIC_LEN)
 		status = begin_protocol(session, &http2, session->limits.http1_only,
-								"HTTP/2 is not spoken on this port");
+								"HTTP/2 is not supported on this port");
 	else if (taken < length)
 		status = begin_protocol(session, &http1, session->limits.http2_only,
-								"HTTP/1.1 is not spoken on this port");
+								"HTTP/1.1 is not supported on this port");
 	else
 		return RUSD_OK;
 	return status == RUSD_OK && taken < length

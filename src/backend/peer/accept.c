@@ -139,7 +139,7 @@ peer_accept_refuse(Acceptor *acceptor, int code, const char *why)
 {
 	const PeerHello *hello = &acceptor->hello;
 
-	log_warn("refused a member's connection", LOG_TEXT("remote-addr", acceptor->address),
+	log_warn("rejected a peer connection", LOG_TEXT("remote-addr", acceptor->address),
 			 LOG_TEXT("reason", why), LOG_ID("remote-peer-id", hello->from),
 			 LOG_ID("remote-peer-cluster-id", hello->cluster_id),
 			 LOG_TEXT("remote-peer-version", hello->version),
@@ -270,7 +270,7 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		frame->from != acceptor->hello.from || frame->to != acceptor->hello.to)
 	{
 		count_peer(my_area, PEER_RECEIVED_FAILURES, 1);
-		log_warn("closed a member's connection: a message was damaged, or named another sender",
+		log_warn("closed a peer connection: a message was corrupt or named the wrong sender",
 				 LOG_TEXT("remote-addr", acceptor->address),
 				 LOG_ID("remote-peer-id", acceptor->hello.from));
 		acceptor->wire->is_lost = true;
@@ -300,11 +300,10 @@ peer_accept_on_end(void *arg, int grpc_code, const char *text)
 
 	acceptor->has_ended = true;
 	if (acceptor->is_accepted && grpc_code == NET_LINK_TOO_LONG)
-		log_error(
-			"an entry of another member is too long for this one: start this member with the "
-			"--max-request-bytes of the others; if it does not start, replace it by a new one "
-			"with their --wal-segment-size (doc/cluster.md, Replacing a dead member)",
-			LOG_ID("remote-peer-id", acceptor->hello.from), LOG_TEXT("error", text));
+		log_error("entry from a peer is too large: restart this member with the same "
+				  "--max-request-bytes as its peers; if that fails, replace it with a member that "
+				  "has their --wal-segment-size (doc/cluster.md, Replacing a failed member)",
+				  LOG_ID("remote-peer-id", acceptor->hello.from), LOG_TEXT("error", text));
 }
 
 /*
@@ -386,7 +385,7 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 		}
 	}
 	if (acceptor.is_accepted && !stop_requested)
-		log_info("a member's connection has ended", LOG_ID("remote-peer-id", acceptor.hello.from),
+		log_info("peer connection closed", LOG_ID("remote-peer-id", acceptor.hello.from),
 				 LOG_TEXT("remote-addr", address));
 }
 

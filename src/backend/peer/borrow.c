@@ -67,7 +67,7 @@ read_lender(PeerWire *wire, const char *address)
 	}
 	if (loan.cluster_id == own->cluster_id && loan.to == own->member_id)
 		return loan.from;
-	log_warn("refused a connection that a member lends: it is meant for another one",
+	log_warn("rejected a reverse connection intended for another member",
 			 LOG_TEXT("remote-addr", address), LOG_ID("remote-peer-id", loan.from),
 			 LOG_ID("remote-peer-cluster-id", loan.cluster_id));
 	return 0;
@@ -143,7 +143,7 @@ peer_borrow(PeerWire *wire, const char *address)
 	if (place == NULL || listener < 0 || bind(listener, place->ai_addr, place->ai_addrlen) != 0 ||
 		listen(listener, 1) != 0)
 	{
-		log_warn("cannot use a connection that a member lends", LOG_ERRNO(errno));
+		log_warn("could not use a reverse connection from a peer", LOG_ERRNO(errno));
 		return;
 	}
 	resolve_free(place);

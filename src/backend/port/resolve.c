@@ -157,7 +157,7 @@ dns_error(int status)
 			return "no such host";
 		case ARES_EDESTRUCTION:
 		case ARES_ETIMEOUT:
-			return "no answer from DNS in time";
+			return "DNS query timed out";
 		default:
 			return ares_strerror(status);
 	}
@@ -585,7 +585,7 @@ srv_lookup(const char *name, SrvRecord *records, int max, char error[SRV_ERROR_B
 		return answer.count;
 	snprintf(error, SRV_ERROR_BYTES, "lookup %.200s: %s", name,
 			 answer.status == ARES_SUCCESS    ? dns_error(ARES_ENODATA)
-			 : answer.status == ARES_EBADRESP ? "malformed answer, or too many records"
+			 : answer.status == ARES_EBADRESP ? "malformed response or too many records"
 											  : dns_error(answer.status));
 	return -1;
 }

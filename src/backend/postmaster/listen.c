@@ -193,7 +193,7 @@ open_url(const ConfigUrl *url, bool both, Listener listener, Transport transport
 	found = resolve_known(host, url->port);
 	if (found == NULL)
 	{
-		log_error("not an address to listen on", LOG_TEXT("url", url->text));
+		log_error("invalid listen address", LOG_TEXT("url", url->text));
 		return false;
 	}
 	for (const struct addrinfo *address = found; address != NULL && listen_count < LISTEN_MAX;
@@ -398,7 +398,7 @@ tell_of_waiting(void)
 	if (told_ns != 0 && now_ns - told_ns < TELL_AGAIN_NS)
 		return;
 	told_ns = now_ns;
-	log_info("--max-handshakes are under way: further TLS connections wait",
+	log_info("--max-handshakes reached: further TLS connections wait",
 			 LOG_INTEGER("max-handshakes", config.max_handshakes));
 }
 
@@ -469,7 +469,7 @@ refuse_connection(int socket, const char *why)
 	close(socket);
 	atomic_fetch_add_explicit(&node.shm->ended_counters[COUNTER_CONNECTIONS_REFUSED], 1,
 							  memory_order_relaxed);
-	log_warn("a connection was refused", LOG_TEXT("reason", why));
+	log_warn("rejected a connection", LOG_TEXT("reason", why));
 }
 
 /*
@@ -589,7 +589,7 @@ start_process(Connection *connection, uint32_t slot)
 	else
 	{
 		endings_free_slot(slot);
-		refuse_connection(connection->socket, "no process could be made for it");
+		refuse_connection(connection->socket, "could not fork a backend");
 	}
 	return has_begun;
 }
@@ -605,7 +605,7 @@ begin_service(Connection *connection, uint32_t *slot)
 		return start_process(connection, *slot);
 	if (connection->keys >= 0)
 		close(connection->keys);
-	refuse_connection(connection->socket, "there is no process for it");
+	refuse_connection(connection->socket, "no backend is available");
 	return false;
 }
 
@@ -643,8 +643,7 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 			return;
 		if (!allocate_for_near(connection, &slot))
 		{
-			refuse_connection(connection->socket,
-							  "all connections of --max-connections are in use");
+			refuse_connection(connection->socket, "--max-connections reached");
 			return;
 		}
 	}
@@ -726,7 +725,7 @@ accepting_take(const ListenSocket *listen_socket)
 			if (!has_limited_handshake(listen_socket) || handshakes_have_room(origin_of(&address)))
 				serve_connection(socket, number, &address);
 			else if (!held_add(socket, number, origin_of(&address)))
-				refuse_connection(socket, "too many clients at its address wait for a handshake");
+				refuse_connection(socket, "too many pending handshakes from this address");
 			continue;
 		}
 		if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)

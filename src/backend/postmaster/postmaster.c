@@ -80,16 +80,16 @@ node_make_memory(void)
 
 	if (status != RUSD_OK)
 	{
-		log_error("could not make shared memory", LOG_TEXT("status", status_text(status)),
+		log_error("could not create shared memory", LOG_TEXT("status", status_text(status)),
 				  LOG_ERRNO(errno));
 		return false;
 	}
 	if (node.shm->frames_readonly == NULL)
-		log_warn("/proc is not mounted: a client that takes over its process could write the data, "
-				 "and there are no figures of processes");
+		log_warn("/proc is not mounted: a compromised backend could modify the data, and process "
+				 "statistics are unavailable");
 	if ((fcntl(node.shm->memfd, F_GET_SEALS) & F_SEAL_FUTURE_WRITE) == 0)
-		log_warn("this kernel is older than Linux 5.1 and cannot seal shared memory: an attacker "
-				 "who takes over a process of this node can change all of it");
+		log_warn("kernels before Linux 5.1 cannot seal shared memory: a compromised server process "
+				 "can modify all of it");
 	node.shm->fs = my_fs;
 	node_share_limits();
 	/*
@@ -204,7 +204,7 @@ signals_take(void)
 	if (got_quit)
 	{
 		/* What was acknowledged is in the log, and the next start recovers it. */
-		log_warn("received signal; stopping at once", LOG_TEXT("signal", "quit"));
+		log_warn("received signal; stopping immediately", LOG_TEXT("signal", "quit"));
 		node.exit_status = EXIT_QUIT;
 		got_quit = 0;
 		node_begin_kill(NODE_FAILED);
@@ -230,10 +230,10 @@ signals_take(void)
 		if (config_reload() == RUSD_OK)
 		{
 			node_share_limits();
-			log_info("configuration has been read again");
+			log_info("configuration reloaded");
 		}
 		else
-			log_warn("the configuration stays as it was");
+			log_warn("keeping the previous configuration");
 	}
 	if (got_inject)
 	{
@@ -274,8 +274,8 @@ notify_ready(void)
 			if (now >= no_leader_tell_ns)
 			{
 				no_leader_tell_ns = now + NO_LEADER_AGAIN_S * NS_PER_S;
-				log_warn("there is no leader yet: clients are not answered until a majority of the "
-						 "members runs");
+				log_warn("there is no leader yet: clients are not served until a majority of the "
+						 "members is running");
 			}
 		}
 		return false;
@@ -327,7 +327,7 @@ forbid_core_dumps(void)
 	struct rlimit limit = {.rlim_cur = 1, .rlim_max = 1};
 
 	if (setrlimit(RLIMIT_CORE, &limit) != 0)
-		log_debug("the limit on core dumps stays as it is", LOG_ERRNO(errno));
+		log_debug("could not change the core dump limit", LOG_ERRNO(errno));
 #endif
 }
 
@@ -373,8 +373,8 @@ run_node(void)
 		return 1;
 	if (!lock_memory())
 	{
-		log_error("could not lock memory, which --memory-mlock demands: raise the limit for locked "
-				  "memory (LimitMEMLOCK=infinity in a unit)",
+		log_error("could not lock memory for --memory-mlock: raise the locked memory limit "
+				  "(LimitMEMLOCK=infinity under systemd)",
 				  LOG_ERRNO(errno));
 		return 1;
 	}
@@ -616,14 +616,14 @@ last_checkpoint_is_over(void)
 		return true;
 	if (atomic_load(&requests->checkpoint_failed) >= checkpoint_asked)
 	{
-		log_warn("no room on the disk for a last checkpoint: the next start replays the log from "
-				 "the previous checkpoint");
+		log_warn("not enough disk space for the shutdown checkpoint: the next startup replays the "
+				 "WAL from the previous checkpoint");
 		return true;
 	}
 	if (!node_deadline_passed())
 		return false;
-	log_warn(
-		"the last checkpoint takes too long: the next start replays the log from the previous one");
+	log_warn("shutdown checkpoint timed out: the next startup replays the WAL from the previous "
+			 "checkpoint");
 	return true;
 }
 
@@ -658,7 +658,7 @@ advance_stop(void)
 		{
 			if (node_deadline_passed())
 			{
-				log_warn("connections did not end in time and are cut");
+				log_warn("closing connections that did not finish in time");
 				(void) children_signal(PROC_BACKEND, SIGKILL);
 				node_enter(NODE_DRAIN, KILL_AFTER_S * NS_PER_S);
 			}
@@ -691,7 +691,7 @@ advance_stop(void)
 static void
 kill_again(void)
 {
-	log_warn("processes are left that cannot be killed yet",
+	log_warn("some killed processes have not exited yet",
 			 LOG_UNSIGNED("count", children_count(-1)));
 	/* Clients are refused, and try another member. */
 	if (node.state == NODE_FAILED)
@@ -743,7 +743,7 @@ postmaster_advance(void)
 				return false;
 			if (node_deadline_passed())
 			{
-				log_warn("processes did not leave in time and are killed");
+				log_warn("killing processes that did not exit in time");
 				node_begin_kill(NODE_FAILED);
 			}
 			return true;
@@ -757,7 +757,7 @@ postmaster_advance(void)
 			}
 			if (node.state == NODE_FAILED || node_stop_is_wanted())
 				return false;
-			log_info("all processes of the node are gone; making shared memory anew");
+			log_info("all server processes exited: reinitializing shared memory");
 			shm_destroy(node.shm);
 			node.shm = NULL;
 			announced = false;

@@ -263,7 +263,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
 	{
-		log_warn("could not make a socket for a process", LOG_ERRNO(errno));
+		log_warn("could not create a socket for a process", LOG_ERRNO(errno));
 		return false;
 	}
 	(void) setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
@@ -284,7 +284,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 	if (group->pid == 0)
 		close_socket(group);
 	else if (node.layout.processes_are_scarce)
-		log_info("processes are scarce: connections of a client share one",
+		log_info("approaching the PID limit: connections from the same client now share a backend",
 				 LOG_INTEGER("pid", group->pid), LOG_TEXT("remote-addr", connection->peer));
 	return group->pid != 0;
 }

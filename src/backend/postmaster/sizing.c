@@ -117,7 +117,7 @@ raised(const char *flag, uint64_t asked, uint64_t least)
 	uint64_t bytes = Max(round_up_to_power(asked), least);
 
 	if (bytes != asked)
-		log_warn("a size is raised: it must be a power of two and have room for four requests of "
+		log_warn("increasing a size parameter: it must be a power of two and hold four requests of "
 				 "--max-request-bytes",
 				 LOG_TEXT("flag", flag), LOG_UNSIGNED("asked-bytes", asked),
 				 LOG_UNSIGNED("bytes", bytes));
@@ -195,7 +195,7 @@ buffer_bytes(void)
 	uint64_t bytes = asked != 0 ? asked : Min(usable_memory() / 4, data_bytes_most() / 2);
 
 	if (bytes > usable_memory())
-		log_warn("--shared-buffers is larger than the memory that this node may use",
+		log_warn("--shared-buffers exceeds this node's memory limit",
 				 LOG_UNSIGNED("shared-buffers-bytes", bytes),
 				 LOG_UNSIGNED("memory-bytes", usable_memory()));
 	return Max(bytes, (uint64_t) SHARED_BUFFERS_LEAST);
@@ -216,16 +216,15 @@ keep_segments(ShmLayout *layout, uint64_t on_disk)
 	layout->wal_long_batches = on_disk < least;
 	if (layout->wal_long_batches && (uint64_t) config.max_request_bytes > most)
 	{
-		log_error(
-			"--max-request-bytes is too large for the log segments of this data directory; set it "
-			"to at most largest-max-request-bytes, or replace this member by a new one "
-			"with a larger --wal-segment-size",
-			LOG_UNSIGNED("segment-bytes", on_disk),
-			LOG_UNSIGNED("largest-max-request-bytes", most));
+		log_error("--max-request-bytes is too large for the existing WAL segments: set it to at "
+				  "most largest-max-request-bytes, or replace this member with one that has a "
+				  "larger --wal-segment-size",
+				  LOG_UNSIGNED("segment-bytes", on_disk),
+				  LOG_UNSIGNED("largest-max-request-bytes", most));
 		return false;
 	}
 	if (on_disk != asked && on_disk != Max(asked, least))
-		log_warn("--wal-segment-size has no effect: the existing log keeps its segment size",
+		log_warn("--wal-segment-size has no effect: the existing WAL keeps its segment size",
 				 LOG_UNSIGNED("segment-bytes", on_disk));
 	return true;
 }
@@ -323,8 +322,7 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 	{
 		uint64_t most = Max(allowed * SPARE_PART / (SPARE_PART + 1), 1);
 
-		log_at(is_wanted ? LOG_WARN : LOG_INFO,
-			   "--max-connections is lowered to what the machine allows",
+		log_at(is_wanted ? LOG_WARN : LOG_INFO, "--max-connections is lowered to fit system limits",
 			   LOG_UNSIGNED("asked", wanted), LOG_UNSIGNED("allowed", most), LOG_TEXT("by", by));
 		wanted = most;
 	}
@@ -341,8 +339,8 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 		}
 		return (uint32_t) wanted;
 	}
-	log_info("there may be fewer processes than connections: when half of them are in use, further "
-			 "connections of a client share one",
+	log_info("the PID limit may not allow one backend per connection: above 50% of it, connections "
+			 "from the same client share a backend",
 			 LOG_UNSIGNED("processes", processes), LOG_TEXT("by", by_processes));
 	return sizing_share(layout, wanted, processes, slots);
 }
@@ -418,7 +416,7 @@ sizing_log_bound(const ShmLayout *layout)
 					 PROC_ESSENTIAL_COUNT * (fixed + TABLES_MOST) +
 					 layout->buffer_count * TABLES_FOR_BUFFER + store_sorting_bytes(buffers);
 
-	log_info("the most memory that this configuration can use", LOG_UNSIGNED("bound-bytes", bound),
+	log_info("maximum memory use of this configuration", LOG_UNSIGNED("bound-bytes", bound),
 			 LOG_UNSIGNED("shared-bytes", shared), LOG_UNSIGNED("shared-buffers-bytes", buffers),
 			 LOG_UNSIGNED("max-connections", Min(clients, (uint64_t) config.max_connections)),
 			 LOG_UNSIGNED("fixed-bytes-per-connection", fixed),

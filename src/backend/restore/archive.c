@@ -153,7 +153,7 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 		if (fstat(descriptor, &about) != 0)
 			fault = strerror(errno);
 		else if (about.st_size == 0)
-			fault = "it is empty";
+			fault = "file is empty";
 		else if ((bytes = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_PRIVATE, descriptor,
 							   0)) == MAP_FAILED)
 			fault = strerror(errno);
@@ -165,7 +165,7 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 		fault = part_header_fault(file->header, file->length);
 	if (fault == NULL && (file->header->first_index != part->first_index ||
 						  file->header->last_index != part->last_index))
-		fault = "its name does not fit its content";
+		fault = "file name does not match its content";
 	return fault;
 }
 
@@ -349,11 +349,11 @@ find_time(Archive *archive, uint64_t begin, uint64_t *limit)
 		archive_unmap(&file);
 	}
 	if (passing.back_ms > CLOCKS_DIFFER_MS && passing.revision != passing.last_revision)
-		return fail(archive, RUSD_INVALID,
-					"%s: the clocks of the members differed, so that time came more than once, "
-					"first at revision %" PRId64 " and last at revision %" PRId64
-					": say with --to-revision what is to be restored",
-					archive->directory, passing.revision, passing.last_revision);
+		return fail(
+			archive, RUSD_INVALID,
+			"%s: the target time is ambiguous because of clock skew, first at revision %" PRId64
+			" and last at revision %" PRId64 ": use --to-revision",
+			archive->directory, passing.revision, passing.last_revision);
 	*limit = 0;
 	return passing.part == NULL ? RUSD_OK : last_before_time(archive, passing.part, begin, limit);
 }
@@ -526,7 +526,7 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 	archive->stop_index = archive->target.wall_ms != 0 ? limit : UINT64_MAX;
 	if (status == RUSD_OK && archive->target.wall_ms != 0 && index > limit)
 		status = fail(archive, RUSD_INVALID,
-					  "the backup was taken after the time that was asked for: take an older one");
+					  "the backup was taken after the target time: use an older one");
 
 	for (uint32_t i = 0; i < archive->part_count; i++)
 		newest = Max(newest, archive->parts[i].last_index);
@@ -541,7 +541,7 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 			part_name(name, part->first_index, part->last_index);
 			if (file.header->cluster_id != cluster_id)
 				status = fail(archive, RUSD_DAMAGED,
-							  "%s/%s: it belongs to cluster %" PRIx64 ", the backup to %" PRIx64,
+							  "%s/%s: file belongs to cluster %" PRIx64 ", the backup to %" PRIx64,
 							  archive->directory, name, file.header->cluster_id, cluster_id);
 			archive->bytes += file.length;
 			look_at_entries(archive, file.header);
@@ -559,10 +559,9 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 	}
 	part = status == RUSD_OK && !last ? first_behind(archive, index) : NULL;
 	if (part != NULL)
-		status =
-			fail(archive, RUSD_NOT_FOUND,
-				 "%s: the part of the log with the entries %" PRIx64 " to %" PRIx64 " is missing",
-				 archive->directory, index + 1, part->first_index - 1);
+		status = fail(archive, RUSD_NOT_FOUND,
+					  "%s: the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
+					  archive->directory, index + 1, part->first_index - 1);
 	if (status != RUSD_OK)
 	{
 		free(needed);

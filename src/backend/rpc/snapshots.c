@@ -114,8 +114,7 @@ snapshots_end_old(Rpc *rpc)
 		/* A call that has not answered yet fails, and is counted then. */
 		if (call->stage != CALL_ASKED)
 			count(rpc->area, COUNTER_SNAPSHOTS_ENDED, 1);
-		log_warn("a slow read was ended to make room for new pages, because the read had the "
-				 "oldest snapshot",
+		log_warn("canceled the read with the oldest snapshot to reclaim pages",
 				 LOG_TEXT("client", rpc->client.address),
 				 LOG_UNSIGNED("root", call->kept->snapshot.root.number));
 		snapshot_let_go(call);

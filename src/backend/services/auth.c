@@ -486,7 +486,7 @@ compared(RpcCall *call)
 		return call_go_on(call, auth_authenticate);
 	if (status != RUSD_OK && status != RUSD_AUTH_FAILED)
 		return status;
-	log_warn("a password was refused", LOG_TEXT("client", call->rpc->client.address),
+	log_warn("password authentication failed", LOG_TEXT("client", call->rpc->client.address),
 			 LOG_TEXT("user", request->name));
 	return RUSD_AUTH_FAILED;
 }

@@ -119,7 +119,7 @@ begin_served(Several *several, const PassedConnection *passed,
 			mmap(NULL, sizeof(*served), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (served == MAP_FAILED)
 	{
-		log_warn("a connection could not be served: no memory, or too many open files",
+		log_warn("could not serve a connection: out of memory or too many open files",
 				 LOG_TEXT("remote-addr", passed->peer));
 		if (socket >= 0 && keys >= 0)
 			close(keys);

@@ -43,7 +43,7 @@ self_signed_make_directory(const char *path)
 {
 	if (mkdir(path, 0700) == 0 || errno == EEXIST)
 		return true;
-	log_error("could not make a directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	log_error("could not create a directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
 	return false;
 }
 
@@ -197,7 +197,7 @@ selfsigned_make(const char *kind, const char *urls, SelfSigned *result)
 		return false;
 	if (are_good(result))
 	{
-		log_info("using the certificate that an earlier start has made",
+		log_info("reusing the existing self-signed certificate",
 				 LOG_TEXT("cert", result->cert_file));
 		return true;
 	}
@@ -208,13 +208,13 @@ selfsigned_make(const char *kind, const char *urls, SelfSigned *result)
 	}
 	if (!make_both(urls, result))
 	{
-		log_error("could not make a certificate", LOG_TEXT("cert", result->cert_file),
+		log_error("could not generate a certificate", LOG_TEXT("cert", result->cert_file),
 				  LOG_TEXT("error", ERR_peek_error() != 0 ? ERR_reason_error_string(ERR_get_error())
 														  : strerror(errno)));
 		ERR_clear_error();
 		return false;
 	}
-	log_warn("made a self-signed certificate: others cannot verify it",
+	log_warn("generated a self-signed certificate: clients and peers cannot verify it",
 			 LOG_TEXT("cert", result->cert_file),
 			 LOG_INTEGER("years", config.self_signed_cert_validity));
 	return true;
@@ -436,10 +436,10 @@ tls_contexts_load(Side *side)
 	if (status != RUSD_OK)
 	{
 		if (first)
-			log_error("TLS cannot be set up", LOG_TEXT("for", side->name),
+			log_error("could not set up TLS", LOG_TEXT("for", side->name),
 					  LOG_TEXT("error", message));
 		else
-			log_error("files of TLS have changed and cannot be used: the old ones stay in use",
+			log_error("could not reload TLS files: keeping the previous configuration",
 					  LOG_TEXT("for", side->name), LOG_TEXT("error", message));
 		return false;
 	}
@@ -460,8 +460,8 @@ tls_contexts_load(Side *side)
 		if (options->listens && !options->demand_certificate && *options->ca_file == '\0' &&
 			(*options->crl_file != '\0' || *options->allowed_hostname != '\0' ||
 			 *options->allowed_cn != '\0'))
-			log_warn("everybody is let in, and lists of allowed or revoked certificates have no "
-					 "effect: set a trusted CA file to demand certificates",
+			log_warn("certificates are not required, so allow lists and revocation lists have no "
+					 "effect: set a trusted CA file",
 					 LOG_TEXT("for", side->name), LOG_TEXT("crl-file", options->crl_file),
 					 LOG_TEXT("allowed-hostname", options->allowed_hostname),
 					 LOG_TEXT("allowed-cn", options->allowed_cn));
@@ -473,7 +473,7 @@ tls_contexts_load(Side *side)
 						  side->options.demand_certificate || *side->options.ca_file != '\0'));
 	}
 	else
-		log_info("files of TLS have been read again", LOG_TEXT("for", side->name),
+		log_info("reloaded TLS files", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file));
 	warn_of_end(side);
 	return true;
@@ -493,7 +493,7 @@ tls_contexts_open(void)
 		tls_prepare_ciphers();
 		tls_missing_ciphers(config.cipher_suites, missing, sizeof(missing));
 		if (*missing != '\0')
-			log_warn("OpenSSL does not have some of the cipher suites: they are left out",
+			log_warn("ignoring cipher suites that OpenSSL does not support",
 					 LOG_TEXT("missing", missing));
 	}
 	if (!make_certificates())
@@ -507,7 +507,7 @@ tls_contexts_open(void)
 			continue;
 		if (i != TLS_TO_PEERS || peers_have_tls())
 			return false;
-		log_warn("this member cannot connect to members with https URLs until its files are good");
+		log_warn("this member cannot connect to https peer URLs until its TLS files are valid");
 	}
 	return true;
 }
@@ -543,7 +543,7 @@ tls_contexts_look(void)
 			side->tickets_made_ns = clock_os.monotonic_ns(&clock_os);
 			side->version++;
 			if (tls_context_renew_tickets(side->context) != RUSD_OK)
-				log_warn("could not make new keys for session tickets: the old ones stay in use",
+				log_warn("could not rotate session ticket keys: keeping the previous keys",
 						 LOG_TEXT("for", side->name));
 		}
 	}

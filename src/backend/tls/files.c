@@ -73,8 +73,7 @@ tls_files_read_file(File *file, char *message, size_t size)
 	if (from < 0 || fstat(from, &state) != 0)
 		snprintf(message, size, "%s: %s", file->path, strerror(errno));
 	else if (!S_ISREG(state.st_mode) || state.st_size > FILE_MAX_BYTES)
-		snprintf(message, size, "%s: is not a file of at most %d bytes", file->path,
-				 FILE_MAX_BYTES);
+		snprintf(message, size, "%s: not a file of at most %d bytes", file->path, FILE_MAX_BYTES);
 	else
 	{
 		file->length = (size_t) state.st_size;
@@ -115,11 +114,11 @@ what_is_wrong(const File *file, const Found *found)
 	const uint8_t *bytes = file->bytes;
 
 	if (file->length < 2)
-		return "it is empty";
+		return "file is empty";
 	if (bytes[0] >= 0xfe || bytes[0] == 0 || bytes[1] == 0)
-		return "it is text in UTF-16: save it as UTF-8";
+		return "file is encoded in UTF-16: save it as UTF-8";
 	if (found->blocks == 0 && contains(file, "-----BEGIN "))
-		return "no line of it begins with -----BEGIN";
+		return "no line begins with -----BEGIN";
 	return NULL;
 }
 
@@ -159,9 +158,8 @@ tls_files_take_blocks(const File *file, TakeBlock take, Found *found)
 	}
 	BIO_free(bio);
 	if (why == NULL && !is_end_of_pem())
-		why = contains(file, "----------BEGIN")
-				  ? "a line break is missing in it between END and BEGIN"
-				  : "a block of it is damaged, or cut off";
+		why = contains(file, "----------BEGIN") ? "missing line break between END and BEGIN"
+												: "a PEM block is corrupt or truncated";
 	ERR_clear_error();
 	return why;
 }
@@ -188,7 +186,7 @@ tls_files_load(const char *path, const char *label, TakeBlock take, Found *found
 			why = what_is_wrong(&file, found);
 		if (why != NULL || !found->any)
 		{
-			snprintf(message, size, why != NULL ? "%s: %s" : "%s: no %s is in it", path,
+			snprintf(message, size, why != NULL ? "%s: %s" : "%s: no %s found", path,
 					 why != NULL ? why : label);
 			status = RUSD_INVALID;
 		}
@@ -206,7 +204,7 @@ take_certificate(Found *found, const char *label, const char *header, const uint
 
 	(void) header;
 	if (strcmp(label, PEM_STRING_X509_TRUSTED) == 0)
-		return "a TRUSTED CERTIFICATE has a form that only OpenSSL knows; convert it with openssl "
+		return "the TRUSTED CERTIFICATE format is specific to OpenSSL; convert it with openssl "
 			   "x509";
 	if (strcmp(label, PEM_STRING_X509) != 0 && strcmp(label, PEM_STRING_X509_OLD) != 0)
 		return NULL;
@@ -214,7 +212,7 @@ take_certificate(Found *found, const char *label, const char *header, const uint
 	if (certificate == NULL || sk_X509_push(found->certificates, certificate) == 0)
 	{
 		X509_free(certificate);
-		return "a certificate in it is damaged";
+		return "a certificate is corrupt";
 	}
 	found->any = true;
 	return NULL;
@@ -246,10 +244,10 @@ tls_files_take_key(Found *found, const char *label, const char *header, const ui
 	if (found->any || end == NULL || strcmp(end, "PRIVATE KEY") != 0)
 		return NULL;
 	if (strstr(header, "ENCRYPTED") != NULL || strcmp(label, PEM_STRING_PKCS8) == 0)
-		return "the key in it is encrypted; decrypt it with openssl pkey";
+		return "the key is encrypted; decrypt it with openssl pkey";
 	found->key = d2i_AutoPrivateKey(NULL, &bytes, length);
 	found->any = true;
-	return found->key == NULL ? "the key in it is damaged, or of an unknown kind" : NULL;
+	return found->key == NULL ? "the key is corrupt or of an unknown type" : NULL;
 }
 
 Status
@@ -291,7 +289,7 @@ take_public_key(Found *found, const char *label, const char *header, const uint8
 	else
 		return NULL;
 	found->any = true;
-	return found->key == NULL ? "the public key in it is damaged, or of an unknown kind" : NULL;
+	return found->key == NULL ? "the public key is corrupt or of an unknown type" : NULL;
 }
 
 Status
@@ -317,7 +315,7 @@ tls_load_secret(const char *path, EVP_PKEY **result, char *message, size_t size)
 	status = tls_files_read_file(&file, message, size);
 	if (status == RUSD_OK && file.length == 0)
 	{
-		snprintf(message, size, "%s: it is empty", path);
+		snprintf(message, size, "%s: file is empty", path);
 		status = RUSD_INVALID;
 	}
 	if (status == RUSD_OK)
@@ -341,7 +339,7 @@ take_list(Found *found, const char *label, const char *header, const uint8_t *by
 	if (list == NULL || sk_X509_CRL_push(found->lists, list) == 0)
 	{
 		X509_CRL_free(list);
-		return "a revocation list in it is damaged";
+		return "a revocation list is corrupt";
 	}
 	found->any = true;
 	return NULL;

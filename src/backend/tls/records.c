@@ -360,8 +360,7 @@ take_alert(Stream *stream, const uint8_t *content, size_t length)
 		stream->records->has_ended = true;
 	else if (content[1] != TLS1_AD_USER_CANCELLED)
 	{
-		snprintf(why, sizeof(why), "the other side has sent the alert %s",
-				 SSL_alert_desc_string_long(content[1]));
+		snprintf(why, sizeof(why), "received TLS alert %s", SSL_alert_desc_string_long(content[1]));
 		break_off(stream, why);
 	}
 }
@@ -430,7 +429,7 @@ take_record(Stream *stream)
 	if (length < TAG_BYTES || !open_record(&records->received, record, length - TAG_BYTES))
 	{
 		ERR_clear_error();
-		refuse(stream, SSL3_AD_BAD_RECORD_MAC, "a record was changed on its way");
+		refuse(stream, SSL3_AD_BAD_RECORD_MAC, "bad record MAC");
 		return;
 	}
 	length -= TAG_BYTES;

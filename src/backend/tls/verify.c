@@ -329,12 +329,11 @@ is_allowed(Stream *stream, X509 *certificate)
 
 	if (*context->allowed_cn != '\0' &&
 		!tls_verify_on_list(context->allowed_cn, certificate, has_common_name))
-		return tls_verify_refuse(stream, certificate,
-								 "its common name is not on the list of allowed ones");
+		return tls_verify_refuse(stream, certificate, "common name is not allowed");
 	if (*context->allowed_hostname != '\0' &&
 		!tls_verify_on_list(context->allowed_hostname, certificate, tls_names_host))
 		return tls_verify_refuse(stream, certificate,
-								 "none of its host names is on the list of allowed ones");
+								 "none of the certificate's host names is allowed");
 	return true;
 }
 
@@ -518,7 +517,7 @@ comes_from_its_address(Stream *stream, X509 *certificate)
 	bool named = false, addressed = false, found;
 
 	if (names.all == NULL && state != -1)
-		return tls_verify_refuse(stream, certificate, "the names in it could not be read");
+		return tls_verify_refuse(stream, certificate, "could not read the certificate's names");
 	split_remote(stream->remote, host, sizeof(host));
 	for (int i = 0; i < sk_GENERAL_NAME_num(names.all); i++)
 	{
@@ -534,8 +533,8 @@ comes_from_its_address(Stream *stream, X509 *certificate)
 	while (!found && tls_verify_next_name(&names, name, sizeof(name)))
 		found = name[0] != '*' && leads_to(name, host);
 	GENERAL_NAMES_free(names.all);
-	return found || tls_verify_refuse(stream, certificate,
-									  "it does not name the host that the connection comes from");
+	return found ||
+		   tls_verify_refuse(stream, certificate, "certificate does not match the remote address");
 }
 
 static bool

@@ -308,16 +308,15 @@ check_header(const TransferReceive *receive, const TransferHeader *header)
 	if ((header->version != TRANSFER_VERSION && header->version != TRANSFER_VERSION_HALVES) ||
 		header->page_bytes != PAGE_BYTES || header->cluster_id != shm->recovered->cluster_id)
 	{
-		log_error("refused a snapshot of another member: the snapshot belongs to another cluster, "
-				  "or has the format of another version of rusd",
+		log_error("rejected a snapshot from another cluster or with an incompatible format version",
 				  LOG_ID("cluster-id", header->cluster_id),
 				  LOG_UNSIGNED("version", header->version));
 		return RUSD_NOT_CAPABLE;
 	}
 	if (header->root.pages_end > shm->layout.frame_count)
 	{
-		log_error("the state of another member is too large for the data file of this node: give "
-				  "the node a larger --quota-backend-bytes or a larger disk",
+		log_error("snapshot is too large for this node's data file: increase --quota-backend-bytes "
+				  "or disk space",
 				  LOG_UNSIGNED("pages", header->root.pages_end),
 				  LOG_UNSIGNED("most-pages", shm->layout.frame_count));
 		return RUSD_NOT_CAPABLE;
@@ -406,8 +405,8 @@ reserve_room(TransferReceive *receive)
 		return RUSD_OK;
 	if (fs_status(result) == RUSD_NO_ROOM)
 	{
-		log_error("not enough disk space to receive the state of another member: this member keeps "
-				  "its old state until there is room",
+		log_error("not enough disk space to receive a snapshot: keeping the current data until "
+				  "space is available",
 				  LOG_UNSIGNED("needed-bytes", incoming->header.root.pages_used * PAGE_BYTES));
 		/* Some blocks may be allocated already, so they are released. */
 		(void) forget_base(receive);
@@ -497,7 +496,7 @@ transfer_receive_check_page(TransferReceive *receive, const uint8_t *bytes, uint
 							uint64_t *number)
 {
 	const TransferIncoming *incoming = receive->incoming;
-	const char *defect = "it was not expected here";
+	const char *defect = "unexpected page";
 
 	memcpy(receive->page, bytes, PAGE_BYTES);
 	*number = number_in(bytes);
@@ -507,13 +506,13 @@ transfer_receive_check_page(TransferReceive *receive, const uint8_t *bytes, uint
 		uint64_t birth = youngest(incoming, &births, *number);
 
 		if (birth > incoming->header.root.number)
-			defect = "it is younger than the root";
+			defect = "page is newer than the root";
 		else if (!base_has(&incoming->header.base, *number, birth))
 			defect = find_defect(receive, *number);
 	}
 	if (defect == NULL)
 		return RUSD_OK;
-	log_error("a page of a snapshot is damaged", LOG_UNSIGNED("page", *number),
+	log_error("snapshot page is corrupt", LOG_UNSIGNED("page", *number),
 			  LOG_TEXT("defect", defect));
 	return RUSD_DAMAGED;
 }

@@ -272,7 +272,7 @@ copy_page(TransferSend *send, uint64_t number, uint8_t *to)
 	crc = crc32c(0, to + sizeof(header.crc), page_length(number) - sizeof(header.crc));
 	if (header.crc != 0 && header.crc != crc)
 	{
-		log_error("a page of the data file has changed on the disk since it was checked",
+		log_error("a data file page has changed on disk since it was verified",
 				  LOG_UNSIGNED("page", page_whole(number)));
 		return RUSD_DAMAGED;
 	}

@@ -183,7 +183,7 @@ config_take_line(char *line, Config *into, char error[CONFIG_ERROR_SIZE])
 	char name[ODDITY_SIZE];
 	size_t length = strlen(line);
 	const char *odd = text_oddity(line, length, name);
-	const char *there_is = odd != NULL ? "; there is " : "";
+	const char *there_is = odd != NULL ? "; found " : "";
 	const char *key = text_trim(line, &length);
 	const char *equals = memchr(key, '=', length);
 	size_t key_length = equals != NULL ? (size_t) (equals - key) : length;
@@ -198,10 +198,10 @@ config_take_line(char *line, Config *into, char error[CONFIG_ERROR_SIZE])
 	odd = odd != NULL ? odd : "";
 	/* Shows only the first word, because the rest may be a password. */
 	if (equals == NULL || param == NULL)
-		return refuse(error, "not a parameter and its value: %.*s%s%s",
-					  (int) Min(strcspn(key, " \t="), 200), key, there_is, odd);
+		return refuse(error, "expected name=value: %.*s%s%s", (int) Min(strcspn(key, " \t="), 200),
+					  key, there_is, odd);
 	if (!param->reload)
-		return refuse(error, "%s cannot be changed while the node runs", param->flag);
+		return refuse(error, "%s cannot be changed without a restart", param->flag);
 	value = text_trim(equals + 1, &value_length);
 	line[(size_t) (value - line) + value_length] = '\0';
 	if (!param_set(param, into, value, reason))
@@ -301,7 +301,7 @@ read_variable(const Param *param, const char *prefix, ParamSource source)
 	/* docker's --env-file does not remove a comment after a value. */
 	if (strstr(value, " #") != NULL)
 		(void) snprintf(reason, sizeof(reason),
-						"a comment follows it: leave it out where the variable is set");
+						"remove the trailing comment where the variable is set");
 	else if (config_take_given(param, value, source, reason))
 		return true;
 	(void) snprintf(error, sizeof(error), "invalid value \"%.300s\" for %s: %.500s",
@@ -376,10 +376,10 @@ check_unknown(const char *entry)
 		(meant->type == PARAM_BOOL && strchr(entry + length, '/') != NULL))
 		return true;
 	param_variable(meant, "", variable, sizeof(variable));
-	(void) refuse(error,
-				  "unknown environment variable %.*s, which may decide who is let in; did you mean "
-				  "%.5s%s?",
-				  (int) Min(length, (size_t) 300), entry, entry, variable);
+	(void) refuse(
+		error,
+		"unknown environment variable %.*s, which may affect access control; did you mean %.5s%s?",
+		(int) Min(length, (size_t) 300), entry, entry, variable);
 	(void) config_refuse(error);
 	return false;
 }
@@ -422,7 +422,7 @@ announce_used(const Param *param)
 	log_info("recognized and used environment variable", LOG_TEXT("variable-name", variable),
 			 LOG_TEXT("variable-value", config_shown(param, value)));
 	if (strcmp(value, getenv(variable)) != 0)
-		log_warn("quotes or blanks around the value of an environment variable are not part of it",
+		log_warn("ignoring quotes or whitespace around the value of an environment variable",
 				 LOG_TEXT("environment-variable", variable));
 }
 
@@ -533,7 +533,7 @@ take_flag(int argc, char **argv, int *at)
 	{
 		odd = text_oddity(name, length, buffer);
 		return usage_error("flag provided but not defined: -%.*s%s%s", (int) length, name,
-						   odd != NULL ? ": there is " : "", odd != NULL ? odd : "");
+						   odd != NULL ? ": found " : "", odd != NULL ? odd : "");
 	}
 	if (value == NULL && param->type == PARAM_BOOL)
 		value = "true";
@@ -567,16 +567,14 @@ read_flags(int argc, char **argv)
 		const char *odd = text_oddity(argv[at], strlen(argv[at]), buffer);
 		/* What to use instead of a subcommand of etcd that rusd does not have. */
 		const char *instead =
-			strcmp(argv[at], "gateway") == 0 ? ". rusd has no gateway: give clients the URLs of "
-											   "all members, or put any TCP proxy "
-											   "between"
-			: strcmp(argv[at], "grpc-proxy") == 0
-				? ". rusd has no gRPC proxy: connect clients to the members, or start etcd's own "
-				  "before them"
-				: "";
+			strcmp(argv[at], "gateway") == 0
+				? ". rusd has no gateway: give clients the URLs of all members, or use a TCP proxy"
+			: strcmp(argv[at], "grpc-proxy") == 0 ? ". rusd has no gRPC proxy: connect clients "
+													"directly to the members, or use etcd's proxy"
+												  : "";
 
 		(void) refuse(error, "\"%.700s\" is not a valid flag%s%s%s", argv[at],
-					  odd != NULL ? ": there is " : "", odd != NULL ? odd : "", instead);
+					  odd != NULL ? ": found " : "", odd != NULL ? odd : "", instead);
 		return config_refuse(error);
 	}
 	if (config.version)
@@ -651,7 +649,7 @@ config_announce(void)
 			log_warn("flag is given more than once: the last value is used",
 					 LOG_TEXT("flag", params[i].flag));
 		if (wrapped_flags[i] && !idle_flags[i])
-			log_warn("quotes or blanks around the value of a flag are not part of it",
+			log_warn("ignoring quotes or whitespace around the value of a flag",
 					 LOG_TEXT("flag", params[i].flag));
 	}
 	for (const Param *param = params; param < params + param_count_with_old; param++)

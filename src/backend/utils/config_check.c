@@ -28,13 +28,13 @@ typedef struct Gate
 static const Gate gates[] = {
 	{"AllAlpha", false, NULL, ""},
 	{"AllBeta", false, NULL, ""},
-	{"StopGRPCServiceOnDefrag", false, "AllAlpha", "a member serves while it defragments"},
+	{"StopGRPCServiceOnDefrag", false, "AllAlpha", "members keep serving during defragmentation"},
 	{"InitialCorruptCheck", false, "AllAlpha", ""},
 	{"CompactHashCheck", false, "AllAlpha", ""},
 	{"TxnModeWriteWithSharedBuffer", true, "AllBeta",
 	 "transactions read the tree that they write; there is no buffer to share or copy"},
 	{"LeaseCheckpoint", false, "AllAlpha", ""},
-	{"LeaseCheckpointPersist", false, "AllAlpha", "what LeaseCheckpoint writes is always kept"},
+	{"LeaseCheckpointPersist", false, "AllAlpha", "lease checkpoints are always persisted"},
 	{"SetMemberLocalAddr", false, "AllAlpha", ""},
 	{"FastLeaseKeepAlive", true, "AllBeta", ""},
 	{"PriorityRequest", false, "AllAlpha", "the leader revokes expired leases under any load"},
@@ -306,18 +306,17 @@ tls_warn(const Config *of)
 			if (limit == NULL)
 				continue;
 			if (!config_url_has_tls(&urls[i]))
-				log_warn(
-					"a flag that restricts connections has no effect for a URL: without TLS, no "
-					"certificates are checked",
-					LOG_TEXT("url", url), LOG_TEXT("flag", limit));
+				log_warn("an access control flag has no effect for a URL: without TLS, no "
+						 "certificates are checked",
+						 LOG_TEXT("url", url), LOG_TEXT("flag", limit));
 			else if (strcmp(flags->kind, "peer") == 0 && flags->automatic &&
 					 *flags->cert_file == '\0')
-				log_warn("a flag that restricts connections has no effect for a URL: members with "
+				log_warn("an access control flag has no effect for a URL: members with "
 						 "--peer-auto-tls do not check certificates",
 						 LOG_TEXT("url", url), LOG_TEXT("flag", limit));
 			else if (is_changed(flags->limits[0], of) && !is_changed(flags->limits[1], of))
-				log_warn("no trusted CA file is set, so certificates of all authorities that this "
-						 "system trusts are accepted: set the file of your own authority",
+				log_warn("no trusted CA file is set, so certificates from any system CA are "
+						 "accepted: specify your own CA",
 						 LOG_TEXT("url", url), LOG_TEXT("flag", flags->limits[1]));
 		}
 	}
@@ -458,11 +457,12 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 	while ((item = list_next(&rest, &length)) != NULL)
 	{
 		if (length == 0 || length >= PATH_MAX)
-			return refuse(error, "--log-outputs: an output has no name, or too long a one");
+			return refuse(error, "--log-outputs: an output name is empty or too long");
 		if (length == strlen(LOG_JOURNAL) && strncmp(item, LOG_JOURNAL, length) == 0 &&
 			!log_stderr_is_journal())
-			return refuse(error, "--log-outputs: " LOG_JOURNAL " needs a unit of systemd whose "
-								 "standard error goes to the journal; elsewhere use stderr");
+			return refuse(error, "--log-outputs: " LOG_JOURNAL
+								 " requires a systemd unit whose standard error goes to the "
+								 "journal; otherwise use stderr");
 		if (++count > LOG_MAX_OUTPUTS)
 			return refuse(error, "--log-outputs: more than %d outputs", LOG_MAX_OUTPUTS);
 	}
@@ -488,7 +488,7 @@ check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 	if (!config_auto_compaction(of, &period_ns, &revisions))
 		return refuse(error, "--auto-compaction-retention must be %s (set to \"%s\")",
 					  strcmp(of->auto_compaction_mode, "periodic") == 0
-						  ? "a time like 30m, or a number of hours"
+						  ? "a duration such as 30m, or a number of hours"
 						  : "a number of revisions, because of --auto-compaction-mode=revision",
 					  of->auto_compaction_retention);
 	/* The name becomes a part of folder names, of the member list and of --initial-cluster. */
@@ -496,13 +496,13 @@ check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 		return refuse(error, "--name must not contain ',' or '=' (set to \"%s\")", of->name);
 	/* Clients refuse the whole member list if one name in it is not UTF-8. */
 	if (!text_is_utf8(of->name))
-		return refuse(error, "--name must be text in UTF-8 (set to \"%s\")", of->name);
+		return refuse(error, "--name must be valid UTF-8 (set to \"%s\")", of->name);
 	if (strlen(of->name) > 255)
 		return refuse(error, "--name must have at most 255 bytes");
 	if (!check_logs(of, error))
 		return false;
 	if (has_command && has_directory)
-		return refuse(error, "--archive-command and --archive-dir exclude each other");
+		return refuse(error, "--archive-command and --archive-dir are mutually exclusive");
 	if (of->backup_interval != 0 && !has_command && !has_directory)
 		return refuse(error, "--backup-interval needs --archive-dir or --archive-command");
 	if (of->backup_keep != 0 && !has_directory)
@@ -523,8 +523,8 @@ check_buffers(const Config *of, char error[CONFIG_ERROR_SIZE])
 	char set[UNITS_TEXT_SIZE];
 
 	if (!is_old && of->page_cache_size != 0 && of->page_cache_size != of->shared_buffers)
-		return refuse(error, "--page-cache-size is an older name of --shared-buffers: give only "
-							 "one of them");
+		return refuse(
+			error, "--page-cache-size is an older name of --shared-buffers: set only one of them");
 	if (bytes == 0 || bytes >= SHARED_BUFFERS_LEAST)
 		return true;
 	return refuse(error, "--%s must be 0 or at least %s (set to %s)",
@@ -593,11 +593,10 @@ config_warn(const Config *of)
 					 LOG_TEXT("instead", params[i].note));
 	}
 	if (strcmp(of->logger, "capnslog") == 0)
-		log_warn("flag has another name today", LOG_TEXT("flag", "logger=capnslog"),
+		log_warn("flag has been renamed", LOG_TEXT("flag", "logger=capnslog"),
 				 LOG_TEXT("today", "--log-format=console"));
 	if (of->unsafe_no_fsync)
-		log_warn("nothing waits for the disk: if the machine goes down, acknowledged writes may be "
-				 "lost, or all data",
+		log_warn("fsync is disabled: a machine crash may lose acknowledged writes or all data",
 				 LOG_TEXT("flag", "unsafe-no-fsync"));
 	for (size_t i = 0; i < lengthof(gates); i++)
 	{
@@ -610,8 +609,8 @@ config_warn(const Config *of)
 	/* Whoever changes only the mode leaves a time there. */
 	if (config_auto_compaction(of, &period_ns, &revisions) && revisions > 0 &&
 		kept[strspn(kept, "0123456789")] != '\0')
-		log_warn("nothing is ever compacted automatically: --auto-compaction-mode=revision counts "
-				 "revisions, and --auto-compaction-retention is a time",
+		log_warn("automatic compaction will never run: --auto-compaction-mode=revision counts "
+				 "revisions, but --auto-compaction-retention is a duration",
 				 LOG_TEXT("auto-compaction-retention", kept));
 	if (of->max_request_bytes > RECOMMENDED_REQUEST)
 		log_warn("exceeded recommended request limit",

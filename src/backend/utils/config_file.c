@@ -336,7 +336,7 @@ scalar_text(Walk *walk, const Node *node, const char *path, const char **text)
 		odd = text_edge_fault(node->text, node->length, name);
 	if (strlen(node->text) != node->length || node->length >= VALUE_SIZE)
 		return refuse_line(walk->error, (size_t) node->line,
-						   "\"%s\" is too long, or has a NUL in it", path);
+						   "\"%s\" is too long or contains a NUL byte", path);
 	return odd == NULL || refuse_line(walk->error, (size_t) node->line, "\"%s\" has %s", path, odd);
 }
 
@@ -354,7 +354,7 @@ join_list(Walk *walk, const Node *list, const char *path, char value[VALUE_SIZE]
 
 		if (node->kind != NODE_TEXT)
 			return refuse_line(walk->error, (size_t) item->line,
-							   "\"%s\" must be a list of strings, but has %s in it", path,
+							   "\"%s\" must be a list of strings, but contains %s", path,
 							   node_kind_name(node->kind));
 		if (!scalar_text(walk, node, path, &text))
 			return false;
@@ -381,13 +381,13 @@ wrong_kind(const Param *param, NodeKind kind)
 		case PARAM_DURATION:
 			if (kind == NODE_INT || (own && kind == NODE_TEXT))
 				return NULL;
-			return own ? "a time, such as 30s" : "a whole number of nanoseconds";
+			return own ? "a duration, such as 30s" : "a whole number of nanoseconds";
 		case PARAM_SIZE:
 			return kind == NODE_INT || kind == NODE_TEXT ? NULL : "a size, such as 64MiB";
 		case PARAM_STRINGS:
 			/* Among the lists, this is the only one that etcd wants as one string. */
 			if (strcmp(param->flag, "host-whitelist") == 0)
-				return kind == NODE_TEXT ? NULL : "one string, with commas";
+				return kind == NODE_TEXT ? NULL : "a comma-separated string";
 			/* Files for etcd 3.3 have one string here, and those for 3.4 a list. */
 			if (strcmp(param->flag, "log-output") == 0 && kind == NODE_TEXT)
 				return NULL;
@@ -398,7 +398,7 @@ wrong_kind(const Param *param, NodeKind kind)
 		case PARAM_URLS:
 		case PARAM_ORIGINS:
 		case PARAM_GATES:
-			return kind == NODE_TEXT ? NULL : "one string, with commas";
+			return kind == NODE_TEXT ? NULL : "a comma-separated string";
 		case PARAM_STRING:
 		case PARAM_ENUM:
 		case PARAM_WORD:
@@ -418,8 +418,7 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 	const char *text = value;
 
 	if (node->kind == NODE_NULL && param->type == PARAM_BOOL && param_guards(param))
-		config_file_note("a key has no value in the configuration file - its default counts", path,
-						 node->line, "");
+		config_file_note("configuration key has no value: using the default", path, node->line, "");
 	/* An empty text counts as empty only if the parameter has a list of allowed words. */
 	if (node->kind == NODE_NULL ||
 		(node->kind == NODE_LIST && node->pairs == NULL && param->type == PARAM_STRINGS) ||
@@ -499,7 +498,7 @@ refuse_unknown(Walk *walk, int line, const char *path, const char *why)
 
 	return refuse_line(walk->error, (size_t) line, "unknown key \"%s\"%s%s%s%s%s%s", path, why,
 					   meant != NULL ? ": did you mean \"" : "", meant != NULL ? meant : "",
-					   meant != NULL ? "\"?" : "", odd != NULL ? " There is " : "",
+					   meant != NULL ? "\"?" : "", odd != NULL ? " Found " : "",
 					   odd != NULL ? odd : "");
 }
 
@@ -517,7 +516,7 @@ look_for_guards(Walk *walk, const char *path, const Node *value, int line)
 	if (value->anchored && (strchr(path, '.') != NULL || (value->used && value->kind != NODE_MAP)))
 		return true;
 	if (key_may_restrict(path))
-		return refuse_unknown(walk, line, path, ", which may decide who is let in");
+		return refuse_unknown(walk, line, path, ", which may affect access control");
 	for (const Pair *pair = value->anchored ? NULL : value->pairs; pair != NULL; pair = pair->next)
 	{
 		char inner[PATH_SIZE];
@@ -616,10 +615,8 @@ note_covered(Walk *walk, const Entry *entry, const char *path)
 			says_nothing(before.at[i].value, true))
 			continue;
 		extend_path(lost, path, key);
-		config_file_note(
-			"a section replaces a merged section as a whole: this key of the merged one has no "
-			"effect",
-			lost, before.at[i].line, "");
+		config_file_note("ignoring a merged key: its section is replaced as a whole", lost,
+						 before.at[i].line, "");
 	}
 	return true;
 }
@@ -637,16 +634,15 @@ take_doubles(Walk *walk, const Entry *entry, const char *path)
 		return true;
 	if (!key_guards(path))
 	{
-		config_file_note(
-			"a key is there twice in the configuration file - the one that is set last counts",
-			path, entry->line, "");
+		config_file_note("duplicate key in the configuration file: using the last value", path,
+						 entry->line, "");
 		return true;
 	}
 	return refuse_line(walk->error, (size_t) entry->line,
 					   "\"%s\" is also set in line %d, and that value would be ignored: %s", path,
 					   lost->line,
 					   entry->merged ? "put \"<<\" before the keys that replace what it merges"
-									 : "leave one of them out");
+									 : "remove one of them");
 }
 
 /* As in Go's library, upper and lower case make no difference in a key. */
@@ -692,7 +688,7 @@ config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]
 
 		fine = refuse_line(error, (size_t) root->line,
 						   "the file must be a mapping of names to values, but is %s%s%s",
-						   node_kind_name(root->kind), odd != NULL ? "; there is " : "",
+						   node_kind_name(root->kind), odd != NULL ? "; found " : "",
 						   odd != NULL ? odd : "");
 	}
 	for (const Pair *other = tree.others; fine && other != NULL; other = other->next)
@@ -703,7 +699,7 @@ config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]
 	if (fine && root != NULL && root->kind == NODE_MAP)
 		fine = take_map(&walk, root, "");
 	else if (fine)
-		config_file_note("the configuration file is empty - defaults count", "", 1, "");
+		config_file_note("the configuration file is empty: using defaults", "", 1, "");
 	arena_destroy(&walk.arena);
 	return fine;
 }
@@ -736,6 +732,6 @@ config_file_announce(const char *path)
 		log_warn(notes[i].message, LOG_TEXT("key", notes[i].key),
 				 LOG_INTEGER("line", notes[i].line), LOG_TEXT("belongs-to", notes[i].instead));
 	if (note_count > NOTES_MAX)
-		log_warn("there are more warnings about the configuration file than are shown",
+		log_warn("further configuration file warnings were suppressed",
 				 LOG_INTEGER("left-out", note_count - NOTES_MAX));
 }

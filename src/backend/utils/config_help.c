@@ -22,9 +22,9 @@ config_print_usage(FILE *to)
 				 "  rusd [flags]\n"
 				 "    Start a member.\n\n"
 				 "  rusd --version\n"
-				 "    Show the versions.\n\n"
+				 "    Show version information.\n\n"
 				 "  rusd -h | --help\n"
-				 "    Show all flags; the ten that most need come first.\n",
+				 "    Show all flags, the ten most common first.\n",
 				 to);
 }
 
@@ -38,7 +38,7 @@ print_flag(const Param *param)
 	if (param->choices != NULL && *param->choices != '\0')
 		printf(" One of: %s.", param->choices);
 	if (param->reload)
-		printf(" May be changed by SIGHUP.");
+		printf(" Reloadable with SIGHUP.");
 	printf("\n");
 	if (param->status == PARAM_WARNED)
 		printf("    [no effect%s%s]\n", *param->note == '\0' ? "" : ": ", param->note);
@@ -68,11 +68,10 @@ config_print_help(void)
 	printf("\n");
 	for (size_t i = 0; i < lengthof(needed); i++)
 		print_flag(param_find(needed[i], strlen(needed[i])));
-	printf(
-		"\nEach flag has a variable, RUSD_ and its name in capitals with '_' for '-'; etcd's have "
-		"ETCD_ variables too.\n"
-		"With --config-file, or its variable, the YAML or JSON file counts and no other flag or "
-		"variable.\n");
+	printf("\n"
+		   "Each flag has an environment variable, such as RUSD_DATA_DIR; etcd's flags also accept "
+		   "ETCD_*.\n"
+		   "With --config-file or its variable, all other flags and variables are ignored.\n");
 	for (int i = 0; i < param_count; i++)
 	{
 		size_t n = 0;
@@ -144,7 +143,7 @@ print_row(const Param *param)
 		printf(".");
 	}
 	if (param->reload)
-		printf(" May be changed by SIGHUP.");
+		printf(" Reloadable with SIGHUP.");
 	if (*param->note != '\0')
 	{
 		printf(" *Instead: ");
@@ -157,10 +156,14 @@ print_row(const Param *param)
 static void
 print_old_names(void)
 {
-	printf("\n## Names of before\n\nWhat etcd 3.4, 3.5 and 3.6 took besides, as a flag, an `ETCD_` "
-		   "variable and a key of the file.  It means what it meant\nand counts over today's name, "
-		   "which the log tells; `*` is where its value goes.\n\n| before | today "
-		   "|\n|---|---|\n");
+	printf("\n"
+		   "## Legacy flags\n\n"
+		   "These names from etcd 3.4 to 3.6 still work as flags, `ETCD_` variables and "
+		   "configuration keys.\n"
+		   "A legacy name overrides the current one, which the server log reports. `*` stands for "
+		   "the value.\n\n"
+		   "| legacy | current |\n"
+		   "|---|---|\n");
 	for (int i = param_count; i < param_count_with_old; i++)
 	{
 		const Param *old = &params[i];
@@ -170,7 +173,7 @@ print_old_names(void)
 		else if (strcmp(old->choices, "*") == 0)
 			printf("| `%s` | no effect: %s |\n", old->flag, old->note);
 		else
-			printf("| `%s` | another value than `%s` stops the start: %s |\n", old->flag,
+			printf("| `%s` | any value but `%s` prevents startup: %s |\n", old->flag,
 				   *old->choices == '\0' ? "\"\"" : old->choices, old->note);
 	}
 }
@@ -180,20 +183,20 @@ config_print_markdown(void)
 {
 	const ParamSection *section = NULL;
 
-	printf(
-		"# Parameters\n\n"
-		"Made from `src/include/utils/configlist.h` by `make docs`; do not edit.\n\n"
-		"Flags are written as Go's: `-name value`, `--name value`, `--name=value`; of a repeated "
-		"flag the last counts.  Each has a\n"
-		"variable, `RUSD_` and the name in capitals with `_` for `-`; etcd's flags have an `ETCD_` "
-		"variable too.  A flag and a variable\n"
-		"for the same parameter are refused; of two variables `RUSD_` wins.  Durations are Go's "
-		"(`100ms`, `1h30m`), sizes bytes or\n"
-		"`KiB`, `MiB`, `GiB`, `TiB`.\n\n"
-		"*no effect*: another value is accepted with a warning, and rusd does what the note says.\n"
-		"With `--config-file` the file counts and nothing else (configfile.md).  The "
-		"file named by `--config-reload` has lines `name=value` for those that "
-		"SIGHUP may change.\n");
+	printf("# Server flags\n\n"
+		   "Generated from `src/include/utils/configlist.h` by `make docs`; do not edit.\n\n"
+		   "Flags use Go syntax: `-name value`, `--name value` or `--name=value`. If a flag is "
+		   "repeated, the\n"
+		   "last value wins. Durations look like `100ms` or `1h30m`. Sizes are in bytes, `KiB`, "
+		   "`MiB`, `GiB`\n"
+		   "or `TiB`.\n\n"
+		   "Each flag has an environment variable, such as `RUSD_DATA_DIR` for `--data-dir`. "
+		   "etcd's flags also\n"
+		   "accept the prefix `ETCD_`; `RUSD_` takes precedence. Setting both a flag and its "
+		   "variable is an\n"
+		   "error. See [Configuration](configuration.md) for `--config-file` and reloading.\n\n"
+		   "Flags marked *no effect* are accepted for compatibility; a non-default value logs a "
+		   "warning.\n");
 	for (int i = 0; i < param_count; i++)
 	{
 		if (param_section(&params[i]) != section)
@@ -206,7 +209,7 @@ config_print_markdown(void)
 		print_row(&params[i]);
 	}
 	print_old_names();
-	printf("\n## Ignored\n\nBoolean flags that etcd accepts and ignores, and so does rusd:");
+	printf("\n## Ignored flags\n\nLike etcd, rusd accepts and ignores these Boolean flags:");
 	for (int i = 0; i < ignored_flag_count; i++)
 		printf("%s `%s`", i == 0 ? "" : ",", ignored_flags[i]);
 	printf(".\n");

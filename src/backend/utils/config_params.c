@@ -322,7 +322,7 @@ parse_number(const Param *param, const char *text, int64_t *number)
 		case PARAM_DURATION:
 			return duration_parse(text, number) ? NULL
 												: PARSE_ERROR
-					   ": a time has a unit, as in 30s or 1h30m";
+					   ": a duration needs a unit, as in 30s or 1h30m";
 		case PARAM_SIZE:
 			return size_parse(text, number) ? NULL : "not a size in bytes, KiB, MiB, GiB or TiB";
 		default:
@@ -540,7 +540,7 @@ old_names_announce(void)
 		const char *value = config_old_value_of(old);
 
 		if (value != NULL && *old->today != '\0')
-			log_warn("flag has another name today", LOG_TEXT("flag", old->flag),
+			log_warn("flag has been renamed", LOG_TEXT("flag", old->flag),
 					 LOG_TEXT("today", config_keep_formatted("--%s", translate(old, value))));
 		else if (value != NULL)
 			log_warn("flag has no effect", LOG_TEXT("flag", old->flag),
@@ -679,5 +679,6 @@ config_take_given(const Param *param, const char *value, ParamSource source,
 	char name[ODDITY_SIZE];
 	const char *odd = text_edge_fault(value, strlen(value), name);
 
-	return odd == NULL ? config_take(param, value, source, error) : refuse(error, "it has %s", odd);
+	return odd == NULL ? config_take(param, value, source, error)
+					   : refuse(error, "it contains %s", odd);
 }

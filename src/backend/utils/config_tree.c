@@ -90,7 +90,7 @@ line_oddity(const char *text, size_t line, char name[ODDITY_SIZE])
 			length = i;
 	}
 	if (memchr(text, '\t', Min(indent, length)) != NULL)
-		return "a tab where it is indented (blanks belong there)";
+		return "a tab in the indentation (use spaces)";
 	return text_oddity(text, length, name);
 }
 
@@ -116,7 +116,7 @@ refuse_syntax(Reader *reader)
 					   parser->problem != NULL ? parser->problem : "out of memory",
 					   parser->context != NULL ? " " : "",
 					   parser->context != NULL ? parser->context : "", odd != NULL ? "; " : "",
-					   odd != NULL ? where : "", odd != NULL ? "there is " : "",
+					   odd != NULL ? where : "", odd != NULL ? "found " : "",
 					   odd != NULL ? odd : "");
 }
 
@@ -202,7 +202,7 @@ set_kind(Reader *reader, Node *node, const char *tag, bool quoted, size_t line)
 			continue;
 		node->kind = kind_of_plain(node->text, &node->number);
 		if (node->kind != known[i].kind && (node->kind != NODE_INT || known[i].kind != NODE_FLOAT))
-			return refuse_line(reader->error, line + 1, "the value must be %s, as its tag says",
+			return refuse_line(reader->error, line + 1, "the value must be %s to match its tag",
 							   node_kind_name(known[i].kind));
 	}
 	return tag == NULL || strcmp(tag, "tag:yaml.org,2002:binary") != 0 ||
@@ -466,12 +466,11 @@ merge_map(Merge *merge, const Node *map, int line, int place)
 	Entries merged;
 
 	if (map->kind != NODE_MAP)
-		return refuse_line(
-			merge->error, (size_t) line,
-			"what is merged by \"<<\" must be a mapping, or a list of mappings, but is %s",
-			node_kind_name(map->kind));
+		return refuse_line(merge->error, (size_t) line,
+						   "the value of \"<<\" must be a mapping or a list of mappings, but is %s",
+						   node_kind_name(map->kind));
 	if (--*merge->budget < 0)
-		return refuse_line(merge->error, (size_t) line, "merges (\"<<\") bring more than %d keys",
+		return refuse_line(merge->error, (size_t) line, "merges (\"<<\") add more than %d keys",
 						   MERGE_BUDGET);
 	if (!merged_entries(map, merge->arena, merge->budget, &merged, merge->error))
 		return false;
@@ -521,7 +520,7 @@ tree_gather_values(Merge *merge, const Node *map)
 			return refuse_line(merge->error, (size_t) pair->line,
 							   "a key must be a string, but is %s", node_kind_name(key->kind));
 		if (strlen(key->text) != key->length)
-			return refuse_line(merge->error, (size_t) pair->line, "a key has a NUL in it");
+			return refuse_line(merge->error, (size_t) pair->line, "a key contains a NUL byte");
 		if (!key->merges)
 			add_entry(
 				merge,

@@ -196,8 +196,7 @@ tell_reopen_error(void)
 	int error = reopen_error;
 
 	reopen_error = 0;
-	log_error("failed to reopen a log file: this process goes on writing to the old one",
-			  LOG_ERRNO(error));
+	log_error("could not reopen a log file: still writing to the old one", LOG_ERRNO(error));
 }
 
 static void
@@ -274,7 +273,7 @@ log_tell_left_out(void)
 	{
 		const LogField fields[] = {LOG_TEXT("message", message), LOG_UNSIGNED("lines", count)};
 
-		write_event(LOG_WARN, __FILE__, __LINE__, "left out lines that repeat others", fields,
+		write_event(LOG_WARN, __FILE__, __LINE__, "suppressed repeated log lines", fields,
 					lengthof(fields));
 	}
 }

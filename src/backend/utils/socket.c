@@ -20,8 +20,7 @@ void
 socket_set(int socket, int level, int name, int value)
 {
 	if (setsockopt(socket, level, name, &value, sizeof(value)) != 0)
-		log_debug("a socket option could not be set", LOG_INTEGER("option", name),
-				  LOG_ERRNO(errno));
+		log_debug("could not set a socket option", LOG_INTEGER("option", name), LOG_ERRNO(errno));
 }
 
 void
@@ -30,7 +29,7 @@ socket_set_up(int socket)
 	int flags = fcntl(socket, F_GETFL);
 
 	if (flags < 0 || fcntl(socket, F_SETFL, flags | O_NONBLOCK) != 0)
-		log_warn("a socket could not be made non-blocking", LOG_ERRNO(errno));
+		log_warn("could not make a socket non-blocking", LOG_ERRNO(errno));
 	socket_set(socket, IPPROTO_TCP, TCP_NODELAY, 1);
 }
 

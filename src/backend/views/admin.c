@@ -462,8 +462,8 @@ end_it(RpcCall *call)
 	}
 	if (!ending->is_given)
 		log_info(
-			is_connection ? "an administrator ends a connection"
-						  : "an administrator cancels a request",
+			is_connection ? "connection terminated by an administrator"
+						  : "request canceled by an administrator",
 			LOG_TEXT("id", ending->id),
 			LOG_TEXT("by", connection_client(shm, call->rpc->slot, call->rpc->generation, by)));
 	ending->is_given = true;

@@ -119,12 +119,12 @@ static struct
 } asked = {.sort = "age"};
 
 Flag activity_flags[] = {{"follow", FLAG_BOOL, &asked.follow,
-						  "show it anew each second, with requests and bytes of that second"},
+						  "refresh every second, showing requests and bytes per second"},
 						 {"requests", FLAG_BOOL, &asked.each_request,
-						  "a line for each request, not for each connection"},
+						  "show one line per request instead of per connection"},
 						 {"sort", FLAG_TEXT, &asked.sort,
-						  "what comes first: age (the request that takes longest), requests, "
-						  "received, sent, held, watches, leases, client",
+						  "sort by age (longest-running request), requests, received, sent, held, "
+						  "watches, leases or client",
 						  "age"},
 						 {0}};
 
@@ -445,9 +445,8 @@ run_activity(int argc, char **argv)
 	while (order < lengthof(orders) && strcmp(asked.sort, orders[order]) != 0)
 		order++;
 	if (order == lengthof(orders))
-		ctl_fail(
-			EXIT_BAD_ARGS,
-			"invalid --sort: it is age, requests, received, sent, held, watches, leases or client");
+		ctl_fail(EXIT_BAD_ARGS, "invalid --sort: expected age, requests, received, sent, held, "
+								"watches, leases or client");
 	members = all_members(&count);
 	answers = ask_members(members, count, &activity_method, &request.base);
 	expect_reply(&answers);
@@ -483,7 +482,7 @@ end_one(MemberLink *members, size_t count, const RpcMethod *method, const char *
 			reason = error;
 	}
 	if (reason != NULL && strstr(reason, "code = NotFound") != NULL)
-		return "no member has it: it may have ended";
+		return "not found on any member: it may have ended";
 	return reason != NULL ? reason : "no member has a client URL";
 }
 

@@ -16,12 +16,10 @@ static const char *bytes_text = "", *connections_text = "", *watches_text = "", 
 
 static Flag set_flags[] = {
 	{"bytes", FLAG_TEXT, &bytes_text,
-	 "what the keys of a prefix may take, without old versions: a number, or one with KiB, MiB, "
-	 "GiB"},
-	{"connections", FLAG_TEXT, &connections_text,
-	 "how many connections a user may have to each member"},
-	{"watches", FLAG_TEXT, &watches_text, "how many watches a user may have at each member"},
-	{"writes", FLAG_TEXT, &writes_text, "how many writes a user may make in a second"},
+	 "storage quota of a prefix, excluding old versions, in bytes, KiB, MiB or GiB"},
+	{"connections", FLAG_TEXT, &connections_text, "maximum connections of a user per member"},
+	{"watches", FLAG_TEXT, &watches_text, "maximum watches of a user per member"},
+	{"writes", FLAG_TEXT, &writes_text, "rate limit of a user in writes per second"},
 	{0}};
 
 /* ---- set, remove ---- */
@@ -61,7 +59,7 @@ take_limit(const char *flag, const char *text)
 	if (strcmp(text, "none") == 0)
 		return NO_LIMIT;
 	if (!size_parse(text, &limit) || limit <= 0)
-		ctl_fail(EXIT_BAD_ARGS, "invalid --%s: \"%s\" is neither a number above 0 nor \"none\"",
+		ctl_fail(EXIT_BAD_ARGS, "invalid --%s: \"%s\" is neither a positive number nor \"none\"",
 				 flag, text);
 	return (uint64_t) limit;
 }
@@ -177,11 +175,11 @@ run_budget_list(int argc, char **argv)
 }
 
 const Command budget_group[] = {
-	{"list", "", "List all budgets, and how much of each is used", run_budget_list},
+	{"list", "", "List all budgets and their usage", run_budget_list},
 	{"remove", "user NAME | prefix PREFIX", "Remove all limits of a user or a prefix",
 	 run_budget_remove},
-	{"set", "user NAME | prefix PREFIX", "Limit what a user or a prefix may have", run_budget_set,
-	 set_flags,
-	 "Limits that are not named stay as they are; \"none\" removes one.  Users with the role root\n"
-	 "have no budgets.  Only for servers of rusd."},
+	{"set", "user NAME | prefix PREFIX", "Set quotas or rate limits for a user or a prefix",
+	 run_budget_set, set_flags,
+	 "Unspecified limits are unchanged; \"none\" removes a limit.  Users with the root role are\n"
+	 "exempt.  Requires a rusd server."},
 	{0}};

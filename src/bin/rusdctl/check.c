@@ -152,7 +152,7 @@ start_clients(Running *r)
 	int outcomes[2];
 
 	if (pipe2(permits, O_CLOEXEC) != 0 || pipe2(outcomes, O_CLOEXEC) != 0)
-		ctl_fail(EXIT_ERROR, "could not make a pipe: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not create a pipe: %s", strerror(errno));
 	fflush(stdout);
 	for (int i = 0; i < r->load->clients; i++)
 	{
@@ -251,7 +251,7 @@ give_permits(Running *r)
 		r->next += count * between;
 	}
 	if (count > 0 && write(r->permits, permits, (size_t) count) != count)
-		ctl_fail(EXIT_ERROR, "the processes that play the clients have ended: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "client processes exited: %s", strerror(errno));
 	r->given += count;
 }
 
@@ -336,10 +336,10 @@ static const char *load_name = "s", *prefix = "";
 static bool auto_compact, auto_defrag;
 
 static Flag check_flags[] = {
-	{"auto-compact", FLAG_BOOL, &auto_compact, "forget the history of the keys afterwards"},
-	{"auto-defrag", FLAG_BOOL, &auto_defrag, "give the space of the keys back afterwards"},
-	{"load", FLAG_TEXT, &load_name, "s, m, l or xl: small to very large", "s", "s m l xl"},
-	{"prefix", FLAG_TEXT, &prefix, "where the keys are put; there may be none before",
+	{"auto-compact", FLAG_BOOL, &auto_compact, "compact the history after the test"},
+	{"auto-defrag", FLAG_BOOL, &auto_defrag, "defragment after the test"},
+	{"load", FLAG_TEXT, &load_name, "workload size: s, m, l or xl", "s", "s m l xl"},
+	{"prefix", FLAG_TEXT, &prefix, "prefix for the test keys; must contain no keys",
 	 "/etcdctl-check-NAME/"},
 	{0}};
 
@@ -519,13 +519,11 @@ run_datascale(int argc, char **argv)
 /* ---- the commands ---- */
 
 const Command check_group[] = {
-	{"datascale", "", "Tell how much memory keys take", run_datascale, check_flags,
-	 "Puts 10 thousand, 100 thousand, a million or three million keys of 1 kB, and deletes them.  "
-	 "The memory is that of the first\n"
-	 "endpoint's server."},
-	{"perf", "", "Tell whether the cluster is fast enough", run_perf, check_flags,
-	 "Puts keys for a minute, and deletes them: 150, 1000, 8000 or 15000 a second by 50, 200, 500 "
-	 "or 1000 clients.  Passed\n"
-	 "if nine tenths are done, none takes more than half a second, and the standard deviation is "
-	 "at most a tenth."},
+	{"datascale", "", "Measure the server's memory use for a workload", run_datascale, check_flags,
+	 "Writes 10,000, 100,000, 1 million or 3 million keys of 1 kB, then deletes them.  Memory is\n"
+	 "measured on the first endpoint."},
+	{"perf", "", "Check the cluster's write performance", run_perf, check_flags,
+	 "Writes 150, 1000, 8000 or 15000 keys per second from 50, 200, 500 or 1000 clients for a\n"
+	 "minute, then deletes them.  Passes if throughput reaches 90% of the target, no request\n"
+	 "exceeds 500 ms, and the standard deviation is at most 100 ms."},
 	{0}};

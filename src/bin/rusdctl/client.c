@@ -190,7 +190,7 @@ take_data(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t
 	place = queue_reserve(&rpc->answers, length);
 	if (place == NULL)
 	{
-		rpc_fail(rpc, RPC_RESOURCE_EXHAUSTED, error_text("the answer does not fit into memory"));
+		rpc_fail(rpc, RPC_RESOURCE_EXHAUSTED, error_text("out of memory for the response"));
 		return 0;
 	}
 	memcpy(place, data, length);
@@ -309,7 +309,7 @@ read_once(Client *c, const Patience *patience)
 						connection_is_tls(c->connection) ? "" : " without TLS",
 						nghttp2_strerror((int) taken)));
 	else if (!nghttp2_session_want_read(c->session))
-		lose(c, RPC_UNAVAILABLE, error_text("connection to %s ended by the server", c->authority));
+		lose(c, RPC_UNAVAILABLE, error_text("connection to %s closed by the server", c->authority));
 	return TRANSFER_DONE;
 }
 
@@ -647,7 +647,8 @@ front_take(Rpc *rpc)
 	if (at[0] == 0)
 		answer = protobuf_c_message_unpack(rpc->method->reply, NULL, length, at + FRAME_HEADER);
 	if (answer == NULL)
-		rpc_fail(rpc, RPC_INTERNAL, error_text("the answer is no %s", rpc->method->reply->name));
+		rpc_fail(rpc, RPC_INTERNAL,
+				 error_text("the response is not a valid %s", rpc->method->reply->name));
 	return answer;
 }
 
@@ -675,9 +676,8 @@ rpc_judge(Rpc *rpc)
 	}
 	if (rpc->http_status != 0 && rpc->http_status != 200)
 	{
-		rpc->why =
-			error_text("%s answered with HTTP status %d: a proxy, or no server of the etcd API",
-					   rpc->client->authority, rpc->http_status);
+		rpc->why = error_text("%s returned HTTP status %d: it is a proxy or not an etcd API server",
+							  rpc->client->authority, rpc->http_status);
 		/* A gRPC server always sends 200, so this comes from something else, such as a proxy. */
 		for (size_t i = 0; i < lengthof(http_statuses); i++)
 			if (http_statuses[i].theirs == (unsigned) rpc->http_status)
@@ -787,7 +787,7 @@ client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request,
 	if (code == RPC_OK && *reply == NULL)
 	{
 		code = RPC_INTERNAL;
-		why = "the answer has no message in it";
+		why = "the response contains no message";
 	}
 	if (code != RPC_OK)
 	{

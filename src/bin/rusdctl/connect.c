@@ -121,13 +121,12 @@ parse_endpoint(const char *endpoint, bool tls_wanted, Place *place, char **error
 			memcpy(place->host, place->name, length);
 			return true;
 		}
-		*error = error_text("endpoint %s: not the path of a socket", endpoint);
+		*error = error_text("endpoint %s: invalid socket path", endpoint);
 		return false;
 	}
 	if (strstr(endpoint, "://") != NULL && place->name == endpoint)
 	{
-		*error =
-			error_text("endpoint %s: the scheme is none of http, https, unix, unixs", endpoint);
+		*error = error_text("endpoint %s: scheme must be http, https, unix or unixs", endpoint);
 		return false;
 	}
 	/*
@@ -308,7 +307,7 @@ begin_tls(Connection *c, int fd, const char *name, ConnectOptions *options, int6
 							 deadline))
 		{
 			*late = true;
-			return error_text("the TLS handshake took too long: see --dial-timeout");
+			return error_text("TLS handshake timed out: see --dial-timeout");
 		}
 	}
 	if (status == RUSD_OK)
@@ -399,10 +398,10 @@ why_lost(const Connection *c, const char *why)
 {
 	if (!c->stream.has_tls || c->answered)
 		return error_text("connection to %s lost: %s", c->authority, why);
-	return error_text("connection to %s ended before the server said a word: %s; it %s",
+	return error_text("connection to %s closed before the server responded: %s; it %s",
 					  c->authority, why,
 					  c->has_certificate ? "may not accept the certificate of --cert"
-										 : "perhaps wants a certificate (--cert, --key)");
+										 : "may require a client certificate (--cert, --key)");
 }
 
 /* Call this after a failed transfer.  TRANSFER_DONE: try again at once. */

@@ -109,7 +109,7 @@ http_get(const char *endpoint, const char *path, ConnectOptions *options, int64_
 		place_forget(&where);
 	}
 	options->protocol = usual;
-	*error = why != NULL ? ctl_printf("%s", why) : ctl_printf("no answer from %s", endpoint);
+	*error = why != NULL ? ctl_printf("%s", why) : ctl_printf("no response from %s", endpoint);
 	free(why);
 	return answer;
 }
@@ -171,8 +171,8 @@ stranger(const char *endpoint, ConnectOptions *options)
 			http_get(address, "/members", i == 0 ? options : &anybody, PATIENCE_NS, &why);
 
 		if (page != NULL && strstr(page, "\"peerURLs\":") != NULL)
-			return ctl_printf("%s is where members speak to each other; clients are served at %s",
-							  endpoint, client_urls(page));
+			return ctl_printf("%s is a peer URL; clients are served at %s", endpoint,
+							  client_urls(page));
 		if (i == 1 && is_spoken(tls, page, why))
 			return ctl_printf("%s speaks %s: the endpoint is %s", endpoint,
 							  tls ? "TLS" : "plain text, not TLS", address);

@@ -311,7 +311,7 @@ print_upgrade(const Answers *a)
 		return;
 	for (size_t i = 0; i < upgrade->n_waits_for; i++)
 		missing = ctl_printf("%s%s%s", missing, i > 0 ? ", " : "", hex_id(upgrade->waits_for[i]));
-	printf("Upgrade: the cluster has level %u, the new version %u. ", upgrade->level,
+	printf("Upgrade: the cluster has level %u, the new version supports %u. ", upgrade->level,
 		   upgrade->newest);
 	if (upgrade->n_waits_for > 0)
 		printf("It waits for members that are away or have an older version: %s.\n", missing);
@@ -368,11 +368,11 @@ bool whole_cluster;
 static int64_t hash_revision;
 
 Flag cluster_flags[] = {
-	{"cluster", FLAG_BOOL, &whole_cluster, "all endpoints that the member list names"}, {0}};
+	{"cluster", FLAG_BOOL, &whole_cluster, "use all endpoints from the member list"}, {0}};
 
 static Flag endpoint_hashkv_flags[] = {
-	{"cluster", FLAG_BOOL, &whole_cluster, "all endpoints that the member list names"},
-	{"rev", FLAG_INT, &hash_revision, "the hash as of this revision", "0: now"},
+	{"cluster", FLAG_BOOL, &whole_cluster, "use all endpoints from the member list"},
+	{"rev", FLAG_INT, &hash_revision, "compute the hash at this revision", "0: now"},
 	{0}};
 
 /* ---- endpoints ---- */
@@ -404,8 +404,8 @@ void
 expect_no_arguments(int argc, const char *command)
 {
 	if (argc != 0)
-		ctl_fail(EXIT_BAD_ARGS, "%s command accepts no arguments: --endpoints names the servers",
-				 command);
+		ctl_fail(EXIT_BAD_ARGS,
+				 "%s command accepts no arguments: use --endpoints to select servers", command);
 }
 
 Endpoint *
@@ -630,10 +630,11 @@ run_health(int argc, char **argv)
 /* ---- the group ---- */
 
 const Command endpoint_group[] = {
-	{"hashkv", "", "Hash of the history of keys of each endpoint", endpoint_run_hashkv,
+	{"hashkv", "", "Print the key history hash of each endpoint", endpoint_run_hashkv,
 	 endpoint_hashkv_flags},
-	{"health", "", "Say whether each endpoint answers a read and has no alarm", run_health,
-	 cluster_flags, "Exits with 1 if one is not healthy."},
-	{"status", "", "Size, role and positions of each endpoint", endpoint_run_status, cluster_flags,
-	 "As a table: who leads, who lags by how many entries, who is ill."},
+	{"health", "", "Check that each endpoint serves reads and has no alarm", run_health,
+	 cluster_flags, "Exits with status 1 if any endpoint is unhealthy."},
+	{"status", "", "Show the size, role and Raft position of each endpoint", endpoint_run_status,
+	 cluster_flags,
+	 "The table format shows the leader, replication lag in entries, and unhealthy members."},
 	{0}};

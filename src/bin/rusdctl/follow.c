@@ -42,20 +42,20 @@ static struct
 
 Flag follow_flags[] = {
 	{"from", FLAG_LIST, &asked.from, "endpoints of the old cluster, comma-separated"},
-	{"from-cacert", FLAG_TEXT, &asked.cacert,
-	 "certificates that the old cluster's have to be signed by", "--cacert"},
-	{"from-cert", FLAG_TEXT, &asked.cert, "certificate to show to the old cluster; --from-key too",
-	 "--cert"},
-	{"from-key", FLAG_TEXT, &asked.key, "key of --from-cert", "--key"},
+	{"from-cacert", FLAG_TEXT, &asked.cacert, "CA bundle for verifying the old cluster",
+	 "--cacert"},
+	{"from-cert", FLAG_TEXT, &asked.cert,
+	 "client certificate for the old cluster; requires --from-key", "--cert"},
+	{"from-key", FLAG_TEXT, &asked.key, "private key for --from-cert", "--key"},
 	{"lost", FLAG_BOOL, &asked.is_lost,
-	 "with --switch, without --from: the old cluster is gone for good"},
+	 "with --switch, without --from: the old cluster is permanently lost"},
 	{"skip-hash-check", FLAG_BOOL, &asked.is_unchecked,
-	 "with --switch: the contents may differ in what a restore with --bump-revision has left"},
+	 "with --switch: allow a hash mismatch caused by a restore with --bump-revision"},
 	{"snapshot-dir", FLAG_TEXT, &asked.directory,
-	 "directory in which the snapshot of the old cluster lies meanwhile", "."},
+	 "temporary directory for the old cluster's snapshot", "."},
 	{"stop-command", FLAG_TEXT, &asked.stop_command,
-	 "with --switch: shell command that stops all old members, before the new ones serve"},
-	{"switch", FLAG_BOOL, &asked.is_switch, "let the new cluster take the place of the old one"},
+	 "with --switch: shell command that stops all old members before the new ones serve"},
+	{"switch", FLAG_BOOL, &asked.is_switch, "cut over to the new cluster"},
 	{0}};
 
 static struct
@@ -112,9 +112,9 @@ follow_miss_old(int status, const char *why)
 	if (!taker.is_looking)
 		ctl_fail(status, "%s", why);
 	if (!taker.is_missing_told)
-		ctl_complain("could not ask the old cluster for leases, users and compactions: trying "
-					 "again (%s)",
-					 why);
+		ctl_complain(
+			"could not fetch leases, users and compactions from the old cluster: retrying (%s)",
+			why);
 	taker.is_missing_told = true;
 	taker.misses_old = true;
 }
@@ -221,7 +221,7 @@ who_listens(const char *endpoint)
 		return ctl_printf("%s still answers", endpoint);
 	if (remains.silent == NULL && remains.is_refused)
 		return NULL;
-	return ctl_printf("it is not known whether a member still runs: %s",
+	return ctl_printf("could not determine whether a member still runs: %s",
 					  remains.silent != NULL ? remains.silent : remains.nowhere);
 }
 
@@ -277,11 +277,12 @@ static void
 take_news(const WatchNews *news)
 {
 	if (news->over != NULL && strstr(news->over, "compacted") != NULL)
-		ctl_fail(EXIT_ERROR,
-				 "the old cluster has compacted changes that the new one lacks, after revision "
-				 "%" PRId64 ".  Begin anew: stop the members of the new cluster, empty their data "
-				 "directories, start them, and run this command again",
-				 taker.revision);
+		ctl_fail(
+			EXIT_ERROR,
+			"the old cluster has compacted changes that the new one lacks, after revision %" PRId64
+			".  Start over: stop the new members, empty their data directories, start them, and "
+			"run this command again",
+			taker.revision);
 	if (news->over != NULL)
 		ctl_fail(EXIT_INTERRUPTED, "%s", news->over);
 	for (size_t i = 0; i < news->answer->n_events; i++)
@@ -313,7 +314,7 @@ set_timer(int64_t ns)
 	struct itimerspec once = {.it_value = {ns / NS_PER_S, ns % NS_PER_S}};
 
 	if (timerfd_settime(state.timer, 0, &once, NULL) != 0)
-		ctl_fail(EXIT_ERROR, "no timer: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not create a timer: %s", strerror(errno));
 }
 
 void
@@ -323,8 +324,7 @@ follow_heed_interrupts(void)
 
 	if (poll(&interrupt, 1, 0) <= 0)
 		return;
-	ctl_complain("stopped at revision %" PRId64 "; the same command goes on from there",
-				 taker.revision);
+	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
 	leave(asked.is_switch ? EXIT_INTERRUPTED : 0);
 }
 
@@ -387,7 +387,7 @@ follow_to(int64_t revision)
 	{
 		follow_on();
 		if (client_now() > taker.deadline)
-			ctl_fail(EXIT_ERROR, "the old cluster does not tell its last changes");
+			ctl_fail(EXIT_ERROR, "could not fetch the old cluster's last changes");
 	}
 }
 
@@ -485,8 +485,8 @@ wait_for_hash(Client *client, Rpc *call)
 			ctl_fail(EXIT_ERROR, "could not get the hash of the old cluster: %s",
 					 ctl_rpc_error(code, why));
 		if (client_now() >= taker.deadline)
-			ctl_fail(EXIT_ERROR, "the old cluster does not tell its hash in time: raise "
-								 "--command-timeout");
+			ctl_fail(EXIT_ERROR,
+					 "timed out fetching the old cluster's hash: raise --command-timeout");
 		client_wait(client, NULL, 0, taker.deadline);
 	}
 	return (Etcdserverpb__HashKVResponse *) answer;
@@ -626,31 +626,29 @@ follow_switch_give_up(void)
 		ctl_complain(
 			"The old cluster %s, and it is not known whether the new cluster serves clients.  Read "
 			"a key from the new cluster.  If the error is \"this cluster follows another one\", %s",
-			change.is_gone ? "is stopped" : "takes no writes",
+			change.is_gone ? "is stopped" : "rejects writes",
 			change.is_gone ? "the new cluster has all data, so run: rusdctl follow --switch --lost"
 						   : "run this command again; otherwise stop the old cluster");
 	else if (change.is_stopping)
-		ctl_complain(
-			"The switch was not made, and the old cluster takes no writes, because its members may "
-			"be stopped at any moment.  The new one has all data.  To go on, run this command "
-			"again, or, if no old member runs any more: rusdctl follow --switch --lost.  To go "
-			"back, make sure that nothing stops the old members any more, and run: rusdctl "
-			"--endpoints %s alarm disarm",
-			change.from);
+		ctl_complain("The switch was not made, and the old cluster rejects writes because its "
+					 "members may be stopped at any moment.  The new one has all data.  To "
+					 "continue, run this command again or, if all old members are down: rusdctl "
+					 "follow --switch --lost.  To roll back, make sure that nothing will stop the "
+					 "old members, and run: rusdctl --endpoints %s alarm disarm",
+					 change.from);
 	else if (change.is_stopped && send_alarm(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
 											 &(int){0}, &why) == NULL)
-		ctl_complain("The switch was not made.  The alarm could not be taken back (%s), so the old "
-					 "cluster takes no writes.  When its members run, remove the alarm: rusdctl "
-					 "--endpoints %s alarm disarm",
-					 why, change.from);
-	else if (change.has_other)
 		ctl_complain(
-			"The switch was not made.  The old cluster takes no writes, because of the alarm "
-			"of another switch.  If no other switch is under way, remove the alarm: rusdctl "
-			"--endpoints %s alarm disarm",
-			change.from);
+			"The switch was not made.  The alarm could not be disarmed (%s), so the old cluster "
+			"rejects writes.  Once its members are up, run: rusdctl --endpoints %s alarm disarm",
+			why, change.from);
+	else if (change.has_other)
+		ctl_complain("The switch was not made.  The old cluster rejects writes because of an alarm "
+					 "from another switch.  If no other switch is in progress, run: rusdctl "
+					 "--endpoints %s alarm disarm",
+					 change.from);
 	else
-		ctl_complain("The switch was not made: the old cluster goes on");
+		ctl_complain("The switch was not made: the old cluster remains in service");
 }
 
 /*
@@ -692,8 +690,8 @@ tell_limit(int64_t seconds)
 	if (seconds == 0 || localtime_r(&limit, &local) == NULL ||
 		strftime(text, sizeof(text), "%H:%M:%S", &local) == 0)
 		return;
-	printf("They have to be gone by %s, in %" PRId64 " s: the first leases end then, unless their "
-		   "clients renew them in the new cluster.\n",
+	printf("They must be stopped by %s, in %" PRId64
+		   " s: the first leases expire then, unless clients renew them in the new cluster.\n",
 		   text, seconds);
 }
 
@@ -722,7 +720,7 @@ stop_members(const char *command)
 		(void) program_end(&program, &why);
 	}
 	if (why != NULL)
-		ctl_complain("the command that stops the old members has failed: %s", why);
+		ctl_complain("--stop-command failed: %s", why);
 	mark = ctl_mark();
 	taker.deadline = client_now() + ctl.command_timeout;
 	for (;;)
@@ -732,7 +730,7 @@ stop_members(const char *command)
 		if (left == NULL)
 			break;
 		if (client_now() >= taker.deadline)
-			ctl_fail(EXIT_ERROR, "after the command that stops the old members, %s", left);
+			ctl_fail(EXIT_ERROR, "after --stop-command, %s", left);
 		left = NULL;
 		ctl_release(mark);
 		ctl_pause();
@@ -749,7 +747,7 @@ switch_begin(const char *from)
 	check_alarms();
 	(void) atexit(follow_switch_give_up);
 	if (getrandom(&change.alarm, sizeof(change.alarm), 0) != sizeof(change.alarm))
-		ctl_fail(EXIT_ERROR, "no random number: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not generate a random number: %s", strerror(errno));
 	change.alarm = SWITCH_MEMBER | (change.alarm & 0xffff);
 	/* Clients cannot write while the alarm of another switch is active, so time counts from now. */
 	if (change.has_other)
@@ -796,8 +794,8 @@ switch_over(bool compares, const char *stop_command)
 	now = follow_old_state().revision;
 	if (now != revision)
 		ctl_fail(EXIT_ERROR,
-				 "the old cluster has taken writes in spite of the alarm, up to revision "
-				 "%" PRId64 ": has it used up its quota?",
+				 "the old cluster accepted writes despite the alarm, up to revision %" PRId64
+				 ": check whether its quota is exhausted",
 				 now);
 	follow_heed_interrupts();
 	if (stop_command != NULL && !taker.has_ended)
@@ -806,12 +804,12 @@ switch_over(bool compares, const char *stop_command)
 	taker.deadline = client_now() + ctl.command_timeout;
 	take_end();
 	change.is_done = true;
-	printf("The new cluster serves, from revision %" PRId64 " on.  Nothing was written for %" PRId64
+	printf("The new cluster is serving from revision %" PRId64 ".  Writes were paused for %" PRId64
 		   " ms.\n",
 		   revision, (client_now() - began) / NS_PER_MS);
 	if (change.is_gone)
 		return;
-	puts("Stop the members of the old cluster now: they take no writes any more.");
+	puts("Stop the members of the old cluster now: they no longer accept writes.");
 	tell_limit(shortest);
 }
 
@@ -852,16 +850,15 @@ run_follow(int argc, char **argv)
 	set_clusters();
 	if (argc != 0 || (ctl.endpoint_count == 0) != asked.is_lost ||
 		(asked.is_lost && !asked.is_switch))
-		ctl_fail(EXIT_BAD_ARGS,
-				 "follow needs --from with the endpoints of the old cluster; if that "
-				 "is gone for good, --switch --lost instead");
+		ctl_fail(EXIT_BAD_ARGS, "follow needs --from with the endpoints of the old cluster; if it "
+								"is permanently lost, use --switch --lost");
 	if (asked.stop_command != NULL && (!asked.is_switch || asked.is_lost))
-		ctl_fail(EXIT_BAD_ARGS, "--stop-command is for --switch, when the old cluster still runs");
+		ctl_fail(EXIT_BAD_ARGS, "--stop-command requires --switch and a running old cluster");
 	if (asked.is_lost)
 	{
 		taker.deadline = client_now() + ctl.command_timeout;
 		take_end();
-		printf("The new cluster serves, from revision %" PRId64 " on.\n", taker.revision);
+		printf("The new cluster is serving from revision %" PRId64 ".\n", taker.revision);
 		return 0;
 	}
 	if (asked.is_switch)
@@ -877,6 +874,6 @@ run_follow(int argc, char **argv)
 		follow_on();
 		look_around();
 	}
-	puts("The new cluster serves by itself now.");
+	puts("The new cluster is now serving independently.");
 	return 0;
 }

@@ -92,7 +92,7 @@ call_taker(const RpcMethod *method, const ProtobufCMessage *request)
 			return NULL;
 		}
 		if (!absent || client_now() >= taker.deadline)
-			ctl_fail(EXIT_ERROR, "a request to the new cluster has failed: %s", why);
+			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
 		if (!is_told && endpoint + 1 == taker.endpoint_count)
 		{
 			ctl_complain("waiting for the new cluster (%s)", why);
@@ -463,7 +463,7 @@ follow_snapshot(const char *path, bool only_users)
 		status = add_users(&file);
 	if (status != RUSD_OK)
 		ctl_fail(EXIT_ERROR, "%s: %s", path,
-				 *file.message != '\0' ? file.message : "a record is damaged");
+				 *file.message != '\0' ? file.message : "a record is corrupt");
 	bolt_close(&file);
 	if (unlink(path) != 0)
 		ctl_complain("%s: %s", path, strerror(errno));
@@ -495,9 +495,8 @@ ask_users(void)
 		ctl_attempt(&auth_status_method, &request.base, &status, &why);
 
 	if (reply == NULL && strstr(why, "code = Unimplemented") != NULL)
-		ctl_fail(EXIT_ERROR,
-				 "the old cluster has to be etcd 3.5 or newer, or rusd: upgrade it first, "
-				 "or restore a snapshot of it");
+		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
+							 "first, or restore a snapshot of it");
 	if (reply == NULL)
 		follow_miss_old(status, why);
 	return reply;
@@ -603,8 +602,8 @@ follow_take_answer(Asking *asking, Rpc *call)
 	if (!rpc_ended(call, &code, &why))
 		return false;
 	if (code != RPC_OK)
-		follow_miss_old(EXIT_ERROR,
-						ctl_printf("a lease of the old cluster: %s", ctl_rpc_error(code, why)));
+		follow_miss_old(EXIT_ERROR, ctl_printf("could not fetch a lease from the old cluster: %s",
+											   ctl_rpc_error(code, why)));
 	rpc_close(call);
 	return true;
 }
@@ -637,7 +636,7 @@ ask_all_leases(Client *client, Asking *asking)
 		if (asking->under_way > 0)
 			client_wait(client, NULL, 0, client_now() + ctl.command_timeout);
 		if (client_now() > taker.deadline)
-			ctl_fail(EXIT_ERROR, "the old cluster does not tell its leases in time");
+			ctl_fail(EXIT_ERROR, "timed out fetching the old cluster's leases");
 		follow_heed_interrupts();
 	} while (asking->under_way > 0);
 }
@@ -654,7 +653,7 @@ ask_old(Asking *asking)
 		return false;
 	asking->list = ctl_try(client, &lease_list_method, &request.base, &why);
 	if (asking->list == NULL)
-		follow_miss_old(EXIT_ERROR, ctl_printf("the leases of the old cluster: %s", why));
+		follow_miss_old(EXIT_ERROR, ctl_printf("could not list the old cluster's leases: %s", why));
 	else
 	{
 		asking->found = ctl_alloc(asking->list->n_leases * sizeof(*asking->found));

@@ -205,42 +205,42 @@ static bool physical;
 Flag range_flags[] = {
 	{"consistency", FLAG_TEXT, &get.consistency, "linearizable (l) or serializable (s)", "\"l\"",
 	 "l s"},
-	{"count-only", FLAG_BOOL, &get.count_only, "only the count; not with --write-out=simple"},
-	{"from-key", FLAG_BOOL, &get.from_key, "all keys from KEY on"},
-	{"keys-only", FLAG_BOOL, &get.keys_only, "without the values"},
-	{"limit", FLAG_INT, &get.limit, "at most so many keys", "0: no limit"},
-	{"max-create-rev", FLAG_INT, &get.max_create, "only keys created at this revision or before"},
-	{"max-mod-rev", FLAG_INT, &get.max_mod, "only keys last changed at this revision or before"},
-	{"min-create-rev", FLAG_INT, &get.min_create, "only keys created at this revision or after"},
-	{"min-mod-rev", FLAG_INT, &get.min_mod, "only keys last changed at this revision or after"},
+	{"count-only", FLAG_BOOL, &get.count_only, "print only the count; not with --write-out=simple"},
+	{"from-key", FLAG_BOOL, &get.from_key, "select all keys greater than or equal to KEY"},
+	{"keys-only", FLAG_BOOL, &get.keys_only, "omit the values"},
+	{"limit", FLAG_INT, &get.limit, "maximum number of keys", "0: no limit"},
+	{"max-create-rev", FLAG_INT, &get.max_create, "maximum create revision"},
+	{"max-mod-rev", FLAG_INT, &get.max_mod, "maximum modification revision"},
+	{"min-create-rev", FLAG_INT, &get.min_create, "minimum create revision"},
+	{"min-mod-rev", FLAG_INT, &get.min_mod, "minimum modification revision"},
 	{"order", FLAG_TEXT, &get.order, "ASCEND or DESCEND", "ASCEND", "ASCEND DESCEND"},
-	{"prefix", FLAG_BOOL, &get.prefix, "all keys that begin with KEY"},
+	{"prefix", FLAG_BOOL, &get.prefix, "select all keys with the prefix KEY"},
 	{"print-value-only", FLAG_BOOL, &get.value_only,
-	 "values without keys, with --write-out=simple"},
-	{"rev", FLAG_INT, &get.rev, "as it was at this revision", "0: now"},
+	 "print only values; requires --write-out=simple"},
+	{"rev", FLAG_INT, &get.rev, "read at this revision", "0: now"},
 	{"sort-by", FLAG_TEXT, &get.sort_by, "CREATE, KEY, MODIFY, VALUE or VERSION", "KEY",
 	 "CREATE KEY MODIFY VALUE VERSION"},
 	{"stream", FLAG_BOOL, &get.stream,
-	 "accepted for etcdctl's sake; the output is the same without it"},
+	 "accepted for etcdctl compatibility; does not change the output"},
 	{0}};
 
 Flag put_flags[] = {
-	{"ignore-lease", FLAG_BOOL, &put.ignore_lease, "keep the lease that the key has"},
-	{"ignore-value", FLAG_BOOL, &put.ignore_value, "keep the value that the key has"},
-	{"lease", FLAG_TEXT, &put.lease, "id of a lease, hexadecimal, to attach to the key", "\"0\""},
-	{"prev-kv", FLAG_BOOL, &put.prev_kv, "print what the key was before"},
+	{"ignore-lease", FLAG_BOOL, &put.ignore_lease, "keep the key's current lease"},
+	{"ignore-value", FLAG_BOOL, &put.ignore_value, "keep the key's current value"},
+	{"lease", FLAG_TEXT, &put.lease, "hexadecimal ID of the lease to attach", "\"0\""},
+	{"prev-kv", FLAG_BOOL, &put.prev_kv, "print the previous key-value pair"},
 	{0}};
 
 Flag delete_flags[] = {
-	{"from-key", FLAG_BOOL, &del.from_key, "all keys from KEY on"},
-	{"prefix", FLAG_BOOL, &del.prefix, "all keys that begin with KEY"},
-	{"prev-kv", FLAG_BOOL, &del.prev_kv, "print what was deleted"},
-	{"range", FLAG_BOOL, &del.range, "accepted for etcdctl's sake; RANGE_END is never asked about"},
+	{"from-key", FLAG_BOOL, &del.from_key, "select all keys greater than or equal to KEY"},
+	{"prefix", FLAG_BOOL, &del.prefix, "select all keys with the prefix KEY"},
+	{"prev-kv", FLAG_BOOL, &del.prev_kv, "print the deleted key-value pairs"},
+	{"range", FLAG_BOOL, &del.range,
+	 "accepted for etcdctl compatibility; RANGE_END needs no confirmation"},
 	{0}};
 
 Flag compaction_flags[] = {
-	{"physical", FLAG_BOOL, &physical, "wait until the old revisions are gone from the store"},
-	{0}};
+	{"physical", FLAG_BOOL, &physical, "wait until old revisions are physically removed"}, {0}};
 
 void
 reset_kv_flags(void)
@@ -549,7 +549,7 @@ run_compaction(int argc, char **argv)
 static bool interactive;
 
 Flag txn_flags[] = {
-	{"interactive", FLAG_BOOL, &interactive, "say what is asked for", .letter = 'i'}, {0}};
+	{"interactive", FLAG_BOOL, &interactive, "prompt for each block", .letter = 'i'}, {0}};
 
 /* ---- lines ---- */
 
@@ -575,7 +575,7 @@ read_line(void)
 	{
 		free(line);
 		ctl_fail(EXIT_INVALID_INPUT,
-				 "a line has a NUL byte in it (if the text is UTF-16, save it as UTF-8)");
+				 "a line contains a NUL byte (if the text is UTF-16, save it as UTF-8)");
 	}
 	kept = ctl_printf("%s", behind_mark(line));
 	free(line);

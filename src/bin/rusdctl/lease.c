@@ -168,7 +168,7 @@ keeper_start(Program *keeper, int64_t lease, int64_t until)
 	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) != 0)
-		ctl_fail(EXIT_ERROR, "could not make a pipe: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not create a pipe: %s", strerror(errno));
 	fflush(stdout);
 	keeper->pid = fork();
 	if (keeper->pid == 0)
@@ -343,11 +343,11 @@ print_leases(const Etcdserverpb__LeaseLeasesResponse *r)
 
 static bool with_keys, once;
 
-static Flag timetolive_flags[] = {
-	{"keys", FLAG_BOOL, &with_keys, "also the keys that the lease is attached to"}, {0}};
+static Flag timetolive_flags[] = {{"keys", FLAG_BOOL, &with_keys, "also list the attached keys"},
+								  {0}};
 
 static Flag keep_alive_flags[] = {
-	{"once", FLAG_BOOL, &once, "renew it once, and complain if it is gone"}, {0}};
+	{"once", FLAG_BOOL, &once, "renew once, and fail if the lease does not exist"}, {0}};
 
 /* Reads the id of a lease, in hexadecimal.  Ends the program if it is not a number. */
 static int64_t
@@ -493,12 +493,11 @@ run_keep_alive(int argc, char **argv)
 }
 
 const Command lease_group[] = {
-	{"grant", "TTL", "Make a lease that lives for TTL seconds", run_grant,
-	 .details = "Prints its id, for put --lease.  When its time is up without a keep-alive, it "
-				"goes and takes the keys with it."},
-	{"keep-alive", "ID", "Renew a lease again and again", run_keep_alive, keep_alive_flags,
-	 "Until it is interrupted, or the lease is gone."},
+	{"grant", "TTL", "Create a lease that expires after TTL seconds", run_grant,
+	 .details = "Prints the ID for put --lease.  When the lease expires, its keys are deleted."},
+	{"keep-alive", "ID", "Keep a lease alive", run_keep_alive, keep_alive_flags,
+	 "Runs until interrupted, or until the lease expires or is revoked."},
 	{"list", "", "List the leases", lease_run_list},
-	{"revoke", "ID", "End a lease and delete its keys", run_revoke},
-	{"timetolive", "ID", "Tell the time that a lease has left", run_timetolive, timetolive_flags},
+	{"revoke", "ID", "Revoke a lease and delete its keys", run_revoke},
+	{"timetolive", "ID", "Show the remaining TTL of a lease", run_timetolive, timetolive_flags},
 	{0}};

@@ -57,7 +57,7 @@ claim_release(Claim *claim)
 	const char *why = claim_revoke(claim);
 
 	if (why != NULL)
-		ctl_complain("%s stays until its lease runs out (%s)", claim->key, why);
+		ctl_complain("%s remains until its lease expires (%s)", claim->key, why);
 	return why == NULL;
 }
 
@@ -287,8 +287,7 @@ claim_print(Claim *claim)
 static int64_t ttl = DEFAULT_TTL;
 
 Flag lock_flags[] = {
-	{"ttl", FLAG_INT, &ttl, "seconds after which others have the lock if this program dies", "10"},
-	{0}};
+	{"ttl", FLAG_INT, &ttl, "seconds until the lock is released if this process dies", "10"}, {0}};
 
 static int
 run_locked(Claim *claim, char **argv)
@@ -314,8 +313,8 @@ run_locked(Claim *claim, char **argv)
 		{
 			if (poll(fds, lengthof(fds), -1) < 0 || fds[1].revents == 0)
 				continue;
-			ctl_complain(
-				"the lease of the lock is lost: others may get the lock while the program runs");
+			ctl_complain("the lock's lease was lost: another client may acquire the lock while the "
+						 "program runs");
 			fds[1].fd = -1;
 		}
 		status = program_end(&program, &error);
@@ -352,8 +351,9 @@ run_lock(int argc, char **argv)
 
 static bool listens;
 
-Flag elect_flags[] = {
-	{"listen", FLAG_BOOL, &listens, "tell each leader, and what it proposes", .letter = 'l'}, {0}};
+Flag elect_flags[] = {{"listen", FLAG_BOOL, &listens,
+					   "observe the election: print each leader and its proposal", .letter = 'l'},
+					  {0}};
 
 /* ---- printing who leads ---- */
 

@@ -23,16 +23,14 @@ static Flag list_flags[] = {{"consistency", FLAG_TEXT, &consistency,
 							{0}};
 static Flag add_flags[] = {
 	{"learner", FLAG_BOOL, &as_learner, "the new member does not vote until it is promoted"},
-	{"peer-urls", FLAG_TEXT, &peer_urls_text,
-	 "comma-separated URLs at which the others reach the member"},
+	{"peer-urls", FLAG_TEXT, &peer_urls_text, "comma-separated peer URLs of the new member"},
 	{"promote", FLAG_BOOL, &is_promoted,
 	 "with --learner: the leader promotes it as soon as it has caught up; only for rusd"},
 	{"witness", FLAG_BOOL, &as_witness,
-	 "the new member only keeps a vote, at the URL of a server or directory"},
+	 "add a witness, which votes but stores no keys, at a server or directory URL"},
 	{0}};
-static Flag update_flags[] = {{"peer-urls", FLAG_TEXT, &peer_urls_text,
-							   "comma-separated URLs that take the place of those it has"},
-							  {0}};
+static Flag update_flags[] = {
+	{"peer-urls", FLAG_TEXT, &peer_urls_text, "comma-separated new peer URLs"}, {0}};
 
 /* ---- arguments ---- */
 
@@ -84,7 +82,7 @@ witness_url(size_t *count)
 	if (*peer_urls_text == '\0')
 		ctl_fail(EXIT_BAD_ARGS, "member peer urls not provided");
 	if (strchr(peer_urls_text, ',') != NULL)
-		ctl_fail(EXIT_BAD_ARGS, "a witness has one URL");
+		ctl_fail(EXIT_BAD_ARGS, "a witness must have exactly one URL");
 	if (strncmp(peer_urls_text, WITNESS_URL_FILE, strlen(WITNESS_URL_FILE)) != 0)
 	{
 		if (strncmp(peer_urls_text, "http", 4) != 0)
@@ -93,7 +91,8 @@ witness_url(size_t *count)
 		check_url(peer_urls_text);
 	}
 	else if (*path != '/')
-		ctl_fail(EXIT_ERROR, "a directory needs its whole path, as in file:///mnt/witness: %s",
+		ctl_fail(EXIT_ERROR,
+				 "a directory URL needs an absolute path, as in file:///mnt/witness: %s",
 				 peer_urls_text);
 	url[0] = ctl_printf(WITNESS_URL "%s", peer_urls_text);
 	*count = 1;
@@ -247,13 +246,13 @@ run_add(int argc, char **argv)
 	if (is_promoted && !as_learner)
 		ctl_fail(EXIT_BAD_ARGS, "--promote is only for a learner: add --learner");
 	if (as_witness && as_learner)
-		ctl_fail(EXIT_BAD_ARGS, "--witness and --learner exclude each other");
+		ctl_fail(EXIT_BAD_ARGS, "--witness and --learner are mutually exclusive");
 	request.peerurls =
 		as_witness ? witness_url(&request.n_peerurls) : peer_urls(&request.n_peerurls);
 	request.islearner = as_learner || as_witness;
 	reply = ctl_call(is_promoted ? &learner_add_method : &member_add_method, &request.base);
 	if (reply->member == NULL)
-		ctl_fail(EXIT_ERROR, "the server's answer names no member");
+		ctl_fail(EXIT_ERROR, "the server's response contains no member");
 	member_print_change(&reply->base, reply->header, reply->members, reply->n_members,
 						reply->member->id,
 						as_witness                 ? "added as witness to"
@@ -296,10 +295,10 @@ run_promote(int argc, char **argv)
 
 const Command member_group[] = {
 	{"add", "NAME", "Add a member", run_add, add_flags,
-	 "Prints what the new member has to be started with."},
+	 "Prints the settings with which to start the new member."},
 	{"list", "", "List the members", member_run_list, list_flags},
-	{"promote", "ID", "Let a learner vote", run_promote},
-	{"remove", "ID", "Remove a member for ever", run_remove},
+	{"promote", "ID", "Promote a learner or witness to a voting member", run_promote},
+	{"remove", "ID", "Remove a member permanently", run_remove},
 	{"update", "ID", "Change the peer URLs of a member", run_update, update_flags},
 	{0}};
 
@@ -393,8 +392,8 @@ run_alarm_disarm(int argc, char **argv)
 static const char *data_dir;
 
 Flag defrag_flags[] = {
-	{"cluster", FLAG_BOOL, &whole_cluster, "all endpoints that the member list names"},
-	{"data-dir", FLAG_TEXT, &data_dir, "of a stopped member, instead of endpoints"},
+	{"cluster", FLAG_BOOL, &whole_cluster, "use all endpoints from the member list"},
+	{"data-dir", FLAG_TEXT, &data_dir, "data directory of a stopped member, instead of endpoints"},
 	{0}};
 
 int
@@ -410,16 +409,16 @@ run_defrag(int argc, char **argv)
 	{
 		if (data_kind(data_dir) == DATA_ETCD)
 			ctl_fail(EXIT_ERROR,
-					 "%s is a data directory of etcd: use etcdutl defrag, or rusdctl import, which "
-					 "copies only what is in use",
+					 "%s is an etcd data directory: use etcdutl defrag, or rusdctl import, which "
+					 "copies only live data",
 					 data_dir);
 		data_check_stopped(data_dir);
 		/*
 		 * When it stopped, a checkpoint has cut off the free end of the data file.  Free pages in the
 		 * middle can only be reclaimed while the member runs.
 		 */
-		puts("Nothing to do: a stopped member of rusd needs no defragmentation. To make its data "
-			 "file smaller, call rusdctl defrag while it runs.");
+		puts("Nothing to do: rusd does not defragment offline. To shrink the data file, run "
+			 "rusdctl defrag while the member is running.");
 		return 0;
 	}
 	if (is_etcdutl())
@@ -543,8 +542,9 @@ run_finish_upgrade(int argc, char **argv)
 	close_members(members, count);
 	if (reply == NULL)
 		ctl_fail(EXIT_ERROR, "%s", reason != NULL ? reason : "no member has a client URL");
-	print_change(reply, (Field){"LEVEL", "Level", NULL, FIELD_NUMBER, reply->level},
-				 ctl_printf("The cluster uses level %u: no member can go back", reply->level));
+	print_change(
+		reply, (Field){"LEVEL", "Level", NULL, FIELD_NUMBER, reply->level},
+		ctl_printf("The cluster uses level %u: rollback is no longer possible", reply->level));
 	return 0;
 }
 
@@ -601,12 +601,12 @@ run_downgrade_cancel(int argc, char **argv)
 
 /* ---- the commands ---- */
 
-const Command alarm_group[] = {{"disarm", "", "Take back all alarms", run_alarm_disarm},
+const Command alarm_group[] = {{"disarm", "", "Disarm all alarms", run_alarm_disarm},
 							   {"list", "", "List the alarms", run_alarm_list},
 							   {0}};
 
 const Command downgrade_group[] = {
-	{"cancel", "", "End a downgrade", run_downgrade_cancel},
-	{"enable", "VERSION", "Begin a downgrade", run_downgrade_enable},
-	{"validate", "VERSION", "Say whether a downgrade could begin", run_downgrade_validate},
+	{"cancel", "", "Cancel a downgrade", run_downgrade_cancel},
+	{"enable", "VERSION", "Start a downgrade", run_downgrade_enable},
+	{"validate", "VERSION", "Check whether a downgrade is possible", run_downgrade_validate},
 	{0}};

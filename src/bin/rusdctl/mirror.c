@@ -55,22 +55,22 @@ static struct
 
 Flag mirror_flags[] = {
 	{"dest-cacert", FLAG_TEXT, &dest.access.connect.cacert,
-	 "certificates that the destination's has to be signed by"},
+	 "CA bundle for verifying the destination"},
 	{"dest-cert", FLAG_TEXT, &dest.access.connect.cert,
-	 "certificate to show to the destination; --dest-key too"},
+	 "client certificate for the destination; requires --dest-key"},
 	{"dest-insecure-transport", FLAG_BOOL, &asked.insecure_transport,
-	 "false: TLS also without a scheme", "true"},
-	{"dest-key", FLAG_TEXT, &dest.access.connect.key, "key of --dest-cert"},
+	 "if false, use TLS for a destination without a scheme", "true"},
+	{"dest-key", FLAG_TEXT, &dest.access.connect.key, "private key for --dest-cert"},
 	{"dest-password", FLAG_SECRET, &asked.password, "password of --dest-user"},
 	{"dest-prefix", FLAG_TEXT, &asked.dest_prefix,
-	 "what keys begin with there, in place of --prefix"},
-	{"dest-user", FLAG_SECRET, &asked.user, "NAME[:PASSWORD]; asked for where it is missing"},
-	{"max-txn-ops", FLAG_INT, &asked.max_ops, "at most so many changes in a transaction there",
-	 "128"},
-	{"no-dest-prefix", FLAG_BOOL, &asked.no_prefix, "keys there are without --prefix"},
-	{"prefix", FLAG_TEXT, &asked.prefix, "only keys that begin with it", "\"\": all"},
-	{"rev", FLAG_INT, &asked.revision, "no first copy, but what has happened from this revision on",
-	 "0: copy all first"},
+	 "prefix that replaces --prefix at the destination"},
+	{"dest-user", FLAG_SECRET, &asked.user, "NAME[:PASSWORD]; prompts if the password is omitted"},
+	{"max-txn-ops", FLAG_INT, &asked.max_ops,
+	 "maximum operations per transaction at the destination", "128"},
+	{"no-dest-prefix", FLAG_BOOL, &asked.no_prefix, "strip --prefix from keys at the destination"},
+	{"prefix", FLAG_TEXT, &asked.prefix, "mirror only keys with this prefix", "\"\": all"},
+	{"rev", FLAG_INT, &asked.revision,
+	 "skip the initial copy and mirror changes from this revision", "0: copy all first"},
 	{0}};
 
 /* ---- the destination ---- */
@@ -79,8 +79,7 @@ does_not_return static void
 mirror_fail(int status, const char *why)
 {
 	if (dest.told > 0)
-		ctl_complain("mirrored up to revision %" PRId64 "; use --rev=%" PRId64
-					 " to go on from there",
+		ctl_complain("mirrored up to revision %" PRId64 "; use --rev=%" PRId64 " to resume",
 					 dest.told, dest.told + 1);
 	ctl_fail(status, "%s", why);
 }
@@ -184,7 +183,7 @@ tell_total(void)
 	{
 		timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
 		if (timer < 0 || timerfd_settime(timer, 0, &often, NULL) != 0)
-			ctl_fail(EXIT_ERROR, "could not make a timer: %s", strerror(errno));
+			ctl_fail(EXIT_ERROR, "could not create a timer: %s", strerror(errno));
 	}
 	if (read(timer, &times, sizeof(times)) == sizeof(times))
 	{
@@ -298,7 +297,7 @@ run_mirror(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same "
 								"time, choose one");
 	if (asked.max_ops < 1 || asked.max_ops > INT32_MAX)
-		ctl_fail(EXIT_BAD_ARGS, "--max-txn-ops has to be at least 1");
+		ctl_fail(EXIT_BAD_ARGS, "--max-txn-ops must be at least 1");
 	if (!asked.no_prefix && *asked.dest_prefix == '\0')
 		asked.dest_prefix = asked.prefix;
 	dest.endpoint = argv[0];

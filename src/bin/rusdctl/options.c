@@ -189,8 +189,10 @@ print_commands(const Command *list)
 void
 print_general_help(void)
 {
-	printf("rusdctl speaks to rusd, and to any server of the etcd v3 API.\n\n"
-		   "Usage:\n  %s [OPTIONS] COMMAND [ARGUMENTS]\n\nCommands:\n",
+	printf("rusdctl is a command-line client for rusd and other etcd v3 API servers.\n\n"
+		   "Usage:\n"
+		   "  %s [OPTIONS] COMMAND [ARGUMENTS]\n\n"
+		   "Commands:\n",
 		   ctl.name);
 	for (const char *const *name = offline_commands; is_etcdutl() && *name != NULL; name++)
 		printf("  %-12s  %s\n", *name, find_command(commands, *name)->summary);
@@ -198,12 +200,12 @@ print_general_help(void)
 		print_commands(commands);
 	puts("  version       Print the version of this program\n\nOptions:");
 	options_print(global_flags);
-	puts("\nEach option can also be set by a variable: RUSDCTL_ENDPOINTS, or ETCDCTL_ENDPOINTS, "
-		 "stands for\n"
-		 "--endpoints.  Exit status: 0 done, 1 the server said no, 2 no connection, 3 malformed "
-		 "transaction,\n"
-		 "4 no such choice, 5 a watch was ended, 6 input or output failed, 128 wrong arguments.  "
-		 "See rusdctl(1).");
+	puts(
+		"\n"
+		"Each option has an environment variable, such as RUSDCTL_ENDPOINTS or ETCDCTL_ENDPOINTS.\n"
+		"Exit status: 0 success, 1 server error, 2 connection failure, 3 malformed transaction,\n"
+		"4 unsupported option value, 5 watch canceled, 6 I/O error, 128 invalid arguments.  See "
+		"rusdctl(1).");
 }
 
 void
@@ -218,7 +220,7 @@ print_command_help(const Command *group, const Command *command)
 	printf("%s%s%s\n", command->group != NULL ? " COMMAND" : " [OPTIONS]",
 		   command->arguments[0] != '\0' ? " " : "", command->arguments);
 	if (command->alias != NULL)
-		printf("\nAlso known as: %s\n", command->alias);
+		printf("\nAliases: %s\n", command->alias);
 	if (command->group != NULL)
 	{
 		puts("\nCommands:");
@@ -229,7 +231,7 @@ print_command_help(const Command *group, const Command *command)
 		puts("\nOptions:");
 		options_print(command->flags);
 	}
-	printf("\nOptions of all commands: see %s --help.\n", ctl.name);
+	printf("\nGlobal options: see %s --help.\n", ctl.name);
 }
 
 int
@@ -238,7 +240,7 @@ run_options(int argc, char **argv)
 	(void) argv;
 	if (argc != 0)
 		ctl_fail(EXIT_BAD_ARGS, "options command accepts no arguments");
-	puts("Options of all commands:");
+	puts("Global options:");
 	options_print(global_flags);
 	return 0;
 }
@@ -585,7 +587,7 @@ options_environment(void)
 		/* As in etcdctl, a wrong variable does not end the program, and a wrong boolean is false. */
 		else
 			ctl_complain("environment variable \"%s\" %s: %s", name,
-						 flag->kind == FLAG_BOOL ? "counts as false" : "has no effect", why);
+						 flag->kind == FLAG_BOOL ? "is treated as false" : "has no effect", why);
 	}
 }
 
@@ -656,7 +658,7 @@ complete_word(const char *word, const Command *list, Flag *own, const Flag *valu
 			completion_offer(word, c->name, c->summary);
 		if (list == commands)
 		{
-			completion_offer(word, "help", "Pages about the commands");
+			completion_offer(word, "help", "Show help for a command");
 			completion_offer(word, "version", "Print the version of this program");
 		}
 	}
@@ -737,7 +739,7 @@ run_fish(int argc, char **argv)
 
 const Command completion_group[] = {
 	{"bash", "", "For bash: . <(rusdctl completion bash)", run_bash, .offline = true},
-	{"fish", "", "For fish: put it as rusdctl.fish into its completions", run_fish,
+	{"fish", "", "For fish: save as rusdctl.fish in the completions directory", run_fish,
 	 .offline = true},
-	{"zsh", "", "For zsh: put it as _rusdctl into a folder of fpath", run_zsh, .offline = true},
+	{"zsh", "", "For zsh: save as _rusdctl in a directory on fpath", run_zsh, .offline = true},
 	{0}};

@@ -244,7 +244,7 @@ print_event_chart(const Report *report)
 						   ctl_printf("%" PRIu64 " warnings in the log", step->warnings));
 			if (step->slowest_sync_ns > SLOW_SYNC_NS)
 				print_mark(report, step, &slow,
-						   ctl_printf("a sync of the log took %s",
+						   ctl_printf("a WAL sync took %s",
 									  up_to(UNIT_NS, (double) step->slowest_sync_ns)));
 			if (step->leader_changes > 0)
 				print_mark(report, step, &changed, "the leader changed");
@@ -273,11 +273,10 @@ static struct
 	bool redact;
 } asked = {.since = DAY_NS};
 
-Flag report_flags[] = {{"redact", FLAG_BOOL, &asked.redact,
-						"put numbers in place of keys, clients and names of members"},
-					   {"since", FLAG_DURATION, &asked.since,
-						"how far back the report goes; a week (168h) is the most", "24h"},
-					   {0}};
+Flag report_flags[] = {
+	{"redact", FLAG_BOOL, &asked.redact, "replace keys, clients and member names with numbers"},
+	{"since", FLAG_DURATION, &asked.since, "period to report, at most one week (168h)", "24h"},
+	{0}};
 
 static const char style[] =
 	":root{color-scheme:light dark;--bg:#fff;--fg:#1c2430;--dim:#5b6675;--line:#d9dee5;"
@@ -365,7 +364,7 @@ static const Chart charts[] = {{"Writes", UNIT_PER_SECOND, FIGURE(writes)},
 							   {"Reads", UNIT_PER_SECOND, FIGURE(reads)},
 							   {"Written by clients", UNIT_BYTES_PER_SECOND, FIGURE(written_bytes)},
 							   {"Read by clients", UNIT_BYTES_PER_SECOND, FIGURE(read_bytes)},
-							   {"Slowest sync of the log", UNIT_NS, FIGURE(slowest_sync_ns)},
+							   {"Slowest WAL sync", UNIT_NS, FIGURE(slowest_sync_ns)},
 							   {"Connections", UNIT_COUNT, FIGURE(connections)},
 							   {"Data file", UNIT_BYTES, FIGURE(data_bytes)},
 							   {"Data file, in use", UNIT_BYTES, FIGURE(used_bytes)}};
@@ -399,7 +398,7 @@ print_witness_findings(const ReportMember *member)
 			continue;
 		printf("<li><bdi>");
 		print_html(member->name);
-		printf("</bdi> has logged %" PRIu64 " times, last about %s: ", lines,
+		printf("</bdi> logged %" PRIu64 " times, most recently around %s: ", lines,
 			   time_text(last->time_ms));
 		print_html(last->message);
 		puts(".</li>");
@@ -422,7 +421,7 @@ print_findings(const Report *report)
 		{
 			printf("<li><bdi>");
 			print_html(member->name);
-			puts("</bdi> has given no figures.</li>");
+			puts("</bdi> returned no statistics.</li>");
 			continue;
 		}
 		for (size_t k = 0; k < member->figures->n_steps; k++)
@@ -444,10 +443,10 @@ print_findings(const Report *report)
 			continue;
 		printf("<li>The disk of <bdi>");
 		print_html(member->name);
-		printf("</bdi> was slow: a sync of the log took %s, about %s.</li>\n",
+		printf("</bdi> was slow: a WAL sync took %s, around %s.</li>\n",
 			   up_to(UNIT_NS, (double) worst->slowest_sync_ns), time_text(worst->time_ms));
 	}
-	printf("<li>%" PRIu64 " changes of leader, %" PRIu64 " warnings in the logs.</li>\n</ul>\n",
+	printf("<li>%" PRIu64 " leader changes, %" PRIu64 " warnings in the logs.</li>\n</ul>\n",
 		   changes, warnings);
 }
 
@@ -570,8 +569,8 @@ print_head(const Report *report)
 		   "<link rel=icon href=\"data:,\"><title>Report of an etcd cluster</title>\n"
 		   "<style>%s</style></head><body>\n",
 		   style);
-	printf("<h1>How the cluster has done</h1><p class=dim>%s to %s (%s), in steps of five minutes. "
-		   "Made by %s %s.</p>\n",
+	printf("<h1>Cluster report</h1><p class=dim>%s to %s (%s), at 5-minute resolution. Generated "
+		   "by %s %s.</p>\n",
 		   time_text(report->from_ms), time_text(report->to_ms), zone, ctl.name,
 		   RUSD_VERSION_STRING);
 }
@@ -630,13 +629,11 @@ run_report(int argc, char **argv)
 	if (argc != 0)
 		ctl_fail(EXIT_BAD_ARGS, "report takes no arguments");
 	if (asked.since <= 0)
-		ctl_fail(EXIT_BAD_ARGS,
-				 "invalid --since: give the time that the report covers, such as 24h");
+		ctl_fail(EXIT_BAD_ARGS, "invalid --since: specify the period to report, such as 24h");
 	/* Members keep their figures for 7 days. */
 	asked.since = Min(asked.since, 7 * DAY_NS);
 	if (isatty(STDOUT_FILENO))
-		ctl_fail(EXIT_BAD_ARGS, "the report is a page for a browser: %s report > report.html",
-				 ctl.name);
+		ctl_fail(EXIT_BAD_ARGS, "the report is an HTML page: %s report > report.html", ctl.name);
 	report = ask_for_figures();
 	print_head(&report);
 	print_findings(&report);

@@ -34,41 +34,44 @@ static bool insecure_transport = true, insecure_discovery = true;
 Flag global_flags[] = {
 	{"auth-jwt-token", FLAG_SECRET, &jwt_token, "token to send with each request"},
 	{"cacert", FLAG_TEXT, &ctl.access.connect.cacert,
-	 "certificates that the server's has to be signed by; the system's without it"},
-	{"cert", FLAG_TEXT, &ctl.access.connect.cert, "certificate to show to the server; --key too"},
+	 "CA bundle for verifying the server; the system CAs by default"},
+	{"cert", FLAG_TEXT, &ctl.access.connect.cert, "client certificate; requires --key"},
 	{"command-timeout", FLAG_DURATION, &ctl.command_timeout,
-	 "time for each request, and for an endpoint to come", "5s"},
-	{"debug", FLAG_BOOL, &ctl.debug, "say on standard error what is called and what it answers"},
-	{"dial-timeout", FLAG_DURATION, &ctl.dial_timeout, "time for connecting to an endpoint", "2s"},
+	 "timeout for each request, including the wait for an endpoint", "5s"},
+	{"debug", FLAG_BOOL, &ctl.debug, "log calls and their results to standard error"},
+	{"dial-timeout", FLAG_DURATION, &ctl.dial_timeout, "timeout for connecting to an endpoint",
+	 "2s"},
 	{"discovery-srv", FLAG_TEXT, &discovery, "domain whose SRV records name the endpoints",
 	 .letter = 'd'},
 	{"discovery-srv-name", FLAG_TEXT, &discovery_name,
-	 "suffix of the names _etcd-client-ssl and _etcd-client that are looked up"},
+	 "suffix of the SRV service names _etcd-client-ssl and _etcd-client"},
 	{"endpoints", FLAG_LIST, &endpoints_text,
-	 "comma-separated, or several times; the first that answers is used", "127.0.0.1:2379"},
-	{"help", FLAG_BOOL, &ctl.help, "this page, or that of a command", .letter = 'h'},
+	 "server addresses, comma-separated or repeated; the first to respond is used",
+	 "127.0.0.1:2379"},
+	{"help", FLAG_BOOL, &ctl.help, "show general or command help", .letter = 'h'},
 	{"hex", FLAG_BOOL, &ctl.hex,
-	 "keys and values as \\xNN; ids in hexadecimal, in json only those of member"},
+	 "print keys and values as \\xNN and IDs in hexadecimal (in JSON, only for member commands)"},
 	{"insecure-discovery", FLAG_BOOL, &insecure_discovery,
-	 "false: of what --discovery-srv finds, only https and certificates for its domain", "true"},
+	 "if false, --discovery-srv accepts only https endpoints with certificates for its domain",
+	 "true"},
 	{"insecure-skip-tls-verify", FLAG_BOOL, &ctl.access.connect.skip_verify,
-	 "TLS also to endpoints without a scheme, with any certificate of the server"},
+	 "skip server certificate verification; implies TLS for endpoints without a scheme"},
 	{"insecure-transport", FLAG_BOOL, &insecure_transport,
-	 "false: TLS also to endpoints without a scheme", "true"},
+	 "if false, use TLS for endpoints without a scheme", "true"},
 	{"keepalive-time", FLAG_DURATION, &ctl.access.connect.keepalive_time,
-	 "ask a server whether it is there after so much silence, 10s at least; 0: never", "2s"},
+	 "idle time before pinging the server, at least 10s; 0: never", "2s"},
 	{"keepalive-timeout", FLAG_DURATION, &ctl.access.connect.keepalive_timeout,
-	 "time for its answer; then the connection is lost", "6s"},
-	{"key", FLAG_TEXT, &ctl.access.connect.key, "key of --cert"},
-	{"max-recv-bytes", FLAG_INT, &max_recv_bytes, "accepted, without effect"},
-	{"max-request-bytes", FLAG_INT, &max_request_bytes, "accepted, without effect"},
+	 "how long to wait for a ping response before disconnecting", "6s"},
+	{"key", FLAG_TEXT, &ctl.access.connect.key, "private key for --cert"},
+	{"max-recv-bytes", FLAG_INT, &max_recv_bytes, "accepted for compatibility; no effect"},
+	{"max-request-bytes", FLAG_INT, &max_request_bytes, "accepted for compatibility; no effect"},
 	{"password", FLAG_SECRET, &password_text, "password of --user"},
-	{"user", FLAG_SECRET, &user_text, "NAME[:PASSWORD]; asked for where it is missing"},
-	{"version", FLAG_BOOL, &ctl.version, "the version of this program"},
+	{"user", FLAG_SECRET, &user_text, "NAME[:PASSWORD]; prompts if the password is omitted"},
+	{"version", FLAG_BOOL, &ctl.version, "print the version of this program"},
 	{"write-out", FLAG_TEXT, &format_text, "simple, fields, json, protobuf or table", "simple",
 	 "simple fields json protobuf table", 'w'},
 	/* Only etcdutl has this one: main() gives it its name. */
-	{NULL, FLAG_DURATION, &lock_timeout, "accepted, without effect"},
+	{NULL, FLAG_DURATION, &lock_timeout, "accepted for compatibility; no effect"},
 	{0}};
 
 /* ---- from options to ctl ---- */
@@ -184,113 +187,102 @@ set_cluster(void)
 
 const Command commands[] = {
 	{"get", "KEY [RANGE_END]", "Get a key or a range of keys", run_get, range_flags,
-	 "With RANGE_END, the keys from KEY on and before RANGE_END.  Each pair is printed as two "
-	 "lines."},
-	{"put", "KEY [VALUE]", "Put a value under a key", run_put, put_flags,
-	 "Without VALUE it is read from standard input, to its end.  After -- nothing is taken for an "
-	 "option."},
+	 "With RANGE_END, gets the range [KEY, RANGE_END).  Each pair is printed as two lines."},
+	{"put", "KEY [VALUE]", "Set the value of a key", run_put, put_flags,
+	 "If VALUE is omitted, it is read from standard input.  Arguments after -- are not options."},
 	{"del", "KEY [RANGE_END]", "Delete a key or a range of keys", run_del, delete_flags,
 	 "Prints how many keys were deleted."},
-	{"txn", "", "Run a transaction that is read from standard input", run_txn, txn_flags,
-	 "Three blocks, each ended by an empty line:\n"
-	 "  compares    value(\"KEY\") = \"VALUE\", one a line; value, version, create, mod, lease; = "
-	 "!= < >\n"
-	 "  success     get, put and del lines, done if all compares hold\n"
-	 "  failure     the same, done if one does not"},
-	{"watch", "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]", "Tell what happens to keys", run_watch,
+	{"txn", "", "Run a transaction from standard input", run_txn, txn_flags,
+	 "The input has three blocks, each ended by an empty line:\n"
+	 "  compares    value(\"KEY\") = \"VALUE\", one per line; value, version, create, mod, lease; "
+	 "= != < >\n"
+	 "  success     get, put and del lines, run if all comparisons are true\n"
+	 "  failure     get, put and del lines, run otherwise"},
+	{"watch", "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]", "Watch keys for changes", run_watch,
 	 watch_flags,
-	 "With RANGE_END, to the keys from KEY on and before RANGE_END.  An event is printed as PUT or "
-	 "DELETE and\n"
-	 "the pair.  Goes on until it is interrupted, at another endpoint when one is lost; exit "
-	 "status 5 if\n"
-	 "the server ends it, because the history was compacted, for example."},
-	{"lease", "", "Commands about leases", .group = lease_group},
-	{"endpoint", "", "Commands about the endpoints of --endpoints", .flags = cluster_flags,
+	 "With RANGE_END, watches the range [KEY, RANGE_END).  Prints PUT or DELETE and the pair for "
+	 "each\n"
+	 "event.  Runs until interrupted, failing over between endpoints.  Exits with status 5 if the\n"
+	 "server cancels the watch, for example after a compaction."},
+	{"lease", "", "Manage leases", .group = lease_group},
+	{"endpoint", "", "Show endpoint health, status and hashes", .flags = cluster_flags,
 	 .group = endpoint_group},
-	{"member", "", "Commands about the members of the cluster", .group = member_group},
-	{"alarm", "", "Commands about alarms", .group = alarm_group},
-	{"usage", "[PREFIX]", "Tell what fills the disk: prefixes, old versions, the largest keys",
-	 run_usage, usage_flags,
-	 "Keys of Kubernetes have the names of their resources.  OLD is the part of SIZE that a\n"
-	 "compaction removes, SINCE the part that was written since then.  With --writers, all\n"
-	 "members are asked.  Only for servers of rusd."},
-	{"activity", "", "Tell who is connected to the members, and what each connection does",
-	 run_activity, activity_flags,
-	 "ID names what cancel and terminate end.  Only for servers of rusd."},
-	{"cancel", "ID ...", "End requests of other clients", run_cancel,
-	 .details = "activity shows the IDs.  The client gets the error Canceled, which says who has "
-				"done it.\n"
-				"A change may have been made all the same.  Only for servers of rusd."},
-	{"terminate", "ID ...", "End connections of other clients, with all their requests",
-	 run_terminate,
-	 .details = "activity shows the IDs.  Most clients connect again.  Only for servers of rusd."},
-	{"report", "> FILE.html",
-	 "Write a page for a browser: how the cluster has done in the last days", run_report,
+	{"member", "", "Manage cluster members", .group = member_group},
+	{"alarm", "", "Manage alarms", .group = alarm_group},
+	{"usage", "[PREFIX]", "Show disk usage: prefixes, old versions and the largest keys", run_usage,
+	 usage_flags,
+	 "Kubernetes keys are labeled by resource.  OLD is the part of SIZE that a compaction would\n"
+	 "remove, and SINCE the part written during --since.  --writers queries all members.\n"
+	 "Requires a rusd server."},
+	{"activity", "", "Show client connections and their requests", run_activity, activity_flags,
+	 "Pass an ID to cancel or terminate.  Requires a rusd server."},
+	{"cancel", "ID ...", "Cancel requests of other clients", run_cancel,
+	 .details = "activity shows the IDs.  The client receives a Canceled error that names the "
+				"administrator.\n"
+				"A canceled write may still take effect.  Requires a rusd server."},
+	{"terminate", "ID ...", "Terminate client connections and all their requests", run_terminate,
+	 .details = "activity shows the IDs.  Most clients reconnect.  Requires a rusd server."},
+	{"report", "> FILE.html", "Generate an HTML report of recent cluster activity", run_report,
 	 report_flags,
-	 "The page has rates, delays, sizes, the busiest clients and prefixes, changes of leader, "
-	 "slow\n"
-	 "disks and warnings of all members.  It needs no other file.  Only for servers of rusd."},
-	{"defrag", "", "Give unused space of each endpoint's data file back", run_defrag, defrag_flags,
+	 "The self-contained page shows rates, latencies, sizes, the busiest clients and prefixes, "
+	 "leader\n"
+	 "changes, slow disks and warnings of all members.  Requires a rusd server."},
+	{"defrag", "", "Release unused space in each endpoint's data file", run_defrag, defrag_flags,
 	 .offline = true},
-	{"snapshot", "", "Save all data, look at what was saved, restore it", .group = snapshot_group},
-	{"auth", "", "Turn authentication on and off", .group = auth_group},
-	{"budget", "", "Commands about budgets: how much a user or a prefix may have",
-	 .group = budget_group},
-	{"check", "", "Commands that put a cluster to the test", .group = check_group},
-	{"compaction", "REVISION", "Forget the history before a revision", run_compaction,
+	{"snapshot", "", "Save, inspect and restore backups", .group = snapshot_group},
+	{"auth", "", "Enable or disable authentication", .group = auth_group},
+	{"budget", "", "Manage quotas and rate limits for users and prefixes", .group = budget_group},
+	{"check", "", "Run performance and memory checks", .group = check_group},
+	{"compaction", "REVISION", "Discard the history before a revision", run_compaction,
 	 compaction_flags, .alias = "compact"},
-	{"completion", "", "Print what a shell needs to complete command lines",
-	 .group = completion_group},
-	{"downgrade", "", "Commands about going back to an older version", .group = downgrade_group},
-	{"elect", "NAME [PROPOSAL]", "Take part in an election, or tell who is elected", run_elect,
-	 elect_flags,
-	 "Waits until it is elected, prints its key and PROPOSAL, and leads until it is interrupted."},
-	{"finish-upgrade", "", "Let the cluster use all that a new version knows", run_finish_upgrade,
-	 .details = "All members must run the new version.  Afterwards none can go back to the old "
-				"one.  Without\n"
-				"this command the cluster waits for --level-delay; endpoint status tells how long. "
-				" Only for\n"
-				"servers of rusd."},
-	{"follow", "--from=ENDPOINTS", "Let a new cluster follow an old one, and take its place",
+	{"completion", "", "Print a shell completion script", .group = completion_group},
+	{"downgrade", "", "Manage an etcd version downgrade", .group = downgrade_group},
+	{"elect", "NAME [PROPOSAL]", "Campaign in or observe a leader election", run_elect, elect_flags,
+	 "Waits until elected, prints its key and PROPOSAL, and remains leader until interrupted."},
+	{"finish-upgrade", "", "Finalize an upgrade and enable its features (prevents rollback)",
+	 run_finish_upgrade,
+	 .details =
+		 "All members must run the new version.  Without this command, the upgrade is finalized "
+		 "after\n"
+		 "--level-delay; endpoint status shows the remaining time.  Requires a rusd server."},
+	{"follow", "--from=ENDPOINTS", "Migrate a live cluster: replicate from it, then cut over",
 	 run_follow, follow_flags,
-	 "--endpoints are those of the new cluster, which is empty and serves nobody before the "
-	 "switch.  It\n"
-	 "gets all data of the old one, be that etcd 3.5 or newer, or rusd, and then each change.  The "
-	 "command\n"
-	 "can be interrupted and run again.  With --switch it stops writes there and ends when the new "
-	 "cluster\n"
-	 "serves."},
-	{"hashkv", "FILE | --data-dir=DIR",
-	 "Hash of the history of keys in a file, or of a stopped member", run_hashkv, hashkv_flags,
-	 "FILE is a snapshot, or the database of a member of etcd.  endpoint hashkv tells the same of\n"
-	 "members that run.",
+	 "--endpoints names the new cluster, which must be empty and serves no clients before the "
+	 "switch.\n"
+	 "It receives a copy of the old cluster (etcd 3.5 or newer, or rusd), then every change.  The\n"
+	 "command can be interrupted and resumed.  With --switch, it blocks writes to the old cluster "
+	 "and\n"
+	 "exits once the new one is serving."},
+	{"hashkv", "FILE | --data-dir=DIR", "Print the key history hash of a file or a stopped member",
+	 run_hashkv, hashkv_flags,
+	 "FILE is a snapshot or an etcd database.  For running members, use endpoint hashkv.",
 	 .offline = true},
-	{"import", "--from-data-dir=DIR", "Make a data directory from that of a stopped member of etcd",
+	{"import", "--from-data-dir=DIR", "Create a data directory from a stopped etcd member",
 	 run_import, import_flags,
-	 "Revisions, history, leases, users and alarms are those of etcd; the cluster is a new one.\n"
-	 "What the member had only in its log when it was killed is taken over too.",
+	 "Creates a new cluster with etcd's revisions, history, leases, users and alarms.\n"
+	 "Changes that a killed member had only in its WAL are imported too.",
 	 .offline = true},
-	{"inspect", "--data-dir=DIR", "Tell what a data directory of rusd or etcd holds", run_inspect,
+	{"inspect", "--data-dir=DIR", "Summarize a rusd or etcd data directory", run_inspect,
 	 inspect_flags,
-	 "Revision and size are those of the database.  Entries of the log after the applied index\n"
-	 "are applied when the member starts.",
+	 "Revision and size describe the database.  WAL entries after the applied index are\n"
+	 "replayed when the member starts.",
 	 .offline = true},
-	{"lock", "NAME [PROGRAM ARGUMENT...]", "Hold a lock", run_lock, lock_flags,
-	 "Waits until nobody else holds it, prints its key, and holds it until it is interrupted.  "
-	 "With PROGRAM, runs that\n"
-	 "instead, with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and has its exit status.  Options of "
-	 "PROGRAM stand after --."},
-	{"make-mirror", "DESTINATION", "Keep a copy of the keys in another cluster", run_mirror,
-	 mirror_flags,
-	 "Copies all keys to the endpoint DESTINATION, then repeats there what happens to them, until "
-	 "it is interrupted.\n"
-	 "Keys that only the destination has stay.  Every 30 seconds it prints how many changes were "
-	 "made."},
-	{"move-leader", "ID", "Hand leadership over to another member", run_move_leader,
-	 .details = "One of the endpoints has to be the leader's."},
-	{"options", "", "List the options that all commands have", run_options, .offline = true},
-	{"role", "", "Commands about roles: what users may do", .group = role_group},
-	{"user", "", "Commands about users", .group = user_group},
+	{"lock", "NAME [PROGRAM ARGUMENT...]", "Acquire a named lock", run_lock, lock_flags,
+	 "Waits for the lock, prints its key, and holds it until interrupted.  With PROGRAM, runs it "
+	 "under\n"
+	 "the lock with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and returns its exit status.  Put "
+	 "PROGRAM's\n"
+	 "options after --."},
+	{"make-mirror", "DESTINATION", "Mirror keys to another cluster", run_mirror, mirror_flags,
+	 "Copies all keys to the endpoint DESTINATION, then replicates changes until interrupted.  "
+	 "Keys\n"
+	 "that exist only at the destination are kept.  Prints the number of changes every 30 "
+	 "seconds."},
+	{"move-leader", "ID", "Transfer leadership to another member", run_move_leader,
+	 .details = "--endpoints must include the leader."},
+	{"options", "", "List the global options", run_options, .offline = true},
+	{"role", "", "Manage roles and permissions (RBAC)", .group = role_group},
+	{"user", "", "Manage users", .group = user_group},
 	{0}};
 
 /* ---- commands ---- */
@@ -401,7 +393,7 @@ refuse_offline(const char *command)
 	if (strcmp(command, "migrate") == 0)
 		ctl_fail(EXIT_ERROR, "migrate is not needed: rusd reads the data of its earlier versions, "
 							 "and rusdctl import copies the data of etcd 3.4 or newer");
-	ctl_fail(EXIT_ERROR, "there is no etcdutl %s for rusd", command);
+	ctl_fail(EXIT_ERROR, "rusd has no equivalent of etcdutl %s", command);
 }
 
 int

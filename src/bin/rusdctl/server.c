@@ -180,8 +180,7 @@ server_become(const char *const *arguments)
 			i++;
 	}
 	execvp(program, (char *const *) (uintptr_t) arguments);
-	ctl_fail(EXIT_ERROR, "could not run the program rusd, which this command needs: %s",
-			 strerror(errno));
+	ctl_fail(EXIT_ERROR, "could not run rusd, which this command requires: %s", strerror(errno));
 }
 
 #define SERVER_ANSWER_BYTES 256
@@ -202,7 +201,7 @@ server_ask(const char *const *arguments)
 
 	fflush(stdout);
 	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
-		ctl_fail(EXIT_ERROR, "the program rusd cannot be run: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
 	if (pid == 0)
 	{
 		(void) dup2(ends[1], STDOUT_FILENO);
@@ -244,7 +243,7 @@ data_kind(const char *directory)
 	if (access(ctl_printf("%s/" CONTROL_FILE, folder), F_OK) == 0)
 		return DATA_RUSD;
 	if (errno == ENOENT && access(directory, F_OK) == 0)
-		ctl_fail(EXIT_ERROR, "%s: there are no data of rusd or etcd in it", directory);
+		ctl_fail(EXIT_ERROR, "%s: no rusd or etcd data found", directory);
 	ctl_fail(EXIT_ERROR, "%s: %s", directory, strerror(errno));
 }
 
@@ -290,9 +289,10 @@ static const char *wal_dir;
 static int64_t revision;
 
 Flag hashkv_flags[] = {
-	{"rev", FLAG_INT, &revision, "the hash as of this revision", "0: the newest"},
-	{"data-dir", FLAG_TEXT, &data_dir, "of a stopped member of rusd or etcd, instead of FILE"},
-	{"wal-dir", FLAG_TEXT, &wal_dir, "log of a member of etcd, if that lies elsewhere"},
+	{"rev", FLAG_INT, &revision, "compute the hash at this revision", "0: the newest"},
+	{"data-dir", FLAG_TEXT, &data_dir,
+	 "data directory of a stopped rusd or etcd member, instead of FILE"},
+	{"wal-dir", FLAG_TEXT, &wal_dir, "dedicated WAL directory of an etcd member"},
 	{0}};
 
 /*
@@ -331,7 +331,7 @@ run_hashkv(int argc, char **argv)
 		"rusd", "--hashkv", file, log, signed_decimal(revision), "--log-format=console",
 		"--log-level=warn", data_dir != NULL ? ctl_printf("--data-dir=%s", data_dir) : NULL, NULL});
 	if (sscanf(answer, "%" SCNu32 " %" SCNd64 " %" SCNd64, &hash, &at, &compacted) != 3)
-		ctl_fail(EXIT_ERROR, "unexpected answer of the program rusd: %s", answer);
+		ctl_fail(EXIT_ERROR, "unexpected output from rusd: %s", answer);
 	print_record((const Field[]){{"HASH", "Hash", "hash", FIELD_NUMBER, hash},
 								 {"HASH REVISION", "Hash revision", "hashRevision", FIELD_SIGNED,
 								  (uint64_t) at},
@@ -347,10 +347,10 @@ run_hashkv(int argc, char **argv)
  * It only reads files.  So it can be used while a member of rusd runs on the directory.
  */
 
-Flag inspect_flags[] = {{"data-dir", FLAG_TEXT, &data_dir, "the directory"},
-						{"wal-dir", FLAG_TEXT, &wal_dir,
-						 "the log of a member of etcd, where that has a directory of its own"},
-						{0}};
+Flag inspect_flags[] = {
+	{"data-dir", FLAG_TEXT, &data_dir, "the directory"},
+	{"wal-dir", FLAG_TEXT, &wal_dir, "dedicated WAL directory of an etcd member"},
+	{0}};
 
 /* What the data directory holds.  The log may have newer entries than the database. */
 typedef struct Held
@@ -385,7 +385,7 @@ look_at_etcd(Held *held)
 		(void) schema_take_number(value, &held->applied);
 	bolt_close(&file);
 	if (etcdlog_open(&log, data_etcd_log(data_dir, wal_dir), held->applied) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "could not read the log: %s", log.message);
+		ctl_fail(EXIT_ERROR, "could not read the WAL: %s", log.message);
 	held->cluster_id = log.cluster_id;
 	held->member_id = log.member_id;
 	held->last = Max(log.last, held->applied);
@@ -405,7 +405,7 @@ look_at_rusd(Held *held)
 	if (fs == NULL)
 		ctl_fail(EXIT_ERROR, "%s: %s", data_dir, strerror(errno));
 	if (control_read(fs, &control) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: the control record cannot be read", data_dir);
+		ctl_fail(EXIT_ERROR, "%s: could not read the control record", data_dir);
 	(void) version_file_read(fs, &version);
 	*held = (Held){.program = "rusd",
 				   .version = decimal(version),
@@ -424,8 +424,8 @@ look_at_rusd(Held *held)
 			held->last = record->index != 0 ? record->index : held->last;
 	}
 	if (status != RUSD_END && status != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "could not read the log: %s",
-				 status == RUSD_NOT_FOUND ? "there are no log files" : walk.message);
+		ctl_fail(EXIT_ERROR, "could not read the WAL: %s",
+				 status == RUSD_NOT_FOUND ? "no WAL files found" : walk.message);
 	held->last = Max(held->last, held->applied);
 	walk_close(&walk);
 	fs_os_close(fs);

@@ -162,7 +162,7 @@ read_bucket(FileStatus *status, BoltFile *file, const BoltCursor *bucket, Progre
 		else if (has_keys)
 		{
 			(void) snprintf(file->message, sizeof(file->message),
-							"the record after revision %" PRIu64 " is no key", status->revision);
+							"the record after revision %" PRIu64 " is not a key", status->revision);
 			result = RUSD_DAMAGED;
 		}
 		bytes += cursor.key.length + cursor.value.length;
@@ -257,7 +257,8 @@ archive_time(const char *text)
 	/* A year such as 26 is before 1970. */
 	if (seconds < 0)
 		ctl_fail(EXIT_BAD_ARGS,
-				 "\"%s\" is no time like \"2026-12-21 14:03:20\" or 2026-12-21T13:03:20Z", text);
+				 "\"%s\" is not a time such as \"2026-12-21 14:03:20\" or 2026-12-21T13:03:20Z",
+				 text);
 	/* Changes within the second that the text names are included. */
 	return (uint64_t) seconds * 1000 + 999;
 }
@@ -268,8 +269,8 @@ static const char *directory;
 static int64_t after;
 
 static Flag changes_flags[] = {
-	{"archive", FLAG_TEXT, &directory, "directory with backups and the log that follows them"},
-	{"after-revision", FLAG_INT, &after, "what was changed later is listed", "the oldest"},
+	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
+	{"after-revision", FLAG_INT, &after, "list changes after this revision", "the oldest"},
 	{0}};
 
 static int
@@ -279,8 +280,7 @@ run_changes(int argc, char **argv)
 							   NULL};
 
 	if (argc > 1 || directory == NULL || after < 0)
-		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive, and a revision that is not "
-								"negative");
+		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
 	if (argc == 1)
 		arguments[2] = argv[0];
 	else if (after == 0)
@@ -318,40 +318,40 @@ static const char *to_time;
 
 /* The options that import and snapshot restore share. */
 #define FLAGS_OF_THE_MEMBER                                                                        \
-	{"data-dir", FLAG_TEXT, &data_dir, "the directory to be made", "NAME.etcd"},                   \
-		{"wal-dir", FLAG_TEXT, &wal_dir, "a directory of its own for the log"},                    \
-		{"name", FLAG_TEXT, &name, "of this member", "default"},                                   \
+	{"data-dir", FLAG_TEXT, &data_dir, "data directory to create", "NAME.etcd"},                   \
+		{"wal-dir", FLAG_TEXT, &wal_dir, "dedicated WAL directory"},                               \
+		{"name", FLAG_TEXT, &name, "name of this member", "default"},                              \
 		{"initial-cluster", FLAG_TEXT, &initial_cluster,                                           \
 		 "all members of the new cluster: NAME=URL,...", "this member alone"},                     \
 		{"initial-cluster-token", FLAG_TEXT, &token,                                               \
-		 "tells clusters apart that have the same members", "etcd-cluster"},                       \
-		{"initial-advertise-peer-urls", FLAG_TEXT, &peer_urls,                                     \
-		 "where the others reach this member", "http://localhost:2380"},                           \
+		 "token that distinguishes clusters with the same members", "etcd-cluster"},               \
+		{"initial-advertise-peer-urls", FLAG_TEXT, &peer_urls, "peer URLs of this member",         \
+		 "http://localhost:2380"},                                                                 \
 		{"skip-hash-check", FLAG_BOOL, &skip_hash_check,                                           \
-		 "take a file without a digest: a copy of a member's database"},                           \
+		 "accept a file without a checksum, such as a copy of a member's database"},               \
 		{"bump-revision", FLAG_INT, &bump_revision,                                                \
-		 "raise the revision by so much, so that it does not go back for clients"},                \
+		 "increase the revision by this amount so that clients never see it decrease"},            \
 		{"mark-compacted", FLAG_BOOL, &mark_compacted,                                             \
-		 "end watches that have seen more than the snapshot; goes with --bump-revision"},          \
+		 "mark the new revision as compacted to cancel stale watches; requires --bump-revision"},  \
 	{                                                                                              \
 		"initial-memory-map-size", FLAG_INT, &memory_map_size,                                     \
-			"taken for etcdutl's sake, without effect"                                             \
+			"accepted for etcdutl compatibility; no effect"                                        \
 	}
 
 Flag import_flags[] = {
 	{"from-data-dir", FLAG_TEXT, &from_data_dir,
-	 "of the stopped member of etcd; nothing is changed in it"},
-	{"from-wal-dir", FLAG_TEXT, &from_wal_dir, "its log, where that has a directory of its own"},
+	 "data directory of the stopped etcd member; not modified"},
+	{"from-wal-dir", FLAG_TEXT, &from_wal_dir, "dedicated WAL directory of the etcd member"},
 	FLAGS_OF_THE_MEMBER,
 	{0}};
 
 static Flag restore_flags[] = {
 	{"archive", FLAG_TEXT, &archive,
-	 "directory with the log that follows the snapshot; it is restored too"},
-	{"to-revision", FLAG_INT, &to_revision, "the last revision that is restored of that log",
+	 "WAL archive to replay after the snapshot (point-in-time recovery)"},
+	{"to-revision", FLAG_INT, &to_revision, "last revision to restore from the archive",
 	 "the newest"},
 	{"to-time", FLAG_TEXT, &to_time,
-	 "the last moment: \"2026-12-21 14:03:20\", here, or 2026-12-21T13:03:20Z", "the newest"},
+	 "recovery target: \"2026-12-21 14:03:20\" (local time) or 2026-12-21T13:03:20Z", "the newest"},
 	FLAGS_OF_THE_MEMBER,
 	{0}};
 
@@ -417,8 +417,8 @@ run_restore(int argc, char **argv)
 	/* A file without a digest may have been cut off. */
 	if (file.digest == NULL && !skip_hash_check)
 		ctl_fail(EXIT_ERROR,
-				 "%s: snapshot missing hash but --skip-hash-check=false: it is cut, or a copy of a "
-				 "member's database",
+				 "%s: snapshot missing hash but --skip-hash-check=false: it is truncated, or a "
+				 "copy of a member's database",
 				 path);
 	bolt_close(&file);
 	db_restore_make_directory(path, "");
@@ -434,7 +434,8 @@ run_import(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "import needs --from-data-dir, and no arguments");
 	check_numbers();
 	if (data_kind(from_data_dir) == DATA_RUSD)
-		ctl_fail(EXIT_ERROR, "%s is a data directory of rusd: start rusd on it", from_data_dir);
+		ctl_fail(EXIT_ERROR, "%s is already a rusd data directory: start rusd on it",
+				 from_data_dir);
 	data_check_stopped(from_data_dir);
 	db_restore_make_directory(data_etcd_file(from_data_dir),
 							  data_etcd_log(from_data_dir, from_wal_dir));
@@ -481,7 +482,7 @@ snapshot_begin(const char *path)
 	if (stat(path, &there) == 0 &&
 		(!S_ISREG(there.st_mode) || (readlink(path, link, sizeof(link)) == (ssize_t) sizeof(link) &&
 									 memcmp(link, descriptors, sizeof(link)) == 0)))
-		ctl_fail(EXIT_IO, "%s: not a regular file; save into a file, and send that", path);
+		ctl_fail(EXIT_IO, "%s: not a regular file; save to a file first", path);
 	save.fd = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (save.fd < 0)
 		fail_writing(part);
@@ -489,7 +490,7 @@ snapshot_begin(const char *path)
 	if ((flock(save.fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
 		fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 || ours.st_dev != there.st_dev ||
 		ours.st_ino != there.st_ino)
-		ctl_fail(EXIT_ERROR, "%s: another save into this file is under way", part);
+		ctl_fail(EXIT_ERROR, "%s: another save to this file is in progress", part);
 	/*
 	 * An earlier process that was killed may have left a longer file, or a file that everybody can
 	 * read.  On a volume of SMB the file may belong to somebody else, and its mode is that of the
@@ -636,23 +637,19 @@ run_save(int argc, char **argv)
 }
 
 const Command snapshot_group[] = {
-	{"save", "FILE", "Save all data of one endpoint in a file", run_save,
-	 .details = "The file has its name only when it is whole.  It is in etcd's format, whoever the "
-				"server is."},
-	{"status", "FILE", "Tell what the file of a snapshot holds", snapshot_run_status,
-	 .details = "All of it is read and checked.", .offline = true},
-	{"restore", "[FILE]", "Make a data directory from the file of a snapshot", run_restore,
+	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_save,
+	 .details = "The file appears only once it is complete.  It always uses etcd's format."},
+	{"status", "FILE", "Verify and summarize a snapshot file", snapshot_run_status,
+	 .details = "Reads and checks the whole file.", .offline = true},
+	{"restore", "[FILE]", "Create a data directory from a snapshot file", run_restore,
 	 restore_flags,
-	 "Revisions, history, leases, users and alarms are those of the file; the cluster is a new "
-	 "one.\n"
-	 "With --archive, FILE may be left out: the newest backup there is taken that is old enough.\n"
-	 "For several members restore the same file once for each, with the same --initial-cluster.",
+	 "Creates a new cluster with the snapshot's revisions, history, leases, users and alarms.\n"
+	 "With --archive, FILE defaults to the newest backup before the recovery target.\n"
+	 "For several members, restore the same file on each, with the same --initial-cluster.",
 	 .offline = true},
-	{"changes", "[FILE]", "List what was changed after a revision, as an archive tells it",
-	 run_changes, changes_flags,
-	 "A line for each change: revision, PUT or DELETE, key, value, with tabs between them.\n"
-	 "FILE is the backup to begin with; without it the newest one is taken that is old enough, "
-	 "and\n"
-	 "without a revision the oldest one.",
+	{"changes", "[FILE]", "List the archived changes after a revision", run_changes, changes_flags,
+	 "Prints one tab-separated line per change: revision, PUT or DELETE, key, value.\n"
+	 "FILE is the base backup.  It defaults to the newest one before the revision, or to the\n"
+	 "oldest one if no revision is given.",
 	 .offline = true},
 	{0}};

@@ -50,17 +50,17 @@ static struct
 } asked = {.depth = 1, .limit = 10, .since = NS_PER_H, .separator = "/"};
 
 Flag usage_flags[] = {
-	{"depth", FLAG_INT, &asked.depth, "how many components after PREFIX name a group of keys", "1"},
-	{"limit", FLAG_INT, &asked.limit, "how many prefixes and keys to show, the largest ones", "10"},
-	{"live", FLAG_BOOL, &asked.is_live,
-	 "only keys as they are now, without old versions: answers at once"},
+	{"depth", FLAG_INT, &asked.depth, "number of key components after PREFIX to group by", "1"},
+	{"limit", FLAG_INT, &asked.limit, "number of largest prefixes and keys to show", "10"},
+	{"live", FLAG_BOOL, &asked.is_live, "count only current versions, which is immediate"},
 	{"separator", FLAG_TEXT, &asked.separator,
-	 "what ends a component of a key; empty: each byte is one", "/"},
+	 "key component separator; empty: each byte is a component", "/"},
 	{"since", FLAG_DURATION, &asked.since,
-	 "also tell what was written in this time; 0: do not.  With --writers the default is 24h, and "
-	 "a week the most",
+	 "also show data written in this period; 0: disabled.  With --writers: 24h by default, at most "
+	 "a week",
 	 "1h"},
-	{"writers", FLAG_BOOL, &asked.writers, "tell which prefixes and clients read and write most"},
+	{"writers", FLAG_BOOL, &asked.writers,
+	 "show the prefixes and clients with the most reads and writes"},
 	{0}};
 
 static int run_writers(const Rusdpb__UsageRequest *usage);
@@ -300,10 +300,9 @@ next_step(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageRespons
 	if (is_worth(unused, status) && !comes_back)
 		return ctl_printf("%s defrag --cluster gives %s back", ctl.name, human_bytes(unused));
 	if (is_disk_full)
-		return "the disk of the data directory is full: make room there";
+		return "the disk of the data directory is full: free some space";
 	if (is_refused && !has_error(status, own))
-		return "another member is full: \"endpoint status --cluster\" tells which one; ask that "
-			   "one";
+		return "another member is full: find it with \"endpoint status --cluster\" and query it";
 	if (is_refused && !comes_back && size < quota && is_worth(quota - size, status))
 		return ctl_printf("%s alarm disarm lets clients write again", ctl.name);
 	return "delete keys, or start the members with a larger --quota-backend-bytes";
@@ -312,12 +311,12 @@ next_step(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageRespons
 static void
 print_state(const Etcdserverpb__StatusResponse *status)
 {
-	printf("Data file %s, of it in use %s", human_bytes((uint64_t) status->dbsize),
+	printf("Data file %s, in use %s", human_bytes((uint64_t) status->dbsize),
 		   human_bytes((uint64_t) status->dbsizeinuse));
 	if (status->dbsizequota > 0)
 		printf(", quota %s", human_bytes((uint64_t) status->dbsizequota));
 	if (has_error(status, "full: what exists goes on"))
-		puts(".  New keys are refused until there is room.\n");
+		puts(".  New keys are refused until space is freed.\n");
 	else
 		puts(has_error(status, "alarm:NOSPACE") ? ".  Writes are refused: NOSPACE.\n" : ".\n");
 }
@@ -389,7 +388,7 @@ run_usage(int argc, char **argv)
 	Table table;
 
 	if (argc > 1)
-		ctl_fail(EXIT_BAD_ARGS, "usage takes one prefix at most");
+		ctl_fail(EXIT_BAD_ARGS, "usage takes at most one prefix");
 	if (asked.writers)
 		return run_writers(&request);
 	status = ctl_call(&status_method, &status_request.base);
@@ -412,8 +411,7 @@ run_usage(int argc, char **argv)
 	table = table_of_groups(&view);
 	print_for_people(&table);
 	if (r->gave_up)
-		puts("\nThere are too many prefixes to count them at once: run this command without "
-			 "--live.");
+		puts("\nToo many prefixes for an immediate count: run this command without --live.");
 	view.has_budgets = false;
 	table = begin_table(&view, "VERSIONS", "LARGEST KEYS");
 	for (size_t i = 0;
@@ -643,8 +641,8 @@ run_writers(const Rusdpb__UsageRequest *usage)
 	}
 	if (usage->prefix.len > 0 && total.reads + total.writes == 0)
 	{
-		puts("Nothing was counted for this prefix.  Keys are counted by their first two parts,\n"
-			 "such as a/b/ or a namespace of Kubernetes: if it is longer, ask for a shorter one.");
+		puts("No statistics for this prefix.  Keys are grouped by their first two components,\n"
+			 "such as a/b/, or by Kubernetes namespace: try a shorter prefix.");
 		return status;
 	}
 	if (ctl.format == OUTPUT_SIMPLE)

@@ -36,7 +36,7 @@ user_take_line(int fd)
 	while ((n = read(fd, line + length, 1)) == 1 && line[length] != '\n')
 	{
 		if (++length == LINE_BYTES)
-			ctl_fail(EXIT_BAD_ARGS, "a password has at most %d bytes", LINE_BYTES - 1);
+			ctl_fail(EXIT_BAD_ARGS, "a password must not exceed %d bytes", LINE_BYTES - 1);
 	}
 	if (n != 1 && length == 0)
 		return NULL;
@@ -48,7 +48,7 @@ user_take_line(int fd)
 		n = line[at] != '\0' ? utf8_length((const uint8_t *) line + at, length - at) : 0;
 		if (n == 0)
 			ctl_fail(EXIT_BAD_ARGS,
-					 "the password is not valid UTF-8: save the file with the password as UTF-8");
+					 "the password is not valid UTF-8: save the password file as UTF-8");
 	}
 	return behind_mark(line);
 }
@@ -73,7 +73,7 @@ take_unseen(int tty, const char *question)
 	sigprocmask(SIG_BLOCK, &signals, &blocked);
 	fds[0].fd = signalfd(-1, &signals, SFD_CLOEXEC);
 	if (fds[0].fd < 0 || tcgetattr(tty, &usual) != 0)
-		ctl_fail(EXIT_ERROR, "could not ask for the password: %s", strerror(errno));
+		ctl_fail(EXIT_ERROR, "could not prompt for the password: %s", strerror(errno));
 	silent = usual;
 	silent.c_lflag &= (tcflag_t) ~ECHO;
 	/*
@@ -108,7 +108,7 @@ ask_password(const char *question)
 	tty = open("/dev/tty", O_RDWR | O_CLOEXEC);
 	if (tty < 0)
 		ctl_fail(EXIT_BAD_ARGS,
-				 "no password: standard input has none, and there is no terminal to ask at");
+				 "no password: none on standard input, and no terminal to prompt on");
 	while (line == NULL)
 		line = take_unseen(tty, question);
 	close(tty);
@@ -217,11 +217,11 @@ user_run_status(int argc, char **argv)
 }
 
 const Command auth_group[] = {
-	{"disable", "", "Let everybody do everything", run_disable,
-	 .details = "Users and roles stay as they are."},
-	{"enable", "", "Ask everybody for a user and a password", run_enable,
-	 .details = "There has to be a user root.  It is given the role root, if it has not got it."},
-	{"status", "", "Tell whether authentication is on", user_run_status},
+	{"disable", "", "Disable authentication", run_disable,
+	 .details = "Users and roles are preserved."},
+	{"enable", "", "Enable authentication", run_enable,
+	 .details = "The root user must exist.  It is granted the root role if necessary."},
+	{"status", "", "Show whether authentication is enabled", user_run_status},
 	{0}};
 
 /* ==== what users and roles have in common ==== */
@@ -304,9 +304,10 @@ list_names(int argc, const char *kind, const RpcMethod *method, const char *fiel
 
 static bool prefix, from_key;
 
-static Flag permission_flags[] = {{"from-key", FLAG_BOOL, &from_key, "all keys from KEY on"},
-								  {"prefix", FLAG_BOOL, &prefix, "all keys that begin with KEY"},
-								  {0}};
+static Flag permission_flags[] = {
+	{"from-key", FLAG_BOOL, &from_key, "select all keys greater than or equal to KEY"},
+	{"prefix", FLAG_BOOL, &prefix, "select all keys with the prefix KEY"},
+	{0}};
 
 /* in the order of Authpb__Permission__Type */
 static const char *const types[] = {"READ", "WRITE", "READWRITE"};
@@ -479,15 +480,15 @@ role_run_revoke(int argc, char **argv)
 }
 
 const Command role_group[] = {
-	{"add", "ROLE", "Make a role", role_run_add},
-	{"delete", "ROLE", "Delete a role, and take it from all users", role_run_delete},
-	{"get", "ROLE", "Tell what a role permits", role_run_get},
+	{"add", "ROLE", "Create a role", role_run_add},
+	{"delete", "ROLE", "Delete a role and revoke it from all users", role_run_delete},
+	{"get", "ROLE", "Show the permissions of a role", role_run_get},
 	{"grant-permission", "ROLE read|write|readwrite KEY [RANGE_END]",
-	 "Permit a role to read or write keys", role_run_grant, permission_flags,
-	 "With RANGE_END, the keys from KEY on and before RANGE_END."},
+	 "Grant a role read or write access to keys", role_run_grant, permission_flags,
+	 "With RANGE_END, the permission covers [KEY, RANGE_END)."},
 	{"list", "", "List the roles", role_run_list},
-	{"revoke-permission", "ROLE KEY [RANGE_END]", "Take a permission back", role_run_revoke,
-	 permission_flags, "KEY, RANGE_END and options have to be as it was granted."},
+	{"revoke-permission", "ROLE KEY [RANGE_END]", "Revoke a permission from a role",
+	 role_run_revoke, permission_flags, "KEY, RANGE_END and options must match the grant."},
 	{0}};
 
 /* ==== user ==== */
@@ -497,17 +498,16 @@ static const char *new_password = "";
 
 static Flag add_flags[] = {
 	{"interactive", FLAG_BOOL, &is_interactive,
-	 "false: the password is a line of standard input, given once", "true"},
+	 "if false, read the password once from standard input", "true"},
 	{"new-user-password", FLAG_SECRET, &new_password, "password of the user"},
 	{"no-password", FLAG_BOOL, &no_password,
-	 "the user is known by a certificate whose common name is USER"},
+	 "create a user that authenticates only by certificate common name"},
 	{0}};
 static Flag passwd_flags[] = {{"interactive", FLAG_BOOL, &is_interactive,
-							   "false: the password is a line of standard input, given once",
-							   "true"},
+							   "if false, read the password once from standard input", "true"},
 							  {0}};
-static Flag get_flags[] = {{"detail", FLAG_BOOL, &with_permissions, "also what each role permits"},
-						   {0}};
+static Flag get_flags[] = {
+	{"detail", FLAG_BOOL, &with_permissions, "also show the permissions of each role"}, {0}};
 
 /* protobuf-c declares its texts without const, but does not change them. */
 static char *
@@ -627,13 +627,13 @@ user_run_revoke(int argc, char **argv)
 }
 
 const Command user_group[] = {
-	{"add", "USER[:PASSWORD]", "Make a user", user_run_add, add_flags,
-	 "Without PASSWORD it is asked for, twice."},
+	{"add", "USER[:PASSWORD]", "Create a user", user_run_add, add_flags,
+	 "Prompts twice for the password if it is omitted."},
 	{"delete", "USER", "Delete a user", user_run_delete},
-	{"get", "USER", "Tell which roles a user has", user_run_get, get_flags},
-	{"grant-role", "USER ROLE", "Give a role to a user", user_run_grant},
+	{"get", "USER", "Show the roles of a user", user_run_get, get_flags},
+	{"grant-role", "USER ROLE", "Grant a role to a user", user_run_grant},
 	{"list", "", "List the users", user_run_list},
 	{"passwd", "USER", "Change the password of a user", run_passwd, passwd_flags,
-	 "It is asked for, twice."},
-	{"revoke-role", "USER ROLE", "Take a role from a user", user_run_revoke},
+	 "Prompts twice for the new password."},
+	{"revoke-role", "USER ROLE", "Revoke a role from a user", user_run_revoke},
 	{0}};

@@ -125,7 +125,7 @@ watch_end_round(void)
 		ctl_fail(EXIT_BAD_CONNECTION, "%s", all.why_not);
 	if (all.has_served ? all.tried == ctl.endpoint_count : is_late && !all.has_told)
 	{
-		ctl_complain("no endpoint serves the watch at present: trying again (%s)", all.why_not);
+		ctl_complain("no endpoint is available for the watch: retrying (%s)", all.why_not);
 		all.has_told = true;
 	}
 	all.may_serve = false;
@@ -388,13 +388,12 @@ static struct
 Flag watch_flags[] = {
 	{"interactive", FLAG_BOOL, &asked.interactive,
 	 "read lines \"watch [OPTIONS] KEY...\" and \"progress\"", .letter = 'i'},
-	{"prefix", FLAG_BOOL, &asked.prefix, "all keys that begin with KEY"},
-	{"prev-kv", FLAG_BOOL, &asked.prev_kv, "print what the key was before, too"},
-	{"progress-notify", FLAG_BOOL, &asked.progress,
-	 "say from time to time up to which revision there was nothing else"},
-	{"rev", FLAG_INT, &asked.revision, "from this revision on", "0: from now on"},
+	{"prefix", FLAG_BOOL, &asked.prefix, "select all keys with the prefix KEY"},
+	{"prev-kv", FLAG_BOOL, &asked.prev_kv, "also print the previous key-value pair"},
+	{"progress-notify", FLAG_BOOL, &asked.progress, "request periodic progress notifications"},
+	{"rev", FLAG_INT, &asked.revision, "revision to start from", "0: from now on"},
 	{"", FLAG_PROGRAM, &asked.program,
-	 "run for each event; ETCD_WATCH_KEY, _VALUE, _EVENT_TYPE and _REVISION tell of it"},
+	 "run for each event, with ETCD_WATCH_KEY, _VALUE, _EVENT_TYPE and _REVISION set"},
 	{0}};
 
 /* ---- making a watch ---- */

@@ -325,13 +325,13 @@ chaos_finish(World *world, uint32_t number)
 static bool
 removal_is_known(const World *world)
 {
-	uint64_t index = world->check.entries[world->check.count - 1].configuration;
+	uint64_t index = world->history->check.entries[world->history->check.count - 1].configuration;
 
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
 		const Member *member = &world->members[i];
 
-		if (world->model.members[i] != MODEL_REMOVED && member->state != MEMBER_ABSENT &&
+		if (world->history->model.members[i] != MODEL_REMOVED && member->state != MEMBER_ABSENT &&
 			(member->state != MEMBER_UP || member->control.configuration_index < index))
 			return false;
 	}
@@ -348,8 +348,8 @@ chaos_heal(World *world)
 		Member *member = &world->members[i];
 
 		/* Who was removed may go on to disturb, or not. */
-		if (world->model.members[i] == MODEL_REMOVED && sim_percent(&world->schedule, 50) &&
-			removal_is_known(world))
+		if (world->history->model.members[i] == MODEL_REMOVED &&
+			sim_percent(&world->schedule, 50) && removal_is_known(world))
 		{
 			if (member->state == MEMBER_UP)
 				member_end(member, END_KILLED);

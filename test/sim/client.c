@@ -93,7 +93,7 @@ check_committed(const Client *client, Member *member, const ClientOp *op, const 
 				uint64_t index)
 {
 	World *world = member->world;
-	const Committed *entry = &world->check.entries[index - 1];
+	const Committed *entry = &member->history->check.entries[index - 1];
 
 	bool same_status = op->kind == OP_IS_MEMBER
 						   ? (reply->status == RUSD_OK) == (entry->status == RUSD_OK)
@@ -108,7 +108,7 @@ check_committed(const Client *client, Member *member, const ClientOp *op, const 
 					  client->number, op->id.sequence, index, entry->revision,
 					  (unsigned) entry->status, entry->value, reply->revision,
 					  (unsigned) reply->status, reply->value);
-	world->model.acknowledged = Max(world->model.acknowledged, reply->revision);
+	member->history->model.acknowledged = Max(member->history->model.acknowledged, reply->revision);
 }
 
 /* From there on the read may be done; without an index it is tried again. */
@@ -182,7 +182,7 @@ take_reply(Client *client, Member *member, const Reply *reply)
 		sim_tell(world, member, SIM_UNKNOWN, client->number, op->id.sequence);
 		return;
 	}
-	index = logcheck_find(world, &op->id);
+	index = history_find(member->history, &op->id);
 	if (index != 0)
 	{
 		check_committed(client, member, op, reply, index);
@@ -195,20 +195,36 @@ take_reply(Client *client, Member *member, const Reply *reply)
 		sim_violation(world, member, "no acknowledged write is lost",
 					  "client %u: request %" PRIu64 " is acknowledged and not committed",
 					  client->number, op->id.sequence);
-	logcheck_refused(world, &op->id);
+	history_refuse(member->history, &op->id);
 	sim_tell(world, member, SIM_REFUSED, client->number, reply->status);
 }
 
 /* ---- reads ---- */
+
+/* The number of a value as workload.c writes it; UINT64_MAX if any byte is different. */
+static uint64_t
+value_number(const char *value, size_t length)
+{
+	char digits[17];
+	uint64_t number;
+
+	snprintf(digits, sizeof(digits), "%.16s", value);
+	number = strtoull(digits, NULL, 16);
+	snprintf(digits, sizeof(digits), "%016" PRIx64, number);
+	return length >= 16 && memcmp(value, digits, 16) == 0 && strspn(value + 16, "x") == length - 16
+			   ? number
+			   : UINT64_MAX;
+}
 
 /* Compares what a key had at a revision with the model.  Returns false if it cannot be read. */
 static bool
 check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t key,
 			int64_t revision)
 {
-	World *world = member->world;
+	ModelVersion expected = model_value(&member->history->model, key, revision);
 	char name[4];
-	char digits[17] = "";
+	char value[sizeof(client->ops[0].payload)];
+	size_t length = 0;
 	RangeItem item;
 	TreeHint hint = {0};
 	uint64_t number;
@@ -217,21 +233,24 @@ check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t k
 	snprintf(name, sizeof(name), "k%02u", key);
 	status = range_get(snapshot, (Bytes){(const uint8_t *) name, 3}, revision + 1, 0, &item);
 	if (status == RUSD_OK)
-		status = tree_read_value(&client->access, &item.cell, sizeof(KeyRecord), (uint8_t *) digits,
-								 16, &hint);
+	{
+		length = Min(item.cell.value_length - sizeof(KeyRecord), sizeof(value) - 1);
+		status = tree_read_value(&client->access, &item.cell, sizeof(KeyRecord), (uint8_t *) value,
+								 length, &hint);
+	}
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 	{
-		if (!member->disk->is_cut)
-			sim_violation(world, member, "no part fails", "a read: %s", status_text(status));
+		member_read_failed(member, "a read", status);
 		return false;
 	}
-	number = strtoull(digits, NULL, 16);
-	if (number != model_value(&world->model, key, revision))
-		sim_violation(world, member, "reads see what was written",
-					  "client %u reads value %" PRIu64 " of key %u at revision %" PRId64
-					  ", which is %" PRIu64,
-					  client->number, number, key, revision,
-					  model_value(&world->model, key, revision));
+	value[length] = '\0';
+	number = status == RUSD_OK ? value_number(value, length) : 0;
+	if (number != expected.number || length != expected.length)
+		sim_violation(member->world, member, "reads see what was written",
+					  "client %u reads value %" PRIu64 " (%zu bytes) of key %u at revision %" PRId64
+					  ", which is %" PRIu64 " (%" PRIu64 " bytes)",
+					  client->number, number, length, key, revision, expected.number,
+					  expected.length);
 	return true;
 }
 
@@ -240,7 +259,7 @@ static void
 check_read(Client *client, Member *member, const ClientOp *op, const Snapshot *snapshot)
 {
 	World *world = member->world;
-	Model *model = &world->model;
+	Model *model = &member->history->model;
 	int64_t revision = snapshot->root.revision;
 	int64_t oldest = Max(snapshot->root.compacted, 1);
 	bool local = op->kind == OP_IS_LOCAL_READ;
@@ -354,7 +373,7 @@ begin_op(Client *client, Member *member)
 		return;
 	op->given_up = false;
 	op->began = world->now;
-	op->seen = world->model.acknowledged;
+	op->seen = member->history->model.acknowledged;
 	op->read_index = 0;
 	op->ask_at = 0;
 	world->ops_begun++;

@@ -24,53 +24,35 @@ static void take_commit(World *world, Member *member);
 /* ---- memory that lives as long as a run ---- */
 
 static const uint8_t *
-keep_payload(LogCheck *check, const uint8_t *payload, uint32_t length)
+keep_payload(Payloads *kept, const uint8_t *payload, uint32_t length)
 {
 	uint8_t *place;
 
-	if (check->chunk_used == 0 || check->chunk_offset + length > CHUNK_BYTES)
+	if (kept->chunk_used == 0 || kept->chunk_offset + length > CHUNK_BYTES)
 	{
-		if (check->chunk_used == check->chunk_count)
+		if (kept->chunk_used == kept->chunk_count)
 		{
-			check->chunks = realloc(check->chunks, (check->chunk_count + 1) * sizeof(uint8_t *));
-			Check(check->chunks != NULL);
-			check->chunks[check->chunk_count] = malloc(CHUNK_BYTES);
-			Check(check->chunks[check->chunk_count] != NULL);
-			check->chunk_count++;
+			kept->chunks = realloc(kept->chunks, (kept->chunk_count + 1) * sizeof(uint8_t *));
+			Check(kept->chunks != NULL);
+			kept->chunks[kept->chunk_count] = malloc(CHUNK_BYTES);
+			Check(kept->chunks[kept->chunk_count] != NULL);
+			kept->chunk_count++;
 		}
-		check->chunk_used++;
-		check->chunk_offset = 0;
+		kept->chunk_used++;
+		kept->chunk_offset = 0;
 	}
 	Check(length <= CHUNK_BYTES);
-	place = check->chunks[check->chunk_used - 1] + check->chunk_offset;
+	place = kept->chunks[kept->chunk_used - 1] + kept->chunk_offset;
 	memcpy(place, payload, length);
-	check->chunk_offset += AlignUp(length, 8);
+	kept->chunk_offset += AlignUp(length, 8);
 	return place;
 }
 
 void
 logcheck_reset(World *world)
 {
-	LogCheck *check = &world->check;
-
-	check->count = 0;
-	check->led = 0;
-	check->chunk_used = 0;
-	check->chunk_offset = 0;
-	if (check->requests == NULL)
-	{
-		check->request_mask = 16384 - 1;
-		check->requests = malloc((check->request_mask + 1) * sizeof(uint32_t));
-		Check(check->requests != NULL);
-	}
-	if (check->refused == NULL)
-	{
-		check->refused = malloc((check->request_mask + 1) * sizeof(RequestId));
-		Check(check->refused != NULL);
-	}
-	memset(check->requests, 0, (check->request_mask + 1) * sizeof(uint32_t));
-	memset(check->refused, 0, (check->request_mask + 1) * sizeof(RequestId));
-	memset(check->leader_of, 0, sizeof(check->leader_of));
+	world->payloads.chunk_used = 0;
+	world->payloads.chunk_offset = 0;
 	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
 	{
 		MemberLog *log = &world->members[i].log;
@@ -79,91 +61,17 @@ logcheck_reset(World *world)
 	}
 }
 
-/* ---- requests ---- */
-
-static uint32_t
-request_place(const LogCheck *check, const RequestId *id)
-{
-	uint64_t mixed = (id->sequence * 0x9e3779b97f4a7c15 ^ id->incarnation) + id->slot * 7919 +
-					 id->generation * 104729 + id->member_id;
-
-	return (uint32_t) ((mixed ^ mixed >> 31) & check->request_mask);
-}
-
-bool
-logcheck_same_request(const RequestId *a, const RequestId *b)
-{
-	return a->member_id == b->member_id && a->incarnation == b->incarnation &&
-		   a->sequence == b->sequence && a->slot == b->slot && a->generation == b->generation;
-}
-
-uint64_t
-logcheck_find(const World *world, const RequestId *id)
-{
-	const LogCheck *check = &world->check;
-	uint32_t place = request_place(check, id);
-
-	for (; check->requests[place] != 0; place = (place + 1) & check->request_mask)
-	{
-		if (logcheck_same_request(&check->entries[check->requests[place] - 1].id, id))
-			return check->requests[place];
-	}
-	return 0;
-}
-
-/* Where it is in the table of refused requests, or where it would be. */
-static RequestId *
-refused_place(const LogCheck *check, const RequestId *id)
-{
-	uint32_t place = request_place(check, id);
-
-	while (check->refused[place].member_id != 0 &&
-		   !logcheck_same_request(&check->refused[place], id))
-		place = (place + 1) & check->request_mask;
-	return &check->refused[place];
-}
-
-void
-logcheck_refused(World *world, const RequestId *id)
-{
-	*refused_place(&world->check, id) = *id;
-}
-
-static void
-note_request(World *world, Member *member, uint64_t index)
-{
-	LogCheck *check = &world->check;
-	const RequestId *id = &check->entries[index - 1].id;
-	uint32_t place = request_place(check, id);
-
-	if (id->member_id == 0)
-		return;
-	for (; check->requests[place] != 0; place = (place + 1) & check->request_mask)
-	{
-		if (logcheck_same_request(&check->entries[check->requests[place] - 1].id, id))
-			sim_violation(world, member, "no request executed twice",
-						  "request %" PRIu64 " of slot %u is entry %u and entry %" PRIu64,
-						  id->sequence, id->slot, check->requests[place], index);
-	}
-	if (refused_place(check, id)->member_id != 0)
-		sim_violation(world, member, "what was refused is not executed",
-					  "request %" PRIu64 " of slot %u was refused, and is entry %" PRIu64,
-					  id->sequence, id->slot, index);
-	Check(check->count <= check->request_mask / 2);
-	check->requests[place] = (uint32_t) index;
-}
-
 /* ---- what was appended ---- */
 
 /* Changes of the configuration at the end of the log: a later record voids those from its index on. */
 static void
-note_change(World *world, Member *member, const LogRecord *record)
+note_change(Member *member, const LogRecord *record)
 {
 	MemberLog *log = &member->log;
 
 	while (log->change_count > 0 && log->changes[log->change_count - 1] >= record->index)
 		log->change_count--;
-	if (record->kind != ENTRY_MEMBER || record->index <= world->first_entries)
+	if (record->kind != ENTRY_MEMBER || record->index <= member->history->first_entries)
 		return;
 	if (log->change_count == lengthof(log->changes))
 	{
@@ -180,9 +88,12 @@ logcheck_configuration(World *world, Member *member)
 	const ControlState *control = &member->control;
 	uint64_t right;
 
-	if (control->commit_index == 0 || control->commit_index > world->check.count)
+	if (control->commit_index == 0 || control->commit_index > member->history->check.count)
 		return;
-	right = world->check.entries[control->commit_index - 1].configuration;
+	/* Only the entries that were compared tell which history it is in. */
+	if (control->commit_index > Max(member->log.committed_index, world->safe_index))
+		return;
+	right = member->history->check.entries[control->commit_index - 1].configuration;
 	if (control->configuration_index != right)
 		sim_violation(world, member, "configurations come by commitment",
 					  "configuration %" PRIu64 " is in use with commit index %" PRIu64
@@ -219,14 +130,15 @@ push_record(World *world, Member *member, LogRecord record, const uint8_t *paylo
 		Check(log->records != NULL);
 	}
 	record.hash = (uint64_t) crc32c(record.kind, payload, record.length) << 32 | record.length;
-	record.payload = keep_payload(&world->check, payload, record.length);
+	record.payload = keep_payload(&world->payloads, payload, record.length);
 	if (record.length >= sizeof(EntryHeader))
 		memcpy(&record.id, payload, sizeof(record.id));
-	if (log->count == 0 || log->records[log->count - 1].term != record.term)
+	if (log->count == 0 ||
+		sim_term_counter(log->records[log->count - 1].term) != sim_term_counter(record.term))
 		log->term_first_end = record.position_end;
 	log->records[log->count++] = record;
 	log->last_index = record.index;
-	note_change(world, member, &record);
+	note_change(member, &record);
 }
 
 static void
@@ -286,46 +198,6 @@ take_batches(World *world, Member *member)
 
 /* ---- what was committed ---- */
 
-/* The member has this entry committed: it is the first, or it must be what the first one had. */
-static void
-commit_record(World *world, Member *member, const LogRecord *record)
-{
-	LogCheck *check = &world->check;
-	Committed *entry;
-
-	if (record->index > check->count + 1)
-	{
-		sim_violation(world, member, "commitment goes forward",
-					  "entry %" PRIu64 " is committed, but only %" PRIu64 " were before",
-					  record->index, check->count);
-		return;
-	}
-	if (record->index <= check->count)
-	{
-		entry = &check->entries[record->index - 1];
-		if (entry->term != record->term || entry->hash != record->hash)
-			sim_violation(world, member, "state machine safety",
-						  "entry %" PRIu64 " is committed with term %" PRIu64
-						  ", elsewhere with term %" PRIu64,
-						  record->index, record->term, entry->term);
-		return;
-	}
-	if (check->count == check->capacity)
-	{
-		check->capacity = Max(2 * check->capacity, 1024);
-		check->entries = realloc(check->entries, check->capacity * sizeof(Committed));
-		Check(check->entries != NULL);
-	}
-	entry = &check->entries[check->count++];
-	*entry = (Committed){.term = record->term,
-						 .seen_term = Max(member->control.term, record->term),
-						 .hash = record->hash,
-						 .id = record->id,
-						 .kind = record->kind};
-	model_apply(world, entry, record->index, record->payload, record->length);
-	note_request(world, member, record->index);
-}
-
 /* Of which term is it leader, or was until this step, in which it may have lost its office?  0: none */
 static uint64_t
 led_term(const Member *member)
@@ -340,19 +212,19 @@ led_term(const Member *member)
 
 /* A leader may find entries to be committed in the midst of a batch, and others come to apply them first. */
 void
-logcheck_leader(World *world, Member *member)
+logcheck_leader(Member *member)
 {
 	const MemberLog *log = &member->log;
 	uint64_t term = led_term(member);
 	uint64_t index = member->control.commit_index;
 	uint32_t at = log->count;
 
-	if (term == 0 || index <= world->check.led)
+	if (term == 0 || index <= member->history->check.led)
 		return;
 	while (at > 0 && log->records[at - 1].index != index)
 		at--;
-	if (at > 0 && log->records[at - 1].term == term)
-		world->check.led = index;
+	if (at > 0 && sim_term_counter(log->records[at - 1].term) == term)
+		member->history->check.led = index;
 }
 
 /* The first who commits an entry is a leader, and the last entry that it commits is of its own term
@@ -360,13 +232,14 @@ logcheck_leader(World *world, Member *member)
 static void
 check_first_commit(World *world, Member *member)
 {
-	uint64_t term = world->check.entries[world->check.count - 1].term;
+	uint64_t term = member->history->check.entries[member->history->check.count - 1].term;
 
-	if (world->check.count <= world->check.led || led_term(member) == term)
+	if (member->history->check.count <= member->history->check.led ||
+		led_term(member) == sim_term_counter(term))
 		return;
 	sim_violation(world, member, "leaders commit by their own term",
 				  "entry %" PRIu64 " of term %" PRIu64 " is committed by who does not lead it",
-				  world->check.count, term);
+				  member->history->check.count, term);
 }
 
 /* What walwriter publishes of a leader is not below its floor, the end of the first entry of its term. */
@@ -380,7 +253,7 @@ check_floor(World *world, Member *member)
 		return;
 	log->committed_by_flush = committed;
 	if (member->control.role == ROLE_LEADER && log->count > 0 &&
-		log->records[log->count - 1].term == member->control.term &&
+		sim_term_counter(log->records[log->count - 1].term) == member->control.term &&
 		committed < log->term_first_end)
 		sim_violation(world, member, "nothing is published below the floor",
 					  "position %" PRIu64 " is, and the first entry of term %" PRIu64
@@ -400,7 +273,7 @@ take_commit(World *world, Member *member)
 	uint32_t first = log->committed_count;
 	uint32_t end = first;
 	uint64_t lowest = UINT64_MAX;
-	uint64_t known = world->check.count;
+	uint64_t known = member->history->check.count;
 
 	if (committed < log->committed)
 		sim_violation(world, member, "positions never go back",
@@ -421,16 +294,18 @@ take_commit(World *world, Member *member)
 	{
 		if (log->records[i].is_void)
 			continue;
-		commit_record(world, member, &log->records[i]);
+		history_commit(member, &log->records[i]);
 		log->committed_index = log->records[i].index;
 	}
 	log->committed_count = end;
-	if (known >= world->first_entries && world->check.count > known)
+	if (known >= member->history->first_entries && member->history->check.count > known &&
+		history_is_intact(world) && !member->history->is_replaying)
 		check_first_commit(world, member);
 	if (end > first)
 		sim_tell(world, member, SIM_COMMITTED, log->committed_index,
-				 log->committed_index == 0 ? 0
-										   : world->check.entries[log->committed_index - 1].term);
+				 log->committed_index == 0
+					 ? 0
+					 : member->history->check.entries[log->committed_index - 1].term);
 }
 
 void
@@ -483,12 +358,7 @@ logcheck_installed(World *world, Member *member, const LogBegin *begin, uint64_t
 	if (begin->position == log->begin.position && begin->index == log->begin.index)
 		return;
 	sim_tell(world, member, SIM_SNAPSHOT_INSTALLED, begin->index, begin->position);
-	if (begin->index > world->check.count ||
-		world->check.entries[begin->index - 1].term != begin->term)
-		sim_violation(world, member, "state machine safety",
-					  "a state of entry %" PRIu64 " of term %" PRIu64
-					  " is installed, which is not committed",
-					  begin->index, begin->term);
+	history_install(member, begin);
 	if (begin->index <= applied || begin->position < log->begin.position)
 		sim_violation(world, member, "states go forward",
 					  "a state of entry %" PRIu64 " is installed where entry %" PRIu64
@@ -508,7 +378,7 @@ logcheck_installed(World *world, Member *member, const LogBegin *begin, uint64_t
 		log->last_index = begin->index;
 	log->change_count = 0;
 	for (uint32_t i = 0; i < log->count; i++)
-		note_change(world, member, &log->records[i]);
+		note_change(member, &log->records[i]);
 }
 
 /* Forgets what ended behind that position; is the last entry then what recovery found? */
@@ -558,7 +428,7 @@ logcheck_started(World *world, Member *member)
 					  log->said_vote_term);
 	log->change_count = 0;
 	for (uint32_t i = 0; i < log->count; i++)
-		note_change(world, member, &log->records[i]);
+		note_change(member, &log->records[i]);
 	logcheck_changes(world, member, found->hard_state.commit_index);
 	log->end = found->log_end;
 	log->flushed = found->log_end;

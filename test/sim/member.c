@@ -97,6 +97,7 @@ member_init(World *world, uint32_t number)
 					   .clock_base = SIM_SECOND + sim_below(&world->chaos, 100 * SIM_SECOND),
 					   .sync_ns = 100 * SIM_US + sim_below(&world->chaos, 2 * SIM_MS),
 					   .shm = shm,
+					   .history = world->history,
 					   .log = log};
 	member->disk = sim_disk_create(sim_random(&world->chaos));
 	world_forget_actors(member);
@@ -105,11 +106,14 @@ member_init(World *world, uint32_t number)
 }
 
 void
-member_join(World *world, uint32_t number)
+member_join(History *history, uint32_t number)
 {
+	World *world = history->world;
+
 	if (world->members[number].state != MEMBER_ABSENT)
 		return;
 	member_init(world, number);
+	world->members[number].history = history;
 	world->member_count = Max(world->member_count, number + 1);
 	world_add_event(world, world->now + sim_below(&world->schedule, SIM_SECOND), EVENT_START,
 					number, 0);
@@ -389,7 +393,7 @@ member_end(Member *member, MemberEnd how)
 {
 	World *world = member->world;
 	uint64_t wait = 5 * SIM_MS + sim_below(&world->schedule, 3 * SIM_SECOND);
-	bool is_gone = world->healed && world->model.members[member->number] == MODEL_REMOVED;
+	bool is_gone = world->healed && member->history->model.members[member->number] == MODEL_REMOVED;
 
 	if (member->down_ns != 0)
 		wait = member->down_ns;
@@ -422,6 +426,13 @@ member_end_if_cut(Member *member)
 	sim_tell(member->world, member, is_kill ? SIM_KILLED_IN_A_CALL : SIM_CUT_IN_A_CALL, 0, 0);
 	member_end(member, is_kill ? END_KILLED : END_POWER_CUT);
 	return true;
+}
+
+void
+member_read_failed(Member *member, const char *what, Status status)
+{
+	if (!member->disk->is_cut)
+		sim_violation(member->world, member, "no part fails", "%s: %s", what, status_text(status));
 }
 
 void
@@ -551,6 +562,18 @@ step(Member *member, uint32_t actor)
 	}
 }
 
+/* slot_free_dead() scans the marks of all possible slots, which is too slow for every step. */
+static bool
+has_dead_slot(const Member *member)
+{
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < SIM_ACTORS; slot++)
+	{
+		if (atomic_load(&member->shm->heads[slot].state) == SLOT_DEAD)
+			return true;
+	}
+	return false;
+}
+
 void
 member_run(Member *member, uint32_t actor)
 {
@@ -569,7 +592,7 @@ member_run(Member *member, uint32_t actor)
 	observe(member, actor);
 	if (actor == PROC_RAFT || actor == PROC_WALWRITER)
 		network_release(member);
-	if (slot_free_dead(member->shm) > 0)
+	if (has_dead_slot(member) && slot_free_dead(member->shm) > 0)
 		clients_connect(member);
 	world_look_at_latches(member);
 	if (member->stopping >= 2 && world->in_turn != member &&

@@ -11,6 +11,21 @@
 
 #include "sim.h"
 
+static void
+tell(const History *history, SimEventKind kind, uint64_t a, uint64_t b)
+{
+	if (!history->is_replaying)
+		sim_tell(history->world, NULL, kind, a, b);
+}
+
+static void
+reset_members(Model *model, uint32_t voters)
+{
+	memset(model->full, 0, sizeof(model->full));
+	for (uint32_t i = 0; i < lengthof(model->members); i++)
+		model->members[i] = i < voters ? MODEL_VOTER : MODEL_NO_MEMBER;
+}
+
 void
 model_reset(Model *model, uint32_t voters)
 {
@@ -21,30 +36,37 @@ model_reset(Model *model, uint32_t voters)
 	model->acknowledged = 1;
 	model->configuration_index = 0;
 	memset(model->leases, 0, sizeof(model->leases));
-	memset(model->full, 0, sizeof(model->full));
-	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
-		model->members[i] = i < voters ? MODEL_VOTER : MODEL_NO_MEMBER;
+	reset_members(model, voters);
+}
+
+void
+model_restore(Model *model, uint32_t voters)
+{
+	reset_members(model, voters);
+	model->configuration_index = voters;
+	for (uint32_t i = 0; i < SIM_LEASES; i++)
+		model->leases[i].is_restored = true;
 }
 
 uint32_t
-model_count_members(const World *world, ModelMember what)
+model_count_members(const History *history, ModelMember what)
 {
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
-		count += world->model.members[i] == what;
+		count += history->model.members[i] == what;
 	return count;
 }
 
-uint64_t
+ModelVersion
 model_value(const Model *model, uint32_t key, int64_t revision)
 {
 	for (uint32_t i = model->keys[key].count; i-- > 0;)
 	{
 		if (model->keys[key].versions[i].main <= revision)
-			return model->keys[key].versions[i].number;
+			return model->keys[key].versions[i];
 	}
-	return 0;
+	return (ModelVersion){0};
 }
 
 int64_t
@@ -133,16 +155,16 @@ goes_on(const Model *model, uint32_t key, uint64_t length, bool compares)
 }
 
 static void
-note_full(World *world, const EntryFull *full)
+note_full(History *history, const EntryFull *full)
 {
-	uint32_t number = (uint32_t) (full->member_id - world->members[0].id);
-	EntryFull *told = &world->model.full[number];
+	uint32_t number = (uint32_t) (full->member_id - SIM_FIRST_ID);
+	EntryFull *told = &history->model.full[number];
 
-	if (world->model.members[number] == MODEL_REMOVED)
+	if (history->model.members[number] == MODEL_REMOVED)
 		return;
-	sim_tell(world, NULL, SIM_FULL, full->member_id, full->state);
+	tell(history, SIM_FULL, full->member_id, full->state);
 	if (told->state == FULL_NOT)
-		told->since = world->model.revision;
+		told->since = history->model.revision;
 	told->state = full->state;
 }
 
@@ -151,7 +173,7 @@ delete_keys(Model *model, Committed *entry, uint32_t from, uint32_t end)
 {
 	for (uint32_t key = from; key < Min(end, SIM_KEYS); key++)
 	{
-		if (model_value(model, key, INT64_MAX) == 0)
+		if (model_value(model, key, INT64_MAX).number == 0)
 			continue;
 		add_version(model, key, 0, 0);
 		entry->changed = true;
@@ -206,10 +228,10 @@ execute(Model *model, Committed *entry, const uint8_t *ops, uint32_t length)
 
 /* May it be done, and what is it then?  Ids are never used twice. */
 static bool
-judge_change(const World *world, const EntryMember *change, uint8_t *becomes)
+judge_change(const History *history, const EntryMember *change, uint8_t *becomes)
 {
-	const Model *model = &world->model;
-	uint8_t is = model->members[change->member_id - world->members[0].id];
+	const Model *model = &history->model;
+	uint8_t is = model->members[change->member_id - SIM_FIRST_ID];
 
 	switch (change->action)
 	{
@@ -222,7 +244,8 @@ judge_change(const World *world, const EntryMember *change, uint8_t *becomes)
 		case MEMBER_REMOVE:
 			*becomes = MODEL_REMOVED;
 			return is == MODEL_LEARNER ||
-				   (is == MODEL_VOTER && model_count_members(world, MODEL_VOTER) > 1);
+				   (is == MODEL_VOTER && (change->member_id == SIM_FIRST_ID + SIM_WITNESS ||
+										  model_count_members(history, MODEL_VOTER) > 1));
 		default:
 			return false;
 	}
@@ -230,20 +253,22 @@ judge_change(const World *world, const EntryMember *change, uint8_t *becomes)
 
 /* The entries that the first members begin with tell what they know already. */
 static void
-change_members(World *world, Committed *entry, uint64_t index, const uint8_t *body)
+change_members(History *history, Committed *entry, uint64_t index, const uint8_t *body)
 {
-	Model *model = &world->model;
+	Model *model = &history->model;
 	EntryMember change;
 	uint32_t number;
 	uint8_t becomes;
 
 	memcpy(&change, body, sizeof(change));
-	number = (uint32_t) (change.member_id - world->members[0].id);
-	if (index <= world->first_entries)
+	number = (uint32_t) (change.member_id - SIM_FIRST_ID);
+	if (index <= history->first_entries)
+	{
 		model->configuration_index = index;
-	if (index <= world->first_entries || number >= SIM_MEMBERS)
+		model->members[number] = MODEL_VOTER;
 		return;
-	if (change.judged_at != model->configuration_index || !judge_change(world, &change, &becomes))
+	}
+	if (change.judged_at != model->configuration_index || !judge_change(history, &change, &becomes))
 	{
 		entry->status = RUSD_INVALID;
 		return;
@@ -252,9 +277,9 @@ change_members(World *world, Committed *entry, uint64_t index, const uint8_t *bo
 	model->members[number] = becomes;
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
-	sim_tell(world, NULL, SIM_CONFIGURED, world->members[0].id + number, becomes);
-	if (change.action == MEMBER_ADD)
-		member_join(world, number);
+	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);
+	if (change.action == MEMBER_ADD && number != SIM_WITNESS && !history->is_replaying)
+		member_join(history, number);
 }
 
 /* ---- leases ---- */
@@ -267,68 +292,71 @@ end_from(const ModelLease *lease, uint64_t from)
 }
 
 static ModelLease *
-lease_of(World *world, int64_t id)
+lease_of(History *history, int64_t id)
 {
 	Check(id > 0 && id <= SIM_LEASES);
-	return &world->model.leases[id - 1];
+	return &history->model.leases[id - 1];
 }
 
 static void
-check_not_early(World *world, const Member *member, const ModelLease *lease)
+check_not_early(const History *history, const Member *member, const ModelLease *lease)
 {
-	if (lease->ran_out && lease->ended_at < lease->lives_until)
-		sim_violation(world, member, "no lease ends before its time",
+	if (lease->ran_out && lease->ended_at < lease->lives_until && history_is_intact(history->world))
+		sim_violation(history->world, member, "no lease ends before its time",
 					  "lease %" PRIu64 " of %" PRId64 " s has run out %" PRIu64
 					  " ms before it could",
-					  (uint64_t) (lease - world->model.leases) + 1, lease->ttl,
+					  (uint64_t) (lease - history->model.leases) + 1, lease->ttl,
 					  (lease->lives_until - lease->ended_at) / SIM_MS);
 }
 
 static void
-grant_lease(World *world, uint64_t index, const EntryLeaseGrant *grant)
+grant_lease(History *history, uint64_t index, const EntryLeaseGrant *grant)
 {
-	ModelLease *lease = lease_of(world, grant->id);
+	ModelLease *lease = lease_of(history, grant->id);
 
-	*lease = (ModelLease){.granted_at = index, .granted_ns = world->now, .ttl = grant->granted};
-	lease->lives_until = end_from(lease, world->now);
+	*lease =
+		(ModelLease){.granted_at = index, .granted_ns = history->world->now, .ttl = grant->granted};
+	if (!history->is_replaying)
+		lease->lives_until = end_from(lease, history->world->now);
 }
 
 /* Nothing is attached to it: the revision stays. */
 static void
-revoke_lease(World *world, Committed *entry, const EntryLeaseRevoke *revoke)
+revoke_lease(History *history, Committed *entry, const EntryLeaseRevoke *revoke)
 {
-	ModelLease *lease = lease_of(world, revoke->id);
+	ModelLease *lease = lease_of(history, revoke->id);
 
 	if (lease->granted_at == 0 || lease->ended_at != 0 ||
-		(revoke->granted_at != 0 && revoke->granted_at != lease->granted_at))
+		(revoke->granted_at != 0 && revoke->granted_at != lease->granted_at && !lease->is_restored))
 	{
 		entry->status = RUSD_LEASE_NOT_FOUND;
 		return;
 	}
-	lease->ended_at = world->now;
+	lease->ended_at = history->world->now;
 	lease->ran_out = revoke->granted_at != 0;
 	if (lease->ran_out)
-		sim_tell(world, NULL, SIM_RAN_OUT, (uint64_t) revoke->id, 0);
-	check_not_early(world, NULL, lease);
+		tell(history, SIM_RAN_OUT, (uint64_t) revoke->id, 0);
+	check_not_early(history, NULL, lease);
 }
 
 void
 model_lease_renewed(World *world, const Member *member, uint64_t id, uint64_t asked)
 {
-	ModelLease *lease = lease_of(world, (int64_t) id);
+	ModelLease *lease = lease_of(member->history, (int64_t) id);
 
 	sim_tell(world, member, SIM_RENEWED, id, (world->now - asked) / SIM_US);
 	lease->lives_until = Max(lease->lives_until, end_from(lease, asked));
-	check_not_early(world, member, lease);
+	check_not_early(member->history, member, lease);
 }
 
 void
 model_lease_missed(World *world, const Member *member, uint64_t id, uint64_t asked)
 {
-	const ModelLease *lease = lease_of(world, (int64_t) id);
+	const ModelLease *lease = lease_of(member->history, (int64_t) id);
 
 	sim_tell(world, member, SIM_NO_LEASE, id, 0);
-	if (lease->granted_at != 0 && lease->granted_ns < asked && lease->ended_at == 0)
+	if (lease->granted_at != 0 && lease->granted_ns < asked && lease->ended_at == 0 &&
+		history_is_intact(world))
 		sim_violation(world, member, "a lease that is there is found",
 					  "there is no lease %" PRIu64 ", a client is told, but entry %" PRIu64
 					  " has granted it",
@@ -336,13 +364,13 @@ model_lease_missed(World *world, const Member *member, uint64_t id, uint64_t ask
 }
 
 uint64_t
-model_draw_lease(World *world)
+model_draw_lease(History *history)
 {
-	uint64_t first = sim_below(&world->work, SIM_LEASES);
+	uint64_t first = sim_below(&history->world->work, SIM_LEASES);
 
 	for (uint64_t i = 0; i < SIM_LEASES; i++)
 	{
-		const ModelLease *lease = &world->model.leases[(first + i) % SIM_LEASES];
+		const ModelLease *lease = &history->model.leases[(first + i) % SIM_LEASES];
 
 		if (lease->granted_at != 0 && lease->ended_at == 0)
 			return (first + i) % SIM_LEASES + 1;
@@ -353,9 +381,10 @@ model_draw_lease(World *world)
 /* ---- entries ---- */
 
 void
-model_apply(World *world, Committed *entry, uint64_t index, const uint8_t *payload, uint32_t length)
+model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *payload,
+			uint32_t length)
 {
-	Model *model = &world->model;
+	Model *model = &history->model;
 	const uint8_t *body = payload + sizeof(EntryHeader);
 	EntryCompact compact;
 	int64_t since;
@@ -368,7 +397,7 @@ model_apply(World *world, Committed *entry, uint64_t index, const uint8_t *paylo
 		strictest(model, &since) == FULL_STOPS)
 		entry->status = RUSD_NOSPACE;
 	else if (entry->kind == ENTRY_FULL)
-		note_full(world, (const EntryFull *) (const void *) body);
+		note_full(history, (const EntryFull *) (const void *) body);
 	else if (entry->kind == ENTRY_PUT || entry->kind == ENTRY_DELETE_RANGE ||
 			 entry->kind == ENTRY_TXN)
 		execute(model, entry, body, length - (uint32_t) sizeof(EntryHeader));
@@ -383,14 +412,14 @@ model_apply(World *world, Committed *entry, uint64_t index, const uint8_t *paylo
 			model->compacted = compact.revision;
 	}
 	else if (entry->kind == ENTRY_LEVEL && model->compacted > 0)
-		sim_tell(world, NULL, SIM_CHANGED_OVER, ((const EntryLevel *) (const void *) body)->level,
-				 (uint64_t) model->revision);
+		tell(history, SIM_CHANGED_OVER, ((const EntryLevel *) (const void *) body)->level,
+			 (uint64_t) model->revision);
 	else if (entry->kind == ENTRY_MEMBER)
-		change_members(world, entry, index, body);
+		change_members(history, entry, index, body);
 	else if (entry->kind == ENTRY_LEASE_GRANT)
-		grant_lease(world, index, (const EntryLeaseGrant *) (const void *) body);
+		grant_lease(history, index, (const EntryLeaseGrant *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_REVOKE)
-		revoke_lease(world, entry, (const EntryLeaseRevoke *) (const void *) body);
+		revoke_lease(history, entry, (const EntryLeaseRevoke *) (const void *) body);
 	entry->configuration = model->configuration_index;
 	entry->revision = model->revision;
 	entry->compacted = model->compacted;

@@ -208,7 +208,7 @@ witness_take(World *world, SimParcel *parcel)
 	RaftMessage *answer = &parcel->message.raft;
 
 	/* A member that is alone with its witness stands still without it, as doc/witness.md says. */
-	if (world->now >= witness->lost_at && model_count_members(world, MODEL_VOTER) > 1)
+	if (world->now >= witness->lost_at && model_count_members(world->history, MODEL_VOTER) > 1)
 	{
 		witness->lost_at = UINT64_MAX;
 		witness->has_record = FAULT(witness_forgets);

@@ -78,7 +78,7 @@ look_at_applied(Member *member)
 					  member->log.committed_index);
 		return;
 	}
-	entry = &world->check.entries[applied - 1];
+	entry = &member->history->check.entries[applied - 1];
 	if (root.revision != entry->revision || root.compacted != entry->compacted ||
 		root.applied_term != entry->term)
 		sim_violation(world, member, "state machine safety",
@@ -126,7 +126,7 @@ observe(Member *member, uint32_t actor)
 	if (actor == PROC_RAFT)
 	{
 		look_at_control(member);
-		logcheck_leader(world, member);
+		logcheck_leader(member);
 		logcheck_configuration(world, member);
 		logcheck_changes(world, member,
 						 Max(member->control.commit_index, member->log.committed_index));

@@ -20,6 +20,7 @@ check_completeness(World *world, Member *member, uint64_t term)
 {
 	const MemberLog *log = &member->log;
 	uint64_t lowest = log->last_index + 1;
+	uint64_t safe = Min(member->history->check.count, world->safe_index);
 
 	for (uint32_t i = log->count; i-- > 0 && lowest > log->committed_index + 1;)
 	{
@@ -29,18 +30,18 @@ check_completeness(World *world, Member *member, uint64_t term)
 		if (record->index >= lowest)
 			continue;
 		lowest = record->index;
-		if (record->index > world->check.count)
+		if (record->index > safe)
 			continue;
-		entry = &world->check.entries[record->index - 1];
+		entry = &member->history->check.entries[record->index - 1];
 		if ((entry->term != record->term || entry->hash != record->hash) && entry->seen_term < term)
 			sim_violation(world, member, "leader completeness",
 						  "the leader of term %" PRIu64 " has entry %" PRIu64 " of term %" PRIu64
 						  ", but that of term %" PRIu64 " is committed",
 						  term, record->index, record->term, entry->term);
 	}
-	for (uint64_t index = log->last_index + 1; index <= world->check.count; index++)
+	for (uint64_t index = log->last_index + 1; index <= safe; index++)
 	{
-		if (world->check.entries[index - 1].seen_term < term)
+		if (member->history->check.entries[index - 1].seen_term < term)
 			sim_violation(world, member, "leader completeness",
 						  "the leader of term %" PRIu64 " lacks entry %" PRIu64
 						  ", which is committed",
@@ -48,22 +49,21 @@ check_completeness(World *world, Member *member, uint64_t term)
 	}
 }
 
-/* Clients fence with the counter of a term, so even two terms that share a counter have one leader. */
 void
 logcheck_role(World *world, Member *member, const ControlState *control)
 {
 	uint64_t counter = sim_term_counter(control->term);
 	uint64_t *leader;
 
-	if (counter >= lengthof(world->check.leader_of))
+	if (counter >= lengthof(member->history->check.leader_of))
 	{
 		sim_violation(world, member, "terms do not run away", "term %" PRIu64, counter);
 		return;
 	}
 	if (control->role != ROLE_LEADER)
 		return;
-	leader = &world->check.leader_of[counter];
-	if (*leader != 0 && *leader != member->id)
+	leader = &member->history->check.leader_of[counter];
+	if (*leader != 0 && *leader != member->id && history_is_intact(world))
 		sim_violation(world, member, "one leader a term", "two members lead term %" PRIu64,
 					  counter);
 	if (*leader == 0)

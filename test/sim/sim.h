@@ -15,6 +15,7 @@
  *	  client.c		backends with their rings; workload.c what they want
  *	  model.c		what the database must hold; checks of answers
  *	  logcheck.c	the logs, watched from outside; checks of consensus
+ *	  history.c		committed entries, and the forks that disasters cause
  *	  trace.c		telling, counting, hashing
  *	  simulator.c	seeds, processes, cutting down
  *
@@ -53,6 +54,7 @@
 /* One a slot. */
 #define SIM_ACTORS (PROC_ESSENTIAL_COUNT + SIM_CLIENTS + SIM_TRANSFERS)
 #define SIM_FAULTS 24
+#define SIM_HISTORIES 32
 
 #define SIM_US UINT64_C(1000)
 #define SIM_MS UINT64_C(1000000)
@@ -60,6 +62,7 @@
 
 typedef struct World World;
 typedef struct Member Member;
+typedef struct History History;
 
 /* ---- trace.c ------------------------------------------------------------------------------ */
 typedef enum SimEventKind
@@ -134,6 +137,9 @@ typedef struct Committed
 	uint64_t hash;
 	RequestId id;
 	uint32_t kind;
+	uint32_t length;
+	const uint8_t *payload;
+	uint64_t chain; /* hash of this entry and all earlier ones */
 	/* what applying it must have given: model.c */
 	Status status;
 	int64_t revision;
@@ -153,27 +159,27 @@ typedef struct LogCheck
 	uint32_t request_mask;
 	RequestId *refused;       /* hash table: requests that were answered and are not committed */
 	uint64_t leader_of[4096]; /* member id, by the counter of the term */
-	uint8_t **chunks;         /* payloads */
+} LogCheck;
+
+/* The payloads of all entries that were appended in a run. */
+typedef struct Payloads
+{
+	uint8_t **chunks;
 	uint32_t chunk_count;
 	uint32_t chunk_used;
 	size_t chunk_offset;
-} LogCheck;
+} Payloads;
 
 extern void logcheck_reset(World *world);
 /* After each step of an actor of that member: takes in what was appended, flushed, committed. */
 extern void logcheck_look(World *world, Member *member);
 /* After a step of raft: what it has found to be committed, if it leads. */
-extern void logcheck_leader(World *world, Member *member);
+extern void logcheck_leader(Member *member);
 /* It begins with these entries, committed. */
 extern void logcheck_begin(World *world, Member *member, const InitialEntry *entries,
 						   uint32_t count);
 /* After a start: what recovery found, against what the member had. */
 extern void logcheck_started(World *world, Member *member);
-extern bool logcheck_same_request(const RequestId *a, const RequestId *b);
-/* It was answered without having been executed, so it must never be. */
-extern void logcheck_refused(World *world, const RequestId *id);
-/* Index of the committed entry with that request, 0: none. */
-extern uint64_t logcheck_find(const World *world, const RequestId *id);
 /* The member uses the configuration of that commit index: does its log allow it? */
 extern void logcheck_configuration(World *world, Member *member);
 extern void logcheck_changes(World *world, Member *member, uint64_t commit_index);
@@ -204,6 +210,7 @@ typedef struct ModelLease
 	int64_t ttl;
 	uint64_t lives_until; /* no time of its own ends it before: virtual time */
 	uint64_t ended_at;    /* 0: it is there */
+	bool is_restored;     /* a restore has given it another granted_at */
 	bool ran_out;         /* nobody wanted its end */
 } ModelLease;
 
@@ -219,9 +226,9 @@ typedef struct Model
 	int64_t compacted;
 	int64_t acknowledged; /* the highest revision that any answer has told */
 	uint64_t configuration_index;
-	uint8_t members[SIM_MEMBERS]; /* ModelMember */
+	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
-	EntryFull full[SIM_MEMBERS]; /* what each member has said last */
+	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */
 } Model;
 
 typedef enum ModelMember
@@ -232,22 +239,60 @@ typedef enum ModelMember
 	MODEL_REMOVED
 } ModelMember;
 
-extern uint32_t model_count_members(const World *world, ModelMember what);
+extern uint32_t model_count_members(const History *history, ModelMember what);
 
 extern void model_reset(Model *model, uint32_t voters);
+/* Keeps what a backup holds, for a new cluster of so many voters. */
+extern void model_restore(Model *model, uint32_t voters);
 /* Applies a committed entry and fills what it must have given. */
-extern void model_apply(World *world, Committed *entry, uint64_t index, const uint8_t *payload,
+extern void model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *payload,
 						uint32_t length);
 /* A client was told that it lives on, or that there is none, to what it has asked at that time. */
 extern void model_lease_renewed(World *world, const Member *member, uint64_t id, uint64_t asked);
 extern void model_lease_missed(World *world, const Member *member, uint64_t id, uint64_t asked);
 /* One that is there; 0: none is. */
-extern uint64_t model_draw_lease(World *world);
-/* Number of the value that a key has at a revision; 0: none. */
-extern uint64_t model_value(const Model *model, uint32_t key, int64_t revision);
+extern uint64_t model_draw_lease(History *history);
+/* The version of a key at a revision; its number is 0 if there is none. */
+extern ModelVersion model_value(const Model *model, uint32_t key, int64_t revision);
 
 /* The revision of its newest version; 0: it is not there. */
 extern int64_t model_modified(const Model *model, uint32_t key);
+
+/* ---- sequences of committed entries: history.c ------------------------------------------------ */
+struct History
+{
+	World *world;
+	uint32_t number;
+	uint32_t first_entries; /* its founders begin with these */
+	/* If it began with a restore, the backup holds `source` up to `source_index`. */
+	const History *source;
+	uint64_t source_index;
+	bool is_replaying; /* the model catches up: no events, no new members, no lease timing */
+	LogCheck check;
+	Model model;
+};
+
+/* The history of a newly bootstrapped cluster. */
+extern History *history_create(World *world);
+extern void history_destroy(History *history);
+/* A new history that shares the first `count` entries of its parent. */
+extern History *history_fork(const History *parent, uint64_t count);
+/* The history of a cluster that was restored from a backup; its Raft log begins after `count`. */
+extern History *history_restore(const History *source, uint64_t source_index, uint32_t count);
+/* Are the entries up to `index` the same in both? */
+extern bool history_agrees(const History *a, const History *b, uint64_t index);
+/* The member has committed this entry.  It may move to another history. */
+extern void history_commit(Member *member, const LogRecord *record);
+/* The member has installed a Raft snapshot.  It may move to another history. */
+extern void history_install(Member *member, const LogBegin *begin);
+/* The member takes part again, although it has forgotten what it promised after `index`. */
+extern void history_forget(Member *member, uint64_t index);
+/* Has no member done so?  Until then all of Raft's guarantees hold within each history. */
+extern bool history_is_intact(const World *world);
+/* The request was refused, so it must never be executed. */
+extern void history_refuse(History *history, const RequestId *id);
+/* The index of the committed entry with that request, or 0. */
+extern uint64_t history_find(const History *history, const RequestId *id);
 
 /* ---- clients: client.c, workload.c ------------------------------------------------------------ */
 typedef enum ClientOpKind
@@ -450,6 +495,8 @@ struct Member
 	SimTransfer transfer;      /* to this one */
 	uint8_t sent[SIM_MEMBERS]; /* SentReport: to whom, not reported yet */
 	MemberLog log;
+	History *history;         /* holds all that it has committed */
+	History *fetched_history; /* of the Raft snapshot that it fetched last */
 	/* as last seen, to tell what is new */
 	ControlState control;
 	ControlState control_before; /* of raft's step before */
@@ -467,7 +514,7 @@ struct Member
 
 extern void member_init(World *world, uint32_t number);
 /* A new one, which has been added to the cluster: starts soon, with nothing. */
-extern void member_join(World *world, uint32_t number);
+extern void member_join(History *history, uint32_t number);
 /* EntryHeader and EntryMember with its strings, as backends make them; returns its length. */
 extern uint32_t member_encode(MemberAction action, uint32_t number, uint32_t is_learner,
 							  uint64_t judged_at, uint8_t *buffer, size_t size);
@@ -484,6 +531,8 @@ typedef enum MemberEnd
 extern void member_end(Member *member, MemberEnd how);
 /* The same, if its disk has been cut in a call: by the power, or by the death of the process. */
 extern bool member_end_if_cut(Member *member);
+/* A read of its store has failed. */
+extern void member_read_failed(Member *member, const char *what, Status status);
 /* How the process in a slot reads pages. */
 extern PageAccess member_access(Member *member, uint32_t slot);
 /* A clean stop, in two steps: no new proposals; then it leaves when its log is flushed. */
@@ -610,8 +659,11 @@ struct World
 	uint64_t steps;
 	uint64_t salt_state; /* what getrandom gives */
 	SimTrace trace;
-	LogCheck check;
-	Model model;
+	Payloads payloads;
+	History *histories[SIM_HISTORIES]; /* their memory is kept between runs */
+	uint32_t history_count;
+	History *history;    /* the one that must make progress at the end */
+	uint64_t safe_index; /* no member has forgotten an entry up to here */
 	bool failed;
 	char failure[512];
 };

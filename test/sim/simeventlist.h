@@ -91,3 +91,6 @@ SIM_EVENT(REFUSED, true, "client {a}: is refused with status {b}")
 SIM_EVENT(UNKNOWN, true, "client {a}: will never know what became of request {b}")
 SIM_EVENT(GIVEN_UP, true, "client {a}: waits no longer for request {b}")
 SIM_EVENT(VALUE_READ, true, "client {a}: has read at revision {b}")
+/* ---- disasters ---- */
+SIM_EVENT(FORKED, false, "commits another entry {a} than was committed before: history {b} begins")
+SIM_EVENT(FORK_REPLACED, false, "loses history {a} to a Raft snapshot of history {b}")

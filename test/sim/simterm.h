@@ -7,7 +7,7 @@
 #ifndef SIMTERM_H
 #define SIMTERM_H
 
-/* A term is a counter followed by 32 random bits; a term below 2^32 is its own counter. */
+/* The election term of an entry, whose own term may have 32 random bits appended. */
 static inline uint64_t
 sim_term_counter(uint64_t term)
 {

@@ -96,7 +96,7 @@ run_seed(World *world, const SimOptions *options, Worker *worker)
 	if (worker == NULL)
 		return !world->failed;
 	worker->steps += world->steps;
-	worker->commits += world->check.count;
+	worker->commits += world->history->check.count;
 	worker->hash += world->trace.hash;
 	trace_add_counts(worker->counts, &world->trace);
 	return !world->failed;
@@ -112,7 +112,7 @@ run_single(const SimOptions *options)
 		printf("seed %" PRIu64 ": %u members, %" PRIu64 " steps, %" PRIu64 " operations, %" PRIu64
 			   " entries, hash %016" PRIx64 "\n",
 			   options->seed, world->member_count, world->steps, world->ops_begun,
-			   world->check.count, world->trace.hash);
+			   world->history->check.count, world->trace.hash);
 	world_destroy(world);
 	return good ? 0 : 1;
 }

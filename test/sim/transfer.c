@@ -252,6 +252,7 @@ finish(Member *member)
 		return;
 	}
 	transfer->fetched = true;
+	member->fetched_history = sender_of(member)->history;
 	transfer->fetched_index = header->root.applied_index;
 	transfer->fetched_term = header->root.applied_term;
 	transfer->configuration = header->configuration;

@@ -62,9 +62,9 @@ add_op(ClientOp *op, OpHeader header, Bytes key, Bytes value)
 
 /* If the key was not changed since: another value; else nothing, or another one all the same. */
 static void
-encode_txn(World *world, ClientOp *op, Bytes key)
+encode_txn(World *world, const Member *member, ClientOp *op, Bytes key)
 {
-	int64_t expected = model_modified(&world->model, op->key);
+	int64_t expected = model_modified(&member->history->model, op->key);
 	uint32_t begin = op->length;
 	bool has_else = sim_percent(&world->work, 30);
 	uint8_t value[4200];
@@ -73,7 +73,7 @@ encode_txn(World *world, ClientOp *op, Bytes key)
 	static const Bytes nothing;
 
 	if (sim_percent(&world->work, 20))
-		expected = (int64_t) sim_below(&world->work, (uint64_t) world->model.revision);
+		expected = (int64_t) sim_below(&world->work, (uint64_t) member->history->model.revision);
 	add_op(op, (OpHeader){.kind = OP_TXN, .target = 1}, nothing, nothing);
 	add_op(op, (OpHeader){.kind = OP_COMPARE, .target = COMPARE_MOD_EQUAL, .number = expected}, key,
 		   nothing);
@@ -132,7 +132,7 @@ encode(World *world, const Member *member, ClientOp *op)
 		case OP_IS_TXN:
 			op->piece.kind = ENTRY_TXN;
 			op->piece.flags = PROPOSAL_GOES_ON;
-			encode_txn(world, op, key);
+			encode_txn(world, member, op, key);
 			break;
 		case OP_IS_COMPACT:
 			op->piece.kind = ENTRY_COMPACT;
@@ -162,13 +162,13 @@ encode(World *world, const Member *member, ClientOp *op)
 
 /* A member that something can be done with; SIM_MEMBERS: there is none. */
 static uint32_t
-draw_member(World *world, ModelMember what)
+draw_member(World *world, const Member *member, ModelMember what)
 {
 	uint32_t first = (uint32_t) sim_below(&world->work, SIM_MEMBERS);
 
 	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
 	{
-		if (world->model.members[(first + i) % SIM_MEMBERS] == what)
+		if (member->history->model.members[(first + i) % SIM_MEMBERS] == what)
 			return (first + i) % SIM_MEMBERS;
 	}
 	return SIM_MEMBERS;
@@ -176,10 +176,10 @@ draw_member(World *world, ModelMember what)
 
 /* What is told of: the number in op->number is the member's id. */
 static bool
-choose_change(World *world, ClientOp *op, SimEventKind *told)
+choose_change(World *world, const Member *member, ClientOp *op, SimEventKind *told)
 {
 	uint64_t share = sim_below(&world->work, 100);
-	uint32_t voters = model_count_members(world, MODEL_VOTER);
+	uint32_t voters = model_count_members(member->history, MODEL_VOTER);
 	uint32_t number = SIM_MEMBERS;
 	MemberAction action = MEMBER_ADD;
 	bool is_learner = share < 40;
@@ -188,16 +188,16 @@ choose_change(World *world, ClientOp *op, SimEventKind *told)
 		return false;
 	*told = SIM_ADD;
 	if (share < 50 && voters < 7)
-		number = draw_member(world, MODEL_NO_MEMBER);
+		number = draw_member(world, member, MODEL_NO_MEMBER);
 	else if (share < 75)
 	{
-		number = draw_member(world, MODEL_LEARNER);
+		number = draw_member(world, member, MODEL_LEARNER);
 		action = MEMBER_PROMOTE;
 		*told = SIM_PROMOTE;
 	}
 	else if (voters > 1)
 	{
-		number = draw_member(world, share < 95 ? MODEL_VOTER : MODEL_LEARNER);
+		number = draw_member(world, member, share < 95 ? MODEL_VOTER : MODEL_LEARNER);
 		action = MEMBER_REMOVE;
 		*told = SIM_REMOVE;
 	}
@@ -212,11 +212,11 @@ choose_change(World *world, ClientOp *op, SimEventKind *told)
 
 /* Most leases are renewed for a while, and then left alone. */
 static SimEventKind
-choose_lease_op(World *world, ClientOp *op)
+choose_lease_op(World *world, const Member *member, ClientOp *op)
 {
 	uint64_t share = sim_below(&world->work, 100);
 
-	op->number = model_draw_lease(world);
+	op->number = model_draw_lease(member->history);
 	if ((op->number == 0 || share < 20) && world->next_lease <= SIM_LEASES)
 	{
 		op->kind = OP_IS_GRANT;
@@ -239,7 +239,7 @@ choose_kind(World *world, const Member *member, ClientOp *op)
 	SimEventKind told;
 
 	op->number = 0;
-	if (world->first_members > 1 && share >= 995 && choose_change(world, op, &told))
+	if (world->first_members > 1 && share >= 995 && choose_change(world, member, op, &told))
 		return told;
 	if (share < 300 || share < 480)
 	{
@@ -257,12 +257,12 @@ choose_kind(World *world, const Member *member, ClientOp *op)
 	if (share < 565)
 	{
 		op->kind = OP_IS_COMPACT;
-		op->number =
-			(uint64_t) Max(world->model.revision - (int64_t) sim_below(&world->work, 100), 1);
+		op->number = (uint64_t) Max(
+			member->history->model.revision - (int64_t) sim_below(&world->work, 100), 1);
 		return SIM_COMPACT;
 	}
 	if (share >= 800 && share < 900)
-		return choose_lease_op(world, op);
+		return choose_lease_op(world, member, op);
 	op->kind = share < 900 ? OP_IS_READ : OP_IS_LOCAL_READ;
 	return share < 900 ? SIM_READ : SIM_READ_LOCAL;
 }
@@ -287,7 +287,7 @@ workload_choose(Member *member, Client *client, ClientOp *op)
 	uint64_t wanted = OPS_WANTED * world->options.op_percent / 100;
 
 	op->key = (uint32_t) sim_below(&world->work, SIM_KEYS);
-	if (world->model.members[member->number] != MODEL_VOTER)
+	if (member->history->model.members[member->number] != MODEL_VOTER)
 	{
 		/* Backends of learners offer nothing else. */
 		op->kind = OP_IS_LOCAL_READ;
@@ -375,8 +375,8 @@ content_hash(Member *member)
 static bool
 belongs(const World *world, uint32_t number)
 {
-	return world->model.members[number] == MODEL_VOTER ||
-		   world->model.members[number] == MODEL_LEARNER;
+	return world->history->model.members[number] == MODEL_VOTER ||
+		   world->history->model.members[number] == MODEL_LEARNER;
 }
 
 bool
@@ -393,10 +393,11 @@ workload_is_settled(World *world)
 	}
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
-		if (world->model.members[i] == MODEL_VOTER && is_lacking(world, &world->members[i]))
+		if (world->history->model.members[i] == MODEL_VOTER &&
+			is_lacking(world, &world->members[i]))
 			return false;
 	}
-	if (model_draw_lease(world) != 0)
+	if (model_draw_lease(world->history) != 0)
 	{
 		snprintf(world->lacking, sizeof(world->lacking), "a lease that nobody renews is there");
 		return false;
@@ -406,7 +407,8 @@ workload_is_settled(World *world)
 		if (!belongs(world, i))
 			continue;
 		if (world->members[i].state != MEMBER_UP ||
-			atomic_load(&world->members[i].shm->positions->applied_index) != world->check.count)
+			atomic_load(&world->members[i].shm->positions->applied_index) !=
+				world->history->check.count)
 			return !lacks(world, &world->members[i], "has not applied all that is committed");
 		shm_root_read(world->members[i].shm, &root);
 		if (root.compaction_done != root.compacted)

@@ -312,7 +312,6 @@ begin(World *world, const SimOptions *options)
 	world->trace = (SimTrace){.narrate = options->narrate, .hash = options->seed};
 	logcheck_reset(world);
 	world->member_count = world->first_members = draw_members(world);
-	model_reset(&world->model, world->first_members);
 	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
 	{
 		world->members[i].state = MEMBER_ABSENT;
@@ -321,6 +320,9 @@ begin(World *world, const SimOptions *options)
 	}
 	world->cluster_id = sim_random(&seeds) | 1;
 	network_add_witness(world, sim_random(&seeds));
+	world->history_count = 0;
+	world->history = history_create(world);
+	world->safe_index = UINT64_MAX;
 	for (uint32_t i = 0; i < world->member_count; i++)
 		member_init(world, i);
 	network_reset(world);
@@ -368,15 +370,12 @@ world_destroy(World *world)
 			shm_destroy(world->members[i].shm);
 		free(world->members[i].log.records);
 	}
-	for (uint32_t i = 0; i < world->check.chunk_count; i++)
-		free(world->check.chunks[i]);
-	for (uint32_t i = 0; i < SIM_KEYS; i++)
-		free(world->model.keys[i].versions);
+	for (uint32_t i = 0; i < world->payloads.chunk_count; i++)
+		free(world->payloads.chunks[i]);
+	for (uint32_t i = 0; i < SIM_HISTORIES; i++)
+		history_destroy(world->histories[i]);
 	free(world->on_wire);
-	free(world->check.chunks);
-	free(world->check.entries);
-	free(world->check.requests);
-	free(world->check.refused);
+	free(world->payloads.chunks);
 	free(world->events);
 	free(world);
 }

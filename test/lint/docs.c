@@ -44,27 +44,28 @@ print_errors_between(Status first, Status end, const char *title)
 static void
 print_errors(void)
 {
-	printf("# Errors\n\nMade from `src/include/utils/errlist.h` by `make docs`; do not edit.\n");
-	printf("\nAfter a time-out, a change of the leader or a lost connection nobody knows whether a "
-		   "write "
-		   "has happened ([cluster.md](cluster.md#what-an-acknowledged-write-means)).\n");
+	printf(
+		"# Errors\n\nGenerated from `src/include/utils/errlist.h` by `make docs`; do not edit.\n");
+	printf(
+		"\nAfter a timeout, leader change or lost connection, the outcome of a write is unknown\n"
+		"(see [Durability](cluster.md#durability)).\n");
 	print_errors_between((Status) 1, RUSD_TOO_MANY_REQUESTS, "Declared by etcd");
-	print_errors_between(RUSD_TOO_MANY_REQUESTS, RUSD_AGAIN,
-						 "Raw texts, and those of the gRPC layer");
-	print_errors_between(RUSD_AGAIN, RUSD_LEVEL_TOO_LOW, "Inside the server");
-	printf("\nA client sees one of these only if something is damaged or broken, and never "
-		   "`RIGHTS_CHANGED` of the next table.\n");
+	print_errors_between(RUSD_TOO_MANY_REQUESTS, RUSD_AGAIN, "Other server and gRPC errors");
+	print_errors_between(RUSD_AGAIN, RUSD_LEVEL_TOO_LOW, "Internal errors");
+	printf("\nClients see these only after corruption or a server fault, and never "
+		   "`RIGHTS_CHANGED` below.\n");
 	print_errors_between(RUSD_LEVEL_TOO_LOW, RUSD_STATUS_COUNT,
-						 "Users and roles, and errors of rusd's own");
+						 "Authentication and rusd-specific errors");
 }
 
 static void
 print_wait_events(void)
 {
-	printf("# Wait events\n\nMade from `src/include/ipc/waiteventlist.h` by `make docs`; do not "
-		   "edit.\n"
-		   "What a process waits for, as `rusd_process_state_seconds` in `/metrics` shows it.\n\n"
-		   "| name | meaning |\n|---|---|\n");
+	printf(
+		"# Wait events\n\nGenerated from `src/include/ipc/waiteventlist.h` by `make docs`; do not "
+		"edit.\n"
+		"The metric `rusd_process_state_seconds` shows what each process is waiting for.\n\n"
+		"| name | meaning |\n|---|---|\n");
 #define RUSD_WAIT(symbol, name, sentence) printf("| `%s` | %s |\n", name, sentence);
 #include "ipc/waiteventlist.h"
 #undef RUSD_WAIT
@@ -73,20 +74,20 @@ print_wait_events(void)
 static void
 print_metrics(void)
 {
-	printf("# Metrics\n\nMade from `src/include/activity/metriclist.h` and "
-		   "`src/backend/activity` by `make docs`; do not edit.\n\n"
-		   "## Counters of processes\n\n| name | labels | meaning |\n|---|---|---|\n");
+	printf("# Metrics\n\nGenerated from `src/include/activity/metriclist.h` and "
+		   "`src/backend/activity` by `make docs`;\ndo not edit.\n\n"
+		   "## Counters\n\n| name | labels | meaning |\n|---|---|---|\n");
 #define RUSD_COUNTER(symbol, name, labels, help) printf("| `%s` | %s | %s |\n", name, labels, help);
 #include "activity/metriclist.h"
-	printf("\n## Gauges of processes\n\nOf those that live.\n\n| name | meaning |\n|---|---|\n");
+	printf("\n## Gauges\n\nSummed over running processes.\n\n| name | meaning |\n|---|---|\n");
 #define RUSD_GAUGE(symbol, name, help) printf("| `%s` | %s |\n", name, help);
 #include "activity/metriclist.h"
-	printf("\n## Histograms\n\nEach bound is twice the one before it.\n\n"
+	printf("\n## Histograms\n\nBucket bounds increase by a factor of 2.\n\n"
 		   "| name | first bound | bounds | meaning |\n|---|---|---|---|\n");
 #define RUSD_HISTOGRAM(symbol, name, first, per_second, bounds, help)                              \
 	printf("| `%s` | %g s | %d | %s |\n", name, (double) (first) / (per_second), bounds, help);
 #include "activity/metriclist.h"
-	printf("\n## Of each other member\n\nLabels are member ids in hexadecimal; with `Remote` comes "
+	printf("\n## Peer metrics\n\nLabels are hexadecimal member IDs. `Remote` is accompanied by "
 		   "`Local`.\n\n| name | label | meaning |\n|---|---|---|\n");
 #define RUSD_PEER_COUNTER(symbol, name, labels, help)                                              \
 	if (name[0] != '\0')                                                                           \

@@ -92,6 +92,14 @@ def page_holds(page: str, known: Known) -> None:
     check(not bad, "\n".join(bad))
 
 
+def man_page_is_complete(known: Known) -> None:
+    with open(os.path.join(TOP, "doc", "rusdctl.1")) as page:
+        items = [line.split()[2:] for line in page if line.startswith(".It Cm ")]
+    paths = [command.split()[1:] for command in sorted(known.commands - {"rusdctl"})]
+    missing = [path for path in paths if not any(item[0] == path[0] and path[-1] in item for item in items)]
+    check(not missing, "doc/rusdctl.1 lacks %s" % missing)
+
+
 def faults_are_found(known: Known) -> None:
     for line, fault in (("rusd --nmae n1", "--nmae"), ("rusdctl gte a", "rusdctl gte"), ("rusdctl get a --perfix", "rusdctl get --perfix"),
                         ("rusdctl --endpoints a:1 snapshot svae f", "rusdctl snapshot svae"), ("rusdctl get --rev --prefix a", None)):
@@ -103,6 +111,7 @@ def main() -> None:
     parser.add_argument("--ctl", required=True)
     known, tap = Known(parser.parse_args().ctl), Tap()
     tap.run("a command that is not there is found", faults_are_found, known)
+    tap.run("the man page lists every command", man_page_is_complete, known)
     pages = [os.path.join(TOP, "README"), *sorted(glob.glob(os.path.join(TOP, "doc", "**", "*.md"), recursive=True)),
              *glob.glob(os.path.join(TOP, "contrib", "**", "README*"), recursive=True)]
     counts = {page: sum(1 for _ in shown(page)) for page in pages}

@@ -1052,6 +1052,25 @@ extern void tell_log_needed(const Consensus *c);
  */
 extern bool tell_wakes(const Consensus *c);
 
+/* ==== stalls.c: replication that makes no progress ==== */
+
+typedef struct Stalls
+{
+	Watch commit;
+	Watch followers[CONFIG_MEMBERS_MAX]; /* indexed like Raft.progress */
+	Watch rejected;
+	bool is_rejected; /* by the leader's latest heartbeat */
+	bool any_raised;
+} Stalls;
+
+/* Call once in each turn that has ticks, after health_look(). */
+extern void stalls_tick(Consensus *c);
+/* Call in each turn while any_raised is set, so that a condition ends together with its cause. */
+extern void stalls_publish(Consensus *c);
+/* Returns the value of `reject` for a heartbeat to this member. */
+extern bool stalls_cannot_replicate(const Consensus *c, uint64_t member);
+extern void stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat);
+
 /* ==== announce.c: entries that this member makes by itself ==== */
 
 typedef struct Compactor
@@ -1227,6 +1246,7 @@ struct Consensus
 	Inbox inbox;
 	Takeover takeover;
 	Health health;
+	Stalls stalls;
 	Tell tell;
 	Compactor compactor;
 	Fullness fullness;

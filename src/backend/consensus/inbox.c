@@ -170,6 +170,8 @@ take_raft(Consensus *c, const PeerMessage *message)
 		append_take_in(c);
 	event.is_deserted = message->raft.kind <= MESSAGE_VOTE_ANSWER && core_is_deserted(c);
 	core_step(c, &event);
+	if (message->raft.kind == MESSAGE_HEARTBEAT)
+		stalls_take_heartbeat(c, &message->raft);
 	return true;
 }
 

@@ -16,4 +16,5 @@ SERVER_OBJS += src/backend/consensus/reads.o
 SERVER_OBJS += src/backend/consensus/requests.o
 SERVER_OBJS += src/backend/consensus/reserve.o
 SERVER_OBJS += src/backend/consensus/shares.o
+SERVER_OBJS += src/backend/consensus/stalls.o
 SERVER_OBJS += src/backend/consensus/tell.o

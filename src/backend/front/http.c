@@ -526,7 +526,11 @@ check_linearizable_read(HttpPage *page)
 
 	if (atomic_load_explicit(&page->call->rpc->shm->root->follows, memory_order_relaxed) != 0)
 		return status_text(RUSD_FOLLOWING);
-	return condition != NULL ? condition : check_read(page, false);
+	if (condition == NULL)
+		condition = check_read(page, false);
+	if (condition == NULL && !rpc_control(page->call->rpc)->ready)
+		return "the member does not serve clients yet";
+	return condition;
 }
 
 static const char *
@@ -639,6 +643,26 @@ serve_checks(HttpPage *page)
 	return is_known;
 }
 
+/* ---- /conditions ---- */
+
+/* Status needs a member that is ready, and a login needs a quorum.  This page needs neither. */
+static void
+serve_conditions(HttpPage *page)
+{
+	const ControlState *control = rpc_control(page->call->rpc);
+	char headers[160];
+	Bytes lines;
+
+	if (!is_get(page))
+		return;
+	snprintf(headers, sizeof(headers), TEXT_TYPE NOSNIFF "X-Rusd-State: %s\r\n",
+			 control->ready ? "serving" : "starting");
+	if (maintenance_conditions(page->call, &lines) == RUSD_OK)
+		reply_with(page, 200, headers, lines);
+	else
+		reply(page, 503, TEXT_TYPE NOSNIFF, "out of memory\n");
+}
+
 /* ---- /version, /metrics ---- */
 
 static void
@@ -735,6 +759,8 @@ http_page(RpcCall *call)
 		serve_members(page);
 	else if (for_monitors && path_is(page, "/health"))
 		serve_health(page);
+	else if (for_monitors && path_is(page, "/conditions"))
+		serve_conditions(page);
 	else if (for_monitors && path_is(page, "/metrics"))
 		serve_metrics(page);
 	else if (for_monitors && config.enable_pprof &&

@@ -299,11 +299,14 @@ peer_accept_on_end(void *arg, int grpc_code, const char *text)
 	Acceptor *acceptor = arg;
 
 	acceptor->has_ended = true;
-	if (acceptor->is_accepted && grpc_code == NET_LINK_TOO_LONG)
-		log_error("entry from a peer is too large: restart this member with the same "
-				  "--max-request-bytes as its peers; if that fails, replace it with a member that "
-				  "has their --wal-segment-size (doc/cluster.md, Replacing a failed member)",
-				  LOG_ID("remote-peer-id", acceptor->hello.from), LOG_TEXT("error", text));
+	if (!acceptor->is_accepted || grpc_code != NET_LINK_TOO_LONG)
+		return;
+	condition_report(my_area, CONDITION_ENTRY_TOO_LARGE, CONDITION_NO_DETAIL,
+					 clock_os.monotonic_ns(&clock_os));
+	log_error("entry from a peer is too large: restart this member with the same "
+			  "--max-request-bytes as its peers; if that fails, replace it with a member that "
+			  "has their --wal-segment-size (doc/cluster.md, Replacing a failed member)",
+			  LOG_ID("remote-peer-id", acceptor->hello.from), LOG_TEXT("error", text));
 }
 
 /*

@@ -193,8 +193,13 @@ peer_reach(PeerRoute *route, PeerWire *wire)
 	while (peer_route_next(route) != NULL)
 	{
 		const char *error;
+		Status status = connect_by(route, wire, &error);
 
-		if (connect_by(route, wire, &error) == RUSD_OK)
+		/* The peer is up, but one side has rejected the TLS handshake. */
+		if (status == RUSD_INVALID)
+			condition_report(route->access->area, CONDITION_PEER_REFUSED, route->to,
+							 clock_os.monotonic_ns(&clock_os));
+		if (status == RUSD_OK)
 		{
 			wire->renew_ns = !wire->stream.has_tls ? UINT64_MAX : time_to_renew(&wire->stream);
 			return RUSD_OK;

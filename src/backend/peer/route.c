@@ -10,6 +10,7 @@
  */
 #include "rusd.h"
 
+#include "ipc/condition.h"
 #include "peer_int.h"
 #include "port/crc32c.h"
 #include "utils/log.h"
@@ -79,6 +80,15 @@ peer_route_tell(PeerRoute *route, PeerPast *past, const char *why)
 			 LOG_TEXT("url", past->url), LOG_TEXT("link", route->link), LOG_TEXT("error", why));
 }
 
+static void
+peer_route_refused(const PeerRoute *route)
+{
+	/* URLs that are not in the member list are only hints, and may belong to other members. */
+	if (route->url < route->places.urls + route->places.stored_count)
+		condition_report(route->access->area, CONDITION_PEER_REFUSED, route->to,
+						 clock_os.monotonic_ns(&clock_os));
+}
+
 void
 peer_route_fails(PeerRoute *route, const char *why, bool is_other)
 {
@@ -90,6 +100,8 @@ peer_route_fails(PeerRoute *route, const char *why, bool is_other)
 	 */
 	if (is_other || !route->met_other)
 		snprintf(route->error, sizeof(route->error), "%s", why);
+	if (is_other)
+		peer_route_refused(route);
 	route->met_other = route->met_other || is_other;
 	if (route->address->ai_next != NULL)
 		return;
@@ -106,6 +118,7 @@ peer_route_leads(PeerRoute *route)
 	bool has_borrowed = route->borrows;
 
 	past_of(route, route->url->text)->told[0] = '\0';
+	condition_clear(route->access->area, CONDITION_PEER_REFUSED);
 	route->is_under_way = false;
 	route->address = NULL;
 	route->borrows = peer_route_has_loan(route);

@@ -426,7 +426,7 @@ name_awaited(const Snapshot *snapshot, uint64_t member_id, StatusText *text)
 	StoreMember member;
 
 	snprintf(name, sizeof(name), "%" PRIx64, member_id);
-	if (store_next_member(snapshot, member_id - 1, &member) == RUSD_OK)
+	if (snapshot != NULL && store_next_member(snapshot, member_id - 1, &member) == RUSD_OK)
 	{
 		if (member.id == member_id && *member.name != '\0')
 			snprintf(name, sizeof(name), "%s", member.name);
@@ -582,6 +582,46 @@ maintenance_status(RpcCall *call)
 	response.errors = text->errors;
 	response.downgradeinfo = &downgrade;
 	return call_answer_message(call, &response.base);
+}
+
+/* What a member that is not ready waits for. */
+static const char *
+startup_wait(const Shm *shm, const ControlState *control)
+{
+	if (control->leader_id == 0 && control->last_index == 0)
+		return "waiting for the leader to contact this new member";
+	if (control->leader_id == 0)
+		return "waiting for a leader: a quorum of the members must be up and reachable";
+	if (atomic_load(&shm->positions->applied_index) < control->commit_index)
+		return "waiting for committed entries to be applied";
+	return "waiting to catch up and to publish this member through Raft";
+}
+
+Status
+maintenance_conditions(RpcCall *call, Bytes *lines)
+{
+	Rpc *rpc = call->rpc;
+	const ControlState *control = rpc_control(rpc);
+	StatusText *text = arena_alloc(&call->arena, sizeof(*text));
+	size_t size = 1;
+	char *buffer, *end;
+
+	if (text == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	/* The store is not read, because it may not be open yet. */
+	list_errors(rpc, control, NULL, leader_status(call, control) == RUSD_OK, text);
+	list_conditions(rpc, text);
+	if (!control->ready)
+		text->errors[text->count++] = (char *) (uintptr_t) startup_wait(rpc->shm, control);
+	for (size_t i = 0; i < text->count; i++)
+		size += strlen(text->errors[i]) + 1;
+	end = buffer = arena_alloc(&call->arena, size);
+	if (buffer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (size_t i = 0; i < text->count; i++)
+		end += snprintf(end, size - (size_t) (end - buffer), "%s\n", text->errors[i]);
+	*lines = (Bytes){(const uint8_t *) buffer, size - 1};
+	return RUSD_OK;
 }
 
 /* ---- Defragment ---- */

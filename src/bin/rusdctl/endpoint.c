@@ -9,6 +9,7 @@
 #include "admin.pb-c.h"
 #include "ctl.h"
 #include "format/entry.h"
+#include "ipc/condition.h"
 
 /* ==== asking all members ==== */
 
@@ -161,6 +162,35 @@ status_fields(Field fields[STATUS_FIELDS], const Etcdserverpb__StatusResponse *r
 		   STATUS_FIELDS * sizeof(Field));
 }
 
+/* ---- members that do not respond to Status ---- */
+
+#define STARTING "starting: "
+
+/*
+ * Adds the page /conditions to the error of a failed call.  A member serves it even while it is
+ * starting, or has no quorum for a login.
+ */
+static const char *
+explain_failure(const char *endpoint, const char *error)
+{
+	const char *page =
+		http_get(endpoint, "/conditions", &ctl.access.connect,
+				 Min(Min(ctl.dial_timeout, ctl.command_timeout), NS_PER_S), &(const char *){NULL});
+	const char *body = page != NULL ? strstr(page, "\r\n\r\n") : NULL;
+	const char *all = "";
+	char *rest;
+
+	if (body == NULL || strstr(page, "X-Rusd-State: ") == NULL)
+		return error;
+	for (char *line = strtok_r(ctl_printf("%.4096s", body), "\r\n", &rest); line != NULL;
+		 line = strtok_r(NULL, "\r\n", &rest))
+		all = ctl_printf("%s%s%s", all, *all != '\0' ? ", " : "",
+						 table_bytes((ProtobufCBinaryData){strlen(line), (uint8_t *) line}));
+	if (strstr(page, "X-Rusd-State: starting") != NULL)
+		return ctl_printf(STARTING "%s", all);
+	return *all != '\0' ? ctl_printf("%s; the member reports: %s", error, all) : error;
+}
+
 /* ---- the table ---- */
 
 /* `term` is the highest of all answers, and `lag` tells how many entries are not applied yet. */
@@ -232,22 +262,29 @@ print_status_table(const Answers *a)
 			const Etcdserverpb__Member *m = a->endpoints[i].member;
 			const char *address = a->endpoints[i].address;
 			bool started = *address != '\0';
+			bool is_starting = started && strncmp(a->errors[i], STARTING, strlen(STARTING)) == 0;
 
 			if (m != NULL && is_witness(m))
 			{
 				const char *error = error_of_witness(a);
 
 				table_add(&table, (const char *const[]){m->peerurls[0], hex_id(m->id), "witness",
-														*error != '\0' ? "ill" : "ok", "", "", "",
-														"", "", "", "", error});
+														*error != '\0' ? "ill"
+														: term == 0    ? "unknown"
+																	   : "ok",
+														"", "", "", "", "", "", "", error});
 				continue;
 			}
-			table_add(&table, (const char *const[]){
-								  started ? address : joined(m->peerurls, m->n_peerurls, ","),
-								  m != NULL ? hex_id(m->id) : "",
-								  m != NULL && m->islearner ? "learner" : "",
-								  started ? "unreachable" : "not started", "", "", "", "", "", "",
-								  "", a->errors[i] != NULL ? a->errors[i] : ""});
+			table_add(&table,
+					  (const char *const[]){
+						  started ? address : joined(m->peerurls, m->n_peerurls, ","),
+						  m != NULL ? hex_id(m->id) : "",
+						  m != NULL && m->islearner ? "learner" : "",
+						  is_starting ? "starting"
+						  : started   ? "unreachable"
+									  : "not started",
+						  "", "", "", "", "", "", "",
+						  started ? a->errors[i] + (is_starting ? strlen(STARTING) : 0) : ""});
 			continue;
 		}
 		lag = index - Min(index, r->raftappliedindex);
@@ -395,9 +432,16 @@ any_member_list(void)
 	for (size_t i = 0; reply == NULL && i < ctl.endpoint_count; i++)
 		reply =
 			ctl_ask(ctl.endpoints[i], &member_list_method, &request.base, &(const char *){NULL});
-	if (reply == NULL)
-		ctl_fail(EXIT_ERROR, "failed to fetch endpoints from etcd cluster member list: %s", error);
-	return reply;
+	if (reply != NULL)
+		return reply;
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	{
+		const char *why = explain_failure(ctl.endpoints[i], "");
+
+		if (*why != '\0')
+			error = ctl_printf("%s\n%s: %s", error, ctl.endpoints[i], why + strspn(why, "; "));
+	}
+	ctl_fail(EXIT_ERROR, "failed to fetch endpoints from etcd cluster member list: %s", error);
 }
 
 void
@@ -460,6 +504,8 @@ ask_all(const Endpoint *endpoints, size_t count, const RpcMethod *method,
 		a.replies[i] = ctl_ask(endpoints[i].address, method, request, &a.errors[i]);
 		if (a.replies[i] != NULL)
 			continue;
+		if (method == &status_method)
+			a.errors[i] = explain_failure(endpoints[i].address, a.errors[i]);
 		if (what != NULL)
 			ctl_complain("Failed to get the %s of endpoint %s (%s)", what, endpoints[i].address,
 						 a.errors[i]);
@@ -540,6 +586,28 @@ endpoint_run_hashkv(int argc, char **argv)
 
 /* ---- health ---- */
 
+/* Returns the Status error that makes the member unfit to serve although reads work, or NULL. */
+static const char *
+unfit_condition(Client *client)
+{
+	static const char *const texts[] = {
+#define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
+	EFFECT_##effect != EFFECT_WARNING ? text : NULL,
+#include "ipc/conditionlist.h"
+#undef RUSD_CONDITION
+	};
+	const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	/* etcdctl does not call Status here, so a user who may not call it must not fail the check. */
+	const Etcdserverpb__StatusResponse *reply =
+		ctl_try(client, &status_method, &request.base, &(const char *){NULL});
+
+	for (size_t i = 0; reply != NULL && i < reply->n_errors; i++)
+		for (size_t k = 0; k < lengthof(texts); k++)
+			if (texts[k] != NULL && strncmp(reply->errors[i], texts[k], strlen(texts[k])) == 0)
+				return reply->errors[i];
+	return NULL;
+}
+
 /*
  * Returns NULL if the endpoint is healthy, otherwise the reason why it is not.  An endpoint is
  * healthy even if it refuses our read because we have no permission (CLIENT-40).
@@ -562,8 +630,12 @@ ailment(const char *endpoint)
 		client_close(client);
 		return error;
 	}
-	reply = ctl_try(client, &alarm_method, &alarms.base, &error);
+	error = unfit_condition(client);
+	reply =
+		error != NULL ? NULL : ctl_try(client, &alarm_method, &alarms.base, &(const char *){NULL});
 	client_close(client);
+	if (error != NULL)
+		return error;
 	if (reply == NULL)
 		return "Unable to fetch the alarm list";
 	if (reply->n_alarms == 0)

@@ -46,6 +46,8 @@ extern Status member_urls_check(char **urls, size_t count);
 extern Status reconfig_check(Rpc *rpc, const Snapshot *snapshot, const EntryMember *change);
 
 /* ---- maintenance.c ---- */
+/* Lists the errors of the Status RPC, one per line, without alarms.  Works before readiness. */
+extern Status maintenance_conditions(RpcCall *call, Bytes *lines);
 /* The result of HashKV (MAINT-31). */
 typedef struct HashFound
 {

@@ -70,7 +70,7 @@ def found(ctl: str, program: str) -> None:
 
 
 def survives(ctl: str, program: str) -> None:
-    """Kills lose at most what is said in doc/operations.md; a stop loses nothing."""
+    """Kills lose at most what is said in doc/monitoring.md; a stop loses nothing."""
     with Node(program, QUIET) as server:
         client = Client(server.endpoint)
         for _ in range(100):

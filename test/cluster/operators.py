@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""The procedures of doc/cluster.md, and of doc/auth.md, doc/backup.md and doc/moving.md on the cluster that it leaves, run as they are written: node1 to node4, and
-new1 to new3, are ports of this machine.
+"""Runs the manual's procedures as written.  node1 to node4 and new1 to new3 are local ports.
 
     operators.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--witness build/gcc/rusd_witness]
 
@@ -25,6 +24,9 @@ import tempfile
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from node import TOP, Failure, Tap, alive, check, children_of, free_ports, wait_until       # noqa: E402
 
+# Each page continues with the cluster that the previous one leaves.
+PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
+         "migration.md")
 BLOCK_S = 120                   # seconds that a block may take
 PATIENT = {"RUSDCTL_COMMAND_TIMEOUT": "60s", "RUSDCTL_DIAL_TIMEOUT": "60s"}         # the machine may be slow
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
@@ -187,7 +189,7 @@ def main() -> None:
         failed.clear()
         return None
     try:
-        for title, pieces in sections(("witness.md",) if arguments.witness else ("cluster.md", "auth.md", "backup.md", "moving.md")):
+        for title, pieces in sections(("witness.md",) if arguments.witness else PAGES):
             tap.run(title, run, title, pieces)
     finally:
         machines.end()

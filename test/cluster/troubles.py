@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Makes each trouble of the table in doc/operations.md, Finding the cause.  The command of the table must name who or what is at fault, and only then.  TAP.
+"""Makes each trouble of the table in doc/troubleshooting.md, Symptoms.  The command of the table must name who or what is at fault, and only then.  TAP.
 
     troubles.py --server build/gcc-inject/rusd --ctl build/gcc/rusdctl      (a server with injection points)
 
@@ -32,8 +32,8 @@ Row = dict[str, str]
 
 def manual() -> dict[str, str]:
     """{what the operator notices: the command}, of the table."""
-    with open(os.path.join(TOP, "doc", "operations.md")) as page:
-        section = page.read().split("\n## Finding the cause\n")[1].split("\n## ")[0]
+    with open(os.path.join(TOP, "doc", "troubleshooting.md")) as page:
+        section = page.read().split("\n## Symptoms\n")[1].split("\n## ")[0]
     return dict(re.findall(r"^\| ([^|`]+) \| `([^`]+)`", section, re.M))
 
 
@@ -309,16 +309,16 @@ def leader_changes(command: str, ctl: str, program: str) -> None:
 
 
 TROUBLES = {
-    "the server sends much more than usual": lists_everything,
-    "the data grow, but the number of keys does not": rewrites,
-    "the data have grown at once": one_huge_value,
-    "there are more and more leases": leaks_leases,
-    "a program hears of changes late or never": reads_no_news,
-    "writes take long": slow_disk,
-    "one member answers late, or with old data": slow_member,
-    "requests failed for a moment": leader_changes,
-    "new connections are refused": connects_without_end,
-    "a compaction makes no room": compaction_stops,
+    "High outbound traffic": lists_everything,
+    "Data grows without new keys": rewrites,
+    "Data grew suddenly": one_huge_value,
+    "Leases accumulate": leaks_leases,
+    "Watch events arrive late": reads_no_news,
+    "Writes are slow": slow_disk,
+    "One member is slow or stale": slow_member,
+    "Requests failed briefly": leader_changes,
+    "Connections are refused": connects_without_end,
+    "Compaction frees no space": compaction_stops,
 }
 
 

@@ -49,7 +49,7 @@ def places(there: Installed) -> None:
     for name in sorted(os.listdir(documents)):
         if name.endswith(".md"):
             with open(os.path.join(documents, name), encoding="utf-8") as page:
-                for link in re.findall(r"\]\(([^):#]+\.md)", page.read()):
+                for link in re.findall(r"\]\(([^):#]+\.(?:md|png|svg))", page.read()):
                     check(os.path.isfile(os.path.join(documents, link)), "%s leads to %s" % (name, link))
     with open(there.path("lib/systemd/system/rusd.service"), encoding="utf-8") as unit:
         check("\nExecStart=%s/bin/rusd\n" % PREFIX in unit.read(), "the unit starts what was installed")

@@ -25,6 +25,12 @@ static char directory[] = "/tmp/rusd-place.XXXXXX";
 static char own_path[64]; /* the backup that waits for its copy */
 static char own_name[PART_NAME_BYTES];
 
+static void
+read_identity(HistoryIdentity *identity)
+{
+	*identity = (HistoryIdentity){.history.id = 3, .is_member = true};
+}
+
 static const char *
 path_of(const char *name)
 {
@@ -88,6 +94,7 @@ copy_backup(bool is_wanted)
 	const Place place = {.directory = archive,
 						 .cluster_id = 1,
 						 .member_id = 2,
+						 .read_identity = read_identity,
 						 .interval_ns = 24 * HOUR * NS_PER_S,
 						 .is_wanted = is_wanted};
 

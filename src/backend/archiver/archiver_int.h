@@ -11,6 +11,7 @@
 #include "ipc/shmem.h"
 #include "pagecache/page.h"
 #include "port/fs.h"
+#include "startup/identity.h"
 
 /* Room for the longest name in the folder archive/, with its NUL. */
 #define WAITING_NAME_BYTES 48
@@ -118,6 +119,7 @@ typedef struct Place
 	const char *directory; /* --archive-dir */
 	uint64_t cluster_id;
 	uint64_t member_id;
+	void (*read_identity)(HistoryIdentity *identity);
 	/*
 	 * The time between two backups.  A backup is not stored if the directory has one that was
 	 * stored less than half of this time before the new one was taken, or later.

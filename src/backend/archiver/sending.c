@@ -8,6 +8,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -18,6 +19,7 @@
 #include "archiver_int.h"
 #include "format/part.h"
 #include "ipc/process.h"
+#include "ipc/requests.h"
 #include "port/clock.h"
 #include "port/fs.h"
 #include "port/largestatic.h"
@@ -232,11 +234,20 @@ store_part(Copying *copying, int from)
 
 /* ---- whose directory it is ---- */
 
-#define OWNER "cluster-"
+/* Prefixes of the empty files that name the owner.  An id of 16 hexadecimal digits follows. */
+#define CLUSTER_OWNER "cluster-"
+#define HISTORY_OWNER "history-"
+#define OTHER_CLUSTER                                                                              \
+	"the directory belongs to another cluster (see the files cluster-*): give this one a new "     \
+	"--archive-dir"
+#define OTHER_HISTORY                                                                              \
+	"the directory belongs to another history of this cluster (see the files history-*): use a "   \
+	"new --archive-dir after a restore or --force-new-cluster"
 
 typedef struct Owners
 {
-	const char *own;
+	const char *prefix;
+	char own[sizeof(CLUSTER_OWNER) + 16];
 	bool others;
 } Owners;
 
@@ -246,33 +257,57 @@ note_owner(void *arg, int directory, const char *name)
 	Owners *owners = arg;
 
 	(void) directory;
-	owners->others |= strncmp(name, OWNER, strlen(OWNER)) == 0 && strcmp(name, owners->own) != 0;
+	owners->others |= strncmp(name, owners->prefix, strlen(owners->prefix)) == 0 &&
+					  strcmp(name, owners->own) != 0;
 	return true;
 }
 
+static bool
+has_no_other_owner(const Copying *copying, Owners *owners, const char *refusal)
+{
+	if (!fs_each(copying->directory, ".", note_owner, owners))
+		return archive_place_fail(copying, "the directory cannot be read");
+	return !owners->others || archive_place_fail(copying, refusal);
+}
+
 /*
- * Two clusters must not share a directory, because the same index stands for different entries in
- * each of them.  If both begin to use it at the same moment, both may be refused.
+ * The first check keeps a refused cluster from leaving a file that would lock out the owner.  The second
+ * one covers two clusters that start at the same moment: both may be refused then.
  */
 static bool
-archive_place_is_ours(const Copying *copying)
+claim_directory(const Copying *copying, const char *prefix, uint64_t id, const char *refusal)
 {
-	char own[sizeof(OWNER) + 16];
-	Owners owners = {.own = own};
+	Owners owners = {.prefix = prefix};
 	int file;
 
-	(void) snprintf(own, sizeof(own), OWNER "%016" PRIx64, copying->place->cluster_id);
-	file = openat(copying->directory, own, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+	(void) snprintf(owners.own, sizeof(owners.own), "%s%016" PRIx64, prefix, id);
+	if (!has_no_other_owner(copying, &owners, refusal))
+		return false;
+	file = openat(copying->directory, owners.own, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (file < 0)
 		return archive_place_fail(copying, strerror(errno));
 	close(file);
-	if (!fs_each(copying->directory, ".", note_owner, &owners))
+	return has_no_other_owner(copying, &owners, refusal);
+}
+
+/* Two histories must not share a directory, because the same index stands for different entries in each. */
+static bool
+archive_place_is_ours(const Copying *copying)
+{
+	const Place *place = copying->place;
+	Owners histories = {.prefix = HISTORY_OWNER};
+	HistoryIdentity own;
+
+	if (!claim_directory(copying, CLUSTER_OWNER, place->cluster_id, OTHER_CLUSTER))
+		return false;
+	if (!fs_each(copying->directory, ".", note_owner, &histories))
 		return archive_place_fail(copying, "the directory cannot be read");
-	if (!owners.others)
-		return true;
-	return archive_place_fail(copying,
-							  "the directory belongs to another cluster (see the files " OWNER
-							  "*): give this one a new --archive-dir");
+	/* Read after the directory: if this cluster had an id by then, this member has tags [consensus-20]. */
+	place->read_identity(&own);
+	if (own.history.id != 0)
+		return claim_directory(copying, HISTORY_OWNER, own.history.id, OTHER_HISTORY);
+	return !histories.others || term_is_tagged(own.log_term) ||
+		   archive_place_fail(copying, OTHER_HISTORY);
 }
 
 /* ---- what interrupted copies have left ---- */
@@ -527,12 +562,31 @@ place_copy(const Place *place, const char *path, const char *name)
 #define COPY_LIMIT_NS (600 * NS_PER_S)
 #define BYTE_LIMIT_NS UINT64_C(10000)
 
+/* A member that is replaying or joining does not know yet which history it archives. */
+static bool
+history_is_known(void)
+{
+	HistoryIdentity identity;
+
+	return identity_read(my_shm, &identity) &&
+		   (identity.is_member || atomic_load(&my_shm->requests->member_removed) != 0);
+}
+
+/* Once the history is known, a read fails only while the applier is changing it. */
+static void
+read_own_identity(HistoryIdentity *identity)
+{
+	while (!identity_read(my_shm, identity))
+		(void) sched_yield();
+}
+
 does_not_return static void
 copy(const Sending *sending, const char *name, pid_t parent)
 {
 	Place place = {.directory = config.archive_dir,
 				   .cluster_id = my_shm->recovered->cluster_id,
 				   .member_id = my_shm->recovered->member_id,
+				   .read_identity = read_own_identity,
 				   .interval_ns = (uint64_t) config.backup_interval,
 				   .is_wanted = sending->is_wanted,
 				   .keep = (uint32_t) config.backup_keep,
@@ -560,6 +614,8 @@ sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t byte
 	pid_t parent = getpid();
 	pid_t pid;
 
+	if (*config.archive_dir != '\0' && !history_is_known())
+		return false;
 	/* Reaps the children that sending_stop() has killed. */
 	while (waitpid(-1, NULL, WNOHANG) > 0)
 		continue;

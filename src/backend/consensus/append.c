@@ -215,7 +215,7 @@ append_entry(Consensus *c, uint32_t kind, const RequestId *id, const uint8_t *pa
 	 */
 	memcpy(place + offsetof(EntryHeader, id), id, sizeof(*id));
 	if (id->member_id == c->raft.member_id)
-		requests_logged(c, id, update->propose_index, update->propose_term);
+		requests_logged(c, id, update->propose_index, c->raft.hard_state.term);
 	pages_reserve(c, pages);
 	return RUSD_OK;
 }

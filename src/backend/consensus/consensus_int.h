@@ -290,8 +290,10 @@ typedef struct Core
 	RaftRecord records[RAFT_RECORDS_MAX];
 	uint32_t record_count;
 	uint64_t random;
-	RaftSpan *spans;    /* [batches_max] */
-	RaftRun runs[1024]; /* the core remembers at most this many terms of the log */
+	RaftSpan *spans;          /* [batches_max] */
+	RaftRun runs[1024];       /* the core remembers at most this many terms of the log */
+	bool has_diverged;        /* CONFLICT_LEADER has occurred */
+	uint64_t log_conflict_ns; /* when the next conflict may be logged */
 } Core;
 
 typedef struct Handover
@@ -317,6 +319,7 @@ typedef struct Handover
 
 /* Begins with the state that recovery has found.  Returns what raft_init() returns. */
 extern Status core_begin(Consensus *c);
+extern uint64_t core_random(Consensus *c);
 /*
  * Handles an event.  Results that cannot wait are passed on or published at once.  The other
  * results are in the update, which is valid until the next step.
@@ -1172,6 +1175,18 @@ extern void announce_step(Consensus *c);
 /* Proposes the entry with this member's name once more. */
 extern void announce_again(Consensus *c);
 
+/* ==== history.c: gives the cluster its history id ==== */
+
+typedef struct History
+{
+	uint64_t term;         /* the other fields apply while this member leads in this term */
+	uint64_t tagged_index; /* the tagged entry that all members must have; 0: none is chosen */
+	bool is_done;          /* the id is applied or appended */
+} History;
+
+/* To be called in each turn, before any proposal is taken. */
+extern void history_step(Consensus *c);
+
 /* ==== mend.c: replaces wrong data of this member ==== */
 
 typedef struct Mend
@@ -1253,6 +1268,7 @@ struct Consensus
 	Levels levels;
 	Promotion promotion;
 	Announce announce;
+	History history;
 	Mend mend;
 };
 

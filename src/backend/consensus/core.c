@@ -18,11 +18,15 @@
 #include "activity/metrics.h"
 #include "consensus_int.h"
 #include "ipc/area.h"
+#include "ipc/condition.h"
 #include "ipc/latch.h"
 #include "ipc/logtimes.h"
 #include "ipc/positions.h"
 #include "port/fault.h"
 #include "utils/log.h"
+
+/* A conflict recurs with each heartbeat. */
+#define CONFLICT_LOG_INTERVAL_NS UINT64_C(10000000000)
 
 Status
 core_begin(Consensus *c)
@@ -201,6 +205,29 @@ tell_role(const Consensus *c, RaftRole role_before, uint64_t leader_before)
 }
 
 static void
+report_conflict(Consensus *c, const RaftConflict *conflict)
+{
+	static const char *const texts[] = {
+		[CONFLICT_APPEND] = "ignored entries that contradict a committed entry",
+		[CONFLICT_PEER] = "history mismatch: a peer has committed different entries",
+		[CONFLICT_LEADER] = "history mismatch: the leader has committed different entries",
+		[CONFLICT_ELECTION] = "history mismatch: two leaders were elected in one term",
+	};
+
+	c->core.has_diverged |= conflict->kind == CONFLICT_LEADER;
+	if (conflict->kind != CONFLICT_APPEND)
+		condition_report(c->shm->areas[PROC_RAFT], CONDITION_HISTORY_MISMATCH, conflict->member,
+						 c->now_ns);
+	if (c->now_ns < c->core.log_conflict_ns && !c->core.has_diverged)
+		return;
+	c->core.log_conflict_ns = c->now_ns + CONFLICT_LOG_INTERVAL_NS;
+	log_warn(texts[conflict->kind], LOG_ID("local-member-id", c->raft.member_id),
+			 LOG_ID("remote-peer-id", conflict->member), LOG_UNSIGNED("index", conflict->index),
+			 LOG_ID("local-entry-term", conflict->own_term),
+			 LOG_ID("remote-entry-term", conflict->term));
+}
+
+static void
 give_out(Consensus *c, RaftRole role_before, uint64_t leader_before)
 {
 	const RaftUpdate *update = &c->core.update;
@@ -232,6 +259,8 @@ give_out(Consensus *c, RaftRole role_before, uint64_t leader_before)
 				  LOG_ID("local-member-id", raft->member_id),
 				  LOG_ID("remote-peer-id", update->member_lost_log),
 				  LOG_UNSIGNED("term", raft->hard_state.term));
+	if (unlikely(update->conflict.kind != CONFLICT_NONE))
+		report_conflict(c, &update->conflict);
 	if (unlikely(update->snapshot_wanted))
 		peers->snapshot_wanted(peers, raft->snapshot.from, raft->snapshot.index);
 	if (unlikely(update->role_changed))
@@ -281,11 +310,11 @@ find_gone(const Consensus *c)
 	return gone;
 }
 
-/* SplitMix64.  The numbers only keep members from standing for election at the same time. */
-static uint64_t
-next_random(Core *core)
+/* SplitMix64, seeded from the kernel at each start.  The numbers must be unique, but not secret. */
+uint64_t
+core_random(Consensus *c)
 {
-	uint64_t z = core->random += UINT64_C(0x9e3779b97f4a7c15);
+	uint64_t z = c->core.random += UINT64_C(0x9e3779b97f4a7c15);
 
 	z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
 	z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
@@ -296,7 +325,7 @@ void
 core_tick(Consensus *c, bool is_ill, bool is_made_up)
 {
 	RaftEvent tick = {.kind = RAFT_TICK,
-					  .random = next_random(&c->core),
+					  .random = core_random(c),
 					  .is_ill = is_ill,
 					  .is_deserted = !is_made_up && core_is_deserted(c),
 					  .gone = find_gone(c)};

@@ -232,7 +232,7 @@ inbox_drain(Consensus *c, bool spares_log)
 	PeerMessage *message = &c->inbox.received;
 	uint32_t count;
 
-	for (count = 0; count < MESSAGES_PER_TURN; count++)
+	for (count = 0; count < MESSAGES_PER_TURN && !c->core.has_diverged; count++)
 	{
 		bool appends = append_records(c) && !append_is_full(c);
 

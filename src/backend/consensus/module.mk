@@ -5,6 +5,7 @@ SERVER_OBJS += src/backend/consensus/carrier.o
 SERVER_OBJS += src/backend/consensus/consensus.o
 SERVER_OBJS += src/backend/consensus/core.o
 SERVER_OBJS += src/backend/consensus/forward.o
+SERVER_OBJS += src/backend/consensus/history.o
 SERVER_OBJS += src/backend/consensus/inbox.o
 SERVER_OBJS += src/backend/consensus/intake.o
 SERVER_OBJS += src/backend/consensus/judge.o

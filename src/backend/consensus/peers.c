@@ -157,8 +157,10 @@ peer_frame_unseal(const uint8_t *bytes, size_t length)
  * It checks only what could harm this process.  It cannot tell whether a message is true.
  */
 
-/* Indexes and terms are below this limit, so that sums of them cannot overflow. */
+/* Indexes are below this limit, so that sums of them cannot overflow. */
 #define NUMBER_END (UINT64_C(1) << 62)
+/* Election terms are below this limit, so that they and their successors can be tagged. */
+#define TERM_END (UINT64_C(1) << (TERM_TAG_BITS - 1))
 
 static const bool replicated_kinds[ENTRY_KIND_END] = {
 #define RUSD_ENTRY(number, ...) [number] = true,
@@ -177,7 +179,7 @@ peer_message_check(const PeerMessage *message, uint64_t own_id)
 {
 	const RaftMessage *raft = &message->raft;
 	bool sound = raft->to == own_id && raft->from != 0 && raft->from != own_id && raft->term != 0 &&
-				 raft->term < NUMBER_END;
+				 raft->term < TERM_END;
 
 	switch (message->kind)
 	{
@@ -218,7 +220,7 @@ raft_message_is_sound(const PeerMessage *message)
 	const RaftMessage *raft = &message->raft;
 
 	if (raft->kind >= MESSAGE_KIND_COUNT || raft->index >= NUMBER_END ||
-		raft->commit_index >= NUMBER_END || raft->log_term > raft->term)
+		raft->commit_index >= NUMBER_END || term_untagged(raft->log_term) > raft->term)
 		return false;
 	if (raft->kind != MESSAGE_APPEND)
 		return message->entries.length == 0;
@@ -246,7 +248,7 @@ runs_are_sound(const RaftMessage *raft)
 		const RaftRun *run = &raft->runs[i];
 
 		if (run->first_index <= index || run->first_index > raft->last_index || run->term == 0 ||
-			run->term < term || run->term > raft->term)
+			run->term < term || term_untagged(run->term) > raft->term)
 			return false;
 		index = run->first_index;
 		term = run->term;

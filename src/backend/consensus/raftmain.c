@@ -126,7 +126,11 @@ raft_main(void)
 		uint64_t sleep_ns;
 
 		latch_reset(my_latch);
-		(void) consensus_step(consensus, &sleep_ns);
+		if (consensus_step(consensus, &sleep_ns) == RUSD_DAMAGED)
+			log_stop("history has diverged: replace this member; its data directory is kept, and "
+					 "may hold acknowledged writes that the cluster has lost "
+					 "(doc/disaster-recovery.md)",
+					 LOG_TEXT("data-dir", config.data_dir));
 		if (consensus_is_finished(consensus))
 			exit(0);
 		latch_wait(my_latch, (int) Min((sleep_ns + NS_PER_MS - 1) / NS_PER_MS, 1000),

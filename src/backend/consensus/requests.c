@@ -350,9 +350,9 @@ requests_applied(Consensus *c, const RootState *root)
 		requests->logged_first = (requests->logged_first + 1) & (requests->logged_capacity - 1);
 		requests->logged_count--;
 	}
-	if (unlikely(root->applied_term != requests->applied_term))
+	if (unlikely(term_untagged(root->applied_term) != requests->applied_term))
 	{
-		requests->applied_term = root->applied_term;
+		requests->applied_term = term_untagged(root->applied_term);
 		for (uint32_t i = 0; i < requests->sent_capacity; i++)
 		{
 			SentRequest *sent = &requests->sent[i];

@@ -451,7 +451,8 @@ list_positions(const Lists *lists)
 	Status status = export_add_number(lists, SCHEMA_META, SCHEMA_META_INDEX, root->applied_index);
 
 	if (status == RUSD_OK)
-		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_TERM, root->applied_term);
+		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_TERM,
+								   term_untagged(root->applied_term));
 	if (status == RUSD_OK)
 		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_CLUSTER,
 								   lists->snapshot->access->shm->recovered->cluster_id);

@@ -272,6 +272,34 @@ describe_time(Line *line, const EntryBody *body)
 	line_add(line, " %" PRIu64 " ms", ((const EntryTime *) (const void *) body->data)->wall_ms);
 }
 
+/* ---- history ---- */
+
+const char *
+history_action_name(uint32_t action)
+{
+	static const char *const names[] = {
+		[HISTORY_START] = "start", [HISTORY_FORK] = "fork", [HISTORY_RESTORE] = "restore"};
+
+	return action < lengthof(names) ? names[action] : NULL;
+}
+
+static bool
+check_history(const EntryBody *body)
+{
+	const EntryHistory *entry = (const EntryHistory *) (const void *) body->data;
+
+	return body->length == sizeof(*entry) && entry->value != 0 &&
+		   history_action_name(entry->action) != NULL;
+}
+
+static void
+describe_history(Line *line, const EntryBody *body)
+{
+	const EntryHistory *entry = (const EntryHistory *) (const void *) body->data;
+
+	line_add(line, " %s %" PRIx64, history_action_name(entry->action), entry->value);
+}
+
 /* ---- point ---- */
 
 static void
@@ -470,7 +498,7 @@ describe_hard_state(Line *line, const EntryBody *body)
 
 	memcpy(&state, body->data, sizeof(state));
 	line_add(line, " term=%" PRIu64 " vote=%" PRIx64 " commit=%" PRIu64 " of term %" PRIu64,
-			 state.term, state.vote, state.commit_index, state.commit_term);
+			 state.term, state.vote, state.commit_index, term_untagged(state.commit_term));
 }
 
 /* ---- all kinds ---- */

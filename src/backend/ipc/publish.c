@@ -150,6 +150,21 @@ shm_auth_read(const Shm *shm, uint64_t root, RootAuth *auth)
 }
 
 void
+shm_history_write(Shm *shm, const RootHistory *history)
+{
+	publish_words(&shm->root->history_change_count, shm->root->history_words, history,
+				  sizeof(*history));
+}
+
+bool
+shm_history_read(const Shm *shm, RootHistory *history)
+{
+	return atomic_load_explicit(&shm->root->history_change_count, memory_order_acquire) != 0 &&
+		   try_read_words(&shm->root->history_change_count, shm->root->history_words, history,
+						  sizeof(*history));
+}
+
+void
 shm_configuration_write(Shm *shm, const RaftConfiguration *configuration)
 {
 	publish_words(&shm->configuration->change_count, shm->configuration->words, configuration,

@@ -59,8 +59,9 @@ typedef struct Acceptor
 	uint64_t came_ns;
 	bool is_accepted;
 	bool is_control;
-	bool serves;       /* the other side wants the state of this member */
-	bool has_received; /* the other side has got the whole state */
+	bool shares_history; /* both members have the same history id */
+	bool serves;         /* the other side wants the state of this member */
+	bool has_received;   /* the other side has got the whole state */
 	bool has_ended;
 	uint64_t lent_to; /* the member that this connection is lent to; 0: it is not lent */
 	bool is_unused;   /* the connection is lent, and the other member has not sent anything */
@@ -168,6 +169,22 @@ has_lost_its_place(Acceptor *acceptor)
 	return peer_standing(&acceptor->access, &acceptor->hello) == PEER_CODE_REMOVED;
 }
 
+/*
+ * A member that had no history id when it accepted the link may have entered another history since.
+ * The link then ends, and the next hello is refused.
+ */
+static bool
+history_has_changed(Acceptor *acceptor)
+{
+	const HistoryIdentity *other = &acceptor->hello.identity;
+	HistoryIdentity own;
+
+	if (likely(acceptor->shares_history) || other->history.id == 0 || !identity_read(my_shm, &own))
+		return false;
+	acceptor->shares_history = own.history.id == other->history.id;
+	return identity_excludes(other, &own);
+}
+
 static void
 welcome(Acceptor *acceptor)
 {
@@ -202,8 +219,17 @@ welcome(Acceptor *acceptor)
 static void
 peer_accept_judge(Acceptor *acceptor)
 {
-	int code = peer_standing(&acceptor->access, &acceptor->hello);
+	const HistoryIdentity *other = &acceptor->hello.identity;
+	HistoryIdentity own;
+	int code;
 
+	if (!identity_read(my_shm, &own))
+		return;
+	code = peer_standing(&acceptor->access, &acceptor->hello);
+	/* What this history knows about a member id does not apply to a member of another history. */
+	if (identity_conflicts(other, &own) &&
+		!(code == PEER_CODE_REMOVED && identity_may_precede(other, &own)))
+		code = PEER_CODE_HISTORY;
 	if (code == 0)
 		code = peer_find_double(my_shm, &acceptor->hello, acceptor->came_ns);
 	if (code == PEER_CODE_UNKNOWN)
@@ -273,6 +299,11 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		log_warn("closed a peer connection: a message was corrupt or named the wrong sender",
 				 LOG_TEXT("remote-addr", acceptor->address),
 				 LOG_ID("remote-peer-id", acceptor->hello.from));
+		acceptor->wire->is_lost = true;
+		return;
+	}
+	if (history_has_changed(acceptor))
+	{
 		acceptor->wire->is_lost = true;
 		return;
 	}

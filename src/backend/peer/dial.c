@@ -21,6 +21,7 @@
 #include "utils/config.h"
 
 #define ADDRESS_LEAST_MS 1000
+#define IDENTITY_POLL_MS 5
 /*
  * A connection is replaced some time before a certificate expires.  The less time is left, the
  * sooner the next connection is replaced.  If less time than this is left, the connection is not
@@ -211,6 +212,28 @@ peer_reach(PeerRoute *route, PeerWire *wire)
 	return route->places.count == 0 ? RUSD_NOT_FOUND : RUSD_IO;
 }
 
+/* Returns false if the process has to stop before the identity is known. */
+static bool
+wait_for_identity(HistoryIdentity *identity)
+{
+	while (!identity_read(my_shm, identity))
+	{
+		latch_reset(my_latch);
+		if (stop_requested)
+			return false;
+		(void) latch_wait(my_latch, IDENTITY_POLL_MS, WAIT_EVENT_PEER_PAUSE);
+	}
+	return true;
+}
+
+bool
+peer_history_differs(const PeerWire *wire, int grpc_code, const char *text)
+{
+	/* The peer may have read the hello late, when the untagged term in it was out of date. */
+	return grpc_code == PEER_CODE_HISTORY && strcmp(text, peer_standing_text(grpc_code)) == 0 &&
+		   term_is_tagged(wire->sent.log_term) == term_is_tagged(peer_log_term());
+}
+
 Status
 peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
 			 const NetLinkHandlers *handlers, uint32_t message_max, PeerWire *wire)
@@ -222,8 +245,10 @@ peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
 
 	while ((status = peer_reach(route, wire)) == RUSD_OK)
 	{
+		if (!wait_for_identity(&wire->sent))
+			return RUSD_STOPPED;
 		peer_places_own(route->access, urls);
-		peer_hello_make(&hello, route->to, urls, base);
+		peer_hello_make(&hello, route->to, urls, base, &wire->sent);
 		if (net_link_dial(config_url_authority(route->url, authority), path, hello.fields,
 						  lengthof(hello.fields), handlers, message_max, &wire->link) == RUSD_OK)
 			break;

@@ -18,9 +18,10 @@
 #include "wal/recovery.h"
 
 /* The names of the fields, in the order of PeerHelloText.texts. */
-static const char *const names[] = {
-	"rusd-protocol",  "rusd-cluster-id", "rusd-from", "rusd-to",          "rusd-version",
-	"rusd-peer-urls", "rusd-log-term",   "rusd-has",  "rusd-incarnation", PEER_LEVEL};
+static const char *const names[] = {"rusd-protocol", "rusd-cluster-id", "rusd-from",
+									"rusd-to",       "rusd-version",    "rusd-peer-urls",
+									"rusd-log-term", "rusd-has",        "rusd-incarnation",
+									PEER_LEVEL,      "rusd-history"};
 
 uint64_t
 peer_log_term(void)
@@ -32,7 +33,8 @@ peer_log_term(void)
 }
 
 void
-peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls, const TransferBase *base)
+peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls, const TransferBase *base,
+				const HistoryIdentity *identity)
 {
 	const NodeRecovered *own = my_shm->recovered;
 
@@ -42,11 +44,14 @@ peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls, const Transf
 	snprintf(text->texts[3], sizeof(text->texts[3]), "%" PRIx64, to);
 	snprintf(text->texts[4], sizeof(text->texts[4]), "%s", RUSD_VERSION_STRING);
 	snprintf(text->texts[5], sizeof(text->texts[5]), "%s", urls);
-	snprintf(text->texts[6], sizeof(text->texts[6]), "%" PRIu64, peer_log_term());
+	snprintf(text->texts[6], sizeof(text->texts[6]), "%" PRIu64, identity->log_term);
 	snprintf(text->texts[7], sizeof(text->texts[7]), "%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%" PRIx64,
 			 base->incarnation, base->generation, base->root, base->below);
 	snprintf(text->texts[8], sizeof(text->texts[8]), "%" PRIx64, my_shm->incarnation);
 	snprintf(text->texts[9], sizeof(text->texts[9]), "%d", RUSD_LEVEL);
+	snprintf(text->texts[10], sizeof(text->texts[10]), "%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%d",
+			 identity->history.origin, identity->history.id, identity->history.parent,
+			 identity->is_member);
 	for (size_t i = 0; i < lengthof(names); i++)
 		text->fields[i] = (NetLinkField){names[i], text->texts[i]};
 }
@@ -72,16 +77,15 @@ read_number(const char *text, int base, uint64_t *number)
 
 /* Reads four hexadecimal numbers that are separated by dots. */
 static bool
-read_base(const char *text, TransferBase *base)
+read_dotted(const char *text, uint64_t *const numbers[4])
 {
-	uint64_t *numbers[] = {&base->incarnation, &base->generation, &base->root, &base->below};
 	char copy[80];
 	char *rest = copy;
 
 	if (strlen(text) >= sizeof(copy))
 		return false;
 	memcpy(copy, text, strlen(text) + 1);
-	for (size_t i = 0; i < lengthof(numbers); i++)
+	for (size_t i = 0; i < 4; i++)
 	{
 		const char *number = strsep(&rest, ".");
 
@@ -89,6 +93,27 @@ read_base(const char *text, TransferBase *base)
 			return false;
 	}
 	return rest == NULL;
+}
+
+static bool
+read_base(const char *text, TransferBase *base)
+{
+	return read_dotted(
+		text, (uint64_t *[]){&base->incarnation, &base->generation, &base->root, &base->below});
+}
+
+static bool
+read_identity(const char *text, uint64_t log_term, HistoryIdentity *identity)
+{
+	RootHistory history = {0};
+	uint64_t is_member = 0;
+
+	if (*text != '\0' && !read_dotted(text, (uint64_t *[]){&history.origin, &history.id,
+														   &history.parent, &is_member}))
+		return false;
+	*identity =
+		(HistoryIdentity){.history = history, .log_term = log_term, .is_member = is_member != 0};
+	return true;
 }
 
 uint32_t
@@ -118,7 +143,9 @@ peer_hello_read(const NetLinkField *fields, uint32_t count, PeerHello *hello)
 		!read_number(hello_find_field(fields, count, names[3]), 16, &hello->to) ||
 		hello->from == 0 ||
 		!read_number(hello_find_field(fields, count, names[6]), 10, &hello->log_term) ||
-		!read_base(hello_find_field(fields, count, names[7]), &hello->base))
+		!read_base(hello_find_field(fields, count, names[7]), &hello->base) ||
+		!read_identity(hello_find_field(fields, count, names[10]), hello->log_term,
+					   &hello->identity))
 		return RUSD_INVALID;
 	/* Older versions of rusd do not send this field. */
 	if (!read_number(hello_find_field(fields, count, names[8]), 16, &hello->incarnation))
@@ -220,6 +247,8 @@ peer_standing_text(int code)
 	{
 		case PEER_CODE_REMOVED:
 			return "the member was removed from its cluster";
+		case PEER_CODE_HISTORY:
+			return "history mismatch: the members have the same cluster ID, but unrelated data";
 		case PEER_CODE_DOUBLE:
 			return "another node is this member, and runs: this is a copy of its data directory";
 		default:

@@ -28,6 +28,7 @@
 #include "net/link.h"
 #include "pagecache/page.h"
 #include "port/resolve.h"
+#include "startup/identity.h"
 #include "tls/stream.h"
 #include "transfer/transfer.h"
 #include "utils/config.h"
@@ -56,7 +57,8 @@ typedef struct PeerWire
 	 * accepting side.
 	 */
 	uint64_t renew_ns;
-	bool is_lost; /* the connection has to be closed */
+	bool is_lost;         /* the connection has to be closed */
+	HistoryIdentity sent; /* what the hello of a dialled connection has said */
 } PeerWire;
 
 extern void peer_wire_set_up(int socket);
@@ -89,6 +91,7 @@ typedef struct PeerHello
 	uint64_t incarnation; /* the incarnation of the sender's shared memory; 0: it did not send it */
 	/* Which part of the state the sender already has, if it asks for the state. */
 	TransferBase base;
+	HistoryIdentity identity; /* versions before 0.12.0 send none, and conflict with no history */
 	char version[32];
 	char urls[LINK_URLS_BYTES]; /* the sender's own URLs */
 } PeerHello;
@@ -116,8 +119,8 @@ typedef struct PeerHello
 
 typedef struct PeerHelloText
 {
-	char texts[10][LINK_URLS_BYTES];
-	NetLinkField fields[10];
+	char texts[11][LINK_URLS_BYTES];
+	NetLinkField fields[11];
 } PeerHelloText;
 
 /* Returns the term of the last entry in this member's log.  raft publishes it in shared memory. */
@@ -127,7 +130,7 @@ extern uint64_t peer_log_term(void);
  * one, `base` says which part of that state this member already has.  Otherwise `base` is all 0.
  */
 extern void peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls,
-							const TransferBase *base);
+							const TransferBase *base, const HistoryIdentity *identity);
 extern Status peer_hello_read(const NetLinkField *fields, uint32_t count, PeerHello *hello);
 /* Returns the value of PEER_REQUEST_MAX in an answer, or 0 if it is missing. */
 extern uint32_t peer_answer_request_max(const NetLinkField *fields, uint32_t count);
@@ -182,6 +185,8 @@ extern void peer_borrow(PeerWire *wire, const char *address);
 #define PEER_CODE_BOOTSTRAPPED 6 /* ALREADY_EXISTS */
 #define PEER_CODE_DOUBLE 10      /* ABORTED */
 #define PEER_CODE_UNKNOWN (-1)   /* this member cannot tell yet: look again later */
+/* DATA_LOSS: the members belong to different histories.  Both keep running. */
+#define PEER_CODE_HISTORY 15
 
 /*
  * Returns the code with which the sender is refused, 0 if it has a place in the cluster, or
@@ -314,6 +319,8 @@ extern Status peer_connect(PeerRoute *route, const char *path, const TransferBas
  * then end their pause, and connect at once.
  */
 extern void peer_wake_links_to(Shm *shm, uint64_t member_id);
+/* Does this refusal of a dialled connection prove that the peer belongs to another history? */
+extern bool peer_history_differs(const PeerWire *wire, int grpc_code, const char *text);
 /* Returns a random time between ms / 2 and ms, so that not all processes connect at once. */
 extern uint32_t peer_jitter(uint32_t ms);
 

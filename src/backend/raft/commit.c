@@ -246,6 +246,8 @@ answer_read(Raft *raft, const RaftPendingRead *read, uint64_t index, RaftUpdate 
 	message = raft_message(raft, update, MESSAGE_READ_ANSWER, read->member);
 	message->read_id = read->read_id;
 	message->index = index;
+	/* The term stays 0 if the entry has been compacted. */
+	(void) raft_term_at(raft, index, &message->log_term);
 	return true;
 }
 

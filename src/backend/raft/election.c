@@ -112,7 +112,7 @@ become_leader(Raft *raft, RaftUpdate *update)
 {
 	/* A term has one leader: each voter has one vote in it, and this member gave its own to itself. */
 	Check(raft->role == ROLE_CANDIDATE && raft->hard_state.vote == raft->member_id &&
-		  raft->last_term < raft->hard_state.term);
+		  term_untagged(raft->last_term) < raft->hard_state.term);
 	raft->role = ROLE_LEADER;
 	raft->leader_id = raft->member_id;
 	raft->leader_elapsed = 0;
@@ -127,13 +127,13 @@ become_leader(Raft *raft, RaftUpdate *update)
 	raft->witness.together_ticks = 0;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 		raft_progress_reset(raft, &raft->progress[i], raft->configuration.members[i].id);
-	raft_log_add(raft, raft->last_index + 1, raft->hard_state.term);
+	raft_log_create(raft);
 	raft->term_first_index = raft->last_index;
 	raft->floor = 0;
 	raft->ceiling = 0;
 	Check(update->record_count < RAFT_RECORDS_MAX);
 	update->records[update->record_count++] = (RaftRecord){
-		.kind = RAFT_RECORD_EMPTY, .index = raft->term_first_index, .term = raft->hard_state.term};
+		.kind = RAFT_RECORD_EMPTY, .index = raft->term_first_index, .term = raft->last_term};
 	update->role_changed = true;
 }
 
@@ -158,7 +158,7 @@ ask_voter(Raft *raft, RaftMessageKind kind, uint64_t id, RaftUpdate *update)
 
 	message->term = raft->hard_state.term + (pre_vote ? 1 : 0);
 	message->index = raft->last_index;
-	message->log_term = raft->last_term;
+	message->log_term = term_untagged(raft->last_term);
 	message->depends_on = pre_vote ? 0 : RAFT_AFTER_TURN;
 	return message;
 }
@@ -342,8 +342,10 @@ raft_give_up_election(Raft *raft, RaftUpdate *update)
 static bool
 is_up_to_date(const Raft *raft, const RaftMessage *message)
 {
-	return message->log_term > raft->last_term ||
-		   (message->log_term == raft->last_term && message->index >= raft->last_index);
+	uint64_t last_term = term_untagged(raft->last_term);
+
+	return message->log_term > last_term ||
+		   (message->log_term == last_term && message->index >= raft->last_index);
 }
 
 /*
@@ -356,8 +358,8 @@ static bool
 gives_way(const Raft *raft, const RaftMessage *message)
 {
 	return raft->role == ROLE_PRE_CANDIDATE &&
-		   (message->log_term != raft->last_term || message->index != raft->last_index ||
-			message->from > raft->member_id);
+		   (message->log_term != term_untagged(raft->last_term) ||
+			message->index != raft->last_index || message->from > raft->member_id);
 }
 
 /*

@@ -22,7 +22,11 @@ hear(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	/* A term has one leader, and this member has not led in it. */
 	Check(raft->role != ROLE_LEADER && message->term == raft->hard_state.term);
 	if (raft->role != ROLE_FOLLOWER || raft->leader_id != message->from)
+	{
+		/* An acknowledgement is valid only for the member that sent the entries. */
+		raft->owed_index = 0;
 		raft_become_follower(raft, raft->hard_state.term, message->from, update);
+	}
 	raft->elapsed = 0;
 }
 
@@ -110,16 +114,34 @@ follower_refuse(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	(void) raft_term_at(raft, answer->index, &answer->log_term);
 }
 
+/*
+ * [raft-21] Compares the newest entry that the message names and that is committed here.  If that entry
+ * matches, all earlier ones do (Raft 3.5, Log Matching).
+ */
+static bool
+contradicts_commit(const Raft *raft, const RaftMessage *message, RaftUpdate *update)
+{
+	uint64_t index = Min(raft->commit_index, message->last_index);
+	RaftConflict entry = {
+		.kind = message->commit_index >= index ? CONFLICT_LEADER : CONFLICT_APPEND,
+		.member = message->from,
+		.index = index,
+		.term = index == message->index ? message->log_term : term_in_message(message, index)};
+
+	return index >= message->index && raft_log_contradicts(raft, entry, update);
+}
+
 void
 raft_receive_append(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
 	const RaftMessage *message = event->message;
 	uint64_t after = message->index;
-	uint64_t term;
 
 	hear(raft, message, update);
 	if (raft->snapshot.installing != 0)
 		return; /* the log is about to be replaced; the leader will send the entries again */
+	if (contradicts_commit(raft, message, update))
+		return;
 	if (after < raft->commit_index)
 	{
 		/*
@@ -132,13 +154,6 @@ raft_receive_append(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 			acknowledge_append(raft, message, update);
 			return;
 		}
-		/*
-		 * No leader sends another term for a committed entry than the log has, but anybody who can
-		 * connect to the port for members can.  If the message were accepted, a later entry in the
-		 * log could have a lower term, which raft does not allow.
-		 */
-		if (raft_term_at(raft, after, &term) && term != term_in_message(message, after))
-			return;
 	}
 	else if (!raft_has_entry(raft, after, message->log_term))
 	{

@@ -26,7 +26,8 @@ raft_init(Raft *raft, const RaftStart *start)
 	if (configuration->member_count > CONFIG_MEMBERS_MAX || start->span_capacity == 0 ||
 		start->run_capacity <= start->known_run_count || start->commit_position > start->log_end ||
 		start->hard_state.commit_index > start->last_index ||
-		start->last_term > start->hard_state.term || start->change_count > RAFT_CHANGES_MAX ||
+		term_untagged(start->last_term) > start->hard_state.term ||
+		start->change_count > RAFT_CHANGES_MAX ||
 		(start->last_index > 0) != (start->known_run_count > 0) ||
 		start->options.election_ticks == 0 || start->elapsed >= start->options.election_ticks)
 		return RUSD_INVALID;
@@ -75,7 +76,8 @@ raft_init(Raft *raft, const RaftStart *start)
 	 * If this member has led in this term, the others have no leader now.  So it begins its election
 	 * as soon as possible.
 	 */
-	if (raft->hard_state.vote == raft->member_id && raft->last_term == raft->hard_state.term)
+	if (raft->hard_state.vote == raft->member_id &&
+		term_untagged(raft->last_term) == raft->hard_state.term)
 		raft->timeout = raft->options.election_ticks;
 	return RUSD_OK;
 }
@@ -154,6 +156,45 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	}
 }
 
+static bool
+claims_leadership(const RaftMessage *message)
+{
+	return message->kind == MESSAGE_APPEND || message->kind == MESSAGE_HEARTBEAT ||
+		   message->kind == MESSAGE_SNAPSHOT;
+}
+
+/*
+ * [raft-21] Returns true if the message proves that the history has forked, which takes a member that
+ * has lost or rolled back its disk.  Such a message changes neither the term nor the Raft log.
+ */
+static bool
+proves_fork(Raft *raft, const RaftMessage *message, RaftUpdate *update)
+{
+	bool is_from_leader = claims_leadership(message) || message->kind == MESSAGE_READ_ANSWER;
+	bool is_current = is_from_leader && message->term >= raft->hard_state.term;
+	RaftConflict entry = {.kind = is_current ? CONFLICT_LEADER : CONFLICT_PEER,
+						  .member = message->from,
+						  .index = message->commit_index,
+						  .term = message->commit_term};
+
+	/* A leader keeps probing its followers, so that one that has diverged finds out and stops. */
+	if (raft->role == ROLE_LEADER && message->term == raft->hard_state.term)
+	{
+		if (likely(!claims_leadership(message)))
+			return false;
+		update->conflict = (RaftConflict){.kind = CONFLICT_ELECTION, .member = message->from};
+		raft_become_follower(raft, raft->hard_state.term, 0, update);
+		return true;
+	}
+	if (raft_log_contradicts(raft, entry, update))
+		return true;
+	/* These two name a second committed entry. */
+	entry.index = message->index;
+	entry.term = message->log_term;
+	return (message->kind == MESSAGE_SNAPSHOT || message->kind == MESSAGE_READ_ANSWER) &&
+		   raft_log_contradicts(raft, entry, update);
+}
+
 /*
  * Raft 3.3: adopts a higher term, and rejects requests with a lower one.  Returns false if the
  * message needs no further handling.
@@ -163,8 +204,7 @@ raft_take_term(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
 	const RaftMessage *message = event->message;
 	bool asks = message->kind == MESSAGE_PRE_VOTE || message->kind == MESSAGE_VOTE;
-	bool leads = message->kind == MESSAGE_APPEND || message->kind == MESSAGE_HEARTBEAT ||
-				 message->kind == MESSAGE_SNAPSHOT;
+	bool leads = claims_leadership(message);
 	uint64_t term = raft->hard_state.term;
 
 	/*
@@ -196,7 +236,7 @@ raft_take_term(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		return true;
 	}
 	if (message->term == term)
-		return !leads || raft->role != ROLE_LEADER;
+		return true;
 	/*
 	 * The sender leads with a lower term.  It must learn the higher term, and step down.  Otherwise
 	 * this member might never have a leader: it does not follow the sender any more, and it cannot
@@ -214,6 +254,8 @@ step_receive(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
 	const RaftMessage *message = event->message;
 
+	if (proves_fork(raft, message, update))
+		return;
 	/* Do this first, because it may commit a change of members, which decides who has a vote. */
 	if (message->kind <= MESSAGE_VOTE_ANSWER || message->kind == MESSAGE_READ_ANSWER ||
 		message->kind == MESSAGE_TIMEOUT_NOW)
@@ -318,9 +360,9 @@ step_propose(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 			update->propose_status = raft_propose_change(raft, &event->changes[0], update);
 		if (update->propose_status != RUSD_OK)
 			return;
-		raft_log_add(raft, raft->last_index + 1, raft->hard_state.term);
+		raft_log_create(raft);
 		update->propose_index = raft->last_index;
-		update->propose_term = raft->hard_state.term;
+		update->propose_term = raft->last_term;
 	}
 }
 
@@ -427,6 +469,9 @@ raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		case RAFT_STEP_DOWN:
 			if (raft->role == ROLE_LEADER)
 				raft_become_follower(raft, raft->hard_state.term, 0, update);
+			break;
+		case RAFT_TAG_TERMS:
+			raft->tags_terms = true;
 			break;
 		case RAFT_COMPACTED:
 			raft_log_compacted(raft, event->index);

@@ -23,6 +23,13 @@ extern bool raft_has_entry(const Raft *raft, uint64_t index, uint64_t term);
 extern uint64_t raft_index_of_term(const Raft *raft, uint64_t index, uint64_t term);
 /* Notes that the log grows up to last_index by entries of this term. */
 extern void raft_log_add(Raft *raft, uint64_t last_index, uint64_t term);
+/* Adds a new entry of this leader to the log. */
+extern void raft_log_create(Raft *raft);
+/*
+ * Returns true if no Raft log can hold both the sender's entry (index, term) and the entries that are
+ * committed here.  In that case it also fills in update->conflict.
+ */
+extern bool raft_log_contradicts(const Raft *raft, RaftConflict entry, RaftUpdate *update);
 /* Notes that the entry `index` and all entries after it are void. */
 extern void raft_log_truncate(Raft *raft, uint64_t index);
 extern void raft_log_compacted(Raft *raft, uint64_t index);

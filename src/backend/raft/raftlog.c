@@ -79,6 +79,30 @@ raft_index_of_term(const Raft *raft, uint64_t index, uint64_t term)
 	return Max(index, raft->first_index - 1);
 }
 
+bool
+raft_log_contradicts(const Raft *raft, RaftConflict entry, RaftUpdate *update)
+{
+	uint64_t own = raft->commit_term;
+	bool contradicts;
+
+	if (entry.term == 0 || FAULT(committed_unchecked))
+		return false;
+	if (entry.index > raft->commit_index)
+		contradicts = entry.term < own;
+	else if (raft_term_at(raft, entry.index, &own))
+		contradicts = entry.term != own;
+	else
+		contradicts = entry.term > own;
+	/* Whatever the index, an election term has only one tag. */
+	contradicts |= entry.term != own && term_is_tagged(entry.term) && term_is_tagged(own) &&
+				   term_untagged(entry.term) == term_untagged(own);
+	if (likely(!contradicts))
+		return false;
+	update->conflict = entry;
+	update->conflict.own_term = own;
+	return true;
+}
+
 /* ---- the end of the log --------------------------------------------------------------------- */
 
 void
@@ -88,7 +112,7 @@ raft_log_add(Raft *raft, uint64_t last_index, uint64_t term)
 	if (unlikely(raft->run_count == 0 || term != raft->last_term))
 	{
 		/* Terms never fall in a log [raft-6], and nobody has entries of a term to come. */
-		Check(term >= raft->last_term && term <= raft->hard_state.term);
+		Check(term >= raft->last_term && term_untagged(term) <= raft->hard_state.term);
 		if (raft->run_count == raft->run_capacity)
 		{
 			raft->run_first = (raft->run_first + 1) % raft->run_capacity;
@@ -101,6 +125,21 @@ raft_log_add(Raft *raft, uint64_t last_index, uint64_t term)
 		raft->last_term = term;
 	}
 	raft->last_index = last_index;
+}
+
+/* [raft-20] A leader draws one tag for its term, and no untagged entry follows a tagged one. */
+void
+raft_log_create(Raft *raft)
+{
+	uint64_t term = raft->hard_state.term;
+	bool is_tagged = term_is_tagged(raft->last_term);
+
+	Assert(raft->role == ROLE_LEADER);
+	if (is_tagged && term_untagged(raft->last_term) == term)
+		term = raft->last_term;
+	else if (is_tagged || raft->tags_terms)
+		term = term_tagged(term, FAULT(terms_repeat) ? 0 : (uint32_t) (raft->random >> 32));
+	raft_log_add(raft, raft->last_index + 1, term);
 }
 
 void

@@ -423,7 +423,8 @@ static bool
 is_left_out(uint32_t kind)
 {
 	return kind == ENTRY_MEMBER || kind == ENTRY_MEMBER_ATTRIBUTES ||
-		   kind == ENTRY_CLUSTER_VERSION || kind == ENTRY_LEVEL || kind == ENTRY_TOKEN;
+		   kind == ENTRY_CLUSTER_VERSION || kind == ENTRY_LEVEL || kind == ENTRY_TOKEN ||
+		   kind == ENTRY_HISTORY;
 }
 
 /*

@@ -15,6 +15,7 @@
 #include "ipc/slot.h"
 #include "pagecache/checkpoint.h"
 #include "port/clock.h"
+#include "port/crc32c.h"
 #include "raft/raft.h"
 #include "restore/role.h"
 #include "restore_int.h"
@@ -612,6 +613,35 @@ restore_found(Restore *restore)
 											status_text(status));
 }
 
+/*
+ * Records a digest of the restored state.  Members that were restored separately from the same data
+ * get the same origin [restore-1], and refuse members that were restored from other data.
+ */
+static Status
+restore_set_origin(Restore *restore)
+{
+	EntryHistory entry = {.action = HISTORY_RESTORE};
+	Snapshot snapshot;
+	HashAll *job;
+	uint32_t hash;
+	Status status, verdict;
+
+	store_import_snapshot(restore->store, &snapshot);
+	status = hash_all_begin(&snapshot, &job);
+	if (status != RUSD_OK)
+		return status;
+	while ((status = hash_all_step(job, &hash)) == RUSD_AGAIN)
+		continue;
+	hash_all_end(job);
+	if (status != RUSD_OK)
+		return status;
+	/* The trees do not show the Raft index, or a revision that --bump-revision has raised. */
+	hash = crc32c(hash, &snapshot.root.revision, sizeof(snapshot.root.revision));
+	entry.value = Max(restore->index << 32 | hash, 1);
+	return restore_apply(restore, ENTRY_HISTORY, (Bytes){(const uint8_t *) &entry, sizeof(entry)},
+						 NULL, 0, &verdict);
+}
+
 /* Puts members and content into a new store in this shared memory, and publishes it. */
 static Status
 restore_fill(Restore *restore, Shm *shm)
@@ -624,6 +654,8 @@ restore_fill(Restore *restore, Shm *shm)
 		status = restore_set_level(restore);
 	if (status == RUSD_OK)
 		status = restore_content(restore);
+	if (status == RUSD_OK)
+		status = restore_set_origin(restore);
 	if (status == RUSD_OK)
 		(void) store_publish(restore->store);
 	return status;

@@ -14,6 +14,7 @@
 #include "ipc/requests.h"
 #include "ipc/root.h"
 #include "pagecache/checkpoint.h"
+#include "port/fault.h"
 #include "raft/raft.h"
 #include "startup/startup.h"
 #include "transfer/transfer.h"
@@ -274,7 +275,12 @@ typedef struct Force
 	RaftConfiguration configuration;
 	uint64_t next_index;
 	Change changes[CONFIG_MEMBERS_MAX + 1];
-	InitialEntry entries[CONFIG_MEMBERS_MAX + 1];
+	struct
+	{
+		EntryHeader header;
+		EntryHistory body;
+	} fork;
+	InitialEntry entries[CONFIG_MEMBERS_MAX + 2];
 	uint32_t count;
 	uint32_t others;
 } Force;
@@ -293,6 +299,16 @@ add_change(Force *force, MemberAction action, uint64_t member_id)
 	Check(raft_configuration_change(&force->configuration, &applied) == RUSD_OK);
 	force->entries[force->count++] =
 		(InitialEntry){.kind = ENTRY_MEMBER, .payload = {change->payload, sizeof(change->payload)}};
+}
+
+/* The removed members may have committed more entries, so this member starts a history of its own. */
+static void
+add_fork(Force *force, uint64_t id)
+{
+	memset(&force->fork, 0, sizeof(force->fork));
+	force->fork.body = (EntryHistory){.value = id, .action = HISTORY_FORK};
+	force->entries[force->count++] = (InitialEntry){
+		.kind = ENTRY_HISTORY, .payload = {(const uint8_t *) &force->fork, sizeof(force->fork)}};
 }
 
 static bool
@@ -336,9 +352,12 @@ node_force_single(Shm *shm, FileOps *fs, uint32_t *removed, char *message, size_
 	}
 	else if (force.count > 0)
 	{
-		hard_state.term = Max(hard_state.term, found->last_term) + 1;
+		hard_state.term = Max(hard_state.term, term_untagged(found->last_term)) + 1;
 		hard_state.vote = found->member_id;
 		*removed = force.others;
+		/* A tagged term proves LEVEL_HISTORY.  The incarnation is random, and not 0. */
+		if (term_is_tagged(found->last_term) && !FAULT(force_keeps_id))
+			add_fork(&force, shm->incarnation);
 		status = wal_extend(fs, found, &hard_state, force.entries, force.count);
 		if (status != RUSD_OK)
 			snprintf(message, message_size, "could not add entries to the log");

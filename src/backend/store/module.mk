@@ -33,6 +33,7 @@ SERVER_OBJS += src/backend/store/leasekeys.o
 SERVER_OBJS += src/backend/store/leaserecord.o
 SERVER_OBJS += src/backend/store/leasetables.o
 SERVER_OBJS += src/backend/store/level.o
+SERVER_OBJS += src/backend/store/lineage.o
 SERVER_OBJS += src/backend/store/linked.o
 SERVER_OBJS += src/backend/store/living.o
 SERVER_OBJS += src/backend/store/members.o

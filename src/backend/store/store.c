@@ -83,6 +83,8 @@ store_create(Shm *shm, const ClockOps *clock, PageAccess access, const RootState
 	compaction_resume(store);
 	status = level_load(store);
 	if (status == RUSD_OK)
+		status = lineage_load(store);
+	if (status == RUSD_OK)
 		status = alarms_recompute(store);
 	if (status == RUSD_OK)
 		status = auth_load(store);
@@ -98,6 +100,7 @@ store_create(Shm *shm, const ClockOps *clock, PageAccess access, const RootState
 		return status;
 	}
 	atomic_store_explicit(&shm->root->level, store->level, memory_order_release);
+	shm_history_write(shm, &store->lineage);
 	tell_follows(store);
 #ifdef USE_FAULTS
 	take_revision_from_records(store);

@@ -144,6 +144,7 @@ struct Store
 	uint64_t member_id;
 	Interests *interests; /* the readers to inform of changed keys, or NULL if there are none */
 	uint32_t level;       /* the level of the cluster (level.c) */
+	RootHistory lineage;  /* lineage.c */
 	/* The revision at which the cluster got LEVEL_LINKED.  0: it has not. */
 	int64_t turned;
 	AuthRecord auth;   /* the record of the trees being built */
@@ -599,6 +600,7 @@ extern EntryApply apply_full;
 extern EntryApply apply_member;
 extern EntryApply apply_version;
 extern EntryApply apply_level;
+extern EntryApply apply_history;
 extern EntryApply apply_time;
 extern EntryApply apply_lease_grant;
 extern EntryApply apply_lease_revoke;
@@ -607,6 +609,9 @@ extern EntryApply apply_auth;
 extern EntryApply apply_token;
 extern EntryApply apply_follow;
 extern EntryApply apply_budget;
+
+/* ---- lineage.c ---- */
+extern Status lineage_load(Store *store);
 
 /* ---- level.c ---- */
 /* Reads the level from the trees that were opened. */

@@ -156,7 +156,7 @@ put_record(uint8_t *place, uint32_t kind, uint64_t index, uint64_t term, Bytes p
 }
 
 /*
- * Adds a batch with these entries.  They get the term of the hard state.  Returns RUSD_INVALID if
+ * Adds a batch with these entries.  They get the commit term of the hard state.  Returns RUSD_INVALID if
  * the batch would be too large.
  */
 static Status
@@ -181,7 +181,7 @@ segment_build_entries(SegmentBuild *build, const HardState *hard_state, uint64_t
 	next = put_record((uint8_t *) (batch + 1), ENTRY_HARD_STATE, 0, 0,
 					  (Bytes){(const uint8_t *) hard_state, sizeof(*hard_state)});
 	for (uint32_t i = 0; i < count; i++)
-		next = put_record(next, entries[i].kind, first_index + i, hard_state->term,
+		next = put_record(next, entries[i].kind, first_index + i, hard_state->commit_term,
 						  entries[i].payload);
 	status = segment_build_add(build, batch, (uint32_t) length);
 	free(batch);
@@ -271,7 +271,7 @@ write_segment(FileOps *fs, const WalSegmentHeader *header, const HardState *afte
 	{
 		WalBatchHeader mark = {.flushed = build.position,
 							   .commit_index = after->commit_index,
-							   .commit_term = after->term};
+							   .commit_term = after->commit_term};
 
 		status = segment_build_add(&build, &mark, sizeof(mark));
 	}
@@ -378,7 +378,8 @@ wal_extend(FileOps *fs, const NodeRecovered *found, const HardState *hard_state,
 	if (status == RUSD_OK)
 		status = fs_status(fs->sync_dir(fs, WAL_FOLDER));
 	after.commit_index = found->last_index + count;
-	after.commit_term = after.term;
+	after.commit_term =
+		term_is_tagged(found->last_term) ? term_tagged(after.term, header.salt) : after.term;
 	return status == RUSD_OK ? write_segment(fs, &header, &after, entries, count) : status;
 }
 

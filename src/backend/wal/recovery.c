@@ -317,6 +317,8 @@ wal_recovery_take_entry(Recovery *recovery, const WalBatchHeader *batch,
 		result->last_regression = batch->position;
 	result->last_index = record->index;
 	result->last_term = record->term;
+	if (record->kind == ENTRY_HISTORY)
+		result->history_index = record->index;
 	if (record->index == result->applied_index)
 		recovery->applied_term = record->term;
 	if (record->index > result->applied_index && result->replay_position == 0)

@@ -58,7 +58,7 @@ print_summary(const LogSummary *s, bool json)
 				  "; snapshot at position %" PRIu64 ", index %" PRIu64 ", term %" PRIu64 "\n",
 		   s->cluster_id, s->member_id, s->segment_bytes, s->begin_position, s->end_position,
 		   s->records, s->first_index, s->last_index, s->commit_index, s->log_begin.position,
-		   s->log_begin.index, s->log_begin.term);
+		   s->log_begin.index, term_untagged(s->log_begin.term));
 }
 
 /* ---- JSON: the content of entries ---- */
@@ -227,6 +227,15 @@ json_level(const EntryBody *body)
 }
 
 static void
+json_history(const EntryBody *body)
+{
+	const EntryHistory *entry = (const EntryHistory *) (const void *) body->data;
+
+	printf(",\"action\":\"%s\",\"value\":\"%" PRIx64 "\"", history_action_name(entry->action),
+		   entry->value);
+}
+
+static void
 json_time(const EntryBody *body)
 {
 	printf(",\"wall_ms\":%" PRIu64, ((const EntryTime *) (const void *) body->data)->wall_ms);
@@ -356,7 +365,7 @@ json_hard_state(const EntryBody *body)
 	memcpy(&state, body->data, sizeof(state));
 	printf(",\"state\":{\"term\":%" PRIu64 ",\"vote\":\"%" PRIx64 "\",\"commit_index\":%" PRIu64
 		   ",\"commit_term\":%" PRIu64 "}",
-		   state.term, state.vote, state.commit_index, state.commit_term);
+		   state.term, state.vote, state.commit_index, term_untagged(state.commit_term));
 }
 
 /* Call these functions only for entries that have passed entry_check(). */
@@ -390,7 +399,9 @@ json_record(const LogRecord *r, bool decodes)
 	uint32_t kind = r->header->kind;
 
 	printf("{\"position\":%" PRIu64 ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"kind\":\"%s\"",
-		   r->position, r->header->index, r->header->term, entry_kind_name(kind));
+		   r->position, r->header->index, term_untagged(r->header->term), entry_kind_name(kind));
+	if (term_is_tagged(r->header->term))
+		printf(",\"term_tag\":\"%08" PRIx32 "\"", (uint32_t) r->header->term);
 	if (r->header->index != 0)
 		printf(",\"committed\":%s,\"void\":%s", r->is_committed ? "true" : "false",
 			   r->is_void ? "true" : "false");
@@ -423,7 +434,7 @@ text_record(const LogRecord *r, bool decodes)
 	char line[1024];
 
 	printf("%-12" PRIu64 " %8" PRIu64 " term %-4" PRIu64 " %-9s ", r->position, r->header->index,
-		   r->header->term, state);
+		   term_untagged(r->header->term), state);
 	entry_describe(r->header->kind, r->payload, r->header->length, line, sizeof(line));
 	fputs(line, stdout);
 	if (decodes)

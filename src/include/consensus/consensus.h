@@ -74,6 +74,7 @@ extern void consensus_destroy(Consensus *consensus);
 /*
  * Makes one turn.  Returns RUSD_AGAIN if there was nothing to do.  Sets *sleep_ns to the time after
  * which the next turn is due.  Until then the process may sleep, unless its latch is set.
+ * Returns RUSD_DAMAGED if the leader has committed other entries than this member, which must stop.
  *
  * A stop has two stages.  When requests->stop_wanted is not 0, a leader tries to make another
  * member the leader.  When stop_wanted is 2, raft answers proposals with RUSD_STOPPED and marks the

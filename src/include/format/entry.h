@@ -60,12 +60,14 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 11
+#define RUSD_LEVEL 12
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
  */
 #define LEVEL_WITNESS 8
+/* The level from which entries have tagged terms, and a cluster gets a history id. */
+#define LEVEL_HISTORY 12
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write
@@ -287,6 +289,22 @@ typedef struct EntryLevel
 	uint32_t level;
 	uint32_t reserved;
 } EntryLevel;
+
+typedef enum HistoryAction
+{
+	HISTORY_START = 1, /* sets the history id, unless there is one already */
+	HISTORY_FORK,      /* --force-new-cluster: replaces the id, which becomes the parent */
+	HISTORY_RESTORE    /* sets the origin, and drops the id */
+} HistoryAction;
+
+typedef struct EntryHistory
+{
+	uint64_t value;  /* the new id or origin; never 0 */
+	uint32_t action; /* HistoryAction */
+	uint32_t reserved;
+} EntryHistory;
+
+extern const char *history_action_name(uint32_t action);
 
 typedef struct EntryTime
 {

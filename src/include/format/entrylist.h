@@ -82,6 +82,8 @@ RUSD_ENTRY(18, POINT, "point", LEADER, TAKES, CLUSTER, point, records, nothing, 
 RUSD_ENTRY(19, FULL, "full", MEMBER, ALWAYS, CLUSTER, full, records, full, 7, FREE)
 /* Bounds what a user or the keys with a prefix may have.  An admin may do that while space is short. */
 RUSD_ENTRY(20, BUDGET, "budget", BACKEND, FREES, CLUSTER, budget, records, budget, 10, JUDGED)
+/* Names the history of the cluster (startup/identity.h). */
+RUSD_ENTRY(21, HISTORY, "history", LEADER, TAKES, CLUSTER, history, records, history, 12, FREE)
 
 /* Term, vote and commit index, without an EntryHeader. */
 RUSD_LOCAL_ENTRY(64, HARD_STATE, "hard-state", MEMBER, hard_state)

@@ -69,6 +69,34 @@ typedef struct LogBegin
 	uint64_t term;
 } LogBegin;
 
+/*
+ * Raft assumes that index and term identify an entry.  That fails if members lose their disks and
+ * elect a second leader for a term.  So from LEVEL_HISTORY on, the term of an entry is tagged: the
+ * upper half is the election term, and the lower half is a random number that the leader draws.
+ * Tagged terms are greater than untagged ones, so terms still never decrease along a Raft log.
+ * Elections, witnesses and clients use only the election term.
+ */
+#define TERM_TAG_BITS 32
+
+static inline bool
+term_is_tagged(uint64_t entry_term)
+{
+	return entry_term >> TERM_TAG_BITS != 0;
+}
+
+static inline uint64_t
+term_tagged(uint64_t election_term, uint32_t tag)
+{
+	return election_term << TERM_TAG_BITS | tag;
+}
+
+/* Returns the election term in which an entry was created. */
+static inline uint64_t
+term_untagged(uint64_t entry_term)
+{
+	return term_is_tagged(entry_term) ? entry_term >> TERM_TAG_BITS : entry_term;
+}
+
 typedef struct HardState
 {
 	uint64_t term;

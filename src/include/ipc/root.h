@@ -64,6 +64,14 @@ typedef struct RootAuth
 	uint64_t tokens_after;
 } RootAuth;
 
+/* Names the history that a store belongs to (startup/identity.h).  Also a record of the system tree. */
+typedef struct RootHistory
+{
+	uint64_t origin; /* digest of the restored state; 0: the cluster was bootstrapped empty */
+	uint64_t id;     /* random; 0: not assigned yet */
+	uint64_t parent; /* the id before the last --force-new-cluster, or 0 */
+} RootHistory;
+
 typedef struct ShmRoot
 {
 	cache_aligned _Atomic uint64_t change_count;
@@ -115,6 +123,9 @@ typedef struct ShmRoot
 	 */
 	cache_aligned _Atomic uint64_t auth_change_count;
 	_Atomic uint64_t auth_words[sizeof(RootAuth) / sizeof(uint64_t)];
+	/* A RootHistory, stored before the first root and configuration that have it. */
+	cache_aligned _Atomic uint64_t history_change_count;
+	_Atomic uint64_t history_words[sizeof(RootHistory) / sizeof(uint64_t)];
 } ShmRoot;
 
 /* The members at the applied index, stored before the root that belongs to them. */
@@ -133,6 +144,10 @@ extern void shm_auth_write(Shm *shm, const RootAuth *auth);
  * Never waits.
  */
 extern bool shm_auth_read(const Shm *shm, uint64_t root, RootAuth *auth);
+
+extern void shm_history_write(Shm *shm, const RootHistory *history);
+/* Never waits.  Returns false before the applier has opened the store, and while it writes. */
+extern bool shm_history_read(const Shm *shm, RootHistory *history);
 
 extern void shm_configuration_write(Shm *shm, const RaftConfiguration *configuration);
 /* Reads the members.  Returns a number that is different after each change. */

@@ -92,7 +92,7 @@ typedef struct RaftMessage
 	 * In a SNAPSHOT, the state that is fetched will have at least this index.
 	 */
 	uint64_t index;
-	uint64_t log_term; /* the term of the entry that `index` names */
+	uint64_t log_term; /* the term of the entry that `index` names; untagged in vote requests */
 	/*
 	 * Index and term of an entry that the sender knows to be committed.  They are set in messages
 	 * of every kind.  If the receiver's log holds this entry, it is committed there too.  If the
@@ -166,6 +166,7 @@ typedef enum RaftEventKind
 	 */
 	RAFT_TRANSFER,
 	RAFT_STEP_DOWN, /* stop leading, whoever leads next */
+	RAFT_TAG_TERMS, /* all members understand tagged terms: use them for new entries */
 	RAFT_COMPACTED, /* the log does not hold the entries up to `index` any more */
 	/* This leader is done with sending a state to a member; uses `member` and `failed`. */
 	RAFT_SNAPSHOT_SENT,
@@ -269,6 +270,25 @@ typedef struct RaftReadReady
 	uint64_t index;
 } RaftReadReady;
 
+/* How a received message contradicts this member's state.  The message has had no effect. */
+typedef enum RaftConflictKind
+{
+	CONFLICT_NONE,
+	CONFLICT_APPEND,  /* it would replace a committed entry; a deposed leader may send that */
+	CONFLICT_PEER,    /* the sender has committed other entries */
+	CONFLICT_LEADER,  /* the same, and the sender is the current leader: this member must stop */
+	CONFLICT_ELECTION /* the sender leads in the same term as this member, which has stepped down */
+} RaftConflictKind;
+
+typedef struct RaftConflict
+{
+	RaftConflictKind kind;
+	uint64_t member;
+	uint64_t index;    /* the sender's entry that cannot be in this member's Raft log */
+	uint64_t term;     /* the term of that entry */
+	uint64_t own_term; /* this member's term at that index, or else at its commit index */
+} RaftConflict;
+
 /* One step adds at most two records, so there is room for several steps. */
 #define RAFT_RECORDS_MAX 8
 /*
@@ -306,6 +326,7 @@ typedef struct RaftUpdate
 	 * administrator must replace that member.
 	 */
 	uint64_t member_lost_log;
+	RaftConflict conflict;
 	bool role_changed;   /* role, term or leader have changed */
 	bool bounds_changed; /* Raft.ceiling or Raft.floor has changed */
 	bool committed;      /* commit index or commit position have advanced */
@@ -431,6 +452,7 @@ typedef struct Raft
 	HardState hard_state;
 	uint64_t last_index; /* the last index that was given to a proposal or taken from a message */
 	uint64_t last_term;
+	bool tags_terms; /* RAFT_TAG_TERMS has been stepped */
 	/*
 	 * The first entry that a leader can send.  It cannot send earlier ones, because each APPEND
 	 * contains the term of the entry that precedes those in the message.

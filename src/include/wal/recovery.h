@@ -28,6 +28,7 @@ typedef struct NodeRecovered
 	RaftRun runs[RECOVERED_RUNS];
 	uint64_t last_index;
 	uint64_t last_term;
+	uint64_t history_index; /* of the last ENTRY_HISTORY that recovery has seen, or 0 */
 	/* The end of the last batch whose entries are all committed. */
 	uint64_t commit_position;
 	/* The position of the last batch with a record that voids earlier ones.  0: none was seen. */
@@ -88,8 +89,8 @@ extern bool wal_is_only_voter(const NodeRecovered *recovered);
 /*
  * Adds entries to the log.  The caller must call wal_recover() right before this, and once more
  * after it.  From then on the whole log counts as committed, the new entries included.  The new
- * entries get the term of `hard_state`.  That term must not be lower than the term of the last
- * entry in the log.  The process may be killed at any point.
+ * entries get the term of `hard_state`, with a new tag if the last entry has one.  That term must be
+ * higher than that of the last entry.  The process may be killed at any point.
  */
 extern Status wal_extend(FileOps *fs, const NodeRecovered *found, const HardState *hard_state,
 						 const InitialEntry *entries, uint32_t count);

@@ -1,0 +1,50 @@
+/*
+ * identity.h
+ *	  Decides whether two members belong to the same history.
+ *
+ * Cluster and member ids follow from flags, so they survive the loss of all data.  A second bootstrap
+ * or a restore then yields a cluster with the same ids and other entries.  Members tell such clusters
+ * apart by the history id, which the leader draws (consensus/history.c), and by the origin, which a
+ * restore computes.  They compare both before they exchange any Raft message.
+ *
+ * src/include/startup/identity.h
+ */
+#ifndef STARTUP_IDENTITY_H
+#define STARTUP_IDENTITY_H
+
+#include "ipc/root.h"
+
+typedef struct HistoryIdentity
+{
+	RootHistory history;
+	uint64_t log_term; /* of the last entry in the Raft log */
+	/*
+	 * The member has applied the entry that added it.  Before that it is still copying the history
+	 * of the cluster that it joins, and may pass through earlier ids.
+	 */
+	bool is_member;
+} HistoryIdentity;
+
+/* Returns false if the identity is not known yet, for example during replay: try again later. */
+extern bool identity_read(const Shm *shm, HistoryIdentity *identity);
+
+/*
+ * Does `other` prove that this member belongs to another history?  `own` must have been read after
+ * `other`, which may be of any age.
+ */
+extern bool identity_excludes(const HistoryIdentity *other, const HistoryIdentity *own);
+
+/* Must these members refuse each other?  Both identities must be current. */
+static inline bool
+identity_conflicts(const HistoryIdentity *a, const HistoryIdentity *b)
+{
+	return identity_excludes(a, b) || identity_excludes(b, a);
+}
+
+/*
+ * Could `other` be an earlier state of this member's history?  Only then does it concern that member
+ * if this history has removed its id.
+ */
+extern bool identity_may_precede(const HistoryIdentity *other, const HistoryIdentity *own);
+
+#endif /* STARTUP_IDENTITY_H */

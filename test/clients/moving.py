@@ -142,7 +142,7 @@ def killed_under_load(tools: Tools) -> None:
             writer.join()
         done = tools.make(old.directory, "import", "--from-data-dir", old.data)
         check(done.returncode == 0, done.stderr)
-        check("applied the log entries that the database did not have" in done.stderr, done.stderr)
+        check("applied WAL entries missing from the database" in done.stderr, done.stderr)
         with copied(tools, old) as other:
             expected = hash_of(other)
         with tools.node(old.directory) as new:
@@ -180,7 +180,7 @@ def one_of_three(tools: Tools) -> None:
         leader.stop(signal.SIGKILL)
         words = ["import", "--from-data-dir", leader.data]
         done = tools.make(leader.directory, *words)
-        check(done.returncode == 1 and "only the other members know" in done.stderr, "refused: " + done.stderr)
+        check(done.returncode == 1 and "may or may not be committed" in done.stderr, "refused: " + done.stderr)
         check(not os.path.exists(os.path.join(leader.directory, "rusd", "data")), "nothing is left")
         for node in nodes:
             node.launch()

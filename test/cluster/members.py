@@ -348,7 +348,7 @@ def leader_does_not_get_on(cluster: Cluster) -> None:
             wait_until(lambda m=leader: m.metrics()["etcd_server_is_leader"] == 0, "%s leads no more" % leader.name)
             check(any("stands still" in error for error in leader.told_status().errors), "its status does not tell that it is ill")
             write_until(rest[0], b"while-ill", kind.encode())
-            leader.tells("it makes no progress", "it does not say that it hands over, and why")
+            leader.tells("leader is stalled", "it does not say that it hands over, and why")
         finally:
             os.kill(pid, signal.SIGCONT)
         wait_until(lambda m=leader, name=ill: m.metrics()[name] == 0, "%s is well again" % leader.name)
@@ -391,7 +391,7 @@ def absent_and_returning(cluster: Cluster) -> None:
     rest.close()
     start(cluster, absent)
     cluster.hashes_agree(30)
-    check(not absent.logged("fetching the state of another member"), "a state was transferred")
+    check(not absent.logged("fetching a snapshot from a peer"), "a state was transferred")
 
 
 def other_cluster_is_refused(cluster: Cluster) -> None:
@@ -473,7 +473,7 @@ def long_absent(program: str) -> None:
         rest.close()
         wait_until(lambda: all(m.metrics()["rusd_wal_segments"] < 12 for m in up(cluster)), "old segments are removed", every=0.1)
         start(cluster, absent)
-        wait_until(lambda: absent.logged("fetched the state of another member"), "the state is fetched")
+        wait_until(lambda: absent.logged("fetched a snapshot from a peer"), "the state is fetched")
         write_until(absent, b"after", b"1")
         cluster.hashes_agree(30)
         client = connect(absent)

@@ -97,7 +97,7 @@ def learner_gets_a_vote(program: str, ctl: str) -> None:
 
 CHECKED = ["--corrupt-check-time=200ms", "--log-level=info"]
 # What a member logs on its way back to the right data.
-STEPS = ["data differs from the majority", "fetching the state of another member", "fetched the state of another member",
+STEPS = ["data differs from the majority", "fetching a snapshot from a peer", "fetched a snapshot from a peer",
          "a received snapshot is being installed", "a received snapshot was installed"]
 WELL = "data matches the majority again"
 

@@ -30,7 +30,7 @@ from node import Client, Tap, check, send, wait_until  # noqa: E402
 SOON = 30.0
 ELSEWHERE = "127.0.0.2"         # m2 listens there, and connects from 127.0.0.1 like all others
 NOWHERE = "127.0.0.9"           # what is sent there vanishes
-LENDS = "a member has made the connection for this one, which cannot connect to it"
+LENDS = "using a reverse connection because this member cannot connect to the peer"
 
 # Little of the log is kept, so that a member needs the state after a short while.
 SHORT_LOG = ["--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0"]
@@ -115,7 +115,7 @@ def one_that_returns(program: str) -> None:
             wait_until(lambda n=name: cluster.members[n].metrics()["rusd_wal_segments"] < 8, "old segments of %s are removed" % name, every=0.1)
         late.flags = SHORT_LOG + certificates.refused
         cluster.start([late])
-        late.tells("fetched the state of another member", "it did not need the state")
+        late.tells("fetched a snapshot from a peer", "it did not need the state")
         cluster.all_write(b"l", SOON)
         cluster.hashes_agree(SOON)
 

@@ -425,7 +425,7 @@ def handshakes(program: str, files: Files) -> None:
         check(held[0].recv(1) == b"", "a handshake that does not get on is ended")
         waiting.join(60)
         check(answers == [None], "who waited is not served: %s" % answers)
-        told(server, "the handshake did not end in time")
+        told(server, "handshake timed out")
         server.tells("--max-handshakes reached", "the log does not say why others wait")
         for s in held:
             s.close()

@@ -86,7 +86,7 @@ class Lagging:
         rest = [m for m in cluster.members.values() if m is not self.member]
         for m in rest:
             wait_until(lambda m=m: m.metrics()["rusd_wal_segments"] < 8, "old segments of %s are removed" % m.name, every=0.1)
-        self.fetched = len(lines(self.member, "fetched the state of another member"))
+        self.fetched = len(lines(self.member, "fetched a snapshot from a peer"))
         self.streams = {m: len(self.sent(m)) for m in rest}
         self.member.launch()
         cluster.know()
@@ -97,10 +97,10 @@ class Lagging:
 
     @staticmethod
     def sent(sender: Member) -> list[dict[str, Any]]:
-        return lines(sender, "sending the state to a member")
+        return lines(sender, "sending a snapshot to a peer")
 
     def none_fetched(self) -> None:
-        check(len(lines(self.member, "fetched the state of another member")) == self.fetched, "the transfer ended before it could be broken off")
+        check(len(lines(self.member, "fetched a snapshot from a peer")) == self.fetched, "the transfer ended before it could be broken off")
 
     def streams_of(self, sender: Member) -> list[dict[str, Any]]:
         """Returns the transfers that this member has begun since then."""
@@ -111,7 +111,7 @@ class Lagging:
 
     def arrives(self) -> None:
         member = self.member
-        wait_until(lambda: len(lines(member, "fetched the state of another member")) > self.fetched, "the state is fetched", limit=60, every=0.05)
+        wait_until(lambda: len(lines(member, "fetched a snapshot from a peer")) > self.fetched, "the state is fetched", limit=60, every=0.05)
         member.wait_ready()
         self.cluster.all_write(b"after", 30)
         self.cluster.hashes_agree(30)
@@ -183,7 +183,7 @@ def raft_is_late(cluster: Cluster) -> None:
     fetches = processes_of(lagging.member, "transfer from")[0]
     os.kill(raft, signal.SIGSTOP)
     try:
-        wait_until(lambda: len(lines(lagging.member, "fetched the state of another member")) > lagging.fetched, "the state is fetched", limit=60, every=0.05)
+        wait_until(lambda: len(lines(lagging.member, "fetched a snapshot from a peer")) > lagging.fetched, "the state is fetched", limit=60, every=0.05)
         try:
             wait_until(lambda: not alive(fetches), "its end", 1)
         except Failure:
@@ -220,7 +220,7 @@ def leader_changes(cluster: Cluster) -> None:
 def state_is_compressed(cluster: Cluster) -> None:
     """The limit holds for the bytes that go over the wire, which are compressed."""
     for m in cluster.members.values():
-        for line in lines(m, "sent the state to a member"):
+        for line in lines(m, "sent a snapshot to a peer"):
             check(line["bytes-sent"] < line["bytes"] * 1.01, "a state grew: %s" % line)
     first = cluster.wait_leader(30)
     member = [m for name, m in cluster.members.items() if name != first][0]
@@ -233,9 +233,9 @@ def state_is_compressed(cluster: Cluster) -> None:
     rest = [m for m in cluster.members.values() if m is not member]
     for m in rest:
         wait_until(lambda m=m: m.metrics()["rusd_wal_segments"] < 8, "old segments of %s are removed" % m.name, every=0.1)
-    before = {m: len(lines(m, "sent the state to a member")) for m in rest}
+    before = {m: len(lines(m, "sent a snapshot to a peer")) for m in rest}
     cluster.start([member])
-    line = wait_until(lambda: [line for m in rest for line in lines(m, "sent the state to a member")[before[m]:]], "the state is sent", every=0.05)[0]
+    line = wait_until(lambda: [line for m in rest for line in lines(m, "sent a snapshot to a peer")[before[m]:]], "the state is sent", every=0.05)[0]
     check(line["bytes"] > VALUE * VALUES, "the state is too short: %s" % line)
     check(line["bytes-sent"] < line["bytes"] / 2, "it was not compressed: %s" % line)
     cluster.hashes_agree(30)
@@ -260,7 +260,7 @@ def who_takes_nothing(program: str) -> None:
         with socket.create_connection(("127.0.0.1", node.peer)) as s:
             s.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, struct.pack(">HI", 4, 0)) + frame(1, 4, 1, b"".join(field(*f) for f in hello)))
             process = wait_until(lambda: [p for p in node.processes() if title_of(p) == "rusd: transfer to 7"], "the state is to be sent")[0]
-            wait_until(lambda: node.logged("sending the state to a member"), "it is begun")
+            wait_until(lambda: node.logged("sending a snapshot to a peer"), "it is begun")
             looked = []
 
             def sleeps() -> bool:

@@ -46,7 +46,7 @@ def heard(command: Callable[[], Result]) -> Result:
     """A short time may be over before the server or the proxy here has said a word.  Then the command runs again."""
     for _ in range(10):
         got = command()
-        if "does not answer" not in got[2]:
+        if "does not respond" not in got[2]:
             break
     return got
 
@@ -183,7 +183,7 @@ def silent(ctl: str, server: str) -> None:
             began = time.monotonic()
             got = run(ctl, ",".join(deaf), *words, "--dial-timeout=60s", "--command-timeout=300ms")
             check(time.monotonic() - began < 30, "%s: the command ends in time" % (words,))
-            check(got[0] == status and all("%s accepts the connection but does not answer" % d in got[2] for d in deaf), str(got))
+            check(got[0] == status and all("%s accepts the connection but does not respond" % d in got[2] for d in deaf), str(got))
         got = heard(lambda: run(ctl, deaf[0] + "," + node.endpoint, "put", "a", "1", "--dial-timeout=60s", "--command-timeout=4s"))
         check(got == (0, "OK\n", ""), "the second one serves: %s" % (got,))
 

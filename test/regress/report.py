@@ -181,7 +181,7 @@ def slow_disks(ctl: str, cluster: Cluster) -> None:
     member.stop()
     make_figures(os.path.join(member.stored, "figures"), 1, time.time(), 16384)
     member.start()
-    text = report_with(ctl, cluster, "took more than 8 s, about")
+    text = report_with(ctl, cluster, "took more than 8 s, around")
     check("16384 ms" not in text, "a sync that took very long")
 
 

@@ -192,7 +192,7 @@ def foreign_log(place: Place) -> None:
     for words in (["import", "--from-data-dir", old, "--from-wal-dir", log, "--data-dir", place.path("new")],
                   ["hashkv", "--data-dir", old, "--wal-dir", log]):
         done = run(place.ctl, *words)
-        check(done.returncode == 1 and "which the database does not know" in done.stderr, "%s: %s" % (words[0], done.stderr))
+        check(done.returncode == 1 and "which is not in the database" in done.stderr, "%s: %s" % (words[0], done.stderr))
 
 
 def large_transaction(place: Place) -> "str | None":
@@ -486,7 +486,7 @@ def refused(place: Place) -> None:
     done = place.restore("--data-dir", target, "--bump-revision", "5")
     check(done.returncode == 128 and "--mark-compacted" in done.stderr, done.stderr)
     done = place.restore("--data-dir", target, "--mark-compacted", "--bump-revision", str(2**62))
-    check(done.returncode == 1 and "cannot be raised by so much" in done.stderr, "no revisions would be left: " + done.stderr)
+    check(done.returncode == 1 and "revision bump is too large" in done.stderr, "no revisions would be left: " + done.stderr)
     check(sorted(os.listdir(place.folder)) == ["saved.db", "wrong.db"], "left: %s" % os.listdir(place.folder))
     os.mkdir(target)
     os.mkdir(os.path.join(target, "lost+found"))

@@ -102,7 +102,7 @@ ask_silent(const char *scheme)
 	assert_int_equal(
 		peer_ask(&url, (TlsContext *) (void *) &context, &question, TIMEOUT_S * 1000, error),
 		RUSD_IO);
-	assert_string_equal(error, "no answer in time");
+	assert_string_equal(error, "request timed out");
 	close(server);
 	return (now_ns - began_ns) / NS_PER_S;
 }

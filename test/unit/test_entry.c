@@ -330,7 +330,7 @@ leases_are_checked_and_described(void **state)
 		entry_frees_space(ENTRY_LEASE_REVOKE, buffer, sizeof(EntryHeader) + sizeof(*revoke)));
 	entry_describe(ENTRY_LEASE_REVOKE, buffer, sizeof(EntryHeader) + sizeof(*revoke), line,
 				   sizeof(line));
-	assert_string_equal(line, "lease-revoke 7b granted at index 9: its time is up");
+	assert_string_equal(line, "lease-revoke 7b granted at index 9: expired");
 
 	assert_int_equal(check(ENTRY_LEASE_REMAINING, 0), RUSD_INVALID);
 	assert_int_equal(check(ENTRY_LEASE_REMAINING, 2 * sizeof(EntryLeaseRemaining)), RUSD_OK);

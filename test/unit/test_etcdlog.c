@@ -189,7 +189,7 @@ files_follow_each_other(void **state)
 	etcdlog_begin(&log, 0);
 	assert_int_equal(etcdlog_take(&log, whole(&first), false), RUSD_OK);
 	assert_int_equal(etcdlog_take(&log, whole(&other), true), RUSD_DAMAGED);
-	assert_string_equal(log.message, "the record after entry 1 is damaged");
+	assert_string_equal(log.message, "the record after entry 1 is corrupt");
 	etcdlog_close(&log);
 }
 

@@ -285,7 +285,7 @@ a_connection_that_is_lent_is_the_last_way(void **state)
 		peer_route_leads(route);
 		assert_int_equal(told, 2);
 	}
-	assert_non_null(strstr(told_last, "a member has made the connection for this one"));
+	assert_non_null(strstr(told_last, "using a reverse connection"));
 	/* Another process has taken the last one. */
 	fails(route, "a");
 	comes(route, NULL);

@@ -245,7 +245,7 @@ etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
 		if (status != RUSD_OK && is_last && (!is_whole || is_cut_off(file, begin, begin + length)))
 			return RUSD_OK;
 		if (status != RUSD_OK)
-			return etcdlog_fail(log, status, "the record after entry %" PRIu64 " is damaged",
+			return etcdlog_fail(log, status, "the record after entry %" PRIu64 " is corrupt",
 								log->last);
 		at = begin + length + padding;
 	}

@@ -345,7 +345,7 @@ describe_lease_revoke(Line *line, const EntryBody *body)
 
 	line_add(line, " %" PRIx64, (uint64_t) revoke->id);
 	if (revoke->granted_at != 0)
-		line_add(line, " granted at index %" PRIu64 ": its time is up", revoke->granted_at);
+		line_add(line, " granted at index %" PRIu64 ": expired", revoke->granted_at);
 }
 
 static bool

@@ -737,9 +737,8 @@ serve_metrics(HttpPage *page)
 /* ==== requests for pages ==== */
 
 #define INSTEAD_OF_PPROF                                                                           \
-	"There is no Go program to profile.  /metrics counts what rusd does, and perf(1) profiles "    \
-	"its "                                                                                         \
-	"processes, whose titles tell their jobs.\n"
+	"rusd has no Go profiler. Use /metrics for counters and perf(1) for profiles; process titles " \
+	"show each process's role.\n"
 
 static Status
 http_page(RpcCall *call)

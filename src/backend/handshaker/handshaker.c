@@ -72,7 +72,7 @@ answer(const Handshaker *handshaker, const HandshakeOrder *order, HandshakeOutco
 		 * The kernel limits how many descriptors are on their way.  Without any answer the postmaster would
 		 * take this process for a broken one, and kill it with all its clients.
 		 */
-		log_warn("a connection could not be served", LOG_TEXT("remote-addr", order->peer),
+		log_warn("could not serve a connection", LOG_TEXT("remote-addr", order->peer),
 				 LOG_ERRNO(errno));
 		result.outcome = HANDSHAKE_OVER;
 	}
@@ -96,7 +96,7 @@ let_go(Handshaker *handshaker, Client *client, HandshakeOutcome outcome)
 		(pipe2(keys, O_CLOEXEC) != 0 ||
 		 write(keys[1], &client->secured, sizeof(client->secured)) != sizeof(client->secured)))
 	{
-		log_warn("a connection could not be served", LOG_TEXT("remote-addr", client->order.peer),
+		log_warn("could not serve a connection", LOG_TEXT("remote-addr", client->order.peer),
 				 LOG_ERRNO(errno));
 		outcome = HANDSHAKE_OVER;
 	}

@@ -55,7 +55,7 @@ dial_wait_connected(void *arg, int socket)
 
 		if (now >= end || stop_requested)
 		{
-			connecting->error = "no answer in time";
+			connecting->error = "request timed out";
 			return false;
 		}
 		latch_reset(my_latch);
@@ -65,7 +65,7 @@ dial_wait_connected(void *arg, int socket)
 			return true;
 		if (peer_loans_of(my_shm, connecting->to, NULL) > loans)
 		{
-			connecting->error = "no answer, and the member lends a connection";
+			connecting->error = "no response, but the peer offers a reverse connection";
 			return false;
 		}
 	}
@@ -148,7 +148,7 @@ secure(Stream *stream, int socket, const ConfigUrl *url, const char **error)
 		return RUSD_OK;
 	/* The certificate files may have changed since the last connection. */
 	(void) tls_contexts_look();
-	*error = "this member has no certificates for connections to other members";
+	*error = "this member has no certificates for peer connections";
 	if (tls_contexts_get(TLS_TO_PEERS) == NULL)
 		return RUSD_INVALID;
 	status =
@@ -164,7 +164,7 @@ secure(Stream *stream, int socket, const ConfigUrl *url, const char **error)
 								 (int) ((end - now) / NS_PER_MS) + 1, WAIT_EVENT_HANDSHAKE);
 		status = RUSD_OK;
 	}
-	*error = stream->error[0] != '\0' ? stream->error : "the handshake did not end in time";
+	*error = stream->error[0] != '\0' ? stream->error : "handshake timed out";
 	return status;
 }
 
@@ -181,7 +181,7 @@ connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 		return RUSD_IO;
 	if (peer_route_has_loan(route) && !peer_is_own_user(wire->socket))
 	{
-		*error = "another user has taken its place";
+		*error = "reverse connection socket belongs to another user";
 		return RUSD_IO;
 	}
 	peer_wire_set_up(wire->socket);

@@ -123,8 +123,8 @@ peer_route_leads(PeerRoute *route)
 	route->address = NULL;
 	route->borrows = peer_route_has_loan(route);
 	if (route->borrows && !has_borrowed)
-		log_warn("a member has made the connection for this one, which cannot connect to it: look "
-				 "at firewalls, and at the certificate of this member",
+		log_warn("using a reverse connection because this member cannot connect to the peer: check "
+				 "firewalls and this member's certificate",
 				 LOG_ID("remote-peer-id", route->to), LOG_TEXT("link", route->link));
 	/*
 	 * A loan does not become the URL of the last link, so the next round finds out whether this

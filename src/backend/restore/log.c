@@ -97,7 +97,7 @@ restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
  * log into its database, and then the log is not needed.
  */
 #define START_AGAIN                                                                                \
-	"start etcd on this directory once more, put any key, stop it by SIGTERM, and import again"
+	"restart etcd on this directory, put any key, stop it with SIGTERM, and import again"
 
 /* raftpb.ConfChangeType */
 enum
@@ -216,9 +216,9 @@ find_voters(const Restore *restore, Voters *voters)
 		return status;
 	if (has_members && !has_own)
 		return restore_fail(restore, RUSD_INVALID,
-							"the log is that of member %" PRIx64
-							", which the database does not know: give the log that belongs to it.  "
-							"If this is the one, " START_AGAIN,
+							"the WAL belongs to member %" PRIx64
+							", which is not in the database: specify the matching WAL.  If this is "
+							"the right one, " START_AGAIN,
 							restore->log.member_id);
 	return RUSD_OK;
 }
@@ -237,7 +237,7 @@ change_voters(const Restore *restore, Voters *voters, Bytes change)
 			numbers[field.number] = field.value;
 	}
 	if (status != RUSD_END)
-		return restore_fail(restore, RUSD_DAMAGED, "a change of members is damaged");
+		return restore_fail(restore, RUSD_DAMAGED, "a membership change is corrupt");
 	if (numbers[2] == ETCD_ADD_VOTER)
 		return add_voter(restore, voters, numbers[3]);
 	if (numbers[2] == ETCD_REMOVE)
@@ -263,8 +263,8 @@ apply_request(Restore *restore, const EtcdEntry *entry)
 	status = logged_translate(&snapshot, entry->data, &arena, &logged, &field);
 	if (status == RUSD_INVALID)
 		(void) restore_fail(restore, status,
-							"entry %" PRIu64 " of the log is a request that rusd does not know "
-							"(field %" PRIu32 "): " START_AGAIN,
+							"WAL entry %" PRIu64 " is an unsupported request (field %" PRIu32
+							"): " START_AGAIN,
 							entry->index, field);
 	/* `verdict` does not matter: what etcd refused, the store refuses again. */
 	if (status == RUSD_OK && logged.kind != ENTRY_EMPTY)
@@ -285,8 +285,8 @@ apply_entry(Restore *restore, Voters *voters, const EtcdEntry *entry)
 			return change_voters(restore, voters, entry->data);
 		default:
 			return restore_fail(restore, RUSD_INVALID,
-								"entry %" PRIu64 " of the log is of a kind that rusd does not know "
-								"(%" PRIu32 "): " START_AGAIN,
+								"WAL entry %" PRIu64 " has an unsupported type (%" PRIu32
+								"): " START_AGAIN,
 								entry->index, entry->kind);
 	}
 }
@@ -316,15 +316,14 @@ restore_log(Restore *restore)
 		else if (entry->kind == ETCD_ENTRY_NORMAL && logged_changes_data(entry->data))
 			return restore_fail(
 				restore, RUSD_INVALID,
-				"the log ends with changes, from entry %" PRIu64 " on, and only the other members "
-				"know whether the cluster has accepted them: start all members once more, stop "
-				"them by SIGTERM, and import again.  If the others are lost, start etcd on a copy "
-				"of this directory with --force-new-cluster, stop it, and import the copy",
+				"WAL entries from %" PRIu64
+				" on may or may not be committed: restart all members, stop them with SIGTERM, and "
+				"import again.  If the other members are lost, start etcd with --force-new-cluster "
+				"on a copy of this directory, stop it, and import the copy",
 				entry->index);
 	}
 	if (status == RUSD_OK && applied > 0)
-		log_info("applied the log entries that the database did not have",
-				 LOG_UNSIGNED("entries", applied),
+		log_info("applied WAL entries missing from the database", LOG_UNSIGNED("entries", applied),
 				 LOG_UNSIGNED("last-index", log->applied + applied));
 	return status;
 }
@@ -355,15 +354,15 @@ restore_open_log(Restore *restore)
 		return status;
 	status = etcdlog_open(log, restore->plan->log_path, applied);
 	if (status != RUSD_OK)
-		return restore_fail(restore, status, "the log of etcd: %s", log->message);
+		return restore_fail(restore, status, "etcd WAL: %s", log->message);
 	if (log->state > applied)
 		return restore_fail(restore, RUSD_INVALID,
-							"the member was killed while it took over the state of another one, up "
-							"to entry %" PRIu64 ": " START_AGAIN,
+							"the member was killed while installing a snapshot at entry %" PRIu64
+							": " START_AGAIN,
 							log->state);
 	if (log->committed > Max(log->last, applied))
 		return restore_fail(restore, RUSD_DAMAGED,
-							"the log ends after entry %" PRIu64 ", but entry %" PRIu64
+							"the WAL ends after entry %" PRIu64 ", but entry %" PRIu64
 							" was committed: import another member",
 							log->last, log->committed);
 	return RUSD_OK;
@@ -413,8 +412,8 @@ restore_replay_check_point(const Replay *replay, const EntryPoint *point)
 		point->index > restore->index || point->revision == revision)
 		return RUSD_OK;
 	return restore_fail(restore, RUSD_DAMAGED,
-						"backup and log do not belong together: after entry %" PRIx64
-						" the cluster was at revision %" PRId64 ", the replay is at %" PRId64,
+						"backup and WAL do not match: after entry %" PRIx64
+						" the cluster was at revision %" PRId64 ", but replay is at %" PRId64,
 						point->index, point->revision, revision);
 }
 
@@ -476,7 +475,7 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 	if (status == RUSD_OK)
 		status = note_removal(replay, record);
 	if (status != RUSD_OK)
-		return restore_fail(restore, status, "entry %" PRIx64 " of the log cannot be applied: %s",
+		return restore_fail(restore, status, "could not apply WAL entry %" PRIx64 ": %s",
 							record->index, status_text(status));
 	replay->revisions[record->index % REVISIONS_KEPT] = revision;
 	replay->is_done = restore->plan->archive->target.revision == revision;
@@ -522,7 +521,7 @@ apply_all(Replay *replay)
 			if (status == RUSD_AGAIN)
 				status = RUSD_OK;
 		}
-		log_info("restoring the log", LOG_UNSIGNED("parts", i + 1),
+		log_info("replaying the archived WAL", LOG_UNSIGNED("parts", i + 1),
 				 LOG_UNSIGNED("of", archive->part_count),
 				 LOG_INTEGER("revision", store_root(restore->store)->revision));
 	}
@@ -547,9 +546,8 @@ restore_replay_check_target(const Replay *replay)
 			revision < target->revision ? "the archive ends at" : "the backup is already at",
 			revision);
 	if (restore->plan->archive->ends_early)
-		log_warn(
-			"the archive ends before the time that was asked for: everything in it is restored",
-			LOG_INTEGER("revision", revision));
+		log_warn("the archive ends before the target time: restoring all of it",
+				 LOG_INTEGER("revision", revision));
 	return RUSD_OK;
 }
 

@@ -115,7 +115,7 @@ restore_begin_memory(const Restore *restore, Shm **shm)
 	Status status = shm_create(&layout, false, shm);
 
 	if (status != RUSD_OK)
-		return restore_fail(restore, status, "there is not enough memory for the data");
+		return restore_fail(restore, status, "not enough memory for the data");
 	slot_occupy(*shm, PROC_APPLIER);
 	return RUSD_OK;
 }
@@ -218,9 +218,8 @@ restore_users_change(Restore *restore, AuthAction action, int32_t option, const 
 		return status;
 	/* Older versions of etcd accepted permissions for empty ranges, but the store refuses them. */
 	if (verdict == RUSD_INVALID_AUTH_MANAGEMENT && action == AUTH_ROLE_PERMIT)
-		log_warn(
-			"left out a permission of a role, because the permission has an empty range of keys",
-			LOG_TEXT("error", status_text(verdict)));
+		log_warn("skipped a role permission with an empty key range",
+				 LOG_TEXT("error", status_text(verdict)));
 	else if (verdict != RUSD_OK)
 		return restore_fail(restore, verdict, "%s of %.*s: %s", auth_action_name(action),
 							(int) Min(strings[0].length, 100), (const char *) strings[0].data,
@@ -298,7 +297,7 @@ restore_each_of(Restore *restore, SchemaBucket bucket,
 	{
 		status = add(restore, cursor.key, cursor.value);
 		if (status == RUSD_DAMAGED && restore->message[0] == '\0')
-			return restore_fail(restore, status, "in %s, the record of %.*s is damaged", name,
+			return restore_fail(restore, status, "in %s, the record of %.*s is corrupt", name,
 								(int) Min(cursor.key.length, 100), (const char *) cursor.key.data);
 		if (status == RUSD_OK)
 			status = bolt_next(&cursor);
@@ -327,8 +326,7 @@ restore_users(Restore *restore)
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		status = bolt_find(restore->plan->file, bucket, SCHEMA_AUTH_REVISION, &value);
 	if (status == RUSD_OK && !schema_take_number(value, &revision))
-		return restore_fail(restore, RUSD_DAMAGED,
-							"the revision of users and roles is not a number");
+		return restore_fail(restore, RUSD_DAMAGED, "the auth revision is not a number");
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
 	return store_import_auth(restore->store, enabled, revision);
@@ -367,7 +365,7 @@ add_lease(Restore *restore, Bytes key, Bytes record)
 			own[field.number - SCHEMA_LEASE_OWN] = field.value;
 	}
 	if (status != RUSD_END)
-		return restore_fail(restore, status, "a lease is damaged");
+		return restore_fail(restore, status, "a lease is corrupt");
 	grant = (EntryLeaseGrant){.id = numbers[1], .ttl = numbers[2], .granted = numbers[2]};
 	status = restore_apply(restore, ENTRY_LEASE_GRANT,
 						   (Bytes){(const uint8_t *) &grant, sizeof(grant)}, NULL, 0, &verdict);
@@ -402,7 +400,7 @@ restore_content_add_version(Restore *restore, Bytes name, Bytes value)
 	if (!schema_take_revision(name, &revision) || revision.main >= INT64_MAX)
 		return restore_fail(restore, RUSD_DAMAGED, "a key has no revision");
 	if (record_key_value(value, &record) != RUSD_OK)
-		return restore_fail(restore, RUSD_DAMAGED, "the key of revision %" PRIu64 " is damaged",
+		return restore_fail(restore, RUSD_DAMAGED, "the key of revision %" PRIu64 " is corrupt",
 							revision.main);
 	/* etcdutl raises the revision by writing an empty record. */
 	if (record.key.length == 0)
@@ -450,8 +448,9 @@ restore_content_add_versions(Restore *restore)
 	if (status == RUSD_END)
 		status = store_import_attachments(restore->store, &lost);
 	if (lost > 0)
-		log_warn("some keys had leases that are not in the file: these keys have no lease now",
-				 LOG_UNSIGNED("keys", lost));
+		log_warn(
+			"some keys refer to leases that are not in the file: restoring them without a lease",
+			LOG_UNSIGNED("keys", lost));
 	return status;
 }
 
@@ -477,7 +476,7 @@ add_alarm(Restore *restore, Bytes record, Bytes full)
 			alarm.alarm = (uint32_t) field.value;
 	}
 	if (status != RUSD_END)
-		return restore_fail(restore, status, "an alarm is damaged");
+		return restore_fail(restore, status, "an alarm is corrupt");
 	status = restore_apply(restore, ENTRY_ALARM, (Bytes){(const uint8_t *) &alarm, sizeof(alarm)},
 						   NULL, 0, &verdict);
 	return status == RUSD_OK ? verdict : status;
@@ -529,7 +528,7 @@ restore_content(Restore *restore)
 	/* All later writes need revisions, too. */
 	if (restore->plan->bump > (uint64_t) (INT64_MAX / 2) ||
 		revision > INT64_MAX / 2 - (int64_t) restore->plan->bump)
-		return restore_fail(restore, RUSD_INVALID, "the revision cannot be raised by so much");
+		return restore_fail(restore, RUSD_INVALID, "the revision bump is too large");
 	return store_import_compaction(restore->store, revision + (int64_t) restore->plan->bump);
 }
 
@@ -609,7 +608,7 @@ restore_found(Restore *restore)
 			status = raft_configuration_change(&restore->configuration, &change);
 	}
 	return status == RUSD_OK ? status
-							 : restore_fail(restore, status, "the members cannot be made: %s",
+							 : restore_fail(restore, status, "could not create the members: %s",
 											status_text(status));
 }
 
@@ -808,7 +807,7 @@ restore_changes_print_all(const Restore *restore, Shm *shm, int64_t after, FILE 
 	if (changes_begin(&snapshot) > after + 1)
 		return restore_fail(restore, RUSD_COMPACTED,
 							"the backup has changes only from revision %" PRId64
-							" on: take an older backup",
+							" on: use an older backup",
 							changes_begin(&snapshot));
 	for (status = changes_first(&walk, &snapshot, after + 1); status == RUSD_OK;
 		 status = changes_next(&walk))

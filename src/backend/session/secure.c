@@ -88,8 +88,7 @@ session_judge_handshake(const char *peer, Stream *stream, Status status)
 	}
 	if (status != RUSD_OK)
 	{
-		log_refused(peer, status,
-					stream->error[0] != '\0' ? stream->error : "the handshake did not end in time");
+		log_refused(peer, status, stream->error[0] != '\0' ? stream->error : "handshake timed out");
 		return false;
 	}
 	count(my_area, stream_is_resumed(stream) ? COUNTER_TLS_RESUMED : COUNTER_TLS_HANDSHAKES, 1);
@@ -128,7 +127,7 @@ secure_take_over(const Connection *connection, Stream *stream)
 		status = tls_take_over(stream, connection->socket, &secured);
 	explicit_bzero(&secured, sizeof(secured));
 	if (status != RUSD_OK)
-		log_warn("a connection could not be served", LOG_TEXT("remote-addr", connection->peer),
+		log_warn("could not serve a connection", LOG_TEXT("remote-addr", connection->peer),
 				 LOG_TEXT("error", status_text(status)));
 	return status == RUSD_OK;
 }

@@ -332,7 +332,7 @@ client_wait(Client *c, struct pollfd *others, size_t other_count, int64_t deadli
 			continue;
 		/* Nothing has come from the server for too long. */
 		if (c->is_pinged)
-			lose(c, RPC_UNAVAILABLE, error_text("%s does not answer any more", c->authority));
+			lose(c, RPC_UNAVAILABLE, error_text("%s stopped responding", c->authority));
 		else if (nghttp2_submit_ping(c->session, NGHTTP2_FLAG_NONE, NULL) != 0)
 			lose(c, RPC_RESOURCE_EXHAUSTED, error_text("out of memory"));
 		c->is_pinged = true;
@@ -456,7 +456,7 @@ client_begin_call(Connection *connection, const ConnectOptions *options, int64_t
 		*silent = c->lost == RPC_OK;
 		*absent = *silent || (c->lost == RPC_UNAVAILABLE && !connection_is_tls(c->connection));
 		if (*silent)
-			*error = error_text("%s accepts the connection but does not answer", c->authority);
+			*error = error_text("%s accepts the connection but does not respond", c->authority);
 		else
 			*error = error_text("%s", c->lost_why != NULL ? c->lost_why : "out of memory");
 	}

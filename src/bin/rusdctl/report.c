@@ -646,7 +646,7 @@ run_report(int argc, char **argv)
 	}
 	puts("</p>");
 	print_event_chart(&report);
-	puts("<h2>Figures</h2><div class=charts>");
+	puts("<h2>Statistics</h2><div class=charts>");
 	for (size_t i = 0; i < lengthof(charts); i++)
 		print_chart(&report, &charts[i]);
 	puts("</div>");

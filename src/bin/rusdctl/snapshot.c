@@ -58,7 +58,7 @@ dbfile_open(BoltFile *file, const char *path)
 		progress_end(&progress);
 		/* Say it as etcdutl does, because scripts look for it. */
 		if (memcmp(found, file->digest, sizeof(found)) != 0)
-			ctl_fail(EXIT_ERROR, "expected sha256 [%s], got [%s]: %s is damaged or was changed",
+			ctl_fail(EXIT_ERROR, "expected sha256 [%s], got [%s]: %s is corrupt or was modified",
 					 snapshot_text_of(file->digest), snapshot_text_of(found), path);
 	}
 	if (status != RUSD_OK || bolt_examine(file) != RUSD_OK)

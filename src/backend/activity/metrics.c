@@ -592,6 +592,10 @@ metrics_of_store(MetricsPage *page, const Shm *shm, const MetricsOfStore *store)
 	uint64_t pins = pins_held(shm, &results);
 
 	shm_root_read(shm, &root);
+	metrics_head(page, "rusd_alarm", "gauge",
+				 "1 if any member of the cluster has this alarm, 0 otherwise.");
+	metrics_add(page, (root.alarms & ROOT_ALARM_CORRUPT) != 0, "rusd_alarm{type=\"CORRUPT\"}");
+	metrics_add(page, (root.alarms & ROOT_ALARM_NOSPACE) != 0, "rusd_alarm{type=\"NOSPACE\"}");
 	metrics_gauge(page, "etcd_mvcc_db_total_size_in_bytes",
 				  "Total size of the underlying database physically allocated in bytes.",
 				  metrics_load(&shm->positions->size_pages) * PAGE_BYTES);

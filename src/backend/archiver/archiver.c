@@ -73,6 +73,14 @@ archiver_now_ns(void)
 	return clock_os.monotonic_ns(&clock_os);
 }
 
+/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
+static void
+archiver_fail(const char *message, Status status)
+{
+	count(my_area, COUNTER_ARCHIVE_FAILED, 1);
+	log_warn(message, LOG_TEXT("error", status_text(status)));
+}
+
 /* ---- files that wait for their copy ---- */
 
 static void
@@ -81,8 +89,7 @@ look_at_folder(Archiver *archiver)
 	Status status = waiting_look(my_fs, &archiver->waiting);
 
 	if (status != RUSD_OK)
-		log_warn("could not read the archive staging directory",
-				 LOG_TEXT("error", status_text(status)));
+		archiver_fail("could not read the archive staging directory", status);
 	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
 			  (int64_t) (archiver->waiting.bytes - archiver->told_bytes));
 	archiver->told_bytes = archiver->waiting.bytes;
@@ -211,8 +218,7 @@ archiver_make_parts(Archiver *archiver)
 	if (status != RUSD_OK && status != RUSD_AGAIN)
 	{
 		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
-		log_warn("could not prepare a WAL part for archiving: retrying later",
-				 LOG_TEXT("error", status_text(status)));
+		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
 	}
 	if (parts_take_gap(archiver->parts))
 		want_backup(archiver);
@@ -280,8 +286,7 @@ take_backup(Archiver *archiver)
 	{
 		archiver->backup_at_ns = archiver_now_ns() + BACKUP_PAUSE_NS;
 		if (!stop_requested)
-			log_warn("could not take a backup: retrying later",
-					 LOG_TEXT("error", status_text(status)));
+			archiver_fail("could not take a backup: retrying later", status);
 		return;
 	}
 	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_WANTED;
@@ -325,8 +330,7 @@ archiver_finish(Archiver *archiver)
 	uint64_t index;
 
 	if (status != RUSD_OK)
-		log_warn("could not prepare the last WAL part for archiving",
-				 LOG_TEXT("error", status_text(status)));
+		archiver_fail("could not prepare the last WAL part for archiving", status);
 	look_at_folder(archiver);
 	if (sending->pid != 0 && backup_parse(sending->name, &index))
 		sending_stop(sending);
@@ -374,7 +378,7 @@ archiver_main(void)
 	status = archiver_begin(&archiver);
 	if (status != RUSD_OK)
 	{
-		log_warn("could not start the archiver", LOG_TEXT("error", status_text(status)));
+		archiver_fail("could not start the archiver", status);
 		_exit(1);
 	}
 	while (!stop_requested)

@@ -226,9 +226,13 @@ store_part(Copying *copying, int from)
 	bool equal;
 
 	if (there < 0)
-		return archive_place_store(copying, from);
+		return errno == ENOENT ? archive_place_store(copying, from)
+							   : archive_place_fail(copying, strerror(errno));
 	equal = archive_place_are_equal(copying, from, there);
 	close(there);
+	/* An earlier attempt may have failed between the rename and the sync. */
+	if (equal && fs_sync_directory(copying->directory) != 0)
+		return archive_place_fail(copying, strerror(errno));
 	return equal || archive_place_fail(copying, "there is a different file with this name");
 }
 
@@ -431,9 +435,11 @@ archive_place_remove_older(void *arg, int directory, const char *name)
 	const Backups *backups = arg;
 	uint64_t first, last;
 
-	if ((backup_parse(name, &last) && last < backups->oldest_kept) ||
-		(part_parse(name, &first, &last) && last <= backups->oldest_kept))
-		(void) unlinkat(directory, name, 0);
+	if (((backup_parse(name, &last) && last < backups->oldest_kept) ||
+		 (part_parse(name, &first, &last) && last <= backups->oldest_kept)) &&
+		unlinkat(directory, name, 0) != 0 && errno != ENOENT)
+		log_warn("could not remove an expired archive file", LOG_TEXT("file", name),
+				 LOG_ERRNO(errno));
 	return true;
 }
 
@@ -471,8 +477,11 @@ store_backup(Copying *copying, int from)
 
 	(void) backup_parse(copying->name, &newer.index);
 	if (is_covered(copying, from, newer.index))
-		return true;
-	if (!fs_each(copying->directory, ".", note_newer, &newer) || newer.found)
+		return fs_sync_directory(copying->directory) == 0 ||
+			   archive_place_fail(copying, strerror(errno));
+	if (!fs_each(copying->directory, ".", note_newer, &newer))
+		return archive_place_fail(copying, strerror(errno));
+	if (newer.found)
 		return archive_place_fail(
 			copying, "the directory has a later backup of this cluster: if the cluster was "
 					 "restored since then, give it another --archive-dir");

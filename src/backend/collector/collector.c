@@ -138,7 +138,7 @@ write_to(const FiguresFile *file, FiguresHour *hour, uint64_t place)
  * memory.  Such a record is newer than its copy in the file.
  */
 static bool
-load_place(const FiguresFile *file, uint64_t place, const bool is_counted[FIGURES_HOURS],
+load_place(FiguresFile *file, uint64_t place, const bool is_counted[FIGURES_HOURS],
 		   Figures *figures)
 {
 	FiguresHour *hour = LARGE_STATIC(FiguresHour);
@@ -159,7 +159,7 @@ load_place(const FiguresFile *file, uint64_t place, const bool is_counted[FIGURE
 	memcpy(known, hour, sizeof(*hour));
 	/* Copies the hour to its own place, because the next hour will overwrite the spare place. */
 	if (place == SPARE_PLACE)
-		(void) write_to(file, known, hour->hour % FIGURES_HOURS);
+		figures_file_complain(file, write_to(file, known, hour->hour % FIGURES_HOURS));
 	return true;
 }
 

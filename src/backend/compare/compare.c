@@ -195,7 +195,7 @@ compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_
 							  (int) (left_ns / NS_PER_MS) + 1, error);
 	}
 	if (status != RUSD_OK && !stop_requested)
-		log_info("skipping a member in the corruption check", LOG_ID("remote-peer-id", answer->id),
+		log_warn("skipping a member in the corruption check", LOG_ID("remote-peer-id", answer->id),
 				 LOG_INTEGER("revision", revision), LOG_TEXT("reason", error));
 	return status;
 }
@@ -325,18 +325,17 @@ alarms_catch_up(ProposalWriter *writer)
 	return status;
 }
 
-static bool
-is_raised(const Snapshot *snapshot, uint64_t member_id)
+static Status
+find_corrupt_alarm(const Snapshot *snapshot, uint64_t member_id, bool *is_raised)
 {
 	AlarmMember alarms[CONFIG_MEMBERS_MAX * 2];
 	uint32_t count;
+	Status status = store_alarms(snapshot, alarms, lengthof(alarms), &count);
 
-	if (store_alarms(snapshot, alarms, lengthof(alarms), &count) != RUSD_OK)
-		return false;
-	for (uint32_t i = 0; i < Min(count, lengthof(alarms)); i++)
-		if (alarms[i].alarm == ALARM_CORRUPT && alarms[i].member_id == member_id)
-			return true;
-	return false;
+	*is_raised = false;
+	for (uint32_t i = 0; status == RUSD_OK && i < Min(count, lengthof(alarms)); i++)
+		*is_raised |= alarms[i].alarm == ALARM_CORRUPT && alarms[i].member_id == member_id;
+	return status;
 }
 
 /*
@@ -360,16 +359,18 @@ alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 		.total_length = sizeof(payload), .kind = ENTRY_ALARM, .flags = PROPOSAL_FREES_SPACE};
 	EntryNeeds needs;
 	Snapshot snapshot;
-	bool is_done;
+	bool is_raised, is_done;
 	Status status = snapshot_pin(access, &snapshot);
 
 	if (status != RUSD_OK)
 		return status;
-	is_done = is_raised(&snapshot, member_id) == (action == ALARM_ACTIVATE);
+	status = find_corrupt_alarm(&snapshot, member_id, &is_raised);
+	is_done = is_raised == (action == ALARM_ACTIVATE);
 	memcpy(payload, &header, sizeof(header));
 	memcpy(payload + sizeof(header), &alarm, sizeof(alarm));
-	status =
-		store_estimate(&snapshot, ENTRY_ALARM, payload, sizeof(payload), &(EntryLimits){0}, &needs);
+	if (status == RUSD_OK)
+		status = store_estimate(&snapshot, ENTRY_ALARM, payload, sizeof(payload), &(EntryLimits){0},
+								&needs);
 	snapshot_unpin(&snapshot);
 	if (is_done || status != RUSD_OK || !proposal_may_begin(writer))
 		return status == RUSD_OK ? RUSD_AGAIN : status;
@@ -526,6 +527,16 @@ compare_now_ns(void)
 	return clock_os.monotonic_ns(&clock_os);
 }
 
+/* Logs a failure of a step that the next check repeats. */
+static bool
+compare_step_fails(const char *step, Status status)
+{
+	if (status != RUSD_OK && status != RUSD_AGAIN && !stop_requested)
+		log_warn("a step of the corruption check failed: retrying later", LOG_TEXT("step", step),
+				 LOG_TEXT("error", status_text(status)));
+	return status != RUSD_OK;
+}
+
 bool
 compare_is_wanted(void)
 {
@@ -661,7 +672,8 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 	hashes->members[0] = (MemberHash){.id = compare->access.shm->recovered->member_id,
 									  .hash = kept->hash,
 									  .compact_revision = kept->compact_revision};
-	if (hashes_ask(&compare->access, kept->revision, 0, hashes) != RUSD_OK)
+	if (compare_step_fails("collect compaction hashes",
+						   hashes_ask(&compare->access, kept->revision, 0, hashes)))
 		return false;
 	judge_hashes(hashes, &found);
 	log_info("finished compaction hash check",
@@ -711,7 +723,7 @@ damaged_exists(void)
 
 	if (file >= 0)
 		my_fs->close(my_fs, file);
-	return file >= 0;
+	return file != -ENOENT;
 }
 
 /* Sets *is_wrong only if a majority agrees.  Otherwise returns RUSD_NOT_FOUND. */
@@ -752,8 +764,10 @@ begin_mending(Compare *compare)
 	}
 	compare->keeps_damaged = true;
 	if (!proposal_may_begin(&compare->writer) ||
-		wait_for_reply(&compare->writer, question_put(&compare->writer, QUESTION_MEND, 0),
-					   &reply) != RUSD_OK)
+		compare_step_fails("request a snapshot",
+						   wait_for_reply(&compare->writer,
+										  question_put(&compare->writer, QUESTION_MEND, 0),
+										  &reply)))
 		return;
 	compare->mend_asked_ns = compare_now_ns();
 	log_warn("data differs from the majority: restoring from a leader snapshot; the old data file "
@@ -769,9 +783,11 @@ static void
 end_mending(Compare *compare, bool has_alarm)
 {
 	if (has_alarm)
-		(void) alarms_change(&compare->writer, &compare->access, ALARM_DEACTIVATE,
-							 my_shm->recovered->member_id);
-	else if (my_fs->unlink(my_fs, DAMAGED) == 0)
+		(void) compare_step_fails("clear the alarm",
+								  alarms_change(&compare->writer, &compare->access,
+												ALARM_DEACTIVATE, my_shm->recovered->member_id));
+	else if (!damaged_exists() || !compare_step_fails("remove the old data file",
+													  fs_status(my_fs->unlink(my_fs, DAMAGED))))
 	{
 		compare->keeps_damaged = false;
 		log_info("data matches the majority again");
@@ -783,7 +799,8 @@ look_at_own(Compare *compare)
 {
 	bool is_wrong = true;
 	Snapshot snapshot;
-	bool has_alarm;
+	bool has_alarm = false;
+	Status status = RUSD_OK;
 
 	if (compare->mend_asked_ns != 0 && compare_now_ns() - compare->mend_asked_ns < MEND_AGAIN_NS &&
 		compare->generation ==
@@ -794,8 +811,11 @@ look_at_own(Compare *compare)
 		compare->mend_asked_ns = compare->own_due_ns = 0;
 	if (snapshot_pin(&compare->access, &snapshot) != RUSD_OK)
 		return;
-	has_alarm = snapshot.root.alarms != 0 && is_raised(&snapshot, my_shm->recovered->member_id);
+	if (snapshot.root.alarms != 0)
+		status = find_corrupt_alarm(&snapshot, my_shm->recovered->member_id, &has_alarm);
 	snapshot_unpin(&snapshot);
+	if (compare_step_fails("read the alarms", status))
+		return;
 	if (!has_alarm && !compare->keeps_damaged)
 		compare->own_due_ns = 0;
 	if ((!has_alarm && !compare->keeps_damaged) || compare_now_ns() < compare->own_due_ns)
@@ -804,7 +824,7 @@ look_at_own(Compare *compare)
 	compare->own_due_ns = compare_now_ns() + OWN_PAUSE_NS;
 	/* Wrong data must be found twice, as by the leader [compare-3]. */
 	for (int round = 0; round < 2 && is_wrong; round++)
-		if (compare_judge_own(compare, &is_wrong) != RUSD_OK)
+		if (compare_step_fails("find a majority hash", compare_judge_own(compare, &is_wrong)))
 			return;
 	if (is_wrong)
 		begin_mending(compare);

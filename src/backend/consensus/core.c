@@ -68,6 +68,8 @@ let_go(Consensus *c, const RaftMessage *message)
 	sending->raft = *message;
 	/* A member with a full disk reports that it is ill, because it would be a bad leader. */
 	sending->raft.is_ill |= c->disk_is_full;
+	if (message->kind == MESSAGE_HEARTBEAT)
+		sending->raft.reject = stalls_cannot_replicate(c, message->to);
 	if (FAULT(message_before_flush))
 		sending->raft.depends_on = 0;
 	peers->send(peers, sending);

@@ -143,6 +143,21 @@ take_append(Consensus *c, const PeerMessage *message)
 	return true;
 }
 
+/* The core ignores these messages, and cannot log.  Only a member that has lost data causes them. */
+static void
+report_impossible(Consensus *c, const PeerMessage *message)
+{
+	const RaftMessage *raft = &message->raft;
+
+	if (c->raft.role != ROLE_LEADER || raft->term != c->raft.hard_state.term)
+		return;
+	if (unlikely(raft->kind == MESSAGE_HEARTBEAT))
+		drop(c, message, "another member leads in the same term");
+	else if (unlikely(raft->kind == MESSAGE_APPEND_ANSWER && !raft->reject &&
+					  raft->index > c->raft.last_index))
+		drop(c, message, "it acknowledges entries that this leader does not have");
+}
+
 /* Handles a message of the core.  Returns false if the log has no room for its entries now. */
 static bool
 take_raft(Consensus *c, const PeerMessage *message)
@@ -168,6 +183,7 @@ take_raft(Consensus *c, const PeerMessage *message)
 	 */
 	if (message->raft.kind == MESSAGE_READ && !FAULT(read_index_of_the_turn))
 		append_take_in(c);
+	report_impossible(c, message);
 	event.is_deserted = message->raft.kind <= MESSAGE_VOTE_ANSWER && core_is_deserted(c);
 	core_step(c, &event);
 	if (message->raft.kind == MESSAGE_HEARTBEAT)

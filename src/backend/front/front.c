@@ -20,6 +20,7 @@
 #include "rpc/connection.h"
 #include "services/services.h"
 #include "utils/config.h"
+#include "utils/log.h"
 #include "views/views.h"
 #include "watch/watch.h"
 
@@ -91,6 +92,11 @@ call_fail(RpcCall *call, Status status)
 {
 	if (status == RUSD_NO_MEMORY)
 		status = RUSD_MEMORY_EXCEEDED;
+	/* The pager reports bad checksums, but does not see a malformed record in a valid page. */
+	if (status == RUSD_DAMAGED || status == RUSD_IO)
+		log_error("a request failed because the store could not be read",
+				  LOG_TEXT("client", call->rpc->client.address),
+				  LOG_TEXT("error", status_text(status)));
 	if (status == RUSD_SNAPSHOT_ENDED)
 		count(call->rpc->area, COUNTER_SNAPSHOTS_ENDED, 1);
 	if (call->stage == CALL_STREAMS)

@@ -170,18 +170,29 @@ log_has_old_file(const char *path)
 	return !fs_each(AT_FDCWD, parts.directory, is_no_old_file, &parts);
 }
 
-void
+static void
+oldfile_remove(const char *path)
+{
+	if (unlink(path) != 0 && errno != ENOENT)
+		log_warn("could not remove a rotated log file", LOG_TEXT("path", path), LOG_ERRNO(errno));
+}
+
+bool
 log_sync_directory_of(const char *path)
 {
 	Parts parts;
 	int directory;
+	bool is_synced;
 
 	split(path, &parts);
 	directory = open(parts.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory < 0)
-		return;
-	(void) fsync(directory);
-	(void) close(directory);
+	is_synced = directory >= 0 && fs_sync_directory(directory) == 0;
+	if (!is_synced)
+		log_warn("could not sync the directory of a log file", LOG_TEXT("path", path),
+				 LOG_ERRNO(errno));
+	if (directory >= 0)
+		(void) close(directory);
+	return is_synced;
 }
 
 static bool
@@ -250,6 +261,13 @@ oldfile_rename(const char *path, const Rotation *rotation)
 /* ---- compression ---- */
 
 static void
+compression_failed(void)
+{
+	log_warn("could not compress a rotated log file: keeping it uncompressed",
+			 LOG_TEXT("path", work.from_path), LOG_ERRNO(errno));
+}
+
+static void
 begin_compression(const Parts *parts, const char *name)
 {
 	struct stat st;
@@ -260,13 +278,17 @@ begin_compression(const Parts *parts, const char *name)
 		return;
 	work.from = open(work.from_path, O_RDONLY | O_CLOEXEC);
 	if (work.from < 0)
+	{
+		compression_failed();
 		return;
+	}
 	/* O_TRUNC is needed because an interrupted compression may have left a part of the file. */
 	to = fstat(work.from, &st) == 0 ? logfile_create(work.to_path, O_TRUNC, &st) : -1;
 	work.to_file = to < 0 ? -1 : fcntl(to, F_DUPFD_CLOEXEC, 0);
 	work.to = work.to_file < 0 ? NULL : gzdopen(to, "wb");
 	if (work.to != NULL)
 		return;
+	compression_failed();
 	if (to >= 0)
 		(void) close(to);
 	if (work.to_file >= 0)
@@ -286,14 +308,14 @@ compress_piece(void)
 		return;
 	good &= gzclose(work.to) == Z_OK;
 	/* The full log is removed only when its copy can survive a power failure. */
-	good = good && fsync(work.to_file) == 0;
+	good = good && fsync(work.to_file) == 0 && log_sync_directory_of(work.to_path);
+	if (!good)
+		compression_failed();
 	(void) close(work.to_file);
-	if (good)
-		log_sync_directory_of(work.to_path);
 	(void) close(work.from);
 	work.from = -1;
 	/* A failed compression is tried again when the next log file is full. */
-	(void) unlink(good ? work.from_path : work.to_path);
+	oldfile_remove(good ? work.from_path : work.to_path);
 	is_to_look |= good;
 }
 
@@ -332,7 +354,7 @@ remove_aged(const char *path, const Rotation *rotation)
 		if (snprintf(old, PATH_MAX, "%s%s-%s%s%s", parts.directory, parts.stem, stamps.oldest,
 					 parts.end, ends[i]) < PATH_MAX &&
 			age_in_days(old, stamps.oldest, rotation->local_time) >= rotation->max_days)
-			(void) unlink(old);
+			oldfile_remove(old);
 	}
 }
 
@@ -362,7 +384,7 @@ old_files_look_at(const Parts *parts, const Rotation *rotation, struct dirent **
 		if (rotation->max_backups > 0 && kept > rotation->max_backups)
 		{
 			if (snprintf(path, PATH_MAX, "%s%s", parts->directory, names[i]->d_name) < PATH_MAX)
-				(void) unlink(path);
+				oldfile_remove(path);
 		}
 		else if (rotation->compress && !compressed && work.from < 0)
 			begin_compression(parts, names[i]->d_name);

@@ -383,6 +383,9 @@ look_at_etcd(Held *held)
 	held->size = file.bytes.length;
 	if (bolt_find(&file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value) == RUSD_OK)
 		(void) schema_take_number(value, &held->applied);
+	/* The lookups above take a corrupt page for a missing key. */
+	if (file.message[0] != '\0')
+		ctl_fail(EXIT_ERROR, "%s: %s", path, file.message);
 	bolt_close(&file);
 	if (etcdlog_open(&log, data_etcd_log(data_dir, wal_dir), held->applied) != RUSD_OK)
 		ctl_fail(EXIT_ERROR, "could not read the WAL: %s", log.message);
@@ -406,7 +409,9 @@ look_at_rusd(Held *held)
 		ctl_fail(EXIT_ERROR, "%s: %s", data_dir, strerror(errno));
 	if (control_read(fs, &control) != RUSD_OK)
 		ctl_fail(EXIT_ERROR, "%s: could not read the control record", data_dir);
-	(void) version_file_read(fs, &version);
+	status = version_file_read(fs, &version);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		ctl_fail(EXIT_ERROR, "%s: " VERSION_FILE_NAME " is corrupt or unreadable", data_dir);
 	*held = (Held){.program = "rusd",
 				   .version = decimal(version),
 				   .cluster_id = control.cluster_id,

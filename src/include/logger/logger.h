@@ -89,7 +89,7 @@ does_not_return extern void audit_logger_main(const Logger *logger);
  * read.
  */
 extern bool log_has_old_file(const char *path);
-/* Syncs the directory of a file that was created, renamed or removed. */
-extern void log_sync_directory_of(const char *path);
+/* Syncs the directory of a file that was created, renamed or removed.  Logs a failure. */
+extern bool log_sync_directory_of(const char *path);
 
 #endif /* LOGGER_H */

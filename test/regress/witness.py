@@ -38,7 +38,7 @@ class Witness:
 
     def __enter__(self) -> Witness:
         self.process = subprocess.Popen(self.argv, stderr=subprocess.PIPE, text=True)
-        check("listens at" in self.process.stderr.readline(), "it says where it listens")
+        check("listening on" in self.process.stderr.readline(), "it says where it listens")
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -100,7 +100,7 @@ def it_is_no_store(program: str) -> None:
                 client.call(method, request)
                 check(False, "%s is answered" % method)
             except client.grpc.RpcError as error:
-                check(error.code() == client.grpc.StatusCode.UNIMPLEMENTED and "votes of witnesses" in error.details(), "%s: %s" % (method, error))
+                check(error.code() == client.grpc.StatusCode.UNIMPLEMENTED and "witness records" in error.details(), "%s: %s" % (method, error))
         check(not os.listdir(directory), "something was written")
 
 
@@ -175,9 +175,9 @@ def mistakes_are_told(program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         file = os.path.join(directory, "file")
         open(file, "w").close()
-        for words, status, reason in (((), 2, "--data-dir is missing"), (("--data-dir",), 2, "one without a value"),
+        for words, status, reason in (((), 2, "--data-dir is missing"), (("--data-dir",), 2, "missing value"),
                                       (("--data-dir", file), 1, "cannot use the directory"),
-                                      (("--data-dir", directory, "--listen-client-urls", "localhost"), 1, "not an address to listen on"),
+                                      (("--data-dir", directory, "--listen-client-urls", "localhost"), 1, "invalid listen URL"),
                                       (("--data-dir", directory, "--listen-client-urls", "https://127.0.0.1:%d" % free_ports(1)[0]), 1, "CertFile")):
             ended = subprocess.run([program, *words], capture_output=True, text=True, timeout=60)
             check(ended.returncode == status and reason in ended.stderr, "%s: %d, %s" % (words, ended.returncode, ended.stderr))

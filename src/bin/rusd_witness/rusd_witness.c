@@ -67,20 +67,20 @@ check_failed(const char *condition, const char *file, int line)
 static void
 witness_print_usage(FILE *to)
 {
-	fputs("rusd_witness is a third vote for clusters of two members.  It may serve any number of "
-		  "clusters.\n\n"
-		  "Usage:\n  rusd_witness --data-dir DIRECTORY [OPTIONS]\n\n"
+	fputs("rusd_witness provides a third vote for any number of two-member clusters.\n\n"
+		  "Usage:\n"
+		  "  rusd_witness --data-dir DIRECTORY [OPTIONS]\n\n"
 		  "Options:\n"
-		  "  --data-dir DIRECTORY         where the votes are kept; it is made if it is missing\n"
-		  "  --listen-client-urls URLS    where members connect (default http://localhost:2379)\n"
-		  "  --cert-file FILE             the certificate of this witness, for https\n"
-		  "  --key-file FILE              its private key\n"
-		  "  --trusted-ca-file FILE       who may sign the certificates of members\n"
-		  "  --client-cert-auth           members must show a certificate\n"
+		  "  --data-dir DIRECTORY         directory for the votes; created if missing\n"
+		  "  --listen-client-urls URLS    URLs to listen on (default http://localhost:2379)\n"
+		  "  --cert-file FILE             TLS server certificate\n"
+		  "  --key-file FILE              TLS private key\n"
+		  "  --trusted-ca-file FILE       CA that signs the members' certificates\n"
+		  "  --client-cert-auth           require a client certificate (mTLS)\n"
 		  "  -h, --help\n"
 		  "  -V, --version\n\n"
-		  "Its machine must not fail together with one of the members.  Never copy the directory "
-		  "back from a backup.\n",
+		  "Run it on a machine that fails independently of the members.\n"
+		  "Never restore its directory from a backup.\n",
 		  to);
 }
 
@@ -120,8 +120,7 @@ read_options(char **argv, Settings *settings)
 				 !take_option(argv, &i, "--key-file", &settings->key_file) &&
 				 !take_option(argv, &i, "--trusted-ca-file", &settings->ca_file))
 		{
-			fprintf(stderr, "rusd_witness: unknown option, or one without a value: \"%s\"\n",
-					argv[i]);
+			fprintf(stderr, "rusd_witness: unknown option or missing value: \"%s\"\n", argv[i]);
 			return false;
 		}
 	}
@@ -234,8 +233,7 @@ listen_at(Witness *witness, const char *url, size_t length)
 	if (found == NULL)
 	{
 		fprintf(stderr,
-				"rusd_witness: not an address to listen on, such as https://0.0.0.0:2379: "
-				"\"%.*s\"\n",
+				"rusd_witness: invalid listen URL (example: https://0.0.0.0:2379): \"%.*s\"\n",
 				(int) length, url);
 		return false;
 	}
@@ -252,7 +250,7 @@ listen_at(Witness *witness, const char *url, size_t length)
 	resolve_free(found);
 	if (error == 0 && witness->listener_count > count)
 		return !has_tls || witness_load_certificates(witness);
-	fprintf(stderr, "rusd_witness: could not listen at %.*s: %s\n", (int) length, url,
+	fprintf(stderr, "rusd_witness: could not listen on %.*s: %s\n", (int) length, url,
 			strerror(error != 0 ? error : EADDRNOTAVAIL));
 	return false;
 }
@@ -303,6 +301,11 @@ accept_client(Witness *witness, const Listening *listener, uint64_t now_ns)
 	int socket = accept4(listener->socket, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	Client *client;
 
+	if (socket < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS))
+	{
+		fprintf(stderr, "rusd_witness: could not accept a connection: %s\n", strerror(errno));
+		(void) poll(NULL, 0, 100); /* the listener stays readable, so avoid a busy loop */
+	}
 	if (socket < 0)
 		return;
 	if (listener->has_tls)
@@ -383,7 +386,7 @@ main(int argc, char **argv)
 	}
 	if (!listen_at_all(&witness))
 		return 1;
-	fprintf(stderr, "rusd_witness: keeps votes in %s, and listens at %s\n",
+	fprintf(stderr, "rusd_witness: storing votes in %s, listening on %s\n",
 			witness.settings.data_dir, witness.settings.urls);
 	for (;;)
 		take_turn(&witness);

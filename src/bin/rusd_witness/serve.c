@@ -83,7 +83,7 @@ answer(const Client *client, NetCall *call)
 	if (witness_request_read(call->path, call->message, &request) != RUSD_OK)
 	{
 		net_call_fail(call, GRPC_UNIMPLEMENTED,
-					  "rusd_witness keeps the votes of witnesses, and answers no other requests");
+					  "rusd_witness only serves requests for witness records");
 		return;
 	}
 	status = witness_store_serve(client->directory, &request, &reply);

@@ -25,7 +25,7 @@ static Flag add_flags[] = {
 	{"learner", FLAG_BOOL, &as_learner, "the new member does not vote until it is promoted"},
 	{"peer-urls", FLAG_TEXT, &peer_urls_text, "comma-separated peer URLs of the new member"},
 	{"promote", FLAG_BOOL, &is_promoted,
-	 "with --learner: the leader promotes it as soon as it has caught up; only for rusd"},
+	 "promote the new learner or witness as soon as it is ready (rusd only)"},
 	{"witness", FLAG_BOOL, &as_witness,
 	 "add a witness, which votes but stores no keys, at a server or directory URL"},
 	{0}};
@@ -231,6 +231,54 @@ member_run_list(int argc, char **argv)
 	return 0;
 }
 
+/* The minimum wait for each step.  A membership change needs connections that are 5 s old. */
+#define WITNESS_WAIT_NS (INT64_C(15000) * (int64_t) NS_PER_MS)
+
+/* Repeats a membership change while the cluster refuses it as premature.  NULL on failure. */
+static void *
+member_change_when_ready(const RpcMethod *method, const ProtobufCMessage *request, int *status,
+						 const char **error)
+{
+	int64_t deadline = client_now() + Max(ctl.command_timeout, WITNESS_WAIT_NS);
+	void *reply;
+
+	while ((reply = ctl_attempt(method, request, status, error)) == NULL &&
+		   client_now() < deadline &&
+		   (strstr(*error, status_text(RUSD_UNHEALTHY)) != NULL ||
+			strstr(*error, status_text(RUSD_LEARNER_NOT_READY)) != NULL))
+		ctl_pause();
+	return reply;
+}
+
+/* Unlike a learner, a witness is ready in seconds, so the exit status can report the outcome. */
+static int
+add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
+{
+	Etcdserverpb__MemberPromoteRequest promotion = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
+	const Etcdserverpb__MemberUpdateResponse *reply;
+	const Etcdserverpb__MemberAddResponse *added;
+	const char *error;
+	int status;
+
+	added = member_change_when_ready(&member_add_method, &request->base, &status, &error);
+	if (added == NULL)
+		ctl_fail(status, "%s", error);
+	if (added->member == NULL)
+		ctl_fail(EXIT_ERROR, "the response contains no member");
+	promotion.id = added->member->id;
+	reply = member_change_when_ready(&member_promote_method, &promotion.base, &status, &error);
+	if (reply == NULL)
+		ctl_fail(status,
+				 "the witness was added but not promoted: %s\n"
+				 "It needs at least two voters, and all must be able to update its record.\n"
+				 "Check \"rusdctl endpoint status --cluster -w table\", then run \"rusdctl member "
+				 "promote %" PRIx64 "\"",
+				 error, promotion.id);
+	member_print_change(&reply->base, reply->header, reply->members, reply->n_members, promotion.id,
+						"added as voting witness to");
+	return 0;
+}
+
 static int
 run_add(int argc, char **argv)
 {
@@ -243,13 +291,15 @@ run_add(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "too many arguments, did you mean --peer-urls=%s", argv[1]);
 	if (argc > 1)
 		ctl_fail(EXIT_BAD_ARGS, "too many arguments");
-	if (is_promoted && !as_learner)
-		ctl_fail(EXIT_BAD_ARGS, "--promote is only for a learner: add --learner");
+	if (is_promoted && !as_learner && !as_witness)
+		ctl_fail(EXIT_BAD_ARGS, "--promote requires --learner or --witness");
 	if (as_witness && as_learner)
 		ctl_fail(EXIT_BAD_ARGS, "--witness and --learner are mutually exclusive");
 	request.peerurls =
 		as_witness ? witness_url(&request.n_peerurls) : peer_urls(&request.n_peerurls);
 	request.islearner = as_learner || as_witness;
+	if (as_witness && is_promoted)
+		return add_and_promote_witness(&request);
 	reply = ctl_call(is_promoted ? &learner_add_method : &member_add_method, &request.base);
 	if (reply->member == NULL)
 		ctl_fail(EXIT_ERROR, "the server's response contains no member");

@@ -42,7 +42,7 @@ GOES = ("is killed", "is stopped", "is ended")
 FAULTS = [(who, how) for who in ("leader", "follower") for how in (*GOES, "loses its disk", "loses the line to the witness", "loses both lines")]
 FAULTS += [("witness", how) for how in GOES] + [("follower", "loses the line to the other member")]
 ROUNDS_OF_A_CLUSTER = 5         # a leader that goes back to the members again and again waits longer each time
-COPY = "this data directory is a copy, and may lack writes: start the other member"
+COPY = "this data directory is a copy and may lack writes: start the other member"
 
 
 class Witness:
@@ -244,7 +244,7 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         follower.stop(signal.SIGKILL)
         os.remove(follower.logfile)
         follower.launch()
-        follower.tells("waiting for a member, which may have answered writes that this one lacks", "the log does not say why it waits")
+        follower.tells("waiting for a member that may have acknowledged writes which this member lacks", "the log does not say why it waits")
         client = Client(follower.endpoint)
         check(error_of(client.put, b"no", b"1", timeout=3) is not None, "a member that lacks writes has taken one")
         cluster.start([leader])
@@ -358,7 +358,7 @@ def two_clusters_with_one_name(options: argparse.Namespace) -> None:
             os.rename(member.data + ".old", member.data)
         os.remove(follower.logfile)
         follower.launch()
-        follower.tells("waiting for a member, which may have answered writes that this one lacks", "the old cluster has lost its vote")
+        follower.tells("waiting for a member that may have acknowledged writes which this member lacks", "the old cluster has lost its vote")
         cluster.start([leader])
 
 

@@ -665,6 +665,74 @@ a_witness_gets_its_vote_when_it_has_answered(void **state)
 	assert_false(raft_learner_is_ready(&world.raft, WITNESS));
 }
 
+/* Ticks until the leader asks the witness.  A has the entries up to `index`. */
+static const RaftMessage *
+next_pre_vote(World *world, uint64_t witness, uint64_t index)
+{
+	const RaftMessage *question = NULL;
+
+	for (int i = 0; i < ELECTION && question == NULL; i++)
+	{
+		answer(world, index);
+		step(world, TICK);
+		question = said(world, MESSAGE_PRE_VOTE, witness);
+	}
+	assert_non_null(question);
+	assert_true(question->to_learner);
+	return question;
+}
+
+static void
+commit_change(World *world, RaftChangeKind kind, uint64_t id, uint64_t index)
+{
+	RaftEvent event = {.kind = RAFT_PROPOSE,
+					   .change_count = 1,
+					   .changes = {{kind, id, world->raft.configuration.index}}};
+
+	assert_int_equal(step(world, event)->propose_status, RUSD_OK);
+	step(world, APPENDED(index, index * 1000));
+	step(world, FLUSHED(index * 1000));
+	step(world, (RaftEvent){.kind = RAFT_TURN});
+	acknowledge(world, A, index);
+	assert_int_equal(world->raft.configuration.index, index);
+}
+
+/* [witness-2] */
+static void
+only_the_adding_leader_may_create(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lead_pair(&world);
+	world.raft.configuration.members[2].is_learner |= MEMBER_LEARNER;
+	world.raft.witness.votes = false;
+	assert_false(next_pre_vote(&world, WITNESS, 11)->may_create);
+	commit_change(&world, CHANGE_REMOVE, WITNESS, 12);
+	commit_change(&world, CHANGE_ADD_WITNESS, WITNESS + 1, 13);
+	assert_true(next_pre_vote(&world, WITNESS + 1, 13)->may_create);
+	step(&world, (RaftEvent){.kind = RAFT_STEP_DOWN});
+	assert_int_equal(world.raft.added_witness, 0);
+}
+
+static void
+a_removed_member_never_campaigns(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lose_other(&world);
+	hear_vote(&world);
+	for (int i = 0; i < 20 * ELECTION; i++)
+	{
+		step(&world, (RaftEvent){.kind = RAFT_TICK, .is_removed = true});
+		assert_int_equal(world.raft.role, ROLE_FOLLOWER);
+		assert_int_equal(world.update.message_count, 0);
+	}
+	receive(&world, (RaftMessage){.kind = MESSAGE_TIMEOUT_NOW, .from = A, .term = 4});
+	assert_int_equal(world.raft.role, ROLE_FOLLOWER);
+}
+
 int
 main(void)
 {
@@ -691,6 +759,8 @@ main(void)
 		cmocka_unit_test(who_is_to_be_removed_does_not_use_the_witness),
 		cmocka_unit_test(a_leader_asks_before_it_removes_the_other_member),
 		cmocka_unit_test(a_witness_gets_its_vote_when_it_has_answered),
+		cmocka_unit_test(only_the_adding_leader_may_create),
+		cmocka_unit_test(a_removed_member_never_campaigns),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "witness/check.h"
 #include "witness/store.h"
 #include "witness/talk.h"
 
@@ -347,19 +348,16 @@ static void
 a_vote_takes_one_round_trip(void **state)
 {
 	WitnessTalk talk = {.name = NAME};
-	WitnessStored stored = {0};
-	RaftMessage question = {
-		.kind = MESSAGE_PRE_VOTE, .from = A, .term = 3, .log_term = 2, .may_create = true};
+	WitnessStored stored = {.number = 1, .text = "term=0 member=0 log-term=0"};
+	RaftMessage question = {.kind = MESSAGE_PRE_VOTE, .from = A, .term = 3, .log_term = 2};
 	RaftMessage answer;
 	Status status;
 
 	(void) state;
-	/* The record is made while the witness is a learner. */
-	assert_int_equal(talk_to(&talk, &stored, &question, &answer, &status), 2);
+	assert_int_equal(talk_to(&talk, &stored, &question, &answer, &status), 1);
 	assert_int_equal(status, RUSD_OK);
 	assert_false(answer.reject);
 	assert_string_equal(stored.text, "term=0 member=0 log-term=0");
-	question.may_create = false;
 	question.kind = MESSAGE_VOTE;
 	assert_int_equal(talk_to(&talk, &stored, &question, &answer, &status), 1);
 	assert_int_equal(answer.kind, MESSAGE_VOTE_ANSWER);
@@ -417,6 +415,163 @@ a_witness_without_its_record_does_not_vote(void **state)
 	assert_int_equal(stored.number, 4);
 }
 
+/* ---- creation, confirmation and fencing -------------------------------------------------------- */
+
+#define WITNESS_ID 0x77
+
+/* A directory or server.  The witness record is requested first, so it is records[0]. */
+typedef struct Storage
+{
+	bool is_read_only;
+	char names[4][WITNESS_NAME_MAX];
+	WitnessStored records[4];
+} Storage;
+
+static const RaftConfiguration pair = {
+	.index = 3,
+	.member_count = 3,
+	.members = {{A, 0}, {B, 0}, {WITNESS_ID, MEMBER_WITNESS | MEMBER_LEARNER}}};
+static const RaftMessage to_learner = {.kind = MESSAGE_PRE_VOTE, .to_learner = true};
+
+static WitnessCheck
+new_check(uint64_t member_id, bool may_create)
+{
+	WitnessCheck check = {.cluster_id = 1, .witness_id = WITNESS_ID, .member_id = member_id};
+
+	(void) witness_check_admits(&check,
+								&(RaftMessage){.to_learner = true, .may_create = may_create});
+	return check;
+}
+
+static void
+step_check(WitnessCheck *check, Storage *storage)
+{
+	WitnessReply reply;
+	size_t i = 0;
+
+	if (check->request.replaces && storage->is_read_only)
+	{
+		witness_check_failed(check, true);
+		return;
+	}
+	while (*storage->names[i] != '\0' && strcmp(storage->names[i], check->request.name) != 0)
+		i++;
+	memcpy(storage->names[i], check->request.name, WITNESS_NAME_MAX);
+	reply = keep(&storage->records[i], &check->request);
+	witness_check_take(check, &reply);
+}
+
+static WitnessHealth
+run_check(WitnessCheck *check, Storage *storage)
+{
+	for (witness_check_begin(check, &pair); check->step != CHECK_IDLE;)
+		step_check(check, storage);
+	return check->health;
+}
+
+/* [witness-2] */
+static void
+the_record_is_created_once(void **state)
+{
+	WitnessCheck a = new_check(A, true), b = new_check(B, false);
+	Storage share = {.is_read_only = true}, unmounted = {0};
+
+	(void) state;
+	assert_int_equal(run_check(&b, &unmounted), WITNESS_MISSING);
+	assert_int_equal(run_check(&a, &share), WITNESS_READ_ONLY);
+	share.is_read_only = false;
+	assert_int_equal(run_check(&a, &share), WITNESS_USABLE);
+	assert_string_equal(share.records[0].text, "term=0 member=0 log-term=0");
+	assert_int_equal(run_check(&a, &unmounted), WITNESS_MISSING);
+	/* A request without a reply may have succeeded. */
+	a = new_check(A, true);
+	witness_check_begin(&a, &pair);
+	step_check(&a, &unmounted);
+	assert_int_equal(a.step, CHECK_CREATE);
+	witness_check_failed(&a, false);
+	assert_int_equal(run_check(&a, &unmounted), WITNESS_MISSING);
+}
+
+/* [witness-5] */
+static void
+promotion_needs_every_confirmation(void **state)
+{
+	WitnessCheck a = new_check(A, true), b = new_check(B, true);
+	Storage share = {0}, other = {0};
+	RaftConfiguration changed = pair;
+	uint64_t number;
+
+	(void) state;
+	/* Two records, as older versions could create them. */
+	assert_int_equal(run_check(&b, &other), WITNESS_USABLE);
+	assert_int_equal(run_check(&a, &share), WITNESS_USABLE);
+	assert_true(a.unconfirmed == B && b.unconfirmed == A);
+	assert_false(witness_check_admits(&a, &to_learner));
+	assert_true(witness_check_admits(&a, &(RaftMessage){.kind = MESSAGE_VOTE}));
+	share.is_read_only = true;
+	assert_int_equal(run_check(&b, &share), WITNESS_READ_ONLY);
+	share.is_read_only = false;
+	assert_int_equal(run_check(&a, &share), WITNESS_USABLE);
+	assert_false(witness_check_admits(&a, &to_learner));
+	assert_int_equal(run_check(&b, &share), WITNESS_USABLE);
+	number = share.records[0].number;
+	assert_int_equal(run_check(&a, &share), WITNESS_USABLE);
+	assert_true(witness_check_admits(&a, &to_learner));
+	assert_int_equal(share.records[0].number, number); /* later checks write nothing */
+	changed.index++;
+	witness_check_begin(&a, &changed);
+	assert_false(witness_check_admits(&a, &to_learner));
+}
+
+static void
+a_check_keeps_a_concurrent_write(void **state)
+{
+	static const WitnessStored writes[] = {{2, "term=3 member=1 log-term=2"}, {2, "fenced"}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(writes); i++)
+	{
+		WitnessCheck check = new_check(A, true);
+		Storage share = {0};
+
+		for (witness_check_begin(&check, &pair); check.step != CHECK_UPDATE;)
+			step_check(&check, &share);
+		share.records[0] = writes[i];
+		while (check.step != CHECK_IDLE)
+			step_check(&check, &share);
+		assert_string_equal(share.records[0].text, writes[i].text);
+		assert_int_equal(check.health, i == 0 ? WITNESS_USABLE : WITNESS_FENCED);
+	}
+}
+
+/* [witness-6] */
+static void
+only_a_written_fence_counts(void **state)
+{
+	WitnessStored stored = {0};
+	WitnessRequest request = {.name = NAME};
+	WitnessReply reply = keep(&stored, &request);
+	WitnessTalk talk = {.name = NAME};
+	RaftMessage answer, question = {.kind = MESSAGE_VOTE, .from = A, .term = 9, .log_term = 8};
+	Status status;
+
+	(void) state;
+	assert_int_equal(witness_fence_take(&reply, &request), RUSD_NOT_FOUND);
+	stored = (WitnessStored){1, "term=0 member=0 log-term=0"};
+	reply = keep(&stored, &request);
+	assert_int_equal(witness_fence_take(&reply, &request), RUSD_AGAIN);
+	/* A vote comes between the read and the write. */
+	(void) talk_to(&talk, &stored, &question, &answer, &status);
+	reply = keep(&stored, &request);
+	assert_int_equal(witness_fence_take(&reply, &request), RUSD_AGAIN);
+	reply = keep(&stored, &request);
+	assert_int_equal(witness_fence_take(&reply, &request), RUSD_OK);
+	question.term++;
+	(void) talk_to(&talk, &stored, &question, &answer, &status);
+	assert_int_equal(status, RUSD_DAMAGED);
+	assert_string_equal(stored.text, "fenced");
+}
+
 int
 main(void)
 {
@@ -432,6 +587,10 @@ main(void)
 		cmocka_unit_test(a_vote_takes_one_round_trip),
 		cmocka_unit_test(of_two_who_ask_at_once_one_is_refused),
 		cmocka_unit_test(a_witness_without_its_record_does_not_vote),
+		cmocka_unit_test(the_record_is_created_once),
+		cmocka_unit_test(promotion_needs_every_confirmation),
+		cmocka_unit_test(a_check_keeps_a_concurrent_write),
+		cmocka_unit_test(only_a_written_fence_counts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1036,8 +1036,9 @@ typedef struct Health
 
 typedef struct Tell
 {
-	ControlState control; /* the state that was published last */
-	bool is_ready;        /* backends may serve */
+	ControlState control;       /* the state that was published last */
+	bool is_ready;              /* backends may serve */
+	uint64_t fence_deadline_ns; /* see fence_delays_serving() */
 } Tell;
 
 /* Looks at the progress of the other processes.  To be called before the ticks of a turn. */

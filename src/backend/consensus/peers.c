@@ -34,6 +34,7 @@ peer_frame_encode(const PeerMessage *message, uint32_t body_length, void *head)
 			(uint8_t) ((raft->reject ? FRAME_REJECT : 0) | (raft->transfer ? FRAME_TRANSFER : 0) |
 					   (raft->is_ill ? FRAME_ILL : 0) | (raft->is_news ? FRAME_NEWS : 0) |
 					   (raft->may_be_cut ? FRAME_MAY_BE_CUT : 0) |
+					   (raft->to_learner ? FRAME_TO_LEARNER : 0) |
 					   (raft->may_create ? FRAME_MAY_CREATE : 0)),
 		.entry_kind = message->entry_kind,
 		.proposal_flags = message->flags,
@@ -82,6 +83,7 @@ decode_raft(const PeerFrame *frame, const RaftRun *runs, RaftMessage *raft)
 						  .is_ill = (frame->flags & FRAME_ILL) != 0,
 						  .is_news = (frame->flags & FRAME_NEWS) != 0,
 						  .may_be_cut = (frame->flags & FRAME_MAY_BE_CUT) != 0,
+						  .to_learner = (frame->flags & FRAME_TO_LEARNER) != 0,
 						  .may_create = (frame->flags & FRAME_MAY_CREATE) != 0,
 						  .depends_on = frame->depends_on,
 						  .log_begin = frame->log_begin,

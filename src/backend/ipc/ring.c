@@ -598,12 +598,11 @@ link_see_witness(const Shm *shm, uint64_t now_ns, WitnessSeen *seen)
 			return false;
 		if (answered_ns == 0)
 			answered_ns = asked_ns;
-		*seen = (WitnessSeen){
-			.is_away = asked_ns != 0 && now_ns > asked_ns + WITNESS_AWAY_NS,
-			.is_lost = atomic_load_explicit(&area->witness_is_lost, memory_order_relaxed) != 0,
-			.names = atomic_load_explicit(&area->witness_names, memory_order_relaxed),
-			.term = atomic_load_explicit(&area->witness_term, memory_order_relaxed),
-			.silent_ns = now_ns - Min(now_ns, answered_ns)};
+		*seen =
+			(WitnessSeen){.is_away = asked_ns != 0 && now_ns > asked_ns + WITNESS_AWAY_NS,
+						  .names = atomic_load_explicit(&area->witness_names, memory_order_relaxed),
+						  .term = atomic_load_explicit(&area->witness_term, memory_order_relaxed),
+						  .silent_ns = now_ns - Min(now_ns, answered_ns)};
 		return true;
 	}
 	return false;

@@ -19,6 +19,7 @@
 #include "pagecache/checkpoint.h"
 #include "peer_int.h"
 #include "port/fs.h"
+#include "utils/log.h"
 
 static bool
 name_control_file(char name[FS_IDENTITY_BYTES])
@@ -31,39 +32,54 @@ name_control_file(char name[FS_IDENTITY_BYTES])
 	return has_name;
 }
 
-/* After a crash, or on a full disk, the file may be empty. */
-static void
+/* After a crash, or on a full disk, the file may be empty.  Returns false on an I/O error. */
+static bool
 read_noted(char noted[FS_IDENTITY_BYTES])
 {
 	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
+	ssize_t length;
 
 	memset(noted, 0, FS_IDENTITY_BYTES);
 	if (file < 0)
-		return;
-	(void) my_fs->pread(my_fs, file, noted, FS_IDENTITY_BYTES - 1, 0);
+		return file == -ENOENT;
+	length = my_fs->pread(my_fs, file, noted, FS_IDENTITY_BYTES - 1, 0);
 	my_fs->close(my_fs, file);
+	return length >= 0;
 }
 
+/* A directory that cannot be verified counts as a copy. */
 bool
 original_is_another(void)
 {
 	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
 
-	read_noted(noted);
-	return *noted != '\0' && name_control_file(name) && strcmp(name, noted) != 0;
+	return !read_noted(noted) ||
+		   (*noted != '\0' && (!name_control_file(name) || strcmp(name, noted) != 0));
+}
+
+static bool
+write_noted(const char *name)
+{
+	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDWR | O_CREAT | O_TRUNC);
+	ssize_t length;
+
+	if (file < 0)
+		return false;
+	/* It is not synced, because the witness may be needed now.  The next start makes up for a loss. */
+	length = my_fs->pwrite(my_fs, file, name, strlen(name), 0);
+	my_fs->close(my_fs, file);
+	return length >= 0;
 }
 
 void
 original_is_this(void)
 {
 	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
-	int file;
 
-	read_noted(noted);
-	if (!name_control_file(name) || strcmp(name, noted) == 0 ||
-		(file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDWR | O_CREAT | O_TRUNC)) < 0)
+	if (name_control_file(name) &&
+		((read_noted(noted) && strcmp(name, noted) == 0) || write_noted(name)))
 		return;
-	/* It is not synced, because the witness may be needed now.  The next start makes up for a loss. */
-	(void) my_fs->pwrite(my_fs, file, name, strlen(name), 0);
-	my_fs->close(my_fs, file);
+	log_warn("could not record the identity of the data directory: an outdated copy of it would "
+			 "not be detected",
+			 LOG_TEXT("file", ORIGINAL_FILE));
 }

@@ -10,8 +10,10 @@
  * The record lies on a server, or in a directory that the members have mounted.  Such a directory may
  * hang for any time, and only this process with it.
  *
- * Usually raft has no questions.  Then this process reads the record now and then.  So both members know
- * whether the witness is there, and have a connection when they need it.
+ * While raft has no requests, this process checks the record (witness/check.h).  Each member thus
+ * knows whether the witness could vote, and has a connection when it needs one.
+ *
+ * After --force-new-cluster, a separate process uses the same transport to fence the old record.
  *
  * src/backend/peer/witness.c
  */
@@ -24,25 +26,37 @@
 #include "activity/metrics.h"
 #include "format/entry.h"
 #include "ipc/area.h"
+#include "ipc/condition.h"
 #include "ipc/control.h"
 #include "ipc/latch.h"
 #include "ipc/link.h"
 #include "ipc/marks.h"
 #include "ipc/positions.h"
+#include "ipc/requests.h"
+#include "ipc/root.h"
 #include "pagecache/checkpoint.h"
 #include "peer_int.h"
 #include "port/largestatic.h"
+#include "startup/fence.h"
+#include "startup/startup.h"
 #include "store/store.h"
 #include "utils/log.h"
 #include "wal/recovery.h"
+#include "witness/check.h"
 #include "witness/talk.h"
 
 /* A witness that has not answered a request within this time, or two election timeouts, is away. */
 #define ANSWER_LEAST_MS 2000
-/* If nobody has asked anything for so long, this process reads the record. */
+/* The interval between checks while the witness is healthy, and while it is not. */
 #define LOOK_MS 30000
-/* The same if the witness has not answered. */
 #define LOOK_AGAIN_MS 5000
+/* After a membership change the members need a few quick checks to see each other's writes. */
+#define QUICK_CHECK_MS 250
+#define QUICK_CHECKS 12
+#define FENCE_RETRY_MS 1000
+#define FENCE_WARN_EVERY 60 /* attempts */
+/* Programs of a lower level write no confirmation. */
+#define LEVEL_CONFIRMS 12
 /* While the store does not have the witness yet, this process looks there so often. */
 #define STORE_LOOK_MS 20
 
@@ -55,6 +69,8 @@ typedef struct Asker
 	PeerRoute route;
 	PeerWire wire;
 	WitnessTalk talk;
+	WitnessCheck check;
+	uint32_t quick_checks; /* how many remain */
 	bool is_copy; /* the data directory may lack writes that this member has acknowledged */
 	bool has_question;
 	RaftMessage question; /* the newest one of raft */
@@ -64,10 +80,10 @@ typedef struct Asker
 	WitnessReply reply;
 	bool has_reply;
 	bool has_ended;
+	bool was_denied; /* it has failed, and certainly written nothing */
 	/* What the log has been told. */
 	char error[STREAM_ERROR_SIZE]; /* why the witness has not answered last */
 	bool told_away;
-	bool told_lost;
 	uint64_t told_names;
 } Asker;
 
@@ -96,23 +112,36 @@ find_url(Asker *asker, char text[CONFIG_URL_SIZE])
 }
 
 static bool
+witness_use_url(Asker *asker, const char *url)
+{
+	witness_name(my_shm->recovered->cluster_id, asker->to, asker->talk.name);
+	peer_route_to(&asker->route, &asker->access, asker->to, "witness");
+	*asker->directory = '\0';
+	if (strncmp(url, WITNESS_URL_FILE "/", strlen(WITNESS_URL_FILE "/")) != 0)
+		return config_urls(url, &asker->server, 1) == 1;
+	snprintf(asker->directory, sizeof(asker->directory), "%s", url + strlen(WITNESS_URL_FILE));
+	/* While a file system hangs, only a signal without a handler ends the process. */
+	(void) signal(SIGTERM, SIG_DFL);
+	return true;
+}
+
+static bool
 witness_find(Asker *asker)
 {
 	char text[CONFIG_URL_SIZE];
 
 	/* The store lags behind the configuration, most of all after a start.  raft may need the witness soon. */
-	while (!find_url(asker, text))
+	for (uint64_t waited_ms = 0; !find_url(asker, text) || !witness_use_url(asker, text);
+		 waited_ms += STORE_LOOK_MS)
 	{
 		if (stop_requested)
 			return false;
+		if (waited_ms == LOOK_MS)
+			log_warn("could not read the URL of the witness from the member list: retrying",
+					 LOG_ID("witness-id", asker->to));
 		(void) latch_wait(my_latch, STORE_LOOK_MS, WAIT_EVENT_WITNESS);
 		latch_reset(my_latch);
 	}
-	if (strncmp(text, WITNESS_URL_FILE, strlen(WITNESS_URL_FILE)) != 0)
-		return config_urls(text, &asker->server, 1) == 1;
-	snprintf(asker->directory, sizeof(asker->directory), "%s", text + strlen(WITNESS_URL_FILE));
-	/* While a file system hangs, only a signal without a handler ends the process. */
-	(void) signal(SIGTERM, SIG_DFL);
 	return true;
 }
 
@@ -135,7 +164,7 @@ peer_witness_on_message(void *arg, const uint8_t *data, size_t length)
 	asker->has_reply =
 		witness_reply_read((Bytes){data, length}, asker->request, &asker->reply) == RUSD_OK;
 	if (!asker->has_reply)
-		snprintf(asker->error, sizeof(asker->error), "its answer is not that of a witness");
+		snprintf(asker->error, sizeof(asker->error), "invalid response");
 }
 
 static void
@@ -192,7 +221,7 @@ ask_server(Asker *asker)
 	if (peer_witness_begin(asker) != RUSD_OK || net_link_put(wire->link, &bytes, 1) != RUSD_OK)
 		return RUSD_IO;
 	net_link_finish(wire->link);
-	snprintf(asker->error, sizeof(asker->error), "no answer in time");
+	snprintf(asker->error, sizeof(asker->error), "timed out or connection closed");
 	end = clock_os.monotonic_ns(&clock_os) + answer_limit_ns();
 	while (!asker->has_ended && !wire->is_lost && !stop_requested &&
 		   (now = clock_os.monotonic_ns(&clock_os)) < end)
@@ -227,6 +256,7 @@ ask_directory(Asker *asker)
 
 	if (directory >= 0)
 		status = witness_store_serve(directory, asker->request, &asker->reply);
+	asker->was_denied = status == RUSD_IO && (errno == EACCES || errno == EPERM || errno == EROFS);
 	if (status != RUSD_OK)
 		snprintf(asker->error, sizeof(asker->error), "%s",
 				 status == RUSD_IO ? strerror(errno) : status_text(status));
@@ -246,7 +276,7 @@ ask_witness(Asker *asker, const WitnessRequest *request)
 
 	count(my_area, COUNTER_WITNESS_REQUESTS, 1);
 	asker->request = request;
-	asker->has_reply = asker->has_ended = false;
+	asker->has_reply = asker->has_ended = asker->was_denied = false;
 	status = *asker->directory != '\0' ? ask_directory(asker) : ask_server(asker);
 	if (status != RUSD_OK)
 		drop_connection(asker);
@@ -255,14 +285,67 @@ ask_witness(Asker *asker, const WitnessRequest *request)
 
 /* ---- what others see ------------------------------------------------------------------------- */
 
+/* Raises or clears a condition, and logs each change. */
 static void
-note_lost(Asker *asker, bool is_lost)
+note_condition(const Asker *asker, Condition condition, bool is_raised, uint64_t detail)
 {
-	atomic_store_explicit(&my_area->witness_is_lost, is_lost, memory_order_relaxed);
-	if (is_lost && !asker->told_lost)
-		log_error("the witness has lost its record: remove it, and add it anew",
-				  LOG_ID("witness-id", asker->to));
-	asker->told_lost = is_lost;
+	char text[CONDITION_TEXT_BYTES];
+
+	condition_describe(condition, detail, text);
+	if (is_raised && condition_raise(my_area, condition, detail))
+		log_warn("found a problem with the witness", LOG_ID("witness-id", asker->to),
+				 LOG_TEXT("problem", text),
+				 LOG_TEXT("error", condition == CONDITION_WITNESS_READ_ONLY ? asker->error : ""));
+	else if (!is_raised && condition_clear(my_area, condition))
+		log_info("a problem with the witness has cleared", LOG_ID("witness-id", asker->to),
+				 LOG_TEXT("condition", condition_name(condition)));
+}
+
+static bool
+witness_is_learner(const Asker *asker)
+{
+	const RaftConfiguration *configuration = &asker->check.configuration;
+	uint32_t position = raft_configuration_find(configuration, asker->to);
+
+	return position < configuration->member_count &&
+		   (configuration->members[position].is_learner & MEMBER_LEARNER) != 0;
+}
+
+/*
+ * A leader that holds the vote would acknowledge writes without asking again, so a fence stops it.
+ * Any other member can serve only in a majority that does not include the witness.  It keeps
+ * running: forcing a copy of a data directory must not take down the original cluster.
+ */
+static void
+note_health(const Asker *asker, WitnessHealth health)
+{
+	bool is_missing = health == WITNESS_MISSING;
+	bool is_learner = witness_is_learner(asker);
+	ControlState control;
+
+	shm_control_read(my_shm, &control);
+	if (health == WITNESS_FENCED && control.holds_witness)
+		log_stop(
+			"the witness is fenced because another member was started with --force-new-cluster: "
+			"this member stops, and must rejoin with an empty data directory",
+			LOG_ID("witness-id", asker->to));
+	note_condition(asker, CONDITION_WITNESS_FENCED, health == WITNESS_FENCED, CONDITION_NO_DETAIL);
+	note_condition(asker, CONDITION_WITNESS_READ_ONLY, health == WITNESS_READ_ONLY,
+				   CONDITION_NO_DETAIL);
+	note_condition(asker, CONDITION_WITNESS_LOST,
+				   health == WITNESS_CORRUPT || (is_missing && !is_learner), CONDITION_NO_DETAIL);
+	note_condition(asker, CONDITION_WITNESS_NO_RECORD,
+				   is_missing && is_learner && asker->quick_checks == 0, CONDITION_NO_DETAIL);
+}
+
+/* During a rolling upgrade, a missing confirmation is no sign of a fault. */
+static bool
+should_have_confirmed(const Asker *asker, uint64_t member_id)
+{
+	const BackendArea *link = link_area_to(my_shm, member_id);
+
+	return witness_is_learner(asker) || atomic_load(&my_shm->root->level) >= LEVEL_CONFIRMS ||
+		   (link != NULL && atomic_load(&link->link_level) >= LEVEL_CONFIRMS);
 }
 
 /* `member_id` is the member that this one has to wait for, or 0. */
@@ -271,7 +354,7 @@ note_names(Asker *asker, uint64_t member_id)
 {
 	atomic_store_explicit(&my_area->witness_names, member_id, memory_order_relaxed);
 	if (member_id != 0 && member_id != asker->told_names)
-		log_warn("waiting for a member, which may have answered writes that this one lacks",
+		log_warn("waiting for a member that may have acknowledged writes which this member lacks",
 				 LOG_ID("remote-peer-id", member_id), LOG_ID("witness-id", asker->to));
 	asker->told_names = member_id;
 }
@@ -286,13 +369,12 @@ note_outcome(Asker *asker, bool has_answered)
 		atomic_store_explicit(&my_area->link_answered_ns, now, memory_order_relaxed);
 		atomic_store_explicit(&my_area->witness_asked_ns, 0, memory_order_relaxed);
 		if (asker->told_away)
-			log_info("the witness answers again", LOG_ID("witness-id", asker->to));
+			log_info("the witness is reachable again", LOG_ID("witness-id", asker->to));
 	}
 	else if (!asker->told_away && !stop_requested)
 		log_warn("the witness does not answer", LOG_ID("witness-id", asker->to),
 				 LOG_TEXT("error", asker->error));
 	asker->told_away = !has_answered;
-	asker->look_ns = now + peer_jitter(has_answered ? LOOK_MS : LOOK_AGAIN_MS) * NS_PER_MS;
 }
 
 static void
@@ -370,41 +452,14 @@ answer_question(Asker *asker)
 		note_names(asker, answer.reject ? awaited_member(asker) : 0);
 		tell_raft(&answer);
 	}
-	if (status != RUSD_IO)
-		note_lost(asker, status != RUSD_OK);
-}
-
-/* Before the witness has got its vote, it may have no record yet. */
-static bool
-has_vote(uint64_t witness_id)
-{
-	RaftConfiguration configuration;
-	uint32_t place;
-
-	(void) shm_configuration_read(my_shm, &configuration);
-	place = raft_configuration_find(&configuration, witness_id);
-	return place < configuration.member_count &&
-		   (configuration.members[place].is_learner & MEMBER_LEARNER) == 0;
-}
-
-static void
-look_at_record(Asker *asker)
-{
-	WitnessRequest request = {.replaces = false};
-	bool was_connected = asker->wire.link != NULL;
-	Status status;
-
-	memcpy(request.name, asker->talk.name, sizeof(request.name));
-	note_asking();
-	status = ask_witness(asker, &request);
-	if (status != RUSD_OK && was_connected && !stop_requested)
-		status = ask_witness(asker, &request);
-	note_outcome(asker, status == RUSD_OK);
-	if (status != RUSD_OK)
-		return;
-	asker->talk.known = asker->reply.stored;
-	note_lost(asker, asker->talk.known.number == 0 && has_vote(asker->to));
-	note_names(asker, 0);
+	else
+		asker->look_ns = Min(asker->look_ns, clock_os.monotonic_ns(&clock_os) +
+												 (uint64_t) LOOK_AGAIN_MS * NS_PER_MS);
+	if (status == RUSD_NOT_FOUND || status == RUSD_DAMAGED)
+	{
+		note_names(asker, 0);
+		note_health(asker, witness_health_of(&asker->talk.known));
+	}
 }
 
 /* Keeps the newest question.  raft sends nothing else to a witness, and nothing that has entries. */
@@ -424,6 +479,11 @@ witness_take_questions(Asker *asker)
 			message.kind != PEER_RAFT ||
 			(message.raft.kind != MESSAGE_PRE_VOTE && message.raft.kind != MESSAGE_VOTE))
 			continue;
+		if (!witness_check_admits(&asker->check, &message.raft))
+		{
+			asker->look_ns = 0;
+			continue;
+		}
 		asker->question = message.raft;
 		asker->has_question = true;
 	}
@@ -449,17 +509,161 @@ static void
 judge_directory(Asker *asker)
 {
 	ControlState control;
-	bool was_copy = asker->is_copy;
 
 	shm_control_read(my_shm, &control);
 	asker->is_copy = !control.ready && original_is_another();
 	if (!asker->is_copy)
+	{
+		(void) condition_clear(my_area, CONDITION_WITNESS_COPY);
 		original_is_this();
-	else if (!was_copy)
-		log_warn(
-			"this data directory is a copy, and may lack writes: start the other member, or, if "
-			"this member has not run since the copy was made, delete the file",
-			LOG_TEXT("file", ORIGINAL_FILE));
+	}
+	else if (condition_raise(my_area, CONDITION_WITNESS_COPY, CONDITION_NO_DETAIL))
+		log_warn("this data directory is a copy and may lack writes: start the other member, or "
+				 "delete the file if this member has not run since the copy was made",
+				 LOG_TEXT("file", ORIGINAL_FILE));
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+static void
+begin_check_if_due(Asker *asker, uint64_t now_ns)
+{
+	RaftConfiguration configuration;
+
+	if (!node_members(my_shm, &configuration))
+		(void) shm_configuration_read(my_shm, &configuration);
+	if (configuration.index != asker->check.configuration.index)
+		asker->quick_checks = QUICK_CHECKS;
+	else if (asker->check.step != CHECK_IDLE || now_ns < asker->look_ns)
+		return;
+	witness_check_begin(&asker->check, &configuration);
+	if (witness_is_learner(asker))
+		(void) condition_raise(my_area, CONDITION_WITNESS_NOT_PROMOTED, CONDITION_NO_DETAIL);
+	else
+		(void) condition_clear(my_area, CONDITION_WITNESS_NOT_PROMOTED);
+}
+
+static void
+report_check(Asker *asker)
+{
+	const WitnessCheck *check = &asker->check;
+	uint32_t pause_ms = LOOK_AGAIN_MS;
+	ControlState control;
+
+	note_outcome(asker, check->health != WITNESS_UNKNOWN);
+	if (check->health != WITNESS_UNKNOWN)
+	{
+		note_health(asker, check->health);
+		if (check->unconfirmed == 0 || asker->quick_checks == 0)
+			note_condition(asker, CONDITION_WITNESS_UNCONFIRMED,
+						   check->unconfirmed != 0 &&
+							   should_have_confirmed(asker, check->unconfirmed),
+						   check->unconfirmed);
+	}
+	shm_control_read(my_shm, &control);
+	if (control.leader_id != 0)
+		note_names(asker, 0);
+	if (check->health == WITNESS_USABLE && check->unconfirmed == 0)
+		pause_ms = LOOK_MS;
+	else if (asker->quick_checks > 0)
+	{
+		asker->quick_checks--;
+		pause_ms = QUICK_CHECK_MS;
+	}
+	asker->look_ns = clock_os.monotonic_ns(&clock_os) + peer_jitter(pause_ms) * NS_PER_MS;
+}
+
+/* Sends one request only, so that a vote never waits for a whole check. */
+static void
+continue_check(Asker *asker)
+{
+	WitnessCheck *check = &asker->check;
+	bool may_retry = asker->wire.link != NULL && check->step != CHECK_CREATE;
+
+	note_asking();
+	if (ask_witness(asker, &check->request) == RUSD_OK)
+	{
+		note_outcome(asker, true);
+		if (strcmp(check->request.name, asker->talk.name) == 0)
+			asker->talk.known = asker->reply.stored;
+		witness_check_take(check, &asker->reply);
+	}
+	else if (!may_retry) /* otherwise the old connection may just have been closed */
+		witness_check_failed(check, asker->was_denied);
+	if (check->step == CHECK_IDLE && !stop_requested)
+		report_check(asker);
+}
+
+/* ---- fencing --------------------------------------------------------------------------------- */
+
+/* Returns NULL on success, and otherwise the reason. */
+static const char *
+fence_record(Asker *asker)
+{
+	WitnessRequest request = {.replaces = false};
+	char url[CONFIG_URL_SIZE];
+	Status status;
+
+	if (fence_read_url(my_fs, asker->to, url) != RUSD_OK || !witness_use_url(asker, url))
+		return "could not read a URL from the file";
+	memcpy(request.name, asker->talk.name, sizeof(request.name));
+	do
+	{
+		if (ask_witness(asker, &request) != RUSD_OK)
+			return asker->error;
+		status = witness_fence_take(&asker->reply, &request);
+	} while (status == RUSD_AGAIN);
+	drop_connection(asker);
+	if (status != RUSD_OK)
+		return "the record is missing";
+	if (fence_remove(my_fs, asker->to) != RUSD_OK)
+		return "could not remove the file";
+	log_info("fenced the former witness", LOG_ID("witness-id", asker->to), LOG_TEXT("url", url));
+	return NULL;
+}
+
+/* Returns true if no witness remains to be fenced. */
+static bool
+fence_all(Asker *asker, bool warns)
+{
+	bool is_done = true;
+	Status status;
+
+	asker->to = 0;
+	while ((status = fence_next(my_fs, &asker->to)) == RUSD_OK)
+	{
+		const char *error = fence_record(asker);
+		char name[FENCE_NAME_BYTES];
+
+		is_done &= error == NULL;
+		fence_file_name(asker->to, name);
+		if (error != NULL && warns)
+			log_warn("witness not fenced: keep the former members stopped; retrying until it "
+					 "succeeds or the file is deleted",
+					 LOG_ID("witness-id", asker->to), LOG_TEXT("file", name),
+					 LOG_TEXT("error", error));
+	}
+	if (status != RUSD_END && warns)
+		log_warn("witness not fenced: could not list the data directory; retrying",
+				 LOG_TEXT("error", status_text(status)));
+	return is_done && status == RUSD_END;
+}
+
+static does_not_return void
+fence_main(Asker *asker)
+{
+	process_title("peer fence");
+	snprintf(my_area->what, sizeof(my_area->what), "fence");
+	(void) condition_raise(my_area, CONDITION_WITNESS_NOT_FENCED, CONDITION_NO_DETAIL);
+	for (uint32_t attempt = 0; !fence_all(asker, attempt % FENCE_WARN_EVERY == 0); attempt++)
+	{
+		if (stop_requested)
+			_exit(1);
+		(void) latch_wait(my_latch, FENCE_RETRY_MS, WAIT_EVENT_WITNESS);
+		latch_reset(my_latch);
+	}
+	(void) condition_clear(my_area, CONDITION_WITNESS_NOT_FENCED);
+	_exit(0);
 }
 
 /* ---- the process ----------------------------------------------------------------------------- */
@@ -471,6 +675,8 @@ peer_witness_rest(Asker *asker, uint64_t now_ns)
 	PeerWire *wire = &asker->wire;
 	int limit_ms = (int) ((asker->look_ns - now_ns) / NS_PER_MS) + 1;
 
+	if (asker->is_copy)
+		limit_ms = Min(limit_ms, QUICK_CHECK_MS);
 	if (wire->link == NULL)
 	{
 		(void) latch_wait(my_latch, limit_ms, WAIT_EVENT_WITNESS);
@@ -494,10 +700,16 @@ peer_witness_main(void)
 		_exit(1);
 	asker->access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
+	if (atomic_load(&my_shm->heads[my_slot].link) == LINK_FENCE)
+		fence_main(asker);
 	process_title("peer witness %" PRIx64, asker->to);
 	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, asker->to);
-	witness_name(my_shm->recovered->cluster_id, asker->to, asker->talk.name);
-	peer_route_to(&asker->route, &asker->access, asker->to, "witness");
+	asker->check = (WitnessCheck){
+		.cluster_id = my_shm->recovered->cluster_id,
+		.witness_id = asker->to,
+		.member_id = my_shm->recovered->member_id,
+		.has_created = atomic_load(&my_shm->requests->witness_link_ended) == asker->to};
+	note_asking(); /* without its URL the witness counts as unreachable */
 	if (!witness_find(asker))
 		_exit(0);
 	judge_directory(asker);
@@ -506,13 +718,15 @@ peer_witness_main(void)
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
 
 		witness_take_questions(asker);
+		begin_check_if_due(asker, now);
 		if (asker->is_copy)
 			judge_directory(asker);
-		asker->has_question = asker->has_question && !asker->is_copy;
+		if (asker->is_copy || atomic_load(&my_shm->requests->member_removed) != 0)
+			asker->has_question = false;
 		if (asker->has_question && may_ask(asker))
 			answer_question(asker);
-		else if (now >= asker->look_ns)
-			look_at_record(asker);
+		else if (asker->check.step != CHECK_IDLE)
+			continue_check(asker);
 		else
 			peer_witness_rest(asker, now);
 	}

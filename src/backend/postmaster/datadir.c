@@ -25,6 +25,7 @@
 #include "ipc/process.h"
 #include "pagecache/checkpoint.h"
 #include "postmaster_int.h"
+#include "startup/fence.h"
 #include "utils/log.h"
 #include "wal/segment.h"
 
@@ -238,6 +239,8 @@ data_check_kind_of(const char *name)
 		if (strcmp(name, known_names[i].name) == 0)
 			return known_names[i].kind;
 	}
+	if (strncmp(name, FENCE_FILE_PREFIX, strlen(FENCE_FILE_PREFIX)) == 0)
+		return NAME_KNOWN;
 	/* The names data.N and map.N.M. */
 	if ((strncmp(name, "data.", 5) == 0 && isdigit((unsigned char) name[5])) ||
 		(strncmp(name, "map.", 4) == 0 && isdigit((unsigned char) name[4])))

@@ -228,7 +228,8 @@ child_ended(Child *child, int wait_status)
 			handshakes_ended(&ended);
 		if (ended.kind == PROC_PEER)
 		{
-			links_ended(node.shm, ended.slot);
+			links_ended(node.shm, ended.slot,
+						WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 0);
 			if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == EXIT_REMOVED)
 				leave_cluster();
 			else if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == EXIT_STOP &&

@@ -18,6 +18,7 @@
 #include <signal.h>
 
 #include "ipc/area.h"
+#include "ipc/latch.h"
 #include "ipc/link.h"
 #include "ipc/requests.h"
 #include "ipc/root.h"
@@ -64,6 +65,7 @@ static struct
 	uint32_t wanted_count;
 	uint32_t known_count; /* the first known_count members in `wanted` are in the configuration */
 	uint64_t witness;     /* 0: the configuration has none */
+	uint64_t configuration_index;
 	EndedLink ended[LINK_SLOTS]; /* the latest one is the last */
 	uint32_t ended_count;
 	uint64_t fetches_seen; /* the latest value of requests.fetch_count that was handled */
@@ -111,6 +113,7 @@ want_members(const Shm *shm)
 		return false;
 	links.wanted_count = 0;
 	links.witness = 0;
+	links.configuration_index = configuration.index;
 	for (uint32_t i = 0; i < Min(configuration.member_count, CONFIG_MEMBERS_MAX); i++)
 	{
 		if (configuration_has_witness_at(&configuration, i))
@@ -408,11 +411,23 @@ is_obsolete(const SlotHead *head)
 		   !links_is_wanted(member_id);
 }
 
+/* The witness link checks the record again after each membership change. */
+static bool
+update_witness(Shm *shm, bool members_changed)
+{
+	const Child *child = child_of_link(shm, links.witness, LINK_WITNESS);
+
+	if (child != NULL && members_changed)
+		latch_set(&shm->latches[child->slot]);
+	return update_link(shm, links.witness, LINK_WITNESS);
+}
+
 /* Starts missing links, and ends links to members that are gone. */
 bool
 links_update(Shm *shm)
 {
 	bool complete = update_fetch(shm);
+	uint64_t old_index = links.configuration_index;
 
 	if (!want_members(shm))
 		return false;
@@ -423,7 +438,9 @@ links_update(Shm *shm)
 		complete = update_loan(shm, links.wanted[i]) && complete;
 	}
 	if (links.witness != 0)
-		complete = update_link(shm, links.witness, LINK_WITNESS) && complete;
+		complete = update_witness(shm, links.configuration_index != old_index) && complete;
+	if (atomic_load(&shm->requests->fence_pending) != 0)
+		complete = update_link(shm, 0, LINK_FENCE) && complete;
 	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&shm->layout); slot++)
 	{
 		const SlotHead *head = &shm->heads[slot];
@@ -441,7 +458,7 @@ links_update(Shm *shm)
 }
 
 void
-links_ended(const Shm *shm, uint32_t slot)
+links_ended(const Shm *shm, uint32_t slot, bool has_succeeded)
 {
 	const SlotHead *head = &shm->heads[slot];
 	uint64_t from = atomic_load_explicit(&shm->areas[slot]->link_member, memory_order_acquire);
@@ -454,6 +471,13 @@ links_ended(const Shm *shm, uint32_t slot)
 	ended.member_id = ended.kind == LINK_ACCEPTED
 						  ? from
 						  : atomic_load_explicit(&head->member_id, memory_order_relaxed);
+	if (ended.kind == LINK_WITNESS && ended.member_id == links.witness)
+		atomic_store(&shm->requests->witness_link_ended, ended.member_id);
+	if (ended.kind == LINK_FENCE && has_succeeded)
+	{
+		atomic_store(&shm->requests->fence_pending, 0);
+		latch_set(&shm->latches[PROC_RAFT]);
+	}
 	before = links_find_ended(ended.member_id, ended.kind, now);
 	if (before != NULL && ended.kind == LINK_LENT && from == 0)
 		ended.pause_ns = Min(2 * before->pause_ns, PAUSE_MOST_NS);

@@ -208,7 +208,7 @@ extern void links_make_room(const Shm *shm);
 /* Forgets all links.  Call it when shared memory was made anew. */
 extern void links_begin(void);
 /* Call it when the process of a link has ended. */
-extern void links_ended(const Shm *shm, uint32_t slot);
+extern void links_ended(const Shm *shm, uint32_t slot, bool has_succeeded);
 
 /* ---- child.c ---- */
 typedef enum ChildKind

@@ -84,6 +84,7 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 	if (!led)
 		return;
 	raft->term_first_index = 0;
+	raft->added_witness = 0;
 	raft->transfer_to = 0;
 	update->bounds_changed |= raft->ceiling != 0 || raft->floor != 0;
 	raft->ceiling = 0;
@@ -173,11 +174,16 @@ ask_voter(Raft *raft, RaftMessageKind kind, uint64_t id, RaftUpdate *update)
 void
 raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update)
 {
+	RaftMessage *question;
+
 	Check(raft->witness.id != 0);
 	Check(kind == MESSAGE_PRE_VOTE || (raft->witness.votes && raft->role >= ROLE_CANDIDATE));
 	if (raft_is_leaving(raft))
 		return;
-	ask_voter(raft, kind, raft->witness.id, update)->may_create = !raft->witness.votes;
+	question = ask_voter(raft, kind, raft->witness.id, update);
+	question->to_learner = !raft->witness.votes;
+	question->may_create = question->to_learner && (raft->added_witness == raft->witness.id ||
+													FAULT(witness_each_leader_creates));
 	raft->witness.asked_ticks = 0;
 	if (kind == MESSAGE_PRE_VOTE)
 		return;

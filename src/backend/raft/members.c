@@ -223,6 +223,9 @@ note_witness(Raft *raft)
 	raft->witness.id = id;
 	raft->witness.place = place;
 	raft->witness.votes = id != 0 && raft_is_voter(raft, place);
+	/* A learner's response vouches only for the voters of that time (witness/check.h). */
+	if (!raft->witness.votes)
+		raft->witness.has_answered = false;
 }
 
 /*

@@ -100,8 +100,8 @@ may_campaign(const Raft *raft)
 	bool is_last_resort =
 		raft->leaderless_ticks >= LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 
-	return raft->votes && !raft_is_stalled(raft) && raft->snapshot.installing == 0 &&
-		   (!raft->is_ill || is_last_resort);
+	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) &&
+		   raft->snapshot.installing == 0 && (!raft->is_ill || is_last_resort);
 }
 
 /*
@@ -113,6 +113,14 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
 	bool has_lost_leader;
 
+	/* A removed member could still win with the witness, which does not know the membership. */
+	raft->is_removed |= event->is_removed && !FAULT(removed_member_campaigns);
+	if (raft->is_removed)
+	{
+		if (raft->role != ROLE_FOLLOWER)
+			raft_become_follower(raft, raft->hard_state.term, 0, update);
+		return;
+	}
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
 	raft->witness.asked_ticks++;
@@ -335,6 +343,8 @@ raft_propose_change(Raft *raft, const RaftChange *change, RaftUpdate *update)
 		status = raft_judge_voters(raft, &next, update);
 	if (status == RUSD_OK)
 		raft_note_change(raft, &numbered);
+	if (status == RUSD_OK && change->kind == CHANGE_ADD_WITNESS)
+		raft->added_witness = change->member_id;
 	return status;
 }
 

@@ -547,8 +547,9 @@ add_member(RpcCall *call, bool is_learner, bool awaits_vote)
 	if (is_witness ? !member_url_check_witness(request->peerurls, request->n_peerurls)
 				   : member_urls_check(request->peerurls, request->n_peerurls) != RUSD_OK)
 		return RUSD_MEMBER_BAD_URLS;
+	/* The id of a witness names its record, so it must differ even within one second. */
 	snprintf(seconds, sizeof(seconds), "%" PRIu64,
-			 clock_os.wall_ns(&clock_os) / UINT64_C(1000000000));
+			 clock_os.wall_ns(&clock_os) / (is_witness ? 1 : UINT64_C(1000000000)));
 	entry.member_id = member_id_compute(request->peerurls, entry.peer_url_count, seconds);
 	if (awaits_vote)
 		entry.member_id = member_id_awaiting_vote(entry.member_id);

@@ -470,8 +470,6 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 		 "over"},
 		{waits, text->awaited},
 		{has_witness && witness.is_away, "the witness does not answer"},
-		{has_witness && witness.is_lost,
-		 "the witness has lost its record: remove it, and add it anew"},
 	};
 
 	if (waits)

@@ -16,6 +16,7 @@
 #include "pagecache/checkpoint.h"
 #include "port/fault.h"
 #include "raft/raft.h"
+#include "startup/fence.h"
 #include "startup/startup.h"
 #include "transfer/transfer.h"
 #include "utils/log.h"
@@ -250,6 +251,8 @@ node_start(Shm *shm, FileOps *fs, const NodeBootstrap *bootstrap, char *message,
 		status = first_control(&start);
 	if (status == RUSD_OK && !start.has_control)
 		status = check_data_file(&start);
+	if (status == RUSD_OK && (status = fence_resume(shm, fs)) != RUSD_OK)
+		status = node_start_fail(&start, status, "could not check for witnesses to fence");
 	if (status == RUSD_OK)
 		fill_positions(&start);
 	return status;
@@ -350,6 +353,9 @@ node_force_single(Shm *shm, FileOps *fs, uint32_t *removed, char *message, size_
 				 found->member_id);
 		status = RUSD_INVALID;
 	}
+	else if ((status = fence_prepare(shm, fs)) != RUSD_OK)
+		snprintf(message, message_size,
+				 "could not save the URL of the witness in order to fence it");
 	else if (force.count > 0)
 	{
 		hard_state.term = Max(hard_state.term, term_untagged(found->last_term)) + 1;

@@ -41,8 +41,8 @@ keep_string(char **out, const uint8_t **next, const uint8_t *end)
 	return kept;
 }
 
-static Status
-decode_member(const uint8_t *bytes, size_t length, StoreMember *member)
+Status
+store_decode_member(const uint8_t *bytes, size_t length, StoreMember *member)
 {
 	EntryMember head;
 	const uint8_t *next = bytes + sizeof(head);
@@ -94,7 +94,7 @@ read_member(const Snapshot *snapshot, const TreeCell *cell, StoreMember *member)
 		return RUSD_NO_MEMORY;
 	status = tree_read_value(snapshot->access, cell, 0, bytes, cell->value_length, &hint);
 	if (status == RUSD_OK)
-		status = decode_member(bytes, cell->value_length, member);
+		status = store_decode_member(bytes, cell->value_length, member);
 	free(bytes);
 	return status;
 }
@@ -239,7 +239,7 @@ store_judge_member(const Snapshot *snapshot, const uint8_t *body, size_t length)
 	StoreMember old = {0};
 	Table table;
 	bool exists = false;
-	Status status = decode_member(body, length, &change);
+	Status status = store_decode_member(body, length, &change);
 
 	if (status != RUSD_OK)
 		return status;
@@ -354,7 +354,7 @@ apply_member(Store *store, const EntryBody *body, ApplyResult *result)
 	StoreMember old = {0};
 	Snapshot snapshot;
 	bool exists = false;
-	Status status = decode_member(body->data, body->length, &change);
+	Status status = store_decode_member(body->data, body->length, &change);
 
 	result->value = store->index;
 	if (status != RUSD_OK)

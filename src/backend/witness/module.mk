@@ -1,3 +1,4 @@
+SERVER_OBJS += src/backend/witness/check.o
 SERVER_OBJS += src/backend/witness/record.o
 SERVER_OBJS += src/backend/witness/store.o
 SERVER_OBJS += src/backend/witness/talk.o

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "port/fs.h"
@@ -94,6 +95,19 @@ witness_store_read(int directory, const char *name, WitnessStored *stored)
 	return status;
 }
 
+/* Sets errno if a vote could not be stored.  A real write at every check would wear out flash. */
+static bool
+accepts_writes(int folder)
+{
+	struct statvfs disk;
+
+	if (faccessat(folder, ".", W_OK, AT_EACCESS) != 0 || fstatvfs(folder, &disk) != 0)
+		return false;
+	errno = ENOSPC;
+	/* A file system without a limit reports a total of 0. */
+	return (disk.f_blocks == 0 || disk.f_bavail > 0) && (disk.f_files == 0 || disk.f_favail > 0);
+}
+
 Status
 witness_store_replace(int directory, const char *name, uint64_t number, const char *text)
 {
@@ -112,8 +126,10 @@ witness_store_replace(int directory, const char *name, uint64_t number, const ch
 		return RUSD_IO;
 	record_write_number(number, old);
 	record_write_number(number + 1, next);
+	if (number == WITNESS_DRY_RUN)
+		status = accepts_writes(folder) ? RUSD_AGAIN : RUSD_IO;
 	/* If somebody has deleted the links, what a member remembers must not make a new record. */
-	if (number != 0 && fstatat(folder, old, &link, AT_SYMLINK_NOFOLLOW) != 0)
+	else if (number != 0 && fstatat(folder, old, &link, AT_SYMLINK_NOFOLLOW) != 0)
 		status = errno == ENOENT ? RUSD_AGAIN : RUSD_IO;
 	else if (symlinkat(text, folder, next) != 0)
 		status = errno == EEXIST ? RUSD_AGAIN : RUSD_IO;

@@ -64,7 +64,7 @@ witness_talk_take(WitnessTalk *talk, const WitnessReply *reply, WitnessRequest *
 	talk->known = reply->stored;
 	if (talk->known.number == 0)
 	{
-		if (!talk->question.may_create && !FAULT(witness_forgets))
+		if (!FAULT(witness_forgets))
 			return RUSD_NOT_FOUND;
 		*request = request_for(talk);
 		request->replaces = true;

@@ -51,7 +51,8 @@ typedef enum LinkReport
  * This flag is not set on the wire.
  */
 #define FRAME_MAY_BE_CUT 16
-#define FRAME_MAY_CREATE 32 /* RaftMessage.may_create; not set on the wire either */
+#define FRAME_MAY_CREATE 32  /* RaftMessage.may_create; not set on the wire either */
+#define FRAME_TO_LEARNER 128 /* RaftMessage.to_learner; only the witness link receives it */
 
 typedef struct PeerFrame
 {

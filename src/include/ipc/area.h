@@ -127,7 +127,6 @@ typedef struct BackendArea
 	/* -- Fields of LINK_WITNESS.  link_answered_ns is about the newest question that was answered. -- */
 	/* When the oldest question came that the witness has not answered; 0: it has answered all. */
 	_Atomic uint64_t witness_asked_ns;
-	_Atomic uint32_t witness_is_lost; /* 1: the witness has lost the record of this cluster */
 	/*
 	 * The witness refuses this member, because that one may have answered writes that this member
 	 * lacks.  0: it does not refuse.

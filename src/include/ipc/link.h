@@ -71,7 +71,6 @@ extern uint64_t link_up_since(const Shm *shm, uint64_t member_id);
 typedef struct WitnessSeen
 {
 	bool is_away; /* it has not answered for some seconds */
-	bool is_lost; /* it has lost its record */
 	/*
 	 * The witness refuses this member, because that one may have answered writes that this member
 	 * lacks.  0: it does not refuse.

@@ -135,6 +135,13 @@ typedef struct ShmRequests
 	 * The node must then end.
 	 */
 	_Atomic uint32_t member_removed;
+	/* Set at startup, cleared by the postmaster: a witness must be fenced (startup/fence.h). */
+	_Atomic uint32_t fence_pending;
+	/*
+	 * Written by the postmaster: the witness whose link process has exited.  That process may have
+	 * created the record, so its successor must not.
+	 */
+	_Atomic uint64_t witness_link_ended;
 	/*
 	 * Written by the applier.  The index of the latest write that exceeds this member's quota.
 	 * raft raises the alarm.

@@ -61,8 +61,9 @@ typedef enum LinkKind
 	LINK_ENTRIES,  /* entries and forwarded proposals */
 	LINK_ACCEPTED, /* made by another member, or by anybody else who has found the port */
 	LINK_FETCH,
-	LINK_LENT,   /* made by this member, and used by the other one as if it had made it */
-	LINK_WITNESS /* made to the witness: questions for its vote, and its answers */
+	LINK_LENT,    /* made by this member, and used by the other one as if it had made it */
+	LINK_WITNESS, /* made to the witness: questions for its vote, and its answers */
+	LINK_FENCE    /* fences former witnesses, then exits with status 0 */
 } LinkKind;
 
 #define END_NOTICE_WORDS 2 /* of an EndNotice */

@@ -129,10 +129,8 @@ typedef struct RaftMessage
 	 */
 	uint64_t log_end;
 	bool may_be_cut; /* APPEND: if it is too long, the sender may leave out its last entries */
-	/*
-	 * PRE_VOTE to the witness, which is still a learner.  Only then a record may be made where there is
-	 * none.
-	 */
+	bool to_learner; /* PRE_VOTE to a witness that is not promoted yet */
+	/* This leader has added that witness in this term, so it alone may create the record. */
 	bool may_create;
 } RaftMessage;
 
@@ -224,6 +222,7 @@ typedef struct RaftEvent
 	uint64_t term;
 	uint64_t position; /* used in APPENDED, FLUSHED and SNAPSHOT_INSTALLED */
 	uint64_t random;   /* TICK: 64 new random bits */
+	bool is_removed;   /* TICK: this member was removed, although its log may not say so */
 	/* TICK: the applier or the reading of pages makes no progress. */
 	bool is_ill;
 	/*
@@ -445,7 +444,9 @@ typedef struct Raft
 	RaftConfiguration configuration; /* the configuration in use; its entry is committed */
 	uint32_t voters_count;           /* the witness included */
 	bool votes;
+	bool is_removed; /* see RaftEvent.is_removed */
 	RaftWitness witness;
+	uint64_t added_witness; /* leader: the witness that it has added in this term, or 0 */
 	RaftRole role;
 	uint64_t leader_id; /* 0: unknown */
 	/* The newest term and vote.  They must be on disk before any message names them. */

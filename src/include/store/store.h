@@ -102,6 +102,8 @@ typedef struct StoreMember
 } StoreMember;
 /* Finds the member with the lowest id above `after`.  The caller must call store_member_free(). */
 extern Status store_next_member(const Snapshot *snapshot, uint64_t after, StoreMember *member);
+/* Decodes an EntryMember with its strings.  The caller must call store_member_free(). */
+extern Status store_decode_member(const uint8_t *bytes, size_t length, StoreMember *member);
 extern void store_member_free(StoreMember *member);
 /*
  * Checks a change of members before it is proposed.  The applier does not check it again.  Returns

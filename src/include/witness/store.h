@@ -25,6 +25,12 @@ typedef struct WitnessStored
 	char text[WITNESS_TEXT_MAX];
 } WitnessStored;
 
+/*
+ * No record has this number.  A request to replace it changes nothing, but returns an error if the
+ * storage accepts no writes.
+ */
+#define WITNESS_DRY_RUN ((uint64_t) INT64_MAX)
+
 /* What a member asks of the witness. */
 typedef struct WitnessRequest
 {

@@ -1,0 +1,304 @@
+#!/usr/bin/python3
+"""All members share one witness record, and --force-new-cluster fences it.
+
+    fencing.py --server build/gcc/rusd --ctl build/gcc/rusdctl --witness build/gcc/rusd_witness [--only TEXT]
+
+test/cluster/fencing.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import glob
+import os
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster, Member                                                       # noqa: E402
+from node import Client, Node, Tap, check, error_of, send, wait_until                     # noqa: E402
+from witness import SOON, Witness, ask, errors_of, family_of, wait_well, witness_id       # noqa: E402
+
+ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
+FENCED = "the witness is fenced"
+NOT_FENCED = "witness not fenced"
+NO_RECORD = "the witness has no record that this member can see"
+READ_ONLY = "the witness rejects writes"
+UNCONFIRMED = "the witness is not confirmed by a voter"
+# Each member has its own working directory, so a symbolic link there stands in for a mount.
+SHARE = "file:///proc/self/cwd/share"
+
+
+def reports(member: Member, text: str) -> bool:
+    return any(text in error for error in errors_of(member))
+
+
+def wait_report(member: Member, text: str) -> None:
+    wait_until(lambda: reports(member, text), "%s reports '%s'" % (member.name, text), SOON, every=0.1)
+
+
+def writes(member: Member, timeout: float = 2) -> bool:
+    with contextlib.closing(Client(member.endpoint)) as client:
+        return error_of(client.put, b"owner", member.name.encode(), timeout=timeout) is None
+
+
+def ctl(options: argparse.Namespace, member: Member, *arguments: str) -> str:
+    run = subprocess.run([options.ctl, "--endpoints", member.endpoint, "--command-timeout=60s", *arguments], capture_output=True, text=True)
+    check(run.returncode == 0, "rusdctl %s: %s" % (" ".join(arguments), run.stderr))
+    return run.stdout
+
+
+def add_witness(options: argparse.Namespace, cluster: Cluster, url: str) -> tuple[Member, Member]:
+    ctl(options, cluster.members["m0"], "member", "add", "witness", "--witness", "--promote", "--peer-urls=" + url)
+    return wait_well(cluster)
+
+
+def mount(member: Member, target: str) -> None:
+    os.makedirs(target, exist_ok=True)
+    os.symlink(target, member.directory + "/share.new")
+    os.rename(member.directory + "/share.new", member.directory + "/share")
+
+
+@contextlib.contextmanager
+def members(options: argparse.Namespace, count: int = 2) -> Iterator[Cluster]:
+    with Cluster(options.server, count, flags=["--strict-reconfig-check=false"]) as cluster:
+        for member in cluster.members.values():
+            script = member.directory + "/start"
+            with open(script, "w") as file:
+                file.write('#!/bin/sh\ncd %s && exec %s "$@"\n' % (shlex.quote(member.directory), shlex.quote(member.program)))
+            os.chmod(script, 0o755)
+            member.program = script
+            mount(member, cluster.directory + "/share")
+        cluster.start()
+        yield cluster
+
+
+def force(member: Member) -> None:
+    member.flags.append("--force-new-cluster")
+    member.start()
+    member.flags.pop()
+    check(writes(member, SOON), "the forced member does not serve")
+
+
+def fence_files(member: Member) -> list[str]:
+    return glob.glob(member.stored + "/fence.*")
+
+
+def wait_fenced(member: Member) -> None:
+    wait_until(lambda: not fence_files(member) and not reports(member, NOT_FENCED), "no fence is pending", SOON, every=0.1)
+
+
+def cannot_return(old: Member, forced: Member) -> None:
+    """The forced member is stopped, so only the witness can keep the old member out."""
+    forced.stop()
+    old.launch()
+    old.tells(FENCED, "the old member does not see the fence")
+    check(not writes(old), "the old member acknowledges a write")
+    old.stop(signal.SIGKILL)
+
+
+def unmounted_share(options: argparse.Namespace, count: int) -> None:
+    with members(options, count) as cluster:
+        first, last = cluster.members["m0"], cluster.members["m%d" % (count - 1)]
+        mount(last, cluster.directory + "/empty")
+        cluster.lead(first.name)
+        check(ask(first, "Add", peerURLs=["witness+" + SHARE]) is None, "the witness is not added")
+        for leader, problem in ((first, UNCONFIRMED), (last, NO_RECORD)):
+            cluster.lead(leader.name)
+            wait_report(leader, problem)
+            check(ask(leader, "Promote", ID=witness_id(leader)) is not None, "a witness that is not shared was promoted")
+            check(reports(leader, "the witness is not promoted"), "a learner witness is not reported")
+            check(leader.get("/readyz")[0] == 200, "a problem with the witness makes a serving member unready")
+        rows = ctl(options, first, "endpoint", "status", "--cluster", "-w", "table").splitlines()
+        check([" ok " in row for row in rows if SHARE in row] == [False], "the witness is shown as ok: %s" % rows)
+        mount(last, cluster.directory + "/share")
+        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", SOON, every=0.1)
+        check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
+
+
+def restart_link(member: Member) -> None:
+    """A new link process checks the record at once."""
+    def is_link(pid: int) -> bool:
+        with contextlib.suppress(OSError), open("/proc/%d/cmdline" % pid) as file:
+            return "peer witness" in file.read()
+        return False
+    send(wait_until(lambda: list(filter(is_link, family_of(member))), "the witness link runs"), signal.SIGKILL)
+
+
+def creator_loses_share(options: argparse.Namespace) -> None:
+    with members(options) as cluster:
+        leader, _ = wait_well(cluster)
+        check(ask(leader, "Add", peerURLs=["witness+" + SHARE]) is None, "the witness is not added")
+        wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record", SOON)
+        mount(leader, cluster.directory + "/empty")
+        restart_link(leader)
+        wait_report(leader, NO_RECORD)
+        check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
+
+
+def two_records(options: argparse.Namespace) -> None:
+    """Version 0.11.0 could leave a promoted witness with one record per member, and wrote no confirmations."""
+    with members(options) as cluster:
+        leader, _ = add_witness(options, cluster, SHARE)
+        record, = glob.glob("%s/share/*-%x" % (cluster.directory, witness_id(leader)))
+        for member in cluster.members.values():
+            shutil.copytree(record, os.path.join(member.directory, "local", os.path.basename(record)), symlinks=True)
+            mount(member, member.directory + "/local")
+            restart_link(member)
+        for member in cluster.members.values():
+            wait_report(member, UNCONFIRMED)
+            check(member.metrics()['rusd_condition{condition="witness-unconfirmed"}'] == 1, "the metric is not set")
+
+
+def read_only_server(options: argparse.Namespace) -> None:
+    with Node(options.server) as server, members(options) as cluster, contextlib.closing(Client(server.endpoint)) as client:
+        _, follower = add_witness(options, cluster, "http://" + server.endpoint)
+        alarm = {"memberID": client.range(b"k").header.member_id, "alarm": NOSPACE}
+        client.call("Maintenance/Alarm", client.message("AlarmRequest", action=ACTIVATE, **alarm))
+        restart_link(follower)
+        wait_report(follower, READ_ONLY)
+        client.call("Maintenance/Alarm", client.message("AlarmRequest", action=DEACTIVATE, **alarm))
+        wait_well(cluster)
+
+
+def old_member_returns(options: argparse.Namespace, url: str, how: signal.Signals) -> None:
+    """After SIGTERM the URL of the witness is in the checkpoint.  After SIGKILL it is only in the WAL."""
+    with members(options) as cluster:
+        old, forced = add_witness(options, cluster, url)
+        forced.stop(how)
+        wait_until(lambda: writes(old), "the leader serves alone", SOON)
+        old.stop(signal.SIGKILL)
+        force(forced)
+        wait_fenced(forced)
+        cannot_return(old, forced)
+        # The old member rejoins empty, and the same URL becomes the witness again.
+        forced.start()
+        ctl(options, forced, "member", "add", old.name, "--peer-urls=http://127.0.0.1:%d" % old.routed)
+        shutil.rmtree(old.data)
+        old.flags.append("--initial-cluster-state=existing")
+        old.start()
+        leader, follower = add_witness(options, cluster, url)
+        follower.stop(signal.SIGKILL)
+        wait_until(lambda: writes(leader), "the new witness votes", SOON)
+
+
+def fence_directory(options: argparse.Namespace) -> None:
+    with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory:
+        old_member_returns(options, "file://" + directory, signal.SIGKILL)
+
+
+def fence_cluster(options: argparse.Namespace) -> None:
+    with Node(options.server) as server:
+        old_member_returns(options, "http://" + server.endpoint, signal.SIGTERM)
+
+
+def unreachable_witness(options: argparse.Namespace) -> None:
+    with Witness(options.witness) as witness, members(options) as cluster:
+        forced, old = add_witness(options, cluster, witness.url)
+        witness.kill()
+        old.stop(signal.SIGKILL)
+        forced.stop(signal.SIGKILL)
+        force(forced)
+        wait_report(forced, NOT_FENCED)
+        forced.stop()
+        forced.start()
+        wait_report(forced, NOT_FENCED)
+        witness.start()
+        wait_fenced(forced)
+        cannot_return(old, forced)
+
+
+def dismissal(options: argparse.Namespace) -> None:
+    with members(options) as cluster:
+        old, forced = add_witness(options, cluster, SHARE)
+        forced.stop()
+        old.stop(signal.SIGKILL)
+        mount(forced, cluster.directory + "/empty")
+        force(forced)
+        wait_report(forced, NOT_FENCED)
+        os.remove(*fence_files(forced))
+        wait_fenced(forced)
+        check(not os.listdir(cluster.directory + "/empty"), "the fence was written to an empty mount point")
+
+
+def running_leader(options: argparse.Namespace) -> None:
+    with members(options) as cluster:
+        old, forced = add_witness(options, cluster, SHARE)
+        forced.stop()
+        wait_until(lambda: writes(old), "the leader serves alone", SOON)
+        pids = family_of(old)
+        send(pids, signal.SIGSTOP)
+        try:
+            force(forced)
+            wait_fenced(forced)
+            forced.stop()
+        finally:
+            send(pids, signal.SIGCONT)
+        check(old.wait() == 1 and old.logged(FENCED), "the leader does not stop at the fence")
+
+
+def forced_copy(options: argparse.Namespace) -> None:
+    with members(options) as cluster, Cluster(options.server, 1) as staging:
+        _, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
+        for member in cluster.members.values():
+            member.stop(signal.SIGKILL)
+        copy = staging.members["m0"]
+        shutil.copytree(follower.data, copy.data)
+        force(copy)
+        wait_fenced(copy)
+        copy.stop()
+        cluster.start()
+        wait_report(follower, FENCED)
+        cluster.all_write(b"k", SOON)
+        check(ask(follower, "Remove", ID=witness_id(follower)) is None, "the fenced witness cannot be removed")
+        add_witness(options, cluster, SHARE)
+
+
+def restore(options: argparse.Namespace) -> None:
+    with members(options) as cluster, Cluster(options.server, 1) as staging:
+        leader, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
+        restored, backup = staging.members["m0"], staging.directory + "/backup"
+        url = "http://127.0.0.1:%d" % restored.routed
+        ctl(options, leader, "snapshot", "save", backup)
+        ctl(options, leader, "snapshot", "restore", backup, "--data-dir", restored.data, "--name=m0", "--initial-cluster=m0=" + url,
+            "--initial-advertise-peer-urls=" + url)
+        force(restored)
+        check("witness" not in ctl(options, restored, "member", "list"), "the restored cluster has the old witness")
+        follower.stop(signal.SIGKILL)
+        wait_until(lambda: writes(leader), "the original cluster still gets the vote", SOON)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    for program in ("--server", "--ctl", "--witness"):
+        parser.add_argument(program, required=True, type=os.path.abspath)
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    tests: list[tuple[str, Callable[[argparse.Namespace], object]]] = [
+        ("no promotion while one of two members lacks the share", lambda o: unmounted_share(o, 2)),
+        ("no promotion while one of three members lacks the share", lambda o: unmounted_share(o, 3)),
+        ("a restarted link creates no second record", creator_loses_share),
+        ("two existing records are reported", two_records),
+        ("a witness that rejects writes is reported", read_only_server),
+        ("a directory is fenced and added again", fence_directory),
+        ("a cluster is fenced and added again", fence_cluster),
+        ("an unreachable witness is fenced after a restart", unreachable_witness),
+        ("a missing record stays unfenced until dismissal", dismissal),
+        ("a leader that serves alone stops at the fence", running_leader),
+        ("forcing a copy leaves the original cluster running", forced_copy),
+        ("a restore neither keeps nor fences the witness", restore),
+    ]
+    tap = Tap()
+    for name, function in tests:
+        if options.only in name:
+            tap.run(name, function, options)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

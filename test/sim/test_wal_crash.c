@@ -12,7 +12,8 @@
  *	  - a reader gives exactly the entries that are not void, up to the end and up to the commit
  * position;
  *	  - a bit flipped in any batch or header that the log proves to have been flushed makes recovery
- * refuse.
+ * refuse;
+ *	  - so does the loss of any tail that wal/state covers, while a corrupt wal/state loses nothing.
  *
  *		test_wal_crash [--seeds N] [--first S] [--corpus FOLDER]
  *
@@ -31,6 +32,7 @@
 #include "simdisk.h"
 #include "wal/recovery.h"
 #include "wal/segment.h"
+#include "wal/state.h"
 #include "wal/wal.h"
 
 #define BUFFER_BYTES (64 * 1024)
@@ -110,6 +112,7 @@ static struct
 {
 	uint64_t batches, recoveries, cut_recoveries, power_cuts, kills, lost_batches, kept_unflushed;
 	uint64_t flips, flips_refused, segments, removed, no_room, regressions, sync_errors, applied;
+	uint64_t tails;
 } seen;
 
 /* ---- model -------------------------------------------------------------------------------------
@@ -701,6 +704,109 @@ damage_something(World *world)
 		flip(world, &target);
 }
 
+static uint64_t
+recorded_position(World *world)
+{
+	WalState state;
+
+	Check(wal_state_read(&world->disk->ops, 11, 22, &state) == 0);
+	return state.flushed;
+}
+
+/* [wal-10] wal/state covers the first flush of each segment and every published term and vote. */
+static void
+check_state_file(World *world)
+{
+	const Model *model = &world->model;
+	uint64_t bytes = world->shm->layout.wal_segment_bytes;
+	uint64_t recorded = recorded_position(world);
+	uint64_t term = BOOTSTRAP_TERM;
+	uint64_t vote = 0;
+
+	REQUIRE(recorded > wal_segment_of(model->acknowledged, bytes) * bytes);
+	for (size_t i = 0; i < model->batch_count && model->batches[i].end <= model->acknowledged; i++)
+	{
+		const ModelBatch *batch = &model->batches[i];
+
+		for (size_t r = batch->first; r < batch->first + batch->count; r++)
+		{
+			const ModelRecord *record = &model->records[r];
+
+			if (record->header.kind != ENTRY_HARD_STATE)
+				continue;
+			REQUIRE((record->header.term == term && record->content == vote) ||
+					recorded >= batch->end);
+			term = record->header.term;
+			vote = record->content;
+		}
+	}
+}
+
+/* Destroys the end of the segment that wal/state points into, so that no later batch is left. */
+static void
+corrupt_tail(World *world)
+{
+	SimDisk *copy = sim_disk_copy(world->disk, sim_random(&world->random));
+	uint64_t bytes = world->shm->layout.wal_segment_bytes;
+	uint64_t recorded = recorded_position(world);
+	uint64_t sequence = wal_segment_of(recorded, bytes);
+	uint64_t offset =
+		sim_below(&world->random, (recorded - sequence * bytes) / WAL_SECTOR) * WAL_SECTOR;
+	uint64_t how = sim_below(&world->random, 3);
+	uint64_t writes = copy->writes;
+	WalName *names = NULL;
+	size_t count = 0;
+	NodeRecovered result;
+	Status status;
+
+	Check(wal_list_segments(&copy->ops, &names, &count) == RUSD_OK);
+	for (size_t i = 0; i < count; i++)
+	{
+		char name[WAL_NAME_BYTES];
+
+		wal_segment_name(name, names[i].sequence, names[i].first_index);
+		if (names[i].sequence < sequence)
+			continue;
+		if (how == 0 || names[i].sequence > sequence)
+			Check(copy->ops.unlink(&copy->ops, name) == 0);
+		else if (how == 1)
+			sim_disk_inode(copy, name)->live_size = offset;
+		else
+			memset(sim_disk_inode(copy, name)->live + offset, 0xa5, bytes - offset);
+	}
+	status = try_recovery(world, copy, &result);
+	/* If no segment is left, node_start() refuses because of the control file. */
+	REQUIRE(status == RUSD_DAMAGED || (status == RUSD_NOT_FOUND && names[0].sequence == sequence));
+	REQUIRE(copy->writes == writes);
+	seen.tails++;
+	free(names);
+	sim_disk_destroy(copy);
+}
+
+static void
+corrupt_state_file(World *world)
+{
+	SimDisk *copy = sim_disk_copy(world->disk, sim_random(&world->random));
+	SimInode *inode = sim_disk_inode(copy, WAL_STATE_NAME);
+	NodeRecovered result;
+	WalState state;
+
+	copy->room = UINT64_MAX;
+	for (int i = 0; i < WAL_STATE_COPIES; i++)
+	{
+		if (sim_percent(&world->random, 60))
+			inode->live[i * WAL_STATE_COPY_BYTES + sim_below(&world->random, 40)] =
+				(uint8_t) sim_random(&world->random);
+	}
+	if (sim_percent(&world->random, 20))
+		inode->live_size = sim_below(&world->random, inode->live_size);
+	REQUIRE(try_recovery(world, copy, &result) == RUSD_OK);
+	REQUIRE(result.log_end >= world->model.acknowledged);
+	Check(wal_state_read(&copy->ops, 11, 22, &state) == 0);
+	REQUIRE(state.valid_copies == WAL_STATE_COPIES && state.flushed == result.log_end);
+	sim_disk_destroy(copy);
+}
+
 /* Everything that must hold once recovery has succeeded. */
 static void
 check_recovered(World *world)
@@ -932,6 +1038,12 @@ run_seed(Shm *shm, uint64_t seed)
 			write_corpus_file(&world);
 		if (failure == NULL)
 			damage_something(&world);
+		if (failure == NULL)
+			check_state_file(&world);
+		if (failure == NULL)
+			corrupt_tail(&world);
+		if (failure == NULL)
+			corrupt_state_file(&world);
 	}
 	if (failure == NULL)
 		recover(&world);
@@ -963,9 +1075,9 @@ print_seen(void)
 		   seen.kills, seen.sync_errors);
 	printf("# batches lost %" PRIu64 ", kept though not flushed %" PRIu64 ", regressions %" PRIu64
 		   ", segments prepared %" PRIu64 ", turns without room %" PRIu64 ", bits flipped %" PRIu64
-		   ", refused %" PRIu64 "\n",
+		   ", refused %" PRIu64 ", tails destroyed %" PRIu64 "\n",
 		   seen.lost_batches, seen.kept_unflushed, seen.regressions, seen.segments, seen.no_room,
-		   seen.flips, seen.flips_refused);
+		   seen.flips, seen.flips_refused, seen.tails);
 }
 
 int

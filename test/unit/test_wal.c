@@ -10,6 +10,7 @@
 #include "ipc/latch.h"
 #include "ipc/positions.h"
 #include "ipc/slot.h"
+#include "wal/state.h"
 #include "wal_fixture.h"
 
 static int
@@ -77,8 +78,10 @@ long_batches_take_three_quarters_of_a_segment(void **state)
 	assert_int_equal(
 		read_to(f, &f->disk->ops, f->shm->recovered->replay_position, f->shm->recovered->log_end),
 		3);
-	/* The last one was broken off. */
+	/* An incomplete last batch is corrupt if wal/state covers it, and torn otherwise. */
 	memset(inode_of(f, position)->live + SEGMENT - 512, 0, 512);
+	assert_int_equal(recover(f, 0), RUSD_DAMAGED);
+	assert_int_equal(f->disk->ops.unlink(&f->disk->ops, WAL_STATE_NAME), 0);
 	assert_int_equal(recover(f, 0), RUSD_OK);
 	assert_int_equal(f->shm->recovered->last_index, 2);
 }

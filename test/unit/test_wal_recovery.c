@@ -25,7 +25,8 @@ torn_tail_is_cut(void **state)
 	settle(f);
 	position = f->appender.position;
 	assert_int_equal(append(f, 1000), RUSD_OK);
-	settle(f);
+	/* No time passes, so wal/state does not cover this batch. */
+	assert_int_equal(wal_writer_step(f->writer), RUSD_OK);
 	end(f);
 	whole = f->disk;
 	for (uint64_t kept = 0; kept < sizeof(WalBatchHeader) + wal_record_bytes(1000); kept++)

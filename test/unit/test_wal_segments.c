@@ -10,7 +10,10 @@
 
 #include "ipc/positions.h"
 #include "ipc/requests.h"
+#include "wal/state.h"
 #include "wal_fixture.h"
+
+#define STATE_BYTES (WAL_STATE_COPIES * WAL_STATE_COPY_BYTES)
 
 #define LARGE_SEGMENT (2 * 1024 * 1024) /* it is filled in many slices */
 
@@ -113,7 +116,7 @@ disk_full(void **state)
 	uint64_t first;
 
 	/* room for the present segment, the next one and the spare one, which settle() has made */
-	f->disk->room = 3 * SEGMENT;
+	f->disk->room = 3 * SEGMENT + STATE_BYTES;
 	first = f->index;
 	while (append(f, 1500) == RUSD_OK)
 	{
@@ -124,7 +127,7 @@ disk_full(void **state)
 	assert_true(f->appender.position > 2 * SEGMENT + SEGMENT / 2);
 	assert_true(f->index > first + 8);
 	end(f);
-	f->disk->room = 3 * SEGMENT;
+	f->disk->room = 3 * SEGMENT + STATE_BYTES;
 	assert_int_equal(recover(f, 0), RUSD_OK);
 	assert_int_equal(f->shm->recovered->last_index, f->index);
 	/* The next recovery needs one, too, and others may have taken all the room until then. */
@@ -155,13 +158,13 @@ spare_is_given_up(void **state)
 
 	settle(f);
 	assert_true(spare_is_there(f));
-	f->disk->room = 3 * SEGMENT;
+	f->disk->room = 3 * SEGMENT + STATE_BYTES;
 	atomic_store(&f->shm->requests->spare_wanted, 1);
 	settle(f);
 	assert_false(spare_is_there(f));
 	assert_int_equal(atomic_load(no_room), 1);
 	/* The checkpoint uses the room and has not ended. */
-	f->disk->room = 2 * SEGMENT;
+	f->disk->room = 2 * SEGMENT + STATE_BYTES;
 	settle(f);
 	assert_int_equal(atomic_load(no_room), 1);
 	while (append(f, 1500) == RUSD_OK)
@@ -176,14 +179,14 @@ spare_is_given_up(void **state)
 	 */
 	atomic_store(&f->shm->positions->durable_index, f->index);
 	atomic_store(&f->shm->requests->spare_wanted, 0);
-	f->disk->room = 3 * SEGMENT;
+	f->disk->room = 3 * SEGMENT + STATE_BYTES;
 	settle(f);
 	settle(f);
 	assert_true(spare_is_there(f));
 	assert_int_equal(atomic_load(no_room), 0);
 	assert_int_equal(append(f, 1500), RUSD_OK);
 	/* The log has entered its last segment.  The spare one must stay for a recovery. */
-	f->disk->room = 3 * SEGMENT;
+	f->disk->room = 3 * SEGMENT + STATE_BYTES;
 	while (append(f, 1500) == RUSD_OK)
 	{
 		settle(f);
@@ -208,7 +211,7 @@ a_follower_on_a_full_disk_can_be_started_again(void **state)
 	atomic_store(&f->shm->requests->spare_wanted, 1);
 	settle(f);
 	assert_false(spare_is_there(f));
-	f->disk->room = 2 * SEGMENT;
+	f->disk->room = 2 * SEGMENT + STATE_BYTES;
 	while (append(f, 1500) == RUSD_OK)
 	{
 		settle(f);
@@ -271,9 +274,9 @@ removal_keeps_what_is_needed(void **state)
 		read_to(f, &f->disk->ops, f->shm->recovered->replay_position, f->shm->recovered->log_end),
 		f->index);
 	assert_int_equal(recover(f, 20), RUSD_DAMAGED);
-	assert_non_null(strstr(f->message, "the log begins at index"));
+	assert_non_null(strstr(f->message, "the WAL begins at index"));
 	assert_int_equal(recover(f, f->index + 1), RUSD_DAMAGED);
-	assert_non_null(strstr(f->message, "the log ends at index"));
+	assert_non_null(strstr(f->message, "the WAL ends at index"));
 }
 
 /* Appends entries that a checkpoint already contains. */

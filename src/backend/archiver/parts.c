@@ -732,6 +732,7 @@ Status
 parts_step(Parts *parts, bool *finished)
 {
 	uint64_t limit = positions_committed(parts->shm->positions);
+	uint64_t compacted = atomic_load(&parts->shm->segments->compacted);
 	uint64_t taken = 0;
 	bool ends = false;
 	Status status;
@@ -744,6 +745,13 @@ parts_step(Parts *parts, bool *finished)
 		wal_reader_position(parts->reader) <
 			atomic_load_explicit(&parts->shm->positions->log_begin, memory_order_acquire))
 		archive_parts_drop_reader(parts);
+	/* A backup must cover entries lost to corruption, even if no later entry reveals the gap. */
+	if (parts->reader == NULL && atomic_load(&parts->shm->segments->corrupt) != 0 &&
+		parts->next_index != 0 && parts->next_index <= compacted)
+	{
+		*finished = true;
+		return skip_to(parts, compacted + 1);
+	}
 	status = parts->reader == NULL ? open_reader(parts) : RUSD_OK;
 
 	while (status == RUSD_OK && !ends && taken < STEP_BYTES)
@@ -754,6 +762,9 @@ parts_step(Parts *parts, bool *finished)
 	if (status == RUSD_OK || status == RUSD_END)
 		return taken > 0 ? RUSD_OK : RUSD_AGAIN;
 	archive_parts_drop_reader(parts);
+	/* Keep the entries read so far: the next reader starts after the corruption [wal-11]. */
+	if (status == RUSD_DAMAGED)
+		return status;
 	/*
 	 * RUSD_AGAIN and RUSD_NOT_FOUND are not errors here.  For example, raft may have overwritten
 	 * the record in the WAL buffers.  The next call opens a new reader, which finds the record in

@@ -28,6 +28,7 @@
 #include "startup/fence.h"
 #include "utils/log.h"
 #include "wal/segment.h"
+#include "wal/state.h"
 
 #define DATA_NAME_DIGITS 32
 
@@ -822,5 +823,6 @@ datadir_is_of_log(const char *name)
 	return wal_segment_parse(name, &sequence, &first_index) ||
 		   strcmp(name, strchr(WAL_PREPARE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_SPARE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_STOP_NAME, '/') + 1) == 0;
 }

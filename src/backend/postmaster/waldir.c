@@ -31,6 +31,7 @@
 #include "utils/config.h"
 #include "utils/log.h"
 #include "wal/segment.h"
+#include "wal/state.h"
 
 #define MARK "rusd-moves-its-log"
 #define COPY_BYTES (1024 * 1024)
@@ -47,7 +48,8 @@ refuse_file(void *arg, int folder, const char *name)
 {
 	(void) arg;
 	(void) folder;
-	return !datadir_is_of_log(name);
+	/* Versions before 0.12.0 leave the state file behind when they move a WAL away. */
+	return !datadir_is_of_log(name) || strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0;
 }
 
 static bool
@@ -352,7 +354,11 @@ waldir_place(const char *folder, const char *wal_dir)
 		const char *name;
 		int file;
 
-		(void) remove_mark(log_folder);
+		/* While the marker exists, another member may delete this WAL as an unfinished copy. */
+		good = remove_mark(log_folder);
+		if (!good)
+			log_error("could not remove the marker file from the WAL directory",
+					  LOG_TEXT("file", MARK), LOG_ERRNO(errno));
 		/*
 		 * Without a file *.wal etcd would remove the log.  The log of an earlier version has no
 		 * such file when somebody moves it into the folder "member", where etcd looks.  Beside that

@@ -117,9 +117,8 @@ look_at_disk(NodeStart *start)
 		return node_start_fail(
 			start, RUSD_DAMAGED,
 			"there is a control record but no log: is the disk of --wal-dir mounted?");
-	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-		return node_start_fail(start, status, "the log cannot be read");
-	start->has_log = status == RUSD_OK;
+	/* wal_recover() reports any other error, with the name of the file. */
+	start->has_log = status != RUSD_NOT_FOUND;
 	return start->has_control ? check_data_file(start) : RUSD_OK;
 }
 
@@ -145,6 +144,10 @@ node_start_recover(NodeStart *start)
 	status = wal_recover(start->fs, found, detail, sizeof(detail));
 	if (status != RUSD_OK)
 		return node_start_fail(start, status, "the log cannot be recovered: %s", detail);
+	/* After a transient read error, shared memory may have been sized without the WAL. */
+	if (wal_segment_of(found->log_end, start->shm->layout.wal_segment_bytes) + 1 !=
+		found->next_sequence)
+		return node_start_fail(start, RUSD_IO, "could not read the WAL segment size");
 	status = version_file_read(start->fs, &found->directory_version);
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return node_start_fail(start, status, "RUSD_VERSION cannot be read");

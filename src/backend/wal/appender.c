@@ -260,8 +260,14 @@ wal_batch_end(WalAppender *appender, uint64_t commit_index, uint64_t commit_term
 	wal_batch_seal(batch);
 
 	if (appender->batch_hard_state != 0)
+	{
+		HardState before = appender->hard_state;
+
 		memcpy(&appender->hard_state, (uint8_t *) batch + appender->batch_hard_state,
 			   sizeof(HardState));
+		if (appender->hard_state.term != before.term || appender->hard_state.vote != before.vote)
+			atomic_store_explicit(&shm->positions->vote_end, end, memory_order_relaxed);
+	}
 	if (commit_index > appender->hard_state.commit_index)
 	{
 		appender->hard_state.commit_index = commit_index;

@@ -303,7 +303,12 @@ wal_initialize(FileOps *fs, uint64_t segment_bytes, uint64_t cluster_id, uint64_
 					   .commit_term = count > 0 ? BOOTSTRAP_TERM : 0};
 	int result = fs->mkdir(fs, WAL_FOLDER);
 
+	/* The state file of an earlier WAL must be gone before the new one exists. */
 	if (result == 0 || result == -EEXIST)
+		result = fs->unlink(fs, WAL_STATE_NAME);
+	if (result == 0 || result == -ENOENT)
+		result = fs->sync_dir(fs, WAL_FOLDER);
+	if (result == 0)
 		result = fs->open(fs, WAL_STOP_NAME, O_RDWR | O_CREAT);
 	if (result < 0)
 		return fs_status(result);

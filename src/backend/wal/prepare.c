@@ -24,6 +24,7 @@
 #include "ipc/positions.h"
 #include "ipc/requests.h"
 #include "ipc/slot.h"
+#include "utils/log.h"
 #include "wal_int.h"
 
 /* A new file is filled in slices.  Each is a multiple of SLICE_LEAST, and at most SLICE_BYTES. */
@@ -113,15 +114,13 @@ add_segment(WalSupply *supply, KnownSegment segment)
 	return true;
 }
 
-/* Reads the indexes from the opening headers.  Only the removal of segments needs them. */
+/* Reads the indexes from the opening headers. */
 static void
 find_first_indexes(WalSupply *supply)
 {
 	WalSegmentFile segment;
 	uint64_t newer = UINT64_MAX;
 
-	if (supply->keep_all)
-		return;
 	wal_segment_init(&segment, supply->fs);
 	for (size_t i = supply->count; i-- > 0;)
 	{
@@ -131,6 +130,9 @@ find_first_indexes(WalSupply *supply)
 		wal_segment_name(name, known->sequence, known->name_index);
 		if (wal_segment_open(&segment, name, known->sequence) == RUSD_OK && segment.is_opened)
 			newer = segment.opening.first_index;
+		else
+			log_warn("an old WAL segment has a corrupt or unreadable header: check the disk",
+					 LOG_TEXT("file", name));
 		/* A segment without a valid header gets the first index of the next one. */
 		known->first_index = newer;
 	}
@@ -295,6 +297,47 @@ wal_supply_enter(WalSupply *supply, uint64_t sequence, uint64_t first_index,
 	Check(!"raft appends into segments that are ready");
 }
 
+uint64_t
+wal_supply_oldest(const WalSupply *supply)
+{
+	return supply->segments[0].sequence;
+}
+
+uint64_t
+wal_supply_last_index(const WalSupply *supply, uint64_t sequence)
+{
+	const Shm *shm = supply->shm;
+
+	/* An installed snapshot has voided the entries before log_begin [wal-9]. */
+	if ((sequence + 1) * shm->layout.wal_segment_bytes < atomic_load(&shm->positions->log_begin))
+		return 0;
+	for (size_t i = 0; i < supply->count; i++)
+	{
+		if (supply->segments[i].sequence > sequence && supply->segments[i].first_index != 0)
+			return supply->segments[i].first_index - 1;
+	}
+	return UINT64_MAX;
+}
+
+void
+wal_supply_name(const WalSupply *supply, uint64_t sequence, char name[WAL_NAME_BYTES])
+{
+	/* The full name of a segment that was already missing at startup is unknown. */
+	(void) snprintf(name, WAL_NAME_BYTES, WAL_FOLDER "/%016" PRIx64 "-*", sequence);
+	for (size_t i = 0; i < supply->count; i++)
+	{
+		if (supply->segments[i].sequence == sequence)
+			wal_segment_name(name, sequence, supply->segments[i].name_index);
+	}
+}
+
+/* Segments up to a corrupt one are useless to readers, and their files are not recycled. */
+static bool
+is_retired(const WalSupply *supply, uint64_t sequence)
+{
+	return sequence <= atomic_load_explicit(&supply->shm->segments->corrupt, memory_order_relaxed);
+}
+
 static Wanted
 what_is_wanted(const WalSupply *supply)
 {
@@ -330,6 +373,8 @@ wal_prepare_is_kept(const WalSupply *supply, const KnownSegment *next, uint64_t 
 		atomic_load_explicit(&shm->positions->size_pages, memory_order_relaxed) * SHM_FRAME_BYTES;
 	uint64_t keep = supply->keep_bytes;
 
+	if (is_retired(supply, next->sequence - 1))
+		return false;
 	if (supply->keep_at != 0 && supply->clock->monotonic_ns(supply->clock) < supply->keep_at)
 		return false;
 	if (archive != 0 && next->first_index > archive)
@@ -730,7 +775,9 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 
 	if (makes_room)
 		keep_nothing(supply);
-	if (makes_room && removable(supply) > STOCK)
+	if (unlikely(is_retired(supply, wal_supply_oldest(supply))) && removable(supply) > 0)
+		status = remove_oldest(supply);
+	else if (makes_room && removable(supply) > STOCK)
 	{
 		status = remove_oldest(supply);
 		supply->spare_at = supply->clock->monotonic_ns(supply->clock) + RETRY_NS;

@@ -76,6 +76,7 @@ wal_reader_create(Shm *shm, FileOps *fs, uint64_t from, WalReader **result)
 	if (reader == NULL)
 		return RUSD_NO_MEMORY;
 	from = Max(from, atomic_load_explicit(&shm->positions->log_begin, memory_order_acquire));
+	from = Max(from, atomic_load_explicit(&shm->segments->readable_from, memory_order_acquire));
 	reader->shm = shm;
 	reader->fs = fs;
 	reader->main.position = from;
@@ -199,6 +200,7 @@ static Status
 batch_in_segments(WalReader *reader, Walk *walk, const WalBatchHeader **batch)
 {
 	uint64_t sequence = wal_segment_of(walk->position, reader->shm->layout.wal_segment_bytes);
+	uint64_t end;
 	Status status;
 
 	if (reader->fs == NULL)
@@ -217,12 +219,24 @@ batch_in_segments(WalReader *reader, Walk *walk, const WalBatchHeader **batch)
 	 * another segment.  So open the segment again.
 	 */
 	status = wal_reader_enter_segment(walk, sequence);
-	return status == RUSD_OK ? wal_segment_batch(&walk->segment, walk->position, batch) : status;
+	if (status == RUSD_OK)
+		status = wal_segment_batch(&walk->segment, walk->position, batch);
+	if (status != RUSD_END || walk->has_crc)
+		return status;
+	/*
+	 * Only the checksum chain distinguishes the end of a segment from a corrupt batch.  A walk that
+	 * starts here must compute it, or it would silently skip the rest of the segment.
+	 */
+	status = wal_segment_scan(&walk->segment, &end, &walk->crc);
+	if (status != RUSD_OK)
+		return status;
+	walk->has_crc = true;
+	return end == walk->position ? RUSD_END : RUSD_DAMAGED;
 }
 
 /* Finds the next batch.  Returns RUSD_END if no further batch ends at or before `limit`. */
 static Status
-next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
+find_next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
 {
 	const Shm *shm = reader->shm;
 	uint64_t segment_bytes = shm->layout.wal_segment_bytes;
@@ -284,6 +298,23 @@ next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader *
 		return RUSD_OK;
 	}
 	return RUSD_END;
+}
+
+/* Like find_next_batch(), but reports a failure on behalf of every kind of reader [wal-11]. */
+static Status
+next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
+{
+	uint64_t position = walk->position;
+	Status status = find_next_batch(reader, walk, limit, batch);
+
+	if (unlikely(status != RUSD_OK && status != RUSD_END) && reader->fs != NULL)
+	{
+		/* A position on a boundary belongs to the earlier segment, which was not read. */
+		if (position % reader->shm->layout.wal_segment_bytes == 0)
+			position += WAL_HEADER_BYTES;
+		wal_report_unreadable(reader->shm, position);
+	}
+	return status;
 }
 
 /*
@@ -464,26 +495,44 @@ wal_reader_peek(const WalReader *reader, uint64_t limit, const WalRecordHeader *
 Status
 wal_find_index(Shm *shm, FileOps *fs, uint64_t index, uint64_t *position)
 {
+	uint64_t segment_bytes = shm->layout.wal_segment_bytes;
+	uint64_t newest = wal_segment_of(atomic_load(&shm->positions->flushed), segment_bytes);
+	uint64_t corrupt = atomic_load(&shm->segments->corrupt);
 	WalSegmentFile segment;
 	WalName *names;
 	size_t count;
 	Status status = wal_list_segments(fs, &names, &count);
-	bool found = false;
 
 	if (status != RUSD_OK)
-		return status;
-	wal_segment_init(&segment, fs);
-	while (count > 0 && !found)
 	{
-		const WalName *name = &names[--count];
-
-		/* The index in the name may be too low.  Prepared segments have no opening header yet. */
-		if (name->first_index > index || wal_segment_find(&segment, name->sequence) != RUSD_OK)
-			continue;
-		found = segment.is_opened && segment.opening.first_index <= index;
-		*position = name->sequence * shm->layout.wal_segment_bytes + WAL_HEADER_BYTES;
+		wal_report_unreadable(shm, newest * segment_bytes + WAL_HEADER_BYTES);
+		return status;
 	}
+	wal_segment_init(&segment, fs);
+	for (uint64_t sequence = newest;; sequence--)
+	{
+		*position = sequence * segment_bytes + WAL_HEADER_BYTES;
+		if (corrupt != 0 && sequence <= corrupt)
+		{
+			*position = atomic_load(&shm->segments->readable_from);
+			break;
+		}
+		while (count > 0 && names[count - 1].sequence > sequence)
+			count--;
+		/* The index in the name is a lower bound. */
+		if (count > 0 && names[count - 1].sequence == sequence &&
+			names[count - 1].first_index > index)
+			continue;
+		status = wal_segment_find(&segment, sequence);
+		if (status == RUSD_OK && !segment.is_opened)
+			status = RUSD_DAMAGED;
+		if (status != RUSD_OK || segment.opening.first_index <= index)
+			break;
+	}
+	/* Only the walwriter knows whether a missing segment was removed on purpose. */
+	if (status != RUSD_OK)
+		wal_report_unreadable(shm, *position);
 	wal_segment_destroy(&segment);
 	free(names);
-	return found ? RUSD_OK : RUSD_NOT_FOUND;
+	return status;
 }

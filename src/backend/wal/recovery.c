@@ -3,9 +3,10 @@
  *	  Finds the end of the log after a stop or a crash, and distinguishes damage from a torn write.
  *
  * Runs in the startup process.  A bad batch is damage if there is proof that it was flushed, and
- * then the node does not start.  Any other bad batch is the end of the log.  There are two proofs.
+ * then the node does not start.  Any other bad batch is the end of the log.  There are three proofs.
  * A later batch may say that the log was flushed beyond the bad one.  Or a later segment was
- * opened, which happens only when everything before it is synced [wal-3].
+ * opened, which happens only when everything before it is synced [wal-3].  Or wal/state records a
+ * later position [wal-10].
  *
  * Recovery does not read the whole log.  It begins at the segment with the first entry after the
  * checkpoint.
@@ -19,6 +20,7 @@
 #include "format/entry.h"
 #include "port/fault.h"
 #include "raft/raft.h"
+#include "utils/log.h"
 #include "wal/recovery.h"
 #include "wal_int.h"
 
@@ -40,6 +42,9 @@ typedef struct Recovery
 	size_t last;  /* index in `names` of the newest segment that was opened */
 	size_t start; /* index in `names` of the first segment that is read */
 	WalSegmentFile segment;
+	char file[WAL_NAME_BYTES]; /* the file that an error message names */
+	WalState state;
+	bool is_torn;            /* part of an unfinished write follows the last valid batch */
 	WalSegmentHeader newest; /* opening header of the newest segment */
 	uint64_t position;       /* position of the next batch */
 	uint32_t crc;            /* checksum of the batch before `position` */
@@ -57,17 +62,31 @@ typedef struct Recovery
 
 static Status wal_recovery_damaged(Recovery *recovery, const char *format, ...) printf_like(2, 3);
 
-static Status wal_recovery_damaged(Recovery *recovery, const char *format, ...) printf_like(2, 3);
-
 static Status
 wal_recovery_damaged(Recovery *recovery, const char *format, ...)
 {
 	va_list args;
+	char reason[256];
 
 	va_start(args, format);
-	(void) vsnprintf(recovery->message, recovery->message_size, format, args);
+	(void) vsnprintf(reason, sizeof(reason), format, args);
 	va_end(args);
+	(void) snprintf(recovery->message, recovery->message_size, "%s: %s; " WAL_CORRUPT_ADVICE,
+					recovery->file, reason);
 	return RUSD_DAMAGED;
+}
+
+/* Makes error messages name this segment, whose file may be missing. */
+static void
+blame_segment(Recovery *recovery, uint64_t sequence)
+{
+	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_FOLDER "/%016" PRIx64 "-*",
+					sequence);
+	for (size_t i = 0; i < recovery->count; i++)
+	{
+		if (recovery->names[i].sequence == sequence)
+			wal_segment_name(recovery->file, sequence, recovery->names[i].first_index);
+	}
 }
 
 /* Opens a segment and checks the fields that are the same in all segments of a log. */
@@ -77,20 +96,18 @@ open_named(Recovery *recovery, size_t which)
 	const WalName *wanted = &recovery->names[which];
 	const WalSegmentHeader *newest = &recovery->newest;
 	const WalSegmentHeader *header = &recovery->segment.prepared;
-	char name[WAL_NAME_BYTES];
 	Status status;
 
-	wal_segment_name(name, wanted->sequence, wanted->first_index);
-	status = wal_segment_open(&recovery->segment, name, wanted->sequence);
+	wal_segment_name(recovery->file, wanted->sequence, wanted->first_index);
+	status = wal_segment_open(&recovery->segment, recovery->file, wanted->sequence);
 	if (status == RUSD_DAMAGED)
-		return wal_recovery_damaged(
-			recovery, "segment %s: its header is not whole, or the file is too short", name);
+		return wal_recovery_damaged(recovery, "the header is corrupt, or the file is truncated");
 	if (status != RUSD_OK)
 		return status == RUSD_NOT_FOUND ? RUSD_IO : status; /* it was listed, so it must be there */
 	if (newest->magic != 0 &&
 		(header->segment_bytes != newest->segment_bytes ||
 		 header->cluster_id != newest->cluster_id || header->member_id != newest->member_id))
-		return wal_recovery_damaged(recovery, "segment %s belongs to another log", name);
+		return wal_recovery_damaged(recovery, "the segment belongs to another WAL");
 	return RUSD_OK;
 }
 
@@ -113,10 +130,9 @@ check_unopened(Recovery *recovery)
 		if (status == RUSD_OK && batch->flushed > begin)
 			return wal_recovery_damaged(
 				recovery,
-				"segment %016" PRIx64
-				": its opening header is not whole, but the batch at position %" PRIu64
-				" proves that it was flushed",
-				segment->sequence, batch->position);
+				"the opening header is corrupt: the batch at position %" PRIu64
+				" proves that it had been flushed",
+				batch->position);
 		if (status != RUSD_OK && status != RUSD_END)
 			return status;
 	}
@@ -132,8 +148,10 @@ choose_last(Recovery *recovery)
 		Status status;
 
 		if (i > 0 && recovery->names[i].sequence == recovery->names[i - 1].sequence)
-			return wal_recovery_damaged(recovery, "two files are called segment %" PRIu64,
-										recovery->names[i].sequence);
+		{
+			blame_segment(recovery, recovery->names[i].sequence);
+			return wal_recovery_damaged(recovery, "another file has the same segment number");
+		}
 		status = open_named(recovery, i);
 		if (status != RUSD_OK)
 			return status;
@@ -147,7 +165,8 @@ choose_last(Recovery *recovery)
 		if (status != RUSD_OK)
 			return status;
 	}
-	return wal_recovery_damaged(recovery, "no segment has a whole opening header");
+	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_FOLDER);
+	return wal_recovery_damaged(recovery, "no segment has a valid opening header");
 }
 
 /* Notes that the log ends with an entry of this index and term. */
@@ -228,11 +247,7 @@ choose_start(Recovery *recovery)
 		if (status != RUSD_OK)
 			return status;
 		if (!recovery->segment.is_opened)
-			return wal_recovery_damaged(
-				recovery,
-				"segment %016" PRIx64
-				": its opening header is not whole, but a later segment was opened",
-				recovery->names[i].sequence);
+			return wal_recovery_damaged(recovery, "the opening header is corrupt");
 		if (opening->first_index <= result->applied_index + 1 ||
 			(begin != 0 &&
 			 recovery->names[i].sequence <= wal_segment_of(begin, opening->segment_bytes)))
@@ -241,11 +256,13 @@ choose_start(Recovery *recovery)
 			return RUSD_OK;
 		}
 		if (i == 0 || recovery->names[i - 1].sequence + 1 != recovery->names[i].sequence)
+		{
+			blame_segment(recovery, recovery->names[i].sequence - 1);
 			return wal_recovery_damaged(recovery,
-										"the log begins at index %" PRIu64 " in segment %016" PRIx64
+										"the segment is missing: the WAL begins at index %" PRIu64
 										", but the checkpoint ends at index %" PRIu64,
-										opening->first_index, recovery->names[i].sequence,
-										result->applied_index);
+										opening->first_index, result->applied_index);
+		}
 	}
 }
 
@@ -297,7 +314,7 @@ take_change(Recovery *recovery, const WalBatchHeader *batch, const WalRecordHead
 	if (entry_check(record->kind, payload, record->length) != RUSD_OK ||
 		result->change_count == RAFT_CHANGES_MAX)
 		return wal_recovery_damaged(
-			recovery, "the change of members of index %" PRIu64 " makes no sense", record->index);
+			recovery, "the membership change at index %" PRIu64 " is invalid", record->index);
 	result->changes[result->change_count++] = raft_change_of_entry(record->index, payload);
 	return RUSD_OK;
 }
@@ -431,17 +448,16 @@ walk_segment(Recovery *recovery, size_t which)
 	if (status != RUSD_OK)
 		return status;
 	if (!segment->is_opened)
+		return wal_recovery_damaged(recovery, "the opening header is corrupt");
+	if (segment->opening.previous_crc != recovery->crc)
+	{
+		blame_segment(recovery, segment->sequence - 1);
 		return wal_recovery_damaged(
 			recovery,
-			"segment %016" PRIx64
-			": its opening header is not whole, but a later segment was opened",
-			segment->sequence);
-	if (segment->opening.previous_crc != recovery->crc)
-		return wal_recovery_damaged(recovery,
-									"the batch at position %" PRIu64
-									" is damaged or missing, but segment %016" PRIx64
-									" was opened after that batch had been flushed",
-									end_before, segment->sequence);
+			"the batch at position %" PRIu64
+			" is corrupt or missing: the next segment proves that it had been flushed",
+			end_before);
+	}
 	recovery->position = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
 	while ((status = wal_segment_batch(segment, recovery->position, &batch)) == RUSD_OK)
 	{
@@ -471,7 +487,7 @@ check_end(Recovery *recovery)
 	WalSegmentFile *segment = &recovery->segment;
 	uint64_t segment_end = (segment->sequence + 1) * segment->segment_bytes;
 
-	for (uint64_t at = recovery->position + WAL_SECTOR; at < segment_end; at += WAL_SECTOR)
+	for (uint64_t at = recovery->position; at < segment_end; at += WAL_SECTOR)
 	{
 		const WalBatchHeader *batch = NULL;
 		Status status = wal_segment_batch(segment, at, &batch);
@@ -479,14 +495,61 @@ check_end(Recovery *recovery)
 		if (status == RUSD_OK && batch->flushed > recovery->position)
 			return wal_recovery_damaged(
 				recovery,
-				"the batch at position %" PRIu64 " (segment %016" PRIx64 ", offset %" PRIu64
-				") is bad, but the batch at position %" PRIu64 " proves that it had been flushed",
-				recovery->position, segment->sequence, recovery->position % segment->segment_bytes,
-				at);
+				"the batch at position %" PRIu64 " (offset %" PRIu64
+				") is corrupt: the batch at position %" PRIu64 " proves that it had been flushed",
+				recovery->position, recovery->position % segment->segment_bytes, at);
 		if (status != RUSD_OK && status != RUSD_END)
 			return status;
+		recovery->is_torn |= segment->saw_batch_header;
 	}
+	if (recovery->is_torn && FAULT(torn_tail_refused))
+		return RUSD_DAMAGED;
 	return RUSD_OK;
+}
+
+/* Returns RUSD_DAMAGED if the WAL ends before the position in wal/state [wal-10]. */
+static Status
+check_wal_state(Recovery *recovery)
+{
+	const WalSegmentHeader *newest = &recovery->newest;
+	WalState *state = &recovery->state;
+
+	if (wal_state_read(recovery->fs, newest->cluster_id, newest->member_id, state) < 0)
+	{
+		(void) snprintf(recovery->file, sizeof(recovery->file), WAL_STATE_NAME);
+		return RUSD_IO;
+	}
+	if (recovery->position < state->flushed && !FAULT(wal_state_ignored))
+	{
+		blame_segment(recovery, wal_segment_of(state->flushed, newest->segment_bytes));
+		return wal_recovery_damaged(
+			recovery,
+			"the segment is corrupt or missing: the WAL ends at position %" PRIu64
+			", but " WAL_STATE_NAME " proves that it had been flushed up to %" PRIu64,
+			recovery->position, state->flushed);
+	}
+	if (state->exists && state->valid_copies < WAL_STATE_COPIES)
+		log_warn("the WAL state file is torn or corrupt: rebuilding it from the WAL",
+				 LOG_TEXT("file", WAL_STATE_NAME),
+				 LOG_UNSIGNED("valid-copies", state->valid_copies));
+	/* A new WAL has no state file yet, and no checkpoint either. */
+	if (!state->exists && recovery->result->applied_index > 0)
+		log_warn("the WAL state file is missing, so the end of the WAL cannot be verified: this is "
+				 "expected only at the first start after an upgrade",
+				 LOG_TEXT("file", WAL_STATE_NAME));
+	return RUSD_OK;
+}
+
+/* Everything that survived now counts as flushed, including votes that were never published. */
+static Status
+record_recovered_end(Recovery *recovery)
+{
+	Status status =
+		fs_status(wal_state_write(recovery->fs, &recovery->state, recovery->result->log_end));
+
+	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_STATE_NAME);
+	/* A full disk must not prevent a start.  The walwriter retries and warns. */
+	return status == RUSD_NO_ROOM ? RUSD_OK : status;
 }
 
 static Status
@@ -497,19 +560,19 @@ wal_recovery_finish(Recovery *recovery)
 
 	if (recovery->position < result->log_begin.position)
 		return wal_recovery_damaged(recovery,
-									"the log ends at position %" PRIu64 ", before position %" PRIu64
+									"the WAL ends at position %" PRIu64 ", before position %" PRIu64
 									" where a snapshot was installed",
 									recovery->position, result->log_begin.position);
 	if (result->last_index < result->applied_index)
 		return wal_recovery_damaged(recovery,
-									"the log ends at index %" PRIu64 " (position %" PRIu64
+									"the WAL ends at index %" PRIu64 " (position %" PRIu64
 									"), before the checkpoint's index %" PRIu64,
 									result->last_index, recovery->position, result->applied_index);
 	if (recovery->applied_term != 0 && recovery->applied_term != result->applied_term)
 		return wal_recovery_damaged(
 			recovery,
 			"the entry at index %" PRIu64 ", where the checkpoint ends, has term %" PRIu64
-			" in the log, but term %" PRIu64 " in the checkpoint",
+			" in the WAL, but term %" PRIu64 " in the checkpoint",
 			result->applied_index, recovery->applied_term, result->applied_term);
 	/*
 	 * The log must have the entry that the commit index names, because an entry is written before a
@@ -517,7 +580,7 @@ wal_recovery_finish(Recovery *recovery)
 	 */
 	if (hard_state->commit_index > result->last_index)
 		return wal_recovery_damaged(recovery,
-									"the log ends at index %" PRIu64 " (position %" PRIu64
+									"the WAL ends at index %" PRIu64 " (position %" PRIu64
 									"), but says that index %" PRIu64 " is committed",
 									result->last_index, recovery->position,
 									hard_state->commit_index);
@@ -548,23 +611,31 @@ wal_recovery_recover(Recovery *recovery)
 	if (status == RUSD_OK)
 		status = check_end(recovery);
 	if (status == RUSD_OK)
+		status = check_wal_state(recovery);
+	if (status == RUSD_OK)
 		status = wal_recovery_finish(recovery);
 	if (status != RUSD_OK)
 		return status;
+	if (recovery->is_torn)
+		log_warn("discarding a torn write at the end of the WAL", LOG_TEXT("file", recovery->file),
+				 LOG_UNSIGNED("position", recovery->position));
 	if (recovery->last + 1 < recovery->count)
 		garbage = &recovery->names[recovery->count - 1];
 	status = wal_rewrite_segment(&recovery->segment, &recovery->names[recovery->last],
 								 recovery->position, garbage, recovery->result);
 	if (recovery->result->replay_position == 0)
 		recovery->result->replay_position = recovery->result->log_end;
-	return status;
+	return status == RUSD_OK ? record_recovered_end(recovery) : status;
 }
 
 Status
 wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_size)
 {
-	Recovery recovery = {
-		.fs = fs, .result = result, .message = message, .message_size = message_size};
+	Recovery recovery = {.fs = fs,
+						 .result = result,
+						 .message = message,
+						 .message_size = message_size,
+						 .file = WAL_FOLDER};
 	Status status;
 
 	if (message_size > 0)
@@ -577,7 +648,10 @@ wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_si
 		status = wal_recovery_recover(&recovery);
 	if (status == RUSD_NO_ROOM)
 		(void) snprintf(message, message_size,
-						"the disk has no room for the copy of the last log segment");
+						"no disk space to copy the last WAL segment: free some space");
+	if (status == RUSD_IO)
+		(void) snprintf(message, message_size,
+						"%s: I/O error; check the disk and the file permissions", recovery.file);
 	wal_segment_destroy(&recovery.segment);
 	free(recovery.ends);
 	free(recovery.names);

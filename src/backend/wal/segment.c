@@ -202,6 +202,7 @@ wal_segment_batch(WalSegmentFile *segment, uint64_t position, const WalBatchHead
 	const WalBatchHeader *header;
 	Status status;
 
+	segment->saw_batch_header = false;
 	if (offset + WAL_SECTOR > segment->segment_bytes)
 		return RUSD_END;
 	available = Min(segment->segment_bytes - offset, WAL_BATCH_BYTES_MAX);
@@ -212,6 +213,7 @@ wal_segment_batch(WalSegmentFile *segment, uint64_t position, const WalBatchHead
 		(const WalBatchHeader *) (const void *) (segment->window + offset - segment->window_begin);
 	if (!wal_batch_plausible(header, position, segment->salt, available))
 		return RUSD_END;
+	segment->saw_batch_header = true;
 	status = fill_window(segment, offset, header->length);
 	if (status != RUSD_OK)
 		return status;
@@ -224,4 +226,23 @@ wal_segment_batch(WalSegmentFile *segment, uint64_t position, const WalBatchHead
 		return RUSD_END;
 	*batch = header;
 	return RUSD_OK;
+}
+
+Status
+wal_segment_scan(WalSegmentFile *segment, uint64_t *end, uint32_t *crc)
+{
+	const WalBatchHeader *batch = NULL;
+	Status status;
+
+	if (!segment->is_opened)
+		return RUSD_DAMAGED;
+	*end = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
+	*crc = segment->opening.previous_crc;
+	while ((status = wal_segment_batch(segment, *end, &batch)) == RUSD_OK &&
+		   batch->previous_crc == *crc)
+	{
+		*end += wal_batch_sectors(batch->length);
+		*crc = batch->crc;
+	}
+	return status == RUSD_END ? RUSD_OK : status;
 }

@@ -10,7 +10,10 @@
 
 #include "wal/recovery.h"
 #include "wal/segment.h"
+#include "wal/state.h"
 #include "wal/wal.h"
+
+#define NS_PER_MS UINT64_C(1000000)
 
 /* Returns a random salt that is neither 0 nor `other`. */
 extern uint32_t wal_new_salt(uint32_t other);
@@ -52,6 +55,29 @@ extern void wal_supply_enter(WalSupply *supply, uint64_t sequence, uint64_t firs
 extern Status wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error);
 /* Returns true if wal_supply_step() must be called again soon, even if nobody wakes walwriter. */
 extern bool wal_supply_is_hungry(const WalSupply *supply);
+/* Returns the sequence number of the oldest retained segment. */
+extern uint64_t wal_supply_oldest(const WalSupply *supply);
+/* Returns an index that bounds the live entries up to this segment; UINT64_MAX while it is current. */
+extern uint64_t wal_supply_last_index(const WalSupply *supply, uint64_t sequence);
+extern void wal_supply_name(const WalSupply *supply, uint64_t sequence, char name[WAL_NAME_BYTES]);
+
+/* ---- corruption.c ---- */
+typedef struct WalCorruption
+{
+	Shm *shm;
+	FileOps *fs;
+	const WalSupply *supply;
+	uint64_t verify_at_ns; /* earliest time to verify another report */
+	bool is_pending;       /* recovery would still need segments->corrupt */
+	bool checkpoint_requested;
+	uint64_t stop_at_ns;
+	char file[WAL_NAME_BYTES];
+} WalCorruption;
+
+/* Asks the walwriter to verify the WAL at `position`, where a reader has failed. */
+extern void wal_report_unreadable(Shm *shm, uint64_t position);
+/* Runs in the walwriter.  Returns RUSD_DAMAGED if the member must stop. */
+extern Status wal_corruption_step(WalCorruption *corruption, uint64_t now_ns);
 
 /* The place of a position in the buffers.  Behind the last batch of a segment there is none: wal_batch_is_at() tells. */
 static inline const WalBatchHeader *

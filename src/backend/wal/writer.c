@@ -34,6 +34,8 @@
  */
 #define BUSY_NS ((uint64_t) 5 * 1000 * 1000)
 #define IDLE_SLEEP_MS 1000
+/* wal/state covers a flush after at most this time [wal-10]. */
+#define STATE_DELAY_NS (1000 * NS_PER_MS)
 /* Syncs that take longer than this are logged, as in etcd.  Administrators look for that line. */
 #define SLOW_SYNC_NS ((uint64_t) 1000 * 1000 * 1000)
 
@@ -44,6 +46,10 @@ struct WalWriter
 	const ClockOps *clock;
 	uint64_t now_ns; /* the time when the last sync ended, or this turn began */
 	WalSupply *supply;
+	WalCorruption corruption;
+	WalState state;
+	uint64_t state_due_ns; /* when to update wal/state; UINT64_MAX while it is current */
+	bool state_lacks_space;
 	uint64_t sequence; /* sequence number of the segment that is being written */
 	int file;
 	/*
@@ -101,6 +107,11 @@ wal_writer_create(Shm *shm, FileOps *fs, const ClockOps *clock, bool keep_all, u
 	atomic_store_explicit(&shm->positions->committed_by_flush, writer->committed,
 						  memory_order_release);
 	status = wal_supply_create(shm, fs, clock, keep_all, keep_bytes, &writer->supply);
+	writer->corruption = (WalCorruption){.shm = shm, .fs = fs, .supply = writer->supply};
+	if (status == RUSD_OK)
+		status = fs_status(
+			wal_state_read(fs, recovered->cluster_id, recovered->member_id, &writer->state));
+	writer->state_due_ns = writer->state.flushed < writer->flushed ? 0 : UINT64_MAX;
 	if (status == RUSD_OK)
 		status = wal_writer_enter_segment(writer, recovered->next_sequence - 1, 0);
 	if (status != RUSD_OK)
@@ -245,6 +256,51 @@ wake_links(Shm *shm)
 	}
 }
 
+/*
+ * Records a synced position in wal/state.  A member that was upgraded on a full disk may be unable
+ * to create the file.  It must keep running, so that the operator can delete data.
+ */
+static Status
+record_flushed(WalWriter *writer, uint64_t position)
+{
+	uint32_t before = wait_event_begin(WAIT_EVENT_WAL_SYNC);
+	int result = wal_state_write(writer->fs, &writer->state, position);
+
+	wait_event_end(before);
+	writer->now_ns = writer->clock->monotonic_ns(writer->clock);
+	if (result < 0 && fs_status(result) != RUSD_NO_ROOM)
+		return wal_writer_fail(writer, "update " WAL_STATE_NAME, result);
+	if (result < 0 && !writer->state_lacks_space)
+		log_warn("no disk space for the WAL state file: corruption at the end of the WAL may go "
+				 "undetected until space is freed",
+				 LOG_TEXT("file", WAL_STATE_NAME));
+	writer->state_lacks_space = result < 0;
+	writer->state_due_ns = result < 0 ? writer->now_ns + STATE_DELAY_NS : UINT64_MAX;
+	return RUSD_OK;
+}
+
+/*
+ * Updates wal/state for the range just synced, or schedules the update [wal-10].  A new term, vote
+ * or segment must be recorded before it is published: a forgotten vote can elect a second leader,
+ * and a lost file leaves no other trace.
+ */
+static Status
+cover_range(WalWriter *writer, uint64_t from, uint64_t end)
+{
+	const Shm *shm = writer->shm;
+	bool opens_segment = from % shm->layout.wal_segment_bytes == WAL_OPENING_OFFSET;
+	bool has_vote = atomic_load_explicit(&shm->positions->vote_end, memory_order_relaxed) > from;
+	bool is_idle_mark =
+		end - from == WAL_SECTOR && wal_batch_in_buffers(shm, from)->record_count == 0;
+
+	if ((opens_segment && !FAULT(segment_before_wal_state)) ||
+		(has_vote && !FAULT(vote_before_wal_state)))
+		return record_flushed(writer, end);
+	writer->state_due_ns =
+		is_idle_mark ? 0 : Min(writer->state_due_ns, writer->now_ns + STATE_DELAY_NS);
+	return RUSD_OK;
+}
+
 static Status
 write_range(WalWriter *writer, uint64_t end)
 {
@@ -270,7 +326,11 @@ write_range(WalWriter *writer, uint64_t end)
 	observe(shm->areas[PROC_WALWRITER], WAL_WRITE,
 			writer->clock->monotonic_ns(writer->clock) - began);
 	atomic_store_explicit(&shm->positions->written, end, memory_order_release);
+	if (FAULT(wal_state_ahead_of_sync))
+		(void) record_flushed(writer, end);
 	status = wal_writer_sync_file(writer);
+	if (status == RUSD_OK)
+		status = cover_range(writer, from, end);
 	if (status != RUSD_OK)
 		return status;
 	writer->write_from = end;
@@ -343,13 +403,36 @@ wal_writer_step(WalWriter *writer)
 		did_write = true; /* try wal_writer_publish_commit() again at once, in another turn */
 	if (did_write)
 		writer->flushed_at = writer->now_ns;
+	/* This follows the wakeups, so that the flush above does not wait for a second sync. */
+	if (writer->now_ns >= writer->state_due_ns &&
+		record_flushed(writer, writer->flushed) != RUSD_OK)
+		return RUSD_IO;
+	if (wal_corruption_step(&writer->corruption, writer->now_ns) != RUSD_OK)
+	{
+		/* Otherwise the next recovery could mistake recent corruption for a torn write. */
+		if (wal_writer_finish(writer) != RUSD_OK)
+			return RUSD_IO;
+		writer->what = writer->corruption.file;
+		return RUSD_DAMAGED;
+	}
 	status = wal_supply_step(writer->supply, writer->now_ns - writer->flushed_at < BUSY_NS,
 							 &writer->what, &writer->error);
 	return status == RUSD_AGAIN && did_write ? RUSD_OK : status;
 }
 
+Status
+wal_writer_finish(WalWriter *writer)
+{
+	return writer->state.flushed < writer->flushed ? record_flushed(writer, writer->flushed)
+												   : RUSD_OK;
+}
+
 int
 wal_writer_sleep_ms(const WalWriter *writer)
 {
-	return wal_supply_is_hungry(writer->supply) ? (int) (BUSY_NS / 1000000) : IDLE_SLEEP_MS;
+	uint64_t state_ns = writer->state_due_ns - Min(writer->state_due_ns, writer->now_ns);
+
+	if (wal_supply_is_hungry(writer->supply) || writer->corruption.is_pending)
+		return (int) (BUSY_NS / NS_PER_MS);
+	return (int) Min(state_ns / NS_PER_MS + 1, IDLE_SLEEP_MS);
 }

@@ -20,6 +20,7 @@
 #include "wal/wal.h"
 #include "walwriter/walwriter.h"
 
+static void stop_on_failure(const WalWriter *writer, Status status);
 static void tell_room(bool *told);
 static void take_turns(WalWriter *writer);
 
@@ -44,7 +45,10 @@ walwriter_main(void)
 		take_turns(writer);
 		tell_room(&told_no_room);
 		if (stop)
+		{
+			stop_on_failure(writer, wal_writer_finish(writer));
 			_exit(0);
+		}
 		(void) latch_wait(my_latch, wal_writer_sleep_ms(writer), WAIT_EVENT_WALWRITER_MAIN);
 	}
 }
@@ -63,16 +67,23 @@ take_turns(WalWriter *writer)
 	 */
 	if (status == RUSD_OK)
 		status = wal_writer_step(writer);
-	if (status != RUSD_OK && status != RUSD_AGAIN)
-	{
-		int error = 0;
-		const char *what = wal_writer_failure(writer, &error);
+	stop_on_failure(writer, status);
+}
 
+static void
+stop_on_failure(const WalWriter *writer, Status status)
+{
+	int error = 0;
+	const char *what = wal_writer_failure(writer, &error);
+
+	if (status == RUSD_DAMAGED)
+		log_stop("stopping because the WAL is corrupt: " WAL_CORRUPT_ADVICE,
+				 LOG_TEXT("file", what));
+	if (status != RUSD_OK && status != RUSD_AGAIN)
 		log_stop("could not write the log: the node stops, because it does not know what the disk "
 				 "holds",
 				 LOG_TEXT("operation", what), LOG_ERRNO(error),
 				 LOG_UNSIGNED("position", atomic_load(&my_shm->positions->written)));
-	}
 }
 
 static void

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "pagecache/checkpoint.h"
+#include "wal/state.h"
 #include "walk.h"
 
 /* ==== the data directory ==== */
@@ -92,6 +93,7 @@ walk_open(Walk *walk, FileOps *fs)
 	WalName *names = NULL;
 	size_t count = 0;
 	uint64_t oldest = 0;
+	WalState state;
 	Status status;
 
 	walk->fs = fs;
@@ -112,6 +114,13 @@ walk_open(Walk *walk, FileOps *fs)
 		return walk_failed(walk, status, oldest);
 	walk->position = first_position(&walk->segment);
 	walk->crc = walk->segment.opening.previous_crc;
+	if (wal_state_read(fs, walk->segment.opening.cluster_id, walk->segment.opening.member_id,
+					   &state) < 0)
+	{
+		snprintf(walk->message, sizeof(walk->message), WAL_STATE_NAME " cannot be read");
+		return RUSD_IO;
+	}
+	walk->flushed = state.flushed;
 	return RUSD_OK;
 }
 
@@ -172,7 +181,7 @@ enter_next(Walk *walk)
 
 /*
  * Call this if there is no valid batch at the position of the walk.  Returns RUSD_DAMAGED if a
- * later batch says that this position was flushed.
+ * later batch or wal/state says that this position was flushed.
  */
 static Status
 look_behind(Walk *walk)
@@ -193,6 +202,11 @@ look_behind(Walk *walk)
 		if (status != RUSD_OK && status != RUSD_END)
 			return walk_failed(walk, status, walk->segment.sequence);
 	}
+	if (missing < walk->flushed)
+		return damaged(walk,
+					   "the WAL ends at position %" PRIu64 ", but " WAL_STATE_NAME
+					   " proves that it had been flushed up to %" PRIu64,
+					   missing, walk->flushed);
 	return RUSD_END;
 }
 

@@ -23,6 +23,7 @@ typedef struct Walk
 	FileOps *fs;
 	WalSegmentFile segment;
 	uint64_t position; /* where the next batch begins */
+	uint64_t flushed;  /* the position in wal/state when the walk began, or 0 */
 	uint32_t crc;      /* checksum of the last batch before `position` */
 	char message[512]; /* for RUSD_DAMAGED and RUSD_IO: what is wrong, and where */
 } Walk;

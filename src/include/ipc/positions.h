@@ -14,7 +14,7 @@
 
 typedef struct ShmPositions
 {
-	/* The next three fields are written by raft. */
+	/* The next four fields are written by raft. */
 	cache_aligned _Atomic uint64_t appended; /* end of the log in the WAL buffers */
 	/* The segment that raft appends to, or will append to next. */
 	_Atomic uint64_t entered;
@@ -23,6 +23,8 @@ typedef struct ShmPositions
 	 * is stored before `appended` passes that batch.
 	 */
 	_Atomic uint64_t last_void;
+	/* End of the latest batch with a new term or vote.  Stored before `appended` reaches it. */
+	_Atomic uint64_t vote_end;
 	/*
 	 * raft writes `ceiling` and `floor`.  They are positions in the log, or 0 while this member
 	 * does not lead.  The log is committed up to `ceiling` as soon as this member has flushed it
@@ -161,6 +163,10 @@ typedef struct ShmWalSegments
 	_Atomic uint64_t count;
 	/* The log may lack entries up to this index, because their segments were removed. */
 	_Atomic uint64_t compacted;
+	/* The newest segment that was found to be corrupt, or 0 (wal/corruption.c). */
+	_Atomic uint64_t corrupt;
+	/* New readers skip the WAL before this position, which never exceeds applied_position. */
+	_Atomic uint64_t readable_from;
 } ShmWalSegments;
 
 /* Only raft may call this. */

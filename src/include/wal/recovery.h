@@ -12,6 +12,11 @@
 
 #define RECOVERED_RUNS 64
 
+/* The next step for the operator of a member that cannot run because of a corrupt WAL. */
+#define WAL_CORRUPT_ADVICE                                                                         \
+	"remove this member and add it again with an empty data directory, or restore a backup if no " \
+	"other member has the data"
+
 /* The startup process writes this before any other process is forked.  All processes read it. */
 typedef struct NodeRecovered
 {
@@ -74,7 +79,8 @@ extern Status wal_initialize(FileOps *fs, uint64_t segment_bytes, uint64_t clust
  *
  * Returns RUSD_DAMAGED if the log cannot be used, and `message` says why in a sentence.  For
  * example, a later batch proves that a bad one was flushed, or the log does not reach the
- * checkpoint.  Returns RUSD_NOT_FOUND if there is no log.
+ * checkpoint or the position in wal/state.  No file is changed in that case.
+ * Returns RUSD_NOT_FOUND if there is no log.
  */
 extern Status wal_recover(FileOps *fs, struct NodeRecovered *result, char *message,
 						  size_t message_size);

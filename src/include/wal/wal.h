@@ -122,9 +122,12 @@ extern void wal_writer_keep_as_data(WalWriter *writer);
  *
  * Returns RUSD_AGAIN if there was nothing to do.  Returns RUSD_IO if a write or a sync has failed.
  * The node must then stop.  If there is no room for the next segment, the function sets
- * segments->no_room and tries again later.
+ * segments->no_room and tries again later.  Returns RUSD_DAMAGED if the member must stop because of
+ * a corrupt segment, which wal_writer_failure() then names.
  */
 extern Status wal_writer_step(WalWriter *writer);
+/* Brings wal/state up to date at shutdown.  Returns RUSD_OK or RUSD_IO. */
+extern Status wal_writer_finish(WalWriter *writer);
 /* Returns how long walwriter may sleep after RUSD_AGAIN if its latch is not set. */
 extern int wal_writer_sleep_ms(const WalWriter *writer);
 extern void wal_writer_destroy(WalWriter *writer);
@@ -147,7 +150,8 @@ typedef struct WalReader WalReader;
 /*
  * `from` is the beginning of a batch, or the end of the log.  `fs` is NULL if the reader needs only
  * the buffers.  Payloads in the buffers are read in place.  That is safe for the applier, because
- * raft does not overwrite what the applier needs [wal-2].
+ * raft does not overwrite what the applier needs [wal-2].  The reader starts later than `from` if
+ * that part was replaced by a snapshot or given up as corrupt, so callers must check indexes.
  */
 extern Status wal_reader_create(Shm *shm, FileOps *fs, uint64_t from, WalReader **result);
 extern void wal_reader_destroy(WalReader *reader);
@@ -160,8 +164,8 @@ extern void wal_reader_destroy(WalReader *reader);
  * part of the log was removed, or if it is not in the buffers and `fs` is NULL.
  *
  * Only peers can get RUSD_AGAIN.  It means that raft has overwritten the part of the buffers that
- * was read.  A new reader then finds that part in the segments.  After any other error the node
- * must stop.
+ * was read.  A new reader then finds that part in the segments.  A failure to read a segment is
+ * also reported to the walwriter [wal-11].  A reader must not be used after an error.
  */
 extern Status wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record);
 /*

@@ -292,7 +292,7 @@ def refused_copies(program: str, ctl: str) -> None:
         client = Client(node.endpoint)
         client.put(b"early", b"")
         wait_until(lambda: node.metrics().get('rusd_archive_files_total{result="failed"}', 0) >= 2, "failures are counted", SOON, every=0.1)
-        node.tells("a copy for the archive has failed; it will be tried again", "the log tells it")
+        node.tells("archive copy failed: retrying later", "the log tells it")
         check(node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits")
         check(archive.files("") == [], "%s" % archive.files(""))
         with open(allowed, "w", encoding="ascii"):
@@ -320,7 +320,7 @@ def shared_directory(program: str, ctl: str) -> None:
         wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", SOON, every=0.1)
         ranges = [tuple(int(x, 16) for x in name[:33].split("-")) for name in archive.files(".part")]
         check(all(a[1] < b[0] for a, b in zip(ranges, ranges[1:])), "parts overlap: %s" % ranges)
-        check(not any(m.logged("cannot copy into the archive") for m in members), "a second copy is no error")
+        check(not any(m.logged("could not copy a file to the archive") for m in members), "a second copy is no error")
         with restored(archive, program) as copy:
             check(state_of(copy)[:2] == cluster.hashes_agree(SOON), "the same state")
         with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK]) as stranger:

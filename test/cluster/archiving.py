@@ -139,7 +139,7 @@ def backups_refused(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-command=case %%f in *.db) false;; *) cp %%p %s/%%f;; esac" % archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: node.logged("a copy for the archive has failed"), "the backup is refused", SOON, every=0.1)
+        wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", SOON, every=0.1)
         put(node, b"a")
         wait_until(lambda: archive.files(".part"), "the log arrives", SOON, every=0.1)
 
@@ -169,7 +169,7 @@ def small_disk(program: str, place: str) -> None:
         written = [0]
 
         def told() -> bool:
-            return node.logged("a backup does not fit on the disk of the data directory") or node.logged("the backup does not fit on the disk")
+            return node.logged("not enough space for a backup in the data directory") or node.logged("not enough disk space for the backup")
 
         def refused() -> bool:
             """Each 2 MB are in a backup before there are more, so the disk is not full before a backup is refused."""

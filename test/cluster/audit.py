@@ -238,7 +238,7 @@ def started_twice(program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, Node(program, flags(directory)) as node:
         before = wait_until(lambda: list(lines_of(directory)), "the first line")
         again = subprocess.run(node.argv(), capture_output=True, text=True, timeout=60)
-        check(again.returncode != 0 and "another rusd runs" in again.stderr, again.stderr)
+        check(again.returncode != 0 and "another rusd is running" in again.stderr, again.stderr)
         check(list(lines_of(directory)) == before, "the second start has written: %s" % list(lines_of(directory)))
 
 

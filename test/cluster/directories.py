@@ -120,7 +120,7 @@ def directory_of_a_user(program: str) -> str | None:
         are_closed(server)
         # Then the user starts rusd himself.  The message names the files that root has made.
         server.before, server.program = AS_NOBODY, shutil.copy(program, server.directory)
-        server.refuses("has another user started rusd here", '"owner-id":0')
+        server.refuses("whether another user has run rusd here", '"owner-id":0')
     return None
 
 
@@ -135,7 +135,7 @@ def home(program: str) -> None:
         server.lives()
         are_closed(server)
         check({p: c for p, c in contents(server.data).items() if p in before} == before, "what was there has changed")
-        check(server.logged("files in the data directory that are not rusd's"), "it does not warn")
+        check(server.logged("unrecognized files in the data directory"), "it does not warn")
 
 
 def anew(program: str) -> None:
@@ -185,10 +185,10 @@ def etcd_moved_in(program: str) -> None:
         os.makedirs(os.path.join(server.data, "member", "wal"))
         server.start(SOON)
         server.stop()
-        check(not server.logged("has a database of etcd too"), "it warns of a folder without a database")
+        check(not server.logged("ignoring an etcd database"), "it warns of a folder without a database")
         put_file(server.data, "member", "snap", "db")
         server.lives()
-        check(server.logged("has a database of etcd too"), "it does not warn")
+        check(server.logged("ignoring an etcd database"), "it does not warn")
 
 
 def known_by_its_folder(program: str) -> None:
@@ -205,7 +205,7 @@ def known_by_its_folder(program: str) -> None:
             snap = os.path.join(server.data, "member", "snap")
             check(os.listdir(snap) == [MARK], "this is in the folder: %s" % os.listdir(snap))
             shutil.rmtree(os.path.join(server.data, "member"))
-        check(server.logged("the node goes on with them"), "it does not say that it still has data")
+        check(server.logged("using the existing data"), "it does not say that it still has data")
         os.remove(os.path.join(server.data, "RUSD_VERSION"))
         os.makedirs(snap)
         server.refuses("has no RUSD_VERSION")
@@ -278,7 +278,7 @@ def two_sets(program: str) -> None:
         server.make_earlier()
         other.lives()
         shutil.copytree(other.stored, os.path.join(server.data, "member"))
-        server.refuses("beside it are data of an earlier version")
+        server.refuses("from an earlier version of rusd, next to it")
         for name in os.listdir(server.data):
             if name != "member":
                 path = os.path.join(server.data, name)
@@ -323,7 +323,7 @@ def layer_of_a_container(program: str) -> str | None:
             return "no overlay can be mounted here"
         try:
             server.lives()
-            check(server.logged("it is gone when the container is removed"), "it does not warn")
+            check(server.logged("it will be lost when the container is removed"), "it does not warn")
         finally:
             subprocess.run(["umount", "-l", server.data], check=True)
     return None
@@ -338,8 +338,8 @@ def data_of_others(program: str) -> None:
         ({"RUSD_VERSION": "999\n", "postmaster.lock": ""}, '"found":999'),
         ({"member/wal/%016x-%016x.wal" % (0, 0): ""}, "rusdctl import"),
         ({"member/snap/db": ""}, "rusdctl import"),
-        ({"member/restoring/control": ""}, "not finished"),
-        ({"restoring/control": ""}, "not finished"),
+        ({"member/restoring/control": ""}, "did not finish"),
+        ({"restoring/control": ""}, "did not finish"),
         ({"PG_VERSION": "15\n"}, "PostgreSQL"),
         ({"control": ""}, "has no RUSD_VERSION"),
         ({"member/control": ""}, '"file":"control"'),

@@ -179,7 +179,7 @@ def in_a_cluster(program: str, place: str) -> None:
         for i in range(3000):
             client.put(b"k%04d" % i, os.urandom(8000), timeout=30)
         check(cluster.leader() != "m0", "who has no room leads still")
-        full.tells("this leader hands over", "the log does not tell it")
+        full.tells("transferring leadership", "the log does not tell it")
         metrics = full.metrics()
         check(metrics["rusd_wal_no_room"] + metrics["rusd_data_no_room"] > 0, "no metric tells it")
         check(not client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms, "there is an alarm")
@@ -244,7 +244,7 @@ def made_before(program: str, place: str) -> None:
     shutil.copy(control, control + ".copy")
     os.rename(control + ".copy", control)
     with Node(program, ["--log-level=warn"], directory=place) as server:
-        server.tells("made with copy-on-write", "it does not warn of copy-on-write")
+        server.tells("created with copy-on-write", "it does not warn of copy-on-write")
 
 
 def main() -> None:

@@ -144,7 +144,7 @@ def refused(tools: Tools) -> None:
         alarm = {"memberID": 5, "alarm": 2}
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1, **alarm))
         done = tools.run([new], *tools.words([old], new.directory), "--switch")
-        check(done.returncode != 0 and "alarm CORRUPT" in done.stderr, done.stderr)
+        check(done.returncode != 0 and "CORRUPT alarm" in done.stderr, done.stderr)
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=2, **alarm))
         client.put(b"a", b"1")
         with tools.follow([old], [new]):

@@ -101,7 +101,7 @@ def last_words(program: str) -> None:
             second = Node(program, rotating(directory + "/second.log"), directory=node.directory, start=False)
             second.launch()
             check(second.wait() == 1, "a second node runs")
-            wait_until(lambda: "another rusd runs on this data directory" in [x["msg"] for x in lines_of(directory, "second")], "it says why it does not")
+            wait_until(lambda: "another rusd is running on this data directory" in [x["msg"] for x in lines_of(directory, "second")], "it says why it does not")
             logger = loggers(node)[0]
             readers = [pid for pid in children_of(node.pid) if reads_a_pipe(pid)]
             check(readers == [logger], "others than the logger can read lines: %s" % [title_of(pid) for pid in readers])

@@ -590,7 +590,7 @@ def strangers_keep_no_member_out(cluster: Cluster) -> None:
             except (ConnectionError, ssl.SSLError):
                 continue
         check(answered > 70, "%d strangers of 140 were answered" % answered)
-        held.tells("too many connections to the port for members: closed one of them", "the log tells of it")
+        held.tells("too many connections to the peer port: closed one", "the log tells of it")
         away.stop()
         start(cluster, back)
         write_until(back, b"strangers", b"1")

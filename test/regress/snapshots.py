@@ -546,7 +546,7 @@ def without_room(place: Place) -> "str | None":
                 check(done.returncode == 1 and "No space left on device" in done.stderr, "%s: %d, %s" % (name, done.returncode, done.stderr))
             with Node(place.server, directory=place.path(name), start=False) as node:
                 node.launch()
-                check(node.wait() == 1 and node.logged("a restore into this directory was not finished"), "%s: it starts: %s" % (name, node.log()[-1:]))
+                check(node.wait() == 1 and node.logged("a restore into this directory did not finish"), "%s: it starts: %s" % (name, node.log()[-1:]))
                 subprocess.run(["mount", "-o", "remount,size=1g", disk], check=True)
                 done = place.restore("--data-dir", data, *options)
                 check(done.returncode == 0, "%s: restored: %s" % (name, done.stderr))

@@ -54,7 +54,7 @@ def full_server(ctl: str, server: str) -> None:
         node.check("Writes are refused: NOSPACE" in first, first)
         node.check(re.search(r"^ *SIZE .*\n.* 3  .* leases\n.* 40  .* pods\n", first, re.M), "the largest prefix comes first:\n" + first)
         while len(steps) < 5:
-            step = re.search(r"^Next: rusdctl ((\S+) .*?) (?:removes|gives|lets) ", told(ctl, full, "usage"), re.M)
+            step = re.search(r"^Next: rusdctl ((\S+) .*?) (?:removes|releases|lets) ", told(ctl, full, "usage"), re.M)
             if step is None:
                 break
             steps.append(step.group(2))

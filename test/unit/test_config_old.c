@@ -141,18 +141,16 @@ what_is_gone_asks_for_nothing_or_stops_the_start(void **state)
 			 "--log-package-levels=etcdserver=DEBUG --discovery= --discovery-proxy=http://p:1 "
 			 "--next-cluster-version-compatible");
 	told("\"msg\":\"flag has no effect\",\"flag\":\"enable-v2\",\"instead\":\"there is no v2 API");
-	told("\"flag\":\"log-package-levels\",\"instead\":\"there is one level for everything");
+	told("\"flag\":\"log-package-levels\",\"instead\":\"--log-level applies to all modules");
 	refused("--experimental-enable-v2v3=/v2", "--experimental-enable-v2v3=/v2 is not supported: "
 											  "there is no v2 API, as in etcd since 3.6");
 	refused("--proxy=on",
 			"--proxy=on is not supported: there is no v2 proxy, as in etcd since 3.6");
 	refused("--proxy readonly",
 			"--proxy=readonly is not supported: there is no v2 proxy, as in etcd since 3.6");
-	refused(
-		"--discovery=https://discovery.etcd.io/x",
-		"--discovery=https://discovery.etcd.io/x is not supported: there is no discovery by the "
-		"v2 API, as in etcd since 3.7: name the members with --initial-cluster or "
-		"--discovery-srv");
+	refused("--discovery=https://discovery.etcd.io/x",
+			"--discovery=https://discovery.etcd.io/x is not supported: v2 discovery is not "
+			"supported, as in etcd since 3.7: use --initial-cluster or --discovery-srv");
 }
 
 static void

@@ -300,7 +300,7 @@ check_room(const Backup *backup)
 
 	if (room < 0 || (uint64_t) room >= needed)
 		return RUSD_OK;
-	log_warn("a backup does not fit on the disk of the data directory",
+	log_warn("not enough space for a backup in the data directory",
 			 LOG_UNSIGNED("backup-bytes", backup->left), LOG_INTEGER("free-bytes", room),
 			 LOG_UNSIGNED("needed-bytes", needed));
 	return RUSD_NO_ROOM;
@@ -565,7 +565,7 @@ skip_to(Parts *parts, uint64_t index)
 
 	if (status != RUSD_OK)
 		return status;
-	log_error("entries of the log are missing in the archive of this member",
+	log_error("WAL entries are missing from this member's archive",
 			  LOG_UNSIGNED("first-index", parts->next_index),
 			  LOG_UNSIGNED("last-index", index - 1));
 	parts->has_gap = true;

@@ -118,8 +118,9 @@ typedef struct Copying
 static bool
 archive_place_fail(const Copying *copying, const char *why)
 {
-	log_warn("cannot copy into the archive", LOG_TEXT("directory", copying->place->directory),
-			 LOG_TEXT("file", copying->name), LOG_TEXT("error", why));
+	log_warn("could not copy a file to the archive",
+			 LOG_TEXT("directory", copying->place->directory), LOG_TEXT("file", copying->name),
+			 LOG_TEXT("error", why));
 	return false;
 }
 
@@ -233,7 +234,7 @@ store_part(Copying *copying, int from)
 	/* An earlier attempt may have failed between the rename and the sync. */
 	if (equal && fs_sync_directory(copying->directory) != 0)
 		return archive_place_fail(copying, strerror(errno));
-	return equal || archive_place_fail(copying, "there is a different file with this name");
+	return equal || archive_place_fail(copying, "a different file with this name exists");
 }
 
 /* ---- whose directory it is ---- */
@@ -270,7 +271,7 @@ static bool
 has_no_other_owner(const Copying *copying, Owners *owners, const char *refusal)
 {
 	if (!fs_each(copying->directory, ".", note_owner, owners))
-		return archive_place_fail(copying, "the directory cannot be read");
+		return archive_place_fail(copying, "could not read the directory");
 	return !owners->others || archive_place_fail(copying, refusal);
 }
 
@@ -305,7 +306,7 @@ archive_place_is_ours(const Copying *copying)
 	if (!claim_directory(copying, CLUSTER_OWNER, place->cluster_id, OTHER_CLUSTER))
 		return false;
 	if (!fs_each(copying->directory, ".", note_owner, &histories))
-		return archive_place_fail(copying, "the directory cannot be read");
+		return archive_place_fail(copying, "could not read the directory");
 	/* Read after the directory: if this cluster had an id by then, this member has tags [consensus-20]. */
 	place->read_identity(&own);
 	if (own.history.id != 0)
@@ -460,7 +461,7 @@ archive_place_has_room(const Copying *copying, int from)
 	needed = (uint64_t) source.st_size +
 			 (source.st_dev == there.st_dev ? copying->place->leaves_free : 0);
 	return disk.f_bavail * disk.f_frsize >= needed ||
-		   archive_place_fail(copying, "the backup does not fit on the disk");
+		   archive_place_fail(copying, "not enough disk space for the backup");
 }
 
 /*
@@ -482,9 +483,9 @@ store_backup(Copying *copying, int from)
 	if (!fs_each(copying->directory, ".", note_newer, &newer))
 		return archive_place_fail(copying, strerror(errno));
 	if (newer.found)
-		return archive_place_fail(
-			copying, "the directory has a later backup of this cluster: if the cluster was "
-					 "restored since then, give it another --archive-dir");
+		return archive_place_fail(copying,
+								  "the directory has a later backup of this cluster: if the "
+								  "cluster was restored since then, use a new --archive-dir");
 	if (!archive_place_has_room(copying, from) || !archive_place_store(copying, from))
 		return false;
 	keep = copying->place->keep;
@@ -514,7 +515,7 @@ is_elsewhere(const Copying *copying, int from)
 		source.st_dev != there.st_dev || source.st_ino != there.st_ino)
 		return true;
 	return archive_place_fail(
-		copying, "in this directory, files wait to be copied: choose another --archive-dir");
+		copying, "this is the archive staging directory: choose another --archive-dir");
 }
 
 static bool
@@ -664,15 +665,13 @@ sending_look(Sending *sending, uint64_t now_ns)
 	}
 	/* Does not log the command, which may contain a password or a key. */
 	if (runs)
-		log_warn("a copy for the archive does not end, and is given up; it will be tried again",
-				 LOG_TEXT("file", sending->name));
+		log_warn("archive copy timed out: retrying later", LOG_TEXT("file", sending->name));
 	else if (WIFSIGNALED(wait_status))
-		log_warn("a copy for the archive was ended by a signal; it will be tried again",
+		log_warn("archive copy was terminated by a signal: retrying later",
 				 LOG_TEXT("file", sending->name),
 				 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 	else
-		log_warn("a copy for the archive has failed; it will be tried again",
-				 LOG_TEXT("file", sending->name),
+		log_warn("archive copy failed: retrying later", LOG_TEXT("file", sending->name),
 				 LOG_INTEGER("exit-status", WEXITSTATUS(wait_status)));
 	sending->retry_ns =
 		now_ns + Min(UINT64_C(1) << Min(sending->failures, 16), PAUSE_MOST_S) * NS_PER_S;

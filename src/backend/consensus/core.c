@@ -257,7 +257,7 @@ give_out(Consensus *c, RaftRole role_before, uint64_t leader_before)
 	if (has_changed || update->read_id != 0 || update->read_count > 0)
 		reads_take(c, update, raft->leader_id != leader_before);
 	if (unlikely(update->member_lost_log != 0))
-		log_error("a member has lost entries that it had acknowledged; remove it, and add it anew",
+		log_error("a member has lost entries that it had acknowledged: remove and re-add it",
 				  LOG_ID("local-member-id", raft->member_id),
 				  LOG_ID("remote-peer-id", update->member_lost_log),
 				  LOG_UNSIGNED("term", raft->hard_state.term));
@@ -375,7 +375,7 @@ core_transfer(Consensus *c, uint64_t member)
 void
 handover_tell(const Raft *raft, const char *reason)
 {
-	log_warn("this leader hands over to another member", LOG_TEXT("reason", reason),
+	log_warn("transferring leadership to another member", LOG_TEXT("reason", reason),
 			 LOG_ID("local-member-id", raft->member_id),
 			 LOG_ID("transferee-member-id", raft->transfer_to),
 			 LOG_UNSIGNED("term", raft->hard_state.term));

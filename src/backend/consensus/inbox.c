@@ -48,7 +48,7 @@ static void
 drop(Consensus *c, const PeerMessage *message, const char *why)
 {
 	if (!c->inbox.told_nonsense)
-		log_warn("dropped a message of another member", LOG_TEXT("reason", why),
+		log_warn("dropped a message from a peer", LOG_TEXT("reason", why),
 				 LOG_ID("remote-peer-id", message->raft.from), LOG_UNSIGNED("kind", message->kind),
 				 LOG_UNSIGNED("raft-kind", message->raft.kind));
 	c->inbox.told_nonsense = true;
@@ -126,7 +126,7 @@ take_append(Consensus *c, const PeerMessage *message)
 
 		if (part.bytes == 0)
 		{
-			drop(c, message, "an entry is too large, or there are too many changes of members");
+			drop(c, message, "oversized entry or too many membership changes");
 			return true;
 		}
 		if (!append_room(c, part.bytes + RECORDS_ROOM) || !append_records(c))
@@ -264,9 +264,9 @@ inbox_drain(Consensus *c, bool spares_log)
 		if (!peers->receive(peers, appends && !spares_log, message))
 			break;
 		if (peer_message_check(message, c->raft.member_id) != RUSD_OK)
-			drop(c, message, "it is malformed");
+			drop(c, message, "malformed message");
 		else if (leaps(c, message))
-			drop(c, message, "its term is far beyond this member's");
+			drop(c, message, "term is too far ahead");
 		else if (!inbox_take_message(c, message))
 			peers->put_back(peers);
 	}
@@ -301,8 +301,7 @@ begin_takeover(Consensus *c)
 	takeover->is_frozen = core_step(c, &event)->propose_status == RUSD_OK;
 	takeover->is_ordered = false;
 	if (!takeover->is_frozen)
-		log_info("the state that was fetched from another member is not installed: this member "
-				 "does not need it any more",
+		log_info("discarding a received snapshot that is no longer needed",
 				 LOG_UNSIGNED("index", takeover->index),
 				 LOG_UNSIGNED("commit-index", c->raft.commit_index));
 	return true;

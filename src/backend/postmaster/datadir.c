@@ -149,11 +149,10 @@ dataname_check_member(int directory, const char *path)
 		return true;
 	if (faccessat(directory, VERSION_FILE_NAME, F_OK, 0) != 0)
 	{
-		log_error(
-			"the folder \"member\" has come here without its data, which lie beside it in the "
-			"directory that it comes from: empty this directory, and copy that one whole, or "
-			"restore into this one",
-			LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
+		log_error("directory \"member\" was copied without its data, which is in its original "
+				  "parent directory: empty this data directory, then copy the whole original or "
+				  "restore a backup",
+				  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
 		return false;
 	}
 	/* Whoever has removed the lock file, or emptied it, still has his data. */
@@ -161,9 +160,9 @@ dataname_check_member(int directory, const char *path)
 		!read_name_of(directory, DATADIR_MEMBER_MARK, &members) ||
 		strcmp(own.text, members.text) == 0)
 		return true;
-	log_error("the folder \"member\" belongs to another data directory, and may have come here "
-			  "without its data: if a backup was to be restored, restore it with rusdctl into an "
-			  "empty directory; if the data here are the right ones, remove the file",
+	log_error("directory \"member\" belongs to another data directory and may have been copied "
+			  "without its data: to restore a backup, use rusdctl and an empty directory; if the "
+			  "data here is correct, remove the named file",
 			  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
 	return false;
 }
@@ -321,15 +320,14 @@ check_names(int directory, const char *path, const Findings *found)
 	if (faccessat(directory, VERSION_FILE_NAME, F_OK, 0) == 0)
 		return true;
 	if (found->first[NAME_RESTORING][0] != '\0')
-		log_error("a restore into this directory was not finished: run it again",
+		log_error("a restore into this directory did not finish: run it again",
 				  LOG_TEXT("path", path));
 	else if (found->first[NAME_POSTGRES][0] != '\0')
-		log_error("this is a data directory of PostgreSQL, which has a postmaster.pid too; give "
-				  "rusd one of its own",
+		log_error("this is a PostgreSQL data directory: use a separate directory for rusd",
 				  LOG_TEXT("path", path));
 	else if (found->first[NAME_WRITTEN][0] != '\0')
-		log_error("this directory has no RUSD_VERSION, but it has a file with a name that rusd "
-				  "uses; give rusd a directory of its own, or bring RUSD_VERSION back",
+		log_error("this directory has no RUSD_VERSION but contains a file name that rusd uses: use "
+				  "a separate directory for rusd, or restore RUSD_VERSION",
 				  LOG_TEXT("path", path), LOG_TEXT("file", found->first[NAME_WRITTEN]));
 	else
 		return true;
@@ -352,8 +350,8 @@ check_access(int directory, const char *path, const Findings *found)
 	}
 	if (found->denied[0] == '\0')
 		return true;
-	log_error("no permission to read and write a file of the data directory: has another user "
-			  "started rusd here?",
+	log_error("no permission to read and write a file in the data directory: check whether another "
+			  "user has run rusd here",
 			  LOG_TEXT("path", path), LOG_TEXT("file", found->denied),
 			  LOG_UNSIGNED("owner-id", found->owner), LOG_UNSIGNED("user-id", geteuid()));
 	return false;
@@ -385,17 +383,16 @@ danger_of_disk(int directory)
 				close(file);
 			}
 			return is_in_place ? NULL
-							   : "log and data were made with copy-on-write: when the disk is full "
-								 "the node stops and cannot start again; make the directory "
-								 "anew (doc/operations.md, Disks that copy)";
+							   : "WAL and data files were created with copy-on-write: on a full "
+								 "disk the node stops and cannot restart; recreate the directory "
+								 "(doc/hardware.md, Copy-on-write file systems)";
 		case ZFS_MAGIC:
 		case BCACHEFS_MAGIC:
-			return "this file system writes each change to another place: when it is full the node "
-				   "stops and cannot start again; reserve room for it (doc/operations.md, Disks "
-				   "that copy)";
+			return "this is a copy-on-write file system: when it is full the node stops and cannot "
+				   "restart; reserve space (doc/hardware.md, Copy-on-write file systems)";
 		case OVERLAYFS_SUPER_MAGIC:
-			return "the data directory is no volume but a part of a container: it is gone when the "
-				   "container is removed";
+			return "the data directory is not on a volume: it will be lost when the container is "
+				   "removed";
 		default:
 			return NULL;
 	}
@@ -410,12 +407,12 @@ warn(int directory, const char *path, const Findings *found)
 	if (fstat(directory, &status) == 0 && (status.st_mode & 077) != 0)
 	{
 		snprintf(mode, sizeof(mode), "%04o", status.st_mode & 07777);
-		log_warn("users other than the owner can enter the data directory; its mode should be 0700",
+		log_warn("the data directory is accessible to other users: its mode should be 0700",
 				 LOG_TEXT("path", path), LOG_TEXT("mode", mode));
 	}
 	if (found->first[NAME_STRANGE][0] != '\0')
-		log_warn("there are files in the data directory that are not rusd's",
-				 LOG_TEXT("path", path), LOG_TEXT("file", found->first[NAME_STRANGE]));
+		log_warn("found unrecognized files in the data directory", LOG_TEXT("path", path),
+				 LOG_TEXT("file", found->first[NAME_STRANGE]));
 }
 
 static bool
@@ -423,7 +420,7 @@ data_check_list_names(int directory, const char *path, Findings *found)
 {
 	if (fs_each(directory, ".", look_at_name, found))
 		return true;
-	log_error("cannot list the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	log_error("could not list the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
 	return false;
 }
 
@@ -469,8 +466,8 @@ datadir_check(int folder, const char *path)
 	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
 	if (faccessat(folder, CONTROL_FILE, F_OK, 0) != 0 && has_data_of_etcd(folder))
 	{
-		log_error("this is a data directory of etcd; stop etcd, and make a data directory for rusd "
-				  "from it: rusdctl import --from-data-dir",
+		log_error("this is an etcd data directory: stop etcd and convert it with rusdctl import "
+				  "--from-data-dir",
 				  LOG_TEXT("path", path));
 		return false;
 	}
@@ -478,8 +475,8 @@ datadir_check(int folder, const char *path)
 		return false;
 	warn(folder, path, &found);
 	if (has_database)
-		log_warn("the data directory has a database of etcd too, and rusd does not use it: if a "
-				 "backup was restored here, restore it with rusdctl into an empty directory",
+		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
+				 "rusdctl and an empty directory",
 				 LOG_TEXT("path", path));
 	if (danger != NULL)
 		log_warn(danger, LOG_TEXT("path", path));
@@ -552,7 +549,7 @@ data_dir_check_version(const char *path)
 		log_error("could not read or write RUSD_VERSION", LOG_TEXT("path", path),
 				  LOG_TEXT("error", status_text(status)));
 	else
-		log_error("the data directory was made by a version of rusd that this one does not know",
+		log_error("the data directory has a format version that this rusd does not support",
 				  LOG_TEXT("path", path), LOG_UNSIGNED("found", version),
 				  LOG_UNSIGNED("known", DIRECTORY_NEWEST));
 	return false;
@@ -575,7 +572,7 @@ lock_alone(int directory, const char *path)
 		return true;
 	}
 	if (fcntl(pid_file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK)
-		log_error("another rusd runs on this data directory", LOG_TEXT("path", path),
+		log_error("another rusd is running on this data directory", LOG_TEXT("path", path),
 				  LOG_INTEGER("pid", lock.l_pid));
 	else
 		log_error("could not lock the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
@@ -593,7 +590,7 @@ lock_shared(int directory, const char *path)
 	}
 	if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
 		return true;
-	log_info("waiting for processes of an earlier node on this data directory to end",
+	log_info("waiting for old server processes on this data directory to exit",
 			 LOG_TEXT("path", path));
 	for (int tries = 0; tries < PREDECESSOR_WAIT_S * 100; tries++)
 	{
@@ -601,8 +598,7 @@ lock_shared(int directory, const char *path)
 		if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
 			return true;
 	}
-	log_error("processes of an earlier node still use this data directory: end them, and start "
-			  "rusd again",
+	log_error("old server processes still use this data directory: terminate them and restart rusd",
 			  LOG_TEXT("path", path));
 	return false;
 }
@@ -638,7 +634,7 @@ lock_name(const char *path, const DataName *name)
 	{
 		if (errno != EADDRINUSE)
 		{
-			log_warn("cannot find out whether a copy of the data directory is in use",
+			log_warn("could not determine whether a copy of the data directory is in use",
 					 LOG_TEXT("path", path), LOG_ERRNO(errno));
 			return true;
 		}
@@ -677,7 +673,7 @@ open_member(int directory, const char *path)
 	folder = open_directory(member);
 	good = folder >= 0 && data_dir_open_folder(directory, path, folder, member, &name);
 	if (good && fs_create_directory(folder, SNAP_FOLDER) != 0 && errno != EEXIST)
-		log_warn("could not make a folder by which scripts for etcd see that there are data",
+		log_warn("could not create a directory that etcd scripts use to detect existing data",
 				 LOG_TEXT("path", member), LOG_TEXT("folder", SNAP_FOLDER), LOG_ERRNO(errno));
 	if (folder >= 0)
 		close(folder);
@@ -692,8 +688,8 @@ open_earlier(int directory, const char *path)
 
 	if (faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
 	{
-		log_error("the folder \"member\" has data, and beside it are data of an earlier version of "
-				  "rusd: move away those that are not wanted, the folder or all that is beside it",
+		log_error("found data both in directory \"member\" and, from an earlier version of rusd, "
+				  "next to it: move the unwanted copy away",
 				  LOG_TEXT("path", path));
 		return false;
 	}
@@ -701,9 +697,9 @@ open_earlier(int directory, const char *path)
 		return false;
 	if (faccessat(directory, MEMBER_FOLDER, F_OK, 0) != 0 &&
 		faccessat(directory, CONTROL_FILE, F_OK, 0) == 0)
-		log_warn("the data directory has no folder \"member\": it was removed, or an earlier "
-				 "version of rusd has made the directory; the data lie beside it, and the node "
-				 "goes on with them; to begin anew, empty the whole directory",
+		log_warn("directory \"member\" is missing (removed, or never created by an earlier version "
+				 "of rusd): using the existing data in the data directory; to start from scratch, "
+				 "empty the whole directory",
 				 LOG_TEXT("path", path));
 	/*
 	 * For a directory of an earlier version: make the folder member/snap with the name in it.  The
@@ -712,8 +708,7 @@ open_earlier(int directory, const char *path)
 	if ((fs_create_directory(directory, MEMBER_FOLDER) != 0 && errno != EEXIST) ||
 		(fs_create_directory(directory, MEMBER_FOLDER "/" SNAP_FOLDER) != 0 && errno != EEXIST) ||
 		!mark(directory, &name))
-		log_warn("could not write to member/snap in the data directory, by which scripts for etcd "
-				 "see that it has data",
+		log_warn("could not write to member/snap, which etcd scripts use to detect existing data",
 				 LOG_ERRNO(errno));
 	return true;
 }
@@ -780,7 +775,7 @@ directory_make(const char *path)
 
 	if (length >= sizeof(part))
 	{
-		log_error("path of a directory is too long", LOG_TEXT("path", path));
+		log_error("directory path is too long", LOG_TEXT("path", path));
 		return false;
 	}
 	for (size_t end = 1; end <= length; end++)
@@ -808,8 +803,7 @@ datadir_keep_older_out(void)
 	if (status == RUSD_OK && version < DIRECTORY_LONG_BATCHES)
 		status = version_file_write(my_fs, DIRECTORY_LONG_BATCHES);
 	if (status != RUSD_OK)
-		log_error("could not write RUSD_VERSION, without which --max-request-bytes cannot be so "
-				  "large",
+		log_error("could not update RUSD_VERSION as required by this --max-request-bytes",
 				  LOG_TEXT("error", status_text(status)));
 	return status == RUSD_OK;
 }

@@ -96,8 +96,8 @@ leave_cluster(void)
 	node.removed = true;
 	atomic_store(&node.shm->requests->member_removed, 1);
 	node.leave_at_ns = clock_os.monotonic_ns(&clock_os) + NS_PER_S;
-	log_warn("the member has been permanently removed from the cluster: the node stops, and its "
-			 "data directory is of no use any more",
+	log_warn("the member has been permanently removed from the cluster: shutting down; its data "
+			 "directory cannot be reused",
 			 LOG_TEXT("data-dir", config.data_dir));
 }
 
@@ -139,7 +139,7 @@ endings_kill_named(void)
 	(void) kill(child->pid, SIGKILL);
 	atomic_fetch_add_explicit(&node.shm->ended_counters[COUNTER_BACKENDS_KILLED], 1,
 							  memory_order_relaxed);
-	log_warn("killed a backend that did not release pages which others wait for",
+	log_warn("killed a backend that pinned pages needed by other processes",
 			 LOG_INTEGER("pid", child->pid), LOG_UNSIGNED("slot", name >> 32));
 }
 
@@ -152,18 +152,18 @@ essential_ended(const Child *child, int wait_status)
 
 	if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == EXIT_STOP)
 	{
-		log_error("the node stops", LOG_TEXT("because-of", child_kind_name(child->kind)),
+		log_error("stopping the node", LOG_TEXT("because-of", child_kind_name(child->kind)),
 				  LOG_INTEGER("pid", child->pid));
 		node.exit_status = 1;
 		node_begin_kill(NODE_FAILED);
 		return;
 	}
 	if (WIFSIGNALED(wait_status))
-		log_error("a process of the node was ended by a signal",
+		log_error("server process was terminated by a signal",
 				  LOG_TEXT("kind", child_kind_name(child->kind)), LOG_INTEGER("pid", child->pid),
 				  LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 	else
-		log_error("a process of the node has ended", LOG_TEXT("kind", child_kind_name(child->kind)),
+		log_error("server process exited", LOG_TEXT("kind", child_kind_name(child->kind)),
 				  LOG_INTEGER("pid", child->pid),
 				  LOG_INTEGER("exit-status", WEXITSTATUS(wait_status)));
 	if (crash.kind == child->kind && crash.index == index && now_ns - crash.ns < CRASHES_WITHIN_NS)
@@ -175,8 +175,8 @@ essential_ended(const Child *child, int wait_status)
 	crash.index = index;
 	if (crash.count >= CRASHES_ALLOWED)
 	{
-		log_error("the node stops, because a process of the same kind has died several times at "
-				  "the same entry of the log",
+		log_error("stopping the node: the same process type crashed repeatedly at the same Raft "
+				  "log entry",
 				  LOG_TEXT("kind", child_kind_name(child->kind)),
 				  LOG_UNSIGNED("applied-index", index), LOG_INTEGER("times", crash.count));
 		node.exit_status = EXIT_CRASH_LOOP;
@@ -215,13 +215,12 @@ child_ended(Child *child, int wait_status)
 	if (ended.kind >= PROC_ESSENTIAL_COUNT && ended.kind < PROC_KIND_COUNT)
 	{
 		if (WIFSIGNALED(wait_status))
-			log_warn(ended.kind == PROC_BACKEND     ? "a backend was ended by a signal"
-					 : ended.kind == PROC_COMPARE   ? "process compare was ended by a signal"
-					 : ended.kind == PROC_ARCHIVER  ? "process archiver was ended by a signal"
-					 : ended.kind == PROC_COLLECTOR ? "process collector was ended by a signal"
-					 : ended.kind == PROC_HANDSHAKER
-						 ? "a handshaker was ended by a signal"
-						 : "the process of a link was ended by a signal",
+			log_warn(ended.kind == PROC_BACKEND      ? "backend was terminated by a signal"
+					 : ended.kind == PROC_COMPARE    ? "compare process was terminated by a signal"
+					 : ended.kind == PROC_ARCHIVER   ? "archiver was terminated by a signal"
+					 : ended.kind == PROC_COLLECTOR  ? "collector was terminated by a signal"
+					 : ended.kind == PROC_HANDSHAKER ? "handshaker was terminated by a signal"
+													 : "peer process was terminated by a signal",
 					 LOG_INTEGER("pid", ended.pid),
 					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 		if (ended.kind == PROC_HANDSHAKER)

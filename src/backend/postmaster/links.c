@@ -226,7 +226,7 @@ links_make_room(const Shm *shm)
 		return;
 	links.told_room_ns = now;
 	/* The id is 0 if the other end has not said who it is. */
-	log_warn("too many connections to the port for members: closed one of them",
+	log_warn("too many connections to the peer port: closed one",
 			 LOG_ID("remote-peer-id", atomic_load_explicit(&shm->areas[child->slot]->link_member,
 														   memory_order_acquire)),
 			 LOG_INTEGER("pid", child->pid));
@@ -243,8 +243,7 @@ start_link(Shm *shm, uint64_t member_id, LinkKind kind)
 	if (!slot_allocate_link(shm, kind, member_id, &slot))
 	{
 		if (!links.has_told)
-			log_warn("all slots for links to other members are in use",
-					 LOG_ID("remote-peer-id", member_id));
+			log_warn("all peer connection slots are in use", LOG_ID("remote-peer-id", member_id));
 		links.has_told = true;
 		return false;
 	}

@@ -632,8 +632,7 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 		links_make_room(node.shm);
 		if (!slot_allocate_link(node.shm, LINK_ACCEPTED, 0, &slot))
 		{
-			refuse_connection(connection->socket,
-							  "all slots for links to other members are in use");
+			refuse_connection(connection->socket, "all peer connection slots are in use");
 			return;
 		}
 	}

@@ -97,7 +97,7 @@ look_at_disk(NodeStart *start)
 	Status status = control_recover(start->fs, &start->control);
 
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-		return node_start_fail(start, status, "no copy of the control record can be read");
+		return node_start_fail(start, status, "could not read any copy of the control record");
 	start->has_control = status == RUSD_OK;
 	if (!start->has_control)
 	{
@@ -107,7 +107,7 @@ look_at_disk(NodeStart *start)
 		 */
 		status = data_files_find_others(start->fs, 0, &installed);
 		if (status != RUSD_OK)
-			return node_start_fail(start, status, "the data directory cannot be read");
+			return node_start_fail(start, status, "could not read the data directory");
 		if (installed)
 			return node_start_fail(start, RUSD_DAMAGED,
 								   "there is no control record, but a snapshot was installed here");
@@ -116,7 +116,7 @@ look_at_disk(NodeStart *start)
 	if (status == RUSD_NOT_FOUND && start->has_control)
 		return node_start_fail(
 			start, RUSD_DAMAGED,
-			"there is a control record but no log: is the disk of --wal-dir mounted?");
+			"found a control record but no WAL: check that --wal-dir is mounted");
 	/* wal_recover() reports any other error, with the name of the file. */
 	start->has_log = status != RUSD_NOT_FOUND;
 	return start->has_control ? check_data_file(start) : RUSD_OK;
@@ -133,7 +133,7 @@ node_start_recover(NodeStart *start)
 	memset(found, 0, sizeof(*found));
 	/* A log that was just made has nothing to replay. */
 	if (!start->has_control && start->has_log)
-		log_warn("there is no checkpoint: replaying the whole log, which may take long");
+		log_warn("no checkpoint found: replaying the whole WAL, which may take a long time");
 	if (start->has_control)
 	{
 		found->applied_index = control->root.applied_index;
@@ -143,18 +143,18 @@ node_start_recover(NodeStart *start)
 	}
 	status = wal_recover(start->fs, found, detail, sizeof(detail));
 	if (status != RUSD_OK)
-		return node_start_fail(start, status, "the log cannot be recovered: %s", detail);
+		return node_start_fail(start, status, "could not recover the WAL: %s", detail);
 	/* After a transient read error, shared memory may have been sized without the WAL. */
 	if (wal_segment_of(found->log_end, start->shm->layout.wal_segment_bytes) + 1 !=
 		found->next_sequence)
 		return node_start_fail(start, RUSD_IO, "could not read the WAL segment size");
 	status = version_file_read(start->fs, &found->directory_version);
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-		return node_start_fail(start, status, "RUSD_VERSION cannot be read");
+		return node_start_fail(start, status, "could not read RUSD_VERSION");
 	if (start->has_control &&
 		(control->cluster_id != found->cluster_id || control->member_id != found->member_id))
 		return node_start_fail(start, RUSD_DAMAGED,
-							   "control record and log belong to different members: %" PRIx64
+							   "control record and WAL belong to different members: %" PRIx64
 							   " and %" PRIx64,
 							   control->member_id, found->member_id);
 	return RUSD_OK;
@@ -246,7 +246,7 @@ node_start(Shm *shm, FileOps *fs, const NodeBootstrap *bootstrap, char *message,
 								bootstrap->cluster_id, bootstrap->member_id, &nobody,
 								bootstrap->entries, bootstrap->entry_count);
 		if (status != RUSD_OK)
-			status = node_start_fail(&start, status, "could not make the log");
+			status = node_start_fail(&start, status, "could not create the WAL");
 	}
 	if (status == RUSD_OK)
 		status = node_start_recover(&start);
@@ -369,7 +369,7 @@ node_force_single(Shm *shm, FileOps *fs, uint32_t *removed, char *message, size_
 			add_fork(&force, shm->incarnation);
 		status = wal_extend(fs, found, &hard_state, force.entries, force.count);
 		if (status != RUSD_OK)
-			snprintf(message, message_size, "could not add entries to the log");
+			snprintf(message, message_size, "could not append entries to the WAL");
 		else
 			status = node_start(shm, fs, NULL, message, message_size);
 	}

@@ -667,7 +667,7 @@ check_alarms(void)
 	{
 		if (reply->alarms[i]->memberid >> 16 != SWITCH_MEMBER >> 16)
 			ctl_fail(EXIT_ERROR,
-					 "the old cluster has the alarm CORRUPT, of member %s: look into that first",
+					 "the old cluster has a CORRUPT alarm for member %s: resolve it first",
 					 hex_id(reply->alarms[i]->memberid));
 		change.has_other = true;
 	}

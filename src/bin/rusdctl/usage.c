@@ -298,7 +298,7 @@ next_step(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageRespons
 		return ctl_printf("%s compaction --physical %" PRId64 " removes old versions", ctl.name,
 						  status->header->revision);
 	if (is_worth(unused, status) && !comes_back)
-		return ctl_printf("%s defrag --cluster gives %s back", ctl.name, human_bytes(unused));
+		return ctl_printf("%s defrag --cluster releases %s", ctl.name, human_bytes(unused));
 	if (is_disk_full)
 		return "the disk of the data directory is full: free some space";
 	if (is_refused && !has_error(status, own))

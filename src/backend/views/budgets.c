@@ -1,6 +1,6 @@
 /*
  * budgets.c
- *	  How administrators set, remove and list budgets (doc/budgets.md).
+ *	  How administrators set, remove and list budgets (doc/multi-tenancy.md).
  *
  * src/backend/views/budgets.c
  */

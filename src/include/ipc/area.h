@@ -21,6 +21,8 @@
 #define PAGES_NEXT 31
 /*
  * A ring keeps the memory that it has touched.  So only the lowest slots, which are given out first, use all of theirs.
+ * A long ring fits a burst of 200 average Kubernetes objects.  A short one makes bulk loads 5% slower, but
+ * 10,000 long ones could hold 2.6 GB.
  */
 #define PROPOSAL_RING_BYTES (256 * 1024)
 #define SHORT_RING_BYTES (PROPOSAL_RING_BYTES / 4)

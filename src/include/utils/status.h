@@ -2,7 +2,7 @@
  * status.h
  *	  Every function that may fail returns a Status.  Its out-parameters are valid only on RUSD_OK.
  *
- * There are no exceptions and no longjmp() in rusd (doc/reasons.md).
+ * There are no exceptions and no longjmp() in rusd (doc/design.md).
  *
  * src/include/utils/status.h
  */

@@ -211,7 +211,7 @@ config_print_markdown(void)
 	print_old_names();
 	printf("\n## Ignored flags\n\nLike etcd, rusd accepts and ignores these Boolean flags:");
 	for (int i = 0; i < ignored_flag_count; i++)
-		printf("%s `%s`", i == 0 ? "" : ",", ignored_flags[i]);
+		printf("%s%c`%s`", i == 0 ? "" : ",", i % 4 == 0 ? '\n' : ' ', ignored_flags[i]);
 	printf(".\n");
 	(void) fflush(stdout);
 }

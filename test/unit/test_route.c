@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "../../src/backend/peer/peer_int.h"
+#include "ipc/area.h"
 #include "utils/log.h"
 
 #include "cmocka_all.h"
@@ -27,6 +28,8 @@ tell_time(const ClockOps *self)
 
 const ClockOps clock_os = {.monotonic_ns = tell_time, .wall_ns = tell_time};
 volatile int stop_requested;
+static BackendArea own_area;
+BackendArea *my_area = &own_area;
 
 void
 peer_places_find(PeerPlaces *places, PageAccess *access, uint64_t member_id)

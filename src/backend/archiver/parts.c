@@ -115,13 +115,14 @@ archive_waiting_look_at(void *arg, const char *name)
 
 		if (file >= 0)
 		{
-			waiting->files++;
 			waiting->bytes += (uint64_t) Max(fs->size(fs, file), 0);
 			fs->close(fs, file);
-			keep_oldest(waiting->oldest, name);
-			if (is_part)
-				keep_oldest(waiting->oldest_part, name);
 		}
+		/* An unreadable file stays in the queue, so that its copy fails loudly. */
+		waiting->files++;
+		keep_oldest(waiting->oldest, name);
+		if (is_part)
+			keep_oldest(waiting->oldest_part, name);
 	}
 }
 
@@ -227,12 +228,17 @@ waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
 {
 	BackupTime time = {.wall_ns = wall_ns, .place = place_of_archive()};
 	int file = fs->open(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, O_RDWR | O_CREAT);
+	int result = file < 0 ? file : (int) fs->pwrite(fs, file, &time, sizeof(time), 0);
 
-	if (file < 0)
-		return;
-	if (fs->pwrite(fs, file, &time, sizeof(time), 0) == sizeof(time) && fs->sync(fs, file) == 0)
-		(void) fs->sync_dir(fs, ARCHIVE_FOLDER);
-	fs->close(fs, file);
+	if (result >= 0)
+		result = fs->sync(fs, file);
+	if (result >= 0)
+		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
+	if (file >= 0)
+		fs->close(fs, file);
+	if (result < 0)
+		log_warn("could not save the backup schedule: a restart may delay or repeat a backup",
+				 LOG_TEXT("file", ARCHIVE_FOLDER "/" BACKUP_TIME), LOG_ERRNO(-result));
 }
 
 uint64_t

@@ -14,7 +14,9 @@
 #include "rusd.h"
 
 #include "consensus_int.h"
-#include "ipc/condition.h"
+#include "ipc/area.h"
+#include "ipc/slot.h"
+#include "ipc/work.h"
 #include "utils/log.h"
 
 /* In election timeouts.  By then requests are about to time out, so this is more than load. */
@@ -39,6 +41,20 @@ replicates_to(const Raft *raft, uint32_t i)
 {
 	return raft->role == ROLE_LEADER && raft->progress[i].id != raft->member_id &&
 		   !configuration_has_witness_at(&raft->configuration, i);
+}
+
+/* A running transfer is progress.  An offered snapshot that the follower does not fetch is not. */
+static bool
+receives_snapshot(const Shm *shm, const RaftProgress *progress)
+{
+	if (progress->on_its_way <= progress->match)
+		return false;
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT);
+		 slot < shm_first_backend(&shm->layout); slot = slot_next_live(shm, slot + 1))
+		if (atomic_load(&shm->areas[slot]->link_member) == progress->id &&
+			atomic_load(&shm->areas[slot]->work) == WORK_STATE_SENT)
+			return true;
+	return false;
 }
 
 /* `member` is 0 if the condition names no member. */
@@ -101,7 +117,7 @@ stalls_tick(Consensus *c)
 
 		stall_count(&stalls->followers[i],
 					replicates_to(raft, i) && progress->match < raft->last_index &&
-						progress->on_its_way <= progress->match &&
+						!receives_snapshot(c->shm, progress) &&
 						progress->silent_ticks <= raft->options.election_ticks,
 					progress->match);
 	}

@@ -85,7 +85,7 @@ peer_route_refused(const PeerRoute *route)
 {
 	/* URLs that are not in the member list are only hints, and may belong to other members. */
 	if (route->url < route->places.urls + route->places.stored_count)
-		condition_report(route->access->area, CONDITION_PEER_REFUSED, route->to,
+		condition_report(my_area, CONDITION_PEER_REFUSED, route->to,
 						 clock_os.monotonic_ns(&clock_os));
 }
 
@@ -118,7 +118,7 @@ peer_route_leads(PeerRoute *route)
 	bool has_borrowed = route->borrows;
 
 	past_of(route, route->url->text)->told[0] = '\0';
-	condition_clear(route->access->area, CONDITION_PEER_REFUSED);
+	condition_clear(my_area, CONDITION_PEER_REFUSED);
 	route->is_under_way = false;
 	route->address = NULL;
 	route->borrows = peer_route_has_loan(route);

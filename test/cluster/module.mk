@@ -63,10 +63,11 @@ check-alerts: inject-build $(BUILD)/rusdctl
 		"test/cluster/troubles.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl"
 .PHONY: check-alerts
 
-check-members: $(BUILD)/rusd
+check-members: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
 	@test/run-tap $(if $(V),-v) -t 900 "test/cluster/members.py --server $(BUILD)/rusd" "test/cluster/transfer.py --server $(BUILD)/rusd" \
 		"test/cluster/moved.py --server $(BUILD)/rusd" "test/cluster/locks.py --server $(BUILD)/rusd $(seed)" \
-		"test/cluster/rights.py --server $(BUILD)/rusd $(seed)" "test/cluster/corrupt.py --server $(BUILD)/rusd"
+		"test/cluster/rights.py --server $(BUILD)/rusd $(seed)" "test/cluster/corrupt.py --server $(BUILD)/rusd" \
+		"test/cluster/identity.py --server $(BUILD)/rusd"
 check-hostile: $(BUILD)/rusd $(BUILD)/rusd_waldump
 	@test/run-tap $(if $(V),-v) "test/cluster/hostile.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump $(seed)"
 .PHONY: check-members check-hostile
@@ -111,14 +112,17 @@ check-backends-long:
 # A cluster of an earlier version is upgraded.  That version is built from the history, and it needs a library that rusd no longer does.
 # Where a clone has no history, or the machine not that library, the tests say so and are skipped.
 EARLIER := b69914c
-build/released/rusd-$(EARLIER):
-	@if git cat-file -e $(EARLIER)^{commit} 2>/dev/null && echo '#include <http_parser.h>' | $(CC) -E - >/dev/null 2>&1; then \
-		mkdir -p build/released/source && git archive $(EARLIER) | tar -x -C build/released/source && \
-		$(MAKE) --no-print-directory -C build/released/source CC=$(CC) ASAN= INJECT= build/$(notdir $(CC))/rusd >/dev/null && \
-		mkdir -p $(@D) && cp build/released/source/build/$(notdir $(CC))/rusd $@ && rm -rf build/released/source; fi
+# The last release before this version.
+PREVIOUS := 5079c60
+build/released/rusd-%:
+	@if git cat-file -e $*^{commit} 2>/dev/null && echo '#include <http_parser.h>' | $(CC) -E - >/dev/null 2>&1; then \
+		mkdir -p build/released/source-$* && git archive $* | tar -x -C build/released/source-$* && \
+		$(MAKE) --no-print-directory -C build/released/source-$* CC=$(CC) ASAN= INJECT= build/$(notdir $(CC))/rusd >/dev/null && \
+		mkdir -p $(@D) && cp build/released/source-$*/build/$(notdir $(CC))/rusd $@ && rm -rf build/released/source-$*; fi
 
-check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER)
-	@test/run-tap $(if $(V),-v) "test/cluster/upgrade.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --earlier build/released/rusd-$(EARLIER)"
+check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER) build/released/rusd-$(PREVIOUS)
+	@test/run-tap $(if $(V),-v) "test/cluster/upgrade.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --earlier build/released/rusd-$(EARLIER) \
+		--previous build/released/rusd-$(PREVIOUS)"
 .PHONY: check-upgrade
 
 # Two members and a witness.  TURNS: so many rounds of two faults.  ONLY: tests whose names have this text.

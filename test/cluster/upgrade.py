@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A cluster of an earlier version gets a newer one, member by member, while clients write.
 
-    upgrade.py --server build/gcc/rusd --ctl build/gcc/rusdctl --earlier build/released/rusd-b69914c
+    upgrade.py --server build/gcc/rusd --ctl build/gcc/rusdctl --earlier build/released/rusd-b69914c --previous build/released/rusd-5079c60
 
 Each member can be put back, the last one too.  After --level-delay or rusdctl finish-upgrade the level of the cluster rises: what the earlier
 version does not know may be proposed from now on, and the earlier version is refused, by members and by its own data directory.
@@ -22,6 +22,7 @@ from typing import Any, Dict, Optional, Tuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member                                                     # noqa: E402
+from identity import MISMATCH, common_history, history_of                               # noqa: E402
 from membership import QUIET, Joiner, add, members, url                                 # noqa: E402
 from node import PATIENT, Client, Node, Tap, check, error_of, wait_until       # noqa: E402
 from writers import Writers, hashes_agree                                               # noqa: E402
@@ -134,6 +135,46 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
         refused_by_its_directory(nodes[1], earlier)
         cluster.start([nodes[1]])
         writers.all_is_there(nodes)
+
+
+def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
+    """Upgrade, rollback of all members after a crash, and a second upgrade, under load.  Both versions lead the mixed cluster."""
+    with Cluster(previous, 3, flags=["--log-level=info", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]) as cluster:
+        cluster.start()
+        nodes = list(cluster.members.values())
+        lease_and_watch(cluster)
+        level = version_of(nodes[0])
+        writers = Writers(nodes)
+        try:
+            for to, number in ((program, signal.SIGTERM), (previous, signal.SIGKILL), (program, signal.SIGKILL)):
+                for member in nodes:
+                    member.stop(number)
+                    member.program = to
+                    cluster.start([member])
+                    writers.wait_progress("%s runs %s" % (member.name, to))
+                    cluster.lead(member.name)
+                    cluster.all_write(b"mixed", 30)
+            check(all(version_of(x) == level and history_of(x) is None for x in nodes), "new features are in use before finish-upgrade")
+            wait_until(lambda: ask_ctl(ctl, nodes[0], "finish-upgrade").returncode == 0, "finish-upgrade succeeds", every=0.1)
+            common_history(nodes)
+            writers.wait_progress("the upgrade is finished")
+        finally:
+            writers.finish()
+        writers.all_is_there(nodes)
+        hashes_agree(nodes)
+        check(nodes[0].told_status().raftTerm < 1 << 32, "clients see a tagged term")
+        refused_by_its_directory(nodes[1], previous)
+
+
+def mixed_bootstrap(program: str, previous: str, _: str) -> None:
+    """A founding member of the previous release may arrive after the others have begun to serve."""
+    with Cluster(program, 3) as cluster:
+        late, *early = cluster.members.values()
+        cluster.start(early)
+        late.program = previous
+        cluster.start([late])
+        lease_and_watch(cluster)
+        check(not any(x.logged(MISMATCH) for x in early), "a member of the previous release was refused")
 
 
 def refused_by_its_directory(member: Member, earlier: str) -> None:
@@ -334,15 +375,18 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     parser.add_argument("--ctl", required=True)
     parser.add_argument("--earlier", required=True)
+    parser.add_argument("--previous", required=True)
     parser.add_argument("--only", default="")
     arguments = parser.parse_args()
     tap = Tap()
-    for function in (member_by_member, new_cluster, does_not_see_the_folder, with_a_learner, killed_while_it_changes, history_changes_over,
-                     too_old_to_join):
+    tests = [(function, arguments.earlier) for function in (member_by_member, new_cluster, does_not_see_the_folder, with_a_learner,
+                                                            killed_while_it_changes, history_changes_over, too_old_to_join)]
+    tests += [(function, arguments.previous) for function in (from_the_previous_release, mixed_bootstrap)]
+    for function, earlier in tests:
         if arguments.only not in function.__name__:
             continue
-        if os.path.exists(arguments.earlier):
-            tap.run(function.__name__, function, arguments.server, arguments.earlier, arguments.ctl)
+        if os.path.exists(earlier):
+            tap.run(function.__name__, function, arguments.server, earlier, arguments.ctl)
         else:
             tap.run(function.__name__, lambda: "the earlier version cannot be built: its source is not in this clone's history, or libhttp-parser-dev is missing")
     tap.end()

@@ -10,6 +10,7 @@
 #include "format/entry.h"
 #include "ipc/slot.h"
 #include "raft/raft.h"
+#include "startup/identity.h"
 #include "startup/startup.h"
 
 #include "cmocka_all.h"
@@ -163,6 +164,32 @@ who_is_no_member_is_refused(void **state)
 	shm_destroy(shm);
 }
 
+/* Until the fork is replayed, the member must not present the identity that its checkpoint has. */
+static void
+a_tagged_log_gets_a_new_history(void **state)
+{
+	static const uint64_t ids[] = {3, 5};
+	Shm *shm = make_shm();
+	SimDisk *disk = make_member(shm, ids, lengthof(ids), 3, 0);
+	HistoryIdentity identity;
+	char message[256] = "";
+	uint32_t removed;
+
+	(void) state;
+	shm_history_write(shm, &(RootHistory){.id = 4});
+	assert_true(identity_read(shm, &identity) && identity.is_member);
+	shm->recovered->last_term = term_tagged(BOOTSTRAP_TERM, 7);
+	assert_int_equal(node_force_single(shm, &disk->ops, &removed, message, sizeof(message)),
+					 RUSD_OK);
+	expect_alone(shm->recovered, 3, 4);
+	assert_int_equal(shm->recovered->history_index, 4);
+	assert_true(term_is_tagged(shm->recovered->last_term));
+	assert_int_equal(shm->recovered->hard_state.term, BOOTSTRAP_TERM + 1);
+	assert_false(identity_read(shm, &identity));
+	sim_disk_destroy(disk);
+	shm_destroy(shm);
+}
+
 int
 main(void)
 {
@@ -170,6 +197,7 @@ main(void)
 		cmocka_unit_test(one_of_several_is_alone),
 		cmocka_unit_test(what_is_not_known_to_be_committed_counts),
 		cmocka_unit_test(who_is_no_member_is_refused),
+		cmocka_unit_test(a_tagged_log_gets_a_new_history),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

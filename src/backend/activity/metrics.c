@@ -463,6 +463,19 @@ activity_add_versions(MetricsPage *page, const ControlState *control, const char
 }
 
 static void
+add_history(MetricsPage *page, const Shm *shm)
+{
+	RootHistory history;
+
+	metrics_head(page, "rusd_history_info", "gauge",
+				 "Always 1. The labels show the history ID (0: not assigned yet) and the origin "
+				 "(0: never restored).");
+	if (shm_history_read(shm, &history))
+		metrics_add(page, 1, "rusd_history_info{history_id=\"%" PRIx64 "\",origin=\"%" PRIx64 "\"}",
+					history.id, history.origin);
+}
+
+static void
 add_states(MetricsPage *page, const Shm *shm)
 {
 	static const char *const names[] = {
@@ -536,6 +549,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	metrics_add(page, (control->ills & ILL_FLUSH) != 0, "rusd_ill{work=\"flush\"}");
 	metrics_add(page, (control->ills & ILL_PAGES) != 0, "rusd_ill{work=\"page-reads\"}");
 	add_conditions(page, shm);
+	add_history(page, shm);
 	add_states(page, shm);
 	(void) link_see_witness(shm, clock_os.monotonic_ns(&clock_os), &witness);
 	metrics_gauge(

@@ -17,7 +17,7 @@
  */
 RUSD_CONDITION(DATA_CORRUPT, "data-corrupt", CORRUPT, PAGE, "the data file is corrupt: replace this member or restore a backup")
 RUSD_CONDITION(WAL_CORRUPT, "wal-corrupt", CORRUPT, SEGMENT, "the WAL is corrupt or unreadable: see the server log")
-RUSD_CONDITION(HISTORY_MISMATCH, "history-mismatch", WARNING, MEMBER, "a peer has a different cluster history")
+RUSD_CONDITION(HISTORY_MISMATCH, "history-mismatch", WARNING, MEMBER, "history mismatch: a peer has unrelated data")
 RUSD_CONDITION(WITNESS_NOT_FENCED, "witness-not-fenced", WARNING, NONE, "witness not fenced: keep the former members stopped, because they could still win its vote")
 RUSD_CONDITION(WITNESS_FENCED, "witness-fenced", WARNING, NONE, "the witness is fenced: a member was started with --force-new-cluster")
 RUSD_CONDITION(WITNESS_LOST, "witness-lost", WARNING, NONE, "the witness has lost its record: remove it, and add it anew")

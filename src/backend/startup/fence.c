@@ -13,14 +13,10 @@
 #include "ipc/requests.h"
 #include "ipc/slot.h"
 #include "pagecache/checkpoint.h"
-#include "port/fault.h"
 #include "startup/fence.h"
 #include "store/store.h"
 #include "wal/recovery.h"
 #include "wal/wal.h"
-
-/* Enough for a TLS handshake and two requests to a distant witness. */
-#define FENCE_WAIT_NS UINT64_C(3000000000)
 
 /* ---- the files ------------------------------------------------------------------------------- */
 
@@ -258,14 +254,4 @@ fence_resume(Shm *shm, FileOps *fs)
 			break;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
-}
-
-bool
-fence_delays_serving(const Shm *shm, uint64_t now_ns, uint64_t *deadline_ns)
-{
-	if (atomic_load(&shm->requests->fence_pending) == 0 || FAULT(witness_serve_before_fence))
-		return false;
-	if (*deadline_ns == 0)
-		*deadline_ns = now_ns + FENCE_WAIT_NS;
-	return now_ns < *deadline_ns;
 }

@@ -10,22 +10,34 @@
 #ifndef STARTUP_FENCE_H
 #define STARTUP_FENCE_H
 
-#include "ipc/shmem.h"
+#include "ipc/requests.h"
+#include "port/fault.h"
 #include "port/fs.h"
 #include "utils/config.h"
 
 #define FENCE_FILE_PREFIX "fence."
 #define FENCE_NAME_BYTES (sizeof(FENCE_FILE_PREFIX) + 16)
+/* Enough for a TLS handshake and two requests to a distant witness. */
+#define FENCE_WAIT_NS UINT64_C(3000000000)
 
 /* For node_force_single(): writes a file for each witness that the recovered member may have. */
 extern Status fence_prepare(Shm *shm, FileOps *fs);
 /* For node_start(): sets shm->requests->fence_pending according to the files. */
 extern Status fence_resume(Shm *shm, FileOps *fs);
+
 /*
  * Must a starting member still wait for the fence before it serves clients?  The wait is limited,
  * because disaster recovery cannot depend on the witness.  *deadline_ns is initially 0.
  */
-extern bool fence_delays_serving(const Shm *shm, uint64_t now_ns, uint64_t *deadline_ns);
+static inline bool
+fence_delays_serving(const Shm *shm, uint64_t now_ns, uint64_t *deadline_ns)
+{
+	if (atomic_load(&shm->requests->fence_pending) == 0 || FAULT(witness_serve_before_fence))
+		return false;
+	if (*deadline_ns == 0)
+		*deadline_ns = now_ns + FENCE_WAIT_NS;
+	return now_ns < *deadline_ns;
+}
 
 /* Advances *witness_id, initially 0, to the next witness.  Returns RUSD_END after the last one. */
 extern Status fence_next(FileOps *fs, uint64_t *witness_id);

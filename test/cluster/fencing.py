@@ -144,7 +144,7 @@ def creator_loses_share(options: argparse.Namespace) -> None:
 def two_records(options: argparse.Namespace) -> None:
     """Version 0.11.0 could leave a promoted witness with one record per member, and wrote no confirmations."""
     with members(options) as cluster:
-        leader, _ = add_witness(options, cluster, SHARE)
+        leader, follower = add_witness(options, cluster, SHARE)
         record, = glob.glob("%s/share/*-%x" % (cluster.directory, witness_id(leader)))
         for member in cluster.members.values():
             shutil.copytree(record, os.path.join(member.directory, "local", os.path.basename(record)), symlinks=True)
@@ -153,6 +153,9 @@ def two_records(options: argparse.Namespace) -> None:
         for member in cluster.members.values():
             wait_report(member, UNCONFIRMED)
             check(member.metrics()['rusd_condition{condition="witness-unconfirmed"}'] == 1, "the metric is not set")
+        os.symlink("corrupt", os.path.join(follower.directory, "local", os.path.basename(record), "1000"))
+        restart_link(follower)
+        wait_report(follower, "the witness has lost its record")
 
 
 def read_only_server(options: argparse.Namespace) -> None:
@@ -283,7 +286,7 @@ def main() -> None:
         ("no promotion while one of two members lacks the share", lambda o: unmounted_share(o, 2)),
         ("no promotion while one of three members lacks the share", lambda o: unmounted_share(o, 3)),
         ("a restarted link creates no second record", creator_loses_share),
-        ("two existing records are reported", two_records),
+        ("two existing records and a corrupt record are reported", two_records),
         ("a witness that rejects writes is reported", read_only_server),
         ("a directory is fenced and added again", fence_directory),
         ("a cluster is fenced and added again", fence_cluster),

@@ -206,6 +206,29 @@ of_two_who_replace_a_record_one_wins(void **state)
 }
 
 static void
+a_dry_run_detects_a_read_only_directory(void **state)
+{
+	char path[] = "/tmp/rusd-witness-XXXXXX";
+	uid_t user = geteuid();
+	Status writable, read_only;
+	int directory;
+
+	(void) state;
+	if (user == 0 && seteuid(65534) != 0)
+		skip(); /* root ignores permissions */
+	directory = make_directory(path);
+	assert_int_equal(witness_store_replace(directory, NAME, 0, "first"), RUSD_OK);
+	writable = witness_store_replace(directory, NAME, WITNESS_DRY_RUN, "next");
+	assert_int_equal(fchmodat(directory, NAME, 0500, 0), 0);
+	read_only = witness_store_replace(directory, NAME, WITNESS_DRY_RUN, "next");
+	assert_int_equal(fchmodat(directory, NAME, 0700, 0), 0);
+	assert_int_equal(seteuid(user), 0);
+	assert_int_equal(writable, RUSD_AGAIN);
+	assert_int_equal(read_only, RUSD_IO);
+	remove_directory(directory, path, 1);
+}
+
+static void
 what_cannot_be_read_is_no_record(void **state)
 {
 	char path[] = "/tmp/rusd-witness-XXXXXX";
@@ -581,6 +604,7 @@ main(void)
 		cmocka_unit_test(the_witness_votes_for_who_has_all_that_was_acknowledged),
 		cmocka_unit_test(an_answer_is_one_that_the_core_takes),
 		cmocka_unit_test(of_two_who_replace_a_record_one_wins),
+		cmocka_unit_test(a_dry_run_detects_a_read_only_directory),
 		cmocka_unit_test(what_cannot_be_read_is_no_record),
 		cmocka_unit_test(what_is_asked_and_answered_arrives),
 		cmocka_unit_test(a_witness_answers_no_other_request),

@@ -137,7 +137,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		Check(shm_create(&layout, false, &shm) == RUSD_OK);
 	}
 	for (int page = 0; page < PAGES; page++)
+	{
+		atomic_store(&shm->page_meta[page].birth, 0);
 		atomic_store(&shm->page_meta[page].state, PAGE_ABSENT);
+	}
+	atomic_store(&shm->areas[PROC_ESSENTIAL_COUNT]->bad_page_seal, 0);
 	bytes = make_file(data, size);
 	reader.shm = shm;
 	one_file_init(&reader.file, bytes, (size_t) PAGES * PAGE_BYTES);

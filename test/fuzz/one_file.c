@@ -12,9 +12,9 @@ static int
 one_open(FileOps *self, const char *name, int flags)
 {
 	(void) self;
-	(void) name;
 	(void) flags;
-	return 0;
+	/* The pager would write to this file. */
+	return strcmp(name, "corrupt-pages") == 0 ? -ENOENT : 0;
 }
 
 static void

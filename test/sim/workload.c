@@ -338,8 +338,8 @@ hash_records(const Snapshot *snapshot, uint32_t *value)
 
 	for (; status == RUSD_OK; status = tree_next(&cursor))
 	{
-		*value = crc32c(*value, cursor.cell.key_inline.data, cursor.cell.key_inline.length);
-		*value = crc32c(*value, cursor.cell.value_inline.data, cursor.cell.value_inline.length);
+		*value = crc32c(*value, inline_key(&cursor.cell).data, cursor.cell.key_inline.length);
+		*value = crc32c(*value, inline_value(&cursor.cell).data, cursor.cell.value_inline.length);
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }

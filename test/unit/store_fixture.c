@@ -469,7 +469,7 @@ check_beside(Fixture *fixture, const RootState *root)
 		assert_int_equal(cursor.cell.lo, version->sub);
 		assert_int_equal(cursor.cell.flags, version->tombstone ? RECORD_TOMBSTONE : 0);
 		assert_int_equal(cursor.cell.value_length, version->key.length);
-		order = memcmp(cursor.cell.value_inline.data, version->key.data,
+		order = memcmp(inline_value(&cursor.cell).data, version->key.data,
 					   Min(cursor.cell.value_inline.length, version->key.length));
 		assert_int_equal(order, 0);
 	}

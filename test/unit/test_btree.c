@@ -232,7 +232,7 @@ check_seeks(Run *run)
 		for (int step = 0; step < 40 && status == RUSD_OK; step++, place++)
 		{
 			TreeKey got = {
-				.bytes = cursor.cell.key_inline, .hi = cursor.cell.hi, .lo = cursor.cell.lo};
+				.bytes = inline_key(&cursor.cell), .hi = cursor.cell.hi, .lo = cursor.cell.lo};
 
 			if (cursor.cell.key_overflow_page == PAGE_NONE)
 				assert_int_equal(model_compare(&model->cells[place], &got), 0);

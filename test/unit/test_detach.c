@@ -173,7 +173,7 @@ apply_deletion(World *world, uint32_t kind, const void *body, size_t length, uin
 		assert_true(walk.change.is_delete);
 		assert_int_equal(walk.change.main, revision);
 		assert_int_equal(walk.change.sub, sub++);
-		assert_memory_equal(walk.change.cell.key_inline.data, key_of(buffer, key, false).data,
+		assert_memory_equal(inline_key(&walk.change.cell).data, key_of(buffer, key, false).data,
 							NUMBER_BYTES);
 		status = changes_next(&walk);
 	}

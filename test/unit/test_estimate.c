@@ -153,7 +153,7 @@ delete_many(bool clears)
 		assert_int_equal(walk.change.main, 30002);
 		assert_int_equal(walk.change.sub, i);
 		(void) snprintf(key, sizeof(key), "key/%08u", i);
-		assert_memory_equal(walk.change.cell.key_inline.data, key, 12);
+		assert_memory_equal(inline_key(&walk.change.cell).data, key, 12);
 		status = changes_next(&walk);
 	}
 	assert_int_equal(status, RUSD_END);

@@ -241,7 +241,7 @@ revoke_many(bool clears)
 		assert_int_equal(walk.change.sub, i);
 		assert_true(walk.change.is_delete);
 		(void) snprintf(key, sizeof(key), "key/%08u", i);
-		assert_memory_equal(walk.change.cell.key_inline.data, key, 12);
+		assert_memory_equal(inline_key(&walk.change.cell).data, key, 12);
 	}
 	assert_int_equal(status, RUSD_END);
 	assert_int_equal(atomic_load(&fixture->shm->leases->keys), 0);

@@ -96,7 +96,7 @@ count_times(Fixture *fixture, uint64_t *oldest_ms)
 	{
 		assert_int_equal(walk.cursor.cell.value_length, sizeof(EntryTime));
 		if (count == 0)
-			memcpy(oldest_ms, walk.cursor.cell.value_inline.data, sizeof(*oldest_ms));
+			memcpy(oldest_ms, inline_value(&walk.cursor.cell).data, sizeof(*oldest_ms));
 	}
 	assert_int_equal(status, RUSD_END);
 	snapshot_unpin(&snapshot);

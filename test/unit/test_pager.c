@@ -191,9 +191,9 @@ writes_wait_for_their_leaves_together(void **state)
 	assert_in_range(node->waits, 1, 20);
 }
 
-/* A guess may name a page that nobody will ever need. */
+/* Corruption is reported even if no reader has needed the page yet. */
 static void
-a_named_page_is_not_damaged_until_it_is_wanted(void **state)
+read_ahead_finds_a_corrupt_page(void **state)
 {
 	Cold *cold = *state;
 	uint64_t page = absent_run(cold, 4);
@@ -201,8 +201,7 @@ a_named_page_is_not_damaged_until_it_is_wanted(void **state)
 
 	sim_disk_inode(cold->node->disk, "data.0")->live[named * PAGE_BYTES + 100] ^= 1;
 	ask(cold->node, page, &named, 1);
-	assert_true(page_is_absent(cold->node->shm, named));
-	ask(cold->node, named, NULL, 0);
+	assert_int_equal(atomic_load(&cold->node->shm->page_meta[named].state), PAGE_BROKEN);
 	assert_int_equal(pages_in(cold, PAGE_BROKEN), 1);
 }
 
@@ -341,8 +340,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_long_value_is_one_wait, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(only_a_long_list_names_leaves, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_defragmentation_names_leaves, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_named_page_is_not_damaged_until_it_is_wanted, set_up,
-										tear_down),
+		cmocka_unit_test_setup_teardown(read_ahead_finds_a_corrupt_page, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(writes_wait_for_their_leaves_together, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(any_numbers_may_be_named, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(checks_are_forgotten, set_up, tear_down),

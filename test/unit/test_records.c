@@ -76,7 +76,7 @@ renew(void *arg, const TreeCell *replaced, TreeValue *value)
 	{
 		assert_int_equal(~replaced->hi, known->before);
 		assert_int_equal(replaced->value_length, run->known[known->before].length);
-		parts[1] = replaced->value_inline;
+		parts[1] = inline_value(replaced);
 	}
 	assert_int_equal(tree_append_record(&run->records, &key, 5, parts, 2, replaced), RUSD_OK);
 	model_value(change, run->value, known->length);
@@ -129,7 +129,7 @@ check_record(Run *run, const TreeCell *cell)
 					 RUSD_OK);
 	assert_int_equal(order, 0);
 	assert_int_equal(cell->flags, 5);
-	memcpy(&number, cell->value_inline.data, sizeof(number));
+	memcpy(&number, inline_value(cell).data, sizeof(number));
 	assert_int_equal(number, cell->hi);
 	if (known->before != 0)
 		check_value(run, cell, sizeof(number), known->before);

@@ -1,7 +1,7 @@
 UNIT_TESTS += test_shmem test_latch test_ring test_publish test_interest test_leases test_tokens
 IPC_TEST_OBJS := $(addprefix src/backend/ipc/,shmem.o publish.o slot.o condition.o latch.o ring.o process.o inject.o \
 	interest.o interests.o tables.o) \
-	$(LOG_OBJS) src/backend/port/resolve.o src/backend/port/crc32c.o
+	$(LOG_OBJS) src/backend/port/resolve.o src/backend/port/mapped.o src/backend/port/crc32c.o
 test_shmem_OBJS := $(IPC_TEST_OBJS) src/backend/pagecache/tables.o src/backend/port/proc.o
 test_latch_OBJS := $(IPC_TEST_OBJS)
 test_ring_OBJS := $(IPC_TEST_OBJS)

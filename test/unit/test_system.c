@@ -45,7 +45,7 @@ test_tables(void **state)
 	expect_key(&walk, "a/x");
 	assert_int_equal(system_next(&walk), RUSD_OK);
 	expect_key(&walk, "b");
-	assert_memory_equal(walk.cursor.cell.value_inline.data, "new", 3);
+	assert_memory_equal(inline_value(&walk.cursor.cell).data, "new", 3);
 	assert_int_equal(system_next(&walk), RUSD_OK);
 	expect_key(&walk, "c");
 	assert_int_equal(system_next(&walk), RUSD_END);
@@ -146,12 +146,12 @@ test_names_on_disk(void **state)
 
 		assert_true(found < lengthof(names));
 		assert_int_equal(cell->key_length, strlen(names[found]));
-		assert_memory_equal(cell->key_inline.data, names[found], cell->key_length);
+		assert_memory_equal(inline_key(cell).data, names[found], cell->key_length);
 		assert_true(cell->hi == 0 && cell->lo == 0 && cell->flags == 0);
 		if (found == 2)
 		{
 			assert_int_equal(cell->value_length, sizeof(compacted));
-			memcpy(&compacted, cell->value_inline.data, sizeof(compacted));
+			memcpy(&compacted, inline_value(cell).data, sizeof(compacted));
 			assert_int_equal(compacted, 2);
 		}
 	}

@@ -579,14 +579,18 @@ a_page_that_has_changed_on_the_disk_is_not_sent(void **state)
 	TransferBase base;
 	TransferSend *send;
 	TransferReceive *receive;
-	PageHeader *root;
+	uint64_t root;
 
 	make_source(source, pair->disks[0]);
+	assert_int_equal(checkpoint(source), RUSD_OK);
+	restart(source, 1);
+	source->shm->layout.cached_count = 0;
 	make_target(target, pair->disks[1], 8);
 	assert_int_equal(transfer_receive_create(target->shm, target->fs, &receive), RUSD_OK);
 	send = send_lacking(source, receive, &base);
-	root = page_in_frame(source->shm, transfer_send_header(send)->root.keys.page);
-	root->crc = ~page_checksum(root);
+	root = transfer_send_header(send)->root.keys.page;
+	assert_int_equal(atomic_load(&source->shm->page_meta[root].state), PAGE_STORED);
+	sim_disk_inode(source->disk, "data.0")->live[(root + 1) * PAGE_BYTES - 1] ^= 1;
 	assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_DAMAGED);
 	transfer_send_destroy(send);
 	transfer_receive_destroy(receive);

@@ -647,8 +647,8 @@ records_are_a_disk_format(void **state)
 		const TreeCell *cell = &cursor.cell;
 
 		assert_true(found < lengthof(stored));
-		expect_bytes(cell->key_inline, bytes_of(stored[found].name));
-		expect_bytes(cell->value_inline,
+		expect_bytes(inline_key(cell), bytes_of(stored[found].name));
+		expect_bytes(inline_value(cell),
 					 (Bytes){(const uint8_t *) stored[found].bytes, stored[found].length});
 	}
 	assert_int_equal(status, RUSD_END);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "applier_int.h"
+#include "ipc/condition.h"
 #include "ipc/latch.h"
 #include "ipc/process.h"
 #include "ipc/requests.h"
@@ -22,6 +23,8 @@
  * marks of waiting backends, and a checkpoint may end without waking the applier.
  */
 #define TICK_MS 100
+/* How long the applier waits for the pager to record a corrupt page before it stops the member. */
+#define CONFIRM_NS UINT64_C(2000000000)
 
 /*
  * The values at the previous call of wake_postmaster().  The postmaster is woken only if one of
@@ -55,6 +58,30 @@ wake_postmaster(Told *told)
 	*told = (Told){name, members, removed};
 }
 
+/* Skipping the work would make this member diverge from its peers, so it stops [store-5]. */
+static void
+stop_if_page_is_corrupt(Status status)
+{
+	uint64_t now;
+	char name[DATA_NAME_BYTES];
+
+	if (status != RUSD_DAMAGED || my_shm->page_failures == 0)
+		return;
+	now = clock_os.monotonic_ns(&clock_os);
+	for (uint64_t end = now + CONFIRM_NS;
+		 now < end && conditions_find(my_shm, now, EFFECT_CORRUPT) == NULL;
+		 now = clock_os.monotonic_ns(&clock_os))
+	{
+		latch_reset(my_latch);
+		(void) latch_wait(my_latch, TICK_MS, WAIT_EVENT_PAGE_WANTED);
+	}
+	data_file_name(name, atomic_load(&my_shm->root->data_generation));
+	log_stop("the applier needs a corrupt page of the data file: check the disk, then replace this "
+			 "member or restore a backup",
+			 LOG_TEXT("data-dir", my_folder), LOG_TEXT("file", name),
+			 LOG_UNSIGNED("page", page_whole(atomic_load(&my_area->bad_page))));
+}
+
 does_not_return void
 applier_main(void)
 {
@@ -68,6 +95,7 @@ applier_main(void)
 	/* A write needs one leaf.  What lies around it in the file would only displace other pages. */
 	page_read_at_random(my_shm);
 	status = applier_create(my_shm, my_fs, &clock_os, access, quota, &applier);
+	stop_if_page_is_corrupt(status);
 	if (status != RUSD_OK)
 		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
 	if (config_gate("CompactHashCheck"))
@@ -82,6 +110,7 @@ applier_main(void)
 			status = applier_step(applier);
 			wake_postmaster(&told);
 		} while (status == RUSD_OK);
+		stop_if_page_is_corrupt(status);
 		if (status != RUSD_AGAIN)
 			log_stop("the applier cannot go on", LOG_TEXT("error", status_text(status)));
 		if (stop_requested)

@@ -187,10 +187,44 @@ common_length(const uint8_t *a, size_t a_length, const uint8_t *b, size_t b_leng
 	return i;
 }
 
+/*
+ * Roots and each level below them have their own set of page copies, and overflow pages use set 0.  So
+ * a function may read anything below a page, and a sibling, without evicting it [btree-9].
+ */
+#define SET_OF_ROOTS 1u
+#define SET_OF_LEVEL(level) (2u + (level))
+
+StaticAssert(SET_OF_LEVEL(TREE_DEPTH_MAX - 1) < SHM_COPY_SETS, "each level has a set");
+StaticAssert(TREE_RECORD_MAX - sizeof(LeafCell) <= TREE_INLINE_MAX, "a TreeCell holds any cell");
+
+static inline TreeStep
+step_at(const TreePage *page, int depth, uint32_t position)
+{
+	return (TreeStep){.page = &page->header,
+					  .number = page->header.number,
+					  .birth = page->header.birth,
+					  .position = position,
+					  .cells = page->header.used,
+					  .set = (uint8_t) (depth == 0 ? SET_OF_ROOTS : SET_OF_LEVEL(page->level))};
+}
+
+/* Gets the page of a step, and reads it again if its copy has been evicted. */
+static inline Status
+step_reload(PageAccess *access, TreeStep *step, const TreePage **page)
+{
+	Status status = RUSD_OK;
+
+	if (unlikely(!page_is_still(step->page, step->number, step->birth)))
+		status = page_get_in(access, step->set, step->number, step->birth, &step->page);
+	*page = (const TreePage *) step->page;
+	return status;
+}
+
 /* ---- treepage.c: cells in one page ---- */
 extern void leaf_key(const LeafCell *cell, CellKey *key);
 extern void inner_key(const InnerCell *cell, CellKey *key);
 extern void page_key(const TreePage *page, uint32_t position, CellKey *key);
+/* The view points into the page, so it is valid only as long as the pointer to the page. */
 extern void leaf_cell_view(const LeafCell *cell, TreeCell *view);
 
 /*
@@ -223,7 +257,7 @@ extern Status inner_search(PageAccess *access, const TreePage *page, const TreeK
 						   uint32_t *position);
 /* Compares the whole key of a cell, including its numbers `hi` and `lo`, with `key`. */
 extern Status key_compare(PageAccess *access, const CellKey *cell, const TreeKey *key, int *order);
-/* Gets a leaf or inner page.  Returns RUSD_DAMAGED if the page is of another kind. */
+/* Gets a root page.  Returns RUSD_DAMAGED unless it is a leaf or an inner page. */
 extern Status tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **page);
 extern Status tree_child(PageAccess *access, const TreePage *parent, uint32_t position,
 						 const TreePage **child);

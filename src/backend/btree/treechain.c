@@ -303,7 +303,7 @@ Status
 tree_read_key(PageAccess *access, const TreeCell *cell, uint64_t offset, void *buffer,
 			  uint64_t length, TreeHint *hint)
 {
-	return tree_chain_read_part(access, cell->key_inline, cell->key_length, cell->key_overflow_page,
+	return tree_chain_read_part(access, inline_key(cell), cell->key_length, cell->key_overflow_page,
 								cell->key_overflow_birth, offset, buffer, length, hint);
 }
 
@@ -311,7 +311,7 @@ Status
 tree_read_value(PageAccess *access, const TreeCell *cell, uint64_t offset, void *buffer,
 				uint64_t length, TreeHint *hint)
 {
-	return tree_chain_read_part(access, cell->value_inline, cell->value_length,
+	return tree_chain_read_part(access, inline_value(cell), cell->value_length,
 								cell->value_overflow_page, cell->value_overflow_birth, offset,
 								buffer, length, hint);
 }

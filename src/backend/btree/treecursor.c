@@ -2,7 +2,7 @@
  * treecursor.c
  *	  Moves a cursor: finds a place in a tree, and goes on from there.
  *
- * For any process that holds a snapshot.  Allocates nothing and takes no locks.
+ * For any process that holds a snapshot.  Takes no locks.
  *
  * src/backend/btree/treecursor.c
  */
@@ -10,12 +10,7 @@
 
 #include "btree_int.h"
 #include "ipc/root.h"
-
-static inline const TreePage *
-step_page(const TreeCursor *cursor, int step)
-{
-	return (const TreePage *) cursor->path[step].page;
-}
+#include "port/crc32c.h"
 
 static inline Status
 at_end(TreeCursor *cursor, Status status)
@@ -24,13 +19,49 @@ at_end(TreeCursor *cursor, Status status)
 	return status;
 }
 
+/* Gets the last page of the path.  An error ends the cursor. */
+static inline Status
+last_page(TreeCursor *cursor, const TreePage **page)
+{
+	Status status = step_reload(cursor->access, &cursor->path[cursor->depth - 1], page);
+
+	return likely(status == RUSD_OK) ? RUSD_OK : at_end(cursor, status);
+}
+
+/* Debug builds copy from frames too, so that every test exposes a pointer that outlives its cell. */
+#ifdef RUSD_DEBUG
+#define CELLS_SHARE_FRAMES false
+#else
+#define CELLS_SHARE_FRAMES true
+#endif
+
+/* Reads a cell that stays valid when the copy of its leaf is evicted [btree-9]. */
+static inline void
+export_cell(const Shm *shm, const TreePage *leaf, uint32_t position, TreeCell *cell)
+{
+	leaf_cell_view(page_cell(leaf, position), cell);
+	if (CELLS_SHARE_FRAMES && page_is_frame(shm, &leaf->header))
+		return;
+	cell->source.page = (uint32_t) leaf->header.number;
+	cell->source.birth = leaf->header.birth;
+	cell->source.offset = (uint16_t) (cell->shared - (const uint8_t *) leaf);
+	cell->source.length = (uint16_t) (cell->key_inline.length + cell->value_inline.length);
+	Check(leaf->header.number <= UINT32_MAX && cell->source.length <= sizeof(cell->own));
+	/* gcc would expand a memcpy() of bounded length to `rep movs`, which is slow for short cells. */
+	memmove(cell->own, cell->shared, cell->source.length);
+	cell->shared = NULL;
+}
+
 static inline Status
 load_cell(TreeCursor *cursor)
 {
-	const TreePage *leaf = step_page(cursor, cursor->depth - 1);
+	const TreePage *leaf;
+	Status status = last_page(cursor, &leaf);
 
-	leaf_cell_view(page_cell(leaf, cursor->path[cursor->depth - 1].position), &cursor->cell);
-	return RUSD_OK;
+	if (likely(status == RUSD_OK))
+		export_cell(cursor->access->shm, leaf, cursor->path[cursor->depth - 1].position,
+					&cursor->cell);
+	return status;
 }
 
 static Status
@@ -53,8 +84,7 @@ cursor_begin(TreeCursor *cursor, PageAccess *access, TreeRoot root, const TreePa
 static inline void
 cursor_push(TreeCursor *cursor, const TreePage *page, uint32_t position)
 {
-	cursor->path[cursor->depth].page = &page->header;
-	cursor->path[cursor->depth].position = position;
+	cursor->path[cursor->depth] = step_at(page, cursor->depth, position);
 	cursor->depth++;
 }
 
@@ -96,12 +126,13 @@ static inline void
 prefetch_next_leaf(const TreeCursor *cursor)
 {
 	int last = cursor->depth - 1;
-	const TreePage *parent = step_page(cursor, last - 1);
-	uint32_t next = cursor->path[last - 1].position + 1;
-	uint32_t cells = step_page(cursor, last)->header.used;
+	const TreeStep *above = &cursor->path[last - 1];
+	const TreePage *parent = (const TreePage *) above->page;
+	uint32_t next = above->position + 1;
+	uint32_t cells = cursor->path[last].cells;
 	uint32_t cell = cursor->path[last].position;
 
-	if (next < parent->header.used)
+	if (next < above->cells && page_is_still(above->page, above->number, above->birth))
 		page_prefetch(cursor->access, inner_cell(parent, next)->child, PAGE_BYTES * cell / cells,
 					  PAGE_BYTES * (cell + 1) / cells);
 }
@@ -125,14 +156,16 @@ next_leaf(TreeCursor *cursor)
 
 	for (cursor->depth--; cursor->depth > 0; cursor->depth--)
 	{
-		page = step_page(cursor, cursor->depth - 1);
-		if (cursor->path[cursor->depth - 1].position + 1 < page->header.used)
+		if (cursor->path[cursor->depth - 1].position + 1 < cursor->path[cursor->depth - 1].cells)
 			break;
 	}
 	if (cursor->depth == 0)
 		return RUSD_END;
 	cursor->path[cursor->depth - 1].position++;
-	for (page = step_page(cursor, cursor->depth - 1); !page_is_leaf(page);)
+	status = last_page(cursor, &page);
+	if (status != RUSD_OK)
+		return status;
+	while (!page_is_leaf(page))
 	{
 		status = next_child(cursor, page, cursor->path[cursor->depth - 1].position, &page);
 		if (status != RUSD_OK)
@@ -158,7 +191,10 @@ previous_leaf(TreeCursor *cursor)
 	if (cursor->depth == 0)
 		return RUSD_END;
 	cursor->path[cursor->depth - 1].position--;
-	for (page = step_page(cursor, cursor->depth - 1); !page_is_leaf(page);)
+	status = last_page(cursor, &page);
+	if (status != RUSD_OK)
+		return status;
+	while (!page_is_leaf(page))
 	{
 		status = tree_child(cursor->access, page, cursor->path[cursor->depth - 1].position, &page);
 		if (status != RUSD_OK)
@@ -177,7 +213,7 @@ tree_seek(TreeCursor *cursor, PageAccess *access, TreeRoot root, const TreeKey *
 	if (unlikely(status != RUSD_OK))
 		return status;
 	position = cursor->path[cursor->depth - 1].position;
-	if (unlikely(position == step_page(cursor, cursor->depth - 1)->header.used))
+	if (unlikely(position == cursor->path[cursor->depth - 1].cells))
 	{
 		status = next_leaf(cursor);
 		if (status != RUSD_OK)
@@ -203,7 +239,7 @@ tree_next(TreeCursor *cursor)
 		return RUSD_END;
 	if (cursor->is_long && last > 0)
 		prefetch_next_leaf(cursor);
-	if (unlikely(++cursor->path[last].position >= step_page(cursor, last)->header.used))
+	if (unlikely(++cursor->path[last].position >= cursor->path[last].cells))
 	{
 		Status status = next_leaf(cursor);
 
@@ -242,8 +278,32 @@ tree_cell_at(PageAccess *access, uint64_t page, uint64_t birth, uint32_t positio
 		return status;
 	if (!page_is_leaf(leaf) || position >= leaf->header.used)
 		return RUSD_DAMAGED;
-	leaf_cell_view(page_cell(leaf, position), cell);
+	export_cell(access->shm, leaf, position, cell);
 	return RUSD_OK;
+}
+
+void
+tree_bookmark(const TreeCell *cell, TreeBookmark *bookmark)
+{
+	memcpy(bookmark->fields, cell, sizeof(bookmark->fields));
+	bookmark->crc = cell->shared != NULL ? 0 : crc32c(0, cell->own, cell->source.length);
+}
+
+/* A sort reads bookmarks in random order, so verifying a whole leaf for each would dominate it. */
+Status
+tree_bookmark_read(PageAccess *access, const TreeBookmark *bookmark, TreeCell *cell)
+{
+	const PageHeader *leaf;
+	Status status;
+
+	memcpy(cell, bookmark->fields, sizeof(bookmark->fields));
+	if (cell->shared != NULL || page_copy_part(access->shm, cell->source.page, cell->source.offset,
+											   cell->source.length, bookmark->crc, cell->own))
+		return RUSD_OK;
+	status = page_get(access, cell->source.page, cell->source.birth, &leaf);
+	if (status == RUSD_OK)
+		memcpy(cell->own, (const uint8_t *) leaf + cell->source.offset, cell->source.length);
+	return status;
 }
 
 /* ---- by weight ---- */
@@ -253,17 +313,17 @@ tree_cell_at(PageAccess *access, uint64_t page, uint64_t birth, uint32_t positio
  * `step` is its direction: 1 or -1.
  */
 static bool
-find_in_leaf(TreeCursor *cursor, TreeWeigh weigh, int step)
+find_in_leaf(TreeCursor *cursor, const TreePage *leaf, TreeWeigh weigh, int step)
 {
-	const TreePage *leaf = step_page(cursor, cursor->depth - 1);
 	int64_t position = cursor->path[cursor->depth - 1].position;
 
 	for (; position >= 0 && position < leaf->header.used; position += step)
 	{
 		TreeSum sum = {{0}};
+		TreeCell cell;
 
-		leaf_cell_view(page_cell(leaf, (uint32_t) position), &cursor->cell);
-		weigh(&cursor->cell, &sum);
+		leaf_cell_view(page_cell(leaf, (uint32_t) position), &cell);
+		weigh(&cell, &sum);
 		if (sum.weight[0] != 0)
 		{
 			cursor->path[cursor->depth - 1].position = (uint32_t) position;
@@ -292,20 +352,23 @@ find_in_inner(const TreePage *page, int64_t *position, int step)
 static Status
 next_weighted_leaf(TreeCursor *cursor, int step)
 {
-	const TreePage *page;
+	const TreePage *page = NULL;
 	int64_t position = 0;
 
 	for (cursor->depth--; cursor->depth > 0; cursor->depth--)
 	{
-		page = step_page(cursor, cursor->depth - 1);
+		Status status = last_page(cursor, &page);
+
+		if (status != RUSD_OK)
+			return status;
 		position = (int64_t) cursor->path[cursor->depth - 1].position + step;
 		if (find_in_inner(page, &position, step))
 			break;
 	}
-	if (cursor->depth == 0)
+	if (cursor->depth <= 0)
 		return RUSD_END;
 	cursor->path[cursor->depth - 1].position = (uint32_t) position;
-	for (page = step_page(cursor, cursor->depth - 1); !page_is_leaf(page);)
+	while (!page_is_leaf(page))
 	{
 		uint32_t at = cursor->path[cursor->depth - 1].position;
 		Status status = step > 0 ? next_child(cursor, page, at, &page)
@@ -331,14 +394,19 @@ find_weighted(TreeCursor *cursor, TreeWeigh weigh, int step)
 {
 	if (cursor->depth == 0)
 		return RUSD_END;
-	while (!find_in_leaf(cursor, weigh, step))
+	for (;;)
 	{
-		Status status = next_weighted_leaf(cursor, step);
+		const TreePage *leaf;
+		Status status = last_page(cursor, &leaf);
 
 		if (status != RUSD_OK)
 			return status;
+		if (find_in_leaf(cursor, leaf, weigh, step))
+			return load_cell(cursor);
+		status = next_weighted_leaf(cursor, step);
+		if (status != RUSD_OK)
+			return status;
 	}
-	return RUSD_OK;
 }
 
 Status

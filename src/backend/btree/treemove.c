@@ -422,6 +422,7 @@ find_leaf(const TreeWriter *writer, PageAccess *access, const TreeResume *resume
 	*done = status == RUSD_END;
 	if (status != RUSD_OK)
 		return *done ? RUSD_OK : status;
+	/* The cursor has just read these pages, so each is the newest in its set of copies [btree-9]. */
 	path->depth = cursor.depth;
 	for (int step = 0; step < cursor.depth; step++)
 	{

@@ -112,8 +112,9 @@ leaf_cell_view(const LeafCell *cell, TreeCell *view)
 		view->value_overflow_birth = chain->birth;
 		next += sizeof(ChainRef);
 	}
-	view->key_inline = (Bytes){next, cell->key_inline};
-	view->value_inline = (Bytes){next + cell->key_inline, cell->value_inline};
+	view->shared = next;
+	view->key_inline = (TreeSpan){0, cell->key_inline};
+	view->value_inline = (TreeSpan){cell->key_inline, cell->value_inline};
 }
 
 void

@@ -182,20 +182,27 @@ inner_search(PageAccess *access, const TreePage *page, const TreeKey *key, uint3
 	return status;
 }
 
-Status
-tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **page)
+static Status
+tree_page_in(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+			 const TreePage **page)
 {
 	const PageHeader *header;
 	Status status;
 
 	page_prefetch(access, number, 0, SEARCHED_FIRST);
-	status = page_get(access, number, birth, &header);
+	status = page_get_in(access, set, number, birth, &header);
 	if (unlikely(status != RUSD_OK))
 		return status;
 	if (unlikely(header->kind != PAGE_LEAF && header->kind != PAGE_INNER))
 		return RUSD_DAMAGED;
 	*page = (const TreePage *) header;
 	return RUSD_OK;
+}
+
+Status
+tree_page(PageAccess *access, uint64_t number, uint64_t birth, const TreePage **page)
+{
+	return tree_page_in(access, SET_OF_ROOTS, number, birth, page);
 }
 
 /* Names some children as pages that are wanted soon, from the one at `first` on. */
@@ -240,7 +247,8 @@ tree_child(PageAccess *access, const TreePage *parent, uint32_t position, const 
 
 	if (unlikely(access->wants_neighbours) && page_is_absent(access->shm, cell->child))
 		expect_children(access, parent, position - Min(position, PAGES_NEXT / 2));
-	status = tree_page(access, cell->child, cell->birth, child);
+	status =
+		tree_page_in(access, SET_OF_LEVEL(parent->level - 1u), cell->child, cell->birth, child);
 	if (unlikely(status != RUSD_OK))
 		return status;
 	return likely(page_is_child_of(*child, parent)) ? RUSD_OK : RUSD_DAMAGED;
@@ -258,7 +266,7 @@ tree_child_in_order(PageAccess *access, const TreePage *parent, uint32_t positio
 Status
 tree_cell_compare(PageAccess *access, const TreeCell *cell, Bytes bytes, int *order)
 {
-	CellKey key = {.bytes = cell->key_inline.data,
+	CellKey key = {.bytes = inline_key(cell).data,
 				   .inline_length = (uint32_t) cell->key_inline.length,
 				   .length = cell->key_length,
 				   .page = cell->key_overflow_page,
@@ -280,8 +288,8 @@ StaticAssert(TREE_AHEAD_KEYS <= 1 + PAGES_NEXT, "the pager hears of all pages of
 /* Where the search for one key has got to. */
 typedef struct Descent
 {
-	const InnerCell *parent;
-	const TreePage *page;
+	TreeRoot at;
+	const TreePage *frame; /* NULL: the page is not in a frame */
 } Descent;
 
 /* Names the children that the pager has to read.  It hears of them when the first one is asked for. */
@@ -292,8 +300,8 @@ expect_absent(PageAccess *access, const Descent *descents, uint32_t count)
 	uint32_t found = 0;
 
 	for (uint32_t i = 0; i < count; i++)
-		if (unlikely(page_is_absent(access->shm, descents[i].parent->child)))
-			absent[found++] = descents[i].parent->child;
+		if (unlikely(page_is_absent(access->shm, descents[i].at.page)))
+			absent[found++] = descents[i].at.page;
 	if (found > 1)
 		page_expect(access, absent + 1, found - 1);
 }
@@ -320,54 +328,80 @@ prefetch_cell(const TreePage *page, Bytes key)
 	}
 }
 
-/* Each loop only asks for what the next one reads. */
+/*
+ * Waits for the pager to read the pages of one level, and prefetches from those in frames.  Copying the
+ * others would be wasted, because the copies would evict each other.  Each loop only asks for what the
+ * next one reads.
+ */
 static Status
-descend_together(PageAccess *access, const Bytes *keys, Descent *descents, uint32_t count)
+fetch_level(PageAccess *access, uint32_t set, const Bytes *keys, Descent *descents, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++)
-		prefetch_cell(descents[i].page, keys[i]);
-	for (uint32_t i = 0; i < count; i++)
-	{
-		uint32_t position;
-		Status status =
-			inner_search(access, descents[i].page, &(TreeKey){.bytes = keys[i]}, &position);
+	const Shm *shm = access->shm;
 
-		if (status != RUSD_OK)
-			return status;
-		descents[i].parent = inner_cell(descents[i].page, position);
-	}
 	for (uint32_t i = 0; i < count; i++)
-		page_prefetch(access, descents[i].parent->child, 0, SEARCHED_FIRST);
+		page_prefetch(access, descents[i].at.page, 0, SEARCHED_FIRST);
 	expect_absent(access, descents, count);
-	for (Descent *at = descents; at < descents + count; at++)
+	for (Descent *descent = descents; descent < descents + count; descent++)
 	{
-		const TreePage *above = at->page;
-		Status status = tree_page(access, at->parent->child, at->parent->birth, &at->page);
+		const TreePage *page;
+		Status status;
 
+		descent->frame = NULL;
+		if (!page_is_resident(shm, descent->at.page) && !page_is_absent(shm, descent->at.page))
+			continue;
+		status = tree_page_in(access, set, descent->at.page, descent->at.birth, &page);
 		if (status != RUSD_OK)
 			return status;
-		if (!page_is_child_of(at->page, above))
-			return RUSD_DAMAGED;
-		prefetch_slots(at->page);
+		if (page_is_frame(shm, &page->header))
+			descent->frame = page;
+		prefetch_slots(page);
 	}
+	for (uint32_t i = 0; i < count; i++)
+		if (descents[i].frame != NULL)
+			prefetch_cell(descents[i].frame, keys[i]);
 	return RUSD_OK;
+}
+
+static Status
+descend_one(PageAccess *access, uint32_t set, Bytes key, Descent *descent)
+{
+	const TreePage *page = descent->frame;
+	uint32_t position;
+	Status status = RUSD_OK;
+
+	if (page == NULL)
+		status = tree_page_in(access, set, descent->at.page, descent->at.birth, &page);
+	if (status != RUSD_OK)
+		return status;
+	if (page_is_leaf(page))
+		return RUSD_DAMAGED;
+	status = inner_search(access, page, &(TreeKey){.bytes = key}, &position);
+	if (status == RUSD_OK)
+		descent->at = (TreeRoot){.page = inner_cell(page, position)->child,
+								 .birth = inner_cell(page, position)->birth};
+	return status;
 }
 
 void
 tree_fetch_ahead(PageAccess *access, TreeRoot root, const Bytes *keys, uint32_t count)
 {
 	Descent descents[TREE_AHEAD_KEYS];
+	uint32_t set = SET_OF_ROOTS;
 	const TreePage *top;
 
 	Assert(count <= TREE_AHEAD_KEYS);
 	if (count < 2 || root.page == PAGE_NONE ||
-		tree_page(access, root.page, root.birth, &top) != RUSD_OK || page_is_leaf(top))
+		tree_page(access, root.page, root.birth, &top) != RUSD_OK)
 		return;
 	for (uint32_t i = 0; i < count; i++)
-		descents[i].page = top;
+		descents[i] = (Descent){.at = root};
 	for (uint32_t level = top->level; level > 0; level--)
-		if (descend_together(access, keys, descents, count) != RUSD_OK)
+	{
+		for (uint32_t i = 0; i < count; i++)
+			if (descend_one(access, set, keys[i], &descents[i]) != RUSD_OK)
+				return;
+		set = SET_OF_LEVEL(level - 1);
+		if (fetch_level(access, set, keys, descents, count) != RUSD_OK)
 			return;
-	for (uint32_t i = 0; i < count; i++)
-		prefetch_cell(descents[i].page, keys[i]);
+	}
 }

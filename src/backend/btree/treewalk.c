@@ -15,9 +15,8 @@
 static void
 tree_walk_enter(TreeWalk *walk, const TreePage *page)
 {
-	walk->path[walk->depth].page = &page->header;
-	walk->path[walk->depth].position = 0;
-	walk->path[walk->depth].part = 0;
+	walk->path[walk->depth] = step_at(page, walk->depth, 0);
+	walk->parts[walk->depth] = 0;
 	walk->depth++;
 }
 
@@ -87,16 +86,18 @@ tree_walk_next(TreeWalk *walk, const PageHeader **page)
 			return next_of_chain(walk, page);
 		if (walk->depth == 0)
 			return RUSD_END;
-		at = (const TreePage *) walk->path[step].page;
+		status = step_reload(walk->access, &walk->path[step], &at);
+		if (status != RUSD_OK)
+			return status;
 		position = walk->path[step].position;
-		part = walk->path[step].part;
+		part = walk->parts[step];
 		if (position == at->header.used)
 		{
 			walk->depth--;
 			continue;
 		}
 		walk->path[step].position += part;
-		walk->path[step].part = 1 - part;
+		walk->parts[step] = 1 - part;
 		if (page_is_leaf(at))
 			step_in_leaf(walk, at, position, part);
 		else if (part == 0)

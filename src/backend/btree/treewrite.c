@@ -506,7 +506,7 @@ tree_overwrite(TreeWriter *writer, const TreeKey *key, size_t offset, Bytes byte
 	leaf_cell_view(cell, &view);
 	if (view.value_inline.length < offset + bytes.length)
 		return RUSD_DAMAGED;
-	memcpy((uint8_t *) (uintptr_t) view.value_inline.data + offset, bytes.data, bytes.length);
+	memcpy((uint8_t *) (uintptr_t) inline_value(&view).data + offset, bytes.data, bytes.length);
 	end_change(writer, &path, cell, &minus);
 	return RUSD_OK;
 }
@@ -536,8 +536,8 @@ tree_shorten(TreeWriter *writer, const TreeKey *key, size_t length)
 	shorter->form &= (uint8_t) ~FORM_LONG_VALUE;
 	if (view.key_overflow_page != PAGE_NONE)
 		next = put_chain(next, view.key_length, view.key_overflow_page, view.key_overflow_birth);
-	next = put_bytes(next, view.key_inline);
-	next = put_bytes(next, (Bytes){view.value_inline.data, length});
+	next = put_bytes(next, inline_key(&view));
+	next = put_bytes(next, (Bytes){inline_value(&view).data, length});
 	if (view.value_overflow_page != PAGE_NONE)
 		status = chain_free(writer, view.value_overflow_page, view.value_overflow_birth,
 							view.value_length - view.value_inline.length);

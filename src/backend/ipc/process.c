@@ -19,6 +19,7 @@
 #include "ipc/latch.h"
 #include "ipc/process.h"
 #include "ipc/slot.h"
+#include "port/mapped.h"
 #include "port/resolve.h"
 #include "utils/log.h"
 
@@ -192,6 +193,7 @@ bus_handler(int signal_number, siginfo_t *info, void *context)
 
 	(void) signal_number;
 	(void) context;
+	mapped_copy_abort();
 	if (my_kind < PROC_ESSENTIAL_COUNT)
 		log_stop(cause);
 	log_error("a connection ends", LOG_TEXT("error", cause));

@@ -447,6 +447,9 @@ shm_destroy(Shm *shm)
 	if (shm->base != NULL)
 		munmap(shm->base, shm->total_bytes + shm->layout.wal_buffer_bytes);
 	frames_destroy(shm);
+	for (size_t set = 0; set < SHM_COPY_SETS; set++)
+		if (shm->page_copies[set] != NULL)
+			munmap(shm->page_copies[set], SHM_COPY_SET_BYTES);
 	if (shm->file_pages != NULL)
 		shm->fs->unmap(shm->fs, shm->file_pages, shm->layout.frame_count * SHM_FRAME_BYTES);
 	if (shm->memfd >= 0)

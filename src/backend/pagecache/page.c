@@ -19,9 +19,7 @@
 #include "ipc/positions.h"
 #include "ipc/shmem.h"
 #include "ipc/slot.h"
-#include "pagecache/checkpoint.h"
-#include "pagecache/page.h"
-#include "pagecache/space.h"
+#include "pagecache_int.h"
 #include "port/crc32c.h"
 #include "utils/log.h"
 
@@ -105,6 +103,7 @@ page_drop_file(Shm *shm)
 			atomic_load_explicit(&shm->root->data_generation, memory_order_relaxed);
 	}
 	shm->file_pages = NULL;
+	page_drop_copies(shm);
 }
 
 void
@@ -137,31 +136,24 @@ page_expect_run(PageAccess *access, uint64_t first, uint64_t count)
  * first.
  */
 static Status
-find_page(Shm *shm, uint64_t number, uint64_t birth, const PageHeader **page)
+find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+		  const PageHeader **page)
 {
-	const PageMeta *meta = page_meta_of(shm, number);
+	const PageMeta *meta = page_meta_of(access->shm, number);
 	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
 
 	if (state == PAGE_ABSENT || state == PAGE_BUSY)
 		return RUSD_AGAIN;
-	/*
-	 * The birth differs from the expected one if a write was lost, if it went to the wrong place,
-	 * or if the reader has no pin.
-	 */
-	if (state == PAGE_FREE || state == PAGE_BROKEN || state == PAGE_SPLIT ||
-		atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth)
-		return RUSD_DAMAGED;
-	if (state == PAGE_RESIDENT)
-		*page = page_in_frame(shm, number);
-	else
-	{
-		Status status = page_map_file(shm);
-
-		if (status != RUSD_OK)
-			return status;
-		*page = (const PageHeader *) (shm->file_pages + page_offset(number));
-	}
-	return (*page)->number == number && (*page)->birth == birth ? RUSD_OK : RUSD_DAMAGED;
+	if (state == PAGE_BROKEN)
+		return corrupt_report(access, number, birth, NULL);
+	if (state == PAGE_FREE || state == PAGE_SPLIT || birth == 0)
+		return corrupt_report(access, number, birth, "reference to an unused page");
+	if (atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth)
+		return corrupt_report(access, number, birth, DEFECT_STALE);
+	if (state != PAGE_RESIDENT)
+		return page_copy(access, set, number, birth, page);
+	*page = page_in_frame(access->shm, number);
+	return RUSD_OK;
 }
 
 static void
@@ -172,14 +164,15 @@ ask_no_more(PageAccess *access)
 }
 
 Status
-page_fault(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader **page)
+page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+		   const PageHeader **page)
 {
 	bool asked = false;
 	Status status;
 
 	if (page_whole(number) >= access->shm->layout.frame_count)
-		return RUSD_DAMAGED;
-	while ((status = find_page(access->shm, number, birth, page)) == RUSD_AGAIN)
+		return corrupt_report(access, number, birth, "page number out of range");
+	while ((status = find_page(access, set, number, birth, page)) == RUSD_AGAIN)
 	{
 		if (access->wait == NULL)
 			return RUSD_DAMAGED;
@@ -251,9 +244,10 @@ page_is_stored(Shm *shm, uint64_t number)
 	if (atomic_load_explicit(&meta->state, memory_order_relaxed) != PAGE_FREE)
 		return;
 	/*
-	 * This page may come from another member.  `to_next` may still describe the page that had this
-	 * number before.
+	 * This page may come from another member.  `birth` and `to_next` may still describe the page
+	 * that had this number before.
 	 */
+	atomic_store_explicit(&meta->birth, 0, memory_order_relaxed);
 	atomic_store_explicit(&meta->to_next, 0, memory_order_relaxed);
 	(void) atomic_compare_exchange_strong(&meta->state, &state, PAGE_ABSENT);
 }

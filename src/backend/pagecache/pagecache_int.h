@@ -155,6 +155,52 @@ extern void dead_settle(DeadPages *dead, const PinSet *pins, uint64_t root, Make
 						PageSpace *space);
 extern void dead_destroy(DeadPages *dead);
 
+/* ---- copies.c ---- */
+/* Gets a verified copy of a page that is in the data file. */
+extern Status page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+						const PageHeader **page);
+
+/* ---- corrupt.c ---- */
+#define DEFECT_STALE "stale page: a write was lost"
+
+typedef struct PageReport
+{
+	uint64_t number;
+	uint64_t birth; /* that the reader expected */
+	uint64_t seal;
+} PageReport;
+
+/* Asks the pager to confirm, and returns RUSD_DAMAGED.  `defect` is NULL if it is already logged. */
+extern Status corrupt_report(PageAccess *access, uint64_t number, uint64_t birth,
+							 const char *defect);
+/* Both return false unless there is a valid report about the current use of a page. */
+extern bool corrupt_report_read(const Shm *shm, uint32_t slot, PageReport *report);
+extern bool corrupt_report_holds(const Shm *shm, const PageReport *report);
+
+typedef struct CorruptPage
+{
+	uint64_t generation;
+	uint64_t number;
+	uint64_t stale_birth; /* if the page is intact but stale, the birth in its header; else 0 */
+} CorruptPage;
+
+StaticAssert(sizeof(CorruptPage) == 24, "disk format");
+
+/* A page that does not fit is listed later, when there is space and a reader reports it again. */
+typedef struct CorruptList
+{
+	CorruptPage pages[128];
+	uint32_t count;
+	bool has_changed; /* since it was published */
+} CorruptList;
+
+extern void corrupt_list_load(CorruptList *list, Shm *shm, FileOps *fs);
+extern void corrupt_list_add(CorruptList *list, CorruptPage page);
+/* Moves the last page to `index`. */
+extern void corrupt_list_remove(CorruptList *list, uint32_t index);
+/* Saves the list, then raises or clears CONDITION_DATA_CORRUPT. */
+extern void corrupt_list_publish(CorruptList *list, Shm *shm, FileOps *fs);
+
 /* ---- map.c, files.c ---- */
 #define CONTROL_NEW_FILE CONTROL_FILE ".new"
 

@@ -4,8 +4,8 @@
  *
  * Pager only.  It may block on the data file and on nothing else.  It reads a page into a buffer of
  * its own.  The page is then in the kernel's file cache, where the other processes find it through
- * their mapping of the file.  If the disk has an error, this read fails, and the pager reports it.
- * Otherwise the error would kill the process that first touches the page in its mapping.
+ * their mapping of the file.  Readers verify their own copies (copies.c).  The pager schedules the
+ * disk reads, validates the structure of pages, and decides whether a page is corrupt.
  *
  * src/backend/pagecache/pageread.c
  */
@@ -20,9 +20,7 @@
 #include "ipc/positions.h"
 #include "ipc/root.h"
 #include "ipc/slot.h"
-#include "pagecache/checkpoint.h"
-#include "pagecache/page.h"
-#include "pagecache/space.h"
+#include "pagecache_int.h"
 #include "utils/log.h"
 
 /* The most pages that are read together. */
@@ -64,6 +62,7 @@ struct Pager
 	Wish wishes[64];         /* those of the word of marks that was served last */
 	uint32_t wish_count;
 	bool has_lost; /* a page is damaged that no checkpoint has */
+	CorruptList corrupt;
 	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
 	uint64_t replay_checked;
 	uint64_t replay_announced;
@@ -128,6 +127,7 @@ pager_create(Shm *shm, FileOps *fs, PageIsSane is_sane, Pager **result)
 		free(pager);
 		return fs_status(file);
 	}
+	corrupt_list_load(&pager->corrupt, shm, fs);
 	*result = pager;
 	return RUSD_OK;
 }
@@ -160,64 +160,77 @@ read_pages(Pager *pager, uint64_t first, uint32_t count)
 		if (open_generation(pager, generation) < 0)
 			return pager->file;
 	}
+	if (INJECT_ERROR("pager-read"))
+		return -EIO;
 	return fs->pread(fs, pager->file, pager->run, count * page_length(first), page_offset(first));
 }
 
-/*
- * A page that no checkpoint has yet was written, but the disk may have lost that: then an older page is
- * in its place.  Only of such a page is the birth known for sure.
- */
+/* `got` is the number of bytes that were read at `page`, or -errno.  NULL: the page is intact. */
 static const char *
-find_loss(const Shm *shm, const PageMeta *meta, const PageHeader *page)
+read_defect(const Pager *pager, uint64_t number, const PageHeader *page, ssize_t got)
 {
-	uint64_t known = atomic_load_explicit(&meta->birth, memory_order_relaxed);
-
-	return known > atomic_load_explicit(&shm->positions->durable_root, memory_order_acquire) &&
-				   known != page->birth
-			   ? "an older page is in its place"
-			   : NULL;
+	if (got < 0)
+		return strerror((int) -got);
+	if ((size_t) got < page_length(number))
+		return "the file is truncated";
+	return page_defect(page, number, pager->is_sane);
 }
 
-/* If `is_wanted` is set, a process has asked for the first page. */
 static void
-check_run(Pager *pager, uint64_t first, uint32_t count, bool is_wanted)
+mark_broken(Pager *pager, uint64_t number, const char *defect, uint64_t stale_birth)
 {
-	Shm *shm = pager->shm;
+	char name[DATA_NAME_BYTES];
+
+	data_file_name(name, pager->generation);
+	log_error("a page of the data file is corrupt: check the disk, then replace this member or "
+			  "restore a backup",
+			  LOG_TEXT("file", name), LOG_UNSIGNED("page", page_whole(number)),
+			  LOG_TEXT("defect", defect));
+	corrupt_list_add(&pager->corrupt, (CorruptPage){pager->generation, number, stale_birth});
+	atomic_store_explicit(&page_meta_of(pager->shm, number)->state, PAGE_BROKEN,
+						  memory_order_release);
+}
+
+/* Makes a claimed page PAGE_STORED or PAGE_BROKEN.  `defect` comes from read_defect(). */
+static void
+finish_check(Pager *pager, uint64_t number, const PageHeader *page, const char *defect)
+{
+	PageMeta *meta = page_meta_of(pager->shm, number);
+	/* The birth is known if the page has been written or read since the start. */
+	uint64_t known = atomic_load_explicit(&meta->birth, memory_order_relaxed);
+
+	if (defect != NULL || (known != 0 && known != page->birth))
+	{
+		pager->has_lost |= known > atomic_load(&pager->shm->positions->durable_root);
+		mark_broken(pager, number, defect != NULL ? defect : DEFECT_STALE,
+					defect != NULL ? 0 : page->birth);
+		return;
+	}
+	atomic_store_explicit(&meta->birth, page->birth, memory_order_relaxed);
+	if (page->kind == PAGE_OVERFLOW)
+		page_note_next(meta, page_whole(number), ((const OverflowPage *) page)->next);
+	atomic_store_explicit(&meta->state, PAGE_STORED, memory_order_release);
+}
+
+static void
+check_run(Pager *pager, uint64_t first, uint32_t count)
+{
 	size_t length = page_length(first);
 	ssize_t got = read_pages(pager, first, count);
+	/* One bad sector fails the whole read, but must not condemn the other pages. */
+	bool must_split = count > 1 && got < (ssize_t) (count * length);
 
-	if (INJECT_ERROR("pager-read"))
-		got = -EIO;
+	if (must_split && got < 0)
+		log_warn("could not read several pages of the data file: retrying one at a time",
+				 LOG_UNSIGNED("page", page_whole(first)), LOG_ERRNO((int) -got));
 	for (uint32_t i = 0; i < count; i++)
 	{
-		PageMeta *meta = page_meta_of(shm, first + i);
-		PageHeader *page = (PageHeader *) (pager->run + i * length);
-		const char *defect = got >= (ssize_t) ((i + 1) * length)
-								 ? page_defect(page, first + i, pager->is_sane)
-								 : "it cannot be read";
-		PageState state = PAGE_STORED;
+		const PageHeader *page = (const PageHeader *) (pager->run + i * length);
 
-		if (defect == NULL)
-			defect = find_loss(shm, meta, page);
-		if (defect == NULL)
-		{
-			atomic_store_explicit(&meta->birth, page->birth, memory_order_relaxed);
-			if (page->kind == PAGE_OVERFLOW)
-				page_note_next(meta, page_whole(first + i), ((const OverflowPage *) page)->next);
-		}
-		/* This page was only read ahead.  It is checked again when a process asks for it. */
-		else if (i > 0 || !is_wanted)
-			state = PAGE_ABSENT;
+		if (must_split)
+			check_run(pager, first + i, 1);
 		else
-		{
-			state = PAGE_BROKEN;
-			log_error("a page of the data file is damaged", LOG_UNSIGNED("page", page_whole(first)),
-					  LOG_TEXT("defect", defect), LOG_INTEGER("read", got));
-			pager->has_lost |=
-				atomic_load_explicit(&meta->birth, memory_order_relaxed) >
-				atomic_load_explicit(&shm->positions->durable_root, memory_order_acquire);
-		}
-		atomic_store_explicit(&meta->state, state, memory_order_release);
+			finish_check(pager, first + i, page, read_defect(pager, first + i, page, got));
 	}
 }
 
@@ -230,6 +243,87 @@ count_service(Shm *shm)
 	atomic_store_explicit(service, atomic_load_explicit(service, memory_order_relaxed) + 1,
 						  memory_order_release);
 }
+
+/* ---- corrupt pages ---- */
+
+static bool
+is_broken(const Shm *shm, uint64_t number)
+{
+	return atomic_load(&page_meta_of(shm, number)->state) == PAGE_BROKEN;
+}
+
+/* Claims a page that is only in the data file, even if it has been checked before. */
+static bool
+claim_again(Shm *shm, uint64_t number)
+{
+	uint32_t state = PAGE_STORED;
+
+	return atomic_compare_exchange_strong(&page_meta_of(shm, number)->state, &state, PAGE_BUSY) ||
+		   claim_run(shm, number, 1) == 1;
+}
+
+/* Checks a claimed page, which must have `birth` and must not have `stale_birth`.  0: unknown. */
+static void
+check_again(Pager *pager, uint64_t number, uint64_t birth, uint64_t stale_birth)
+{
+	const PageHeader *page = (const PageHeader *) pager->run;
+	const char *defect;
+
+	count_service(pager->shm);
+	defect = read_defect(pager, number, page, read_pages(pager, number, 1));
+	if (defect == NULL && (page->birth == stale_birth || (birth != 0 && page->birth != birth)))
+		mark_broken(pager, number, DEFECT_STALE, page->birth);
+	else
+		finish_check(pager, number, page, defect);
+	count_service(pager->shm);
+}
+
+static void
+confirm_report(Pager *pager, uint32_t slot)
+{
+	Shm *shm = pager->shm;
+	PageReport report;
+
+	if (likely(!corrupt_report_read(shm, slot, &report)))
+		return;
+	if (is_broken(shm, report.number))
+		corrupt_list_add(&pager->corrupt, (CorruptPage){pager->generation, report.number, 0});
+	/* The page can be reused until it is claimed, so the report is validated again. */
+	else if (claim_again(shm, report.number))
+		check_again(pager, report.number, corrupt_report_holds(shm, &report) ? report.birth : 0, 0);
+}
+
+/* A listed page is not PAGE_BROKEN after a restart, or once it has been freed. */
+static bool
+is_still_corrupt(Pager *pager, CorruptPage page)
+{
+	Shm *shm = pager->shm;
+
+	if (page.generation != atomic_load(&shm->root->data_generation) || !fits_file(shm, page.number))
+		return false;
+	if (claim_again(shm, page.number))
+		check_again(pager, page.number, 0, page.stale_birth);
+	return is_broken(shm, page.number);
+}
+
+static void
+review_corrupt(Pager *pager)
+{
+	CorruptList *list = &pager->corrupt;
+
+	/* Until the applier has opened the store, all pages appear to be free. */
+	if (list->count > 0 && atomic_load(&pager->shm->positions->applier_turn) > 0)
+		for (uint32_t i = list->count; i-- > 0;)
+			if (!is_still_corrupt(pager, list->pages[i]))
+				corrupt_list_remove(list, i);
+	if (likely(!list->has_changed))
+		return;
+	count_service(pager->shm);
+	corrupt_list_publish(list, pager->shm, pager->fs);
+	count_service(pager->shm);
+}
+
+/* ---- requests ---- */
 
 /* The disk reads these pages while the pager checks others.  The call blocks if the disk's queue is full. */
 static void
@@ -281,7 +375,7 @@ hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
 
 /* Skips the pages that were read for another process meanwhile.  Returns how many bytes it has read. */
 static uint64_t
-serve_run(Pager *pager, Run run, bool is_wanted)
+serve_run(Pager *pager, Run run)
 {
 	uint32_t pages = 0;
 
@@ -291,7 +385,7 @@ serve_run(Pager *pager, Run run, bool is_wanted)
 		uint32_t count = claim_run(pager->shm, run.first + at, run.count - at);
 
 		if (count > 0)
-			check_run(pager, run.first + at, count, is_wanted && at == 0);
+			check_run(pager, run.first + at, count);
 		pages += count;
 		at += Max(count, 1);
 	}
@@ -348,7 +442,7 @@ check_replay(Pager *pager)
 
 		count_service(shm);
 		if (claimed > 0)
-			check_run(pager, pager->replay_checked, claimed, false);
+			check_run(pager, pager->replay_checked, claimed);
 		else
 			claimed = Min(count, 1); /* somebody has asked for it already */
 		count_service(shm);
@@ -383,8 +477,8 @@ forget_check(const Pager *pager, uint64_t number)
 }
 
 /*
- * The kernel may drop a checked page from its file cache, and later read other contents from the
- * disk.  So some pages become unchecked for each one that `comes` into the cache.  If the cache holds N
+ * The kernel may drop a checked page from its file cache, and a reader would then wait for the disk
+ * one page at a time.  So some pages become unchecked for each one that `comes` into the cache.  If the cache holds N
  * pages, the whole file is unchecked after N of them.
  */
 static void
@@ -427,7 +521,10 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 		uint32_t slot = word * 64 + (uint32_t) __builtin_ctzll(bits);
 
 		if (slot < shm->layout.slot_count)
+		{
+			confirm_report(pager, slot);
 			hear_wish(pager, slot, end++);
+		}
 	}
 	pager->wish_count = (uint32_t) (end - pager->wishes);
 	/*
@@ -441,12 +538,12 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 			announce(pager, wish->runs[i]);
 	for (const Wish *wish = pager->wishes; wish < end; wish++)
 	{
-		bytes += serve_run(pager, wish->runs[0], true);
+		bytes += serve_run(pager, wish->runs[0]);
 		latch_set(&shm->latches[wish->slot]);
 	}
 	for (const Wish *wish = pager->wishes; wish < end; wish++)
 		for (uint32_t i = 1; i < wish->count; i++)
-			bytes += serve_run(pager, wish->runs[i], false);
+			bytes += serve_run(pager, wish->runs[i]);
 	return bytes;
 }
 
@@ -497,5 +594,6 @@ pager_step(Pager *pager)
 	forget_checks(pager, root.pages_end, comes);
 	if (check_replay(pager))
 		status = RUSD_OK;
+	review_corrupt(pager);
 	return pager->has_lost ? RUSD_DAMAGED : status;
 }

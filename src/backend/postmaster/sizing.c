@@ -60,9 +60,10 @@
 #define ENTRY_BYTES (128 * MIB)
 /*
  * The most that a backend takes besides its --backend-memory: variables, stack, heap, buffers,
- * MEMORY_FREE, and what the kernel keeps for a process.  An idle one takes less than half of it.
+ * MEMORY_FREE, page copies for trees of 5 levels, and what the kernel keeps for a process.  An idle
+ * one takes less than half of it.
  */
-#define BACKEND_FIXED (576 * 1024)
+#define BACKEND_FIXED (576 * 1024 + 6 * SHM_COPY_SET_BYTES)
 /* The session, certificates and records of a TLS connection. */
 #define TLS_FIXED (384 * 1024)
 #define SOCKET_BUFFERS (256 * 1024)

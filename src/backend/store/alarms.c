@@ -24,7 +24,7 @@ full_record(const TreeCell *cell)
 	FullRecord record = {.state = FULL_BY_CLIENT};
 
 	if (cell->value_inline.length >= sizeof(record))
-		memcpy(&record, cell->value_inline.data, sizeof(record));
+		memcpy(&record, inline_value(cell).data, sizeof(record));
 	return record;
 }
 

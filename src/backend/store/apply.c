@@ -122,6 +122,7 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 {
 	const Kind *found = &kinds[kind < ENTRY_KIND_END ? kind : 0];
 	EntryBody body = entry_body(kind, payload, length);
+	uint64_t failures = store->shm->page_failures;
 	Status status = RUSD_OK;
 
 	memset(result, 0, sizeof(*result));
@@ -145,7 +146,12 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 		status = found->apply(store, &body, result);
 		result->over_quota = over_quota && result->status == RUSD_OK;
 	}
-	if (status != RUSD_OK)
+	/* [store-5] Holds even if an apply function mistakes a corrupt page for a missing record. */
+	if (unlikely(store->shm->page_failures != failures))
+		status = RUSD_DAMAGED;
+	if (status == RUSD_DAMAGED && FAULT(bad_page_skipped))
+		result->status = status;
+	else if (status != RUSD_OK)
 		return status;
 	result->changed = store->sub > 0;
 	/* An entry raises the revision by 1, however many keys it changes (KV-2). */

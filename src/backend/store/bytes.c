@@ -22,7 +22,7 @@ same_key(PageAccess *access, const TreeCell *a, const TreeCell *b, bool *same)
 	TreeHint hint_b = {0};
 
 	*same = a->key_length == b->key_length &&
-			memcmp(a->key_inline.data, b->key_inline.data, common) == 0;
+			memcmp(inline_key(a).data, inline_key(b).data, common) == 0;
 	for (uint64_t offset = common; *same && offset < a->key_length;)
 	{
 		uint8_t bytes_a[512];
@@ -49,7 +49,7 @@ compare_value(PageAccess *access, const TreeCell *cell, uint64_t from, Bytes byt
 
 	if (likely(cell->value_inline.length == cell->value_length))
 	{
-		*order = compare_bytes((Bytes){cell->value_inline.data + from, value_length}, bytes);
+		*order = compare_bytes((Bytes){inline_value(cell).data + from, value_length}, bytes);
 		return RUSD_OK;
 	}
 	for (uint64_t offset = 0; offset < common;)

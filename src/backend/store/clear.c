@@ -258,7 +258,7 @@ read_next_leaf(const TreeCursor *cursor)
 	int leaf = next.depth - 1;
 	Status status;
 
-	next.path[leaf].position = next.path[leaf].page->used - 1u;
+	next.path[leaf].position = next.path[leaf].cells - 1u;
 	status = tree_next(&next);
 	return status == RUSD_END ? RUSD_OK : status;
 }

@@ -40,7 +40,7 @@ static Status
 read_clearing(const TreeCell *cell, Clearing *clearing)
 {
 	ClearingRecord record;
-	Bytes value = cell->value_inline;
+	Bytes value = inline_value(cell);
 
 	if (cell->key_length > 0)
 		return RUSD_END;
@@ -48,15 +48,17 @@ read_clearing(const TreeCell *cell, Clearing *clearing)
 		return RUSD_DAMAGED;
 	memcpy(&record, value.data, sizeof(record));
 	value = (Bytes){value.data + sizeof(record), value.length - sizeof(record)};
-	if (value.length < record.from_length)
+	if (value.length < record.from_length || record.from_length > TREE_TAKE_BOUND_MAX ||
+		value.length - record.from_length > TREE_TAKE_BOUND_MAX)
 		return RUSD_DAMAGED;
-	*clearing =
-		(Clearing){.main = ~cell->hi,
-				   .sub = ~cell->lo,
-				   .keys = record.keys,
-				   .tree = {.page = record.page, .birth = record.birth},
-				   .from = {value.data, record.from_length},
-				   .end = {value.data + record.from_length, value.length - record.from_length}};
+	*clearing = (Clearing){.main = ~cell->hi,
+						   .sub = ~cell->lo,
+						   .keys = record.keys,
+						   .tree = {.page = record.page, .birth = record.birth},
+						   .from.length = record.from_length,
+						   .end.length = value.length - record.from_length};
+	memcpy(clearing->from.data, value.data, clearing->from.length);
+	memcpy(clearing->end.data, value.data + record.from_length, clearing->end.length);
 	return RUSD_OK;
 }
 
@@ -137,13 +139,16 @@ is_below(Bytes bound, Bytes place, bool before)
 }
 
 static void
-narrow(Piece *piece, Bytes bound, bool below)
+narrow(Piece *piece, const KeyBound *to, bool below)
 {
-	if (below && (piece->from.length == 0 || compare_bytes(bound, piece->from) > 0))
-		piece->from = bound;
+	Bytes bound = key_bound_bytes(to);
+
+	if (below &&
+		(piece->from.length == 0 || compare_bytes(bound, key_bound_bytes(&piece->from)) > 0))
+		piece->from = *to;
 	if (!below && bound.length > 0 &&
-		(piece->end.length == 0 || compare_bytes(bound, piece->end) < 0))
-		piece->end = bound;
+		(piece->end.length == 0 || compare_bytes(bound, key_bound_bytes(&piece->end)) < 0))
+		piece->end = *to;
 }
 
 /* Does the view see all clearings?  This saves most readers the search for them. */
@@ -173,11 +178,11 @@ piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub, Bytes
 							   (clearing.main == (uint64_t) view_main && clearing.sub >= view_sub));
 		 status = clearings_next(&cursor, &clearing))
 	{
-		bool begins = is_below(clearing.from, place, before);
-		bool ends = is_below(clearing.end, place, before);
+		bool begins = is_below(key_bound_bytes(&clearing.from), place, before);
+		bool ends = is_below(key_bound_bytes(&clearing.end), place, before);
 
-		narrow(piece, clearing.from, begins);
-		narrow(piece, clearing.end, ends);
+		narrow(piece, &clearing.from, begins);
+		narrow(piece, &clearing.end, ends);
 		if (!begins || ends)
 			continue;
 		piece->keys = clearing.tree;

@@ -46,8 +46,9 @@ is_cleared(const Snapshot *snapshot, const RangeSpec *spec, bool *result)
 	Piece piece;
 	Status status = piece_find(snapshot, spec->view_main, spec->view_sub, spec->key, false, &piece);
 
-	*result = piece.main != 0 || (spec->range_end.length > 0 && piece.end.length > 0 &&
-								  (!has_end || compare_bytes(piece.end, spec->range_end) < 0));
+	*result = piece.main != 0 ||
+			  (spec->range_end.length > 0 && piece.end.length > 0 &&
+			   (!has_end || compare_bytes(key_bound_bytes(&piece.end), spec->range_end) < 0));
 	return status;
 }
 

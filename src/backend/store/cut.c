@@ -87,7 +87,7 @@ walk_keys(Store *store, PageAccess *access, int64_t revision)
 	{
 		bool same = false;
 
-		first = cursor.cell;
+		cell_assign(&first, &cursor.cell);
 		if (looked == KEYS_PER_STEP)
 			return remember_place(cut, access, &first);
 		status = tree_next(&cursor);
@@ -227,7 +227,7 @@ forget_replaced(Store *store, PageAccess *access, int64_t revision)
 	key.lo = record->lo;
 	if ((record->flags & RECORD_LINKED) != 0 && record_check(record) == RUSD_OK)
 	{
-		memcpy(&head, record->value_inline.data, sizeof(head));
+		memcpy(&head, inline_value(record).data, sizeof(head));
 		kept = sizeof(head) + head.new_length;
 		if (head.main < (uint64_t) revision && record->value_length > kept)
 		{

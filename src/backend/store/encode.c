@@ -55,28 +55,16 @@ item_from_cell(const TreeCell *cell, RangeItem *item)
 
 	if (unlikely(cell->value_inline.length < rungs + sizeof(record)))
 		return RUSD_DAMAGED;
-	memcpy(&record, cell->value_inline.data + rungs, sizeof(record));
-	/*
-	 * Whoever reads the item needs no rungs.  The cell was written a moment ago, field by field.  A copy of it
-	 * as a whole would wait for these writes, and make a list a tenth slower.
-	 */
-	item->cell = (TreeCell){
-		.key_inline = {cell->key_inline.data, cell->key_inline.length},
-		.key_length = cell->key_length,
-		.hi = cell->hi,
-		.lo = cell->lo,
-		.value_inline = {cell->value_inline.data + rungs, cell->value_inline.length - rungs},
-		.value_length = cell->value_length - rungs,
-		.key_overflow_page = cell->key_overflow_page,
-		.key_overflow_birth = cell->key_overflow_birth,
-		.value_overflow_page = cell->value_overflow_page,
-		.value_overflow_birth = cell->value_overflow_birth,
-		.flags = cell->flags & ((1 << RECORD_RUNGS_SHIFT) - 1)};
+	memcpy(&record, inline_value(cell).data + rungs, sizeof(record));
+	/* Readers of the item do not need the skip pointers. */
+	cell_assign(&item->cell, cell);
+	cell_skip_value(&item->cell, rungs);
+	item->cell.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
 	item->create_revision = record.create_revision;
 	item->mod_revision = (int64_t) ~cell->hi;
 	item->version = record.version;
 	item->lease = record.lease;
-	item->value_length = cell->value_length - rungs - sizeof(record);
+	item->value_length = item->cell.value_length - sizeof(record);
 	return RUSD_OK;
 }
 
@@ -85,7 +73,9 @@ item_from_version(const TreeCell *cell, RangeItem *item)
 {
 	if ((cell->flags & RECORD_TOMBSTONE) == 0)
 		return item_from_cell(cell, item);
-	*item = (RangeItem){.cell = *cell};
+	cell_assign(&item->cell, cell);
+	item->create_revision = item->mod_revision = item->version = item->lease = 0;
+	item->value_length = 0;
 	return RUSD_OK;
 }
 
@@ -204,11 +194,11 @@ uint8_t *
 item_put(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out)
 {
 	out = encode_put_head(item, form, tag, out);
-	memcpy(out, item->cell.key_inline.data, item->cell.key_length);
+	memcpy(out, inline_key(&item->cell).data, item->cell.key_length);
 	out = put_middle(item, form, out + item->cell.key_length);
 	if (has_value(item, form))
 	{
-		memcpy(out, item->cell.value_inline.data + sizeof(KeyRecord), item->value_length);
+		memcpy(out, inline_value(&item->cell).data + sizeof(KeyRecord), item->value_length);
 		out += item->value_length;
 	}
 	return put_tail(item, form, out);

@@ -31,13 +31,13 @@ changes_begin(const Snapshot *snapshot)
 static Status
 show_cleared(ChangeWalk *walk, uint64_t sub, Status status)
 {
-	if (status == RUSD_OK)
-		walk->change = (Change){.main = (int64_t) walk->cursor.cell.hi,
-								.sub = sub,
-								.is_delete = true,
-								.is_cleared = true,
-								.cell = walk->cleared.cell};
-	return status;
+	if (status != RUSD_OK)
+		return status;
+	walk->change.main = (int64_t) walk->cursor.cell.hi;
+	walk->change.sub = sub;
+	walk->change.is_delete = walk->change.is_cleared = true;
+	cell_assign(&walk->change.cell, &walk->cleared.cell);
+	return RUSD_OK;
 }
 
 /* The cursor stands on the record of a clearing.  Goes to the change `sub`, which belongs to it. */
@@ -69,10 +69,11 @@ show_change(ChangeWalk *walk, Status status)
 		return status;
 	if ((cell->flags & RECORD_CLEARED) != 0)
 		return enter_clearing(walk, cell->lo);
-	*change = (Change){.main = (int64_t) cell->hi,
-					   .sub = cell->lo,
-					   .is_delete = (cell->flags & RECORD_TOMBSTONE) != 0,
-					   .cell = *cell};
+	change->main = (int64_t) cell->hi;
+	change->sub = cell->lo;
+	change->is_delete = (cell->flags & RECORD_TOMBSTONE) != 0;
+	change->is_cleared = false;
+	cell_assign(&change->cell, cell);
 	if ((cell->flags & RECORD_LINKED) != 0)
 		return record_check(cell);
 	/* The value of such a record is the key. */
@@ -92,7 +93,7 @@ is_among_cleared(const TreeCell *record, uint64_t main, uint64_t sub)
 	if ((record->flags & RECORD_CLEARED) == 0 || record->hi != main ||
 		record->value_inline.length != sizeof(keys))
 		return false;
-	memcpy(&keys, record->value_inline.data, sizeof(keys));
+	memcpy(&keys, inline_value(record).data, sizeof(keys));
 	return sub - record->lo < keys;
 }
 
@@ -253,7 +254,7 @@ change_version(VersionSource *source, const Snapshot *snapshot, const Change *ch
 		version->flags = RECORD_TOMBSTONE;
 		version->hi = ~(uint64_t) change->main;
 		version->lo = ~change->sub;
-		version->value_inline = (Bytes){0};
+		version->value_inline.length = 0;
 		version->value_length = 0;
 		version->value_overflow_page = PAGE_NONE;
 		return RUSD_OK;

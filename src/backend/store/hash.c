@@ -91,7 +91,7 @@ key_of(HashJob *job, PageAccess *access, const TreeCell *cell, Bytes *key)
 
 	if (likely(cell->value_inline.length == cell->value_length))
 	{
-		*key = cell->value_inline;
+		*key = inline_value(cell);
 		return RUSD_OK;
 	}
 	if (cell->value_length > job->scratch_bytes)
@@ -169,13 +169,18 @@ look_for_kept(HashJob *job, const Snapshot *snapshot, uint32_t records)
 static TreeCell
 tombstone_of(const TreeCell *record)
 {
-	return (TreeCell){.flags = RECORD_TOMBSTONE,
-					  .hi = ~record->hi,
-					  .lo = ~record->lo,
-					  .key_inline = record->value_inline,
-					  .key_length = record->value_length,
-					  .key_overflow_page = record->value_overflow_page,
-					  .key_overflow_birth = record->value_overflow_birth};
+	TreeCell tombstone = *record;
+
+	tombstone.flags = RECORD_TOMBSTONE;
+	tombstone.hi = ~record->hi;
+	tombstone.lo = ~record->lo;
+	tombstone.key_inline = record->value_inline;
+	tombstone.key_length = record->value_length;
+	tombstone.key_overflow_page = record->value_overflow_page;
+	tombstone.key_overflow_birth = record->value_overflow_birth;
+	tombstone.value_length = tombstone.value_inline.length = 0;
+	tombstone.value_overflow_page = PAGE_NONE;
+	return tombstone;
 }
 
 static Status

@@ -241,11 +241,11 @@ find_old(Living *living, const Snapshot *snapshot)
 		if (status == RUSD_OK)
 		{
 			const TreeCursor *cursor = &living->walk.cursor;
-			const PageHeader *leaf = cursor->path[cursor->depth - 1].page;
+			const TreeStep *leaf = &cursor->path[cursor->depth - 1];
 
 			version.page = leaf->number;
 			version.birth = leaf->birth;
-			version.position = cursor->path[cursor->depth - 1].position;
+			version.position = leaf->position;
 			status = living_keep(living, &version);
 		}
 	}

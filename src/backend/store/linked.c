@@ -14,17 +14,13 @@ bool
 record_replaced(const TreeCell *record, TreeCell *old)
 {
 	RecordHead head;
-	size_t skipped;
 
-	memcpy(&head, record->value_inline.data, sizeof(head));
-	skipped = sizeof(head) + head.new_length;
-	*old = *record;
+	memcpy(&head, inline_value(record).data, sizeof(head));
+	cell_assign(old, record);
 	old->hi = ~head.main;
 	old->lo = ~(uint64_t) head.sub;
 	old->flags = (uint8_t) (head.flags & ~RECORD_LIVE);
-	old->value_inline =
-		(Bytes){record->value_inline.data + skipped, record->value_inline.length - skipped};
-	old->value_length = record->value_length - skipped;
+	cell_skip_value(old, sizeof(head) + head.new_length);
 	return head.main != 0;
 }
 
@@ -33,12 +29,13 @@ record_written(const TreeCell *record, TreeCell *new)
 {
 	RecordHead head;
 
-	memcpy(&head, record->value_inline.data, sizeof(head));
-	*new = *record;
+	memcpy(&head, inline_value(record).data, sizeof(head));
+	cell_assign(new, record);
 	new->hi = ~record->hi;
 	new->lo = ~record->lo;
 	new->flags = record->flags &RECORD_TOMBSTONE;
-	new->value_inline = (Bytes){record->value_inline.data + sizeof(head), head.new_length};
+	cell_skip_value(new, sizeof(head));
+	new->value_inline.length = head.new_length;
 	new->value_length = head.new_length;
 	new->value_overflow_page = PAGE_NONE;
 	return head.new_length > 0 || new->flags != 0;
@@ -52,7 +49,7 @@ is_record_sane(const TreeCell *record)
 
 	if ((record->flags & RECORD_LINKED) == 0 || record->value_inline.length < sizeof(head))
 		return false;
-	memcpy(&head, record->value_inline.data, sizeof(head));
+	memcpy(&head, inline_value(record).data, sizeof(head));
 	return record->value_inline.length >=
 		   sizeof(head) + head.new_length + (head.flags >> RECORD_RUNGS_SHIFT) * sizeof(Place);
 }

@@ -127,7 +127,7 @@ living_resume(Living *living, const Snapshot *snapshot, uint64_t *keys)
 static void
 note_last(Living *living, const TreeCell *cell)
 {
-	living->last = *cell;
+	cell_assign(&living->last, cell);
 	living->has_last = true;
 }
 
@@ -152,7 +152,7 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 			bool is_full = living->count == living->most;
 
 			living->is_over |= is_full;
-			living->found = item->cell;
+			cell_assign(&living->found, &item->cell);
 			living->has_found = !is_full || is_older(living, version, &living->versions[0]);
 		}
 		if (living->has_found)

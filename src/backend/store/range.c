@@ -242,18 +242,19 @@ measure_by_key(RangeReader *reader, uint64_t *count, uint64_t *bytes, bool *more
 	return RUSD_OK;
 }
 
-static uint64_t
-length_of_sorted(const RangeReader *reader, uint64_t items)
+static Status
+add_sorted_bytes(RangeReader *reader, uint64_t items)
 {
-	uint64_t bytes = 0;
-	RangeItem item;
-
 	for (uint64_t i = 0; i < items; i++)
 	{
-		if (item_from_cell(&reader->sorter.entries[i].cell, &item) == RUSD_OK)
-			bytes += item_field_length(&item, reader->form);
+		RangeItem item;
+		Status status = sorter_item(&reader->sorter, i, &item);
+
+		if (status != RUSD_OK)
+			return status;
+		reader->sorted_bytes += item_field_length(&item, reader->form);
 	}
-	return bytes;
+	return RUSD_OK;
 }
 
 /* Fills the sorter with the items that come next in the order, after those of the previous pass. */
@@ -292,8 +293,9 @@ measure_sorted(RangeReader *reader, uint64_t *count, uint64_t *bytes, bool *more
 			break;
 		if (sorter->count == 0)
 			return RUSD_DAMAGED; /* an earlier pass has found more items than this one */
-		reader->sorted_bytes +=
-			length_of_sorted(reader, Min(reader->emit - reader->sorted_items, sorter->count));
+		status = add_sorted_bytes(reader, Min(reader->emit - reader->sorted_items, sorter->count));
+		if (status != RUSD_OK)
+			return status;
 		reader->sorted_items += sorter->count;
 	} while (reader->sorted_items < reader->emit);
 	if (reader->count.state != COUNT_KNOWN)
@@ -379,7 +381,7 @@ next_sorted(RangeReader *reader, RangeItem *item)
 			return RUSD_DAMAGED; /* range_measure() has counted more items */
 		reader->place = 0;
 	}
-	return item_from_cell(&sorter->entries[reader->place++].cell, item);
+	return sorter_item(sorter, reader->place++, item);
 }
 
 /* Reads the next item into reader->item, unless an item is already waiting there. */

@@ -60,7 +60,7 @@ number_of(SortTarget target, const RangeItem *item)
 				size_t place = sizeof(KeyRecord) + i;
 
 				number = number << 8 |
-						 (place < cell->value_inline.length ? cell->value_inline.data[place] : 0);
+						 (place < cell->value_inline.length ? inline_value(cell).data[place] : 0);
 			}
 			/*
 			 * If the leaf has fewer than 8 bytes of a long value, the result is 0, which means
@@ -101,6 +101,19 @@ compare_values(Sorter *sorter, const TreeCell *a, const TreeCell *b)
 	return a->value_length < b->value_length ? -1 : a->value_length > b->value_length;
 }
 
+static int
+compare_bookmarked(Sorter *sorter, const TreeBookmark *a, const TreeBookmark *b)
+{
+	TreeCell cell_a;
+	TreeCell cell_b;
+
+	if (sorter->status == RUSD_OK)
+		sorter->status = tree_bookmark_read(sorter->access, a, &cell_a);
+	if (sorter->status == RUSD_OK)
+		sorter->status = tree_bookmark_read(sorter->access, b, &cell_b);
+	return sorter->status == RUSD_OK ? compare_values(sorter, &cell_a, &cell_b) : 0;
+}
+
 /*
  * Returns true if the two numbers alone decide which entry comes first.  Returns false if the
  * numbers are equal.  When sorting by value, also returns false if one of them is 0, because 0
@@ -123,7 +136,7 @@ comes_before(Sorter *sorter, const SortEntry *a, const SortEntry *b)
 	if (number_decides(sorter, a, b))
 		order = a->number < b->number ? -1 : 1;
 	else if (sorter->target == SORT_VALUE)
-		order = compare_values(sorter, &a->cell, &b->cell);
+		order = compare_bookmarked(sorter, &a->cell, &b->cell);
 	if (order == 0)
 		return a->offered < b->offered;
 	return sorter->descending ? order > 0 : order < 0;
@@ -135,10 +148,9 @@ DEFINE_HEAP(entries, SortEntry, Sorter *, comes_before)
 void
 sorter_offer(Sorter *sorter, const RangeItem *item)
 {
-	SortEntry entry = {.number = number_of(sorter->target, item),
-					   .offered = sorter->offered++,
-					   .cell = item->cell};
+	SortEntry entry = {.number = number_of(sorter->target, item), .offered = sorter->offered++};
 
+	tree_bookmark(&item->cell, &entry.cell);
 	if (sorter->has_floor && !comes_before(sorter, &sorter->floor, &entry))
 		return;
 	if (sorter->count < sorter->capacity)
@@ -156,6 +168,15 @@ sorter_finish(Sorter *sorter)
 {
 	entries_sort(sorter, sorter->entries, sorter->count);
 	return sorter->status;
+}
+
+Status
+sorter_item(const Sorter *sorter, uint64_t index, RangeItem *item)
+{
+	TreeCell cell;
+	Status status = tree_bookmark_read(sorter->access, &sorter->entries[index].cell, &cell);
+
+	return status == RUSD_OK ? item_from_cell(&cell, item) : status;
 }
 
 void

@@ -155,7 +155,7 @@ extern Status version_find(const Snapshot *snapshot, Bytes key, int64_t view_mai
 						   uint64_t view_sub, TreeCell *version);
 /*
  * Sets *key to all bytes of the cell's key.  If they do not lie in one piece, *copy must be freed, else it
- * is NULL.
+ * is NULL, and *key is valid only as long as *cell is unchanged.
  */
 extern Status cell_key(PageAccess *access, const TreeCell *cell, Bytes *key, uint8_t **copy);
 /* The same as version_find() for the key of this cell. */
@@ -185,15 +185,14 @@ typedef struct __attribute__((packed)) ClearingRecord
 
 StaticAssert(sizeof(ClearingRecord) == 26, "disk format");
 
-/* The bounds are valid as long as the snapshot. */
 typedef struct Clearing
 {
 	uint64_t main; /* the first of its deletions */
 	uint64_t sub;
 	uint64_t keys; /* how many were deleted */
 	TreeRoot tree;
-	Bytes from;
-	Bytes end; /* empty: all keys from `from` on */
+	KeyBound from;
+	KeyBound end; /* empty: all keys from `from` on */
 } Clearing;
 
 /* Walks over the clearings, the newest one first.  Both return RUSD_END if there are no more. */
@@ -212,8 +211,8 @@ extern Status clearing_of_change(const Snapshot *snapshot, uint64_t main, uint64
 typedef struct Piece
 {
 	TreeRoot keys;
-	Bytes from; /* empty: from the first key on */
-	Bytes end;  /* empty: up to the last key */
+	KeyBound from; /* empty: from the first key on */
+	KeyBound end;  /* empty: up to the last key */
 	/* If a clearing has this tree: its revision, and the next change after it.  Else 0. */
 	uint64_t main;
 	uint64_t next_sub;
@@ -248,6 +247,9 @@ typedef struct RangeWalk
 	Bytes end; /* unused if has_end is false */
 	/* What the walk reads at present.  It covers all of the interval if `newest` is set. */
 	Piece piece;
+	/* Its intersection with the interval.  These may point into `piece`, so a walk must not be moved. */
+	Bytes piece_from;
+	Bytes piece_end;
 	int64_t view_main;
 	uint64_t view_sub;
 	/* The view sees the versions of a key that are at this place or after it (see view_first()). */
@@ -329,7 +331,7 @@ typedef struct SortEntry
 	 */
 	uint64_t number;
 	uint64_t offered; /* how many items were offered before this one */
-	TreeCell cell;
+	TreeBookmark cell;
 } SortEntry;
 
 #define SORT_ENTRIES_MAX (RANGE_HEAP_BYTES / sizeof(SortEntry))
@@ -358,6 +360,7 @@ extern Status sorter_create(Sorter *sorter, PageAccess *access, SortTarget targe
 extern void sorter_destroy(Sorter *sorter);
 extern void sorter_offer(Sorter *sorter, const RangeItem *item);
 extern Status sorter_finish(Sorter *sorter);
+extern Status sorter_item(const Sorter *sorter, uint64_t index, RangeItem *item);
 /*
  * Begins the next pass, which finds the entries that follow the last entry of this pass in the
  * order.

@@ -39,7 +39,7 @@ build_rungs(const TreeCell *old, int64_t compacted, Place rungs[RUNGS_MAX])
 	/* The record of a version that is not linked would not lead further back. */
 	if ((old->flags & RECORD_LINKED) == 0)
 		return 0;
-	memcpy(rungs, old->value_inline.data, count * sizeof(Place));
+	memcpy(rungs, inline_value(old).data, count * sizeof(Place));
 	for (uint32_t i = 0; i < level; i++)
 		rungs[i] = place;
 	count = Max(count, level);
@@ -66,7 +66,7 @@ record_change(Store *store, Bytes key, const TreeCell *replaced, const TreeValue
 		head.main = ~replaced->hi;
 		head.sub = (uint32_t) ~replaced->lo;
 		head.flags = replaced->flags;
-		parts[3] = replaced->value_inline;
+		parts[3] = inline_value(replaced);
 		count = build_rungs(replaced, store->state.compacted, rungs);
 	}
 	if (replaced != NULL &&

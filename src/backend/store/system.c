@@ -133,7 +133,7 @@ system_read(const Snapshot *snapshot, const char *table, Bytes key, Arena *arena
 static Status
 take_record(RecordWalk *walk, Status status)
 {
-	Bytes name = walk->cursor.cell.key_inline;
+	Bytes name = inline_key(&walk->cursor.cell);
 	size_t head = strlen(walk->table);
 
 	if (status != RUSD_OK)

@@ -38,7 +38,7 @@ first_time(const Snapshot *snapshot, int64_t revision, StoreTime *time)
 		return status;
 	if (walk.cursor.cell.value_inline.length < sizeof(time->wall_ms))
 		return RUSD_DAMAGED;
-	memcpy(&time->wall_ms, walk.cursor.cell.value_inline.data, sizeof(time->wall_ms));
+	memcpy(&time->wall_ms, inline_value(&walk.cursor.cell).data, sizeof(time->wall_ms));
 	time->revision = revision_of(&walk);
 	return RUSD_OK;
 }

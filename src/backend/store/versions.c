@@ -46,7 +46,7 @@ farthest(const TreeCell *version, uint64_t view_hi, uint64_t view_lo, uint64_t *
 	{
 		Place rung;
 
-		memcpy(&rung, version->value_inline.data + count * sizeof(rung), sizeof(rung));
+		memcpy(&rung, inline_value(version).data + count * sizeof(rung), sizeof(rung));
 		*hi = ~rung.main;
 		*lo = ~(uint64_t) rung.sub;
 		if (!version_is_seen(view_hi, view_lo, *hi, *lo))
@@ -66,8 +66,10 @@ seek_record(PageAccess *access, TreeRoot history, uint64_t main, uint64_t sub, T
 	if (status == RUSD_END ||
 		(status == RUSD_OK && (cursor.cell.hi != main || cursor.cell.lo != sub)))
 		return RUSD_DAMAGED;
-	*record = cursor.cell;
-	return status == RUSD_OK ? record_check(record) : status;
+	if (status != RUSD_OK)
+		return status;
+	cell_assign(record, &cursor.cell);
+	return record_check(record);
 }
 
 Status
@@ -133,7 +135,7 @@ seek_cell(PageAccess *access, TreeRoot keys, const TreeKey *key, TreeCell *cell)
 		status = tree_cell_compare(access, &cursor.cell, key->bytes, &order);
 	if (status != RUSD_OK)
 		return status == RUSD_END ? RUSD_NOT_FOUND : status;
-	*cell = cursor.cell;
+	cell_assign(cell, &cursor.cell);
 	return order == 0 ? RUSD_OK : RUSD_NOT_FOUND;
 }
 
@@ -182,7 +184,7 @@ cell_key(PageAccess *access, const TreeCell *cell, Bytes *key, uint8_t **copy)
 	TreeHint hint = {0};
 
 	*copy = NULL;
-	*key = cell->key_inline;
+	*key = inline_key(cell);
 	if (likely(cell->key_inline.length == cell->key_length))
 		return RUSD_OK;
 	*copy = malloc(cell->key_length);

@@ -60,10 +60,10 @@ walk_begin(RangeWalk *walk, const Snapshot *snapshot, Bytes key, Bytes range_end
 	walk->started = false;
 	walk->passed = false;
 	walk->ended = !newest;
-	if (newest)
-		walk->piece = (Piece){.keys = snapshot->root.keys, .from = walk->from, .end = end};
-	else /* The first piece is found as if another one had ended before it. */
-		walk->piece = (Piece){.from = end, .end = walk->from};
+	walk->piece.keys = snapshot->root.keys;
+	/* At an older view, the first piece is found as if another one had ended before it. */
+	walk->piece_from = newest ? walk->from : end;
+	walk->piece_end = newest ? end : walk->from;
 	walk->done = walk->has_end && compare_bytes(range_end, key) <= 0;
 	walk->left = NULL;
 	walk->rests = false;
@@ -114,7 +114,7 @@ static Status
 skip_forward(RangeWalk *walk, uint64_t hi, uint64_t lo, bool *same)
 {
 	TreeCursor *cursor = &walk->cursor;
-	TreeCell before = cursor->cell;
+	TreeCell before;
 	Status status;
 
 	for (int steps = 0;; steps++)
@@ -126,7 +126,7 @@ skip_forward(RangeWalk *walk, uint64_t hi, uint64_t lo, bool *same)
 		}
 		if (steps == STEPS_BEFORE_SEEK && can_seek(&before))
 			break;
-		before = cursor->cell;
+		cell_assign(&before, &cursor->cell);
 		status = tree_next(cursor);
 		if (status != RUSD_OK)
 			return status;
@@ -141,7 +141,7 @@ skip_forward(RangeWalk *walk, uint64_t hi, uint64_t lo, bool *same)
 			return status;
 	}
 	status = tree_seek(cursor, walk->access, walk->piece.keys,
-					   &(TreeKey){.bytes = before.key_inline, .hi = hi, .lo = lo});
+					   &(TreeKey){.bytes = inline_key(&before), .hi = hi, .lo = lo});
 	if (status != RUSD_OK)
 		return status;
 	return same_key(walk->access, &before, &cursor->cell, same);
@@ -156,14 +156,14 @@ is_outside(RangeWalk *walk, bool *outside)
 	*outside = false;
 	if (walk->descending)
 	{
-		status = tree_cell_compare(walk->access, &walk->cursor.cell, walk->piece.from, &order);
+		status = tree_cell_compare(walk->access, &walk->cursor.cell, walk->piece_from, &order);
 		if (status == RUSD_OK)
 			*outside = order < 0;
 		return status;
 	}
-	if (walk->piece.end.length == 0)
+	if (walk->piece_end.length == 0)
 		return RUSD_OK;
-	status = tree_cell_compare(walk->access, &walk->cursor.cell, walk->piece.end, &order);
+	status = tree_cell_compare(walk->access, &walk->cursor.cell, walk->piece_end, &order);
 	if (status == RUSD_OK)
 		*outside = order >= 0;
 	return status;
@@ -178,9 +178,10 @@ seek_piece(RangeWalk *walk)
 	walk->started = true;
 	if (!walk->descending)
 		return tree_seek(&walk->cursor, walk->access, piece->keys,
-						 &(TreeKey){.bytes = piece->from});
+						 &(TreeKey){.bytes = walk->piece_from});
 	return tree_seek_before(&walk->cursor, walk->access, piece->keys,
-							piece->end.length > 0 ? &(TreeKey){.bytes = piece->end} : NULL);
+							walk->piece_end.length > 0 ? &(TreeKey){.bytes = walk->piece_end}
+													   : NULL);
 }
 
 static Status
@@ -222,7 +223,7 @@ look_in_history(const RangeWalk *walk, const TreeCell *first, TreeCell *version,
 {
 	RangeItem item;
 
-	*version = *first;
+	cell_assign(version, first);
 	*place = VERSION_SEEN;
 	/* A key that lives, and was created before the view, has lived all the time. */
 	if (walk->only_counts && (first->flags & RECORD_LIVE) != 0 &&
@@ -245,7 +246,8 @@ take_forward(RangeWalk *walk, TreeCell *visible, bool *found)
 		return status;
 	status = skip_forward(walk, walk->view_hi, walk->view_lo, found);
 	walk->passed = *found;
-	*visible = walk->cursor.cell;
+	if (status == RUSD_OK)
+		cell_assign(visible, &walk->cursor.cell);
 	return status;
 }
 
@@ -294,9 +296,9 @@ step_over_key(RangeWalk *walk, TreeCell *first, TreeCell *visible, bool *found)
 		if (is_seen(walk->view_hi, walk->view_lo, &cursor->cell))
 		{
 			*found = true;
-			*visible = cursor->cell;
+			cell_assign(visible, &cursor->cell);
 		}
-		*first = cursor->cell;
+		cell_assign(first, &cursor->cell);
 		status = tree_previous(cursor);
 		if (status != RUSD_OK)
 			return status;
@@ -308,18 +310,18 @@ step_over_key(RangeWalk *walk, TreeCell *first, TreeCell *visible, bool *found)
 	}
 	status =
 		tree_seek(cursor, walk->access, walk->piece.keys,
-				  &(TreeKey){.bytes = first->key_inline, .hi = walk->view_hi, .lo = walk->view_lo});
+				  &(TreeKey){.bytes = inline_key(first), .hi = walk->view_hi, .lo = walk->view_lo});
 	*found = status == RUSD_OK;
 	if (status == RUSD_OK)
 		status = same_key(walk->access, first, &cursor->cell, found);
 	if (*found)
-		*visible = cursor->cell;
+		cell_assign(visible, &cursor->cell);
 	if (status == RUSD_OK || status == RUSD_END)
 		status = tree_seek(cursor, walk->access, walk->piece.keys,
-						   &(TreeKey){.bytes = first->key_inline});
+						   &(TreeKey){.bytes = inline_key(first)});
 	if (status != RUSD_OK)
 		return status == RUSD_END ? RUSD_DAMAGED : status;
-	*first = cursor->cell;
+	cell_assign(first, &cursor->cell);
 	return tree_previous(cursor);
 }
 
@@ -341,7 +343,7 @@ take_backward(RangeWalk *walk, TreeCell *visible, bool *found)
 	if (status != RUSD_OK || place == VERSION_BEHIND)
 		return status;
 	*found = place == VERSION_SEEN;
-	*visible = version;
+	cell_assign(visible, &version);
 	return RUSD_OK;
 }
 
@@ -372,8 +374,7 @@ previous_at_view(RangeWalk *walk, RangeItem *item)
 static Status
 next_piece(RangeWalk *walk)
 {
-	const Piece *old = &walk->piece;
-	Bytes place = walk->descending ? old->from : old->end;
+	Bytes place = walk->descending ? walk->piece_from : walk->piece_end;
 	Piece next;
 	Status status;
 
@@ -387,11 +388,13 @@ next_piece(RangeWalk *walk)
 		piece_find(walk->snapshot, walk->view_main, walk->view_sub, place, walk->descending, &next);
 	if (status != RUSD_OK)
 		return status;
-	if (compare_bytes(next.from, walk->from) < 0)
-		next.from = walk->from;
-	if (walk->has_end && (next.end.length == 0 || compare_bytes(next.end, walk->end) > 0))
-		next.end = walk->end;
 	walk->piece = next;
+	walk->piece_from = key_bound_bytes(&walk->piece.from);
+	walk->piece_end = key_bound_bytes(&walk->piece.end);
+	if (compare_bytes(walk->piece_from, walk->from) < 0)
+		walk->piece_from = walk->from;
+	if (walk->has_end && (next.end.length == 0 || compare_bytes(walk->piece_end, walk->end) > 0))
+		walk->piece_end = walk->end;
 	walk->started = walk->passed = walk->ended = false;
 	return RUSD_OK;
 }

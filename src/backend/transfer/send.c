@@ -17,7 +17,6 @@
 #include "port/crc32c.h"
 #include "store/store.h"
 #include "transfer_int.h"
-#include "utils/log.h"
 #include "wal/recovery.h"
 
 #define PAGES_PER_LOOK 256
@@ -247,10 +246,7 @@ page_to_send(const TransferSend *send)
 
 /*
  * The walk has read this page, so page_meta has its birth.  The pin keeps the page in its place.
- *
- * A page that lies in the data file has a checksum.  The kernel may have read the page again since
- * it was checked, and the disk may have returned other bytes this time.  They must not get a new
- * checksum.
+ * A frame has no checksum yet, whereas a verified copy keeps the one from the data file.
  */
 static Status
 copy_page(TransferSend *send, uint64_t number, uint8_t *to)
@@ -258,7 +254,6 @@ copy_page(TransferSend *send, uint64_t number, uint8_t *to)
 	const PageMeta *meta = page_meta_of(send->access->shm, number);
 	uint64_t birth = atomic_load_explicit(&meta->birth, memory_order_relaxed);
 	const PageHeader *page;
-	PageHeader header;
 	uint32_t crc;
 	Status status;
 
@@ -268,14 +263,7 @@ copy_page(TransferSend *send, uint64_t number, uint8_t *to)
 	if (status != RUSD_OK)
 		return status;
 	memcpy(to, page, page_length(number));
-	memcpy(&header, to, sizeof(header));
-	crc = crc32c(0, to + sizeof(header.crc), page_length(number) - sizeof(header.crc));
-	if (header.crc != 0 && header.crc != crc)
-	{
-		log_error("a data file page has changed on disk since it was verified",
-				  LOG_UNSIGNED("page", page_whole(number)));
-		return RUSD_DAMAGED;
-	}
+	crc = page_is_frame(send->access->shm, page) ? page_checksum(page) : page->crc;
 	memcpy(to, &crc, sizeof(crc));
 	return RUSD_OK;
 }

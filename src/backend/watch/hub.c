@@ -431,7 +431,7 @@ bound_of_change(const ChangeWalk *walk, InterestBound *bound)
 	Status status = RUSD_OK;
 
 	if (likely(cell->key_inline.length >= length))
-		bound_of_key(cell->key_inline, INTEREST_KEY_BYTES, bound);
+		bound_of_key(inline_key(cell), INTEREST_KEY_BYTES, bound);
 	else
 	{
 		status = tree_read_key(walk->snapshot->access, cell, 0, bytes, length, &hint);
@@ -451,7 +451,8 @@ search_change(const WatchHub *hub, WatchPlace place, const ChangeWalk *walk)
 
 	if (walk->change.is_cleared)
 	{
-		range_cut(walk->from, walk->end.length > 0 ? walk->end : (Bytes){zero, 1},
+		range_cut(key_bound_bytes(&walk->from),
+				  walk->end.length > 0 ? key_bound_bytes(&walk->end) : (Bytes){zero, 1},
 				  INTEREST_KEY_BYTES, &range);
 		return search_range(hub->groups, place, &range, walk);
 	}

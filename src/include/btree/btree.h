@@ -45,27 +45,123 @@ typedef struct TreeSum
 /* A value may begin with a head of at most this many bytes, which always lies in the leaf. */
 #define TREE_HEAD_MAX 256
 
+/* No cell has more key and value bytes in its leaf. */
+#define TREE_INLINE_MAX 2048
+
+/* A range of the inline bytes of a cell. */
+typedef struct TreeSpan
+{
+	uint32_t offset;
+	uint32_t length;
+} TreeSpan;
+
 /*
  * A cell is valid until the process gives up the snapshot.  The inline bytes are those that lie in
- * the leaf.
+ * the leaf.  If the leaf is not in a frame, the cell carries them itself, so it is a plain value that
+ * does not depend on any page copy [btree-9].
  */
 typedef struct TreeCell
 {
-	Bytes key_inline;
+	const uint8_t *shared; /* the inline bytes; NULL: they are in `own` */
+	TreeSpan key_inline;
 	uint64_t key_length;
 	uint64_t hi;
 	uint64_t lo;
-	Bytes value_inline; /* at least the head */
+	TreeSpan value_inline; /* at least the head */
 	uint64_t value_length;
 	uint64_t key_overflow_page, key_overflow_birth; /* PAGE_NONE: none */
 	uint64_t value_overflow_page, value_overflow_birth;
+	/* Where the bytes in `own` come from.  Valid only if `shared` is NULL. */
+	struct
+	{
+		uint64_t birth;
+		uint32_t page;
+		uint16_t offset, length;
+	} source;
 	uint8_t flags;
+	uint8_t own[TREE_INLINE_MAX];
 } TreeCell;
+
+/* The results of the next three functions are valid until *cell changes or goes out of scope. */
+static inline Bytes
+cell_bytes(const TreeCell *cell, TreeSpan span)
+{
+	return (Bytes){(cell->shared != NULL ? cell->shared : cell->own) + span.offset, span.length};
+}
+
+static inline Bytes
+inline_key(const TreeCell *cell)
+{
+	return cell_bytes(cell, cell->key_inline);
+}
+
+static inline Bytes
+inline_value(const TreeCell *cell)
+{
+	return cell_bytes(cell, cell->value_inline);
+}
+
+/*
+ * A faster `*to = *from`.  It skips unused bytes, and copies field by field because wider loads of a
+ * cell that was just written would defeat store forwarding.
+ */
+static inline void
+cell_assign(TreeCell *to, const TreeCell *from)
+{
+	to->shared = from->shared;
+	to->key_inline = (TreeSpan){from->key_inline.offset, from->key_inline.length};
+	to->key_length = from->key_length;
+	to->hi = from->hi;
+	to->lo = from->lo;
+	to->value_inline = (TreeSpan){from->value_inline.offset, from->value_inline.length};
+	to->value_length = from->value_length;
+	to->key_overflow_page = from->key_overflow_page;
+	to->key_overflow_birth = from->key_overflow_birth;
+	to->value_overflow_page = from->value_overflow_page;
+	to->value_overflow_birth = from->value_overflow_birth;
+	to->flags = from->flags;
+	if (from->shared != NULL)
+		return;
+	to->source = from->source;
+	memmove(to->own, from->own, from->source.length);
+}
+
+/* Removes a prefix of the value.  The prefix must be inline. */
+static inline void
+cell_skip_value(TreeCell *cell, size_t length)
+{
+	Assert(length <= cell->value_inline.length);
+	cell->value_inline.offset += (uint32_t) length;
+	cell->value_inline.length -= (uint32_t) length;
+	cell->value_length -= length;
+}
+
+/* A cell without its own bytes, for callers that keep thousands.  Valid as long as the snapshot. */
+typedef struct TreeBookmark
+{
+	uint8_t fields[offsetof(TreeCell, own)];
+	uint32_t crc; /* of the omitted bytes */
+} TreeBookmark;
+
+extern void tree_bookmark(const TreeCell *cell, TreeBookmark *bookmark);
+extern Status tree_bookmark_read(PageAccess *access, const TreeBookmark *bookmark, TreeCell *cell);
 
 typedef void (*TreeWeigh)(const TreeCell *cell, TreeSum *sum);
 
 /* ---- reading: any process that holds a snapshot ---- */
 #define TREE_DEPTH_MAX 16
+
+/* One level of a reader's path. */
+typedef struct TreeStep
+{
+	/* Other reads may overwrite a copy, so btree/ calls step_reload() before it uses this. */
+	const PageHeader *page;
+	uint64_t number;
+	uint64_t birth;
+	uint32_t position;
+	uint16_t cells;
+	uint8_t set; /* for page_get_in() */
+} TreeStep;
 
 typedef struct TreeCursor
 {
@@ -73,11 +169,7 @@ typedef struct TreeCursor
 	TreeRoot root;
 	int depth;    /* number of levels in path; 0: at the end */
 	bool is_long; /* the cursor has gone from one leaf to the next already */
-	struct
-	{
-		const PageHeader *page;
-		uint32_t position;
-	} path[TREE_DEPTH_MAX];
+	TreeStep path[TREE_DEPTH_MAX];
 	TreeCell cell; /* valid after RUSD_OK */
 } TreeCursor;
 
@@ -158,7 +250,7 @@ extern Status tree_read_value(PageAccess *access, const TreeCell *cell, uint64_t
 /*
  * Visits each page of a tree once, overflow pages included, in no particular order.  Before the
  * first call, the caller sets `access` and `root`, and all other fields to zero.  tree_walk_next()
- * returns RUSD_END after the last page.
+ * returns RUSD_END after the last page.  *page is valid until the process reads another page.
  */
 typedef struct TreeWalk
 {
@@ -166,17 +258,12 @@ typedef struct TreeWalk
 	TreeRoot root;
 	bool begun;
 	int depth;
-	struct
-	{
-		const PageHeader *page;
-		uint32_t position; /* of the present cell */
-		/*
-		 * Says which pages of the present cell are visited next.  If it is 0, these are the
-		 * overflow pages of the key.  If it is 1, these are the overflow pages of the value, or the
-		 * child page.
-		 */
-		uint32_t part;
-	} path[TREE_DEPTH_MAX];
+	TreeStep path[TREE_DEPTH_MAX];
+	/*
+	 * For each step, which pages of the current cell are visited next.  0: the overflow pages of the
+	 * key.  1: the overflow pages of the value, or the child page.
+	 */
+	uint32_t parts[TREE_DEPTH_MAX];
 	uint64_t chain_page; /* the next overflow page of the present cell */
 	uint64_t chain_birth;
 	uint64_t chain_left; /* how many bytes of that key or value are still to come */

@@ -79,6 +79,10 @@ typedef struct BackendArea
 	 * ends the list.
 	 */
 	_Atomic uint64_t pages_next[PAGES_NEXT];
+	/* The last page that failed verification, for the pager to confirm (pagecache/corrupt.c). */
+	_Atomic uint64_t bad_page;
+	_Atomic uint64_t bad_page_birth;
+	_Atomic uint64_t bad_page_seal;
 	/* -- Rings. -- */
 	/* How many bytes were ever put into the proposal ring. */
 	cache_aligned _Atomic uint64_t proposal_head;

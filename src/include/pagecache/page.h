@@ -6,7 +6,7 @@
  * written into frames of shared memory.  When the disk has received them from the checkpointer, their
  * frames may go to other pages, and readers find them in the file, which each
  * process has mapped.  So the kernel's file cache holds what is often read, and the data may be
- * larger than the memory.
+ * larger than the memory.  A reader never gets a pointer into that mapping, only a verified copy.
  *
  * A published page never changes; a changed one gets a new number.  A page has its own number and
  * birth in its header, and every pointer to it names the birth too.  So readers notice a lost,
@@ -215,35 +215,60 @@ extern Status page_wait_latch(PageAccess *access);
  * The slow path of page_get().  After RUSD_DAMAGED the caller must report an error, and not guess
  * an answer.
  */
-extern Status page_fault(PageAccess *access, uint64_t number, uint64_t birth,
+extern Status page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 						 const PageHeader **page);
 
-/* The page stays valid as long as the caller's snapshot, or the applier's own tree, reaches it. */
+#define PAGE_COPY_WAYS 4
+
+/*
+ * Gets a page that the caller's snapshot, or the applier's own tree, reaches.  The result is a frame
+ * or a verified private copy.  A copy may be overwritten once the process has got PAGE_COPY_WAYS other
+ * pages in the same `set`.  A caller that keeps the pointer longer must check page_is_still().
+ */
 static inline Status
-page_get(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader **page)
+page_get_in(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+			const PageHeader **page)
 {
 	const PageMeta *meta;
-	uint32_t state;
 
 	/* No number of a page, or a half. */
 	if (unlikely(number >= access->shm->layout.frame_count))
-		return page_fault(access, number, birth, page);
+		return page_fault(access, set, number, birth, page);
 	meta = &access->shm->page_meta[number];
-	state = atomic_load_explicit(&meta->state, memory_order_acquire);
-	if (unlikely(atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth))
-		return page_fault(access, number, birth, page);
-	if (likely(state == PAGE_RESIDENT))
-		*page = page_in_frame(access->shm, number);
-	else if (likely(state == PAGE_STORED && access->shm->file_pages != NULL))
-	{
-		*page = (const PageHeader *) (access->shm->file_pages + number * PAGE_BYTES);
-		if (unlikely((*page)->number != number || (*page)->birth != birth))
-			return RUSD_DAMAGED;
-	}
-	else
-		return page_fault(access, number, birth, page);
+	if (atomic_load_explicit(&meta->state, memory_order_acquire) != PAGE_RESIDENT ||
+		unlikely(atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth))
+		return page_fault(access, set, number, birth, page);
+	*page = page_in_frame(access->shm, number);
 	return RUSD_OK;
 }
+
+/* The same in set 0, for a caller that uses one page at a time. */
+static inline Status
+page_get(PageAccess *access, uint64_t number, uint64_t birth, const PageHeader **page)
+{
+	return page_get_in(access, 0, number, birth, page);
+}
+
+/* Does a pointer that was obtained under the current pin still point to this page? */
+static inline bool
+page_is_still(const PageHeader *page, uint64_t number, uint64_t birth)
+{
+	return page->number == number && page->birth == birth;
+}
+
+/* Unlike a copy, a frame stays valid as long as the pin [pagecache-12]. */
+static inline bool
+page_is_frame(const Shm *shm, const PageHeader *page)
+{
+	return (uintptr_t) page - (uintptr_t) shm->frames < shm->layout.frame_count * PAGE_BYTES;
+}
+
+/*
+ * Copies part of a page from the data file again, and verifies it against the checksum that it had in
+ * a verified copy.  After false, the caller must get the whole page, which reports any corruption.
+ */
+extern bool page_copy_part(const Shm *shm, uint64_t number, uint32_t offset, uint32_t length,
+						   uint32_t crc, void *to);
 
 /*
  * To be called after PageAccess.wait() has returned RUSD_AGAIN.  Returns true until the pager has
@@ -256,6 +281,15 @@ extern bool page_is_awaited(PageAccess *access);
  * because no page is touched.  Failures are left to whoever reads the page.
  */
 extern void page_fetch_missed(PageAccess *access, PagesMissed *missed);
+
+/* Only a hint: the page may leave its frame at any time. */
+static inline bool
+page_is_resident(const Shm *shm, uint64_t number)
+{
+	return number < shm->layout.frame_count &&
+		   atomic_load_explicit(&shm->page_meta[number].state, memory_order_relaxed) ==
+			   PAGE_RESIDENT;
+}
 
 /* Must the pager check this page before anybody can read it? */
 static inline bool
@@ -303,6 +337,8 @@ extern void page_expect_run(PageAccess *access, uint64_t first, uint64_t count);
  */
 extern Status page_map_file(Shm *shm);
 extern void page_drop_file(Shm *shm);
+/* Empties this process's cache of copies and returns its memory to the kernel. */
+extern void page_drop_copies(const Shm *shm);
 
 static inline bool
 page_file_is_old(const Shm *shm)

@@ -12,7 +12,20 @@
 
 #include "store/range.h"
 
-/* One change.  The pointers in `cell` point into pages. */
+/* A bound of a range that was deleted as a whole. */
+typedef struct KeyBound
+{
+	size_t length;
+	uint8_t data[TREE_TAKE_BOUND_MAX];
+} KeyBound;
+
+static inline Bytes
+key_bound_bytes(const KeyBound *bound)
+{
+	return (Bytes){bound->data, bound->length};
+}
+
+/* One change.  It is valid as long as the snapshot. */
 typedef struct Change
 {
 	int64_t main;
@@ -29,8 +42,8 @@ typedef struct ChangeWalk
 	TreeCursor cursor;
 	/* While change.is_cleared is set: the deleted keys, and the interval that had them. */
 	TreeCursor cleared;
-	Bytes from;
-	Bytes end;     /* empty: there is none */
+	KeyBound from;
+	KeyBound end;  /* empty: there is none */
 	Change change; /* valid after RUSD_OK */
 } ChangeWalk;
 

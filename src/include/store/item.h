@@ -9,7 +9,7 @@
 
 #include "btree/btree.h"
 
-/* One version of a key.  The pointers in `cell` point into pages of the tree. */
+/* One version of a key.  It is valid as long as the snapshot. */
 typedef struct RangeItem
 {
 	TreeCell cell;

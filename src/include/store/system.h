@@ -53,7 +53,7 @@ typedef struct RecordWalk
 	TreeCursor cursor; /* stands on the record's cell */
 	/*
 	 * The key within the table.  If the key is long, this is only the part of it that lies in the
-	 * leaf.
+	 * leaf.  It may point into `cursor`, so it is valid only until the walk moves.
 	 */
 	Bytes key;
 } RecordWalk;

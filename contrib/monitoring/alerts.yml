@@ -1,6 +1,6 @@
-# Alert rules for Prometheus.  doc/alerts.md has a paragraph for each: what has happened, how to see it, what to do.
+# Prometheus alert rules.  doc/alerts.md has a runbook for each.
 #	rule_files: [/usr/share/rusd/alerts.yml]
-# "increase" estimates, and finds a little more than there was: what is counted one by one is rounded.
+# increase() extrapolates, so small event counts are rounded before they are compared.
 groups:
   - name: rusd
     rules:
@@ -9,7 +9,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
           runbook: doc/alerts.md#rusdmemberdown
 
       - alert: RusdNoLeader
@@ -20,12 +20,41 @@ groups:
           summary: "{{ $labels.instance }} has no leader"
           runbook: doc/alerts.md#rusdnoleader
 
+      - alert: RusdCorruption
+        expr: >-
+          rusd_condition{condition=~".*-corrupt"} == 1
+          or on (job, instance) rusd_alarm{type="CORRUPT"} == 1
+          or on (job, instance) increase(rusd_wal_corruptions_total[1h]) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports corruption"
+          runbook: doc/alerts.md#rusdcorruption
+
+      - alert: RusdHistoryMismatch
+        expr: rusd_condition{condition="history-mismatch"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a peer with a different cluster history"
+          runbook: doc/alerts.md#rusdhistorymismatch
+
+      - alert: RusdReplicationStalled
+        expr: >-
+          rusd_condition{condition=~
+          "commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports stalled replication: {{ $labels.condition }}"
+          runbook: doc/alerts.md#rusdreplicationstalled
+
       - alert: RusdStandsStill
         expr: rusd_ill == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} makes no progress: {{ $labels.work }}"
+          summary: "{{ $labels.instance }} is stalled: {{ $labels.work }}"
           runbook: doc/alerts.md#rusdstandsstill
 
       - alert: RusdDiskFull
@@ -41,7 +70,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "The data of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the quota"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
           runbook: doc/alerts.md#rusdquotanearlyused
 
       - alert: RusdServesAlone
@@ -49,7 +78,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} serves alone: new writes are on its disk only"
+          summary: "{{ $labels.instance }} depends on the witness: new writes are not replicated"
           runbook: doc/alerts.md#rusdservesalone
 
       - alert: RusdWitnessAway
@@ -57,15 +86,33 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "The witness has not answered {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+          summary: "The witness has not responded to {{ $labels.instance }} for {{ $value | humanizeDuration }}"
           runbook: doc/alerts.md#rusdwitnessaway
+
+      - alert: RusdWitnessProblem
+        expr: rusd_condition{condition=~"witness-.*"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem with the witness: {{ $labels.condition }}"
+          runbook: doc/alerts.md#rusdwitnessproblem
+
+      - alert: RusdMemberCondition
+        expr: >-
+          rusd_condition{condition!~".*-corrupt|history-mismatch|witness-.*",
+          condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had a condition for 15 minutes: {{ $labels.condition }}"
+          runbook: doc/alerts.md#rusdmembercondition
 
       - alert: RusdQuotaFills
         expr: rusd_quota_used_bytes / (etcd_server_quota_backend_bytes > 0) > 0.75
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The data of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the quota"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
           runbook: doc/alerts.md#rusdquotafills
 
       - alert: RusdManyElections
@@ -73,7 +120,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has seen {{ $value }} changes of leader in 15 minutes"
+          summary: "{{ $labels.instance }} has seen {{ $value }} leader changes in 15 minutes"
           runbook: doc/alerts.md#rusdmanyelections
 
       - alert: RusdWritesFail
@@ -83,7 +130,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} writes a second fail at {{ $labels.instance }}"
+          summary: "{{ $value | humanize }} writes per second are failing on {{ $labels.instance }}"
           runbook: doc/alerts.md#rusdwritesfail
 
       - alert: RusdLogDiskSlow
@@ -91,7 +138,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The log's disk of {{ $labels.instance }} is slow: one sync in a hundred takes {{ $value | humanizeDuration }}"
+          summary: "p99 WAL fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: doc/alerts.md#rusdlogdiskslow
 
       - alert: RusdSlowReadsEnded
@@ -99,7 +146,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has ended slow reads to make room for new pages"
+          summary: "{{ $labels.instance }} has canceled slow reads to reclaim pages"
           runbook: doc/alerts.md#rusdslowreadsended
 
       - alert: RusdClientsRefused
@@ -107,7 +154,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has refused requests or connections"
+          summary: "{{ $labels.instance }} has rejected requests or connections"
           runbook: doc/alerts.md#rusdclientsrefused
 
       - alert: RusdArchiveBehind
@@ -118,7 +165,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot archive its log and backups"
+          summary: "{{ $labels.instance }} cannot archive its WAL or backups"
           runbook: doc/alerts.md#rusdarchivebehind
 
       - alert: RusdRestarts
@@ -126,5 +173,5 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The processes of {{ $labels.instance }} have started again and again"
+          summary: "{{ $labels.instance }} is restarting repeatedly"
           runbook: doc/alerts.md#rusdrestarts

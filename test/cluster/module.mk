@@ -58,9 +58,9 @@ check-storm: $(BUILD)/rusd $(BUILD)/test/bench/load
 	@test/run-tap -v -t 7200 "test/cluster/storm.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load --seconds $(STORM)"
 .PHONY: check-storm
 
-check-alerts: inject-build $(BUILD)/rusdctl
+check-alerts: inject-build $(BUILD)/rusd $(BUILD)/rusdctl
 	@test/run-tap $(if $(V),-v) "test/cluster/alerts.py --server $(INJECT_SERVER)" "test/cluster/loglines.py --server $(INJECT_SERVER)" \
-		"test/cluster/troubles.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl"
+		"test/cluster/troubles.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl" "test/cluster/conditions.py --server $(BUILD)/rusd"
 .PHONY: check-alerts
 
 check-members: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness

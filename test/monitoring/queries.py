@@ -131,6 +131,15 @@ def pages_and_cases(_: str) -> None:
         check(rule["annotations"]["runbook"] == "doc/alerts.md#" + rule["alert"].lower(), "%s leads to another paragraph" % rule["alert"])
 
 
+def conditions_are_documented(_: str) -> None:
+    with open(os.path.join(TOP, "src", "include", "ipc", "conditionlist.h")) as f:
+        names = re.findall(r'^RUSD_CONDITION\(\w+, "([^"]+)"', f.read(), re.M)
+    with open(os.path.join(TOP, "doc", "alerts.md")) as f:
+        page = f.read()
+    missing = [name for name in names if "`%s`" % name not in page]
+    check(names and not missing, "doc/alerts.md lacks these conditions: %s" % missing)
+
+
 def dashboard_is_made(_: str) -> None:
     made = subprocess.run([os.path.join(SOURCES, "make-dashboard")], stdout=subprocess.PIPE, check=True).stdout.decode()
     with open(os.path.join(SOURCES, "dashboard.json")) as f:
@@ -163,6 +172,7 @@ if __name__ == "__main__":
     run_tests([("queries of the dashboard and the alerts are served", all_are_served)],
               [("a query that asks for something else is noticed", mistakes_are_seen),
                ("each alert has a paragraph and a case", pages_and_cases),
+               ("each condition has a runbook", conditions_are_documented),
                ("the dashboard is what make-dashboard prints", dashboard_is_made),
                ("the figures of the dashboard lead to paragraphs of the manual", figures_lead_to_the_manual),
                ("the dashboard shows members that are down", members_that_are_down_are_shown),

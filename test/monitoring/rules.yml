@@ -69,7 +69,7 @@ tests:
         alertname: RusdMemberDown
         exp_alerts:
           - exp_labels: {job: kv, instance: down, severity: critical}
-            exp_annotations: {summary: "down does not answer", runbook: doc/alerts.md#rusdmemberdown}
+            exp_annotations: {summary: "down is down", runbook: doc/alerts.md#rusdmemberdown}
       - eval_time: 118m
         alertname: RusdNoLeader
         exp_alerts:
@@ -79,7 +79,7 @@ tests:
         alertname: RusdStandsStill
         exp_alerts:
           - exp_labels: {job: kv, instance: still, work: flush, severity: critical}
-            exp_annotations: {summary: "still makes no progress: flush", runbook: doc/alerts.md#rusdstandsstill}
+            exp_annotations: {summary: "still is stalled: flush", runbook: doc/alerts.md#rusdstandsstill}
       - eval_time: 118m
         alertname: RusdDiskFull
         exp_alerts:
@@ -89,63 +89,63 @@ tests:
         alertname: RusdQuotaNearlyUsed
         exp_alerts:
           - exp_labels: {job: kv, instance: large, severity: critical}
-            exp_annotations: {summary: "The data of large take 95% of the quota", runbook: doc/alerts.md#rusdquotanearlyused}
+            exp_annotations: {summary: "large uses 95% of its quota", runbook: doc/alerts.md#rusdquotanearlyused}
       - eval_time: 118m
         alertname: RusdServesAlone
         exp_alerts:
           - exp_labels: {job: kv, instance: left, severity: warning}
-            exp_annotations: {summary: "left serves alone: new writes are on its disk only", runbook: doc/alerts.md#rusdservesalone}
+            exp_annotations: {summary: "left depends on the witness: new writes are not replicated", runbook: doc/alerts.md#rusdservesalone}
       - eval_time: 118m
         alertname: RusdWitnessAway
         exp_alerts:
           - exp_labels: {job: kv, instance: unheard, severity: warning}
-            exp_annotations: {summary: "The witness has not answered unheard for 1h 58m 0s", runbook: doc/alerts.md#rusdwitnessaway}
+            exp_annotations: {summary: "The witness has not responded to unheard for 1h 58m 0s", runbook: doc/alerts.md#rusdwitnessaway}
       - eval_time: 118m
         alertname: RusdQuotaFills
         exp_alerts:
           - exp_labels: {job: kv, instance: filling, severity: warning}
-            exp_annotations: {summary: "The data of filling take 80% of the quota", runbook: doc/alerts.md#rusdquotafills}
+            exp_annotations: {summary: "filling uses 80% of its quota", runbook: doc/alerts.md#rusdquotafills}
           - exp_labels: {job: kv, instance: large, severity: warning}
-            exp_annotations: {summary: "The data of large take 95% of the quota", runbook: doc/alerts.md#rusdquotafills}
+            exp_annotations: {summary: "large uses 95% of its quota", runbook: doc/alerts.md#rusdquotafills}
       - eval_time: 118m
         alertname: RusdManyElections
         exp_alerts:
           - exp_labels: {job: kv, instance: restless, severity: warning}
-            exp_annotations: {summary: "restless has seen 15 changes of leader in 15 minutes", runbook: doc/alerts.md#rusdmanyelections}
+            exp_annotations: {summary: "restless has seen 15 leader changes in 15 minutes", runbook: doc/alerts.md#rusdmanyelections}
       - eval_time: 118m
         alertname: RusdWritesFail
         exp_alerts:
           - exp_labels: {job: kv, instance: failing, severity: warning}
-            exp_annotations: {summary: "10 writes a second fail at failing", runbook: doc/alerts.md#rusdwritesfail}
+            exp_annotations: {summary: "10 writes per second are failing on failing", runbook: doc/alerts.md#rusdwritesfail}
       - eval_time: 118m
         alertname: RusdLogDiskSlow
         exp_alerts:
           - exp_labels: {job: kv, instance: slow, severity: warning}
-            exp_annotations: {summary: "The log's disk of slow is slow: one sync in a hundred takes 1.019s", runbook: doc/alerts.md#rusdlogdiskslow}
+            exp_annotations: {summary: "p99 WAL fsync latency on slow is 1.019s", runbook: doc/alerts.md#rusdlogdiskslow}
       - eval_time: 118m
         alertname: RusdSlowReadsEnded
         exp_alerts:
           - exp_labels: {job: kv, instance: read, severity: warning}
-            exp_annotations: {summary: "read has ended slow reads to make room for new pages", runbook: doc/alerts.md#rusdslowreadsended}
+            exp_annotations: {summary: "read has canceled slow reads to reclaim pages", runbook: doc/alerts.md#rusdslowreadsended}
       - eval_time: 118m
         alertname: RusdClientsRefused
         exp_alerts:
           - exp_labels: {job: kv, instance: crowded, severity: warning}
-            exp_annotations: {summary: "crowded has refused requests or connections", runbook: doc/alerts.md#rusdclientsrefused}
+            exp_annotations: {summary: "crowded has rejected requests or connections", runbook: doc/alerts.md#rusdclientsrefused}
       - eval_time: 118m
         alertname: RusdArchiveBehind
         exp_alerts:
           - exp_labels: {job: kv, instance: behind, severity: warning}
-            exp_annotations: {summary: "behind cannot archive its log and backups", runbook: doc/alerts.md#rusdarchivebehind}
+            exp_annotations: {summary: "behind cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
           - exp_labels: {job: kv, instance: lost, result: given up, severity: warning}
-            exp_annotations: {summary: "lost cannot archive its log and backups", runbook: doc/alerts.md#rusdarchivebehind}
+            exp_annotations: {summary: "lost cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
           - exp_labels: {job: kv, instance: refused, result: failed, severity: warning}
-            exp_annotations: {summary: "refused cannot archive its log and backups", runbook: doc/alerts.md#rusdarchivebehind}
+            exp_annotations: {summary: "refused cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
       - eval_time: 118m
         alertname: RusdRestarts
         exp_alerts:
           - exp_labels: {job: kv, instance: restarted, severity: warning}
-            exp_annotations: {summary: "The processes of restarted have started again and again", runbook: doc/alerts.md#rusdrestarts}
+            exp_annotations: {summary: "restarted is restarting repeatedly", runbook: doc/alerts.md#rusdrestarts}
 
   # The bounds, and how long an alert waits.  One member has everything just too often, too much or too long, from minute 71 on; the other has not.
   - interval: 1m
@@ -197,7 +197,7 @@ tests:
         alertname: RusdMemberDown
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: critical}
-            exp_annotations: {summary: "over does not answer", runbook: doc/alerts.md#rusdmemberdown}
+            exp_annotations: {summary: "over is down", runbook: doc/alerts.md#rusdmemberdown}
       - {eval_time: 71m, alertname: RusdNoLeader, exp_alerts: []}
       - eval_time: 72m
         alertname: RusdNoLeader
@@ -209,7 +209,7 @@ tests:
         alertname: RusdStandsStill
         exp_alerts:
           - exp_labels: {job: kv, instance: over, work: apply, severity: critical}
-            exp_annotations: {summary: "over makes no progress: apply", runbook: doc/alerts.md#rusdstandsstill}
+            exp_annotations: {summary: "over is stalled: apply", runbook: doc/alerts.md#rusdstandsstill}
       - {eval_time: 71m, alertname: RusdDiskFull, exp_alerts: []}
       - eval_time: 72m
         alertname: RusdDiskFull
@@ -221,69 +221,138 @@ tests:
         alertname: RusdQuotaNearlyUsed
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: critical}
-            exp_annotations: {summary: "The data of over take 91% of the quota", runbook: doc/alerts.md#rusdquotanearlyused}
+            exp_annotations: {summary: "over uses 91% of its quota", runbook: doc/alerts.md#rusdquotanearlyused}
       - {eval_time: 75m, alertname: RusdServesAlone, exp_alerts: []}
       - eval_time: 76m
         alertname: RusdServesAlone
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "over serves alone: new writes are on its disk only", runbook: doc/alerts.md#rusdservesalone}
+            exp_annotations: {summary: "over depends on the witness: new writes are not replicated", runbook: doc/alerts.md#rusdservesalone}
       - {eval_time: 73m, alertname: RusdWitnessAway, exp_alerts: []}
       - eval_time: 74m
         alertname: RusdWitnessAway
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "The witness has not answered over for 2m 1s", runbook: doc/alerts.md#rusdwitnessaway}
+            exp_annotations: {summary: "The witness has not responded to over for 2m 1s", runbook: doc/alerts.md#rusdwitnessaway}
       - {eval_time: 80m, alertname: RusdQuotaFills, exp_alerts: []}
       - eval_time: 81m
         alertname: RusdQuotaFills
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "The data of over take 76% of the quota", runbook: doc/alerts.md#rusdquotafills}
+            exp_annotations: {summary: "over uses 76% of its quota", runbook: doc/alerts.md#rusdquotafills}
       - {eval_time: 75m, alertname: RusdManyElections, exp_alerts: []}
       - eval_time: 76m
         alertname: RusdManyElections
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "over has seen 4 changes of leader in 15 minutes", runbook: doc/alerts.md#rusdmanyelections}
+            exp_annotations: {summary: "over has seen 4 leader changes in 15 minutes", runbook: doc/alerts.md#rusdmanyelections}
       - {eval_time: 86m, alertname: RusdManyElections, exp_alerts: []}
       - {eval_time: 84m, alertname: RusdWritesFail, exp_alerts: []}
       - eval_time: 85m
         alertname: RusdWritesFail
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "5.05 writes a second fail at over", runbook: doc/alerts.md#rusdwritesfail}
+            exp_annotations: {summary: "5.05 writes per second are failing on over", runbook: doc/alerts.md#rusdwritesfail}
       - {eval_time: 80m, alertname: RusdLogDiskSlow, exp_alerts: []}
       - eval_time: 81m
         alertname: RusdLogDiskSlow
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "The log's disk of over is slow: one sync in a hundred takes 503.7ms", runbook: doc/alerts.md#rusdlogdiskslow}
+            exp_annotations: {summary: "p99 WAL fsync latency on over is 503.7ms", runbook: doc/alerts.md#rusdlogdiskslow}
       - {eval_time: 71m, alertname: RusdSlowReadsEnded, exp_alerts: []}
       - eval_time: 72m
         alertname: RusdSlowReadsEnded
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "over has ended slow reads to make room for new pages", runbook: doc/alerts.md#rusdslowreadsended}
+            exp_annotations: {summary: "over has canceled slow reads to reclaim pages", runbook: doc/alerts.md#rusdslowreadsended}
       - {eval_time: 86m, alertname: RusdSlowReadsEnded, exp_alerts: []}
       - {eval_time: 71m, alertname: RusdClientsRefused, exp_alerts: []}
       - eval_time: 72m
         alertname: RusdClientsRefused
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "over has refused requests or connections", runbook: doc/alerts.md#rusdclientsrefused}
+            exp_annotations: {summary: "over has rejected requests or connections", runbook: doc/alerts.md#rusdclientsrefused}
       - {eval_time: 86m, alertname: RusdClientsRefused, exp_alerts: []}
       - {eval_time: 75m, alertname: RusdArchiveBehind, exp_alerts: []}
       - eval_time: 76m
         alertname: RusdArchiveBehind
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "over cannot archive its log and backups", runbook: doc/alerts.md#rusdarchivebehind}
+            exp_annotations: {summary: "over cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
           - exp_labels: {job: kv, instance: over by count, result: failed, severity: warning}
-            exp_annotations: {summary: "over by count cannot archive its log and backups", runbook: doc/alerts.md#rusdarchivebehind}
+            exp_annotations: {summary: "over by count cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
       - {eval_time: 73m, alertname: RusdRestarts, exp_alerts: []}
       - eval_time: 74m
         alertname: RusdRestarts
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
-            exp_annotations: {summary: "The processes of over have started again and again", runbook: doc/alerts.md#rusdrestarts}
+            exp_annotations: {summary: "over is restarting repeatedly", runbook: doc/alerts.md#rusdrestarts}
+  # Conditions begin at minute 10 and end at minute 40.  Each raises exactly one alert.
+  - interval: 1m
+    input_series:
+      - {series: 'rusd_condition{job="kv", instance="m", condition="data-corrupt"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="wal-corrupt"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="history-mismatch"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="commit-stalled"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="replication-stalled"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="not-replicating"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="follower-lost-log"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="witness-not-fenced"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="witness-read-only"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="peer-refused"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="awaiting-snapshot"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_alarm{job="kv", instance="alarmed", type="CORRUPT"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_alarm{job="kv", instance="full", type="NOSPACE"}', values: '1x100'}
+      - {series: 'rusd_wal_corruptions_total{job="kv", instance="repaired"}', values: '0x9 1x90'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RusdCorruption, exp_alerts: []}
+      - eval_time: 10m
+        alertname: RusdCorruption
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: data-corrupt, severity: critical}
+            exp_annotations: {summary: "m reports corruption", runbook: doc/alerts.md#rusdcorruption}
+          - exp_labels: {job: kv, instance: m, condition: wal-corrupt, severity: critical}
+            exp_annotations: {summary: "m reports corruption", runbook: doc/alerts.md#rusdcorruption}
+          - exp_labels: {job: kv, instance: alarmed, type: CORRUPT, severity: critical}
+            exp_annotations: {summary: "alarmed reports corruption", runbook: doc/alerts.md#rusdcorruption}
+          - exp_labels: {job: kv, instance: repaired, severity: critical}
+            exp_annotations: {summary: "repaired reports corruption", runbook: doc/alerts.md#rusdcorruption}
+      - {eval_time: 71m, alertname: RusdCorruption, exp_alerts: []}
+      - {eval_time: 10m, alertname: RusdHistoryMismatch, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RusdHistoryMismatch
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: history-mismatch, severity: critical}
+            exp_annotations: {summary: "m has a peer with a different cluster history", runbook: doc/alerts.md#rusdhistorymismatch}
+      - {eval_time: 41m, alertname: RusdHistoryMismatch, exp_alerts: []}
+      - {eval_time: 10m, alertname: RusdReplicationStalled, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RusdReplicationStalled
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: commit-stalled, severity: critical}
+            exp_annotations: {summary: "m reports stalled replication: commit-stalled", runbook: doc/alerts.md#rusdreplicationstalled}
+          - exp_labels: {job: kv, instance: m, condition: replication-stalled, severity: critical}
+            exp_annotations: {summary: "m reports stalled replication: replication-stalled", runbook: doc/alerts.md#rusdreplicationstalled}
+          - exp_labels: {job: kv, instance: m, condition: not-replicating, severity: critical}
+            exp_annotations: {summary: "m reports stalled replication: not-replicating", runbook: doc/alerts.md#rusdreplicationstalled}
+          - exp_labels: {job: kv, instance: m, condition: follower-lost-log, severity: critical}
+            exp_annotations: {summary: "m reports stalled replication: follower-lost-log", runbook: doc/alerts.md#rusdreplicationstalled}
+      - {eval_time: 41m, alertname: RusdReplicationStalled, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdWitnessProblem, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdWitnessProblem
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: witness-not-fenced, severity: warning}
+            exp_annotations: {summary: "m reports a problem with the witness: witness-not-fenced", runbook: doc/alerts.md#rusdwitnessproblem}
+          - exp_labels: {job: kv, instance: m, condition: witness-read-only, severity: warning}
+            exp_annotations: {summary: "m reports a problem with the witness: witness-read-only", runbook: doc/alerts.md#rusdwitnessproblem}
+      - {eval_time: 41m, alertname: RusdWitnessProblem, exp_alerts: []}
+      - {eval_time: 24m, alertname: RusdMemberCondition, exp_alerts: []}
+      - eval_time: 25m
+        alertname: RusdMemberCondition
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: peer-refused, severity: warning}
+            exp_annotations: {summary: "m has had a condition for 15 minutes: peer-refused", runbook: doc/alerts.md#rusdmembercondition}
+          - exp_labels: {job: kv, instance: m, condition: awaiting-snapshot, severity: warning}
+            exp_annotations: {summary: "m has had a condition for 15 minutes: awaiting-snapshot", runbook: doc/alerts.md#rusdmembercondition}
+      - {eval_time: 41m, alertname: RusdMemberCondition, exp_alerts: []}

@@ -135,6 +135,8 @@ check-witness: $(BUILD)/rusd $(BUILD)/rusd_witness build/released/rusd-$(EARLIER
 check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
 		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")
-.PHONY: check-witness check-witness-long
+check-fencing: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
+	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/fencing.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --witness $(BUILD)/rusd_witness"
+.PHONY: check-witness check-witness-long check-fencing
 
 .PHONY: check-tls check-crash check-sync check-backends check-processes check-crash-long check-backends-long

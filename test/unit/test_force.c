@@ -147,6 +147,38 @@ what_is_not_known_to_be_committed_counts(void **state)
 	shm_destroy(shm);
 }
 
+/* The operator has tried to remove the failed member first, but there was no quorum. */
+static void
+a_pending_removal_is_committed(void **state)
+{
+	static const uint64_t ids[] = {3, 5};
+	Shm *shm = make_shm();
+	SimDisk *disk = make_member(shm, ids, lengthof(ids), 3, 0);
+	RaftConfiguration both = shm->recovered->configuration;
+	EntryMember member = {.member_id = 5, .action = MEMBER_REMOVE, .judged_at = 2};
+	Add removal = {{0}};
+	InitialEntry entry = {ENTRY_MEMBER, {removal.payload, sizeof(removal.payload)}};
+	char message[256] = "";
+	uint32_t removed;
+
+	(void) state;
+	memcpy(removal.payload + sizeof(EntryHeader), &member, sizeof(member));
+	assert_int_equal(wal_extend(&disk->ops, shm->recovered, &(HardState){.term = 4}, &entry, 1),
+					 RUSD_OK);
+	assert_int_equal(node_start(shm, &disk->ops, NULL, message, sizeof(message)), RUSD_OK);
+	/* Makes recovery look as if that entry was not committed. */
+	shm->recovered->configuration = both;
+	shm->recovered->changes[0] = raft_change_of_entry(3, removal.payload);
+	shm->recovered->change_count = 1;
+	shm->recovered->hard_state.commit_index = 2;
+	assert_int_equal(node_force_single(shm, &disk->ops, &removed, message, sizeof(message)),
+					 RUSD_OK);
+	assert_int_equal(removed, 1);
+	expect_alone(shm->recovered, 3, 4);
+	sim_disk_destroy(disk);
+	shm_destroy(shm);
+}
+
 static void
 who_is_no_member_is_refused(void **state)
 {
@@ -196,6 +228,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_of_several_is_alone),
 		cmocka_unit_test(what_is_not_known_to_be_committed_counts),
+		cmocka_unit_test(a_pending_removal_is_committed),
 		cmocka_unit_test(who_is_no_member_is_refused),
 		cmocka_unit_test(a_tagged_log_gets_a_new_history),
 	};

@@ -337,6 +337,15 @@ make_changes(Force *force, const NodeRecovered *found)
 	while (configuration->member_count > 1)
 		add_change(force, MEMBER_REMOVE,
 				   configuration->members[configuration->members[0].id == found->member_id].id);
+	/* If only an uncommitted removal leaves this member alone, an entry is needed to commit it. */
+	if (force->count == 0 && found->configuration.member_count > 1)
+	{
+		static const EntryHeader empty;
+
+		force->others = found->configuration.member_count - 1;
+		force->entries[force->count++] = (InitialEntry){
+			.kind = ENTRY_EMPTY, .payload = {(const uint8_t *) &empty, sizeof(empty)}};
+	}
 	return true;
 }
 

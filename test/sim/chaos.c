@@ -37,6 +37,13 @@ static const struct
 	[CHAOS_DOUBLING] = {"doubling", 4},
 	[CHAOS_CHANGES] = {"changes", 0},
 	[CHAOS_LOG_REMOVAL] = {"log-removal", 0},
+	[CHAOS_CORRUPTION] = {"corruption", 0},
+	[CHAOS_BLACKOUT] = {"blackout", 0},
+	[CHAOS_VOLUME_LOSS] = {"volume-loss", 0},
+	[CHAOS_ROLLBACK] = {"rollback", 0},
+	[CHAOS_UNMOUNT] = {"unmount", 0},
+	[CHAOS_FORCE] = {"force", 0},
+	[CHAOS_RESTORE] = {"restore", 0},
 };
 
 StaticAssert(lengthof(classes) == CHAOS_CLASS_COUNT, "each class has a name");
@@ -74,6 +81,8 @@ chaos_plan(World *world)
 	uint64_t span = world->options.chaos_ns;
 
 	world->fault_count = FAULTS_MIN + (uint32_t) sim_below(random, SIM_FAULTS - FAULTS_MIN + 1);
+	if (world->options.disasters)
+		world->fault_count /= 4;
 	for (uint32_t i = 0; i < world->fault_count; i++)
 	{
 		PlannedFault *fault = &world->faults[i];
@@ -89,6 +98,8 @@ chaos_plan(World *world)
 		if (i < world->options.fault_limit && !chaos_is_left_out(world, fault->class))
 			world_add_event(world, fault->at, EVENT_FAULT, 0, i);
 	}
+	if (world->options.disasters)
+		disaster_plan(world);
 }
 
 /* ---- what they do ---- */
@@ -280,9 +291,12 @@ chaos_begin(World *world, uint32_t number)
 			begin_on_network(world, fault);
 			break;
 		default:
-			if (member->state != MEMBER_UP)
+			if (fault->class >= CHAOS_CORRUPTION)
+				disaster_prepare(world, fault);
+			else if (member->state == MEMBER_UP)
+				begin_on_running(world, fault, member);
+			else
 				return;
-			begin_on_running(world, fault, member);
 			break;
 	}
 	world_add_event(world, world->now + fault->length, EVENT_FAULT_END, 0, number);
@@ -291,12 +305,14 @@ chaos_begin(World *world, uint32_t number)
 void
 chaos_finish(World *world, uint32_t number)
 {
-	const PlannedFault *fault = &world->faults[number];
+	PlannedFault *fault = &world->faults[number];
 	Member *member = &world->members[fault->member];
 
 	if (world->healed)
 		return;
-	if (fault->class >= CHAOS_PARTITION)
+	if (fault->class >= CHAOS_CORRUPTION)
+		disaster_strike(world, fault);
+	else if (fault->class >= CHAOS_PARTITION)
 		finish_on_network(world, fault);
 	switch (fault->class)
 	{
@@ -348,7 +364,7 @@ chaos_heal(World *world)
 		Member *member = &world->members[i];
 
 		/* Who was removed may go on to disturb, or not. */
-		if (world->history->model.members[i] == MODEL_REMOVED &&
+		if (!world->options.disasters && world->history->model.members[i] == MODEL_REMOVED &&
 			sim_percent(&world->schedule, 50) && removal_is_known(world))
 		{
 			if (member->state == MEMBER_UP)

@@ -272,7 +272,7 @@ check_read(Client *client, Member *member, const ClientOp *op, const Snapshot *s
 			 !check_value(client, member, snapshot, op->key,
 						  oldest + (int64_t) world->ops_begun % (revision - oldest + 1)))
 		return;
-	if (!local && revision < op->seen)
+	if (!local && revision < op->seen && op->seen_in == member->history)
 		sim_violation(world, member, "no linearizable read is stale",
 					  "client %u reads at revision %" PRId64 ", but %" PRId64
 					  " was told before it began",
@@ -374,6 +374,7 @@ begin_op(Client *client, Member *member)
 	op->given_up = false;
 	op->began = world->now;
 	op->seen = member->history->model.acknowledged;
+	op->seen_in = member->history;
 	op->read_index = 0;
 	op->ask_at = 0;
 	world->ops_begun++;

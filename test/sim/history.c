@@ -233,6 +233,7 @@ history_restore(const History *source, uint64_t source_index, uint32_t count)
 		(void) push_entry(&history->check,
 						  &(Committed){.term = BOOTSTRAP_TERM,
 									   .chain = extend_chain(history->number, BOOTSTRAP_TERM, i),
+									   .identified_at = count,
 									   .revision = model->revision,
 									   .compacted = model->compacted,
 									   .configuration = model->configuration_index});
@@ -245,12 +246,6 @@ bool
 history_is_intact(const World *world)
 {
 	return world->safe_index == UINT64_MAX;
-}
-
-void
-history_forget(Member *member, uint64_t index)
-{
-	member->world->safe_index = Min(member->world->safe_index, index);
 }
 
 /* The history in which `chain` follows the member's entries before `index`; it may be a new one. */
@@ -321,6 +316,9 @@ history_commit(Member *member, const LogRecord *record)
 	}
 	if (index <= history->check.count)
 		return;
+	entry.identified_at = index > 1 ? history->check.entries[index - 2].identified_at : 0;
+	if (entry.kind == ENTRY_HISTORY)
+		entry.identified_at = index;
 	check_not_merged(member, index, &entry);
 	model_apply(history, push_entry(&history->check, &entry), index, entry.payload, entry.length);
 	note_request(history, member, index);
@@ -337,8 +335,8 @@ void
 history_install(Member *member, const LogBegin *begin)
 {
 	World *world = member->world;
-	History *to =
-		has_entry(member->fetched_history, begin) ? member->fetched_history : member->history;
+	History *to = has_entry(member->volume.fetched_history, begin) ? member->volume.fetched_history
+																   : member->history;
 	uint64_t shared = Min(member->log.committed_index, begin->index);
 
 	if (!has_entry(to, begin))

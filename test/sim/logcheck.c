@@ -15,6 +15,7 @@
 #include "ipc/requests.h"
 #include "port/crc32c.h"
 #include "sim.h"
+#include "wal/segment.h"
 
 #define CHUNK_BYTES (256 * 1024)
 
@@ -398,6 +399,86 @@ cut_log(MemberLog *log, uint64_t end, const NodeRecovered *found)
 }
 
 /*
+ * Takes in the entries that --force-new-cluster has written, which never were in the WAL buffers.
+ * If there are any, the member continues in a history of its own.
+ */
+static void
+take_forced(World *world, Member *member)
+{
+	MemberLog *log = &member->log;
+	uint32_t count = log->count;
+	WalSegmentFile segment;
+
+	wal_segment_init(&segment, &member->disk->ops);
+	for (uint64_t at = member->volume.forced_from; at < member->shm->recovered->log_end;
+		 at += WAL_SECTOR)
+	{
+		const WalBatchHeader *batch;
+		const WalRecordHeader *record;
+
+		if (at % SIM_SEGMENT_BYTES < WAL_HEADER_BYTES ||
+			wal_segment_find(&segment, at / SIM_SEGMENT_BYTES) != RUSD_OK ||
+			wal_segment_batch(&segment, at, &batch) != RUSD_OK)
+			continue;
+		record = wal_batch_first_record(batch);
+		for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
+			add_record(world, member, batch, record);
+	}
+	wal_segment_destroy(&segment);
+	member->volume.forced_from = 0;
+	if (log->count == count)
+		return;
+	member->history = history_fork(member->history, log->committed_index);
+	member->history->is_replaying = true;
+	member->volume.must_fence |= member->history->model.members[SIM_WITNESS] == MODEL_VOTER;
+	sim_tell(world, member, SIM_FORCED, log->last_index, member->history->number);
+}
+
+static void
+finish_forced(World *world, Member *member)
+{
+	History *history = member->history;
+	Committed *last = &history->check.entries[history->check.count - 1];
+
+	history->is_replaying = false;
+	if (history->check.count != member->log.last_index ||
+		model_count_members(history, MODEL_VOTER) != 1)
+		sim_violation(world, member, "a forced cluster keeps its Raft log",
+					  "%" PRIu64 " of %" PRIu64 " entries are committed", history->check.count,
+					  member->log.last_index);
+	if (term_is_tagged(last->term))
+		last->identified_at = history->check.count;
+}
+
+/* Compares the end of the recovered WAL with what was flushed. */
+static void
+check_recovered_end(World *world, Member *member)
+{
+	const NodeRecovered *found = member->shm->recovered;
+	MemberLog *log = &member->log;
+	uint32_t count = log->count;
+	uint64_t end = found->log_end;
+
+	/* It may have put a mark of one sector behind what it kept. */
+	if (!cut_log(log, end, found) && !cut_log(log, end - WAL_SECTOR, found))
+		sim_violation(world, member, "recovery finds what was written",
+					  "the last entry is %" PRIu64 ", recovery says %" PRIu64, log->last_index,
+					  found->last_index);
+	if (log->count < count)
+		end = Min(end, log->records[log->count].position);
+	if (found->hard_state.term < log->said_term ||
+		(found->hard_state.term == log->said_vote_term && found->hard_state.vote != log->said_vote))
+		end -= member->volume.has_corrupt_wal ? WAL_SECTOR : 0;
+	if (end < log->flushed && member->volume.has_corrupt_wal)
+		corrupt_check_loss(member, end);
+	else if (end < log->flushed)
+		sim_violation(world, member, "nothing flushed is lost",
+					  "the log ends at %" PRIu64 ", but was flushed up to %" PRIu64, end,
+					  log->flushed);
+	log->unambiguous = log->aging = Min(log->unambiguous, end);
+}
+
+/*
  * Recovery has cut the log somewhere: not before what was flushed.  Entries of the part that was cut
  * off are forgotten, and what they had voided is there again; so commitment, which may be known less
  * far than before, is worked out anew.
@@ -409,15 +490,9 @@ logcheck_started(World *world, Member *member)
 	MemberLog *log = &member->log;
 
 	logcheck_installed(world, member, &found->log_begin, 0);
-	if (found->log_end < log->flushed)
-		sim_violation(world, member, "nothing flushed is lost",
-					  "the log ends at %" PRIu64 ", but was flushed up to %" PRIu64, found->log_end,
-					  log->flushed);
-	/* It may have put a mark of one sector behind what it kept. */
-	if (!cut_log(log, found->log_end, found) && !cut_log(log, found->log_end - WAL_SECTOR, found))
-		sim_violation(world, member, "recovery finds what was written",
-					  "the last entry is %" PRIu64 ", recovery says %" PRIu64, log->last_index,
-					  found->last_index);
+	if (member->volume.forced_from != 0)
+		take_forced(world, member);
+	check_recovered_end(world, member);
 	if (found->hard_state.term < log->said_term)
 		sim_violation(world, member, "no term is forgotten",
 					  "it begins with term %" PRIu64 ", but has spoken in term %" PRIu64,
@@ -437,6 +512,11 @@ logcheck_started(World *world, Member *member)
 	log->committed_index = log->begin.index;
 	log->committed_by_flush = atomic_load(&member->shm->positions->committed_by_flush);
 	take_commit(world, member);
+	if (member->history->is_replaying)
+		finish_forced(world, member);
+	member->volume.kept_index = log->committed_index;
+	if (wal_is_only_voter(found))
+		member_takes_part(member);
 }
 
 void

@@ -26,13 +26,14 @@
 #define ENTRY_FRAMES 32
 #define QUOTA_PAGES 6
 #define LOG_BUFFER_BYTES (64 * 1024)
-#define SEGMENT_BYTES (64 * 1024)
 #define HEARTBEAT_NS (100 * SIM_MS)
 #define ELECTION_TICKS 10
 #define WINDOW_BYTES (24 * 1024)
 #define CHECKPOINT_NS (4 * SIM_SECOND)
 #define CHECKPOINT_LOG_BYTES (256 * 1024)
 #define RESERVE_PAGES 16
+/* A member that has exited so often with a fatal error is not restarted. */
+#define EXITS_MAX 2
 /* Longest sleeps, as in the loops of the processes. */
 #define APPLIER_TICK_NS (100 * SIM_MS)
 #define CHECKPOINTER_TICK_NS (200 * SIM_MS)
@@ -66,6 +67,13 @@ static uint64_t
 after(const Member *member, uint64_t local_ns)
 {
 	return member->world->now + Max(local_ns * 1000 / member->clock_rate, SIM_US);
+}
+
+/* Runs with disasters are short, so checkpoints and restarts come faster. */
+static uint64_t
+pace_of(const World *world)
+{
+	return world->options.disasters ? 4 : 1;
 }
 
 const char *
@@ -159,7 +167,7 @@ fresh_memory(Member *member)
 {
 	ShmLayout layout = {.slot_count = SIM_ACTORS,
 						.wal_buffer_bytes = LOG_BUFFER_BYTES,
-						.wal_segment_bytes = SEGMENT_BYTES,
+						.wal_segment_bytes = SIM_SEGMENT_BYTES,
 						.frame_count = FRAMES,
 						.cached_count = 20};
 	/* Some members have memory for few frames, others for all. */
@@ -195,14 +203,32 @@ fresh_memory(Member *member)
 	member->world->salt_state = random.state;
 }
 
+/* Only corruption or a forked history may stop a member. */
+static void
+process_fails(Member *member, uint32_t actor, Status status)
+{
+	World *world = member->world;
+
+	if (actor == PROC_RAFT && status == RUSD_DAMAGED &&
+		(world->history_count > 1 || !history_is_intact(world)))
+		sim_tell(world, member, SIM_EXITED_DIVERGED, 0, 0);
+	else if (member->volume.is_corrupt)
+		sim_tell(world, member, SIM_EXITED_CORRUPT, actor, 0);
+	else
+		sim_violation(world, member, "no part fails", "process %u: %s", actor, status_text(status));
+	member->must_exit = true;
+}
+
 /* In the simulator nobody sleeps: the page is read now. */
 static Status
 wait_for_page(PageAccess *access)
 {
 	Member *member = access->arg;
 
-	(void) pager_step(member->pager);
-	return member->disk->is_cut ? RUSD_IO : RUSD_OK;
+	if (pager_step(member->pager) == RUSD_DAMAGED && !member->disk->is_cut)
+		process_fails(member, PROC_PAGER, RUSD_DAMAGED);
+	return member->disk->is_cut || (member->must_exit && member->volume.is_corrupt) ? RUSD_IO
+																					: RUSD_OK;
 }
 
 PageAccess
@@ -254,36 +280,58 @@ member_encode(MemberAction action, uint32_t number, uint32_t is_learner, uint64_
 	return (uint32_t) (at - buffer);
 }
 
-static Status
-start_node(Member *member, char *message, size_t message_size)
+NodeBootstrap
+member_founding(const Member *member, Founding *founding)
 {
 	World *world = member->world;
 	uint32_t count = member->number < world->first_members ? world->first_entries : 0;
-	InitialEntry entries[SIM_MEMBERS];
-	uint8_t payloads[SIM_MEMBERS][SIM_MEMBER_ENTRY_BYTES];
-	NodeBootstrap bootstrap = {.cluster_id = world->cluster_id,
-							   .member_id = member->id,
-							   .entries = entries,
-							   .entry_count = count};
-	Status status;
 
 	for (uint32_t i = 0; i < count; i++)
 	{
 		/* A witness is added as a learner, and then gets its vote. */
 		bool is_witness = i >= world->first_members;
-		uint32_t length = member_encode(
-			i <= world->first_members ? MEMBER_ADD : MEMBER_PROMOTE, is_witness ? SIM_WITNESS : i,
-			is_witness ? MEMBER_WITNESS | MEMBER_LEARNER : 0, i, payloads[i], sizeof(payloads[i]));
+		uint32_t length = member_encode(i <= world->first_members ? MEMBER_ADD : MEMBER_PROMOTE,
+										is_witness ? SIM_WITNESS : i,
+										is_witness ? MEMBER_WITNESS | MEMBER_LEARNER : 0, i,
+										founding->payloads[i], sizeof(founding->payloads[i]));
 
-		entries[i] = (InitialEntry){.kind = ENTRY_MEMBER, .payload = {payloads[i], length}};
+		founding->entries[i] =
+			(InitialEntry){.kind = ENTRY_MEMBER, .payload = {founding->payloads[i], length}};
 	}
-	status = node_start(member->shm, &member->disk->ops, member->has_begun ? NULL : &bootstrap,
-						message, message_size);
-	if (status == RUSD_OK && !member->has_begun)
+	return (NodeBootstrap){.cluster_id = world->cluster_id,
+						   .member_id = member->id,
+						   .entries = founding->entries,
+						   .entry_count = count};
+}
+
+static Status
+start_node(Member *member, char *message, size_t message_size)
+{
+	World *world = member->world;
+	FileOps *fs = &member->disk->ops;
+	Founding founding;
+	NodeBootstrap bootstrap = member_founding(member, &founding);
+	bool is_new = !member->volume.has_begun;
+	uint32_t removed;
+	Status status = node_start(member->shm, fs, is_new ? &bootstrap : NULL, message, message_size);
+
+	if (status != RUSD_OK)
+		return status;
+	if (is_new)
 	{
 		sim_tell(world, member, SIM_MEMBER_NEW, 0, 0);
-		member->has_begun = true;
-		logcheck_begin(world, member, entries, count);
+		member->volume.has_begun = true;
+		logcheck_begin(world, member, bootstrap.entries, bootstrap.entry_count);
+	}
+	logcheck_started(world, member);
+	if (!member->wants_force || world->failed)
+		return RUSD_OK;
+	member->volume.forced_from = member->shm->recovered->log_end;
+	status = node_force_single(member->shm, fs, &removed, message, message_size);
+	if (status == RUSD_OK)
+	{
+		member->wants_force = false;
+		logcheck_started(world, member);
 	}
 	return status;
 }
@@ -295,8 +343,9 @@ start_node(Member *member, char *message, size_t message_size)
 static uint64_t
 quota_of(const Member *member)
 {
-	return member->world->options.seed % 2 == 0 ? 0
-												: (QUOTA_PAGES + 2 * member->number) * PAGE_BYTES;
+	return member->world->options.seed % 2 == 0 || member->world->options.disasters
+			   ? 0
+			   : (QUOTA_PAGES + 2 * member->number) * PAGE_BYTES;
 }
 
 static Status
@@ -334,11 +383,33 @@ make_parts(Member *member)
 		status = applier_create(shm, fs, &member->clock, member_access(member, PROC_APPLIER), -1,
 								&member->applier);
 	if (status == RUSD_OK)
-		status = checkpointer_create(shm, fs, &member->clock, CHECKPOINT_NS, CHECKPOINT_LOG_BYTES,
-									 &member->checkpointer);
+		status =
+			checkpointer_create(shm, fs, &member->clock, CHECKPOINT_NS / pace_of(member->world),
+								CHECKPOINT_LOG_BYTES, &member->checkpointer);
 	if (status == RUSD_OK)
 		checkpointer_reserve(member->checkpointer, RESERVE_PAGES);
 	return status;
+}
+
+/* A service manager restarts the member, but gives up if the error persists. */
+static void
+member_exit(Member *member)
+{
+	member_end(member, END_KILLED);
+	if (++member->volume.exits >= EXITS_MAX)
+		member->state = MEMBER_GONE;
+}
+
+/* --force-new-cluster is refused if the member does not find itself in its Raft log. */
+static void
+refuse_start(Member *member, Status status, const char *message)
+{
+	if (!member->volume.is_corrupt && !(member->wants_force && status == RUSD_INVALID))
+		sim_violation(member->world, member, "a member starts", "%s: %s", status_text(status),
+					  message);
+	sim_tell(member->world, member, SIM_START_REFUSED, 0, 0);
+	sim_note(member->world, member, message);
+	member_exit(member);
 }
 
 void
@@ -348,10 +419,12 @@ member_start(Member *member)
 	char message[256] = "";
 	Status status;
 
+	if (member->corruption_at_start != NULL)
+		corrupt_member(member, member->corruption_at_start);
+	member->corruption_at_start = NULL;
+	member->must_exit = false;
 	fresh_memory(member);
 	status = start_node(member, message, sizeof(message));
-	if (status == RUSD_OK)
-		logcheck_started(world, member);
 	if (status == RUSD_OK)
 		status = make_parts(member);
 	if (status == RUSD_NO_ROOM && member->disk->room != UINT64_MAX && !member->disk->is_cut)
@@ -363,7 +436,7 @@ member_start(Member *member)
 	}
 	if (status != RUSD_OK && !member->disk->is_cut)
 	{
-		sim_violation(world, member, "a member starts", "%s: %s", status_text(status), message);
+		refuse_start(member, status, message);
 		return;
 	}
 	if (status != RUSD_OK)
@@ -392,8 +465,9 @@ void
 member_end(Member *member, MemberEnd how)
 {
 	World *world = member->world;
-	uint64_t wait = 5 * SIM_MS + sim_below(&world->schedule, 3 * SIM_SECOND);
-	bool is_gone = world->healed && member->history->model.members[member->number] == MODEL_REMOVED;
+	uint64_t wait = 5 * SIM_MS + sim_below(&world->schedule, 3 * SIM_SECOND / pace_of(world));
+	bool is_gone = !world->options.disasters && world->healed &&
+				   member->history->model.members[member->number] == MODEL_REMOVED;
 
 	if (member->down_ns != 0)
 		wait = member->down_ns;
@@ -429,9 +503,40 @@ member_end_if_cut(Member *member)
 }
 
 void
+member_replace_volume(Member *member, SimDisk *disk, History *history)
+{
+	member_end(member, END_KILLED);
+	if (member->shm != NULL)
+		page_drop_file(member->shm);
+	sim_disk_destroy(member->disk);
+	member->disk = disk;
+	member->history = history;
+	member->volume = (SimVolume){.has_begun = false};
+	member->log = (MemberLog){.records = member->log.records, .capacity = member->log.capacity};
+	member->control = member->control_before = (ControlState){0};
+	member->corruption_at_start = NULL;
+	member->wants_force = false;
+}
+
+void
+member_takes_part(Member *member)
+{
+	World *world = member->world;
+
+	if (!member->volume.is_behind)
+		return;
+	member->volume.is_behind = false;
+	member->volume.has_forgotten = true;
+	world->safe_index = Min(world->safe_index, member->volume.kept_index);
+	sim_tell(world, member, SIM_FORGETS, member->volume.kept_index, 0);
+}
+
+void
 member_read_failed(Member *member, const char *what, Status status)
 {
-	if (!member->disk->is_cut)
+	if (member->volume.is_corrupt)
+		sim_tell(member->world, member, SIM_READ_FAILED, 0, 0);
+	else if (!member->disk->is_cut)
 		sim_violation(member->world, member, "no part fails", "%s: %s", what, status_text(status));
 }
 
@@ -491,6 +596,8 @@ run_walwriter(Member *member)
 	sleep_ms = wal_writer_sleep_ms(member->walwriter);
 	atomic_store(&positions->appended, appended);
 	member->io_end = 0;
+	if (status == RUSD_AGAIN && !member->disk->is_cut)
+		corrupt_note_flush(member);
 	if (status == RUSD_OK || appended > atomic_load(&positions->flushed))
 		world_wake(member, PROC_WALWRITER,
 				   member->world->now + 10 * SIM_US + sync_time(member) / 8);
@@ -562,6 +669,21 @@ step(Member *member, uint32_t actor)
 	}
 }
 
+static void
+finish_stop(Member *member)
+{
+	Status status = wal_writer_finish(member->walwriter);
+
+	if (member_end_if_cut(member))
+		return;
+	if (status == RUSD_OK)
+		member->log.unambiguous = member->log.flushed;
+	else
+		process_fails(member, PROC_WALWRITER, status);
+	sim_tell(member->world, member, SIM_STOPPED, 0, 0);
+	member_end(member, END_KILLED);
+}
+
 /* slot_free_dead() scans the marks of all possible slots, which is too slow for every step. */
 static bool
 has_dead_slot(const Member *member)
@@ -580,6 +702,12 @@ member_run(Member *member, uint32_t actor)
 	World *world = member->world;
 	Status status;
 
+	if (member->must_exit)
+	{
+		if (world->in_turn != member)
+			member_exit(member);
+		return;
+	}
 	latch_reset(&member->shm->latches[actor]);
 	status = step(member, actor);
 	/* Whoever's turn it is in the middle of ends it. */
@@ -588,7 +716,7 @@ member_run(Member *member, uint32_t actor)
 	if (member_end_if_cut(member))
 		return;
 	if (status != RUSD_OK && status != RUSD_AGAIN)
-		sim_violation(world, member, "no part fails", "process %u: %s", actor, status_text(status));
+		process_fails(member, actor, status);
 	observe(member, actor);
 	if (actor == PROC_RAFT || actor == PROC_WALWRITER)
 		network_release(member);
@@ -597,8 +725,5 @@ member_run(Member *member, uint32_t actor)
 	world_look_at_latches(member);
 	if (member->stopping >= 2 && world->in_turn != member &&
 		consensus_is_finished(member->consensus))
-	{
-		sim_tell(world, member, SIM_STOPPED, 0, 0);
-		member_end(member, END_KILLED);
-	}
+		finish_stop(member);
 }

@@ -48,6 +48,13 @@ model_restore(Model *model, uint32_t voters)
 		model->leases[i].is_restored = true;
 }
 
+bool
+model_has_member(const History *history, uint32_t number)
+{
+	return history->model.members[number] == MODEL_VOTER ||
+		   history->model.members[number] == MODEL_LEARNER;
+}
+
 uint32_t
 model_count_members(const History *history, ModelMember what)
 {
@@ -278,6 +285,7 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);
+	operator_note_change(history, number, change.action);
 	if (change.action == MEMBER_ADD && number != SIM_WITNESS && !history->is_replaying)
 		member_join(history, number);
 }

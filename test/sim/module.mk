@@ -2,6 +2,7 @@
 #
 #	make check-sim                  SEEDS=2000 FIRST=1 JOBS=2: clusters of the node's real parts (doc/simulator.md)
 #	make check-sim FAULT=name       the same with a mistake switched in (src/include/port/faultlist.h)
+#	make check-sim-disasters        SEEDS=500 FIRST=1 JOBS=2: corruption, lost volumes, restores, forced clusters
 #	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone
 #	make check-scenarios            named scenarios of the core, told and compared
 #	make check-mutations-core       each mistake that lies in the core is caught there
@@ -20,7 +21,8 @@ $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/te
 
 # ---- whole clusters: doc/simulator.md ----
 SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o observe.o client.o workload.o chaos.o model.o \
-	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o)
+	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o \
+	disaster.o corrupt.o backup.o hello.o share.o operator.o)
 
 $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
@@ -35,6 +37,9 @@ endif
 
 check-sim: $(SIMULATOR)
 	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
+
+check-sim-disasters: $(SIMULATOR)
+	@test/run-tap -v -t 3600 "$< --disasters --seeds $(or $(SEEDS),500) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
 
 CORE_OBJS := $(addprefix $(BUILD)/,test/sim/coremodel.o test/sim/corecheck.o test/sim/corelease.o test/sim/corelog.o test/sim/coretell.o \
 	test/unit/check_failed.o src/backend/witness/record.o src/backend/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c)))
@@ -88,4 +93,4 @@ check-sim-wal: $(BUILD)/test/sim/test_wal_crash
 check-sim-wal-long: $(BUILD)/test/sim/test_wal_crash
 	@test/run-tap -t 3600 "$< --seeds 200000"
 
-.PHONY: check-sim check-sim-long check-sim-raft check-sim-raft-long check-scenarios check-mutations-core check-mutations check-mutations-unit check-sim-compilers check-sim-wal check-sim-wal-long
+.PHONY: check-sim check-sim-disasters check-sim-long check-sim-raft check-sim-raft-long check-scenarios check-mutations-core check-mutations check-mutations-unit check-sim-compilers check-sim-wal check-sim-wal-long

@@ -66,6 +66,12 @@ network_add_witness(World *world, uint64_t salt)
 							  .doubling = (uint32_t) sim_below(&random, 50)};
 	if (sim_percent(&random, 10))
 		witness->lost_at = world->now + sim_below(&random, 40 * SIM_SECOND);
+	world->share = (SimShare){.is_wanted = witness->is_there && world->options.disasters};
+	if (world->share.is_wanted)
+	{
+		witness->is_there = false;
+		world_add_event(world, world->now, EVENT_SHARE, 0, 0);
+	}
 	world->first_entries = world->first_members + (witness->is_there ? 2 : 0);
 }
 
@@ -160,6 +166,12 @@ put_on_wire(World *world, SimParcel *parcel, const SimLink *link, uint32_t to)
 	}
 	world->wire_count = Max(world->wire_count, place + 1);
 	world->on_wire[place] = parcel;
+	if (world->options.disasters)
+	{
+		parcel->from_incarnation =
+			world->members[parcel->message.raft.from - SIM_FIRST_ID].shm->incarnation;
+		parcel->to_incarnation = world->members[to].shm->incarnation;
+	}
 	world_add_event(world, world->now + delay, EVENT_ARRIVAL, to, place);
 }
 
@@ -182,7 +194,14 @@ post(World *world, Member *member, SimParcel *parcel)
 	else
 		sim_tell(world, member, SIM_FORWARDED, parcel->message.raft.to, parcel->message.number);
 	logcheck_said(world, member, &parcel->message);
-	if (!is_known || link->blocked > 0 || sim_below(&world->wire, 1000) < link->loss)
+	if (world->share.is_wanted && parcel->message.raft.to == SIM_FIRST_ID + SIM_WITNESS)
+		share_ask(member, &parcel->message.raft);
+	if (is_known && to != SIM_WITNESS && parcel->message.kind == PEER_RAFT &&
+		parcel->message.raft.kind == MESSAGE_PRE_VOTE)
+		hello_check(member, &world->members[to]);
+	if (!is_known || link->blocked > 0 ||
+		(to != SIM_WITNESS && !hello_connects(member, &world->members[to])) ||
+		sim_below(&world->wire, 1000) < link->loss)
 	{
 		if (is_known)
 			sim_tell(world, member, SIM_LOST, parcel->message.raft.to, parcel->message.kind);
@@ -234,6 +253,15 @@ witness_take(World *world, SimParcel *parcel)
 }
 
 void
+network_deliver(Member *member, const RaftMessage *message)
+{
+	put_last(&member->inbox,
+			 new_parcel(&(PeerMessage){.kind = PEER_RAFT, .raft = *message}, (Bytes){0}));
+	latch_set(&member->shm->latches[PROC_RAFT]);
+	world_look_at_latches(member);
+}
+
+void
 network_arrive(World *world, uint32_t to, uint32_t place)
 {
 	Member *member = &world->members[to % SIM_MEMBERS];
@@ -247,7 +275,7 @@ network_arrive(World *world, uint32_t to, uint32_t place)
 		witness_take(world, parcel);
 		return;
 	}
-	if (member->state != MEMBER_UP)
+	if (member->state != MEMBER_UP || !hello_delivers(member, parcel))
 	{
 		free(parcel);
 		return;
@@ -362,6 +390,7 @@ peer_is_connected(PeerOps *self, uint64_t from)
 	uint32_t number = number_of_member(world, from);
 
 	return number < world->member_count && world->members[number].state == MEMBER_UP &&
+		   hello_connects(&world->members[number], member) &&
 		   !sim_percent(&world->wire, world->links[number][member->number].breaks);
 }
 
@@ -464,18 +493,23 @@ peer_request_max(PeerOps *self, uint64_t to)
 static uint32_t
 peer_level(PeerOps *self, uint64_t to)
 {
-	const World *world = member_of(self)->world;
+	World *world = member_of(self)->world;
 	uint64_t seed = world->options.seed;
 	bool is_upgraded = seed % 3 != 0 || world->first_entries > world->first_members ||
 					   world->now > seed % 31 * SIM_SECOND;
 
-	(void) to;
+	if (world->options.disasters)
+		return to - SIM_FIRST_ID < SIM_MEMBERS &&
+					   hello_connects(member_of(self), &world->members[to - SIM_FIRST_ID])
+				   ? RUSD_LEVEL
+				   : 0;
 	return is_upgraded ? RUSD_LEVEL : entry_level(ENTRY_POINT);
 }
 
 void
 network_connect(Member *member)
 {
+	share_connect(member);
 	member->peers = (PeerOps){.receive = peer_receive,
 							  .put_back = peer_put_back,
 							  .send = peer_send,

@@ -16,6 +16,7 @@
  *	  model.c		what the database must hold; checks of answers
  *	  logcheck.c	the logs, watched from outside; checks of consensus
  *	  history.c		committed entries, and the forks that disasters cause
+ *	  disaster.c	faults beyond Raft, with corrupt.c, backup.c, hello.c, share.c and operator.c
  *	  trace.c		telling, counting, hashing
  *	  simulator.c	seeds, processes, cutting down
  *
@@ -35,10 +36,13 @@
 #include "pagecache/checkpoint.h"
 #include "simdisk.h"
 #include "simterm.h"
+#include "startup/identity.h"
+#include "startup/startup.h"
 #include "store/snapshot.h"
 #include "wal/recovery.h"
 #include "wal/wal.h"
-#include "witness/witness.h"
+#include "witness/check.h"
+#include "witness/talk.h"
 
 #define SIM_MEMBERS 9 /* seven to begin with, and some that are added */
 #define SIM_FIRST_ID 0x1000
@@ -54,6 +58,7 @@
 /* One a slot. */
 #define SIM_ACTORS (PROC_ESSENTIAL_COUNT + SIM_CLIENTS + SIM_TRANSFERS)
 #define SIM_FAULTS 24
+#define SIM_SEGMENT_BYTES (64 * 1024)
 #define SIM_HISTORIES 32
 
 #define SIM_US UINT64_C(1000)
@@ -63,6 +68,7 @@
 typedef struct World World;
 typedef struct Member Member;
 typedef struct History History;
+typedef struct PlannedFault PlannedFault;
 
 /* ---- trace.c ------------------------------------------------------------------------------ */
 typedef enum SimEventKind
@@ -82,12 +88,14 @@ typedef struct SimTrace
 
 /* Tells that something happened; member may be NULL. */
 extern void sim_tell(World *world, const Member *member, SimEventKind kind, uint64_t a, uint64_t b);
+/* Adds a line to the trace, which is neither counted nor hashed. */
+extern void sim_note(const World *world, const Member *member, const char *text);
 /* A checker has found something: the first one counts, and ends the run. */
 extern void sim_violation(World *world, const Member *member, const char *checker,
 						  const char *format, ...) printf_like(4, 5);
 /* Adds up counts of a run; prints which kinds did not happen, and how many those are. */
 extern void trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace);
-extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT]);
+extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], bool disasters);
 extern void trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT]);
 
 /* ---- the logs, watched: logcheck.c ---------------------------------------------------------- */
@@ -123,6 +131,10 @@ typedef struct MemberLog
 	LogBegin begin;              /* of an installed snapshot */
 	uint64_t changes[4]; /* indexes of changes of the configuration that are not committed */
 	uint32_t change_count;
+	/* Recovery must notice any loss before `unambiguous`.  `aging` is its next value. */
+	uint64_t unambiguous;
+	uint64_t aging;
+	uint64_t aging_since;
 	/* what the member has told others, in all its lives */
 	uint64_t said_term;
 	uint64_t said_vote_term;
@@ -139,7 +151,8 @@ typedef struct Committed
 	uint32_t kind;
 	uint32_t length;
 	const uint8_t *payload;
-	uint64_t chain; /* hash of this entry and all earlier ones */
+	uint64_t chain;         /* hash of this entry and all earlier ones */
+	uint64_t identified_at; /* index of the last history entry, restore or forced cluster */
 	/* what applying it must have given: model.c */
 	Status status;
 	int64_t revision;
@@ -239,6 +252,8 @@ typedef enum ModelMember
 	MODEL_REMOVED
 } ModelMember;
 
+/* Is it a voter or a learner? */
+extern bool model_has_member(const History *history, uint32_t number);
 extern uint32_t model_count_members(const History *history, ModelMember what);
 
 extern void model_reset(Model *model, uint32_t voters);
@@ -285,9 +300,7 @@ extern bool history_agrees(const History *a, const History *b, uint64_t index);
 extern void history_commit(Member *member, const LogRecord *record);
 /* The member has installed a Raft snapshot.  It may move to another history. */
 extern void history_install(Member *member, const LogBegin *begin);
-/* The member takes part again, although it has forgotten what it promised after `index`. */
-extern void history_forget(Member *member, uint64_t index);
-/* Has no member done so?  Until then all of Raft's guarantees hold within each history. */
+/* Has no member forgotten a promise?  Until then all guarantees of Raft hold within each history. */
 extern bool history_is_intact(const World *world);
 /* The request was refused, so it must never be executed. */
 extern void history_refuse(History *history, const RequestId *id);
@@ -326,10 +339,11 @@ typedef struct ClientOp
 	uint32_t key;
 	uint64_t number; /* value, revision, member, lease */
 	MemberAction change;
-	bool is_learner;
+	uint32_t is_learner;
 	RequestId id;
 	uint64_t began;
-	int64_t seen;        /* the highest revision that had been told when it began */
+	int64_t seen; /* the highest revision that had been told when it began */
+	const History *seen_in;
 	uint64_t read_index; /* 0: not known */
 	uint64_t ask_at;     /* not before */
 	uint64_t asked;      /* when it was asked last */
@@ -362,6 +376,8 @@ extern void client_kill(Client *client, Member *member);
 extern uint64_t workload_gap(const World *world);
 /* Have all members made progress since the faults ended?  Else world->lacking says what is missing. */
 extern bool workload_is_settled(World *world);
+/* The first part of that: each voter has completed a write and a read, and all have caught up. */
+extern bool workload_has_progress(World *world);
 /* Fills in what the client wants next, payload included; false: nothing. */
 extern bool workload_choose(Member *member, Client *client, ClientOp *op);
 
@@ -380,6 +396,8 @@ struct SimParcel
 {
 	SimParcel *next;
 	PeerMessage message;
+	uint64_t from_incarnation;
+	uint64_t to_incarnation;
 	alignas(8) uint8_t bytes[];
 };
 
@@ -411,6 +429,8 @@ extern void network_connect(Member *member);
 extern void network_disconnect(Member *member);
 /* Sends what may leave the member now. */
 extern void network_release(Member *member);
+/* Hands a response of the witness to the member. */
+extern void network_deliver(Member *member, const RaftMessage *message);
 extern void network_arrive(World *world, uint32_t to, uint32_t place);
 
 /* ---- state snapshots: transfer.c ------------------------------------------------------------------ */
@@ -447,6 +467,123 @@ extern void transfer_step(Member *member);
 /* The member ends. */
 extern void transfer_drop(Member *member);
 
+/* ---- disasters ---------------------------------------------------------------------------------- */
+/* What the checkers know about the disk of a member. */
+typedef struct SimVolume
+{
+	bool has_begun; /* it holds a member */
+	bool is_corrupt;
+	bool has_corrupt_wal;
+	bool has_corrupt_wal_state;
+	bool is_behind;     /* it may lack what the member has promised, */
+	bool has_forgotten; /* and the member has taken part since */
+	bool must_fence;
+	uint32_t exits;
+	uint64_t kept_index;      /* the commit index that it fell back to */
+	uint64_t forced_from;     /* --force-new-cluster may have written from this WAL position on */
+	History *fetched_history; /* of the last Raft snapshot that was fetched */
+} SimVolume;
+
+typedef struct VolumeCopy
+{
+	SimDisk *disk;
+	SimVolume volume;
+	MemberLog log;
+	History *history;
+} VolumeCopy;
+
+extern void disaster_plan(World *world);
+extern void disaster_prepare(World *world, PlannedFault *fault);
+extern void disaster_strike(World *world, PlannedFault *fault);
+extern void disaster_clear(World *world);
+
+extern void corrupt_member(Member *member, const PlannedFault *fault);
+/* After each step of the WAL writer. */
+extern void corrupt_note_flush(Member *member);
+/* Recovery has accepted a corrupt WAL that lacks flushed batches from `position` on. */
+extern void corrupt_check_loss(Member *member, uint64_t position);
+
+typedef struct SimBackup
+{
+	uint8_t *bytes; /* NULL: there is none */
+	size_t length;
+	const History *source;
+	uint64_t index;
+	int64_t revision;
+	History *restored;
+	uint32_t restored_on; /* a bit for each member */
+} SimBackup;
+
+extern void backup_take(Member *member);
+/* Replaces the volume of a founder, if there is a backup. */
+extern void backup_restore(Member *member);
+
+typedef struct SimHello
+{
+	uint64_t from_incarnation;
+	uint64_t to_incarnation;
+	HistoryIdentity identity; /* of the sender, when it connected */
+	bool shares_history;
+} SimHello;
+
+/* Checks the comparison of their histories, without any effect on them. */
+extern void hello_check(const Member *from, const Member *to);
+/* Is there a link?  Tries to open one if not. */
+extern bool hello_connects(Member *from, Member *to);
+/* Is the link still open on which the parcel was sent? */
+extern bool hello_delivers(Member *to, const SimParcel *parcel);
+
+typedef struct ShareRecord
+{
+	char name[WITNESS_NAME_MAX];
+	WitnessStored stored;
+} ShareRecord;
+
+typedef struct SimShare
+{
+	bool is_wanted;
+	bool has_record;
+	bool is_fenced;      /* a forced member has stopped warning */
+	uint32_t updated_by; /* a bit for each member */
+	/* The bare mount point of each member, then the share; each has the record and confirmations. */
+	ShareRecord directories[SIM_MEMBERS + 1][SIM_MEMBERS + 1];
+} SimShare;
+
+typedef struct SimAsker
+{
+	uint64_t started_at;
+	WitnessCheck check;
+	uint64_t check_at;
+	WitnessTalk talk;
+	bool is_asking;
+	WitnessRequest request;
+	WitnessRequest fence;
+} SimAsker;
+
+extern void share_connect(Member *member);
+extern void share_ask(Member *member, const RaftMessage *question);
+extern void share_step(World *world);
+extern void share_check_promotion(const History *history);
+
+typedef struct SimOperator
+{
+	uint64_t acted_at;
+	uint64_t change_at;    /* no membership change is requested before */
+	uint32_t replacements; /* members that are still to be added */
+	const History *added_by[SIM_MEMBERS];
+} SimOperator;
+
+/* Runs periodically after the faults have ended.  Returns false while it has more to do. */
+extern bool operator_step(World *world);
+/* Restarts the member with --force-new-cluster. */
+extern void operator_force(Member *member);
+/* Fills in a membership change that a client of this member is to request, if there is one. */
+extern bool operator_choose(const Member *member, ClientOp *op);
+/* A membership change was committed. */
+extern void operator_note_change(History *history, uint32_t number, MemberAction action);
+/* Reserves the number of a new member; SIM_MEMBERS if none is left. */
+extern uint32_t operator_free_number(const History *history);
+
 /* ---- members: member.c ------------------------------------------------------------------------ */
 typedef struct SimActor
 {
@@ -461,7 +598,7 @@ typedef enum MemberState
 	MEMBER_ABSENT, /* not begun */
 	MEMBER_DOWN,
 	MEMBER_UP,
-	MEMBER_GONE /* removed, and ended for good */
+	MEMBER_GONE /* removed, or given up by the operator */
 } MemberState;
 
 struct Member
@@ -471,7 +608,6 @@ struct Member
 	uint32_t number;
 	uint64_t id;
 	MemberState state;
-	bool has_begun;      /* its disk holds a member */
 	uint32_t stopping;   /* step of a clean stop */
 	uint64_t clock_base; /* local time = clock_base + (now - clock_since) * rate / 1000 */
 	uint64_t clock_since;
@@ -495,8 +631,14 @@ struct Member
 	SimTransfer transfer;      /* to this one */
 	uint8_t sent[SIM_MEMBERS]; /* SentReport: to whom, not reported yet */
 	MemberLog log;
-	History *history;         /* holds all that it has committed */
-	History *fetched_history; /* of the Raft snapshot that it fetched last */
+	History *history; /* holds all that it has committed */
+	SimVolume volume;
+	SimHello hellos[SIM_MEMBERS]; /* of the links to this member */
+	SimAsker asker;
+	const PlannedFault *corruption_at_start;
+	bool is_unmounted; /* it does not see the share of the witness */
+	bool wants_force;  /* it starts with --force-new-cluster */
+	bool must_exit;    /* a process has hit a fatal error */
 	/* as last seen, to tell what is new */
 	ControlState control;
 	ControlState control_before; /* of raft's step before */
@@ -519,6 +661,17 @@ extern void member_join(History *history, uint32_t number);
 extern uint32_t member_encode(MemberAction action, uint32_t number, uint32_t is_learner,
 							  uint64_t judged_at, uint8_t *buffer, size_t size);
 #define SIM_MEMBER_ENTRY_BYTES 160
+typedef struct Founding
+{
+	InitialEntry entries[SIM_MEMBERS];
+	uint8_t payloads[SIM_MEMBERS][SIM_MEMBER_ENTRY_BYTES];
+} Founding;
+/* The result points into *founding. */
+extern NodeBootstrap member_founding(const Member *member, Founding *founding);
+/* The member restarts on another disk, of which the checkers know nothing yet. */
+extern void member_replace_volume(Member *member, SimDisk *disk, History *history);
+/* From now on it matters what the member has forgotten. */
+extern void member_takes_part(Member *member);
 extern void member_destroy(Member *member);
 /* Starts it; a disturbed start is tried again later. */
 extern void member_start(Member *member);
@@ -570,17 +723,26 @@ typedef enum FaultClass
 	/* not faults, but what can be left out as they can */
 	CHAOS_CHANGES,
 	CHAOS_LOG_REMOVAL,
+	/* disasters */
+	CHAOS_CORRUPTION,
+	CHAOS_BLACKOUT,
+	CHAOS_VOLUME_LOSS,
+	CHAOS_ROLLBACK,
+	CHAOS_UNMOUNT,
+	CHAOS_FORCE,
+	CHAOS_RESTORE,
 	CHAOS_CLASS_COUNT
 } FaultClass;
 
-typedef struct PlannedFault
+struct PlannedFault
 {
 	FaultClass class;
 	uint64_t at;
 	uint64_t length;
 	uint32_t member;
 	uint64_t argument;
-} PlannedFault;
+	VolumeCopy copies[SIM_MEMBERS];
+};
 
 extern const char *chaos_class_name(FaultClass class);
 extern bool chaos_is_left_out(const World *world, FaultClass class);
@@ -600,6 +762,7 @@ typedef enum WorldEventKind
 	EVENT_FAULT_END,
 	EVENT_ARRIVAL,
 	EVENT_TRANSFER,
+	EVENT_SHARE,
 	EVENT_HEAL,
 	EVENT_CHECK /* is there progress? */
 } WorldEventKind;
@@ -617,6 +780,7 @@ typedef struct SimOptions
 {
 	uint64_t seed;
 	bool narrate;
+	bool disasters;
 	uint64_t chaos_ns;    /* faults and operations end then */
 	uint32_t without;     /* bits of FaultClass: left out */
 	uint32_t fault_limit; /* only so many of the planned faults */
@@ -639,6 +803,11 @@ struct World
 	uint32_t first_members;
 	uint32_t first_entries; /* with which each of them begins */
 	SimWitness witness;
+	SimShare share;
+	SimBackup backup;
+	SimOperator admin;
+	uint32_t split; /* these members, a bit for each, are cut off from the others */
+	uint64_t split_until;
 	uint64_t cluster_id;
 	uint64_t op_gap; /* mean time between two operations of a client */
 	SimLink links[SIM_MEMBERS][SIM_MEMBERS];

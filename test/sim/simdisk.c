@@ -399,7 +399,7 @@ sim_write_back(FileOps *self, int file, uint64_t offset, uint64_t length)
 {
 	SimDisk *disk = (SimDisk *) self;
 
-	Check(offset + length <= inode_of(disk, file)->live_size);
+	Check(disk->has_lost_tail || offset + length <= inode_of(disk, file)->live_size);
 	return disk->is_cut ? -EIO : 0;
 }
 
@@ -407,7 +407,9 @@ sim_write_back(FileOps *self, int file, uint64_t offset, uint64_t length)
 static void
 sim_write_soon(FileOps *self, int file, uint64_t offset, uint64_t length)
 {
-	Check(offset + length <= inode_of((SimDisk *) self, file)->live_size);
+	SimDisk *disk = (SimDisk *) self;
+
+	Check(disk->has_lost_tail || offset + length <= inode_of(disk, file)->live_size);
 }
 
 static int64_t
@@ -727,4 +729,24 @@ sim_disk_inode(SimDisk *disk, const char *name)
 	SimName *found = find_name(&disk->live, name);
 
 	return found == NULL ? NULL : &disk->inodes[found->inode];
+}
+
+void
+sim_disk_lose_tail(SimDisk *disk, SimInode *inode, uint64_t size)
+{
+	Check(size <= inode->live_size);
+	memset(inode->live + size, 0, inode->capacity - size);
+	memset(inode->durable + size, 0, inode->capacity - size);
+	inode->live_size = size;
+	inode->durable_size = Min(inode->durable_size, size);
+	disk->has_lost_tail = true;
+}
+
+void
+sim_disk_lose_file(SimDisk *disk, const char *name)
+{
+	/* Its memory may still be mapped, so it must not be used for another file. */
+	sim_disk_inode(disk, name)->opened++;
+	drop_name(&disk->live, name);
+	drop_name(&disk->durable, name);
 }

@@ -81,7 +81,8 @@ typedef struct SimDisk
 	uint64_t syncs_left; /* syncs before one fails (and all after it) */
 	uint64_t stall_ns;   /* what a sync takes */
 	/* told */
-	bool is_cut; /* the power is off: every call fails until sim_disk_power_on */
+	bool is_cut;        /* the power is off: every call fails until sim_disk_power_on */
+	bool has_lost_tail; /* a file may be shorter than its writer has made it */
 	uint64_t reads;
 	uint64_t writes;
 	uint64_t syncs;
@@ -101,5 +102,8 @@ extern uint64_t sim_disk_used(const SimDisk *disk);
 
 /* For tests that damage what is stored: both kinds of content of a file, or NULL. */
 extern SimInode *sim_disk_inode(SimDisk *disk, const char *name);
+/* Corruption: a file becomes shorter or disappears, even if it is open. */
+extern void sim_disk_lose_tail(SimDisk *disk, SimInode *inode, uint64_t size);
+extern void sim_disk_lose_file(SimDisk *disk, const char *name);
 
 #endif /* SIMDISK_H */

@@ -2,7 +2,7 @@
  * simulator.c
  *	  Seeds: runs them in processes side by side, counts, and cuts down those that fail.
  *
- *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME]
+ *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME] [--disasters]
  *		simulator --seed S [--trace] [what cutting down has found]
  *
  * A process that dies takes one seed with it, which counts as failed.  So does a seed that never ends.
@@ -25,6 +25,7 @@
 #include "utils/log.h"
 
 #define CHAOS_NS (42 * SIM_SECOND)
+#define DISASTERS_NS (9 * SIM_SECOND)
 #define JOBS_MAX 64
 /* So many failing seeds are cut down; more are only named. */
 #define CUT_DOWN_MAX 2
@@ -271,6 +272,8 @@ cut_down(const Range *range, uint64_t seed)
 		if (options.without >> class & 1)
 			printf(" --without %s", chaos_class_name((FaultClass) class));
 	}
+	if (options.disasters)
+		printf(" --disasters");
 	if (options.members != 0)
 		printf(" --members %u", options.members);
 	if (range->fault != NULL)
@@ -328,13 +331,13 @@ run_range(Range *range)
 		start_worker(range, &range->workers[i]);
 	}
 	watch(range);
-	if (!range->stop_at_failure)
+	if (!range->stop_at_failure && !range->counts)
 		cut_down_failures(range);
 	add_up(range);
 	if (range->counts)
 		trace_print_counts(sum->counts);
 	if (range->seeds >= COMPLETE_SEEDS && range->fault == NULL)
-		missing = trace_missing(sum->counts);
+		missing = trace_missing(sum->counts, range->options.disasters);
 	printf("# %" PRIu64 " steps, %" PRIu64 " entries committed, hash %016" PRIx64 "\n", sum->steps,
 		   sum->commits, sum->hash);
 	printf("%" PRIu64 " passed, %" PRIu64 " failed\n", sum->passed, sum->failed + missing);
@@ -424,6 +427,10 @@ take_option(Command *command, int option, const char *text)
 		case 'm':
 			range->options.members = (uint32_t) Min(number, 7);
 			break;
+		case 'd':
+			range->options.disasters = true;
+			range->options.chaos_ns = DISASTERS_NS;
+			break;
 		case 'c':
 			range->counts = true;
 			break;
@@ -442,14 +449,21 @@ take_option(Command *command, int option, const char *text)
 int
 main(int argc, char **argv)
 {
-	static const struct option long_options[] = {
-		{"seeds", required_argument, NULL, 'n'},   {"first", required_argument, NULL, 'f'},
-		{"jobs", required_argument, NULL, 'j'},    {"seed", required_argument, NULL, 's'},
-		{"trace", no_argument, NULL, 't'},         {"fault", required_argument, NULL, 'F'},
-		{"without", required_argument, NULL, 'w'}, {"faults", required_argument, NULL, 'l'},
-		{"ops", required_argument, NULL, 'o'},     {"members", required_argument, NULL, 'm'},
-		{"counts", no_argument, NULL, 'c'},        {"cut-down", no_argument, NULL, 'C'},
-		{"first-failure", no_argument, NULL, '1'}, {NULL, 0, NULL, 0}};
+	static const struct option long_options[] = {{"seeds", required_argument, NULL, 'n'},
+												 {"first", required_argument, NULL, 'f'},
+												 {"jobs", required_argument, NULL, 'j'},
+												 {"seed", required_argument, NULL, 's'},
+												 {"trace", no_argument, NULL, 't'},
+												 {"fault", required_argument, NULL, 'F'},
+												 {"without", required_argument, NULL, 'w'},
+												 {"faults", required_argument, NULL, 'l'},
+												 {"ops", required_argument, NULL, 'o'},
+												 {"members", required_argument, NULL, 'm'},
+												 {"counts", no_argument, NULL, 'c'},
+												 {"cut-down", no_argument, NULL, 'C'},
+												 {"first-failure", no_argument, NULL, '1'},
+												 {"disasters", no_argument, NULL, 'd'},
+												 {NULL, 0, NULL, 0}};
 	Command command = {
 		.range = {.options = {.chaos_ns = CHAOS_NS, .fault_limit = SIM_FAULTS, .op_percent = 100},
 				  .first = 1,
@@ -467,7 +481,9 @@ main(int argc, char **argv)
 	 * than the seeds themselves. */
 	mallopt(M_TRIM_THRESHOLD, INT_MAX);
 	mallopt(M_MMAP_THRESHOLD, 64 * 1024 * 1024);
-	Check(log_set_level("panic") == RUSD_OK);
+	Check(log_set_level(command.range.options.narrate ? "warn" : "panic") == RUSD_OK);
+	/* A trace must be complete even if an assertion ends the process. */
+	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (!command.single)
 		return run_range(&command.range);
 	if (!command.cut_down)

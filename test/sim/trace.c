@@ -119,6 +119,16 @@ sim_tell(World *world, const Member *member, SimEventKind kind, uint64_t a, uint
 }
 
 void
+sim_note(const World *world, const Member *member, const char *text)
+{
+	if (!world->trace.narrate)
+		return;
+	print_time(world);
+	print_who(member);
+	printf("(%s)\n", text);
+}
+
+void
 sim_violation(World *world, const Member *member, const char *checker, const char *format, ...)
 {
 	va_list arguments;
@@ -146,13 +156,13 @@ trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace)
 }
 
 uint32_t
-trace_missing(const uint64_t sums[SIM_EVENT_COUNT])
+trace_missing(const uint64_t sums[SIM_EVENT_COUNT], bool disasters)
 {
 	uint32_t missing = 0;
 
 	for (int i = 0; i < SIM_EVENT_COUNT; i++)
 	{
-		if (sums[i] > 0 || !kinds[i].wanted)
+		if (sums[i] > 0 || !kinds[i].wanted || (i >= SIM_CORRUPTED_RUNNING) != disasters)
 			continue;
 		printf("# never happened: %s\n", kinds[i].name);
 		missing++;

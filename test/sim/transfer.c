@@ -162,12 +162,12 @@ transfer_drop(Member *member)
 /* ---- steps ---- */
 
 static bool
-can_reach(const Member *member)
+can_reach(Member *member)
 {
 	const World *world = member->world;
-	const Member *sender = sender_of(member);
+	Member *sender = sender_of(member);
 
-	return sender->state == MEMBER_UP &&
+	return sender->state == MEMBER_UP && hello_connects(member, sender) &&
 		   world->links[member->number][sender->number].blocked == 0 &&
 		   world->links[sender->number][member->number].blocked == 0;
 }
@@ -252,7 +252,7 @@ finish(Member *member)
 		return;
 	}
 	transfer->fetched = true;
-	member->fetched_history = sender_of(member)->history;
+	member->volume.fetched_history = sender_of(member)->history;
 	transfer->fetched_index = header->root.applied_index;
 	transfer->fetched_term = header->root.applied_term;
 	transfer->configuration = header->configuration;

@@ -17,6 +17,7 @@
 #define OPS_WANTED 1000
 /* Some are lost to times without a leader. */
 #define OPS_AIMED_AT 1700
+#define DISASTER_OPS 450
 
 /* As etcd's enums number them. */
 #define COMPARE_MOD_EQUAL 2
@@ -25,8 +26,15 @@ uint64_t
 workload_gap(const World *world)
 {
 	uint64_t clients = world->first_members * SIM_CLIENTS;
+	uint64_t ops = world->options.disasters ? DISASTER_OPS : OPS_AIMED_AT;
 
-	return world->options.chaos_ns * clients / OPS_AIMED_AT * 100 / world->options.op_percent;
+	return world->options.chaos_ns * clients / ops * 100 / world->options.op_percent;
+}
+
+static uint64_t
+ops_wanted(const World *world)
+{
+	return world->options.disasters ? 0 : OPS_WANTED * world->options.op_percent / 100;
 }
 
 static Bytes
@@ -106,7 +114,7 @@ encode(World *world, const Member *member, ClientOp *op)
 	char end[4];
 	Bytes key = key_bytes(name, op->key);
 	EntryCompact compact = {.revision = (int64_t) op->number};
-	int64_t ttl = 2 + (int64_t) (op->number % 5);
+	int64_t ttl = 2 + (world->options.disasters ? 0 : (int64_t) (op->number % 5));
 	static const Bytes nothing;
 
 	memset(op->payload, 0, sizeof(EntryHeader));
@@ -188,7 +196,8 @@ choose_change(World *world, const Member *member, ClientOp *op, SimEventKind *to
 		return false;
 	*told = SIM_ADD;
 	if (share < 50 && voters < 7)
-		number = draw_member(world, member, MODEL_NO_MEMBER);
+		number = world->options.disasters ? operator_free_number(member->history)
+										  : draw_member(world, member, MODEL_NO_MEMBER);
 	else if (share < 75)
 	{
 		number = draw_member(world, member, MODEL_LEARNER);
@@ -284,7 +293,7 @@ workload_choose(Member *member, Client *client, ClientOp *op)
 {
 	World *world = member->world;
 	SimEventKind told;
-	uint64_t wanted = OPS_WANTED * world->options.op_percent / 100;
+	uint64_t wanted = ops_wanted(world);
 
 	op->key = (uint32_t) sim_below(&world->work, SIM_KEYS);
 	if (member->history->model.members[member->number] != MODEL_VOTER)
@@ -293,6 +302,10 @@ workload_choose(Member *member, Client *client, ClientOp *op)
 		op->kind = OP_IS_LOCAL_READ;
 		told = SIM_READ_LOCAL;
 	}
+	else if (world->options.disasters && operator_choose(member, op))
+		told = op->change == MEMBER_ADD      ? SIM_ADD
+			   : op->change == MEMBER_REMOVE ? SIM_REMOVE
+											 : SIM_PROMOTE;
 	else if (!world->healed || world->ops_begun < wanted)
 		told = choose_kind(world, member, op);
 	else if (!choose_proof(world, member, op, &told))
@@ -348,8 +361,8 @@ hash_records(const Snapshot *snapshot, uint32_t *value)
  * The trees of keys and their history may differ between members: a put over a deleted key names the
  * deletion only if that is not removed yet.
  */
-static uint32_t
-content_hash(Member *member)
+static bool
+content_hash(Member *member, uint32_t *result)
 {
 	PageAccess access = member_access(member, PROC_PAGER);
 	Snapshot snapshot;
@@ -359,24 +372,38 @@ content_hash(Member *member)
 	int64_t compacted;
 	Status status = snapshot_pin(&access, &snapshot);
 
-	Check(status == RUSD_OK && hash_kv_begin(&snapshot, 0, true, &hash) == RUSD_OK);
-	while ((status = hash_kv_step(hash, &value, &compacted, &revision)) == RUSD_AGAIN)
-		continue;
-	hash_kv_end(hash);
+	Check(status == RUSD_OK);
+	status = hash_kv_begin(&snapshot, 0, true, &hash);
+	if (status == RUSD_OK)
+	{
+		while ((status = hash_kv_step(hash, &value, &compacted, &revision)) == RUSD_AGAIN)
+			continue;
+		hash_kv_end(hash);
+	}
 	if (status == RUSD_OK)
 		status = hash_records(&snapshot, &value);
 	snapshot_unpin(&snapshot);
 	if (status != RUSD_OK)
-		sim_violation(member->world, member, "no part fails", "a hash of the store: %s",
-					  status_text(status));
-	return value;
+		member_read_failed(member, "a hash of the store", status);
+	*result = value;
+	return status == RUSD_OK;
 }
 
-static bool
-belongs(const World *world, uint32_t number)
+bool
+workload_has_progress(World *world)
 {
-	return world->history->model.members[number] == MODEL_VOTER ||
-		   world->history->model.members[number] == MODEL_LEARNER;
+	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
+	{
+		const Member *member = &world->members[i];
+
+		if (world->history->model.members[i] == MODEL_VOTER && is_lacking(world, member))
+			return false;
+		if (model_has_member(world->history, i) &&
+			(member->state != MEMBER_UP ||
+			 atomic_load(&member->shm->positions->applied_index) != world->history->check.count))
+			return !lacks(world, member, "has not applied all that is committed");
+	}
+	return true;
 }
 
 bool
@@ -385,18 +412,14 @@ workload_is_settled(World *world)
 	RootState root;
 	uint32_t first = 0;
 
-	if (world->ops_begun < OPS_WANTED * world->options.op_percent / 100)
+	if (world->ops_begun < ops_wanted(world))
 	{
 		snprintf(world->lacking, sizeof(world->lacking), "only %" PRIu64 " operations were begun",
 				 world->ops_begun);
 		return false;
 	}
-	for (uint32_t i = 0; i < world->member_count; i++)
-	{
-		if (world->history->model.members[i] == MODEL_VOTER &&
-			is_lacking(world, &world->members[i]))
-			return false;
-	}
+	if (!workload_has_progress(world))
+		return false;
 	if (model_draw_lease(world->history) != 0)
 	{
 		snprintf(world->lacking, sizeof(world->lacking), "a lease that nobody renews is there");
@@ -404,12 +427,8 @@ workload_is_settled(World *world)
 	}
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
-		if (!belongs(world, i))
+		if (!model_has_member(world->history, i))
 			continue;
-		if (world->members[i].state != MEMBER_UP ||
-			atomic_load(&world->members[i].shm->positions->applied_index) !=
-				world->history->check.count)
-			return !lacks(world, &world->members[i], "has not applied all that is committed");
 		shm_root_read(world->members[i].shm, &root);
 		if (root.compaction_done != root.compacted)
 			return !lacks(world, &world->members[i], "has not removed all that is compacted");
@@ -418,9 +437,10 @@ workload_is_settled(World *world)
 	{
 		uint32_t hash;
 
-		if (!belongs(world, i))
+		if (!model_has_member(world->history, i))
 			continue;
-		hash = content_hash(&world->members[i]);
+		if (!content_hash(&world->members[i], &hash))
+			return !lacks(world, &world->members[i], "cannot read its store");
 		if (first == 0)
 			first = hash;
 		if (hash != first)

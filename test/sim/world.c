@@ -188,7 +188,7 @@ run_actor(World *world, const WorldEvent *event)
 static void
 look_for_progress(World *world)
 {
-	if (workload_is_settled(world))
+	if ((!world->options.disasters || operator_step(world)) && workload_is_settled(world))
 	{
 		world->settled = true;
 		return;
@@ -224,6 +224,9 @@ handle(World *world, const WorldEvent *event)
 			break;
 		case EVENT_TRANSFER:
 			transfer_step(&world->members[event->member]);
+			break;
+		case EVENT_SHARE:
+			share_step(world);
 			break;
 		case EVENT_HEAL:
 			sim_tell(world, NULL, SIM_HEALED, 0, 0);
@@ -282,9 +285,12 @@ static uint32_t
 draw_members(World *world)
 {
 	static const uint8_t sizes[] = {1, 1, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7};
+	static const uint8_t small[] = {1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 5};
 
 	if (world->options.members != 0)
 		return world->options.members;
+	if (world->options.disasters)
+		return small[sim_below(&world->chaos, lengthof(small))];
 	return sizes[sim_below(&world->chaos, lengthof(sizes))];
 }
 
@@ -320,6 +326,9 @@ begin(World *world, const SimOptions *options)
 	}
 	world->cluster_id = sim_random(&seeds) | 1;
 	network_add_witness(world, sim_random(&seeds));
+	world->backup = (SimBackup){0};
+	world->admin = (SimOperator){0};
+	world->split_until = 0;
 	world->history_count = 0;
 	world->history = history_create(world);
 	world->safe_index = UINT64_MAX;
@@ -342,12 +351,13 @@ world_run(World *world, const SimOptions *options)
 	{
 		WorldEvent event = pop_event(world);
 
-		if (world->settled && event.at > LIFE_NS + SIM_SECOND)
+		if (world->settled && (options->disasters || event.at > LIFE_NS + SIM_SECOND))
 			break;
 		world->now = event.at;
 		handle(world, &event);
 	}
 	network_clear(world);
+	disaster_clear(world);
 	for (uint32_t i = 0; i < world->member_count; i++)
 		member_destroy(&world->members[i]);
 }

@@ -1,0 +1,174 @@
+/*
+ * hello.c
+ *	  Which members accept links from each other.
+ *
+ * The decisions are the server's (startup/identity.h and peer_standing()); this file calls them in
+ * the order of peer/accept.c.  A link leads one way, and lasts until either member restarts.  Runs
+ * without disasters accept all links, so that removed members keep disturbing the cluster.
+ *
+ * test/sim/hello.c
+ */
+#include "rusd.h"
+
+#include "../../src/backend/peer/peer_int.h"
+#include "sim.h"
+
+/* The index of the entry that gave the applied state its identity, or 0. */
+static uint64_t
+identified_at(const Member *member)
+{
+	return member->state != MEMBER_UP || member->seen_applied == 0
+			   ? 0
+			   : member->history->check.entries[member->seen_applied - 1].identified_at;
+}
+
+/*
+ * Has `other` left the history of `member` before that got its identity?  A member that has tagged
+ * entries but no id yet cannot be told from a slow one; only the checks of Raft stop it.
+ */
+static bool
+is_unrelated(const Member *member, const Member *other, const HistoryIdentity *identity)
+{
+	if (identity->history.id == 0 && member->history->source == other->history->source &&
+		(term_is_tagged(identity->log_term) || identity->log_term <= BOOTSTRAP_TERM))
+		return false;
+	return !history_agrees(member->history, other->history,
+						   Min(identified_at(member), other->seen_applied));
+}
+
+static bool
+histories_conflict(const Member *from, const Member *to, const HistoryIdentity *sent,
+				   const HistoryIdentity *own)
+{
+	World *world = from->world;
+	bool conflicts = identity_conflicts(sent, own);
+
+	if (conflicts && from->history == to->history && history_is_intact(world) &&
+		!from->volume.is_behind && !to->volume.is_behind)
+		sim_violation(world, to, "no false alarm", "it refuses m%u, which has the same history",
+					  from->number + 1);
+	if (!conflicts && sent->is_member && own->is_member &&
+		(is_unrelated(from, to, own) || is_unrelated(to, from, sent)))
+		sim_violation(world, to, "histories never merge",
+					  "it finds no mismatch between its history %u and history %u of m%u",
+					  to->history->number, from->history->number, from->number + 1);
+	return conflicts;
+}
+
+void
+hello_check(const Member *from, const Member *to)
+{
+	HistoryIdentity sent, own;
+
+	if (to->state == MEMBER_UP && identity_read(from->shm, &sent) && identity_read(to->shm, &own))
+		(void) histories_conflict(from, to, &sent, &own);
+}
+
+static bool
+shake_hands(Member *from, Member *to, SimHello *link)
+{
+	World *world = from->world;
+	PageAccess access = member_access(to, PROC_PAGER);
+	HistoryIdentity own;
+	int code;
+
+	if (!identity_read(from->shm, &link->identity) || !identity_read(to->shm, &own))
+		return false;
+	if (histories_conflict(from, to, &link->identity, &own))
+	{
+		sim_tell(world, to, SIM_HISTORY_REFUSED, from->id, 0);
+		return false;
+	}
+	code =
+		peer_standing(&access, &(PeerHello){.from = from->id, .log_term = link->identity.log_term});
+	if (code == PEER_CODE_BOOTSTRAPPED)
+	{
+		sim_tell(world, to, SIM_EMPTY_REFUSED, from->id, 0);
+		if (own.is_member && !from->volume.is_behind && history_is_intact(world))
+			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
+						  to->number + 1);
+		from->must_exit = true;
+	}
+	if (code != 0)
+		return false;
+	link->from_incarnation = from->shm->incarnation;
+	link->to_incarnation = to->shm->incarnation;
+	link->shares_history = false;
+	member_takes_part(from);
+	return true;
+}
+
+static bool
+is_open(const Member *to, SimHello *link, uint64_t incarnation)
+{
+	HistoryIdentity own;
+
+	if (link->from_incarnation != incarnation || link->to_incarnation != to->shm->incarnation)
+		return false;
+	if (link->shares_history || link->identity.history.id == 0 || !identity_read(to->shm, &own))
+		return true;
+	link->shares_history = own.history.id == link->identity.history.id;
+	if (identity_excludes(&link->identity, &own))
+		link->to_incarnation = 0;
+	return link->to_incarnation != 0;
+}
+
+bool
+hello_connects(Member *from, Member *to)
+{
+	const World *world = from->world;
+	SimHello *link = &to->hellos[from->number];
+
+	if (!world->options.disasters)
+		return true;
+	if (from->state != MEMBER_UP || to->state != MEMBER_UP ||
+		world->links[from->number][to->number].blocked > 0 ||
+		(world->now < world->split_until &&
+		 (world->split >> from->number & 1) != (world->split >> to->number & 1)))
+		return false;
+	if (is_open(to, link, from->shm->incarnation))
+		return true;
+	link->to_incarnation = 0;
+	return shake_hands(from, to, link);
+}
+
+/* Do two different entries of theirs have the same index and the same untagged term? */
+static bool
+untagged_entries_collide(const MemberLog *a, const MemberLog *b)
+{
+	for (uint32_t k = 0; k < a->count; k++)
+	{
+		const LogRecord *x = &a->records[k];
+
+		for (uint32_t i = 0; i < b->count && !term_is_tagged(x->term); i++)
+		{
+			const LogRecord *y = &b->records[i];
+
+			if (x->index == y->index && x->term == y->term && x->hash != y->hash)
+				return true;
+		}
+	}
+	return false;
+}
+
+bool
+hello_delivers(Member *to, const SimParcel *parcel)
+{
+	World *world = to->world;
+	uint64_t from = parcel->message.raft.from - SIM_FIRST_ID;
+
+	if (!world->options.disasters)
+		return true;
+	if (parcel->to_incarnation != to->shm->incarnation ||
+		!is_open(to, &to->hellos[from], parcel->from_incarnation))
+		return false;
+	/* A documented limit: nothing keeps two histories apart that have no id yet. */
+	if (!history_is_intact(world) && identified_at(to) == 0 &&
+		identified_at(&world->members[from]) == 0 &&
+		untagged_entries_collide(&to->log, &world->members[from].log))
+	{
+		sim_tell(world, to, SIM_UNPROTECTED, SIM_FIRST_ID + from, 0);
+		world->settled = true;
+	}
+	return !world->settled;
+}

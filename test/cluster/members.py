@@ -701,7 +701,7 @@ def certificates_are_renewed(program: str) -> None:
             made = {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
             authority.issue("member", ip="127.0.0.1")
             for member in members_of(cluster):
-                wait_until(lambda m=member: sum("connecting to a member anew" in line for line in m.log()) >= 4, "%s makes its links anew" % member.name, limit=60)
+                wait_until(lambda m=member: sum("reconnecting to a member" in line for line in m.log()) >= 4, "%s makes its links anew" % member.name, limit=60)
                 wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= made[m] + 4, "they are there again")
             write_until(members_of(cluster)[0], b"renewed", b"1")
             wait_until(lambda: time.time() > began + life + 1, "the old certificate ends", limit=60)

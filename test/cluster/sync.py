@@ -124,7 +124,7 @@ def flushed_while_sent(program: str) -> None:
             client.put(b"l", b"v")
         client.close()
         cluster.hashes_agree(60)
-        check(not any("entries for another member are not in the log" in line for line in leader.log()[earlier:]), "the link has lost the message")
+        check(not any("could not read entries for a peer" in line for line in leader.log()[earlier:]), "the link has lost the message")
 
 
 def main() -> None:

@@ -77,7 +77,7 @@ def beside_the_data(program: str) -> None:
         for _ in range(2):
             node.works(there)
         shutil.rmtree(node.stored)
-        node.refuses(there, "remove its log too")
+        node.refuses(there, "or delete that WAL")
         shutil.rmtree(there)
         node.written = 0
         node.works(there)
@@ -173,7 +173,7 @@ def others(program: str) -> None:
         there = owner.place("disk")
         owner.works(there)
         node.works(None)
-        node.refuses(there, "files of a log that does not belong to this data directory")
+        node.refuses(there, "a WAL that does not belong to this data directory")
         node.works(None)
         owner.works(there)
 
@@ -187,7 +187,7 @@ def of_two(program: str) -> None:
         # In another network namespace the lock that both copies share has no effect.
         os.unlink(os.path.join(node.stored, "postmaster.lock"))
         owner.start(SOON)
-        node.refuses(node.place("other"), "another node has its log in this directory")
+        node.refuses(node.place("other"), "another node uses this WAL directory")
         owner.stop(signal.SIGKILL)
         owner.works(None)
 
@@ -199,7 +199,7 @@ def at_once(program: str) -> None:
         os.mkdir(there)
         folder = os.open(there, os.O_RDONLY)
         fcntl.flock(folder, fcntl.LOCK_EX)
-        node.refuses(there, "another node has its log in this directory")
+        node.refuses(there, "another node uses this WAL directory")
         os.close(folder)
         node.works(there)
 

@@ -155,7 +155,7 @@ def damage(tool: str) -> None:
     def build(log: Log) -> None:
         build.at = [log.batch([(PUT, i, 1, put(b"k%d" % i, b"v", i))], commit=i - 1) for i in (1, 2, 3)]
         log.spoil(build.at[build.which])
-    for which, status, why in ((0, 1, "is bad, and the one at"), (1, 1, "is bad, and the one at"), (2, 0, "")):
+    for which, status, why in ((0, 1, "is corrupt: the batch at"), (1, 1, "is corrupt: the batch at"), (2, 0, "")):
         build.which = which
         with made(build) as place:
             _, found = records(tool, place, status=status, error=why)
@@ -169,7 +169,7 @@ def damage(tool: str) -> None:
         log.batch([(PUT, 3, 1, put(b"k", b"v", 3))], flushed=0)
         log.spoil(at)
     with made(torn) as place:
-        records(tool, place, status=1, error="goes on in the next one")
+        records(tool, place, status=1, error="the next segment proves")
 
     def nonsense(log: Log) -> None:
         log.batch([(PUT, 1, 1, b"x" * 48), (PUT, 2, 1, put(b"k", b"v", 2)), (99, 3, 1, b"")])
@@ -181,12 +181,12 @@ def damage(tool: str) -> None:
         log.batch([])
         log.files[1][20] ^= 1
     with made(headless) as place:
-        records(tool, place, status=1, error="its header is not whole")
+        records(tool, place, status=1, error="the header is corrupt")
 
 
 def refusals(tool: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
-        for options, status, why in ((["/nonexistent"], 1, "/nonexistent: No such file"), ([place], 1, "there is no log in it"), ([], 2, "Usage"),
+        for options, status, why in ((["/nonexistent"], 1, "/nonexistent: No such file"), ([place], 1, "contains no WAL"), ([], 2, "Usage"),
                                      (["--colour", place], 2, "unknown option"), ([place, place], 2, "one directory only")):
             done = subprocess.run([tool] + options, capture_output=True, text=True, timeout=60)
             check(done.returncode == status and why in done.stderr and done.stdout == "", "%s: %s" % (options, done))
@@ -294,7 +294,7 @@ def under_load(tool: str, server: str) -> None:
             while good < 30 or len(segments) < 3:
                 known = len(put_so_far)
                 out, error, status = dump(tool, n.data)
-                if status == 1 and "has changed while it was read" in error:
+                if status == 1 and "changed the WAL while it was being read" in error:
                     again += 1
                     check(again < 300, "never a quiet moment")
                     continue

@@ -572,7 +572,7 @@ def folder_moves(place: Place) -> None:
                 node.stop()
                 if has_log:
                     done = place.restore("--data-dir", place.path("none"), *options)
-                    check(done.returncode == 1 and "--wal-dir has files of a log" in done.stderr and not os.path.exists(place.path("none")), "the log is there still: " + done.stderr)
+                    check(done.returncode == 1 and "--wal-dir contains a WAL" in done.stderr and not os.path.exists(place.path("none")), "the log is there still: " + done.stderr)
                     shutil.rmtree(log)
                 done = place.restore("--data-dir", node.data)
                 check(done.returncode == 1 and "not empty" in done.stderr, "it has data: " + done.stderr)

@@ -381,7 +381,7 @@ apply_batch(Applier *applier, bool *did)
 	}
 	if (status != RUSD_OK && status != RUSD_END)
 	{
-		log_error("the log cannot be read", LOG_TEXT("error", status_text(status)));
+		wal_reader_log_failure(applier->reader, status);
 		return status;
 	}
 	if (entries > 0)

@@ -95,7 +95,7 @@ wal_dir_copy_file(void *to, int folder, const char *name)
 	target = fs_create(*(const int *) to, name, O_WRONLY | O_TRUNC);
 	good = source >= 0 && target >= 0 && wal_dir_copy_content(source, target);
 	if (!good)
-		log_error("could not copy a file of the log", LOG_TEXT("file", name), LOG_ERRNO(errno));
+		log_error("could not copy a WAL file", LOG_TEXT("file", name), LOG_ERRNO(errno));
 	if (source >= 0)
 		close(source);
 	if (target >= 0)
@@ -152,7 +152,7 @@ remove_old(int data, int folder)
 			unlinkat(data, WAL_FOLDER_OLD, AT_REMOVEDIR) == 0)
 			return;
 	}
-	log_warn("could not remove the old folder of the log", LOG_TEXT("folder", WAL_FOLDER_OLD),
+	log_warn("could not remove the old WAL directory", LOG_TEXT("folder", WAL_FOLDER_OLD),
 			 LOG_ERRNO(errno));
 }
 
@@ -219,7 +219,7 @@ lock(int folder, const char *path)
 			return true;
 		if (tries == LOCK_WAIT_S * 100)
 		{
-			log_error("another node has its log in this directory; give each node its own",
+			log_error("another node uses this WAL directory: give each node its own",
 					  LOG_TEXT("path", path));
 			return false;
 		}
@@ -244,8 +244,8 @@ open_log(int data)
 		return lock(log_folder, path);
 	if (!wal_dir_exists(data, WAL_FOLDER))
 		return true;
-	log_error("the directory of the log cannot be opened: is its disk mounted?",
-			  LOG_TEXT("path", path), LOG_ERRNO(errno));
+	log_error("could not open the WAL directory: is its disk mounted?", LOG_TEXT("path", path),
+			  LOG_ERRNO(errno));
 	return false;
 }
 
@@ -271,9 +271,8 @@ check_free(int target, const char *path)
 {
 	if (wal_dir_is_free(target))
 		return true;
-	log_error("--wal-dir has files of a log that does not belong to this data directory; give a "
-			  "directory without them; if the member was removed from the data directory, remove "
-			  "its log too",
+	log_error("--wal-dir contains a WAL that does not belong to this data directory: choose "
+			  "another directory, or delete that WAL if its member's data was deleted",
 			  LOG_TEXT("path", path));
 	return false;
 }
@@ -299,10 +298,10 @@ take_folder(int data, int target, const char *path)
 {
 	if (!lock(target, path) || !check_free(target, path))
 		return false;
-	log_info("moving the log to --wal-dir", LOG_TEXT("path", path));
+	log_info("moving the WAL to --wal-dir", LOG_TEXT("path", path));
 	if (wal_dir_move_log(data, target, path))
 		return true;
-	log_error("could not move the log", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	log_error("could not move the WAL", LOG_TEXT("path", path), LOG_ERRNO(errno));
 	return false;
 }
 
@@ -344,7 +343,7 @@ waldir_place(const char *folder, const char *wal_dir)
 	bool good = data >= 0 && wal_dir_finish(data);
 
 	if (!good)
-		log_error("could not look for the log", LOG_TEXT("path", folder), LOG_ERRNO(errno));
+		log_error("could not locate the WAL", LOG_TEXT("path", folder), LOG_ERRNO(errno));
 	good = good && open_log(data);
 	if (good && log_folder >= 0)
 		remove_old(data, log_folder);
@@ -355,10 +354,9 @@ waldir_place(const char *folder, const char *wal_dir)
 		int file;
 
 		/* While the marker exists, another member may delete this WAL as an unfinished copy. */
-		good = remove_mark(log_folder);
-		if (!good)
-			log_error("could not remove the marker file from the WAL directory",
-					  LOG_TEXT("file", MARK), LOG_ERRNO(errno));
+		if (!remove_mark(log_folder))
+			log_warn("could not remove the marker file from the WAL directory",
+					 LOG_TEXT("file", MARK), LOG_ERRNO(errno));
 		/*
 		 * Without a file *.wal etcd would remove the log.  The log of an earlier version has no
 		 * such file when somebody moves it into the folder "member", where etcd looks.  Beside that
@@ -371,7 +369,7 @@ waldir_place(const char *folder, const char *wal_dir)
 		{
 			file = fs_create(log_folder, name, O_WRONLY);
 			if (file < 0 || close(file) != 0 || fs_sync_directory(log_folder) != 0)
-				log_warn("could not make the file that keeps etcd from removing the log",
+				log_warn("could not create the file that prevents etcd from deleting the WAL",
 						 LOG_TEXT("file", name), LOG_ERRNO(errno));
 		}
 	}

@@ -18,6 +18,7 @@
 #include "format/entry.h"
 #include "ipc/positions.h"
 #include "port/fault.h"
+#include "utils/log.h"
 #include "wal_int.h"
 
 /*
@@ -63,6 +64,7 @@ struct WalReader
 	Regression *regressions; /* in ascending order of position and of index */
 	size_t regression_count;
 	size_t regression_capacity;
+	uint64_t failed_at; /* the position of a failed read, or 0 */
 };
 
 Status
@@ -123,6 +125,19 @@ uint64_t
 wal_reader_position(const WalReader *reader)
 {
 	return reader->batch != NULL ? reader->batch_begin : reader->main.position;
+}
+
+void
+wal_reader_log_failure(const WalReader *reader, Status status)
+{
+	uint64_t position = reader->failed_at != 0 ? reader->failed_at : wal_reader_position(reader);
+	char file[WAL_NAME_BYTES];
+
+	(void) snprintf(file, sizeof(file), WAL_FOLDER "/%016" PRIx64 "-*",
+					wal_segment_of(position, reader->shm->layout.wal_segment_bytes));
+	log_error("could not read the WAL: if a restart fails too, " WAL_CORRUPT_ADVICE,
+			  LOG_TEXT("file", file), LOG_UNSIGNED("position", position),
+			  LOG_TEXT("error", status_text(status)));
 }
 
 uint64_t
@@ -312,6 +327,7 @@ next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader *
 		/* A position on a boundary belongs to the earlier segment, which was not read. */
 		if (position % reader->shm->layout.wal_segment_bytes == 0)
 			position += WAL_HEADER_BYTES;
+		reader->failed_at = position;
 		wal_report_unreadable(reader->shm, position);
 	}
 	return status;

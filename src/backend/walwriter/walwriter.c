@@ -33,7 +33,7 @@ walwriter_main(void)
 									  (uint64_t) config.wal_keep_size, &writer);
 
 	if (status != RUSD_OK)
-		log_stop("could not open the end of the log", LOG_TEXT("error", status_text(status)));
+		log_stop("could not open the WAL for writing", LOG_TEXT("error", status_text(status)));
 	if (!config_is_set("wal-keep-size"))
 		wal_writer_keep_as_data(writer);
 	for (;;)
@@ -80,8 +80,7 @@ stop_on_failure(const WalWriter *writer, Status status)
 		log_stop("stopping because the WAL is corrupt: " WAL_CORRUPT_ADVICE,
 				 LOG_TEXT("file", what));
 	if (status != RUSD_OK && status != RUSD_AGAIN)
-		log_stop("could not write the log: the node stops, because it does not know what the disk "
-				 "holds",
+		log_stop("could not write the WAL: stopping because the contents of the disk are unknown",
 				 LOG_TEXT("operation", what), LOG_ERRNO(error),
 				 LOG_UNSIGNED("position", atomic_load(&my_shm->positions->written)));
 }
@@ -92,9 +91,8 @@ tell_room(bool *told)
 	bool no_room = atomic_load_explicit(&my_shm->segments->no_room, memory_order_relaxed) != 0;
 
 	if (no_room && !*told)
-		log_warn("the disk has no room for the next log segment: writes are refused until there is "
-				 "room");
+		log_warn("no disk space for the next WAL segment: writes are refused until space is freed");
 	if (!no_room && *told)
-		log_info("the disk has room for log segments again");
+		log_info("disk space for WAL segments is available again");
 	*told = no_room;
 }

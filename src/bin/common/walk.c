@@ -45,7 +45,7 @@ walk_failed(Walk *walk, Status status, uint64_t sequence)
 {
 	if (status == RUSD_DAMAGED)
 		return damaged(walk,
-					   "segment %016" PRIx64 ": its header is not whole, or the file is too short",
+					   "segment %016" PRIx64 ": the header is corrupt, or the file is truncated",
 					   sequence);
 	if (status == RUSD_NOT_FOUND)
 		return damaged(walk, "segment %016" PRIx64 " is missing", sequence);
@@ -108,7 +108,7 @@ walk_open(Walk *walk, FileOps *fs)
 	if (status != RUSD_OK)
 		return status;
 	if (oldest == 0)
-		return damaged(walk, "no segment of the log has an opening header");
+		return damaged(walk, "no WAL segment has an opening header");
 	status = wal_segment_find(&walk->segment, oldest);
 	if (status != RUSD_OK)
 		return walk_failed(walk, status, oldest);
@@ -167,8 +167,8 @@ enter_next(Walk *walk)
 		if (walk->segment.opening.previous_crc != walk->crc ||
 			walk->segment.segment_bytes != segment_bytes)
 			return damaged(walk,
-						   "the log breaks off at position %" PRIu64 ", in segment %016" PRIx64
-						   ", and goes on in the next one: a batch that had been flushed is bad",
+						   "the batch at position %" PRIu64 " in segment %016" PRIx64
+						   " is corrupt: the next segment proves that it had been flushed",
 						   walk->position, sequence);
 		walk->position = first_position(&walk->segment);
 		return RUSD_OK;
@@ -196,8 +196,8 @@ look_behind(Walk *walk)
 
 		if (status == RUSD_OK && batch->flushed > missing)
 			return damaged(walk,
-						   "the batch at position %" PRIu64 " is bad, and the one at %" PRIu64
-						   " tells that it had been flushed",
+						   "the batch at position %" PRIu64 " is corrupt: the batch at %" PRIu64
+						   " proves that it had been flushed",
 						   missing, p);
 		if (status != RUSD_OK && status != RUSD_END)
 			return walk_failed(walk, status, walk->segment.sequence);

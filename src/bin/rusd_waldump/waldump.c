@@ -589,7 +589,7 @@ survey(Dump *d)
 	if (d->status == RUSD_NO_MEMORY)
 		snprintf(d->message, sizeof(d->message), "out of memory");
 	else if (d->status == RUSD_NOT_FOUND)
-		snprintf(d->message, sizeof(d->message), "there is no log in it");
+		snprintf(d->message, sizeof(d->message), "the directory contains no WAL");
 	else
 		snprintf(d->message, sizeof(d->message), "%s", walk.message);
 	/* A record is void if a later one has the same or a lower index. */
@@ -679,9 +679,9 @@ dump(const Options *options)
 		if (status != RUSD_OK && d.status == RUSD_OK)
 		{
 			d.status = status;
-			snprintf(d.message, sizeof(d.message),
-					 "the log has changed while it was read, because the node runs: run this "
-					 "command again");
+			snprintf(
+				d.message, sizeof(d.message),
+				"the running node changed the WAL while it was being read: run this command again");
 		}
 	}
 	if (d.status == RUSD_OK && d.undecodable > 0)
@@ -706,18 +706,18 @@ is_option(const char *argument, const char *letter, const char *name)
 static void
 print_usage(FILE *to)
 {
-	fputs(
-		"rusd_waldump prints what the log of a data directory holds, in the order in which it was "
-		"written.\n\n"
-		"Usage:\n  rusd_waldump [OPTIONS] DATA-DIR\n\n"
-		"Options:\n"
-		"  -c, --committed  only entries that are known to be committed and are not void\n"
-		"  -h, --help       this page\n"
-		"  -j, --json       a JSON object a line\n"
-		"  -V, --version    the version of this program\n\n"
-		"Exit status: 0 done, 1 no log, or it is damaged (what is before the damage is printed), "
-		"2 wrong arguments.\n",
-		to);
+	fputs("rusd_waldump prints the WAL records of a data directory in the order they were "
+		  "written.\n\n"
+		  "Usage:\n"
+		  "  rusd_waldump [OPTIONS] DATA-DIR\n\n"
+		  "Options:\n"
+		  "  -c, --committed  print only entries that are known to be committed\n"
+		  "  -h, --help       show this help\n"
+		  "  -j, --json       print one JSON object per line\n"
+		  "  -V, --version    show the version\n\n"
+		  "Exit status: 0 success, 1 missing or corrupt WAL (earlier records are printed), 2 usage "
+		  "error.\n",
+		  to);
 }
 
 int

@@ -168,6 +168,8 @@ extern void wal_reader_destroy(WalReader *reader);
  * also reported to the walwriter [wal-11].  A reader must not be used after an error.
  */
 extern Status wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record);
+/* Logs where wal_reader_next() has failed, for a caller that stops the member because of it. */
+extern void wal_reader_log_failure(const WalReader *reader, Status status);
 /*
  * For the applier, after wal_reader_next() has found a record.  Shows up to `most` of the records behind it, as far
  * as that takes no read from a file.  Void and local ones are among them.  They are valid as long as that record.

@@ -44,7 +44,8 @@ madvise(void *begin, size_t length, int advice)
 {
 	if (advice == MADV_REMOVE)
 		memset(begin, 0, length);
-	return 0;
+	/* A caller that needs zeros from MADV_DONTNEED writes them itself if the call fails. */
+	return advice == MADV_DONTNEED ? -1 : 0;
 }
 
 /* ---- the queue: a heap by time, then by the order of adding ---- */

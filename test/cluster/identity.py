@@ -131,6 +131,22 @@ def two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int) -> 
         expect_keys(survivor, old)
 
 
+def two_incomplete_bootstraps(program: str) -> None:
+    """Neither cluster has had all its members, so neither has a history id or tagged terms."""
+    with Cluster(program, 3) as cluster:
+        first, second, third = cluster.members.values()
+        cluster.start([first, second])
+        write(first, "old", 5)
+        first.stop(signal.SIGKILL)
+        wipe([second])
+        cluster.start([second, third])
+        new = write(second, "new", 20)
+        first.launch()
+        expect_mismatch(cluster.members.values())
+        check(not first.healthy(1), "the member of the first bootstrap serves")
+        expect_keys(third, new)
+
+
 def founder_loses_its_volume(program: str) -> None:
     """A cluster has grown from one member, whose unchanged flags bootstrap a second cluster."""
     with Node(program) as founder, contextlib.closing(Client(founder.endpoint)) as client:
@@ -257,6 +273,7 @@ if __name__ == "__main__":
         ("two volumes lost, a stopped follower returns", functools.partial(two_volumes_lost, leads=False, runs=False, new_writes=1)),
         ("two volumes lost, the partitioned leader returns", functools.partial(two_volumes_lost, leads=True, runs=True, new_writes=1)),
         ("two volumes lost, a partitioned follower returns", functools.partial(two_volumes_lost, leads=False, runs=True, new_writes=40)),
+        ("two incomplete bootstraps", two_incomplete_bootstraps),
         ("the founder loses its volume", founder_loses_its_volume),
         ("a majority is rolled back, and writes less", functools.partial(majority_rolled_back, new_writes=1)),
         ("a majority is rolled back, and writes more", functools.partial(majority_rolled_back, new_writes=40)),

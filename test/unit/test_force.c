@@ -8,6 +8,7 @@
 
 #include "../sim/simdisk.h"
 #include "format/entry.h"
+#include "ipc/positions.h"
 #include "ipc/slot.h"
 #include "raft/raft.h"
 #include "startup/identity.h"
@@ -209,6 +210,7 @@ a_tagged_log_gets_a_new_history(void **state)
 
 	(void) state;
 	shm_history_write(shm, &(RootHistory){.id = 4});
+	atomic_store(&shm->positions->applied_position, shm->recovered->commit_position);
 	assert_true(identity_read(shm, &identity) && identity.is_member);
 	shm->recovered->last_term = term_tagged(BOOTSTRAP_TERM, 7);
 	assert_int_equal(node_force_single(shm, &disk->ops, &removed, message, sizeof(message)),

@@ -12,7 +12,8 @@
 #include "wal/recovery.h"
 
 #define TAGGED term_tagged(2, 7)
-#define MEMBER(origin, id, log_term) (&(HistoryIdentity){{origin, id, 0}, log_term, true})
+#define MEMBER(origin, id, log_term) (&(HistoryIdentity){{origin, id, 0, 0}, log_term, true})
+#define PROVISIONAL(id) (&(HistoryIdentity){{.provisional = (id)}, 2, true})
 
 static void
 different_histories_conflict(void **state)
@@ -24,6 +25,7 @@ different_histories_conflict(void **state)
 	assert_true(identity_conflicts(MEMBER(8, 5, TAGGED), MEMBER(0, 0, BOOTSTRAP_TERM)));
 	/* A second bootstrap without one of its members. */
 	assert_true(identity_conflicts(MEMBER(0, 0, 2), MEMBER(0, 5, TAGGED)));
+	assert_true(identity_conflicts(PROVISIONAL(3), PROVISIONAL(4)));
 }
 
 static void
@@ -37,6 +39,8 @@ states_of_one_history_do_not_conflict(void **state)
 	assert_false(identity_conflicts(MEMBER(8, 0, BOOTSTRAP_TERM), MEMBER(8, 5, TAGGED)));
 	assert_false(identity_conflicts(MEMBER(8, 5, TAGGED), MEMBER(8, 5, TAGGED)));
 	assert_false(identity_conflicts(&joiner, MEMBER(8, 5, TAGGED)));
+	assert_false(identity_conflicts(PROVISIONAL(3), PROVISIONAL(3)));
+	assert_false(identity_conflicts(PROVISIONAL(3), PROVISIONAL(0)));
 	/* A hello from before the upgrade. */
 	assert_false(identity_excludes(MEMBER(0, 0, 2), MEMBER(0, 5, TAGGED)));
 }

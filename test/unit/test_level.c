@@ -128,6 +128,31 @@ times_go_with_their_revisions(void **state)
 	fixture_destroy(fixture);
 }
 
+static void
+history_entries_set_the_identity(void **state)
+{
+	static const struct
+	{
+		EntryHistory entry;
+		RootHistory result;
+	} steps[] = {{{8, HISTORY_RESTORE, 0}, {8, 0, 0, 0}},
+				 {{5, HISTORY_START, 0}, {8, 5, 0, 0}},
+				 {{6, HISTORY_START, 0}, {8, 5, 0, 0}},
+				 {{7, HISTORY_FORK, 0}, {8, 7, 5, 0}}};
+	Fixture *fixture = fixture_create(1000, -1);
+	RootHistory history;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(steps); i++)
+	{
+		(void) fixture_entry(fixture, ENTRY_HISTORY, &steps[i].entry, sizeof(EntryHistory));
+		fixture_restart(fixture);
+		assert_true(shm_history_read(fixture->shm, &history));
+		assert_memory_equal(&history, &steps[i].result, sizeof(history));
+	}
+	fixture_destroy(fixture);
+}
+
 /* Numbers on disks and between members. */
 static void
 kinds_have_their_level(void **state)
@@ -142,6 +167,7 @@ kinds_have_their_level(void **state)
 	assert_int_equal(entry_level(ENTRY_FOLLOW), 4);
 	assert_int_equal(entry_level(ENTRY_FULL), 7);
 	assert_int_equal(entry_level(ENTRY_BUDGET), 10);
+	assert_int_equal(entry_level(ENTRY_HISTORY), LEVEL_HISTORY);
 	assert_int_equal(entry_level(0), UINT32_MAX);
 	assert_int_equal(entry_level(ENTRY_KIND_END), UINT32_MAX);
 }
@@ -154,6 +180,7 @@ main(void)
 		cmocka_unit_test(others_learn_it_with_the_next_root),
 		cmocka_unit_test(an_older_program_may_store_it),
 		cmocka_unit_test(times_go_with_their_revisions),
+		cmocka_unit_test(history_entries_set_the_identity),
 		cmocka_unit_test(kinds_have_their_level),
 	};
 

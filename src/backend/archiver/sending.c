@@ -19,7 +19,6 @@
 #include "archiver_int.h"
 #include "format/part.h"
 #include "ipc/process.h"
-#include "ipc/requests.h"
 #include "port/clock.h"
 #include "port/fs.h"
 #include "port/largestatic.h"
@@ -578,8 +577,7 @@ history_is_known(void)
 {
 	HistoryIdentity identity;
 
-	return identity_read(my_shm, &identity) &&
-		   (identity.is_member || atomic_load(&my_shm->requests->member_removed) != 0);
+	return identity_read(my_shm, &identity) && identity.is_member;
 }
 
 /* Once the history is known, a read fails only while the applier is changing it. */

@@ -59,9 +59,9 @@ typedef struct Acceptor
 	uint64_t came_ns;
 	bool is_accepted;
 	bool is_control;
-	bool shares_history; /* both members have the same history id */
-	bool serves;         /* the other side wants the state of this member */
-	bool has_received;   /* the other side has got the whole state */
+	bool history_is_settled; /* for identity_recheck() */
+	bool serves;             /* the other side wants the state of this member */
+	bool has_received;       /* the other side has got the whole state */
 	bool has_ended;
 	uint64_t lent_to; /* the member that this connection is lent to; 0: it is not lent */
 	bool is_unused;   /* the connection is lent, and the other member has not sent anything */
@@ -169,22 +169,6 @@ has_lost_its_place(Acceptor *acceptor)
 	return peer_standing(&acceptor->access, &acceptor->hello) == PEER_CODE_REMOVED;
 }
 
-/*
- * A member that had no history id when it accepted the link may have entered another history since.
- * The link then ends, and the next hello is refused.
- */
-static bool
-history_has_changed(Acceptor *acceptor)
-{
-	const HistoryIdentity *other = &acceptor->hello.identity;
-	HistoryIdentity own;
-
-	if (likely(acceptor->shares_history) || other->history.id == 0 || !identity_read(my_shm, &own))
-		return false;
-	acceptor->shares_history = own.history.id == other->history.id;
-	return identity_excludes(other, &own);
-}
-
 static void
 welcome(Acceptor *acceptor)
 {
@@ -230,6 +214,10 @@ peer_accept_judge(Acceptor *acceptor)
 	if (identity_conflicts(other, &own) &&
 		!(code == PEER_CODE_REMOVED && identity_may_precede(other, &own)))
 		code = PEER_CODE_HISTORY;
+	/* This member may have no link of its own to the peer, whose refusal would report it. */
+	if (code == PEER_CODE_HISTORY && identity_excludes(other, &own))
+		condition_report(my_area, CONDITION_HISTORY_MISMATCH, acceptor->hello.from,
+						 clock_os.monotonic_ns(&clock_os));
 	if (code == 0)
 		code = peer_find_double(my_shm, &acceptor->hello, acceptor->came_ns);
 	if (code == PEER_CODE_UNKNOWN)
@@ -302,7 +290,8 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		acceptor->wire->is_lost = true;
 		return;
 	}
-	if (history_has_changed(acceptor))
+	/* The refusal of the next hello reports the mismatch. */
+	if (!identity_recheck(my_shm, &acceptor->hello.identity, &acceptor->history_is_settled))
 	{
 		acceptor->wire->is_lost = true;
 		return;

@@ -50,7 +50,7 @@ peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls, const Transf
 	snprintf(text->texts[8], sizeof(text->texts[8]), "%" PRIx64, my_shm->incarnation);
 	snprintf(text->texts[9], sizeof(text->texts[9]), "%d", RUSD_LEVEL);
 	snprintf(text->texts[10], sizeof(text->texts[10]), "%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%d",
-			 identity->history.origin, identity->history.id, identity->history.parent,
+			 identity->history.origin, identity->history.id, identity->history.provisional,
 			 identity->is_member);
 	for (size_t i = 0; i < lengthof(names); i++)
 		text->fields[i] = (NetLinkField){names[i], text->texts[i]};
@@ -109,7 +109,7 @@ read_identity(const char *text, uint64_t log_term, HistoryIdentity *identity)
 	uint64_t is_member = 0;
 
 	if (*text != '\0' && !read_dotted(text, (uint64_t *[]){&history.origin, &history.id,
-														   &history.parent, &is_member}))
+														   &history.provisional, &is_member}))
 		return false;
 	*identity =
 		(HistoryIdentity){.history = history, .log_term = log_term, .is_member = is_member != 0};

@@ -8,6 +8,7 @@
 
 #include "ipc/control.h"
 #include "ipc/positions.h"
+#include "ipc/requests.h"
 #include "port/fault.h"
 #include "startup/identity.h"
 #include "startup/startup.h"
@@ -25,16 +26,20 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 	RaftConfiguration members;
 	ControlState control;
 
+	/* Before the first checkpoint, the provisional id is only in the WAL too. */
+	if (!is_replayed && (is_pending || found->applied_term <= BOOTSTRAP_TERM))
+		return false;
 	/* The applier publishes the history before the members, so read them in the opposite order. */
-	if ((is_pending && !is_replayed) || !node_members(shm, &members) ||
-		!shm_history_read(shm, &identity->history))
+	if (!node_members(shm, &members) || !shm_history_read(shm, &identity->history))
 		return false;
 	shm_control_read(shm, &control);
 	identity->log_term = Max(control.last_term, found->last_term);
-	/* An entry stays pending after replay if its batch is only partly committed. */
 	identity->is_member =
-		raft_configuration_find(&members, found->member_id) < members.member_count &&
-		!(is_pending && identity->history.id != 0);
+		raft_configuration_find(&members, found->member_id) < members.member_count ||
+		atomic_load(&shm->requests->member_removed) != 0;
+	/* A fork stays pending after replay if a joining member has committed only a part of its batch. */
+	if (is_pending && identity->history.id != 0)
+		identity->is_member = false;
 	return true;
 }
 
@@ -46,7 +51,8 @@ identity_excludes(const HistoryIdentity *other, const HistoryIdentity *own)
 	if (other->history.origin != own->history.origin && !FAULT(origin_ignored))
 		return true;
 	if (other->history.id == 0)
-		return false;
+		return other->history.provisional != 0 && own->history.provisional != 0 &&
+			   other->history.provisional != own->history.provisional && !FAULT(id_ignored);
 	if (own->history.id != 0)
 		return own->history.id != other->history.id && !FAULT(id_ignored);
 	/*
@@ -59,8 +65,24 @@ identity_excludes(const HistoryIdentity *other, const HistoryIdentity *own)
 }
 
 bool
+identity_recheck(const Shm *shm, const HistoryIdentity *other, bool *is_settled)
+{
+	const RootHistory *history = &other->history;
+	HistoryIdentity own;
+
+	if (likely(*is_settled) || (history->id == 0 && history->provisional == 0) ||
+		!identity_read(shm, &own))
+		return true;
+	if (identity_excludes(other, &own))
+		return false;
+	*is_settled = (own.is_member && own.history.id != 0) ||
+				  (history->id == 0 && own.history.provisional == history->provisional);
+	return true;
+}
+
+bool
 identity_may_precede(const HistoryIdentity *other, const HistoryIdentity *own)
 {
-	return other->history.origin == own->history.origin &&
+	return other->history.origin == own->history.origin && own->history.id != 0 &&
 		   (other->history.id == 0 || other->history.id == own->history.parent);
 }

@@ -13,6 +13,14 @@
 
 #define RECORD "history"
 
+static Status
+lineage_save(Store *store)
+{
+	shm_history_write(store->shm, &store->lineage);
+	return system_put(store, RECORD, (Bytes){0},
+					  (Bytes){(const uint8_t *) &store->lineage, sizeof(store->lineage)});
+}
+
 Status
 apply_history(Store *store, const EntryBody *body, ApplyResult *result)
 {
@@ -27,13 +35,19 @@ apply_history(Store *store, const EntryBody *body, ApplyResult *result)
 	if (entry.action == HISTORY_RESTORE)
 		*lineage = (RootHistory){.origin = entry.value};
 	else
-	{
-		lineage->parent = lineage->id;
-		lineage->id = entry.value;
-	}
-	shm_history_write(store->shm, lineage);
-	return system_put(store, RECORD, (Bytes){0},
-					  (Bytes){(const uint8_t *) lineage, sizeof(*lineage)});
+		*lineage =
+			(RootHistory){.origin = lineage->origin, .id = entry.value, .parent = lineage->id};
+	return lineage_save(store);
+}
+
+/* This needs no level, because older versions ignore the record. */
+Status
+lineage_set_provisional(Store *store, uint64_t id)
+{
+	if (id == 0 || store->lineage.id != 0)
+		return RUSD_OK;
+	store->lineage.provisional = id;
+	return lineage_save(store);
 }
 
 Status

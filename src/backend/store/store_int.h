@@ -612,6 +612,7 @@ extern EntryApply apply_budget;
 
 /* ---- lineage.c ---- */
 extern Status lineage_load(Store *store);
+extern Status lineage_set_provisional(Store *store, uint64_t id);
 
 /* ---- level.c ---- */
 /* Reads the level from the trees that were opened. */

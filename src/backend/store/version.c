@@ -13,7 +13,23 @@
 Status
 apply_version(Store *store, const EntryBody *body, ApplyResult *result)
 {
+	EntryHeader header;
+	Snapshot snapshot;
+	TreeCell cell;
+	Status status;
+
 	(void) result;
+	/*
+	 * A new cluster has no history id while a member is absent.  But its first leader proposes the
+	 * version, and the request id of that entry contains the leader's random incarnation.
+	 */
+	memcpy(&header, body->data - sizeof(header), sizeof(header));
+	store_building(store, &snapshot);
+	status = system_find(&snapshot, RECORD, (Bytes){0}, &cell);
+	if (status == RUSD_NOT_FOUND)
+		status = lineage_set_provisional(store, header.id.incarnation);
+	if (status != RUSD_OK)
+		return status;
 	return system_put(store, RECORD, (Bytes){0}, (Bytes){body->data, body->length});
 }
 

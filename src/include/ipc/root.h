@@ -70,6 +70,8 @@ typedef struct RootHistory
 	uint64_t origin; /* digest of the restored state; 0: the cluster was bootstrapped empty */
 	uint64_t id;     /* random; 0: not assigned yet */
 	uint64_t parent; /* the id before the last --force-new-cluster, or 0 */
+	/* Stands in for the id until there is one; 0 if a version before 0.12.0 has created the store. */
+	uint64_t provisional;
 } RootHistory;
 
 typedef struct ShmRoot

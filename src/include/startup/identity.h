@@ -42,7 +42,14 @@ identity_conflicts(const HistoryIdentity *a, const HistoryIdentity *b)
 }
 
 /*
- * Could `other` be an earlier state of this member's history?  Only then does it concern that member
+ * For each message of an open link whose hello said `other`.  Returns false if this member has entered
+ * another history since.  *is_settled starts as false, and saves the check once its result is final.
+ */
+extern bool identity_recheck(const Shm *shm, const HistoryIdentity *other, bool *is_settled);
+
+/*
+ * Could `other`, despite a conflict, be an earlier state of this member's history?
+ * Only then does it concern that member
  * if this history has removed its id.
  */
 extern bool identity_may_precede(const HistoryIdentity *other, const HistoryIdentity *own);

@@ -38,6 +38,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/archiving.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/oldmachines.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/budgets.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/busiest.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
+		"test/cluster/wal_corruption.py --server $(BUILD)/rusd" \
 		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump"
 
 # More data than memory.
@@ -122,7 +123,8 @@ build/released/rusd-%:
 
 check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER) build/released/rusd-$(PREVIOUS)
 	@test/run-tap $(if $(V),-v) "test/cluster/upgrade.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --earlier build/released/rusd-$(EARLIER) \
-		--previous build/released/rusd-$(PREVIOUS)"
+		--previous build/released/rusd-$(PREVIOUS)" \
+		"test/cluster/wal_corruption.py --server $(BUILD)/rusd --earlier build/released/rusd-$(PREVIOUS) --only rollback"
 .PHONY: check-upgrade
 
 # Two members and a witness.  TURNS: so many rounds of two faults.  ONLY: tests whose names have this text.

@@ -1,0 +1,340 @@
+#!/usr/bin/python3
+"""A corrupt WAL is detected and never costs an acknowledged write; a torn one recovers unattended.
+
+    wal_corruption.py --server build/gcc/rusd [--earlier PROGRAM] [--only TEXT]
+
+--earlier names a program from before 0.12.0, and adds a rollback test.
+
+test/cluster/wal_corruption.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import random
+import struct
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster, Member                                                         # noqa: E402
+from node import Client, Node, Tap, check, error_of, kill_together, standing_still, wait_until  # noqa: E402
+from witness import give_witness, wait_well                                                 # noqa: E402
+
+SOON = 60.0
+SECTOR = 512
+SEGMENT = 1 << 20
+FLAGS = ["--wal-segment-size=%d" % SEGMENT, "--max-request-bytes=131072", "--wal-keep-size=%d" % (64 * SEGMENT)]
+ADVICE = "remove this member and add it again"
+CONDITION = "the WAL is corrupt"
+Fault = Callable[[Path, int], None]
+
+
+def segments(node: Node) -> list[Path]:
+    return sorted(Path(node.stored, "wal").glob("0*"))
+
+
+def recorded(node: Node) -> int:
+    """Returns the position in wal/state."""
+    content = Path(node.stored, "wal", "state").read_bytes()
+    return max(struct.unpack_from("<Q", content, copy + 24)[0] for copy in (0, 4096))
+
+
+def write(node: Node, name: str, padding: int = 0) -> None:
+    with contextlib.closing(Client(node.endpoint)) as client:
+        client.put(name.encode(), b"<%s>" % name.encode() + b"x" * padding)
+
+
+def fill_segment(node: Node) -> None:
+    for _ in range(12):
+        write(node, "filler", 100000)
+
+
+def has(node: Node, name: str) -> bool:
+    with contextlib.closing(Client(node.endpoint)) as client:
+        wait_until(lambda: error_of(client.range, b"k") is None, "the member serves reads", every=0.1)
+        return client.range(name.encode()).count == 1
+
+
+def locate(node: Node, name: str) -> tuple[Path, int]:
+    """Returns the file and offset of a write, once wal/state covers it."""
+    def find() -> tuple[Path, int] | None:
+        for path in segments(node):
+            with contextlib.suppress(FileNotFoundError):
+                offset = path.read_bytes().find(b"<%s>" % name.encode())
+                if offset >= 0 and recorded(node) > int(path.name[:16], 16) * SEGMENT + offset:
+                    return path, offset
+        return None
+    return wait_until(find, "wal/state covers the write", every=0.05)
+
+
+def overwrite(path: Path, offset: int, content: bytes) -> None:
+    with path.open("r+b") as file:
+        file.seek(offset)
+        file.write(content)
+
+
+def zero_tail(path: Path, offset: int) -> None:
+    overwrite(path, offset, bytes(SEGMENT - offset))
+
+
+def flip(path: Path, offset: int) -> None:
+    overwrite(path, offset, b"!")
+
+
+def remove(path: Path, _: int) -> None:
+    path.unlink()
+
+
+def truncate(path: Path, offset: int) -> None:
+    os.truncate(path, offset)
+
+
+def crash(*nodes: Node) -> None:
+    kill_together(nodes, random.Random(1))
+
+
+def check_refusal(node: Node, path: Path) -> None:
+    def files() -> dict[Path, bytes]:
+        return {p: p.read_bytes() for pattern in ("wal/*", "control", "data.*", "map.*") for p in Path(node.stored).glob(pattern)}
+    before, lines = files(), len(node.log())
+    node.launch()
+    check(node.wait() == 1, "the exit status is not 1")
+    check(any(path.name[:16] in line and ADVICE in line for line in node.log()[lines:]), "no message names the file and the next step")
+    check(files() == before, "the refused start changed files")
+
+
+@contextlib.contextmanager
+def running(program: str, count: int) -> Iterator[tuple[Cluster, list[Member]]]:
+    """Yields a cluster and its members, the leader first.  Two members get a witness."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS + ["--election-timeout=1000"]) as cluster:
+        cluster.start()
+        cluster.all_write(b"k", SOON)
+        if count == 2:
+            give_witness(cluster, "file://" + share)
+            wait_well(cluster)
+        leader = cluster.wait_leader(SOON)
+        yield cluster, sorted(cluster.members.values(), key=lambda member: member.name != leader)
+
+
+def writes_resume(node: Node) -> None:
+    wait_until(lambda: error_of(write, node, "after") is None, "writes resume", SOON, every=0.1)
+
+
+def single_member(program: str) -> None:
+    with Node(program, FLAGS) as node:
+        fill_segment(node)
+        write(node, "last")
+        path, offset = locate(node, "last")
+        crash(node)
+        intact = path.read_bytes()
+        for fault in (remove, truncate, zero_tail):
+            fault(path, offset)
+            for extra in ([], ["--force-new-cluster"]):
+                node.flags = FLAGS + extra
+                check_refusal(node, path)
+            dump = subprocess.run([program + "_waldump", node.data], capture_output=True, timeout=SOON)
+            check(dump.returncode == 1, "rusd_waldump accepts the WAL after %s" % fault.__name__)
+            path.write_bytes(intact)
+        # The state file moves with the WAL.  Removing it is the documented way to accept the loss.
+        zero_tail(path, offset)
+        node.flags = FLAGS + ["--wal-dir", os.path.join(node.directory, "disk")]
+        node.launch()
+        check(node.wait() == 1, "moving the WAL hid the corruption")
+        Path(node.directory, "disk", "state").unlink()
+        node.start()
+        check(has(node, "filler") and not has(node, "last"), "the WAL was not cut at the corruption")
+
+
+def bad_state_file(program: str) -> None:
+    with Node(program, FLAGS) as node:
+        state = Path(node.stored, "wal", "state")
+        for fault in (remove, truncate, flip):
+            write(node, fault.__name__)
+            node.stop()
+            lines = len(node.log())
+            fault(state, 4)
+            node.start()
+            check(any("the WAL state file is" in line for line in node.log()[lines:]), "no warning after %s" % fault.__name__)
+            check(has(node, fault.__name__), "a write is lost")
+            locate(node, fault.__name__)
+
+
+def does_not_vote(program: str, victim: int) -> None:
+    """Only two members have a write.  One loses it, and must not elect the third."""
+    with running(program, 3) as (cluster, members):
+        corrupt, intact, lagging = members[victim], members[1 - victim], members[2]
+        crash(lagging)
+        write(members[0], "last")
+        path, offset = locate(corrupt, "last")
+        crash(corrupt, intact)
+        zero_tail(path, offset)
+        lagging.launch()
+        check_refusal(corrupt, path)
+        cluster.start([intact])
+        check(has(lagging, "last"), "an acknowledged write is lost")
+
+
+def stopped_with_witness(program: str, victim: int) -> None:
+    with running(program, 2) as (_, members):
+        corrupt, intact = members[victim], members[1 - victim]
+        write(members[0], "last")
+        path, offset = locate(corrupt, "last")
+        crash(corrupt)
+        zero_tail(path, offset)
+        check_refusal(corrupt, path)
+        writes_resume(intact)
+        check(has(intact, "last"), "an acknowledged write is lost")
+
+
+def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None:
+    """A returning member needs an entry that the leader cannot read."""
+    with running(program, count) as (cluster, members):
+        leader, lagging = members[:2]
+        crash(lagging)
+        writes_resume(leader)
+        write(leader, "last")
+        if is_old:
+            fill_segment(leader)
+        path, offset = locate(leader, "last")
+        fault(path, offset)
+        lagging.launch()
+        wait_until(lambda: any(CONDITION in error for error in leader.told_status().errors), "status reports the corruption", every=0.05)
+        check(leader.get("/readyz")[0] == 503, "the member is ready")
+        if is_old:
+            former = leader.told_status().header.member_id
+            wait_until(lambda: leader.told_status().leader not in (0, former), "leadership moves", every=0.1)
+            leader.tells("this member no longer needs it", "a checkpoint covers the segment")
+            wait_until(lambda: not path.exists(), "the segment is removed")
+            check(leader.metrics()["rusd_wal_corruptions_total"] == 1, "the corruption is not counted once")
+            crash(leader)
+            leader.start()
+            cluster.hashes_agree(SOON)
+        else:
+            check(leader.wait() == 1 and leader.logged("stopping because the WAL is corrupt"), "the member did not stop")
+            check_refusal(leader, path)
+        writes_resume(lagging)
+        check(has(lagging, "last"), "an acknowledged write is lost")
+
+
+def archiver(program: str, count: int) -> None:
+    """The archiver of a single member, or of a follower, finds the corruption."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Cluster(program, count, flags=FLAGS) as cluster:
+        def backups() -> int:
+            return len(list(Path(archive).rglob("[!.]*.db")))
+        node = list(cluster.members.values())[-1]
+        node.flags += ["--archive-dir", archive, "--backup-interval=24h"]
+        cluster.start()
+        cluster.lead("m0")
+        before = wait_until(backups, "the first backup is archived")
+        with standing_still(*node.of_kind("archiver")):
+            write(node, "last")
+            fill_segment(node)
+            flip(*locate(node, "last"))
+        node.tells("this member no longer needs it", "a checkpoint covers the segment")
+        wait_until(lambda: backups() > before, "a backup covers the gap in the archive")
+        crash(node)
+        node.start()
+        check(has(node, "last"), "an acknowledged write is lost")
+
+
+def last_copy(program: str) -> None:
+    """A single member keeps serving, so that its data can be saved, and heals when the segment fills."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Node(program, FLAGS + ["--archive-dir", archive, "--backup-interval=24h"]) as node:
+        wait_until(lambda: list(Path(archive).rglob("[!.]*.db")), "the first backup is archived")
+        with standing_still(*node.of_kind("archiver")):
+            write(node, "last")
+            flip(*locate(node, "last"))
+        node.tells("save a snapshot now", "the corruption is reported")
+        check(node.get("/readyz")[0] == 503, "the member is ready")
+        with contextlib.closing(Client(node.endpoint)) as client:
+            snapshot = b"".join(part.blob for part in client.stream("Maintenance/Snapshot", client.message("SnapshotRequest")))
+        check(b"<last>" in snapshot, "the snapshot lacks the write")
+        fill_segment(node)
+        node.tells("this member no longer needs it", "a checkpoint covers the segment")
+        crash(node)
+        node.start()
+        check(has(node, "last"), "an acknowledged write is lost")
+
+
+def tear(node: Node) -> None:
+    """Leaves the first sector of a longer batch after the end of the WAL, and a torn wal/state."""
+    sequence, offset = divmod(recorded(node), SEGMENT)
+    path = next(p for p in segments(node) if int(p.name[:16], 16) == sequence)
+    content = path.read_bytes()
+    while content[offset + 4:offset + 8] == b"BTCH":
+        offset += -(-struct.unpack_from("<I", content, offset + 16)[0] // SECTOR) * SECTOR
+    position = sequence * SEGMENT + offset
+    header = struct.pack("<I4s4sIIIQQ", 1, b"BTCH", content[12:16], 0, 4 * SECTOR, 1, position, position)
+    overwrite(path, offset, header.ljust(SECTOR, b"x"))
+    flip(Path(node.stored, "wal", "state"), 4)
+
+
+def power_loss(program: str, count: int) -> None:
+    with running(program, count) as (cluster, members):
+        write(members[0], "last")
+        crash(*members)
+        for member in members:
+            tear(member)
+        cluster.start()
+        cluster.all_write(b"k", SOON)
+        for member in members:
+            check(member.logged("discarding a torn write") and has(member, "last"), "%s did not recover" % member.name)
+
+
+def rollback(program: str, earlier: str) -> str | None:
+    """The earlier version leaves wal/state stale, and leaves it behind when it moves the WAL."""
+    if not os.path.exists(earlier):
+        return "%s is not built" % earlier
+    with Node(earlier, FLAGS + ["--level-delay=1h"]) as node:
+        for step, (binary, disk) in enumerate([(program, "a"), (earlier, "a"), (program, "a"), (earlier, "b"), (program, "a")]):
+            fill_segment(node)
+            write(node, "step%d" % step)
+            crash(node)
+            node.program = os.path.abspath(binary)
+            node.flags = FLAGS + ["--level-delay=1h", "--wal-dir", os.path.join(node.directory, disk)]
+            node.start()
+            check(has(node, "step%d" % step), "a write is lost")
+        write(node, "last")
+        path, offset = locate(node, "last")
+        crash(node)
+        zero_tail(path, offset)
+        check_refusal(node, path)
+    return None
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--earlier")
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    tap = Tap()
+
+    def run(name: str, test: Callable[..., object], *arguments: object) -> None:
+        if options.only in name:
+            tap.run(name, test, options.server, *arguments)
+    run("a single member refuses a missing, truncated or zeroed segment", single_member)
+    run("a bad state file is rebuilt", bad_state_file)
+    for victim, role in enumerate(("leader", "follower")):
+        run("a corrupt %s of three does not vote" % role, does_not_vote, victim)
+        run("two members and a witness survive a corrupt %s" % role, stopped_with_witness, victim)
+    run("a running leader retires a missing old segment", running_leader, 3, remove, True)
+    run("a running leader with a corrupt current segment steps down and stops", running_leader, 3, flip, False)
+    run("a running leader that served alone saves its data first", running_leader, 2, flip, False)
+    run("the archiver of a single member reports corruption", archiver, 1)
+    run("the archiver of a follower reports corruption", archiver, 3)
+    run("the archiver finds corruption in the only copy", last_copy)
+    for count in (1, 2, 3):
+        run("torn writes on all of %d members recover" % count, power_loss, count)
+    if options.earlier:
+        run("rollback and second upgrade", rollback, options.earlier)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

@@ -68,7 +68,10 @@
 #define COUNTED_MOST 4096
 /* The others are busy if so many of these are theirs: about a sixteenth. */
 #define BUSY_LEAST 192
-/* Beside busy users an entry counts up to so many times. */
+/*
+ * Maximum cost multiplier for a heavy writer while other users are busy.  At 4 they gain a third in
+ * throughput, and the heavy writer loses almost half.
+ */
 #define LEAD_MOST 4
 
 /* A budget is so many writes in this time.  A user may make them at once, if he has made none before. */

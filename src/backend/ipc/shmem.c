@@ -82,7 +82,7 @@ map_frames(const Shm *shm, int file, int rights)
 		return NULL;
 	/*
 	 * A host may give huge pages to all shared memory.  Then one frame would take 2 MiB, and could not
-	 * safely lose its memory alone (doc/reasons.md).  A kernel without huge pages refuses the call.
+	 * safely lose its memory alone (doc/design.md).  A kernel without huge pages refuses the call.
 	 */
 	(void) madvise(frames, frames_bytes(shm), MADV_NOHUGEPAGE);
 	return frames;

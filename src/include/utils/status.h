@@ -2,7 +2,7 @@
  * status.h
  *	  Every function that may fail returns a Status.  Its out-parameters are valid only on RUSD_OK.
  *
- * There are no exceptions and no longjmp() in rusd (doc/design.md).
+ * Errors are never propagated by exceptions or longjmp() (doc/design.md).
  *
  * src/include/utils/status.h
  */

@@ -167,7 +167,7 @@ class Torture:
             self.memory[size] = memory.value
         self.compare(self.server)
         self.server.stop()
-        check(not self.server.logged("damaged"), "the log speaks of damage")
+        check(not self.server.logged("damaged") and not self.server.logged("corrupt"), "the log reports corruption")
 
     def end(self) -> None:
         for asker in self.askers:

@@ -116,7 +116,7 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
                     check("start and upgrade all members" in set_budget(ctl, member), "a budget before the upgrade is finished")
             check(ask_ctl(ctl, nodes[0], "finish-upgrade").returncode == 1, "the upgrade is finished while one member is old")
             restart(cluster, nodes[2], program)
-            wait_until(lambda: "until then each member can go back" in upgrade_told(ctl, nodes[0]), "the leader tells that the level waits", every=0.1)
+            wait_until(lambda: "rollback is possible until then" in upgrade_told(ctl, nodes[0]), "the leader tells that the level waits", every=0.1)
             check([version_of(x) for x in nodes] == ["1"] * 3, "a directory has changed before the upgrade is finished")
             finished = ask_ctl(ctl, nodes[0], "finish-upgrade")
             check(re.match(r"The cluster uses level \d+: rollback is no longer possible\n", finished.stdout) is not None, "finish-upgrade: %s" % finished)
@@ -194,7 +194,7 @@ def new_cluster(program: str, earlier: str, ctl: str) -> None:
         early, late = list(cluster.members.values())[:2], list(cluster.members.values())[2]
         cluster.start(early)
         told = wait_until(lambda: upgrade_told(ctl, early[0]), "the leader tells what the level waits for", every=0.1)
-        check("members that are away" in told, told)
+        check("members that are unreachable" in told, told)
         for member in early:
             member.stop(signal.SIGKILL)
         cluster.start(early)

@@ -242,8 +242,7 @@ store_part(Copying *copying, int from)
 #define CLUSTER_OWNER "cluster-"
 #define HISTORY_OWNER "history-"
 #define OTHER_CLUSTER                                                                              \
-	"the directory belongs to another cluster (see the files cluster-*): give this one a new "     \
-	"--archive-dir"
+	"the directory belongs to another cluster (see the files cluster-*): use a new --archive-dir"
 #define OTHER_HISTORY                                                                              \
 	"the directory belongs to another history of this cluster (see the files history-*): use a "   \
 	"new --archive-dir after a restore or --force-new-cluster"

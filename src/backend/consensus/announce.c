@@ -311,8 +311,8 @@ raise_level(Consensus *c)
 	{
 		levels_know(c, c->now_ns);
 		if (!level_may_rise(c))
-			log_info("all members know a higher level: the cluster uses it after --level-delay, or "
-					 "after rusdctl finish-upgrade; until then each member can go back",
+			log_info("all members support a higher feature level: it is enabled after "
+					 "--level-delay or by rusdctl finish-upgrade; rollback is possible until then",
 					 LOG_UNSIGNED("cluster-level", c->level), LOG_UNSIGNED("known", entry.level));
 	}
 	if (levels->known_ns == 0 || !level_may_rise(c) ||

@@ -196,7 +196,7 @@ bus_handler(int signal_number, siginfo_t *info, void *context)
 	mapped_copy_abort();
 	if (my_kind < PROC_ESSENTIAL_COUNT)
 		log_stop(cause);
-	log_error("a connection ends", LOG_TEXT("error", cause));
+	log_error("terminating a connection", LOG_TEXT("error", cause));
 	_exit(1);
 }
 

@@ -351,9 +351,9 @@ print_upgrade(const Answers *a)
 	printf("Upgrade: the cluster has level %u, the new version supports %u. ", upgrade->level,
 		   upgrade->newest);
 	if (upgrade->n_waits_for > 0)
-		printf("It waits for members that are away or have an older version: %s.\n", missing);
+		printf("Waiting for members that are unreachable or run an older version: %s.\n", missing);
 	else
-		printf("The level rises in %s, or by finish-upgrade; until then each member can go back.\n",
+		printf("The level rises in %s, or with finish-upgrade; rollback is possible until then.\n",
 			   go_duration((int64_t) (upgrade->left_ms / 1000 * 1000 * NS_PER_MS)));
 }
 

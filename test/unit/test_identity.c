@@ -103,6 +103,24 @@ the_id_waits_until_all_members_have_tags(void **state)
 	end_net(net);
 }
 
+/* [consensus-20] The followers commit without the leader, which could then restart without tags. */
+static void
+the_id_waits_for_the_disk_of_the_leader(void **state)
+{
+	Net *net = begin_ready();
+	Node *node = leader(net);
+
+	(void) state;
+	node->disk_stands = true;
+	enable_history(net, 0);
+	ticks(net, ELECTION / 2);
+	assert_int_equal(applied_at(follower(net), ENTRY_HISTORY), 0);
+	node->disk_stands = false;
+	ticks(net, ELECTION / 2);
+	assert_int_not_equal(applied_at(follower(net), ENTRY_HISTORY), 0);
+	end_net(net);
+}
+
 static void
 a_restored_cluster_gets_its_id_before_any_write(void **state)
 {
@@ -145,6 +163,7 @@ main(void)
 		cmocka_unit_test(states_of_one_history_do_not_conflict),
 		cmocka_unit_test(a_removal_concerns_only_earlier_states),
 		cmocka_unit_test(the_id_waits_until_all_members_have_tags),
+		cmocka_unit_test(the_id_waits_for_the_disk_of_the_leader),
 		cmocka_unit_test(a_restored_cluster_gets_its_id_before_any_write),
 		cmocka_unit_test(an_uncommitted_id_does_not_count),
 	};

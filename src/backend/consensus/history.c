@@ -13,7 +13,7 @@
 #include "consensus_int.h"
 #include "port/fault.h"
 
-/* Is the entry committed, and on the disk of every member, learners included? */
+/* Is the entry committed, and on the disk of every member, this leader and learners included? */
 static bool
 all_members_have(const Raft *raft, uint64_t index)
 {
@@ -21,7 +21,7 @@ all_members_have(const Raft *raft, uint64_t index)
 		if (raft->progress[i].id != raft->member_id && raft->progress[i].match < index &&
 			!configuration_has_witness_at(&raft->configuration, i) && !FAULT(id_before_tags))
 			return false;
-	return raft->commit_index >= index;
+	return raft->commit_index >= index && raft_last_durable(raft) >= index;
 }
 
 /* Appends a tagged entry if there is none, and returns true once all members have one. */

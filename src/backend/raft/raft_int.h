@@ -43,8 +43,6 @@ extern void raft_span_push(Raft *raft, uint64_t end, uint64_t last_index);
 extern uint32_t raft_spans_up_to(const Raft *raft, uint64_t index);
 /* Returns where the last batch ends that holds nothing behind this entry.  0: none is known. */
 extern uint64_t raft_end_at(const Raft *raft, uint64_t index);
-/* Returns the last entry that is durable on this member, or 0 [raft-2]. */
-extern uint64_t raft_last_durable(const Raft *raft);
 /*
  * Returns the position in the log up to which the log must be flushed, so that the entry is
  * durable.  Returns RAFT_AFTER_TURN if the entry is not appended yet.

@@ -587,6 +587,9 @@ extern Status raft_init(Raft *raft, const RaftStart *start);
 /* The caller must have reset *update. */
 extern void raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update);
 
+/* Returns the last entry that is durable on this member, or 0 [raft-2]. */
+extern uint64_t raft_last_durable(const Raft *raft);
+
 /* Does another member have all entries of this leader, but not the news that they are committed? */
 extern bool raft_owes_news(const Raft *raft);
 /*

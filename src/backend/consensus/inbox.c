@@ -143,7 +143,7 @@ take_append(Consensus *c, const PeerMessage *message)
 	return true;
 }
 
-/* The core ignores these messages, and cannot log.  Only a member that has lost data causes them. */
+/* The core ignores such a message, and cannot log.  Only a member that has lost data causes it. */
 static void
 report_impossible(Consensus *c, const PeerMessage *message)
 {
@@ -151,10 +151,8 @@ report_impossible(Consensus *c, const PeerMessage *message)
 
 	if (c->raft.role != ROLE_LEADER || raft->term != c->raft.hard_state.term)
 		return;
-	if (unlikely(raft->kind == MESSAGE_HEARTBEAT))
-		drop(c, message, "another member leads in the same term");
-	else if (unlikely(raft->kind == MESSAGE_APPEND_ANSWER && !raft->reject &&
-					  raft->index > c->raft.last_index))
+	if (unlikely(raft->kind == MESSAGE_APPEND_ANSWER && !raft->reject &&
+				 raft->index > c->raft.last_index))
 		drop(c, message, "it acknowledges entries that this leader does not have");
 }
 

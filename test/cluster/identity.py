@@ -227,6 +227,29 @@ def restores(program: str) -> None:
             wait_until(lambda m=member: not m.told_status().errors, "the mismatch is no longer reported", SOON, every=0.2)
 
 
+def restored_control_is_lost(program: str) -> None:
+    """A restored member never starts empty, although its WAL has no entry that would reveal the loss."""
+    with Cluster(program, 1) as cluster:
+        cluster.start()
+        member, = cluster.members.values()
+        keys = write(member, "saved", 5)
+        snapshot = save(member, os.path.join(cluster.directory, "saved.db"))
+        control = os.path.join(member.stored, "control")
+        for copy in (0, 1):
+            wipe([member])
+            restore(member, snapshot)
+            with open(control, "r+b") as file:
+                file.seek(copy * os.path.getsize(control) // 2)
+                file.write(bytes(64))
+            member.start()
+            expect_keys(member, keys)
+        wipe([member])
+        restore(member, snapshot)
+        os.unlink(control)
+        member.launch()
+        check(member.wait() == 1 and member.logged("cannot rebuild the data file"), "the member does not refuse to start")
+
+
 def restore_next_to_a_witness(program: str) -> None:
     """One of two members is restored, while the other one continues with the vote of the witness."""
     with Witness(tool(program, "rusd_witness")) as witness, two(program, witness.url) as cluster:
@@ -278,5 +301,6 @@ if __name__ == "__main__":
         ("a majority is rolled back, and writes less", functools.partial(majority_rolled_back, new_writes=1)),
         ("a majority is rolled back, and writes more", functools.partial(majority_rolled_back, new_writes=40)),
         ("restores", restores),
+        ("a restored member loses its control record", restored_control_is_lost),
         ("a restore next to a witness", restore_next_to_a_witness),
         ("a forced cluster", forced_cluster)])

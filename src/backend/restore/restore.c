@@ -588,6 +588,19 @@ write_checkpoint(const Restore *restore, Shm *shm, FileOps *fs)
 	return status;
 }
 
+/*
+ * The older copy of the control record describes the empty store, and the WAL cannot bring that up to
+ * date.  Overwrite it, or a start would fall back to it if the newer copy became corrupt.
+ */
+static Status
+repeat_control(FileOps *fs)
+{
+	ControlRecord control;
+	Status status = control_read(fs, &control);
+
+	return status == RUSD_OK ? control_write(fs, &control) : status;
+}
+
 /* Applies the entries that add the members. */
 static Status
 restore_found(Restore *restore)
@@ -683,6 +696,8 @@ restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t messa
 		status = version_file_write(fs, store_level(restore.store));
 	if (status == RUSD_OK)
 		status = write_checkpoint(&restore, shm, fs);
+	if (status == RUSD_OK)
+		status = repeat_control(fs);
 	store_destroy(restore.store);
 	shm_destroy(shm);
 	return restore_finish(&restore, status);

@@ -160,6 +160,19 @@ node_start_recover(NodeStart *start)
 	return RUSD_OK;
 }
 
+static bool
+has_first_data_file(FileOps *fs)
+{
+	char name[DATA_NAME_BYTES];
+	int file;
+
+	data_file_name(name, 0);
+	file = fs->open(fs, name, O_RDONLY);
+	if (file >= 0)
+		fs->close(fs, file);
+	return file != -ENOENT;
+}
+
 /*
  * Writes the first control record of a member.  The member may be new, it may have died before its
  * first checkpoint, or its checkpoint may have been removed on purpose.  The whole log is replayed
@@ -172,6 +185,11 @@ first_control(NodeStart *start)
 	ControlRecord *control = &start->control;
 	Status status;
 
+	/* The data file is created after the control record.  A restore fills it without any entry. */
+	if (found->last_index == 0 && has_first_data_file(start->fs))
+		return node_start_fail(start, RUSD_DAMAGED,
+							   "there is no control record, and the WAL cannot rebuild the data "
+							   "file: replace this member or restore a backup");
 	memset(control, 0, sizeof(*control));
 	control->cluster_id = found->cluster_id;
 	control->member_id = found->member_id;

@@ -18,6 +18,7 @@ typedef struct Target
 {
 	char name[64];
 	SimInode *inode;
+	uint64_t used; /* bytes of the file */
 	uint64_t offset;
 	uint64_t length; /* of a block */
 } Target;
@@ -71,7 +72,8 @@ choose_target(Member *member, SimRandom *random, Target *target)
 		return false;
 	snprintf(target->name, sizeof(target->name), "%s", name);
 	target->inode = sim_disk_inode(member->disk, name);
-	target->offset = offset % target->inode->live_size;
+	target->used = Max(sim_inode_used(target->inode), 1);
+	target->offset = offset % target->used;
 	target->length = block;
 	return true;
 }
@@ -90,9 +92,11 @@ set_byte(SimInode *inode, uint64_t offset, uint8_t byte)
 
 /* Flips a bit in the first nonzero byte from `offset` on, because zeros are mostly padding. */
 static void
-flip_bit(SimInode *inode, uint64_t offset, SimRandom *random)
+flip_bit(const Target *target, uint64_t offset, SimRandom *random)
 {
-	while (offset + 1 < inode->live_size && inode->live[offset] == 0)
+	SimInode *inode = target->inode;
+
+	while (offset + 1 < target->used && inode->live[offset] == 0)
 		offset++;
 	set_byte(inode, offset, inode->live[offset] ^ (uint8_t) (1 << sim_below(random, 8)));
 }
@@ -115,9 +119,9 @@ corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *rando
 
 	if (drawn < 40)
 	{
-		flip_bit(inode, target->offset, random);
-		for (uint64_t at = target->offset; drawn < 15 && (at += PAGE_BYTES) < inode->live_size;)
-			flip_bit(inode, at, random);
+		flip_bit(target, target->offset, random);
+		for (uint64_t at = target->offset; drawn < 15 && (at += BLOCK_BYTES) < target->used;)
+			flip_bit(target, at, random);
 		return SIM_BIT_FLIPPED;
 	}
 	if (drawn < 60)
@@ -129,7 +133,7 @@ corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *rando
 	{
 		/* A device may lose all writes of a period. */
 		if (drawn < 68)
-			target->length = inode->live_size;
+			target->length = target->used;
 		replace_block(target, sim_disk_inode(earlier, target->name));
 		return SIM_BLOCK_STALE;
 	}

@@ -84,7 +84,7 @@ shake_hands(Member *from, Member *to, SimHello *link)
 	if (code == PEER_CODE_BOOTSTRAPPED)
 	{
 		sim_tell(world, to, SIM_EMPTY_REFUSED, from->id, 0);
-		if (own.is_member && !from->volume.is_behind && history_is_intact(world))
+		if (!from->volume.is_behind && history_is_intact(world))
 			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
 						  to->number + 1);
 		from->must_exit = true;
@@ -93,7 +93,7 @@ shake_hands(Member *from, Member *to, SimHello *link)
 		return false;
 	link->from_incarnation = from->shm->incarnation;
 	link->to_incarnation = to->shm->incarnation;
-	link->shares_history = false;
+	link->is_settled = false;
 	member_takes_part(from);
 	return true;
 }
@@ -101,14 +101,9 @@ shake_hands(Member *from, Member *to, SimHello *link)
 static bool
 is_open(const Member *to, SimHello *link, uint64_t incarnation)
 {
-	HistoryIdentity own;
-
 	if (link->from_incarnation != incarnation || link->to_incarnation != to->shm->incarnation)
 		return false;
-	if (link->shares_history || link->identity.history.id == 0 || !identity_read(to->shm, &own))
-		return true;
-	link->shares_history = own.history.id == link->identity.history.id;
-	if (identity_excludes(&link->identity, &own))
+	if (!identity_recheck(to->shm, &link->identity, &link->is_settled))
 		link->to_incarnation = 0;
 	return link->to_incarnation != 0;
 }
@@ -162,7 +157,7 @@ hello_delivers(Member *to, const SimParcel *parcel)
 	if (parcel->to_incarnation != to->shm->incarnation ||
 		!is_open(to, &to->hellos[from], parcel->from_incarnation))
 		return false;
-	/* A documented limit: nothing keeps two histories apart that have no id yet. */
+	/* A documented limit: before a cluster has its id, a fork may go unnoticed. */
 	if (!history_is_intact(world) && identified_at(to) == 0 &&
 		identified_at(&world->members[from]) == 0 &&
 		untagged_entries_collide(&to->log, &world->members[from].log))

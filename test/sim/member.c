@@ -188,6 +188,9 @@ fresh_memory(Member *member)
 		memset(begin, 0, (size_t) ((uint8_t *) shm->leases - begin));
 		leases_clear(shm);
 		begin = (uint8_t *) shm->requests;
+		memset(begin, 0, (size_t) ((uint8_t *) shm->ended_traffic - begin));
+		/* The statistics are large too, and no simulated process writes them. */
+		begin = (uint8_t *) shm->latches;
 		memset(begin, 0, (size_t) (shm->area_bytes - begin));
 		for (uint32_t slot = 0; slot < SIM_ACTORS; slot++)
 			memset(shm->areas[slot], 0, offsetof(BackendArea, proposals));

@@ -523,7 +523,7 @@ typedef struct SimHello
 	uint64_t from_incarnation;
 	uint64_t to_incarnation;
 	HistoryIdentity identity; /* of the sender, when it connected */
-	bool shares_history;
+	bool is_settled;
 } SimHello;
 
 /* Checks the comparison of their histories, without any effect on them. */

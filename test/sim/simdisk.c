@@ -118,11 +118,23 @@ grow(SimInode *inode, uint64_t size)
 	inode->durable = realloc(inode->durable, capacity);
 	inode->dirty = realloc(inode->dirty, capacity / SIM_SECTOR);
 	Check(inode->live != NULL && inode->durable != NULL && inode->dirty != NULL);
-	memset(inode->live + inode->capacity, 0, capacity - inode->capacity);
+	if (inode->mapped == 0)
+		memset(inode->live + inode->capacity, 0, capacity - inode->capacity);
 	memset(inode->durable + inode->capacity, 0, capacity - inode->capacity);
 	memset(inode->dirty + inode->capacity / SIM_SECTOR, 0,
 		   (capacity - inode->capacity) / SIM_SECTOR);
 	inode->capacity = capacity;
+}
+
+uint64_t
+sim_inode_used(const SimInode *inode)
+{
+	static const uint8_t zeros[SIM_SECTOR];
+	uint64_t end = AlignUp(inode->live_size, SIM_SECTOR);
+
+	while (end > 0 && memcmp(inode->live + end - SIM_SECTOR, zeros, SIM_SECTOR) == 0)
+		end -= SIM_SECTOR;
+	return Min(end, inode->live_size);
 }
 
 static void
@@ -359,7 +371,7 @@ sim_map(FileOps *self, int file, uint64_t length)
 				 -1, 0);
 	Check(bytes != MAP_FAILED);
 	if (inode->capacity > 0)
-		memcpy(bytes, inode->live, inode->capacity);
+		memcpy(bytes, inode->live, sim_inode_used(inode));
 	free(inode->live);
 	inode->live = bytes;
 	inode->mapped = room;

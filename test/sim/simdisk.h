@@ -102,6 +102,8 @@ extern uint64_t sim_disk_used(const SimDisk *disk);
 
 /* For tests that damage what is stored: both kinds of content of a file, or NULL. */
 extern SimInode *sim_disk_inode(SimDisk *disk, const char *name);
+/* The size of a file without the sectors of zeros at its end. */
+extern uint64_t sim_inode_used(const SimInode *inode);
 /* Corruption: a file becomes shorter or disappears, even if it is open. */
 extern void sim_disk_lose_tail(SimDisk *disk, SimInode *inode, uint64_t size);
 extern void sim_disk_lose_file(SimDisk *disk, const char *name);

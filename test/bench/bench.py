@@ -22,6 +22,7 @@ import compaction
 import cost
 import crowd
 import elections
+import history
 import large
 import learners
 import limits
@@ -30,6 +31,7 @@ import memory
 import neighbours
 import nodes
 import rival
+import scale
 import single
 import snapshot
 import stalls
@@ -40,10 +42,12 @@ import three
 import overtls
 import past
 import plane
+import verification
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
+         "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "churn": history.churn, "verification": verification.verification,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

@@ -49,6 +49,10 @@ class Crowd:
         return int(line[1])
 
 
+def used_mb(group: Group, server: Node) -> float:
+    return (group.without_files() if group.path is not None else sum(memory["Pss"] for memory in memories(server).values())) / 1e6
+
+
 def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> dict[str, float]:
     group, found = Group("bench"), {}
     if group.path is not None:
@@ -56,12 +60,14 @@ def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> 
     with Grouped(group, program, ["--log-level=error", *flags], tls=tls) as server:
         client = Client(server.endpoint, tls)
         client.range(b"crowd")                      # it has its place before the others take all
+        empty = used_mb(group, server)
         with Crowd(args, server, sized(args, CLIENTS)) as crowd:
             found["clients"] = crowd.all("here")
             pause(QUIET)
-            found["MB"] = (group.without_files() if group.path is not None else sum(memory["Pss"] for memory in memories(server).values())) / 1e6
+            found["MB"] = used_mb(group, server)
+            found["kB each"] = (found["MB"] - empty) * 1e3 / found["clients"]
             before, began = server.cpu(), time.monotonic()
-            pause(IDLE)
+            pause(IDLE / args.divide)
             found["idle"] = (server.cpu() - before) / (time.monotonic() - began)
             began = time.monotonic()
             put = client.begin("KV/Put", client.message("PutRequest", key=b"crowd"))
@@ -90,6 +96,7 @@ def crowd(args: argparse.Namespace) -> Iterator[Row]:
     ours, theirs = found["rusd"], found[ETCD]
     yield alone("clients over TLS that are served in 4 GB, with five watches each", ours["clients"], theirs["clients"], least=count)
     yield beside("the same: memory of the node, MB", ours["MB"], theirs["MB"])
+    yield beside("the same: memory per connection, kB", ours["kB each"], theirs["kB each"])
     yield beside("the same, idle: % of a core", ours["idle"] * 100, theirs["idle"] * 100)
     yield beside("the same: from a put until all have heard of it, ms", ours["heard"] * 1e3, theirs["heard"] * 1e3)
     yield alone("the same: from a restart until they are back, s", ours["back"], theirs["back"], most=10)

@@ -19,7 +19,13 @@ $(BUILD)/test/bench/bench_net: $(BUILD)/test/bench/bench_net.o $(BUILD)/librusd.
 BENCH ?=
 bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd json)
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
-.PHONY: bench
+
+# The baseline is 0.11.0, the last version that did not verify pages on every read.
+BENCH_BASELINE := build/released/rusd-5079c60
+bench-report: $(BUILD)/rusd $(BENCH_BASELINE) $(addprefix $(BUILD)/test/bench/,load listen crowd)
+	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
+		--load $(BUILD)/test/bench/load --baseline $(BENCH_BASELINE) $(BENCH)
+.PHONY: bench bench-report
 
 # Wakes, rings and the start of a backend, without the rest of the node.
 $(BUILD)/test/bench/bench_ipc: $(BUILD)/test/bench/bench_ipc.o $(BUILD)/librusd.a

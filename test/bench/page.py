@@ -1,0 +1,105 @@
+"""Selects the published figures from the results of report.py, and renders the benchmark page.
+
+test/bench/page.py
+"""
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Any
+
+import chart
+from table import number
+
+MORE, LESS = True, False        # which is better
+CHART = "images/benchmarks.svg"
+
+# Label, direction, part, and the name of the part's row.
+SECTIONS = {
+    "Throughput": (
+        ("Gets/s, 100,000 keys", MORE, "scale-1x", "gets per second"),
+        ("Gets/s, 1,000,000 keys", MORE, "scale-10x", "gets per second"),
+        ("Puts/s, 100,000 keys", MORE, "scale-1x", "puts per second"),
+        ("Puts/s, 1,000,000 keys", MORE, "scale-10x", "puts per second"),
+        ("Keys/s in one RangeStream, 100,000 keys", MORE, "scale-1x", "keys listed per second"),
+        ("Keys/s in one RangeStream, 1,000,000 keys", MORE, "scale-10x", "keys listed per second"),
+        ("Puts/s, three members", MORE, "cluster-put", "puts a second through the leader, 1,000 at once"),
+        ("Events/s, 1,000 watches of one key, 20 puts in flight", MORE, "fanout", "1,000 watches of a key, 20 puts at once: events a second")),
+    "Latency": (
+        ("Serial get, mean (µs)", LESS, "latency", "one client's get, us"),
+        ("Serial put, mean (µs)", LESS, "latency", "one client's put, us"),
+        ("Failover after SIGKILL, three members, 500 ms timeout (ms)", LESS, "failover", "time without writes after the leader was killed, ms")),
+    "After loading 1,000,000 keys": (
+        ("Memory without OS page cache (MB)", LESS, "scale-10x", "memory, MB"),
+        ("Data directory (MB)", LESS, "scale-10x", "data directory, MB"),
+        ("Clean restart (s)", LESS, "scale-10x", "clean restart, s")),
+    "30 s of puts on 1,000,000 keys, without compaction": (
+        ("Puts/s", MORE, "scale-10x", "sustained puts per second"),
+        ("p99 latency (ms)", LESS, "scale-10x", "sustained put, p99, ms"),
+        ("Server CPU time per put (µs)", LESS, "scale-10x", "sustained put, CPU time, us"),
+        ("Bytes written per byte put", LESS, "scale-10x", "bytes written per byte put"),
+        ("Start after SIGKILL (s)", LESS, "scale-10x", "start after SIGKILL, s")),
+    "Puts that fit a 32 MiB quota": (
+        ("New keys, in key order", MORE, "quota", "new keys that fit"),
+        ("Overwrites", MORE, "quota", "overwrites that fit")),
+    "Reads at an old revision, after all keys were replaced": (
+        ("List 15,000 keys in pages of 500 (CPU s)", LESS, "churn", "paged list, 15000 keys: CPU time, s"),
+        ("List 150,000 keys in pages of 500 (CPU s)", LESS, "churn", "paged list, 150000 keys: CPU time, s"),
+        ("100 clients resume a watch, 45,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 15000 keys: CPU time, s"),
+        ("100 clients resume a watch, 450,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 150000 keys: CPU time, s")),
+    "Connections with mTLS": (
+        ("Handshakes/s, P-256, distinct client addresses", MORE, "handshakes", "handshakes per second"),
+        ("Memory per connection, 2,000 with 5 watches each (kB)", LESS, "clients", "the same: memory per connection, kB"),
+        ("2,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
+}
+
+
+def table(head: list[str], rows: list[list[str]], align: str = "--:") -> str:
+    lines = ["| " + " | ".join(cells) + " |" for cells in (head, *rows)]
+    lines.insert(1, "|---|" + (align + "|") * (len(head) - 1))
+    return "\n".join(lines)
+
+
+def ratio(ours: float, other: float) -> str:
+    """A CPU time below one clock tick reads as zero, and gives no ratio."""
+    return number(ours / other) if ours and other else "n/a"
+
+
+def comparison(parts: dict[str, Any]) -> tuple[str, str]:
+    """Returns the tables and their chart."""
+    blocks, groups = ["![The ratios of the following tables](%s)" % CHART], {}
+    for heading, figures in SECTIONS.items():
+        rows = []
+        for label, more_is_better, part, name in figures:
+            (ours, other), = [values for what, *values in parts[part] if what == name]
+            shown = ratio(ours, other)
+            if ours and other:
+                factor = ours / other if more_is_better else other / ours
+                groups.setdefault(heading, []).append((re.sub(r" \(.*\)$", "", label), factor))
+                if factor < 1:
+                    shown = "**%s**" % shown
+            rows.append([label, number(ours), number(other), shown])
+        blocks.append(table([heading, "rusd", "etcd", "Ratio"], rows))
+    return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", groups)
+
+
+def verification(rows: list[Any]) -> str:
+    return table(["Server CPU time per request (µs), 1,000,000 keys", "rusd", "Baseline", "Difference", "Ratio"],
+                 [[what.partition(":")[0].capitalize(), number(ours), number(other), "%+.1f" % (ours - other), ratio(ours, other)]
+                  for what, ours, other in rows])
+
+
+def render(results: dict[str, Any], template: Path, directory: Path) -> None:
+    """Writes the chart to directory, and the template with the text between its markers replaced."""
+    tables, svg = comparison(results["parts"])
+    blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
+              "results": tables, "verification": verification(results["parts"]["verification"])}
+    text = template.read_text("utf-8")
+    for name, block in blocks.items():
+        text, count = re.subn("(<!-- begin %s -->).*(<!-- end %s -->)" % (name, name),
+                              lambda found: "\n\n".join((found[1], block, found[2])), text, flags=re.S)
+        if count != 1:
+            raise ValueError("%s lacks the markers for %s" % (template, name))
+    (directory / CHART).parent.mkdir(exist_ok=True)
+    (directory / CHART).write_text(svg, "utf-8")
+    (directory / template.name).write_text(text, "utf-8")

@@ -274,6 +274,9 @@ version_keep(Applier *applier)
 	status = version_file_write(applier->fs, level);
 	if (status == RUSD_OK)
 		applier->version = level;
+	if (status == RUSD_NO_ROOM && !applier->version_is_late)
+		log_warn("no disk space to record the feature level in RUSD_VERSION: retrying");
+	applier->version_is_late = status == RUSD_NO_ROOM;
 	return status == RUSD_NO_ROOM ? RUSD_OK : status;
 }
 

@@ -71,6 +71,7 @@ struct Applier
 	PageAccess access;
 	int64_t quota;
 	uint32_t version;     /* the level in the file RUSD_VERSION */
+	bool version_is_late; /* the disk was full when that file had to be written */
 	Interests *interests; /* finds the backends whose watches a changed key concerns */
 	Store *store;
 	WalReader *reader;

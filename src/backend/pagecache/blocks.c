@@ -50,7 +50,13 @@ checkpointer_reserve(Checkpointer *checkpointer, uint64_t pages)
 		size > 0 && checkpointer->record.generation == 0 ? (uint64_t) size / PAGE_BYTES : 0;
 	/* The map files of an earlier version are too short for halves.  On a full disk they stay as they are. */
 	if (checkpointer->grown > 0)
-		(void) map_reserve(checkpointer->fs, checkpointer->record.generation, checkpointer->grown);
+	{
+		int64_t result =
+			map_reserve(checkpointer->fs, checkpointer->record.generation, checkpointer->grown);
+
+		if (result < 0)
+			log_warn("could not preallocate the map files", LOG_ERRNO((int) -result));
+	}
 }
 
 /*
@@ -136,11 +142,17 @@ grow_to(Checkpointer *checkpointer, uint64_t end)
 	if (result >= 0)
 		checkpointer->grown = end;
 	else
+	{
 		/*
 		 * The disk is full.  Removes the blocks that were just added to the file, because the log
 		 * needs them.
 		 */
-		(void) fs->truncate(fs, checkpointer->file, (uint64_t) size);
+		int undone = fs->truncate(fs, checkpointer->file, (uint64_t) size);
+
+		if (undone < 0)
+			log_warn("could not truncate the data file after failing to extend it",
+					 LOG_ERRNO(-undone));
+	}
 	return Min(result, 0);
 }
 

@@ -111,6 +111,25 @@ control_recover(FileOps *fs, ControlRecord *record)
 	return read_file(fs, true, record);
 }
 
+bool
+control_copies_are_valid(FileOps *fs)
+{
+	int file = fs->open(fs, CONTROL_FILE, O_RDONLY);
+	bool valid = true;
+
+	if (file < 0)
+		return false;
+	for (uint64_t copy = 0; copy < CONTROL_COPIES && valid; copy++)
+	{
+		ControlRecord record;
+		ssize_t got = fs->pread(fs, file, &record, sizeof(record), copy * CONTROL_COPY_BYTES);
+
+		valid = got == (ssize_t) sizeof(record) && record_is_valid(&record);
+	}
+	fs->close(fs, file);
+	return valid;
+}
+
 static void
 seal(ControlRecord *record, uint64_t sequence)
 {

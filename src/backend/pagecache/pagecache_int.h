@@ -201,9 +201,11 @@ extern void corrupt_list_remove(CorruptList *list, uint32_t index);
 /* Saves the list, then raises or clears CONDITION_DATA_CORRUPT. */
 extern void corrupt_list_publish(CorruptList *list, Shm *shm, FileOps *fs);
 
-/* ---- map.c, files.c ---- */
+/* ---- control.c, map.c, files.c ---- */
 #define CONTROL_NEW_FILE CONTROL_FILE ".new"
 
+/* False also before the second record is written. */
+extern bool control_copies_are_valid(FileOps *fs);
 /* Writes and syncs one of the two map files. */
 extern Status map_write(FileOps *fs, uint64_t generation, uint32_t which, uint64_t root,
 						const uint64_t *bitmap, uint64_t bits, uint32_t *crc);

@@ -222,10 +222,12 @@ forget_replaced(Store *store, PageAccess *access, int64_t revision)
 	if (status != RUSD_OK || (int64_t) record->hi != revision)
 		return status == RUSD_OK ? RUSD_END : status;
 	status = tree_follow_chains(access, record);
+	if (status == RUSD_OK && (record->flags & RECORD_LINKED) != 0)
+		status = record_check(record);
 	if (status != RUSD_OK)
 		return status;
 	key.lo = record->lo;
-	if ((record->flags & RECORD_LINKED) != 0 && record_check(record) == RUSD_OK)
+	if ((record->flags & RECORD_LINKED) != 0)
 	{
 		memcpy(&head, inline_value(record).data, sizeof(head));
 		kept = sizeof(head) + head.new_length;

@@ -197,7 +197,7 @@ see_point(Applier *applier, uint64_t index)
 		atomic_load_explicit(&shm->positions->archive_needed, memory_order_relaxed) != 0)
 		return;
 	applier->warned_archive = true;
-	log_warn("another member archives the log, and this one does not: give all members the same "
+	log_warn("another member archives the WAL, but this one does not: give all members the same "
 			 "--archive-dir or --archive-command");
 }
 
@@ -229,7 +229,7 @@ apply_record(Applier *applier, const WalRecord *record, uint64_t *now)
 		return RUSD_OK;
 	if (header->index != applied + 1)
 	{
-		log_error("an entry is missing in the log", LOG_UNSIGNED("applied-index", applied),
+		log_error("an entry is missing from the WAL", LOG_UNSIGNED("applied-index", applied),
 				  LOG_UNSIGNED("next-index", header->index));
 		return RUSD_DAMAGED;
 	}
@@ -239,7 +239,7 @@ apply_record(Applier *applier, const WalRecord *record, uint64_t *now)
 						 &result);
 	if (status != RUSD_OK)
 	{
-		log_error("an entry cannot be applied", LOG_UNSIGNED("index", header->index),
+		log_error("could not apply an entry", LOG_UNSIGNED("index", header->index),
 				  LOG_TEXT("kind", entry_kind_name(header->kind)),
 				  LOG_TEXT("error", status_text(status)));
 		return status;

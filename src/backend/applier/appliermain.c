@@ -97,7 +97,7 @@ applier_main(void)
 	status = applier_create(my_shm, my_fs, &clock_os, access, quota, &applier);
 	stop_if_page_is_corrupt(status);
 	if (status != RUSD_OK)
-		log_stop("the store cannot be opened", LOG_TEXT("error", status_text(status)));
+		log_stop("could not open the store", LOG_TEXT("error", status_text(status)));
 	if (config_gate("CompactHashCheck"))
 		whole_hash_most_bytes = UINT64_MAX;
 	tables = TABLES_MOST + my_shm->layout.buffer_count * TABLES_FOR_BUFFER;
@@ -112,7 +112,7 @@ applier_main(void)
 		} while (status == RUSD_OK);
 		stop_if_page_is_corrupt(status);
 		if (status != RUSD_AGAIN)
-			log_stop("the applier cannot go on", LOG_TEXT("error", status_text(status)));
+			log_stop("the applier cannot continue", LOG_TEXT("error", status_text(status)));
 		if (stop_requested)
 			break;
 		page_trim_tables(my_shm, tables);

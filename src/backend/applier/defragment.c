@@ -96,7 +96,7 @@ meet_full_disk(Applier *applier)
 		checkpoint_ask_another(applier);
 		return;
 	}
-	log_warn("defragmentation was given up: no room on the disk for its checkpoint");
+	log_warn("defragmentation aborted: no disk space for its checkpoint");
 	later_fail(applier, RUSD_NOSPACE);
 	defragment_end_all(applier);
 }

@@ -107,7 +107,7 @@ install_begin(Applier *applier, const InstallOrder *order)
 	status = install_check_order(applier, order);
 	if (status == RUSD_INVALID || status == RUSD_NOT_FOUND || status == RUSD_DAMAGED)
 	{
-		log_warn("a received snapshot is not installed", LOG_UNSIGNED("index", order->index),
+		log_warn("rejected a received snapshot", LOG_UNSIGNED("index", order->index),
 				 LOG_UNSIGNED("applied-index", store_root(applier->store)->applied_index),
 				 LOG_TEXT("error", status_text(status)));
 		return install_finish(applier, status);

@@ -182,7 +182,7 @@ room_for(Applier *applier, const WalRecord *record, bool *fits)
 	applier->forced = false;
 	if (status != RUSD_OK)
 	{
-		log_error("the store cannot be read", LOG_UNSIGNED("index", header->index),
+		log_error("could not read the store", LOG_UNSIGNED("index", header->index),
 				  LOG_TEXT("error", status_text(status)));
 		return status;
 	}
@@ -265,8 +265,8 @@ room_step(Applier *applier, bool *did)
 	 * the estimate of the pages that it needs is an upper bound with a reserve.
 	 */
 	if (!applier->warned_short)
-		log_warn("the data file may have too few free pages for an entry, which is applied anyway: "
-				 "if the node stops now, give it a larger --quota-backend-bytes or a larger disk",
+		log_warn("applying an entry although the data file may have too few free pages: if the "
+				 "member stops now, increase --quota-backend-bytes or the disk size",
 				 LOG_UNSIGNED("index", applier->held.header.index),
 				 LOG_UNSIGNED("needed", applier->lacking),
 				 LOG_UNSIGNED("free", store_pages_free(applier->store)));

@@ -75,7 +75,7 @@ checkpointer_work(Checkpointer *checkpointer)
 		uint64_t durable = atomic_load(&my_shm->positions->durable_root);
 
 		if (told != durable + 1)
-			log_warn("no room on the disk for a new checkpoint: the last one stays valid",
+			log_warn("no disk space for a new checkpoint: the previous one remains valid",
 					 LOG_UNSIGNED("root", durable));
 		told = durable + 1;
 	}
@@ -103,7 +103,7 @@ checkpointer_main(void)
 							log_bytes(), &checkpointer);
 
 	if (status != RUSD_OK)
-		log_stop("checkpoints cannot be taken", LOG_TEXT("error", status_text(status)));
+		log_stop("could not start the checkpointer", LOG_TEXT("error", status_text(status)));
 	checkpointer_reserve(checkpointer, RESERVE_PAGES);
 	for (;;)
 	{

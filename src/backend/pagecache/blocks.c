@@ -172,11 +172,11 @@ publish_limit(Checkpointer *checkpointer, uint64_t limit)
 
 	atomic_store_explicit(&requests->data_limit, limit, memory_order_release);
 	if (limit != 0 && before == 0)
-		log_warn("the disk has no room for more data; proposals that need space are refused",
+		log_warn("no disk space to extend the data file: rejecting writes that need space",
 				 LOG_UNSIGNED("pages", limit));
 	else if (limit == 0 && before != 0)
 	{
-		log_info("the disk has room for data again");
+		log_info("disk space for the data file is available again");
 		latch_set(&checkpointer->shm->latches[PROC_RAFT]);
 	}
 }

@@ -288,10 +288,10 @@ page_defect(const PageHeader *page, uint64_t number, PageIsSane is_sane)
 	if (page->crc != checksum_of(page, page_length(number)))
 		return "checksum does not match";
 	if (page->number != number)
-		return "the page belongs elsewhere in the file";
+		return "wrong page number: a write was misdirected";
 	if (page->kind < PAGE_LEAF || page->kind > PAGE_OVERFLOW)
 		return "unknown kind of page";
 	if (is_sane != NULL && !is_sane(page))
-		return "the fields of the page contradict each other";
+		return "invalid page structure";
 	return NULL;
 }

@@ -37,7 +37,8 @@ pager_main(void)
 		while ((status = pager_step(pager)) == RUSD_OK && !stop_requested)
 			page_trim_tables(my_shm, TABLES_MOST);
 		if (status == RUSD_DAMAGED)
-			log_stop("a new page is damaged on the disk; the next start repeats it from the log");
+			log_stop("a page written since the last checkpoint is corrupt: check the disk, then "
+					 "restart this member to rebuild the page from the WAL");
 		(void) latch_wait(my_latch, PAGER_TICK_MS, WAIT_EVENT_PAGER_MAIN);
 	}
 	pager_destroy(pager);

@@ -195,13 +195,13 @@ tell_full(const Store *store, const EntryFull *entry)
 	if (store_repeats(store))
 		return;
 	if (entry->state == FULL_NOT)
-		log_info("a member has room again", LOG_ID("member-id", entry->member_id));
+		log_info("a member is no longer full", LOG_ID("member-id", entry->member_id));
 	else
 		log_warn(
 			entry->state == FULL_SERVES
-				? "a member is full: what exists goes on, and new keys are refused until it has "
-				  "room"
-				: "a member has used up its reserve: all writes are refused that do not free space",
+				? "a member is full: existing keys remain writable, but new keys are rejected "
+				  "until space is freed"
+				: "a member has used up its reserve: rejecting all writes that do not free space",
 			LOG_ID("member-id", entry->member_id));
 }
 

@@ -171,7 +171,7 @@ finish_job(Store *store)
 							  .is_whole = compaction->hash_is_whole});
 	hash_job_end(&compaction->hash);
 	if (Max(job.previous, 1) < store->turned && job.revision >= store->turned)
-		log_info("the store has changed over to its new layout");
+		log_info("storage format migration finished");
 	store->state.compaction_done = job.revision;
 	compaction->hurries = false;
 	shrink_begin(store);

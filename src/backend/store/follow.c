@@ -84,8 +84,8 @@ follow_begin_copy(Store *store, const EntryFollow *follow, ApplyResult *result)
 	}
 	store->state.alarms |= ROOT_FOLLOWS;
 	if (!store_repeats(store))
-		log_info("this cluster follows another cluster, and serves no clients before 'rusdctl "
-				 "follow --switch'",
+		log_info("this cluster replicates from another cluster, and serves no clients until "
+				 "'rusdctl follow --switch'",
 				 LOG_ID("cluster-id", follow->source));
 	return write_record(store, &record);
 }

@@ -55,8 +55,8 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 	{
 		store->turned = store->state.revision;
 		if (store->turned > Max(store->state.compaction_done, 1) && !store_repeats(store))
-			log_info("the store changes over to a new layout: only a compaction at this revision "
-					 "or a later one frees room",
+			log_info("storage format migration started: only a compaction at or above this "
+					 "revision frees space",
 					 LOG_UNSIGNED("revision", (uint64_t) store->turned));
 		/* Reads and estimates for the next entry need it.  Other levels are told with the next root. */
 		atomic_store_explicit(&store->shm->root->level, store->level, memory_order_release);

@@ -107,7 +107,7 @@ count_begin(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 static Status
 count_next_change(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 {
-	ChangeWalk *changes = &count->changes;
+	ChangeWalk *changes = count->changes;
 	Status status = count->has_change ? changes_next(changes)
 									  : changes_first(changes, snapshot, spec->view_main);
 
@@ -147,10 +147,10 @@ has_created(const Snapshot *snapshot, const Change *change, bool *result)
 static Status
 take_back(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 {
-	const Change *change = &count->changes.change;
+	const Change *change = &count->changes->change;
 	bool is_in;
 	bool created = false;
-	Status status = change_is_in(&count->changes, spec->key, spec->range_end, &is_in);
+	Status status = change_is_in(count->changes, spec->key, spec->range_end, &is_in);
 
 	if (status != RUSD_OK || !is_in)
 		return status;

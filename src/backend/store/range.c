@@ -52,17 +52,26 @@ struct RangeReader
 	/* The passes of the sorter have found so many items of the answer, with this length. */
 	uint64_t sorted_items;
 	uint64_t sorted_bytes;
-	RangeWalk walk;
+	uint64_t *left; /* see range_limit() */
 	bool walking;
 	Sorter sorter;
 	uint32_t place; /* the sorter's next entry */
 	/* The sorter still has the entries of the first pass, which range_measure() made. */
 	bool pass_is_kept;
 	KeyCount count;
-	ItemEncoder encoder;
 	bool encoding;
 	bool holding; /* `item` holds the next item, which has been read but not begun */
-	RangeItem item;
+	/* These contain cells, which are large.  The count is complete before any walk begins. */
+	union
+	{
+		ChangeWalk changes;
+		struct
+		{
+			RangeWalk walk;
+			ItemEncoder encoder;
+			RangeItem item;
+		};
+	};
 };
 
 static bool
@@ -103,10 +112,8 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 	if (reader == NULL)
 		return RUSD_NO_MEMORY;
 	memset(reader, 0, offsetof(RangeReader, walk));
-	reader->walking = reader->pass_is_kept = reader->encoding = reader->holding = false;
-	reader->place = 0;
-	reader->sorter.entries = NULL;
 	reader->count.state = COUNT_NEW;
+	reader->count.changes = &reader->changes;
 	reader->snapshot = *snapshot;
 	reader->spec = *spec;
 	reader->newest = view_is_newest(snapshot, spec->view_main);
@@ -129,7 +136,6 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 			return status;
 		}
 	}
-	range_limit(reader, NULL);
 	*result = reader;
 	return RUSD_OK;
 }
@@ -137,7 +143,7 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 void
 range_limit(RangeReader *reader, uint64_t *left)
 {
-	reader->walk.left = left;
+	reader->left = left;
 }
 
 void
@@ -163,11 +169,16 @@ static void
 begin_walk(RangeReader *reader, bool descending)
 {
 	const RangeSpec *spec = &reader->spec;
-	uint64_t *left = reader->walk.left;
 
 	walk_begin(&reader->walk, &reader->snapshot, spec->key, spec->range_end, spec->view_main,
 			   spec->view_sub, reader->newest, descending);
-	reader->walk.left = left;
+}
+
+static inline Status
+range_walk_next(RangeReader *reader, RangeItem *item)
+{
+	reader->walk.left = reader->left;
+	return walk_next(&reader->walk, item);
 }
 
 /*
@@ -189,7 +200,7 @@ tally(RangeReader *reader, uint64_t enough)
 		begin_walk(reader, reader->descending && !reader->sorted);
 		reader->walk.only_counts = spec->count_only;
 	}
-	while (found->matches < enough && (status = walk_next(&reader->walk, &item)) == RUSD_OK)
+	while (found->matches < enough && (status = range_walk_next(reader, &item)) == RUSD_OK)
 	{
 		if (++found->count % LOOK_EVERY == 0 && snapshot_is_ended(&reader->snapshot))
 			return RUSD_SNAPSHOT_ENDED;
@@ -316,7 +327,7 @@ range_measure(RangeReader *reader, int64_t *count, uint64_t *bytes, bool *more)
 	*more = false;
 	if (snapshot_is_ended(&reader->snapshot))
 		return RUSD_SNAPSHOT_ENDED;
-	status = count_keys(&reader->count, &reader->snapshot, spec, reader->walk.left);
+	status = count_keys(&reader->count, &reader->snapshot, spec, reader->left);
 	keys = reader->count.state == COUNT_KNOWN ? (uint64_t) reader->count.keys : 0;
 	if (status == RUSD_OK && spec->count_only)
 	{
@@ -346,7 +357,7 @@ range_next_by_key(RangeReader *reader, RangeItem *item)
 	}
 	for (uint64_t looked = 1;; looked++)
 	{
-		Status status = walk_next(&reader->walk, item);
+		Status status = range_walk_next(reader, item);
 
 		/* RUSD_END would mean that there are fewer items than range_measure() has counted. */
 		if (status != RUSD_OK)

@@ -306,11 +306,11 @@ typedef enum CountState
 
 typedef struct KeyCount
 {
-	CountState state; /* at first COUNT_NEW; the other fields need no value then */
+	CountState state; /* at first COUNT_NEW; only `changes` needs a value then */
 	int64_t keys;     /* valid if the state is COUNT_KNOWN */
 	TreeSum now;      /* the sums over the interval at the newest view */
 	bool has_change;
-	ChangeWalk changes;
+	ChangeWalk *changes; /* supplied by the caller; unused once count_keys() has succeeded */
 } KeyCount;
 
 /*

@@ -133,11 +133,12 @@ system_read(const Snapshot *snapshot, const char *table, Bytes key, Arena *arena
 static Status
 take_record(RecordWalk *walk, Status status)
 {
-	Bytes name = inline_key(&walk->cursor.cell);
+	Bytes name;
 	size_t head = strlen(walk->table);
 
 	if (status != RUSD_OK)
 		return status;
+	name = inline_key(&walk->cursor.cell);
 	if (name.length <= head || memcmp(name.data, walk->table, head) != 0 || name.data[head] != '/')
 		return RUSD_END;
 	walk->key = (Bytes){.data = name.data + head + 1, .length = name.length - head - 1};

@@ -156,7 +156,7 @@ def forgotten_flag(program: str, ctl: str) -> None:
             cluster.lead(leader.name)          # a slow machine may have elected another one
             put(one, b"a")
             return all(member.logged(text) for member in members)
-        wait_until(lambda: tell(one, others, "another member archives the log, and this one does not"), "the others warn", SOON, every=0.1)
+        wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", SOON, every=0.1)
         wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", SOON, every=0.1)
 
 

@@ -330,8 +330,8 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
         shutil.copytree(reference.data, node.data)
         reference.start()
         node.start()
-        node.tells("the store changes over", "the log does not tell from where on a compaction frees room")
-        check(not node.logged("has changed over"), "the log tells of the end before any compaction")
+        node.tells("storage format migration started", "the log does not tell from where on a compaction frees room")
+        check(not node.logged("storage format migration finished"), "the log tells of the end before any compaction")
         for turn in range(ROUNDS):
             clients = [Client(x.endpoint) for x in (node, reference)]
             if turn in (0, 1, 2, ROUNDS - 1):
@@ -347,7 +347,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
             node.stop(signal.SIGKILL)
             node.start()
         check(raised(node), "the level has not risen")
-        node.tells("has changed over", "the log does not tell the end of the change-over")
+        node.tells("storage format migration finished", "the log does not tell the end of the change-over")
         clients = [Client(x.endpoint) for x in (node, reference)]
         same_history(clients[0], clients[1], first)
         for x in clients:

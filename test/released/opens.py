@@ -123,7 +123,7 @@ def change_over(members: list[Member], want: State) -> None:
     clients[0].call("KV/Compact", clients[0].message("CompactionRequest", revision=newest, physical=not has_old_layout))
     if has_old_layout:
         for member in members:
-            member.tells("the store has changed over", "%s changes over in the background" % member.name)
+            member.tells("storage format migration finished", "%s changes over in the background" % member.name)
     for client in clients:
         client.close()
     kill_together(members, random.Random(0))

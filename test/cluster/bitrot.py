@@ -1,0 +1,313 @@
+#!/usr/bin/python3
+"""Corruption of the data file never reaches a client, and the member reports it.
+
+    bitrot.py --server build/gcc/rusd [--only TEXT]
+
+The tests overwrite the file.  To the server, that is the same as a page that the kernel evicts and
+then reads back with other contents.
+
+test/cluster/bitrot.py
+"""
+from __future__ import annotations
+
+import contextlib
+import functools
+import glob
+import os
+import re
+import struct
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster, Member, run_tests                              # noqa: E402
+from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame             # noqa: E402
+from node import Client, Node, check, error_of, wait_until                  # noqa: E402
+from witness import SOON, two, wait_well                                    # noqa: E402
+
+KEYS = 3000
+VICTIM = b"key/1500"
+PAGE_BYTES, PAGE_INNER = 8192, 2
+SETTINGS_INITIAL_WINDOW_SIZE = 4
+Fault = Callable[[Node], None]
+
+
+def connect(node: Node) -> contextlib.closing[Client]:
+    """A new backend has no page copies, so it must read the file."""
+    return contextlib.closing(Client(node.endpoint))
+
+
+def value_of(key: bytes) -> bytes:
+    return b"<%s:good>" % key + b"." * 400
+
+
+def fill(node: Node) -> None:
+    values = [(key, value_of(key)) for key in (b"key/%04d" % n for n in range(KEYS))]
+    with connect(node) as client:
+        for first in range(0, KEYS, 100):
+            puts = [{"request_put": {"key": key, "value": value}} for key, value in values[first:first + 100]]
+            client.call("KV/Txn", client.message("TxnRequest", success=puts))
+        client.put(b"large", b"." * 50000 + value_of(b"large") + b"." * 50000)
+
+
+def read_all(node: Node) -> None:
+    with connect(node) as client:
+        check(len(client.range(b"key/", b"m").kvs) == KEYS + 1, "keys are missing")
+
+
+def restart(node: Node) -> None:
+    node.stop()
+    node.start()
+
+
+@contextlib.contextmanager
+def stored(program: str) -> Iterator[Node]:
+    """Yields a single member whose pages are all in the data file, and have been read once."""
+    with Node(program) as node:
+        fill(node)
+        restart(node)
+        read_all(node)
+        yield node
+
+
+# ---- faults ----
+
+def data_file(node: Node) -> str:
+    (path,) = glob.glob(os.path.join(node.stored, "data.*"))
+    return path
+
+
+def overwrite(node: Node, find: Callable[[bytes], list[int]]) -> None:
+    with open(data_file(node), "r+b") as file:
+        offsets = find(file.read())
+        check(offsets, "the data file does not contain the target of the fault")
+        for offset in offsets:
+            os.pwrite(file.fileno(), b"EVIL", offset)
+
+
+def rot_value(node: Node, key_pattern: bytes = VICTIM) -> None:
+    overwrite(node, lambda data: [found.start(1) for found in re.finditer(b"<%s:(good)>" % key_pattern, data)])
+
+
+def rot_inner_pages(node: Node) -> None:
+    overwrite(node, lambda data: [at + PAGE_BYTES - 4 for at in range(0, len(data), PAGE_BYTES)
+                                  if data[at + 4] == PAGE_INNER and b"key/15" in data[at:at + PAGE_BYTES]])
+
+
+def truncate(node: Node) -> None:
+    with open(data_file(node), "r+b") as file:
+        file.truncate(file.read().index(value_of(VICTIM)) // PAGE_BYTES * PAGE_BYTES)
+
+
+# ---- expectations ----
+
+def expect_data_loss(error: tuple[str, str] | None) -> None:
+    check(error is not None and error[0] == "DATA_LOSS", "expected DATA_LOSS, got %s" % (error,))
+
+
+def expect_failed_get(node: Node) -> None:
+    with connect(node) as client:
+        expect_data_loss(error_of(client.range, VICTIM, serializable=True))
+
+
+def expect_report(node: Node) -> None:
+    def reports() -> bool:
+        with connect(node) as client, contextlib.suppress(client.grpc.RpcError):
+            errors = client.call("Maintenance/Status", client.message("StatusRequest")).errors
+            return any("the data file is corrupt" in error for error in errors)
+        return False
+    wait_until(reports, "the status reports the corruption", every=0.05)
+    check(node.get("/readyz")[0] == 503, "a corrupt member is ready")
+    node.tells("a page of the data file is corrupt", "the server log does not report the corruption")
+
+
+# ---- one member ----
+
+def while_running(fault: Fault, program: str) -> None:
+    with stored(program) as node:
+        fault(node)
+        expect_failed_get(node)
+        expect_report(node)
+
+
+def large_value(program: str) -> None:
+    """The response has begun when the server reaches the bad page, so it can only reset the stream."""
+    with stored(program) as node, connect(node) as client:
+        rot_value(node, b"large")
+        error = error_of(client.range, b"large")
+        check(error is not None and error[0] == "INTERNAL", "expected a reset, got %s" % (error,))
+        expect_report(node)
+
+
+def while_stopped(program: str) -> None:
+    with stored(program) as node:
+        node.stop()
+        rot_value(node)
+        node.start()
+        expect_failed_get(node)
+        expect_report(node)
+        node.stop()
+        node.launch()
+        expect_report(node)
+        with connect(node) as client:
+            check(client.range(b"key/0001").kvs[0].value == value_of(b"key/0001"), "an intact key is unreadable")
+
+
+def control_copy(program: str) -> None:
+    """The older copy is corrupt.  The member does not need it, but must not keep quiet."""
+    warning = "one copy of the control record is invalid"
+    with stored(program) as node:
+        path = os.path.join(node.stored, "control")
+        with connect(node) as client:
+            client.put(b"another checkpoint", b"x")
+        with open(path, "rb") as file:
+            before = file.read()
+        node.stop()
+        check(not node.logged(warning), "an intact control file was reported")
+        with open(path, "r+b") as file:
+            half = len(before) // 2
+            os.pwrite(file.fileno(), b"EVIL", 0 if file.read(half) == before[:half] else half)
+        node.start()
+        node.tells(warning, "the invalid copy was not reported")
+        read_all(node)
+
+
+def hash_all(client: Client) -> None:
+    client.hash()
+
+
+def back_up(client: Client) -> None:
+    for part in client.stream("Maintenance/Snapshot", client.message("SnapshotRequest")):
+        check(b"EVIL" not in part.blob, "a backup contains a corrupt value")
+
+
+def watch_history(client: Client) -> None:
+    send, responses = client.duplex("Watch/Watch")
+    send(client.message("WatchRequest", create_request={"key": VICTIM, "start_revision": 1}))
+    for response in responses:
+        check(not response.events and not response.canceled, "the watch did not fail: %s" % response)
+
+
+def reader_fails(read: Callable[[Client], None], program: str) -> None:
+    with stored(program) as node, connect(node) as client:
+        rot_value(node)
+        expect_data_loss(error_of(read, client))
+        expect_report(node)
+
+
+def corrupt_role(program: str) -> None:
+    with Node(program) as node:
+        with connect(node) as client:
+            client.call("Auth/RoleAdd", client.message("AuthRoleAddRequest", name="r"))
+            client.call("Auth/RoleGrantPermission", client.message("AuthRoleGrantPermissionRequest", name="r",
+                                                                   perm={"key": b"." * 5000 + value_of(b"role")}))
+        restart(node)
+        request = client.message("AuthRoleGetRequest", role="r")
+        with connect(node) as client:
+            client.call("Auth/RoleGet", request)
+        rot_value(node, b"role")
+        with connect(node) as client:
+            expect_data_loss(error_of(client.call, "Auth/RoleGet", request))
+        expect_report(node)
+
+
+class SlowClient(Frames):
+    received = b""
+
+    def take(self, kind: int, flags: int, stream: int, payload: bytes) -> None:
+        if kind == DATA:
+            self.received += payload
+        else:
+            super().take(kind, flags, stream, payload)
+
+
+def slow_list(program: str) -> None:
+    """Flow control stops the list in the middle of a leaf, and then all values change."""
+    window = 20000
+    with stored(program) as node, connect(node) as client, SlowClient(node.client) as slow:
+        slow.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", SETTINGS_INITIAL_WINDOW_SIZE, window)))
+        stream = slow.open("KV/Range", client.message("RangeRequest", key=b"key/", range_end=b"key0"), more=False)
+        slow.read(lambda: len(slow.received) == window, "the list fills the window")
+        rot_value(node, rb"key/\d+")
+        slow.socket.sendall(frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", 1 << 30)))
+        slow.read(lambda: stream in slow.ends, "the list ends")
+        check(b"EVIL" not in slow.received, "the list contains a corrupt value")
+        check(slow.received.count(b":good>") < KEYS, "the list was complete before the fault")
+        expect_report(node)
+
+
+def expect_applier_stop(node: Node) -> None:
+    check(node.wait() != 0, "the member exited without an error")
+    node.tells("the applier needs a corrupt page", "the server log does not explain the exit")
+
+
+def write_to_corrupt_page(program: str) -> None:
+    """The page must not get a fresh checksum, also when the WAL is replayed."""
+    with stored(program) as node, connect(node) as client:
+        rot_value(node)
+        check(error_of(client.put, VICTIM + b"+", b"x"), "a write to a corrupt page was acknowledged")
+        expect_applier_stop(node)
+        node.launch()
+        expect_applier_stop(node)
+
+
+# ---- clusters ----
+
+def corrupt_member(cluster: Cluster, leads: bool, stopped: bool = False) -> tuple[Member, Member]:
+    """Returns the corrupt member and an intact one."""
+    victim, other = cluster.members["m0"], cluster.members["m1"]
+    fill(victim)
+    victim.stop()
+    if stopped:
+        rot_value(victim)
+    victim.start()
+    cluster.lead(victim.name if leads else other.name)
+    if not stopped:
+        read_all(victim)
+        rot_value(victim)
+    expect_failed_get(victim)
+    expect_report(victim)
+    wait_until(lambda: cluster.leader() not in (None, victim.name), "an intact member leads", SOON, every=0.05)
+    return victim, other
+
+
+def expect_service_without(victim: Member, other: Member) -> None:
+    with connect(other) as client:
+        wait_until(lambda: not error_of(client.put, VICTIM + b"+", b"x"), "the cluster accepts a write", SOON)
+        expect_applier_stop(victim)
+        wait_until(lambda: not error_of(client.put, b"after", b"x"), "the cluster survives the exit", SOON)
+        check(client.range(VICTIM, serializable=True).kvs[0].value == value_of(VICTIM), "the corruption has spread")
+
+
+def three_members(leads: bool, stopped: bool, program: str) -> None:
+    with Cluster(program, 3) as cluster:
+        cluster.start()
+        expect_service_without(*corrupt_member(cluster, leads, stopped))
+
+
+def two_and_witness(program: str) -> None:
+    with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory) as cluster:
+        wait_well(cluster)
+        expect_service_without(*corrupt_member(cluster, leads=True))
+
+
+if __name__ == "__main__":
+    run_tests(alone=[
+        ("a leaf changes", functools.partial(while_running, rot_value)),
+        ("a large value changes", large_value),
+        ("an inner page changes", functools.partial(while_running, rot_inner_pages)),
+        ("the data file is truncated", functools.partial(while_running, truncate)),
+        ("a stopped member is corrupted, and remembers it across a restart", while_stopped),
+        ("an invalid copy of the control record is reported", control_copy),
+        ("a hash fails", functools.partial(reader_fails, hash_all)),
+        ("a backup fails", functools.partial(reader_fails, back_up)),
+        ("a watch fails", functools.partial(reader_fails, watch_history)),
+        ("a role changes", corrupt_role),
+        ("values change while a list waits for its client", slow_list),
+        ("a write to a corrupt page stops the member", write_to_corrupt_page),
+        ("three members: running leader", functools.partial(three_members, True, False)),
+        ("three members: running follower", functools.partial(three_members, False, False)),
+        ("three members: stopped follower", functools.partial(three_members, False, True)),
+        ("two members and a witness: running leader", two_and_witness),
+    ])

@@ -18,7 +18,7 @@ from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member                                                     # noqa: E402
-from node import TOP, Client, Node, Tap, check, free_ports, wait_until                       # noqa: E402
+from node import TOP, Client, Node, Tap, check, free_ports, standing_still, wait_until                       # noqa: E402
 
 SOON = 30.0
 NOBODY, GROUP = 65534, 4242
@@ -415,7 +415,8 @@ def copy_elsewhere(program: str) -> None:
         original, others = cluster.members["m2"], [cluster.members["m0"], cluster.members["m1"]]
         with Member(program, "m2", os.path.join(cluster.directory, "copy"), tuple(free_ports(2)), original.routed, original.everybody, ["--log-level=info"]) as copy:
             segments_are_prepared(original)
-            shutil.copytree(original.data, copy.data)
+            with standing_still(*original.of_kind("walwriter")):      # keeps wal/state and the segments consistent
+                shutil.copytree(original.data, copy.data)
             os.truncate(os.path.join(copy.stored, "postmaster.lock"), 0)      # hides the original from the copy
             copy.launch()
             check(copy.wait() == 1, "ended with %s" % copy.process.returncode)

@@ -15,6 +15,7 @@
 
 #include "../sim/simdisk.h"
 #include "ipc/positions.h"
+#include "utils/log.h"
 #include "wal/recovery.h"
 #include "wal/segment.h"
 #include "wal/wal.h"
@@ -42,6 +43,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size < 1)
 		return 0;
+	Check(log_set_level("error") == RUSD_OK);
 	flags = data[0];
 	data++;
 	size--;

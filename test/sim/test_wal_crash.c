@@ -30,6 +30,7 @@
 #include "ipc/positions.h"
 #include "ipc/slot.h"
 #include "simdisk.h"
+#include "utils/log.h"
 #include "wal/recovery.h"
 #include "wal/segment.h"
 #include "wal/state.h"
@@ -1097,6 +1098,7 @@ main(int argc, char **argv)
 		if (strcmp(argv[i], "--corpus") == 0)
 			corpus_folder = argv[i + 1];
 	}
+	Check(log_set_level("error") == RUSD_OK);
 	Check(shm_create(&layout, false, &shm) == RUSD_OK);
 	for (uint64_t seed = first; seed < first + seeds; seed++)
 	{

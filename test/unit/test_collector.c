@@ -356,6 +356,9 @@ the_quota_is_told_early(void **state)
 	assert_string_equal(text, "/registry/events/, /registry/leases/, a?b");
 	quota_describe(hour, text, 20);
 	assert_string_equal(text, "/registry/events/, ");
+	traffic_add(&prefixes, (Bytes){(const uint8_t *) "", 0}, &(TrafficSum){.written_bytes = 6000});
+	quota_describe(hour, text, sizeof(text));
+	assert_string_equal(text, "/registry/events/, (no prefix), /registry/leases/");
 	shm_destroy(shm);
 }
 

@@ -45,6 +45,11 @@ add_name(const TrafficRow *row, char *text, size_t size)
 {
 	size_t length = 0;
 
+	if (row->length == 0)
+	{
+		snprintf(text, size, "(no prefix)");
+		return strlen(text);
+	}
 	for (; length < row->length && length + 1 < size; length++)
 		text[length] =
 			row->name[length] >= ' ' && row->name[length] < 127 ? (char) row->name[length] : '?';

@@ -96,8 +96,8 @@ leave_cluster(void)
 	node.removed = true;
 	atomic_store(&node.shm->requests->member_removed, 1);
 	node.leave_at_ns = clock_os.monotonic_ns(&clock_os) + NS_PER_S;
-	log_warn("the member has been permanently removed from the cluster: shutting down; its data "
-			 "directory cannot be reused",
+	log_warn("the member has been permanently removed from the cluster: shutting down; if this was "
+			 "not intended, keep its data directory and see doc/disaster-recovery.md",
 			 LOG_TEXT("data-dir", config.data_dir));
 }
 

@@ -521,9 +521,11 @@ apply_all(Replay *replay)
 			if (status == RUSD_AGAIN)
 				status = RUSD_OK;
 		}
-		log_info("replaying the archived WAL", LOG_UNSIGNED("parts", i + 1),
-				 LOG_UNSIGNED("of", archive->part_count),
-				 LOG_INTEGER("revision", store_root(restore->store)->revision));
+		/* An archive can have thousands of small parts. */
+		if ((i + 1) % 64 == 0 || i + 1 == archive->part_count || replay->is_done)
+			log_info("replaying the archived WAL", LOG_UNSIGNED("parts", i + 1),
+					 LOG_UNSIGNED("of", archive->part_count),
+					 LOG_INTEGER("revision", store_root(restore->store)->revision));
 	}
 	return status;
 }

@@ -59,7 +59,9 @@ take_limit(const char *flag, const char *text)
 	if (strcmp(text, "none") == 0)
 		return NO_LIMIT;
 	if (!size_parse(text, &limit) || limit <= 0)
-		ctl_fail(EXIT_BAD_ARGS, "invalid --%s: \"%s\" is neither a positive number nor \"none\"",
+		ctl_fail(EXIT_BAD_ARGS,
+				 "invalid --%s: \"%s\" is neither a positive number (optionally with KiB, MiB, GiB "
+				 "or TiB) nor \"none\"",
 				 flag, text);
 	return (uint64_t) limit;
 }

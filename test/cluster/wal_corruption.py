@@ -261,6 +261,16 @@ def last_copy(program: str) -> None:
         check(has(node, "last"), "an acknowledged write is lost")
 
 
+def healthy_restarts(program: str) -> None:
+    """Peer links start together with the applier, and read the checkpoint at once."""
+    with running(program, 3) as (_, members):
+        member = members[1]
+        for _round in range(8):
+            member.stop()
+            member.start()
+        check(not member.logged("failed verification") and not member.logged("is corrupt"), "a healthy member reports corruption")
+
+
 def tear(node: Node) -> None:
     """Leaves the first sector of a longer batch after the end of the WAL, and a torn wal/state."""
     sequence, offset = divmod(recorded(node), SEGMENT)
@@ -319,6 +329,7 @@ def main() -> None:
         if options.only in name:
             tap.run(name, test, options.server, *arguments)
     run("a single member refuses a missing, truncated or zeroed segment", single_member)
+    run("healthy restarts report no corruption", healthy_restarts)
     run("a bad state file is rebuilt", bad_state_file)
     for victim, role in enumerate(("leader", "follower")):
         run("a corrupt %s of three does not vote" % role, does_not_vote, victim)

@@ -457,21 +457,9 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 						 .wait = compare_start_read_page};
 	Pager *pager = NULL;
 	Status status;
-	static ControlRecord record;
-	uint64_t *used = NULL;
-	uint64_t bits = 0;
 
 	log_info("starting initial corruption check");
-	/*
-	 * Tell the page cache which pages the checkpoint's root reaches, so that the pager may load
-	 * them.
-	 */
-	status = control_read(fs, &record);
-	if (status == RUSD_OK)
-		status = checkpoint_read_used(fs, &record, &used, &bits);
-	if (status == RUSD_OK)
-		pages_are_stored(shm, used, bits);
-	free(used);
+	status = checkpoint_mark_stored(shm, fs);
 	if (status == RUSD_OK)
 		status = pager_create(shm, fs, tree_page_is_sane, &pager);
 	if (status == RUSD_OK)

@@ -126,19 +126,12 @@ find_in_checkpoint(Shm *shm, FileOps *fs, uint64_t witness_id, StoreMember *memb
 {
 	PageAccess access = {
 		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = fence_load_page};
-	ControlRecord control;
 	Snapshot snapshot;
 	Pager *pager = NULL;
-	uint64_t *used = NULL;
-	uint64_t bits = 0;
-	Status status = control_read(fs, &control);
+	Status status = checkpoint_mark_stored(shm, fs);
 
-	if (status == RUSD_OK)
-		status = checkpoint_read_used(fs, &control, &used, &bits);
 	if (status != RUSD_OK)
 		return status;
-	pages_are_stored(shm, used, bits);
-	free(used);
 	status = pager_create(shm, fs, tree_page_is_sane, &pager);
 	access.arg = pager;
 	if (status == RUSD_OK)

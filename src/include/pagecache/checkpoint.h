@@ -190,5 +190,7 @@ extern void checkpointer_destroy(Checkpointer *checkpointer);
 /* Reads the map of *bits pages.  The caller must free *bitmap, which is NULL if *bits is 0. */
 extern Status checkpoint_read_used(FileOps *fs, const ControlRecord *record, uint64_t **bitmap,
 								   uint64_t *bits);
+/* Makes the pages of the checkpoint readable before the applier runs.  Startup process only. */
+extern Status checkpoint_mark_stored(Shm *shm, FileOps *fs);
 
 #endif /* PAGECACHE_CHECKPOINT_H */

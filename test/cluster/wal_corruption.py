@@ -261,6 +261,26 @@ def last_copy(program: str) -> None:
         check(has(node, "last"), "an acknowledged write is lost")
 
 
+def lost_file(program: str, fault: Fault, which: str) -> None:
+    """No process reads the file, and writes to its open descriptor still succeed."""
+    with Node(program, FLAGS) as node:
+        write(node, "first")
+        node.stop()
+        node.start()
+        write(node, "last")
+        path = Path(node.stored, "data.0") if which == "data file" else locate(node, "last")[0]
+        if which == "older segment":
+            fill_segment(node)
+        fault(path, 0)
+        node.tells("save a snapshot now", "the loss is reported")
+        check(node.logged(path.name) and node.get("/readyz")[0] == 503, "the file is not named, or the member is ready")
+        if which == "older segment":
+            node.tells("this member no longer needs it", "a checkpoint covers the segment")
+            crash(node)
+            node.start()
+        check(has(node, "last"), "the data can no longer be saved")
+
+
 def healthy_restarts(program: str) -> None:
     """Peer links start together with the applier, and read the checkpoint at once."""
     with running(program, 3) as (_, members):
@@ -337,6 +357,9 @@ def main() -> None:
     run("a running leader retires a missing old segment", running_leader, 3, remove, True)
     run("a running leader with a corrupt current segment steps down and stops", running_leader, 3, flip, False)
     run("a running leader that served alone saves its data first", running_leader, 2, flip, False)
+    for which in ("current segment", "older segment", "data file"):
+        for fault in (remove, truncate):
+            run("a running member notices a lost file: %s the %s" % (fault.__name__, which), lost_file, fault, which)
     run("the archiver of a single member reports corruption", archiver, 1)
     run("the archiver of a follower reports corruption", archiver, 3)
     run("the archiver finds corruption in the only copy", last_copy)

@@ -64,6 +64,7 @@ checkpointer_work(Checkpointer *checkpointer)
 	do
 	{
 		latch_reset(my_latch);
+		checkpointer_check_file(checkpointer);
 		status = checkpointer_step(checkpointer);
 		checkpointer_show_work(checkpointer);
 		page_trim_tables(my_shm, TABLES_MOST);

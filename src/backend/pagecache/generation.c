@@ -12,8 +12,13 @@
 #include <fcntl.h>
 
 #include "checkpoint_int.h"
+#include "ipc/condition.h"
 #include "ipc/positions.h"
 #include "ipc/requests.h"
+#include "ipc/slot.h"
+#include "utils/log.h"
+
+#define DATA_FILE_CHECK_NS UINT64_C(1000000000)
 
 bool
 generation_is_wanted(const Checkpointer *checkpointer)
@@ -66,6 +71,34 @@ generation_change(Checkpointer *checkpointer)
 	checkpointer->grown = 0;
 	checkpointer->old_generation = checkpointer->record.generation;
 	checkpointer->has_old = true;
+	(void) condition_clear(checkpointer->shm->areas[PROC_CHECKPOINTER], CONDITION_DATA_CORRUPT);
+}
+
+/* The condition lasts as long as the generation, because later writes can hide a truncation. */
+void
+checkpointer_check_file(Checkpointer *checkpointer)
+{
+	FileOps *fs = checkpointer->fs;
+	uint64_t now_ns = checkpointer->clock->monotonic_ns(checkpointer->clock);
+	uint64_t needed = checkpointer->record.root.pages_used * PAGE_BYTES;
+	char name[DATA_NAME_BYTES];
+	int64_t size;
+	int file;
+
+	if (now_ns < checkpointer->check_file_ns)
+		return;
+	checkpointer->check_file_ns = now_ns + DATA_FILE_CHECK_NS;
+	data_file_name(name, checkpointer->record.generation);
+	file = fs->open(fs, name, O_RDONLY);
+	size = file < 0 ? file : fs->size(fs, file);
+	if (file >= 0)
+		fs->close(fs, file);
+	if ((size == -ENOENT || (size >= 0 && AlignUp((uint64_t) size, PAGE_BYTES) < needed)) &&
+		condition_raise(checkpointer->shm->areas[PROC_CHECKPOINTER], CONDITION_DATA_CORRUPT,
+						CONDITION_NO_DETAIL))
+		log_error("the data file was deleted or truncated, and this member may be unable to "
+				  "restart: save a snapshot now, then replace this member",
+				  LOG_TEXT("file", name));
 }
 
 static int

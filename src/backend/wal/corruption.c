@@ -15,6 +15,8 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
+
 #include "activity/metrics.h"
 #include "ipc/area.h"
 #include "ipc/condition.h"
@@ -39,6 +41,40 @@ wal_report_unreadable(Shm *shm, uint64_t position)
 	if (position > atomic_load(shm->wal_unreadable))
 		atomic_store(shm->wal_unreadable, position);
 	latch_set(&shm->latches[PROC_WALWRITER]);
+}
+
+/* Reports the newest segment that recovery would need and that is missing or too short. */
+void
+wal_corruption_check_files(WalCorruption *corruption, uint64_t current, uint64_t now_ns)
+{
+	Shm *shm = corruption->shm;
+	FileOps *fs = corruption->fs;
+	uint64_t segment_bytes = shm->layout.wal_segment_bytes;
+
+	if (likely(now_ns < corruption->check_files_ns))
+		return;
+	corruption->check_files_ns = now_ns + VERIFY_INTERVAL_NS;
+	for (uint64_t sequence = current; sequence > atomic_load(&shm->segments->corrupt); sequence--)
+	{
+		char name[WAL_NAME_BYTES];
+		int64_t size;
+		int file;
+
+		wal_supply_name(corruption->supply, sequence, name);
+		file = fs->open(fs, name, O_RDONLY);
+		size = file < 0 ? file : fs->size(fs, file);
+		if (file >= 0)
+			fs->close(fs, file);
+		if (size < (int64_t) segment_bytes)
+		{
+			wal_report_unreadable(shm, sequence * segment_bytes + WAL_HEADER_BYTES);
+			return;
+		}
+		if (sequence == wal_supply_oldest(corruption->supply) ||
+			wal_supply_last_index(corruption->supply, sequence - 1) <=
+				atomic_load(&shm->positions->durable_index))
+			return;
+	}
 }
 
 /* Verifies the checksum chain from segment `first` on.  On failure, *bad is the faulty segment. */

@@ -71,8 +71,12 @@ typedef struct WalCorruption
 	bool is_pending;       /* recovery would still need segments->corrupt */
 	bool checkpoint_requested;
 	uint64_t stop_at_ns;
+	uint64_t check_files_ns; /* when wal_corruption_check_files() is due */
 	char file[WAL_NAME_BYTES];
 } WalCorruption;
+
+extern void wal_corruption_check_files(WalCorruption *corruption, uint64_t current,
+									   uint64_t now_ns);
 
 /* Asks the walwriter to verify the WAL at `position`, where a reader has failed. */
 extern void wal_report_unreadable(Shm *shm, uint64_t position);

@@ -420,6 +420,12 @@ wal_writer_step(WalWriter *writer)
 	return status == RUSD_AGAIN && did_write ? RUSD_OK : status;
 }
 
+void
+wal_writer_check_files(WalWriter *writer)
+{
+	wal_corruption_check_files(&writer->corruption, writer->sequence, writer->now_ns);
+}
+
 Status
 wal_writer_finish(WalWriter *writer)
 {

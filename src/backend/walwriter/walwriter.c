@@ -59,8 +59,11 @@ take_turns(WalWriter *writer)
 {
 	Status status;
 
-	while ((status = wal_writer_step(writer)) == RUSD_OK && !stop_requested)
-		;
+	do
+	{
+		status = wal_writer_step(writer);
+		wal_writer_check_files(writer);
+	} while (status == RUSD_OK && !stop_requested);
 	/*
 	 * If the process was asked to stop, the last part of the log is perhaps not written yet.  So
 	 * write it now.

@@ -151,6 +151,11 @@ typedef struct Checkpointer Checkpointer;
 /* Publishes durable_root and durable_index from the control record, which must exist. */
 extern Status checkpointer_create(Shm *shm, FileOps *fs, const ClockOps *clock,
 								  uint64_t interval_ns, uint64_t log_bytes, Checkpointer **result);
+/*
+ * Raises CONDITION_DATA_CORRUPT if the data file has been deleted or truncated, which writes through
+ * the open descriptor do not reveal.  Checks at most once a second.
+ */
+extern void checkpointer_check_file(Checkpointer *checkpointer);
 /* From now on a checkpoint is due after so many bytes of log. */
 extern void checkpointer_limit_log(Checkpointer *checkpointer, uint64_t log_bytes);
 /*

@@ -126,6 +126,11 @@ extern void wal_writer_keep_as_data(WalWriter *writer);
  * a corrupt segment, which wal_writer_failure() then names.
  */
 extern Status wal_writer_step(WalWriter *writer);
+/*
+ * Looks for deleted or truncated segments, which writes through the open descriptor do not reveal.
+ * The next step handles them as corruption [wal-11].  Checks at most once a second.
+ */
+extern void wal_writer_check_files(WalWriter *writer);
 /* Brings wal/state up to date at shutdown.  Returns RUSD_OK or RUSD_IO. */
 extern Status wal_writer_finish(WalWriter *writer);
 /* Returns how long walwriter may sleep after RUSD_AGAIN if its latch is not set. */

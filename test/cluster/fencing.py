@@ -141,6 +141,22 @@ def creator_loses_share(options: argparse.Namespace) -> None:
         check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
 
 
+def leader_change(options: argparse.Namespace) -> None:
+    """The leader that adds the witness loses leadership before it can create the record."""
+    with members(options) as cluster:
+        leader, follower = wait_well(cluster)
+        os.unlink(leader.directory + "/share")
+        with subprocess.Popen([options.ctl, "--endpoints", follower.endpoint, "member", "add", "witness", "--witness", "--promote",
+                               "--peer-urls=" + SHARE], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
+            wait_report(follower, NO_RECORD)
+            leader.stop()
+            mount(leader, cluster.directory + "/share")
+            leader.start()
+            errors = command.communicate()[1]
+        check(command.returncode == 0 and "adding it again" in errors, "the command did not start over: " + errors)
+        wait_well(cluster)
+
+
 def two_records(options: argparse.Namespace) -> None:
     """Version 0.11.0 could leave a promoted witness with one record per member, and wrote no confirmations."""
     with members(options) as cluster:
@@ -286,6 +302,7 @@ def main() -> None:
         ("no promotion while one of two members lacks the share", lambda o: unmounted_share(o, 2)),
         ("no promotion while one of three members lacks the share", lambda o: unmounted_share(o, 3)),
         ("a restarted link creates no second record", creator_loses_share),
+        ("--promote starts over after a leader change", leader_change),
         ("two existing records and a corrupt record are reported", two_records),
         ("a witness that rejects writes is reported", read_only_server),
         ("a directory is fenced and added again", fence_directory),

@@ -233,6 +233,16 @@ member_run_list(int argc, char **argv)
 
 /* The minimum wait for each step.  A membership change needs connections that are 5 s old. */
 #define WITNESS_WAIT_NS (INT64_C(15000) * (int64_t) NS_PER_MS)
+#define WITNESS_ATTEMPTS 2
+
+static uint64_t
+member_raft_term(void)
+{
+	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	const Etcdserverpb__MemberListResponse *reply = ctl_call(&member_list_method, &request.base);
+
+	return reply->header != NULL ? reply->header->raft_term : 0;
+}
 
 /* Repeats a membership change while the cluster refuses it as premature.  NULL on failure. */
 static void *
@@ -260,13 +270,29 @@ add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
 	const char *error;
 	int status;
 
-	added = member_change_when_ready(&member_add_method, &request->base, &status, &error);
-	if (added == NULL)
-		ctl_fail(status, "%s", error);
-	if (added->member == NULL)
-		ctl_fail(EXIT_ERROR, "the response contains no member");
-	promotion.id = added->member->id;
-	reply = member_change_when_ready(&member_promote_method, &promotion.base, &status, &error);
+	for (int attempt = 1;; attempt++)
+	{
+		Etcdserverpb__MemberRemoveRequest removal = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
+		uint64_t term = member_raft_term();
+
+		added = member_change_when_ready(&member_add_method, &request->base, &status, &error);
+		if (added == NULL)
+			ctl_fail(status, "%s", error);
+		if (added->member == NULL)
+			ctl_fail(EXIT_ERROR, "the response contains no member");
+		promotion.id = added->member->id;
+		reply = member_change_when_ready(&member_promote_method, &promotion.base, &status, &error);
+		if (reply != NULL || attempt == WITNESS_ATTEMPTS ||
+			strstr(error, status_text(RUSD_LEARNER_NOT_READY)) == NULL)
+			break;
+		error = ctl_printf("%s", error);
+		if (member_raft_term() == term)
+			break;
+		/* [witness-2] Only the leader that added the witness may create its record. */
+		fprintf(stderr, "The leader has changed: removing the witness and adding it again\n");
+		removal.id = promotion.id;
+		(void) ctl_call(&member_remove_method, &removal.base);
+	}
 	if (reply == NULL)
 		ctl_fail(status,
 				 "the witness was added but not promoted: %s\n"

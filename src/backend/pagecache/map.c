@@ -155,19 +155,3 @@ checkpoint_read_used(FileOps *fs, const ControlRecord *record, uint64_t **bitmap
 	*bits = record->map_bits;
 	return RUSD_OK;
 }
-
-Status
-checkpoint_mark_stored(Shm *shm, FileOps *fs)
-{
-	ControlRecord record;
-	uint64_t *used = NULL;
-	uint64_t bits = 0;
-	Status status = control_read(fs, &record);
-
-	if (status == RUSD_OK)
-		status = checkpoint_read_used(fs, &record, &used, &bits);
-	if (status == RUSD_OK)
-		pages_are_stored(shm, used, bits);
-	free(used);
-	return status;
-}

@@ -269,6 +269,22 @@ pages_are_stored(Shm *shm, const uint64_t *map, uint64_t pages)
 	}
 }
 
+Status
+checkpoint_mark_stored(Shm *shm, FileOps *fs)
+{
+	ControlRecord record;
+	uint64_t *used = NULL;
+	uint64_t bits = 0;
+	Status status = control_read(fs, &record);
+
+	if (status == RUSD_OK)
+		status = checkpoint_read_used(fs, &record, &used, &bits);
+	if (status == RUSD_OK)
+		pages_are_stored(shm, used, bits);
+	free(used);
+	return status;
+}
+
 static uint32_t
 checksum_of(const PageHeader *page, size_t length)
 {

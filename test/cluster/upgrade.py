@@ -144,6 +144,7 @@ def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
         nodes = list(cluster.members.values())
         lease_and_watch(cluster)
         level = version_of(nodes[0])
+        wait_until(lambda: "upgrade all members" in ask_ctl(ctl, nodes[0], "finish-upgrade").stdout, "finish-upgrade says that the leader is old", every=0.1)
         writers = Writers(nodes)
         try:
             for to, number in ((program, signal.SIGTERM), (previous, signal.SIGKILL), (program, signal.SIGKILL)):

@@ -620,7 +620,12 @@ run_finish_upgrade(int argc, char **argv)
 		ctl_fail(EXIT_ERROR, "%s", reason != NULL ? reason : "no member has a client URL");
 	print_change(
 		reply, (Field){"LEVEL", "Level", NULL, FIELD_NUMBER, reply->level},
-		ctl_printf("The cluster uses level %u: rollback is no longer possible", reply->level));
+		reply->level >= RUSD_LEVEL
+			? ctl_printf("The cluster uses level %u: rollback is no longer possible", reply->level)
+			: ctl_printf(
+				  "The cluster uses level %u, the highest that its leader supports. For level %d, "
+				  "upgrade all members and run this command again",
+				  reply->level, RUSD_LEVEL));
 	return 0;
 }
 

@@ -250,7 +250,7 @@ audit_lines(const char packet[AUDIT_PACKET_BYTES], uint64_t wall_ns, char text[A
 	if (*lines > 0)
 		return length;
 	*lines = 1;
-	return line_of_log("rejected a malformed audit packet", 0, wall_ns, text);
+	return line_of_log("refused a packet that no backend of this node makes", 0, wall_ns, text);
 }
 
 /* ==== sending ==== */

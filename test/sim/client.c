@@ -283,6 +283,23 @@ check_read(Client *client, Member *member, const ClientOp *op, const Snapshot *s
 	sim_tell(world, member, SIM_VALUE_READ, client->number, (uint64_t) revision);
 }
 
+void
+client_read_all(Client *client, Member *member)
+{
+	Snapshot snapshot;
+	bool is_readable = true;
+
+	if (client->slot == 0 || snapshot_pin(&client->access, &snapshot) != RUSD_OK)
+		return;
+	for (int64_t revision = snapshot.root.revision; revision >= Max(snapshot.root.compacted, 1);
+		 revision -= SIM_KEYS / 2)
+	{
+		for (uint32_t key = 0; key < SIM_KEYS && is_readable; key++)
+			is_readable = check_value(client, member, &snapshot, key, revision);
+	}
+	snapshot_unpin(&snapshot);
+}
+
 /* As backends do it: the state first, then the proof that it is new enough. */
 static bool
 try_read(Client *client, Member *member, ClientOp *op)

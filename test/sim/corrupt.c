@@ -120,7 +120,8 @@ corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *rando
 	if (drawn < 40)
 	{
 		flip_bit(target, target->offset, random);
-		for (uint64_t at = target->offset; drawn < 15 && (at += BLOCK_BYTES) < target->used;)
+		for (uint64_t at = target->offset;
+			 drawn < 20 && (at += 1 + sim_below(random, BLOCK_BYTES)) < target->used;)
 			flip_bit(target, at, random);
 		return SIM_BIT_FLIPPED;
 	}
@@ -153,9 +154,9 @@ corrupt_member(Member *member, const PlannedFault *fault)
 	SimRandom random = {fault->argument};
 	Target target;
 
-	/* All simulated processes share one cache of verified pages.  A new backend has an empty one. */
-	if (member->state == MEMBER_UP)
-		page_drop_copies(member->shm);
+	/* The volume that the fault was meant for has been replaced. */
+	if (fault->copies[member->number].volume_number != member->volume_number)
+		return;
 	while (choose_target(member, &random, &target))
 	{
 		SimEventKind how =
@@ -199,6 +200,26 @@ corrupt_note_flush(Member *member)
 	log->unambiguous = Max(log->unambiguous, log->aging);
 	log->aging = log->flushed;
 	log->aging_since = member_clock(member);
+}
+
+/* Random corruption seldom hits a vote or a segment within a second, so this checks each of them. */
+void
+corrupt_check_flush(Member *member, uint64_t flushed)
+{
+	const MemberLog *log = &member->log;
+	uint64_t needed = (flushed - 1) / SIM_SEGMENT_BYTES * SIM_SEGMENT_BYTES + 1;
+	WalState state;
+
+	if (log->vote_end <= flushed)
+		needed = Max(needed, log->vote_end);
+	if (needed <= log->flushed || member->volume.has_corrupt_wal_state || member->disk->is_cut ||
+		!member->world->options.disasters)
+		return;
+	if (wal_state_read(&member->disk->ops, member->world->cluster_id, member->id, &state) != 0 ||
+		state.flushed < needed)
+		sim_violation(
+			member->world, member, "a member with a corrupt WAL does not vote",
+			"recovery would not notice the loss of a vote or segment at position %" PRIu64, needed);
 }
 
 /*

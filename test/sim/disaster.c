@@ -88,6 +88,7 @@ copy_volume(const Member *member, VolumeCopy *copy)
 	copy->disk = sim_disk_copy(member->disk, sim_random(&member->world->chaos));
 	sim_disk_power_cut(copy->disk);
 	copy->volume = member->volume;
+	copy->volume_number = member->volume_number;
 	copy->history = member->history;
 	copy_log(&copy->log, &member->log);
 }
@@ -169,7 +170,15 @@ strike_with_corruption(Member *member, const PlannedFault *fault)
 
 	if (member->state != MEMBER_UP || drawn < 55)
 	{
+		/* The pager has then verified the pages that become corrupt. */
+		if (sim_percent(random, 70))
+			client_read_all(&member->clients[0], member);
 		corrupt_member(member, fault);
+		/* All simulated processes share one cache of page copies.  A new backend has an empty one. */
+		if (member->state == MEMBER_UP && sim_percent(random, 70))
+			page_drop_copies(member->shm);
+		if (sim_percent(random, 70))
+			client_read_all(&member->clients[0], member);
 		if (drawn < 15)
 			member->disk->power_left = sim_below(random, 100);
 		return;
@@ -202,7 +211,8 @@ disaster_prepare(World *world, PlannedFault *fault)
 	uint32_t victims = victims_of(world, fault);
 	bool needs_copies = fault->class == CHAOS_CORRUPTION || fault->class == CHAOS_ROLLBACK;
 
-	if (fault->class == CHAOS_UNMOUNT)
+	if (fault->class == CHAOS_UNMOUNT ||
+		(fault->class == CHAOS_FORCE && world->share.is_wanted && sim_percent(&world->chaos, 25)))
 	{
 		world->members[fault->member].is_unmounted = true;
 		sim_tell(world, &world->members[fault->member], SIM_UNMOUNTED, 0, 0);

@@ -43,7 +43,8 @@ histories_conflict(const Member *from, const Member *to, const HistoryIdentity *
 	World *world = from->world;
 	bool conflicts = identity_conflicts(sent, own);
 
-	if (conflicts && from->history == to->history && history_is_intact(world) &&
+	if (conflicts && from->history == to->history && model_has_member(to->history, from->number) &&
+		model_has_member(to->history, to->number) && history_is_intact(world) &&
 		!from->volume.is_behind && !to->volume.is_behind)
 		sim_violation(world, to, "no false alarm", "it refuses m%u, which has the same history",
 					  from->number + 1);

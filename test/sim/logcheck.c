@@ -147,6 +147,14 @@ add_record(World *world, Member *member, const WalBatchHeader *batch, const WalR
 {
 	MemberLog *log = &member->log;
 
+	if (record->kind == ENTRY_HARD_STATE)
+	{
+		HardState before = log->hard_state;
+
+		memcpy(&log->hard_state, record + 1, sizeof(HardState));
+		if (log->hard_state.term != before.term || log->hard_state.vote != before.vote)
+			log->vote_end = batch->position + wal_batch_sectors(batch->length);
+	}
 	if (record->index == 0)
 		return;
 	if (record->index <= log->committed_index)
@@ -323,7 +331,10 @@ logcheck_look(World *world, Member *member)
 		sim_violation(world, member, "positions never go back",
 					  "flushed is %" PRIu64 " after %" PRIu64, flushed, log->flushed);
 	if (flushed != log->flushed)
+	{
 		sim_tell(world, member, SIM_FLUSHED, flushed, 0);
+		corrupt_check_flush(member, flushed);
+	}
 	log->flushed = flushed;
 	check_floor(world, member);
 	take_commit(world, member);
@@ -505,6 +516,8 @@ logcheck_started(World *world, Member *member)
 	for (uint32_t i = 0; i < log->count; i++)
 		note_change(member, &log->records[i]);
 	logcheck_changes(world, member, found->hard_state.commit_index);
+	log->hard_state = found->hard_state;
+	log->vote_end = 0;
 	log->end = found->log_end;
 	log->flushed = found->log_end;
 	log->committed = 0;

@@ -153,7 +153,8 @@ member_destroy(Member *member)
 	transfer_drop(member);
 	drop_parts(member);
 	network_disconnect(member);
-	page_drop_file(member->shm);
+	if (member->shm != NULL)
+		page_drop_file(member->shm);
 	sim_disk_destroy(member->disk);
 	member->disk = NULL;
 }
@@ -513,6 +514,7 @@ member_replace_volume(Member *member, SimDisk *disk, History *history)
 		page_drop_file(member->shm);
 	sim_disk_destroy(member->disk);
 	member->disk = disk;
+	member->volume_number++;
 	member->history = history;
 	member->volume = (SimVolume){.has_begun = false};
 	member->log = (MemberLog){.records = member->log.records, .capacity = member->log.capacity};

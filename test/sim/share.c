@@ -69,13 +69,14 @@ serve(Member *member, const WitnessRequest *request, WitnessReply *reply)
 	return world->healed || !sim_percent(&world->wire, LOSS_PERCENT);
 }
 
+/* A voter that is added meanwhile is like one that is added afterwards: it confirms later. */
 void
 share_check_promotion(const History *history)
 {
 	World *world = history->world;
 
 	sim_tell(world, NULL, SIM_WITNESS_PROMOTED, 0, 0);
-	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
+	for (uint32_t i = 0; i < world->first_members; i++)
 	{
 		if (history->model.members[i] == MODEL_VOTER && !(world->share.updated_by >> i & 1))
 			sim_violation(world, NULL, "one witness record",

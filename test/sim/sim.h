@@ -135,6 +135,8 @@ typedef struct MemberLog
 	uint64_t unambiguous;
 	uint64_t aging;
 	uint64_t aging_since;
+	HardState hard_state; /* the newest term and vote in the WAL */
+	uint64_t vote_end;    /* of the batch that has changed them */
 	/* what the member has told others, in all its lives */
 	uint64_t said_term;
 	uint64_t said_vote_term;
@@ -370,6 +372,8 @@ extern void clients_connect(Member *member);
 extern void clients_drop(Member *member);
 /* A turn of one client; returns when it wants the next one at the latest. */
 extern uint64_t client_step(Client *client, Member *member);
+/* Reads and checks most versions of all keys, if the client is connected. */
+extern void client_read_all(Client *client, Member *member);
 /* kill -9 of its backend: the slot will have a successor. */
 extern void client_kill(Client *client, Member *member);
 /* Mean time between two operations of a client, so that a life has enough of them. */
@@ -488,6 +492,7 @@ typedef struct VolumeCopy
 {
 	SimDisk *disk;
 	SimVolume volume;
+	uint32_t volume_number;
 	MemberLog log;
 	History *history;
 } VolumeCopy;
@@ -500,6 +505,8 @@ extern void disaster_clear(World *world);
 extern void corrupt_member(Member *member, const PlannedFault *fault);
 /* After each step of the WAL writer. */
 extern void corrupt_note_flush(Member *member);
+/* The WAL writer has published this position. */
+extern void corrupt_check_flush(Member *member, uint64_t flushed);
 /* Recovery has accepted a corrupt WAL that lacks flushed batches from `position` on. */
 extern void corrupt_check_loss(Member *member, uint64_t position);
 
@@ -633,6 +640,7 @@ struct Member
 	MemberLog log;
 	History *history; /* holds all that it has committed */
 	SimVolume volume;
+	uint32_t volume_number;
 	SimHello hellos[SIM_MEMBERS]; /* of the links to this member */
 	SimAsker asker;
 	const PlannedFault *corruption_at_start;

@@ -112,10 +112,22 @@ def witness_id(member: Member) -> int:
 
 
 def give_witness(cluster: Cluster, url: str) -> None:
-    client = Client(next(iter(cluster.members.values())).endpoint)
-    change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["witness+" + url]))
-    change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=witness_id(next(iter(cluster.members.values())))))
-    client.close()
+    """Only the leader that adds a witness creates its record.  If an election has prevented that, this adds it again, as the status advises."""
+    member = next(iter(cluster.members.values()))
+    with contextlib.closing(Client(member.endpoint)) as client:
+        term = member.told_status().raftTerm
+        change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["witness+" + url]))
+        added = witness_id(member)
+
+        def outcome() -> str | None:
+            error = error_of(client.call, "Cluster/MemberPromote", client.message("MemberPromoteRequest", ID=added))
+            if error is None or "can only promote a learner member" == error[1].removeprefix("etcdserver: "):
+                return "promoted"
+            status = member.told_status()
+            return "no record" if status.raftTerm != term and any("has no record" in text for text in status.errors) else None
+        if wait_until(outcome, "the witness is promoted", every=0.02) == "no record":
+            change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=added))
+            give_witness(cluster, url)
 
 
 @contextlib.contextmanager

@@ -272,6 +272,65 @@ search_reports_a_missing_segment(void **state)
 	assert_true(reports_corruption(f));
 }
 
+/* Votes, and loses that batch while idle.  The rest of the segment is larger than the free buffers. */
+static void
+corrupt_current_segment(Fixture *f)
+{
+	HardState vote = {.term = 9, .vote = 77};
+	uint64_t position;
+
+	(void) flush_entry(f);
+	position = f->appender.position;
+	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(vote))), RUSD_OK);
+	memcpy(wal_batch_add(&f->appender, ENTRY_HARD_STATE, 0, 0, sizeof(vote)), &vote, sizeof(vote));
+	(void) wal_batch_end(&f->appender, 0, 0);
+	settle(f);
+	assert_int_equal(wal_append_mark(&f->appender, 0, 0), RUSD_OK);
+	settle(f);
+	apply_all(f);
+	assert_false(wal_mark_is_due(&f->appender));
+	shm_bounds_write(f->shm, position, position);
+	zero_sector(f, position);
+	assert_int_equal(read_first(f, position), RUSD_DAMAGED);
+	settle(f);
+	assert_true(wal_mark_is_due(&f->appender));
+	f->appender.keeps_bytes = BUFFERS / 2;
+}
+
+static void
+switch_and_checkpoint_keep_the_vote(void **state)
+{
+	Fixture *f = *state;
+
+	corrupt_current_segment(f);
+	assert_int_equal(wal_append_mark(&f->appender, 0, 0), RUSD_OK);
+	settle(f);
+	assert_int_equal(flushed(f), 2 * SEGMENT + WAL_HEADER_BYTES + WAL_SECTOR);
+	wal_buffers_let_go(f->shm);
+	assert_int_equal(atomic_load(&f->shm->positions->buffers_let_go), 0);
+	apply_all(f);
+	(void) flush_entry(f);
+	assert_int_equal(atomic_load(&f->shm->requests->checkpoint_wanted), 1);
+	/* Recovery fails without the checkpoint.  With it, the corrupt file is ignored. */
+	expect_refusal(f, SEGMENT_1);
+	assert_non_null(sim_disk_inode(f->disk, SEGMENT_1));
+	assert_int_equal(recover(f, f->index - 1), RUSD_OK);
+	assert_int_equal(f->shm->recovered->last_index, f->index);
+	assert_int_equal(f->shm->recovered->hard_state.term, 9);
+	assert_int_equal(f->shm->recovered->hard_state.vote, 77);
+}
+
+static void
+nothing_is_appended_without_a_next_segment(void **state)
+{
+	Fixture *f = *state;
+
+	corrupt_current_segment(f);
+	atomic_store(&f->shm->segments->ready_end, 2);
+	assert_int_equal(append(f, 8), RUSD_AGAIN);
+	assert_int_equal(wal_append_mark(&f->appender, 0, 0), RUSD_AGAIN);
+}
+
 static void
 current_segment_stops_a_former_leader(void **state)
 {
@@ -338,6 +397,8 @@ main(void)
 		WAL_TEST(state_of_an_earlier_wal_is_discarded),
 		WAL_TEST(applied_segment_is_retired),
 		WAL_TEST(search_reports_a_missing_segment),
+		WAL_TEST(switch_and_checkpoint_keep_the_vote),
+		WAL_TEST(nothing_is_appended_without_a_next_segment),
 		WAL_TEST(current_segment_stops_a_former_leader),
 		WAL_TEST(unapplied_entries_stop_even_a_leader),
 		WAL_TEST(false_reports_are_harmless),

@@ -168,6 +168,7 @@ append_mark(Consensus *c, bool at_once)
 	/* After a restart, this member may need the new voters to find a leader. */
 	bool has_change = wal->configuration.index != c->raft.configuration.index;
 
+	at_once |= wal_must_switch(wal);
 	if (has_change)
 		wal->marked = 0; /* that mark does not tell the change */
 	if (c->core.record_count > 0 || !wal_mark_is_due(wal) || !(at_once || is_idle || has_change))

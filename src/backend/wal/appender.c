@@ -17,7 +17,7 @@
 #include "ipc/slot.h"
 #include "port/fault.h"
 #include "wal/recovery.h"
-#include "wal/wal.h"
+#include "wal_int.h"
 
 void
 wal_appender_init(WalAppender *appender, Shm *shm, uint64_t position, uint32_t previous_crc)
@@ -155,6 +155,12 @@ switch_segment(WalAppender *appender, uint64_t need, uint64_t room_end)
 	return true;
 }
 
+bool
+wal_must_switch(const WalAppender *appender)
+{
+	return wal_is_in_corrupt_segment(appender->shm, appender->position);
+}
+
 Status
 wal_batch_begin(WalAppender *appender, uint64_t bytes)
 {
@@ -171,8 +177,15 @@ wal_batch_begin(WalAppender *appender, uint64_t bytes)
 		return RUSD_INVALID;
 	appender->batch_length = 0;
 	appender->batch_position = appender->position;
-	if (appender->position + need > segment_end)
+	if (appender->position + need > segment_end || wal_must_switch(appender))
 	{
+		/*
+		 * The unused rest of a corrupt segment may exceed the buffers.  Once they are empty, a batch
+		 * of one sector can skip it.  A longer one could wrap around and put payload where readers
+		 * look for the old segment's next batch header.
+		 */
+		if (reusable_end(appender) == appender->position)
+			room_end = Max(room_end, segment_end + WAL_HEADER_BYTES + WAL_SECTOR);
 		if (!switch_segment(appender, need, room_end))
 			return RUSD_AGAIN;
 		segment_end += segment_bytes;
@@ -294,8 +307,8 @@ wal_mark_is_due(const WalAppender *appender)
 	uint64_t flushed =
 		atomic_load_explicit(&appender->shm->positions->flushed, memory_order_acquire);
 
-	return flushed == appender->position && appender->marked != appender->position &&
-		   appender->record_count == 0;
+	return flushed == appender->position && appender->record_count == 0 &&
+		   (appender->marked != appender->position || wal_must_switch(appender));
 }
 
 Status

@@ -7,9 +7,9 @@
  * which makes a leader transfer leadership, and moves all readers past the applied part of the
  * corrupt segment.  Lagging peers get a snapshot, and the archiver takes a full backup.
  *
- * Once the applier has left the segment, a checkpoint makes it unnecessary and it is removed.
- * Until then the member could not recover from a crash, so it stops.  A leader first waits for a
- * successor, because its memory may hold the only intact copy of the data.
+ * raft begins no further batch in the segment.  Once the applier has left it too, a checkpoint makes
+ * it unnecessary and it is removed.  A member that cannot leave it, as on a full disk, stops.  A
+ * leader first waits for a successor, because its memory may hold the only intact copy of the data.
  *
  * src/backend/wal/corruption.c
  */
@@ -157,6 +157,7 @@ verify_report(WalCorruption *corruption, uint64_t now_ns)
 	if (bad > atomic_load(&shm->segments->corrupt))
 	{
 		atomic_store(&shm->segments->corrupt, bad);
+		latch_set(&shm->latches[PROC_RAFT]);
 		corruption->is_pending = true;
 		corruption->checkpoint_requested = false;
 		corruption->stop_at_ns = now_ns + STOP_DELAY_NS;

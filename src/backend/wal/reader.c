@@ -155,6 +155,9 @@ wal_buffers_let_go(Shm *shm)
 	ShmPositions *positions = shm->positions;
 	uint64_t flushed = atomic_load_explicit(&positions->flushed, memory_order_acquire);
 
+	/* The applier must get past a corrupt segment without reading its file. */
+	if (wal_is_in_corrupt_segment(shm, atomic_load(&positions->applied_position)))
+		return;
 	if (flushed > wal_buffers_needed(positions) + shm->layout.wal_buffer_bytes / WAITING_PART)
 		atomic_store_explicit(&positions->buffers_let_go, flushed, memory_order_release);
 }

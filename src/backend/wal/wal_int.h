@@ -97,4 +97,13 @@ wal_batch_is_at(const WalBatchHeader *batch, uint64_t position)
 	return batch->magic == WAL_BATCH_MAGIC && batch->position == position;
 }
 
+static inline bool
+wal_is_in_corrupt_segment(const Shm *shm, uint64_t position)
+{
+	uint64_t corrupt = atomic_load_explicit(&shm->segments->corrupt, memory_order_relaxed);
+
+	return unlikely(corrupt != 0) &&
+		   wal_segment_of(position, shm->layout.wal_segment_bytes) == corrupt;
+}
+
 #endif /* WAL_INT_H */

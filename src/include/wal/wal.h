@@ -97,10 +97,13 @@ extern uint8_t *wal_batch_add(WalAppender *appender, uint32_t kind, uint64_t ind
  */
 extern uint64_t wal_batch_end(WalAppender *appender, uint64_t commit_index, uint64_t commit_term);
 
+/* True if the current segment is corrupt.  The next batch then opens a new one [wal-11]. */
+extern bool wal_must_switch(const WalAppender *appender);
+
 /*
  * An idle mark is an empty batch which says that everything before it is flushed.  Without it,
  * damage to the last batch would look like a torn write.  A mark is due when everything is flushed
- * and the last batch is not a mark.
+ * and the last batch is not a mark, or is in a corrupt segment.
  */
 extern bool wal_mark_is_due(const WalAppender *appender);
 extern Status wal_append_mark(WalAppender *appender, uint64_t commit_index, uint64_t commit_term);

@@ -13,6 +13,7 @@ import argparse
 import contextlib
 import os
 import random
+import signal
 import struct
 import subprocess
 import sys
@@ -22,6 +23,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member                                                         # noqa: E402
+from disk_full import with_tmpfs                                                            # noqa: E402
 from node import Client, Node, Tap, check, error_of, kill_together, standing_still, wait_until  # noqa: E402
 from witness import give_witness, wait_well                                                 # noqa: E402
 
@@ -205,18 +207,14 @@ def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None
         lagging.launch()
         wait_until(lambda: any(CONDITION in error for error in leader.told_status().errors), "status reports the corruption", every=0.05)
         check(leader.get("/readyz")[0] == 503, "the member is ready")
-        if is_old:
-            former = leader.told_status().header.member_id
-            wait_until(lambda: leader.told_status().leader not in (0, former), "leadership moves", every=0.1)
-            leader.tells("this member no longer needs it", "a checkpoint covers the segment")
-            wait_until(lambda: not path.exists(), "the segment is removed")
-            check(leader.metrics()["rusd_wal_corruptions_total"] == 1, "the corruption is not counted once")
-            crash(leader)
-            leader.start()
-            cluster.hashes_agree(SOON)
-        else:
-            check(leader.wait() == 1 and leader.logged("stopping because the WAL is corrupt"), "the member did not stop")
-            check_refusal(leader, path)
+        former = leader.told_status().header.member_id
+        wait_until(lambda: leader.told_status().leader not in (0, former), "leadership moves", every=0.1)
+        leader.tells("this member no longer needs it", "a checkpoint covers the segment")
+        wait_until(lambda: not path.exists(), "the segment is removed")
+        check(leader.metrics()["rusd_wal_corruptions_total"] == 1, "the corruption is not counted once")
+        crash(leader)
+        leader.start()
+        cluster.hashes_agree(SOON)
         writes_resume(lagging)
         check(has(lagging, "last"), "an acknowledged write is lost")
 
@@ -242,23 +240,43 @@ def archiver(program: str, count: int) -> None:
         check(has(node, "last"), "an acknowledged write is lost")
 
 
-def last_copy(program: str) -> None:
-    """A single member keeps serving, so that its data can be saved, and heals when the segment fills."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Node(program, FLAGS + ["--archive-dir", archive, "--backup-interval=24h"]) as node:
+def last_copy(program: str, end: Callable[[Node], object], flags: list[str]) -> None:
+    """An idle single member leaves its corrupt current segment, and restarts with every write."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Node(program, flags + ["--archive-dir", archive, "--backup-interval=24h"]) as node:
         wait_until(lambda: list(Path(archive).rglob("[!.]*.db")), "the first backup is archived")
         with standing_still(*node.of_kind("archiver")):
             write(node, "last")
-            flip(*locate(node, "last"))
-        node.tells("save a snapshot now", "the corruption is reported")
-        check(node.get("/readyz")[0] == 503, "the member is ready")
-        with contextlib.closing(Client(node.endpoint)) as client:
-            snapshot = b"".join(part.blob for part in client.stream("Maintenance/Snapshot", client.message("SnapshotRequest")))
-        check(b"<last>" in snapshot, "the snapshot lacks the write")
-        fill_segment(node)
+            path, offset = locate(node, "last")
+            flip(path, offset)
+            corrupt = path.read_bytes()
         node.tells("this member no longer needs it", "a checkpoint covers the segment")
-        crash(node)
+        check(node.get("/readyz")[0] == 503, "the member is ready")
+        write(node, "after")
+        end(node)
+        # A power loss can undo the unlink.
+        path.write_bytes(corrupt)
         node.start()
-        check(has(node, "last"), "an acknowledged write is lost")
+        check(has(node, "last") and has(node, "after"), "an acknowledged write is lost")
+
+
+def full_disk(program: str, disk: str) -> None:
+    """Without a next segment, the member still serves reads and shuts down."""
+    wal = Path(disk, "wal")
+    with Node(program, FLAGS + ["--wal-dir", str(wal)]) as node:
+        write(node, "last")
+        wait_until(lambda: len(list(wal.glob("0*"))) == 2 and list(wal.glob("*spare*")), "the next segment and the spare are ready")
+        with contextlib.suppress(OSError):
+            Path(disk, "filler").write_bytes(bytes(8 * SEGMENT))
+        first, second = sorted(wal.glob("0*"))
+        # Renaming loses a segment without freeing its space.
+        first.rename(Path(disk, "first"))
+        node.tells("this member no longer needs it", "the prepared segment replaces the first")
+        second.rename(Path(disk, "second"))
+        wait_until(lambda: node.logged(second.name), "the second loss is reported")
+        check(has(node, "last"), "the data can no longer be saved")
+        check(node.stop(limit=SOON) == -signal.SIGTERM, "the shutdown failed")
+        node.launch()
+        check(node.wait() == 1, "the member started without its WAL")
 
 
 def lost_file(program: str, fault: Fault, which: str) -> None:
@@ -271,10 +289,13 @@ def lost_file(program: str, fault: Fault, which: str) -> None:
         path = Path(node.stored, "data.0") if which == "data file" else locate(node, "last")[0]
         if which == "older segment":
             fill_segment(node)
+        if which == "current and prepared segments":
+            wait_until(lambda: len(segments(node)) == 2, "the next segment is prepared")
+            fault(segments(node)[-1], 0)
         fault(path, 0)
         node.tells("save a snapshot now", "the loss is reported")
         check(node.logged(path.name) and node.get("/readyz")[0] == 503, "the file is not named, or the member is ready")
-        if which == "older segment":
+        if which != "data file":
             node.tells("this member no longer needs it", "a checkpoint covers the segment")
             crash(node)
             node.start()
@@ -355,14 +376,17 @@ def main() -> None:
         run("a corrupt %s of three does not vote" % role, does_not_vote, victim)
         run("two members and a witness survive a corrupt %s" % role, stopped_with_witness, victim)
     run("a running leader retires a missing old segment", running_leader, 3, remove, True)
-    run("a running leader with a corrupt current segment steps down and stops", running_leader, 3, flip, False)
+    run("a running leader with a corrupt current segment steps down and retires it", running_leader, 3, flip, False)
     run("a running leader that served alone saves its data first", running_leader, 2, flip, False)
-    for which in ("current segment", "older segment", "data file"):
+    for which in ("current segment", "current and prepared segments", "older segment", "data file"):
         for fault in (remove, truncate):
             run("a running member notices a lost file: %s the %s" % (fault.__name__, which), lost_file, fault, which)
     run("the archiver of a single member reports corruption", archiver, 1)
     run("the archiver of a follower reports corruption", archiver, 3)
-    run("the archiver finds corruption in the only copy", last_copy)
+    run("the archiver finds corruption in the only copy", last_copy, crash, FLAGS)
+    run("the only copy has a segment larger than the WAL buffers", last_copy, Node.stop,
+        ["--max-request-bytes=131072", "--wal-segment-size=%d" % (8 * SEGMENT), "--wal-buffers=%d" % SEGMENT])
+    run("a corrupt current segment on a full disk", with_tmpfs, full_disk, 8)
     for count in (1, 2, 3):
         run("torn writes on all of %d members recover" % count, power_loss, count)
     if options.earlier:

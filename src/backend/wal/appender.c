@@ -88,8 +88,10 @@ may_enter(const WalAppender *appender, uint64_t sequence, uint64_t ready_end)
 	ShmPositions *positions = appender->shm->positions;
 
 	atomic_store(&positions->entered, sequence);
-	if (!appender->keeps_spare || sequence + 1 < ready_end ||
-		atomic_load(&appender->shm->segments->has_spare) != 0)
+	/* wal_supply_verify_next() may have just withdrawn the segment. */
+	if (sequence < atomic_load(&appender->shm->segments->ready_end) &&
+		(!appender->keeps_spare || sequence + 1 < ready_end ||
+		 atomic_load(&appender->shm->segments->has_spare) != 0))
 		return true;
 	atomic_store(&positions->entered, sequence - 1);
 	return false;

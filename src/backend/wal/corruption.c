@@ -156,6 +156,7 @@ verify_report(WalCorruption *corruption, uint64_t now_ns)
 	skip_applied(corruption, bad);
 	if (bad > atomic_load(&shm->segments->corrupt))
 	{
+		wal_supply_verify_next(corruption->supply);
 		atomic_store(&shm->segments->corrupt, bad);
 		latch_set(&shm->latches[PROC_RAFT]);
 		corruption->is_pending = true;

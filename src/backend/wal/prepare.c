@@ -496,6 +496,33 @@ next_is_untouched(const WalSupply *supply)
 		   Max(supply->current, atomic_load(&shm->positions->entered)) + 1;
 }
 
+void
+wal_supply_verify_next(WalSupply *supply)
+{
+	Shm *shm = supply->shm;
+	const KnownSegment *next = &supply->segments[supply->count - 1];
+	WalSegmentFile segment;
+	char name[WAL_NAME_BYTES];
+	Status status;
+
+	if (next->sequence == supply->current)
+		return;
+	wal_segment_name(name, next->sequence, next->name_index);
+	wal_segment_init(&segment, supply->fs);
+	status = wal_segment_open(&segment, name, next->sequence);
+	wal_segment_destroy(&segment);
+	if (status == RUSD_OK)
+		return;
+	log_warn("the prepared WAL segment is corrupt or missing too", LOG_TEXT("file", name));
+	/* raft stores `entered` and then loads ready_end, so one side sees the other's store. */
+	atomic_store(&shm->segments->ready_end, next->sequence);
+	if (atomic_load(&shm->positions->entered) < next->sequence &&
+		(status == RUSD_NOT_FOUND || supply->fs->unlink(supply->fs, name) == 0))
+		supply->count--;
+	else
+		atomic_store(&shm->segments->ready_end, next->sequence + 1);
+}
+
 /* Removes the file that is being filled. */
 static void
 wal_prepare_drop_file(WalSupply *supply)

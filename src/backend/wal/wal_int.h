@@ -66,7 +66,7 @@ typedef struct WalCorruption
 {
 	Shm *shm;
 	FileOps *fs;
-	const WalSupply *supply;
+	WalSupply *supply;
 	uint64_t verify_at_ns; /* earliest time to verify another report */
 	bool is_pending;       /* recovery would still need segments->corrupt */
 	bool checkpoint_requested;
@@ -77,6 +77,9 @@ typedef struct WalCorruption
 
 extern void wal_corruption_check_files(WalCorruption *corruption, uint64_t current,
 									   uint64_t now_ns);
+
+/* Withdraws a prepared segment that is corrupt or missing, so that it is prepared again. */
+extern void wal_supply_verify_next(WalSupply *supply);
 
 /* Asks the walwriter to verify the WAL at `position`, where a reader has failed. */
 extern void wal_report_unreadable(Shm *shm, uint64_t position);

@@ -687,7 +687,7 @@ commit_change(World *world, RaftChangeKind kind, uint64_t id, uint64_t index)
 {
 	RaftEvent event = {.kind = RAFT_PROPOSE,
 					   .change_count = 1,
-					   .changes = {{kind, id, world->raft.configuration.index}}};
+					   .changes = {{kind, id, world->raft.configuration.index, 0}}};
 
 	assert_int_equal(step(world, event)->propose_status, RUSD_OK);
 	step(world, APPENDED(index, index * 1000));

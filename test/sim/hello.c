@@ -85,7 +85,9 @@ shake_hands(Member *from, Member *to, SimHello *link)
 	if (code == PEER_CODE_BOOTSTRAPPED)
 	{
 		sim_tell(world, to, SIM_EMPTY_REFUSED, from->id, 0);
-		if (!from->volume.is_behind && history_is_intact(world))
+		/* A joining member compares no histories, and may take a restored member for an empty one. */
+		if ((own.is_member || from->history == to->history) && !from->volume.is_behind &&
+			history_is_intact(world))
 			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
 						  to->number + 1);
 		from->must_exit = true;

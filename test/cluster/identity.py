@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
+import random
 import re
 import shutil
 import signal
@@ -23,7 +24,7 @@ from collections.abc import Iterable
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member, run_tests                  # noqa: E402
 from membership import join, url                                # noqa: E402
-from node import PATIENT, Client, Node, check, error_of, wait_until   # noqa: E402
+from node import PATIENT, Client, Node, check, error_of, kill_together, wait_until   # noqa: E402
 from witness import Witness, two                                # noqa: E402
 
 SOON = 60.0
@@ -177,8 +178,9 @@ def majority_rolled_back(program: str, new_writes: int) -> None:
             shutil.copytree(member.data, member.data + ".old")
         cluster.start()
         lost = write(survivor, "lost", 10)
-        term = survivor.told_status().raftTerm
+        kill_together(others, random.Random(0))
         wipe(others)
+        term = survivor.told_status().raftTerm
         survivor.stop()
         for member in others:
             os.rename(member.data + ".old", member.data)

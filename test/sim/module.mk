@@ -2,7 +2,7 @@
 #
 #	make check-sim                  SEEDS=2000 FIRST=1 JOBS=2: clusters of the node's real parts (doc/simulator.md)
 #	make check-sim FAULT=name       the same with a mistake switched in (src/include/port/faultlist.h)
-#	make check-sim-disasters        SEEDS=500 FIRST=1 JOBS=2: corruption, lost volumes, restores, forced clusters
+#	make check-sim-disasters        SEEDS=2000 FIRST=1 JOBS=2: corruption, lost volumes, restores, forced clusters
 #	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone
 #	make check-scenarios            named scenarios of the core, told and compared
 #	make check-mutations-core       each mistake that lies in the core is caught there
@@ -39,7 +39,7 @@ check-sim: $(SIMULATOR)
 	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
 
 check-sim-disasters: $(SIMULATOR)
-	@test/run-tap -v -t 3600 "$< --disasters --seeds $(or $(SEEDS),500) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
+	@test/run-tap -v -t 3600 "$< --disasters --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
 
 CORE_OBJS := $(addprefix $(BUILD)/,test/sim/coremodel.o test/sim/corecheck.o test/sim/corelease.o test/sim/corelog.o test/sim/coretell.o \
 	test/unit/check_failed.o src/backend/witness/record.o src/backend/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c)))

@@ -621,7 +621,7 @@ sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t byte
 	pid_t parent = getpid();
 	pid_t pid;
 
-	if (*config.archive_dir != '\0' && !history_is_known())
+	if (*config.archive_command == '\0' && !history_is_known())
 		return false;
 	/* Reaps the children that sending_stop() has killed. */
 	while (waitpid(-1, NULL, WNOHANG) > 0)

@@ -140,8 +140,10 @@ static void
 read_all(SimDisk *disk, NodeRecovered *found)
 {
 	static ShmPositions positions;
+	static ShmWalSegments segments;
 	Shm shm = {.layout = {.wal_buffer_bytes = SEGMENT_BYTES, .wal_segment_bytes = SEGMENT_BYTES},
 			   .positions = &positions,
+			   .segments = &segments,
 			   .recovered = found};
 	WalReader *reader = NULL;
 	WalRecord record;

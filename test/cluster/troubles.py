@@ -288,6 +288,20 @@ def slow_member(command: str, ctl: str, program: str) -> None:
             os.kill(applier, signal.SIGCONT)
 
 
+def lost_quorum(command: str, ctl: str, program: str) -> None:
+    with Cluster(program, 2, 1, flags=FLAGS) as cluster:
+        cluster.start()
+        member = cluster.members["m0"]
+        # A member lists the client URL of its peer only after it has applied the peer's entry.
+        cluster.all_write(b"jobs/1", PATIENCE)
+        cluster.hashes_agree(PATIENCE)
+        wait_until(lambda: list(states(command, ctl, member).values()) == ["ok", "ok"], "both members are healthy", every=0.2)
+        cluster.router.rule("m0", "m1", cut="reset")
+        cluster.router.rule("m1", "m0", cut="reset")
+        wait_until(lambda: ["no leader" in state for state in states(command, ctl, member).values()] == [True, True],
+                   "both members report that there is no leader", every=0.2)
+
+
 def leader_changes(command: str, ctl: str, program: str) -> None:
     def changes() -> int:
         return int(re.search(r"<li>(\d+) leader changes", told(command, ctl, anyone))[1])
@@ -309,6 +323,7 @@ def leader_changes(command: str, ctl: str, program: str) -> None:
 
 
 TROUBLES = {
+    "All writes time out": lost_quorum,
     "High outbound traffic": lists_everything,
     "Data grows without new keys": rewrites,
     "Data grew suddenly": one_huge_value,

@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 12
+#define RUSD_LEVEL 13
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.

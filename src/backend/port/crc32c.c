@@ -2,6 +2,8 @@
  * crc32c.c
  *	  Computes CRC-32C with the CPU's instruction, three blocks at a time, or with tables.
  *
+ * The implementation is selected at run time: hypervisors often hide PCLMUL, and some SSE 4.2 too.
+ *
  * For any process, and for tools.  The instruction takes three cycles, but the CPU can begin a new
  * one in each cycle.  So a buffer is cut into three blocks, and their checksums are computed side
  * by side.
@@ -36,10 +38,33 @@ load64(const uint8_t *p)
 	return word;
 }
 
-#if defined(__x86_64__) && defined(__SSE4_2__) && defined(__PCLMUL__)
+/* Multiplies two polynomials modulo that of the checksum.  The highest bit is x^0. */
+static uint32_t
+multiply(uint32_t a, uint32_t b)
+{
+	uint32_t product = 0;
+
+	for (; a != 0; a <<= 1, b = (b >> 1) ^ ((b & 1) != 0 ? POLYNOMIAL : 0))
+		product ^= (a >> 31) != 0 ? b : 0;
+	return product;
+}
+
+/* Set before main() by select_implementation(). */
+static struct
+{
+	uint32_t (*compute)(uint32_t before, const void *data, size_t length);
+	/* Returns the checksum times x^(n + added_power), where `factor` is x^n. */
+	uint32_t (*times)(uint32_t crc, uint32_t factor);
+	int added_power;
+} selected = {.compute = crc32c_portable, .times = multiply};
+
+#if defined(__x86_64__)
 
 #include <nmmintrin.h>
 #include <wmmintrin.h>
+
+#define NEEDS_SSE42 __attribute__((target("sse4.2")))
+#define NEEDS_PCLMUL __attribute__((target("sse4.2,pclmul")))
 
 /* The length of a block in bytes.  An 8 KiB page is six large blocks and 32 bytes. */
 #define LARGE 1360
@@ -55,7 +80,7 @@ load64(const uint8_t *p)
  * Returns the checksum after n more zero bytes, where the constant determines n.  The result is a
  * 64-bit product, which the CRC instruction must still reduce.
  */
-static inline uint64_t
+NEEDS_PCLMUL static inline uint64_t
 crc32c_moved(uint64_t crc, uint32_t constant)
 {
 	__m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128((int64_t) crc),
@@ -65,7 +90,7 @@ crc32c_moved(uint64_t crc, uint32_t constant)
 }
 
 /* `size` is the length of one block in bytes.  It must be a multiple of 8. */
-static inline uint64_t
+NEEDS_PCLMUL static inline uint64_t
 three_blocks(uint64_t crc, const uint8_t *p, size_t size, uint32_t shift, uint32_t shift_twice)
 {
 	uint64_t second = 0;
@@ -80,8 +105,21 @@ three_blocks(uint64_t crc, const uint8_t *p, size_t size, uint32_t shift, uint32
 	return _mm_crc32_u64(0, crc32c_moved(crc, shift_twice) ^ crc32c_moved(second, shift)) ^ third;
 }
 
-uint32_t
-crc32c(uint32_t before, const void *data, size_t length)
+NEEDS_SSE42 static inline uint32_t
+crc32c_sse42(uint32_t before, const void *data, size_t length)
+{
+	const uint8_t *p = data;
+	uint64_t crc = (uint32_t) ~before;
+
+	for (; length >= 8; p += 8, length -= 8)
+		crc = _mm_crc32_u64(crc, load64(p));
+	for (; length > 0; p++, length--)
+		crc = _mm_crc32_u8((uint32_t) crc, *p);
+	return ~(uint32_t) crc;
+}
+
+NEEDS_PCLMUL static uint32_t
+crc32c_pclmul(uint32_t before, const void *data, size_t length)
 {
 	const uint8_t *p = data;
 	uint64_t crc = (uint32_t) ~before;
@@ -90,46 +128,59 @@ crc32c(uint32_t before, const void *data, size_t length)
 		crc = three_blocks(crc, p, LARGE, SHIFT_LARGE, SHIFT_LARGE_TWICE);
 	for (; length >= 3 * SMALL; p += 3 * SMALL, length -= 3 * SMALL)
 		crc = three_blocks(crc, p, SMALL, SHIFT_SMALL, SHIFT_SMALL_TWICE);
-	for (; length >= 8; p += 8, length -= 8)
-		crc = _mm_crc32_u64(crc, load64(p));
-	for (; length > 0; p++, length--)
-		crc = _mm_crc32_u8((uint32_t) crc, *p);
-	return ~(uint32_t) crc;
+	return crc32c_sse42(~(uint32_t) crc, p, length);
 }
 
-/* What crc32c_times() adds to the power. */
-#define ADDED_POWER 33
-
-/* Returns the checksum times x^(n + ADDED_POWER), where `factor` is x^n. */
-static inline uint32_t
-crc32c_times(uint32_t crc, uint32_t factor)
+NEEDS_PCLMUL static uint32_t
+multiply_pclmul(uint32_t crc, uint32_t factor)
 {
 	return (uint32_t) _mm_crc32_u64(0, crc32c_moved(crc, factor));
 }
 
-#elif defined(__ARM_FEATURE_CRC32)
+static void
+select_implementation(void)
+{
+	__builtin_cpu_init(); /* required in a constructor */
+	if (!__builtin_cpu_supports("sse4.2"))
+		return;
+	selected.compute = crc32c_sse42;
+	if (!__builtin_cpu_supports("pclmul"))
+		return;
+	selected.compute = crc32c_pclmul;
+	selected.times = multiply_pclmul;
+	selected.added_power = 33;
+}
 
-#include <arm_acle.h>
+#elif defined(__aarch64__)
 
-uint32_t
-crc32c(uint32_t before, const void *data, size_t length)
+#include <sys/auxv.h>
+
+/* In assembly, because clang 14 declares the intrinsics only if the whole file may use them. */
+static uint32_t
+crc32c_armv8(uint32_t before, const void *data, size_t length)
 {
 	const uint8_t *p = data;
 	uint32_t crc = ~before;
 
 	for (; length >= 8; p += 8, length -= 8)
-		crc = __crc32cd(crc, load64(p));
+		__asm__(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(load64(p)));
 	for (; length > 0; p++, length--)
-		crc = __crc32cb(crc, *p);
+		__asm__(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"((uint32_t) *p));
 	return ~crc;
+}
+
+static void
+select_implementation(void)
+{
+	if ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+		selected.compute = crc32c_armv8;
 }
 
 #else
 
-uint32_t
-crc32c(uint32_t before, const void *data, size_t length)
+static void
+select_implementation(void)
 {
-	return crc32c_portable(before, data, length);
 }
 
 #endif
@@ -137,24 +188,14 @@ crc32c(uint32_t before, const void *data, size_t length)
 /* tables[k][b] is the checksum of the byte b followed by k zero bytes. */
 static uint32_t tables[8][256];
 
-/* moves[k] moves a checksum over 2^k bytes: it is x^(8 * 2^k - ADDED_POWER) modulo the polynomial. */
+/* moves[k] moves a checksum over 2^k bytes: it is x^(8 * 2^k - added_power) modulo the polynomial. */
 static uint32_t moves[64];
 
-/* Multiplies two polynomials modulo that of the checksum.  The highest bit is x^0. */
-static uint32_t
-multiply(uint32_t a, uint32_t b)
+uint32_t
+crc32c(uint32_t before, const void *data, size_t length)
 {
-	uint32_t product = 0;
-
-	for (; a != 0; a <<= 1, b = (b >> 1) ^ ((b & 1) != 0 ? POLYNOMIAL : 0))
-		product ^= (a >> 31) != 0 ? b : 0;
-	return product;
+	return selected.compute(before, data, length);
 }
-
-#ifndef ADDED_POWER
-#define ADDED_POWER 0
-#define crc32c_times multiply
-#endif
 
 uint32_t
 crc32c_join(uint32_t a, uint32_t b, uint64_t length)
@@ -162,7 +203,7 @@ crc32c_join(uint32_t a, uint32_t b, uint64_t length)
 	for (int k = 0; length != 0; k++, length >>= 1)
 	{
 		if ((length & 1) != 0)
-			a = crc32c_times(a, moves[k]);
+			a = selected.times(a, moves[k]);
 	}
 	return a ^ b;
 }
@@ -172,10 +213,11 @@ make_tables(void)
 {
 	uint32_t power = 1u << 23; /* x^8 */
 
+	select_implementation();
 	for (int k = 0; k < 64; k++, power = multiply(power, power))
 	{
 		moves[k] = power;
-		for (int i = 0; i < ADDED_POWER; i++)
+		for (int i = 0; i < selected.added_power; i++)
 			moves[k] = moves[k] >> 31 != 0 ? (moves[k] ^ POLYNOMIAL) << 1 | 1 : moves[k] << 1;
 	}
 	for (uint32_t b = 0; b < 256; b++)

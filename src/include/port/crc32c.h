@@ -7,10 +7,7 @@
 #ifndef CRC32C_H
 #define CRC32C_H
 
-/*
- * crc32c(crc32c(0, `a`), `b`) is the checksum of `a` followed by `b`.  Some ARMv8 CPUs have an
- * instruction for CRC-32C.  This function uses it only if the compiler is told that the CPU has it.
- */
+/* crc32c(crc32c(0, `a`), `b`) is the checksum of `a` followed by `b`. */
 extern uint32_t crc32c(uint32_t crc, const void *data, size_t length);
 
 /*

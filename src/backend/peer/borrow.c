@@ -137,7 +137,7 @@ peer_borrow(PeerWire *wire, const char *address)
 	if (lender == 0)
 		return;
 	/* getrandom() never fails for 8 bytes.  0 would mean that there is no loan. */
-	(void) getrandom(&name, sizeof(name), 0);
+	Check(getrandom(&name, sizeof(name), 0) == sizeof(name));
 	name |= 1;
 	place = peer_loan_address(name);
 	if (place == NULL || listener < 0 || bind(listener, place->ai_addr, place->ai_addrlen) != 0 ||

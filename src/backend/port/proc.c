@@ -334,23 +334,3 @@ proc_cores(void)
 			   ? (uint32_t) Min((uint64_t) CPU_COUNT(&cores), cores_allowed)
 			   : 1;
 }
-
-/* ==== code ==== */
-
-/*
- * A new process inherits no page tables for code.  It maps 800 pages again, in 50 faults, and unmaps them
- * when it ends.  With huge pages these are three entries, and need no tables of their own.  Many kernels and
- * file systems cannot do that for a file, and refuse.
- *
- * Constants follow the code, so the range is rounded up.  What it gains so is less than a huge page, so the kernel
- * leaves other mappings there as they are.
- */
-void
-code_use_huge_pages(void)
-{
-	/* The linker makes these two. */
-	extern char __executable_start[], etext[];
-	size_t bytes = AlignUp((size_t) (etext - __executable_start), (size_t) 2 * 1024 * 1024);
-
-	(void) madvise(__executable_start, bytes, MADV_COLLAPSE);
-}

@@ -128,7 +128,7 @@ load_work(const Load *load, int number)
 		char digits[17];
 		bool done;
 
-		(void) getrandom(&number, sizeof(number), 0); /* getrandom() never fails for 8 bytes */
+		Check(getrandom(&number, sizeof(number), 0) == sizeof(number));
 		snprintf(digits, sizeof(digits), "%016" PRIx64, number);
 		memcpy(put.key.data + strlen(load->prefix), digits, sizeof(digits) - 1);
 		client = client != NULL ? client : connect_any(number, &error);

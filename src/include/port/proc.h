@@ -44,7 +44,4 @@ extern void proc_read_core_limit(void);
  * to each child any more.
  */
 extern size_t constants_share(void);
-/* For the postmaster, too.  Asks the kernel to keep the code of this program in huge pages. */
-extern void code_use_huge_pages(void);
-
 #endif

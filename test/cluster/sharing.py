@@ -322,14 +322,6 @@ def shared_processes(node: Node) -> set[int]:
     return {pid for pid in node.of_kind("backend") if ", shared" in title_of(pid)}
 
 
-def rush(node: Node, operator: Client, *place: Any) -> None:
-    """So many connections end at once that their client counts as frequent.  `place` is for Frames."""
-    with contextlib.ExitStack() as stack:
-        before = set(node.of_kind("backend"))
-        work([stack.enter_context(Frames(*place)) for _ in range(70)], operator, 0)
-    wait_until(lambda: set(node.of_kind("backend")) <= before | shared_processes(node), "their processes have ended")
-
-
 def counted(node: Node, frames: Frames, operator: Client, leave: Callable[[Frames], None]) -> None:
     """The processor time of a process counts while it has no connection.  Monitors would take a fall for a restart."""
     def seconds() -> float:
@@ -340,61 +332,6 @@ def counted(node: Node, frames: Frames, operator: Client, leave: Callable[[Frame
     leave(frames)
     # The backend that has served a scrape may just be ending.
     check(seconds() > before - 0.1, "the processor time has fallen")
-
-
-def frequent(server: str, ctl: str) -> None:
-    """Who connects very often with a certificate gets his process again, but nobody else does."""
-    with Node(server, start=False) as node, contextlib.ExitStack() as stack:
-        port, contexts = start_certified(node)
-        operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
-
-        def visit(client: int, name: str) -> tuple[Frames, int]:
-            """A connection that works, and its process."""
-            frames = stack.enter_context(Frames(port, address(client), contexts[name]))
-            work([frames], operator, 1)
-            return frames, activity(node, ctl)[name_of(frames)]["pid"]
-
-        def leave(frames: Frames) -> None:
-            name = name_of(frames)
-            frames.socket.close()
-            wait_until(lambda: name not in activity(node, ctl), "a connection has ended")
-
-        def stays() -> tuple[Frames, int] | None:
-            rush(node, operator, port, address(1), contexts["anna"])
-            frames, process = visit(1, "anna")
-            return (frames, process) if process in shared_processes(node) else leave(frames)
-
-        leave(visit(1, "anna")[0])
-        visit(1, "anna")
-        check(not shared_processes(node), "a process stays for a client that has come twice")
-        last, process = wait_until(stays, "a process stays for a frequent client")
-        beside, other = visit(1, "anna")
-        check(other != process, "the process has two connections at once")
-        kept = shared_processes(node)
-        for turn in range(6):       # more often than the process has slots
-            leave(last)
-            check(turn > 0 or not kept & {visit(1, "bert")[1], visit(2, "anna")[1]}, "another client gets the process")
-            last, process = visit(1, "anna")
-            check(process in kept, "the client does not get its process again")
-        counted(node, last, operator, leave)
-        last, process = visit(1, "anna")
-        os.kill(process, signal.SIGKILL)
-        check(is_over(last), "the connection of a dead process goes on")
-        work([beside, visit(1, "anna")[0]], operator, 2)
-        check(node.stop() == -signal.SIGTERM, "the node does not stop as it should")
-
-
-def frequent_without_name(server: str) -> None:
-    """An address alone may stand for many clients."""
-    port, = free_ports(1)
-    with Node(server, start=False) as node:
-        node.flags = ["--auto-tls", "--listen-client-urls=http://127.0.0.1:%d,https://127.0.0.1:%d" % (node.client, port)]
-        node.start()
-        with contextlib.closing(Client(node.endpoint)) as operator:
-            for place in ((node.client, address(1)), (port, address(2), Tls().context())):
-                for _ in range(2):
-                    rush(node, operator, *place)
-                check(not shared_processes(node), "a process stays for a client without a certificate")
 
 
 def main() -> None:
@@ -408,8 +345,6 @@ def main() -> None:
     tap.run("connections with TLS share processes, too", share_secured, arguments.server, os.path.abspath(arguments.ctl))
     tap.run("long reads of a busy client yield to others", long_reads_yield, arguments.server)
     tap.run("so does a crowd of watches", crowds_yield, arguments.server)
-    tap.run("a frequent client keeps its process", frequent, arguments.server, os.path.abspath(arguments.ctl))
-    tap.run("but not without a certificate", frequent_without_name, arguments.server)
     tap.end()
 
 

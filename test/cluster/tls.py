@@ -467,28 +467,6 @@ def silent_clients(program: str, files: Files) -> None:
         check(answers == [None] * len(answers), "others are kept out: %s" % answers)
 
 
-def handshakers_fail(program: str, files: Files) -> None:
-    """A handshaker that is killed or stopped takes only those clients with it that it has [handshaker-2].  Clients of TLS 1.2 do not need one."""
-    tls = files.tls(files.client)
-    with Node(program, files.flags(), tls=tls) as server:
-        check(refusal(server.client, fixed(files, files.client, ssl.TLSVersion.TLSv1_2)) is None, "TLS 1.2 is refused")
-
-        def ready() -> list[int]:
-            check(refusal(server.client, tls.context()) is None, "a client is refused")
-            return server.of_kind("handshaker")
-        for number in (signal.SIGKILL, signal.SIGSTOP):
-            pids = wait_until(ready, "there are handshakers")
-            with socket.create_connection(("127.0.0.1", server.client), 60) as silent:
-                silent.sendall(b"\x16\x03\x01")
-                check(refusal(server.client, tls.context()) is None, "a client is refused beside a silent one")
-                for pid in pids:
-                    os.kill(pid, number)
-                answers = [refusal(server.client, tls.context()) for _ in range(10)]
-                check(answers == [None] * 10, "after signal %d: %s" % (number, answers))
-            wait_until(lambda pids=pids: not set(pids) & set(server.of_kind("handshaker")), "the old handshakers are gone")
-        check(server.process.poll() is None, "the node has ended")
-
-
 def back_after_restart(program: str, files: Files) -> None:
     """Clients that connect while the node starts again are served."""
     tls = files.tls(files.client)
@@ -536,7 +514,7 @@ def has_any(pid: int, secrets: list[bytes]) -> bool:
 
 
 def key_is_gone(program: str, files: Files) -> str | None:
-    """After a handshake only the postmaster and handshakers have the key in their memory [tls-1]."""
+    """After a handshake only the postmaster has the key in their memory [tls-1]."""
     if os.geteuid() != 0:
         return "needs root, to look into processes"
     for cert, key in (files.server, files.authority.issue("rsa", ip="127.0.0.1", dns="localhost", keys=RSA)):
@@ -548,8 +526,6 @@ def key_is_gone(program: str, files: Files) -> str | None:
             kinds = server.processes()
             check("backend" in kinds.values() and "raft" in kinds.values(), "processes: %s" % kinds)
             for pid, kind in kinds.items():
-                if kind == "handshaker":
-                    continue
                 with contextlib.suppress(FileNotFoundError, ProcessLookupError):        # a health check has ended, and so has its process
                     check(not has_any(pid, secrets), "%s is in a process %s" % (key, kind))
             client.close()
@@ -788,7 +764,7 @@ def main() -> None:
                                 (automatic, False), (automatic_for_members, False),
                                 (refused_files, True), (resumed, True), (revoked_since, True), (reload_under_load, False), (authorities_change, True), (handshakes, True), (refused_politely, True),
                                 (silent_clients, True),
-                                (handshakers_fail, True), (back_after_restart, True),
+                                (back_after_restart, True),
                                 (key_is_gone, True), (peer_matrix, False), (peer_names, False), (members_of_two_authorities, False), (members_move_to_tls, False), (members_without_tls, True), (peer_sessions, False),
                                 (members_with_bad_certificates, True), (peer_reload_under_load, True)):
         if arguments.only not in function.__name__ or (only_rusd and not is_rusd(arguments.server)):

@@ -215,16 +215,13 @@ child_ended(Child *child, int wait_status)
 	if (ended.kind >= PROC_ESSENTIAL_COUNT && ended.kind < PROC_KIND_COUNT)
 	{
 		if (WIFSIGNALED(wait_status))
-			log_warn(ended.kind == PROC_BACKEND      ? "backend was terminated by a signal"
-					 : ended.kind == PROC_COMPARE    ? "compare process was terminated by a signal"
-					 : ended.kind == PROC_ARCHIVER   ? "archiver was terminated by a signal"
-					 : ended.kind == PROC_COLLECTOR  ? "collector was terminated by a signal"
-					 : ended.kind == PROC_HANDSHAKER ? "handshaker was terminated by a signal"
-													 : "peer process was terminated by a signal",
+			log_warn(ended.kind == PROC_BACKEND     ? "backend was terminated by a signal"
+					 : ended.kind == PROC_COMPARE   ? "compare process was terminated by a signal"
+					 : ended.kind == PROC_ARCHIVER  ? "archiver was terminated by a signal"
+					 : ended.kind == PROC_COLLECTOR ? "collector was terminated by a signal"
+													: "peer process was terminated by a signal",
 					 LOG_INTEGER("pid", ended.pid),
 					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
-		if (ended.kind == PROC_HANDSHAKER)
-			handshakes_ended(&ended);
 		if (ended.kind == PROC_PEER)
 		{
 			links_ended(node.shm, ended.slot,
@@ -238,8 +235,6 @@ child_ended(Child *child, int wait_status)
 				node_begin_kill(NODE_FAILED);
 			}
 		}
-		if (ended.kind == PROC_BACKEND && ended.places == 1)
-			sharing_count_end(&ended);
 		if (ended.places > 1)
 			sharing_ended(&ended);
 		else
@@ -263,17 +258,10 @@ endings_reap(void)
 	pid_t pid;
 	int wait_status;
 
-	while ((pid = waitpid(-1, &wait_status, WNOHANG | WUNTRACED)) > 0)
+	while ((pid = waitpid(-1, &wait_status, WNOHANG)) > 0)
 	{
 		Child *child = child_find(pid);
 
-		if (WIFSTOPPED(wait_status))
-		{
-			/* New clients would wait for it in vain.  Another one takes its place. */
-			if (child != NULL && child->kind == PROC_HANDSHAKER)
-				handshakes_kill(child);
-			continue;
-		}
 		/*
 		 * A process that is not in the table of children may be a logger.  It may also be an orphan
 		 * of another program, because the postmaster may be process 1 of a container.

@@ -506,8 +506,7 @@ static bool
 allocate_for_client(const Connection *connection, uint32_t *slot)
 {
 	return slot_allocate(node.shm, slot) ||
-		   (children_from(connection->origin) + handshakes_from(connection->origin) <
-				slots_spare_left(node.shm) &&
+		   (children_from(connection->origin) < slots_spare_left(node.shm) &&
 			slot_allocate_spare(node.shm, slot));
 }
 
@@ -530,20 +529,8 @@ allocate_for_near(const Connection *connection, uint32_t *slot)
 		return false;
 	for (uint32_t i = first; i < first + NEAR_SLOTS; i++)
 		left += slots_are_free(node.shm, i, 1);
-	return children_from(connection->origin) + handshakes_from(connection->origin) < left &&
+	return children_from(connection->origin) < left &&
 		   slot_allocate_among(node.shm, first, NEAR_SLOTS, slot);
-}
-
-/*
- * Handshakers know only TLS 1.3, and the certificate for clients.  Where a client may also speak without
- * TLS, it may wait for a word of the server.
- */
-static bool
-has_handshaker(const ListenSocket *listen_socket)
-{
-	return listen_socket->listener == LISTENER_CLIENT &&
-		   listen_socket->transport == TRANSPORT_TLS &&
-		   strcmp(config.tls_max_version, "TLS1.2") != 0;
 }
 
 /* Allocates the slot of a process that serves only this connection, or for its handshake. */
@@ -556,9 +543,7 @@ allocate_slot(const Connection *connection, const struct sockaddr_storage *addre
 		   (connection->listener == LISTENER_METRICS &&
 			slot_allocate_for_metrics(node.shm, slot)) ||
 		   (connection->transport != TRANSPORT_PLAIN && node.layout.processes_are_scarce &&
-			(has_handshaker(&listen_sockets[connection->listen_number])
-				 ? sharing_allocate_for_handshake(connection, address, slot)
-				 : sharing_allocate_alone(connection->origin, slot)));
+			sharing_allocate_alone(connection->origin, slot));
 }
 
 /* Fills in what the connection has from its listen socket. */
@@ -582,8 +567,6 @@ start_process(Connection *connection, uint32_t slot)
 	has_begun =
 		child_start(node.shm, connection->listener == LISTENER_PEER ? PROC_PEER : PROC_BACKEND,
 					slot, connection);
-	if (connection->keys >= 0)
-		close(connection->keys);
 	if (has_begun)
 		close(connection->socket);
 	else
@@ -594,28 +577,12 @@ start_process(Connection *connection, uint32_t slot)
 	return has_begun;
 }
 
-/* *slot may become another one. */
-static bool
-begin_service(Connection *connection, uint32_t *slot)
-{
-	if (node.layout.processes_are_scarce ? sharing_serve_secured(connection, slot)
-										 : sharing_serve_frequent(connection, *slot))
-		return true;
-	if (*slot != UINT32_MAX || allocate_for_near(connection, slot))
-		return start_process(connection, *slot);
-	if (connection->keys >= 0)
-		close(connection->keys);
-	refuse_connection(connection->socket, "no backend is available");
-	return false;
-}
-
 static void
 serve_connection(int socket, uint32_t listen_number, const struct sockaddr_storage *address)
 {
 	const ListenSocket *listen_socket = &listen_sockets[listen_number];
 	char peer[PEER_NAME_BYTES];
 	Connection new = {.socket = socket,
-					  .keys = -1,
 					  .origin = origin_of(address),
 					  .peer = peer,
 					  .listen_number = listen_number};
@@ -646,24 +613,8 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 			return;
 		}
 	}
-	if (has_handshaker(listen_socket) && handshakes_give(connection, slot))
-		close(connection->socket);
-	else if (begin_service(connection, &slot) && has_limited_handshake(listen_socket))
+	if (start_process(connection, slot) && has_limited_handshake(listen_socket))
 		handshakes_add(connection, slot);
-}
-
-static void
-serve_secured(Connection *connection, uint32_t slot)
-{
-	know_listener(connection);
-	(void) begin_service(connection, &slot);
-}
-
-void
-accepting_serve_secured(void)
-{
-	/* There are at most --max-handshakes. */
-	handshakes_take_answers(serve_secured);
 }
 
 void

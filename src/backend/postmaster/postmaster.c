@@ -26,7 +26,6 @@
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
 #include "tls/contexts.h"
-#include "tls/heap.h"
 #include "utils/config.h"
 #include "utils/log.h"
 
@@ -338,7 +337,6 @@ run_node(void)
 	sigset_t while_waiting;
 
 	forbid_core_dumps();
-	tls_heap_open();
 	tls_set_up_memory();
 	if (!datadir_open(config.data_dir) || !waldir_place(my_folder, config.wal_dir) ||
 		!logging_begin_audit())
@@ -473,7 +471,6 @@ look_now_and_then(void)
 	{
 		node.look_again_ns = now + CERTIFICATES_LOOK_S * NS_PER_S;
 		(void) tls_contexts_look();
-		handshakes_look();
 	}
 	logging_look();
 	if (now - told_ns >= LOG_LOOK_MS * NS_PER_MS)
@@ -523,8 +520,7 @@ keep_helpers(void)
 static void
 wait_for_events(const sigset_t *while_waiting)
 {
-	struct pollfd polled[HANDSHAKERS_MAX + LISTEN_MAX];
-	struct pollfd *listens = polled + HANDSHAKERS_MAX;
+	struct pollfd listens[LISTEN_MAX];
 	/*
 	 * Until the node can serve, connections wait in the accept queue (BOOT-25).  But while this
 	 * member asks the other members, it closes their connections at once.  It cannot answer them
@@ -538,15 +534,13 @@ wait_for_events(const sigset_t *while_waiting)
 							   .tv_nsec = (long) (timeout_ms % 1000) * 1000000};
 	int ready;
 
-	handshakes_poll(polled);
 	for (int i = 0; i < count; i++)
 		listens[i] = (struct pollfd){.fd = (asks ? listen_sockets[i].listener == LISTENER_PEER
 												 : accepting_may(&listen_sockets[i]))
 											   ? listen_sockets[i].fd
 											   : -1,
 									 .events = POLLIN};
-	ready = ppoll(polled, (nfds_t) (HANDSHAKERS_MAX + count), timeout_ms < 0 ? NULL : &timeout,
-				  while_waiting);
+	ready = ppoll(listens, (nfds_t) count, timeout_ms < 0 ? NULL : &timeout, while_waiting);
 	if (ready > 0)
 		signals_let_in(while_waiting);
 	signals_take();
@@ -565,12 +559,7 @@ wait_for_events(const sigset_t *while_waiting)
 	update_links();
 	keep_helpers();
 	if (node.state == NODE_RUN)
-	{
-		if (ready > 0)
-			handshakes_see(polled);
-		accepting_serve_secured();
 		accepting_serve_held();
-	}
 	for (int i = 0; ready > 0 && i < count; i++)
 	{
 		if (listens[i].revents != 0 && asks)
@@ -722,7 +711,6 @@ postmaster_advance(void)
 				atomic_store(&node.shm->requests->stop_wanted, 1);
 				latch_set(&node.shm->latches[PROC_RAFT]);
 				(void) children_signal(PROC_BACKEND, SIGTERM);
-				(void) children_signal(PROC_HANDSHAKER, SIGTERM);
 				handshakes_forget();
 				node_enter(NODE_DRAIN, config_request_limit_ns() + NS_PER_S);
 				advance_stop();

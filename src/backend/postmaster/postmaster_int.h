@@ -152,16 +152,11 @@ extern bool accepting_holds(void);
 extern void accepting_serve_held(void);
 /* For a new process: closes them. */
 extern void accepting_close_held(void);
-/* Starts backends for connections whose handshake is over. */
-extern void accepting_serve_secured(void);
 extern void accepting_take(const ListenSocket *listen_socket);
 /* Closes new connections of members.  Used while this member asks them about the cluster. */
 extern void accepting_turn_away(const ListenSocket *listen_socket);
 
 /* ---- handshakes.c ---- */
-/* Half of them may be leaving while others have begun. */
-#define HANDSHAKERS_MAX 8
-
 /* Returns true if a client at this address may begin a handshake now. */
 extern bool handshakes_have_room(uint64_t origin);
 /*
@@ -169,27 +164,8 @@ extern bool handshakes_have_room(uint64_t origin);
  * nothing.
  */
 extern bool handshakes_take_long(void);
-/* Returns how many clients from there are with handshakers. */
-extern uint32_t handshakes_from(uint64_t origin);
-/* Is the slot kept for a client with which a handshaker shakes hands? */
-extern bool handshakes_have(uint32_t slot);
-/* Gives a connection to a handshaker.  Returns false if none can take it. */
-extern bool handshakes_give(const Connection *connection, uint32_t slot);
 /* The process in the slot makes the handshake itself. */
 extern void handshakes_add(const Connection *connection, uint32_t slot);
-typedef void (*ServeConnection)(Connection *connection, uint32_t slot);
-/* Calls serve() for each connection that comes back from a handshaker, with the slot that was kept for it. */
-extern void handshakes_take_answers(ServeConnection serve);
-/* Sets what to wait for.  After ppoll() call handshakes_see(), and then handshakes_take_answers(). */
-extern void handshakes_poll(struct pollfd polled[static HANDSHAKERS_MAX]);
-extern void handshakes_see(const struct pollfd polled[static HANDSHAKERS_MAX]);
-/* Call it every few seconds.  Ends handshakers that are old, or that do not go on. */
-extern void handshakes_look(void);
-/*
- * For a new process: closes what belongs to handshakers.  Returns this process's socket to the
- * postmaster if it is a handshaker.
- */
-extern int handshakes_leave(void);
 /* Call it when the node stops or has crashed: no handshake survives that. */
 extern void handshakes_forget(void);
 
@@ -258,10 +234,6 @@ extern uint32_t children_count(int kind);
 /* Returns how many connections clients from there have. */
 extern uint32_t children_from(uint64_t origin);
 extern const char *child_kind_name(int kind);
-/* In handshakes.c.  Kills a handshaker that does not go on.  It gets no more clients. */
-extern void handshakes_kill(const Child *child);
-/* The same file.  Call it when a handshaker has ended. */
-extern void handshakes_ended(const Child *child);
 
 /* ---- sharing.c ---- */
 /*
@@ -276,24 +248,6 @@ extern bool sharing_serve(const Connection *connection, const struct sockaddr_st
  * process would get.  Returns false if none are left.
  */
 extern bool sharing_allocate_alone(uint64_t origin, uint32_t *slot);
-/*
- * Allocates a slot for a client with which a handshaker will shake hands, if possible one of a process that
- * serves this client already.  Afterwards sharing_serve_secured() chooses the process.
- */
-extern bool sharing_allocate_for_handshake(const Connection *connection,
-										   const struct sockaddr_storage *address, uint32_t *slot);
-/*
- * If the slot is one of those that shared processes have, gives it back, and the connection to such a process.
- * Otherwise returns false, and *slot is for a process of its own, or UINT32_MAX if there is none.
- */
-extern bool sharing_serve_secured(const Connection *connection, uint32_t *slot);
-/*
- * Where processes are not scarce.  Gives a connection of a frequent client to a process that has stayed for this
- * client, or that will stay, and gives the slot back.  Otherwise returns false.
- */
-extern bool sharing_serve_frequent(const Connection *connection, uint32_t slot);
-/* Call it when a backend with one connection has ended, before its slot is given back. */
-extern void sharing_count_end(const Child *child);
 /* A shared process says that the connection in this slot is over. */
 extern void sharing_take_back(uint32_t slot, uint32_t generation);
 /* Ends shared processes that have had no connection for a while. */

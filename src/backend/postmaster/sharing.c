@@ -13,15 +13,6 @@
  * the process gives its slot back by an order (END_OVER).  Some time after the last one, the
  * postmaster closes its end of the socket, and the process ends.
  *
- * A connection with TLS is passed on after a handshaker has shaken hands, with the keys.  Its client is an
- * address and the name in its certificate.  If a backend has to make the handshake, the connection takes a
- * group for itself.
- *
- * Where processes are not scarce, a few groups are there for frequent clients, which connect anew for each
- * request.  To make and end a process would be a third of what such a request costs.  So the process stays, and
- * gets the client's next connection, but never two at once.  A client needs a certificate for that, because
- * an address alone may stand for many.
- *
  * src/backend/postmaster/sharing.c
  */
 #include "rusd.h"
@@ -33,7 +24,6 @@
 
 #include "pagecache/page.h"
 #include "postmaster_int.h"
-#include "tls/secured.h"
 #include "utils/log.h"
 #include "utils/socket.h"
 
@@ -44,16 +34,6 @@
  * once if few groups are free.
  */
 #define IDLE_NS (10 * NS_PER_S)
-/*
- * A client is frequent if short connections from its address end more often than once in this time, and it is
- * so many of them ahead of that rate.  Long ones that are replaced together would keep the groups for good.
- */
-#define FREQUENT_NS (20 * NS_PER_MS)
-#define FREQUENT_AHEAD 32
-#define SHORT_NS (10 * NS_PER_S)
-#define FREQUENT_ADDRESSES 61
-/* Its process gets connections only for so long.  So nothing stays for good that one of them has left there. */
-#define FREQUENT_LIFE_NS (60 * NS_PER_S)
 
 typedef struct Group
 {
@@ -65,19 +45,9 @@ typedef struct Group
 	uint32_t listen_number;          /* where its client has connected */
 	uint64_t file_generation;        /* of the data file that it can read */
 	struct sockaddr_storage address; /* of its client */
-	char peer_name[SECURED_NAME_BYTES];
 } Group;
 
-/* Each short connection from the address that ends moves until_ns on by FREQUENT_NS. */
-typedef struct Ends
-{
-	uint64_t origin;
-	uint64_t until_ns;
-} Ends;
-
 static Group *groups;
-/* Addresses may push each other out.  Then a frequent client is found later. */
-static Ends ends_by_origin[FREQUENT_ADDRESSES];
 /*
  * A client's connection for which a process is being made.  The process inherits the descriptors,
  * but gets the connection like all others.
@@ -136,26 +106,16 @@ comes_from(const Group *group, const Connection *connection, const struct sockad
 		   sharing_is_same_address(&group->address, address);
 }
 
-static const char *
-name_of(const Connection *connection)
-{
-	return connection->peer_name != NULL ? connection->peer_name : "";
-}
-
 static bool
 takes_more(const Group *group)
 {
-	return group->file_generation == node.shm->file_generation &&
-		   (node.layout.processes_are_scarce ||
-			(group->used == 0 &&
-			 clock_os.monotonic_ns(&clock_os) - group->begun_ns < FREQUENT_LIFE_NS));
+	return group->file_generation == node.shm->file_generation;
 }
 
 static bool
 can_join(const Group *group, const Connection *connection, const struct sockaddr_storage *address)
 {
-	return comes_from(group, connection, address) && takes_more(group) &&
-		   strcmp(group->peer_name, name_of(connection)) == 0;
+	return comes_from(group, connection, address) && takes_more(group);
 }
 
 /* Ends processes that have had no connection for this time. */
@@ -209,9 +169,7 @@ find_free(uint64_t origin, uint32_t own)
 	/* Makes room for the next client. */
 	if (free <= GROUPS_SPARE(count) + 1)
 		end_idle(0);
-	return free > GROUPS_SPARE(count) || children_from(origin) + handshakes_from(origin) < free
-			   ? found
-			   : UINT32_MAX;
+	return free > GROUPS_SPARE(count) || children_from(origin) < free ? found : UINT32_MAX;
 }
 
 bool
@@ -227,7 +185,7 @@ pass(uint32_t number, const Connection *connection)
 {
 	Group *group = &groups[number];
 	PassedConnection passed = {.slot = 0};
-	const int descriptors[] = {connection->socket, connection->keys};
+	const int descriptors[] = {connection->socket};
 	bool is_sent;
 
 	if (!slot_allocate_among(node.shm, first_slot(number), node.layout.group_slots, &passed.slot))
@@ -236,15 +194,12 @@ pass(uint32_t number, const Connection *connection)
 	(void) snprintf(passed.peer, sizeof(passed.peer), "%s", connection->peer);
 	logging_make_badge(passed.slot, connection->peer, &passed.badge);
 	/* Fails if the process has ended, or does not take what waits for it. */
-	is_sent = socket_pass(group->socket, &passed, sizeof(passed), descriptors,
-						  connection->keys >= 0 ? 2 : 1, MSG_DONTWAIT);
+	is_sent = socket_pass(group->socket, &passed, sizeof(passed), descriptors, 1, MSG_DONTWAIT);
 	explicit_bzero(&passed.badge, sizeof(passed.badge));
 	if (is_sent)
 	{
 		group->used++;
 		close(connection->socket);
-		if (connection->keys >= 0)
-			close(connection->keys);
 		return true;
 	}
 	endings_free_slot(passed.slot);
@@ -272,9 +227,7 @@ begin_group(uint32_t number, const Connection *connection, const struct sockaddr
 					 .idle_since_ns = now_ns,
 					 .listen_number = connection->listen_number,
 					 .address = *address};
-	snprintf(group->peer_name, sizeof(group->peer_name), "%s", name_of(connection));
 	several.socket = ends[1];
-	several.keys = -1;
 	several.places = node.layout.group_slots;
 	waiting = connection;
 	set_pid(number, child_start(node.shm, PROC_BACKEND, first_slot(number), &several));
@@ -335,92 +288,8 @@ bool
 sharing_serve(const Connection *connection, const struct sockaddr_storage *address, uint32_t own)
 {
 	Assert(node.layout.processes_are_scarce);
-	return address->ss_family != AF_UNIX &&
-		   (connection->transport == TRANSPORT_PLAIN || connection->keys >= 0) &&
+	return address->ss_family != AF_UNIX && (connection->transport == TRANSPORT_PLAIN) &&
 		   (pass_to_known(connection, address) || pass_to_new(connection, address, own));
-}
-
-void
-sharing_count_end(const Child *child)
-{
-	Ends *ends = &ends_by_origin[child->origin % FREQUENT_ADDRESSES];
-	uint64_t started_ns =
-		atomic_load_explicit(&node.shm->heads[child->slot].started_ns, memory_order_relaxed);
-	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-	uint64_t from_ns = ends->origin == child->origin ? Max(ends->until_ns, now_ns) : now_ns;
-
-	if (clock_os.wall_ns(&clock_os) - started_ns < SHORT_NS)
-		*ends = (Ends){child->origin,
-					   Min(from_ns + FREQUENT_NS, now_ns + 2 * FREQUENT_AHEAD * FREQUENT_NS)};
-}
-
-static bool
-is_frequent(uint64_t origin)
-{
-	const Ends *ends = &ends_by_origin[origin % FREQUENT_ADDRESSES];
-
-	return ends->origin == origin &&
-		   ends->until_ns > clock_os.monotonic_ns(&clock_os) + FREQUENT_AHEAD * FREQUENT_NS;
-}
-
-bool
-sharing_serve_frequent(const Connection *connection, uint32_t slot)
-{
-	struct sockaddr_storage address;
-	socklen_t length = sizeof(address);
-
-	if (node.layout.group_count == 0 || connection->keys < 0 || *name_of(connection) == '\0' ||
-		getpeername(connection->socket, (struct sockaddr *) &address, &length) != 0 ||
-		address.ss_family == AF_UNIX)
-		return false;
-	if (!pass_to_known(connection, &address) &&
-		!(is_frequent(connection->origin) && pass_to_new(connection, &address, UINT32_MAX)))
-		return false;
-	endings_free_slot(slot);
-	return true;
-}
-
-bool
-sharing_allocate_for_handshake(const Connection *connection, const struct sockaddr_storage *address,
-							   uint32_t *slot)
-{
-	/* Beside other handshakes, and beside a process that serves one connection, slots are of no other use. */
-	for (uint32_t i = 0; i < node.layout.group_count; i++)
-		if ((groups == NULL || groups[i].pid == 0) &&
-			!slots_are_free(node.shm, first_slot(i), node.layout.group_slots) &&
-			slot_allocate_among(node.shm, first_slot(i), node.layout.group_slots, slot))
-			return true;
-	for (uint32_t i = 0; groups != NULL && i < node.layout.group_count; i++)
-		if (comes_from(&groups[i], connection, address) &&
-			slot_allocate_among(node.shm, first_slot(i), node.layout.group_slots, slot))
-			return true;
-	return sharing_allocate_alone(connection->origin, slot);
-}
-
-bool
-sharing_serve_secured(const Connection *connection, uint32_t *slot)
-{
-	struct sockaddr_storage address;
-	socklen_t length = sizeof(address);
-	uint32_t group;
-
-	if (*slot < shm_first_shared(&node.layout) || *slot >= shm_end_of_backends(&node.layout))
-		return false;
-	/* Other processes have to let go of a slot before it is free again.  So it is given back last. */
-	if (getpeername(connection->socket, (struct sockaddr *) &address, &length) == 0 &&
-		sharing_serve(connection, &address, *slot))
-	{
-		endings_free_slot(*slot);
-		return true;
-	}
-	group = find_free(connection->origin, *slot);
-	/* The connection gets a process of its own.  It keeps its slot if that is the only one in use there. */
-	if (group != UINT32_MAX && is_unused(group_number(*slot), *slot))
-		return false;
-	endings_free_slot(*slot);
-	if (group == UINT32_MAX || !slot_allocate_among(node.shm, first_slot(group), 1, slot))
-		*slot = UINT32_MAX;
-	return false;
 }
 
 /* Whatever the process says, only its own slots can be meant. */
@@ -433,7 +302,7 @@ sharing_take_back(uint32_t slot, uint32_t generation)
 		slot >= shm_end_of_backends(&node.layout) || !slot_is_live(node.shm, slot, generation))
 		return;
 	group = &groups[group_number(slot)];
-	if (group->pid == 0 || group->used == 0 || handshakes_have(slot))
+	if (group->pid == 0 || group->used == 0)
 		return;
 	endings_free_slot(slot);
 	if (--group->used == 0)
@@ -447,9 +316,7 @@ sharing_ended(const Child *child)
 
 	for (uint32_t slot = slot_next_live(node.shm, child->slot); slot < child->slot + child->places;
 		 slot = slot_next_live(node.shm, slot + 1))
-		/* A handshake gives its slot back when it is over. */
-		if (!handshakes_have(slot))
-			endings_free_slot(slot);
+		endings_free_slot(slot);
 	close_socket(group);
 	set_pid(group_number(child->slot), 0);
 }
@@ -464,6 +331,4 @@ sharing_leave(void)
 	if (waiting == NULL)
 		return;
 	close(waiting->socket);
-	if (waiting->keys >= 0)
-		close(waiting->keys);
 }

@@ -24,8 +24,8 @@
 #include "utils/log.h"
 #include "wal/recovery.h"
 
-/* Slots of the processes compare, archiver and collector, and of handshakers. */
-#define HELPER_SLOTS (3 + HANDSHAKERS_MAX)
+/* Slots of the processes compare, archiver and collector. */
+#define HELPER_SLOTS 3
 /*
  * This many connections to --listen-metrics-urls are allowed in addition to --max-connections.
  * Otherwise a health probe might find no free connection, and a supervisor would kill a healthy
@@ -43,12 +43,6 @@
  * --max-connections.
  */
 #define SPARE_PART 8
-/*
- * So many processes may stay for frequent clients.  Each has a few slots, because the slot of a connection
- * that has ended is not free at once.
- */
-#define FREQUENT_PROCESSES 32
-#define FREQUENT_SLOTS 4
 
 #define MIB ((uint64_t) 1024 * 1024)
 /*
@@ -244,7 +238,7 @@ static uint64_t
 processes_allowed(const char **by)
 {
 	uint64_t allowed = cgroup_limit("", CGROUP_PIDS);
-	uint64_t others = PROCESSES_SPARE + (clients_have_tls() ? HANDSHAKERS_MAX : 0);
+	uint64_t others = PROCESSES_SPARE;
 	struct rlimit limit;
 
 	*by = "pids.max";
@@ -327,19 +321,10 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 			   LOG_UNSIGNED("asked", wanted), LOG_UNSIGNED("allowed", most), LOG_TEXT("by", by));
 		wanted = most;
 	}
-	layout->threads_are_spare = processes / 3 >= wanted + FREQUENT_PROCESSES;
+	layout->threads_are_spare = processes / 3 >= wanted;
 	layout->spare_slots = (uint32_t) Min(wanted / SPARE_PART + 1, allowed - Min(allowed, wanted));
 	if (wanted + layout->spare_slots <= processes)
-	{
-		if (clients_have_tls() &&
-			wanted + layout->spare_slots + FREQUENT_PROCESSES * FREQUENT_SLOTS <=
-				Min(processes, slots))
-		{
-			layout->group_count = FREQUENT_PROCESSES;
-			layout->group_slots = FREQUENT_SLOTS;
-		}
 		return (uint32_t) wanted;
-	}
 	log_info("the PID limit may not allow one backend per connection: above 50% of it, connections "
 			 "from the same client share a backend",
 			 LOG_UNSIGNED("processes", processes), LOG_TEXT("by", by_processes));
@@ -382,13 +367,12 @@ sizing_layout(ShmLayout *layout)
 	layout->metrics_slots = *config.listen_metrics_urls != '\0' ? METRICS_SLOTS : 0;
 	layout->compare_slots = compare_is_wanted() ? 1 : 0;
 	layout->archiver_slots = config_archives() ? 1 : 0;
-	layout->handshaker_slots = clients_have_tls() ? HANDSHAKERS_MAX : 0;
 	layout->collector_slots = 1;
 	connections = sizing_connections(layout, buffers);
 	layout->slot_count = shm_first_backend(layout) + connections + layout->spare_slots +
 						 layout->metrics_slots + layout->local_slots + layout->compare_slots +
-						 layout->archiver_slots + layout->handshaker_slots +
-						 layout->collector_slots + layout->group_count * layout->group_slots;
+						 layout->archiver_slots + layout->collector_slots +
+						 layout->group_count * layout->group_slots;
 	layout->wal_buffer_bytes = raised("wal-buffers", (uint64_t) config.wal_buffers, least);
 	if (wal_segment_bytes_on_disk(my_fs, &on_disk) == RUSD_OK)
 		return keep_segments(layout, on_disk);

@@ -8,7 +8,6 @@
  */
 #include "rusd.h"
 
-#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,8 +17,6 @@
 #include "ipc/process.h"
 #include "session/session.h"
 #include "tls/contexts.h"
-#include "tls/heap.h"
-#include "tls/secured.h"
 #include "utils/log.h"
 
 #define NS_PER_MS 1000000
@@ -112,26 +109,6 @@ secure_shake_hands(const Connection *connection, Stream *stream, uint64_t give_u
 	return session_judge_handshake(connection->peer, stream, status);
 }
 
-/* Goes on where a handshaker has ended.  That one has written the keys before this process began. */
-static bool
-secure_take_over(const Connection *connection, Stream *stream)
-{
-	Secured secured;
-	Status status = RUSD_IO;
-
-	/* Records need a few buffers only, and a heap of their own would cost more. */
-	tls_heap_leave();
-	/* A handshaker that somebody has taken over may have written nothing.  This process may serve others, too. */
-	(void) fcntl(connection->keys, F_SETFL, O_NONBLOCK);
-	if (read(connection->keys, &secured, sizeof(secured)) == sizeof(secured))
-		status = tls_take_over(stream, connection->socket, &secured);
-	explicit_bzero(&secured, sizeof(secured));
-	if (status != RUSD_OK)
-		log_warn("could not serve a connection", LOG_TEXT("remote-addr", connection->peer),
-				 LOG_TEXT("error", status_text(status)));
-	return status == RUSD_OK;
-}
-
 bool
 session_secure(const Connection *connection, Stream *stream)
 {
@@ -141,8 +118,6 @@ session_secure(const Connection *connection, Stream *stream)
 	stream_plain(stream, connection->socket);
 	if (connection->transport == TRANSPORT_PLAIN)
 		return true;
-	if (connection->keys >= 0)
-		return secure_take_over(connection, stream);
 	if (connection->transport == TRANSPORT_TLS || begins_with_tls(connection->socket, give_up_ns))
 		good = secure_shake_hands(connection, stream, give_up_ns);
 	tls_contexts_keep(TLS_NO_SIDE);

@@ -59,7 +59,6 @@ act_for(Served *served)
 static bool
 receive_connection(Several *several, PassedConnection *passed, int descriptors[SOCKET_PASSED_MAX])
 {
-	bool has_keys = several->first->transport != TRANSPORT_PLAIN;
 	int count;
 	ssize_t got =
 		socket_receive_passed(several->socket, passed, sizeof(*passed), descriptors, &count);
@@ -73,9 +72,7 @@ receive_connection(Several *several, PassedConnection *passed, int descriptors[S
 		return false;
 	}
 	Check(got == (ssize_t) sizeof(*passed));
-	if (count == 1 && has_keys)
-		close(descriptors[0]);
-	if (count < 1 + has_keys)
+	if (count < 1)
 		descriptors[0] = -1;
 	return true;
 }
@@ -110,7 +107,6 @@ begin_served(Several *several, const PassedConnection *passed,
 		atomic_load_explicit(&my_shm->heads[passed->slot].generation, memory_order_relaxed);
 	Served *served = MAP_FAILED;
 	int socket = descriptors[0];
-	int keys = several->first->transport != TRANSPORT_PLAIN ? descriptors[1] : -1;
 
 	Check(passed->slot - several->home < several->first->places &&
 		  several->count < lengthof(several->served));
@@ -121,8 +117,6 @@ begin_served(Several *several, const PassedConnection *passed,
 	{
 		log_warn("could not serve a connection: out of memory or too many open files",
 				 LOG_TEXT("remote-addr", passed->peer));
-		if (socket >= 0 && keys >= 0)
-			close(keys);
 		leave_slot(passed->slot, generation, socket);
 		return;
 	}
@@ -131,7 +125,6 @@ begin_served(Several *several, const PassedConnection *passed,
 	served->generation = generation;
 	served->connection = *several->first;
 	served->connection.socket = socket;
-	served->connection.keys = keys;
 	served->connection.peer = served->passed.peer;
 	served->has_news = true;
 	act_for(served);

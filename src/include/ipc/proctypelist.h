@@ -7,8 +7,8 @@
  *
  * There is one process of each essential kind.  They have the slots 0 to PROC_ESSENTIAL_COUNT - 1,
  * in this order.  After them come the slots of links (LINK_SLOTS), for peers and transfers, then
- * those of backends, one each for compare and archiver, those of handshakers, and one for the
- * collector.  The postmaster has no slot.
+ * those of backends, and one each for compare, archiver and collector.
+ * The postmaster has no slot.
  * postmaster/child.c has what each kind runs.
  *
  * src/include/ipc/proctypelist.h
@@ -24,4 +24,3 @@ RUSD_PROC(TRANSFER, "transfer", false)
 RUSD_PROC(COMPARE, "compare", false)
 RUSD_PROC(ARCHIVER, "archiver", false)
 RUSD_PROC(COLLECTOR, "collector", false)
-RUSD_PROC(HANDSHAKER, "handshaker", false)

@@ -126,7 +126,7 @@ static inline uint32_t
 shm_end_of_backends(const ShmLayout *layout)
 {
 	return layout->slot_count - layout->compare_slots - layout->archiver_slots -
-		   layout->handshaker_slots - layout->collector_slots;
+		   layout->collector_slots;
 }
 
 /* The first slot of a backend that may serve several connections. */
@@ -170,8 +170,6 @@ extern bool slots_are_free(const Shm *shm, uint32_t first, uint32_t count);
 extern bool slot_allocate_compare(Shm *shm, uint32_t *slot);
 extern bool slot_allocate_archiver(Shm *shm, uint32_t *slot);
 extern bool slot_allocate_collector(Shm *shm, uint32_t *slot);
-/* Uses only the slots that layout.handshaker_slots counts. */
-extern bool slot_allocate_handshaker(Shm *shm, uint32_t *slot);
 /* `member_id` is 0 for LINK_ACCEPTED. */
 extern bool slot_allocate_link(Shm *shm, LinkKind link, uint64_t member_id, uint32_t *slot);
 /* For an essential process, whose slot has the number of its ProcKind. */

@@ -39,9 +39,4 @@ extern uint32_t proc_cores(void);
 /* For the postmaster.  From now on proc_cores() also heeds the limit of the control group, in children too. */
 extern void proc_read_core_limit(void);
 
-/*
- * For the postmaster, before its first fork().  Returns how many bytes the kernel need not promise
- * to each child any more.
- */
-extern size_t constants_share(void);
 #endif

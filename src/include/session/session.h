@@ -40,12 +40,6 @@ typedef struct Connection
 	 */
 	uint32_t listen_number;
 	/*
-	 * A pipe from which the process reads a Secured, because another one has made the handshake.  -1:
-	 * there is none.
-	 */
-	int keys;
-	const char *peer_name; /* the one in the Secured; else NULL */
-	/*
 	 * 0: the process serves only this connection.  Otherwise it gets so many slots, and `socket` is not
 	 * that of a client.  All its connections come over it, each with a PassedConnection.
 	 */

@@ -41,6 +41,9 @@ static const struct
 	{"a.b.west.example", ns_t_a, "127.0.0.10"},
 	{"localhost", ns_t_a, "192.0.2.1"},
 	{"silent.example", ns_t_a, NULL},
+	{"v4.example", ns_t_a, "127.0.0.12"},
+	{"b.a.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa", ns_t_ptr,
+	 "v6.example"},
 	{"single", ns_t_a, "127.0.0.11"},
 	{"7.0.0.127.in-addr.arpa", ns_t_ptr, "node1.example"},
 	{"7.0.0.127.in-addr.arpa", ns_t_ptr, "first.example"},
@@ -91,17 +94,20 @@ answer(uint8_t message[NS_PACKETSZ])
 	char name[NS_MAXDNAME] = "";
 	uint8_t *at = message + FIXED_BYTES;
 	int type, count = 0;
-	bool known = false;
+	bool known;
 
 	for (; *at != 0; at += 1 + *at)
 		snprintf(name + strlen(name), sizeof(name) - strlen(name), "%s%.*s",
 				 *name == '\0' ? "" : ".", *at, (const char *) at + 1);
 	type = at[1] << 8 | at[2];
 	at += 5;
-	if (strstr(name, ".refused") != NULL)
+	if (strstr(name, ".dropped") != NULL || (strcmp(name, "v4.example") == 0 && type == ns_t_aaaa))
+		return 0;
+	known = strstr(name, ".nodata") != NULL;
+	if (strstr(name, ".refused") != NULL || strstr(name, ".servfail") != NULL)
 	{
 		message[2] = 0x81;
-		message[3] = 0x80 | ns_r_refused;
+		message[3] = 0x80 | (strstr(name, ".refused") != NULL ? ns_r_refused : ns_r_servfail);
 		return (size_t) (at - message);
 	}
 	for (size_t i = 0; i < lengthof(zone); i++)
@@ -139,11 +145,13 @@ serve_names(int file)
 	{
 		struct sockaddr_in from;
 		socklen_t length = sizeof(from);
+		size_t size;
 
 		if (recvfrom(file, message, NS_PACKETSZ, 0, (void *) &from, &length) < FIXED_BYTES)
 			_exit(1);
-		if ((size_t) sendto(file, message, answer(message), 0, (void *) &from, length) == 0)
-			continue;
+		size = answer(message);
+		if (size > 0)
+			(void) sendto(file, message, size, 0, (void *) &from, length);
 	}
 }
 
@@ -397,6 +405,7 @@ an_address_has_all_its_names(void **state)
 	/* c-ares tells one of the names twice. */
 	is_called("127.0.0.7", "node1.example", true, "first.example node1.example");
 	is_called("127.0.0.7", "first.example", true, "first.example");
+	is_called("2001:db8::ab", "v6.example", true, "v6.example");
 	is_called("127.0.0.99", NULL, false, "");
 }
 
@@ -420,6 +429,108 @@ records_are_found_in_search_domains(void **state)
 	/* The name is there, but has no such record. */
 	assert_int_equal(srv_lookup("node1.example", records, 2, error), -1);
 	assert_string_equal(error, "lookup node1.example: no such host");
+}
+
+/* ---- failing servers and domains ---- */
+
+static void
+search_continues_after_a_failing_domain(void **state)
+{
+	char error[SRV_ERROR_BYTES] = "";
+	SrvRecord records[2];
+
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	write_file("/etc/resolv.conf", "search a.servfail a.nodata a.refused .. west.example.\n");
+	leads_to("etcd", "127.0.0.9");
+	leads_to("single", "127.0.0.11");
+	assert_int_equal(srv_lookup("_etcd-server._tcp.etcd", records, 2, error), 2);
+	write_file("/etc/resolv.conf", "search a.servfail\n");
+	fails("etcd", "lookup etcd: DNS server returned general failure");
+	write_file("/etc/resolv.conf", "search a.dropped west.example\noptions timeout:1\n");
+	leads_to("etcd", "127.0.0.9");
+}
+
+static void
+unanswered_aaaa_query_keeps_ipv4(void **state)
+{
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	leads_to("v4.example", "127.0.0.12");
+}
+
+static void
+dead_server_is_tried_once_per_lookup(void **state)
+{
+	struct sockaddr_in at = {.sin_family = AF_INET,
+							 .sin_port = htons(NS_DEFAULTPORT),
+							 .sin_addr = {htonl(INADDR_LOOPBACK + 1)}};
+	char message[NS_PACKETSZ];
+	int queries = 0;
+	int dead;
+
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	dead = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+	assert_int_equal(bind(dead, (void *) &at, sizeof(at)), 0);
+	write_file("/etc/resolv.conf", "nameserver 127.0.0.2\nnameserver ::1\nnameserver 127.0.0.1\n"
+								   "search a b c d e f g h\noptions ndots:5\n");
+	leads_to("node1.example", "127.0.0.7");
+	while (recv(dead, message, sizeof(message), 0) > 0)
+		queries++;
+	assert_int_equal(queries, 2); /* A and AAAA */
+	is_called("127.0.0.7", "first.example", true, "first.example");
+	close(dead);
+}
+
+static void
+nsswitch_orders_the_sources(void **state)
+{
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	write_file("/etc/hosts", "127.0.0.3 other node1.example\n");
+	write_file("/etc/nsswitch.conf", "hosts: dns files\n");
+	leads_to("node1.example", "127.0.0.7");
+	leads_to("other", "127.0.0.3");
+	write_file("/etc/nsswitch.conf", "hosts:\tmdns4 files dns\n");
+	leads_to("node1.example", "127.0.0.3");
+}
+
+/* Seeded: whatever precedes it, the last search list counts. */
+static void
+malformed_lines_are_ignored(void **state)
+{
+	static const char *const pieces[] = {"\nnameserver",
+										 "\nsearch",
+										 "\ndomain",
+										 "\noptions",
+										 " ndots:",
+										 " attempts:",
+										 "99999999999999999999",
+										 "-1",
+										 " ",
+										 "\r\n",
+										 "#",
+										 ";",
+										 ".",
+										 "%",
+										 "x"};
+	unsigned seed = 1;
+
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	for (int round = 0; round < 200; round++)
+	{
+		FILE *file = fopen("/etc/resolv.conf", "we");
+
+		assert_non_null(file);
+		fputs("nameserver 127.0.0.1\r\n", file);
+		for (int i = 0; i < round; i++)
+			fputs(pieces[(size_t) rand_r(&seed) % lengthof(pieces)], file);
+		fputs("\nsearch\twest.example", file);
+		assert_int_equal(fclose(file), 0);
+		leads_to("etcd", "127.0.0.9");
+	}
 }
 
 /* ---- unix sockets ---- */
@@ -460,6 +571,11 @@ main(void)
 		cmocka_unit_test_setup(who_is_not_found_is_named, begin_test),
 		cmocka_unit_test_setup(an_address_has_all_its_names, begin_test),
 		cmocka_unit_test_setup(records_are_found_in_search_domains, begin_test),
+		cmocka_unit_test_setup(search_continues_after_a_failing_domain, begin_test),
+		cmocka_unit_test_setup(unanswered_aaaa_query_keeps_ipv4, begin_test),
+		cmocka_unit_test_setup(dead_server_is_tried_once_per_lookup, begin_test),
+		cmocka_unit_test_setup(nsswitch_orders_the_sources, begin_test),
+		cmocka_unit_test_setup(malformed_lines_are_ignored, begin_test),
 		cmocka_unit_test(a_socket_has_one_address),
 	};
 

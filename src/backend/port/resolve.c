@@ -33,19 +33,145 @@
 
 #define DNS_NAME_BYTES 1026 /* the longest name, and a dot */
 
-/* ==== questions to DNS ==== */
+#define BLANKS " \t\r\n"
+
+/* ==== resolv.conf(5) ==== */
 
 /*
- * c-ares reads /etc/resolv.conf, /etc/nsswitch.conf and /etc/hosts anew for each question.  Without
- * the first of them, it asks 127.0.0.1.
- *
- * A question is made between dns_begin() and dns_end(), and its callback is called before dns_end()
- * returns.
+ * c-ares sends single queries and parses the responses.  Servers, retries and the search list are
+ * handled here, because c-ares 1.18 ignores `timeout` and `attempts`, ends a search at the first
+ * domain that fails, and waits for a dead server again for each domain.
  */
 
-/* c-ares 1.18 would wait for 75 s, if the file does not say otherwise. */
-#define ASK_AGAIN_MS 2000
-#define TRIES 3
+/* Limits and defaults of resolv.conf(5); SEARCH_BYTES is that of Kubernetes. */
+#define SERVERS_MAX 3
+#define SEARCH_BYTES 2049
+#define NDOTS_MAX 15
+#define TIMEOUT_DEFAULT_S 5
+#define TIMEOUT_MAX_S 30
+#define ATTEMPTS_DEFAULT 2
+#define ATTEMPTS_MAX 5
+
+/* The configuration, which is read again for each lookup, and the state of that lookup. */
+typedef struct Resolver
+{
+	char servers[SERVERS_MAX][INET6_ADDRSTRLEN + IF_NAMESIZE];
+	int server_count;
+	char search[SEARCH_BYTES]; /* domains, separated by blanks */
+	int ndots;
+	int timeout_s;
+	int attempts;
+	bool uses_tcp;
+	bool dns_before_hosts;
+	int first_server; /* the server that has responded last */
+	uint64_t deadline_ns;
+} Resolver;
+
+static void
+parse_number(const char *option, const char *name, int least, int most, int *value)
+{
+	if (strncmp(option, name, strlen(name)) == 0)
+	{
+		long number = strtol(option + strlen(name), NULL, 10);
+
+		*value = (int) Min(Max(number, least), most);
+	}
+}
+
+static void
+parse_options(Resolver *resolver, const char *text)
+{
+	for (; *(text += strspn(text, BLANKS)) != '\0'; text += strcspn(text, BLANKS))
+	{
+		parse_number(text, "ndots:", 0, NDOTS_MAX, &resolver->ndots);
+		parse_number(text, "timeout:", 1, TIMEOUT_MAX_S, &resolver->timeout_s);
+		parse_number(text, "attempts:", 1, ATTEMPTS_MAX, &resolver->attempts);
+		resolver->uses_tcp |= strncmp(text, "use-vc", strlen("use-vc")) == 0;
+	}
+}
+
+static void
+parse_line(Resolver *resolver, const char *keyword, const char *rest)
+{
+	if (strcmp(keyword, "nameserver") == 0 && resolver->server_count < SERVERS_MAX)
+	{
+		char *server = resolver->servers[resolver->server_count];
+		struct addrinfo *valid;
+
+		snprintf(server, sizeof(resolver->servers[0]), "%.*s", (int) strcspn(rest, BLANKS), rest);
+		valid = resolve_known(server, "0");
+		resolver->server_count += valid != NULL;
+		resolve_free(valid);
+	}
+	else if (strcmp(keyword, "search") == 0 || strcmp(keyword, "domain") == 0)
+		snprintf(resolver->search, sizeof(resolver->search), "%s", rest);
+	else if (strcmp(keyword, "options") == 0)
+		parse_options(resolver, rest);
+	else if (strcmp(keyword, "hosts") == 0)
+	{
+		for (; *rest != '\0' && strncmp(rest, "files", strlen("files")) != 0;
+			 rest += strcspn(rest, BLANKS), rest += strspn(rest, BLANKS))
+			resolver->dns_before_hosts |= strncmp(rest, "dns", strlen("dns")) == 0;
+	}
+}
+
+static void
+parse_file(Resolver *resolver, const char *path)
+{
+	FILE *file = fopen(path, "re");
+	char *line = NULL;
+	size_t size = 0;
+
+	if (file == NULL)
+		return;
+	while (getline(&line, &size, file) > 0)
+	{
+		char *keyword, *rest;
+
+		line[strcspn(line, "#;")] = '\0';
+		keyword = strtok_r(line, BLANKS ":", &rest);
+		if (keyword != NULL && rest != NULL)
+			parse_line(resolver, keyword, rest + strspn(rest, BLANKS));
+	}
+	free(line);
+	fclose(file);
+}
+
+static void
+resolver_init(Resolver *resolver, uint64_t deadline_ns)
+{
+	const char *domains = getenv("LOCALDOMAIN");
+	const char *options = getenv("RES_OPTIONS");
+	char host[NI_MAXHOST];
+	const char *dot = gethostname(host, sizeof(host)) == 0 ? strchr(host, '.') : NULL;
+
+	*resolver = (Resolver){.ndots = 1,
+						   .timeout_s = TIMEOUT_DEFAULT_S,
+						   .attempts = ATTEMPTS_DEFAULT,
+						   .deadline_ns = deadline_ns};
+	if (dot != NULL)
+		parse_line(resolver, "search", dot + 1);
+	parse_file(resolver, "/etc/resolv.conf");
+	parse_file(resolver, "/etc/nsswitch.conf");
+	if (domains != NULL)
+		parse_line(resolver, "search", domains);
+	if (options != NULL)
+		parse_options(resolver, options);
+	if (resolver->server_count == 0)
+		parse_line(resolver, "nameserver", "127.0.0.1");
+}
+
+/* ==== DNS queries ==== */
+
+/* With the default timeout, one silent server or domain would use up all of DNS_WAIT_NS. */
+#define FIRST_TIMEOUT_S 2
+
+/* The first field of each kind of query.  The callback that send() registers sets `status`. */
+typedef struct Query
+{
+	void (*send)(struct Query *query, ares_channel channel, const char *name);
+	int status; /* of c-ares */
+} Query;
 
 /* One for each name server that is asked, and one more if its answer is long. */
 #define SOCKETS_MAX 8
@@ -63,24 +189,9 @@ resolve_stop(void)
 	is_stopped = 1;
 }
 
-/* Reads the system's configuration.  Returns a status of c-ares. */
-static int
-dns_begin(ares_channel *channel)
-{
-	struct ares_options options = {.timeout = ASK_AGAIN_MS, .tries = TRIES};
-	int status = ares_library_init(ARES_LIB_INIT_ALL);
-
-	if (status != ARES_SUCCESS)
-		return status;
-	status = ares_init_options(channel, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
-	if (status != ARES_SUCCESS)
-		ares_library_cleanup();
-	return status;
-}
-
-/* Waits for the answers.  What has no answer at the deadline is cancelled. */
+/* Waits until the channel has no open query, or until the deadline. */
 static void
-dns_end(ares_channel channel, uint64_t deadline_ns)
+dns_wait(ares_channel channel, uint64_t deadline_ns)
 {
 	struct timeval buffer;
 	const struct timeval *left;
@@ -120,30 +231,115 @@ dns_end(ares_channel channel, uint64_t deadline_ns)
 			ares_process_fd(channel, readable ? polled[i].fd : ARES_SOCKET_BAD,
 							writable ? polled[i].fd : ARES_SOCKET_BAD);
 		}
-		/* This asks again what has had no answer for too long. */
+		/* Processes timeouts. */
 		ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 	}
-	ares_destroy(channel);
+}
+
+/* Sends the query to one server, once.  If `server` is NULL, consults the hosts file instead. */
+static int
+query_once(const Resolver *resolver, Query *query, const char *name, const char *server,
+		   int timeout_s)
+{
+	char source[] = {server == NULL ? 'f' : 'b', '\0'};
+	struct ares_options options = {.flags = ARES_FLAG_NOCHECKRESP |
+											(resolver->uses_tcp ? ARES_FLAG_USEVC : 0),
+								   .timeout = timeout_s * MS_PER_S,
+								   .tries = 1,
+								   .ndomains = 0,
+								   .lookups = source};
+	ares_channel channel;
+
+	query->status = ares_library_init(ARES_LIB_INIT_ALL);
+	if (query->status != ARES_SUCCESS)
+		return query->status;
+	query->status = ares_init_options(&channel, &options,
+									  ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+										  ARES_OPT_DOMAINS | ARES_OPT_LOOKUPS);
+	if (query->status == ARES_SUCCESS)
+	{
+		if (server != NULL)
+			query->status = ares_set_servers_csv(channel, server);
+		if (query->status == ARES_SUCCESS)
+			query->send(query, channel, name);
+		dns_wait(channel, resolver->deadline_ns);
+		ares_destroy(channel); /* calls the callback if the query is still open */
+	}
 	ares_library_cleanup();
+	return query->status;
+}
+
+static bool
+is_negative(int status)
+{
+	return status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_EBADNAME;
+}
+
+/* Tries the servers in turn until one gives a positive or a negative answer. */
+static int
+query_servers(Resolver *resolver, Query *query, const char *name)
+{
+	int status = ARES_ECONNREFUSED;
+
+	for (int i = 0; i < resolver->attempts * resolver->server_count; i++)
+	{
+		int server = (resolver->first_server + i) % resolver->server_count;
+		bool is_first = i < resolver->server_count && resolver->attempts > 1;
+
+		if (clock_os.monotonic_ns(&clock_os) >= resolver->deadline_ns)
+			return ARES_ETIMEOUT;
+		status = query_once(resolver, query, name, resolver->servers[server],
+							Min(resolver->timeout_s, is_first ? FIRST_TIMEOUT_S : TIMEOUT_MAX_S));
+		if (status == ARES_SUCCESS || is_negative(status))
+		{
+			resolver->first_server = server;
+			break;
+		}
+	}
+	return status;
 }
 
 /*
- * c-ares gives up if one of the search domains cannot be asked.  For example "search ." makes no valid
- * name, and a server may refuse a domain.  Returns true if the name shall be asked for once more, as it
- * was written.  Then `absolute` has it with a dot at its end.
+ * One step of a search.  `status` is the result so far.  A server failure outranks a negative
+ * answer for another domain, because the name may well exist.
  */
-static bool
-dns_asks_again(int status, const char *name, char absolute[DNS_NAME_BYTES])
+static int
+query_domain(Resolver *resolver, Query *query, const char *name, const char *domain, int status)
 {
-	size_t length = strlen(name);
+	char absolute[DNS_NAME_BYTES];
+	int length;
+	int result;
 
-	if (status != ARES_EBADNAME && status != ARES_EFORMERR && status != ARES_ESERVFAIL &&
-		status != ARES_ENOTIMP && status != ARES_EREFUSED && status != ARES_ECONNREFUSED)
-		return false;
-	if (length == 0 || length + 2 > DNS_NAME_BYTES || name[length - 1] == '.')
-		return false;
-	(void) snprintf(absolute, DNS_NAME_BYTES, "%s.", name);
-	return true;
+	if (status == ARES_SUCCESS)
+		return status;
+	length = snprintf(absolute, sizeof(absolute), "%s.%.*s.", name, (int) strcspn(domain, BLANKS),
+					  domain);
+	if (length >= (int) sizeof(absolute))
+		return status;
+	while (length > 1 && absolute[length - 2] == '.')
+		absolute[--length] = '\0';
+	result = query_servers(resolver, query, absolute);
+	return is_negative(result) ? status : result;
+}
+
+/* Tries the name as it is and in each search domain, until a query succeeds. */
+static int
+query_search(Resolver *resolver, Query *query, const char *name)
+{
+	int status = ARES_ENOTFOUND;
+	int dots = 0;
+
+	for (const char *dot = name; (dot = strchr(dot, '.')) != NULL; dot++, dots++)
+		if (dot[1] == '\0')
+			return query_servers(resolver, query, name);
+	if (dots >= resolver->ndots)
+		status = query_domain(resolver, query, name, "", status);
+	for (const char *domain = resolver->search; *(domain += strspn(domain, BLANKS)) != '\0';
+		 domain += strcspn(domain, BLANKS))
+		status = query_domain(resolver, query, name, domain, status);
+	if (dots < resolver->ndots)
+		status = query_domain(resolver, query, name, "", status);
+	return status;
 }
 
 /* Returns what went wrong, in the words that etcd has for it. */
@@ -183,8 +379,8 @@ typedef struct Address
 /* What the callback of c-ares needs and finds. */
 typedef struct Answer
 {
+	Query query;
 	in_port_t port;
-	int status;
 	struct addrinfo *found;
 } Answer;
 
@@ -272,7 +468,9 @@ take_addresses(void *arg, int status, int timeouts, struct ares_addrinfo *result
 	struct addrinfo **end = &answer->found;
 
 	(void) timeouts;
-	answer->status = status;
+	resolve_free(answer->found);
+	answer->found = NULL;
+	answer->query.status = status;
 	if (result == NULL)
 		return;
 	for (const struct ares_addrinfo_node *node = result->nodes; node != NULL; node = node->ai_next)
@@ -280,7 +478,7 @@ take_addresses(void *arg, int status, int timeouts, struct ares_addrinfo *result
 		*end = make_address(node->ai_addr, (socklen_t) node->ai_addrlen);
 		if (*end == NULL)
 		{
-			answer->status = ARES_ENOMEM;
+			answer->query.status = ARES_ENOMEM;
 			break;
 		}
 		if (node->ai_family == AF_INET)
@@ -289,20 +487,18 @@ take_addresses(void *arg, int status, int timeouts, struct ares_addrinfo *result
 			((struct sockaddr_in6 *) (void *) (*end)->ai_addr)->sin6_port = answer->port;
 		end = &(*end)->ai_next;
 	}
+	/* The response had only a CNAME. */
+	if (answer->query.status == ARES_SUCCESS && answer->found == NULL)
+		answer->query.status = ARES_ENODATA;
 	ares_freeaddrinfo(result);
 }
 
 static void
-ask_for_addresses(const char *host, uint64_t deadline_ns, Answer *answer)
+ask_for_addresses(Query *query, ares_channel channel, const char *name)
 {
 	const struct ares_addrinfo_hints hints = {.ai_family = AF_UNSPEC};
-	ares_channel channel;
 
-	answer->status = dns_begin(&channel);
-	if (answer->status != ARES_SUCCESS)
-		return;
-	ares_getaddrinfo(channel, host, NULL, &hints, take_addresses, answer);
-	dns_end(channel, deadline_ns);
+	ares_getaddrinfo(channel, name, NULL, &hints, take_addresses, query);
 }
 
 struct addrinfo *
@@ -310,18 +506,24 @@ resolve_until(const char *host, const char *port, uint64_t deadline_ns,
 			  char error[RESOLVE_ERROR_BYTES])
 {
 	struct addrinfo *known = resolve_known(host, port);
-	Answer answer = {.port = read_port(port)};
-	char absolute[DNS_NAME_BYTES];
+	Answer answer = {.query.send = ask_for_addresses, .port = read_port(port)};
+	Resolver resolver;
+	int status = ARES_ENOTFOUND;
 
 	if (known != NULL)
 		return known;
-	ask_for_addresses(host, deadline_ns, &answer);
-	if (dns_asks_again(answer.status, host, absolute))
-		ask_for_addresses(absolute, deadline_ns, &answer);
-	if (answer.status == ARES_SUCCESS)
+	resolver_init(&resolver, deadline_ns);
+	if (resolver.dns_before_hosts)
+		status = query_search(&resolver, &answer.query, host);
+	if (status == ARES_SUCCESS ||
+		query_once(&resolver, &answer.query, host, NULL, resolver.timeout_s) == ARES_SUCCESS)
+		return answer.found;
+	if (!resolver.dns_before_hosts)
+		status = query_search(&resolver, &answer.query, host);
+	if (status == ARES_SUCCESS)
 		return answer.found;
 	resolve_free(answer.found);
-	snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", host, dns_error(answer.status));
+	snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", host, dns_error(status));
 	return NULL;
 }
 
@@ -407,10 +609,11 @@ resolve_meet(const struct addrinfo *left, const struct addrinfo *right)
  */
 
 #define HOSTS_FILE "/etc/hosts"
-#define BLANKS " \t\r\n"
 
 typedef struct Asker
 {
+	Query query;
+	const struct sockaddr *address;
 	bool (*fits)(void *arg, const char *name);
 	void *arg;
 	bool has_name; /* there was a name */
@@ -487,33 +690,66 @@ ask_hosts_file(const struct sockaddr *address, Asker *asker)
 
 /* c-ares has all names among the aliases, the first one too. */
 static void
-take_names(void *arg, int status, int timeouts, struct hostent *host)
+take_names(void *arg, int status, int timeouts, unsigned char *message, int length)
 {
+	Asker *asker = arg;
+	socklen_t address_length;
+	const void *address = names_bytes_of(asker->address, &address_length);
+	struct hostent *host;
+
 	(void) timeouts;
+	if (status == ARES_SUCCESS)
+		status = ares_parse_ptr_reply(message, length, address, (int) address_length,
+									  asker->address->sa_family, &host);
+	asker->query.status = status;
 	if (status != ARES_SUCCESS)
 		return;
-	names_offer(arg, host->h_name);
+	names_offer(asker, host->h_name);
 	for (char **alias = host->h_aliases; *alias != NULL; alias++)
-		names_offer(arg, *alias);
+		names_offer(asker, *alias);
+	ares_free_hostent(host);
+}
+
+/* Not ares_gethostbyaddr(), which reports a timeout as a negative answer. */
+static void
+ask_for_names(Query *query, ares_channel channel, const char *name)
+{
+	ares_query(channel, name, ns_c_in, ns_t_ptr, take_names, query);
+}
+
+/* RFC 1035, section 3.5, and RFC 3596, section 2.5. */
+static void
+reverse_name(const struct sockaddr *address, char name[DNS_NAME_BYTES])
+{
+	bool is_ipv4 = address->sa_family == AF_INET;
+	socklen_t length;
+	const uint8_t *bytes = names_bytes_of(address, &length);
+
+	while (length-- > 0)
+		name += is_ipv4 ? snprintf(name, sizeof("255."), "%u.", bytes[length])
+						: snprintf(name, sizeof("f.f."), "%x.%x.", bytes[length] & 0xf,
+								   bytes[length] >> 4);
+	snprintf(name, sizeof("in-addr.arpa."), "%s.arpa.", is_ipv4 ? "in-addr" : "ip6");
 }
 
 bool
 resolve_names(const char *address, bool (*fits)(void *arg, const char *name), void *arg)
 {
-	Asker asker = {.fits = fits, .arg = arg};
+	Asker asker = {.query.send = ask_for_names, .fits = fits, .arg = arg};
 	struct addrinfo *found = resolve_known(address, "0");
-	ares_channel channel;
 
 	if (found == NULL)
 		return false;
+	asker.address = found->ai_addr;
 	ask_hosts_file(found->ai_addr, &asker);
-	if (!asker.has_name && dns_begin(&channel) == ARES_SUCCESS)
+	if (!asker.has_name)
 	{
-		socklen_t length;
-		const void *bytes = names_bytes_of(found->ai_addr, &length);
+		char name[DNS_NAME_BYTES];
+		Resolver resolver;
 
-		ares_gethostbyaddr(channel, bytes, (int) length, found->ai_family, take_names, &asker);
-		dns_end(channel, clock_os.monotonic_ns(&clock_os) + DNS_WAIT_NS);
+		reverse_name(asker.address, name);
+		resolver_init(&resolver, clock_os.monotonic_ns(&clock_os) + DNS_WAIT_NS);
+		(void) query_servers(&resolver, &asker.query, name);
 	}
 	resolve_free(found);
 	return asker.is_done;
@@ -524,10 +760,10 @@ resolve_names(const char *address, bool (*fits)(void *arg, const char *name), vo
 /* What the callback of c-ares needs and finds. */
 typedef struct srv_Answer
 {
+	Query query;
 	SrvRecord *records;
 	int max;
 	int count;
-	int status;
 } srv_Answer;
 
 static void
@@ -537,7 +773,11 @@ take_records(void *arg, int status, int timeouts, unsigned char *message, int le
 	struct ares_srv_reply *all = NULL;
 
 	(void) timeouts;
-	answer->status = status == ARES_SUCCESS ? ares_parse_srv_reply(message, length, &all) : status;
+	answer->count = 0;
+	answer->query.status =
+		status == ARES_SUCCESS ? ares_parse_srv_reply(message, length, &all) : status;
+	if (answer->query.status == ARES_SUCCESS && all == NULL)
+		answer->query.status = ARES_ENODATA;
 	for (const struct ares_srv_reply *record = all; record != NULL; record = record->next)
 	{
 		SrvRecord *taken = &answer->records[answer->count];
@@ -547,7 +787,7 @@ take_records(void *arg, int status, int timeouts, unsigned char *message, int le
 			host_length--;
 		if (answer->count == answer->max || host_length >= sizeof(taken->target))
 		{
-			answer->status = ARES_EBADRESP;
+			answer->query.status = ARES_EBADRESP;
 			break;
 		}
 		memcpy(taken->target, record->host, host_length);
@@ -560,32 +800,24 @@ take_records(void *arg, int status, int timeouts, unsigned char *message, int le
 }
 
 static void
-ask_for_records(const char *name, uint64_t deadline_ns, srv_Answer *answer)
+ask_for_records(Query *query, ares_channel channel, const char *name)
 {
-	ares_channel channel;
-
-	answer->status = dns_begin(&channel);
-	if (answer->status != ARES_SUCCESS)
-		return;
-	ares_search(channel, name, ns_c_in, ns_t_srv, take_records, answer);
-	dns_end(channel, deadline_ns);
+	ares_query(channel, name, ns_c_in, ns_t_srv, take_records, query);
 }
 
 int
 srv_lookup(const char *name, SrvRecord *records, int max, char error[SRV_ERROR_BYTES])
 {
-	srv_Answer answer = {.records = records, .max = max};
-	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + DNS_WAIT_NS;
-	char absolute[DNS_NAME_BYTES];
+	srv_Answer answer = {.query.send = ask_for_records, .records = records, .max = max};
+	Resolver resolver;
+	int status;
 
-	ask_for_records(name, deadline_ns, &answer);
-	if (dns_asks_again(answer.status, name, absolute))
-		ask_for_records(absolute, deadline_ns, &answer);
-	if (answer.status == ARES_SUCCESS && answer.count > 0)
+	resolver_init(&resolver, clock_os.monotonic_ns(&clock_os) + DNS_WAIT_NS);
+	status = query_search(&resolver, &answer.query, name);
+	if (status == ARES_SUCCESS)
 		return answer.count;
 	snprintf(error, SRV_ERROR_BYTES, "lookup %.200s: %s", name,
-			 answer.status == ARES_SUCCESS    ? dns_error(ARES_ENODATA)
-			 : answer.status == ARES_EBADRESP ? "malformed response or too many records"
-											  : dns_error(answer.status));
+			 status == ARES_EBADRESP ? "malformed response or too many records"
+									 : dns_error(status));
 	return -1;
 }

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -66,9 +67,9 @@ static const Meeting meetings[] = {
 	{"a client without a certificate", .client = {.shows = ""},
 	 .refusal = "peer did not return a certificate"},
 	{"a client of a stranger", .client = {.shows = "stranger"},
-	 .refusal = "certificate CN=stranger: unable to get local issuer certificate"},
+	 .refusal = "certificate CN=stranger: self-signed certificate"},
 	{"a server of a stranger", .server = {.shows = "stranger"},
-	 .refusal = "certificate CN=stranger: unable to get local issuer certificate"},
+	 .refusal = "certificate CN=stranger: self-signed certificate"},
 	{"a client that has expired", .client = {.shows = "expired"},
 	 .refusal = "certificate CN=expired: certificate has expired"},
 	{"a server that has expired", .server = {.shows = "expired"},
@@ -172,6 +173,7 @@ __wrap_resolve_names(const char *address, bool (*fits)(void *arg, const char *na
 }
 
 static Certs certs;
+static bool use_import;
 static char directory[] = "/tmp/rusd-handshake.XXXXXX";
 
 /* ---- files ---- */
@@ -275,6 +277,21 @@ context_of(const End *end, bool listens)
 		save_revoked(end->revoked, crl);
 	if (tls_context_create(&options, &context, message, sizeof(message)) != RUSD_OK)
 		fail_msg("%s", message);
+	if (listens && use_import)
+	{
+		int file = tls_context_export(context);
+
+		assert_true(file >= 0);
+		assert_int_equal(pwrite(file, "x", 1, 0), -1);
+		tls_context_destroy(context);
+		unlink(cert);
+		unlink(key);
+		unlink(trusted);
+		unlink(crl);
+		context = tls_context_import(&options, file);
+		assert_non_null(context);
+		close(file);
+	}
 	return context;
 }
 
@@ -347,6 +364,58 @@ the_right_ones_are_let_in(void **state)
 	assert_int_equal(wrong, 0);
 }
 
+static void
+imported_context_behaves_the_same(void **state)
+{
+	use_import = true;
+	the_right_ones_are_let_in(state);
+	use_import = false;
+}
+
+/* The record buffers alone would take 48 KiB. */
+static void
+idle_connections_release_buffers(void **state)
+{
+	static Stream streams[50][2];
+	TlsContext *server = context_of(&(End){0}, true), *client = context_of(&(End){0}, false);
+	char refusal[STREAM_ERROR_SIZE];
+	size_t before = mallinfo2().uordblks, each;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(streams); i++)
+	{
+		int sockets[2];
+
+		assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets), 0);
+		assert_int_equal(tls_accept(&streams[i][0], server, sockets[0], "", 0), RUSD_OK);
+		assert_int_equal(tls_connect(&streams[i][1], client, sockets[1], "localhost", "h2"),
+						 RUSD_OK);
+		shake_hands(streams[i], refusal);
+		assert_string_equal(refusal, "");
+		for (int side = 0; side < 2; side++)
+		{
+			uint8_t byte = 0;
+
+			assert_int_equal(stream_write(&streams[i][side], &byte, 1), 1);
+			assert_int_equal(stream_read(&streams[i][1 - side], &byte, 1), 1);
+		}
+		stream_close(&streams[i][1]);
+		close(sockets[1]);
+	}
+	each = (mallinfo2().uordblks - before) / lengthof(streams);
+	for (size_t i = 0; i < lengthof(streams); i++)
+	{
+		stream_close(&streams[i][0]);
+		close(streams[i][0].socket);
+	}
+	tls_context_destroy(server);
+	tls_context_destroy(client);
+	if (before == 0)
+		skip(); /* a sanitizer has replaced malloc() */
+	print_message("%zu bytes per idle mTLS connection\n", each);
+	assert_true(each < 32 * 1024);
+}
+
 static int
 set_up(void **state)
 {
@@ -378,6 +447,8 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_right_ones_are_let_in),
+		cmocka_unit_test(imported_context_behaves_the_same),
+		cmocka_unit_test(idle_connections_release_buffers),
 	};
 
 	return cmocka_run_group_tests(tests, set_up, tear_down);

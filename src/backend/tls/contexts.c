@@ -18,7 +18,6 @@
 
 #include "port/clock.h"
 #include "tls/contexts.h"
-#include "tls/secured.h"
 #include "tls/tls.h"
 #include "tls_int.h"
 #include "utils/config.h"
@@ -490,7 +489,6 @@ tls_contexts_open(void)
 	{
 		char missing[512];
 
-		tls_prepare_ciphers();
 		tls_missing_ciphers(config.cipher_suites, missing, sizeof(missing));
 		if (*missing != '\0')
 			log_warn("ignoring cipher suites that OpenSSL does not support",
@@ -537,7 +535,7 @@ tls_contexts_look(void)
 		if (side->context == NULL)
 			continue;
 		warn_of_end(side);
-		if (i != TLS_TO_PEERS &&
+		if (i != TLS_TO_PEERS && !side->context->demands &&
 			clock_os.monotonic_ns(&clock_os) - side->tickets_made_ns >= TICKET_KEYS_NS)
 		{
 			side->tickets_made_ns = clock_os.monotonic_ns(&clock_os);
@@ -566,6 +564,29 @@ uint32_t
 tls_contexts_version(TlsSide side)
 {
 	return sides[side].version;
+}
+
+int
+tls_contexts_export(TlsSide side)
+{
+	return sides[side].context == NULL ? -1 : tls_context_export(sides[side].context);
+}
+
+bool
+tls_contexts_import(TlsSide side, int file)
+{
+	TlsContext *context = tls_context_import(&sides[side].options, file);
+
+	if (context == NULL)
+	{
+		log_error("could not import reloaded TLS files", LOG_TEXT("for", sides[side].name),
+				  LOG_TEXT("error", tls_library_error()));
+		return false;
+	}
+	tls_context_destroy(sides[side].context);
+	sides[side].context = context;
+	sides[side].wanted = true;
+	return true;
 }
 
 void

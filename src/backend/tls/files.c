@@ -9,7 +9,10 @@
  */
 #include "rusd.h"
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -368,4 +371,68 @@ tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result, char *message, siz
 	else
 		sk_X509_CRL_pop_free(found.lists, X509_CRL_free);
 	return status;
+}
+
+/* Returns the file with all authorities where Debian's folder of them is missing, or NULL. */
+static const char *
+find_authorities(void)
+{
+	static const char *const known[] = {
+		"/etc/ssl/certs/ca-certificates.crt", /* Alpine, distroless */
+		"/etc/pki/tls/certs/ca-bundle.crt",   /* Fedora and its relatives */
+		"/etc/ssl/ca-bundle.pem",             /* openSUSE */
+	};
+
+	if (getenv(X509_get_default_cert_file_env()) != NULL ||
+		getenv(X509_get_default_cert_dir_env()) != NULL ||
+		access(X509_get_default_cert_dir(), F_OK) == 0)
+		return NULL;
+	for (size_t i = 0; i < lengthof(known); i++)
+		if (access(known[i], R_OK) == 0)
+			return known[i];
+	return NULL;
+}
+
+/* Loads the files that "openssl rehash" has linked.  Like OpenSSL, skips unreadable ones. */
+static void
+load_ca_directory(X509_STORE *store, const char *name, int length)
+{
+	char path[PATH_MAX];
+	DIR *directory;
+
+	snprintf(path, sizeof(path), "%.*s", length, name);
+	if ((directory = opendir(path)) == NULL)
+		return;
+	for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
+	{
+		snprintf(path, sizeof(path), "%.*s/%s", length, name, entry->d_name);
+		if (fnmatch("????????.[0-9]*", entry->d_name, 0) == 0)
+			(void) X509_STORE_load_file(store, path);
+	}
+	closedir(directory);
+}
+
+bool
+tls_load_system_cas(X509_STORE *store, bool eager)
+{
+	const char *bundle = find_authorities();
+	const char *file = getenv(X509_get_default_cert_file_env());
+	const char *directories = getenv(X509_get_default_cert_dir_env());
+
+	if (bundle != NULL && X509_STORE_load_file(store, bundle) != 1)
+		return false;
+	if (!eager)
+		return X509_STORE_set_default_paths(store) == 1;
+	(void) X509_STORE_load_file(store, file != NULL ? file : X509_get_default_cert_file());
+	if (directories == NULL)
+		directories = X509_get_default_cert_dir();
+	while (*directories != '\0')
+	{
+		size_t length = strcspn(directories, ":");
+
+		load_ca_directory(store, directories, (int) length);
+		directories += length + (directories[length] == ':');
+	}
+	ERR_clear_error();
+	return true;
 }

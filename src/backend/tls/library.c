@@ -1,77 +1,59 @@
 /*
  * library.c
- *	  What OpenSSL is made to do in another way: it erases memory, and reads public keys directly.
+ *	  Process-wide OpenSSL setup.
+ *
+ * OpenSSL's decoders free intermediate copies of a private key without erasing them, and children
+ * would inherit those copies.  So freed memory is erased while a key is being handled [tls-1].
  *
  * src/backend/tls/library.c
  */
-/* Engines are deprecated. */
-#define OPENSSL_SUPPRESS_DEPRECATED
 #include "rusd.h"
 
 #include <malloc.h>
 
-#include "tls/heap.h"
 #include "tls_int.h"
-
-/* ==== memory ==== */
-
-/*
- * For postmaster, peer processes and tools.  Processes that are forked later inherit all memory.
- * No piece of a key may remain in it [tls-1].
- */
 
 static bool erasing;
 
 static void *
-tls_memory_take_memory(size_t size, const char *file, int line)
+hook_malloc(size_t size, const char *file, int line)
 {
-	void *memory = tls_heap_take(size);
-
 	(void) file;
 	(void) line;
-	return memory != NULL ? memory : malloc(size);
-}
-
-static size_t
-size_of_memory(void *memory)
-{
-	return tls_heap_has(memory) ? tls_heap_size(memory) : malloc_usable_size(memory);
+	return malloc(size);
 }
 
 static void
-give_memory(void *memory, const char *file, int line)
+hook_free(void *memory, const char *file, int line)
 {
 	(void) file;
 	(void) line;
 	if (erasing && memory != NULL)
-		explicit_bzero(memory, size_of_memory(memory));
-	if (tls_heap_has(memory))
-		tls_heap_give(memory);
-	else
-		free(memory);
+		OPENSSL_cleanse(memory, malloc_usable_size(memory));
+	free(memory);
 }
 
 static void *
-resize_memory(void *memory, size_t size, const char *file, int line)
+hook_realloc(void *memory, size_t size, const char *file, int line)
 {
-	void *other;
+	void *moved;
 
-	if (memory != NULL && !erasing && !tls_heap_has(memory))
+	if (!erasing || memory == NULL)
 		return realloc(memory, size);
-	other = tls_memory_take_memory(size, file, line);
-	if (other != NULL && memory != NULL)
+	moved = malloc(size);
+	if (moved != NULL)
 	{
-		memcpy(other, memory, Min(size, size_of_memory(memory)));
-		give_memory(memory, file, line);
+		memcpy(moved, memory, Min(size, malloc_usable_size(memory)));
+		hook_free(memory, file, line);
 	}
-	return other;
+	return moved;
 }
 
 void
 tls_set_up_memory(void)
 {
 	/* If OpenSSL refuses these functions, an earlier call has set them. */
-	(void) CRYPTO_set_mem_functions(tls_memory_take_memory, resize_memory, give_memory);
+	(void) CRYPTO_set_mem_functions(hook_malloc, hook_realloc, hook_free);
 }
 
 bool
@@ -83,66 +65,27 @@ tls_erase_freed(bool wanted)
 	return before;
 }
 
-/* ==== public keys ==== */
-
-/*
- * Before version 3.5, OpenSSL looks for a decoder each time it reads a public key, among all
- * decoders of all providers.  This takes a quarter of a handshake.  If an engine says that it has
- * methods for a kind of key, OpenSSL reads such keys directly.  So this engine names the library's
- * own methods.
- */
-
-#include "rusd.h"
-
-#include "tls_int.h"
-
-#ifdef TLS_KEYS_NEED_HELP
-
-#include <openssl/engine.h>
-
-static const int kinds[] = {NID_X9_62_id_ecPublicKey, NID_rsaEncryption};
-
-static int
-give_method(ENGINE *engine, EVP_PKEY_METHOD **method, const int **all, int kind)
+const char *
+tls_library_init(void)
 {
-	(void) engine;
-	if (method == NULL)
-	{
-		*all = kinds;
-		return lengthof(kinds);
-	}
-	*method = (EVP_PKEY_METHOD *) (uintptr_t) EVP_PKEY_meth_find(kind);
-	return *method != NULL;
+	uint8_t digest[EVP_MAX_MD_SIZE];
+
+	tls_set_up_memory();
+	/* Providers are activated on first use, which must precede the sandbox. */
+	if (OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL) != 1 ||
+		EVP_Digest("", 0, digest, NULL, EVP_sha256(), NULL) != 1)
+		return tls_library_error();
+	return NULL;
 }
 
-/* If anything fails, OpenSSL looks for decoders as before. */
-void
-tls_read_keys_directly(bool wanted)
+const char *
+tls_library_version(void)
 {
-	static ENGINE *engine;
-
-	if (!wanted)
-	{
-		if (engine != NULL)
-			ENGINE_unregister_pkey_meths(engine);
-		return;
-	}
-	if (engine == NULL && (engine = ENGINE_new()) != NULL)
-	{
-		(void) ENGINE_set_id(engine, "rusd");
-		(void) ENGINE_set_name(engine, "reads public keys directly");
-		(void) ENGINE_set_pkey_meths(engine, give_method);
-	}
-	if (engine != NULL)
-		(void) ENGINE_register_pkey_meths(engine);
+	return OpenSSL_version(OPENSSL_VERSION_STRING);
 }
 
-#else
-
-void
-tls_read_keys_directly(bool wanted)
+bool
+tls_library_is_fips(void)
 {
-	(void) wanted;
+	return EVP_default_properties_is_fips_enabled(NULL) == 1;
 }
-
-#endif

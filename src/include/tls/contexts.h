@@ -31,6 +31,10 @@ typedef enum TlsSide
  * before OpenSSL's first allocation, so the postmaster calls it first.
  */
 extern void tls_set_up_memory(void);
+/* Does that, and loads openssl.cnf and its providers.  Returns NULL, or why OpenSSL is unusable. */
+must_check extern const char *tls_library_init(void);
+extern const char *tls_library_version(void);
+extern bool tls_library_is_fips(void);
 
 /*
  * Makes the contexts, and the certificates of --auto-tls and --peer-auto-tls.  The postmaster calls
@@ -56,8 +60,18 @@ extern TlsContext *tls_contexts_get(TlsSide side);
  */
 extern uint32_t tls_contexts_version(TlsSide side);
 /*
- * For a child process: erases the private keys of all sides but this one.  A backend keeps the side
- * of its client, and calls this again with TLS_NO_SIDE after its handshake.
+ * Returns a sealed memfd with a listening side's current credentials and ticket keys, or -1.  It
+ * contains the private key, so the caller must close it before forking.
+ */
+extern int tls_contexts_export(TlsSide side);
+/*
+ * Replaces a context with an exported one, without opening files.  Handshakes in progress keep the
+ * old one.  After a failure, which is logged, the caller must not start handshakes with stale CRLs.
+ */
+must_check extern bool tls_contexts_import(TlsSide side, int file);
+/*
+ * For a child process: erases the private keys of all sides but this one.  A dedicated backend keeps
+ * the side of its client, and calls this again with TLS_NO_SIDE after its handshake.
  */
 extern void tls_contexts_keep(TlsSide side);
 

@@ -42,17 +42,13 @@
 #define STREAM_ERROR_SIZE 512
 
 struct ssl_st;
-struct TlsRecords;
-struct Secured;
 
 typedef struct Stream
 {
 	int socket;
-	bool has_tls;               /* false: a plain stream */
-	struct ssl_st *ssl;         /* NULL if another process has made the handshake, or without TLS */
-	struct TlsRecords *records; /* if another process has made it (tls/secured.h) */
-	struct Secured *secured;    /* if another process will go on after it */
-	TlsContext *context;        /* NULL after the handshake */
+	bool has_tls;        /* false: a plain stream */
+	struct ssl_st *ssl;  /* NULL without TLS */
+	TlsContext *context; /* NULL after the handshake */
 	/*
 	 * The next two fields say what to wait for before the next read, write or step of the
 	 * handshake: STREAM_...

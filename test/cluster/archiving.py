@@ -164,7 +164,7 @@ def small_disk(program: str, place: str) -> None:
     """A backup for which there is no room is not begun, and clients do not notice it."""
     archive = os.path.join(place, "archive")
     os.mkdir(archive)
-    with Node(program, ["--wal-segment-size=1048576", "--archive-dir=" + archive, "--backup-interval=1s", "--backup-keep=1", *RARELY], directory=place) as node:
+    with Node(program, ["--wal-segment-size=8MiB", "--archive-dir=" + archive, "--backup-interval=1s", "--backup-keep=1", *RARELY], directory=place) as node:
         client = Client(node.endpoint)
         written = [0]
 

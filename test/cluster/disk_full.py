@@ -30,7 +30,7 @@ CLEAR = ("RESOURCE_EXHAUSTED", "UNAVAILABLE", "UNKNOWN")
 
 
 def disk_full(program: str, place: str) -> None:
-    flags = ["--log-level=warn", "--wal-segment-size=1048576", "--checkpoint-interval=200ms"]
+    flags = ["--log-level=warn", "--wal-segment-size=8MiB", "--checkpoint-interval=200ms"]
     server = Node(program, flags, directory=place)
     with server:
         client = Client(server.endpoint)
@@ -70,7 +70,7 @@ def disk_full(program: str, place: str) -> None:
 
 def scattered(program: str, place: str) -> None:
     """All leaves lose keys on a full disk.  Neither their new pages nor what is deleted fit at once, but the node gets room from inside."""
-    with Node(program, ["--log-level=warn", "--wal-segment-size=1048576"], directory=place) as server:
+    with Node(program, ["--log-level=warn", "--wal-segment-size=8MiB"], directory=place) as server:
         client = Client(server.endpoint)
         written, error = 0, None
         while error is None:

@@ -197,7 +197,7 @@ def comes_late(member: Member, kind: str, seconds: float) -> None:
 def kills(server: str) -> str | None:
     """One member has a full disk, another one a small quota.  Processes of every kind are killed, and whole members."""
     def scene(program: str, place: str) -> None:
-        flags = [*FLAGS, "--wal-segment-size=1MiB", "--wal-keep-size=0", "--election-timeout=3000"]
+        flags = [*FLAGS, "--wal-segment-size=8MiB", "--wal-keep-size=0", "--election-timeout=3000"]
         with Cluster(program, 3, flags=flags) as cluster:
             members = list(cluster.members.values())
             members[0].data = os.path.join(place, "data")
@@ -257,7 +257,7 @@ def full_disk(server: str) -> str | None:
     def scene(program: str, place: str) -> None:
         # A directory may take only a part of the reserve in the time of the history.  So all heartbeats together are shorter than this
         # part, however fast the machine writes them.  What fills the disk is the pages that they replace.
-        with Node(program, ["--quota-history=100ms", "--checkpoint-interval=1s", "--wal-segment-size=1MiB"], directory=place) as node:
+        with Node(program, ["--quota-history=100ms", "--checkpoint-interval=1s", "--wal-segment-size=8MiB"], directory=place) as node:
             client = Client(node.endpoint)
             client.put(b"/nodes/a", b"0" * 500)
             client.put(b"/service/leader", b"a")

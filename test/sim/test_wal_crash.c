@@ -31,6 +31,7 @@
 #include "ipc/slot.h"
 #include "simdisk.h"
 #include "utils/log.h"
+#include "wal/fragment.h"
 #include "wal/recovery.h"
 #include "wal/segment.h"
 #include "wal/state.h"
@@ -47,7 +48,6 @@ typedef struct ModelRecord
 
 typedef struct ModelBatch
 {
-	uint64_t position;
 	uint64_t end;
 	size_t first; /* of its records */
 	size_t count;
@@ -113,7 +113,7 @@ static struct
 {
 	uint64_t batches, recoveries, cut_recoveries, power_cuts, kills, lost_batches, kept_unflushed;
 	uint64_t flips, flips_refused, segments, removed, no_room, regressions, sync_errors, applied;
-	uint64_t tails;
+	uint64_t tails, fragmented, torn_fragments;
 } seen;
 
 /* ---- model -------------------------------------------------------------------------------------
@@ -268,11 +268,13 @@ append_batch(World *world)
 
 	if (wal_batch_begin(&world->appender, Min(wanted, most)) != RUSD_OK)
 		return;
-	batch.position = world->appender.batch_position;
+	seen.fragmented += world->appender.batch_fragments;
 	regressed = sim_percent(&world->random, 8) && begin_term(world);
 	/* What voids others is there at once, in the room that the batch was begun with. */
 	if (regressed)
 		REQUIRE(append_entry(world, 96));
+	if (world->appender.batch_fragments && sim_percent(&world->random, 80))
+		(void) append_entry(world, most);
 	while (records-- > 0 && append_entry(world, sim_percent(&world->random, 10) ? most : 300))
 		;
 	batch.count = model->record_count - batch.first;
@@ -489,6 +491,7 @@ compare_disk(World *world, uint64_t log_end)
 	size_t at = 0;
 	size_t oldest = 0;
 	bool began = false;
+	WalAssembly assembly = {0};
 	WalSegmentFile segment;
 
 	REQUIRE(wal_list_segments(&world->disk->ops, &names, &count) == RUSD_OK);
@@ -514,14 +517,16 @@ compare_disk(World *world, uint64_t log_end)
 			   wal_segment_batch(&segment, position, &batch) == RUSD_OK)
 		{
 			position += wal_batch_sectors(batch->length);
-			if (batch->record_count == 0 || batch->position == bytes + WAL_HEADER_BYTES)
+			seen.torn_fragments += assembly.filled < assembly.total && !wal_is_fragment(batch);
+			REQUIRE(wal_assemble(&assembly, batch, &batch) == RUSD_OK);
+			if (batch == NULL || batch->record_count == 0 ||
+				batch->position == bytes + WAL_HEADER_BYTES)
 				continue; /* a mark, or what wal_initialize wrote */
-			while (!began && at < model->batch_count &&
-				   model->batches[at].position != batch->position)
+			while (!began && at < model->batch_count && model->batches[at].end != position)
 				at++; /* in segments removed since */
 			began = true;
 			REQUIRE(at < model->batch_count);
-			REQUIRE(failure != NULL || model->batches[at].position == batch->position);
+			REQUIRE(failure != NULL || model->batches[at].end == position);
 			REQUIRE(failure != NULL || batch_matches(model, &model->batches[at], batch));
 			at++;
 		}
@@ -534,6 +539,7 @@ compare_disk(World *world, uint64_t log_end)
 			at++;
 	}
 	wal_segment_destroy(&segment);
+	wal_assembly_reset(&assembly);
 	free(names);
 	return at;
 }
@@ -1079,6 +1085,8 @@ print_seen(void)
 		   ", refused %" PRIu64 ", tails destroyed %" PRIu64 "\n",
 		   seen.lost_batches, seen.kept_unflushed, seen.regressions, seen.segments, seen.no_room,
 		   seen.flips, seen.flips_refused, seen.tails);
+	printf("# fragmented batches %" PRIu64 ", found incomplete %" PRIu64 "\n", seen.fragmented,
+		   seen.torn_fragments);
 }
 
 int
@@ -1091,6 +1099,7 @@ main(int argc, char **argv)
 						.wal_segment_bytes = 65536,
 						.frame_count = 64};
 	Shm *shm = NULL;
+	Shm *large = NULL; /* its batches span up to 6 segments */
 	uint64_t failed = 0;
 
 	for (int i = 1; i + 1 < argc; i++)
@@ -1100,9 +1109,11 @@ main(int argc, char **argv)
 	}
 	Check(log_set_level("error") == RUSD_OK);
 	Check(shm_create(&layout, false, &shm) == RUSD_OK);
+	layout.wal_buffer_bytes *= 4;
+	Check(shm_create(&layout, false, &large) == RUSD_OK);
 	for (uint64_t seed = first; seed < first + seeds; seed++)
 	{
-		run_seed(shm, seed);
+		run_seed(seed % 3 == 0 ? large : shm, seed);
 		if (failure == NULL)
 			continue;
 		failed++;
@@ -1118,5 +1129,6 @@ main(int argc, char **argv)
 		printf("ok 1 - %" PRIu64 " seeds from %" PRIu64 "\n", seeds, first);
 	printf("1..%" PRIu64 "\n", Max(failed, 1));
 	shm_destroy(shm);
+	shm_destroy(large);
 	return failed > 0;
 }

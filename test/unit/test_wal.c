@@ -58,11 +58,11 @@ static void
 long_batches_take_three_quarters_of_a_segment(void **state)
 {
 	Fixture *f = *state;
-	uint32_t longest = (uint32_t) (wal_batch_bytes_max(&f->shm->layout) - wal_record_bytes(0));
+	uint32_t longest =
+		(uint32_t) (wal_unfragmented_bytes_max(&f->shm->layout) - wal_record_bytes(0));
 	uint64_t position;
 
 	assert_int_equal(longest, SEGMENT / 4 * 3 - sizeof(WalBatchHeader) - wal_record_bytes(0));
-	assert_int_equal(append(f, longest + 1), RUSD_INVALID);
 	assert_int_equal(append(f, 100), RUSD_OK);
 	/* There is no room for it behind the first one. */
 	assert_int_equal(append(f, longest), RUSD_OK);
@@ -152,6 +152,59 @@ buffers_wait_for_flush_and_apply(void **state)
 	assert_int_equal(read_to(f, NULL, from, f->appender.position), count);
 	atomic_store(&f->shm->positions->applied_position, f->appender.position);
 	assert_int_equal(append(f, 1000), RUSD_OK);
+}
+
+/* The first attempt asks for the segments. */
+static void
+append_largest(Fixture *f)
+{
+	uint32_t length = (uint32_t) (wal_batch_bytes_max(&f->shm->layout) - wal_record_bytes(0));
+
+	assert_int_equal(append(f, length), RUSD_AGAIN);
+	settle(f);
+	assert_int_equal(append(f, length), RUSD_OK);
+}
+
+static void
+fragments_are_read_as_one_batch(void **state)
+{
+	Fixture *f = *state;
+	uint64_t from = f->appender.position;
+	WalReader *reader;
+	WalRecord record;
+	uint64_t position;
+
+	append_largest(f);
+	assert_int_equal(wal_reader_create(f->shm, &f->disk->ops, from, &reader), RUSD_OK);
+	/* The walwriter commits one segment at a time. */
+	assert_int_equal(wal_reader_next(reader, 2 * SEGMENT - WAL_SECTOR, &record), RUSD_END);
+	assert_int_equal(wal_reader_position(reader), from);
+	settle(f);
+	/* The rest comes from the files. */
+	atomic_store(&f->shm->positions->applied_position, f->appender.position);
+	assert_int_equal(wal_reader_next(reader, f->appender.position, &record), RUSD_OK);
+	assert_int_equal(record.end, f->appender.position);
+	wal_reader_destroy(reader);
+	assert_int_equal(wal_find_index(f->shm, &f->disk->ops, 1, &position), RUSD_OK);
+	assert_int_equal(read_to(f, &f->disk->ops, position, f->appender.position), 1);
+}
+
+static void
+small_writes_resume_if_fragments_lack_space(void **state)
+{
+	Fixture *f = *state;
+
+	f->disk->room = 0;
+	assert_int_equal(wal_batch_begin(&f->appender, wal_batch_bytes_max(&f->shm->layout)),
+					 RUSD_AGAIN);
+	settle(f);
+	assert_true(shm_disk_is_full(f->shm));
+	f->disk->now_ns += UINT64_C(2000000000);
+	settle(f);
+	assert_false(shm_disk_is_full(f->shm));
+	assert_int_equal(append(f, 100), RUSD_OK);
+	f->disk->room = UINT64_MAX;
+	append_largest(f);
 }
 
 static void
@@ -420,6 +473,9 @@ main(void)
 		WAL_TEST(one_put_is_one_write_and_one_sync),
 		WAL_TEST(all_that_gathered_is_one_write),
 		cmocka_unit_test_setup_teardown(long_batches_take_three_quarters_of_a_segment, set_up_long,
+										tear_down),
+		cmocka_unit_test_setup_teardown(fragments_are_read_as_one_batch, set_up_long, tear_down),
+		cmocka_unit_test_setup_teardown(small_writes_resume_if_fragments_lack_space, set_up_long,
 										tear_down),
 		WAL_TEST(segments_follow_each_other),
 		WAL_TEST(buffers_wait_for_flush_and_apply),

@@ -77,6 +77,8 @@ cut_part(const Consensus *c, const uint8_t *at, const uint8_t *end)
 		part.bytes += bytes;
 		part.last_index = record->index;
 		part.last_term = record->term;
+		/* Only a single large entry is a reason to fragment a batch. */
+		most = wal_unfragmented_bytes_max(&c->shm->layout) - RECORDS_ROOM;
 		at += bytes;
 	}
 	return part;

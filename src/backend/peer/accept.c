@@ -324,8 +324,7 @@ peer_accept_on_end(void *arg, int grpc_code, const char *text)
 	condition_report(my_area, CONDITION_ENTRY_TOO_LARGE, CONDITION_NO_DETAIL,
 					 clock_os.monotonic_ns(&clock_os));
 	log_error("entry from a peer is too large: restart this member with the same "
-			  "--max-request-bytes as its peers; if that fails, replace it with a member that "
-			  "has their --wal-segment-size (doc/cluster.md, Replacing a failed member)",
+			  "--max-request-bytes as its peers",
 			  LOG_ID("remote-peer-id", acceptor->hello.from), LOG_TEXT("error", text));
 }
 

@@ -100,7 +100,6 @@ extern void founders_make(const InitialCluster *cluster, NodeBootstrap *start);
 does_not_return extern void startup_main(Shm *shm);
 
 /* ---- sizing.c ---- */
-/* Returns false if --max-request-bytes is too large for the existing log.  That is logged. */
 extern bool sizing_layout(ShmLayout *layout);
 /*
  * So many connections over TCP from this machine are allowed in addition to --max-connections.  Their

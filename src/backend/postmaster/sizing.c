@@ -96,8 +96,8 @@ round_up_to_power(uint64_t value)
 }
 
 /*
- * Returns the least size of the log's buffers, and of a segment.  A batch fills at most a quarter
- * of either, and must have room for the longest request.
+ * Returns the least size of the log's buffers.  A batch fills at most a quarter
+ * of them, and must have room for the longest request.
  */
 static uint64_t
 least_log_bytes(void)
@@ -122,7 +122,7 @@ raised(const char *flag, uint64_t asked, uint64_t least)
 uint64_t
 sizing_segment_bytes(void)
 {
-	return raised("wal-segment-size", (uint64_t) config.wal_segment_size, least_log_bytes());
+	return round_up_to_power((uint64_t) config.wal_segment_size);
 }
 
 /* Returns the memory of the machine, or of its control group if that has less. */
@@ -196,32 +196,20 @@ buffer_bytes(void)
 	return Max(bytes, (uint64_t) SHARED_BUFFERS_LEAST);
 }
 
-/*
- * An existing log keeps its segment size, because the positions in it depend on that.  If users have
- * raised --max-request-bytes since, the longest requests take up to three quarters of a segment.
- */
-static bool
-keep_segments(ShmLayout *layout, uint64_t on_disk)
+/* An existing WAL keeps its segment size, because its positions depend on it. */
+static void
+size_segments(ShmLayout *layout)
 {
-	uint64_t asked = round_up_to_power((uint64_t) config.wal_segment_size);
-	uint64_t least = least_log_bytes();
-	uint64_t most = on_disk / 4 * 3 - 64 * 1024;
+	uint64_t bytes;
 
-	layout->wal_segment_bytes = on_disk;
-	layout->wal_long_batches = on_disk < least;
-	if (layout->wal_long_batches && (uint64_t) config.max_request_bytes > most)
-	{
-		log_error("--max-request-bytes is too large for the existing WAL segments: set it to at "
-				  "most largest-max-request-bytes, or replace this member with one that has a "
-				  "larger --wal-segment-size",
-				  LOG_UNSIGNED("segment-bytes", on_disk),
-				  LOG_UNSIGNED("largest-max-request-bytes", most));
-		return false;
-	}
-	if (on_disk != asked && on_disk != Max(asked, least))
+	if (wal_segment_bytes_on_disk(my_fs, &bytes) != RUSD_OK)
+		bytes = sizing_segment_bytes();
+	else if (config_is_set("wal-segment-size") && bytes != sizing_segment_bytes())
 		log_warn("--wal-segment-size has no effect: the existing WAL keeps its segment size",
-				 LOG_UNSIGNED("segment-bytes", on_disk));
-	return true;
+				 LOG_UNSIGNED("segment-bytes", bytes));
+	layout->wal_segment_bytes = bytes;
+	/* Avoids fragments for requests that earlier versions accept, so that rollback works. */
+	layout->wal_long_batches = bytes < least_log_bytes();
 }
 
 static bool
@@ -335,7 +323,6 @@ bool
 sizing_layout(ShmLayout *layout)
 {
 	uint64_t least = least_log_bytes();
-	uint64_t on_disk;
 	uint64_t buffers = buffer_bytes();
 	uint64_t others = usable_memory() - Min(usable_memory() / 2, buffers);
 	uint32_t connections;
@@ -374,9 +361,7 @@ sizing_layout(ShmLayout *layout)
 						 layout->archiver_slots + layout->collector_slots +
 						 layout->group_count * layout->group_slots;
 	layout->wal_buffer_bytes = raised("wal-buffers", (uint64_t) config.wal_buffers, least);
-	if (wal_segment_bytes_on_disk(my_fs, &on_disk) == RUSD_OK)
-		return keep_segments(layout, on_disk);
-	layout->wal_segment_bytes = sizing_segment_bytes();
+	size_segments(layout);
 	return true;
 }
 

@@ -19,6 +19,9 @@
 #include "wal/recovery.h"
 #include "wal_int.h"
 
+/* Bounds the segment header, the fragment header and the sector that a fragment leaves free. */
+#define FRAGMENT_OVERHEAD (WAL_HEADER_BYTES + 2 * WAL_SECTOR)
+
 void
 wal_appender_init(WalAppender *appender, Shm *shm, uint64_t position, uint32_t previous_crc)
 {
@@ -53,14 +56,23 @@ wal_appender_begin_behind(WalAppender *appender, uint64_t index)
 uint64_t
 wal_batch_bytes_max(const ShmLayout *layout)
 {
+	/* With the smallest --wal-segment-size, the ready segments still hold WAL_BATCH_BYTES_MAX. */
+	uint64_t most =
+		Min(layout->wal_buffer_bytes / 4, layout->wal_segment_bytes * (WAL_READY_SEGMENTS / 2));
+
+	return Min(most, WAL_BATCH_BYTES_MAX) - sizeof(WalBatchHeader);
+}
+
+uint64_t
+wal_unfragmented_bytes_max(const ShmLayout *layout)
+{
 	/*
 	 * Not a whole segment: when the disk is full, votes and deletions need the rest of the last one
 	 * that is ready.
 	 */
 	uint64_t part = layout->wal_segment_bytes / 4 * (layout->wal_long_batches ? 3 : 1);
-	uint64_t most = Min(layout->wal_buffer_bytes / 4, part);
 
-	return Min(most, WAL_BATCH_BYTES_MAX) - sizeof(WalBatchHeader);
+	return Min(part - sizeof(WalBatchHeader), wal_batch_bytes_max(layout));
 }
 
 /*
@@ -93,7 +105,8 @@ may_enter(const WalAppender *appender, uint64_t sequence, uint64_t ready_end)
 		(!appender->keeps_spare || sequence + 1 < ready_end ||
 		 atomic_load(&appender->shm->segments->has_spare) != 0))
 		return true;
-	atomic_store(&positions->entered, sequence - 1);
+	atomic_store(&positions->entered,
+				 wal_segment_of(appender->position, appender->shm->layout.wal_segment_bytes));
 	return false;
 }
 
@@ -111,6 +124,9 @@ put_opening_header(WalAppender *appender, uint64_t sequence)
 	uint8_t *place = buffer_at(appender, sequence * segment_bytes + WAL_OPENING_OFFSET);
 	WalSegmentHeader *header = (WalSegmentHeader *) (void *) place;
 
+	/* The buffers may have an old header here.  Erase it, or readers take it for the next batch. */
+	if (appender->position < sequence * segment_bytes)
+		memset(buffer_at(appender, appender->position), 0, sizeof(WalBatchHeader));
 	memset(place, 0, WAL_HEADER_BYTES - WAL_OPENING_OFFSET);
 	header->magic = WAL_SEGMENT_MAGIC;
 	header->version = WAL_VERSION;
@@ -149,9 +165,6 @@ switch_segment(WalAppender *appender, uint64_t need, uint64_t room_end)
 		return false;
 	if (!may_enter(appender, sequence + 1, ready_end))
 		return false;
-	/* The buffers may have an old header here.  Erase it, or readers take it for the next batch. */
-	if (appender->position < begin)
-		memset(buffer_at(appender, appender->position), 0, sizeof(WalBatchHeader));
 	put_opening_header(appender, sequence + 1);
 	appender->batch_position = begin + WAL_HEADER_BYTES;
 	return true;
@@ -161,6 +174,37 @@ bool
 wal_must_switch(const WalAppender *appender)
 {
 	return wal_is_in_corrupt_segment(appender->shm, appender->position);
+}
+
+/*
+ * Reserves buffers and segments for all fragments, so that appending them cannot fail.  The batch is
+ * built at the end of that space, and append_fragments() moves it down piece by piece.
+ */
+static Status
+begin_fragmented(WalAppender *appender, uint64_t need, uint64_t room_end)
+{
+	Shm *shm = appender->shm;
+	uint64_t segment_bytes = shm->layout.wal_segment_bytes;
+	uint64_t fragments = need / (segment_bytes - FRAGMENT_OVERHEAD) + 2;
+	uint64_t end = appender->position + fragments * FRAGMENT_OVERHEAD + need;
+	/* If the disk is full, votes and deletions need space after the batch. */
+	uint64_t wanted_end = wal_segment_of(end + segment_bytes / 4, segment_bytes) + 1;
+	uint64_t ready_end = atomic_load(&shm->segments->ready_end);
+
+	if (ready_end < wanted_end)
+	{
+		if (atomic_exchange(&shm->segments->wanted_end, wanted_end) != wanted_end)
+			latch_set(&shm->latches[PROC_WALWRITER]);
+		return RUSD_AGAIN;
+	}
+	/* An idle mark leaves a corrupt segment. */
+	if (end > room_end || wal_must_switch(appender) ||
+		!may_enter(appender, wal_segment_of(end, segment_bytes), ready_end))
+		return RUSD_AGAIN;
+	appender->batch_position = end - need;
+	appender->batch_limit = end;
+	appender->batch_length = sizeof(WalBatchHeader);
+	return RUSD_OK;
 }
 
 Status
@@ -178,6 +222,12 @@ wal_batch_begin(WalAppender *appender, uint64_t bytes)
 	if (bytes > wal_batch_bytes_max(layout))
 		return RUSD_INVALID;
 	appender->batch_length = 0;
+	appender->batch_hard_state = 0;
+	appender->batch_last_index = appender->last_index;
+	appender->batch_voids = false;
+	appender->batch_fragments = bytes > wal_unfragmented_bytes_max(layout);
+	if (unlikely(appender->batch_fragments))
+		return begin_fragmented(appender, need, room_end);
 	appender->batch_position = appender->position;
 	if (appender->position + need > segment_end || wal_must_switch(appender))
 	{
@@ -204,11 +254,8 @@ wal_batch_begin(WalAppender *appender, uint64_t bytes)
 	appender->batch_limit = Min(segment_end, room_end);
 	appender->batch_limit =
 		Min(appender->batch_limit,
-			appender->batch_position + sizeof(WalBatchHeader) + wal_batch_bytes_max(layout));
+			appender->batch_position + sizeof(WalBatchHeader) + wal_unfragmented_bytes_max(layout));
 	appender->batch_length = sizeof(WalBatchHeader);
-	appender->batch_hard_state = 0;
-	appender->batch_last_index = appender->last_index;
-	appender->batch_voids = false;
 	return RUSD_OK;
 }
 
@@ -245,62 +292,112 @@ wal_batch_add(WalAppender *appender, uint32_t kind, uint64_t index, uint64_t ter
 	return payload;
 }
 
+/* Completes the header of a batch or fragment at `position`, and makes it the end of the WAL. */
+static void
+seal_at(WalAppender *appender, WalBatchHeader *batch, uint64_t position)
+{
+	const Shm *shm = appender->shm;
+	uint64_t end = position + wal_batch_sectors(batch->length);
+	uint64_t sequence = wal_segment_of(end, shm->layout.wal_segment_bytes);
+
+	Check(position > sequence * shm->layout.wal_segment_bytes);
+	batch->magic = WAL_BATCH_MAGIC;
+	batch->previous_crc = appender->previous_crc;
+	batch->position = position;
+	batch->salt = atomic_load_explicit(&shm->segments->salt[sequence % WAL_READY_SEGMENTS],
+									   memory_order_relaxed);
+	batch->flushed = atomic_load_explicit(&shm->positions->flushed, memory_order_acquire);
+	memset((uint8_t *) batch + batch->length, 0, end - position - batch->length);
+	wal_batch_seal(batch);
+	/* An idle mark has no records.  It only says that everything before it is flushed. */
+	appender->marked = batch->record_count == 0 && batch->flushed == appender->position ? end : 0;
+	appender->previous_crc = batch->crc;
+	appender->position = end;
+}
+
+/* Splits the open batch, which results in the hard state `after`.  Returns its new position. */
+static uint64_t
+append_fragments(WalAppender *appender, const HardState *after)
+{
+	uint64_t segment_bytes = appender->shm->layout.wal_segment_bytes;
+	uint64_t sequence = wal_segment_of(appender->position, segment_bytes);
+	uint64_t first = 0;
+
+	/* The headers of the following segments must send readers of these entries back [wal-12]. */
+	appender->last_index = Max(appender->last_index, appender->batch_last_index);
+	for (uint64_t offset = 0, length; offset < appender->batch_length; offset += length)
+	{
+		uint64_t position = appender->position;
+		uint64_t source = appender->batch_position + offset;
+		WalFragment *fragment;
+
+		if (position + 2 * WAL_SECTOR > (sequence + 1) * segment_bytes)
+		{
+			put_opening_header(appender, ++sequence);
+			position = sequence * segment_bytes + WAL_HEADER_BYTES;
+		}
+		/* The last sector is for recovery's idle mark, which cancels an incomplete batch. */
+		length = Min(appender->batch_length - offset,
+					 (sequence + 1) * segment_bytes - WAL_SECTOR - position - sizeof(*fragment));
+		Check(position + sizeof(*fragment) <= source);
+		fragment = (WalFragment *) (void *) buffer_at(appender, position);
+		/* The buffers are mapped twice, so derive the source from the target to expose the overlap. */
+		memmove(fragment + 1, (uint8_t *) fragment + (source - position), length);
+		*fragment = (WalFragment){
+			.header = {.length = (uint32_t) (sizeof(*fragment) + length),
+					   .record_count = WAL_FRAGMENT_COUNT},
+			.total = appender->batch_length,
+			.offset = offset,
+			.hard_state = offset + length == appender->batch_length ? *after : appender->hard_state,
+		};
+		seal_at(appender, &fragment->header, position);
+		if (offset == 0)
+			first = position;
+	}
+	atomic_store(&appender->shm->positions->entered, sequence);
+	return first;
+}
+
 uint64_t
 wal_batch_end(WalAppender *appender, uint64_t commit_index, uint64_t commit_term)
 {
 	Shm *shm = appender->shm;
-	uint64_t segment_bytes = shm->layout.wal_segment_bytes;
 	uint64_t position = appender->batch_position;
-	uint64_t end = position + wal_batch_sectors(appender->batch_length);
 	WalBatchHeader *batch = (WalBatchHeader *) (void *) buffer_at(appender, position);
+	HardState after = appender->hard_state;
 
 	Check(appender->batch_length > 0);
 	/* A node does not start with a log that has less than it says is committed. */
 	Check(commit_index <= appender->batch_last_index);
-	Check(wal_segment_of(position, segment_bytes) == wal_segment_of(end - 1, segment_bytes));
 	*batch = (WalBatchHeader){
-		.magic = WAL_BATCH_MAGIC,
-		.previous_crc = appender->previous_crc,
 		.length = appender->batch_length,
 		.record_count = appender->record_count,
-		.position = position,
 		.commit_index = commit_index,
 		.commit_term = commit_term,
 	};
-	batch->salt = atomic_load_explicit(
-		&shm->segments->salt[wal_segment_of(end, segment_bytes) % WAL_READY_SEGMENTS],
-		memory_order_relaxed);
-	batch->flushed = atomic_load_explicit(&shm->positions->flushed, memory_order_acquire);
-	memset((uint8_t *) batch + batch->length, 0, end - position - batch->length);
-	wal_batch_seal(batch);
-
 	if (appender->batch_hard_state != 0)
+		memcpy(&after, (uint8_t *) batch + appender->batch_hard_state, sizeof(after));
+	if (commit_index > after.commit_index)
 	{
-		HardState before = appender->hard_state;
+		after.commit_index = commit_index;
+		after.commit_term = commit_term;
+	}
+	if (unlikely(appender->batch_fragments))
+		position = append_fragments(appender, &after);
+	else
+		seal_at(appender, batch, position);
 
-		memcpy(&appender->hard_state, (uint8_t *) batch + appender->batch_hard_state,
-			   sizeof(HardState));
-		if (appender->hard_state.term != before.term || appender->hard_state.vote != before.vote)
-			atomic_store_explicit(&shm->positions->vote_end, end, memory_order_relaxed);
-	}
-	if (commit_index > appender->hard_state.commit_index)
-	{
-		appender->hard_state.commit_index = commit_index;
-		appender->hard_state.commit_term = commit_term;
-	}
-	/* An idle mark has no records.  It only says that everything before it is flushed. */
-	appender->marked =
-		appender->record_count == 0 && batch->flushed == appender->position ? end : 0;
+	if (after.term != appender->hard_state.term || after.vote != appender->hard_state.vote)
+		atomic_store_explicit(&shm->positions->vote_end, appender->position, memory_order_relaxed);
+	appender->hard_state = after;
 	appender->last_index = appender->batch_last_index;
-	appender->previous_crc = batch->crc;
-	appender->position = end;
 	appender->batch_length = 0;
 	appender->record_count = 0;
 	if (appender->batch_voids)
 		atomic_store_explicit(&shm->positions->last_void, position, memory_order_relaxed);
-	atomic_store_explicit(&shm->positions->appended, end, memory_order_release);
+	atomic_store_explicit(&shm->positions->appended, appender->position, memory_order_release);
 	latch_set(&shm->latches[PROC_WALWRITER]);
-	return end;
+	return appender->position;
 }
 
 bool

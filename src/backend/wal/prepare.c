@@ -338,6 +338,15 @@ is_retired(const WalSupply *supply, uint64_t sequence)
 	return sequence <= atomic_load_explicit(&supply->shm->segments->corrupt, memory_order_relaxed);
 }
 
+/* Does raft wait for segments, to append a fragmented batch? */
+static bool
+fragments_wait(const WalSupply *supply)
+{
+	const ShmWalSegments *segments = supply->shm->segments;
+
+	return atomic_load(&segments->ready_end) < atomic_load(&segments->wanted_end);
+}
+
 static Wanted
 what_is_wanted(const WalSupply *supply)
 {
@@ -345,7 +354,11 @@ what_is_wanted(const WalSupply *supply)
 
 	if (ready <= supply->current + 1)
 		return WANT_SEGMENT;
-	return supply->has_spare || spare_is_wanted(supply) ? WANT_NOTHING : WANT_SPARE;
+	if (spare_is_wanted(supply))
+		return WANT_NOTHING;
+	if (!supply->has_spare)
+		return WANT_SPARE;
+	return fragments_wait(supply) ? WANT_SEGMENT : WANT_NOTHING;
 }
 
 /*
@@ -580,7 +593,8 @@ filling_due(const WalSupply *supply, bool busy)
 					shm->layout.wal_segment_bytes;
 
 	/* If no_room is set, proposals wait for this segment, and the log hardly grows. */
-	if (!busy || atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) != 0)
+	if (!busy || fragments_wait(supply) ||
+		atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) != 0)
 		return shm->layout.wal_segment_bytes;
 	return 2 * used;
 }
@@ -759,6 +773,14 @@ finish_segment(WalSupply *supply)
 	return RUSD_OK;
 }
 
+static void
+resume_writes(WalSupply *supply)
+{
+	supply->retry_at = 0;
+	atomic_store_explicit(&supply->shm->segments->no_room, 0, memory_order_release);
+	latch_set(&supply->shm->latches[PROC_RAFT]);
+}
+
 static Status
 finish_spare(WalSupply *supply)
 {
@@ -767,9 +789,7 @@ finish_spare(WalSupply *supply)
 	if (status != RUSD_OK)
 		return status;
 	set_spare(supply, true);
-	supply->retry_at = 0;
-	atomic_store_explicit(&supply->shm->segments->no_room, 0, memory_order_release);
-	latch_set(&supply->shm->latches[PROC_RAFT]);
+	resume_writes(supply);
 	return RUSD_OK;
 }
 
@@ -800,6 +820,10 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 	Status status = RUSD_AGAIN;
 	uint32_t before;
 
+	/* If only a fragmented batch lacked space, smaller writes may resume. */
+	if (unlikely(supply->retry_at != 0) && wanted == WANT_NOTHING && supply->has_spare &&
+		supply->clock->monotonic_ns(supply->clock) >= supply->retry_at)
+		resume_writes(supply);
 	if (makes_room)
 		keep_nothing(supply);
 	if (unlikely(is_retired(supply, wal_supply_oldest(supply))) && removable(supply) > 0)
@@ -824,7 +848,7 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 		if (supply->file < 0)
 			status = wal_prepare_begin_file(supply);
 		else if (supply->filled < supply->shm->layout.wal_segment_bytes)
-			status = fill_slice(supply, due, busy);
+			status = fill_slice(supply, due, busy || fragments_wait(supply));
 		else
 			status = wanted == WANT_SEGMENT ? finish_segment(supply) : finish_spare(supply);
 		wait_event_end(before);
@@ -834,6 +858,7 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 		if (!finds_room(supply))
 		{
 			/* raft then refuses proposals that need space. */
+			atomic_store(&supply->shm->segments->wanted_end, 0);
 			supply->retry_at = supply->clock->monotonic_ns(supply->clock) + RETRY_NS;
 			atomic_store_explicit(&supply->shm->segments->no_room, 1, memory_order_release);
 		}

@@ -46,6 +46,7 @@ typedef struct Walk
 	/* A copy, because raft may overwrite the header in the buffers. */
 	WalBatchHeader header;
 	WalSegmentFile segment;
+	WalAssembly assembly;
 } Walk;
 
 struct WalReader
@@ -117,6 +118,8 @@ wal_reader_destroy(WalReader *reader)
 {
 	wal_segment_destroy(&reader->main.segment);
 	wal_segment_destroy(&reader->ahead.segment);
+	wal_assembly_reset(&reader->main.assembly);
+	wal_assembly_reset(&reader->ahead.assembly);
 	free(reader->regressions);
 	free(reader);
 }
@@ -124,6 +127,8 @@ wal_reader_destroy(WalReader *reader)
 uint64_t
 wal_reader_position(const WalReader *reader)
 {
+	if (unlikely(reader->main.assembly.batch != NULL))
+		return reader->main.assembly.position;
 	return reader->batch != NULL ? reader->batch_begin : reader->main.position;
 }
 
@@ -320,7 +325,7 @@ find_next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHea
 
 /* Like find_next_batch(), but reports a failure on behalf of every kind of reader [wal-11]. */
 static Status
-next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
+next_stored_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
 {
 	uint64_t position = walk->position;
 	Status status = find_next_batch(reader, walk, limit, batch);
@@ -334,6 +339,41 @@ next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader *
 		wal_report_unreadable(reader->shm, position);
 	}
 	return status;
+}
+
+/* Like next_stored_batch(), but reassembles fragments.  `limit` may lie between two of them. */
+static Status
+next_batch(WalReader *reader, Walk *walk, uint64_t limit, const WalBatchHeader **batch)
+{
+	WalAssembly *assembly = &walk->assembly;
+	const WalBatchHeader *found = NULL;
+
+	if (unlikely(assembly->batch != NULL) && assembly->filled == assembly->total)
+		wal_assembly_reset(assembly);
+	while (found == NULL)
+	{
+		uint64_t restart = assembly->batch != NULL ? assembly->position : walk->position;
+		Status status = next_stored_batch(reader, walk, limit, &found);
+
+		if (status != RUSD_OK)
+			return status;
+		status = wal_assemble(assembly, &walk->header, &found);
+		if (unlikely(wal_is_fragment(&walk->header)) && is_overwritten(reader, walk))
+			status = RUSD_AGAIN;
+		if (unlikely(status != RUSD_OK))
+		{
+			wal_assembly_reset(assembly);
+			walk->position = restart;
+			return status;
+		}
+	}
+	if (unlikely(found == assembly->batch))
+	{
+		walk->header = *found;
+		walk->in_buffers = false;
+	}
+	*batch = found;
+	return RUSD_OK;
 }
 
 /*
@@ -447,6 +487,7 @@ wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record)
 			break;
 		if (status == RUSD_OK)
 			status = note_indexes(reader, batch);
+		wal_assembly_reset(&reader->ahead.assembly);
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -501,7 +542,7 @@ wal_reader_peek(const WalReader *reader, uint64_t limit, const WalRecordHeader *
 			position % reader->shm->layout.wal_segment_bytes == 0)
 			return count;
 		batch = wal_batch_in_buffers(reader->shm, position);
-		if (!wal_batch_is_at(batch, position) ||
+		if (!wal_batch_is_at(batch, position) || wal_is_fragment(batch) ||
 			position + wal_batch_sectors(batch->length) > limit)
 			return count;
 		record = wal_batch_first_record(batch);

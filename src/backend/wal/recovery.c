@@ -42,6 +42,7 @@ typedef struct Recovery
 	size_t last;  /* index in `names` of the newest segment that was opened */
 	size_t start; /* index in `names` of the first segment that is read */
 	WalSegmentFile segment;
+	WalAssembly assembly;
 	char file[WAL_NAME_BYTES]; /* the file that an error message names */
 	WalState state;
 	bool is_torn;            /* part of an unfinished write follows the last valid batch */
@@ -391,8 +392,16 @@ add_end(Recovery *recovery, uint64_t position)
 	return RUSD_OK;
 }
 
+static void
+take_hard_state(Recovery *recovery, const HardState *stored)
+{
+	recovery->result->hard_state.term = stored->term;
+	recovery->result->hard_state.vote = stored->vote;
+	take_commit(recovery, stored->commit_index, stored->commit_term);
+}
+
 static Status
-take_batch(Recovery *recovery, const WalBatchHeader *batch)
+take_batch(Recovery *recovery, const WalBatchHeader *batch, uint64_t end)
 {
 	const WalRecordHeader *record = wal_batch_first_record(batch);
 	HardState *hard_state = &recovery->result->hard_state;
@@ -413,27 +422,39 @@ take_batch(Recovery *recovery, const WalBatchHeader *batch)
 			status = wal_recovery_take_entry(recovery, batch, record);
 		}
 		else if (record->kind == ENTRY_HARD_STATE && record->length == sizeof(HardState))
-		{
-			HardState told;
-
-			memcpy(&told, record + 1, sizeof(told));
-			hard_state->term = told.term;
-			hard_state->vote = told.vote;
-			take_commit(recovery, told.commit_index, told.commit_term);
-		}
+			take_hard_state(recovery, (const HardState *) (record + 1));
 		if (status != RUSD_OK)
 			return status;
 		record = wal_record_next(record);
 	}
 	if (has_entries)
 	{
-		Status status = add_end(recovery, batch->position + wal_batch_sectors(batch->length));
+		Status status = add_end(recovery, end);
 
 		if (status != RUSD_OK)
 			return status;
 	}
 	take_commit(recovery, batch->commit_index, batch->commit_term);
 	recovery_use_committed_changes(recovery->result, hard_state->commit_index);
+	return RUSD_OK;
+}
+
+static Status
+take_stored_batch(Recovery *recovery, const WalBatchHeader *stored)
+{
+	const WalBatchHeader *batch = stored;
+	Status status = wal_assemble(&recovery->assembly, stored, &batch);
+
+	if (status == RUSD_DAMAGED || (batch == stored && !wal_batch_well_formed(batch)))
+		return wal_recovery_damaged(recovery,
+									"the batch at position %" PRIu64
+									" has the right checksum, but its contents are not valid",
+									stored->position);
+	if (status != RUSD_OK)
+		return status;
+	if (batch != NULL)
+		return take_batch(recovery, batch, stored->position + wal_batch_sectors(stored->length));
+	take_hard_state(recovery, &((const WalFragment *) stored)->hard_state);
 	return RUSD_OK;
 }
 
@@ -463,12 +484,7 @@ walk_segment(Recovery *recovery, size_t which)
 	{
 		if (batch->previous_crc != recovery->crc)
 			return RUSD_OK;
-		if (!wal_batch_well_formed(batch))
-			return wal_recovery_damaged(recovery,
-										"the batch at position %" PRIu64
-										" has the right checksum, but its contents are not valid",
-										batch->position);
-		status = take_batch(recovery, batch);
+		status = take_stored_batch(recovery, batch);
 		if (status != RUSD_OK)
 			return status;
 		recovery->crc = batch->crc;
@@ -653,6 +669,7 @@ wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_si
 		(void) snprintf(message, message_size,
 						"%s: I/O error; check the disk and the file permissions", recovery.file);
 	wal_segment_destroy(&recovery.segment);
+	wal_assembly_reset(&recovery.assembly);
 	free(recovery.ends);
 	free(recovery.names);
 	return status;

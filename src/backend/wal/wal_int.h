@@ -8,6 +8,7 @@
 #ifndef WAL_INT_H
 #define WAL_INT_H
 
+#include "wal/fragment.h"
 #include "wal/recovery.h"
 #include "wal/segment.h"
 #include "wal/state.h"

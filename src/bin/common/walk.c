@@ -96,8 +96,7 @@ walk_open(Walk *walk, FileOps *fs)
 	WalState state;
 	Status status;
 
-	walk->fs = fs;
-	walk->message[0] = '\0';
+	*walk = (Walk){.fs = fs};
 	wal_segment_init(&walk->segment, fs);
 	status = wal_list_segments(fs, &names, &count);
 	if (status == RUSD_OK && count == 0)
@@ -128,6 +127,7 @@ void
 walk_close(Walk *walk)
 {
 	wal_segment_destroy(&walk->segment);
+	wal_assembly_reset(&walk->assembly);
 }
 
 /* ---- reading ---- */
@@ -210,8 +210,8 @@ look_behind(Walk *walk)
 	return RUSD_END;
 }
 
-Status
-walk_next(Walk *walk, const WalBatchHeader **batch)
+static Status
+walk_next_stored(Walk *walk, const WalBatchHeader **batch)
 {
 	Status status = batch_here(walk, batch);
 
@@ -233,10 +233,27 @@ walk_next(Walk *walk, const WalBatchHeader **batch)
 	}
 	if (status != RUSD_OK)
 		return status;
-	if (!wal_batch_well_formed(*batch))
+	if (!wal_is_fragment(*batch) && !wal_batch_well_formed(*batch))
 		return damaged(walk, "the records of the batch at position %" PRIu64 " do not fill it",
 					   walk->position);
 	walk->crc = (*batch)->crc;
 	walk->position += wal_batch_sectors((*batch)->length);
 	return RUSD_OK;
+}
+
+Status
+walk_next(Walk *walk, const WalBatchHeader **batch)
+{
+	Status status;
+
+	while ((status = walk_next_stored(walk, batch)) == RUSD_OK)
+	{
+		status = wal_assemble(&walk->assembly, *batch, batch);
+		if (status == RUSD_DAMAGED)
+			return damaged(walk, "the fragment before position %" PRIu64 " is invalid",
+						   walk->position);
+		if (status != RUSD_OK || *batch != NULL)
+			break;
+	}
+	return status;
 }

@@ -10,6 +10,7 @@
 #ifndef COMMON_WALK_H
 #define COMMON_WALK_H
 
+#include "wal/fragment.h"
 #include "wal/segment.h"
 
 /*
@@ -22,6 +23,7 @@ typedef struct Walk
 {
 	FileOps *fs;
 	WalSegmentFile segment;
+	WalAssembly assembly;
 	uint64_t position; /* where the next batch begins */
 	uint64_t flushed;  /* the position in wal/state when the walk began, or 0 */
 	uint32_t crc;      /* checksum of the last batch before `position` */

@@ -142,7 +142,7 @@ positions_committed(const ShmPositions *positions)
 }
 
 /* Log segments that are ready to be appended to.  Written by the walwriter, read by raft. */
-#define WAL_READY_SEGMENTS 4
+#define WAL_READY_SEGMENTS 2048
 
 typedef struct ShmWalSegments
 {
@@ -167,6 +167,8 @@ typedef struct ShmWalSegments
 	_Atomic uint64_t corrupt;
 	/* New readers skip the WAL before this position, which never exceeds applied_position. */
 	_Atomic uint64_t readable_from;
+	/* The ready_end that a fragmented batch waits for.  Set by raft; reset if the disk is full. */
+	cache_aligned _Atomic uint64_t wanted_end;
 } ShmWalSegments;
 
 /* Only raft may call this. */

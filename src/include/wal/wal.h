@@ -35,6 +35,7 @@ typedef struct WalAppender
 	uint64_t batch_hard_state;
 	uint64_t batch_last_index;
 	bool batch_voids;      /* one of its records voids earlier records */
+	bool batch_fragments;  /* wal_batch_end() will split it */
 	uint32_t batch_length; /* 0: no batch is open */
 	uint32_t record_count;
 	/* The newest hard state and configuration.  They are repeated at the head of each segment. */
@@ -67,11 +68,9 @@ extern void wal_appender_set_configuration(WalAppender *appender,
  */
 extern void wal_appender_begin_behind(WalAppender *appender, uint64_t index);
 
-/*
- * Returns the most bytes that wal_batch_begin() accepts.  A batch with its header takes at most a
- * quarter of the buffers, a quarter of a segment (three with layout->wal_long_batches), and
- * WAL_BATCH_BYTES_MAX.
- */
+/* Records beyond this size are fragmented: 1/4 of a segment, or 3/4 with wal_long_batches. */
+extern uint64_t wal_unfragmented_bytes_max(const ShmLayout *layout);
+/* Returns the most bytes that wal_batch_begin() accepts, which is about 1/4 of the buffers. */
 extern uint64_t wal_batch_bytes_max(const ShmLayout *layout);
 /*
  * Begins a batch.  `bytes` is the room for all records, with their headers and padding, and at most

@@ -94,7 +94,7 @@ def held(server: Node) -> dict[str, float]:
 def at_rest(server: Node) -> dict[str, float] | None:
     """Returns what is held when the slot of the last scrape is free again.  A scrape is a connection too."""
     found = held(server)
-    return found if found['rusd_slots{state="dead"}'] == 0 else None
+    return found if found['rusd_slots{state="dead"}'] == 0 and found["rusd_backends"] == STEADY + 1 else None
 
 
 def frames_at_rest(client: Client, server: Node) -> Callable[[], float]:

@@ -223,24 +223,13 @@ test_raft_is_late(void **state)
 	expect_failure(client, RUSD_NO_LEADER);
 }
 
-/*
- * RPC-1: no member serves anything before the cluster has a version.  Once it has one, members
- * always serve.
- */
+/* RPC-1: a member serves before the cluster has decided its version. */
 static void
-test_not_capable(void **state)
+test_capable_at_once(void **state)
 {
 	Client *client;
 
 	(void) state;
-	control.is_learner = 1;
-	set_control();
-	expect_failure(begin_range("a", "", true), RUSD_NOT_CAPABLE);
-	expect_failure(begin_put("a", 1), RUSD_NOT_CAPABLE);
-	control.is_learner = 0;
-	set_control();
-	fixture_entry(fixture, ENTRY_CLUSTER_VERSION, "3.7.0", 5);
-	store_publish(fixture->store);
 	client = begin_range("a", "", true);
 	assert_string_equal(client->text, "");
 	call_end(client);
@@ -495,7 +484,7 @@ main(void)
 		TEST(test_interceptors),
 		TEST(test_metadata),
 		TEST(test_raft_is_late),
-		TEST_UNDECIDED(test_not_capable),
+		TEST_UNDECIDED(test_capable_at_once),
 		TEST(test_without_quorum),
 		TEST(test_read_index),
 		TEST(test_read_index_is_kept),

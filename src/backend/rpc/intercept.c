@@ -115,27 +115,10 @@ leader_status(const RpcCall *call, const ControlState *control)
 Status
 intercept(RpcCall *call, const ControlState *control)
 {
-	Rpc *rpc = call->rpc;
-	SharedSnapshot *shared;
-	char version[32];
 	Status status = RUSD_OK;
 
 	if (unlikely(!control->ready))
 		return RUSD_AGAIN;
-	/* Has the cluster decided on its version?  After a success the store is not asked again. */
-	if (unlikely(!rpc->capable))
-	{
-		status = snapshot_current(rpc, &shared);
-		if (status == RUSD_OK)
-			status = store_cluster_version(&shared->snapshot, version, sizeof(version));
-		if (status == RUSD_OK && version[0] == '\0')
-			return RUSD_NOT_CAPABLE;
-		rpc->capable = status == RUSD_OK;
-		/* Status must respond in order to report that the store is unreadable. */
-		if (status != RUSD_OK && call->method->number != METHOD_STATUS)
-			return status;
-		status = RUSD_OK;
-	}
 	if (unlikely(control->is_learner) && !served_by_learner(call))
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;
 	if (call->bad_version)

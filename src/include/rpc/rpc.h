@@ -96,7 +96,6 @@ struct Rpc
 	uint64_t now_ns;         /* the time when this turn began, or when a later event came */
 	ControlState control;    /* the latest state that rpc_control() has read */
 	uint64_t control_change; /* the change count of `control` when it was read, or a lower one */
-	bool capable;            /* the version of the cluster is decided, and stays so (RPC-1) */
 	/* These fields are for streams that must end if there is no leader (RPC-7, intercept.c). */
 	uint32_t leader_watchers; /* how many such streams are open */
 	uint32_t leader_misses;   /* how many checks in a row have found no leader */

@@ -316,6 +316,31 @@ the_first_leader_after_a_start_is_no_change(void **state)
 	shm_destroy(shm);
 }
 
+static void
+idle_samples_need_no_save(void **state)
+{
+	Shm *shm = make_shm();
+	FiguresHour *hour = figures_hour(shm->figures, HOUR);
+	const TrafficSum nothing = {0};
+	Sampler sampler = {0};
+	uint64_t activity;
+
+	(void) state;
+	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	activity = figures_activity(hour);
+	for (uint64_t ns = 0; ns < NS_PER_HOUR; ns += NS_PER_HOUR / 60)
+		sample_take(&sampler, shm, HOUR * NS_PER_HOUR + ns, &nothing, hour);
+	assert_int_equal(figures_activity(hour), activity);
+	log_warn("a message");
+	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	assert_int_equal(figures_activity(hour), activity + 1);
+	hour->total.reads++;
+	assert_true(figures_activity(hour) > activity + 1);
+	/* What remains are two copies of each hour. */
+	assert_true(24 * 2 * AlignUp(sizeof(*hour), 4096) < 3000000);
+	shm_destroy(shm);
+}
+
 /* ---- the quota ---- */
 
 static void
@@ -596,6 +621,7 @@ main(void)
 		cmocka_unit_test(a_hostile_table_does_no_harm),
 		cmocka_unit_test(samples_tell_what_is_new),
 		cmocka_unit_test(the_first_leader_after_a_start_is_no_change),
+		cmocka_unit_test(idle_samples_need_no_save),
 		cmocka_unit_test(the_quota_is_told_early),
 		cmocka_unit_test(a_clock_that_goes_back_loses_nothing),
 		cmocka_unit_test(hours_are_there_after_a_restart),

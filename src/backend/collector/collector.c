@@ -495,6 +495,16 @@ sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns, const TrafficSum
 	sampler->has_begun = true;
 }
 
+uint64_t
+figures_activity(const FiguresHour *hour)
+{
+	uint64_t activity = traffic_cost(&hour->total);
+
+	for (uint32_t i = 0; i < FIGURES_SAMPLES; i++)
+		activity += hour->samples[i].warnings + hour->samples[i].leader_changes;
+	return activity;
+}
+
 /* ==== the process ==== */
 
 #define COLLECTOR_NS_PER_MS UINT64_C(1000000)
@@ -505,15 +515,17 @@ typedef struct Collector
 {
 	FiguresFile file;
 	Sampler sampler;
-	FiguresHour *hour;   /* the present hour */
-	uint64_t saved_ns;   /* when it was last saved, by the monotonic clock */
-	uint32_t quota_told; /* see quota_stage() */
+	FiguresHour *hour;       /* the present hour */
+	uint64_t saved_ns;       /* when it was last saved, by the monotonic clock */
+	uint64_t saved_activity; /* figures_activity() at that time */
+	uint32_t quota_told;     /* see quota_stage() */
 } Collector;
 
 static void
 save(Collector *collector, bool is_over)
 {
 	figures_save(&collector->file, my_shm->figures, collector->hour, is_over);
+	collector->saved_activity = is_over ? 0 : figures_activity(collector->hour);
 	collector->saved_ns = clock_os.monotonic_ns(&clock_os);
 }
 
@@ -560,7 +572,10 @@ collector_main(void)
 	{
 		latch_reset(my_latch);
 		collector_collect(&collector);
-		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_NS)
+		/* An idle node saves only at the end of each hour, to spare flash storage. */
+		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_NS &&
+			(figures_activity(collector.hour) != collector.saved_activity ||
+			 collector.file.complaint != RUSD_OK))
 			save(&collector, false);
 		if (!stop_requested)
 			(void) latch_wait(my_latch, TAKE_MS, WAIT_EVENT_COLLECTOR_MAIN);

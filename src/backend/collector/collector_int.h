@@ -34,6 +34,9 @@ typedef struct Sampler
  */
 extern void sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns,
 						const TrafficSum *traffic, FiguresHour *hour);
+/* Grows with traffic, warnings and leader changes, but not with the samples of an idle node. */
+extern uint64_t figures_activity(const FiguresHour *hour);
+
 typedef struct FiguresFile
 {
 	FileOps *fs;

@@ -39,7 +39,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/oldmachines.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/budgets.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/busiest.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/wal_corruption.py --server $(BUILD)/rusd" \
-		"test/cluster/bitrot.py --server $(BUILD)/rusd" \
+		"test/cluster/bitrot.py --server $(BUILD)/rusd" "test/cluster/hosts.py --server $(BUILD)/rusd" \
 		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump"
 
 # More data than memory.

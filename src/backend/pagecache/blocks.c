@@ -39,7 +39,8 @@
 void
 checkpointer_reserve(Checkpointer *checkpointer, uint64_t pages)
 {
-	int64_t size = checkpointer->fs->size(checkpointer->fs, checkpointer->file);
+	FileOps *fs = checkpointer->fs;
+	int64_t size = fs->size(fs, checkpointer->file);
 
 	checkpointer->reserve = pages;
 	/*
@@ -56,6 +57,11 @@ checkpointer_reserve(Checkpointer *checkpointer, uint64_t pages)
 
 		if (result < 0)
 			log_warn("could not preallocate the map files", LOG_ERRNO((int) -result));
+		/* cp and tar turn preallocated blocks into holes. */
+		result =
+			fs->allocate == NULL ? 0 : fs->allocate(fs, checkpointer->file, 0, (uint64_t) size);
+		if (result < 0 && result != -EOPNOTSUPP && result != -ENOSYS)
+			log_warn("could not preallocate the data file", LOG_ERRNO((int) -result));
 	}
 }
 

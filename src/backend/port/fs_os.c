@@ -13,6 +13,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
@@ -141,6 +142,137 @@ fs_create_directory(int directory, const char *name)
 
 	(void) umask(before);
 	return result == 0 ? sync_parent(directory, name) : result;
+}
+
+/* ==== extents on XFS ==== */
+
+/* The kernel blocks writes to a file while it unshares a range. */
+#define UNSHARE_BYTES_MAX (UINT64_C(1) << 20)
+
+bool
+fs_is_xfs(int file)
+{
+	struct statfs status;
+
+	return fstatfs(file, &status) == 0 && status.f_type == XFS_SUPER_MAGIC;
+}
+
+typedef struct Extent
+{
+	uint64_t begin;
+	uint64_t end;
+	bool is_shared;
+} Extent;
+
+/*
+ * Finds the first extent between two offsets and clips it to them.  If there is none, the result
+ * is empty and lies at `to`.  Returns 0 or -errno.
+ */
+static int
+first_extent(int file, uint64_t from, uint64_t to, Extent *extent)
+{
+	union
+	{
+		uint8_t bytes[sizeof(struct fiemap) + sizeof(struct fiemap_extent)];
+		struct fiemap map;
+	} request = {.bytes = {0}};
+	const struct fiemap_extent *found = request.map.fm_extents;
+
+	*extent = (Extent){.begin = to, .end = to};
+	request.map = (struct fiemap){.fm_start = from, .fm_length = to - from, .fm_extent_count = 1};
+	if (ioctl(file, FS_IOC_FIEMAP, &request) != 0)
+		return -errno;
+	if (request.map.fm_mapped_extents > 0)
+		*extent = (Extent){.begin = Max(found->fe_logical, from),
+						   .end = Min(found->fe_logical + found->fe_length, to),
+						   .is_shared = (found->fe_flags & FIEMAP_EXTENT_SHARED) != 0};
+	return 0;
+}
+
+static int
+allocate_range(int file, int mode, uint64_t from, uint64_t to)
+{
+	while (fallocate(file, mode, (off_t) from, (off_t) (to - from)) != 0)
+		if (errno != EINTR)
+			return -errno;
+	return 0;
+}
+
+/* XFS wants free space for the whole range of a fallocate(), even where the file has blocks. */
+static int
+allocate_holes(int file, uint64_t from, uint64_t to)
+{
+	struct stat status;
+
+	for (Extent extent; from < to; from = extent.end)
+	{
+		int result = first_extent(file, from, to, &extent);
+
+		if (result == 0 && extent.begin > from)
+			result = allocate_range(file, 0, from, extent.begin);
+		if (result != 0)
+			return result;
+	}
+	/* Some of the blocks may lie beyond the end of the file. */
+	if (fstat(file, &status) != 0 ||
+		(status.st_size < (off_t) to && ftruncate(file, (off_t) to) != 0))
+		return -errno;
+	return 0;
+}
+
+/* Returns the shared bytes of a file, and the offset of the first one; or -errno. */
+static int64_t
+count_shared(int file, uint64_t size, uint64_t *first)
+{
+	int64_t shared = 0;
+
+	*first = size;
+	for (Extent extent = {0}; extent.end < size;)
+	{
+		int result = first_extent(file, extent.end, size, &extent);
+
+		if (result != 0)
+			return result;
+		if (extent.is_shared)
+		{
+			*first = Min(*first, extent.begin);
+			shared += (int64_t) (extent.end - extent.begin);
+		}
+	}
+	return shared;
+}
+
+int64_t
+fs_unshare(int file, int64_t limit, int64_t keep_free)
+{
+	struct stat status;
+	struct statvfs disk;
+	Extent extent;
+	int64_t shared;
+	int64_t copied = 0;
+
+	if (fstat(file, &status) != 0 || fstatvfs(file, &disk) != 0)
+		return -errno;
+	shared = count_shared(file, (uint64_t) status.st_size, &extent.end);
+	if (shared <= 0)
+		return shared;
+	if ((int64_t) (disk.f_bavail * disk.f_frsize) < shared + keep_free)
+		return -ENOSPC;
+	while (extent.end < (uint64_t) status.st_size && copied < limit)
+	{
+		int result = first_extent(file, extent.end, (uint64_t) status.st_size, &extent);
+
+		if (extent.is_shared)
+		{
+			extent.end = Min(extent.end, extent.begin + UNSHARE_BYTES_MAX);
+			result = allocate_range(file, FALLOC_FL_UNSHARE_RANGE | FALLOC_FL_KEEP_SIZE,
+									extent.begin, extent.end);
+			copied += (int64_t) (extent.end - extent.begin);
+		}
+		if (result != 0)
+			return result;
+	}
+	return copied;
 }
 
 /* ==== the functions of port/fs.h ==== */
@@ -341,13 +473,12 @@ os_truncate(FileOps *self, int file, uint64_t length)
 static int
 os_allocate(FileOps *self, int file, uint64_t offset, uint64_t length)
 {
-	int result;
+	int result = allocate_range(file, 0, offset, offset + length);
 
 	(void) self;
-	do
-		result = fallocate(file, 0, (off_t) offset, (off_t) length);
-	while (result != 0 && errno == EINTR);
-	return result == 0 ? 0 : -errno;
+	if (fs_status(result) == RUSD_NO_ROOM && fs_is_xfs(file))
+		return allocate_holes(file, offset, offset + length);
+	return result;
 }
 
 static int

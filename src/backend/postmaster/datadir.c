@@ -39,7 +39,6 @@ typedef struct DataName
 
 /* In a directory of an earlier version: tells people who look into "member" where the data are. */
 #define DATADIR_MEMBER_MARK "member/snap/data-lie-beside-member"
-#define DATADIR_LOCK_FILE "postmaster.lock"
 
 /* ==== its name, and the folder "member" of earlier versions ==== */
 
@@ -561,6 +560,12 @@ lock_alone(int directory, const char *path)
 	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
 	pid_file = fs_create(directory, DATADIR_PID_FILE, O_RDWR);
+	/* A full XFS cannot even create an empty file.  postmaster.lock still excludes a second node. */
+	if (pid_file < 0 && fs_status(-errno) == RUSD_NO_ROOM)
+	{
+		log_warn("no disk space for postmaster.pid: continuing without it", LOG_TEXT("path", path));
+		return true;
+	}
 	if (pid_file < 0)
 	{
 		log_error("could not open postmaster.pid", LOG_TEXT("path", path), LOG_ERRNO(errno));
@@ -754,7 +759,8 @@ datadir_write_pid(void)
 	char text[32];
 	int length = snprintf(text, sizeof(text), "%d\n", (int) getpid());
 
-	if (ftruncate(pid_file, 0) != 0 || pwrite(pid_file, text, (size_t) length, 0) != length)
+	if (pid_file >= 0 &&
+		(ftruncate(pid_file, 0) != 0 || pwrite(pid_file, text, (size_t) length, 0) != length))
 		log_warn("could not write postmaster.pid", LOG_ERRNO(errno));
 }
 

@@ -247,6 +247,18 @@ data_kind(const char *directory)
 	ctl_fail(EXIT_ERROR, "%s: %s", directory, strerror(errno));
 }
 
+/* Also finds a node that had no disk space for its pid file. */
+static bool
+is_flocked(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	bool is_locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+
+	if (fd >= 0)
+		close(fd);
+	return is_locked;
+}
+
 /*
  * Does a member run on the directory?  A running member of etcd holds a lock on its database.  If no
  * member runs, this takes the lock and keeps the file open, so that no member can start.
@@ -266,9 +278,11 @@ data_is_in_use(const char *directory)
 		ctl_fail(EXIT_ERROR, "%s: %s", path, strerror(errno));
 	if (is_etcd)
 		return flock(fd, LOCK_SH | LOCK_NB) != 0;
-	runs = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-	if (fd >= 0)
-		close(fd);
+	if (fd < 0)
+		return is_flocked(ctl_printf("%s/" MEMBER_FOLDER "/" DATADIR_LOCK_FILE, directory)) ||
+			   is_flocked(ctl_printf("%s/" DATADIR_LOCK_FILE, directory));
+	runs = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	close(fd);
 	return runs;
 }
 

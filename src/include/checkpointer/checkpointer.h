@@ -7,6 +7,18 @@
 #ifndef CHECKPOINTER_H
 #define CHECKPOINTER_H
 
+#include "port/fs.h"
+
 does_not_return extern void checkpointer_main(void);
+
+typedef struct Reflinks
+{
+	uint64_t next_scan_ns;
+	bool has_copied; /* since the last complete scan */
+	int error;       /* the errno that was logged last, or 0 */
+} Reflinks;
+
+/* Does a bounded amount of work.  `fs` must come from fs_os_open(). */
+extern void reflinks_step(Reflinks *reflinks, FileOps *fs, uint64_t now_ns);
 
 #endif /* CHECKPOINTER_H */

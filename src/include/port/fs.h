@@ -102,6 +102,12 @@ extern bool fs_each(int at, const char *path,
 extern bool fs_identity(int file, char text[FS_IDENTITY_BYTES]);
 /* Returns false only for files on btrfs that are copied on write. */
 extern bool fs_is_overwritten_in_place(int file);
+extern bool fs_is_xfs(int file);
+/*
+ * On XFS, copies about `limit` bytes of the blocks that the file shares with a reflink.  Returns the
+ * bytes copied or -errno, and -ENOSPC if unsharing all of them would leave less than `keep_free`.
+ */
+extern int64_t fs_unshare(int file, int64_t limit, int64_t keep_free);
 
 /* ENOSPC and EDQUOT become RUSD_NO_ROOM, any other error RUSD_IO. */
 extern Status fs_status(int64_t result);

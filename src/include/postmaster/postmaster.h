@@ -9,6 +9,8 @@
 
 /* A file in the data directory.  The postmaster holds a record lock on it while it runs. */
 #define DATADIR_PID_FILE "postmaster.pid"
+/* A file next to the data.  All processes of a node share an flock() on it. */
+#define DATADIR_LOCK_FILE "postmaster.lock"
 
 /*
  * Makes the directories of the log files.  Like etcd, it does so only for log files that are

@@ -1,0 +1,178 @@
+#!/usr/bin/python3
+"""Hosts on which etcd runs: CPUs without CRC instructions (needs qemu-user), and a full XFS (needs root and xfsprogs).
+
+    hosts.py --server build/gcc/rusd
+
+test/cluster/hosts.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from disk_full import from_inside         # noqa: E402
+from node import Client, Node, Tap, check, error_of, wait_until         # noqa: E402
+
+XFS_MIB = 320
+FLAGS = ["--log-level=info", "--wal-segment-size=8388608", "--checkpoint-interval=200ms"]
+KEYS = [b"k%d" % i for i in range(20)]
+
+
+class Emulated(Node):
+    cpu_model = ""
+
+    def argv(self) -> list[str]:
+        return (["qemu-x86_64", "-cpu", self.cpu_model] if self.cpu_model else []) + super().argv()
+
+
+def baseline_cpus(program: str) -> str | None:
+    """Each implementation of the checksum reads what the others have written, and computes the same hash."""
+    if platform.machine() != "x86_64" or shutil.which("qemu-x86_64") is None or "asan" in program:
+        return "needs qemu-x86_64 and a build without sanitizers"
+    written: list[bytes] = []
+    hashes: dict[int, int] = {}
+    with Emulated(program, ["--quota-backend-bytes=67108864", "--max-connections=50"]) as server:
+        for model in ("", "qemu64,+ssse3,+sse4.1,+sse4.2", "kvm64", ""):
+            server.stop()
+            server.cpu_model = model
+            server.start()
+            with contextlib.closing(Client(server.endpoint)) as client:
+                for revision, value in zip(hashes, written):
+                    check(client.range(b"key", revision=revision).kvs[0].value == value, "wrong value on %r" % model)
+                    check(client.hash(revision).hash == hashes[revision], "wrong hash on %r" % model)
+                written.append(os.urandom(9000))
+                revision = client.put(b"key", written[-1]).header.revision
+                hashes[revision] = client.hash(revision).hash
+    return None
+
+
+def fill_disk(place: str) -> None:
+    with open(os.path.join(place, "other"), "ab") as file:
+        for size in (1 << 20, 4096):
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+        subprocess.run(["dd", "if=/dev/zero", "bs=4k", "conv=fsync"], stdout=file, stderr=subprocess.DEVNULL, check=False)
+
+
+def leave_free(place: str, size: int) -> None:
+    fill_disk(place)
+    other = os.path.join(place, "other")
+    os.truncate(other, os.path.getsize(other) - size)
+
+
+def write_keys(server: Node, acknowledged: dict[bytes, bytes]) -> None:
+    """Checks what was acknowledged before, then overwrites each key unless the disk is too full."""
+    with contextlib.closing(Client(server.endpoint)) as client:
+        for key, value in acknowledged.items():
+            check(client.range(key).kvs[0].value == value, "an acknowledged write is lost")
+        for key in KEYS:
+            value = os.urandom(600000)
+            error = error_of(client.put, key, value)
+            check(error is None or error[0] == "RESOURCE_EXHAUSTED", "a put fails with %s" % (error,))
+            if error is None:
+                acknowledged[key] = value
+
+
+def copy_data(place: str) -> None:
+    subprocess.run(["cp", "-a", "--reflink=always", os.path.join(place, "data"), os.path.join(place, "copy")], check=True)
+
+
+def full_after_copy(program: str, place: str) -> None:
+    acknowledged: dict[bytes, bytes] = {}
+    with Node(program, FLAGS, directory=place) as server:
+        write_keys(server, acknowledged)
+        server.stop()
+        copy_data(place)
+        server.start()
+        server.tells("no longer share blocks", "the reflinks stay")
+        fill_disk(place)
+        write_keys(server, acknowledged)
+        server.stop()
+        fill_disk(place)
+        server.start()
+        write_keys(server, acknowledged)
+        with subprocess.Popen(server.argv(), stderr=subprocess.PIPE, text=True) as second:
+            locked_out = any("another rusd is running" in line or "waiting for old server" in line for line in second.stderr)
+            second.kill()
+        check(locked_out, "a second node is not locked out")
+        os.unlink(os.path.join(place, "other"))
+        with contextlib.closing(Client(server.endpoint)) as client:
+            wait_until(lambda: error_of(client.put, b"new", b"x" * 100000) is None, "writes resume")
+
+
+def no_space_to_unshare(program: str, place: str) -> None:
+    with Node(program, FLAGS, directory=place) as server:
+        server.stop()
+        copy_data(place)
+        leave_free(place, 40 << 20)
+        server.start()
+        server.tells("delete the copy or free disk space", "there is no warning")
+        shutil.rmtree(os.path.join(place, "copy"))
+        server.tells("no longer share blocks", "the warning is not withdrawn")
+
+
+def sparse_copy(program: str, place: str) -> None:
+    """cp turns preallocated blocks into holes.  They are allocated again, even if less is free than the file's size."""
+    with Node(program, FLAGS, directory=place) as server:
+        write_keys(server, {})
+        server.stop()
+        path = os.path.join(place, "data", "member", "data.0")
+        subprocess.run(["cp", "-a", "--reflink=never", "--sparse=always", path, path + ".new"], check=True)
+        os.rename(path + ".new", path)
+
+        def missing() -> int:
+            status = os.stat(path)
+            return status.st_size - status.st_blocks * 512
+        check(missing() > 0, "the copy has no holes")
+        leave_free(place, missing() + (10 << 20))
+        server.start()
+        wait_until(lambda: missing() <= 0, "the data file has all its blocks")
+
+
+def filled_by_the_node(program: str, place: str) -> None:
+    leave_free(place, 60 << 20)
+    from_inside(program, place)
+
+
+def on_xfs(test: Callable[[str, str], None], program: str) -> str | None:
+    with tempfile.TemporaryDirectory(prefix="rusd-xfs.") as top:
+        image, place = os.path.join(top, "image"), os.path.join(top, "mounted")
+        os.mkdir(place)
+        with open(image, "wb") as file:
+            file.truncate(XFS_MIB << 20)
+        try:
+            for command in (["mkfs.xfs", "-q", image], ["mount", "-o", "loop", image, place]):
+                subprocess.run(command, capture_output=True, check=True)
+        except (FileNotFoundError, subprocess.CalledProcessError) as error:
+            return "no XFS here: %s" % error
+        try:
+            test(program, place)
+        finally:
+            subprocess.run(["umount", "-l", place], check=True)
+    return None
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--server", required=True)
+    program = parser.parse_args().server
+    tap = Tap()
+    tap.run("CPUs without PCLMUL or SSE 4.2", baseline_cpus, program)
+    tap.run("a node serves and restarts on a full XFS after cp -a", on_xfs, full_after_copy, program)
+    tap.run("reflinks that cannot be undone are reported", on_xfs, no_space_to_unshare, program)
+    tap.run("a sparse copy gets its reserve back", on_xfs, sparse_copy, program)
+    tap.run("a node that has filled its XFS recovers by deletes", on_xfs, filled_by_the_node, program)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

@@ -82,6 +82,11 @@ test_unit_in_slice(void **state)
 	assert_true(cgroup_limit(root, CGROUP_CORES) == 3);
 	write_file("/sys/fs/cgroup/data.slice/memory.max", "1073741824\n");
 	assert_true(cgroup_limit(root, CGROUP_MEMORY) == UINT64_C(1073741824));
+	write_file("/sys/fs/cgroup/data.slice/rusd.service/memory.high", "max\n");
+	assert_true(cgroup_limit(root, CGROUP_MEMORY) == UINT64_C(1073741824));
+	write_file("/sys/fs/cgroup/data.slice/memory.max", "max\n");
+	write_file("/sys/fs/cgroup/data.slice/memory.high", "536870912\n");
+	assert_true(cgroup_limit(root, CGROUP_MEMORY) == UINT64_C(536870912));
 }
 
 /* In a container with a cgroup namespace, its own group is the root of the mount. */

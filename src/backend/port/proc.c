@@ -58,12 +58,13 @@ typedef struct Controller
 	const char *file_v1;
 	/* A limit on time has a period.  It follows in the same file in version 2, and stands here in version 1. */
 	const char *period_v1;
+	const char *throttle; /* a second limit in version 2, or NULL */
 } Controller;
 
 static const Controller controllers[] = {
-	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL},
-	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL},
-	[CGROUP_CORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"},
+	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL, "memory.high"},
+	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL, NULL},
+	[CGROUP_CORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us", NULL},
 };
 
 /* One line of /proc/self/mountinfo. */
@@ -180,8 +181,13 @@ least_around(const char *root, const Mount *mount, char *group, const Controller
 	{
 		uint64_t here = read_limit(root, mount, group, controller);
 		char *last = strrchr(group, '/');
+		long long high, unused;
 
 		least = Min(least, here);
+		if (controller->throttle != NULL &&
+			read_numbers(cgroup_open_file(root, mount->point, group, controller->throttle), &high,
+						 &unused) > 0)
+			least = Min(least, (uint64_t) high);
 		if (last == NULL)
 			return least;
 		*last = '\0';

@@ -23,7 +23,7 @@ from node import Client, Node, Tap, check, children_of, error_of, free_ports, ti
 
 PUTS = 100
 BYTES = 1000000                                     # a share is 64 MiB, and a put takes three times its size
-CLIENTS = 60
+CLIENTS = 80
 FREE = 256 * 1024                                   # of each backend, not counted towards --backend-memory
 
 
@@ -95,23 +95,26 @@ def page(port: int, path: str) -> tuple[int, str]:
     return answer.status, text
 
 
-def unfinished_ones_are_bounded(program: str) -> None:
-    """Clients send all but the last byte of a JSON request.  They get no more memory than --backend-memory, and monitors and others are still served."""
+def unfinished_ones_are_bounded(program: str, request: bytes, counter: str) -> None:
+    """Clients never finish a request.  They get no more memory than --backend-memory, and monitors and others are still served."""
     port, = free_ports(1)
     # A build with sanitizers would keep what the backends have freed, and it would count here.
     with Node(program, ["--backend-memory=64MiB", "--listen-metrics-urls=http://127.0.0.1:%d" % port],
               environment={"ASAN_OPTIONS": "%s:quarantine_size_mb=0:thread_local_quarantine_size_kb=0" % os.environ.get("ASAN_OPTIONS", "")}) as node:
-        body = b'{"key":"YQ==","value":"%s"}' % (b"A" * 2000000)
-        request = b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body[:-1])
         sockets = [socket.create_connection(("127.0.0.1", node.client)) for _ in range(CLIENTS)]
         wait_until(lambda: len(own_memory(node)) >= CLIENTS, "each has a backend")
         before = own_memory(node)
-        for one in sockets:
-            try:
-                one.sendall(request)
-            except ConnectionError:
-                pass                                # it was refused on the way
-        wait_until(lambda: select.select(sockets, [], [], 0)[0], "the memory is used up, so some are refused")
+        unsent = {one: memoryview(request) for one in sockets}
+
+        def is_limited() -> bool:
+            while writable := select.select([], [one for one in sockets if unsent[one]], [], 0)[1]:
+                for one in writable:
+                    try:
+                        unsent[one] = unsent[one][one.send(unsent[one], socket.MSG_DONTWAIT):]
+                    except ConnectionError:
+                        unsent[one] = memoryview(b"")   # it was refused on the way
+            return re.search(r"^%s [1-9]" % counter, page(port, "/metrics")[1], re.MULTILINE) is not None
+        wait_until(is_limited, "%s rises" % counter)
         taken = sum(size - before.get(pid, size) for pid, size in own_memory(node).items())
         print("# unfinished requests take %d MB" % (taken >> 20))
         check(taken <= (64 << 20) + CLIENTS * FREE, "%d bytes are taken" % taken)
@@ -134,7 +137,11 @@ def main() -> None:
     tap.run("%d puts of %d bytes at once on one connection" % (PUTS, BYTES), all_are_taken, options.server)
     tap.run("--max-request-bytes is raised where there are data", limit_is_raised_later, options.server)
     tap.run("deletions of a range at once", deletions_at_once, options.server)
-    tap.run("requests that never end, on many connections", unfinished_ones_are_bounded, options.server)
+    head = b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\n"
+    tap.run("headers that never end, on many connections", unfinished_ones_are_bounded, options.server,
+            head + b"Long: " + b"A" * 1000000, "rusd_memory_refused_total")
+    tap.run("bodies that never end, on many connections", unfinished_ones_are_bounded, options.server,
+            head + b"Content-Length: 2000001\r\n\r\n" + b"A" * 2000000, "rusd_memory_waits_total")
     tap.end()
 
 

@@ -38,7 +38,16 @@ give(MemoryBudget *budget, size_t bytes)
 	used -= bytes;
 }
 
+static bool
+reserve(NetGate *self, uint64_t held, uint64_t wanted, uint64_t at_ns)
+{
+	(void) self;
+	(void) at_ns;
+	return held == 0 || held + wanted <= 120000;
+}
+
 static MemoryBudget budget = {.take = take, .give = give};
+static NetGate gate = {.reserve = reserve, .window = NET_WINDOW_MIN};
 
 typedef struct FuzzSource
 {
@@ -261,7 +270,7 @@ fuzz_session(void)
 	};
 	static const NetLimits limits = {
 		.message_max = MESSAGE_MAX,
-		.large_max = 120000,
+		.gate = &gate,
 		.streams_max = 20,
 		.keepalive_min_ns = 5 * SECOND,
 		.keepalive_interval_ns = 7200 * SECOND,

@@ -70,6 +70,22 @@ class Group:
         files, shared = ("total_cache", "total_shmem") if self.old else ("file", "shmem")
         return self.used() - int(stat[files]) + int(stat[shared])
 
+    def count_sockets(self) -> None:
+        """Version 1 accounts for socket buffers only once they have a limit."""
+        with contextlib.suppress(OSError), open(os.path.join(self.path or "", "memory.kmem.tcp.limit_in_bytes"), "r+") as f:
+            f.write(str(1 << 40))
+
+    def unreclaimable(self) -> tuple[int, int]:
+        """Returns anonymous, shared, kernel and socket memory in total, and socket memory alone."""
+        stat = {name: int(value) for name, value in map(str.split, self.read("memory.stat").splitlines())}
+        if not self.old:
+            return sum(stat.get(name, 0) for name in ("anon", "shmem", "kernel", "sock")), stat["sock"]
+        kernel, sockets = (int(self.read("memory.%s.usage_in_bytes" % name)) for name in ("kmem", "kmem.tcp"))
+        return stat["rss"] + stat["shmem"] + kernel + sockets, sockets
+
+    def oom_kills(self) -> int:
+        return int(re.findall(r"^oom_kill (\d+)", self.read("memory.oom_control" if self.old else "memory.events"), re.M)[0])
+
     def remove(self) -> None:
         if self.path is not None:
             wait_until(self.try_remove, "the control group is empty")

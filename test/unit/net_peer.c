@@ -43,6 +43,26 @@ budget_init(TestBudget *budget, size_t limit)
 	*budget = (TestBudget){.budget = {.take = budget_take, .give = budget_give}, .limit = limit};
 }
 
+static uint64_t gate_limit;
+
+static bool
+gate_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
+{
+	(void) gate;
+	(void) now_ns;
+	return held == 0 || held + wanted <= gate_limit;
+}
+
+NetGate *
+peer_gate(uint64_t limit)
+{
+	static NetGate gate;
+
+	gate_limit = limit;
+	gate = (NetGate){.reserve = gate_reserve, .window = NET_WINDOW_MIN};
+	return &gate;
+}
+
 /* ---- the server's handlers ---- */
 
 static void

@@ -49,6 +49,9 @@ typedef struct TestBudget
 	unsigned refusals;
 } TestBudget;
 
+/* Returns a gate that admits requests up to this total cost, and always a single one. */
+extern NetGate *peer_gate(uint64_t limit);
+
 typedef struct Peer Peer;
 struct Peer
 {

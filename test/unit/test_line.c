@@ -122,6 +122,32 @@ without_a_limit_nobody_looks(void **state)
 	close(pair[1]);
 }
 
+static int
+buffer_size(int socket, int option)
+{
+	int bytes;
+
+	assert_int_equal(getsockopt(socket, SOL_SOCKET, option, &bytes, &(socklen_t){sizeof(bytes)}),
+					 0);
+	return bytes;
+}
+
+/* Setting a size disables autotuning, which a distant client needs. */
+static void
+buffer_sizes_are_left_to_the_kernel(void **state)
+{
+	int fd = socket(AF_INET, SOCK_STREAM, 0);
+	int sending = buffer_size(fd, SO_SNDBUF), receiving = buffer_size(fd, SO_RCVBUF);
+	Line line;
+
+	(void) state;
+	line_set_up(&line, fd, 0);
+	line_limit_input(&line, 1024 * 1024);
+	assert_int_equal(buffer_size(fd, SO_SNDBUF), sending);
+	assert_int_equal(buffer_size(fd, SO_RCVBUF), receiving);
+	close(fd);
+}
+
 int
 main(void)
 {
@@ -129,6 +155,7 @@ main(void)
 		cmocka_unit_test(closed_window_is_no_silence),
 		cmocka_unit_test(silence_is_the_end),
 		cmocka_unit_test(kernel_is_asked),
+		cmocka_unit_test(buffer_sizes_are_left_to_the_kernel),
 		cmocka_unit_test(without_a_limit_nobody_looks),
 	};
 

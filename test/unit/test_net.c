@@ -274,7 +274,7 @@ large_calls(uint64_t large_max, size_t memory, bool complete)
 	NetLimits limits = peer_limits();
 	unsigned answered = 0;
 
-	limits.large_max = large_max;
+	limits.gate = large_max > 0 ? peer_gate(3 * large_max) : NULL;
 	peer->budget.limit = memory;
 	peer_init(peer, &limits);
 	memset(body, 'l', sizeof(body));
@@ -330,7 +330,7 @@ large_messages_may_be_given_up(void **state)
 	NetLimits limits = peer_limits();
 
 	(void) state;
-	limits.large_max = LARGE_BYTES;
+	limits.gate = peer_gate(0);
 	peer_init(peer, &limits);
 	grpc_prefix_put(body, 0, sizeof(body) - GRPC_PREFIX_BYTES);
 	for (int i = 0; i < 3; i++)
@@ -358,6 +358,90 @@ large_messages_may_be_given_up(void **state)
 	assert_string_equal(last->grpc_status, "0");
 	assert_int_equal(last->length, sizeof(body));
 	assert_int_equal(net_session_streams(peer->server), 0);
+}
+
+/* These messages fit into the default window, so only narrowing it holds them back. */
+static void
+a_burst_waits_at_the_client(void **state)
+{
+	static uint8_t body[50000];
+	static PeerRequest requests[300];
+	PeerStream *streams[lengthof(requests)];
+	NetLimits limits = peer_limits();
+
+	(void) state;
+	limits.gate = peer_gate(0);
+	peer->on_call = keep_call;
+	peer_init(peer, &limits);
+	grpc_prefix_put(body, 0, sizeof(body) - GRPC_PREFIX_BYTES);
+	for (size_t i = 0; i < lengthof(requests); i++)
+	{
+		requests[i] = (PeerRequest){.body = body, .length = sizeof(body)};
+		streams[i] = peer_submit(peer, &requests[i]);
+	}
+	for (size_t i = 0; i < lengthof(requests); i++)
+	{
+		peer_pump(peer);
+		assert_int_equal(peer->dispatched, i + 1);
+		net_call_reply_bytes(kept, (const uint8_t *) "a", 1);
+	}
+	peer_pump(peer);
+	for (size_t i = 0; i < lengthof(requests); i++)
+		assert_ok(streams[i], "a", 1);
+	assert_int_equal(limits.gate->waits, lengthof(requests) - 1);
+	assert_true(peer->budget.most < lengthof(requests) * sizeof(body) / 8);
+}
+
+/* A distant client needs only one extra round trip for a large request. */
+static void
+windows_open_for_a_whole_request(void **state)
+{
+	static uint8_t body[20000];
+	PeerRequest begun = {.body = body, .length = sizeof(body), .keep_open = true};
+	NetLimits limits = peer_limits();
+	int32_t id;
+
+	(void) state;
+	limits.gate = peer_gate(0);
+	peer_init(peer, &limits);
+	grpc_prefix_put(body, 0, 1000000);
+	id = peer_submit(peer, &begun)->id;
+	peer_pump(peer);
+	assert_true(nghttp2_session_get_stream_remote_window_size(peer->client, id) >= 1000000);
+	assert_true(nghttp2_session_get_remote_window_size(peer->client) >= 1000000);
+}
+
+static uint32_t
+announced_window(void)
+{
+	return nghttp2_session_get_remote_settings(peer->client, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE);
+}
+
+static void
+a_stalled_upload_loses_its_reservation(void **state)
+{
+	static uint8_t body[LARGE_BYTES];
+	PeerRequest stalled = {.body = body, .length = 70000, .keep_open = true};
+	PeerRequest whole = {.body = body, .length = sizeof(body)};
+	PeerStream *first, *second;
+	NetLimits limits = peer_limits();
+
+	(void) state;
+	limits.gate = peer_gate(0);
+	peer_init(peer, &limits);
+	grpc_prefix_put(body, 0, sizeof(body) - GRPC_PREFIX_BYTES);
+	first = peer_submit(peer, &stalled);
+	second = peer_submit(peer, &whole);
+	assert_ok(peer_unary(peer, "small", 5), "small", 5);
+	assert_false(second->closed);
+	assert_int_equal(announced_window(), 1024);
+
+	peer->now_ns += NET_RESERVATION_NS;
+	(void) net_session_timers(peer->server, peer->now_ns);
+	peer_pump(peer);
+	assert_string_equal(second->grpc_status, "0");
+	assert_false(first->closed);
+	assert_int_equal(announced_window(), NET_WINDOW_MIN);
 }
 
 static void
@@ -776,6 +860,9 @@ main(void)
 		TEST(starved_connection_says_why),
 		TEST(large_messages_wait_for_each_other),
 		TEST(large_messages_may_be_given_up),
+		TEST(a_burst_waits_at_the_client),
+		TEST(a_stalled_upload_loses_its_reservation),
+		TEST(windows_open_for_a_whole_request),
 		TEST(header_bombs_are_refused),
 		TEST(limit_of_headers_is_announced),
 		TEST(endless_headers_end_the_connection),

@@ -385,7 +385,7 @@ large_messages_take_turns(void **state)
 	NetLimits limits = peer_limits();
 
 	(void) state;
-	limits.large_max = 400000;
+	limits.gate = peer_gate(3 * 400000);
 	for (size_t at = 0; at < sizeof(body); at += 200000)
 		grpc_prefix_put(body + at, 0, 200000 - GRPC_PREFIX_BYTES);
 	peer_init(peer, &limits);

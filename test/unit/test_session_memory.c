@@ -8,6 +8,8 @@
 
 #include <pthread.h>
 
+#include "ipc/latch.h"
+#include "ipc/requests.h"
 #include "ipc/slot.h"
 #include "session/memory.h"
 
@@ -21,12 +23,29 @@
 static Shm shm;
 static _Atomic uint64_t live[MARK_WORDS];
 static SlotClaim claims[SLOTS];
+static Latch latches[SLOTS];
+static bool woken[SLOTS];
+static _Atomic uint32_t is_tight;
+static ShmRequests requests;
+static uint64_t now_ns;
+
+void
+latch_set(Latch *latch)
+{
+	woken[latch - latches] = true;
+}
 
 static int
 set_up(void **state)
 {
 	(void) state;
-	shm = (Shm){.layout.slot_count = SLOTS, .live_slots = live, .claims = claims};
+	shm = (Shm){.layout.slot_count = SLOTS,
+				.live_slots = live,
+				.claims = claims,
+				.latches = latches,
+				.memory_is_tight = &is_tight,
+				.requests = &requests};
+	memset(woken, 0, sizeof(woken));
 	memset(claims, 0, sizeof(claims));
 	for (int i = 0; i < SLOTS; i++)
 	{
@@ -262,6 +281,77 @@ claims_at_once_keep_to_the_limit(void **state)
 		assert_int_equal(all[i].used, 0);
 }
 
+static bool
+reserve(SessionMemory *memory, uint64_t held, uint64_t wanted)
+{
+	return memory->gate.reserve(&memory->gate, held, wanted, ++now_ns);
+}
+
+/* Only one request of 15 MiB fits into this source's reservations. */
+static SessionMemory
+sibling(uint32_t number)
+{
+	atomic_store(&claims[PROC_ESSENTIAL_COUNT + number].source, UINT32_MAX);
+	return backend(number, 64 * MIB, MIB);
+}
+
+static void
+waiters_are_served_in_order(void **state)
+{
+	SessionMemory a = sibling(0), b = sibling(1), c = sibling(2), other = backend(3, 64 * MIB, MIB);
+
+	(void) state;
+	assert_true(reserve(&a, 0, 15 * MIB));
+	assert_false(reserve(&c, 0, 15 * MIB));
+	assert_false(reserve(&b, 0, 15 * MIB));
+	/* Another source does not queue behind them. */
+	assert_true(reserve(&other, 0, 15 * MIB));
+	/* The next request of `a` goes to the end of the queue. */
+	assert_false(reserve(&a, 0, 15 * MIB));
+	assert_true(woken[c.slot] && !woken[b.slot]);
+	assert_false(reserve(&b, 0, 15 * MIB));
+	assert_true(reserve(&c, 0, 15 * MIB));
+	assert_true(woken[b.slot]);
+}
+
+static void
+stopped_backends_do_not_block_the_queue(void **state)
+{
+	SessionMemory holder = sibling(0), waiter = sibling(1), last = sibling(2);
+
+	(void) state;
+	assert_true(reserve(&holder, 0, 15 * MIB));
+	assert_false(reserve(&waiter, 0, 15 * MIB));
+	assert_false(reserve(&last, 0, 15 * MIB));
+	now_ns += NET_RESERVATION_NS;
+	assert_true(reserve(&last, 0, 15 * MIB));
+}
+
+static void
+waiting_for_held_memory_ends(void **state)
+{
+	SessionMemory one = backend(0, 64 * MIB, MIB);
+
+	(void) state;
+	assert_true(take(&one, 15 * MIB));
+	assert_false(reserve(&one, 0, 3 * MIB));
+	now_ns += MEMORY_WAIT_NS;
+	assert_true(reserve(&one, 0, 3 * MIB));
+}
+
+static void
+idle_connections_notice_tight_memory(void **state)
+{
+	SessionMemory busy = backend(0, 8 * MIB, 8 * MIB), idle = backend(1, 8 * MIB, 8 * MIB);
+
+	(void) state;
+	assert_true(take(&busy, 6 * MIB));
+	assert_int_equal(session_memory_before_read(&idle), 1024);
+	give(&busy, 6 * MIB);
+	assert_true(session_memory_before_read(&idle) >= 65536);
+	assert_false(idle.gate.is_tight);
+}
+
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
 
 int
@@ -276,6 +366,10 @@ main(void)
 		TEST(one_request_always_fits),
 		TEST(all_together_keep_to_the_limit),
 		TEST(nonsense_hurts_little),
+		TEST(waiters_are_served_in_order),
+		TEST(stopped_backends_do_not_block_the_queue),
+		TEST(waiting_for_held_memory_ends),
+		TEST(idle_connections_notice_tight_memory),
 		TEST(claims_at_once_keep_to_the_limit),
 	};
 

@@ -21,8 +21,6 @@
  * message.
  */
 #define SMALL_MESSAGE (8 * 1024)
-/* The first window of a stream, 64 KiB, is enough for a message up to this size. */
-#define WINDOW_IS_ENOUGH (48 * 1024)
 /* In a stream of requests, the memory of a message up to this size is kept for the next one. */
 #define MESSAGE_KEPT (4 * 1024)
 
@@ -57,6 +55,14 @@ refuse_prefix(NetStream *stream, uint32_t length)
 	}
 }
 
+static bool
+needs_reservation(const NetSession *session, uint32_t length)
+{
+	return length > WINDOW_NARROW - GRPC_PREFIX_BYTES &&
+		   (length > LARGE_REQUEST || session->limits.gate->is_tight ||
+			session->h2.stream_window == WINDOW_NARROW);
+}
+
 /* The prefix is complete: checks it and prepares memory for the message. */
 static void
 grpc_message_begin_message(NetStream *stream)
@@ -71,15 +77,14 @@ grpc_message_begin_message(NetStream *stream)
 	}
 	stream->message_length = length;
 	stream->message_complete = length == 0;
-	if (likely(length <= SMALL_MESSAGE && stream->requests == NULL))
+	if (unlikely(needs_reservation(stream->session, length)))
+		admission_request(stream->session, &stream->ticket, length);
+	else if (likely(length <= SMALL_MESSAGE && stream->requests == NULL))
 	{
 		stream->small = arena_alloc(&stream->call.arena, length);
 		if (unlikely(stream->small == NULL))
 			refuse_memory(stream);
-		return;
 	}
-	if (length > WINDOW_IS_ENOUGH && !stream->remote_closed)
-		window_want(stream);
 }
 
 /* Returns how many bytes of `data` it has used. */
@@ -232,7 +237,7 @@ end_of_requests(NetStream *stream)
 static void
 grpc_message_take_next(NetStream *stream, const uint8_t *data, size_t length, size_t *taken)
 {
-	while (*taken < length && stream->requests->asked && !stream->deaf)
+	while (*taken < length && stream->requests->asked && !stream->deaf && !stream->ticket.waits)
 	{
 		*taken += grpc_message_take_part(stream, data + *taken, length - *taken);
 		if (!stream->message_complete || stream->deaf)
@@ -260,12 +265,29 @@ keep_ahead(NetStream *stream, const uint8_t *data, size_t length)
 		refuse_memory(stream);
 }
 
+/* Continues the requested message with the bytes that are already buffered. */
+static void
+take_ahead(NetStream *stream)
+{
+	Requests *requests = stream->requests;
+	Buffer *ahead = &requests->ahead;
+
+	grpc_message_take_next(stream, ahead->data, ahead->used, &requests->ahead_used);
+	if (requests->ahead_used == ahead->used)
+	{
+		buffer_free(ahead, stream->session->budget);
+		requests->ahead_used = 0;
+	}
+	window_refill(stream);
+	if (stream->remote_closed)
+		grpc_remote_end(stream);
+}
+
 void
 net_call_next_message(NetCall *call)
 {
 	NetStream *stream = (NetStream *) call;
 	Requests *requests = stream->requests;
-	Buffer *ahead;
 
 	if (requests == NULL || requests->asked || requests->have_ended || stream->deaf)
 		return;
@@ -276,28 +298,17 @@ net_call_next_message(NetCall *call)
 		return;
 	if (stream->message_complete)
 	{
-		if (stream->is_large)
-			window_give(stream);
+		admission_release(stream->session, &stream->ticket);
 		if (stream->message.room > MESSAGE_KEPT)
 			buffer_free(&stream->message, stream->session->budget);
 		stream->message.used = 0;
 		stream->message_complete = false;
-		stream->message_have = 0;
+		stream->message_length = stream->message_have = 0;
 		stream->prefix_have = 0;
 		stream->call.message = (Bytes){NULL, 0};
 	}
-	if (!stream->remote_closed)
-		window_refill(stream);
 	requests->asked = true;
-	ahead = &requests->ahead;
-	grpc_message_take_next(stream, ahead->data, ahead->used, &requests->ahead_used);
-	if (requests->ahead_used == ahead->used)
-	{
-		buffer_free(ahead, stream->session->budget);
-		requests->ahead_used = 0;
-	}
-	if (requests->asked && stream->remote_closed && !stream->deaf)
-		end_of_requests(stream);
+	take_ahead(stream);
 }
 
 /* ---- what h2.c calls ---- */
@@ -321,10 +332,19 @@ void
 grpc_remote_end(NetStream *stream)
 {
 	stream->remote_closed = true;
-	if (stream->deaf)
+	if (stream->deaf || stream->ticket.waits)
 		return;
 	if (likely(stream->requests == NULL))
 		end_of_one(stream);
 	else if (stream->requests->asked)
 		end_of_requests(stream);
+}
+
+void
+grpc_admitted(NetStream *stream)
+{
+	if (stream->requests != NULL)
+		take_ahead(stream);
+	else if (stream->remote_closed)
+		grpc_remote_end(stream);
 }

@@ -11,8 +11,6 @@
 
 #include "net_int.h"
 
-/* This can be large, because the windows of the streams limit what the server must keep. */
-#define CONNECTION_WINDOW (1024 * 1024)
 /*
  * How many streams a client may open and reset in one burst, and after that in each second.  This
  * stops the attack "rapid reset".
@@ -175,6 +173,8 @@ h2_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 				h2_http_remote_end(stream);
 			else if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
 				grpc_remote_end(stream);
+			else if (frame->hd.type == NGHTTP2_DATA)
+				window_refill(stream);
 			return 0;
 		case NGHTTP2_PING:
 			return on_ping(session, &frame->ping);
@@ -192,12 +192,13 @@ h2_on_data_chunk(nghttp2_session *ng, uint8_t flags, int32_t stream_id, const ui
 	NetSession *session = arg;
 	NetStream *stream = find_stream(session, stream_id);
 
+	(void) ng;
 	(void) flags;
 	if (unlikely(stream != NULL && stream->is_http))
 		h2_http_data(stream, data, length);
 	else if (likely(stream != NULL))
 		grpc_data(stream, data, length);
-	return nghttp2_session_consume_connection(ng, length) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+	return window_adjust(session) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 static int
@@ -261,12 +262,8 @@ h2_submit_settings(NetSession *session)
 										 {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, header_max},
 										 {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX}};
 	size_t count = lengthof(settings) - (session->limits.streams_max == UINT32_MAX);
-	int result = nghttp2_submit_settings(session->h2.ng, NGHTTP2_FLAG_NONE, settings, count);
 
-	if (result != 0)
-		return result;
-	return nghttp2_session_set_local_window_size(session->h2.ng, NGHTTP2_FLAG_NONE, 0,
-												 CONNECTION_WINDOW);
+	return nghttp2_submit_settings(session->h2.ng, NGHTTP2_FLAG_NONE, settings, count);
 }
 
 Status
@@ -280,7 +277,7 @@ h2_begin(NetSession *session)
 	h2->blocks.left = NGHTTP2_CLIENT_MAGIC_LEN;
 	list_init(&h2->open);
 	list_init(&h2->due);
-	list_init(&h2->large);
+	h2->stream_window = NET_WINDOW_MIN;
 	h2->first_deadline_ns = UINT64_MAX;
 	h2->settings_left = SETTINGS_BURST;
 	h2->settings_refill_ns = session->now_ns;
@@ -367,6 +364,27 @@ h2_receive(NetSession *session, const uint8_t *data, size_t length)
 			status = receive_frames(session, frames);
 	} while (status == RUSD_OK && frames.length > 0);
 	return status;
+}
+
+void
+h2_admit(NetSession *session)
+{
+	Ticket *ticket;
+
+	if (session->h2.closing)
+		return;
+	while ((ticket = admission_next(session)) != NULL)
+	{
+		NetStream *stream = stream_of(ticket, ticket);
+
+		if (!stream->is_http)
+			grpc_admitted(stream);
+		else if (stream->remote_closed)
+			h2_http_remote_end(stream);
+		window_refill(stream);
+	}
+	if (!window_adjust(session))
+		h2_starve(session);
 }
 
 bool

@@ -16,6 +16,18 @@
 
 #define HEADERS_MAX 24
 
+/* Returns Content-Length, or `max` if that is missing or unusable.  It is only an estimate. */
+static uint32_t
+expected_length(NetStream *stream, uint32_t max)
+{
+	Bytes text = h2_http_header(&(NetHttp){.call = &stream->call}, "content-length");
+	uint64_t length = 0;
+
+	for (size_t i = 0; i < text.length && isdigit(text.data[i]) && length <= max; i++)
+		length = 10 * length + (uint64_t) (text.data[i] - '0');
+	return length == 0 || length > max ? max : (uint32_t) length;
+}
+
 void
 h2_http_data(NetStream *stream, const uint8_t *data, size_t length)
 {
@@ -23,12 +35,17 @@ h2_http_data(NetStream *stream, const uint8_t *data, size_t length)
 
 	if (stream->deaf)
 		return;
+	if (stream->message_length == 0 &&
+		stream->message.used + length >= Min(LARGE_REQUEST, stream->session->h2.stream_window))
+	{
+		stream->message_length = expected_length(stream, max);
+		admission_request(stream->session, &stream->ticket, stream->message_length);
+	}
 	if (stream->message.used + length > max)
 		stream_reset(stream, NGHTTP2_CANCEL);
 	else if (!buffer_add(&stream->message, stream->session->budget, data, length, max))
 		stream_reset(stream, NGHTTP2_ENHANCE_YOUR_CALM);
-	else
-		(void) nghttp2_session_consume_stream(stream->session->h2.ng, stream->id, length);
+	stream->message_have = (uint32_t) stream->message.used;
 }
 
 /* Gives the complete request to its handler. */
@@ -38,7 +55,7 @@ h2_http_remote_end(NetStream *stream)
 	NetHttp *http;
 
 	stream->remote_closed = true;
-	if (stream->deaf)
+	if (stream->deaf || stream->ticket.waits)
 		return;
 	http = arena_zalloc(&stream->call.arena, sizeof(*http));
 	if (http == NULL)
@@ -221,9 +238,7 @@ h2_http_begin_due(NetSession *session)
 /* ---- headers ---- */
 
 static const char *const kept_names[] = {
-	"origin",
-	"grpc-metadata-token",
-	"grpc-metadata-authorization",
+	"content-length",          "origin", "grpc-metadata-token", "grpc-metadata-authorization",
 	"grpc-metadata-hasleader",
 };
 

@@ -292,15 +292,21 @@ h2_data_callbacks(nghttp2_session_callbacks *callbacks)
  * Writes the limit of streams into the SETTINGS frame.  nghttp2 itself knows no limit, because
  * otherwise it would end the whole connection of a client that opens one stream too many.  Like
  * etcd, h2_on_begin_headers() refuses only that stream.
+ *
+ * The initial window is hidden from nghttp2 for a similar reason: DATA that a client queued before
+ * the window was narrowed must not be a protocol error.
  */
 static void
 patch_settings(NetSession *session, uint8_t *frame, size_t length)
 {
 	for (size_t at = FRAME_HEADER_BYTES; at + 6 <= length; at += 6)
 	{
+		int id = frame[at] << 8 | frame[at + 1];
 		uint32_t limit = session->limits.streams_max;
 
-		if ((frame[at] << 8 | frame[at + 1]) != NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)
+		if (id == NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE)
+			limit = session->h2.stream_window;
+		else if (id != NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)
 			continue;
 		frame[at + 2] = (uint8_t) (limit >> 24);
 		frame[at + 3] = (uint8_t) (limit >> 16);
@@ -339,13 +345,8 @@ h2_send_take_frame(NetSession *session, const uint8_t *frame, size_t length)
 	switch (FRAME_TYPE(header))
 	{
 		case NGHTTP2_SETTINGS:
-			/*
-			 * The server's first SETTINGS frame is also its first frame, so all of it fits into the
-			 * output.
-			 */
-			if (!h2->settings_sent)
-				patch_settings(session, place, length);
-			h2->settings_sent = true;
+			Check(h2->pending_length == 0); /* it is shorter than ROOM_MIN */
+			patch_settings(session, place, length);
 			break;
 		case NGHTTP2_HEADERS:
 			h2->slow_trailers = false;

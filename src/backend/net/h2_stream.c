@@ -7,8 +7,9 @@
  * before any handler has it, its events vanish with it.  If a handler has the call, the stream
  * lives on after nghttp2 has ended it, until the handler has seen the end.
  *
- * Large messages come in one after the other.  On a stream of requests the client may send more
- * when the handler has taken messages.
+ * Backpressure uses stream windows.  Closing the connection window would block keep-alives, and
+ * would deadlock if the client had spent it on requests that wait.  But each new stream may send its
+ * initial window unasked, so that is narrowed while requests wait.
  *
  * src/backend/net/h2_stream.c
  */
@@ -16,108 +17,73 @@
 
 #include "net_int.h"
 
-/* The window of every new stream (RFC 9113, 6.9.2).  The server announces no other size. */
-#define WINDOW_FIRST 65535
-/*
- * A window is opened again only when it has shrunk by this much.  This saves frames if messages are
- * small.
- */
-#define REFILL_MIN (8 * 1024)
+/* The initial window is restored when no request has waited for this long. */
+#define NARROW_NS NS_PER_SECOND
 
-/* Enlarges the stream's window, so that the client may send this many bytes without waiting. */
-static void
-open_to(NetStream *stream, uint64_t bytes)
-{
-	nghttp2_session *ng = stream->session->h2.ng;
-	int32_t open = nghttp2_session_get_stream_local_window_size(ng, stream->id);
-
-	bytes = Min(bytes, (uint64_t) INT32_MAX);
-	if (open >= 0 && bytes > (uint64_t) open)
-		(void) nghttp2_submit_window_update(ng, NGHTTP2_FLAG_NONE, stream->id,
-											(int32_t) bytes - open);
-}
-
-/* Returns the number of bytes in Requests.ahead that the handler has not asked for yet. */
-static size_t
-bytes_ahead(const NetStream *stream)
-{
-	const Requests *requests = stream->requests;
-
-	return requests == NULL ? 0 : requests->ahead.used - requests->ahead_used;
-}
-
-/* ---- large messages ---- */
-
-static bool
-window_fits(const NetSession *session, uint32_t length)
-{
-	const H2 *h2 = &session->h2;
-
-	return session->limits.large_max == 0 || h2->large_bytes == 0 ||
-		   h2->large_bytes + length <= session->limits.large_max;
-}
-
-static void
-open_for_message(NetStream *stream)
-{
-	stream->large_bytes = stream->message_length;
-	stream->session->h2.large_bytes += stream->message_length;
-	open_to(stream, (uint64_t) stream->message_length + WINDOW_FIRST - stream->message_have -
-						bytes_ahead(stream));
-}
-
-/*
- * A large message may have to wait for its window.  If many of them came in at the same time, each
- * could use up a part of the memory, and none would ever be complete.  A message that waits may
- * still fill the first window of its stream.
- */
-void
-window_want(NetStream *stream)
-{
-	H2 *h2 = &stream->session->h2;
-
-	stream->is_large = true;
-	if (list_is_empty(&h2->large) && window_fits(stream->session, stream->message_length))
-		open_for_message(stream);
-	else
-		list_append(&h2->large, &stream->large);
-}
-
-void
-window_give(NetStream *stream)
-{
-	H2 *h2 = &stream->session->h2;
-
-	list_remove(&stream->large);
-	h2->large_bytes -= stream->large_bytes;
-	stream->large_bytes = 0;
-	stream->is_large = false;
-	while (!list_is_empty(&h2->large))
-	{
-		NetStream *next = stream_of(h2->large.next, large);
-
-		if (!window_fits(stream->session, next->message_length))
-			break;
-		list_remove(&next->large);
-		if (!next->message_complete && !next->deaf)
-			open_for_message(next);
-	}
-}
-
-/* ---- streams of requests ---- */
+/* ---- flow control ---- */
 
 void
 window_refill(NetStream *stream)
 {
-	size_t ahead = bytes_ahead(stream);
-	int32_t open = nghttp2_session_get_stream_local_window_size(stream->session->h2.ng, stream->id);
+	H2 *h2 = &stream->session->h2;
+	const Requests *requests = stream->requests;
+	int64_t initial = h2->stream_window, missing, open;
 
-	if (open >= 0 && (size_t) open + ahead + REFILL_MIN <= WINDOW_FIRST)
-		open_to(stream, WINDOW_FIRST - ahead);
+	if (stream->remote_closed || stream->deaf || stream->ticket.waits)
+		return;
+	missing = Max((int64_t) stream->message_length - stream->message_have, 0);
+	missing = Min(missing, INT32_MAX - NET_WINDOW_MIN);
+	/* nghttp2 does not know of a narrowed window: see patch_settings(). */
+	open =
+		nghttp2_session_get_stream_local_window_size(h2->ng, stream->id) + initial - NET_WINDOW_MIN;
+	if (requests != NULL)
+		open += (int64_t) (requests->ahead.used - requests->ahead_used);
+	/* Only a client stream needs credit beyond its message.  It gets that in batches. */
+	if (open <= missing + (requests != NULL ? initial - initial / 8 : 0) &&
+		nghttp2_submit_window_update(h2->ng, NGHTTP2_FLAG_NONE, stream->id,
+									 (int32_t) (missing + initial - open)) != 0)
+		stream_reset(stream, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
-/* How many ended streams are kept for reuse. */
+/* The setting also changes the windows of open streams, which may become negative. */
+static bool
+window_announce(H2 *h2, uint32_t bytes)
+{
+	const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, NET_WINDOW_MIN};
+
+	h2->stream_window = bytes;
+	for (ListNode *node = h2->open.next; node != &h2->open; node = node->next)
+		window_refill(stream_of(node, open));
+	return nghttp2_submit_settings(h2->ng, NGHTTP2_FLAG_NONE, &setting, 1) == 0;
+}
+
+bool
+window_adjust(NetSession *session)
+{
+	H2 *h2 = &session->h2;
+	int32_t target = (int32_t) Min(admission_window(session), INT32_MAX);
+	int32_t open = nghttp2_session_get_local_window_size(h2->ng);
+	uint32_t initial = h2->stream_window;
+
+	if (unlikely(!list_is_empty(&session->admission.waiting)))
+	{
+		h2->congested_ns = session->now_ns;
+		initial = WINDOW_NARROW;
+	}
+	else if (session->now_ns - h2->congested_ns >= NARROW_NS)
+		initial = NET_WINDOW_MIN;
+	/* nghttp2 sends SETTINGS first, so the client cannot spend new credit on the old windows. */
+	if (unlikely(initial != h2->stream_window) && !window_announce(h2, initial))
+		return false;
+	/* Credit cannot be revoked, so a client that has sent little gets no more. */
+	if (open > target / 2 || (open <= NET_WINDOW_MIN && open > NET_WINDOW_MIN - LARGE_REQUEST))
+		return true;
+	return nghttp2_submit_window_update(h2->ng, NGHTTP2_FLAG_NONE, 0, target - open) == 0;
+}
+
+/* Ended streams are kept for reuse, up to this number and up to NetGate.window bytes. */
 #define FREE_STREAMS_MAX 256
+#define FREE_STREAM_BYTES (5 * 1024)
 #define USUAL_MESSAGE 1024
 
 /* ---- memory ---- */
@@ -196,7 +162,7 @@ stream_free(NetStream *stream)
 		buffer_free(&stream->message, session->budget);
 	for (int i = 0; i < stream->ref_count; i++)
 		nghttp2_rcbuf_decref(stream->refs[i]);
-	if (h2->free_count >= FREE_STREAMS_MAX)
+	if (h2->free_count >= Min(FREE_STREAMS_MAX, session->limits.gate->window / FREE_STREAM_BYTES))
 	{
 		free_memory(session, stream);
 		return;
@@ -272,8 +238,7 @@ stream_ended(NetStream *stream)
 	h2->open_count--;
 	if (h2->receiving == stream)
 		h2->receiving = NULL;
-	if (unlikely(stream->is_large))
-		window_give(stream);
+	admission_release(stream->session, &stream->ticket);
 	stream->answered = true;
 	stream->deferred = false;
 	stream_answer_is_whole(stream);

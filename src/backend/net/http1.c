@@ -132,7 +132,7 @@ take_head(Http1 *http1)
 static Status
 take_body(Http1 *http1, Bytes *input)
 {
-	uint32_t max = http1->session->limits.body_max;
+	uint64_t max = http1->head.chunked ? http1->session->limits.body_max : http1->head.length;
 	Status status;
 
 	do
@@ -144,6 +144,8 @@ take_body(Http1 *http1, Bytes *input)
 			return http1_request_refuse(http1, HTTP1_BAD_REQUEST ": malformed chunked encoding");
 		if (content.length > max - http1->body.used)
 			return http1_request_refuse(http1, BODY_TOO_LARGE);
+		if (http1->body.used <= LARGE_REQUEST && http1->body.used + content.length > LARGE_REQUEST)
+			admission_request(http1->session, &http1->ticket, max);
 		if (!buffer_add(&http1->body, http1->session->budget, content.data, content.length, max))
 			return http1_request_refuse(http1, NO_MEMORY);
 	} while (status == RUSD_AGAIN && input->length > 0);
@@ -495,6 +497,7 @@ free_request(Http1 *http1)
 	MemoryBudget *budget = http1->session->budget;
 
 	http1->state = HTTP1_RECEIVING;
+	admission_release(http1->session, &http1->ticket);
 	arena_reset(&http1->request.arena);
 	http1->request.user = NULL;
 	http1->request.body = (Bytes){NULL, 0};
@@ -565,7 +568,7 @@ http1_next_event(NetSession *session, NetEvent *event)
 		*event = (NetEvent){.kind = NET_HTTP_MESSAGE, .http = &http1->request};
 		return true;
 	}
-	if (http1->state != HTTP1_COMPLETE && http1->state != HTTP1_OVER)
+	if ((http1->state != HTTP1_COMPLETE || http1->ticket.waits) && http1->state != HTTP1_OVER)
 		return false;
 	*event = (NetEvent){.kind = http1->state == HTTP1_COMPLETE ? NET_HTTP : NET_HTTP_CLOSED,
 						.http = &http1->request};
@@ -652,7 +655,7 @@ http1_receive(NetSession *session, const uint8_t *data, size_t length)
 bool
 http1_wants_read(const NetSession *session)
 {
-	return !session->http1->stop && session->http1->held.used == 0;
+	return !session->http1->stop && session->http1->held.used == 0 && !session->http1->ticket.waits;
 }
 
 size_t
@@ -661,6 +664,7 @@ http1_send(NetSession *session, uint8_t *buffer, size_t max)
 	Http1 *http1 = session->http1;
 	size_t given = http1_give(http1, buffer, max);
 
+	(void) admission_next(session);
 	if (http1->state == HTTP1_OUT && http1->answered && http1->source == NULL &&
 		http1->out_sent == http1->out.used && !http1->stop)
 		http1->state = HTTP1_OVER;

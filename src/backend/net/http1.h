@@ -71,6 +71,7 @@ struct Http1
 	bool in_body;   /* the headers are parsed */
 	Http1Body framing;
 	Buffer body;
+	Ticket ticket; /* while it waits, the socket is not read */
 	/* Why the request is refused: the text of the answer, which begins with the status. */
 	const char *refusal;
 

@@ -1,4 +1,5 @@
 SERVER_OBJS += src/backend/net/mem.o
+SERVER_OBJS += src/backend/net/admission.o
 SERVER_OBJS += src/backend/net/grpc_answer.o
 SERVER_OBJS += src/backend/net/grpc_headers.o
 SERVER_OBJS += src/backend/net/grpc_message.o
@@ -16,6 +17,7 @@ SERVER_OBJS += src/backend/net/net.o
 SERVER_OBJS += src/backend/net/link.o
 
 TOOL_COMMON_OBJS += src/backend/net/mem.o
+TOOL_COMMON_OBJS += src/backend/net/admission.o
 TOOL_COMMON_OBJS += src/backend/net/grpc_answer.o
 TOOL_COMMON_OBJS += src/backend/net/grpc_headers.o
 TOOL_COMMON_OBJS += src/backend/net/grpc_message.o

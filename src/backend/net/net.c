@@ -60,6 +60,7 @@ struct NetProtocol
 static size_t
 send_http2(NetSession *session, uint8_t *buffer, size_t max)
 {
+	h2_admit(session);
 	if (unlikely(session->h2.heads_due))
 		h2_http_begin_due(session);
 	return h2_send(session, buffer, max);
@@ -195,6 +196,18 @@ static const NetProtocol unknown = {.name = "",
 
 /* ---- the session ---- */
 
+static bool
+reserve_always(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
+{
+	(void) gate;
+	(void) held;
+	(void) wanted;
+	(void) now_ns;
+	return true;
+}
+
+static NetGate open_gate = {.reserve = reserve_always, .window = 1024 * 1024};
+
 Status
 net_session_create(const NetLimits *limits, const NetMethods *methods, MemoryBudget *budget,
 				   uint64_t now_ns, NetSession **result)
@@ -208,6 +221,10 @@ net_session_create(const NetLimits *limits, const NetMethods *methods, MemoryBud
 		session->limits.header_list_max = HEADER_LIST_MAX_DEFAULT;
 	if (session->limits.body_max == 0)
 		session->limits.body_max = session->limits.message_max;
+	if (session->limits.gate == NULL)
+		session->limits.gate = &open_gate;
+	list_init(&session->admission.waiting);
+	list_init(&session->admission.admitted);
 	session->methods = *methods;
 	session->budget = budget;
 	session->now_ns = session->started_ns = session->received_ns = now_ns;
@@ -234,6 +251,7 @@ net_session_destroy(NetSession *session)
 	/* Every handler must have seen the end of its call or request. */
 	Check(!net_session_next(session, &event));
 	session->protocol->destroy(session);
+	(void) admission_next(session); /* reports the released reservations */
 	mem_destroy(&session->mem);
 	free(session);
 }
@@ -246,6 +264,7 @@ net_session_receive(NetSession *session, const uint8_t *data, size_t length, uin
 	session->now_ns = session->received_ns = now_ns;
 	if (session->ended)
 		return RUSD_END;
+	admission_progress(session, length);
 	if (length > 0)
 		status = session->protocol->receive(session, data, length);
 	if (status != RUSD_OK)

@@ -143,6 +143,23 @@ list_remove(ListNode *node)
 	node->next = NULL;
 }
 
+/* A request's entry in one of the lists of Admission. */
+typedef struct Ticket
+{
+	ListNode node; /* must be first */
+	uint64_t cost;
+	bool waits;
+} Ticket;
+
+typedef struct Admission
+{
+	ListNode waiting;
+	ListNode admitted;
+	uint64_t reserved; /* total cost of `admitted` */
+	uint64_t expires_ns;
+	bool has_changed; /* since the last call of the gate */
+} Admission;
+
 #define STREAM_REFS 10
 /* Returns the stream whose field `member` is this node. */
 #define stream_of(node, member)                                                                    \
@@ -191,15 +208,9 @@ typedef struct NetStream
 	uint8_t prefix[GRPC_PREFIX_BYTES];
 	uint8_t prefix_have;
 	bool message_complete;
-	bool is_large; /* the message is large: the stream has a window for it, or waits for one */
 	uint32_t message_length;
 	uint32_t message_have;
-	/*
-	 * The length of a large message that has got its window.  0 if the message still waits for its
-	 * window, or if the stream has no large message.
-	 */
-	uint32_t large_bytes;
-	ListNode large; /* links of the list H2.large */
+	Ticket ticket;
 	/* Memory for a short message, in the call's arena.  NULL if the message is in `message`. */
 	uint8_t *small;
 	Buffer message; /* the message if `small` is NULL; also the body of an HTTP request */
@@ -327,9 +338,8 @@ typedef struct H2
 	 */
 	KnownHeader known[KNOWN_HEADERS];
 
-	/* For h2_stream.c: the sum of NetStream.large_bytes, and the streams that wait for a window. */
-	uint64_t large_bytes;
-	ListNode large;
+	uint32_t stream_window; /* SETTINGS_INITIAL_WINDOW_SIZE as the client knows it */
+	uint64_t congested_ns;  /* when a request was last seen waiting */
 
 	Pings pings;
 	/*
@@ -350,8 +360,7 @@ typedef struct H2
 	const uint8_t *pending;
 	size_t pending_length;
 	bool slow_trailers; /* nghttp2 must make the next header block: see h2_send.c */
-	bool settings_sent;
-	bool full; /* the output has no room for another DATA frame */
+	bool full;          /* the output has no room for another DATA frame */
 	/* nghttp2 had no memory for its own frames, so h2_send.c writes the GOAWAY itself. */
 	bool starved;
 	bool closing; /* a GOAWAY is queued, and the connection ends when it is sent */
@@ -377,23 +386,33 @@ struct NetSession
 	bool ended; /* the session takes no more bytes from the client */
 	const char *end_reason;
 	NetMem mem;
+	Admission admission;
 	H2 h2;
 	Http1 *http1;
 };
 
+/* ---- admission.c ---- */
+/* Longer requests always need a reservation. */
+#define LARGE_REQUEST (16 * 1024)
+
+/* Reserves memory for a request of this length, or else queues the ticket and sets `waits`. */
+extern void admission_request(NetSession *session, Ticket *ticket, uint64_t length);
+/* Ends the ticket's reservation or wait, if any. */
+extern void admission_release(NetSession *session, Ticket *ticket);
+/* Admits and returns the first waiting ticket if possible.  Otherwise returns NULL. */
+extern Ticket *admission_next(NetSession *session);
+extern void admission_progress(NetSession *session, size_t received);
+/* Returns how many bytes the client may have in flight. */
+extern uint64_t admission_window(const NetSession *session);
+
 /* ---- h2_stream.c ---- */
-/*
- * Opens the window for a whole large message.  The message may have to wait until other large
- * messages are complete.
- */
-extern void window_want(NetStream *stream);
-/*
- * To be called when the stream does not need its large window any more.  Other streams can then get
- * one.
- */
-extern void window_give(NetStream *stream);
-/* In a stream of requests, allows the client to send as many new bytes as the handler has taken. */
+/* The initial stream window while requests wait.  Messages that fit into it never wait. */
+#define WINDOW_NARROW 1024
+
+/* Lets the client send the rest of the current message, unless that waits for memory. */
 extern void window_refill(NetStream *stream);
+/* Updates the connection window and the initial stream window.  False: out of memory. */
+extern bool window_adjust(NetSession *session);
 
 #define EVENT(kind) ((uint8_t) (1 << (kind)))
 
@@ -461,6 +480,8 @@ extern void grpc_refuse(NetStream *stream, int code, const char *text);
 extern void grpc_begin_requests(NetStream *stream);
 extern void grpc_data(NetStream *stream, const uint8_t *data, size_t length);
 extern void grpc_remote_end(NetStream *stream);
+/* Continues a message that has waited for memory. */
+extern void grpc_admitted(NetStream *stream);
 
 /* ---- grpc_headers.c ---- */
 /* Bits of HeaderName.pseudo and NetStream.pseudo. */
@@ -551,6 +572,8 @@ extern Status h2_begin(NetSession *session);
 extern void h2_close(NetSession *session);
 extern void h2_destroy(NetSession *session);
 extern Status h2_receive(NetSession *session, const uint8_t *data, size_t length);
+/* Continues the waiting requests for which there is memory now. */
+extern void h2_admit(NetSession *session);
 extern uint64_t h2_timers(NetSession *session);
 extern void h2_drain(NetSession *session);
 /* The content of the ping that follows the first GOAWAY. */

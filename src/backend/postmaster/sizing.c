@@ -346,6 +346,7 @@ sizing_layout(ShmLayout *layout)
 			"data must fit into memory");
 		layout->buffer_count = layout->frame_count;
 	}
+	layout->retained_bytes = TABLES_MOST;
 	layout->link_slots = LINK_SLOTS;
 	layout->local_slots = NEAR_SLOTS;
 	if (has_scheme(config_served_urls(&config), "unix") ||

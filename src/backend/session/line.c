@@ -20,8 +20,8 @@
  * the socket is not writable while the kernel holds more than this many bytes that it has not sent
  */
 #define UNSENT_MAX (64 * 1024)
-/* size of the send buffer and of the receive buffer; the kernel doubles it for its own needs */
-#define SOCKET_BUFFER (128 * 1024)
+/* See line_limit_input(). */
+#define INPUT_AUTOTUNED (256 * 1024)
 /*
  * After this idle time the kernel sends a probe, and then another one after each interval.  A packet
  * may be lost, so the client is gone only if it answers none of them.
@@ -37,13 +37,19 @@ line_set_up(Line *line, int socket, int64_t limit_ms)
 				   .limit_ns = limit_ms > 0 ? (uint64_t) limit_ms * NS_PER_MS : UINT64_MAX,
 				   .next_ns = UINT64_MAX};
 	socket_set_up(socket);
+	/* Unlike SO_SNDBUF, this does not limit the data in flight to a distant client. */
 	socket_set(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_MAX);
-	socket_set(socket, SOL_SOCKET, SO_SNDBUF, SOCKET_BUFFER);
-	socket_set(socket, SOL_SOCKET, SO_RCVBUF, SOCKET_BUFFER);
 	socket_set(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+}
+
+void
+line_limit_input(const Line *line, uint64_t share)
+{
+	if (share < INPUT_AUTOTUNED)
+		socket_set(line->socket, SOL_SOCKET, SO_RCVBUF, (int) share);
 }
 
 void

@@ -40,6 +40,11 @@ typedef struct Line
  * client ever counts as gone.
  */
 extern void line_set_up(Line *line, int socket, int64_t limit_ms);
+/*
+ * HTTP/1.1 has no flow control, so a waiting request fills the receive buffer, which the kernel may
+ * have grown to megabytes.  Prevents that growth if the connection's share of memory is small.
+ */
+extern void line_limit_input(const Line *line, uint64_t share);
 extern void line_sent(Line *line, uint64_t now_ns);
 /*
  * Returns true if the client is gone.  Call it in each turn.  It makes no system call before the

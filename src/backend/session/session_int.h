@@ -82,8 +82,7 @@ typedef struct Session
 	uint64_t gave_back_ns;
 	/* when drain() was first called, or 0 if the connection is not ending */
 	uint64_t drain_began_ns;
-	uint64_t ended_ns; /* when SESSION_SERVES was over */
-	uint64_t refused_seen;
+	uint64_t ended_ns;  /* when SESSION_SERVES was over */
 	const char *titled; /* the protocol that the process title shows */
 	/*
 	 * The output does not begin where a page begins.  The kernel copies it to the beginning of

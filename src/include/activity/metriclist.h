@@ -45,6 +45,7 @@ RUSD_COUNTER(PROPOSALS_FAILED, "etcd_server_proposals_failed_total", "", "The to
 RUSD_COUNTER(RECEIVED_BYTES, "etcd_network_client_grpc_received_bytes_total", "", "The total number of bytes received from grpc clients.")
 RUSD_COUNTER(SENT_BYTES, "etcd_network_client_grpc_sent_bytes_total", "", "The total number of bytes sent to grpc clients.")
 RUSD_COUNTER(SNAPSHOTS_ENDED, "rusd_snapshots_ended_total", "", "Reads canceled to reclaim the pages that they pinned.")
+RUSD_COUNTER(MEMORY_WAITS, "rusd_memory_waits_total", "", "Requests delayed by flow control until --backend-memory was available.")
 RUSD_COUNTER(MEMORY_REFUSED, "rusd_memory_refused_total", "", "Requests rejected because --backend-memory was exhausted.")
 RUSD_COUNTER(CONNECTIONS_REFUSED, "rusd_connections_refused_total", "", "Connections rejected because --max-connections was reached or fork failed.")
 RUSD_COUNTER(HEALTH_SUCCESS, "etcd_server_health_success", "", "The total number of successful health checks")

@@ -111,6 +111,12 @@ typedef struct SlotClaim
 	_Atomic uint64_t hash_round;
 	/* Stands for the name in the client's certificate (--client-cert-auth), or else for its address. */
 	_Atomic uint32_t source;
+	/* Admission of large requests (session/memory.h).  These fields are void after expires_ns. */
+	_Atomic uint32_t is_eligible; /* `wanted` is within the limit of its source */
+	_Atomic uint64_t reserved;
+	_Atomic uint64_t wanted; /* cost of the connection's first waiting request */
+	_Atomic uint64_t wanted_since_ns;
+	_Atomic uint64_t expires_ns;
 } SlotClaim;
 
 /* There is room for four connections with each of 31 other members, and for four more. */

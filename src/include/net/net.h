@@ -45,6 +45,26 @@ typedef struct NetSession NetSession;
 typedef struct NetCall NetCall;
 typedef struct NetHttp NetHttp;
 
+/* The initial window of HTTP/2 connections and streams (RFC 9113, 6.9.2). */
+#define NET_WINDOW_MIN 65535
+/* Reservations expire after this time without progress. */
+#define NET_RESERVATION_NS UINT64_C(2000000000)
+
+/* Decides when a connection may receive large requests (net/admission.c). */
+typedef struct NetGate NetGate;
+struct NetGate
+{
+	/*
+	 * Sets the connection's reservation to `held` bytes, and returns whether `wanted` more were
+	 * added to it.  While either is nonzero, each net_session_send() calls this again, and the
+	 * gate's owner must cause such a call when memory may be available.
+	 */
+	bool (*reserve)(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns);
+	uint64_t window; /* bytes that may be in flight without a reservation; >= NET_WINDOW_MIN */
+	bool is_tight;   /* requests of medium size need a reservation, too */
+	uint64_t waits;  /* incremented by net/ for each request that has to wait */
+};
+
 typedef struct NetLimits
 {
 	uint32_t message_max; /* longest gRPC message of a request, in bytes (RPC-20) */
@@ -65,11 +85,7 @@ typedef struct NetLimits
 	bool http2_only; /* closes the connection of a client that speaks HTTP/1.1 */
 	/* gRPC requests come as NET_HTTP, like all other requests.  Needs http_over_h2. */
 	bool no_grpc;
-	/*
-	 * The most bytes that all large messages of a connection may have together while they are
-	 * received (h2_stream.c).  A large message has more than 48 KiB.  0: there is no limit.
-	 */
-	uint64_t large_max;
+	NetGate *gate; /* must outlive the session; NULL: no request waits */
 	/*
 	 * The most bytes of a request's headers.  The size of a header is that of its name and its
 	 * value, plus 32.  0: 16 MiB.

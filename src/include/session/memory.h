@@ -21,15 +21,24 @@
  * never completes, unless it has several addresses or certificates.  A broken or hostile
  * backend may write any total, so no total counts for more than the most that one backend may take.
  *
+ * Large requests wait for a reservation (net/admission.c), so that bursts stay below these limits.
+ * Waiters are served in FIFO order, first within their source and then among all sources, and each
+ * connection queues one request at a time.  The queue is only a timestamp in each SlotClaim, which
+ * expires unless it is renewed: a killed or stopped backend cannot block it.
+ *
  * src/include/session/memory.h
  */
 #ifndef SESSION_MEMORY_H
 #define SESSION_MEMORY_H
 
 #include "ipc/shmem.h"
-#include "utils/arena.h"
+#include "net/net.h"
 
-#define MEMORY_CHUNK (128 * 1024)
+#define MEMORY_CHUNK (32 * 1024)
+/* How often a connection renews its reservation, or retries without having been woken. */
+#define MEMORY_POLL_NS (NET_RESERVATION_NS / 4)
+/* If long-lived calls hold the memory, a request is tried after this time, and probably fails. */
+#define MEMORY_WAIT_NS UINT64_C(10000000000)
 /* The reserve beyond a limit of this many bytes. */
 #define MEMORY_RESERVE(limit) ((limit) / 8)
 #define MEMORY_FREE (192 * 1024) /* bytes of each backend that do not count towards any limit */
@@ -44,6 +53,7 @@ typedef struct SessionMemory
 {
 	MemoryBudget budget; /* must come first, because memory_take() casts a pointer to it */
 	MemoryBudget reserve;
+	NetGate gate;
 	Shm *shm;
 	uint32_t slot;
 	uint64_t limit; /* the most bytes for all backends together */
@@ -51,6 +61,9 @@ typedef struct SessionMemory
 	uint64_t used;
 	uint64_t claimed; /* reserved bytes beyond MEMORY_FREE, as in SlotClaim.memory_taken */
 	uint64_t refused;
+	uint64_t reserved; /* these two as of the last NetGate.reserve() */
+	uint64_t wanted;
+	uint64_t wanted_since_ns;
 } SessionMemory;
 
 /*
@@ -59,6 +72,11 @@ typedef struct SessionMemory
  */
 extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 								uint64_t largest_request);
+/* Updates the gate's window and is_tight.  Returns how many bytes the next read may take. */
+extern uint64_t session_memory_before_read(SessionMemory *memory);
+/* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */
+extern void session_memory_trim(uint64_t allowed);
+
 /* Returns how much this backend may still take, with its reserve. */
 static inline uint64_t
 session_memory_left(const SessionMemory *memory)

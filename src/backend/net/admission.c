@@ -1,0 +1,98 @@
+/*
+ * admission.c
+ *	  A connection's queue of requests that wait for memory.
+ *
+ * If all requests of a burst were received at once, their fragments could exhaust the memory before
+ * any was complete.  So a large request is received and executed only after the NetGate has
+ * reserved its estimated cost.  Until then, flow control holds its sender back.
+ *
+ * Reservations only schedule requests: the MemoryBudget enforces the limit on real allocations.  It
+ * is therefore safe to let them expire, so that a stalled upload or a long call blocks no queue.
+ *
+ * src/backend/net/admission.c
+ */
+#include "rusd.h"
+
+#include "net_int.h"
+
+/* A request exists three times: as received, decoded and as a proposal. */
+#define REQUEST_COPIES 3
+#define CALL_BYTES (8 * 1024)
+/* A connection keeps its reservations while it sends this much per NET_RESERVATION_NS. */
+#define PROGRESS_BYTES (16 * 1024)
+
+static bool
+admission_try(NetSession *session, Ticket *ticket)
+{
+	Admission *admission = &session->admission;
+	NetGate *gate = session->limits.gate;
+	uint64_t cost = ticket == NULL ? 0 : ticket->cost;
+
+	admission->has_changed = false;
+	if (!gate->reserve(gate, admission->reserved, cost, session->now_ns) || ticket == NULL)
+		return false;
+	list_remove(&ticket->node);
+	list_append(&admission->admitted, &ticket->node);
+	ticket->waits = false;
+	admission->reserved += cost;
+	admission->expires_ns = session->now_ns + NET_RESERVATION_NS;
+	return true;
+}
+
+void
+admission_request(NetSession *session, Ticket *ticket, uint64_t length)
+{
+	ListNode *waiting = &session->admission.waiting;
+
+	Assert(ticket->node.next == NULL);
+	ticket->cost = REQUEST_COPIES * length + CALL_BYTES;
+	ticket->waits = true;
+	list_append(waiting, &ticket->node);
+	if (waiting->next != &ticket->node || !admission_try(session, ticket))
+		session->limits.gate->waits++;
+}
+
+void
+admission_release(NetSession *session, Ticket *ticket)
+{
+	if (likely(ticket->node.next == NULL))
+		return;
+	list_remove(&ticket->node);
+	if (!ticket->waits)
+		session->admission.reserved -= ticket->cost;
+	ticket->waits = false;
+	session->admission.has_changed = true;
+}
+
+Ticket *
+admission_next(NetSession *session)
+{
+	Admission *admission = &session->admission;
+	Ticket *first = list_is_empty(&admission->waiting) ? NULL : (Ticket *) admission->waiting.next;
+
+	if (likely(first == NULL && admission->reserved == 0 && !admission->has_changed))
+		return NULL;
+	while (session->now_ns >= admission->expires_ns && !list_is_empty(&admission->admitted))
+		admission_release(session, (Ticket *) admission->admitted.next);
+	return admission_try(session, first) ? first : NULL;
+}
+
+void
+admission_progress(NetSession *session, size_t received)
+{
+	Admission *admission = &session->admission;
+
+	admission->expires_ns =
+		Min(admission->expires_ns + received * (NET_RESERVATION_NS / PROGRESS_BYTES),
+			session->now_ns + NET_RESERVATION_NS);
+}
+
+uint64_t
+admission_window(const NetSession *session)
+{
+	const NetGate *gate = session->limits.gate;
+	bool is_congested = gate->is_tight || !list_is_empty(&session->admission.waiting);
+
+	return (is_congested ? NET_WINDOW_MIN : gate->window) +
+		   session->admission.reserved / REQUEST_COPIES;
+}

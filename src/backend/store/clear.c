@@ -36,6 +36,7 @@ clearings_load(Store *store)
 	Clearing newest = {.main = 0};
 	Status status;
 
+	store_drop_clearing_index();
 	store_building(store, &snapshot);
 	status = clearings_first(&cursor, &snapshot, &newest);
 	/*

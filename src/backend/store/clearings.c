@@ -18,7 +18,7 @@
 #include "reading.h"
 #include "store/lease.h"
 
-/* Readers of earlier revisions look at all clearings. */
+/* Each clearing adds to the index that readers of past revisions build (pieces.c). */
 #define CLEARINGS_MOST 32
 /*
  * But so many keys always become one.  When their deletion was estimated, there may have been fewer clearings,
@@ -51,14 +51,15 @@ read_clearing(const TreeCell *cell, Clearing *clearing)
 	if (value.length < record.from_length || record.from_length > TREE_TAKE_BOUND_MAX ||
 		value.length - record.from_length > TREE_TAKE_BOUND_MAX)
 		return RUSD_DAMAGED;
-	*clearing = (Clearing){.main = ~cell->hi,
-						   .sub = ~cell->lo,
-						   .keys = record.keys,
-						   .tree = {.page = record.page, .birth = record.birth},
-						   .from.length = record.from_length,
-						   .end.length = value.length - record.from_length};
-	memcpy(clearing->from.data, value.data, clearing->from.length);
-	memcpy(clearing->end.data, value.data + record.from_length, clearing->end.length);
+	clearing->main = ~cell->hi;
+	clearing->sub = ~cell->lo;
+	clearing->keys = record.keys;
+	clearing->tree = (TreeRoot){.page = record.page, .birth = record.birth};
+	clearing->from.length = record.from_length;
+	clearing->end.length = value.length - record.from_length;
+	/* gcc would expand a memcpy() of bounded length to `rep movs`, which is slow for short keys. */
+	memmove(clearing->from.data, value.data, clearing->from.length);
+	memmove(clearing->end.data, value.data + record.from_length, clearing->end.length);
 	return RUSD_OK;
 }
 
@@ -94,6 +95,18 @@ clearing_of_change(const Snapshot *snapshot, uint64_t main, uint64_t sub, Cleari
 }
 
 Status
+clearing_after_view(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub,
+					Clearing *clearing)
+{
+	TreeCursor cursor;
+	/* The cells are ordered newest first, and the view sees those from this position on. */
+	TreeKey seen = {.hi = ~(uint64_t) view_main + (view_sub == 0), .lo = ~view_sub + 1};
+	Status status = tree_seek_before(&cursor, snapshot->access, snapshot->root.keys, &seen);
+
+	return status == RUSD_OK ? read_clearing(&cursor.cell, clearing) : status;
+}
+
+Status
 clearings_oldest(PageAccess *access, TreeRoot keys, uint32_t skipped, Clearing *clearing)
 {
 	TreeCursor cursor;
@@ -122,74 +135,6 @@ store_tree(const Snapshot *snapshot, uint32_t number, TreeRoot *root)
 			*root = clearing.tree;
 	}
 	return status;
-}
-
-/* ---- pieces ---- */
-
-/* Is this bound of a clearing at or below the place?  An empty bound is the end of all keys. */
-static bool
-is_below(Bytes bound, Bytes place, bool before)
-{
-	int order;
-
-	if (bound.length == 0 || (before && place.length == 0))
-		return bound.length > 0;
-	order = compare_bytes(bound, place);
-	return before ? order < 0 : order <= 0;
-}
-
-static void
-narrow(Piece *piece, const KeyBound *to, bool below)
-{
-	Bytes bound = key_bound_bytes(to);
-
-	if (below &&
-		(piece->from.length == 0 || compare_bytes(bound, key_bound_bytes(&piece->from)) > 0))
-		piece->from = *to;
-	if (!below && bound.length > 0 &&
-		(piece->end.length == 0 || compare_bytes(bound, key_bound_bytes(&piece->end)) < 0))
-		piece->end = *to;
-}
-
-/* Does the view see all clearings?  This saves most readers the search for them. */
-static bool
-sees_clearings(const Snapshot *snapshot, int64_t view_main)
-{
-	int64_t cleared =
-		atomic_load_explicit(&snapshot->access->shm->root->cleared, memory_order_relaxed);
-
-	return view_is_newest(snapshot, view_main) || (cleared != 0 && cleared < view_main);
-}
-
-Status
-piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub, Bytes place, bool before,
-		   Piece *piece)
-{
-	TreeCursor cursor;
-	Clearing clearing;
-	Status status;
-
-	*piece = (Piece){.keys = snapshot->root.keys};
-	if (sees_clearings(snapshot, view_main))
-		return RUSD_OK;
-	/* The view does not see the newest ones.  Of these, the oldest one counts. */
-	for (status = clearings_first(&cursor, snapshot, &clearing);
-		 status == RUSD_OK && (clearing.main > (uint64_t) view_main ||
-							   (clearing.main == (uint64_t) view_main && clearing.sub >= view_sub));
-		 status = clearings_next(&cursor, &clearing))
-	{
-		bool begins = is_below(key_bound_bytes(&clearing.from), place, before);
-		bool ends = is_below(key_bound_bytes(&clearing.end), place, before);
-
-		narrow(piece, &clearing.from, begins);
-		narrow(piece, &clearing.end, ends);
-		if (!begins || ends)
-			continue;
-		piece->keys = clearing.tree;
-		piece->main = clearing.main;
-		piece->next_sub = clearing.sub + clearing.keys;
-	}
-	return status == RUSD_END ? RUSD_OK : status;
 }
 
 /* ---- may there be another one? ---- */
@@ -226,8 +171,11 @@ clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > BOUND_MOST ||
 		end.length > BOUND_MOST)
 		return RUSD_OK;
+	*result = keys >= KEYS_ALWAYS;
+	if (*result)
+		return RUSD_OK;
 	status = clearings_measure(snapshot, &count, &cleared);
-	*result = status == RUSD_OK && (count < CLEARINGS_MOST || keys >= KEYS_ALWAYS);
+	*result = status == RUSD_OK && count < CLEARINGS_MOST;
 	return status;
 }
 

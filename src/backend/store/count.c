@@ -1,14 +1,12 @@
 /*
  * count.c
- *	  Counts the keys of an interval without a walk over them.
+ *	  Counts the keys of an interval at any revision.
  *
- * The sums in the inner pages tell how many keys there are now.  For an earlier view the count then
- * takes back all changes since that view: a key that was created since then was not there, and a
- * deleted key was.
+ * The sums in the inner pages give the current count.  For a past view there are two methods: undo
+ * the creations and deletions since then, or walk over the keys.  The walk is cheap unless many keys
+ * need a history lookup, which shows only as it proceeds, so it may give way to the other method.
  *
- * A client that lists an interval page by page reads all pages at the revision of the first one.
- * Each page has the count of the whole rest (KV-36), but only a few changes are newer than the first
- * page.
+ * A later page of a list counts only the keys between its bound and an earlier page's (counts.c).
  *
  * For backends, and any other process with a snapshot.
  *
@@ -20,49 +18,30 @@
 
 /* Finding out about one change takes about as long as looking at so many keys in a row. */
 #define KEYS_PER_CHANGE 16
+/* A history lookup takes about as long as reading this many adjacent changes. */
+#define CHANGES_PER_LOOKUP 16
+/* The walk compares the costs again after this many keys. */
+#define KEYS_PER_SAMPLE 256
 /* A slice ends after it has waited so long for pages from the disk. */
 #define WAIT_PER_SLICE_NS UINT64_C(5000000)
 
 static Status
-count_now(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
+sum_interval(const Snapshot *snapshot, TreeRoot tree, Bytes key, Bytes range_end, TreeSum *sum)
 {
 	TreeKey from;
 	TreeKey to;
 	bool has_to;
 
-	if (!interval_bounds(spec->key, spec->range_end, &from, &to, &has_to))
+	memset(sum, 0, sizeof(*sum));
+	if (!interval_bounds(key, range_end, &from, &to, &has_to))
 		return RUSD_OK;
-	return tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &from,
-					has_to ? &to : NULL, &count->now);
+	return tree_sum(snapshot->access, tree, store_weigh_keys, &from, has_to ? &to : NULL, sum);
 }
 
-/*
- * Has a clearing since the view deleted keys of the interval?  Then the sums of the tree by key lack them.
- */
-static Status
-is_cleared(const Snapshot *snapshot, const RangeSpec *spec, bool *result)
+static KeyInterval
+requested_interval(const RangeSpec *spec)
 {
-	bool has_end = spec->range_end.length > 0 && !is_zero_byte(spec->range_end);
-	Piece piece;
-	Status status = piece_find(snapshot, spec->view_main, spec->view_sub, spec->key, false, &piece);
-
-	*result = piece.main != 0 ||
-			  (spec->range_end.length > 0 && piece.end.length > 0 &&
-			   (!has_end || compare_bytes(key_bound_bytes(&piece.end), spec->range_end) < 0));
-	return status;
-}
-
-/* Is it faster to take back the changes since the view than to walk over the keys? */
-static Status
-are_changes_few(const KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec, bool *few)
-{
-	TreeKey from = {.hi = (uint64_t) spec->view_main};
-	TreeSum changes;
-	Status status = tree_sum(snapshot->access, snapshot->root.revisions, store_weigh_changes, &from,
-							 NULL, &changes);
-
-	*few = changes.weight[0] < count->now.weight[0] / KEYS_PER_CHANGE;
-	return status;
+	return (KeyInterval){spec->key.length > 0 ? spec->key : FIRST_KEY, spec->range_end};
 }
 
 /*
@@ -74,54 +53,112 @@ static bool
 may_go_back(const Snapshot *snapshot, const RangeSpec *spec)
 {
 	return snapshot->newest_main != INT64_MAX && spec->view_sub == 0 &&
+		   (is_zero_byte(spec->range_end) || compare_bytes(spec->key, spec->range_end) < 0) &&
 		   (spec->count_only ||
 			(spec->limit > 0 && (spec->target == SORT_KEY || spec->order == SORT_NONE)));
 }
 
+/*
+ * If a wider interval is cached, counts the difference instead, unless that is the larger part.
+ * Returns RUSD_END if there is no difference.
+ */
+static Status
+count_use_cache(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
+{
+	KeyInterval wanted = count->counted;
+	KeyInterval wider;
+	KeyInterval gap;
+	TreeSum now;
+	Status status;
+
+	count->cached = counts_take(snapshot, spec->view_main, wanted);
+	if (count->cached == NULL)
+		return RUSD_OK;
+	wider = count->cached->interval;
+	if (compare_bytes(wider.key, wanted.key) != 0)
+		gap = (KeyInterval){wider.key, wanted.key};
+	else if (compare_bytes(wider.range_end, wanted.range_end) != 0)
+		gap = (KeyInterval){wanted.range_end, wider.range_end};
+	else
+		return RUSD_END;
+	status = sum_interval(snapshot, snapshot->root.keys, gap.key, gap.range_end, &now);
+	if (status == RUSD_OK && now.weight[0] <= count->now.weight[0])
+	{
+		count->counted = gap;
+		count->now = now;
+		return RUSD_OK;
+	}
+	counts_add(snapshot, spec->view_main, wider, count->cached->keys);
+	free(count->cached);
+	count->cached = NULL;
+	return status;
+}
+
+static void
+count_begin_undo(KeyCount *count)
+{
+	count->state = COUNT_GOES_BACK;
+	count->keys = (int64_t) count->now.weight[0];
+}
+
+/* Like the steps below, returns RUSD_END when count->keys is the number of keys in count->counted. */
 static Status
 count_begin(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 {
 	bool is_newest = view_is_newest(snapshot, spec->view_main);
-	bool few = false;
-	bool cleared = false;
-	Status status = RUSD_OK;
+	TreeSum changes;
+	Status status;
 
 	count->state = is_newest ? COUNT_KNOWN : COUNT_UNKNOWN;
-	memset(&count->now, 0, sizeof(count->now));
 	if (!is_newest && !may_go_back(snapshot, spec))
 		return RUSD_OK;
-	if (!is_newest)
-		status = is_cleared(snapshot, spec, &cleared);
-	if (status != RUSD_OK || cleared)
+	status = sum_interval(snapshot, snapshot->root.keys, spec->key, spec->range_end, &count->now);
+	count->keys = is_newest ? (int64_t) count->now.weight[0] : 0;
+	if (status != RUSD_OK || is_newest)
 		return status;
-	status = count_now(count, snapshot, spec);
-	count->keys = (int64_t) count->now.weight[0];
-	if (status == RUSD_OK && !is_newest)
-		status = are_changes_few(count, snapshot, spec, &few);
-	if (few)
-		count->state = COUNT_GOES_BACK;
-	count->has_change = false;
-	return status;
+	count->counted = requested_interval(spec);
+	status = count_use_cache(count, snapshot, spec);
+	if (status == RUSD_OK)
+		status = tree_sum(snapshot->access, snapshot->root.revisions, store_weigh_changes,
+						  &(TreeKey){.hi = (uint64_t) spec->view_main}, NULL, &changes);
+	if (status != RUSD_OK)
+		return status;
+	count->later_changes = changes.weight[0];
+	if (count->later_changes <= count->now.weight[0] / KEYS_PER_CHANGE)
+	{
+		count_begin_undo(count);
+		return RUSD_OK;
+	}
+	count->state = COUNT_WALKS;
+	walk_begin(count->walk, snapshot, count->counted.key, count->counted.range_end, spec->view_main,
+			   0, false, false);
+	count->walk->only_counts = true;
+	return RUSD_OK;
 }
 
 static Status
-count_next_change(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
+count_walk_step(KeyCount *count, uint64_t *left)
 {
-	ChangeWalk *changes = count->changes;
-	Status status = count->has_change ? changes_next(changes)
-									  : changes_first(changes, snapshot, spec->view_main);
+	RangeWalk *walk = count->walk;
+	uint64_t sample = Min(*left, KEYS_PER_SAMPLE);
+	uint64_t unused = sample;
+	uint64_t lookups;
+	RangeItem item;
+	Status status;
 
-	count->has_change = true;
-	if (status == RUSD_OK)
-		status = changes_of_keys(changes);
-	/* Clearings since the view concern other keys. */
-	while (status == RUSD_OK && changes->change.is_cleared)
-	{
-		status = changes_next_whole(changes);
-		if (status == RUSD_OK)
-			status = changes_of_keys(changes);
-	}
-	return status;
+	walk->left = &unused;
+	while ((status = walk_next(walk, &item)) == RUSD_OK)
+		count->keys++;
+	walk->left = NULL;
+	*left -= sample - unused;
+	count->walked += sample - unused;
+	if (status != RUSD_AGAIN || !walk->rests)
+		return status;
+	/* Extrapolate to the whole interval, which has at least the keys that exist now. */
+	lookups = walk->lookups * Max(count->now.weight[0] / count->walked, 1);
+	if (lookups * CHANGES_PER_LOOKUP + count->walked / KEYS_PER_CHANGE > count->later_changes)
+		count_begin_undo(count);
+	return RUSD_OK;
 }
 
 /* Has the change created its key?  It is no deletion. */
@@ -145,13 +182,23 @@ has_created(const Snapshot *snapshot, const Change *change, bool *result)
 }
 
 static Status
-take_back(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
+take_back(KeyCount *count, const Snapshot *snapshot)
 {
 	const Change *change = &count->changes->change;
+	KeyInterval counted = count->counted;
+	TreeSum cleared;
 	bool is_in;
 	bool created = false;
-	Status status = change_is_in(count->changes, spec->key, spec->range_end, &is_in);
+	Status status;
 
+	if (change->is_cleared)
+	{
+		status = sum_interval(snapshot, count->changes->cleared.root, counted.key,
+							  counted.range_end, &cleared);
+		count->keys += (int64_t) cleared.weight[0];
+		return status;
+	}
+	status = change_is_in(count->changes, counted.key, counted.range_end, &is_in);
 	if (status != RUSD_OK || !is_in)
 		return status;
 	if (change->is_delete)
@@ -163,35 +210,47 @@ take_back(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 }
 
 static Status
-count_go_back(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec, uint64_t *left)
+count_undo_step(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec, uint64_t *left)
 {
-	uint64_t wait_end_ns = snapshot->access->waited_ns + WAIT_PER_SLICE_NS;
-	Status status = RUSD_OK;
+	Status status = count->has_change ? changes_next_whole(count->changes)
+									  : changes_first(count->changes, snapshot, spec->view_main);
 
-	while (status == RUSD_OK)
-	{
-		if (snapshot_is_ended(snapshot))
-			return RUSD_SNAPSHOT_ENDED;
-		if (left != NULL && (*left == 0 || snapshot->access->waited_ns > wait_end_ns))
-			return RUSD_AGAIN;
-		if (left != NULL)
-			*left -= Min(*left, KEYS_PER_CHANGE);
-		status = count_next_change(count, snapshot, spec);
-		if (status == RUSD_OK)
-			status = take_back(count, snapshot, spec);
-	}
-	if (status != RUSD_END)
-		return status;
+	*left -= Min(*left, KEYS_PER_CHANGE);
+	count->has_change = true;
+	if (status == RUSD_OK)
+		status = changes_of_keys(count->changes);
+	return status == RUSD_OK ? take_back(count, snapshot) : status;
+}
+
+static Status
+count_finish(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
+{
+	if (count->cached != NULL && count->keys >= 0)
+		count->keys = count->cached->keys - count->keys;
+	if (count->keys < 0)
+		return RUSD_DAMAGED;
 	count->state = COUNT_KNOWN;
-	return count->keys < 0 ? RUSD_DAMAGED : RUSD_OK;
+	if (count->keys > spec->limit)
+		counts_add(snapshot, spec->view_main, requested_interval(spec), count->keys);
+	return RUSD_OK;
 }
 
 Status
 count_keys(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec, uint64_t *left)
 {
+	uint64_t wait_end_ns = snapshot->access->waited_ns + WAIT_PER_SLICE_NS;
+	uint64_t unlimited = UINT64_MAX;
+	uint64_t *work = left != NULL ? left : &unlimited;
 	Status status = count->state == COUNT_NEW ? count_begin(count, snapshot, spec) : RUSD_OK;
 
-	if (status == RUSD_OK && count->state == COUNT_GOES_BACK)
-		status = count_go_back(count, snapshot, spec, left);
-	return status;
+	while (status == RUSD_OK && (count->state == COUNT_WALKS || count->state == COUNT_GOES_BACK))
+	{
+		if (snapshot_is_ended(snapshot))
+			return RUSD_SNAPSHOT_ENDED;
+		if (left != NULL && (*left == 0 || snapshot->access->waited_ns > wait_end_ns))
+			return RUSD_AGAIN;
+		status = count->state == COUNT_WALKS ? count_walk_step(count, work)
+											 : count_undo_step(count, snapshot, spec, work);
+	}
+	return status == RUSD_END ? count_finish(count, snapshot, spec) : status;
 }

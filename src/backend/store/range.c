@@ -114,6 +114,7 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 	memset(reader, 0, offsetof(RangeReader, walk));
 	reader->count.state = COUNT_NEW;
 	reader->count.changes = &reader->changes;
+	reader->count.walk = &reader->walk;
 	reader->snapshot = *snapshot;
 	reader->spec = *spec;
 	reader->newest = view_is_newest(snapshot, spec->view_main);
@@ -151,6 +152,7 @@ range_close(RangeReader *reader)
 {
 	if (reader == NULL)
 		return;
+	free(reader->count.cached);
 	sorter_destroy(&reader->sorter);
 	free(reader);
 }

@@ -207,6 +207,10 @@ extern Status clearings_oldest(PageAccess *access, TreeRoot keys, uint32_t skipp
 extern Status clearing_of_change(const Snapshot *snapshot, uint64_t main, uint64_t sub,
 								 Clearing *clearing);
 
+/* Finds the oldest one that the view does not see, or returns RUSD_END. */
+extern Status clearing_after_view(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub,
+								  Clearing *clearing);
+
 /* Neighbouring keys that a view finds in the same tree. */
 typedef struct Piece
 {
@@ -272,7 +276,8 @@ typedef struct RangeWalk
 	bool done;
 	/* At so many keys the walk may still look; NULL: at any number. */
 	uint64_t *left;
-	bool rests; /* *left was 0 when the walk came to the key at the cursor */
+	uint64_t lookups; /* number of keys whose version was not the newest */
+	bool rests;       /* *left was 0 when the walk came to the key at the cursor */
 	TreeCursor cursor;
 } RangeWalk;
 
@@ -295,22 +300,65 @@ extern Status walk_next(RangeWalk *walk, RangeItem *item);
  */
 extern bool interval_bounds(Bytes key, Bytes range_end, TreeKey *from, TreeKey *to, bool *has_to);
 
+/* ---- snapshot.c ---- */
+/* Changes when the store is replaced, which invalidates what a process has cached about its past. */
+typedef struct StoreEpoch
+{
+	uint64_t incarnation;
+	uint64_t data_generation;
+} StoreEpoch;
+
+extern StoreEpoch snapshot_epoch(const Snapshot *snapshot);
+extern bool snapshot_has_epoch(const Snapshot *snapshot, StoreEpoch epoch);
+
+/* ---- counts.c: cached counts of paged lists ---- */
+/* Neither bound is empty.  A range_end of one zero byte is no bound. */
+typedef struct KeyInterval
+{
+	Bytes key;
+	Bytes range_end;
+} KeyInterval;
+
+typedef struct CachedCount
+{
+	StoreEpoch epoch;
+	int64_t view_main;
+	KeyInterval interval; /* points into `bounds` */
+	int64_t keys;
+	uint8_t bounds[];
+} CachedCount;
+
+/*
+ * Removes and returns the narrowest entry that contains the interval and shares a bound with it, or
+ * NULL.  The caller frees it.
+ */
+extern CachedCount *counts_take(const Snapshot *snapshot, int64_t view_main, KeyInterval interval);
+extern void counts_add(const Snapshot *snapshot, int64_t view_main, KeyInterval interval,
+					   int64_t keys);
+
 /* ---- count.c: the number of keys in an interval ---- */
 typedef enum CountState
 {
 	COUNT_NEW,
+	COUNT_WALKS,     /* over the keys */
 	COUNT_GOES_BACK, /* over the changes since the view */
 	COUNT_KNOWN,
-	COUNT_UNKNOWN /* only a walk over the keys can tell */
+	COUNT_UNKNOWN /* the reader visits all keys anyway, and counts them itself */
 } CountState;
 
+/* Zero at first, except for the two walks.  They may overlap, and are free once the count ends. */
 typedef struct KeyCount
 {
-	CountState state; /* at first COUNT_NEW; only `changes` needs a value then */
-	int64_t keys;     /* valid if the state is COUNT_KNOWN */
-	TreeSum now;      /* the sums over the interval at the newest view */
+	ChangeWalk *changes;
+	RangeWalk *walk;
+	CountState state;
+	int64_t keys;           /* valid if the state is COUNT_KNOWN */
+	CachedCount *cached;    /* the caller frees it */
+	KeyInterval counted;    /* the requested interval, or what `cached` covers beyond it */
+	TreeSum now;            /* the sums over `counted` at the newest view */
+	uint64_t later_changes; /* creations and deletions since the view, of any key */
+	uint64_t walked;        /* keys visited, including those that the view does not see */
 	bool has_change;
-	ChangeWalk *changes; /* supplied by the caller; unused once count_keys() has succeeded */
 } KeyCount;
 
 /*

@@ -227,3 +227,20 @@ store_check_revision(const RootState *root, int64_t revision)
 		return RUSD_FUTURE_REV;
 	return revision < root->compacted ? RUSD_COMPACTED : RUSD_OK;
 }
+
+StoreEpoch
+snapshot_epoch(const Snapshot *snapshot)
+{
+	const Shm *shm = snapshot->access->shm;
+
+	return (StoreEpoch){shm->incarnation,
+						atomic_load_explicit(&shm->root->data_generation, memory_order_relaxed)};
+}
+
+bool
+snapshot_has_epoch(const Snapshot *snapshot, StoreEpoch epoch)
+{
+	StoreEpoch own = snapshot_epoch(snapshot);
+
+	return own.incarnation == epoch.incarnation && own.data_generation == epoch.data_generation;
+}

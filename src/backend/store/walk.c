@@ -66,6 +66,7 @@ walk_begin(RangeWalk *walk, const Snapshot *snapshot, Bytes key, Bytes range_end
 	walk->piece_end = newest ? end : walk->from;
 	walk->done = walk->has_end && compare_bytes(range_end, key) <= 0;
 	walk->left = NULL;
+	walk->lookups = 0;
 	walk->rests = false;
 	walk->view_main = view_main;
 	walk->view_sub = view_sub;
@@ -218,8 +219,7 @@ next_newest(RangeWalk *walk, RangeItem *item)
  * version that the view sees.  Sets *place to VERSION_BEHIND if that one is not linked.
  */
 static Status
-look_in_history(const RangeWalk *walk, const TreeCell *first, TreeCell *version,
-				VersionPlace *place)
+look_in_history(RangeWalk *walk, const TreeCell *first, TreeCell *version, VersionPlace *place)
 {
 	RangeItem item;
 
@@ -229,6 +229,7 @@ look_in_history(const RangeWalk *walk, const TreeCell *first, TreeCell *version,
 	if (walk->only_counts && (first->flags & RECORD_LIVE) != 0 &&
 		item_from_cell(first, &item) == RUSD_OK && item.create_revision < walk->view_main)
 		return RUSD_OK;
+	walk->lookups += !is_seen(walk->view_hi, walk->view_lo, first);
 	return version_go_back(walk->access, walk->snapshot->root.revisions, walk->view_hi,
 						   walk->view_lo, version, place);
 }

@@ -102,4 +102,7 @@ extern uint64_t range_item_length(const RangeItem *item, bool keys_only);
 extern Status range_item_encode(const Snapshot *snapshot, const RangeItem *item, bool keys_only,
 								uint8_t *buffer);
 
+/* Frees this process's index of bulk deletes.  A read that needs it rebuilds it. */
+extern void store_drop_clearing_index(void);
+
 #endif /* STORE_RANGE_H */

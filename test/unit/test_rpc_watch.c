@@ -9,6 +9,7 @@
 #include "rpc_fixture.h"
 
 #include "cmocka_all.h"
+#include "tree_work.h"
 
 /* ---- a client ---- */
 
@@ -377,6 +378,60 @@ test_every_event_once(void **state)
 	}
 	for (int i = 0; i < STREAMS; i++)
 		call_end(streams[i]);
+}
+
+/* Random changes of the keys that begin with "a", between many changes of one other key. */
+static void
+change_sparsely(int rounds)
+{
+	static const char *const keys[] = {"a1", "a2", "a3", "a4"};
+
+	for (int round = 0; round < rounds; round++)
+	{
+		const char *key = keys[random_below(fixture, lengthof(keys))];
+
+		for (int i = 0; i < 600; i++)
+			fixture->model.revision = numbered_put(fixture, 0, 1).revision;
+		if (random_below(fixture, 4) == 0)
+			(void) fixture_delete(fixture, key, round % 3 == 0 ? "a5" : "");
+		else
+			(void) fixture_put(fixture, key, "value");
+	}
+	publish();
+}
+
+/* Runs only the iterations that the backend asks for, so a missed wakeup loses events. */
+static void
+test_resume_skips_unrelated_changes(void **state)
+{
+	static const char *const ranges[][2] = {
+		{"a", "b"}, {"a1", ""}, {"a4", ""}, {"a2", "a4"}, {"x", "y"}};
+
+	(void) state;
+	change_sparsely(60);
+	for (size_t i = 0; i < 4 * lengthof(ranges); i++)
+	{
+		const char *const *range = ranges[i % lengthof(ranges)];
+		Known known = {.client = open_stream((Bytes){NULL, 0}),
+					   .key = bytes_of(range[0]),
+					   .range_end = bytes_of(range[1]),
+					   .start = 1 + (int64_t) random_below(fixture, 3000),
+					   .created = true};
+		uint64_t work = 0;
+
+		known.id = create_watch(known.client, range[0], range[1], known.start);
+		for (int turns = 0; turns < 2 || front_next_due(rpc) <= now_ns; turns++)
+		{
+			change_sparsely(turns == 1);
+			tree_work = 0;
+			pass();
+			read_some(known.client, &known, UINT64_MAX);
+			work += tree_work;
+		}
+		assert_null(next_version(&known));
+		assert_in_range(work, 1, (uint64_t) fixture->model.revision / 3);
+		call_end(known.client);
+	}
 }
 
 /* ---- large revisions ---- */
@@ -1122,6 +1177,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_every_event_once),
+		TEST(test_resume_skips_unrelated_changes),
 		TEST(test_fragments),
 		TEST(test_end_in_the_middle),
 		TEST(test_slow_reader),

@@ -108,6 +108,8 @@ watch_to_place(Watch *watch, WatchPlace place)
 		watch->next = watch->previous = NULL;
 		count_place(watch, (uint32_t) -1);
 	}
+	if (place == WATCH_WAITING || place == WATCH_COMPACTED || place == WATCH_CANCELED)
+		watch_plan_drop(watch);
 	watch->place = place;
 	enter_list(watch);
 }
@@ -170,9 +172,10 @@ watch_has_read(Watch *watch, bool found)
 	 *
 	 * But it waits if it is catching up, the events that it has just read were found by a search
 	 * (watch->known is not 0), and a search is still below the watch's position.  That search will
-	 * find the next events.
+	 * find the next events.  A watch with a plan needs no search.
 	 */
-	else if (found && (!is_ahead || watch->known == 0 || !watch->is_catching_up))
+	else if (watch_plan_covers(watch, watch->position) ||
+			 (found && (!is_ahead || watch->known == 0 || !watch->is_catching_up)))
 		watch_to_place(watch, WATCH_DUE);
 	else
 	{
@@ -522,6 +525,7 @@ watch_search(WatchHub *hub, WatchPlace place, uint32_t most, int64_t until, int6
 		}
 		revision = walk.change.main;
 		count++;
+		watch_plans_credit(hub, 1);
 		status = search_change(hub, place, &walk);
 		if (status != RUSD_OK || hub->found_count == hub->waiting[place])
 			break;
@@ -594,6 +598,23 @@ watch_hub_look(WatchHub *hub)
 }
 
 /* ---- the history ---- */
+
+static void
+build_plans(WatchHub *hub)
+{
+	Watch *watch;
+	Status status;
+
+	while ((status = watch_plans_build(hub, &watch)) == RUSD_OK)
+	{
+		if (watch->place == WATCH_SEARCHED)
+			watch_is_concerned(watch, Max(watch->position, hub->searched + 1));
+		else if (watch->place == WATCH_BEHIND)
+			watch_is_concerned(watch, watch->position);
+	}
+	if (status != RUSD_END)
+		search_failed(hub, status);
+}
 
 /*
  * One search serves all watches that are BEHIND.  They need not read the history one by one.
@@ -726,6 +747,7 @@ watches_turn(Rpc *rpc)
 	watch_hub_look(hub);
 	for (; heard > 0 && !hub->is_behind; heard--)
 		watch_hub_begin(hub->asked.first);
+	build_plans(hub);
 	search_history(hub);
 	if (hub->tick_ns <= rpc->now_ns)
 		notify_streams(hub);
@@ -808,6 +830,9 @@ watches_due(const Rpc *rpc)
 	 */
 	if (!hub->is_behind && is_heard(hub, hub->asked.first))
 		return 0;
+	/* A watch falls behind while its stream is flushed, which is after watches_turn(). */
+	if (!hub->is_searching && hub->behind.first != NULL)
+		return 0;
 	return Min(hub->woken == NULL ? UINT64_MAX : hub->woken_ns, Min(hub->due_ns, hub->tick_ns));
 }
 
@@ -833,6 +858,7 @@ watch_hub(Rpc *rpc, WatchHub **result)
 		return RUSD_MEMORY_EXCEEDED;
 	}
 	hub->rpc = rpc;
+	TAILQ_INIT(&hub->plans);
 	hub->is_behind = hub->has_moved = true;
 	hub->due_ns = hub->tick_ns = UINT64_MAX;
 	*result = rpc->watches = hub;

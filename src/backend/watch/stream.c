@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "store/changed.h"
 #include "utils/config.h"
 #include "watch/watch.h"
 
@@ -21,6 +22,8 @@
 #define REVISIONS_A_MESSAGE 1000
 /* After this many changes, the backend adds no further revision to a message. */
 #define CHANGES_A_MESSAGE 2000
+/* A resumed watch that finds no event in this many changes waits for the shared search or a plan. */
+#define CHANGES_WITHOUT_EVENT 128
 
 /* ---- the batch ---- */
 
@@ -74,6 +77,32 @@ end_revision(BatchRead *read, int64_t next)
 	read->batch->events = read->events;
 }
 
+static bool
+is_batch_complete(const BatchRead *read)
+{
+	if (read->events == 0 && read->watch->is_catching_up)
+		return read->changes >= CHANGES_WITHOUT_EVENT;
+	return read->changes >= CHANGES_A_MESSAGE || read->revisions == REVISIONS_A_MESSAGE;
+}
+
+/* Moves to the next change, skipping the revisions that the watch's plan rules out. */
+static Status
+next_batch_change(BatchRead *read)
+{
+	const Watch *watch = read->watch;
+	ChangeWalk *walk = &read->walk;
+	Status status = changes_next_in(walk, watch->wish.key, watch->wish.range_end);
+	int64_t next;
+
+	if (status != RUSD_OK || watch->plan == NULL || walk->change.main == read->batch->end)
+		return status;
+	next = watch_plan_next(watch, walk->change.main);
+	if (next == walk->change.main)
+		return RUSD_OK;
+	read->changes += SEARCH_WORK;
+	return changes_first(walk, walk->snapshot, next);
+}
+
 static Status
 fill_batch(BatchRead *read, const Snapshot *snapshot)
 {
@@ -83,16 +112,15 @@ fill_batch(BatchRead *read, const Snapshot *snapshot)
 	int64_t end = (is_known ? watch->known : until) + 1;
 	Status status;
 
-	for (status = changes_first(&read->walk, snapshot, read->batch->position);
-		 status == RUSD_OK && read->walk.change.main <= until;
-		 status = changes_next_in(&read->walk, watch->wish.key, watch->wish.range_end))
+	for (status = changes_first(&read->walk, snapshot, watch_plan_next(watch, watch->position));
+		 status == RUSD_OK && read->walk.change.main <= until; status = next_batch_change(read))
 	{
 		bool wanted;
 
 		if (read->walk.change.main > read->batch->end)
 		{
 			end_revision(read, read->walk.change.main);
-			if (read->changes >= CHANGES_A_MESSAGE || read->revisions == REVISIONS_A_MESSAGE)
+			if (is_batch_complete(read))
 				return RUSD_OK;
 		}
 		read->changes++;
@@ -137,7 +165,10 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 		((reader->wish.options ^ watch->wish.options) & WATCH_EVENT_OPTIONS) == 0 &&
 		compare_bytes(reader->wish.key, watch->wish.key) == 0 &&
 		compare_bytes(reader->wish.range_end, watch->wish.range_end) == 0)
+	{
+		watch_plan_consider(watch, 0);
 		return RUSD_OK;
+	}
 	batch->reader = NULL;
 	batch->position = batch->end = watch->position;
 	batch->last = 0;
@@ -147,9 +178,11 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 	batch->is_large = false;
 	status = fill_batch(&read, snapshot);
 	hub->read += read.changes;
-	if (status == RUSD_OK)
-		batch->reader = watch;
-	return status;
+	if (status != RUSD_OK)
+		return status;
+	batch->reader = watch;
+	watch_plan_consider(watch, read.changes);
+	return RUSD_OK;
 }
 
 /* ---- a revision that does not fit into a batch ---- */

@@ -22,12 +22,15 @@
  * of watches that sends nothing (ChangeWait).
  *
  * Each file calls only those that come after it: watch.c (requests), stream.c (what a stream
- * sends), hub.c (the places above, which watches a change concerns, and the turn).
+ * sends), hub.c (the places above, which watches a change concerns, and the turn), plan.c (which
+ * revisions a watch may skip).
  *
  * src/include/watch/watch.h
  */
 #ifndef WATCH_WATCH_H
 #define WATCH_WATCH_H
+
+#include <sys/queue.h>
 
 #include "ipc/interest.h"
 #include "ipc/rangetree.h"
@@ -35,6 +38,7 @@
 #include "store/events.h"
 
 typedef struct Watch Watch;
+typedef struct WatchPlan WatchPlan;
 typedef struct WatchStream WatchStream;
 
 /* Options of a watch. */
@@ -118,6 +122,7 @@ struct Watch
 	int64_t last;
 	/* a search has looked at all changes up to this revision; 0: the field `last` is not valid */
 	int64_t known;
+	WatchPlan *plan;      /* NULL unless the watch is far behind and has few events */
 	Watch *next_found;    /* the next watch that the present search has found */
 	uint64_t ticket;      /* while ASKED: the ticket from interest_add() */
 	WatchAnswer *created; /* while ASKED: the answer to the client's request, which must wait */
@@ -187,6 +192,9 @@ struct WatchHub
 	uint64_t woken_ns;  /* when the first of the woken streams is to be asked for a message */
 	uint64_t tick_ns;   /* the earliest WatchStream.tick_ns of all streams */
 	uint32_t read;      /* how many changes all streams have read in this turn */
+	TAILQ_HEAD(, WatchPlan) plans; /* the incomplete ones, built in this order */
+	int64_t plan_credit;           /* work that may be spent on them */
+	uint32_t planned;              /* capacity of all plans, in revisions */
 	Watch *by_id[WATCH_BUCKETS];
 	WatchBatch batch;
 };
@@ -242,6 +250,18 @@ struct WatchStream
 	Bytes rest;
 	LargeRevision *large; /* NULL until the stream has a large revision to send */
 };
+
+/* ---- plan.c ---- */
+/* The watch has scanned `changes` changes for WatchHub.batch.  Queues a plan if few were events. */
+extern void watch_plan_consider(Watch *watch, uint32_t changes);
+/* Allows as much work on queued plans as scanning these changes has cost. */
+extern void watch_plans_credit(WatchHub *hub, uint32_t changes);
+/* Works until the plan of *ready is complete.  Returns RUSD_END if no more can be done for now. */
+extern Status watch_plans_build(WatchHub *hub, Watch **ready);
+extern bool watch_plan_covers(const Watch *watch, int64_t revision);
+/* Returns the first revision from this one on that may have events for the watch. */
+extern int64_t watch_plan_next(const Watch *watch, int64_t revision);
+extern void watch_plan_drop(Watch *watch);
 
 /* ---- hub.c: the places of watches ---- */
 /*

@@ -12,6 +12,7 @@ import contextlib
 import os
 import platform
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -97,6 +98,11 @@ def full_after_copy(program: str, place: str) -> None:
         fill_disk(place)
         write_keys(server, acknowledged)
         server.stop()
+        fill_disk(place)
+        server.start()
+        write_keys(server, acknowledged)
+        wait_until(lambda: server.metrics()["rusd_wal_no_room"] == 0, "WAL segments are recycled")
+        server.stop(signal.SIGKILL)
         fill_disk(place)
         server.start()
         write_keys(server, acknowledged)

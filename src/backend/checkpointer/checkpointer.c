@@ -99,7 +99,7 @@ does_not_return void
 checkpointer_main(void)
 {
 	Checkpointer *checkpointer;
-	Reflinks reflinks = {0};
+	XfsState xfs = {0};
 	Status status =
 		checkpointer_create(my_shm, my_fs, &clock_os, (uint64_t) config.checkpoint_interval,
 							log_bytes(), &checkpointer);
@@ -115,7 +115,7 @@ checkpointer_main(void)
 		/* The disk may have got more room, or less. */
 		checkpointer_limit_log(checkpointer, log_bytes());
 		checkpointer_work(checkpointer);
-		reflinks_step(&reflinks, my_fs, clock_os.monotonic_ns(&clock_os));
+		xfs_step(&xfs, my_fs, clock_os.monotonic_ns(&clock_os));
 		(void) latch_wait(my_latch,
 						  checkpointer_waits_for_readers(checkpointer) ? READERS_MS
 																	   : CHECKPOINTER_TICK_MS,

@@ -1,2 +1,2 @@
 SERVER_OBJS += src/backend/checkpointer/checkpointer.o
-SERVER_OBJS += src/backend/checkpointer/reflinks.o
+SERVER_OBJS += src/backend/checkpointer/xfs.o

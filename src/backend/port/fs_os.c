@@ -484,9 +484,20 @@ os_allocate(FileOps *self, int file, uint64_t offset, uint64_t length)
 static int
 os_rename(FileOps *self, const char *from, const char *to)
 {
+	int directory = directory_of(self);
+	const char *slash = strrchr(to, '/');
+	char reserved[PATH_MAX];
+	int result;
+
 	if (!name_is_inside(from) || !name_is_inside(to))
 		return -EINVAL;
-	return renameat(directory_of(self), from, directory_of(self), to) == 0 ? 0 : -errno;
+	result = renameat(directory, from, directory, to) == 0 ? 0 : -errno;
+	if (fs_status(result) != RUSD_NO_ROOM || slash == NULL)
+		return result;
+	snprintf(reserved, sizeof(reserved), "%.*s/" FS_RESERVED_ENTRY, (int) (slash - to), to);
+	if (unlinkat(directory, reserved, 0) != 0)
+		return result;
+	return renameat(directory, from, directory, to) == 0 ? 0 : -errno;
 }
 
 static int

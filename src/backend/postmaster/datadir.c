@@ -821,6 +821,7 @@ datadir_is_of_log(const char *name)
 	uint64_t first_index;
 
 	return wal_segment_parse(name, &sequence, &first_index) ||
+		   strcmp(name, FS_RESERVED_ENTRY) == 0 ||
 		   strcmp(name, strchr(WAL_PREPARE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_SPARE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||

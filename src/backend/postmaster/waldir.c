@@ -48,8 +48,9 @@ refuse_file(void *arg, int folder, const char *name)
 {
 	(void) arg;
 	(void) folder;
-	/* Versions before 0.12.0 leave the state file behind when they move a WAL away. */
-	return !datadir_is_of_log(name) || strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0;
+	/* Earlier versions leave these two files behind when they move a WAL away. */
+	return !datadir_is_of_log(name) || strcmp(name, FS_RESERVED_ENTRY) == 0 ||
+		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0;
 }
 
 static bool

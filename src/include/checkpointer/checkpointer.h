@@ -11,14 +11,14 @@
 
 does_not_return extern void checkpointer_main(void);
 
-typedef struct Reflinks
+typedef struct XfsState
 {
 	uint64_t next_scan_ns;
 	bool has_copied; /* since the last complete scan */
 	int error;       /* the errno that was logged last, or 0 */
-} Reflinks;
+} XfsState;
 
 /* Does a bounded amount of work.  `fs` must come from fs_os_open(). */
-extern void reflinks_step(Reflinks *reflinks, FileOps *fs, uint64_t now_ns);
+extern void xfs_step(XfsState *state, FileOps *fs, uint64_t now_ns);
 
 #endif /* CHECKPOINTER_H */

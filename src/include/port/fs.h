@@ -102,6 +102,11 @@ extern bool fs_each(int at, const char *path,
 extern bool fs_identity(int file, char text[FS_IDENTITY_BYTES]);
 /* Returns false only for files on btrfs that are copied on write. */
 extern bool fs_is_overwritten_in_place(int file);
+/*
+ * XFS adds the new name of a file before it removes the old one, which may need a directory block.
+ * If rename() finds no space, it deletes the empty file of this name to free a long enough entry.
+ */
+#define FS_RESERVED_ENTRY "directory-entry-reserved-for-renames-on-a-full-disk"
 extern bool fs_is_xfs(int file);
 /*
  * On XFS, copies about `limit` bytes of the blocks that the file shares with a reflink.  Returns the

@@ -1,11 +1,12 @@
 /*
- * reflinks.c
- *	  Gives the WAL and the data files their own blocks again after they were copied on XFS.
+ * xfs.c
+ *	  Keeps a node on XFS prepared for a full disk.
  *
  * rusd survives a full disk by overwriting blocks that it has allocated in advance.  On XFS, cp
- * makes reflinks, and overwriting a shared block needs a new one.
+ * makes reflinks, and overwriting a shared block needs a new one, so reflinks are unshared.  Recycling
+ * a WAL segment needs a free directory entry, so one is reserved.
  *
- * src/backend/checkpointer/reflinks.c
+ * src/backend/checkpointer/xfs.c
  */
 #include "rusd.h"
 
@@ -16,6 +17,7 @@
 #include "checkpointer/checkpointer.h"
 #include "port/fs.h"
 #include "utils/log.h"
+#include "wal/segment.h"
 
 #define SCAN_EVERY_NS UINT64_C(5000000000)
 /* Limits the delay of a checkpoint. */
@@ -53,37 +55,44 @@ unshare_file(void *arg, int directory, const char *name)
 }
 
 static void
-unshare_directory(FileOps *fs, const char *name, Scan *scan)
+prepare_directory(FileOps *fs, const char *name, bool reserves_entry, Scan *scan)
 {
 	int directory = fs->open(fs, name, O_RDONLY);
 
 	if (directory < 0)
 		return; /* the owners of its files report that */
 	if (scan->budget > 0 && fs_is_xfs(directory))
+	{
+		/* Fails if the file exists or the disk is full already.  The next scan tries again. */
+		int entry = reserves_entry ? fs_create(directory, FS_RESERVED_ENTRY, O_RDWR | O_EXCL) : -1;
+
+		if (entry >= 0)
+			close(entry);
 		(void) fs_each(directory, ".", unshare_file, scan);
+	}
 	fs->close(fs, directory);
 }
 
 void
-reflinks_step(Reflinks *reflinks, FileOps *fs, uint64_t now_ns)
+xfs_step(XfsState *state, FileOps *fs, uint64_t now_ns)
 {
 	Scan scan = {.budget = BYTES_PER_STEP};
 
-	if (now_ns < reflinks->next_scan_ns)
+	if (now_ns < state->next_scan_ns)
 		return;
-	unshare_directory(fs, "wal", &scan);
-	unshare_directory(fs, ".", &scan);
+	prepare_directory(fs, WAL_FOLDER, true, &scan);
+	prepare_directory(fs, ".", false, &scan);
 	/* Scan until nothing is found: a segment that is renamed while others are copied is missed. */
 	if (scan.budget < BYTES_PER_STEP)
 	{
-		reflinks->has_copied = true;
+		state->has_copied = true;
 		return;
 	}
-	if (scan.error != 0 && scan.error != reflinks->error)
+	if (scan.error != 0 && scan.error != state->error)
 		log_warn("data files share blocks with a copy, so the node stops if the disk fills: "
 				 "delete the copy or free disk space",
 				 LOG_ERRNO(scan.error));
-	else if (scan.error == 0 && (reflinks->has_copied || reflinks->error != 0))
+	else if (scan.error == 0 && (state->has_copied || state->error != 0))
 		log_info("data files no longer share blocks with a copy");
-	*reflinks = (Reflinks){.next_scan_ns = now_ns + SCAN_EVERY_NS, .error = scan.error};
+	*state = (XfsState){.next_scan_ns = now_ns + SCAN_EVERY_NS, .error = scan.error};
 }

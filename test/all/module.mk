@@ -12,9 +12,11 @@ check-rest:
 
 # The same with sanitizers and injection points, at a tenth of the counts.
 check-asan:
-	+@ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 check-asan-run
-check-asan-run:
 	+@test/all/run-schedule asan
+
+# What .ci/run adds to make check.  It is one run, so that builds and tests keep all cores busy.
+check-ci:
+	+@test/all/run-schedule rest check-clients asan "CC=clang all unit-programs check-regress" check-sim-compilers
 
 # The full counts: some 75 minutes on two cores.  make fuzz and check-sim-wal-long take twenty minutes each.
 check-long:
@@ -24,4 +26,4 @@ check-long:
 check-fresh:
 	@test/run-tap -v -t 3000 $(foreach suite,$(SUITES),"test/all/check-fresh $(suite)")
 
-.PHONY: check check-world check-rest check-asan check-asan-run check-long check-fresh
+.PHONY: check check-world check-rest check-asan check-ci check-long check-fresh

@@ -48,16 +48,20 @@ class Failure(Exception):
     """What the test found; its text goes into the TAP output."""
 
 
-def wait_until(condition: Callable[[], T | None], what: str, limit: float = PATIENCE, every: float = 0.005) -> T:
-    """Polls until condition() is true and returns its value; a Failure after limit seconds. every: between two looks, for looks that disturb."""
-    end = time.monotonic() + limit
+def wait_until(condition: Callable[[], T | None], what: str, limit: float = PATIENCE, every: float | None = None) -> T:
+    """Polls until condition() is true and returns its value; a Failure after limit seconds.
+
+    Unless `every` fixes the pause between polls, it grows with the wait, because most polls make the server fork.
+    """
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > limit:
             raise Failure("waited %g s in vain: %s" % (limit, what))
-        _tick.wait(every)
+        _tick.wait(min(max(waited / 10, 0.005), 0.1) if every is None else every)
 
 
 def longer(ask: Callable[[float], T], least: float) -> Callable[[], T]:

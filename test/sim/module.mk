@@ -78,8 +78,7 @@ check-mutations-unit:
 check-sim-compilers:
 	+@$(MAKE) --no-print-directory CC=gcc build/gcc/test/sim/simulator
 	+@$(MAKE) --no-print-directory CC=clang build/clang/test/sim/simulator
-	@for compiler in gcc clang; do build/$$compiler/test/sim/simulator --seeds 32 --first 900001 | grep hash; done | sort | \
-		uniq -c | awk '{ print } END { same = NR == 1; print same + 0 " passed, " 1 - same " failed"; exit !same }'
+	@test/run-tap -v test/sim/compilers
 
 check-sim-long:
 	+@$(MAKE) --no-print-directory check-sim SEEDS=10000

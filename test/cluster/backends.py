@@ -81,7 +81,7 @@ def victim(number: int, endpoint: str, seed: int) -> None:
 
 
 def essentials(server: Node) -> list[int]:
-    return sorted(pid for pid, kind in server.processes().items() if kind != "backend")
+    return sorted(pid for pid, kind in server.processes().items() if kind not in ("backend", "pooled"))
 
 
 def held(server: Node) -> dict[str, float]:

@@ -46,14 +46,14 @@ def ask(connection: http.client.HTTPConnection) -> int:
 
 
 def many(server: str) -> None:
-    """By default more than a thousand clients are served at once, whatever the limit on open files."""
+    """By default more than a thousand clients are served at once, whatever the soft limit on open files."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with Node(server) as node, contextlib.ExitStack() as stack:
-        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (64, 64))
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (64, most))
         clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=30))) for _ in range(MANY)]
         check(all(ask(client) == 200 for client in clients), "some are refused")
-        check(len(node.of_kind("backend")) >= MANY, "they are not connected at once")
+        check(node.metrics()["rusd_backends"] >= MANY, "they are not connected at once")
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         operator.put(b"k", b"v")
         check(all(ask(client) == 200 for client in clients), "some are not served any more")

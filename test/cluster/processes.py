@@ -88,7 +88,7 @@ def members_come_first(program: str) -> None:
 
 def all_kinds_are_there(program: str) -> None:
     with Node(program, QUIET) as server:
-        wait_until(lambda: sorted(k for k in server.processes().values() if k != "backend") == sorted([*ESSENTIAL, "collector"]), "all are there")
+        wait_until(lambda: sorted(k for k in server.processes().values() if k not in ("backend", "pooled")) == sorted([*ESSENTIAL, "collector"]), "all are there")
 
 
 def states_are_told(program: str) -> None:

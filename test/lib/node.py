@@ -40,6 +40,9 @@ SLOW_DISK = 120.0               # the same for a start or an end, for which a ne
 KEPT_OPEN = 600.0               # the same for a stream, which a test may leave unread while it does other things
 # For rusdctl and etcdctl where the server is there: by themselves they give up after 5 seconds, and a connection after 2.
 PATIENT = ["--command-timeout=60s", "--dial-timeout=60s"]
+# Environments for Node.  Servers also inherit the variable, so setting it to 0 runs any test pooled (make check-pooled).
+POOLED = {"RUSD_MAX_DEDICATED_BACKENDS": "0"}
+DEDICATED = {"RUSD_MAX_DEDICATED_BACKENDS": "65536"}
 _tick = threading.Event()       # never set: only waited on
 T = TypeVar("T")
 

@@ -12,6 +12,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -210,44 +211,38 @@ either_of_two_sockets_ends_a_wait(void **state)
 	shm_destroy(shm);
 }
 
-/* A process with several connections learns to which of them something has happened. */
 static void
 any_of_several_connections_ends_a_wait(void **state)
 {
 	Shm *shm = fixture_shm(2, false);
-	LatchWait waits[2];
-	int pairs[2][2];
+	Latch *latches[] = {&shm->latches[0], &shm->latches[1]};
+	struct epoll_event events[2] = {{.events = latch_poll_events(WAIT_READABLE | WAIT_CLOSED)}};
+	int epoll = epoll_create1(0), pair[2];
 
 	(void) state;
+	latch_init(latches[0], true);
+	latch_init(latches[1], true);
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+	assert_int_equal(epoll_ctl(epoll, EPOLL_CTL_ADD, pair[0], events), 0);
+	assert_int_equal(latch_wait_epoll(latches, 2, epoll, events, 0), 0);
 	for (int i = 0; i < 2; i++)
 	{
-		latch_init(&shm->latches[i], true);
-		assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pairs[i]), 0);
-		waits[i] =
-			(LatchWait){.latch = &shm->latches[i], .socket = pairs[i][0], .wanted = WAIT_READABLE};
+		latch_set(latches[i]);
+		assert_int_equal(latch_wait_epoll(latches, 2, epoll, events, FOREVER), 0);
+		assert_true(latch_is_set(latches[i]) && !latch_is_set(latches[1 - i]));
+		latch_reset(latches[i]);
 	}
-	latch_wait_several(waits, 2, 0);
-	assert_true(waits[0].happened == 0 && waits[1].happened == 0);
-	assert_int_equal(write(pairs[1][1], "x", 1), 1);
-	latch_wait_several(waits, 2, FOREVER);
-	assert_true(waits[0].happened == 0 && waits[1].happened == WAIT_READABLE);
-	/* Nothing is wanted of the socket any more. */
-	waits[1].wanted = 0;
-	latch_wait_several(waits, 2, 0);
-	assert_true(waits[0].happened == 0 && waits[1].happened == 0);
-	for (int i = 0; i < 2; i++)
-	{
-		latch_set(&shm->latches[i]);
-		latch_wait_several(waits, 2, FOREVER);
-		assert_int_equal(waits[i].happened, WAIT_LATCH);
-		assert_int_equal(waits[1 - i].happened, 0);
-		latch_reset(&shm->latches[i]);
-	}
-	for (int i = 0; i < 2; i++)
-	{
-		close(pairs[i][0]);
-		close(pairs[i][1]);
-	}
+	assert_int_equal(write(pair[1], "x", 1), 1);
+	assert_int_equal(latch_wait_epoll(latches, 2, epoll, events, FOREVER), 1);
+	assert_int_equal(latch_poll_result(events[0].events, WAIT_READABLE | WAIT_CLOSED),
+					 WAIT_READABLE);
+	/* A set latch does not hide the sockets. */
+	latch_set(latches[0]);
+	close(pair[1]);
+	assert_int_equal(latch_wait_epoll(latches, 2, epoll, events, FOREVER), 1);
+	assert_int_equal(latch_poll_result(events[0].events, WAIT_CLOSED), WAIT_CLOSED);
+	close(pair[0]);
+	close(epoll);
 	shm_destroy(shm);
 }
 

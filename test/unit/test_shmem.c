@@ -474,79 +474,21 @@ count_calls(void *arg, uint32_t slot)
 	++*(uint32_t *) arg;
 }
 
-static void
-the_last_slots_are_for_local_connections(void **state)
-{
-	Shm *shm = fixture_shm(3, false);
-	uint32_t slot;
-
-	(void) state;
-	shm->layout.local_slots = 2;
-	assert_true(slot_allocate(shm, &slot));
-	assert_false(slot_allocate(shm, &slot));
-	assert_false(slot_allocate_for_metrics(shm, &slot));
-	assert_true(slot_allocate_local(shm, &slot));
-	assert_true(slot_allocate_local(shm, &slot));
-	assert_int_equal(slot, shm->layout.slot_count - 1);
-	assert_false(slot_allocate_local(shm, &slot));
-	shm_destroy(shm);
-}
-
-static void
-slots_before_them_are_for_metrics(void **state)
-{
-	Shm *shm = fixture_shm(3, false);
-	uint32_t slot;
-
-	(void) state;
-	shm->layout.local_slots = shm->layout.metrics_slots = 1;
-	assert_true(slot_allocate(shm, &slot));
-	assert_false(slot_allocate(shm, &slot));
-	assert_true(slot_allocate_for_metrics(shm, &slot));
-	assert_false(slot_allocate_for_metrics(shm, &slot));
-	assert_true(slot_allocate_local(shm, &slot));
-	shm_destroy(shm);
-}
-
-static void
-spare_slots_are_for_those_who_may(void **state)
-{
-	Shm *shm = fixture_shm(4, false);
-	uint32_t slot;
-
-	(void) state;
-	shm->layout.metrics_slots = 1;
-	shm->layout.spare_slots = 2;
-	assert_true(slot_allocate(shm, &slot));
-	assert_false(slot_allocate(shm, &slot));
-	assert_int_equal(slots_spare_left(shm), 2);
-	assert_true(slot_allocate_spare(shm, &slot) && slot_allocate_spare(shm, &slot));
-	assert_int_equal(slots_spare_left(shm), 0);
-	assert_false(slot_allocate_spare(shm, &slot));
-	assert_true(slot_allocate_for_metrics(shm, &slot));
-	shm_destroy(shm);
-}
-
 /* Slots of a process with several connections are given out only by slot_allocate_among(). */
 static void
 slots_of_groups_are_kept_apart(void **state)
 {
-	Shm *shm = fixture_shm(7, false);
+	Shm *shm = fixture_shm(5, false);
 	uint32_t slot, first;
 
 	(void) state;
-	shm->layout.metrics_slots = shm->layout.local_slots = 1;
 	shm->layout.group_count = shm->layout.group_slots = 2;
-	first = shm_first_shared(&shm->layout);
-	assert_true(slot_allocate(shm, &slot) && slot_allocate_for_metrics(shm, &slot));
-	assert_true(slot_allocate_local(shm, &slot));
+	first = shm_first_pooled(&shm->layout);
+	assert_true(slot_allocate(shm, &slot));
 	assert_int_equal(slot, first - 1);
-	assert_false(slot_allocate(shm, &slot) || slot_allocate_spare(shm, &slot));
-	assert_false(slot_allocate_for_metrics(shm, &slot) || slot_allocate_local(shm, &slot));
-	assert_true(slots_are_free(shm, first, 4));
+	assert_false(slot_allocate(shm, &slot));
 	assert_true(slot_allocate_among(shm, first + 2, 2, &slot));
 	assert_int_equal(slot, first + 2);
-	assert_true(slots_are_free(shm, first, 2) && !slots_are_free(shm, first + 2, 2));
 	assert_true(slot_allocate_among(shm, first + 2, 2, &slot));
 	assert_false(slot_allocate_among(shm, first + 2, 2, &slot));
 	shm_destroy(shm);
@@ -753,9 +695,6 @@ main(void)
 		cmocka_unit_test(frames_get_no_huge_pages),
 		cmocka_unit_test(what_a_backend_writes_is_seen),
 		cmocka_unit_test(marks_of_all_slots_are_taken_once),
-		cmocka_unit_test(the_last_slots_are_for_local_connections),
-		cmocka_unit_test(slots_before_them_are_for_metrics),
-		cmocka_unit_test(spare_slots_are_for_those_who_may),
 		cmocka_unit_test(slots_of_groups_are_kept_apart),
 		cmocka_unit_test(the_lowest_free_slot_is_given_out),
 		cmocka_unit_test(a_slot_is_given_out_again_only_when_all_have_let_go),

@@ -1,6 +1,6 @@
 /*
  * test_sizing.c
- *	  How many connections there are where the machine allows fewer processes.
+ *	  The number of dedicated and pooled backends under system limits.
  *
  * test/unit/test_sizing.c
  */
@@ -11,59 +11,62 @@
 #include "cmocka_all.h"
 
 #define SLOTS 16000
-/* test/cluster/sharing.py shows that the node works with these. */
-#define PROCESSES 68
 
-/* How many connections one client can have, if it leaves the reserved groups to others. */
-static uint64_t
-of_one_client(const ShmLayout *layout, uint32_t alone)
+static const BackendLimits ample = {
+	.connections = 10000, .dedicated = 256, .processes = 100000, .files = 4096, .slots = SLOTS};
+
+static void
+flags_hold_without_system_limits(void **state)
 {
-	uint64_t groups = layout->group_count - GROUPS_SPARE(layout->group_count);
+	BackendLimits limits = ample;
+	ShmLayout layout;
 
-	return alone + groups * layout->group_slots;
+	(void) state;
+	(void) sizing_backends(&layout, &limits);
+	assert_int_equal(layout.connection_limit, 10000);
+	assert_int_equal(layout.dedicated_limit, 256);
+	assert_true(layout.group_count * layout.group_slots >= WITH_RESERVES(10000));
+	limits.isolates = true;
+	assert_int_equal(sizing_backends(&layout, &limits), WITH_RESERVES(10000));
+	assert_int_equal(layout.connection_limit, 10000);
+	assert_int_equal(layout.group_count, 0);
 }
 
 static void
-one_client_gets_what_is_wanted(void **state)
+expect_layout_fits(const BackendLimits *limits)
 {
-	(void) state;
-	for (uint64_t processes = PROCESSES; processes < 10000; processes = processes * 5 / 4)
-		for (uint64_t wanted = processes; wanted <= 10000; wanted = wanted * 3 / 2 + 1)
-		{
-			ShmLayout layout = {.spare_slots = 7};
-			uint32_t alone = sizing_share(&layout, wanted, processes, SLOTS);
+	ShmLayout layout;
+	uint32_t slots = sizing_backends(&layout, limits);
+	uint32_t capacity = layout.dedicated_limit + layout.group_count * layout.group_slots;
 
-			assert_int_equal(alone + layout.group_count, processes);
-			assert_int_equal(layout.spare_slots, 0);
-			assert_in_range(layout.group_slots, 2, GROUP_SLOTS_MOST);
-			assert_in_range(of_one_client(&layout, alone), wanted, sizing_shared_most(processes));
-			assert_true(alone + layout.group_count * layout.group_slots <= SLOTS);
-		}
+	assert_in_range(slots, capacity, SLOTS);
+	assert_in_range(layout.connection_limit, 1, limits->connections);
+	assert_true(WITH_RESERVES(layout.connection_limit) <= capacity);
+	assert_true(layout.dedicated_limit + layout.group_count <= limits->processes);
+	assert_in_range(layout.group_count, 1, POOL_BACKENDS_MAX);
+	assert_in_range(layout.group_slots, 2, Min(POOL_CONNECTIONS_MAX, limits->files));
 }
 
-/* Even two processes serve more than two connections, and no layout has more slots than there are. */
 static void
-few_processes_or_slots_are_used_up(void **state)
+every_admitted_connection_has_a_backend(void **state)
 {
-	(void) state;
-	for (uint64_t processes = 2; processes < PROCESSES; processes++)
-	{
-		ShmLayout layout = {0};
-		uint32_t alone = sizing_share(&layout, sizing_shared_most(processes), processes, 60000);
+	BackendLimits limits = ample;
 
-		assert_int_equal(of_one_client(&layout, alone), sizing_shared_most(processes));
-		alone = sizing_share(&layout, SLOTS, processes, 3 * PROCESSES);
-		assert_in_range(alone + layout.group_count * layout.group_slots, processes + 1,
-						3 * PROCESSES);
-	}
+	(void) state;
+	for (limits.connections = 1; limits.connections <= 65536; limits.connections *= 4)
+		for (limits.dedicated = 0; limits.dedicated < 65536;
+			 limits.dedicated = limits.dedicated * 8 + 1)
+			for (limits.processes = 2; limits.processes < 100000; limits.processes *= 3)
+				for (limits.files = 64; limits.files <= 4096; limits.files *= 8)
+					expect_layout_fits(&limits);
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_client_gets_what_is_wanted),
-		cmocka_unit_test(few_processes_or_slots_are_used_up),
+		cmocka_unit_test(flags_hold_without_system_limits),
+		cmocka_unit_test(every_admitted_connection_has_a_backend),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

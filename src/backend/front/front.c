@@ -669,7 +669,8 @@ front_may_give_way(const Rpc *rpc, bool sends)
 bool
 front_is_undoing(const Rpc *rpc)
 {
-	return rpc->undo_count > 0;
+	/* front_destroy() would block the whole process until a running password hash ends. */
+	return rpc->undo_count > 0 || !hasher_is_idle(rpc->hasher);
 }
 
 void
@@ -692,10 +693,8 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 		budget->give(budget, sizeof(*rpc));
 		return RUSD_NO_MEMORY;
 	}
-	/*
-	 * The scratch memory is left out, because its pages take memory only when they are first used.
-	 */
-	memset(rpc, 0, offsetof(Rpc, scratch));
+	memset(rpc, 0, sizeof(*rpc));
+	rpc->scratch = rpc_scratch;
 	rpc->shm = shm;
 	rpc->slot = slot;
 	rpc->generation = atomic_load_explicit(&shm->heads[slot].generation, memory_order_relaxed);

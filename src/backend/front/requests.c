@@ -105,8 +105,7 @@ request_begin(RpcCall *call, Bytes encoded, Arena *arena)
 		return call_go_on(call, handle_method);
 	if (status != RUSD_INVALID)
 		return status;
-	snprintf(text, sizeof(call->rpc->scratch), "grpc: error unmarshalling request: proto: %s",
-			 error);
+	snprintf(text, sizeof(rpc_scratch), "grpc: error unmarshalling request: proto: %s", error);
 	return call_answer_failure(call, UNDECODABLE_CODE, text);
 }
 

@@ -9,6 +9,7 @@
 #include <linux/futex.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -165,14 +166,12 @@ sleep_futex(Latch *latch, int timeout_ms)
 				   timeout_ms < 0 ? NULL : &limit, NULL, 0) == 0;
 }
 
-/* Sleeps with the signal mask of this process, but with SIGURG unblocked. */
-static int
-sleep_poll(struct pollfd *descriptors, nfds_t count, int timeout_ms)
+/* The signal mask of this process, with SIGURG unblocked. */
+static const sigset_t *
+sleep_mask(void)
 {
-	/* The compiler would align it like large variables, and a backend would change one more page for it. */
-	static alignas(8) sigset_t mask;
+	static sigset_t mask;
 	static bool mask_known;
-	struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000L};
 
 	if (!mask_known)
 	{
@@ -180,7 +179,15 @@ sleep_poll(struct pollfd *descriptors, nfds_t count, int timeout_ms)
 		sigdelset(&mask, SIGURG);
 		mask_known = true;
 	}
-	return ppoll(descriptors, count, timeout_ms < 0 ? NULL : &limit, &mask);
+	return &mask;
+}
+
+static int
+sleep_poll(struct pollfd *descriptors, nfds_t count, int timeout_ms)
+{
+	struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000L};
+
+	return ppoll(descriptors, count, timeout_ms < 0 ? NULL : &limit, sleep_mask());
 }
 
 bool
@@ -202,18 +209,31 @@ latch_wait(Latch *latch, int timeout_ms, WaitEvent event)
 	return atomic_load_explicit(&latch->word, memory_order_relaxed) != 0;
 }
 
+StaticAssert(POLLIN == EPOLLIN && POLLOUT == EPOLLOUT && POLLRDHUP == EPOLLRDHUP &&
+				 POLLERR == EPOLLERR && POLLHUP == EPOLLHUP,
+			 "poll and epoll use the same bits");
+
+uint32_t
+latch_poll_events(int wanted)
+{
+	return (wanted & WAIT_READABLE ? POLLIN : 0U) | (wanted & WAIT_WRITABLE ? POLLOUT : 0U) |
+		   (wanted & WAIT_CLOSED ? POLLRDHUP : 0U);
+}
+
+int
+latch_poll_result(uint32_t events, int wanted)
+{
+	if (events & (POLLERR | POLLHUP | POLLNVAL))
+		return wanted;
+	return wanted &
+		   ((events & POLLIN ? WAIT_READABLE : 0) | (events & POLLOUT ? WAIT_WRITABLE : 0) |
+			(events & POLLRDHUP ? WAIT_CLOSED : 0));
+}
+
 static struct pollfd
 poll_for(int socket, int wanted)
 {
-	struct pollfd descriptor = {.fd = socket};
-
-	if (wanted & WAIT_READABLE)
-		descriptor.events |= POLLIN;
-	if (wanted & WAIT_WRITABLE)
-		descriptor.events |= POLLOUT;
-	if (wanted & WAIT_CLOSED)
-		descriptor.events |= POLLRDHUP;
-	return descriptor;
+	return (struct pollfd){.fd = socket, .events = (short) latch_poll_events(wanted)};
 }
 
 static void
@@ -235,30 +255,14 @@ wait_polling(Latch *latch, struct pollfd *descriptors, nfds_t count, int timeout
 	atomic_store_explicit(&latch->sleeping, 0, memory_order_relaxed);
 }
 
-/* Returns WAIT_... flags.  After a signal or a time-out, the kernel has left revents at 0. */
-static int
-what_happened(const Latch *latch, const struct pollfd *descriptor, int wanted)
-{
-	int happened = 0;
-
-	if (descriptor->revents & (POLLIN | POLLERR | POLLHUP | POLLNVAL))
-		happened |= wanted & WAIT_READABLE;
-	if (descriptor->revents & (POLLOUT | POLLERR | POLLHUP | POLLNVAL))
-		happened |= wanted & WAIT_WRITABLE;
-	if (descriptor->revents & (POLLRDHUP | POLLERR | POLLHUP | POLLNVAL))
-		happened |= wanted & WAIT_CLOSED;
-	if (atomic_load_explicit(&latch->word, memory_order_relaxed) != 0)
-		happened |= WAIT_LATCH;
-	return happened;
-}
-
 int
 latch_wait_socket(Latch *latch, int socket, int wanted, int timeout_ms, WaitEvent event)
 {
 	struct pollfd descriptor = poll_for(socket, wanted);
 
 	wait_polling(latch, &descriptor, 1, timeout_ms, event);
-	return what_happened(latch, &descriptor, wanted);
+	return latch_poll_result((uint32_t) descriptor.revents, wanted) |
+		   (latch_is_set(latch) ? WAIT_LATCH : 0);
 }
 
 void
@@ -272,24 +276,24 @@ latch_wait_sockets(Latch *latch, const int sockets[2], const int wanted[2], int 
 	wait_polling(latch, descriptors, lengthof(descriptors), timeout_ms, event);
 }
 
-void
-latch_wait_several(LatchWait *waits, uint32_t count, int timeout_ms)
+int
+latch_wait_epoll(Latch *const *latches, uint32_t count, int epoll, struct epoll_event *events,
+				 int timeout_ms)
 {
-	struct pollfd descriptors[LATCH_WAITS_MOST];
+	/* Setters need not send signals to a process that only polls. */
+	uint32_t armed = timeout_ms == 0 ? 0 : count;
+	int ready;
 
-	Check(count <= LATCH_WAITS_MOST);
-	for (uint32_t i = 0; i < count; i++)
-	{
-		descriptors[i] = poll_for(waits[i].wanted == 0 ? -1 : waits[i].socket, waits[i].wanted);
-		atomic_store_explicit(&waits[i].latch->sleeping, 1, memory_order_seq_cst);
-	}
-	for (uint32_t i = 0; i < count; i++)
-		if (atomic_load_explicit(&waits[i].latch->word, memory_order_seq_cst) != 0)
+	for (uint32_t i = 0; i < armed; i++)
+		atomic_store_explicit(&latches[i]->sleeping, 1, memory_order_relaxed);
+	/* One fence orders all the stores before all the loads. */
+	atomic_thread_fence(memory_order_seq_cst);
+	for (uint32_t i = 0; i < armed && timeout_ms != 0; i++)
+		if (latch_is_set(latches[i]))
 			timeout_ms = 0;
-	(void) sleep_poll(descriptors, count, timeout_ms);
-	for (uint32_t i = 0; i < count; i++)
-	{
-		atomic_store_explicit(&waits[i].latch->sleeping, 0, memory_order_relaxed);
-		waits[i].happened = what_happened(waits[i].latch, &descriptors[i], waits[i].wanted);
-	}
+	ready = epoll_pwait(epoll, events, (int) count, timeout_ms, sleep_mask());
+	Check(ready >= 0 || errno == EINTR);
+	for (uint32_t i = 0; i < armed; i++)
+		atomic_store_explicit(&latches[i]->sleeping, 0, memory_order_relaxed);
+	return Max(ready, 0);
 }

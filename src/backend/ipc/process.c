@@ -252,8 +252,6 @@ process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent)
 
 	my_kind = kind;
 	process_act_for(slot, generation);
-	/* The postmaster may have shown here that the client was in its handshake. */
-	wait_event_end(WAIT_EVENT_NONE);
 	stop_requested = 0;
 
 	latch_init(my_latch, kind >= PROC_ESSENTIAL_COUNT);

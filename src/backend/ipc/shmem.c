@@ -280,8 +280,7 @@ layout_is_sane(const ShmLayout *layout)
 	uint64_t segment = layout->wal_segment_bytes;
 
 	return layout->link_slots <= LINK_SLOTS &&
-		   layout->slot_count > shm_first_backend(layout) + layout->metrics_slots +
-									layout->local_slots + layout->compare_slots +
+		   layout->slot_count > shm_first_backend(layout) + layout->compare_slots +
 									layout->archiver_slots + layout->collector_slots +
 									layout->group_count * layout->group_slots &&
 		   layout->slot_count <= MAX_SLOTS && buffers >= shm_machine_page() &&

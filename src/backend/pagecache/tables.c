@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "ipc/requests.h"
+#include "ipc/slot.h"
 #include "pagecache/page.h"
 #include "port/proc.h"
 
@@ -29,6 +30,8 @@ page_tables_share(const Shm *shm)
 {
 	uint32_t processes = atomic_load_explicit(&shm->requests->slots_live, memory_order_relaxed);
 
+	if (shm->layout.group_count > 0)
+		processes = Min(processes, shm_first_pooled(&shm->layout) + shm->layout.group_count);
 	return Max(TABLES_LEAST, Min(TABLES_MOST, TABLES_TOGETHER / Max(processes, 1)));
 }
 

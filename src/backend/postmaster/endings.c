@@ -43,17 +43,12 @@ orders_pass(void)
 		if (order.request == END_OVER)
 		{
 			if (order.slot == by)
-				sharing_take_back(order.slot, order.generation);
+				pool_release(order.slot, order.generation);
 			continue;
 		}
 		child = child_of_slot(PROC_BACKEND, order.slot, order.generation);
-		/*
-		 * A backend reads no orders during the TLS handshake.  The signal ends the connection in
-		 * that case.  A process with several connections makes no handshakes.
-		 */
-		if (child != NULL && end_order_pass(node.shm, &order, by) &&
-			order.request == END_CONNECTION && child->places == 1)
-			(void) kill(child->pid, SIGTERM);
+		if (child != NULL)
+			(void) end_order_pass(node.shm, &order, by);
 	}
 }
 
@@ -200,6 +195,7 @@ void
 endings_free_slot(uint32_t slot)
 {
 	logging_lost(atomic_load_explicit(&node.shm->areas[slot]->audit_lost, memory_order_relaxed));
+	admission_leave(slot);
 	slot_mark_dead(node.shm, slot);
 	node.slots_dead++;
 }
@@ -235,8 +231,8 @@ child_ended(Child *child, int wait_status)
 				node_begin_kill(NODE_FAILED);
 			}
 		}
-		if (ended.places > 1)
-			sharing_ended(&ended);
+		if (ended.kind == PROC_BACKEND)
+			pool_backend_ended(&ended);
 		else
 			endings_free_slot(ended.slot);
 		return;
@@ -258,10 +254,16 @@ endings_reap(void)
 	pid_t pid;
 	int wait_status;
 
-	while ((pid = waitpid(-1, &wait_status, WNOHANG)) > 0)
+	while ((pid = waitpid(-1, &wait_status, WNOHANG | WUNTRACED)) > 0)
 	{
 		Child *child = child_find(pid);
 
+		if (WIFSTOPPED(wait_status))
+		{
+			if (child != NULL && child->kind == PROC_BACKEND)
+				pool_backend_stopped(child);
+			continue;
+		}
 		/*
 		 * A process that is not in the table of children may be a logger.  It may also be an orphan
 		 * of another program, because the postmaster may be process 1 of a container.

@@ -463,8 +463,8 @@ accepting_turn_away(const ListenSocket *listen_socket)
 		close(socket);
 }
 
-static void
-refuse_connection(int socket, const char *why)
+void
+accepting_refuse(int socket, const char *why)
 {
 	close(socket);
 	atomic_fetch_add_explicit(&node.shm->ended_counters[COUNTER_CONNECTIONS_REFUSED], 1,
@@ -486,7 +486,7 @@ origin_of(const struct sockaddr_storage *address)
 	if (address->ss_family == AF_INET)
 		return ((const struct sockaddr_in *) address)->sin_addr.s_addr;
 	if (address->ss_family != AF_INET6)
-		return 0;
+		return ORIGIN_UNIX;
 	if (IN6_IS_ADDR_V4MAPPED(ipv6))
 	{
 		memcpy(&ipv4, ipv6->s6_addr + 12, sizeof(ipv4));
@@ -497,124 +497,65 @@ origin_of(const struct sockaddr_storage *address)
 	return network != 0 ? network : 1;
 }
 
-/*
- * One address may use all of --max-connections.  Beyond that there are places for the others: an
- * address gets one if it has fewer connections than there are places left.  So whoever has thousands
- * of connections keeps nobody out, and several of them together hardly can.
- */
-static bool
-allocate_for_client(const Connection *connection, uint32_t *slot)
+void
+accepting_dispatch(const Connection *connection)
 {
-	return slot_allocate(node.shm, slot) ||
-		   (children_from(connection->origin) < slots_spare_left(node.shm) &&
-			slot_allocate_spare(node.shm, slot));
+	Admission admission = admission_check(connection);
+	bool is_privileged = admission != ADMIT_COMMON || connection->listener == LISTENER_METRICS ||
+						 connection->origin == ORIGIN_UNIX;
+	uint32_t slot;
+
+	if (admission == ADMIT_NONE)
+		accepting_refuse(connection->socket, "--max-connections reached");
+	else if (!pool_assign(connection, is_privileged, &slot))
+		accepting_refuse(connection->socket, "no backend is available");
+	else
+	{
+		admission_enter(connection, admission, slot);
+		close(connection->socket);
+	}
 }
 
-/*
- * For a client on this machine when there is no other place: an operator must get in.  But a proxy here
- * may have thousands of connections, so the rule is the same.  If it keeps the operator out, another
- * address of the machine does not.
- */
-static bool
-allocate_for_near(const Connection *connection, uint32_t *slot)
-{
-	uint32_t first = shm_first_shared(&node.layout) - node.layout.local_slots, left = 0;
-	struct sockaddr_storage own, other;
-	socklen_t own_length = sizeof(own), other_length = sizeof(other);
-
-	if (connection->listener != LISTENER_CLIENT ||
-		getsockname(connection->socket, (struct sockaddr *) &own, &own_length) != 0 ||
-		getpeername(connection->socket, (struct sockaddr *) &other, &other_length) != 0 ||
-		!sharing_is_same_address(&own, &other))
-		return false;
-	for (uint32_t i = first; i < first + NEAR_SLOTS; i++)
-		left += slots_are_free(node.shm, i, 1);
-	return children_from(connection->origin) < left &&
-		   slot_allocate_among(node.shm, first, NEAR_SLOTS, slot);
-}
-
-/* Allocates the slot of a process that serves only this connection, or for its handshake. */
-static bool
-allocate_slot(const Connection *connection, const struct sockaddr_storage *address, uint32_t *slot)
-{
-	if (address->ss_family == AF_UNIX)
-		return slot_allocate_local(node.shm, slot);
-	return allocate_for_client(connection, slot) ||
-		   (connection->listener == LISTENER_METRICS &&
-			slot_allocate_for_metrics(node.shm, slot)) ||
-		   (connection->transport != TRANSPORT_PLAIN && node.layout.processes_are_scarce &&
-			sharing_allocate_alone(connection->origin, slot));
-}
-
-/* Fills in what the connection has from its listen socket. */
 static void
-know_listener(Connection *connection)
+dispatch_peer(const Connection *connection)
 {
-	const ListenSocket *listen_socket = &listen_sockets[connection->listen_number];
+	uint32_t slot;
 
-	connection->listener = listen_socket->listener;
-	connection->transport = listen_socket->transport;
-	connection->serves = listen_socket->serves;
-}
-
-/* Starts the process that serves the connection, and closes the descriptors here. */
-static bool
-start_process(Connection *connection, uint32_t slot)
-{
-	bool has_begun;
-
+	links_make_room(node.shm);
+	if (!slot_allocate_link(node.shm, LINK_ACCEPTED, 0, &slot))
+	{
+		accepting_refuse(connection->socket, "all peer connection slots are in use");
+		return;
+	}
 	logging_connection(slot, connection->peer);
-	has_begun =
-		child_start(node.shm, connection->listener == LISTENER_PEER ? PROC_PEER : PROC_BACKEND,
-					slot, connection);
-	if (has_begun)
+	if (child_start(node.shm, PROC_PEER, slot, connection) != 0)
 		close(connection->socket);
 	else
 	{
 		endings_free_slot(slot);
-		refuse_connection(connection->socket, "could not fork a backend");
+		accepting_refuse(connection->socket, "could not fork a peer process");
 	}
-	return has_begun;
 }
 
 static void
 serve_connection(int socket, uint32_t listen_number, const struct sockaddr_storage *address)
 {
 	const ListenSocket *listen_socket = &listen_sockets[listen_number];
-	char peer[PEER_NAME_BYTES];
-	Connection new = {.socket = socket,
-					  .origin = origin_of(address),
-					  .peer = peer,
-					  .listen_number = listen_number};
-	Connection *connection = &new;
-	uint32_t slot;
+	Connection connection = {.socket = socket,
+							 .origin = origin_of(address),
+							 .listener = listen_socket->listener,
+							 .transport = listen_socket->transport,
+							 .serves = listen_socket->serves,
+							 .listen_number = listen_number};
 
-	know_listener(connection);
-	listen_peer_name(address, peer, sizeof(peer));
-	if (listen_socket->transport != TRANSPORT_PLAIN)
+	listen_peer_name(address, connection.peer, sizeof(connection.peer));
+	if (connection.transport != TRANSPORT_PLAIN)
 		(void) tls_contexts_look();
 	node_free_dead_slots();
-	if (connection->listener == LISTENER_PEER)
-	{
-		links_make_room(node.shm);
-		if (!slot_allocate_link(node.shm, LINK_ACCEPTED, 0, &slot))
-		{
-			refuse_connection(connection->socket, "all peer connection slots are in use");
-			return;
-		}
-	}
-	else if (!allocate_slot(connection, address, &slot))
-	{
-		if (node.layout.processes_are_scarce && sharing_serve(connection, address, UINT32_MAX))
-			return;
-		if (!allocate_for_near(connection, &slot))
-		{
-			refuse_connection(connection->socket, "--max-connections reached");
-			return;
-		}
-	}
-	if (start_process(connection, slot) && has_limited_handshake(listen_socket))
-		handshakes_add(connection, slot);
+	if (connection.listener == LISTENER_PEER)
+		dispatch_peer(&connection);
+	else
+		accepting_dispatch(&connection);
 }
 
 void
@@ -675,7 +616,7 @@ accepting_take(const ListenSocket *listen_socket)
 			if (!has_limited_handshake(listen_socket) || handshakes_have_room(origin_of(&address)))
 				serve_connection(socket, number, &address);
 			else if (!held_add(socket, number, origin_of(&address)))
-				refuse_connection(socket, "too many pending handshakes from this address");
+				accepting_refuse(socket, "too many pending handshakes from this address");
 			continue;
 		}
 		if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)

@@ -359,7 +359,8 @@ run_node(void)
 		return 1;
 	sizing_log_bound(&node.layout);
 	net_prepare();
-	children_init(node.layout.slot_count);
+	children_init(node.layout.slot_count - node.layout.group_count * (node.layout.group_slots - 1));
+	admission_init();
 	datadir_write_pid();
 	signals_install(&while_waiting);
 	/*
@@ -440,14 +441,16 @@ wait_ms(void)
 {
 	uint64_t now;
 
+	if (node.state == NODE_RUN && accepting_holds())
+		return HANDSHAKES_MS;
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
 		!links_missing && !node.removed)
 	{
-		if (logging_is_missing())
+		if (logging_is_missing() || pool_has_queued())
 			return HOUSEKEEPING_MS;
 		if (!tls_in_use())
 			return LOG_LOOK_MS;
-		return accepting_holds() ? HANDSHAKES_MS : CERTIFICATES_LOOK_S * 1000;
+		return CERTIFICATES_LOOK_S * 1000;
 	}
 	if (node.state_deadline_ns == 0)
 		return HOUSEKEEPING_MS;
@@ -555,11 +558,13 @@ wait_for_events(const sigset_t *while_waiting)
 	endings_kill_named();
 	endings_see_removal();
 	orders_pass();
-	sharing_end_idle();
 	update_links();
 	keep_helpers();
 	if (node.state == NODE_RUN)
+	{
+		pool_supervise();
 		accepting_serve_held();
+	}
 	for (int i = 0; ready > 0 && i < count; i++)
 	{
 		if (listens[i].revents != 0 && asks)
@@ -711,7 +716,6 @@ postmaster_advance(void)
 				atomic_store(&node.shm->requests->stop_wanted, 1);
 				latch_set(&node.shm->latches[PROC_RAFT]);
 				(void) children_signal(PROC_BACKEND, SIGTERM);
-				handshakes_forget();
 				node_enter(NODE_DRAIN, config_request_limit_ns() + NS_PER_S);
 				advance_stop();
 			}

@@ -101,24 +101,19 @@ does_not_return extern void startup_main(Shm *shm);
 
 /* ---- sizing.c ---- */
 extern bool sizing_layout(ShmLayout *layout);
-/*
- * So many connections over TCP from this machine are allowed in addition to --max-connections.  Their
- * slots are the first of those that layout.local_slots counts.
- */
-#define NEAR_SLOTS 3
-/* A process serves at most so many connections, and waits for one more socket. */
-#define GROUP_SLOTS_MOST (LATCH_WAITS_MOST - 1)
-/* So many of the groups of slots are reserved for clients that have few processes. */
-#define GROUPS_SPARE(count) ((count) / 4)
-/* Returns how many connections one client may have if there are so many processes for them. */
-extern uint64_t sizing_shared_most(uint64_t processes);
-/*
- * Makes groups of slots, so that one client may have `wanted` connections although there are only
- * so many processes (sharing.c).  All connections together may have `slots`.  Returns how many
- * processes serve one connection each.
- */
-extern uint32_t sizing_share(ShmLayout *layout, uint64_t wanted, uint64_t processes,
-							 uint64_t slots);
+/* What the flags ask for, and what the system allows. */
+typedef struct BackendLimits
+{
+	uint64_t connections;
+	uint64_t dedicated;
+	bool isolates; /* the operator has ruled out the pool */
+	uint64_t processes;
+	uint64_t files; /* per process */
+	uint64_t slots;
+} BackendLimits;
+
+/* Sets the layout's connection limits and slot groups.  Returns the number of backend slots. */
+extern uint32_t sizing_backends(ShmLayout *layout, const BackendLimits *limits);
 /* Returns the size of the log segments of a new member, in bytes. */
 extern uint64_t sizing_segment_bytes(void);
 /* Logs how much memory this configuration can use at most. */
@@ -152,10 +147,39 @@ extern void accepting_serve_held(void);
 /* For a new process: closes them. */
 extern void accepting_close_held(void);
 extern void accepting_take(const ListenSocket *listen_socket);
+/* Gives a client connection to a backend, or refuses it.  Both functions close the socket. */
+extern void accepting_dispatch(const Connection *connection);
+extern void accepting_refuse(int socket, const char *why);
 /* Closes new connections of members.  Used while this member asks them about the cluster. */
 extern void accepting_turn_away(const ListenSocket *listen_socket);
 
-/* ---- handshakes.c ---- */
+/* ---- admission.c ---- */
+/* Connections allowed beyond --max-connections, so that nobody is locked out. */
+#define RESERVE_SPARE(limit) ((limit) / 8 + 1) /* for addresses with few connections */
+#define RESERVE_METRICS 6                      /* for --listen-metrics-urls */
+#define RESERVE_UNIX 3
+#define RESERVE_LOCAL 3 /* for TCP clients on this machine */
+#define RESERVE_TOTAL (RESERVE_METRICS + RESERVE_UNIX + RESERVE_LOCAL)
+#define WITH_RESERVES(limit) ((limit) + RESERVE_SPARE(limit) + RESERVE_TOTAL)
+
+#define ORIGIN_UNIX 0
+
+/* The limit that a connection counts against. */
+typedef enum Admission
+{
+	ADMIT_NONE,
+	ADMIT_COMMON,
+	ADMIT_METRICS,
+	ADMIT_UNIX,
+	ADMIT_LOCAL,
+	ADMIT_COUNT
+} Admission;
+
+extern void admission_init(void);
+extern Admission admission_check(const Connection *connection);
+extern void admission_enter(const Connection *connection, Admission as, uint32_t slot);
+/* Does nothing if the slot has no client. */
+extern void admission_leave(uint32_t slot);
 /* Returns true if a client at this address may begin a handshake now. */
 extern bool handshakes_have_room(uint64_t origin);
 /*
@@ -163,10 +187,6 @@ extern bool handshakes_have_room(uint64_t origin);
  * nothing.
  */
 extern bool handshakes_take_long(void);
-/* The process in the slot makes the handshake itself. */
-extern void handshakes_add(const Connection *connection, uint32_t slot);
-/* Call it when the node stops or has crashed: no handshake survives that. */
-extern void handshakes_forget(void);
 
 /* ---- links.c ---- */
 /*
@@ -196,10 +216,9 @@ typedef struct Child
 	pid_t pid;       /* 0: unused */
 	int kind;        /* ProcKind or CHILD_STARTUP */
 	uint32_t slot;   /* UINT32_MAX: none */
-	uint32_t places; /* how many slots it has, from `slot` on; more than 1: see sharing.c */
+	uint32_t places; /* how many slots it has, from `slot` on; more than 1: a pooled backend */
 	uint32_t generation;
 	bool is_leaving; /* was told to end, because another connection needs the slot */
-	uint64_t origin; /* Connection.origin; 0: it serves no client */
 } Child;
 
 extern void children_init(uint32_t slots);
@@ -230,34 +249,26 @@ extern Child *child_of_link(const Shm *shm, uint64_t member_id, LinkKind kind);
  */
 extern uint32_t children_signal(int kind, int signal);
 extern uint32_t children_count(int kind);
-/* Returns how many connections clients from there have. */
-extern uint32_t children_from(uint64_t origin);
 extern const char *child_kind_name(int kind);
 
-/* ---- sharing.c ---- */
+/* ---- pool.c ---- */
+#define POOL_BACKENDS_MAX 64
+
 /*
- * Gives a connection to a process that serves others of the same client, or makes such a process.
- * Returns false if that is not possible.  Then the caller still has the socket.  `own` is the slot that the
- * connection had for its handshake, or UINT32_MAX.
+ * Finds a backend and a slot for the connection.  The caller keeps its copy of the socket.  Probes
+ * and operators are privileged: they get a few dedicated backends beyond the limit.
  */
-extern bool sharing_serve(const Connection *connection, const struct sockaddr_storage *address,
-						  uint32_t own);
-/*
- * Allocates a slot for a connection that cannot share a process.  Takes all the slots that a shared
- * process would get.  Returns false if none are left.
- */
-extern bool sharing_allocate_alone(uint64_t origin, uint32_t *slot);
-/* A shared process says that the connection in this slot is over. */
-extern void sharing_take_back(uint32_t slot, uint32_t generation);
-/* Ends shared processes that have had no connection for a while. */
-extern void sharing_end_idle(void);
-/* Ignores the ports. */
-extern bool sharing_is_same_address(const struct sockaddr_storage *one,
-									const struct sockaddr_storage *other);
-/* Call it when a child with several slots has ended. */
-extern void sharing_ended(const Child *child);
-/* For a new process: closes the sockets to the shared ones. */
-extern void sharing_leave(void);
+extern bool pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot);
+/* Frees the slot of a pooled connection that has ended.  The arguments are untrusted. */
+extern void pool_release(uint32_t slot, uint32_t generation);
+/* Handles stalled, outdated and surplus backends.  Call it again soon while pool_has_queued(). */
+extern void pool_supervise(void);
+extern bool pool_has_queued(void);
+extern void pool_fork_failed(bool for_client);
+/* These two are for backends of both kinds. */
+extern void pool_backend_stopped(const Child *child);
+extern void pool_backend_ended(const Child *child);
+extern void pool_close_in_child(void);
 
 typedef enum NodeState
 {

@@ -26,23 +26,15 @@
 
 /* Slots of the processes compare, archiver and collector. */
 #define HELPER_SLOTS 3
-/*
- * This many connections to --listen-metrics-urls are allowed in addition to --max-connections.
- * Otherwise a health probe might find no free connection, and a supervisor would kill a healthy
- * member.
- */
-#define METRICS_SLOTS 6
-/*
- * This many connections to unix sockets are allowed in addition to --max-connections, so that an
- * operator can always connect.
- */
-#define LOCAL_SLOTS 3
-
-/*
- * One place in so many is reserved for clients at other addresses than the one that has used up
- * --max-connections.
- */
-#define SPARE_PART 8
+/* The default of --max-dedicated-backends is one per so much memory, within these bounds. */
+#define MEMORY_PER_DEDICATED (32 * MIB)
+#define DEDICATED_MIN 8
+#define DEDICATED_MAX 256
+/* Even a small pool has this many groups.  Some are extra, to replace stalled or exiting backends. */
+#define GROUPS_MIN 8
+#define GROUPS_EXTRA 2
+/* Descriptors that a process needs besides those of connections and channels. */
+#define FILES_SPARE 32
 
 #define MIB ((uint64_t) 1024 * 1024)
 /*
@@ -61,29 +53,14 @@
 /* The session, certificates and records of a TLS connection. */
 #define TLS_FIXED (384 * 1024)
 #define SOCKET_BUFFERS (256 * 1024)
-/* What an idle connection takes, with its part of the kernel's memory. */
-#define BACKEND_IDLE (256 * 1024)
-#define TLS_IDLE (128 * 1024)
+/* What an idle pooled connection takes, with its part of the kernel's memory. */
+#define BACKEND_IDLE (160 * 1024)
+#define TLS_IDLE (64 * 1024)
 /*
  * Processes of other programs, and their threads, also count against the machine's limits on the
  * number of processes.
  */
 #define PROCESSES_SPARE 32
-
-/* Returns true if the list has a URL with this scheme. */
-static bool
-has_scheme(const char *list, const char *scheme)
-{
-	ConfigUrl urls[CONFIG_SERVED_MAX];
-	int count = *list == '\0' ? 0 : config_urls(list, urls, CONFIG_SERVED_MAX);
-
-	for (int i = 0; i < count; i++)
-	{
-		if (strcmp(urls[i].scheme, scheme) == 0)
-			return true;
-	}
-	return false;
-}
 
 static uint64_t
 round_up_to_power(uint64_t value)
@@ -218,105 +195,84 @@ clients_have_tls(void)
 	return *config.cert_file != '\0' || config.auto_tls;
 }
 
-/*
- * Returns how many processes the limits of the machine allow for connections, or UINT64_MAX.  *by
- * becomes the name of the limit.
- */
+/* Returns how many backends the visible PID limits allow. */
 static uint64_t
-processes_allowed(const char **by)
+processes_allowed(void)
 {
-	uint64_t allowed = cgroup_limit("", CGROUP_PIDS);
-	uint64_t others = PROCESSES_SPARE;
+	uint64_t allowed = Min(cgroup_limit("", CGROUP_PIDS), UINT32_MAX);
 	struct rlimit limit;
 
-	*by = "pids.max";
-	if (getrlimit(RLIMIT_NPROC, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY && geteuid() != 0 &&
-		limit.rlim_cur < allowed)
-	{
-		allowed = limit.rlim_cur;
-		*by = "RLIMIT_NPROC";
-	}
-	if (allowed == UINT64_MAX)
-		return allowed;
-	return allowed > others ? allowed - others : 1;
-}
-
-uint64_t
-sizing_shared_most(uint64_t processes)
-{
-	uint64_t groups = processes / 2;
-
-	return processes - groups + (groups - GROUPS_SPARE(groups)) * GROUP_SLOTS_MOST;
+	if (getrlimit(RLIMIT_NPROC, &limit) == 0 && geteuid() != 0)
+		allowed = Min(allowed, limit.rlim_cur);
+	return Max(allowed, PROCESSES_SPARE + 2) - PROCESSES_SPARE;
 }
 
 uint32_t
-sizing_share(ShmLayout *layout, uint64_t wanted, uint64_t processes, uint64_t slots)
+sizing_backends(ShmLayout *layout, const BackendLimits *limits)
 {
-	uint64_t groups = processes / 2, alone = processes - groups;
-	uint64_t common = groups - GROUPS_SPARE(groups);
-	uint64_t places = (wanted - Min(wanted, alone) + common - 1) / common;
+	uint64_t total = Min(WITH_RESERVES(limits->connections), limits->slots);
+	uint64_t dedicated = Min(total, limits->processes), capacity = dedicated;
+	uint64_t groups = 0, size = 0, slots = total;
 
-	layout->processes_are_scarce = true;
-	layout->spare_slots = 0;
+	if (!limits->isolates)
+	{
+		uint64_t files = Max(limits->files, FILES_SPARE + 8) - FILES_SPARE;
+		uint64_t wanted = limits->dedicated < limits->connections ? limits->dedicated : total;
+
+		/* If possible, the pool can hold all connections, because fork may fail at any time. */
+		size = Min(Min(total, POOL_CONNECTIONS_MAX), files);
+		groups = Max((total + size - 1) / size + GROUPS_EXTRA, GROUPS_MIN);
+		/* The postmaster holds two descriptors per group. */
+		groups = Min(Min(groups, POOL_BACKENDS_MAX), Min(limits->processes * 3 / 4, files / 4));
+		dedicated = Min(wanted, Max(limits->processes - groups, RESERVE_TOTAL) - RESERVE_TOTAL);
+		dedicated = Min(dedicated, limits->slots - RESERVE_TOTAL - GROUPS_MIN * size);
+		groups = Min(groups, (limits->slots - RESERVE_TOTAL - dedicated) / size);
+		capacity = dedicated + groups * size;
+		slots = capacity + RESERVE_TOTAL;
+	}
+	layout->connection_limit = (uint32_t) limits->connections;
+	while (layout->connection_limit > 1 && WITH_RESERVES(layout->connection_limit) > capacity)
+		layout->connection_limit--;
+	layout->dedicated_limit = (uint32_t) dedicated;
 	layout->group_count = (uint32_t) groups;
-	layout->group_slots =
-		(uint32_t) Max(2, Min(Min(places, GROUP_SLOTS_MOST), (slots - alone) / groups));
-	return (uint32_t) alone;
+	layout->group_slots = (uint32_t) size;
+	layout->threads_are_spare = limits->processes / 3 >= dedicated + groups;
+	return (uint32_t) slots;
 }
 
-/*
- * Returns how many connections the limits of the machine allow, at most config.max_connections.  If
- * nobody has given that number, idle connections must fit into the memory beside the shared buffers.
- * Also sets the layout's spare slots and groups.  The slots of groups are not in the number.
- */
+/* Applies the flags, or defaults that fit into memory.  Returns the number of backend slots. */
 static uint32_t
 sizing_connections(ShmLayout *layout, uint64_t buffers)
 {
-	uint64_t wanted = (uint64_t) config.max_connections;
-	bool is_wanted = config_is_set("max-connections");
 	uint64_t memory = usable_memory() - Min(usable_memory() / 2, buffers);
 	uint64_t idle = BACKEND_IDLE + (clients_have_tls() ? TLS_IDLE : 0);
-	uint64_t slots =
-		MAX_SLOTS - shm_first_backend(layout) - METRICS_SLOTS - layout->local_slots - HELPER_SLOTS;
-	const char *by = "slots", *by_processes;
-	uint64_t processes = processes_allowed(&by_processes);
-	/*
-	 * Connections with TLS before version 1.3 need a process each.  A group needs two slots, or it would be of
-	 * no use.
-	 */
-	bool shares = processes > 1 && processes + processes / 2 < slots &&
-				  (strcmp(config.tls_max_version, "TLS1.2") != 0 ||
-				   has_scheme(config.listen_client_urls, "http") ||
-				   has_scheme(config.listen_client_http_urls, "http"));
-	uint64_t served = shares ? sizing_shared_most(processes) : processes;
-	uint64_t allowed = slots;
+	bool is_explicit = config_is_set("max-connections");
+	BackendLimits limits = {.connections = (uint64_t) config.max_connections,
+							.dedicated = (uint64_t) config.max_dedicated_backends,
+							.processes = processes_allowed(),
+							.slots = MAX_SLOTS - shm_first_backend(layout) - HELPER_SLOTS};
+	struct rlimit files;
+	uint32_t slots;
 
-	if (served < allowed)
-	{
-		allowed = served;
-		by = by_processes;
-	}
-	if (!is_wanted && memory / idle < allowed)
-	{
-		allowed = memory / idle;
-		by = "memory";
-	}
-	if (wanted > allowed)
-	{
-		uint64_t most = Max(allowed * SPARE_PART / (SPARE_PART + 1), 1);
-
-		log_at(is_wanted ? LOG_WARN : LOG_INFO, "--max-connections is lowered to fit system limits",
-			   LOG_UNSIGNED("asked", wanted), LOG_UNSIGNED("allowed", most), LOG_TEXT("by", by));
-		wanted = most;
-	}
-	layout->threads_are_spare = processes / 3 >= wanted;
-	layout->spare_slots = (uint32_t) Min(wanted / SPARE_PART + 1, allowed - Min(allowed, wanted));
-	if (wanted + layout->spare_slots <= processes)
-		return (uint32_t) wanted;
-	log_info("the PID limit may not allow one backend per connection: above 50% of it, connections "
-			 "from the same client share a backend",
-			 LOG_UNSIGNED("processes", processes), LOG_TEXT("by", by_processes));
-	return sizing_share(layout, wanted, processes, slots);
+	Check(getrlimit(RLIMIT_NOFILE, &files) == 0);
+	limits.files = files.rlim_max;
+	if (!is_explicit)
+		limits.connections = Min(limits.connections, Max(memory / idle, 1));
+	if (config.max_dedicated_backends < 0)
+		limits.dedicated =
+			Min(Max(usable_memory() / MEMORY_PER_DEDICATED, DEDICATED_MIN), DEDICATED_MAX);
+	else
+		limits.isolates = limits.dedicated >= limits.connections;
+	slots = sizing_backends(layout, &limits);
+	if (layout->connection_limit < config.max_connections)
+		log_at(is_explicit ? LOG_WARN : LOG_INFO,
+			   "--max-connections is lowered to fit system limits",
+			   LOG_INTEGER("asked", config.max_connections),
+			   LOG_UNSIGNED("allowed", layout->connection_limit),
+			   LOG_TEXT("by", layout->connection_limit == limits.connections
+								  ? "memory"
+								  : "PIDs, open files or slots"));
+	return slots;
 }
 
 bool
@@ -348,19 +304,12 @@ sizing_layout(ShmLayout *layout)
 	}
 	layout->retained_bytes = TABLES_MOST;
 	layout->link_slots = LINK_SLOTS;
-	layout->local_slots = NEAR_SLOTS;
-	if (has_scheme(config_served_urls(&config), "unix") ||
-		has_scheme(config_served_urls(&config), "unixs"))
-		layout->local_slots += LOCAL_SLOTS;
-	layout->metrics_slots = *config.listen_metrics_urls != '\0' ? METRICS_SLOTS : 0;
 	layout->compare_slots = compare_is_wanted() ? 1 : 0;
 	layout->archiver_slots = config_archives() ? 1 : 0;
 	layout->collector_slots = 1;
 	connections = sizing_connections(layout, buffers);
-	layout->slot_count = shm_first_backend(layout) + connections + layout->spare_slots +
-						 layout->metrics_slots + layout->local_slots + layout->compare_slots +
-						 layout->archiver_slots + layout->collector_slots +
-						 layout->group_count * layout->group_slots;
+	layout->slot_count = shm_first_backend(layout) + connections + layout->compare_slots +
+						 layout->archiver_slots + layout->collector_slots;
 	layout->wal_buffer_bytes = raised("wal-buffers", (uint64_t) config.wal_buffers, least);
 	size_segments(layout);
 	return true;
@@ -369,18 +318,13 @@ sizing_layout(ShmLayout *layout)
 void
 sizing_log_bound(const ShmLayout *layout)
 {
-	uint64_t connections = shm_end_of_backends(layout) - shm_first_backend(layout);
+	uint64_t connections = WITH_RESERVES(layout->connection_limit);
 	uint64_t buffers = layout->buffer_count * PAGE_BYTES;
 	uint64_t short_rings = layout->slot_count - Min(layout->slot_count, LONG_RING_SLOTS);
 	uint64_t shared =
 		shm_bytes(layout) - short_rings * (PROPOSAL_RING_BYTES - SHORT_RING_BYTES) + buffers;
 	uint64_t fixed = BACKEND_FIXED + SOCKET_BUFFERS + TABLES_LEAST + (tls_in_use() ? TLS_FIXED : 0);
-	uint64_t monitors = layout->metrics_slots > 0 ? MEMORY_FOR_METRICS : 0;
-	uint64_t reserved_groups =
-		layout->processes_are_scarce ? GROUPS_SPARE(layout->group_count) : layout->group_count;
-	/* One client may have so many. */
-	uint64_t clients = connections - layout->metrics_slots - layout->local_slots -
-					   layout->spare_slots - reserved_groups * layout->group_slots;
+	uint64_t monitors = *config.listen_metrics_urls != '\0' ? MEMORY_FOR_METRICS : 0;
 	uint64_t bound = shared + connections * fixed + TABLES_TOGETHER +
 					 (uint64_t) config.backend_memory +
 					 MEMORY_RESERVE((uint64_t) config.backend_memory) + monitors +
@@ -389,7 +333,9 @@ sizing_log_bound(const ShmLayout *layout)
 
 	log_info("maximum memory use of this configuration", LOG_UNSIGNED("bound-bytes", bound),
 			 LOG_UNSIGNED("shared-bytes", shared), LOG_UNSIGNED("shared-buffers-bytes", buffers),
-			 LOG_UNSIGNED("max-connections", Min(clients, (uint64_t) config.max_connections)),
+			 LOG_UNSIGNED("max-connections", layout->connection_limit),
+			 LOG_UNSIGNED("max-dedicated-backends",
+						  Min(layout->dedicated_limit, layout->connection_limit)),
 			 LOG_UNSIGNED("fixed-bytes-per-connection", fixed),
 			 LOG_UNSIGNED("backend-memory-bytes", config.backend_memory));
 }

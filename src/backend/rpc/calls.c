@@ -10,6 +10,8 @@
 #include "ipc/root.h"
 #include "rpc/rpc.h"
 
+alignas(16) uint8_t rpc_scratch[SMALL_ANSWER + 1024];
+
 /* ==== the header of answers: RPC-10 to RPC-12 ==== */
 
 #define FIELD_HEADER 1
@@ -323,7 +325,7 @@ call_answer_message(RpcCall *call, const ProtobufCMessage *message)
 	size_t length = protobuf_c_message_get_packed_size(message);
 	uint8_t *buffer = call->rpc->scratch;
 
-	if (length > sizeof(call->rpc->scratch))
+	if (length > sizeof(rpc_scratch))
 		buffer = arena_alloc(&call->arena, length);
 	if (buffer == NULL)
 		return RUSD_MEMORY_EXCEEDED;

@@ -1,6 +1,6 @@
 /*
  * secure.c
- *	  From a client's socket to a stream: the TLS handshake, or the keys of one that is over.
+ *	  From a client's socket to a stream: the TLS handshake.
  *
  * Processes of links make their handshakes here, too.
  *
@@ -15,45 +15,11 @@
 #include "ipc/area.h"
 #include "ipc/latch.h"
 #include "ipc/process.h"
-#include "session/session.h"
+#include "session_int.h"
 #include "tls/contexts.h"
 #include "utils/log.h"
 
-#define NS_PER_MS 1000000
 #define TLS_HANDSHAKE_RECORD 22
-
-/*
- * Waits until the socket may be ready.  Returns false if the node stops, or if the time
- * `give_up_ns` has come.
- */
-static bool
-secure_wait_for_socket(int socket, int wanted, uint64_t give_up_ns)
-{
-	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-
-	if (stop_requested || now_ns >= give_up_ns)
-		return false;
-	(void) latch_wait_socket(my_latch, socket, wanted,
-							 (int) ((give_up_ns - now_ns) / NS_PER_MS) + 1, WAIT_EVENT_HANDSHAKE);
-	latch_reset(my_latch);
-	return true;
-}
-
-/* The first byte of TLS is 22.  No request of HTTP/1.1 or HTTP/2 begins with this byte. */
-static bool
-begins_with_tls(int socket, uint64_t give_up_ns)
-{
-	uint8_t byte = 0;
-
-	do
-	{
-		ssize_t got = recv(socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
-
-		if (got >= 0 || (errno != EAGAIN && errno != EINTR))
-			break;
-	} while (secure_wait_for_socket(socket, WAIT_READABLE, give_up_ns));
-	return byte == TLS_HANDSHAKE_RECORD;
-}
 
 static void
 log_refused(const char *peer, Status status, const char *why)
@@ -71,8 +37,9 @@ log_refused(const char *peer, Status status, const char *why)
 	log_warn(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
 }
 
-bool
-session_judge_handshake(const char *peer, Stream *stream, Status status)
+/* Counts and logs a finished handshake.  Returns false if the client is refused. */
+static bool
+report_handshake(const char *peer, Stream *stream, Status status)
 {
 	char text[128];
 
@@ -95,32 +62,58 @@ session_judge_handshake(const char *peer, Stream *stream, Status status)
 	return true;
 }
 
-static bool
-secure_shake_hands(const Connection *connection, Stream *stream, uint64_t give_up_ns)
+/* Starts TLS, unless the port also accepts plaintext and the first byte is not that of TLS. */
+static Status
+start_tls(const Connection *connection, Stream *stream)
 {
-	Status status =
-		tls_accept(stream, tls_contexts_get(my_listener == LISTENER_PEER ? TLS_PEERS : TLS_CLIENTS),
-				   connection->socket, connection->peer, connection->listen_number);
+	if (connection->transport == TRANSPORT_EITHER)
+	{
+		uint8_t byte = 0;
 
-	while (status == RUSD_OK && (status = stream_handshake(stream)) == RUSD_AGAIN)
-		status = secure_wait_for_socket(stream->socket, stream->read_waits, give_up_ns)
-					 ? RUSD_OK
-					 : RUSD_DEADLINE_EXCEEDED;
-	return session_judge_handshake(connection->peer, stream, status);
+		if (recv(connection->socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 &&
+			(errno == EAGAIN || errno == EINTR))
+			return RUSD_AGAIN;
+		if (byte != TLS_HANDSHAKE_RECORD)
+			return RUSD_OK;
+	}
+	return tls_accept(stream,
+					  tls_contexts_get(my_listener == LISTENER_PEER ? TLS_PEERS : TLS_CLIENTS),
+					  connection->socket, connection->peer, connection->listen_number);
+}
+
+Status
+session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns)
+{
+	Status status;
+
+	if (connection->transport == TRANSPORT_PLAIN)
+		return RUSD_OK;
+	status = stream->has_tls ? RUSD_OK : start_tls(connection, stream);
+	if (status == RUSD_OK)
+		status = stream_handshake(stream);
+	if (status == RUSD_AGAIN && clock_os.monotonic_ns(&clock_os) < deadline_ns)
+		return RUSD_AGAIN;
+	if (stream->has_tls ? !report_handshake(connection->peer, stream, status) : status != RUSD_OK)
+		return RUSD_INVALID;
+	atomic_store_explicit(&my_area->established, my_generation, memory_order_relaxed);
+	return RUSD_OK;
 }
 
 bool
 session_secure(const Connection *connection, Stream *stream)
 {
-	uint64_t give_up_ns = clock_os.monotonic_ns(&clock_os) + TLS_HANDSHAKE_NS;
-	bool good = true;
+	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + TLS_HANDSHAKE_NS;
+	Status status;
 
 	stream_plain(stream, connection->socket);
-	if (connection->transport == TRANSPORT_PLAIN)
-		return true;
-	if (connection->transport == TRANSPORT_TLS || begins_with_tls(connection->socket, give_up_ns))
-		good = secure_shake_hands(connection, stream, give_up_ns);
+	while ((status = session_handshake(connection, stream, deadline_ns)) == RUSD_AGAIN &&
+		   !stop_requested)
+	{
+		(void) latch_wait_socket(my_latch, stream->socket, stream->read_waits,
+								 session_sleep_ms(deadline_ns, clock_os.monotonic_ns(&clock_os)),
+								 WAIT_EVENT_HANDSHAKE);
+		latch_reset(my_latch);
+	}
 	tls_contexts_keep(TLS_NO_SIDE);
-	atomic_store_explicit(&my_area->established, my_generation, memory_order_relaxed);
-	return good;
+	return status == RUSD_OK;
 }

@@ -9,7 +9,7 @@
  * 		latch_reset(...);			before the next turn looks for work, or a wake is lost
  * 		session_hear(session, happened);
  *
- * alone.c sleeps for a process with one connection, and several.c for one with several.
+ * dedicated.c and pooled.c implement the sleep.  A turn never waits for a client.
  *
  * src/backend/session/session_int.h
  */
@@ -30,6 +30,8 @@
 
 typedef enum SessionPhase
 {
+	SESSION_HANDSHAKE,
+	SESSION_AWAITS_MEMBER, /* the member is not ready for clients */
 	SESSION_SERVES,
 	SESSION_UNDOES,  /* the client has gone, and its calls undo what must not stay */
 	SESSION_LINGERS, /* waits until the client has closed its side, too */
@@ -43,13 +45,11 @@ typedef struct SessionPages
 	bool latch_taken;
 } SessionPages;
 
-/*
- * The kernel gives the output a page of memory only when the page is first used.  So a connection
- * with short messages needs little memory.
- */
 typedef struct Session
 {
 	SessionPhase phase;
+	bool is_pooled;
+	uint64_t handshake_deadline_ns;
 	const Connection *from;
 	Line line;
 	Stream stream;
@@ -69,7 +69,7 @@ typedef struct Session
 	uint64_t due_ns;
 	int wanted;          /* what to wait for at the socket: WAIT_..., except what is in `reads` */
 	int reads;           /* after any of these, session_hear() reads */
-	size_t unsent_start; /* the first byte in output.bytes that is still to be written */
+	size_t unsent_start; /* the first byte in `output` that is still to be written */
 	size_t unsent_length;
 	/* the turn has written WRITES_A_TURN times, and there may be more to write */
 	bool more;
@@ -84,15 +84,7 @@ typedef struct Session
 	uint64_t drain_began_ns;
 	uint64_t ended_ns;  /* when SESSION_SERVES was over */
 	const char *titled; /* the protocol that the process title shows */
-	/*
-	 * The output does not begin where a page begins.  The kernel copies it to the beginning of
-	 * other pages, which takes twice as long if both places have the same offset.
-	 */
-	struct
-	{
-		uint8_t gap[CACHE_LINE];
-		uint8_t bytes[BUFFER_BYTES];
-	} output __attribute__((aligned(4096)));
+	uint8_t *output;    /* NULL while there is nothing to send */
 } Session;
 
 /*
@@ -103,11 +95,17 @@ extern void session_give_up_rights(uint32_t places);
 /* Only the latter, for a process that has given up its rights already. */
 extern void session_offer_to_die(void);
 /*
- * Begins to serve a connection in the slot my_slot.  `session` must be filled with zeros.
- * `secured` is as for session_main().  Returns false if the client has gone already, or cannot be
- * served.  That is logged.
+ * Advances the handshake of a stream that began as stream_plain().  After RUSD_AGAIN, wait for
+ * stream->read_waits or the deadline.  Failures are logged.
  */
-extern bool session_begin(Session *session, const Connection *connection, const Stream *secured);
+extern Status session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns);
+/*
+ * Begins to serve a connection in my_slot.  `session` must be zeroed, except for is_pooled.
+ * `secured` is as for session_main().
+ */
+extern void session_begin(Session *session, const Connection *connection, const Stream *secured);
+/* Returns unused memory of the whole process to the kernel. */
+extern void session_trim_process(void);
 extern void session_turn(Session *session);
 /* `happened` is what latch_wait_socket() returns. */
 extern void session_hear(Session *session, int happened);
@@ -115,6 +113,8 @@ extern void session_hear(Session *session, int happened);
 static inline WaitEvent
 session_wait_event(const Session *session)
 {
+	if (session->phase == SESSION_HANDSHAKE)
+		return WAIT_EVENT_HANDSHAKE;
 	return session->pauses ? WAIT_EVENT_CORES : WAIT_EVENT_CLIENT;
 }
 

@@ -79,20 +79,21 @@ extern int latch_wait_socket(Latch *latch, int socket, int wanted, int timeout_m
 extern void latch_wait_sockets(Latch *latch, const int sockets[2], const int wanted[2],
 							   int timeout_ms, WaitEvent event);
 
-/* One of several connections that a process serves: its latch, and its socket. */
-typedef struct LatchWait
+static inline bool
+latch_is_set(const Latch *latch)
 {
-	Latch *latch;
-	int socket;
-	int wanted;   /* as for latch_wait_socket(); 0: only the latch counts */
-	int happened; /* as latch_wait_socket() returns it */
-} LatchWait;
+	return atomic_load_explicit(&latch->word, memory_order_relaxed) != 0;
+}
 
-#define LATCH_WAITS_MOST 512
+struct epoll_event;
 /*
- * Waits until something has happened to one of at most LATCH_WAITS_MOST connections.  The caller
- * shows what they wait for (wait_event_begin()).
+ * Waits until one of the latches is set or the epoll instance is ready.  Returns the number of
+ * events, at most `count`.  The caller reports the wait events.
  */
-extern void latch_wait_several(LatchWait *waits, uint32_t count, int timeout_ms);
+extern int latch_wait_epoll(Latch *const *latches, uint32_t count, int epoll,
+							struct epoll_event *events, int timeout_ms);
+/* Convert WAIT_... flags to events of poll or epoll, and back. */
+extern uint32_t latch_poll_events(int wanted);
+extern int latch_poll_result(uint32_t events, int wanted);
 
 #endif /* IPC_LATCH_H */

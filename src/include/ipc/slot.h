@@ -135,9 +135,9 @@ shm_end_of_backends(const ShmLayout *layout)
 		   layout->collector_slots;
 }
 
-/* The first slot of a backend that may serve several connections. */
+/* The first slot of the backend pool. */
 static inline uint32_t
-shm_first_shared(const ShmLayout *layout)
+shm_first_pooled(const ShmLayout *layout)
 {
 	return shm_end_of_backends(layout) - layout->group_count * layout->group_slots;
 }
@@ -156,20 +156,10 @@ shm_is_link(const ShmLayout *layout, uint32_t slot)
 }
 
 /* ---- postmaster ---- */
-/* Does not use the slots that the layout reserves. */
+/* For a dedicated backend. */
 extern bool slot_allocate(Shm *shm, uint32_t *slot);
-/* Like slot_allocate(), but may also use the slots that layout.spare_slots reserves. */
-extern bool slot_allocate_spare(Shm *shm, uint32_t *slot);
-/* Returns how many slots slot_allocate_spare() could give out now. */
-extern uint32_t slots_spare_left(const Shm *shm);
-/* Like slot_allocate(), but uses only the slots that layout.metrics_slots reserves. */
-extern bool slot_allocate_for_metrics(Shm *shm, uint32_t *slot);
-/* Like slot_allocate(), for a connection over a unix socket.  It may get any slot of a backend. */
-extern bool slot_allocate_local(Shm *shm, uint32_t *slot);
 /* Like slot_allocate(), but uses only `count` slots from `first` on. */
 extern bool slot_allocate_among(Shm *shm, uint32_t first, uint32_t count, uint32_t *slot);
-/* Returns true if all these slots are free. */
-extern bool slots_are_free(const Shm *shm, uint32_t first, uint32_t count);
 /*
  * The next three functions return false if the slot is in use, or if the layout has no such slot.
  */

@@ -154,8 +154,11 @@ struct Rpc
 	 * Memory for small proposals and answers.  The next step may overwrite them.  By then the sink
 	 * has taken the answer, and a proposal that must wait was copied.
 	 */
-	alignas(16) uint8_t scratch[SMALL_ANSWER + 1024];
+	uint8_t *scratch;
 };
+
+/* Rpc.scratch of all connections in this process. */
+extern uint8_t rpc_scratch[SMALL_ANSWER + 1024];
 
 /*
  * Returns the present ControlState.  This is a copy, because most calls ask several times, and the

@@ -1,6 +1,6 @@
 /*
  * session.h
- *	  The process "backend", which serves one client connection.
+ *	  The process "backend", which serves one client connection or, in the pool, many.
  *
  * src/include/session/session.h
  */
@@ -26,11 +26,15 @@ typedef enum Serves
 	SERVES_HTTP
 } Serves;
 
+#define PEER_NAME_BYTES 64
+/* Bounds the connections that the failure of one pooled backend affects. */
+#define POOL_CONNECTIONS_MAX 256
+
 typedef struct Connection
 {
-	int socket;       /* non-blocking */
-	const char *peer; /* address of the client, for process titles, logs and checks */
-	uint64_t origin;  /* for the postmaster: from where the client comes, see origin_of() */
+	int socket;                 /* non-blocking */
+	char peer[PEER_NAME_BYTES]; /* address of the client, for process titles, logs and checks */
+	uint64_t origin; /* for the postmaster: from where the client comes, see origin_of() */
 	Listener listener;
 	Transport transport;
 	Serves serves;
@@ -39,23 +43,22 @@ typedef struct Connection
 	 * it.
 	 */
 	uint32_t listen_number;
-	/*
-	 * 0: the process serves only this connection.  Otherwise it gets so many slots, and `socket` is not
-	 * that of a client.  All its connections come over it, each with a PassedConnection.
-	 */
-	uint32_t places;
+	uint32_t reassigned; /* times that it was taken back from a pooled backend */
+	/* If not 0, `socket` is the channel of a pooled backend with this many slots. */
+	uint32_t pool_slots;
 } Connection;
 
-#define PEER_NAME_BYTES 64
-
 /*
- * What the postmaster sends to a process that serves several connections of one client, together
- * with the next one's socket, and with Connection.keys if there are any.
+ * A message to a pooled backend.  It carries the client's socket and, if the backend inherited an
+ * older TLS configuration, a descriptor for tls_contexts_import().
  */
 typedef struct PassedConnection
 {
-	uint32_t slot;
-	char peer[PEER_NAME_BYTES];
+	uint64_t sent_ns; /* must come first: the postmaster peeks at it */
+	uint32_t slot;    /* 0: a ping, without a connection */
+	uint32_t generation;
+	uint32_t tls_version;
+	Connection connection;
 	AuditBadge badge; /* for lines of the audit log about this connection */
 } PassedConnection;
 
@@ -67,14 +70,8 @@ typedef struct PassedConnection
 must_check extern bool session_secure(const Connection *connection, Stream *stream);
 
 /*
- * Counts a handshake that is over, and logs it.  `status` is what stream_handshake() has returned, or
- * RUSD_DEADLINE_EXCEEDED.  Returns false if the client is refused.
- */
-extern bool session_judge_handshake(const char *peer, Stream *stream, Status status);
-
-/*
  * A backend passes NULL as `secured`.  This function then gives up the rights to shared memory
- * (shm_restrict()), and calls session_secure().
+ * (shm_restrict()), and performs the handshake.
  *
  * A peer process calls this function only if its client does not speak the members' protocol.
  * Before that, the peer process has itself given up these rights and called session_secure().  It
@@ -82,10 +79,7 @@ extern bool session_judge_handshake(const char *peer, Stream *stream, Status sta
  */
 does_not_return extern void session_main(const Connection *connection, const Stream *secured);
 
-/*
- * The same for a process that has several places.  It serves all connections that come over
- * connection->socket, and ends when no more can come and the last one is over.
- */
-does_not_return extern void session_main_several(const Connection *connection);
+/* Serves the connections that arrive over the channel, until SIGTERM. */
+does_not_return extern void session_main_pooled(const Connection *channel);
 
 #endif /* SESSION_H */

@@ -1,5 +1,5 @@
 /*
- * alone.c
+ * dedicated.c
  *	  The loop of a backend that serves one connection.
  *
  * Whoever wakes on a core on which a long read runs, waits until the kernel ends that read's time slice.  A write
@@ -7,7 +7,7 @@
  * without a privilege nobody gets his priority back.  So the process keeps its own, and has a second thread for such
  * turns of a busy user.  The first one waits meanwhile: only one of them works at any time.
  *
- * src/backend/session/alone.c
+ * src/backend/session/dedicated.c
  */
 #include "rusd.h"
 
@@ -140,7 +140,7 @@ session_sleep(const Session *session)
 
 	if (wanted != 0)
 		happened = latch_wait_socket(my_latch, session->stream.socket, wanted, limit_ms,
-									 WAIT_EVENT_CLIENT);
+									 session_wait_event(session));
 	else
 		(void) latch_wait(my_latch, limit_ms, session_wait_event(session));
 	/* Reset the latch before the next turn looks for work.  Otherwise a wake-up could be lost. */
@@ -156,8 +156,7 @@ session_main(const Connection *connection, const Stream *secured)
 		session_give_up_rights(1);
 	else
 		session_offer_to_die();
-	if (!session_begin(&alone, connection, secured))
-		_exit(0);
+	session_begin(&alone, connection, secured);
 	for (take_turn(); alone.phase != SESSION_OVER; take_turn())
 		session_hear(&alone, session_sleep(&alone));
 	_exit(0);

@@ -62,6 +62,7 @@ def plain(text: str, names: list[tuple[str, str]]) -> str:
     text = re.sub(r'(remaining\(|"ttl":)\d+(?=s\)|,"granted-ttl":[1-9])', r"\1N", text)
     text = re.sub(r'("TTL" : )\d+(?=\n"GrantedTTL" : [1-9])', r"\1N", text)
     text = re.sub(r"(Data file |in use |quota )[0-9.]+ [kMGT]?B", r"\1N", text)
+    text = re.sub(r"^OpenSSL: \d+\.\d+\.\d+$", "OpenSSL: N", text, flags=re.M)
     text = re.sub(r"(memory used : )-?[0-9.]+", r"\1N", text)
     text = re.sub(r'("hash":|"Hash" : )\d+', r"\1N", text)
     text = re.sub(r'(took = |took |"took":"|"Took" : )[0-9.]+(ns|µs|ms|s)', r"\1TIME", text)

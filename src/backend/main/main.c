@@ -10,7 +10,9 @@
 #include "port/forbidden.h"
 #include "port/init.h"
 #include "postmaster/postmaster.h"
+#include "tls/contexts.h"
 #include "utils/config.h"
+#include "utils/crash.h"
 #include "utils/log.h"
 
 int
@@ -20,6 +22,7 @@ main(int argc, char **argv)
 
 	handle_signals_as_init();
 	forbidden_calls_hide();
+	crash_handlers_install();
 	/* Must come before anything keeps a pointer into argv, which process titles overwrite. */
 	process_title_init(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "--restore") == 0)
@@ -36,5 +39,5 @@ main(int argc, char **argv)
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
-	return postmaster_main();
+	return tls_library_init() ? postmaster_main() : 1;
 }

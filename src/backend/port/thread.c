@@ -29,6 +29,10 @@ start_on_stack(Thread *thread, unsigned flags, void *(*work)(void *arg), void *a
 		sigemptyset(&blocked);
 	else
 		sigfillset(&blocked);
+	/* A fault with its signal blocked would kill the process without a backtrace. */
+	sigdelset(&blocked, SIGSEGV);
+	sigdelset(&blocked, SIGILL);
+	sigdelset(&blocked, SIGFPE);
 	/* The new thread inherits the mask.  If it set that itself, a signal could come first. */
 	pthread_sigmask(SIG_BLOCK, &blocked, &before);
 	error = pthread_attr_setstack(&attributes, thread->memory + GUARD_BYTES,

@@ -337,7 +337,6 @@ run_node(void)
 	sigset_t while_waiting;
 
 	forbid_core_dumps();
-	tls_set_up_memory();
 	if (!datadir_open(config.data_dir) || !waldir_place(my_folder, config.wal_dir) ||
 		!logging_begin_audit())
 		return 1;

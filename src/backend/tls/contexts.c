@@ -468,6 +468,8 @@ tls_contexts_load(Side *side)
 				 LOG_TEXT("cert", side->options.cert_file), LOG_TEXT("key", side->options.key_file),
 				 LOG_TEXT("trusted-ca", side->options.ca_file),
 				 LOG_TEXT("crl-file", side->options.crl_file),
+				 LOG_TEXT("openssl", tls_library_version()),
+				 LOG_BOOL("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
 				 LOG_BOOL("client-cert-auth",
 						  side->options.demand_certificate || *side->options.ca_file != '\0'));
 	}
@@ -476,6 +478,21 @@ tls_contexts_load(Side *side)
 				 LOG_TEXT("cert", side->options.cert_file));
 	warn_of_end(side);
 	return true;
+}
+
+bool
+tls_library_init(void)
+{
+	uint8_t digest[EVP_MAX_MD_SIZE];
+
+	tls_set_up_memory();
+	/* Providers are activated on first use, which must precede the sandbox. */
+	if (OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1 &&
+		EVP_Digest("", 0, digest, NULL, EVP_sha256(), NULL) == 1)
+		return true;
+	log_error("could not initialize OpenSSL: check openssl.cnf and its providers",
+			  LOG_TEXT("error", tls_library_error()));
+	return false;
 }
 
 bool

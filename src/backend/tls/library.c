@@ -66,26 +66,7 @@ tls_erase_freed(bool wanted)
 }
 
 const char *
-tls_library_init(void)
-{
-	uint8_t digest[EVP_MAX_MD_SIZE];
-
-	tls_set_up_memory();
-	/* Providers are activated on first use, which must precede the sandbox. */
-	if (OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL) != 1 ||
-		EVP_Digest("", 0, digest, NULL, EVP_sha256(), NULL) != 1)
-		return tls_library_error();
-	return NULL;
-}
-
-const char *
 tls_library_version(void)
 {
 	return OpenSSL_version(OPENSSL_VERSION_STRING);
-}
-
-bool
-tls_library_is_fips(void)
-{
-	return EVP_default_properties_is_fips_enabled(NULL) == 1;
 }

@@ -8,6 +8,7 @@
  */
 #include "rusd.h"
 
+#include <openssl/crypto.h>
 #include <sys/utsname.h>
 
 #include "config_int.h"
@@ -108,6 +109,7 @@ config_print_version(void)
 #endif
 		   __VERSION__);
 	printf("OS/Arch: %s/%s\n", machine.sysname, machine.machine);
+	printf("OpenSSL: %s\n", OpenSSL_version(OPENSSL_VERSION_STRING));
 	(void) fflush(stdout);
 }
 

@@ -7,6 +7,7 @@ SERVER_OBJS += src/backend/utils/config_tree.o
 SERVER_OBJS += src/backend/utils/config_params.o
 SERVER_OBJS += src/backend/utils/config_text.o
 SERVER_OBJS += src/backend/utils/config_urls.o
+SERVER_OBJS += src/backend/utils/crash.o
 SERVER_OBJS += src/backend/utils/log.o
 SERVER_OBJS += src/backend/utils/loglimit.o
 SERVER_OBJS += src/backend/utils/logline.o

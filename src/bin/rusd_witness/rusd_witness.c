@@ -369,7 +369,7 @@ main(int argc, char **argv)
 	}
 	if (argc == 2 && (strcmp(argv[1], "-V") == 0 || strcmp(argv[1], "--version") == 0))
 	{
-		puts("rusd_witness " RUSD_VERSION_STRING);
+		printf("rusd_witness " RUSD_VERSION_STRING "\nOpenSSL: %s\n", tls_library_version());
 		return 0;
 	}
 	if (!read_options(argv, &witness.settings))

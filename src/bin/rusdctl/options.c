@@ -11,6 +11,7 @@
 
 #include "completion_scripts.h"
 #include "ctl.h"
+#include "tls/tls.h"
 #include "utils/spelling.h"
 #include "utils/units.h"
 
@@ -250,6 +251,9 @@ print_version(void)
 {
 	printf("%s version: %s\nAPI version: 3.7\n", ctl.name,
 		   strcmp(ctl.name, "rusdctl") == 0 ? RUSD_VERSION_STRING : ETCD_VERSION_STRING);
+	/* The version command keeps the two lines of etcdctl, which has no --version. */
+	if (ctl.version)
+		printf("OpenSSL: %s\n", tls_library_version());
 	return 0;
 }
 

@@ -31,10 +31,8 @@ typedef enum TlsSide
  * before OpenSSL's first allocation, so the postmaster calls it first.
  */
 extern void tls_set_up_memory(void);
-/* Does that, and loads openssl.cnf and its providers.  Returns NULL, or why OpenSSL is unusable. */
-must_check extern const char *tls_library_init(void);
-extern const char *tls_library_version(void);
-extern bool tls_library_is_fips(void);
+/* Does that, and loads openssl.cnf and its providers.  Logs the reason of a failure. */
+must_check extern bool tls_library_init(void);
 
 /*
  * Makes the contexts, and the certificates of --auto-tls and --peer-auto-tls.  The postmaster calls

@@ -86,4 +86,7 @@ extern void tls_missing_ciphers(const char *list, char *missing, size_t size);
  */
 extern int64_t tls_context_expires(const TlsContext *context);
 
+/* The version of OpenSSL at run time, such as "3.0.19". */
+extern const char *tls_library_version(void);
+
 #endif /* TLS_TLS_H */

@@ -5,8 +5,9 @@ check-names: all
 	@test/run-tap $(if $(V),-v) "test/packages/names.py"
 
 # Not with sanitizers, which need shared libraries.
-check-copied: static
-	@test/run-tap $(if $(V),-v) "test/packages/copied.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl"
+check-copied: $(BUILD)/static.tar
+	@test/run-tap $(if $(V),-v) "test/packages/copied.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
+		"test/packages/hardening.py $<"
 
 # A quarter of an hour, and some minutes more the first time: root, debootstrap and the network for Debian's own packages.  Takes what make deb has built.
 SUITES ?= bookworm trixie

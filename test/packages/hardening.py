@@ -1,0 +1,75 @@
+#!/usr/bin/python3
+"""The static tarball: hardening of its ELF files, and the notices of its libraries.  TAP.
+
+    hardening.py TARBALL [PROGRAM ...]
+
+Further programs, such as those of the Debian packages, get the same ELF checks.
+
+test/packages/hardening.py
+"""
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from node import Tap, check  # noqa: E402
+
+
+def output(*argv: str | Path) -> str:
+    return subprocess.check_output(argv, text=True, env=dict(os.environ, LC_ALL="C"))
+
+
+def segments(program: Path) -> None:
+    text = output("readelf", "--wide", "--segments", "--dynamic", program)
+    headers = re.findall(r"^  (\w+) +(?:0x\w+ ){5}([RWE ]{3})", text, re.M)
+    sections = re.findall(r"^   \d\d  (.*)", text, re.M)
+    check("file type is DYN" in text and "TEXTREL" not in text, "not position-independent")
+    check("GNU_RELRO" in text and "BIND_NOW" in text, "no full RELRO")
+    check(("GNU_STACK", "RW ") in headers, "executable stack")
+    code = [(flags, names) for (_, flags), names in zip(headers, sections, strict=True) if "E" in flags]
+    check(len(code) == 1 and "W" not in code[0][0] and ".rodata" not in code[0][1], "executable data: %s" % code)
+
+
+def instrumentation(program: Path) -> None:
+    """Looks at our own functions, because the libraries are hardened anyway."""
+    code = output("objdump", "--disassemble=crash_handler", program)
+    check("__stack_chk_fail" in code, "no stack protector")
+    code = output("objdump", "--disassemble=config_print_version", program)
+    check("printf_chk" in code, "no _FORTIFY_SOURCE")
+    if "x86-64" in code:
+        code = "".join(output("objdump", "--disassemble=" + name, program)
+                       for name in re.findall(r" (write_event\S*)", output("nm", program)))
+        check(re.search(r"sub +\$0x1000,%rsp", code) is not None, "no stack clash probes")
+
+
+def notices(top: Path) -> None:
+    directory = top / "share/doc/rusd/licenses"
+    versions = dict(line.split() for line in (directory / "VERSIONS").read_text().splitlines())
+    check({"glibc", "openssl", "nghttp2", "libxcrypt", "libseccomp"} <= set(versions), "libraries: %s" % versions)
+    for name in versions:
+        check("copyright" in (directory / (name + ".copyright")).read_text().lower(), "no notice of " + name)
+    check((directory / "common-licenses/LGPL-2.1").is_file(), "no text of the LGPL")
+    for name in ("rusd", "rusdctl", "rusd_witness"):
+        check("NEEDED" not in output("readelf", "--dynamic", top / "bin" / name), name + " is not static")
+        last = output(top / "bin" / name, "--version").splitlines()[-1]
+        check(last == "OpenSSL: " + versions["openssl"].split("-")[0], "%s --version ends with %s" % (name, last))
+
+
+def main() -> None:
+    tap = Tap()
+    with tempfile.TemporaryDirectory(prefix="rusd-tarball.") as directory:
+        top = Path(directory)
+        output("tar", "-xf", sys.argv[1], "--strip-components=1", "-C", top)
+        for program in [*sorted((top / "bin").iterdir()), *map(Path, sys.argv[2:])]:
+            tap.run("%s: PIE, RELRO, no executable data" % program.name, segments, program)
+        tap.run("compiler instrumentation", instrumentation, top / "bin/rusd")
+        tap.run("notices match the linked libraries", notices, top)
+    tap.end()
+
+
+main()

@@ -190,7 +190,7 @@ is_valid_alone(Verification *verification, X509 *certificate)
  */
 static STACK_OF(X509) * verify_same_subject(Verification *verification, X509 *leaf)
 {
-	STACK_OF(X509) *trusted, *chain = NULL;
+	STACK_OF(X509) * trusted, *chain = NULL;
 	int bits;
 
 	if (X509_get_signature_info(leaf, NULL, NULL, &bits, NULL) != 1 || bits < SIGNATURE_BITS_MIN ||

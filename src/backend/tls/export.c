@@ -95,7 +95,8 @@ import_item(TlsContext *context, ExportKind kind, uint8_t *bytes, int length)
 		case EXPORT_CA:
 			certificate = d2i_X509_AUX(NULL, &der, length);
 			if (certificate != NULL &&
-				sk_X509_push(kind == EXPORT_CA ? context->trusted : context->chain, certificate) > 0)
+				sk_X509_push(kind == EXPORT_CA ? context->trusted : context->chain, certificate) >
+					0)
 				return true;
 			X509_free(certificate);
 			return false;

@@ -40,7 +40,7 @@ hook_realloc(void *memory, size_t size, const char *file, int line)
 
 	if (!erasing || memory == NULL)
 		return realloc(memory, size);
-	moved = malloc(size);
+	moved = hook_malloc(size, file, line);
 	if (moved != NULL)
 	{
 		memcpy(moved, memory, Min(size, malloc_usable_size(memory)));

@@ -113,7 +113,8 @@ crash_handler(int number)
 								  own ? "rusd" : frame.object, frame.offset);
 	}
 	/* This level passes every --log-level and the rate limit. */
-	log_at(LOG_FATAL, "process crashed", LOG_INTEGER("signal", number), LOG_TEXT("stacktrace", trace));
+	log_at(LOG_FATAL, "process crashed", LOG_INTEGER("signal", number),
+		   LOG_TEXT("stacktrace", trace));
 	/* Delivered with the default action once the handler returns. */
 	(void) raise(number);
 }
@@ -134,7 +135,8 @@ crash_handlers_install(void)
 	(void) backtrace(&address, 1);
 	/* A separate stack allows reporting a stack overflow.  A sanitizer keeps its stack and handlers. */
 	if (sigaltstack(NULL, &stack) == 0 && (stack.ss_flags & SS_DISABLE) != 0)
-		(void) sigaltstack(&(stack_t){.ss_sp = handler_stack, .ss_size = sizeof(handler_stack)}, NULL);
+		(void) sigaltstack(&(stack_t){.ss_sp = handler_stack, .ss_size = sizeof(handler_stack)},
+						   NULL);
 	for (size_t i = 0; i < lengthof(fatal); i++)
 		if (sigaction(fatal[i], NULL, &previous) == 0 && previous.sa_handler == SIG_DFL)
 			(void) sigaction(fatal[i], &action, NULL);

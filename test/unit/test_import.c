@@ -6,8 +6,11 @@
  */
 #include "rusd.h"
 
+#include <sys/mman.h>
+
 #include "../../src/backend/store/store_int.h"
 #include "ipc/leases.h"
+#include "restore/sort.h"
 #include "store/import.h"
 #include "store/range.h"
 
@@ -147,6 +150,79 @@ too_many_versions_are_refused(void **state)
 	fixture_destroy(fixture);
 }
 
+static void
+compacted_versions_get_no_history(void **state)
+{
+	Fixture *fixture = fixture_create(1024, -1);
+	uint64_t lost;
+	TreeCursor cursor;
+
+	(void) state;
+	if (store_level(fixture->store) >= LEVEL_LINKED)
+	{
+		fixture->store->state.compacted = fixture->store->state.compaction_done = 5;
+		(void) fixture_grant(fixture, 1);
+		import(fixture, 3, "a", "old", 1);
+		import(fixture, 2, "b", "old", 99);
+		import(fixture, 5, "a", "new", 1);
+		assert_int_equal(store_import_attachments(fixture->store, &lost), RUSD_OK);
+		assert_int_equal(get(fixture, "b").lease, 0);
+		assert_int_equal(lease_in_history(fixture, 5), 1);
+		assert_int_equal(tree_seek(&cursor, &fixture->store->access, fixture->store->revisions.root,
+								   &(TreeKey){.hi = 0}),
+						 RUSD_OK);
+		assert_int_equal(cursor.cell.hi, 5);
+	}
+	fixture_destroy(fixture);
+}
+
+#define SORT_KEYS 251
+
+static uint8_t sort_source[8192];
+
+/* Some values are empty, and some too large to be copied. */
+static ImportedVersion
+sort_input(int64_t main)
+{
+	return (ImportedVersion){.main = main,
+							 .key = {sort_source + main * 97 % SORT_KEYS, 1},
+							 .value = {sort_source + main, (size_t) (main % 13 * 400)}};
+}
+
+static Status
+check_sorted(void *arg, const ImportedVersion *version)
+{
+	int *count = arg;
+
+	assert_int_equal(version->key.data[0], (*count)++);
+	assert_true(version->main >= 2 * SORT_KEYS);
+	assert_int_equal(compare_bytes(version->value, sort_input(version->main).value), 0);
+	return RUSD_OK;
+}
+
+static void
+sort_yields_the_newest_versions(void **state)
+{
+	(void) state;
+	for (size_t i = 0; i < sizeof(sort_source); i++)
+		sort_source[i] = (uint8_t) i;
+	for (size_t run_bytes = 1; run_bytes <= 10000000; run_bytes *= 10)
+	{
+		VersionSort *sort = version_sort_create(memfd_create("sort", 0), run_bytes);
+		int count = 0;
+
+		for (int64_t main = 0; main < 3 * SORT_KEYS; main++)
+		{
+			ImportedVersion version = sort_input(main);
+
+			assert_int_equal(version_sort_add(sort, &version), RUSD_OK);
+		}
+		assert_int_equal(version_sort_finish(sort, check_sorted, &count), RUSD_OK);
+		assert_int_equal(count, SORT_KEYS);
+		version_sort_destroy(sort);
+	}
+}
+
 int
 main(void)
 {
@@ -154,6 +230,8 @@ main(void)
 		cmocka_unit_test(the_newest_version_tells_the_lease),
 		cmocka_unit_test(a_lease_that_is_not_there_is_taken_from_the_key),
 		cmocka_unit_test(too_many_versions_are_refused),
+		cmocka_unit_test(compacted_versions_get_no_history),
+		cmocka_unit_test(sort_yields_the_newest_versions),
 	};
 
 	return fixture_run("import", tests, lengthof(tests));

@@ -321,8 +321,11 @@ read_files(EtcdLog *log, const char *folder, struct dirent **names, int count)
 
 		(void) snprintf(path, sizeof(path), "%s/%s", folder, names[i]->d_name);
 		status = etcdlog_map_file(log, path, &bytes);
-		if (status == RUSD_OK)
-			status = etcdlog_take(log, bytes, i == count - 1);
+		if (status != RUSD_OK)
+			break;
+		status = etcdlog_take(log, bytes, i == count - 1);
+		/* Only the last few entries are read again. */
+		(void) madvise((void *) (uintptr_t) bytes.data, bytes.length, MADV_DONTNEED);
 	}
 	return status;
 }

@@ -31,6 +31,8 @@ main(int argc, char **argv)
 		return changes_main(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "--hashkv") == 0)
 		return hashkv_main(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "--export") == 0)
+		return export_main(argc, argv);
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;

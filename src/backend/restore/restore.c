@@ -18,6 +18,7 @@
 #include "port/crc32c.h"
 #include "raft/raft.h"
 #include "restore/role.h"
+#include "restore/spill.h"
 #include "restore_int.h"
 #include "services/logged.h"
 #include "store/history.h"
@@ -44,8 +45,8 @@
  * takes in trees of five levels (store/growth.c).
  */
 #define FRAMES_FREE_AN_OPERATION 72
-/* The most frames for kept values: 32 TiB, a quarter of the addresses that a process has. */
-#define FRAMES_KEPT_MOST (UINT64_C(1) << 32)
+/* The most frames for kept values: 1 TiB, the normal limit of the data file. */
+#define FRAMES_KEPT_MOST (UINT64_C(1) << 27)
 
 /* If the file is damaged, this does not matter here: reading the keys will fail. */
 static uint64_t
@@ -103,20 +104,28 @@ frames_for(const Restore *restore)
 		   frames_for_kept(restore, archive->values_kept + operations, longest) + FRAMES_LEAST;
 }
 
-/* Creates shared memory with room for all data.  The caller frees it by shm_destroy(). */
+/* Creates the frames for all data.  restore_finish() frees them. */
 static Status
-restore_begin_memory(const Restore *restore, Shm **shm)
+restore_begin_memory(Restore *restore, Shm **shm)
 {
-	uint64_t segment_bytes = restore->plan->segment_bytes;
+	const RestorePlan *plan = restore->plan;
 	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
-						.wal_buffer_bytes = segment_bytes,
-						.wal_segment_bytes = segment_bytes,
-						.frame_count = frames_for(restore)};
-	Status status = shm_create(&layout, false, shm);
+						.wal_buffer_bytes = plan->segment_bytes,
+						.wal_segment_bytes = plan->segment_bytes};
+	uint64_t input = plan->file->bytes.length + (plan->archive != NULL ? plan->archive->bytes : 0);
+	Status status;
 
+	if (plan->scratch != NULL)
+		spill_begin((Bytes){plan->file->mapping, plan->file->mapping_bytes});
+	layout.frame_count = frames_for(restore);
+	status = shm_create(&layout, false, shm);
 	if (status != RUSD_OK)
 		return restore_fail(restore, status, "not enough memory for the data");
+	restore->shm = *shm;
 	slot_occupy(*shm, PROC_APPLIER);
+	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && input > SPILL_AFTER_BYTES)
+		log_warn("could not map a temporary file: all data must fit into memory",
+				 LOG_TEXT("path", plan->scratch), LOG_ERRNO(errno));
 	return RUSD_OK;
 }
 
@@ -144,7 +153,7 @@ read_compaction(const Restore *restore, const char *name, int64_t *revision)
 	return RUSD_OK;
 }
 
-/* Creates the store in this shared memory.  The caller frees the store by store_destroy(). */
+/* Creates the store in this shared memory.  restore_finish() frees it. */
 static Status
 restore_begin_store(Restore *restore, Shm *shm)
 {
@@ -190,6 +199,10 @@ restore_set_level(Restore *restore)
 static Status
 restore_finish(Restore *restore, Status status)
 {
+	spill_end();
+	store_destroy(restore->store);
+	if (restore->shm != NULL)
+		shm_destroy(restore->shm);
 	etcdlog_close(&restore->log);
 	if (status == RUSD_DAMAGED && restore->message[0] == '\0')
 		(void) restore_fail(restore, status, "%s", restore->plan->file->message);
@@ -339,9 +352,6 @@ restore_users(Restore *restore)
  * because an active alarm decides which entries are refused.
  */
 
-/* The import checks once in this many keys whether it is time to show its progress. */
-#define LOOK_EVERY 4096
-
 /*
  * The record is a leasepb.Lease with the fields ID, TTL and RemainingTTL.  Fields with the number
  * SCHEMA_LEASE_OWN or a higher one are rusd's own.
@@ -387,70 +397,6 @@ add_lease(Restore *restore, Bytes key, Bytes record)
 																  .attached_at = own[1],
 																  .attached_by = own[2],
 																  .others_at = own[3]});
-	return status;
-}
-
-static Status
-restore_content_add_version(Restore *restore, Bytes name, Bytes value)
-{
-	SchemaRevision revision;
-	RecordKeyValue record;
-	ImportedVersion version;
-
-	if (!schema_take_revision(name, &revision) || revision.main >= INT64_MAX)
-		return restore_fail(restore, RUSD_DAMAGED, "a key has no revision");
-	if (record_key_value(value, &record) != RUSD_OK)
-		return restore_fail(restore, RUSD_DAMAGED, "the key of revision %" PRIu64 " is corrupt",
-							revision.main);
-	/* etcdutl raises the revision by writing an empty record. */
-	if (record.key.length == 0)
-	{
-		store_import_revision(restore->store, (int64_t) revision.main);
-		return RUSD_OK;
-	}
-	/* The same revision may stand there twice only if one of the two is a deletion. */
-	if (revision.sub > UINT32_MAX ||
-		(revision.main == restore->last.main && revision.sub == restore->last.sub))
-		return restore_fail(restore, RUSD_DAMAGED, "two keys have the revision %" PRIu64,
-							revision.main);
-	restore->last = revision;
-	version = (ImportedVersion){.main = (int64_t) revision.main,
-								.sub = revision.sub,
-								.is_tombstone = revision.is_tombstone,
-								.key = record.key,
-								.record = {.create_revision = record.create_revision,
-										   .version = record.version,
-										   .lease = record.lease},
-								.value = record.value};
-	return store_import_version(restore->store, &version);
-}
-
-static Status
-restore_content_add_versions(Restore *restore)
-{
-	Progress progress = progress_begin("reading keys", restore->plan->file->bytes.length);
-	uint64_t versions = 0;
-	uint64_t bytes = 0;
-	uint64_t lost = 0;
-	BoltCursor cursor;
-	Status status = bolt_first_of(&cursor, restore->plan->file, schema_bucket_names[SCHEMA_KEY]);
-
-	while (status == RUSD_OK)
-	{
-		bytes += cursor.key.length + cursor.value.length;
-		status = restore_content_add_version(restore, cursor.key, cursor.value);
-		if (status == RUSD_OK)
-			status = bolt_next(&cursor);
-		if (++versions % LOOK_EVERY == 0)
-			progress_show(&progress, bytes);
-	}
-	progress_end(&progress);
-	if (status == RUSD_END)
-		status = store_import_attachments(restore->store, &lost);
-	if (lost > 0)
-		log_warn(
-			"some keys refer to leases that are not in the file: restoring them without a lease",
-			LOG_UNSIGNED("keys", lost));
 	return status;
 }
 
@@ -508,7 +454,7 @@ restore_content(Restore *restore)
 	int64_t revision;
 
 	if (status == RUSD_OK)
-		status = restore_content_add_versions(restore);
+		status = restore_keys(restore);
 	if (status == RUSD_OK)
 		status = restore_users(restore);
 	if (status == RUSD_OK)
@@ -698,8 +644,6 @@ restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t messa
 		status = write_checkpoint(&restore, shm, fs);
 	if (status == RUSD_OK)
 		status = repeat_control(fs);
-	store_destroy(restore.store);
-	shm_destroy(shm);
 	return restore_finish(&restore, status);
 }
 
@@ -747,8 +691,6 @@ restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash, char
 		status = restore_hash_snapshot(&snapshot, revision, hash);
 	}
 
-	store_destroy(restore.store);
-	shm_destroy(shm);
 	return restore_finish(&restore, status);
 }
 
@@ -847,11 +789,9 @@ restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output, char
 	message[0] = '\0';
 	status = restore_begin_memory(&restore, &shm);
 	if (status != RUSD_OK)
-		return status;
+		return restore_finish(&restore, status);
 	status = restore_fill(&restore, shm);
 	if (status == RUSD_OK)
 		status = restore_changes_print_all(&restore, shm, after, output);
-	store_destroy(restore.store);
-	shm_destroy(shm);
 	return restore_finish(&restore, status);
 }

@@ -16,10 +16,10 @@ typedef struct Restore
 {
 	const RestorePlan *plan;
 	EtcdLog log; /* the log of the etcd member; it has no entries if there is no log to apply */
+	Shm *shm;
 	Store *store;
 	RaftConfiguration configuration; /* the members as they are after the last applied entry */
 	uint64_t index;                  /* index of the last entry that was applied */
-	SchemaRevision last;             /* of the versions that were taken from the file */
 	/* Old versions are kept, even if an entry of the log compacts them. */
 	bool keeps_history;
 	char *message;
@@ -37,6 +37,8 @@ extern Status restore_entry(Restore *restore, uint32_t kind, Bytes payload, Stat
 /* Does the same with an entry that consists of a body and strings. */
 extern Status restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
 							uint32_t count, Status *verdict);
+/* Imports all key versions of the file.  Its leases must be in the store. */
+extern Status restore_keys(Restore *restore);
 /*
  * Opens the log at the first entry that the file does not contain.  The caller closes restore->log.
  */

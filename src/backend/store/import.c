@@ -60,7 +60,13 @@ store_import_version(Store *store, const ImportedVersion *version)
 {
 	Status status = has_room(store, version);
 
-	return status == RUSD_OK ? import_version(store, version, &(int64_t){0}) : status;
+	/* Compaction has removed these records in the source.  A tombstone needs one to be removed. */
+	store->imports_compacted =
+		version->main < store->state.compaction_done && !version->is_tombstone;
+	if (status == RUSD_OK)
+		status = import_version(store, version, &(int64_t){0});
+	store->imports_compacted = false;
+	return status;
 }
 
 /*
@@ -81,7 +87,7 @@ take_lease(Store *store, TreeCursor *cursor, Bytes key)
 	Status status = tree_overwrite(&store->keys, &place, rungs + offset, lease);
 
 	hash_marks_forget(store);
-	if (status == RUSD_OK && is_linked)
+	if (status == RUSD_OK && is_linked && (int64_t) change.hi >= store->state.compaction_done)
 	{
 		status = tree_seek(cursor, &store->access, store->revisions.root, &change);
 		if (status == RUSD_OK && record_written(&cursor->cell, &version))

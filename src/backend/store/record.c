@@ -84,6 +84,8 @@ record_change(Store *store, Bytes key, const TreeCell *replaced, const TreeValue
 		(TreeValue){.flags = (uint8_t) (new->flags | RECORD_LINKED | count << RECORD_RUNGS_SHIFT),
 					.head = {store->version_head, count * sizeof(Place) + new->head.length},
 					.body = new->body};
+	if (unlikely(store->imports_compacted) && replaced == NULL)
+		return RUSD_OK;
 	return tree_append_record(&store->revisions, &at,
 							  RECORD_LINKED | (new->flags &RECORD_TOMBSTONE), parts,
 							  lengthof(parts), replaced);

@@ -156,8 +156,9 @@ struct Store
 	 * is no requester.
 	 */
 	uint32_t user;
-	int64_t main; /* the revision of its changes */
-	uint64_t sub; /* how many changes it has made so far */
+	int64_t main;           /* the revision of its changes */
+	uint64_t sub;           /* how many changes it has made so far */
+	bool imports_compacted; /* the version being imported needs no history record */
 	Scratch key;
 	Scratch value;
 	/* Rungs and KeyRecord of the version that is being written (record.c). */

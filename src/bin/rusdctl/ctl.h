@@ -330,6 +330,10 @@ extern const char *data_etcd_log(const char *directory, const char *wal_dir);
  * replaces this program by rusd.
  */
 extern void data_check_stopped(const char *directory);
+/* If `path` is where etcd would have its database in a rusd member, returns the data directory. */
+extern const char *data_owning_db(const char *path);
+/* Writes a snapshot of a stopped rusd member to a file.  Ends the program on failure. */
+extern void data_export(const char *directory, int file);
 
 /* ==== snapshot.c ==== */
 

@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/file.h>
@@ -183,6 +184,30 @@ server_become(const char *const *arguments)
 	ctl_fail(EXIT_ERROR, "could not run rusd, which this command requires: %s", strerror(errno));
 }
 
+/* Runs rusd with this standard output.  Ends the program if it fails. */
+static void
+server_run(const char *const *arguments, int output)
+{
+	int status = 0;
+	pid_t pid;
+
+	fflush(stdout);
+	/* An inherited SIG_IGN would discard the exit status. */
+	(void) signal(SIGCHLD, SIG_DFL);
+	pid = fork();
+	if (pid < 0 || (pid == 0 && dup2(output, STDOUT_FILENO) < 0))
+		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
+	if (pid == 0)
+		server_become(arguments);
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (WIFSIGNALED(status))
+		ctl_fail(EXIT_ERROR, "rusd was terminated: %s", strsignal(WTERMSIG(status)));
+	if (status != 0)
+		leave(EXIT_ERROR);
+}
+
+/* Less than a pipe holds. */
 #define SERVER_ANSWER_BYTES 256
 
 /*
@@ -195,26 +220,15 @@ server_ask(const char *const *arguments)
 	char *answer = ctl_alloc(SERVER_ANSWER_BYTES);
 	size_t length = 0;
 	int ends[2];
-	int status = 0;
-	pid_t pid;
 	ssize_t got;
 
-	fflush(stdout);
-	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
+	if (pipe2(ends, O_CLOEXEC) != 0)
 		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
-	if (pid == 0)
-	{
-		(void) dup2(ends[1], STDOUT_FILENO);
-		server_become(arguments);
-	}
+	server_run(arguments, ends[1]);
 	close(ends[1]);
 	while ((got = read(ends[0], answer + length, SERVER_ANSWER_BYTES - 1 - length)) > 0)
 		length += (size_t) got;
 	close(ends[0]);
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	if (status != 0)
-		leave(EXIT_ERROR);
 	return answer;
 }
 
@@ -238,7 +252,8 @@ data_kind(const char *directory)
 	const char *folder = folder_with_data(directory);
 
 	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
-	if (folder == directory && access(data_etcd_file(directory), F_OK) == 0)
+	if (access(ctl_printf("%s/" VERSION_FILE_NAME, folder), F_OK) != 0 &&
+		access(data_etcd_file(directory), F_OK) == 0)
 		return DATA_ETCD;
 	if (access(ctl_printf("%s/" CONTROL_FILE, folder), F_OK) == 0)
 		return DATA_RUSD;
@@ -296,6 +311,60 @@ data_check_stopped(const char *directory)
 				 directory);
 }
 
+static bool
+cut_suffix(char *path, const char *suffix)
+{
+	char *tail = path + strlen(path) - Min(strlen(path), strlen(suffix));
+
+	if (strcmp(tail, suffix) != 0)
+		return false;
+	*tail = '\0';
+	return true;
+}
+
+/* rusd keeps no such file: a copy of a placeholder or of an old export would pass for a backup. */
+const char *
+data_owning_db(const char *path)
+{
+	char *directory = ctl_printf("%s", path);
+	BoltFile file;
+
+	if (!cut_suffix(directory, "/" MEMBER_FOLDER "/snap/db"))
+	{
+		/* The path may be relative, or lead into a renamed copy of "member". */
+		directory = ctl_alloc(PATH_MAX);
+		if (strcmp(basename(ctl_printf("%s", path)), "db") != 0 ||
+			realpath(dirname(ctl_printf("%s", path)), directory) == NULL ||
+			!cut_suffix(directory, "/snap"))
+			return NULL;
+		(void) cut_suffix(directory, "/" MEMBER_FOLDER);
+	}
+	if (access(ctl_printf("%s/" VERSION_FILE_NAME, folder_with_data(directory)), F_OK) != 0)
+		return NULL;
+	/* An etcd that was started here by mistake leaves an empty database. */
+	if (access(path, F_OK) == 0)
+	{
+		if (bolt_open(&file, path) != RUSD_OK || schema_newest_revision(&file) > 1)
+			ctl_fail(EXIT_ERROR,
+					 "%s was not written by the rusd member in %s: move it away, then repeat this "
+					 "command to use the member's data, or give the new path to use the file",
+					 path, directory);
+		bolt_close(&file);
+	}
+	return directory;
+}
+
+void
+data_export(const char *directory, int file)
+{
+	if (data_kind(directory) != DATA_RUSD)
+		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use rusdctl import", directory);
+	data_check_stopped(directory);
+	server_run((const char *const[]){"rusd", "--export", "--log-format=console", "--log-level=warn",
+									 ctl_printf("--data-dir=%s", directory), NULL},
+			   file);
+}
+
 /* ==== hashkv ==== */
 
 static const char *data_dir;
@@ -324,6 +393,8 @@ run_hashkv(int argc, char **argv)
 
 	if (argc != (data_dir == NULL))
 		ctl_fail(EXIT_BAD_ARGS, "hashkv needs FILE, or --data-dir and no arguments");
+	if (data_dir == NULL)
+		data_dir = data_owning_db(argv[0]);
 	if (data_dir == NULL)
 	{
 		BoltFile opened;

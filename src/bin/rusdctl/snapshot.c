@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "bolt/schema.h"
 #include "ctl.h"
 #include "port/crc32c.h"
+#include "port/scratch.h"
 #include "restore/archive.h"
 #include "utils/progress.h"
 
@@ -52,6 +54,7 @@ dbfile_open(BoltFile *file, const char *path)
 		for (size_t done = 0; done < bytes.length; done += PART_BYTES)
 		{
 			digest_add(digest, bytes.data + done, Min(PART_BYTES, bytes.length - done));
+			(void) madvise(file->mapping, file->mapping_bytes, MADV_DONTNEED);
 			progress_show(&progress, done);
 		}
 		digest_end(digest, found);
@@ -63,6 +66,26 @@ dbfile_open(BoltFile *file, const char *path)
 	}
 	if (status != RUSD_OK || bolt_examine(file) != RUSD_OK)
 		ctl_fail(EXIT_ERROR, "%s: %s", path, file->message);
+}
+
+/*
+ * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
+ * temporary export, in `scratch` or its nearest existing parent.
+ */
+static const char *
+resolve_snapshot(const char *path, const char *scratch)
+{
+	const char *member = data_owning_db(path);
+	int file;
+
+	if (member == NULL)
+		return path;
+	while ((file = scratch_file(scratch)) < 0 && errno == ENOENT && strcmp(scratch, ".") != 0)
+		scratch = dirname(ctl_printf("%s", scratch));
+	if (file < 0)
+		ctl_fail(EXIT_IO, "could not create a temporary file in %s: %s", scratch, strerror(errno));
+	data_export(member, file);
+	return ctl_printf("/proc/self/fd/%d", file);
 }
 
 /* ==== snapshot status ==== */
@@ -185,7 +208,7 @@ snapshot_run_status(int argc, char **argv)
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot status requires exactly one argument");
-	dbfile_open(&file, argv[0]);
+	dbfile_open(&file, resolve_snapshot(argv[0], scratch_directory()));
 	progress = progress_begin("reading", file.bytes.length);
 	result = bolt_first(&cursor, &file, NULL);
 	while (result == RUSD_OK)
@@ -410,6 +433,10 @@ run_restore(int argc, char **argv)
 						   (RestoreTarget){.revision = to_revision,
 										   .wall_ms = to_time != NULL ? archive_time(to_time) : 0},
 						   archive_find_backup);
+	/* An export may include entries that the cluster has replaced by the archived ones. */
+	if (archive != NULL && data_owning_db(path) != NULL)
+		ctl_fail(EXIT_BAD_ARGS, "--archive needs a backup, not the data of a stopped member");
+	path = resolve_snapshot(path, data_dir != NULL ? data_dir : ".");
 	if (!skip_hash_check)
 		dbfile_open(&file, path);
 	else if (bolt_open(&file, path) != RUSD_OK)
@@ -613,6 +640,10 @@ snapshot_save(const char *endpoint, const char *path, int64_t deadline, const ch
 	return status;
 }
 
+static Flag save_flags[] = {{"data-dir", FLAG_TEXT, &from_data_dir,
+							 "data directory of a stopped rusd member, instead of an endpoint"},
+							{0}};
+
 static int
 run_save(int argc, char **argv)
 {
@@ -623,6 +654,14 @@ run_save(int argc, char **argv)
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
+	if (from_data_dir != NULL)
+	{
+		snapshot_begin(argv[0]);
+		data_export(from_data_dir, save.fd);
+		snapshot_finish(argv[0]);
+		printf("Snapshot saved at %s\n", argv[0]);
+		return 0;
+	}
 	if (ctl.endpoint_count != 1)
 		ctl_fail(EXIT_INTERRUPTED,
 				 "snapshot must be requested to one selected node, not multiple [%s]",
@@ -637,13 +676,14 @@ run_save(int argc, char **argv)
 }
 
 const Command snapshot_group[] = {
-	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_save,
+	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_save, save_flags,
 	 .details = "The file appears only once it is complete.  It always uses etcd's format."},
 	{"status", "FILE", "Verify and summarize a snapshot file", snapshot_run_status,
 	 .details = "Reads and checks the whole file.", .offline = true},
 	{"restore", "[FILE]", "Create a data directory from a snapshot file", run_restore,
 	 restore_flags,
 	 "Creates a new cluster with the snapshot's revisions, history, leases, users and alarms.\n"
+	 "FILE may be DIR/member/snap/db of a stopped rusd member.\n"
 	 "With --archive, FILE defaults to the newest backup before the recovery target.\n"
 	 "For several members, restore the same file on each, with the same --initial-cluster.",
 	 .offline = true},

@@ -40,6 +40,8 @@ extern int changes_main(int argc, char **argv);
  * hashes the stopped rusd member in --data-dir, up to the last entry known to be committed.
  */
 extern int hashkv_main(int argc, char **argv);
+/* rusd --export FLAGS...: writes a snapshot of the stopped member in --data-dir to standard output. */
+extern int export_main(int argc, char **argv);
 
 #define EXIT_QUIT 2       /* SIGQUIT has stopped the node at once */
 #define EXIT_CRASH_LOOP 4 /* the same kind of process died three times at the same log index */

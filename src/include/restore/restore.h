@@ -30,6 +30,8 @@ typedef struct RestorePlan
 	 * checked it.  NULL: there is none.
 	 */
 	Archive *archive;
+	/* The directory for a temporary file.  NULL: the store is built in memory. */
+	const char *scratch;
 } RestorePlan;
 
 /*

@@ -24,7 +24,11 @@ typedef struct ImportedVersion
 	Bytes value;
 } ImportedVersion;
 
-/* To be called in the order of revisions.  Returns RUSD_NO_MEMORY if too few pages are free. */
+/*
+ * To be called in revision order.  Versions before the last finished compaction get no history
+ * record, and may come in any order if they are live and their keys differ.  Returns RUSD_NO_MEMORY
+ * if too few pages are free.
+ */
 extern Status store_import_version(Store *store, const ImportedVersion *version);
 /*
  * To be called after all versions and leases.  *lost becomes the number of keys whose lease is

@@ -1,0 +1,25 @@
+/*
+ * spill.h
+ *	  Bounds the memory of offline commands, whatever the size of the data.
+ *
+ * src/include/restore/spill.h
+ */
+#ifndef RESTORE_SPILL_H
+#define RESTORE_SPILL_H
+
+#include "ipc/shmem.h"
+
+/* A store up to this size needs no temporary file. */
+#define SPILL_AFTER_BYTES (UINT64_C(32) << 20)
+
+/* Starts to limit how much is resident of `source`, which must be a shared file mapping or empty. */
+extern void spill_begin(Bytes source);
+/*
+ * Extends the limit to the frames, which must be unused, and to the data file.  The frames after
+ * SPILL_AFTER_BYTES get a temporary file.  If this returns false with errno, they stay in memory.
+ */
+extern bool spill_frames(Shm *shm, const char *directory);
+/* Must be called before any of these is unmapped. */
+extern void spill_end(void);
+
+#endif /* RESTORE_SPILL_H */

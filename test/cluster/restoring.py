@@ -1,0 +1,203 @@
+#!/usr/bin/python3
+"""A restore keeps the size of the data, works with the old flags, needs little memory, and can read a stopped member.
+
+    restoring.py --server build/gcc/rusd [--only NAME]
+
+test/cluster/restoring.py
+"""
+from __future__ import annotations
+
+import argparse
+import glob
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterable
+from contextlib import closing
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster                                                 # noqa: E402
+from node import Client, Node, Tap, check, wait_until                       # noqa: E402
+
+MIB = 1 << 20
+PATIENCE = 240
+# A child inherits the peak memory of its parent, so a small process measures it.
+MEASURE = ("import resource, subprocess, sys; code = subprocess.call(sys.argv[1:]); "
+           "print('peak-kib', resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss); sys.exit(code)")
+
+
+def ctl(node: Node, *arguments: str, fails: bool = False) -> str:
+    done = subprocess.run([sys.executable, "-c", MEASURE, node.program + "ctl", "--endpoints", node.endpoint, *arguments], cwd=node.directory,
+                          env=dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0", TMPDIR=node.directory),
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
+    check((done.returncode != 0) == fails, "%s: status %d: %s" % (arguments, done.returncode, done.stdout))
+    return done.stdout
+
+
+def number(output: str, name: str) -> int:
+    return int(re.findall(name + r"\W+(\d+)", output)[-1])
+
+
+def restore(node: Node, *arguments: str, fails: bool = False) -> str:
+    return ctl(node, "snapshot", "restore", "--data-dir", node.data, "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % node.peer,
+               *arguments, fails=fails)
+
+
+def put(node: Node, key: bytes, value: bytes) -> int:
+    with closing(Client(node.endpoint)) as client:
+        return client.put(key, value, PATIENCE).header.revision
+
+
+def get(node: Node, key: bytes) -> bytes | None:
+    with closing(Client(node.endpoint)) as client:
+        return next((kv.value for kv in client.range(key, timeout=PATIENCE, serializable=True).kvs), None)
+
+
+def put_all(client: Client, pairs: Iterable[tuple[bytes, bytes]]) -> int:
+    request = client.message("TxnRequest", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs])
+    return client.call("KV/Txn", request, PATIENCE).header.revision
+
+
+def archive_up_to_now(node: Node, archive: str) -> None:
+    index = number(ctl(node, "endpoint", "status", "-w", "json"), "raftAppliedIndex")
+    wait_until(lambda: any(int(last, 16) >= index for last in re.findall("[0-9a-f]{16}-([0-9a-f]{16})[.][a-z]+$", "\n".join(os.listdir(archive)), re.M)),
+               "the WAL is archived", PATIENCE)
+
+
+def compacted_store_keeps_its_size(program: str) -> None:
+    chooser = random.Random(1)
+    keys = [b"/services/%032x" % chooser.getrandbits(128) for _ in range(20000)]
+    with Node(program) as old, Node(program, start=False) as new, closing(Client(old.endpoint)) as client:
+        for first in range(0, len(keys), 100):
+            compacted = put_all(client, ((key, b"old") for key in keys[first:first + 100]))
+        client.call("KV/Compact", client.message("CompactionRequest", revision=compacted, physical=True))
+        client.put(keys[0], b"new")
+        before = client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
+        ctl(old, "snapshot", "save", new.directory + "/backup")
+        output = restore(new, "backup")
+        new.start()
+        with closing(Client(new.endpoint)) as restored:
+            after = restored.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
+            check(after <= 1.05 * before, "%d bytes became %d" % (before, after))
+            check(abs(number(output, "size-bytes") - after) <= 16384 and "quota" not in output, "%d bytes are reported as %s" % (after, output))
+            check(restored.hash().hash == client.hash().hash, "the hashes differ")
+            check(restored.range(keys[0], revision=compacted).kvs[0].value == b"old", "the replaced version is lost")
+        # rusdctl always passes the default quota, which is too large to fill here.
+        output = subprocess.check_output([new.program, "--restore", "backup", "", "0", "", "0", "0", "--data-dir=other", "--quota-backend-bytes=100000"],
+                                         cwd=new.directory, stderr=subprocess.STDOUT, text=True)
+        check("exceeds the default quota" in output, "no warning: " + output)
+
+
+def memory_is_bounded(program: str) -> None:
+    """Source and store take 250 MB each."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
+            Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s"]) as old, closing(Client(old.endpoint)) as client:
+        ctl(old, "snapshot", "save", "empty")
+        for i in range(250):
+            put_all(client, ((b"%d/%d" % (k, i), bytes([i]) * 100000) for k in range(10)))
+        archive_up_to_now(old, archive)
+        expected = client.hash(timeout=PATIENCE).hash
+        old.stop(signal.SIGKILL)
+        for source in [old.data + "/member/snap/db"], [old.directory + "/empty", "--archive", archive]:
+            with Node(program, start=False) as new:
+                peak = number(restore(new, *source), "peak-kib") * 1024
+                print("# peak memory: %d MiB" % (peak // MIB))
+                check(peak < 250000000, "restoring %s takes %d bytes" % (source, peak))
+                check(not glob.glob(new.directory + "/**/rusd-scratch*", recursive=True), "a temporary file is left")
+                check(number(ctl(new, "hashkv", "--data-dir", new.data, "-w", "json"), '"hash') == expected, "the hashes differ")
+
+
+def large_requests_survive(program: str) -> None:
+    flag, value = "--max-request-bytes=%d" % (32 * MIB), random.Random(2).randbytes(32 * MIB - 100)
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
+            Node(program, [flag, "--archive-dir=" + archive, "--archive-timeout=1s"]) as old, Node(program, [flag], start=False) as new:
+        check(os.path.getsize(min(glob.glob(old.stored + "/wal/0*"))) == 16 * MIB, "the limit has enlarged the segments")
+        ctl(old, "snapshot", "save", new.directory + "/backup")
+        put(old, b"archived", value)
+        archive_up_to_now(old, archive)
+        restore(new, "backup", "--archive", archive)
+        new.flags.append("--wal-keep-all")
+        new.start()
+        put(new, b"replayed", value)
+        new.stop(signal.SIGKILL)
+        check(b"replayed" in subprocess.check_output([new.program + "_waldump", new.data]), "rusd_waldump omits the entry")
+        new.flags = []
+        new.start()
+        check(get(new, b"archived") == value and get(new, b"replayed") == value, "a value is wrong")
+
+
+def large_requests_are_replicated(program: str) -> None:
+    """Members have different segment sizes.  The third one catches up from the leader's files."""
+    value = random.Random(3).randbytes(3 * MIB)
+    with Cluster(program, 3, flags=["--max-request-bytes=%d" % (4 * MIB), "--wal-keep-all", "--election-timeout=5000"]) as cluster:
+        first, second, third = cluster.members.values()
+        for member, size in (first, 1), (second, 2), (third, 16):
+            member.flags.append("--wal-segment-size=%dMiB" % size)
+        cluster.start([first, second])
+        for member in first, second:
+            put(member, member.name.encode(), value)
+        cluster.start([third])
+        for member in first, second, third:
+            wait_until(lambda m=member: get(m, b"m0") == value and get(m, b"m1") == value, member.name + " has both values")
+
+
+def stopped_member_is_restored(program: str) -> None:
+    with Node(program) as old, Node(program, start=False) as new:
+        db = old.data + "/member/snap/db"
+        ctl(old, "snapshot", "save", "empty")
+        put(old, b"key", b"stale")
+        ctl(old, "snapshot", "save", "stale")
+        check("is in use" in restore(new, db, fails=True), "a running member is not refused")
+        revision = put(old, b"key", b"newest")
+        old.stop(signal.SIGKILL)
+        check(not os.path.exists(db), "cp would produce a useless backup")
+        shutil.copy(old.directory + "/stale", db)
+        check("move it away" in restore(new, db, fails=True) and not os.path.exists(new.data), "an ambiguous source is not refused")
+        shutil.copy(old.directory + "/empty", db)
+        restore(new, db, "--skip-hash-check")
+        new.start()
+        check(get(new, b"key") == b"newest", "the last write is lost")
+        os.remove(db)
+
+        shutil.copytree(old.stored, old.directory + "/member.bak")
+        old.make_earlier()
+        ctl(old, "snapshot", "save", "--data-dir", old.data, "offline")
+        for path in "offline", "member.bak/snap/db", db:
+            check(number(ctl(old, "snapshot", "status", path, "-w", "json"), "revision") == revision, path + " is stale")
+        shutil.rmtree(old.stored + "/wal")
+        ctl(old, "snapshot", "save", "--data-dir", old.data, "without-wal", fails=True)
+        check(not glob.glob(old.directory + "/without-wal*"), "a failed export leaves a file")
+
+
+def follower_keeps_acknowledged_writes(program: str) -> None:
+    """The follower is killed before it stores that the write is committed."""
+    with Cluster(program, 2, flags=["--election-timeout=3000"]) as cluster, Node(program, start=False) as new:
+        cluster.start()
+        leader = cluster.members[cluster.wait_leader(PATIENCE)]
+        follower, = (member for member in cluster.members.values() if member is not leader)
+        put(leader, b"key", b"acknowledged")
+        follower.stop(signal.SIGKILL)
+        check("other members may have newer data" in restore(new, follower.data + "/member/snap/db"), "no warning")
+        new.start()
+        check(get(new, b"key") == b"acknowledged", "the write is lost")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    tap = Tap()
+    for test in (compacted_store_keeps_its_size, memory_is_bounded, large_requests_survive, large_requests_are_replicated,
+                 stopped_member_is_restored, follower_keeps_acknowledged_writes):
+        if options.only in test.__name__:
+            tap.run(test.__name__.replace("_", " "), test, options.server)
+    tap.end()
+
+
+main()

@@ -116,7 +116,7 @@ def flushed_while_sent(program: str) -> None:
             with standing_still(fast):
                 leader.inject("peer-copies-entry=wait")
                 put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"v"), 60)
-                wait_until(leader.is_held, "a link is held")
+                leader.tells("waiting at an injection point", "a link is held")
                 later.enter_context(standing_still(slow))
                 leader.inject("")
             put.result()

@@ -3,6 +3,7 @@
 
     filtered.py container PROGRAM ARGUMENT ...    Docker 19.03 with its default profile: calls that it does not list fail with EPERM
     filtered.py kernel PROGRAM ARGUMENT ...       Linux 4.18: calls and flags that are newer do not exist
+    filtered.py systemd PROGRAM ARGUMENT ...      a SystemCallFilter= without @sandbox: seccomp, Landlock and mseal kill the caller
 
 test/lib/filtered.py
 """
@@ -55,6 +56,11 @@ def kernel() -> list[Step]:
             (LOAD, 0, 0, THIRD), (ANY_BIT, 0, 1, F_SEAL_FUTURE_WRITE), (RETURN, 0, 0, ERROR | errno.EINVAL)]
 
 
+def systemd() -> list[Step]:
+    calls, mseal, kill_process = numbers(), 462, (RETURN, 0, 0, 0x80000000)
+    return [(LOAD, 0, 0, NUMBER), (EQUAL, 2, 0, calls["seccomp"]), (EQUAL, 1, 0, calls["landlock_create_ruleset"]), (EQUAL, 0, 1, mseal), kill_process]
+
+
 def install(steps: list[Step]) -> None:
     code = b"".join(struct.pack("HBBI", *step) for step in [*steps, (RETURN, 0, 0, ALLOW)])
     room = ctypes.create_string_buffer(code)
@@ -66,5 +72,5 @@ def install(steps: list[Step]) -> None:
 
 
 if __name__ == "__main__":
-    install({"container": container, "kernel": kernel}[sys.argv[1]]())
+    install({"container": container, "kernel": kernel, "systemd": systemd}[sys.argv[1]]())
     os.execvp(sys.argv[2], sys.argv[2:])

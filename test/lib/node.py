@@ -381,7 +381,7 @@ class Node:
 
 # What the logs of all nodes so far tell of processes that have crashed by themselves.  Clients seldom notice it.  Tests kill by other signals.
 # A sanitizer ends its process without a signal.
-CRASH = re.compile("(?:ended|terminated) by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating)|ERROR: AddressSanitizer|: runtime error: ")
+CRASH = re.compile("(?:ended|terminated) by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating|Bad system call)|sandbox denied|could not enter the sandbox|ERROR: AddressSanitizer|: runtime error: ")
 crashes: list[str] = []
 
 

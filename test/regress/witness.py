@@ -43,7 +43,8 @@ class Witness:
 
     def __exit__(self, *_: object) -> None:
         self.process.send_signal(signal.SIGKILL)
-        self.process.communicate()
+        log = self.process.communicate()[1]
+        check("sandbox denied" not in log, log)
 
     def memory(self) -> int:
         """Its own, without the pages of the program."""

@@ -372,27 +372,6 @@ level_changes_in_all_processes(void **state)
 	}
 }
 
-static void
-log_files_are_opened_again(void **state)
-{
-	char moved[80];
-	char *text;
-
-	(void) state;
-	assert_int_equal(log_open("info", "json", log_path), RUSD_OK);
-	log_info("first");
-	(void) snprintf(moved, sizeof(moved), "%s.1", log_path);
-	assert_int_equal(rename(log_path, moved), 0);
-	log_info("second");
-	log_reopen();
-	log_info("third");
-	text = read_log();
-	assert_null(strstr(text, "second"));
-	assert_non_null(strstr(text, "third"));
-	free(text);
-	assert_int_equal(unlink(moved), 0);
-}
-
 /* ---- messages that repeat themselves ---- */
 
 static void
@@ -699,7 +678,6 @@ main(void)
 		cmocka_unit_test(console_lines_are_for_people),
 		log_test(outputs_and_levels_are_checked),
 		log_test(level_changes_in_all_processes),
-		log_test(log_files_are_opened_again),
 		cmocka_unit_test(repeated_messages_are_left_out),
 		cmocka_unit_test(message_of_a_killed_process_is_told),
 		cmocka_unit_test(more_messages_than_places),

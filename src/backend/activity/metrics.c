@@ -7,11 +7,14 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "activity/figures.h"
 #include "activity/procinfo.h"
 #include "ipc/area.h"
+#include "ipc/latch.h"
 #include "ipc/link.h"
 #include "ipc/positions.h"
 #include "ipc/requests.h"
@@ -26,6 +29,8 @@
 #include "port/largestatic.h"
 #include "port/proc.h"
 #include "utils/config.h"
+
+#define SAMPLE_WAIT_NS UINT64_C(100000000)
 
 /* ==== what the kernel reports about a process ==== */
 
@@ -93,17 +98,59 @@ procinfo_add(ProcInfo *info, pid_t pid, bool with_children)
 	info->open_fds = Max(info->open_fds, count);
 }
 
+void
+procinfo_publish(Shm *shm, pid_t postmaster)
+{
+	ProcSample *sample = &shm->figures->processes;
+	uint64_t began_ns = clock_os.monotonic_ns(&clock_os);
+	ProcInfo info = {0};
+	int32_t previous = 0;
+
+	procinfo_add(&info, postmaster, true);
+	for (uint32_t slot = 0; slot < shm->layout.slot_count; slot++)
+	{
+		const SlotHead *head = &shm->heads[slot];
+		int32_t pid = atomic_load(&head->group_pid);
+
+		if (pid == 0 && atomic_load(&head->state) == SLOT_LIVE)
+			pid = atomic_load(&head->pid);
+		/* The slots of one process are adjacent. */
+		if (pid != 0 && pid != previous)
+			procinfo_add(&info, previous = pid, false);
+	}
+	atomic_store(&sample->cpu_ms, (uint64_t) (info.cpu_seconds * 1e3));
+	atomic_store(&sample->resident_bytes, info.private_bytes + info.shared_bytes);
+	atomic_store(&sample->virtual_bytes, info.virtual_bytes);
+	atomic_store(&sample->open_fds, info.open_fds);
+	atomic_store(&sample->began_ns, began_ns);
+}
+
+/* A backend cannot read /proc, so it asks the collector.  If that is slow, the last sample serves. */
+static const ProcSample *
+procinfo_request(const Shm *shm)
+{
+	const ProcSample *sample = &shm->figures->processes;
+	uint64_t asked_ns = clock_os.monotonic_ns(&clock_os);
+
+	if (shm->layout.collector_slots == 0)
+		return sample;
+	latch_set(&shm->latches[shm_collector_slot(&shm->layout)]);
+	while (atomic_load(&sample->began_ns) < asked_ns &&
+		   clock_os.monotonic_ns(&clock_os) - asked_ns < SAMPLE_WAIT_NS)
+		(void) poll(NULL, 0, 1);
+	return sample;
+}
+
 /* ==== processes ==== */
 
 static void
-add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *info)
+add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns)
 {
 	uint64_t states[3] = {0};
 	uint64_t backends = 0;
 	uint64_t ring_bytes = 0;
 	uint64_t memory = 0;
 	uint64_t streams = 0;
-	int32_t group_pid = 0; /* of the latest group of slots */
 	uint32_t slot;
 
 	*started_ns = UINT64_MAX;
@@ -111,13 +158,7 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 	{
 		const BackendArea *area = shm->areas[slot];
 		uint32_t state = atomic_load_explicit(&shm->heads[slot].state, memory_order_acquire);
-		int32_t pid = atomic_load_explicit(&shm->heads[slot].group_pid, memory_order_relaxed);
 
-		if (pid != 0)
-		{
-			group_pid = pid;
-			procinfo_add(info, pid, false);
-		}
 		states[state < lengthof(states) ? state : SLOT_DEAD]++;
 		if (state == SLOT_FREE)
 			continue;
@@ -129,9 +170,6 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 		streams += atomic_load_explicit(&area->streams, memory_order_relaxed);
 		if (slot < PROC_ESSENTIAL_COUNT)
 			*started_ns = Min(*started_ns, metrics_load(&shm->heads[slot].started_ns));
-		pid = atomic_load_explicit(&shm->heads[slot].pid, memory_order_relaxed);
-		if (state == SLOT_LIVE && pid != 0 && pid != group_pid)
-			procinfo_add(info, pid, false);
 	}
 	metrics_head(page, "rusd_slots", "gauge", "Process slots by state.");
 	metrics_add(page, states[SLOT_FREE], "rusd_slots{state=\"free\"}");
@@ -148,14 +186,14 @@ add_slots(MetricsPage *page, const Shm *shm, uint64_t *started_ns, ProcInfo *inf
 }
 
 static void
-add_processes(MetricsPage *page, const ProcInfo *info, uint64_t started_ns)
+add_processes(MetricsPage *page, const ProcSample *info, uint64_t started_ns)
 {
 	uint64_t started_ms = started_ns == UINT64_MAX ? 0 : started_ns / 1000000;
 	struct rlimit limit;
 
 	metrics_head(page, "process_cpu_seconds_total", "counter",
 				 "Total user and system CPU time spent in seconds, all processes of the node.");
-	metrics_add(page, info->cpu_seconds, "process_cpu_seconds_total");
+	metrics_add(page, (double) info->cpu_ms / 1e3, "process_cpu_seconds_total");
 	/*
 	 * Each process has its own limit of open files.  So only the process with the most open files
 	 * is shown.
@@ -172,7 +210,7 @@ add_processes(MetricsPage *page, const ProcInfo *info, uint64_t started_ns)
 	metrics_gauge(page, "process_resident_memory_bytes",
 				  "Resident memory size in bytes: private memory of all processes of the node, "
 				  "shared memory once.",
-				  info->private_bytes + info->shared_bytes);
+				  info->resident_bytes);
 	metrics_gauge(page, "process_virtual_memory_bytes",
 				  "Virtual memory size in bytes of the largest process.", info->virtual_bytes);
 	metrics_head(page, "process_start_time_seconds", "gauge",
@@ -183,12 +221,10 @@ add_processes(MetricsPage *page, const ProcInfo *info, uint64_t started_ns)
 static void
 metrics_of_processes(MetricsPage *page, const Shm *shm)
 {
-	ProcInfo info = {0};
 	uint64_t started_ns;
 
-	procinfo_add(&info, getppid(), true);
-	add_slots(page, shm, &started_ns, &info);
-	add_processes(page, &info, started_ns);
+	add_slots(page, shm, &started_ns);
+	add_processes(page, procinfo_request(shm), started_ns);
 }
 
 /* ==== other members ==== */

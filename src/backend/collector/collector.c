@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "activity/metrics.h"
+#include "activity/procinfo.h"
 #include "collector/collector.h"
 #include "collector_int.h"
 #include "ipc/area.h"
@@ -558,6 +559,7 @@ does_not_return void
 collector_main(void)
 {
 	static Collector collector;
+	bool is_woken = true;
 	Status status = shm_restrict_collector(my_shm, my_slot);
 
 	if (status != RUSD_OK)
@@ -570,7 +572,12 @@ collector_main(void)
 	figures_load(&collector.file, my_shm->figures);
 	while (!stop_requested)
 	{
-		latch_reset(my_latch);
+		/* /metrics sets the latch.  An idle node does not read /proc. */
+		if (is_woken)
+		{
+			latch_reset(my_latch);
+			procinfo_publish(my_shm, getppid());
+		}
 		collector_collect(&collector);
 		/* An idle node saves only at the end of each hour, to spare flash storage. */
 		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_NS &&
@@ -578,7 +585,7 @@ collector_main(void)
 			 collector.file.complaint != RUSD_OK))
 			save(&collector, false);
 		if (!stop_requested)
-			(void) latch_wait(my_latch, TAKE_MS, WAIT_EVENT_COLLECTOR_MAIN);
+			is_woken = latch_wait(my_latch, TAKE_MS, WAIT_EVENT_COLLECTOR_MAIN);
 	}
 	collector_collect(&collector);
 	save(&collector, true);

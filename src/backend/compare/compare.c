@@ -25,6 +25,7 @@
 #include "pagecache/checkpoint.h"
 #include "peer/ask.h"
 #include "port/clock.h"
+#include "sandbox/confine.h"
 #include "store/store.h"
 #include "tls/contexts.h"
 #include "utils/config.h"
@@ -875,6 +876,7 @@ compare_main(void)
 
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
+	confine(CONFINE_COMPARE);
 	process_yields();
 	compare.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};

@@ -18,6 +18,7 @@
 #include "ipc/inject.h"
 #include "ipc/process.h"
 #include "port/clock.h"
+#include "utils/log.h"
 
 #ifdef RUSD_INJECT
 
@@ -137,16 +138,20 @@ inject_configure(InjectTable *table, const char *text)
 }
 
 /*
- * A test waits for this file, if the time that a process is held matters.  Backends have no files, so
- * they cannot tell.
+ * A test waits for this file, if the time that a process is held matters.  A sandboxed process
+ * cannot create it, and logs a line instead.
  */
 static void
 tell_that_one_waits(void)
 {
-	int file = my_fs == NULL ? -1 : my_fs->open(my_fs, "inject.waits", O_WRONLY | O_CREAT);
+	int file = my_fs == NULL || my_kind == PROC_PEER
+				   ? -1
+				   : my_fs->open(my_fs, "inject.waits", O_WRONLY | O_CREAT);
 
 	if (file >= 0)
 		my_fs->close(my_fs, file);
+	else
+		log_info("waiting at an injection point");
 }
 
 bool

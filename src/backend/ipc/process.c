@@ -164,13 +164,6 @@ stop_handler(int signal_number, siginfo_t *info, void *context)
 }
 
 static void
-reload_handler(int signal_number)
-{
-	(void) signal_number;
-	log_reopen();
-}
-
-static void
 quit_handler(int signal_number)
 {
 	(void) signal_number;
@@ -211,7 +204,7 @@ static const struct
 	void (*informed)(int signal_number, siginfo_t *info, void *context);
 } signals[] = {
 	{SIGTERM, .informed = stop_handler},
-	{SIGHUP, .handler = reload_handler},
+	{SIGHUP, .handler = SIG_IGN},
 	{SIGQUIT, .handler = quit_handler}, /* ends the process at once */
 	/* A terminal sends SIGINT to all processes, but only the postmaster decides when they end. */
 	{SIGINT, .handler = SIG_IGN},

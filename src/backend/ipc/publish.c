@@ -394,8 +394,7 @@ end_order_give(Shm *shm, uint32_t slot, const EndOrder *order)
 
 	publish_words(&area->end_change_count, area->end_words, order, sizeof(*order));
 	marks_set(shm->end_marks, slot);
-	/* Wakes the postmaster, which waits for SIGCHLD anyway. */
-	(void) kill(getppid(), SIGCHLD);
+	(void) kill(getppid(), SIGURG);
 }
 
 /*

@@ -473,7 +473,8 @@ log_file_open_file(LogFile *log, const struct stat *before)
 {
 	if (log->file >= 0)
 		(void) close(log->file);
-	log->file = logfile_create(log->path, O_APPEND, before);
+	log->file =
+		log->is_public ? log_open_file(log->path) : logfile_create(log->path, O_APPEND, before);
 	/*
 	 * If a power failure took away the new file, the next start could not tell that lines are lost.
 	 */

@@ -116,7 +116,9 @@ logger_main(const Logger *logger)
 	LoggerLine *line = logger->line;
 
 	for (int i = 0; i < logger->file_count; i++)
-		files[i] = (LogFile){.path = logger->paths[i], .file = -1};
+		files[i] = (LogFile){.path = logger->paths[i],
+							 .file = -1,
+							 .is_public = logger->rotation.max_bytes == ROTATION_NEVER};
 	/* An earlier logger may have died after it had read this line from the pipe.  Write it now. */
 	if (line->text[0] != '\0')
 		put_line(logger, files, strlen(line->text));

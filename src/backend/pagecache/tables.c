@@ -13,6 +13,7 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -24,6 +25,17 @@
 
 /* page_trim_tables() looks at the number of page faults only once in this many calls. */
 #define VISITS 16
+
+static bool status_is_opened;
+static int status_file;
+
+void
+page_tables_open(void)
+{
+	if (!status_is_opened)
+		status_file = open("/proc/self/status", O_RDONLY | O_CLOEXEC);
+	status_is_opened = true;
+}
 
 uint64_t
 page_tables_share(const Shm *shm)
@@ -43,10 +55,12 @@ page_tables_share(const Shm *shm)
 static bool
 tables_exceed(uint64_t most)
 {
-	char text[4096];
-	uint64_t bytes =
-		proc_read(getpid(), "status", text, sizeof(text)) ? proc_kilobytes(text, "\nVmPTE:") : 0;
+	char text[4096] = "";
+	uint64_t bytes = 0;
 
+	page_tables_open();
+	if (pread(status_file, text, sizeof(text) - 1, 0) > 0)
+		bytes = proc_kilobytes(text, "\nVmPTE:");
 	return bytes == 0 || bytes >= most;
 }
 

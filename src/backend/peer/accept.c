@@ -32,6 +32,7 @@
 #include "peer/peer.h"
 #include "peer_int.h"
 #include "port/largestatic.h"
+#include "sandbox/confine.h"
 #include "session/session.h"
 #include "tls/contexts.h"
 #include "utils/config.h"
@@ -192,7 +193,7 @@ welcome(Acceptor *acceptor)
 	process_title("peer %s", my_area->what);
 	peer_wake_links_to(my_shm, hello->from);
 	/* Wake the postmaster: it may have to start the links from this member to the other one. */
-	(void) kill(getppid(), SIGCHLD);
+	(void) kill(getppid(), SIGURG);
 }
 
 /*
@@ -415,6 +416,9 @@ does_not_return void
 peer_accept_main(const Connection *connection)
 {
 	static PeerWire wire;
+	bool resolves = connection->transport != TRANSPORT_PLAIN;
+	uint64_t loan;
+	int listener = peer_borrow_listen(&loan); /* not possible in the sandbox */
 
 	process_title("peer from %s", connection->peer);
 	snprintf(my_area->what, sizeof(my_area->what), "from %s", connection->peer);
@@ -422,17 +426,23 @@ peer_accept_main(const Connection *connection)
 		_exit(1);
 	wire.socket = connection->socket;
 	peer_wire_set_up(connection->socket);
+	confine(resolves ? CONFINE_PEER_HANDSHAKE : CONFINE_PEER_INCOMING);
 	if (!session_secure(connection, &wire.stream))
 		_exit(0);
+	if (resolves)
+		confine(CONFINE_PEER_INCOMING);
 	switch (hear_speech(&wire.stream))
 	{
 		case SPEAKS_HTTP:
+			close(listener);
+			confine(CONFINE_BACKEND);
 			session_main(connection, &wire.stream);
 		case SPEAKS_HTTP2:
+			close(listener);
 			take_link(&wire, connection->peer, 0);
 			break;
 		case LENDS:
-			peer_borrow(&wire, connection->peer);
+			peer_borrow(&wire, connection->peer, listener, loan);
 			break;
 	}
 	_exit(0);
@@ -457,6 +467,7 @@ peer_lend_main(void)
 	snprintf(my_area->what, sizeof(my_area->what), "lent to %" PRIx64, to);
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
+	confine(CONFINE_PEER_OUTGOING);
 	peer_route_to(route, &access, to, "lent");
 	/*
 	 * Use the URL where the member has accepted the control link.  At its other URLs another member
@@ -474,6 +485,7 @@ peer_lend_main(void)
 	if (peer_reach(route, &wire) != RUSD_OK)
 		_exit(0);
 	tls_contexts_keep(TLS_NO_SIDE);
+	confine(CONFINE_PEER_INCOMING);
 	if (stream_write(&wire.stream, (const uint8_t *) &loan, sizeof(loan)) != sizeof(loan))
 		_exit(0);
 	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_relaxed);

@@ -123,30 +123,42 @@ waits_of(const Stream *stream, const Flow *reads, const Flow *writes)
 		   (writes->begin < writes->end ? stream->write_waits : 0);
 }
 
+int
+peer_borrow_listen(uint64_t *name)
+{
+	struct addrinfo *place;
+	int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	Check(getrandom(name, sizeof(*name), 0) == sizeof(*name));
+	*name |= 1; /* 0 would mean that there is no loan */
+	place = peer_loan_address(*name);
+	if (place == NULL || listener < 0 || bind(listener, place->ai_addr, place->ai_addrlen) != 0 ||
+		listen(listener, 1) != 0)
+	{
+		int error = errno;
+
+		close(listener);
+		listener = -error;
+	}
+	resolve_free(place);
+	return listener;
+}
+
 void
-peer_borrow(PeerWire *wire, const char *address)
+peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 {
 	Flow *in = LARGE_STATIC(Flow);
 	Flow *out = LARGE_STATIC(Flow);
 	Stream user;
 	uint64_t lender = read_lender(wire, address);
-	uint64_t name;
-	struct addrinfo *place;
-	int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (lender == 0)
 		return;
-	/* getrandom() never fails for 8 bytes.  0 would mean that there is no loan. */
-	Check(getrandom(&name, sizeof(name), 0) == sizeof(name));
-	name |= 1;
-	place = peer_loan_address(name);
-	if (place == NULL || listener < 0 || bind(listener, place->ai_addr, place->ai_addrlen) != 0 ||
-		listen(listener, 1) != 0)
+	if (listener < 0)
 	{
-		log_warn("could not use a reverse connection from a peer", LOG_ERRNO(errno));
+		log_warn("could not use a reverse connection from a peer", LOG_ERRNO(-listener));
 		return;
 	}
-	resolve_free(place);
 	process_title("peer borrows from %" PRIx64, lender);
 	snprintf(my_area->what, sizeof(my_area->what), "borrowed from %" PRIx64, lender);
 	/* Until a process comes for the connection, its socket is the one that listens. */

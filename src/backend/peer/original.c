@@ -19,7 +19,6 @@
 #include "pagecache/checkpoint.h"
 #include "peer_int.h"
 #include "port/fs.h"
-#include "utils/log.h"
 
 static bool
 name_control_file(char name[FS_IDENTITY_BYTES])
@@ -71,15 +70,11 @@ write_noted(const char *name)
 	return length >= 0;
 }
 
-void
+bool
 original_is_this(void)
 {
 	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
 
-	if (name_control_file(name) &&
-		((read_noted(noted) && strcmp(name, noted) == 0) || write_noted(name)))
-		return;
-	log_warn("could not record the identity of the data directory: an outdated copy of it would "
-			 "not be detected",
-			 LOG_TEXT("file", ORIGINAL_FILE));
+	return name_control_file(name) &&
+		   ((read_noted(noted) && strcmp(name, noted) == 0) || write_noted(name));
 }

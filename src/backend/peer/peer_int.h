@@ -166,7 +166,7 @@ does_not_return extern void peer_lend_main(void);
 /* Is the data directory a copy of the one that original_is_this() has seen last?  False if nobody knows. */
 extern bool original_is_another(void);
 /* If this fails, a later copy is not noticed. */
-extern void original_is_this(void);
+extern bool original_is_this(void);
 
 /* ---- witness.c ---- */
 /* The main function for LINK_WITNESS. */
@@ -178,7 +178,9 @@ does_not_return extern void peer_witness_main(void);
  * Moves the bytes between that member and the first process that comes.  Returns when one of them
  * has ended.
  */
-extern void peer_borrow(PeerWire *wire, const char *address);
+extern void peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name);
+/* Returns the listener for peer_borrow(), or -errno. */
+extern int peer_borrow_listen(uint64_t *name);
 /* ---- hello.c: members that are refused ---- */
 /* The gRPC codes that tell a member that it has no place in the cluster.  Its node then ends. */
 #define PEER_CODE_REMOVED 7      /* PERMISSION_DENIED */

@@ -37,6 +37,7 @@
 #include "pagecache/checkpoint.h"
 #include "peer_int.h"
 #include "port/largestatic.h"
+#include "sandbox/confine.h"
 #include "startup/fence.h"
 #include "startup/startup.h"
 #include "store/store.h"
@@ -509,13 +510,22 @@ static void
 judge_directory(Asker *asker)
 {
 	ControlState control;
+	bool was_copy = asker->is_copy;
 
 	shm_control_read(my_shm, &control);
 	asker->is_copy = !control.ready && original_is_another();
 	if (!asker->is_copy)
 	{
 		(void) condition_clear(my_area, CONDITION_WITNESS_COPY);
-		original_is_this();
+		if (original_is_this())
+			return;
+		/* The sandbox forbids recreating a deleted file.  The next process does it at its start. */
+		if (was_copy)
+			_exit(0);
+		log_warn(
+			"could not record the identity of the data directory: an outdated copy of it would "
+			"not be detected",
+			LOG_TEXT("file", ORIGINAL_FILE));
 	}
 	else if (condition_raise(my_area, CONDITION_WITNESS_COPY, CONDITION_NO_DETAIL))
 		log_warn("this data directory is a copy and may lack writes: start the other member, or "
@@ -652,6 +662,7 @@ fence_all(Asker *asker, bool warns)
 static does_not_return void
 fence_main(Asker *asker)
 {
+	confine(CONFINE_FENCE);
 	process_title("peer fence");
 	snprintf(my_area->what, sizeof(my_area->what), "fence");
 	(void) condition_raise(my_area, CONDITION_WITNESS_NOT_FENCED, CONDITION_NO_DETAIL);
@@ -713,6 +724,7 @@ peer_witness_main(void)
 	if (!witness_find(asker))
 		_exit(0);
 	judge_directory(asker);
+	confine(*asker->directory != '\0' ? CONFINE_WITNESS_DIRECTORY : CONFINE_WITNESS_CLIENT);
 	while (!stop_requested)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);

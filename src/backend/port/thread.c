@@ -33,6 +33,7 @@ start_on_stack(Thread *thread, unsigned flags, void *(*work)(void *arg), void *a
 	sigdelset(&blocked, SIGSEGV);
 	sigdelset(&blocked, SIGILL);
 	sigdelset(&blocked, SIGFPE);
+	sigdelset(&blocked, SIGSYS); /* if it is blocked, a sandbox denial kills the process */
 	/* The new thread inherits the mask.  If it set that itself, a signal could come first. */
 	pthread_sigmask(SIG_BLOCK, &blocked, &before);
 	error = pthread_attr_setstack(&attributes, thread->memory + GUARD_BYTES,

@@ -749,8 +749,7 @@ datadir_close_in_backend(void)
 {
 	/* The record lock stays, because the postmaster holds it. */
 	close(pid_file);
-	fs_os_close(my_fs);
-	my_fs = my_shm->fs = NULL;
+	close(lock_file);
 }
 
 void

@@ -15,6 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "activity/procinfo.h"
 #include "auth/token.h"
 #include "ipc/control.h"
 #include "ipc/inject.h"
@@ -25,6 +26,7 @@
 #include "net/net.h"
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
+#include "sandbox/confine.h"
 #include "tls/contexts.h"
 #include "utils/config.h"
 #include "utils/log.h"
@@ -90,6 +92,7 @@ node_make_memory(void)
 		log_warn("kernels before Linux 5.1 cannot seal shared memory: a compromised server process "
 				 "can modify all of it");
 	node.shm->fs = my_fs;
+	procinfo_publish(node.shm, getpid());
 	node_share_limits();
 	/*
 	 * The index of the first entry that the archiver still needs.  It is 0 if the log is not
@@ -155,7 +158,7 @@ on_signal(int signal, siginfo_t *info, void *context)
 		got_reload = 1;
 	else if (signal == SIGUSR2)
 		got_inject = 1;
-	else if (signal == SIGCHLD)
+	else if (signal == SIGCHLD || signal == SIGURG) /* a sandbox permits only SIGURG */
 		got_child = 1;
 }
 
@@ -163,7 +166,7 @@ on_signal(int signal, siginfo_t *info, void *context)
 static void
 signals_install(sigset_t *while_waiting)
 {
-	static const int handled[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGCHLD, SIGUSR2};
+	static const int handled[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGCHLD, SIGURG, SIGUSR2};
 	sigset_t blocked;
 	struct sigaction hangup;
 
@@ -219,12 +222,7 @@ signals_take(void)
 	if (got_reload)
 	{
 		got_reload = 0;
-		/*
-		 * Log files are opened again, and certificates are looked at, even if the configuration has
-		 * an error.  The log files come first, so that the new one tells the error.
-		 */
-		log_reopen();
-		(void) children_signal(-1, SIGHUP);
+		/* Certificates are checked even if the configuration has an error. */
 		node.look_again_ns = 0;
 		if (config_reload() == RUSD_OK)
 		{
@@ -367,7 +365,7 @@ run_node(void)
 	 * look for a server by them: pidof etcd.
 	 */
 	process_title_hide(config_find_secret);
-	if (!node_make_memory())
+	if (!confine_prepare() || !node_make_memory())
 		return 1;
 	if (!lock_memory())
 	{

@@ -47,10 +47,7 @@ extern bool datadir_open(const char *path);
 extern bool directory_make(const char *path);
 /* Call it at the very end of a process that has called datadir_open(). */
 extern void datadir_close(void);
-/*
- * Call it in a backend.  Closes the data directory.  The lock on postmaster.lock stays, because
- * every process of the node holds it.
- */
+/* Closes the lock files, which are writable.  Processes that modify the directory keep the lock. */
 extern void datadir_close_in_backend(void);
 /*
  * Writes DIRECTORY_LONG_BATCHES to RUSD_VERSION, unless it has that number or a higher one.  On

@@ -154,8 +154,6 @@ session_main(const Connection *connection, const Stream *secured)
 	process_title("backend %s", connection->peer);
 	if (secured == NULL)
 		session_give_up_rights(1);
-	else
-		session_offer_to_die();
 	session_begin(&alone, connection, secured);
 	for (take_turn(); alone.phase != SESSION_OVER; take_turn())
 		session_hear(&alone, session_sleep(&alone));

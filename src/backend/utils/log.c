@@ -12,8 +12,8 @@
  * the process calls poll() before it writes.  Files on a disk are written directly.
  *
  * The log level is in memory that all processes share, so a change reaches all of them at once.
- * The limits of loglimit.c are there too.  If log files are rotated, only the process logger writes
- * them (logger/), and the others send it their lines through a pipe.
+ * The limits of loglimit.c are there too.  Only the process logger writes log files
+ * (logger/), and the others send it their lines through a pipe.
  *
  * src/backend/utils/log.c
  */
@@ -21,7 +21,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -72,8 +71,6 @@ static const char *process_kind = "";
 static int process_pid = 0;
 static bool must_not_block = false;
 static uint64_t dropped = 0;
-/* errno of log_reopen() if it has failed and the error was not logged yet; otherwise 0 */
-static volatile sig_atomic_t reopen_error = 0;
 
 static int
 log_level_of(const char *word)
@@ -191,15 +188,6 @@ write_line(Output *output, const char *line, size_t length)
 }
 
 static void
-tell_reopen_error(void)
-{
-	int error = reopen_error;
-
-	reopen_error = 0;
-	log_error("could not reopen a log file: still writing to the old one", LOG_ERRNO(error));
-}
-
-static void
 write_event(LogLevel level, const char *file, int line, const char *message, const LogField *fields,
 			int count)
 {
@@ -224,8 +212,6 @@ write_event(LogLevel level, const char *file, int line, const char *message, con
 	bool out = false;
 
 	memcpy(buffer, priorities[level], PRIORITY_BYTES);
-	if (unlikely(reopen_error != 0))
-		tell_reopen_error();
 	for (int i = 0; i < output_count; i++)
 	{
 		if (stderr_has_priorities && outputs[i].file == STDERR_FILENO)
@@ -301,7 +287,7 @@ log_stderr_is_journal(void)
 	return strcmp(own, journal) == 0;
 }
 
-static int
+int
 log_open_file(const char *path)
 {
 	return open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_CLOEXEC, 0644);
@@ -393,31 +379,6 @@ log_open(const char *level, const char *format, const char *list)
 	stderr_has_priorities = has_journal;
 	log_share();
 	return log_set_level(level);
-}
-
-/*
- * A signal handler may call this while a line is written.  dup3() makes the rest of that line go to
- * the new file.  If a file cannot be opened, the old one stays, and the next log line reports the
- * error.
- */
-void
-log_reopen(void)
-{
-	int saved_errno = errno;
-
-	for (int i = 0; i < output_count; i++)
-	{
-		int fresh;
-
-		if (!outputs[i].regular || outputs[i].path[0] == '\0')
-			continue;
-		fresh = log_open_file(outputs[i].path);
-		if (fresh < 0 || dup3(fresh, outputs[i].file, O_CLOEXEC) < 0)
-			reopen_error = errno;
-		if (fresh >= 0)
-			(void) close(fresh);
-	}
-	errno = saved_errno;
 }
 
 /* ---- files that are rotated ---- */

@@ -19,6 +19,7 @@
 #include "port/fs.h"
 #include "port/init.h"
 #include "port/resolve.h"
+#include "sandbox/sandbox.h"
 #include "serve.h"
 
 #define EXIT_USAGE 2
@@ -35,6 +36,7 @@ typedef struct Settings
 	const char *key_file;
 	const char *ca_file;
 	bool client_cert_auth;
+	bool no_sandbox;
 } Settings;
 
 typedef struct Listening
@@ -77,6 +79,7 @@ witness_print_usage(FILE *to)
 		  "  --key-file FILE              TLS private key\n"
 		  "  --trusted-ca-file FILE       CA that signs the members' certificates\n"
 		  "  --client-cert-auth           require a client certificate (mTLS)\n"
+		  "  --sandbox=false              disable seccomp and Landlock\n"
 		  "  -h, --help\n"
 		  "  -V, --version\n\n"
 		  "Run it on a machine that fails independently of the members.\n"
@@ -114,6 +117,8 @@ read_options(char **argv, Settings *settings)
 	{
 		if (strcmp(argv[i], "--client-cert-auth") == 0)
 			settings->client_cert_auth = true;
+		else if (strcmp(argv[i], "--sandbox=false") == 0)
+			settings->no_sandbox = true;
 		else if (!take_option(argv, &i, "--data-dir", &settings->data_dir) &&
 				 !take_option(argv, &i, "--listen-client-urls", &settings->urls) &&
 				 !take_option(argv, &i, "--cert-file", &settings->cert_file) &&
@@ -355,6 +360,39 @@ witness_open_directory(const char *path)
 	return -1;
 }
 
+static void
+witness_report_denial(int call)
+{
+	char line[64];
+	int length =
+		snprintf(line, sizeof(line), "rusd_witness: sandbox denied a system call: %d\n", call);
+
+	(void) !write(STDERR_FILENO, line, (size_t) length);
+}
+
+static bool
+witness_confine(const Witness *witness)
+{
+	static Sandbox sandbox = {.calls = SANDBOX_READ | SANDBOX_WRITE | SANDBOX_ACCEPT,
+							  .grants = {{".", FILES_READ | FILES_VOTE}, {NULL, FILES_READ}}};
+
+	/* Landlock rules bind to inodes, so no narrower rule survives certificate rotation. */
+	if (witness->context != NULL)
+		sandbox.grants[1].path = "/";
+	(void) signal(SIGCHLD, SIG_DFL); /* sandbox_init() waits for children */
+	if (!sandbox_init(witness_report_denial) || !sandbox_compile(&sandbox) ||
+		!sandbox_enter(&sandbox, witness->settings.data_dir))
+	{
+		fprintf(stderr, "rusd_witness: could not set up the sandbox: %s\n", strerror(errno));
+		return false;
+	}
+	if (!sandbox_support.seccomp || !sandbox_support.landlock)
+		fprintf(stderr, "rusd_witness: sandbox is incomplete: the kernel or runtime lacks%s%s\n",
+				sandbox_support.seccomp ? "" : " seccomp",
+				sandbox_support.landlock ? "" : " Landlock");
+	return true;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -388,6 +426,8 @@ main(int argc, char **argv)
 		return 1;
 	fprintf(stderr, "rusd_witness: storing votes in %s, listening on %s\n",
 			witness.settings.data_dir, witness.settings.urls);
+	if (!witness.settings.no_sandbox && !witness_confine(&witness))
+		return 1;
 	for (;;)
 		take_turn(&witness);
 }

@@ -59,6 +59,16 @@ typedef struct FiguresHour
 	FiguresWarning warnings[FIGURES_WARNINGS]; /* the first ones of the hour */
 } FiguresHour;
 
+/* The latest result of procinfo_publish().  It is not stored on disk. */
+typedef struct ProcSample
+{
+	_Atomic uint64_t began_ns; /* written last */
+	_Atomic uint64_t cpu_ms;
+	_Atomic uint64_t resident_bytes;
+	_Atomic uint64_t virtual_bytes;
+	_Atomic uint64_t open_fds;
+} ProcSample;
+
 /*
  * The place of an hour is its number modulo FIGURES_HOURS.  If the clock is set back, an hour may
  * come a second time.  Its new figures are then added to the old ones.
@@ -66,6 +76,7 @@ typedef struct FiguresHour
 typedef struct Figures
 {
 	FiguresHour hours[FIGURES_HOURS];
+	ProcSample processes;
 } Figures;
 
 StaticAssert(sizeof(Figures) <= SHM_FIGURES_BYTES, "figures fit into their region");

@@ -7,6 +7,8 @@
 #ifndef ACTIVITY_PROCINFO_H
 #define ACTIVITY_PROCINFO_H
 
+#include "ipc/shmem.h"
+
 typedef struct ProcInfo
 {
 	double cpu_seconds;     /* sum over all processes; may include their ended children */
@@ -21,5 +23,7 @@ typedef struct ProcInfo
  * ended.  If `with_children` is true, also adds the processor time of its ended children.
  */
 extern void procinfo_add(ProcInfo *info, pid_t pid, bool with_children);
+/* Samples all processes for /metrics.  For the collector, and for the postmaster before it forks. */
+extern void procinfo_publish(Shm *shm, pid_t postmaster);
 
 #endif /* ACTIVITY_PROCINFO_H */

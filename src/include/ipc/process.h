@@ -42,7 +42,7 @@ extern Listener my_listener;
  * To be called first in a child (postmaster/child.c).  The child dies with its parent.  Signals:
  *
  * SIGTERM                     sets stop_requested and the latch
- * SIGHUP                      opens the log files again
+ * SIGHUP                      is ignored
  * SIGQUIT                     _exit(2)
  * SIGURG                      wakes a process that sleeps in ppoll() (ipc/latch.h)
  * SIGINT, SIGPIPE             are ignored, and so are SIGUSR1 and SIGUSR2

@@ -23,6 +23,7 @@ typedef struct Rotation
 	bool compress;       /* old files are compressed with gzip */
 } Rotation;
 
+#define ROTATION_NEVER INT64_MAX /* as max_bytes */
 #define ROTATION_ERROR_SIZE 256
 
 #define AUDIT_BATCH 16 /* the most packets that are written at once */

@@ -386,6 +386,8 @@ extern uint64_t page_tables_share(const Shm *shm);
 extern void page_drop_tables(const Shm *shm);
 /* Does that if the page tables of this process have reached about `most` bytes. */
 extern void page_trim_tables(const Shm *shm, uint64_t most);
+/* Opens the file in /proc that page_trim_tables() reads, before a sandbox forbids that. */
+extern void page_tables_open(void);
 
 /* ---- pageread.c: pager ---- */
 

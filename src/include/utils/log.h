@@ -117,11 +117,8 @@ extern bool log_stderr_is_journal(void);
  * files, separated by commas.
  */
 extern Status log_open(const char *level, const char *format, const char *outputs);
-/*
- * Opens the log files again, after another program has renamed them.  If a file cannot be opened,
- * this process goes on with the old one.  A signal handler may call this.
- */
-extern void log_reopen(void);
+/* Opens or creates a log file for appending.  Returns -1 with errno. */
+extern int log_open_file(const char *path);
 /* Changes the level of all processes of the node at once. */
 extern Status log_set_level(const char *level);
 /* `kind`, such as "backend", is in each line of this process, and is not copied.  To be called after each fork. */

@@ -127,7 +127,9 @@ test_methods(void **state)
 
 	(void) state;
 	atomic_store(&shm->heads[slot].state, SLOT_LIVE);
-	count(shm->areas[slot], call_counter(METHOD_PUT, CALLS_STARTED), 2);
+	count_started(shm->areas[slot], METHOD_PUT);
+	count_started(shm->areas[slot], METHOD_PUT);
+	count_started(shm->areas[slot], METHOD_HEALTH_LIST);
 	count(shm->areas[slot], call_counter(METHOD_PUT, CALLS_HANDLED), 1);
 	count(shm->areas[slot], call_counter(METHOD_PUT, CALLS_HANDLED + 16), 1);
 	count(shm->areas[slot], call_counter(METHOD_PUT, CALLS_RECEIVED), 3);
@@ -157,6 +159,7 @@ test_call_times(void **state)
 	scrape();
 	assert_null(strstr(text, "grpc_server_handling_seconds"));
 	config.metrics = "extensive";
+	count_started(shm->areas[slot], METHOD_PUT);
 	observe_call(shm->areas[slot], METHOD_PUT, 5000000);
 	observe_call(shm->areas[slot], METHOD_PUT, 5000001);
 	observe_call(shm->areas[slot], METHOD_PUT, UINT64_C(10000000000));

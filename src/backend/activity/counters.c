@@ -258,6 +258,17 @@ static const ListedHistogram histograms[] = {
 /* How often the counters are added up at most. */
 #define SUM_TRIES 20
 
+static void
+add_area(uint64_t *sums, const BackendArea *area)
+{
+	for (uint32_t i = 0; i < COUNTER_COUNT; i++)
+		sums[i] += metrics_load(&area->counters[i]);
+	for (uint32_t method = 0; method < METHODS_COUNTED; method++)
+		if (atomic_load_explicit(&area->method_used[method], memory_order_relaxed) != 0)
+			for (uint32_t i = call_counter(method, 0); i < call_counter(method + 1, 0); i++)
+				sums[i] += metrics_load(&area->counters[i]);
+}
+
 /*
  * The postmaster may move the counters of an ended process meanwhile.  A sum without them would
  * look like a counter that has begun anew.  But nobody waits for a postmaster that stands still.
@@ -284,8 +295,7 @@ sum_counters(const Shm *shm, uint64_t *sums)
 		{
 			if (atomic_load_explicit(&shm->heads[slot].state, memory_order_acquire) == SLOT_FREE)
 				continue;
-			for (i = 0; i < SLOT_COUNTERS; i++)
-				sums[i] += metrics_load(&shm->areas[slot]->counters[i]);
+			add_area(sums, shm->areas[slot]);
 		}
 		atomic_thread_fence(memory_order_acquire);
 		if (before % 2 == 0 && atomic_load_explicit(moved, memory_order_relaxed) == before)

@@ -142,7 +142,7 @@ void
 call_start(RpcCall *call)
 {
 	if (call->method != NULL)
-		count(call->rpc->area, call_counter(call->method->number, CALLS_STARTED), 1);
+		count_started(call->rpc->area, call->method->number);
 	call_settle(call, call->step(call));
 }
 
@@ -587,7 +587,7 @@ take_grpc(Rpc *rpc, NetCall *net)
 		return;
 	}
 	code = status_grpc_code(RUSD_MEMORY_EXCEEDED);
-	count(rpc->area, call_counter(method->number, CALLS_STARTED), 1);
+	count_started(rpc->area, method->number);
 	count(rpc->area, call_counter(method->number, CALLS_HANDLED + (uint32_t) code), 1);
 }
 

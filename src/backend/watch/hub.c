@@ -848,9 +848,7 @@ watch_hub(Rpc *rpc, WatchHub **result)
 		return RUSD_OK;
 	if (!rpc->budget->take(rpc->budget, sizeof(*hub)))
 		return RUSD_MEMORY_EXCEEDED;
-	hub = malloc(sizeof(*hub));
-	if (hub != NULL)
-		memset(hub, 0, offsetof(WatchHub, batch.bytes));
+	hub = calloc(1, sizeof(*hub));
 	if (hub == NULL || interest_create(rpc->shm, rpc->slot, &hub->interest) != RUSD_OK)
 	{
 		free(hub);

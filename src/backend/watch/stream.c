@@ -27,6 +27,10 @@
 
 /* ---- the batch ---- */
 
+/* The events of the latest batch.  All connections of a pooled backend share this buffer. */
+static uint8_t batch_bytes[BATCH_BYTES];
+static const WatchBatch *batch_owner;
+
 typedef struct BatchRead
 {
 	const Watch *watch;
@@ -56,7 +60,7 @@ add_event(BatchRead *read)
 	if (status == RUSD_OK && read->used + length > room)
 		return RUSD_AGAIN;
 	for (uint64_t done = 0; done < length && status == RUSD_OK; done += got)
-		status = event_pull(&encoder, batch->bytes + read->used + done, length - done, &got);
+		status = event_pull(&encoder, batch_bytes + read->used + done, length - done, &got);
 	read->used += (uint32_t) length;
 	read->events++;
 	read->revisions += read->last != read->walk.change.main;
@@ -149,7 +153,7 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 {
 	WatchHub *hub = watch->stream->hub;
 	WatchBatch *batch = &hub->batch;
-	const Watch *reader = batch->reader;
+	const Watch *reader = batch == batch_owner ? batch->reader : NULL;
 	BatchRead read = {.watch = watch, .batch = batch, .room = (uint32_t) Min(room, BATCH_BYTES)};
 	Status status;
 
@@ -169,6 +173,7 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 		watch_plan_consider(watch, 0);
 		return RUSD_OK;
 	}
+	batch_owner = batch;
 	batch->reader = NULL;
 	batch->position = batch->end = watch->position;
 	batch->last = 0;
@@ -515,7 +520,7 @@ give_batch(Watch *watch, const Output *out)
 
 	if (batch->length > 0)
 	{
-		status = watch_stream_give(stream, &head, (Bytes){batch->bytes, batch->length}, out);
+		status = watch_stream_give(stream, &head, (Bytes){batch_bytes, batch->length}, out);
 		if (status != RUSD_OK)
 			return status;
 		count(stream->call->rpc->area, COUNTER_WATCH_EVENTS, batch->events);

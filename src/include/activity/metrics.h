@@ -72,8 +72,6 @@ typedef enum CallCounter
 	CALL_COUNTERS = CALLS_TIMES + CALL_TIME_BOUNDS + 2
 } CallCounter;
 
-#define METHODS_COUNTED 80
-
 StaticAssert(COUNTER_COUNT + METHODS_COUNTED * CALL_COUNTERS <= SLOT_COUNTERS,
 			 "counters fit into a slot");
 
@@ -94,6 +92,14 @@ count(BackendArea *area, Counter counter, uint64_t by)
 	atomic_store_explicit(&area->counters[counter],
 						  atomic_load_explicit(&area->counters[counter], memory_order_relaxed) + by,
 						  memory_order_relaxed);
+}
+
+/* The other counters of a method are visible only after this. */
+static inline void
+count_started(BackendArea *area, uint32_t method)
+{
+	atomic_store_explicit(&area->method_used[method], 1, memory_order_relaxed);
+	count(area, call_counter(method, CALLS_STARTED), 1);
 }
 
 /* Only the process that owns the area may call this. */

@@ -40,6 +40,7 @@ typedef struct Question
 
 /* Counters of a process.  /metrics adds them up over all slots, ended processes included. */
 #define SLOT_COUNTERS 3072
+#define METHODS_COUNTED 80
 /* Gauges of a process: values that can rise and fall.  They are forgotten when the process ends. */
 #define SLOT_GAUGES 16
 /* Counters that a link keeps for the member at its other end. */
@@ -168,6 +169,8 @@ typedef struct BackendArea
 	_Atomic uint64_t gauges[SLOT_GAUGES];
 	_Atomic uint64_t counted_member; /* the member that peer_counters are about; 0: none */
 	_Atomic uint64_t peer_counters[PEER_COUNTERS];
+	/* Readers skip the counters of unused methods, because reading them would allocate pages. */
+	_Atomic uint8_t method_used[METHODS_COUNTED];
 	/* The last field that is cleared as a whole is above this one: see clear_area(). */
 	_Atomic uint64_t counters[SLOT_COUNTERS];
 	/*

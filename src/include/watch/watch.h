@@ -152,7 +152,6 @@ typedef struct WatchBatch
 	uint32_t length;     /* bytes of all events in the batch */
 	/* the batch is empty, because the events of revision `end` alone are too large for it */
 	bool is_large;
-	uint8_t bytes[BATCH_BYTES];
 } WatchBatch;
 
 #define WATCH_BUCKETS 1024

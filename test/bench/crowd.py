@@ -16,7 +16,7 @@ from certs import P256
 from common import ETCD, pause, sized
 from group import Group, Grouped
 from memory import QUIET, memories
-from node import Client, Failure, Node, Tls
+from node import Client, Failure, Node, Tls, check
 from overtls import certified
 from table import Row, alone, beside
 
@@ -63,6 +63,7 @@ def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> 
         empty = used_mb(group, server)
         with Crowd(args, server, sized(args, CLIENTS)) as crowd:
             found["clients"] = crowd.all("here")
+            server.metrics()                        # a scrape touches the state of every connection
             pause(QUIET)
             found["MB"] = used_mb(group, server)
             found["kB each"] = (found["MB"] - empty) * 1e3 / found["clients"]
@@ -90,13 +91,13 @@ def crowd(args: argparse.Namespace) -> Iterator[Row]:
     with tempfile.TemporaryDirectory(prefix="rusd-bench.") as directory:
         tls, flags = certified(directory, P256)
         for name, program in (("rusd", args.server), (ETCD, args.etcd)):
-            # By default rusd leaves room for full shared buffers, and takes 7,000 clients in 4 GB.
-            found[name] = meet(args, program, flags + (["--max-connections=%d" % CLIENTS] if name == "rusd" else []), tls)
+            found[name] = meet(args, program, flags, tls)
             print("    %-12s" % name + " %(clients)d served   %(MB).0f MB   idle %(idle).3f cores   a change reaches all in %(heard).3f s   after a restart %(returned)d are back in %(back).1f s" % found[name])
+            check(found[name]["clients"] == found[name]["returned"] == count, "%s did not serve all clients" % name)
     ours, theirs = found["rusd"], found[ETCD]
     yield alone("clients over TLS that are served in 4 GB, with five watches each", ours["clients"], theirs["clients"], least=count)
-    yield beside("the same: memory of the node, MB", ours["MB"], theirs["MB"])
+    yield beside("the same: memory of the node, MB", ours["MB"], theirs["MB"], most=1.25)
     yield beside("the same: memory per connection, kB", ours["kB each"], theirs["kB each"])
     yield beside("the same, idle: % of a core", ours["idle"] * 100, theirs["idle"] * 100)
     yield beside("the same: from a put until all have heard of it, ms", ours["heard"] * 1e3, theirs["heard"] * 1e3)
-    yield alone("the same: from a restart until they are back, s", ours["back"], theirs["back"], most=10)
+    yield beside("the same: from a restart until they are back, s", ours["back"], theirs["back"], most=1)

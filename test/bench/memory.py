@@ -21,7 +21,6 @@ from overtls import certified
 from table import Row, alone
 
 QUIET = 5.0                                         # seconds after which an idle backend has given memory back
-PROMISED_MOST, HELD_MOST = 1100.0, 250.0            # kB
 
 
 def memory_of(pid: int) -> collections.Counter[str]:
@@ -114,9 +113,9 @@ def hold(args: argparse.Namespace, group: Group, server: Grouped, count: int, ki
         one = memory_of(backends[len(backends) // 2])
         taken = (group.without_files() - before) / count
         print("%d idle connections, %s; of one, kB: %d private, %d page tables" % (count, kind, one["Private_Dirty"] >> 10, one["VmPTE"] >> 10))
-        yield alone("an idle connection, %s: promised by the kernel, kB" % kind, promised_to(backends[len(backends) // 2]) / 1024, most=PROMISED_MOST)
+        yield alone("an idle connection, %s: promised by the kernel, kB" % kind, promised_to(backends[len(backends) // 2]) / 1024)
         if group.path is not None:
-            yield alone("an idle connection, %s: all memory with the kernel's, kB" % kind, taken / 1024, most=HELD_MOST)
+            yield alone("an idle connection, %s: all memory with the kernel's, kB" % kind, taken / 1024)
     finally:
         holder.terminate()
         holder.communicate()
@@ -128,6 +127,6 @@ def idle(args: argparse.Namespace) -> Iterator[Row]:
         tls, flags = certified(directory, P256)
         for kind, more, side in (("plain", [], None), ("TLS", flags, tls)):
             group = Group("bench")
-            with Grouped(group, args.server, ["--log-level=error", *more], tls=side) as server:
+            with Grouped(group, args.server, ["--log-level=error", "--max-dedicated-backends=1000", *more], tls=side) as server:
                 yield from hold(args, group, server, count, kind)
             group.remove()

@@ -48,9 +48,10 @@ SECTIONS = {
         ("100 clients resume a watch, 45,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 15000 keys: CPU time, s"),
         ("100 clients resume a watch, 450,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 150000 keys: CPU time, s")),
     "Connections with mTLS": (
-        ("Handshakes/s, P-256, distinct client addresses", MORE, "handshakes", "handshakes per second"),
-        ("Memory per connection, 2,000 with 5 watches each (kB)", LESS, "clients", "the same: memory per connection, kB"),
-        ("2,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
+        ("Handshakes/s, P-256, dedicated backends", MORE, "handshakes", "handshakes per second"),
+        ("Handshakes/s, P-256, pooled backends", MORE, "handshakes", "handshakes per second, pooled"),
+        ("Memory with 10,000 clients of 5 watches each (MB)", LESS, "clients", "the same: memory of the node, MB"),
+        ("10,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
 }
 
 

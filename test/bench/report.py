@@ -32,7 +32,7 @@ import table
 import three
 import verification
 import watching
-from node import TOP, check, crashes
+from node import POOLED, TOP, check, crashes
 
 PAGE = Path(TOP, "doc", "benchmarks.md")
 
@@ -44,6 +44,8 @@ def changed(args: argparse.Namespace, **values: Any) -> argparse.Namespace:
 def handshakes(args: argparse.Namespace) -> Iterator[table.Row]:
     with overtls.Rivals(args) as rivals:
         yield rivals.compare("connect", "handshakes per second", 1, 1000, a=1, A=1)
+    with overtls.Rivals(args, environment=POOLED) as rivals:
+        yield rivals.compare("connect", "handshakes per second, pooled", 1, 1000, a=1, A=1)
 
 
 def cluster_puts(args: argparse.Namespace) -> Iterator[table.Row]:
@@ -55,7 +57,7 @@ PARTS = {"scale-1x": scale.small, "scale-10x": scale.large, "cluster-put": clust
          "latency": lambda args: single.latency(changed(args, divide=args.divide * 2)),
          "failover": lambda args: elections.failover(changed(args, divide=args.divide * 4)),
          "fanout": watching.fanout, "quota": history.quota, "churn": history.churn, "handshakes": handshakes,
-         "clients": lambda args: crowd.crowd(changed(args, divide=args.divide * 5)),
+         "clients": crowd.crowd,
          "verification": lambda args: verification.verification(changed(args, etcd=args.baseline))}
 
 

@@ -402,20 +402,26 @@ tell_of_waiting(void)
 			 LOG_INTEGER("max-handshakes", config.max_handshakes));
 }
 
+static uint32_t
+held_capacity(void)
+{
+	struct rlimit files = {.rlim_cur = 0};
+
+	/* The postmaster needs descriptors for other things, too. */
+	(void) getrlimit(RLIMIT_NOFILE, &files);
+	return (uint32_t) Min(files.rlim_cur / 2, HELD_MAX);
+}
+
 /* Returns false if so many connections from this address wait that there is no place for one more. */
 static bool
 held_add(int socket, uint32_t listen_number, uint64_t origin)
 {
-	struct rlimit files = {.rlim_cur = 0};
-	uint32_t own = 0, places;
+	uint32_t own = 0;
 
 	tell_of_waiting();
-	/* The postmaster needs descriptors for other things, too. */
-	(void) getrlimit(RLIMIT_NOFILE, &files);
-	places = (uint32_t) Min(files.rlim_cur / 2, HELD_MAX);
 	for (uint32_t i = 0; i < held_count; i++)
 		own += held[i].origin == origin;
-	if (own + held_count >= places)
+	if (own + held_count >= held_capacity())
 		return false;
 	held[held_count++] = (Held){.socket = socket, .listen_number = listen_number, .origin = origin};
 	return true;
@@ -446,7 +452,9 @@ has_limited_handshake(const ListenSocket *listen_socket)
 bool
 accepting_may(const ListenSocket *listen_socket)
 {
-	return !has_limited_handshake(listen_socket) || held_count == 0 || handshakes_take_long();
+	/* Only many addresses can fill the table, as after a restart.  They wait in the accept queue. */
+	return !has_limited_handshake(listen_socket) || held_count == 0 ||
+		   (handshakes_take_long() && held_count < held_capacity());
 }
 
 /*

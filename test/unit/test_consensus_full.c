@@ -378,7 +378,7 @@ who_is_away_is_not_full_for_long(void **state)
 
 /* What exists goes on, but not without end. */
 static void
-a_directory_has_a_ration(void **state)
+a_writer_has_a_share_of_the_reserve(void **state)
 {
 	const uint16_t creates = PROPOSAL_GOES_ON | PROPOSAL_CREATES;
 	World *world = begin_ready_of(160 * SHM_FRAME_BYTES);
@@ -388,32 +388,32 @@ a_directory_has_a_ration(void **state)
 	begin_backend(world, &backend);
 	world->level = RUSD_LEVEL;
 	assert_int_equal(use_pages(world, 160), FULL_SERVES);
-	/* The reserve is 40 pages, and new keys may come in the first 10. */
-	assert_int_equal(use_pages(world, 170), FULL_STATE_END);
+	/* The reserve is 40 pages, and new keys may come in the first 30. */
+	assert_int_equal(use_pages(world, 190), FULL_STATE_END);
 	assert_int_equal(verdict_of_put(world, &backend, creates), RUSD_OK);
-	assert_int_equal(use_pages(world, 171), FULL_STATE_END);
+	assert_int_equal(use_pages(world, 191), FULL_STATE_END);
 	assert_int_equal(verdict_of_put(world, &backend, creates), RUSD_NOSPACE);
 	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
 	assert_int_equal(use_pages(world, 160), FULL_STATE_END);
 	/* A full disk has a reserve of 40 pages, too. */
-	atomic_store(&world->shm->requests->data_room, 149);
-	atomic_store(&world->shm->requests->data_limit, 189);
+	atomic_store(&world->shm->requests->data_room, 129);
+	atomic_store(&world->shm->requests->data_limit, 169);
 	settle(world);
 	assert_int_equal(verdict_of_put(world, &backend, creates), RUSD_NOSPACE);
-	atomic_store(&world->shm->requests->data_room, 150);
-	atomic_store(&world->shm->requests->data_limit, 190);
+	atomic_store(&world->shm->requests->data_room, 130);
+	atomic_store(&world->shm->requests->data_limit, 170);
 	assert_int_equal(verdict_of_put(world, &backend, creates), RUSD_OK);
 	atomic_store(&world->shm->requests->data_limit, 0);
 	atomic_store(&world->shm->requests->data_room, 0);
 	settle(world);
-	/* A ration is a quarter of the reserve. */
-	for (int i = 0; i < 8; i++)
+	/* Four accounts may hold twice the reserve. */
+	for (int i = 0; i < 18; i++)
 	{
 		propose(&backend, ENTRY_PUT, SHM_FRAME_BYTES, 2, PROPOSAL_GOES_ON);
 		settle(world);
 		assert_int_equal(answer(&backend), RUSD_AGAIN);
 	}
-	propose(&backend, ENTRY_PUT, 3 * SHM_FRAME_BYTES, 4, PROPOSAL_GOES_ON);
+	propose(&backend, ENTRY_PUT, SHM_FRAME_BYTES, 2, PROPOSAL_GOES_ON);
 	settle(world);
 	assert_int_equal(answer(&backend), RUSD_NOSPACE);
 	/* The reserve of a smaller member is used up. */
@@ -433,6 +433,68 @@ a_directory_has_a_ration(void **state)
 	end_world(world);
 }
 
+/* A lease ends whatever its estimate.  A hopeless range delete is rejected, but cancels no backup. */
+static void
+estimates_above_the_data_file_limit(void **state)
+{
+	struct
+	{
+		EntryHeader header;
+		EntryLeaseRevoke revoke;
+	} entry = {.revoke = {.id = 1}};
+	ProposalPiece head = {.kind = ENTRY_LEASE_REVOKE,
+						  .flags = PROPOSAL_FREES_SPACE,
+						  .total_length = sizeof(entry),
+						  .pages_needed = 2 * FRAMES};
+	uint32_t offset = 0;
+	World *world = begin_ready();
+	Backend backend;
+
+	(void) state;
+	begin_backend(world, &backend);
+	head.sequence = proposal_begin(&backend.writer);
+	assert_true(proposal_put(&backend.writer, &head, (const uint8_t *) &entry, &offset));
+	settle(world);
+	assert_int_equal(verdict_of_freeing(world, &backend, ENTRY_DELETE_RANGE, 2 * FRAMES),
+					 RUSD_TOO_MANY_REQUESTS);
+	assert_int_equal(world->seen_count, 1);
+	assert_int_equal(atomic_load(&world->shm->requests->pages_wanted), 0);
+	end_world(world);
+}
+
+/* Returns the number of compactions that follow one at a bulk delete, in a store at revision 20. */
+static uint32_t
+compactions_after(World *world, int64_t revision)
+{
+	uint32_t before = world->seen_count;
+	uint32_t count = 0;
+
+	world->root.revision = 20;
+	world->root.compacted = revision;
+	atomic_store(&world->shm->root->compact_past, revision);
+	wait_ticks(world, 3);
+	for (uint32_t i = before; i < world->seen_count; i++)
+		count += world->seen[i].header.kind == ENTRY_COMPACT;
+	return count;
+}
+
+static void
+it_compacts_past_one_bulk_delete(void **state)
+{
+	(void) state;
+	for (uint32_t level = LEVEL_EMPTY_REVISION - 1; level <= LEVEL_EMPTY_REVISION; level++)
+	{
+		World *world = begin_world_with(UINT64_MAX, level, level, UINT64_MAX / 2);
+
+		settle(world);
+		assert_int_equal(compactions_after(world, 10), 1);
+		assert_int_equal(compactions_after(world, 11), 0);
+		/* Older members would not create the revision. */
+		assert_int_equal(compactions_after(world, 20), level == LEVEL_EMPTY_REVISION);
+		end_world(world);
+	}
+}
+
 int
 main(void)
 {
@@ -445,7 +507,9 @@ main(void)
 		cmocka_unit_test(a_disk_that_had_room_makes_all_wait_anew),
 		cmocka_unit_test(it_compacts_when_room_is_short),
 		cmocka_unit_test(who_is_away_is_not_full_for_long),
-		cmocka_unit_test(a_directory_has_a_ration),
+		cmocka_unit_test(a_writer_has_a_share_of_the_reserve),
+		cmocka_unit_test(estimates_above_the_data_file_limit),
+		cmocka_unit_test(it_compacts_past_one_bulk_delete),
 	};
 
 	alarm(120);

@@ -8,20 +8,11 @@
 
 #include "../../src/backend/consensus/reserve.h"
 #include "cmocka_all.h"
+#include "ipc/root.h"
 
 #define SECOND UINT64_C(1000000000)
 #define MINUTE (60 * SECOND)
 #define QUOTA UINT64_C(1600000)
-
-/* User 0 is nobody who can be told apart. */
-static const Taker *
-by(uint32_t user, const char *key)
-{
-	static Taker taker;
-
-	taker = (Taker){.key = {(const uint8_t *) key, strlen(key)}, .user = user, .has_others = true};
-	return &taker;
-}
 
 static void
 a_state_ends_with_distance(void **state)
@@ -73,61 +64,82 @@ the_last_minutes_stay(void **state)
 	assert_int_equal(reserve_note(&reserve, 601 * SECOND, 2000), 1001);
 }
 
-/* One directory writes without end.  The others go on with what they write. */
-static void
-nobody_uses_up_the_reserve(void **state)
+/* A heavy writer.  Its keys are prefix, number and suffix. */
+typedef struct Heavy
 {
-	static Reserve reserve;
-	uint64_t left = 128 << 20;
-	uint64_t greedy = 0;
+	const char *prefix;
+	uint32_t keys;
+	const char *suffix;
+	ReserveWrite write;
+} Heavy;
 
-	(void) state;
-	reserve = (Reserve){.history_ns = 10 * MINUTE};
-	for (uint64_t now = MINUTE; now < 11 * MINUTE; now += SECOND / 10)
-	{
-		while (reserve_ration(&reserve, now, by(0, "/configmaps/bad/a"), 100000, left - greedy))
-			greedy += 100000;
-		assert_true(reserve_ration(&reserve, now, by(0, "/leases/nodes/1"), 500, left - greedy));
-		assert_true(reserve_ration(&reserve, now, by(0, "leader"), 500, left - greedy));
-	}
-	/* In the time after which history may go, more than half of the reserve is left. */
-	assert_in_range(greedy, left / 8, left / 2);
-	/* All keys of a directory share a ration. */
-	assert_false(
-		reserve_ration(&reserve, 11 * MINUTE, by(0, "/configmaps/bad/b"), 100000, left - greedy));
-	assert_true(
-		reserve_ration(&reserve, 11 * MINUTE, by(0, "/configmaps/good/b"), 100000, left - greedy));
-	/* It comes back with time, and a long entry fits then, too. */
-	assert_true(reserve_ration(&reserve, 21 * MINUTE, by(0, "/configmaps/bad/b"), left, left));
-	assert_false(reserve_ration(&reserve, 21 * MINUTE, by(0, "/configmaps/bad/b"), 1, left));
+#define RESERVE (UINT64_C(32) << 20)
+#define NODE_LEASES "/registry/leases/kube-node-lease/"
+
+static bool
+admit(Reserve *reserve, uint64_t now, ReserveWrite write, const char *key, uint64_t *left)
+{
+	write.key = (Bytes){(const uint8_t *) key, strlen(key)};
+	if (!reserve_admit(reserve, now, &write, *left))
+		return false;
+	assert_true(*left >= write.bytes);
+	*left -= write.bytes;
+	return true;
 }
 
-/* One user writes without end into ever new directories. */
+/* Each writer differs from the heartbeats of ten nodes in just one respect. */
 static void
-no_user_does_either(void **state)
+heartbeats_outlast_a_heavy_writer(void **state)
 {
+	static const Heavy writers[] = {
+		{NODE_LEASES, 3000, "", {.user = 1, .bytes = 600}},
+		{NODE_LEASES, 3000, "", {.connection = 1, .bytes = 600}},
+		{NODE_LEASES, 3000, "", {.bytes = 100000}},
+		{NODE_LEASES, 3000, "", {.bytes = 300}},
+		{NODE_LEASES, 1, "", {.bytes = 600}},
+		{"/registry/configmaps/", 3000, "/a", {.bytes = 600}},
+		{"/sensors/", 3000, "/value", {.bytes = 600}},
+		{"/", 100000, "/value", {.bytes = 1200}},
+		{"flat", 100000, "", {.connection = 1, .bytes = 600}},
+	};
 	static Reserve reserve;
-	uint64_t left = 128 << 20;
-	uint64_t greedy = 0;
-	Taker alone;
 
 	(void) state;
-	reserve = (Reserve){.history_ns = 10 * MINUTE};
-	for (int i = 0; i < 10000; i++)
+	for (const Heavy *heavy = writers; heavy < writers + lengthof(writers); heavy++)
 	{
-		char key[32];
+		uint64_t left = RESERVE;
+		uint32_t count = 0;
+		char key[64];
 
-		snprintf(key, sizeof(key), "/tenants/a/%d/state", i);
-		if (reserve_ration(&reserve, MINUTE, by(1, key), 100000, left - greedy))
-			greedy += 100000;
-		assert_true(
-			reserve_ration(&reserve, MINUTE, by(2, "/tenants/b/leader"), 500, left - greedy));
+		reserve = (Reserve){.history_ns = 10 * MINUTE};
+		for (uint64_t now = 0; now < 11 * MINUTE; now += SECOND)
+		{
+			do
+				snprintf(key, sizeof(key), "%s%u%s", heavy->prefix, count++ % heavy->keys,
+						 heavy->suffix);
+			while (admit(&reserve, now, heavy->write, key, &left));
+			snprintf(key, sizeof(key), NODE_LEASES "node%" PRIu64, now / SECOND % 10);
+			assert_true(admit(&reserve, now, (ReserveWrite){.bytes = 600}, key, &left));
+		}
+		/* The writer got a useful share, and locks can still be created. */
+		assert_in_range(left, RESERVE / 4, RESERVE / 4 * 3);
 	}
-	assert_in_range(greedy, left / 4, left / 2);
-	/* Nobody needs the rest while others write nothing. */
-	alone = *by(1, "/tenants/a/1/state");
-	alone.has_others = false;
-	assert_true(reserve_ration(&reserve, MINUTE, &alone, 100000, left - greedy));
+}
+
+static void
+charges_expire_with_the_history(void **state)
+{
+	static Reserve reserve = {.history_ns = 10 * MINUTE};
+	const ReserveWrite write = {.bytes = 1000000};
+	uint64_t left = RESERVE;
+
+	(void) state;
+	while (admit(&reserve, 0, write, "a", &left))
+		continue;
+	assert_false(admit(&reserve, SECOND, write, "a", &left));
+	assert_true(admit(&reserve, 10 * MINUTE, write, "a", &left));
+	left = write.bytes;
+	assert_false(admit(&reserve, 20 * MINUTE, write, "a", &left));
 }
 
 static void
@@ -138,12 +150,12 @@ what_is_left(void **state)
 	assert_int_equal(reserve_left(QUOTA, QUOTA), QUOTA / 4);
 	assert_int_equal(reserve_left(QUOTA, QUOTA + 1), QUOTA / 4 - 1);
 	assert_int_equal(reserve_left(QUOTA, 2 * QUOTA), 0);
-	/* New keys may take a quarter of it. */
-	assert_true(reserve_takes_new(400, 300));
-	assert_false(reserve_takes_new(400, 299));
-	assert_false(reserve_is_near(QUOTA, QUOTA / 8 * 7 - 1));
-	assert_true(reserve_is_near(QUOTA, QUOTA / 8 * 7));
-	assert_false(reserve_is_near(UINT64_MAX, UINT64_C(1) << 60));
+	/* New keys may not take the last quarter. */
+	assert_true(reserve_takes_new(400, 100));
+	assert_false(reserve_takes_new(400, 99));
+	assert_false(quota_is_near(QUOTA, QUOTA / 8 * 7 - 1));
+	assert_true(quota_is_near(QUOTA, QUOTA / 8 * 7));
+	assert_false(quota_is_near(UINT64_MAX, UINT64_C(1) << 60));
 }
 
 int
@@ -152,8 +164,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_state_ends_with_distance),
 		cmocka_unit_test(the_last_minutes_stay),
-		cmocka_unit_test(nobody_uses_up_the_reserve),
-		cmocka_unit_test(no_user_does_either),
+		cmocka_unit_test(heartbeats_outlast_a_heavy_writer),
+		cmocka_unit_test(charges_expire_with_the_history),
 		cmocka_unit_test(what_is_left),
 	};
 

@@ -458,7 +458,8 @@ upkeep(Applier *applier, uint64_t until_ns, bool *did)
 				  !frames_are_full(applier->shm);
 	}
 	applier_show_work(applier);
-	return status;
+	return status == RUSD_OK && applier->has_replayed ? store_check_remains(applier->store)
+													  : status;
 }
 
 static Status

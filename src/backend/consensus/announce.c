@@ -169,12 +169,14 @@ fullness_tick(Consensus *c)
 	Fullness *fullness = &c->fullness;
 	int64_t oldest;
 	bool is_short = (root->alarms & ROOT_FULL) != 0 || c->disk_is_full ||
-					(!c->append.is_replaying && reserve_is_near(c->options.quota, bytes_used(c)));
+					(!c->append.is_replaying && quota_is_near(c->options.quota, bytes_used(c)));
 
 	/* Else nothing would be compacted for the first ten minutes after a restart. */
 	c->reserve.old_revision =
 		atomic_load_explicit(&c->shm->root->old_revision, memory_order_relaxed);
 	oldest = reserve_note(&c->reserve, c->now_ns, root->revision);
+	if (oldest >= Max(root->compacted, 1) || c->raft.role != ROLE_LEADER)
+		fullness->passed_to = 0;
 	forget_who_is_away(c);
 	if (c->disk_is_full && fullness->disk_refused_ns != 0)
 		fullness->disk_refused_ns = c->now_ns;
@@ -187,11 +189,31 @@ fullness_tick(Consensus *c)
 								   : 0;
 }
 
+/*
+ * Compacts one more revision if a bulk delete at the compaction revision holds needed space.  This
+ * does not repeat within --quota-history, or a series of bulk deletes would erode the history.
+ */
+static void
+compact_past_delete(Consensus *c)
+{
+	int64_t revision = atomic_load_explicit(&c->shm->root->compact_past, memory_order_acquire);
+	EntryCompact entry = {.revision = revision + 1, .for_room = 1};
+
+	if (likely(revision <= c->fullness.passed_to) || revision != c->append.root.compacted ||
+		(revision == c->append.root.revision && c->level < LEVEL_EMPTY_REVISION) ||
+		!compact(c, &entry))
+		return;
+	c->fullness.passed_to = entry.revision;
+	log_info("compacting past a bulk delete because a member's quota is nearly full",
+			 LOG_INTEGER("revision", entry.revision));
+}
+
 void
 fullness_step(Consensus *c)
 {
 	EntryCompact entry = {.revision = c->fullness.compact_to, .for_room = 1};
 
+	compact_past_delete(c);
 	if (likely(entry.revision == 0) || !compact(c, &entry))
 		return;
 	c->fullness.compact_to = 0;

@@ -227,7 +227,7 @@ append_proposal(Consensus *c, const ProposalPiece *piece, const RequestId *id,
 {
 	uint32_t kind = piece->kind;
 	Status status =
-		kind == ENTRY_MEMBER ? judge_change(c, payload) : judge_ration(c, piece, payload);
+		kind == ENTRY_MEMBER ? judge_change(c, payload) : judge_ration(c, piece, id, payload);
 
 	if (status != RUSD_OK)
 		return status;

@@ -398,6 +398,7 @@ typedef struct Reservation
 {
 	uint64_t last_index;
 	uint64_t count;
+	uint64_t admitted_bytes; /* Pages.admitted_bytes at last_index */
 } Reservation;
 
 typedef struct Pages
@@ -405,6 +406,9 @@ typedef struct Pages
 	uint64_t free;     /* free pages in the newest root */
 	uint64_t reserved; /* the sum of all reservations, in_batch included */
 	uint64_t in_batch; /* pages that are reserved for the open batch */
+	/* Totals of the writes that use the quota's reserve.  The difference is in flight. */
+	uint64_t admitted_bytes;
+	uint64_t applied_bytes;
 	/* The last turn in which a proposal had to wait for reserved pages. */
 	uint64_t awaited_turn;
 	uint64_t awaited; /* the number of free pages that it needed */
@@ -424,6 +428,8 @@ typedef struct Pages
  * free for it, and returns RUSD_TOO_MANY_REQUESTS.
  */
 extern Status pages_judge(Consensus *c, PageNeed need, uint64_t count, uint64_t asked);
+/* Returns how many pages to reserve for a lease revocation with this upper bound. */
+extern uint64_t pages_for_revoke(const Consensus *c, uint64_t bound);
 /* Asks the applier to take back pages until `wanted` are free. */
 extern void pages_ask(Consensus *c, uint64_t wanted);
 /* Reserves pages for an entry of the open batch. */
@@ -446,10 +452,11 @@ extern void pages_tick(Consensus *c);
 /* Sets disk_is_full.  To be called at the beginning of each turn. */
 extern void judge_see_disk(Consensus *c);
 /*
- * Returns RUSD_NOSPACE if members are full, and the keys of the entry's directory have taken their part of the
+ * Returns RUSD_NOSPACE if members are full, and the entry's writer has used its share of the
  * reserve.  Only the leader checks this.  The payload must have passed entry_check().
  */
-extern Status judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload);
+extern Status judge_ration(Consensus *c, const ProposalPiece *piece, const RequestId *id,
+						   const uint8_t *payload);
 /*
  * Checks a change of members that has passed entry_check().  Returns RUSD_AGAIN if the members have
  * changed since the backend checked it.  Any other error is the answer for the client.
@@ -1107,6 +1114,7 @@ typedef struct Stuck
 typedef struct Fullness
 {
 	int64_t compact_to; /* the revision of the next compaction for room, or 0 */
+	int64_t passed_to;  /* the revision of the last compaction past a bulk delete, or 0 */
 	/*
 	 * The last time when the disk was full, if proposals were refused for that.  0 if none was, or if the
 	 * disk has had room again for some time.

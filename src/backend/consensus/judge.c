@@ -75,8 +75,20 @@ pages_judge(Consensus *c, PageNeed need, uint64_t count, uint64_t asked)
 		pages->awaited = wanted;
 		return RUSD_NO_ROOM;
 	}
-	pages_ask(c, wanted);
+	/* Cancelling reads and backups is pointless if the entry would not fit without them. */
+	if (count <= all - Min(c->append.root.pages_used, all))
+		pages_ask(c, wanted);
 	return RUSD_TOO_MANY_REQUESTS;
+}
+
+/*
+ * A client cannot split a revocation, so no upper bound may reject it.  The applier makes a closer
+ * estimate and frees the pages that are really needed [applier-6].
+ */
+uint64_t
+pages_for_revoke(const Consensus *c, uint64_t bound)
+{
+	return Min(bound, Max(c->pages.free / 2, PATH_PAGES));
 }
 
 static Reservation *
@@ -108,6 +120,7 @@ pages_keep(Consensus *c, uint64_t last_index)
 		*reservation_at(c, pages->reservation_count++) = (Reservation){0};
 	newest = reservation_at(c, pages->reservation_count - 1);
 	newest->last_index = last_index;
+	newest->admitted_bytes = pages->admitted_bytes;
 	newest->count += pages->in_batch;
 	pages->in_batch = 0;
 }
@@ -142,6 +155,7 @@ pages_release(Consensus *c, const RootState *root)
 		if (oldest->last_index > root->applied_index)
 			break;
 		pages->reserved -= oldest->count;
+		pages->applied_bytes = oldest->admitted_bytes;
 		pages->first = (pages->first + 1) % c->batches_max;
 		pages->reservation_count--;
 	}
@@ -458,6 +472,8 @@ judge_room(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 		status = frees ? judge_deletion(c, *pages) : judge_disk(c, piece);
 	if (status != RUSD_OK)
 		return status;
+	if (piece->kind == ENTRY_LEASE_REVOKE)
+		*pages = pages_for_revoke(c, *pages);
 	return pages_judge(c, need, *pages,
 					   piece->kind == ENTRY_TXN ? Min(*pages, TXN_PAGES_ASKED) : *pages);
 }
@@ -496,7 +512,7 @@ judge_forwarded(Consensus *c, const ProposalPiece *piece, uint64_t *pages)
 	return status == RUSD_END ? judge_room(c, piece, pages) : status;
 }
 
-/* The key of the first put stands for all of the entry.  Entries without one share a ration. */
+/* The key of the first put stands for all of the entry. */
 static Bytes
 judge_first_key(const ProposalPiece *piece, const uint8_t *payload)
 {
@@ -510,8 +526,7 @@ judge_first_key(const ProposalPiece *piece, const uint8_t *payload)
 		if (op.header->kind == OP_PUT)
 			return op.key;
 	}
-	/* Hardly any client has this directory. */
-	return (Bytes){(const uint8_t *) "\0/", 2};
+	return (Bytes){0};
 }
 
 /*
@@ -533,12 +548,12 @@ left_on_disk(const Consensus *c, uint64_t used, bool *takes_new)
 }
 
 Status
-judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
+judge_ration(Consensus *c, const ProposalPiece *piece, const RequestId *id, const uint8_t *payload)
 {
 	uint64_t used = c->append.root.pages_used * SHM_FRAME_BYTES;
 	uint64_t least = atomic_load_explicit(&c->shm->root->full_quota_pages, memory_order_relaxed);
 	uint64_t quota = c->options.quota;
-	Taker taker = {.user = (uint32_t) (piece->user >> PROPOSAL_USER_SHIFT)};
+	ReserveWrite write;
 	/* A short put that keeps a large value leaves as much history as a long one.  Other work needs no pages. */
 	uint64_t kept = Min(piece->work, Min(piece->pages_needed, UINT32_MAX) * SHM_FRAME_BYTES);
 	uint64_t left;
@@ -555,9 +570,14 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const uint8_t *payload)
 	left = Min(left, left_on_disk(c, used, &takes_new));
 	if ((piece->flags & PROPOSAL_CREATES) != 0 && !takes_new)
 		return RUSD_NOSPACE;
-	taker.key = judge_first_key(piece, payload);
-	taker.has_others = c->now_ns < c->shares.mixed_until_ns;
-	return reserve_ration(&c->reserve, c->now_ns, &taker, piece->total_length + kept, left)
-			   ? RUSD_OK
-			   : RUSD_NOSPACE;
+	write =
+		(ReserveWrite){.user = piece->user,
+					   .connection = id->member_id ^ ((uint64_t) id->slot << 32 | id->generation),
+					   .bytes = piece->total_length + kept,
+					   .key = judge_first_key(piece, payload)};
+	left -= Min(left, RESERVE_OVERHEAD * (c->pages.admitted_bytes - c->pages.applied_bytes));
+	if (!reserve_admit(&c->reserve, c->now_ns, &write, left))
+		return RUSD_NOSPACE;
+	c->pages.admitted_bytes += write.bytes;
+	return RUSD_OK;
 }

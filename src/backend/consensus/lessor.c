@@ -298,7 +298,7 @@ revoke(Consensus *c, const LeaseOver *over, uint64_t *keys)
 
 	if (leases_read(c->shm, over->place, &lease) != RUSD_OK || lease.granted_at != over->granted_at)
 		return true;
-	pages = lease_revoke_pages(c->shm, &lease, c->append.root.pages_used);
+	pages = pages_for_revoke(c, lease_revoke_pages(c->shm, &lease, c->append.root.pages_used));
 	if (judge_deletion(c, pages) != RUSD_OK ||
 		pages_judge(c, PAGES_FOR_DELETION, pages, pages) != RUSD_OK)
 		return false;

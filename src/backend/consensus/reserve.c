@@ -2,10 +2,14 @@
  * reserve.c
  *	  What a member does when its quota is nearly used up: arithmetic and notes alone.  Runs in process raft.
  *
- * The reserve is a quarter of the quota, beyond it.  The data file has room for twice the quota, so as much
- * again is left for deletions and compactions.  The reserve has to last until old versions may go, because each
- * write that replaces a value leaves one.  So a directory of keys may take only a part of it in that
- * time, and so may a user.  Otherwise one client that writes without end would stop the heartbeats of all others.
+ * The reserve is 25% beyond the quota.  Every update leaves an old version, so the reserve must last
+ * until history can be compacted.  It is shared by a dynamic threshold, as packet buffers are in
+ * switches (Choudhury and Hahne): a writer may hold a multiple of the space that is still free.  A
+ * heavy writer therefore reaches its limit while there is space for light ones.
+ *
+ * No single property identifies a writer: an API server sends everything as one user, and a client
+ * can spread over keys or connections.  So a write is charged to several accounts, and the threshold
+ * applies to their sum.  Any account that the heavy writer has to itself protects the others.
  *
  * src/backend/consensus/reserve.c
  */
@@ -18,14 +22,20 @@
 #define RESERVE_PART 4
 /* A state becomes better only if this part of the quota has become free. */
 #define DISTANCE_PART 16
-/* History goes when only this part of the quota is left. */
-#define NEAR_PART 8
-/* A directory may take this part of what is left of the reserve. */
-#define DIRECTORY_PART 4
-/* The same for a user.  His directories may be many, and others need the rest. */
-#define USER_PART 2
-/* New keys may take this part of the reserve.  They stay, while what exists only leaves old versions. */
-#define NEW_PART 4
+/* The accounts of a write may hold this multiple of the remaining reserve. */
+#define THRESHOLD 2
+/* Compaction does not free new keys, so they may not use the last quarter of the reserve. */
+#define UPDATES_ONLY_DIVISOR 4
+/* User, connection, size class, key, and the key's outermost directories. */
+#define ACCOUNTS_PER_WRITE 12
+
+typedef enum AccountKind
+{
+	BY_USER = 1,
+	BY_CONNECTION,
+	BY_SIZE,
+	BY_PATH
+} AccountKind;
 
 FullState
 reserve_state(uint64_t quota, uint64_t used, FullState told)
@@ -37,12 +47,6 @@ reserve_state(uint64_t quota, uint64_t used, FullState told)
 	if (used >= quota + quota / RESERVE_PART - (told == FULL_STOPS ? distance : 0))
 		return FULL_STOPS;
 	return used >= quota - (told != FULL_NOT ? distance : 0) ? FULL_SERVES : FULL_NOT;
-}
-
-bool
-reserve_is_near(uint64_t quota, uint64_t used)
-{
-	return used >= quota - quota / NEAR_PART;
 }
 
 uint64_t
@@ -58,7 +62,7 @@ reserve_left(uint64_t quota, uint64_t used)
 bool
 reserve_takes_new(uint64_t whole, uint64_t left)
 {
-	return left >= whole - whole / NEW_PART;
+	return left >= whole / UPDATES_ONLY_DIVISOR;
 }
 
 int64_t
@@ -76,39 +80,55 @@ reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision)
 	return oldest;
 }
 
-/* What was taken counts less and less, until history of that time may go. */
-static void
-let_pass(Ration *ration, uint64_t now_ns, uint64_t history_ns)
+/* Names that collide share an account, which errs towards rejecting. */
+static uint64_t *
+find_account(Reserve *reserve, AccountKind kind, const void *name, size_t length)
 {
-	double passed = (double) (now_ns - ration->at_ns) / (double) Max(history_ns, 1);
+	uint64_t hash = (uint64_t) kind << 32 | crc32c(0, name, length);
 
-	ration->bytes *= 1 - Min(passed, 1.0);
-	ration->at_ns = now_ns;
+	return &reserve->accounts[(hash * UINT64_C(0x9e3779b97f4a7c15)) >> (64 - ACCOUNT_BITS)];
 }
 
-/* While half of the ration is left, an entry fits, however long it is. */
-static bool
-fits(const Ration *ration, double bytes, double most)
+static uint32_t
+find_accounts(Reserve *reserve, const ReserveWrite *write, uint64_t *accounts[ACCOUNTS_PER_WRITE])
 {
-	return ration->bytes <= most / 2 || ration->bytes + bytes <= most;
+	int size_class = __builtin_clzll(write->bytes | 1);
+	Bytes key = write->key;
+	uint32_t count = 0;
+
+	accounts[count++] = find_account(reserve, BY_USER, &write->user, sizeof(write->user));
+	accounts[count++] =
+		find_account(reserve, BY_CONNECTION, &write->connection, sizeof(write->connection));
+	accounts[count++] = find_account(reserve, BY_SIZE, &size_class, sizeof(size_class));
+	if (key.length > 0)
+		accounts[count++] = find_account(reserve, BY_PATH, key.data, key.length);
+	for (size_t end = 2; end < key.length && count < ACCOUNTS_PER_WRITE; end++)
+		if (key.data[end - 1] == '/')
+			accounts[count++] = find_account(reserve, BY_PATH, key.data, end);
+	return count;
 }
 
 bool
-reserve_ration(Reserve *reserve, uint64_t now_ns, const Taker *taker, uint64_t bytes, uint64_t left)
+reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write, uint64_t left)
 {
-	Bytes key = taker->key;
-	const uint8_t *end = key.length == 0 ? NULL : memrchr(key.data, '/', key.length);
-	size_t length = end == NULL ? 0 : (size_t) (end - key.data);
-	Ration *directory = &reserve->directories[crc32c(0, key.data, length) % RATIONS];
-	Ration *user = &reserve->users[taker->user % RATIONS];
-	double added = (double) bytes;
+	uint64_t *accounts[ACCOUNTS_PER_WRITE];
+	uint32_t count = find_accounts(reserve, write, accounts);
+	double periods = (double) (now_ns - reserve->decayed_ns) / (double) Max(reserve->history_ns, 1);
+	double held = 0;
 
-	let_pass(directory, now_ns, reserve->history_ns);
-	let_pass(user, now_ns, reserve->history_ns);
-	if (!fits(directory, added, (double) left / DIRECTORY_PART) ||
-		(taker->user != 0 && taker->has_others && !fits(user, added, (double) left / USER_PART)))
+	/* All accounts decay together, so that their order does not depend on how often each is used. */
+	if (periods >= 1.0 / HISTORY_NOTES)
+	{
+		for (size_t i = 0; i < lengthof(reserve->accounts); i++)
+			reserve->accounts[i] =
+				(uint64_t) ((double) reserve->accounts[i] * (1 - Min(periods, 1.0)));
+		reserve->decayed_ns = now_ns;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		held += (double) (*accounts[i] + write->bytes);
+	if (held > THRESHOLD * ((double) left - (double) (RESERVE_OVERHEAD * write->bytes)))
 		return false;
-	directory->bytes += added;
-	user->bytes += added;
+	for (uint32_t i = 0; i < count; i++)
+		*accounts[i] += write->bytes;
 	return true;
 }

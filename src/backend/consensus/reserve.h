@@ -12,14 +12,9 @@
 
 /* Revisions are noted so often in the time that history is kept. */
 #define HISTORY_NOTES 10
-#define RATIONS 1024
-
-/* What the keys of a directory, or a user, have taken of the reserve. */
-typedef struct Ration
-{
-	double bytes; /* at the time at_ns; it gets less by itself */
-	uint64_t at_ns;
-} Ration;
+#define ACCOUNT_BITS 13
+/* Until it is applied, a write is assumed to take this multiple of its size. */
+#define RESERVE_OVERHEAD 2
 
 typedef struct Reserve
 {
@@ -28,17 +23,17 @@ typedef struct Reserve
 	uint64_t notes;
 	int64_t revisions[HISTORY_NOTES]; /* a ring */
 	int64_t old_revision;             /* until the ring is full: one that is old enough, or 0 */
-	Ration directories[RATIONS];
-	Ration users[RATIONS];
+	uint64_t decayed_ns;
+	uint64_t accounts[1 << ACCOUNT_BITS]; /* bytes recently admitted, by hash */
 } Reserve;
 
-/* Who takes some of the reserve. */
-typedef struct Taker
+typedef struct ReserveWrite
 {
-	Bytes key;       /* that the entry changes first */
-	uint32_t user;   /* 0: nobody who can be told apart */
-	bool has_others; /* other users write, too */
-} Taker;
+	uint64_t user; /* or the client's address, without authentication */
+	uint64_t connection;
+	uint64_t bytes;
+	Bytes key; /* of the first put; empty if there is none */
+} ReserveWrite;
 
 /*
  * Tells how full a member is that uses so many bytes.  `told` is what it has said last.  Quota and reserve
@@ -46,8 +41,6 @@ typedef struct Taker
  * UINT64_MAX is never used up.
  */
 extern FullState reserve_state(uint64_t quota, uint64_t used, FullState told);
-/* Is so much of the quota used that history should go? */
-extern bool reserve_is_near(uint64_t quota, uint64_t used);
 
 /*
  * To be called often, with the present revision of the store.  Returns a revision that is at least
@@ -55,12 +48,9 @@ extern bool reserve_is_near(uint64_t quota, uint64_t used);
  */
 extern int64_t reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision);
 
-/*
- * May an entry take so many bytes of the reserve?  `left` is what is left of it.  All keys of a directory, which
- * means up to the last "/", share a ration.  So do all that a user writes, while others write, too.
- */
-extern bool reserve_ration(Reserve *reserve, uint64_t now_ns, const Taker *taker, uint64_t bytes,
-						   uint64_t left);
+/* Charges the write and returns true if it may use the reserve, of which `left` bytes remain. */
+extern bool reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write,
+						  uint64_t left);
 /* How much is left of quota and reserve, but at most the reserve. */
 extern uint64_t reserve_left(uint64_t quota, uint64_t used);
 /* May new keys take some of the reserve, of which so much is left? */

@@ -138,7 +138,7 @@ data_file_bytes(void)
 }
 
 /*
- * Returns how long the data file may become.  With a quota, this is twice the quota.  Replaced
+ * Returns how long the data file normally gets.  With a quota, this is twice the quota.  Replaced
  * pages stay until a checkpoint releases them, and deletes must work even if the quota is used up.
  */
 static uint64_t
@@ -152,6 +152,18 @@ data_bytes_most(void)
 	return Max(
 		Min(quota == UINT64_MAX ? data_bytes + (uint64_t) Max(room, 0) : 2 * quota, DATA_MOST),
 		least);
+}
+
+/*
+ * Returns the hard limit of the data file.  Until the next checkpoint, one deletion can need three
+ * new pages for each page in use (growth_delete_all), and a store can reach 125% of its quota.
+ */
+static uint64_t
+data_bytes_limit(void)
+{
+	uint64_t quota = config_quota() == UINT64_MAX ? 0 : Min(config_quota(), DATA_MOST);
+
+	return Max(data_bytes_most(), Min(4 * Max(quota + quota / 4, data_file_bytes()), DATA_MOST));
 }
 
 /*
@@ -283,7 +295,7 @@ sizing_layout(ShmLayout *layout)
 	uint64_t others = usable_memory() - Min(usable_memory() / 2, buffers);
 	uint32_t connections;
 
-	layout->frame_count = data_bytes_most() / PAGE_BYTES;
+	layout->frame_count = data_bytes_limit() / PAGE_BYTES;
 	layout->buffer_count = Min(buffers / PAGE_BYTES, layout->frame_count);
 	layout->entry_count = Min(layout->buffer_count / 2, ENTRY_BYTES / PAGE_BYTES);
 	/*

@@ -81,6 +81,8 @@ apply_compact(Store *store, const EntryBody *body, ApplyResult *result)
 		result->deferred = result->deferred && state->compaction_done < state->compacted;
 		return RUSD_OK;
 	}
+	if (compact->for_room != 0 && revision == store->main && store->level >= LEVEL_EMPTY_REVISION)
+		state->revision = revision;
 	if (revision > state->revision)
 	{
 		result->status = RUSD_FUTURE_REV;

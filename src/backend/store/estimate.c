@@ -23,6 +23,7 @@
 #include "ipc/leases.h"
 #include "ipc/requests.h"
 #include "ipc/root.h"
+#include "store/lease.h"
 #include "store_int.h"
 
 /*
@@ -33,6 +34,8 @@
 
 /* For so many keys a deletion takes few pages, even if each of them is in a leaf of its own. */
 #define KEYS_UNCOUNTED 16
+/* The same for a lease, whose keys may span the whole key index. */
+#define LEASE_KEYS_UNCOUNTED 500
 
 /* The work for a key that is compared.  Its unit is what a byte of a large entry takes. */
 #define WORK_COMPARED 16
@@ -187,7 +190,8 @@ pages_by_key(const Estimate *estimate, Bytes from, Bytes end, const TreeSum *sum
 	if (leaves > KEYS_UNCOUNTED)
 		status = tree_count_leaves(snapshot->access, snapshot->root.keys, &(TreeKey){.bytes = from},
 								   end.length > 0 ? &(TreeKey){.bytes = end} : NULL, &leaves);
-	*pages = growth_delete(&estimate->depths, leaves, sum->weight[0], sum->weight[2]) +
+	*pages = growth_delete(&estimate->depths, (DeleteSpan){leaves, sum->weight[1]}, sum->weight[0],
+						   sum->weight[2]) +
 			 detach(estimate, sum->weight[0]);
 	return status;
 }
@@ -355,7 +359,9 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 	}
 	if (status == RUSD_OK && estimate->ranges > 1 && estimate->in_ranges > 0)
 		status = count_keys_once(estimate, body);
-	estimate->pages += estimate->in_ranges;
+	estimate->pages +=
+		Min(estimate->in_ranges,
+			growth_delete_all(&estimate->depths, estimate->snapshot->root.pages_used));
 	return status;
 }
 
@@ -396,20 +402,56 @@ pages_auth(Estimate *estimate, const EntryBody *body)
 
 #define pages_lease_grant pages_records
 
+/* Measures from the lease's first key to its last.  *span is unchanged if that is unknown. */
+static Status
+measure_lease(const Snapshot *snapshot, const LeaseState *lease, DeleteSpan *span)
+{
+	uint8_t buffers[2][TREE_KEY_INLINE_MAX];
+	TreeKey bounds[2] = {{.hi = 0}, {.hi = UINT64_MAX, .lo = UINT64_MAX}};
+	TreeSum sum;
+	Status status;
+
+	for (size_t i = 0; i < lengthof(bounds); i++)
+	{
+		LeaseKeys keys;
+
+		status = lease_keys_nth(&keys, snapshot, lease->id, i * (lease->keys - 1));
+		/* In a backend, the lease table may be newer than the snapshot. */
+		if (status == RUSD_END || (status == RUSD_OK && keys.key_length > sizeof(buffers[i])))
+			return RUSD_OK;
+		if (status == RUSD_OK)
+			status = lease_keys_read(&keys, buffers[i]);
+		if (status != RUSD_OK)
+			return status;
+		bounds[i].bytes = (Bytes){buffers[i], keys.key_length};
+	}
+	status = tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, &bounds[0],
+					  &bounds[1], &sum);
+	if (status != RUSD_OK)
+		return status;
+	span->live_bytes = sum.weight[1];
+	return tree_count_leaves(snapshot->access, snapshot->root.keys, &bounds[0], &bounds[1],
+							 &span->leaves);
+}
+
 static Status
 pages_lease_revoke(Estimate *estimate, const EntryBody *body)
 {
 	const EntryLeaseRevoke *revoke = (const EntryLeaseRevoke *) (const void *) body->data;
 	LeaseState lease;
 	uint32_t place;
+	DeleteSpan span = SPAN_UNKNOWN;
+	Status status = RUSD_OK;
 
 	/* The lease is not found while the applier changes it.  The applier estimates again anyway. */
 	if (leases_find(estimate->snapshot->access->shm, revoke->id, &place, &lease) != RUSD_OK)
 		return RUSD_OK;
-	estimate->pages = growth_revoke(&estimate->depths, estimate->snapshot->root.pages_used,
+	if (lease.keys > LEASE_KEYS_UNCOUNTED)
+		status = measure_lease(estimate->snapshot, &lease, &span);
+	estimate->pages = growth_revoke(&estimate->depths, estimate->snapshot->root.pages_used, span,
 									lease.keys, lease.key_bytes);
 	estimate->work = (uint64_t) WORK_SEARCHED * lease.keys;
-	return RUSD_OK;
+	return status;
 }
 
 /* Records keep their length, so no leaf splits.  At worst each record is in a leaf of its own. */

@@ -98,8 +98,12 @@ growth_rewrite(const Depths *depths, const TableSize *table)
 }
 
 uint64_t
-growth_delete(const Depths *depths, uint64_t leaves, uint64_t keys, uint64_t key_bytes)
+growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key_bytes)
 {
+	uint64_t leaves = Min(keys, span.leaves);
+	/* Linked versions move to history pages that are at least 2/3 full.  Others split their leaves. */
+	uint64_t more =
+		depths->links ? Min(2 * leaves, span.live_bytes / (PAGE_BYTES * 5 / 8) + 1) : leaves;
 	uint64_t one;
 	uint64_t added;
 
@@ -108,8 +112,8 @@ growth_delete(const Depths *depths, uint64_t leaves, uint64_t keys, uint64_t key
 	one = growth_put(depths, key_bytes / keys, 0);
 	/* Each deletion adds a cell to both trees.  At worst the new pages are only half full. */
 	added = 2 * (2 * (key_bytes + keys * CELL_BYTES) / PAGE_BYTES + 1);
-	return Min(keys * one, with_parents((depths->links ? 3 : 2) * Min(keys, leaves) + added) +
-							   keys * growth_long_key(key_bytes / keys));
+	return Min(keys * one,
+			   with_parents(leaves + more + added) + keys * growth_long_key(key_bytes / keys));
 }
 
 /* On each level, the pages at both edges are divided in two.  Two records are written. */
@@ -139,17 +143,24 @@ growth_detach(const Depths *depths, uint64_t keys, uint64_t attached, uint64_t a
 }
 
 /*
- * Nobody has counted the leaves that hold the lease's keys.  If versions are not linked, the history has
- * these keys, too, and their values.  So no more than half of all pages are full leaves of the tree by
- * key.
+ * At worst every page is copied, and its contents move to the history, where they take less than
+ * twice the space.  The data file's limit relies on this (postmaster/sizing.c).
  */
 uint64_t
-growth_revoke(const Depths *depths, uint64_t pages_used, uint64_t keys, uint64_t key_bytes)
+growth_delete_all(const Depths *depths, uint64_t pages_used)
 {
-	uint64_t leaves = depths->links ? pages_used : pages_used / 2;
+	return 3 * pages_used + growth_put(depths, 0, 0);
+}
 
-	return growth_insert(depths->system) + growth_delete(depths, leaves, keys, key_bytes) +
-		   growth_detach(depths, keys, keys, key_bytes);
+uint64_t
+growth_revoke(const Depths *depths, uint64_t pages_used, DeleteSpan span, uint64_t keys,
+			  uint64_t key_bytes)
+{
+	/* Unlinked versions have their keys in the history too, which thus takes half of the pages. */
+	span.leaves = Min(span.leaves, depths->links ? pages_used : pages_used / 2);
+	return growth_insert(depths->system) + Min(growth_delete(depths, span, keys, key_bytes) +
+												   growth_detach(depths, keys, keys, key_bytes),
+											   growth_delete_all(depths, pages_used));
 }
 
 uint64_t
@@ -159,5 +170,5 @@ lease_revoke_pages(const Shm *shm, const LeaseState *lease, uint64_t pages_used)
 	Depths depths = {
 		.keys = depth, .revisions = depth, .system = depth, .links = growth_links(shm)};
 
-	return growth_revoke(&depths, pages_used, lease->keys, lease->key_bytes);
+	return growth_revoke(&depths, pages_used, SPAN_UNKNOWN, lease->keys, lease->key_bytes);
 }

@@ -12,6 +12,7 @@
 #include "port/fault.h"
 #include "reading.h"
 #include "store/auth.h"
+#include "store/budget.h"
 #include "store/store.h"
 #include "store/system.h"
 
@@ -141,6 +142,7 @@ struct Store
 	 * The quota limits it.
 	 */
 	uint64_t size_pages;
+	int64_t remains_checked; /* the last compaction that store_check_remains() examined */
 	uint64_t member_id;
 	Interests *interests; /* the readers to inform of changed keys, or NULL if there are none */
 	uint32_t level;       /* the level of the cluster (level.c) */
@@ -345,6 +347,15 @@ typedef struct Depths /* depths of the three trees */
 } Depths;
 extern bool growth_links(const Shm *shm);
 
+/* The part of the key index in which a deletion finds its keys.  UINT64_MAX: unknown. */
+typedef struct DeleteSpan
+{
+	uint64_t leaves;
+	uint64_t live_bytes;
+} DeleteSpan;
+
+#define SPAN_UNKNOWN ((DeleteSpan){UINT64_MAX, UINT64_MAX})
+
 /* Returns the most pages needed to write this many bytes into overflow pages. */
 extern uint64_t growth_overflow(uint64_t length);
 /* Returns the most pages needed to write a long key to all places that have it. */
@@ -365,10 +376,12 @@ extern uint64_t growth_auth(const Depths *depths, uint64_t name_length, uint64_t
  */
 extern uint64_t growth_rewrite(const Depths *depths, const TableSize *table);
 /* Returns the most pages needed to delete this many keys.  They are in at most `leaves` leaves. */
-extern uint64_t growth_delete(const Depths *depths, uint64_t leaves, uint64_t keys,
+extern uint64_t growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys,
 							  uint64_t key_bytes);
 /* Returns the most pages needed to delete a range as a whole (clear.c).  Its keys keep their leases. */
 extern uint64_t growth_clear(const Depths *depths);
+/* An upper bound for any deletion in a store of this size. */
+extern uint64_t growth_delete_all(const Depths *depths, uint64_t pages_used);
 /*
  * Returns the most pages needed to detach this many keys from their leases.  `attached` is the
  * number of all keys that have a lease.
@@ -376,8 +389,8 @@ extern uint64_t growth_clear(const Depths *depths);
 extern uint64_t growth_detach(const Depths *depths, uint64_t keys, uint64_t attached,
 							  uint64_t attached_bytes);
 /* Returns the most pages needed to revoke a lease with this many keys. */
-extern uint64_t growth_revoke(const Depths *depths, uint64_t pages_used, uint64_t keys,
-							  uint64_t key_bytes);
+extern uint64_t growth_revoke(const Depths *depths, uint64_t pages_used, DeleteSpan span,
+							  uint64_t keys, uint64_t key_bytes);
 
 /* ---- leaserecord.c ---- */
 /* Like lease_hands(), but for the trees that are being built. */
@@ -567,6 +580,25 @@ typedef enum FullVerdict
  */
 extern Status full_judge_put(const Snapshot *snapshot, const Op *op, bool compares,
 							 FullVerdict *verdict);
+
+/* Sets *verdict to FULL_CREATES if the put writes a coordination key, and otherwise leaves it. */
+extern Status full_judge_new(const Snapshot *snapshot, const Op *op, bool compares,
+							 FullVerdict *verdict);
+
+/* ---- bytebudget.c ---- */
+/* The sizes of the prefixes that an entry has touched so far.  Only `count` needs initializing. */
+typedef struct BudgetTally
+{
+	uint32_t count;
+	uint64_t ids[BUDGETS_MAX];
+	uint64_t bytes[BUDGETS_MAX];
+} BudgetTally;
+
+/* Does a put in any branch of the entry fall under a byte budget? */
+extern bool budgets_cover(const Shm *shm, const EntryBody *body);
+/* Adds a put to the tally.  Returns RUSD_BUDGET_EXCEEDED, and the budget, if it does not fit. */
+extern Status budgets_charge(const Snapshot *snapshot, const Op *op, bool compares,
+							 BudgetTally *tally, BudgetState *budget);
 
 /* ---- budgets.c ---- */
 /* Fills the table of budgets from the trees that were opened. */

@@ -189,6 +189,12 @@ StaticAssert(sizeof(OpHeader) == 32, "disk format");
 #define OP_IGNORE_LEASE 2
 #define OP_PREV_KV 4
 
+/*
+ * From this level on, a compaction with for_room may name the next revision, which it then creates
+ * without any change (store/shrink.c).
+ */
+#define LEVEL_EMPTY_REVISION 13
+
 typedef struct EntryCompact
 {
 	int64_t revision;

@@ -93,6 +93,8 @@ typedef struct ShmRoot
 	_Atomic uint32_t full_quota_pages;
 	/* Another member that has said that it is full, or 0. */
 	_Atomic uint64_t full_other;
+	/* A compaction revision whose deleted keys hold space that is needed, or 0 (store/shrink.c). */
+	_Atomic int64_t compact_past;
 	/*
 	 * 1 until the log is applied that this node began with, and until its compactions have removed what they
 	 * let go.  Meanwhile pages_used says little.  Read this before the root.
@@ -159,5 +161,12 @@ extern uint64_t shm_configuration_read(const Shm *shm, RaftConfiguration *config
  * members, because the applier is writing them at this moment.
  */
 extern bool shm_configuration_try_read(const Shm *shm, RaftConfiguration *configuration);
+
+/* From 7/8 of the quota on, history is compacted to make space. */
+static inline bool
+quota_is_near(uint64_t quota, uint64_t used)
+{
+	return used >= quota - quota / 8;
+}
 
 #endif /* IPC_ROOT_H */

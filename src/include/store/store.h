@@ -356,6 +356,8 @@ extern void store_collect_frames(Store *store);
 extern bool store_give_back(Store *store);
 extern bool store_empty_frames(Store *store);
 extern bool store_is_pinned(Store *store);
+/* Sets ShmRoot.compact_past if space is short and the last compaction had to keep a bulk delete. */
+extern Status store_check_remains(Store *store);
 /* Returns the revision up to which compaction has removed all old versions. */
 extern int64_t store_compaction_finished(const Store *store);
 /*

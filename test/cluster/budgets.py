@@ -71,6 +71,36 @@ def full_prefix(ctl: str, server: str) -> None:
         check(listed(ctl, nodes[2]) == budgets[1:], "it is still there")
 
 
+def in_flight_and_locks(ctl: str, server: str) -> None:
+    """Concurrent writes through all members cannot exceed a budget.  Coordination continues, within a bounded reserve."""
+    with Cluster(server, 3, flags=["--election-timeout=3000"]) as cluster:
+        cluster.start()
+        nodes = list(cluster.members.values())
+        told(ctl, nodes[0], "budget", "set", "prefix", "/a/", "--bytes=100KiB")
+        clients = [Client(node.endpoint) for node in nodes * 4]
+        client = clients[0]
+        client.put(b"/a/leader", b"1")
+        calls = [each.begin("KV/Put", each.message("PutRequest", key=b"/a/data/%d" % i, value=b"x" * 10000)) for i, each in enumerate(clients * 8)]
+        errors = [error_of(call.result) for call in calls]
+        check(errors.count(None) == 10 == client.range(b"/a/data/", b"/a/data0").count, "%d puts of 10 kB fit" % errors.count(None))
+        check(all("prefix /a/ is used up" in error[1] for error in errors if error), set(errors))
+        check(any(error_of(client.put, b"/a/data/small%d" % i, b"") for i in range(200)), "plain small keys use the reserve")
+        for limit in ("100KiB", "1KiB"):
+            told(ctl, nodes[0], "budget", "set", "prefix", "/a/", "--bytes=" + limit)
+            check(set(listed(ctl, nodes[0])[0]) == {"prefix", "bytes"}, "the baseline is listed as a limit")
+            told(ctl, nodes[1], "lock", "/a/lock", "true")
+            client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/a/leader"))
+            client.put(b"/a/leader", b"2" * 100)
+        lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=600)).ID
+        errors = [error_of(client.call, "KV/Put", client.message("PutRequest", key=b"/a/members/%d" % i, value=b"x" * 900, lease=lease)) for i in range(9)]
+        check(errors.count(None) == 4, "%d registrations fit into a reserve of 4 KiB" % errors.count(None))
+        cluster.hashes_agree(60)
+        told(ctl, nodes[0], "budget", "set", "prefix", "/a/", "--bytes=none")
+        check(listed(ctl, nodes[0]) == [], "the baseline keeps the budget alive")
+        for each in clients:
+            each.close()
+
+
 def restored_and_joined(ctl: str, server: str) -> None:
     """A snapshot has the budgets.  The member that is made of it has no log from before, so another one that joins gets its state."""
     with Node(server) as old, tempfile.TemporaryDirectory(prefix="rusd-budgets.") as directory:
@@ -105,6 +135,12 @@ def users(ctl: str, server: str) -> None:
         for words in ("budget list", "budget set user jobs --writes 1", "budget remove user jobs"):
             check("permission denied" in run(ctl, node, *words.split(), "--user", "jobs:j").stderr, "%s by a user" % words)
         check("user name not found" in run(ctl, node, "budget", "set", "user", "nobody", "--writes=1", *root).stderr, "a budget of nobody")
+        for words in ("user add admin:a", "user grant-role admin root"):
+            told(ctl, node, *words.split(), *root)
+        for name in ("root", "admin", "jobs"):
+            warning = run(ctl, node, "budget", "set", "user", name, "--writes=50", *root).stderr
+            check(("has no effect" in warning) == (name != "jobs"), "warning for %s: %r" % (name, warning))
+            told(ctl, node, "budget", "remove", "user", name, *root)
         told(ctl, node, "budget", "set", "user", "jobs", "--writes=50", "--watches=2", "--connections=2", *root)
         clients = [Client(node.endpoint) for _ in range(3)]
         for client in clients:
@@ -150,7 +186,7 @@ def main() -> None:
     arguments = parser.parse_args()
     tap = Tap()
     for name, function in (("a full prefix", full_prefix), ("budgets are restored, and members that join get them", restored_and_joined),
-                           ("users with budgets", users)):
+                           ("writes in flight and locks", in_flight_and_locks), ("users with budgets", users)):
         if arguments.only in name:
             tap.run(name, function, arguments.ctl, arguments.server)
     tap.end()

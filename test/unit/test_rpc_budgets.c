@@ -8,6 +8,7 @@
 
 #include "admin.pb-c.h"
 #include "rpc_fixture.h"
+#include "store/budget.h"
 
 #include "cmocka_all.h"
 
@@ -121,9 +122,11 @@ prefix_in_a_prefix(void **state)
 static void
 many_at_once(void **state)
 {
+	EntryLevel level = {.level = LEVEL_EXACT_BUDGETS};
 	Client *clients[4];
 
 	(void) state;
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
 	set_bytes("a/", 1000);
 	set_bytes("a/bcd/", 10000);
 	for (size_t i = 0; i < lengthof(clients); i++)
@@ -137,6 +140,25 @@ many_at_once(void **state)
 	{
 		serve_until(clients[i]);
 		assert_int_equal(clients[i]->code, i < 2 ? 0 : 8);
+		call_end(clients[i]);
+	}
+}
+
+/* An older member, or the first run of an old WAL, applies whatever a backend has let through. */
+static void
+old_levels_do_not_check_when_applying(void **state)
+{
+	Client *clients[2];
+
+	(void) state;
+	assert_true(store_level(fixture->store) < LEVEL_EXACT_BUDGETS);
+	set_bytes("a/", 1000);
+	clients[0] = begin_put("a/1", 800);
+	clients[1] = begin_put("a/2", 800);
+	for (size_t i = 0; i < lengthof(clients); i++)
+	{
+		serve_until(clients[i]);
+		assert_int_equal(clients[i]->code, 0);
 		call_end(clients[i]);
 	}
 }
@@ -183,8 +205,6 @@ refused_puts_are_forgotten(void **state)
 	assert_true(client->answered);
 	assert_int_not_equal(client->code, 0);
 	call_end(client);
-	now_ns += UINT64_C(1000000000);
-	turn();
 	put_now("a/1", 800);
 }
 
@@ -222,9 +242,14 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(full_prefix),  TEST(heartbeats_in_a_full_prefix),    TEST(prefix_in_a_prefix),
-		TEST(many_at_once), TEST(refusals_need_the_newest_state), TEST(refused_puts_are_forgotten),
+		TEST(full_prefix),
+		TEST(heartbeats_in_a_full_prefix),
+		TEST(prefix_in_a_prefix),
+		TEST(many_at_once),
+		TEST(refusals_need_the_newest_state),
+		TEST(refused_puts_are_forgotten),
 		TEST(bad_requests),
+		TEST(old_levels_do_not_check_when_applying),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

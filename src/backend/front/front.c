@@ -353,11 +353,12 @@ refused_reply(RpcCall *call, const Reply *reply)
 		status = propose_later_level(call);
 	/*
 	 * The proposal will never be appended, because the leader or the configuration has changed.  Or
-	 * it had no effect, because users or roles have changed.
+	 * it had no effect, because users or roles have changed, or writes in flight used up a budget.
 	 *
 	 * The same step runs again, until T_req has passed, and reads everything anew.
 	 */
-	if (status == RUSD_LEADER_CHANGED || status == RUSD_AGAIN || status == RUSD_RIGHTS_CHANGED)
+	if (status == RUSD_LEADER_CHANGED || status == RUSD_AGAIN || status == RUSD_RIGHTS_CHANGED ||
+		status == RUSD_BUDGET_EXCEEDED)
 	{
 		call->read_round = 0;
 		return RUSD_AGAIN;

@@ -2,8 +2,7 @@
  * budgets.c
  *	  Refuses what would exceed a budget, where waiting does not help.
  *
- * Nothing is checked when an entry is applied, so that members cannot differ.  So what is under way
- * may exceed a budget: proposals of other backends, and those that the newest root does not have yet.
+ * Byte budgets are checked by the store (store/bytebudget.c).
  *
  * src/backend/rpc/budgets.c
  */
@@ -12,7 +11,6 @@
 #include "ipc/slot.h"
 #include "rpc/identity.h"
 #include "rpc/rpc.h"
-#include "store/usage.h"
 #include "utils/units.h"
 #include "utils/utf8.h"
 
@@ -50,156 +48,6 @@ budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 					shown < budget->length ? "..." : "", most);
 	count(rpc->area, counters[limit], 1);
 	return RUSD_BUDGET_EXCEEDED;
-}
-
-/* ---- bytes of a prefix ---- */
-
-/* What a new key takes besides its own bytes and those of its value: revisions, lease, lengths. */
-#define MORE_BYTES 32
-/*
- * What was let pass counts for no longer than this without a new root.  raft may have refused it, and if
- * nobody else writes there is none.
- */
-#define STORED_NS UINT64_C(1000000000)
-
-/* How many bytes does the put add to what is stored now?  A shorter value adds none. */
-static Status
-growth_of(const Snapshot *snapshot, const Op *op, uint64_t *growth)
-{
-	RangeItem item;
-	Status status = range_get(snapshot, op->key, INT64_MAX, 0, &item);
-
-	*growth = 0;
-	if (status == RUSD_NOT_FOUND)
-	{
-		*growth = op->key.length + op->value.length + MORE_BYTES;
-		return RUSD_OK;
-	}
-	if (status == RUSD_OK && (op->header->flags & OP_IGNORE_VALUE) == 0 &&
-		op->value.length > item.value_length)
-		*growth = op->value.length - item.value_length;
-	return status;
-}
-
-/*
- * A heartbeat has a time or a number in its value, whose length differs by some bytes.  It goes on however much
- * is stored.  So that such steps do not add up, its length is compared with that of the oldest version that is
- * left.  Returns RUSD_BUDGET_EXCEEDED if the put is no heartbeat.
- */
-static Status
-judge_heartbeat(const Snapshot *snapshot, const Op *op, uint64_t growth)
-{
-	RangeItem item;
-	int64_t oldest;
-	Status status;
-
-	if (growth >= MORE_BYTES)
-		return RUSD_BUDGET_EXCEEDED;
-	status = range_get(snapshot, op->key, INT64_MAX, 0, &item);
-	if (status != RUSD_OK)
-		return status;
-	oldest = Max(snapshot->root.compacted, item.create_revision);
-	if (oldest < item.mod_revision)
-		status = range_get(snapshot, op->key, oldest + 1, 0, &item);
-	if (status == RUSD_OK && op->value.length >= item.value_length + MORE_BYTES)
-		status = RUSD_BUDGET_EXCEEDED;
-	return status;
-}
-
-/* Returns where the bytes of this budget are kept, or may replace those of another one. */
-static StoredBytes *
-place_of(Rpc *rpc, uint64_t id)
-{
-	StoredBytes *oldest = rpc->stored;
-
-	for (size_t i = 0; i < lengthof(rpc->stored); i++)
-	{
-		if (rpc->stored[i].budget == id)
-			return &rpc->stored[i];
-		if (rpc->stored[i].read_ns < oldest->read_ns)
-			oldest = &rpc->stored[i];
-	}
-	return oldest;
-}
-
-/*
- * Returns what the prefix stores.  Requests of one turn see the same root, so what they add is counted
- * here until there is a newer one.
- */
-static Status
-stored_by(Rpc *rpc, const Snapshot *snapshot, const BudgetState *budget, uint64_t id,
-		  uint64_t **bytes)
-{
-	StoredBytes *stored = place_of(rpc, id);
-	UsageSize size;
-	Status status;
-
-	*bytes = &stored->bytes;
-	if (stored->budget == id && stored->root == snapshot->root.number &&
-		rpc->now_ns - stored->read_ns < STORED_NS)
-		return RUSD_OK;
-	status = usage_live(snapshot, (Bytes){budget->name, budget->length}, &size);
-	if (status == RUSD_OK)
-		*stored = (StoredBytes){.budget = id,
-								.root = snapshot->root.number,
-								.bytes = size.live_bytes,
-								.read_ns = rpc->now_ns};
-	return status;
-}
-
-/*
- * Does the put fit into the budgets of all prefixes of its key?  If not, returns RUSD_BUDGET_EXCEEDED,
- * and `budget` is the one that it exceeds.
- */
-static Status
-judge_growth(Rpc *rpc, const Snapshot *snapshot, const Op *op, BudgetState *budget)
-{
-	Bytes prefix = op->key;
-	uint64_t growth, id;
-	Status status;
-
-	if (!budget_of_key(rpc->shm, prefix, budget, &id))
-		return RUSD_OK;
-	status = growth_of(snapshot, op, &growth);
-	if (status != RUSD_OK || growth == 0)
-		return status;
-	do
-	{
-		uint64_t *bytes;
-
-		status = stored_by(rpc, snapshot, budget, id, &bytes);
-		if (status != RUSD_OK)
-			return status;
-		*bytes += growth;
-		if (*bytes > budget->limits[BUDGET_BYTES])
-			status = judge_heartbeat(snapshot, op, growth);
-		if (status != RUSD_OK)
-			return status;
-		/* A shorter prefix of the key may have a budget too. */
-		prefix.length = budget->length - 1;
-	} while (budget_of_key(rpc->shm, prefix, budget, &id));
-	return RUSD_OK;
-}
-
-Status
-budgets_judge_puts(Rpc *rpc, const Snapshot *snapshot, const uint8_t *ops, size_t length,
-				   BudgetState *exceeded)
-{
-	StoredBytes before[lengthof(rpc->stored)];
-	Status status = RUSD_OK;
-	Op op;
-
-	memcpy(before, rpc->stored, sizeof(before));
-	for (uint32_t offset = 0; offset < length && status == RUSD_OK; offset = op.next)
-	{
-		op_at(ops, offset, &op);
-		if (op.header->kind == OP_PUT)
-			status = judge_growth(rpc, snapshot, &op, exceeded);
-	}
-	/* The puts before this one were counted, but are refused too. */
-	if (status != RUSD_OK)
-		memcpy(rpc->stored, before, sizeof(before));
-	return status;
 }
 
 /* ---- watches and connections of a user ---- */

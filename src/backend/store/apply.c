@@ -85,6 +85,21 @@ is_over_quota(const Store *store, const EntryBody *body)
 	return cost > 0 && size + cost >= (uint64_t) store->quota;
 }
 
+static Status
+budget_verdict(const Store *store, const EntryBody *body, Status *verdict)
+{
+	Snapshot snapshot;
+	BudgetState exceeded;
+	Status status;
+
+	store_building(store, &snapshot);
+	status = store_check_budgets(&snapshot, body, &exceeded);
+	if (status != RUSD_BUDGET_EXCEEDED)
+		return status;
+	*verdict = status;
+	return RUSD_OK;
+}
+
 /* Adds the keys that the entry may look for, as far as there is room.  A transaction mostly puts what it has compared. */
 static uint32_t
 add_keys(const EntryBody *body, Bytes keys[TREE_AHEAD_KEYS], uint32_t count)
@@ -139,7 +154,10 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	result->status = alarm_verdict(store, found, &body);
 	if (unlikely(store->auth.enabled) && found->is_judged && result->status == RUSD_OK)
 		result->status = store_verdict(store, (const EntryHeader *) (const void *) payload, &body);
-	if (result->status == RUSD_OK)
+	if (unlikely(budgets_exist(store->shm)) && store->level >= LEVEL_EXACT_BUDGETS &&
+		result->status == RUSD_OK)
+		status = budget_verdict(store, &body, &result->status);
+	if (status == RUSD_OK && result->status == RUSD_OK)
 	{
 		bool over_quota = is_over_quota(store, &body);
 

@@ -2,14 +2,14 @@
  * budgets.c
  *	  Budgets as records of the system tree: what users and prefixes may have.
  *
- * Each kind has a table, with a record of its limits for each name.  No entry is refused because of a
- * budget when it is applied: backends and raft have checked that before.  So members cannot differ.
+ * Each kind has a table, with a record of its limits for each name.
  *
  * src/backend/store/budgets.c
  */
 #include "rusd.h"
 
 #include "store/budget.h"
+#include "store/usage.h"
 #include "store_int.h"
 
 static const char *const tables[BUDGET_OF_END] = {
@@ -132,7 +132,18 @@ change_limits(const EntryBudget *entry, uint64_t limits[BUDGET_LIMITS])
 			limits[i] = entry->limits[i];
 		is_left |= limits[i] != BUDGET_NONE;
 	}
-	return is_left;
+	return entry->of == BUDGET_OF_PREFIX ? limits[BUDGET_BYTES] != BUDGET_NONE : is_left;
+}
+
+static Status
+set_baseline(const Snapshot *snapshot, BudgetState *budget)
+{
+	UsageSize size;
+	Status status = usage_live(snapshot, (Bytes){budget->name, budget->length}, &size);
+
+	budget->limits[BUDGET_BASELINE] =
+		size.live_bytes > budget->limits[BUDGET_BYTES] ? size.live_bytes : BUDGET_NONE;
+	return status;
 }
 
 Status
@@ -161,6 +172,8 @@ apply_budget(Store *store, const EntryBody *body, ApplyResult *result)
 	if (of == BUDGET_OF_USER)
 		status = auth_unless_missing(user_number(&snapshot, name, &budget.user),
 									 RUSD_USER_NOT_FOUND, &result->status);
+	else if (store->level >= LEVEL_EXACT_BUDGETS && entry->limits[BUDGET_BASELINE] == 0)
+		status = set_baseline(&snapshot, &budget); /* a restore supplies its own */
 	if (found == RUSD_NOT_FOUND && !budgets_have_room(store->shm))
 		result->status = RUSD_TOO_MANY_BUDGETS;
 	if (status != RUSD_OK || result->status != RUSD_OK)

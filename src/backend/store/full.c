@@ -134,8 +134,8 @@ directory_has_lease(const Snapshot *snapshot, Bytes key, bool *has)
  * Without that, what exists would not go on for long.  Such a key is created by a transaction that compares,
  * or a lease keeps it, or one beside it.  Any other new key is refused, however small.
  */
-static Status
-judge_new(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
+Status
+full_judge_new(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
 {
 	bool has_lease = op->header->number != 0;
 	bool coordinates = compares || has_lease;
@@ -165,7 +165,7 @@ full_judge_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdic
 					 ? most_of_deleted(snapshot, op->key, &newest, &most)
 					 : most_of_living(snapshot, op->key, &newest, &most);
 	if (status == RUSD_NOT_FOUND)
-		return judge_new(snapshot, op, compares, verdict);
+		return full_judge_new(snapshot, op, compares, verdict);
 	if (status == RUSD_OK && op->value.length <= most)
 		*verdict = FULL_GOES_ON;
 	return status;

@@ -4,6 +4,7 @@ SERVER_OBJS += src/backend/store/authentries.o
 SERVER_OBJS += src/backend/store/authstate.o
 SERVER_OBJS += src/backend/store/budgets.o
 SERVER_OBJS += src/backend/store/building.o
+SERVER_OBJS += src/backend/store/bytebudget.o
 SERVER_OBJS += src/backend/store/bytes.o
 SERVER_OBJS += src/backend/store/changed.o
 SERVER_OBJS += src/backend/store/clear.o

@@ -256,6 +256,25 @@ store_judge_full(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload
 }
 
 Status
+store_check_budgets(const Snapshot *snapshot, const EntryBody *body, BudgetState *exceeded)
+{
+	Choices choices = {0};
+	PathWalk walk =
+		path_begin(snapshot, snapshot->root.revision + 1, body->data, body->length, &choices);
+	BudgetTally tally;
+	Status status = RUSD_OK;
+	Op op;
+
+	if (!budgets_cover(snapshot->access->shm, body))
+		return RUSD_OK;
+	tally.count = 0;
+	while (status == RUSD_OK && (status = path_next(&walk, &op)) == RUSD_OK)
+		if (op.header->kind == OP_PUT)
+			status = budgets_charge(snapshot, &op, walk.compares, &tally, exceeded);
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
 apply_txn(Store *store, const EntryBody *body, ApplyResult *result)
 {
 	Choices choices = {0};

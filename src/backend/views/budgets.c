@@ -108,7 +108,7 @@ fill_budget(RpcCall *call, const Snapshot *snapshot, const BudgetState *budget,
 	memcpy(name, budget->name, budget->length);
 	rusdpb__budget__init(message);
 	message->bytes = limit_of(budget, BUDGET_BYTES);
-	message->writes = limit_of(budget, BUDGET_WRITES);
+	message->writes = budget->of == BUDGET_OF_USER ? limit_of(budget, BUDGET_WRITES) : 0;
 	message->watches = limit_of(budget, BUDGET_WATCHES);
 	message->connections = limit_of(budget, BUDGET_CONNECTIONS);
 	if (budget->of == BUDGET_OF_USER)

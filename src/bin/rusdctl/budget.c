@@ -77,11 +77,33 @@ tell_budget(const void *reply, char **argv, const char *done)
 	return 0;
 }
 
+/* The budget is already set, so a failed lookup only costs the warning. */
+static void
+warn_if_exempt(char *name)
+{
+	Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+	const Etcdserverpb__AuthUserGetResponse *user;
+	bool is_exempt = strcmp(name, "root") == 0; /* it gets the role before authentication starts */
+	const char *error;
+	int status;
+
+	request.name = name;
+	user = ctl_attempt(&user_get_method, &request.base, &status, &error);
+	for (size_t i = 0; user != NULL && i < user->n_roles; i++)
+		is_exempt |= strcmp(user->roles[i], "root") == 0;
+	if (is_exempt)
+		fprintf(
+			stderr,
+			"Warning: this budget has no effect on %s: the root role is exempt from user budgets\n",
+			name);
+}
+
 static int
 run_budget_set(int argc, char **argv)
 {
 	Rusdpb__BudgetSetRequest request = RUSDPB__BUDGET_SET_REQUEST__INIT;
 	Named named = named_by(argc, argv, "set");
+	const void *reply;
 
 	request.user = named.user;
 	request.prefix = named.prefix;
@@ -89,7 +111,10 @@ run_budget_set(int argc, char **argv)
 	request.writes = take_limit("writes", writes_text);
 	request.watches = take_limit("watches", watches_text);
 	request.connections = take_limit("connections", connections_text);
-	return tell_budget(ctl_call(&budget_set_method, &request.base), argv, "updated");
+	reply = ctl_call(&budget_set_method, &request.base);
+	if (*named.user != '\0')
+		warn_if_exempt(named.user);
+	return tell_budget(reply, argv, "updated");
 }
 
 static int

@@ -48,15 +48,6 @@ struct SharedSnapshot
 
 #define BUDGET_TEXT_BYTES 384
 
-/* What the keys with a prefix store, for budgets.c. */
-typedef struct StoredBytes
-{
-	uint64_t budget; /* the number that names the budget (budget_of_key) */
-	uint64_t root;   /* number of the root that stores so much */
-	uint64_t bytes;  /* that, and what this backend has let pass since */
-	uint64_t read_ns;
-} StoredBytes;
-
 #define SEQUENCE_BUCKETS 256
 
 typedef struct WatchHub WatchHub;
@@ -138,8 +129,6 @@ struct Rpc
 	Asked *by_sequence[SEQUENCE_BUCKETS];
 	uint32_t proposals;  /* how many proposals have begun and wait for their reply */
 	bool changes_rights; /* a proposal that changes users or roles waits for its reply */
-	/* These fields are for budgets.c. */
-	StoredBytes stored[4];
 	char exceeded[BUDGET_TEXT_BYTES]; /* says which budget was exceeded most recently */
 	ReadRounds reads;
 	/*
@@ -472,12 +461,6 @@ extern Status answer_reply(RpcCall *call, const Reply *reply, const Snapshot *sn
 						   const AnswerPart *parts, uint32_t count, uint64_t length);
 
 /* ---- budgets.c ---- */
-/*
- * Returns RUSD_BUDGET_EXCEEDED if a put among the operations exceeds the budget of a prefix, and which
- * budget that is.
- */
-extern Status budgets_judge_puts(Rpc *rpc, const Snapshot *snapshot, const uint8_t *ops,
-								 size_t length, BudgetState *exceeded);
 /* Counts a refusal, and notes for the client which budget is used up.  Returns RUSD_BUDGET_EXCEEDED. */
 extern Status budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit);
 /*

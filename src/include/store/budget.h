@@ -19,4 +19,16 @@
 extern Status budget_first(RecordWalk *walk, const Snapshot *snapshot, BudgetOf of);
 extern Status budget_read(const RecordWalk *walk, BudgetOf of, BudgetState *budget);
 
+/* From this level on, byte budgets are also checked when an entry is applied. */
+#define LEVEL_EXACT_BUDGETS 13
+/*
+ * A prefix has no rate limit.  That field holds its size when the budget was set, if it already
+ * exceeded the budget, and is thus replicated and backed up with the limits.
+ */
+#define BUDGET_BASELINE BUDGET_WRITES
+
+/* Returns RUSD_BUDGET_EXCEEDED, and the budget, if the puts that the entry would execute exceed one. */
+extern Status store_check_budgets(const Snapshot *snapshot, const EntryBody *body,
+								  BudgetState *exceeded);
+
 #endif /* STORE_BUDGET_H */

@@ -27,7 +27,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/large_requests.py --server $(BUILD)/rusd" "test/cluster/much_work.py --server $(BUILD)/rusd" \
 		"test/cluster/atonce.py --server $(BUILD)/rusd" "test/cluster/connections.py --server $(BUILD)/rusd" "test/cluster/pool.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/compaction.py --server $(BUILD)/rusd" \
 		"test/cluster/counted.py --server $(BUILD)/rusd" "test/cluster/monitored.py --server $(BUILD)/rusd" "test/cluster/logs.py --server $(BUILD)/rusd" \
-		"test/cluster/audit.py --server $(BUILD)/rusd $(seed)" \
+		"test/cluster/audit.py --server $(BUILD)/rusd $(seed)" "test/cluster/restoring.py --server $(BUILD)/rusd" \
 		"test/cluster/unix.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/unixmembers.py --server $(BUILD)/rusd" "test/cluster/membership.py --server $(BUILD)/rusd" \
 		"test/cluster/mending.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/learners.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/growing.py --server $(BUILD)/rusd" "test/cluster/quota.py --server $(BUILD)/rusd" "test/cluster/full.py --server $(BUILD)/rusd" "test/cluster/waldir.py --server $(BUILD)/rusd" \

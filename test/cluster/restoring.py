@@ -94,7 +94,7 @@ def compacted_store_keeps_its_size(program: str) -> None:
 
 
 def memory_is_bounded(program: str) -> None:
-    """Source and store take 250 MB each."""
+    """Source and store take 250 MB each.  The bound allows for what a fast machine maps within one timer tick."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
             Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s"]) as old, closing(Client(old.endpoint)) as client:
         ctl(old, "snapshot", "save", "empty")
@@ -105,9 +105,11 @@ def memory_is_bounded(program: str) -> None:
         old.stop(signal.SIGKILL)
         for source in [old.data + "/member/snap/db"], [old.directory + "/empty", "--archive", archive]:
             with Node(program, start=False) as new:
-                peak = number(restore(new, *source), "peak-kib") * 1024
+                output = restore(new, *source)
+                check("must fit into memory" not in output, output)
+                peak = number(output, "peak-kib") * 1024
                 print("# peak memory: %d MiB" % (peak // MIB))
-                check(peak < 250000000, "restoring %s takes %d bytes" % (source, peak))
+                check(peak < 350000000, "restoring %s takes %d bytes" % (source, peak))
                 check(not glob.glob(new.directory + "/**/rusd-scratch*", recursive=True), "a temporary file is left")
                 check(number(ctl(new, "hashkv", "--data-dir", new.data, "-w", "json"), '"hash') == expected, "the hashes differ")
 

@@ -25,10 +25,13 @@ static Status
 move_leaves(Store *store, TreeWriter *tree, const TreeMoveBounds *bounds, bool *done)
 {
 	const ClockOps *clock = store->clock;
+	bool is_appended = tree->is_appended;
 	uint64_t began = clock->monotonic_ns(clock);
 	Status status = RUSD_OK;
 
 	*done = false;
+	/* Reserving a run of pages for leaves could take the last low pages from their chains. */
+	tree->is_appended = false;
 	for (uint32_t i = 0;
 		 i < MOVE_LEAVES && status == RUSD_OK && !*done && !tree_move_is_used_up(bounds) &&
 		 (i == 0 || (clock->monotonic_ns(clock) - began < STEP_NS && !frames_are_full(store->shm)));
@@ -37,6 +40,7 @@ move_leaves(Store *store, TreeWriter *tree, const TreeMoveBounds *bounds, bool *
 		status = tree_move_down(tree, store->moving, bounds, done);
 		store->moving_tries = status == RUSD_AGAIN ? store->moving_tries + 1 : 0;
 	}
+	tree->is_appended = is_appended;
 	return status == RUSD_AGAIN && tree->root.birth == space_root(store->space) ? RUSD_OK : status;
 }
 

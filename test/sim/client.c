@@ -234,8 +234,8 @@ check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t k
 	status = range_get(snapshot, (Bytes){(const uint8_t *) name, 3}, revision + 1, 0, &item);
 	if (status == RUSD_OK)
 	{
-		length = Min(item.cell.value_length - sizeof(KeyRecord), sizeof(value) - 1);
-		status = tree_read_value(&client->access, &item.cell, sizeof(KeyRecord), (uint8_t *) value,
+		length = Min(item.value_length, sizeof(value) - 1);
+		status = tree_read_value(&client->access, &item.cell, item.value_offset, (uint8_t *) value,
 								 length, &hint);
 	}
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)

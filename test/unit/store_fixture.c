@@ -84,15 +84,18 @@ open_store(Fixture *fixture, const RootState *state, const uint64_t *used, uint6
 }
 
 uint64_t fixture_links_after = UINT64_MAX;
+uint64_t fixture_packs_after = 0;
 
 static void
 link_when_due(Fixture *fixture)
 {
-	EntryLevel level = {.level = LEVEL_CLEARED};
+	bool packs = fixture->index >= fixture_packs_after;
+	EntryLevel level = {.level = packs ? LEVEL_PACKED : LEVEL_CLEARED};
 
-	if (fixture->links || fixture->index < fixture_links_after)
+	if (fixture->index < fixture_links_after || (fixture->links && fixture->packs == packs))
 		return;
 	fixture->links = true;
+	fixture->packs = packs;
 	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
 	/* The tests count their own entries. */
 	fixture->index--;
@@ -497,7 +500,7 @@ check_version(Fixture *fixture, const TreeCell *cell, const ModelVersion *versio
 	assert_int_equal(item.lease, version->lease);
 	assert_int_equal(item.value_length, version->value.length);
 	value = malloc(item.value_length + 1);
-	assert_int_equal(tree_read_value(&fixture->reader, &item.cell, sizeof(KeyRecord), value,
+	assert_int_equal(tree_read_value(&fixture->reader, &item.cell, item.value_offset, value,
 									 item.value_length, &hint),
 					 RUSD_OK);
 	if (item.value_length > 0)
@@ -652,12 +655,14 @@ fixture_check_reads(Fixture *fixture, int64_t from)
 int
 fixture_run(const char *name, const struct CMUnitTest *tests, size_t count)
 {
-	static const uint64_t links_after[] = {UINT64_MAX, 0, 150};
+	static const uint64_t links_after[] = {UINT64_MAX, 0, 0, 150};
+	static const uint64_t packs_after[] = {UINT64_MAX, UINT64_MAX, 0, 220};
 	int failed = 0;
 
 	for (size_t i = 0; i < lengthof(links_after); i++)
 	{
 		fixture_links_after = links_after[i];
+		fixture_packs_after = packs_after[i];
 		failed += _cmocka_run_group_tests(name, tests, count, NULL, NULL);
 	}
 	return failed;

@@ -107,6 +107,7 @@ typedef struct Fixture
 	uint32_t slot;
 	uint64_t index;
 	bool links;
+	bool packs;
 	int64_t quota;
 	Text payload;
 	Model model;
@@ -118,6 +119,8 @@ typedef struct Fixture
  * are.  main() runs the tests of the store with several numbers (fixture_run).
  */
 extern uint64_t fixture_links_after;
+/* The same for LEVEL_PACKED, once versions are linked.  The default is 0. */
+extern uint64_t fixture_packs_after;
 extern Fixture *fixture_create(uint64_t frames, int64_t quota);
 extern void fixture_destroy(Fixture *fixture);
 /* Another store over the last published root, as after a restart whose pages are all in memory. */
@@ -152,7 +155,7 @@ extern void fixture_check(Fixture *fixture);
 /* COMPACT-7: at revisions from `from` on, every key is as the model has it. */
 extern void fixture_check_reads(Fixture *fixture, int64_t from);
 
-/* Runs the tests with versions that are not linked, with linked ones, and with a change in the middle. */
+/* Runs the tests with unlinked, linked and packed versions, and with both upgrades in the middle. */
 struct CMUnitTest;
 extern int fixture_run(const char *name, const struct CMUnitTest *tests, size_t count);
 

@@ -36,20 +36,23 @@ typedef struct Shape
 	bool ascending;
 	uint32_t deletes; /* per cent */
 	bool halves;      /* overflow pages may be halves */
+	bool mixes;       /* cells are packed or not at random */
 } Shape;
 
 static const Shape shapes[] = {
-	{"short keys", 20000, 3000, 0, 12, 60, 1, false, 30, false},
-	{"keys of one prefix", 20000, 3000, 40, 20, 300, 1, false, 30, false},
-	{"many versions of few keys", 15000, 40, 10, 8, 200, 4000, false, 25, false},
-	{"numbers alone", 20000, 1, 0, 0, 24, 1 << 20, true, 20, false},
-	{"values in overflow pages", 4000, 400, 5, 20, 30000, 3, false, 45, false},
-	{"keys around the inline limit", 5000, 400, 900, 300, 100, 2, false, 40, false},
-	{"long keys that differ late", 1500, 120, 20000, 200, 2000, 2, false, 40, false},
-	{"long keys, many versions", 1500, 6, 3000, 10, 100, 1000, false, 40, false},
-	{"cells of all sizes", 8000, 1000, 0, 1024, 2200, 1, false, 45, false},
-	{"values in halves of pages", 8000, 1000, 5, 20, 14000, 3, false, 45, true},
-	{"long keys in halves of pages", 1500, 120, 5000, 9000, 2000, 2, false, 40, true},
+	{"short keys", 20000, 3000, 0, 12, 60, 1, false, 30, false, false},
+	{"keys of one prefix", 20000, 3000, 40, 20, 300, 1, false, 30, false, false},
+	{"many versions of few keys", 15000, 40, 10, 8, 200, 4000, false, 25, false, false},
+	{"numbers alone", 20000, 1, 0, 0, 24, 1 << 20, true, 20, false, false},
+	{"values in overflow pages", 4000, 400, 5, 20, 30000, 3, false, 45, false, false},
+	{"keys around the inline limit", 5000, 400, 900, 300, 100, 2, false, 40, false, false},
+	{"long keys that differ late", 1500, 120, 20000, 200, 2000, 2, false, 40, false, false},
+	{"long keys, many versions", 1500, 6, 3000, 10, 100, 1000, false, 40, false, false},
+	{"cells of all sizes", 8000, 1000, 0, 1024, 2200, 1, false, 45, false, false},
+	{"values in halves of pages", 8000, 1000, 5, 20, 14000, 3, false, 45, true, false},
+	{"long keys in halves of pages", 1500, 120, 5000, 9000, 2000, 2, false, 40, true, false},
+	{"tiny cells in both layouts", 8000, 4000, 0, 4, 3, 3, false, 25, false, true},
+	{"large cells in both layouts", 4000, 600, 5, 1300, 4000, 3, false, 40, true, true},
 };
 
 typedef struct Snapshot
@@ -151,6 +154,7 @@ operate(Run *run)
 	uint64_t dice = random_below(&run->random, 100);
 	TreeKey key = random_key(run);
 
+	run->writer.packs = run->shape->mixes && random_below(&run->random, 8) > 0;
 	if (run->model.count > 0 && random_below(&run->random, 3) == 0)
 	{
 		key = existing_key(run);
@@ -352,6 +356,7 @@ begin_run(Run *run, const Shape *shape)
 	assert_int_equal(space_create(run->shm, 0, NULL, 0, &run->space), RUSD_OK);
 	run->writer = pages_writer(run->shm, run->space);
 	run->writer.halves = shape->halves;
+	run->writer.packs = shape->mixes;
 	run->key_buffer = malloc(shape->prefix + shape->key_longest + 1);
 	run->seen = calloc(map_words(FRAMES), sizeof(uint64_t));
 }
@@ -861,6 +866,8 @@ main(int argc, char **argv)
 		WITH(random_work, 8),
 		WITH(random_work, 9),
 		WITH(random_work, 10),
+		WITH(random_work, 11),
+		WITH(random_work, 12),
 		WITH(leaves_are_filled, 0),
 		WITH(leaves_are_filled, 1),
 		WITH(leaves_are_filled, 2),
@@ -870,15 +877,17 @@ main(int argc, char **argv)
 		WITH(leaves_are_filled, 8),
 		WITH(leaves_are_filled, 9),
 		WITH(leaves_are_filled, 10),
+		WITH(leaves_are_filled, 12),
 		cmocka_unit_test(filled_leaves_have_little_room_left),
 		WITH(pages_move_down, 0),
 		WITH(pages_move_down, 4),
 		WITH(pages_move_down, 6),
 		WITH(pages_move_down, 9),
+		WITH(pages_move_down, 12),
 		cmocka_unit_test(moving_leaves_frames_free),
 	};
 
-	StaticAssert(lengthof(shapes) == 11, "a shape is not run");
+	StaticAssert(lengthof(shapes) == 13, "a shape is not run");
 	if (argc == 3 && strcmp(argv[1], "--corpus") == 0)
 		return write_corpus(argv[2]);
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -351,13 +351,15 @@ test_few_frames(void **state)
 {
 	Fixture *fixture = fixture_create(80, -1);
 	Snapshot snapshots[SNAPSHOT_PINS];
+	char value[128] = "";
 	int pinned = 0;
 
 	(void) state;
+	memset(value, 'v', sizeof(value) - 1);
 	for (; pinned < SNAPSHOT_PINS && store_root(fixture->store)->pages_free > 24; pinned++)
 	{
 		for (int i = 0; i < 40; i++)
-			(void) fixture_put(fixture, i % 2 ? "a" : "b", "a value of some length");
+			(void) fixture_put(fixture, i % 2 ? "a" : "b", value);
 		snapshots[pinned] = fixture_snapshot(fixture);
 	}
 	assert_int_equal(fixture_compact(fixture, 40, false).status, RUSD_OK);

@@ -147,7 +147,6 @@ static const Field fields[] = {
 	AT(stored_inner, TreePage, prefix, 30, 2),
 	AT(stored_inner, TreePage, slots[1].head, 40, 0x30333600),
 	AT(stored_inner, TreePage, slots[1].offset, 44, 7953),
-	AT(stored_inner, TreePage, slots[1].length, 46, 49),
 	AT(stored_leaf, TreePage, header.kind, 4, 1),
 	AT(stored_leaf, TreePage, level, 24, 0),
 	AT(stored_leaf_cell, LeafCell, hi, 0, ~UINT64_C(204)),
@@ -323,6 +322,19 @@ fields_are_where_they_were(void **state)
 	}
 }
 
+/* AT() cannot describe bit-fields. */
+static void
+a_slot_has_its_length_below_the_packed_bit(void **state)
+{
+	TreeSlot slot;
+
+	(void) state;
+	memcpy(&slot, stored_inner + 40, sizeof(slot));
+	assert_true(slot.length == 49 && !slot.packed);
+	memcpy(&slot, (uint8_t[]){0, 0, 0, 0, 0, 0, 0x31, 0x81}, sizeof(slot));
+	assert_true(slot.length == 0x131 && slot.packed);
+}
+
 static void
 numbers_stand_for_what_they_did(void **state)
 {
@@ -338,6 +350,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(fields_are_where_they_were),
+									   cmocka_unit_test(a_slot_has_its_length_below_the_packed_bit),
 									   cmocka_unit_test(numbers_stand_for_what_they_did)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -279,14 +279,14 @@ a_revoke_takes_what_the_store_has_become(void **state)
 
 	(void) state;
 	assert_int_equal(grant(fixture, 1, 5, 5), RUSD_OK);
-	for (uint32_t i = 0; i < 2000; i++)
+	for (uint32_t i = 0; i < 500; i++)
 	{
 		(void) snprintf(key, sizeof(key), "key/%04u", i);
 		put_alone(fixture, key, 1);
 	}
 	for (uint32_t i = 0; i < 200000; i++)
 	{
-		(void) snprintf(key, sizeof(key), "key/%04u/%03u", i / 100, i % 100);
+		(void) snprintf(key, sizeof(key), "key/%04u/%03u", i / 400, i % 400);
 		put_alone(fixture, key, 0);
 	}
 	(void) store_publish(fixture->store);

@@ -78,7 +78,9 @@ renew(void *arg, const TreeCell *replaced, TreeValue *value)
 		assert_int_equal(replaced->value_length, run->known[known->before].length);
 		parts[1] = inline_value(replaced);
 	}
-	assert_int_equal(tree_append_record(&run->records, &key, 5, parts, 2, replaced), RUSD_OK);
+	assert_int_equal(
+		tree_append_record(&run->records, &key, &(TreeValue){5, parts[0], parts[1]}, replaced),
+		RUSD_OK);
 	model_value(change, run->value, known->length);
 	*value = (TreeValue){.flags = 1,
 						 .head = {run->value, Min(known->length, 24)},
@@ -89,8 +91,8 @@ renew(void *arg, const TreeCell *replaced, TreeValue *value)
 static void
 change_one(Run *run)
 {
-	/* Around 2,000 bytes, a cell is as large as it can be. */
-	static const size_t bounds[5][2] = {{0, 40}, {0, 40}, {200, 400}, {900, 2100}, {2000, 30000}};
+	/* Around 2,000 bytes, or 2,700 if packed, a cell is as large as it can be. */
+	static const size_t bounds[5][2] = {{0, 40}, {0, 40}, {200, 400}, {900, 2800}, {2000, 30000}};
 	const size_t *bound = bounds[random_below(&run->random, 5)];
 	uint32_t key = (uint32_t) random_below(&run->random, KEYS);
 	TreeKey at;
@@ -222,6 +224,7 @@ replaced_values_are_records_until_they_are_cut_off(void **state)
 	cut(run, 1, false);
 	while (run->count < CHANGES)
 	{
+		run->newest.packs = run->records.packs = run->count > CHANGES / 2;
 		change_one(run);
 		if (random_below(&run->random, 20) == 0)
 			publish(run);
@@ -258,8 +261,9 @@ leaves_are_cut_off_unread(void **state)
 	writer = pages_writer(shm, space);
 	writer.weigh = weigh_record;
 	for (uint64_t i = 1; i <= 30000; i++)
-		assert_int_equal(tree_append_record(&writer, &(TreeKey){.hi = i}, 0, &part, 1, NULL),
-						 RUSD_OK);
+		assert_int_equal(
+			tree_append_record(&writer, &(TreeKey){.hi = i}, &(TreeValue){.head = part}, NULL),
+			RUSD_OK);
 	assert_int_equal(tree_seek(&cursor, &writer.access, writer.root, &(TreeKey){.hi = 0}), RUSD_OK);
 	while (cursor.cell.hi < 28800)
 	{

@@ -76,6 +76,44 @@ a_get_is_one_search(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Skip pointers must also work across deletions, and for a watch that lags behind a compaction. */
+static void
+an_event_of_a_hot_key_takes_a_search_per_digit(void **state)
+{
+	Fixture *fixture;
+	Snapshot snapshot;
+	ChangeWalk walk;
+	uint32_t events = 0;
+	Status status;
+
+	(void) state;
+	if (fixture_packs_after != 0)
+		return;
+	fixture = fixture_create(4000, -1);
+	for (uint32_t i = 0; i < 6000; i++)
+	{
+		(void) (i % 3 == 2 ? fixture_delete(fixture, "k", "") : fixture_put(fixture, "k", "v"));
+		if (i == 5000)
+			assert_int_equal(fixture_compact(fixture, 4500, false).status, RUSD_OK);
+	}
+	snapshot = fixture_snapshot(fixture);
+	for (status = changes_first(&walk, &snapshot, 0); status == RUSD_OK;
+		 status = changes_next(&walk))
+	{
+		VersionSource source;
+		TreeCell version;
+
+		searches = 0;
+		assert_int_equal(change_version(&source, &snapshot, &walk.change, &version), RUSD_OK);
+		assert_int_equal(~version.hi, 2 + events++);
+		/* The key index, the restart at the compaction, and four digits. */
+		assert_in_range(searches, 0, 6);
+	}
+	assert_int_equal(events, 6000);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 /* Each page of a list has the number of all keys that follow.  The changes are too many to be counted. */
 static void
 a_page_of_the_past_searches_only_for_its_keys(void **state)
@@ -195,6 +233,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_get_is_one_search),
+		cmocka_unit_test(an_event_of_a_hot_key_takes_a_search_per_digit),
 		cmocka_unit_test(a_page_of_the_past_searches_only_for_its_keys),
 		cmocka_unit_test(a_hash_searches_once_for_a_version),
 		cmocka_unit_test(a_hash_of_old_versions_keeps_to_its_steps),

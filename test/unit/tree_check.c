@@ -123,7 +123,7 @@ check_leaf(TreeCheck *check, const TreePage *page)
 		TreeCell cell;
 		Status status = tree_check_order(check, page, i);
 
-		leaf_cell_view(page_cell(page, i), &cell);
+		leaf_cell_view(page_span(page, i), &cell);
 		if (status == RUSD_OK && cell.key_overflow_page != PAGE_NONE)
 			status = check_chain(check, cell.key_overflow_page, cell.key_overflow_birth,
 								 cell.key_length - cell.key_inline.length, page->header.birth);

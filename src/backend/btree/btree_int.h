@@ -18,8 +18,9 @@ typedef struct TreeSlot
 {
 	/* The four key bytes that follow the page's prefix: big-endian, filled up with zero bytes. */
 	uint32_t head;
-	uint16_t offset; /* of the cell, from the beginning of the page */
-	uint16_t length; /* of the cell */
+	uint16_t offset;      /* of the cell, from the beginning of the page */
+	uint16_t length : 15; /* of the cell */
+	uint16_t packed : 1;  /* the layout of a leaf cell (treecell.c) */
 } TreeSlot;
 
 typedef struct TreePage
@@ -49,6 +50,11 @@ StaticAssert(sizeof(TreeSlot) == 8, "disk format");
  * Records may be longer.  They are only appended, so no page of theirs is ever split between its cells.
  */
 #define TREE_RECORD_MAX (TREE_CELL_MAX + TREE_RECORD_MORE)
+/* Three packed cells or records fit into a page, which also suffices for a split. */
+#define LEAF_CELL_MAX (TREE_PAGE_ROOM / 3 - sizeof(TreeSlot))
+/* The size of a packed cell without chains, key and value. */
+#define PACKED_HEAD_MIN 4
+#define PACKED_HEAD_MAX 23
 /* The cell of a key longer than TREE_KEY_INLINE_MAX holds this many of its first bytes. */
 #define TREE_LONG_KEY_PREFIX 256
 /* The inline bytes of a long key must include the prefix and the four bytes of TreeSlot.head. */
@@ -67,6 +73,8 @@ StaticAssert(sizeof(TreeSlot) == 8, "disk format");
  * them, but for the order they count as none.
  */
 #define FORM_RECORD 8
+/* A packed record whose key omits the prefix that it shares with the next cell [btree-10]. */
+#define FORM_SUFFIX 4
 
 /* A reference to a chain of overflow pages. */
 typedef struct __attribute__((packed)) ChainRef
@@ -142,6 +150,56 @@ page_cell(const TreePage *page, uint32_t position)
 	return (const uint8_t *) page + page->slots[position].offset;
 }
 
+/* An encoded cell, in a page or in a buffer. */
+typedef struct CellSpan
+{
+	const void *cell;
+	uint32_t length;
+	bool packed;
+} CellSpan;
+
+static inline CellSpan
+page_span(const TreePage *page, uint32_t position)
+{
+	const TreeSlot *slot = &page->slots[position];
+
+	return (CellSpan){page_cell(page, position), slot->length, slot->packed};
+}
+
+static inline CellSpan
+inner_span(const void *cell, uint32_t length)
+{
+	return (CellSpan){cell, length, false};
+}
+
+static inline uint8_t
+leaf_form(CellSpan cell)
+{
+	const uint8_t *bytes = cell.cell;
+
+	return cell.packed ? bytes[0] & 0x0f : bytes[offsetof(LeafCell, form)];
+}
+
+/* Returns how many leading key bytes the cell takes from the next one. */
+static inline uint32_t
+leaf_omitted(CellSpan cell)
+{
+	return cell.packed && (leaf_form(cell) & FORM_SUFFIX) != 0 ? ((const uint8_t *) cell.cell)[1]
+															   : 0;
+}
+
+static inline uint32_t
+leaf_chains_offset(CellSpan cell)
+{
+	return cell.packed ? 1 : sizeof(LeafCell);
+}
+
+static inline size_t
+leaf_cell_max(bool packed, bool is_record)
+{
+	return (packed ? LEAF_CELL_MAX : TREE_RECORD_MAX) - (is_record ? 0 : TREE_RECORD_MORE);
+}
+
 static inline InnerCell *
 inner_cell(const TreePage *page, uint32_t position)
 {
@@ -195,7 +253,7 @@ common_length(const uint8_t *a, size_t a_length, const uint8_t *b, size_t b_leng
 #define SET_OF_LEVEL(level) (2u + (level))
 
 StaticAssert(SET_OF_LEVEL(TREE_DEPTH_MAX - 1) < SHM_COPY_SETS, "each level has a set");
-StaticAssert(TREE_RECORD_MAX - sizeof(LeafCell) <= TREE_INLINE_MAX, "a TreeCell holds any cell");
+StaticAssert(LEAF_CELL_MAX <= TREE_INLINE_MAX, "a TreeCell holds any cell");
 
 static inline TreeStep
 step_at(const TreePage *page, int depth, uint32_t position)
@@ -220,31 +278,55 @@ step_reload(PageAccess *access, TreeStep *step, const TreePage **page)
 	return status;
 }
 
+/* ---- treecell.c: leaf cells ---- */
+typedef struct LeafParts
+{
+	TreeKey key; /* key and value have only the inline bytes */
+	TreeValue value;
+	ChainRef key_chain; /* length 0: none */
+	ChainRef value_chain;
+	uint8_t omitted; /* see leaf_omitted() */
+	bool is_record;
+	bool packed;
+} LeafParts;
+
+/* `buffer` has LEAF_CELL_MAX bytes. */
+extern CellSpan leaf_cell_encode(const LeafParts *parts, uint8_t *buffer);
+extern void leaf_key(CellSpan cell, CellKey *key);
+/* The view points into the cell, and its key lacks the first leaf_omitted() bytes. */
+extern void leaf_cell_view(CellSpan cell, TreeCell *view);
+/* Copies those bytes to `key`. */
+extern void leaf_restore_prefix(const TreePage *leaf, uint32_t position, uint8_t *key);
+/* The cell must be in a writable page. */
+extern void leaf_set_flags(CellSpan cell, uint8_t flags);
+extern bool leaf_cell_is_sane(CellSpan cell, uint32_t *following);
+
+static inline void
+leaf_weigh(CellSpan cell, TreeWeigh weigh, TreeSum *sum)
+{
+	TreeCell view;
+
+	memset(sum, 0, sizeof(*sum));
+	leaf_cell_view(cell, &view);
+	weigh(&view, sum);
+}
+
 /* ---- treepage.c: cells in one page ---- */
-extern void leaf_key(const LeafCell *cell, CellKey *key);
 extern void inner_key(const InnerCell *cell, CellKey *key);
 extern void page_key(const TreePage *page, uint32_t position, CellKey *key);
-/* The view points into the page, so it is valid only as long as the pointer to the page. */
-extern void leaf_cell_view(const LeafCell *cell, TreeCell *view);
 
-/*
- * A cell for page_fill(), which replaces all cells of a page.  The new cells must not lie in that
- * page itself.
- */
-typedef struct CellSpan
-{
-	const void *cell;
-	uint32_t length;
-} CellSpan;
 /* The largest number of cells in a page, and one more for the new cell in a split. */
-#define PAGE_CELLS_MAX (TREE_PAGE_ROOM / (sizeof(LeafCell) + sizeof(TreeSlot)) + 2)
+#define PAGE_CELLS_MAX (TREE_PAGE_ROOM / (PACKED_HEAD_MIN + sizeof(TreeSlot)) + 2)
 
 extern void page_init(TreePage *page, uint32_t level);
+/* Replaces all cells of the page.  The new ones must lie elsewhere. */
 extern void page_fill(TreePage *page, uint32_t level, const CellSpan *cells, uint32_t count);
 extern uint32_t page_spans(const TreePage *page, CellSpan *cells);
 /* Adds a cell.  If it does not fit, returns false and changes nothing. */
-extern bool page_put(TreePage *page, uint32_t position, const void *cell, uint32_t length);
+extern bool page_put(TreePage *page, uint32_t position, CellSpan cell);
 extern void page_drop(TreePage *page, uint32_t position);
+/* Lengthens the prefix, if cells have left that kept it short. */
+extern void page_extend_prefix(TreePage *page);
 
 /* ---- treesearch.c ---- */
 /*
@@ -284,7 +366,7 @@ extern Status chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint
 extern Status chain_compare(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length,
 							Bytes bytes, int *order);
 /* The following two functions free all overflow pages that the cell refers to. */
-extern Status leaf_free_chains(TreeWriter *writer, const LeafCell *cell);
+extern Status leaf_free_chains(TreeWriter *writer, CellSpan cell);
 extern Status inner_free_chain(TreeWriter *writer, const InnerCell *cell);
 
 /* ---- treepath.c: the writer's way from the root to a leaf ---- */
@@ -312,7 +394,7 @@ extern void path_make_writable(TreeWriter *writer, TreePath *path);
 /* Corrects the sums of weights that the inner pages of the path have for each child. */
 extern void path_change_sums(TreePath *path, const TreeSum *plus, const TreeSum *minus);
 /* Adds a cell, and splits pages that have no room.  The path is not valid afterwards. */
-extern Status path_put(TreeWriter *writer, TreePath *path, const void *cell, uint32_t length);
+extern Status path_put(TreeWriter *writer, TreePath *path, CellSpan cell);
 /*
  * Removes or merges the pages of the path that have become too empty, from its end on.  The path is not valid
  * afterwards.
@@ -328,9 +410,9 @@ extern Status path_merge(TreeWriter *writer, TreePath *path, int step, const Tre
  * Builds the inner cell for a leaf `child` that begins with `right_cell`, behind one that ends with `left_cell`.
  * `buffer` has room for half a page.
  */
-extern Status separator_build(TreeWriter *writer, const LeafCell *left_cell,
-							  const LeafCell *right_cell, const TreePage *child, const TreeSum *sum,
-							  uint8_t *buffer, uint32_t *length);
+extern Status separator_build(TreeWriter *writer, CellSpan left_cell, CellSpan right_cell,
+							  const TreePage *child, const TreeSum *sum, uint8_t *buffer,
+							  uint32_t *length);
 /* Removes a cell, and merges pages that get too empty.  The path is not valid afterwards. */
 extern Status path_drop(TreeWriter *writer, TreePath *path);
 /* The same for an inner page at the end of the path, whose first `count` children are gone. */
@@ -338,6 +420,17 @@ extern Status path_drop_children(TreeWriter *writer, TreePath *path, uint32_t co
 
 /* While the root has only one child, makes that child the root. */
 extern Status root_lower(TreeWriter *writer, TreeRoot *root);
+
+/* ---- treeshift.c: the path must be writable, and stays valid ---- */
+/* Can the separator at this position be replaced by one for a leaf that begins with `right`? */
+extern bool separator_fits(const TreePage *parent, uint32_t position, CellSpan right);
+/* Moves the first cells of the next sibling, but not all, into the path's leaf. */
+extern Status path_take_cells(TreeWriter *writer, TreePath *path, uint32_t count);
+/*
+ * If the path's leaf has no space for the cell, tries to move other cells to its siblings.  Without
+ * `may_copy`, it uses only siblings that are already writable.
+ */
+extern Status path_make_room(TreeWriter *writer, TreePath *path, CellSpan cell, bool may_copy);
 
 static inline TreePage *
 fresh_page(TreeWriter *writer, uint32_t level)

@@ -246,12 +246,12 @@ chain_compare(PageAccess *access, uint64_t page, uint64_t birth, uint64_t length
 }
 
 Status
-leaf_free_chains(TreeWriter *writer, const LeafCell *cell)
+leaf_free_chains(TreeWriter *writer, CellSpan cell)
 {
 	TreeCell view;
 	Status status = RUSD_OK;
 
-	if ((cell->form & (FORM_LONG_KEY | FORM_LONG_VALUE)) == 0)
+	if ((leaf_form(cell) & (FORM_LONG_KEY | FORM_LONG_VALUE)) == 0)
 		return RUSD_OK;
 	leaf_cell_view(cell, &view);
 	if (view.key_overflow_page != PAGE_NONE)

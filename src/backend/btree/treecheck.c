@@ -14,30 +14,6 @@
 
 /* Returns 0 if the lengths in the cell's head contradict each other. */
 static uint32_t
-leaf_cell_length(const LeafCell *cell, uint32_t room)
-{
-	uint32_t length = sizeof(LeafCell);
-	TreeCell view;
-
-	if (room < length || (cell->form & ~(FORM_LONG_KEY | FORM_LONG_VALUE | FORM_RECORD)) != 0)
-		return 0;
-	length += (cell->form & FORM_LONG_KEY) != 0 ? (uint32_t) sizeof(ChainRef) : 0;
-	length += (cell->form & FORM_LONG_VALUE) != 0 ? (uint32_t) sizeof(ChainRef) : 0;
-	length += (uint32_t) cell->key_inline + cell->value_inline;
-	if (length > room)
-		return 0;
-	leaf_cell_view(cell, &view);
-	if ((cell->form & FORM_LONG_KEY) != 0 &&
-		(view.key_overflow_page == PAGE_NONE || view.key_length <= cell->key_inline))
-		return 0;
-	if ((cell->form & FORM_LONG_VALUE) != 0 &&
-		(view.value_overflow_page == PAGE_NONE || view.value_length <= cell->value_inline))
-		return 0;
-	return length <= ((cell->form & FORM_RECORD) != 0 ? TREE_RECORD_MAX : TREE_CELL_MAX) ? length
-																						 : 0;
-}
-
-static uint32_t
 inner_cell_length(const InnerCell *cell, uint32_t room)
 {
 	uint32_t length = sizeof(InnerCell);
@@ -63,6 +39,7 @@ tree_page_is_sane(const PageHeader *header)
 	const TreePage *page = (const TreePage *) header;
 	uint32_t cells_begin;
 	uint32_t bytes = 0;
+	uint32_t following = 0;
 
 	if (header->kind == PAGE_OVERFLOW)
 		return header->used > 0 && header->used <= overflow_room(header->number);
@@ -76,18 +53,18 @@ tree_page_is_sane(const PageHeader *header)
 	if (header->used == 0 || header->used > PAGE_CELLS_MAX || page->prefix > TREE_PREFIX_MAX ||
 		page->bottom < cells_begin || page->bottom > PAGE_BYTES)
 		return false;
-	for (uint32_t i = 0; i < header->used; i++)
+	for (uint32_t i = header->used; i-- > 0;)
 	{
 		const TreeSlot *slot = &page->slots[i];
-		uint32_t length;
+		uint32_t length = slot->length;
 		CellKey key;
 
 		if (slot->offset < page->bottom || slot->offset > PAGE_BYTES ||
 			slot->length > PAGE_BYTES - slot->offset)
 			return false;
-		length = page_is_leaf(page) ? leaf_cell_length(page_cell(page, i), slot->length)
-									: inner_cell_length(page_cell(page, i), slot->length);
-		if (length == 0 || length != slot->length)
+		if (page_is_leaf(page) ? !leaf_cell_is_sane(page_span(page, i), &following)
+							   : length == 0 || slot->packed ||
+									 inner_cell_length(page_cell(page, i), length) != length)
 			return false;
 		bytes += length;
 		page_key(page, i, &key);

@@ -39,17 +39,28 @@ last_page(TreeCursor *cursor, const TreePage **page)
 static inline void
 export_cell(const Shm *shm, const TreePage *leaf, uint32_t position, TreeCell *cell)
 {
-	leaf_cell_view(page_cell(leaf, position), cell);
-	if (CELLS_SHARE_FRAMES && page_is_frame(shm, &leaf->header))
+	CellSpan span = page_span(leaf, position);
+	uint32_t omitted = leaf_omitted(span);
+
+	leaf_cell_view(span, cell);
+	if (CELLS_SHARE_FRAMES && likely(omitted == 0) && page_is_frame(shm, &leaf->header))
 		return;
 	cell->source.page = (uint32_t) leaf->header.number;
 	cell->source.birth = leaf->header.birth;
 	cell->source.offset = (uint16_t) (cell->shared - (const uint8_t *) leaf);
 	cell->source.length = (uint16_t) (cell->key_inline.length + cell->value_inline.length);
-	Check(leaf->header.number <= UINT32_MAX && cell->source.length <= sizeof(cell->own));
+	Check(leaf->header.number <= UINT32_MAX && omitted + cell->source.length <= sizeof(cell->own));
 	/* gcc would expand a memcpy() of bounded length to `rep movs`, which is slow for short cells. */
-	memmove(cell->own, cell->shared, cell->source.length);
+	memmove(cell->own + omitted, cell->shared, cell->source.length);
 	cell->shared = NULL;
+	if (likely(omitted == 0))
+		return;
+	leaf_restore_prefix(leaf, position, cell->own);
+	cell->key_length += omitted;
+	cell->key_inline.length += omitted;
+	cell->value_inline.offset += omitted;
+	cell->source.length = (uint16_t) cell->key_length;
+	cell->source.offset = 0; /* the bytes are not contiguous in the page */
 }
 
 static inline Status
@@ -285,6 +296,7 @@ tree_cell_at(PageAccess *access, uint64_t page, uint64_t birth, uint32_t positio
 void
 tree_bookmark(const TreeCell *cell, TreeBookmark *bookmark)
 {
+	Check(cell->shared != NULL || cell->source.offset != 0);
 	memcpy(bookmark->fields, cell, sizeof(bookmark->fields));
 	bookmark->crc = cell->shared != NULL ? 0 : crc32c(0, cell->own, cell->source.length);
 }
@@ -322,7 +334,7 @@ find_in_leaf(TreeCursor *cursor, const TreePage *leaf, TreeWeigh weigh, int step
 		TreeSum sum = {{0}};
 		TreeCell cell;
 
-		leaf_cell_view(page_cell(leaf, (uint32_t) position), &cell);
+		leaf_cell_view(page_span(leaf, (uint32_t) position), &cell);
 		weigh(&cell, &sum);
 		if (sum.weight[0] != 0)
 		{
@@ -429,7 +441,7 @@ weight_at(const TreePage *page, uint32_t position, TreeWeigh weigh)
 
 	if (!page_is_leaf(page))
 		return inner_cell(page, position)->sum[0];
-	leaf_cell_view(page_cell(page, position), &cell);
+	leaf_cell_view(page_span(page, position), &cell);
 	weigh(&cell, &sum);
 	return sum.weight[0];
 }

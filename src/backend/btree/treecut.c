@@ -93,9 +93,9 @@ visit_chains(TreeWriter *writer, PageAccess *access, const TreePage *leaf)
 	{
 		TreeCell cell;
 
-		leaf_cell_view(page_cell(leaf, i), &cell);
+		leaf_cell_view(page_span(leaf, i), &cell);
 		status = writer == NULL ? tree_follow_chains(access, &cell)
-								: leaf_free_chains(writer, page_cell(leaf, i));
+								: leaf_free_chains(writer, page_span(leaf, i));
 	}
 	return status;
 }

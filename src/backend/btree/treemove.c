@@ -48,7 +48,7 @@ tree_move_remember(TreeWriter *writer, TreeResume *resume, const TreePage *leaf)
 {
 	CellKey key;
 
-	leaf_key(page_cell(leaf, leaf->header.used - 1u), &key);
+	leaf_key(page_span(leaf, leaf->header.used - 1u), &key);
 	if (key.length > resume->capacity)
 	{
 		uint8_t *bytes = realloc(resume->bytes, key.length);
@@ -89,14 +89,6 @@ tree_move_has_room(const TreeWriter *writer, uint64_t pages, const TreeMoveBound
 #define LEAF_BELOW (TREE_PAGE_ROOM * 7 / 8)
 #define LEAF_FILL (TREE_PAGE_ROOM * 31 / 32)
 
-typedef struct FillWork
-{
-	uint8_t left[PAGE_BYTES];
-	uint8_t right[PAGE_BYTES];
-	uint8_t separator[PAGE_BYTES / 2];
-	CellSpan cells[2 * PAGE_CELLS_MAX];
-} FillWork;
-
 /* Returns how many of the first cells of `right` fit into `page`. */
 static uint32_t
 cells_that_fit(const TreePage *page, const TreePage *right)
@@ -110,59 +102,10 @@ cells_that_fit(const TreePage *page, const TreePage *right)
 		if (filled > LEAF_FILL)
 			break;
 	}
+	/* A front-coded record stays with its successor [btree-10]. */
+	while (count > 0 && leaf_omitted(page_span(right, count - 1)) > 0)
+		count--;
 	return count;
-}
-
-/* No separator is longer than the key behind it.  One of a long key would need pages of its own. */
-static bool
-separator_fits(const TreePage *parent, uint32_t position, const TreePage *right, uint32_t first)
-{
-	CellKey key;
-
-	page_key(right, first, &key);
-	return key.length <= TREE_KEY_INLINE_MAX &&
-		   page_filled(parent) - parent->slots[position].length + sizeof(InnerCell) +
-				   2 * sizeof(uint64_t) + key.length <=
-			   TREE_PAGE_ROOM;
-}
-
-/* Moves the first cells of the next leaf, but not all of them, into the one at the end of the path. */
-static Status
-take_cells(TreeWriter *writer, TreePath *path, const TreePage *right, uint32_t count)
-{
-	FillWork work;
-	TreePage *page = path->steps[path->depth - 1].page;
-	TreePage *parent = path->steps[path->depth - 2].page;
-	uint32_t position = path->steps[path->depth - 2].position;
-	bool is_new = right->header.birth == space_root(writer->space);
-	TreePage *rest = is_new ? (TreePage *) (uintptr_t) right : fresh_page(writer, 0);
-	uint32_t left_count;
-	uint32_t right_count;
-	uint32_t length;
-	TreeSum sum;
-	Status status;
-
-	memcpy(work.left, page, PAGE_BYTES);
-	memcpy(work.right, right, PAGE_BYTES);
-	left_count = page_spans((const TreePage *) work.left, work.cells);
-	right_count = page_spans((const TreePage *) work.right, work.cells + left_count) - count;
-	left_count += count;
-	page_fill(page, 0, work.cells, left_count);
-	page_fill(rest, 0, work.cells + left_count, right_count);
-	if (!is_new)
-		space_free(writer->space, right->header.number, right->header.birth);
-	page_sum(page, writer->weigh, &sum);
-	memcpy(inner_cell(parent, position)->sum, sum.weight, sizeof(sum.weight));
-	page_sum(rest, writer->weigh, &sum);
-	status = separator_build(writer, work.cells[left_count - 1].cell, work.cells[left_count].cell,
-							 rest, &sum, work.separator, &length);
-	if (status == RUSD_OK)
-		status = inner_free_chain(writer, inner_cell(parent, position + 1));
-	if (status != RUSD_OK)
-		return status;
-	page_drop(parent, position + 1);
-	Check(page_put(parent, position + 1, work.separator, length));
-	return RUSD_OK;
 }
 
 /* Fills the leaf at the end of the path with cells of those behind it that have the same parent. */
@@ -187,13 +130,13 @@ fill_leaf(TreeWriter *writer, TreePath *path, const TreeMoveBounds *bounds)
 			return status;
 		count = cells_that_fit(path->steps[last].page, right);
 		/* A root has two children at least [btree-3]. */
-		if (count == 0 ||
-			(count == right->header.used ? parent->header.used == 2
-										 : !separator_fits(parent, position + 1, right, count)))
+		if (count == 0 || (count == right->header.used
+							   ? parent->header.used == 2
+							   : !separator_fits(parent, position + 1, page_span(right, count))))
 			return RUSD_OK;
 		path_make_writable(writer, path);
 		if (count < right->header.used)
-			return take_cells(writer, path, right, count);
+			return path_take_cells(writer, path, count);
 		status = path_merge(writer, path, last, right, position);
 		if (status != RUSD_OK)
 			return status;
@@ -329,19 +272,19 @@ move_leaf_chains(TreeWriter *writer, TreePath *path, const TreeMoveBounds *bound
 
 	for (uint32_t i = 0; i < path->steps[step].page->header.used; i++)
 	{
-		LeafCell cell;
-		uint32_t offset = path->steps[step].page->slots[i].offset;
+		CellSpan span = page_span(path->steps[step].page, i);
+		uint32_t offset = path->steps[step].page->slots[i].offset + leaf_chains_offset(span);
+		TreeCell cell;
 		Status status = RUSD_OK;
 
-		memcpy(&cell, (uint8_t *) path->steps[step].page + offset, sizeof(cell));
-		offset += sizeof(LeafCell);
-		if ((cell.form & FORM_LONG_KEY) != 0)
+		leaf_cell_view(span, &cell);
+		if (cell.key_overflow_page != PAGE_NONE)
 		{
-			status = move_reference(writer, path, step, offset, cell.key_inline, bounds);
+			status = move_reference(writer, path, step, offset, cell.key_inline.length, bounds);
 			offset += sizeof(ChainRef);
 		}
-		if (status == RUSD_OK && (cell.form & FORM_LONG_VALUE) != 0)
-			status = move_reference(writer, path, step, offset, cell.value_inline, bounds);
+		if (status == RUSD_OK && cell.value_overflow_page != PAGE_NONE)
+			status = move_reference(writer, path, step, offset, cell.value_inline.length, bounds);
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -410,7 +353,7 @@ find_leaf(const TreeWriter *writer, PageAccess *access, const TreeResume *resume
 			CellKey key;
 			int order;
 
-			leaf_key(page_cell((const TreePage *) cursor.path[cursor.depth - 1].page,
+			leaf_key(page_span((const TreePage *) cursor.path[cursor.depth - 1].page,
 							   cursor.path[cursor.depth - 1].position),
 					 &key);
 			status = key_compare(access, &key, &resume->key, &order);

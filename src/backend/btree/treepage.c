@@ -11,40 +11,6 @@
 #include "btree_int.h"
 
 void
-leaf_key(const LeafCell *cell, CellKey *key)
-{
-	const uint8_t *next = (const uint8_t *) cell + sizeof(LeafCell);
-
-	key->hi = cell->hi;
-	key->lo = cell->lo;
-	key->inline_length = cell->key_inline;
-	key->length = cell->key_inline;
-	key->page = PAGE_NONE;
-	key->birth = 0;
-	if (unlikely((cell->form & (FORM_LONG_KEY | FORM_LONG_VALUE)) != 0))
-	{
-		if ((cell->form & FORM_LONG_KEY) != 0)
-		{
-			const ChainRef *chain = (const ChainRef *) next;
-
-			key->length = chain->length;
-			key->page = chain->page;
-			key->birth = chain->birth;
-			next += sizeof(ChainRef);
-		}
-		if ((cell->form & FORM_LONG_VALUE) != 0)
-			next += sizeof(ChainRef);
-	}
-	key->bytes = next;
-	if ((cell->form & FORM_RECORD) != 0)
-	{
-		key->inline_length = 0;
-		key->length = 0;
-		key->page = PAGE_NONE;
-	}
-}
-
-void
 inner_key(const InnerCell *cell, CellKey *key)
 {
 	const uint8_t *next = (const uint8_t *) cell + sizeof(InnerCell);
@@ -77,44 +43,9 @@ void
 page_key(const TreePage *page, uint32_t position, CellKey *key)
 {
 	if (page_is_leaf(page))
-		leaf_key(page_cell(page, position), key);
+		leaf_key(page_span(page, position), key);
 	else
 		inner_key(page_cell(page, position), key);
-}
-
-void
-leaf_cell_view(const LeafCell *cell, TreeCell *view)
-{
-	const uint8_t *next = (const uint8_t *) cell + sizeof(LeafCell);
-
-	view->flags = cell->flags;
-	view->hi = cell->hi;
-	view->lo = cell->lo;
-	view->key_length = cell->key_inline;
-	view->value_length = cell->value_inline;
-	view->key_overflow_page = PAGE_NONE;
-	view->value_overflow_page = PAGE_NONE;
-	if (unlikely((cell->form & FORM_LONG_KEY) != 0))
-	{
-		const ChainRef *chain = (const ChainRef *) next;
-
-		view->key_length = chain->length;
-		view->key_overflow_page = chain->page;
-		view->key_overflow_birth = chain->birth;
-		next += sizeof(ChainRef);
-	}
-	if (unlikely((cell->form & FORM_LONG_VALUE) != 0))
-	{
-		const ChainRef *chain = (const ChainRef *) next;
-
-		view->value_length = chain->length;
-		view->value_overflow_page = chain->page;
-		view->value_overflow_birth = chain->birth;
-		next += sizeof(ChainRef);
-	}
-	view->shared = next;
-	view->key_inline = (TreeSpan){0, cell->key_inline};
-	view->value_inline = (TreeSpan){cell->key_inline, cell->value_inline};
 }
 
 void
@@ -132,7 +63,7 @@ page_spans(const TreePage *page, CellSpan *cells)
 {
 	Check(page->header.used < PAGE_CELLS_MAX);
 	for (uint32_t i = 0; i < page->header.used; i++)
-		cells[i] = (CellSpan){page_cell(page, i), page->slots[i].length};
+		cells[i] = page_span(page, i);
 	return page->header.used;
 }
 
@@ -171,17 +102,34 @@ find_prefix(const TreePage *page)
 }
 
 void
+page_extend_prefix(TreePage *page)
+{
+	uint32_t prefix = find_prefix(page);
+
+	if (prefix > page->prefix)
+		set_prefix(page, prefix);
+}
+
+/* Copies the cell into the gap.  The caller sets the slot's head. */
+static void
+page_store(TreePage *page, uint32_t position, CellSpan cell)
+{
+	page->bottom = (uint16_t) (page->bottom - cell.length);
+	page->slots[position] =
+		(TreeSlot){.offset = page->bottom, .length = cell.length & 0x7fff, .packed = cell.packed};
+	/* Not memcpy(): see export_cell(). */
+	memmove((uint8_t *) page + page->bottom, cell.cell, cell.length);
+	page->header.used++;
+}
+
+void
 page_fill(TreePage *page, uint32_t level, const CellSpan *cells, uint32_t count)
 {
 	page_init(page, level);
 	for (uint32_t i = 0; i < count; i++)
 	{
 		Check(page_gap(page) >= cells[i].length + sizeof(TreeSlot));
-		page->bottom = (uint16_t) (page->bottom - cells[i].length);
-		page->slots[i].offset = page->bottom;
-		page->slots[i].length = (uint16_t) cells[i].length;
-		memcpy((uint8_t *) page + page->bottom, cells[i].cell, cells[i].length);
-		page->header.used++;
+		page_store(page, i, cells[i]);
 	}
 	set_prefix(page, find_prefix(page));
 }
@@ -207,27 +155,25 @@ page_compact(TreePage *page)
 }
 
 bool
-page_put(TreePage *page, uint32_t position, const void *cell, uint32_t length)
+page_put(TreePage *page, uint32_t position, CellSpan cell)
 {
 	uint32_t count = page->header.used;
+	uint32_t length = cell.length;
 	uint32_t shared;
 	CellKey key;
 
 	/* The pager refuses a page with a longer cell. */
-	Check(position <= count && length <= (page_is_leaf(page) ? TREE_RECORD_MAX : TREE_CELL_MAX));
+	Check(position <= count &&
+		  length <= (page_is_leaf(page) ? leaf_cell_max(cell.packed, true) : TREE_CELL_MAX));
 	if (page_gap(page) < length + sizeof(TreeSlot))
 	{
 		if (page_gap(page) + page->garbage < length + sizeof(TreeSlot))
 			return false;
 		page_compact(page);
 	}
-	page->bottom = (uint16_t) (page->bottom - length);
-	memcpy((uint8_t *) page + page->bottom, cell, length);
 	memmove(&page->slots[position + 1], &page->slots[position],
 			(count - position) * sizeof(TreeSlot));
-	page->slots[position].offset = page->bottom;
-	page->slots[position].length = (uint16_t) length;
-	page->header.used++;
+	page_store(page, position, cell);
 	if (position == 0 && !page_is_leaf(page))
 	{
 		/* The first cell of an inner page has no key, so the prefix says nothing about it. */
@@ -284,12 +230,7 @@ page_sum(const TreePage *page, TreeWeigh weigh, TreeSum *sum)
 		TreeSum one = {{0}};
 
 		if (page_is_leaf(page))
-		{
-			TreeCell cell;
-
-			leaf_cell_view(page_cell(page, i), &cell);
-			weigh(&cell, &one);
-		}
+			leaf_weigh(page_span(page, i), weigh, &one);
 		else
 			memcpy(one.weight, inner_cell(page, i)->sum, sizeof(one.weight));
 		for (int w = 0; w < TREE_WEIGHTS; w++)

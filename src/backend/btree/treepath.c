@@ -22,7 +22,7 @@
 #define MERGE_FILL (TREE_PAGE_ROOM * 5 / 6)
 /*
  * Keys that come in their order fill a leaf up to this.  Their cells get longer by some bytes when they are
- * replaced, and then each full leaf would become two half empty ones.
+ * replaced, and then each full leaf would become two half empty ones.  Packed trees shift cells instead.
  */
 #define ORDERED_FILL (TREE_PAGE_ROOM * 7 / 8)
 
@@ -205,8 +205,8 @@ shortest_between(Bytes left, Bytes right, const CellKey *right_key)
 }
 
 Status
-separator_build(TreeWriter *writer, const LeafCell *left_cell, const LeafCell *right_cell,
-				const TreePage *child, const TreeSum *sum, uint8_t *buffer, uint32_t *length)
+separator_build(TreeWriter *writer, CellSpan left_cell, CellSpan right_cell, const TreePage *child,
+				const TreeSum *sum, uint8_t *buffer, uint32_t *length)
 {
 	CellKey left;
 	CellKey right;
@@ -274,7 +274,7 @@ path_is_rightmost(const TreePath *path, int step)
 }
 
 static bool
-same_key_bytes(const void *left_cell, const void *right_cell)
+same_key_bytes(CellSpan left_cell, CellSpan right_cell)
 {
 	CellKey left;
 	CellKey right;
@@ -309,11 +309,11 @@ split_place(const CellSpan *cells, uint32_t count, uint32_t position, bool is_le
 			total -= cells[place - 1].length + (uint32_t) sizeof(TreeSlot);
 		return place;
 	}
-	/* A cell takes at most a quarter of a page, so both halves have room for their cells. */
+	/* A cell takes at most a third of a page, so both halves have room for their cells. */
 	while (place < count - 1 && left + (cells[place].length + sizeof(TreeSlot)) / 2 < total / 2)
 		left += cells[place++].length + (uint32_t) sizeof(TreeSlot);
 	place = Max(place, 1);
-	if (is_leaf && position < place && same_key_bytes(cells[position].cell, cells[place].cell))
+	if (is_leaf && position < place && same_key_bytes(cells[position], cells[place]))
 		return position + 1;
 	return place;
 }
@@ -333,14 +333,15 @@ static Status put_above(TreeWriter *writer, TreePath *path, int step, const Tree
 
 /* Splits the page at this step of the path, and puts the cell in at its position. */
 static Status
-split_and_put(TreeWriter *writer, TreePath *path, int step, const void *cell, uint32_t length)
+split_and_put(TreeWriter *writer, TreePath *path, int step, CellSpan cell)
 {
 	SplitWork work;
 	TreePage *page = path->steps[step].page;
 	uint32_t position = path->steps[step].position;
 	TreePage *right = fresh_page(writer, page->level);
 	bool appended = position == page->header.used && path_is_rightmost(path, step);
-	uint32_t kept = page_is_leaf(page) && !writer->is_appended ? ORDERED_FILL : TREE_PAGE_ROOM;
+	uint32_t kept = page_is_leaf(page) && !writer->is_appended && !writer->packs ? ORDERED_FILL
+																				 : TREE_PAGE_ROOM;
 	uint32_t count;
 	uint32_t place;
 
@@ -348,7 +349,7 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, const void *cell, ui
 	count = page_spans((TreePage *) work.old, work.cells);
 	memmove(&work.cells[position + 1], &work.cells[position],
 			(count - position) * sizeof(CellSpan));
-	work.cells[position] = (CellSpan){cell, length};
+	work.cells[position] = cell;
 	count++;
 	place = split_place(work.cells, count, position, page_is_leaf(page), appended ? kept : 0);
 	Check(place > 0 && place < count); /* no page is empty */
@@ -361,7 +362,7 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, const void *cell, ui
 
 		page_fill(right, 0, work.cells + place, count - place);
 		page_sum(right, writer->weigh, &work.moved);
-		status = separator_build(writer, work.cells[place - 1].cell, work.cells[place].cell, right,
+		status = separator_build(writer, work.cells[place - 1], work.cells[place], right,
 								 &work.moved, work.up, &work.up_length);
 		if (status != RUSD_OK)
 			return status;
@@ -402,8 +403,8 @@ put_above(TreeWriter *writer, TreePath *path, int step, const TreePage *page, co
 		page_sum(page, writer->weigh, &sum);
 		first_length = build_inner(writer, page, &sum, &none, first);
 		parent = fresh_page(writer, page->level + 1u);
-		page_put(parent, 0, first, first_length);
-		page_put(parent, 1, work->up, work->up_length);
+		page_put(parent, 0, inner_span(first, first_length));
+		page_put(parent, 1, inner_span(work->up, work->up_length));
 		writer->root = (TreeRoot){.page = parent->header.number, .birth = parent->header.birth};
 		return RUSD_OK;
 	}
@@ -412,20 +413,20 @@ put_above(TreeWriter *writer, TreePath *path, int step, const TreePage *page, co
 	for (int w = 0; w < TREE_WEIGHTS; w++)
 		cell->sum[w] -= work->moved.weight[w];
 	path->steps[step - 1].position++;
-	if (page_put(parent, path->steps[step - 1].position, work->up, work->up_length))
+	if (page_put(parent, path->steps[step - 1].position, inner_span(work->up, work->up_length)))
 		return RUSD_OK;
-	return split_and_put(writer, path, step - 1, work->up, work->up_length);
+	return split_and_put(writer, path, step - 1, inner_span(work->up, work->up_length));
 }
 
 Status
-path_put(TreeWriter *writer, TreePath *path, const void *cell, uint32_t length)
+path_put(TreeWriter *writer, TreePath *path, CellSpan cell)
 {
 	int last = path->depth - 1;
 
 	check_is_new(writer, path->steps[last].page);
-	if (likely(page_put(path->steps[last].page, path->steps[last].position, cell, length)))
+	if (likely(page_put(path->steps[last].page, path->steps[last].position, cell)))
 		return RUSD_OK;
-	return split_and_put(writer, path, last, cell, length);
+	return split_and_put(writer, path, last, cell);
 }
 
 /* ---- merging ---- */
@@ -452,7 +453,7 @@ drop_entry(TreeWriter *writer, TreePage *page, uint32_t position, bool keep_chai
 		status = inner_free_chain(writer, inner_cell(page, 0));
 		strip_key(inner_cell(page, 0), &first);
 		page_drop(page, 0);
-		page_put(page, 0, &first, sizeof(first));
+		page_put(page, 0, inner_span(&first, sizeof(first)));
 	}
 	return status;
 }
@@ -593,8 +594,12 @@ path_settle(TreeWriter *writer, TreePath *path)
 Status
 path_drop(TreeWriter *writer, TreePath *path)
 {
-	check_is_new(writer, path->steps[path->depth - 1].page);
-	page_drop(path->steps[path->depth - 1].page, path->steps[path->depth - 1].position);
+	TreePage *leaf = path->steps[path->depth - 1].page;
+	uint32_t position = path->steps[path->depth - 1].position;
+
+	check_is_new(writer, leaf);
+	Check(position == 0 || leaf_omitted(page_span(leaf, position - 1)) == 0); /* [btree-10] */
+	page_drop(leaf, position);
 	return path_settle(writer, path);
 }
 

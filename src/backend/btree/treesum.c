@@ -24,7 +24,7 @@ add_places(const TreePage *page, uint32_t from, uint32_t to, TreeWeigh weigh, Tr
 
 		if (page_is_leaf(page))
 		{
-			leaf_cell_view(page_cell(page, i), &cell);
+			leaf_cell_view(page_span(page, i), &cell);
 			weigh(&cell, &one);
 			for (int w = 0; w < TREE_WEIGHTS; w++)
 				sum->weight[w] += weights[w];

@@ -86,7 +86,7 @@ divide_leaf(TreeWriter *writer, const TreePage *leaf, const TreeKey *from, const
 	{
 		PartCells *list = i >= low && i < high ? &inside : &rest;
 
-		list->cells[list->count++] = (CellSpan){page_cell(leaf, i), leaf->slots[i].length};
+		list->cells[list->count++] = page_span(leaf, i);
 	}
 	replace_page(writer, leaf, &rest, &inside, kept, taken);
 	return RUSD_OK;
@@ -129,7 +129,7 @@ add_entry(PartCells *list, const TreePage *page, uint32_t position, const Part *
 	}
 	else
 		*owned = true;
-	list->cells[list->count++] = (CellSpan){entry, length};
+	list->cells[list->count++] = inner_span(entry, length);
 	list->used += length;
 }
 

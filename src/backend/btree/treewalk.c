@@ -52,7 +52,7 @@ step_in_leaf(TreeWalk *walk, const TreePage *page, uint32_t position, uint32_t p
 {
 	TreeCell cell;
 
-	leaf_cell_view(page_cell(page, position), &cell);
+	leaf_cell_view(page_span(page, position), &cell);
 	if (part == 0)
 		enter_chain(walk, cell.key_overflow_page, cell.key_overflow_birth,
 					cell.key_length - cell.key_inline.length);

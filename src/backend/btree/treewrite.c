@@ -16,93 +16,82 @@ StaticAssert(sizeof(LeafCell) + TREE_KEY_INLINE_MAX + TREE_HEAD_MAX + sizeof(Cha
 				 TREE_CELL_MAX,
 			 "a cell has room for a key, the head of a value and a chain");
 
-static uint8_t *
-put_bytes(uint8_t *out, Bytes bytes)
-{
-	if (bytes.length > 0)
-		memcpy(out, bytes.data, bytes.length);
-	return out + bytes.length;
-}
+/* Every so many records, one keeps its whole key, which bounds the work to restore a prefix. */
+#define RESTART_INTERVAL 16
 
-static uint8_t *
-put_chain(uint8_t *out, uint64_t length, uint64_t page, uint64_t birth)
+static ChainRef
+write_chain_ref(TreeWriter *writer, uint64_t whole_length, Bytes rest)
 {
-	ChainRef chain = {.length = length, .page = page, .birth = birth};
-
-	memcpy(out, &chain, sizeof(chain));
-	return out + sizeof(chain);
-}
-
-/*
- * Refers to the end of a long key.  If the cell replaces another one of this key, it takes over that
- * one's overflow pages.
- */
-static uint8_t *
-put_key_chain(TreeWriter *writer, Bytes key, const TreeCell *replaced, uint8_t *out)
-{
-	Bytes rest = {key.data + TREE_LONG_KEY_PREFIX, key.length - TREE_LONG_KEY_PREFIX};
 	uint64_t page;
 	uint64_t birth;
 
-	if (replaced != NULL)
-		return put_chain(out, key.length, replaced->key_overflow_page,
-						 replaced->key_overflow_birth);
 	chain_write(writer, rest, &page, &birth);
-	return put_chain(out, key.length, page, birth);
+	return (ChainRef){whole_length, page, birth};
+}
+
+static ChainRef
+key_chain_of(const TreeCell *cell)
+{
+	if (cell->key_overflow_page == PAGE_NONE)
+		return (ChainRef){0};
+	return (ChainRef){cell->key_length, cell->key_overflow_page, cell->key_overflow_birth};
+}
+
+/* Moves the end of a long key to a chain, or takes over that of the replaced cell, if any. */
+static void
+spill_key(TreeWriter *writer, const TreeCell *replaced, LeafParts *parts)
+{
+	Bytes key = parts->key.bytes;
+
+	if (likely(key.length <= TREE_KEY_INLINE_MAX))
+		return;
+	parts->key.bytes.length = TREE_LONG_KEY_PREFIX;
+	if (replaced != NULL)
+		parts->key_chain = key_chain_of(replaced);
+	else
+		parts->key_chain = write_chain_ref(
+			writer, key.length,
+			(Bytes){key.data + TREE_LONG_KEY_PREFIX, key.length - TREE_LONG_KEY_PREFIX});
 }
 
 /*
- * Builds a leaf cell in `buffer` and returns its length.  Long keys and values go into chains.  If
- * `replaced` is not NULL, it is the cell of the same key that the new one replaces.
+ * Builds a leaf cell in `buffer`.  Long keys and values go into chains.  If `replaced` is not NULL,
+ * it is the cell of the same key that the new one replaces.
  */
-static uint32_t
+static CellSpan
 build_leaf(TreeWriter *writer, const TreeKey *key, const TreeValue *value, const TreeCell *replaced,
 		   uint8_t *buffer)
 {
-	LeafCell *cell = (LeafCell *) buffer;
-	uint8_t *next = buffer + sizeof(LeafCell);
-	bool long_key = key->bytes.length > TREE_KEY_INLINE_MAX;
-	size_t key_inline = long_key ? TREE_LONG_KEY_PREFIX : key->bytes.length;
-	size_t fixed =
-		sizeof(LeafCell) + key_inline + (long_key ? sizeof(ChainRef) : 0) + value->head.length;
-	bool long_value = value->body.length > TREE_CELL_MAX - fixed;
-	/* A long value has its first bytes here, so that its overflow pages are full. */
-	size_t in_chain = long_value ? chain_share(writer, value->body.length,
-											   TREE_CELL_MAX - fixed - sizeof(ChainRef))
-								 : 0;
-	Bytes body = {value->body.data, value->body.length - in_chain};
+	LeafParts parts = {.key = *key, .value = *value, .packed = writer->packs};
+	Bytes *body = &parts.value.body;
+	size_t room =
+		leaf_cell_max(parts.packed, false) - (parts.packed ? PACKED_HEAD_MAX : sizeof(LeafCell));
 
-	*cell = (LeafCell){
-		.hi = key->hi,
-		.lo = key->lo,
-		.key_inline = (uint16_t) key_inline,
-		.value_inline = (uint16_t) (value->head.length + body.length),
-		.flags = value->flags,
-		.form = (uint8_t) ((long_key ? FORM_LONG_KEY : 0) | (long_value ? FORM_LONG_VALUE : 0))};
-	if (long_key)
-		next = put_key_chain(writer, key->bytes, replaced, next);
-	if (long_value)
+	spill_key(writer, replaced, &parts);
+	room -= parts.key.bytes.length + (parts.key_chain.length > 0 ? sizeof(ChainRef) : 0) +
+			value->head.length;
+	if (body->length > room)
 	{
-		uint64_t page;
-		uint64_t birth;
+		/* A long value has its first bytes here, so that its overflow pages are full. */
+		size_t in_chain = chain_share(writer, body->length, room - sizeof(ChainRef));
 
-		chain_write(writer, (Bytes){value->body.data + body.length, in_chain}, &page, &birth);
-		next = put_chain(next, value->head.length + value->body.length, page, birth);
+		body->length -= in_chain;
+		parts.value_chain = write_chain_ref(writer, value->head.length + value->body.length,
+											(Bytes){body->data + body->length, in_chain});
 	}
-	next = put_bytes(next, (Bytes){key->bytes.data, key_inline});
-	next = put_bytes(next, value->head);
-	next = put_bytes(next, body);
-	return (uint32_t) (next - buffer);
+	return leaf_cell_encode(&parts, buffer);
 }
 
-static void
-weigh_leaf_cell(TreeWriter *writer, const void *cell, TreeSum *sum)
+/* Describes an existing cell without its value, to encode it again. */
+static LeafParts
+parts_without_value(CellSpan cell, const TreeCell *view)
 {
-	TreeCell view;
-
-	memset(sum, 0, sizeof(*sum));
-	leaf_cell_view(cell, &view);
-	writer->weigh(&view, sum);
+	return (LeafParts){.key = {inline_key(view), view->hi, view->lo},
+					   .value.flags = view->flags,
+					   .key_chain = key_chain_of(view),
+					   .omitted = (uint8_t) leaf_omitted(cell),
+					   .is_record = (leaf_form(cell) & FORM_RECORD) != 0,
+					   .packed = cell.packed};
 }
 
 /* Gives an empty tree its first leaf.  After that, path_descend() always finds a path. */
@@ -120,11 +109,11 @@ plant(TreeWriter *writer)
 Status
 tree_insert(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, Bytes body)
 {
-	uint8_t buffer[TREE_CELL_MAX];
+	uint8_t buffer[LEAF_CELL_MAX];
 	TreePath path;
 	TreeSum plus;
 	TreeSum minus = {{0}};
-	uint32_t length;
+	CellSpan built;
 	bool equal;
 	Status status;
 
@@ -138,16 +127,16 @@ tree_insert(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, B
 		TreePage *leaf = path.steps[path.depth - 1].page;
 		uint32_t position = path.steps[path.depth - 1].position;
 
-		weigh_leaf_cell(writer, page_cell(leaf, position), &minus);
-		status = leaf_free_chains(writer, page_cell(leaf, position));
+		leaf_weigh(page_span(leaf, position), writer->weigh, &minus);
+		status = leaf_free_chains(writer, page_span(leaf, position));
 		if (status != RUSD_OK)
 			return status;
 		page_drop(leaf, position);
 	}
-	length = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
-	weigh_leaf_cell(writer, buffer, &plus);
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
 	path_change_sums(&path, &plus, &minus);
-	return path_put(writer, &path, buffer, length);
+	return path_put(writer, &path, built);
 }
 
 /*
@@ -164,7 +153,7 @@ check_behind(TreeWriter *writer, const TreePath *path, const TreeKey *key)
 
 	if (leaf->header.used == 0)
 		return RUSD_OK;
-	leaf_key(page_cell(leaf, leaf->header.used - 1u), &last);
+	leaf_key(page_span(leaf, leaf->header.used - 1u), &last);
 	status = key_compare(&writer->access, &last, key, &order);
 	return status == RUSD_OK && order >= 0 ? RUSD_DAMAGED : status;
 }
@@ -181,20 +170,20 @@ append_begin(TreeWriter *writer, const TreeKey *key, TreePath *path)
 }
 
 static Status
-append_end(TreeWriter *writer, TreePath *path, const uint8_t *cell, uint32_t length)
+append_end(TreeWriter *writer, TreePath *path, CellSpan cell)
 {
 	static const TreeSum nothing;
 	TreeSum plus;
 
-	weigh_leaf_cell(writer, cell, &plus);
+	leaf_weigh(cell, writer->weigh, &plus);
 	path_change_sums(path, &plus, &nothing);
-	return path_put(writer, path, cell, length);
+	return path_put(writer, path, cell);
 }
 
 Status
 tree_append(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, Bytes body)
 {
-	uint8_t buffer[TREE_CELL_MAX];
+	uint8_t buffer[LEAF_CELL_MAX];
 	TreePath path;
 	Status status;
 
@@ -202,46 +191,38 @@ tree_append(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, B
 	status = append_begin(writer, key, &path);
 	if (status != RUSD_OK)
 		return status;
-	return append_end(writer, &path, buffer,
+	return append_end(writer, &path,
 					  build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer));
 }
 
 /*
- * Builds a cell that only its numbers order.  Its value ends with the overflow pages of the value of
- * `from`, unless that is NULL or has none.
+ * If the leaf's last record has no value, removes the prefix that its key shares with the record
+ * about to be appended [btree-10].
  */
-static uint32_t
-build_record(TreeWriter *writer, const TreeKey *key, uint8_t flags, const Bytes *parts,
-			 uint32_t count, const TreeCell *from, uint8_t *buffer)
+static void
+front_code_last(TreePage *leaf, Bytes next_key, uint32_t next_length)
 {
-	LeafCell *cell = (LeafCell *) buffer;
-	uint8_t *next = buffer + sizeof(LeafCell);
-	bool long_key = key->bytes.length > TREE_KEY_INLINE_MAX;
-	bool long_value = from != NULL && from->value_overflow_page != PAGE_NONE;
-	size_t key_inline = long_key ? TREE_LONG_KEY_PREFIX : key->bytes.length;
-	size_t value_inline = 0;
+	uint8_t buffer[LEAF_CELL_MAX];
+	uint32_t position = leaf->header.used - 1u;
+	CellSpan last;
+	TreeCell view;
+	LeafParts parts;
 
-	for (uint32_t i = 0; i < count; i++)
-		value_inline += parts[i].length;
-	Check(sizeof(LeafCell) + key_inline + value_inline +
-			  (long_key + long_value) * sizeof(ChainRef) <=
-		  TREE_RECORD_MAX);
-	*cell = (LeafCell){.hi = key->hi,
-					   .lo = key->lo,
-					   .key_inline = (uint16_t) key_inline,
-					   .value_inline = (uint16_t) value_inline,
-					   .flags = flags,
-					   .form = (uint8_t) (FORM_RECORD | (long_key ? FORM_LONG_KEY : 0) |
-										  (long_value ? FORM_LONG_VALUE : 0))};
-	if (long_key)
-		next = put_key_chain(writer, key->bytes, NULL, next);
-	if (long_value)
-		next = put_chain(next, value_inline + from->value_length - from->value_inline.length,
-						 from->value_overflow_page, from->value_overflow_birth);
-	next = put_bytes(next, (Bytes){key->bytes.data, key_inline});
-	for (uint32_t i = 0; i < count; i++)
-		next = put_bytes(next, parts[i]);
-	return (uint32_t) (next - buffer);
+	if (leaf->header.used % RESTART_INTERVAL == 0 ||
+		page_filled(leaf) + next_length + sizeof(TreeSlot) > TREE_PAGE_ROOM)
+		return;
+	last = page_span(leaf, position);
+	leaf_cell_view(last, &view);
+	if (!last.packed || leaf_form(last) != FORM_RECORD || view.value_length > 0)
+		return;
+	parts = parts_without_value(last, &view);
+	parts.omitted = (uint8_t) common_length(parts.key.bytes.data, Min(view.key_length, UINT8_MAX),
+											next_key.data, next_key.length);
+	parts.key.bytes.data += parts.omitted;
+	parts.key.bytes.length -= parts.omitted;
+	last = leaf_cell_encode(&parts, buffer);
+	page_drop(leaf, position);
+	Check(page_put(leaf, position, last));
 }
 
 bool
@@ -255,32 +236,40 @@ tree_record_has_room(size_t key_length, size_t parts_length)
 }
 
 Status
-tree_append_record(TreeWriter *writer, const TreeKey *key, uint8_t flags, const Bytes *parts,
-				   uint32_t count, const TreeCell *from)
+tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *value,
+				   const TreeCell *from)
 {
-	uint8_t buffer[TREE_RECORD_MAX];
+	uint8_t buffer[LEAF_CELL_MAX];
+	LeafParts parts = {.key = *key, .value = *value, .is_record = true, .packed = writer->packs};
 	TreePath path;
+	CellSpan built;
 	Status status = append_begin(writer, &(TreeKey){.hi = key->hi, .lo = key->lo}, &path);
 
 	if (status != RUSD_OK)
 		return status;
-	return append_end(writer, &path, buffer,
-					  build_record(writer, key, flags, parts, count, from, buffer));
+	spill_key(writer, NULL, &parts);
+	if (from != NULL && from->value_overflow_page != PAGE_NONE)
+		parts.value_chain = (ChainRef){value->head.length + value->body.length +
+										   from->value_length - from->value_inline.length,
+									   from->value_overflow_page, from->value_overflow_birth};
+	built = leaf_cell_encode(&parts, buffer);
+	front_code_last(path.steps[path.depth - 1].page, parts.key.bytes, built.length);
+	return append_end(writer, &path, built);
 }
 
 /*
  * Finds the cell that holds the previous version of the key.  Newer versions lie before older ones,
- * so this is the cell directly after the place for the new cell.  Sets *cell to NULL if the key has
+ * so this is the cell directly after the place for the new cell.  Sets cell->cell to NULL if the key has
  * no previous version.  Returns RUSD_AGAIN if this leaf is not enough to find that out.
  */
 static Status
-find_replaced(const TreePath *path, const TreeKey *key, const LeafCell **cell)
+find_replaced(const TreePath *path, const TreeKey *key, CellSpan *cell)
 {
 	const TreePage *leaf = path->steps[path->depth - 1].page;
 	uint32_t position = path->steps[path->depth - 1].position;
 	CellKey found;
 
-	*cell = NULL;
+	*cell = (CellSpan){0};
 	if (position == leaf->header.used)
 	{
 		for (int step = 0; step < path->depth - 1; step++)
@@ -288,12 +277,12 @@ find_replaced(const TreePath *path, const TreeKey *key, const LeafCell **cell)
 				return RUSD_AGAIN;
 		return RUSD_OK;
 	}
-	leaf_key(page_cell(leaf, position), &found);
+	leaf_key(page_span(leaf, position), &found);
 	if (found.page != PAGE_NONE)
 		return RUSD_AGAIN;
 	if (found.length == key->bytes.length &&
 		memcmp(found.bytes, key->bytes.data, found.length) == 0)
-		*cell = page_cell(leaf, position);
+		*cell = page_span(leaf, position);
 	return RUSD_OK;
 }
 
@@ -301,15 +290,15 @@ Status
 tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t flags, TreeSucceed succeed,
 				   void *arg)
 {
-	uint8_t buffer[TREE_CELL_MAX];
+	uint8_t buffer[LEAF_CELL_MAX];
 	TreePath path;
 	TreeSum plus;
 	TreeSum minus = {{0}};
 	TreeSum rest = {{0}};
 	TreeCell view;
-	const LeafCell *replaced;
+	CellSpan replaced;
 	Bytes head, body;
-	uint32_t length;
+	CellSpan built;
 	bool equal;
 	Status status;
 
@@ -320,37 +309,34 @@ tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t flags, TreeSu
 		status = equal ? RUSD_AGAIN : find_replaced(&path, key, &replaced);
 	if (status != RUSD_OK)
 		return status;
-	if (replaced != NULL)
+	if (replaced.cell != NULL)
 		leaf_cell_view(replaced, &view);
-	status = succeed(arg, replaced != NULL ? &view : NULL, &head, &body);
+	status = succeed(arg, replaced.cell != NULL ? &view : NULL, &head, &body);
 	if (status != RUSD_OK)
 		return status;
 	/*
 	 * The new cell is built first, because `head` and `body` may lie in the page that changes next.
 	 */
-	length = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
-	weigh_leaf_cell(writer, buffer, &plus);
-	if (replaced != NULL)
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
+	if (replaced.cell != NULL)
 	{
-		LeafCell *cell = (LeafCell *) (uintptr_t) page_cell(path.steps[path.depth - 1].page,
-															path.steps[path.depth - 1].position);
-
-		weigh_leaf_cell(writer, cell, &minus);
-		cell->flags = 0;
-		weigh_leaf_cell(writer, cell, &rest);
+		leaf_weigh(replaced, writer->weigh, &minus);
+		leaf_set_flags(replaced, 0);
+		leaf_weigh(replaced, writer->weigh, &rest);
 		for (int w = 0; w < TREE_WEIGHTS; w++)
 			plus.weight[w] += rest.weight[w];
 	}
 	path_change_sums(&path, &plus, &minus);
-	return path_put(writer, &path, buffer, length);
+	return path_put(writer, &path, built);
 }
 
 /*
  * Finds the first cell with these bytes, which a search for them and the numbers 0 has led to.  Sets
- * *cell to NULL if there is none.
+ * cell->cell to NULL if there is none.
  */
 static Status
-find_first(TreeWriter *writer, const TreePath *path, const TreeKey *key, const LeafCell **cell)
+find_first(TreeWriter *writer, const TreePath *path, const TreeKey *key, CellSpan *cell)
 {
 	const TreePage *leaf = path->steps[path->depth - 1].page;
 	uint32_t position = path->steps[path->depth - 1].position;
@@ -359,12 +345,13 @@ find_first(TreeWriter *writer, const TreePath *path, const TreeKey *key, const L
 	int order = 1;
 	Status status = RUSD_OK;
 
-	*cell = NULL;
+	*cell = (CellSpan){0};
 	if (position < leaf->header.used)
 	{
-		leaf_cell_view(page_cell(leaf, position), &view);
+		leaf_cell_view(page_span(leaf, position), &view);
 		status = tree_cell_compare(&writer->access, &view, key->bytes, &order);
-		*cell = order == 0 ? page_cell(leaf, position) : NULL;
+		if (order == 0)
+			*cell = page_span(leaf, position);
 		return status;
 	}
 	/*
@@ -384,16 +371,16 @@ Status
 tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 {
 	TreeKey first = {.bytes = key->bytes};
-	uint8_t buffer[TREE_CELL_MAX];
+	uint8_t buffer[LEAF_CELL_MAX];
 	TreePath path;
 	TreePage *leaf;
 	uint32_t position;
 	TreeSum plus;
 	TreeSum minus = {{0}};
 	TreeCell view;
-	const LeafCell *replaced;
+	CellSpan replaced;
 	TreeValue value;
-	uint32_t length;
+	CellSpan built;
 	bool equal;
 	Status status;
 
@@ -403,30 +390,33 @@ tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 		status = find_first(writer, &path, &first, &replaced);
 	if (status != RUSD_OK)
 		return status;
-	if (replaced != NULL)
+	if (replaced.cell != NULL)
 	{
 		leaf_cell_view(replaced, &view);
 		writer->weigh(&view, &minus);
 		Check(key->hi < view.hi || (key->hi == view.hi && key->lo < view.lo));
 	}
-	status = renew(arg, replaced != NULL ? &view : NULL, &value);
+	status = renew(arg, replaced.cell != NULL ? &view : NULL, &value);
 	if (status != RUSD_OK)
 		return status;
 	Check(value.head.length <= TREE_HEAD_MAX);
 	/* The new cell is built first, because the value may lie in the page that changes next. */
-	length = build_leaf(writer, key, &value, replaced != NULL ? &view : NULL, buffer);
-	weigh_leaf_cell(writer, buffer, &plus);
+	built = build_leaf(writer, key, &value, replaced.cell != NULL ? &view : NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
 	path_change_sums(&path, &plus, &minus);
 	leaf = path.steps[path.depth - 1].page;
 	position = path.steps[path.depth - 1].position;
-	if (replaced != NULL && leaf->slots[position].length == length)
+	if (replaced.cell != NULL && replaced.length == built.length && replaced.packed == built.packed)
 	{
-		memcpy((uint8_t *) leaf + leaf->slots[position].offset, buffer, length);
+		memcpy((uint8_t *) leaf + leaf->slots[position].offset, buffer, built.length);
 		return RUSD_OK;
 	}
-	if (replaced != NULL)
+	if (replaced.cell != NULL)
 		page_drop(leaf, position);
-	return path_put(writer, &path, buffer, length);
+	/* A deletion has reserved no pages for siblings. */
+	if (writer->packs)
+		status = path_make_room(writer, &path, built, plus.weight[0] > 0);
+	return status == RUSD_OK ? path_put(writer, &path, built) : status;
 }
 
 Status
@@ -451,8 +441,7 @@ tree_renew_root(TreeWriter *writer)
  * Finds a cell to change it in place, and its weights.  After the change, end_change() must be called.
  */
 static Status
-begin_change(TreeWriter *writer, const TreeKey *key, TreePath *path, LeafCell **cell,
-			 TreeSum *minus)
+begin_change(TreeWriter *writer, const TreeKey *key, TreePath *path, CellSpan *cell, TreeSum *minus)
 {
 	bool equal = false;
 	Status status;
@@ -462,18 +451,17 @@ begin_change(TreeWriter *writer, const TreeKey *key, TreePath *path, LeafCell **
 	status = path_descend(writer, key, path, &equal);
 	if (status != RUSD_OK || !equal)
 		return status != RUSD_OK ? status : RUSD_NOT_FOUND;
-	*cell = (LeafCell *) (uintptr_t) page_cell(path->steps[path->depth - 1].page,
-											   path->steps[path->depth - 1].position);
-	weigh_leaf_cell(writer, *cell, minus);
+	*cell = page_span(path->steps[path->depth - 1].page, path->steps[path->depth - 1].position);
+	leaf_weigh(*cell, writer->weigh, minus);
 	return RUSD_OK;
 }
 
 static void
-end_change(TreeWriter *writer, TreePath *path, const LeafCell *cell, const TreeSum *minus)
+end_change(TreeWriter *writer, TreePath *path, CellSpan cell, const TreeSum *minus)
 {
 	TreeSum plus;
 
-	weigh_leaf_cell(writer, cell, &plus);
+	leaf_weigh(cell, writer->weigh, &plus);
 	path_change_sums(path, &plus, minus);
 }
 
@@ -482,12 +470,12 @@ tree_set_flags(TreeWriter *writer, const TreeKey *key, uint8_t flags)
 {
 	TreePath path;
 	TreeSum minus;
-	LeafCell *cell;
+	CellSpan cell;
 	Status status = begin_change(writer, key, &path, &cell, &minus);
 
 	if (status != RUSD_OK)
 		return status;
-	cell->flags = flags;
+	leaf_set_flags(cell, flags);
 	end_change(writer, &path, cell, &minus);
 	return RUSD_OK;
 }
@@ -497,7 +485,7 @@ tree_overwrite(TreeWriter *writer, const TreeKey *key, size_t offset, Bytes byte
 {
 	TreePath path;
 	TreeSum minus;
-	LeafCell *cell;
+	CellSpan cell;
 	TreeCell view;
 	Status status = begin_change(writer, key, &path, &cell, &minus);
 
@@ -514,15 +502,15 @@ tree_overwrite(TreeWriter *writer, const TreeKey *key, size_t offset, Bytes byte
 Status
 tree_shorten(TreeWriter *writer, const TreeKey *key, size_t length)
 {
-	uint8_t buffer[TREE_RECORD_MAX];
-	LeafCell *shorter = (LeafCell *) buffer;
-	uint8_t *next = buffer + sizeof(LeafCell);
+	uint8_t buffer[LEAF_CELL_MAX];
+	LeafParts parts;
+	CellSpan built;
 	TreePath path;
 	TreePage *leaf;
 	uint32_t position;
 	TreeSum minus;
 	TreeSum plus;
-	LeafCell *cell;
+	CellSpan cell;
 	TreeCell view;
 	Status status = begin_change(writer, key, &path, &cell, &minus);
 
@@ -531,24 +519,20 @@ tree_shorten(TreeWriter *writer, const TreeKey *key, size_t length)
 	leaf_cell_view(cell, &view);
 	if (view.value_inline.length < length)
 		return RUSD_DAMAGED;
-	*shorter = *cell;
-	shorter->value_inline = (uint16_t) length;
-	shorter->form &= (uint8_t) ~FORM_LONG_VALUE;
-	if (view.key_overflow_page != PAGE_NONE)
-		next = put_chain(next, view.key_length, view.key_overflow_page, view.key_overflow_birth);
-	next = put_bytes(next, inline_key(&view));
-	next = put_bytes(next, (Bytes){inline_value(&view).data, length});
+	parts = parts_without_value(cell, &view);
+	parts.value.head = (Bytes){inline_value(&view).data, length};
+	built = leaf_cell_encode(&parts, buffer);
 	if (view.value_overflow_page != PAGE_NONE)
 		status = chain_free(writer, view.value_overflow_page, view.value_overflow_birth,
 							view.value_length - view.value_inline.length);
 	if (status != RUSD_OK)
 		return status;
-	weigh_leaf_cell(writer, buffer, &plus);
+	leaf_weigh(built, writer->weigh, &plus);
 	path_change_sums(&path, &plus, &minus);
 	leaf = path.steps[path.depth - 1].page;
 	position = path.steps[path.depth - 1].position;
 	page_drop(leaf, position);
-	Check(page_put(leaf, position, buffer, (uint32_t) (next - buffer)));
+	Check(page_put(leaf, position, built));
 	return path_settle(writer, &path);
 }
 
@@ -559,7 +543,7 @@ tree_delete(TreeWriter *writer, const TreeKey *key)
 	TreeSum plus = {{0}};
 	TreeSum minus;
 	bool equal = false;
-	const void *cell;
+	CellSpan cell;
 	Status status;
 
 	if (writer->root.page == PAGE_NONE)
@@ -567,8 +551,8 @@ tree_delete(TreeWriter *writer, const TreeKey *key)
 	status = path_descend(writer, key, &path, &equal);
 	if (status != RUSD_OK || !equal)
 		return status != RUSD_OK ? status : RUSD_NOT_FOUND;
-	cell = page_cell(path.steps[path.depth - 1].page, path.steps[path.depth - 1].position);
-	weigh_leaf_cell(writer, cell, &minus);
+	cell = page_span(path.steps[path.depth - 1].page, path.steps[path.depth - 1].position);
+	leaf_weigh(cell, writer->weigh, &minus);
 	path_change_sums(&path, &plus, &minus);
 	status = leaf_free_chains(writer, cell);
 	if (status != RUSD_OK)

@@ -68,7 +68,8 @@ write_clearing(Store *store, Bytes from, Bytes end, TreeRoot tree, uint64_t keys
 	status = tree_insert(&store->keys, &at, 0, (Bytes){(const uint8_t *) &record, sizeof(record)},
 						 (Bytes){bounds, from.length + end.length});
 	return status == RUSD_OK
-			   ? tree_append_record(&store->revisions, &change, RECORD_CLEARED, &part, 1, NULL)
+			   ? tree_append_record(&store->revisions, &change,
+									&(TreeValue){.flags = RECORD_CLEARED, .head = part}, NULL)
 			   : status;
 }
 
@@ -234,21 +235,14 @@ find_last(PageAccess *access, TreeRoot keys, int64_t revision, uint64_t *sub, Cl
 	}
 }
 
-/* How long the value of a cell is without that of the client. */
-static size_t
-length_of_head(const TreeCell *cell)
-{
-	return (cell->flags >> RECORD_RUNGS_SHIFT) * sizeof(Place) + sizeof(KeyRecord);
-}
-
 /*
  * Is this a value that nobody reads any more?  A transaction may have put the key before it deleted it.  The
  * watch that begins there finds the value only here.
  */
 static bool
-has_old_value(const TreeCell *cell, int64_t revision)
+has_old_value(const RangeItem *item, int64_t revision)
 {
-	return (int64_t) ~cell->hi < revision && cell->value_length > length_of_head(cell);
+	return item->mod_revision < revision && item->value_length > 0;
 }
 
 /* A leaf that has become shorter may be merged with the next one.  Nobody may have read that for long. */
@@ -265,7 +259,8 @@ read_next_leaf(const TreeCursor *cursor)
 }
 
 static Status
-forget_value(Store *store, PageAccess *access, const Clearing *clearing, const TreeCursor *cursor)
+forget_value(Store *store, PageAccess *access, const Clearing *clearing, const TreeCursor *cursor,
+			 size_t kept)
 {
 	const TreeCell *cell = &cursor->cell;
 	TreeWriter writer = clear_writer(store, clearing);
@@ -279,7 +274,7 @@ forget_value(Store *store, PageAccess *access, const Clearing *clearing, const T
 		return status;
 	status = cell_key(access, cell, &key.bytes, &copy);
 	if (status == RUSD_OK)
-		status = tree_shorten(&writer, &key, length_of_head(cell));
+		status = tree_shorten(&writer, &key, kept);
 	free(copy);
 	return status == RUSD_OK ? clear_keep_root(store, clearing, writer.root) : status;
 }
@@ -296,10 +291,13 @@ clear_forget_values(Store *store, PageAccess *access, int64_t revision, uint64_t
 			tree_seek_weight(&cursor, access, clearing.tree, store_weigh_keys, *sub - clearing.sub);
 	for (uint32_t looked = 0; status == RUSD_OK && looked < KEYS_PER_STEP; looked++)
 	{
-		bool has_value = has_old_value(&cursor.cell, revision);
+		RangeItem item;
+		bool has_value;
 
+		status = item_from_cell(&cursor.cell, &item);
+		has_value = status == RUSD_OK && has_old_value(&item, revision);
 		if (has_value)
-			status = forget_value(store, access, &clearing, &cursor);
+			status = forget_value(store, access, &clearing, &cursor, item.value_offset);
 		*sub += status == RUSD_OK;
 		if (status != RUSD_OK || has_value)
 			return status;

@@ -90,7 +90,7 @@ compare_item(PageAccess *access, const Op *compare, const RangeItem *item, bool 
 			order = compare_numbers(item->lease, operand);
 			break;
 		case TARGET_VALUE:
-			status = compare_value(access, &item->cell, sizeof(KeyRecord), compare->value, &order);
+			status = compare_value(access, &item->cell, item->value_offset, compare->value, &order);
 			break;
 		default:
 			break;

@@ -227,18 +227,15 @@ forget_replaced(Store *store, PageAccess *access, int64_t revision)
 	if (status != RUSD_OK)
 		return status;
 	key.lo = record->lo;
-	if ((record->flags & RECORD_LINKED) != 0)
+	if (record_head(record, &head, &kept) && head.main < (uint64_t) revision &&
+		record->value_length > kept)
 	{
-		memcpy(&head, inline_value(record).data, sizeof(head));
-		kept = sizeof(head) + head.new_length;
-		if (head.main < (uint64_t) revision && record->value_length > kept)
-		{
-			head.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
+		head.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
+		if (!record->packed)
 			status = tree_overwrite(&store->revisions, &key, 0,
 									(Bytes){(const uint8_t *) &head, sizeof(head)});
-			if (status == RUSD_OK)
-				status = tree_shorten(&store->revisions, &key, kept);
-		}
+		if (status == RUSD_OK)
+			status = tree_shorten(&store->revisions, &key, kept);
 	}
 	cut->next_sub = key.lo + 1;
 	return status;

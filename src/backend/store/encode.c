@@ -50,21 +50,17 @@ has_value(const RangeItem *item, ItemForm form)
 Status
 item_from_cell(const TreeCell *cell, RangeItem *item)
 {
-	size_t rungs = (cell->flags >> RECORD_RUNGS_SHIFT) * sizeof(Place);
-	KeyRecord record;
+	VersionHead head;
 
-	if (unlikely(cell->value_inline.length < rungs + sizeof(record)))
+	if (unlikely((cell->flags & RECORD_TOMBSTONE) != 0 || version_head(cell, &head) != RUSD_OK))
 		return RUSD_DAMAGED;
-	memcpy(&record, inline_value(cell).data + rungs, sizeof(record));
-	/* Readers of the item do not need the skip pointers. */
 	cell_assign(&item->cell, cell);
-	cell_skip_value(&item->cell, rungs);
-	item->cell.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
-	item->create_revision = record.create_revision;
+	item->create_revision = head.record.create_revision;
 	item->mod_revision = (int64_t) ~cell->hi;
-	item->version = record.version;
-	item->lease = record.lease;
-	item->value_length = item->cell.value_length - sizeof(record);
+	item->version = head.record.version;
+	item->lease = head.record.lease;
+	item->value_offset = head.length;
+	item->value_length = cell->value_length - head.length;
 	return RUSD_OK;
 }
 
@@ -75,7 +71,7 @@ item_from_version(const TreeCell *cell, RangeItem *item)
 		return item_from_cell(cell, item);
 	cell_assign(&item->cell, cell);
 	item->create_revision = item->mod_revision = item->version = item->lease = 0;
-	item->value_length = 0;
+	item->value_length = item->value_offset = 0;
 	return RUSD_OK;
 }
 
@@ -128,15 +124,15 @@ store_weigh_keys(const TreeCell *cell, TreeSum *sum)
 void
 store_weigh_changes(const TreeCell *cell, TreeSum *sum)
 {
-	TreeCell old;
+	RecordHead head;
+	size_t offset;
 
 	memset(sum, 0, sizeof(*sum));
 	sum->weight[0] = 1;
-	if ((cell->flags & RECORD_LINKED) == 0 || record_check(cell) != RUSD_OK)
+	if (!record_head(cell, &head, &offset))
 		return;
 	sum->weight[1] = (cell->flags & RECORD_TOMBSTONE) != 0;
-	sum->weight[0] =
-		sum->weight[1] != 0 || !record_replaced(cell, &old) || (old.flags & RECORD_TOMBSTONE) != 0;
+	sum->weight[0] = sum->weight[1] != 0 || head.main == 0 || (head.flags & RECORD_TOMBSTONE) != 0;
 	sum->weight[2] = cell->key_overflow_page != PAGE_NONE || cell->value_overflow_page != PAGE_NONE;
 }
 
@@ -198,7 +194,7 @@ item_put(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out)
 	out = put_middle(item, form, out + item->cell.key_length);
 	if (has_value(item, form))
 	{
-		memcpy(out, inline_value(&item->cell).data + sizeof(KeyRecord), item->value_length);
+		memcpy(out, inline_value(&item->cell).data + item->value_offset, item->value_length);
 		out += item->value_length;
 	}
 	return put_tail(item, form, out);
@@ -276,8 +272,8 @@ read_part(ItemEncoder *encoder, PageAccess *access, uint8_t *buffer, size_t leng
 		case PART_KEY:
 			return tree_read_key(access, cell, encoder->offset, buffer, length, &encoder->hint);
 		case PART_VALUE:
-			return tree_read_value(access, cell, sizeof(KeyRecord) + encoder->offset, buffer,
-								   length, &encoder->hint);
+			return tree_read_value(access, cell, encoder->item.value_offset + encoder->offset,
+								   buffer, length, &encoder->hint);
 		default:
 			memcpy(buffer, encoder->small + encoder->offset, length);
 			return RUSD_OK;

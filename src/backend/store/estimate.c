@@ -84,6 +84,7 @@ estimate_depths(const Snapshot *snapshot, Depths *depths)
 	Status status = depth_of(snapshot, snapshot->root.keys, &depths->keys);
 
 	depths->links = growth_links(snapshot->access->shm);
+	depths->packs = growth_packs(snapshot->access->shm);
 	if (status == RUSD_OK)
 		status = depth_of(snapshot, snapshot->root.revisions, &depths->revisions);
 	if (status == RUSD_OK)

@@ -2,8 +2,8 @@
  * eventencode.c
  *	  Encodes a change as protobuf's Event, straight from the pages.
  *
- * For backends.  Usually the record of the change has both the new version and the replaced one, so
- * nothing is searched for, unless the key is new.  A small event is written in one go.
+ * For backends.  The record of the change has the replaced version, and change_version() finds the
+ * new one.  A small event is written in one go.
  * Keys and values in overflow pages come piece by piece.
  *
  * src/backend/store/eventencode.c

@@ -34,6 +34,12 @@ growth_links(const Shm *shm)
 	return atomic_load_explicit(&shm->root->level, memory_order_relaxed) >= LEVEL_LINKED;
 }
 
+bool
+growth_packs(const Shm *shm)
+{
+	return atomic_load_explicit(&shm->root->level, memory_order_relaxed) >= LEVEL_PACKED;
+}
+
 uint64_t
 growth_overflow(uint64_t length)
 {
@@ -112,6 +118,9 @@ growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key
 	one = growth_put(depths, key_bytes / keys, 0);
 	/* Each deletion adds a cell to both trees.  At worst the new pages are only half full. */
 	added = 2 * (2 * (key_bytes + keys * CELL_BYTES) / PAGE_BYTES + 1);
+	/* Packed cells only move or get a longer head, but that can split each full leaf. */
+	if (depths->packs)
+		added = 2 * (keys * CELL_BYTES / PAGE_BYTES + 1) + Min(leaves, 2 * leaves - more);
 	return Min(keys * one,
 			   with_parents(leaves + more + added) + keys * growth_long_key(key_bytes / keys));
 }
@@ -167,8 +176,11 @@ uint64_t
 lease_revoke_pages(const Shm *shm, const LeaseState *lease, uint64_t pages_used)
 {
 	uint64_t depth = atomic_load_explicit(&shm->leases->depth, memory_order_relaxed);
-	Depths depths = {
-		.keys = depth, .revisions = depth, .system = depth, .links = growth_links(shm)};
+	Depths depths = {.keys = depth,
+					 .revisions = depth,
+					 .system = depth,
+					 .links = growth_links(shm),
+					 .packs = growth_packs(shm)};
 
 	return growth_revoke(&depths, pages_used, SPAN_UNKNOWN, lease->keys, lease->key_bytes);
 }

@@ -79,12 +79,12 @@ take_lease(Store *store, TreeCursor *cursor, Bytes key)
 	static const int64_t none;
 	Bytes lease = {(const uint8_t *) &none, sizeof(none)};
 	size_t offset = offsetof(KeyRecord, lease);
-	size_t rungs = (cursor->cell.flags >> RECORD_RUNGS_SHIFT) * sizeof(Place);
 	TreeKey place = {.bytes = key, .hi = cursor->cell.hi, .lo = cursor->cell.lo};
 	TreeKey change = {.hi = ~place.hi, .lo = ~place.lo};
 	bool is_linked = (cursor->cell.flags & RECORD_LINKED) != 0;
 	TreeCell version;
-	Status status = tree_overwrite(&store->keys, &place, rungs + offset, lease);
+	Status status =
+		tree_overwrite(&store->keys, &place, version_lease_offset(&cursor->cell), lease);
 
 	hash_marks_forget(store);
 	if (status == RUSD_OK && is_linked && (int64_t) change.hi >= store->state.compaction_done)

@@ -94,15 +94,15 @@ store_change(Store *store, Bytes key, const TreeCell *live, uint8_t flags, Bytes
  * may change the page that has the value.
  */
 static Status
-copy_value(Store *store, const TreeCell *cell, Bytes *value)
+copy_value(Store *store, const RangeItem *item, Bytes *value)
 {
-	uint64_t length = cell->value_length - sizeof(KeyRecord);
+	uint64_t length = item->value_length;
 	TreeHint hint = {0};
 	Status status = scratch_reserve(&store->value, length);
 
 	if (status == RUSD_OK && length > 0)
-		status = tree_read_value(&store->access, cell, sizeof(KeyRecord), store->value.data, length,
-								 &hint);
+		status = tree_read_value(&store->access, &item->cell, item->value_offset, store->value.data,
+								 length, &hint);
 	*value = (Bytes){.data = store->value.data, .length = length};
 	return status;
 }
@@ -124,7 +124,7 @@ take_over(Put *put, const TreeCell *old)
 	Status status = item_from_cell(old, &previous);
 
 	if (status == RUSD_OK && (put->op->header->flags & OP_IGNORE_VALUE) != 0)
-		status = copy_value(put->store, &previous.cell, &put->value);
+		status = copy_value(put->store, &previous, &put->value);
 	if (status != RUSD_OK)
 		return status;
 	put->record.create_revision = previous.create_revision;

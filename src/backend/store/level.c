@@ -29,10 +29,11 @@ record_length(uint32_t level)
 }
 
 static void
-allow_halves(Store *store)
+choose_layout(Store *store)
 {
 	store->keys.halves = store->revisions.halves = store->system.halves =
 		store->level >= LEVEL_HALVES;
+	store->keys.packs = store->revisions.packs = store->level >= LEVEL_PACKED;
 }
 
 Status
@@ -50,7 +51,7 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 	if (entry.level <= store->level)
 		return RUSD_OK;
 	store->level = entry.level;
-	allow_halves(store);
+	choose_layout(store);
 	if (store->turned == 0 && entry.level >= LEVEL_LINKED)
 	{
 		store->turned = store->state.revision;
@@ -101,7 +102,7 @@ level_load(Store *store)
 	status = level_read_record(&snapshot, &record);
 	store->level = record.level;
 	store->turned = record.turned;
-	allow_halves(store);
+	choose_layout(store);
 	/*
 	 * A program that does not know LEVEL_LINKED may have applied the entry, and written more versions that
 	 * are not linked.

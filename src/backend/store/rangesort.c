@@ -57,7 +57,7 @@ number_of(SortTarget target, const RangeItem *item)
 			 */
 			for (size_t i = 0; i < sizeof(number); i++)
 			{
-				size_t place = sizeof(KeyRecord) + i;
+				size_t place = item->value_offset + i;
 
 				number = number << 8 |
 						 (place < cell->value_inline.length ? inline_value(cell).data[place] : 0);
@@ -67,20 +67,20 @@ number_of(SortTarget target, const RangeItem *item)
 			 * "unknown".
 			 */
 			return cell->value_inline.length < cell->value_length &&
-						   cell->value_inline.length < sizeof(KeyRecord) + sizeof(number)
+						   cell->value_inline.length < item->value_offset + sizeof(number)
 					   ? 0
 					   : number;
 	}
 }
 
 static int
-compare_values(Sorter *sorter, const TreeCell *a, const TreeCell *b)
+compare_values(Sorter *sorter, const RangeItem *a, const RangeItem *b)
 {
 	uint64_t common = Min(a->value_length, b->value_length);
 	TreeHint hint_a = {0};
 	TreeHint hint_b = {0};
 
-	for (uint64_t offset = sizeof(KeyRecord); offset < common;)
+	for (uint64_t offset = 0; offset < common;)
 	{
 		uint8_t bytes_a[1024];
 		uint8_t bytes_b[1024];
@@ -88,9 +88,11 @@ compare_values(Sorter *sorter, const TreeCell *a, const TreeCell *b)
 		int order;
 
 		if (sorter->status == RUSD_OK)
-			sorter->status = tree_read_value(sorter->access, a, offset, bytes_a, length, &hint_a);
+			sorter->status = tree_read_value(sorter->access, &a->cell, a->value_offset + offset,
+											 bytes_a, length, &hint_a);
 		if (sorter->status == RUSD_OK)
-			sorter->status = tree_read_value(sorter->access, b, offset, bytes_b, length, &hint_b);
+			sorter->status = tree_read_value(sorter->access, &b->cell, b->value_offset + offset,
+											 bytes_b, length, &hint_b);
 		if (sorter->status != RUSD_OK)
 			return 0;
 		order = memcmp(bytes_a, bytes_b, length);
@@ -101,17 +103,26 @@ compare_values(Sorter *sorter, const TreeCell *a, const TreeCell *b)
 	return a->value_length < b->value_length ? -1 : a->value_length > b->value_length;
 }
 
+static Status
+bookmarked_item(const Sorter *sorter, const TreeBookmark *bookmark, RangeItem *item)
+{
+	TreeCell cell;
+	Status status = tree_bookmark_read(sorter->access, bookmark, &cell);
+
+	return status == RUSD_OK ? item_from_cell(&cell, item) : status;
+}
+
 static int
 compare_bookmarked(Sorter *sorter, const TreeBookmark *a, const TreeBookmark *b)
 {
-	TreeCell cell_a;
-	TreeCell cell_b;
+	RangeItem item_a;
+	RangeItem item_b;
 
 	if (sorter->status == RUSD_OK)
-		sorter->status = tree_bookmark_read(sorter->access, a, &cell_a);
+		sorter->status = bookmarked_item(sorter, a, &item_a);
 	if (sorter->status == RUSD_OK)
-		sorter->status = tree_bookmark_read(sorter->access, b, &cell_b);
-	return sorter->status == RUSD_OK ? compare_values(sorter, &cell_a, &cell_b) : 0;
+		sorter->status = bookmarked_item(sorter, b, &item_b);
+	return sorter->status == RUSD_OK ? compare_values(sorter, &item_a, &item_b) : 0;
 }
 
 /*
@@ -173,10 +184,7 @@ sorter_finish(Sorter *sorter)
 Status
 sorter_item(const Sorter *sorter, uint64_t index, RangeItem *item)
 {
-	TreeCell cell;
-	Status status = tree_bookmark_read(sorter->access, &sorter->entries[index].cell, &cell);
-
-	return status == RUSD_OK ? item_from_cell(&cell, item) : status;
+	return bookmarked_item(sorter, &sorter->entries[index].cell, item);
 }
 
 void

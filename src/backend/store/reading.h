@@ -98,6 +98,8 @@ extern Status change_previous(VersionSource *source, TreeCell *previous);
 #define LEVEL_LINKED 6
 /* From this level on, overflow pages may be halves of pages. */
 #define LEVEL_HALVES 9
+/* From this level on, new versions and records are packed, and each value is stored once. */
+#define LEVEL_PACKED 13
 
 /* A place in the order of changes. */
 typedef struct __attribute__((packed)) Place
@@ -106,7 +108,7 @@ typedef struct __attribute__((packed)) Place
 	uint32_t sub;
 } Place;
 
-/* What else the value of a linked record begins with.  Both versions follow: the new one first. */
+/* The head of a linked record, as an unpacked cell stores it.  Both versions follow, the new one first. */
 typedef struct __attribute__((packed)) RecordHead
 {
 	uint64_t main; /* of the replaced version; 0: the key had none */
@@ -119,7 +121,42 @@ typedef struct __attribute__((packed)) RecordHead
 StaticAssert(sizeof(RecordHead) == 15, "disk format");
 StaticAssert(sizeof(RecordHead) <= TREE_RECORD_MORE, "a record has room for any version");
 
+/* The limits on the skip pointers of an unpacked and of a packed version. */
 #define RUNGS_MAX 15
+#define RUNGS_BYTES_MAX ((size_t) 512)
+#define PACKED_PLACE_MAX ((size_t) 15)
+#define VERSION_HEAD_MAX (RUNGS_BYTES_MAX + 48)
+
+StaticAssert(VERSION_HEAD_MAX <= TREE_HEAD_MAX, "the head of a version is always inline");
+
+/* What precedes the client's value in a version or tombstone. */
+typedef struct VersionHead
+{
+	KeyRecord record;
+	Bytes rungs;      /* encoded skip pointers, newest first; points into the cell */
+	uint64_t ordinal; /* changes of the key since its last skip pointer (record.c) */
+	uint32_t length;  /* of the stored head */
+} VersionHead;
+
+static inline Place
+version_place(const TreeCell *version)
+{
+	return (Place){.main = ~version->hi, .sub = (uint32_t) ~version->lo};
+}
+
+extern Status version_head(const TreeCell *version, VersionHead *head);
+/* Returns where a version that has a lease stores it, as an int64_t. */
+extern size_t version_lease_offset(const TreeCell *version);
+/*
+ * Consumes up to `count` skip pointers that are later than `floor`, and sets *place to the last of
+ * them.  On entry *place is the previous pointer, or the version's own place.
+ */
+extern Status rungs_skip(Bytes *rungs, bool packed, uint32_t count, Place floor, Place *place);
+/* Both return the end of what they wrote. */
+extern uint8_t *version_head_pack(uint8_t *out, uint64_t main, const VersionHead *head);
+extern uint8_t *place_pack(uint8_t *out, uint64_t later_main, Place place);
+/* Also finds the replaced version in the value.  Returns false where record_check() fails. */
+extern bool record_head(const TreeCell *record, RecordHead *head, size_t *replaced_offset);
 
 typedef enum VersionPlace
 {

@@ -164,7 +164,7 @@ struct Store
 	Scratch key;
 	Scratch value;
 	/* Rungs and KeyRecord of the version that is being written (record.c). */
-	uint8_t version_head[RUNGS_MAX * sizeof(Place) + sizeof(KeyRecord)];
+	uint8_t version_head[VERSION_HEAD_MAX];
 	Compaction compaction;
 	Shrink shrink;
 	TreeResume *moving;
@@ -344,8 +344,10 @@ typedef struct Depths /* depths of the three trees */
 	uint64_t revisions;
 	uint64_t system;
 	bool links; /* from LEVEL_LINKED on: replaced versions are copied into the history */
+	bool packs; /* LEVEL_PACKED */
 } Depths;
 extern bool growth_links(const Shm *shm);
+extern bool growth_packs(const Shm *shm);
 
 /* The part of the key index in which a deletion finds its keys.  UINT64_MAX: unknown. */
 typedef struct DeleteSpan

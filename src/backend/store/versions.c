@@ -38,23 +38,16 @@ view_first(int64_t view_main, uint64_t view_sub, uint64_t *hi, uint64_t *lo)
 static Status
 farthest(const TreeCell *version, uint64_t view_hi, uint64_t view_lo, uint64_t *hi, uint64_t *lo)
 {
-	uint32_t count = version->flags >> RECORD_RUNGS_SHIFT;
+	Place last_seen = {.main = ~view_hi, .sub = (uint32_t) Min(~view_lo, UINT32_MAX)};
+	Place place = version_place(version);
+	VersionHead head;
+	Status status = version_head(version, &head);
 
-	if (unlikely(version->value_inline.length < count * sizeof(Place)))
-		return RUSD_DAMAGED;
-	while (count-- > 0)
-	{
-		Place rung;
-
-		memcpy(&rung, inline_value(version).data + count * sizeof(rung), sizeof(rung));
-		*hi = ~rung.main;
-		*lo = ~(uint64_t) rung.sub;
-		if (!version_is_seen(view_hi, view_lo, *hi, *lo))
-			return RUSD_OK;
-	}
-	*hi = version->hi;
-	*lo = version->lo;
-	return RUSD_OK;
+	if (status == RUSD_OK)
+		status = rungs_skip(&head.rungs, version->packed, UINT32_MAX, last_seen, &place);
+	*hi = ~place.main;
+	*lo = ~(uint64_t) place.sub;
+	return status;
 }
 
 static Status

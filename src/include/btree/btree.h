@@ -43,10 +43,13 @@ typedef struct TreeSum
 #define TREE_HALF_BYTES (HALF_BYTES - sizeof(PageHeader) - 16)
 
 /* A value may begin with a head of at most this many bytes, which always lies in the leaf. */
-#define TREE_HEAD_MAX 256
+#define TREE_HEAD_MAX 640
 
 /* No cell has more key and value bytes in its leaf. */
-#define TREE_INLINE_MAX 2048
+#define TREE_INLINE_MAX 2712
+
+/* A packed cell has only these flag bits. */
+#define TREE_PACKED_FLAGS 0x0f
 
 /* A range of the inline bytes of a cell. */
 typedef struct TreeSpan
@@ -79,6 +82,7 @@ typedef struct TreeCell
 		uint16_t offset, length;
 	} source;
 	uint8_t flags;
+	bool packed; /* written with TreeWriter.packs */
 	uint8_t own[TREE_INLINE_MAX];
 } TreeCell;
 
@@ -120,6 +124,7 @@ cell_assign(TreeCell *to, const TreeCell *from)
 	to->value_overflow_page = from->value_overflow_page;
 	to->value_overflow_birth = from->value_overflow_birth;
 	to->flags = from->flags;
+	to->packed = from->packed;
 	if (from->shared != NULL)
 		return;
 	to->source = from->source;
@@ -143,6 +148,7 @@ typedef struct TreeBookmark
 	uint32_t crc; /* of the omitted bytes */
 } TreeBookmark;
 
+/* The cell must not be a record without a value. */
 extern void tree_bookmark(const TreeCell *cell, TreeBookmark *bookmark);
 extern Status tree_bookmark_read(PageAccess *access, const TreeBookmark *bookmark, TreeCell *cell);
 
@@ -279,6 +285,8 @@ typedef struct TreeWriter
 	TreeRoot root; /* of the tree being built */
 	/* May overflow pages be halves?  Older programs cannot read them. */
 	bool halves;
+	/* Write packed cells, which older programs cannot read, and keep leaves full. */
+	bool packs;
 	bool is_appended; /* most changes come at the end */
 } TreeWriter;
 
@@ -316,21 +324,24 @@ extern Status tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t
  *
  * The overflow pages of the replaced value are not freed: renew() has to give them to another cell, by
  * tree_append_record().
+ *
+ * With `packs`, a cell whose weight[0] is above 0 may also copy up to TREE_SHIFT_REACH sibling leaves.
  */
+#define TREE_SHIFT_REACH 3
 typedef Status (*TreeRenew)(void *arg, const TreeCell *replaced, TreeValue *value);
 extern Status tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg);
 /*
  * Appends a record: a cell that only its numbers order.  Its key may have bytes, but they do not count.
  * So a search for a record needs only the numbers.
  *
- * The value consists of the parts, and then of the overflow pages of `from`'s value, which belong to
- * the record from now on.  `from` may be NULL.  All parts lie in the leaf.  A record may be so much
+ * The value consists of head and body, and then of the overflow pages of `from`'s value, which belong to
+ * the record from now on.  `from` may be NULL.  Head and body lie in the leaf.  A record may be so much
  * longer than other cells that it has room for any of them, and for TREE_RECORD_MORE bytes.
  */
 #define TREE_RECORD_MORE 32
-extern Status tree_append_record(TreeWriter *writer, const TreeKey *key, uint8_t flags,
-								 const Bytes *parts, uint32_t count, const TreeCell *from);
-/* Do these parts fit into a record, together with a key of this length? */
+extern Status tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *value,
+								 const TreeCell *from);
+/* Do so many value bytes fit into an unpacked record, together with a key of this length? */
 extern bool tree_record_has_room(size_t key_length, size_t parts_length);
 /*
  * Removes cells from the beginning of a tree of records, as far as they are below `key`.  Only whole

@@ -34,6 +34,29 @@ put_varint(uint8_t *at, uint64_t value)
 	return at;
 }
 
+#define VARINT_MAX ((size_t) 10)
+
+/*
+ * Reads a varint and advances *at.  Stops after `limit` bytes, from 1 to VARINT_MAX; the high bit of
+ * the last byte read then shows whether the varint was truncated.
+ */
+static inline uint64_t
+varint_take(const uint8_t **at, size_t limit)
+{
+	const uint8_t *next = *at;
+	uint64_t value = *next & 0x7f;
+
+#pragma GCC unroll 4
+	for (size_t i = 1; *next++ >= 0x80; i++)
+	{
+		if (i == limit)
+			break;
+		value |= (uint64_t) (*next & 0x7f) << 7 * i;
+	}
+	*at = next;
+	return value;
+}
+
 /* A value of 0 is left out.  The number of the field must be below 16. */
 static inline size_t
 varint_field_size(uint64_t value)

@@ -15,6 +15,7 @@ typedef struct RangeItem
 	TreeCell cell;
 	int64_t create_revision, mod_revision, version, lease;
 	uint64_t value_length;
+	uint32_t value_offset; /* of the client's value within that of the cell */
 } RangeItem;
 
 typedef enum ItemForm

@@ -10,7 +10,7 @@
  * encoded bytes without value and lease.  A deletion is a cell with RECORD_TOMBSTONE and no value.
  *
  * History: ("", main, sub) -> key, with RECORD_TOMBSTONE for a deletion.  From LEVEL_LINKED on the tree
- * by key has only the newest version of each key, and this one also the versions before and after each change.
+ * by key has only the newest version of each key, and this one also the version that each change replaced.
  *
  * System tree: name -> record (system.h).
  *
@@ -35,10 +35,10 @@
 #define RECORD_LINKED 4
 /* In the history: the change has deleted many keys at once (clearings.c).  Its value is their number. */
 #define RECORD_CLEARED 8
-/* The upper four bits of a linked version's flags: how many rungs its value begins with. */
+/* The upper four bits of an unpacked linked version's flags: how many rungs its value begins with. */
 #define RECORD_RUNGS_SHIFT 4
 
-/* What a value in the tree by key begins with. */
+/* The metadata of a version, as an unpacked cell stores it. */
 typedef struct KeyRecord
 {
 	int64_t create_revision;

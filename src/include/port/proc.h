@@ -39,4 +39,10 @@ extern uint32_t proc_cores(void);
 /* For the postmaster.  From now on proc_cores() also heeds the limit of the control group, in children too. */
 extern void proc_read_core_limit(void);
 
+/*
+ * For the postmaster, before its first fork().  Returns the bytes that each child no longer commits,
+ * which matters with vm.overcommit_memory=2.
+ */
+extern size_t constants_share(void);
+
 #endif

@@ -106,6 +106,14 @@ check-histories-long:
 check-tls: $(BUILD)/rusd
 	@test/run-tap $(if $(V),-v) "test/cluster/tls.py --server $(BUILD)/rusd"
 
+# Tests of other targets again, with every connection in a pooled backend.
+POOLED := RUSD_MAX_DEDICATED_BACKENDS=0
+check-pooled: $(BUILD)/rusd $(BUILD)/rusdctl
+	@test/run-tap $(if $(V),-v) -t 1500 $(foreach name,tls transfer rights,"$(POOLED) test/cluster/$(name).py --server $(BUILD)/rusd") \
+		"$(POOLED) test/conformance/vectors.py replay -j 2 --fifths $(FIFTHS) --server '$(CONFORMANCE_SERVER)' test/conformance/node.list" \
+		$(foreach name,regress/watch regress/lock regress/users regress/activity cluster/budgets,"$(POOLED) test/$(name).py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl")
+.PHONY: check-pooled
+
 check-crash-long:
 	+@$(MAKE) --no-print-directory check-crash ROUNDS=1000
 check-backends-long:

@@ -263,11 +263,13 @@ def hidden_pid_limit(server: str) -> str | None:
         all_frames = [stack.enter_context(Frames(node.client)) for _ in range(100)]
         work(all_frames, operator, 1)
         node.tells("could not fork", "the limit is reached")
-        wait_until(lambda: len(node.processes()) < 37, "spare backends exit")
+        wait_until(lambda: len(node.processes()) < 39, "spare backends exit")
         all_frames += [stack.enter_context(Frames(node.client)) for _ in range(300)]
         work(all_frames, operator, 2)
         wait_until(lambda: status_of(node.peer, "/version") == 200, "a peer is served")
         ask(all_frames[-1:], "Auth/UserAdd", [operator.message("AuthUserAddRequest", name="anna", password="secret")])
+        subprocess.run([*AS_USER, "prlimit", "--pid=%d" % node.pid, "--nproc=%d" % (len(node.processes()) - 1)], check=True)
+        wait_until(lambda: status_of(node.peer, "/version") == 200, "dedicated backends make way for a peer", every=0.1)
     return None
 
 

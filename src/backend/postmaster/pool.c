@@ -209,9 +209,12 @@ void
 pool_fork_failed(bool for_client)
 {
 	backoff_until_ns = pool_now() + FORK_BACKOFF_NS;
-	if (retire_spares(1, 0) || for_client || node.layout.group_count == 0)
+	if (retire_spares(1, 0) || node.layout.group_count == 0)
 		return;
-	/* A peer link matters more than a dedicated backend, whose client can reconnect to the pool. */
+	for (const PooledBackend *backend = pool; for_client && backend < pool_end(); backend++)
+		if (has_capacity(backend))
+			return;
+	/* A peer link or a full pool needs the PID more than one client, which can reconnect. */
 	for (uint32_t slot = shm_first_pooled(&node.layout); slot-- > shm_first_backend(&node.layout);)
 	{
 		Child *child =

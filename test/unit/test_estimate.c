@@ -115,7 +115,7 @@ delete_many(bool clears)
 
 	for (uint32_t i = 0; i < 30000; i++)
 	{
-		assert_int_equal(numbered_put(fixture, i * 7919 % 30000, 16).status, RUSD_OK);
+		assert_int_equal(numbered_put(fixture, i * 7919 % 30000, 200).status, RUSD_OK);
 		if (i % 500 == 0)
 			(void) store_publish(fixture->store);
 	}

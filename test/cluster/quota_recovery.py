@@ -18,6 +18,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, run_tests                              # noqa: E402
+from disk_full import with_tmpfs                                    # noqa: E402
 from node import Client, Node, check, error_of, wait_until          # noqa: E402
 
 QUOTA = 4 << 20
@@ -131,6 +132,23 @@ def emptied_in_etcd_mode(server: str) -> None:
         client.close()
 
 
+def emptied_disk(server: str) -> str | None:
+    def scene(program: str, place: str) -> None:
+        with Node(program, ["--checkpoint-interval=1s", "--wal-segment-size=1MiB"], directory=place) as node:
+            client = Client(node.endpoint)
+            numbers = itertools.count()
+            for _ in range(100):
+                check(put_batch(client, numbers, lambda i: {"key": b"/app/%07d" % i + os.urandom(180)}), "the disk is full too early")
+            client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/app/", range_end=b"/app0"))
+            revision = compact(client)
+            check(client.range(b"none", revision=revision).header.revision == revision, "a store with space compacts further")
+            while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": b"v" * 1000}):
+                pass
+            wait_until(lambda: error_of(client.range, b"none", revision=revision), "the deleted keys are compacted", 60)
+            client.close()
+    return with_tmpfs(server, scene)
+
+
 def heavy_writer(server: str) -> None:
     """The writer spreads over top-level directories, with many writes in flight, and continues under a new leader."""
     with Cluster(server, 3, flags=["--election-timeout=3000", "--quota-backend-bytes=%d" % (4 * QUOTA)]) as cluster:
@@ -156,4 +174,4 @@ def heavy_writer(server: str) -> None:
 
 
 run_tests(alone=[("interleaved leases end during a backup", interleaved_leases), ("an emptied cluster", emptied_cluster),
-                 ("an emptied node in etcd mode", emptied_in_etcd_mode), ("a heavy writer", heavy_writer)])
+                 ("an emptied node in etcd mode", emptied_in_etcd_mode), ("deleted keys on a full disk", emptied_disk), ("a heavy writer", heavy_writer)])

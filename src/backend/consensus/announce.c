@@ -204,7 +204,7 @@ compact_past_delete(Consensus *c)
 		!compact(c, &entry))
 		return;
 	c->fullness.passed_to = entry.revision;
-	log_info("compacting past a bulk delete because a member's quota is nearly full",
+	log_info("compacting past a bulk delete because a member's quota or disk is nearly full",
 			 LOG_INTEGER("revision", entry.revision));
 }
 

@@ -30,6 +30,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/audit.py --server $(BUILD)/rusd $(seed)" "test/cluster/restoring.py --server $(BUILD)/rusd" \
 		"test/cluster/unix.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/unixmembers.py --server $(BUILD)/rusd" "test/cluster/membership.py --server $(BUILD)/rusd" \
 		"test/cluster/mending.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/learners.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
+		"test/cluster/quota_recovery.py --server $(BUILD)/rusd" \
 		"test/cluster/growing.py --server $(BUILD)/rusd" "test/cluster/quota.py --server $(BUILD)/rusd" "test/cluster/full.py --server $(BUILD)/rusd" "test/cluster/waldir.py --server $(BUILD)/rusd" \
 		"test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --witness $(BUILD)/rusd_witness" "test/cluster/discovery.py --server $(BUILD)/rusd" "test/cluster/registry.py --server $(BUILD)/rusd" \
 		"test/cluster/follow.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/tutorial.py --server $(BUILD)/rusd" \

@@ -144,10 +144,11 @@ many_at_once(void **state)
 	}
 }
 
-/* An older member, or the first run of an old WAL, applies whatever a backend has let through. */
+/* Old entries were applied unchecked, and an archive replay at a later level must do the same. */
 static void
-old_levels_do_not_check_when_applying(void **state)
+old_entries_are_applied_unchecked(void **state)
 {
+	EntryLevel level = {.level = LEVEL_EXACT_BUDGETS};
 	Client *clients[2];
 
 	(void) state;
@@ -155,6 +156,7 @@ old_levels_do_not_check_when_applying(void **state)
 	set_bytes("a/", 1000);
 	clients[0] = begin_put("a/1", 800);
 	clients[1] = begin_put("a/2", 800);
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
 	for (size_t i = 0; i < lengthof(clients); i++)
 	{
 		serve_until(clients[i]);
@@ -249,7 +251,7 @@ main(void)
 		TEST(refusals_need_the_newest_state),
 		TEST(refused_puts_are_forgotten),
 		TEST(bad_requests),
-		TEST(old_levels_do_not_check_when_applying),
+		TEST(old_entries_are_applied_unchecked),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

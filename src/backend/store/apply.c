@@ -136,6 +136,7 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 			size_t length, ApplyResult *result)
 {
 	const Kind *found = &kinds[kind < ENTRY_KIND_END ? kind : 0];
+	const EntryHeader *header = (const EntryHeader *) (const void *) payload;
 	EntryBody body = entry_body(kind, payload, length);
 	uint64_t failures = store->shm->page_failures;
 	Status status = RUSD_OK;
@@ -151,11 +152,11 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	store->main = store->state.revision + 1;
 	store->sub = 0;
 	store->user = 0;
+	store->checks_budgets = (header->flags & ENTRY_CHECKS_BUDGETS) != 0;
 	result->status = alarm_verdict(store, found, &body);
 	if (unlikely(store->auth.enabled) && found->is_judged && result->status == RUSD_OK)
-		result->status = store_verdict(store, (const EntryHeader *) (const void *) payload, &body);
-	if (unlikely(budgets_exist(store->shm)) && store->level >= LEVEL_EXACT_BUDGETS &&
-		result->status == RUSD_OK)
+		result->status = store_verdict(store, header, &body);
+	if (unlikely(budgets_exist(store->shm)) && store->checks_budgets && result->status == RUSD_OK)
 		status = budget_verdict(store, &body, &result->status);
 	if (status == RUSD_OK && result->status == RUSD_OK)
 	{

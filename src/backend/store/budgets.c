@@ -172,7 +172,7 @@ apply_budget(Store *store, const EntryBody *body, ApplyResult *result)
 	if (of == BUDGET_OF_USER)
 		status = auth_unless_missing(user_number(&snapshot, name, &budget.user),
 									 RUSD_USER_NOT_FOUND, &result->status);
-	else if (store->level >= LEVEL_EXACT_BUDGETS && entry->limits[BUDGET_BASELINE] == 0)
+	else if (store->checks_budgets)
 		status = set_baseline(&snapshot, &budget); /* a restore supplies its own */
 	if (found == RUSD_NOT_FOUND && !budgets_have_room(store->shm))
 		result->status = RUSD_TOO_MANY_BUDGETS;

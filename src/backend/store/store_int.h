@@ -142,6 +142,7 @@ struct Store
 	 * The quota limits it.
 	 */
 	uint64_t size_pages;
+	bool checks_budgets;     /* the entry being applied has ENTRY_CHECKS_BUDGETS */
 	int64_t remains_checked; /* the last compaction that store_check_remains() examined */
 	uint64_t member_id;
 	Interests *interests; /* the readers to inform of changed keys, or NULL if there are none */

@@ -135,6 +135,11 @@ entry_body(uint32_t kind, const uint8_t *payload, size_t length)
  * that contains the answer, until the backend has read it (result_pin()).
  */
 #define ENTRY_WANTS_PIN 1
+/*
+ * The applier checks byte budgets, or records a new budget's baseline.  The store's level cannot
+ * decide this, because point-in-time recovery replays old entries at the newest level.
+ */
+#define ENTRY_CHECKS_BUDGETS 2
 #define ENTRY_USER_SHIFT 8
 #define ENTRY_USERS_MAX ((UINT32_C(1) << (32 - ENTRY_USER_SHIFT)) - 2)
 /* Used instead of AuthUser.number if the client has proved its name, but no user has that name. */

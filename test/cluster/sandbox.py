@@ -24,7 +24,7 @@ from collections.abc import Iterable, Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                     # noqa: E402
 from cluster import Cluster                                                     # noqa: E402
-from node import TOP, Client, Node, Tap, change_members, check, crashes, error_of, free_ports, wait_until       # noqa: E402
+from node import TOP, Client, Node, Tap, change_members, check, crashes, error_of, free_ports, standing_still, wait_until     # noqa: E402
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -193,6 +193,17 @@ def descriptors(program: str) -> None:
         check(not private_files(pooled), "open: %s" % private_files(pooled))
 
 
+def delegated(program: str) -> None:
+    with Node(program, start=False) as node, open(node.logfile, "a") as log:
+        node.flags = ["--log-outputs=/dev/fd/%d" % log.fileno()]
+        node.process = subprocess.Popen(node.argv(), pass_fds=[log.fileno()])
+        node.tells("ready to serve client requests", "the server logs to an inherited descriptor")
+        before = node.metrics()["process_cpu_seconds_total"]
+        wait_until(lambda: node.metrics()["process_cpu_seconds_total"] > before + 0.1, "the collector takes new samples", 120)
+        with standing_still(*node.of_kind("collector")):
+            check(node.metrics()["process_resident_memory_bytes"] > 0, "no sample while the collector is stopped")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", required=True)
@@ -208,7 +219,8 @@ def main() -> None:
             ("peer processes have only the access that they need", peers),
             ("the client of a witness server is confined", witness, "witness-client"),
             ("the client of a witness directory is confined", witness, "witness-directory"),
-            ("no backend inherits a file", descriptors)]:
+            ("no backend inherits a file", descriptors),
+            ("logs and process metrics work without file access", delegated)]:
         if options.only in name:
             tap.run(name, function if SUPPORT["seccomp"] else lambda *_: "no seccomp", options.server, *arguments)
     tap.end()

@@ -113,8 +113,8 @@ void
 confine(Confinement confinement)
 {
 	static bool is_confined;
-	const Sandbox *sandbox = &sandboxes[confinement];
 	bool is_sealed = true;
+	int directory;
 
 	if (confinement == CONFINE_BACKEND && my_fs != NULL)
 	{
@@ -132,9 +132,13 @@ confine(Confinement confinement)
 		page_tables_open();
 		is_sealed = seal_writable_memory();
 	}
-	is_confined = is_sealed && sandbox_enter(sandbox, my_folder);
-	if (is_confined)
-		return;
-	log_error("could not enter the sandbox: exiting", LOG_ERRNO(errno));
-	_exit(1);
+	directory = my_fs == NULL ? -1 : my_fs->open(my_fs, ".", O_PATH);
+	is_confined = is_sealed && sandbox_enter(&sandboxes[confinement], directory);
+	if (!is_confined)
+	{
+		log_error("could not enter the sandbox: exiting", LOG_ERRNO(errno));
+		_exit(1);
+	}
+	if (directory >= 0)
+		close(directory);
 }

@@ -154,6 +154,8 @@ sandbox_compile(Sandbox *sandbox)
 	context = seccomp_init(SCMP_ACT_TRAP);
 	if (context == NULL)
 		return false;
+	/* The kernel evaluates a new filter for every call number, which a binary tree speeds up. */
+	(void) seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2);
 	/* A filter cannot inspect the flags of clone3().  glibc falls back to clone(). */
 	result = seccomp_rule_add(context, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(clone3), 0);
 	for (size_t i = 0; result == 0 && i < lengthof(allowlist); i++)
@@ -213,14 +215,12 @@ install_filter(const struct sock_fprog *filter)
 /* ---- Landlock ---- */
 
 static bool
-grant_path(int ruleset, const char *directory, const char *name, uint64_t access)
+grant_path(int ruleset, int directory, const char *name, uint64_t access)
 {
 	struct landlock_path_beneath_attr rule = {.allowed_access = access};
-	char path[PATH_MAX];
 	bool done;
 
-	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
-	rule.parent_fd = open(*name == '/' ? name : path, O_PATH | O_CLOEXEC);
+	rule.parent_fd = openat(directory, name, O_PATH | O_CLOEXEC);
 	if (rule.parent_fd < 0)
 		return errno == ENOENT || errno == EACCES;
 	done = syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0;
@@ -229,7 +229,7 @@ grant_path(int ruleset, const char *directory, const char *name, uint64_t access
 }
 
 static bool
-restrict_files(const Sandbox *sandbox, const char *directory)
+restrict_files(const Sandbox *sandbox, int directory)
 {
 	long version = syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
 	/* MAKE_SYM is the highest access right of version 1. */
@@ -253,7 +253,7 @@ restrict_files(const Sandbox *sandbox, const char *directory)
 /* ---- all mechanisms ---- */
 
 bool
-sandbox_enter(const Sandbox *sandbox, const char *directory)
+sandbox_enter(const Sandbox *sandbox, int directory)
 {
 	return (!sandbox_support.landlock || restrict_files(sandbox, directory)) &&
 		   (!sandbox_support.seccomp || install_filter(&sandbox->filter));
@@ -278,7 +278,7 @@ probe_mechanism(bool *mechanism)
 		struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
 
 		*mechanism = true;
-		_exit(!sandbox_seal(NULL, NULL) || !sandbox_enter(&(Sandbox){.filter = {1, &allow}}, ""));
+		_exit(!sandbox_seal(NULL, NULL) || !sandbox_enter(&(Sandbox){.filter = {1, &allow}}, -1));
 	}
 	if (child < 0 || waitpid(child, &status, 0) != child)
 		return false;

@@ -315,6 +315,9 @@ open_output(Output *output, const char *name, size_t length)
 		log_error("failed to open a log output", LOG_TEXT("path", output->path), LOG_ERRNO(errno));
 		return RUSD_IO;
 	}
+	/* These names would mean another file in the logger, so every process writes directly. */
+	if (strncmp(name, "/dev/fd/", 8) == 0 || strncmp(name, "/proc/self/", 11) == 0)
+		output->path[0] = '\0';
 	examine_output(output);
 	return RUSD_OK;
 }

@@ -381,7 +381,7 @@ witness_confine(const Witness *witness)
 		sandbox.grants[1].path = "/";
 	(void) signal(SIGCHLD, SIG_DFL); /* sandbox_init() waits for children */
 	if (!sandbox_init(witness_report_denial) || !sandbox_compile(&sandbox) ||
-		!sandbox_enter(&sandbox, witness->settings.data_dir))
+		!sandbox_enter(&sandbox, witness->directory))
 	{
 		fprintf(stderr, "rusd_witness: could not set up the sandbox: %s\n", strerror(errno));
 		return false;

@@ -49,7 +49,7 @@ extern SandboxSupport sandbox_support;
 extern bool sandbox_init(void (*report)(int call));
 extern bool sandbox_compile(Sandbox *sandbox);
 /* Irreversible.  The process must have one thread.  Relative paths start at `directory`. */
-extern bool sandbox_enter(const Sandbox *sandbox, const char *directory);
+extern bool sandbox_enter(const Sandbox *sandbox, int directory);
 /* Prevents any later change to the mappings in this range. */
 extern bool sandbox_seal(const void *begin, const void *end);
 

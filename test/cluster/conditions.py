@@ -171,7 +171,7 @@ def snapshot_transfer(program: str) -> None:
             def is_truncated() -> bool:
                 error_of(client.put, b"k", bytes(60000))
                 return int(min(n for n in os.listdir(os.path.join(leader.stored, "wal")) if n[0] == "0")[:16], 16) > 20
-            wait_until(is_truncated, "the leader has dropped the entries that the follower lacks")
+            wait_until(is_truncated, "the leader has dropped the entries that the follower lacks", every=0.005)
         shows(follower, "ill", "waiting for a snapshot from the leader, a snapshot transfer has failed")
         raises(leader, "replication-stalled")
         raises(follower, "not-replicating", "awaiting-snapshot", "snapshot-failing")
@@ -216,7 +216,7 @@ def entry_too_large(program: str) -> None:
         first, second, small = cluster.members.values()
         cluster.start([first, second])
         Client(first.endpoint).put(b"k", bytes(3000000))
-        small.flags += SMALL_WAL
+        small.flags += [*SMALL_WAL, "--wal-buffers=1MiB"]
         small.launch()
         shows(small, "starting", "an entry is too large for this member", *SHORT)
         raises(cluster.members[cluster.wait_leader(60)], "replication-stalled")

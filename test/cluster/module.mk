@@ -24,6 +24,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 	@test/run-tap $(if $(V),-v) "test/cluster/processes.py --server $(BUILD)/rusd" \
 		"test/cluster/directories.py --server $(BUILD)/rusd" "test/cluster/disk_full.py --server $(BUILD)/rusd" \
 		"test/cluster/full_cache.py --server $(BUILD)/rusd" "test/cluster/large_answer.py --server $(BUILD)/rusd" "test/cluster/lines.py --server $(BUILD)/rusd" \
+		"test/cluster/backpressure.py --server $(BUILD)/rusd" \
 		"test/cluster/large_requests.py --server $(BUILD)/rusd" "test/cluster/much_work.py --server $(BUILD)/rusd" \
 		"test/cluster/atonce.py --server $(BUILD)/rusd" "test/cluster/connections.py --server $(BUILD)/rusd" "test/cluster/pool.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/compaction.py --server $(BUILD)/rusd" \
 		"test/cluster/counted.py --server $(BUILD)/rusd" "test/cluster/monitored.py --server $(BUILD)/rusd" "test/cluster/logs.py --server $(BUILD)/rusd" \

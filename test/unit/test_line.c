@@ -142,6 +142,7 @@ buffer_sizes_are_left_to_the_kernel(void **state)
 
 	(void) state;
 	line_set_up(&line, fd, 0);
+	line_limit_output(&line, 65536);
 	line_limit_input(&line, 1024 * 1024);
 	assert_int_equal(buffer_size(fd, SO_SNDBUF), sending);
 	assert_int_equal(buffer_size(fd, SO_RCVBUF), receiving);

@@ -185,6 +185,34 @@ overfill(Shm *shm, uint32_t slot, uint32_t ring_bytes)
 }
 
 static void
+a_pooled_slot_touches_one_piece(void **state)
+{
+	static uint8_t payload[3 * PROPOSAL_PIECE_MAX], got[PROPOSAL_PIECE_MAX];
+	Shm *shm = fixture_shm(1, false);
+	ProposalPiece head = {.total_length = sizeof(payload), .sequence = 1}, piece;
+	ProposalWriter writer;
+	uint32_t slot, offset = 0;
+
+	(void) state;
+	assert_true(slot_allocate(shm, &slot));
+	shm->layout.group_count = 1;
+	shm->layout.group_slots = shm_end_of_backends(&shm->layout) - slot;
+	proposal_writer_init(&writer, shm, slot);
+	fill_payload(3, payload, sizeof(payload));
+	for (uint32_t i = 0; i < 3; i++)
+	{
+		assert_int_equal(proposal_put(&writer, &head, payload, &offset), i == 2);
+		latch_reset(&shm->latches[slot]);
+		assert_int_equal(proposal_take(shm, slot, &piece, got), RUSD_OK);
+		assert_memory_equal(got, payload + i * sizeof(got), sizeof(got));
+		assert_int_equal(latch_is_set(&shm->latches[slot]), i < 2);
+	}
+	for (size_t at = sizeof(head) + PROPOSAL_PIECE_MAX; at < PROPOSAL_RING_BYTES; at++)
+		assert_int_equal(shm->areas[slot]->proposals[at], 0);
+	shm_destroy(shm);
+}
+
+static void
 a_full_ring_wakes_its_writer(void **state)
 {
 	Shm *shm = fixture_shm(LONG_RING_SLOTS, false);
@@ -546,6 +574,7 @@ main(void)
 		cmocka_unit_test(one_piece_crosses_unchanged),
 		cmocka_unit_test(short_queues_touch_only_the_beginning),
 		cmocka_unit_test(a_full_ring_wakes_its_writer),
+		cmocka_unit_test(a_pooled_slot_touches_one_piece),
 		cmocka_unit_test(places_are_counted_until_the_answer),
 		cmocka_unit_test(proposals_and_answers_stream_between_threads),
 		cmocka_unit_test(nonsense_is_refused_and_dropped),

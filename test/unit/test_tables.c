@@ -15,6 +15,7 @@
 #include "pagecache/page.h"
 
 #define REGION (2 * 1024 * 1024)
+#define TABLES_TOGETHER (256 * 1024 * 1024)
 #define MANY (TABLES_MOST / 4096 + 100)
 #define CALLS 64
 
@@ -77,6 +78,7 @@ share_of(uint32_t processes)
 	ShmRequests requests = {.slots_live = processes};
 	Shm shm = {.requests = &requests};
 
+	shm.layout.retained_bytes = TABLES_TOGETHER;
 	return page_tables_share(&shm);
 }
 

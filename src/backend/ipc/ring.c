@@ -175,6 +175,8 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 	uint64_t begun = atomic_load_explicit(&area->proposal_head, memory_order_relaxed);
 	uint64_t end = begun;
 	size_t size = ring_size(writer->slot);
+	/* Pooled slots are many, so they touch only the start of the ring, and then let it drain. */
+	bool is_pooled = writer->slot >= shm_first_pooled(&writer->shm->layout);
 
 	if (begun == tail)
 		atomic_store_explicit(&area->proposal_origin, begun, memory_order_relaxed);
@@ -184,7 +186,7 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 		uint64_t bytes = sizeof(*head) + AlignUp(length, 8);
 		uint64_t at = place_of(area, end);
 
-		if (bytes > size - (end - tail))
+		if (bytes > size - (end - tail) || (is_pooled && at > 0 && at + bytes > PROPOSAL_PIECE_MAX))
 			break;
 		head->offset = *offset;
 		head->length = length;
@@ -202,7 +204,7 @@ put_pieces(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, 
 /*
  * Sets `proposal_waiting` before it looks at the tail again.  raft stores the tail before it looks
  * at `proposal_waiting`.  So this function sees the new room, or raft wakes this process when the
- * ring is half empty.
+ * ring is half empty, and when it is empty.
  */
 bool
 proposal_put(ProposalWriter *writer, ProposalPiece *head, const uint8_t *payload, uint32_t *offset)
@@ -331,7 +333,7 @@ proposal_accept(Shm *shm, uint32_t slot, const ProposalPiece *piece, uint8_t *bu
 	taken = sizeof(*piece) + AlignUp(piece->length, 8);
 	atomic_store_explicit(tail_word, tail + taken, memory_order_seq_cst);
 	head = atomic_load_explicit(&area->proposal_head, memory_order_seq_cst);
-	if (head - tail > size / 2 && head - tail - taken <= size / 2 &&
+	if ((head - tail == taken || (head - tail > size / 2 && head - tail - taken <= size / 2)) &&
 		atomic_load_explicit(&area->proposal_waiting, memory_order_seq_cst) != 0)
 		latch_set(&shm->latches[slot]);
 }

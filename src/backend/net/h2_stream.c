@@ -81,7 +81,8 @@ window_adjust(NetSession *session)
 	return nghttp2_submit_window_update(h2->ng, NGHTTP2_FLAG_NONE, 0, target - open) == 0;
 }
 
-/* Ended streams are kept for reuse, up to this number and up to NetGate.window bytes. */
+/* Ended streams are kept for reuse, fewer if the connection's share of memory is small. */
+#define FREE_STREAMS_MIN 2
 #define FREE_STREAMS_MAX 256
 #define FREE_STREAM_BYTES (5 * 1024)
 #define USUAL_MESSAGE 1024
@@ -153,6 +154,7 @@ stream_free(NetStream *stream)
 {
 	NetSession *session = stream->session;
 	H2 *h2 = &session->h2;
+	uint64_t spare = session->limits.gate->window - NET_WINDOW_MIN;
 
 	if (stream->http != NULL)
 		arena_destroy(&stream->http->arena);
@@ -162,7 +164,7 @@ stream_free(NetStream *stream)
 		buffer_free(&stream->message, session->budget);
 	for (int i = 0; i < stream->ref_count; i++)
 		nghttp2_rcbuf_decref(stream->refs[i]);
-	if (h2->free_count >= Min(FREE_STREAMS_MAX, session->limits.gate->window / FREE_STREAM_BYTES))
+	if (h2->free_count >= Min(FREE_STREAMS_MAX, FREE_STREAMS_MIN + spare / FREE_STREAM_BYTES))
 	{
 		free_memory(session, stream);
 		return;

@@ -14,7 +14,7 @@
 #include "net_int.h"
 
 #define SLAB_FIRST (8 * 1024)
-#define SLAB_NEXT (32 * 1024)
+#define SLAB_NEXT (16 * 1024)
 /* A new stream is accepted only if this much memory is left, which is more than a stream needs. */
 #define STREAM_RESERVE (4 * 1024)
 /*

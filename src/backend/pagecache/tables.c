@@ -44,7 +44,7 @@ page_tables_share(const Shm *shm)
 
 	if (shm->layout.group_count > 0)
 		processes = Min(processes, shm_first_pooled(&shm->layout) + shm->layout.group_count);
-	return Max(TABLES_LEAST, Min(TABLES_MOST, TABLES_TOGETHER / Max(processes, 1)));
+	return Max(TABLES_LEAST, Min(TABLES_MOST, shm->layout.retained_bytes / Max(processes, 1)));
 }
 
 /*

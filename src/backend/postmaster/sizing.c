@@ -45,17 +45,18 @@
 /* The shared buffers that are reserved for the entry that is being applied. */
 #define ENTRY_BYTES (128 * MIB)
 /*
- * The most that a backend takes besides its --backend-memory: variables, stack, heap, buffers,
- * MEMORY_FREE, page copies for trees of 5 levels, and what the kernel keeps for a process.  An idle
- * one takes less than half of it.
+ * The memory budget of doc/memory.md.  These are measured costs under load, including kernel memory;
+ * test/cluster/backpressure.py checks their sum.
  */
-#define BACKEND_FIXED (576 * 1024 + 6 * SHM_COPY_SET_BYTES)
-/* The session, certificates and records of a TLS connection. */
-#define TLS_FIXED (384 * 1024)
-#define SOCKET_BUFFERS (256 * 1024)
-/* What an idle pooled connection takes, with its part of the kernel's memory. */
-#define BACKEND_IDLE (160 * 1024)
-#define TLS_IDLE (64 * 1024)
+#define NODE_BYTES (24 * MIB)         /* auxiliary processes, peer links, small shared regions */
+#define BACKEND_BYTES (768 * 1024)    /* stack, I/O buffers, page copies, a long proposal ring */
+#define CONNECTION_BYTES (152 * 1024) /* slot, socket, and the resident part of MEMORY_FREE */
+#define TLS_BYTES (72 * 1024)
+#define RETAINED_DIVISOR 128 /* see ShmLayout.retained_bytes */
+/* Below this limit, the default buffers are halved to leave memory for connections. */
+#define SMALL_NODE (1024 * MIB)
+/* The default --max-connections if other flags have used up the budget. */
+#define CONNECTIONS_MIN 128
 /*
  * Processes of other programs, and their threads, also count against the machine's limits on the
  * number of processes.
@@ -176,7 +177,8 @@ buffer_bytes(void)
 {
 	uint64_t asked =
 		(uint64_t) (config.shared_buffers != 0 ? config.shared_buffers : config.page_cache_size);
-	uint64_t bytes = asked != 0 ? asked : Min(usable_memory() / 4, data_bytes_most() / 2);
+	uint64_t share = usable_memory() / (usable_memory() < SMALL_NODE ? 8 : 4);
+	uint64_t bytes = asked != 0 ? asked : Min(share, data_bytes_most() / 2);
 
 	if (bytes > usable_memory())
 		log_warn("--shared-buffers exceeds this node's memory limit",
@@ -252,12 +254,57 @@ sizing_backends(ShmLayout *layout, const BackendLimits *limits)
 	return (uint32_t) slots;
 }
 
+/* A JSON request takes over four times its payload, and must fit beside other requests. */
+static uint64_t
+backend_memory(void)
+{
+	uint64_t bytes = (uint64_t) config.backend_memory;
+
+	if (config_is_set("backend-memory"))
+		return bytes;
+	return Max(Min(bytes, usable_memory() / 8), 8 * (uint64_t) config_message_max());
+}
+
+static uint64_t
+wal_buffer_bytes(void)
+{
+	uint64_t bytes = (uint64_t) config.wal_buffers;
+
+	if (config_is_set("wal-buffers"))
+		return raised("wal-buffers", bytes, least_log_bytes());
+	return Max(usable_memory() < SMALL_NODE ? bytes / 2 : bytes, least_log_bytes());
+}
+
+static uint64_t
+connection_bytes(void)
+{
+	return CONNECTION_BYTES + (clients_have_tls() ? TLS_BYTES : 0);
+}
+
+static uint64_t
+shared_bytes(const ShmLayout *layout)
+{
+	return layout->buffer_count * PAGE_BYTES + layout->wal_buffer_bytes;
+}
+
+static uint64_t
+bound_bytes(const ShmLayout *layout)
+{
+	uint64_t backends = layout->dedicated_limit + layout->group_count;
+
+	return NODE_BYTES + shared_bytes(layout) + layout->buffer_count * TABLES_FOR_BUFFER +
+		   store_sorting_bytes(layout->buffer_count * PAGE_BYTES) + layout->backend_memory +
+		   MEMORY_RESERVE(layout->backend_memory) +
+		   (*config.listen_metrics_urls != '\0' ? MEMORY_FOR_METRICS : 0) +
+		   backends * BACKEND_BYTES + 2 * Max(layout->retained_bytes, backends * TABLES_LEAST) +
+		   WITH_RESERVES(layout->connection_limit) * connection_bytes();
+}
+
 /* Applies the flags, or defaults that fit into memory.  Returns the number of backend slots. */
 static uint32_t
-sizing_connections(ShmLayout *layout, uint64_t buffers)
+sizing_connections(ShmLayout *layout)
 {
-	uint64_t memory = usable_memory() - Min(usable_memory() / 2, buffers);
-	uint64_t idle = BACKEND_IDLE + (clients_have_tls() ? TLS_IDLE : 0);
+	uint64_t memory = usable_memory();
 	bool is_explicit = config_is_set("max-connections");
 	BackendLimits limits = {.connections = (uint64_t) config.max_connections,
 							.dedicated = (uint64_t) config.max_dedicated_backends,
@@ -268,14 +315,15 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 
 	Check(getrlimit(RLIMIT_NOFILE, &files) == 0);
 	limits.files = files.rlim_max;
-	if (!is_explicit)
-		limits.connections = Min(limits.connections, Max(memory / idle, 1));
 	if (config.max_dedicated_backends < 0)
-		limits.dedicated =
-			Min(Max(usable_memory() / MEMORY_PER_DEDICATED, DEDICATED_MIN), DEDICATED_MAX);
-	else
-		limits.isolates = limits.dedicated >= limits.connections;
-	slots = sizing_backends(layout, &limits);
+		limits.dedicated = Min(Max(memory / MEMORY_PER_DEDICATED, DEDICATED_MIN), DEDICATED_MAX);
+	for (;; limits.connections--)
+	{
+		limits.isolates = config.max_dedicated_backends >= (int64_t) limits.connections;
+		slots = sizing_backends(layout, &limits);
+		if (is_explicit || limits.connections <= CONNECTIONS_MIN || bound_bytes(layout) <= memory)
+			break;
+	}
 	if (layout->connection_limit < config.max_connections)
 		log_at(is_explicit ? LOG_WARN : LOG_INFO,
 			   "--max-connections is lowered to fit system limits",
@@ -290,7 +338,6 @@ sizing_connections(ShmLayout *layout, uint64_t buffers)
 bool
 sizing_layout(ShmLayout *layout)
 {
-	uint64_t least = least_log_bytes();
 	uint64_t buffers = buffer_bytes();
 	uint64_t others = usable_memory() - Min(usable_memory() / 2, buffers);
 	uint32_t connections;
@@ -314,15 +361,16 @@ sizing_layout(ShmLayout *layout)
 			"data must fit into memory");
 		layout->buffer_count = layout->frame_count;
 	}
-	layout->retained_bytes = TABLES_MOST;
+	layout->retained_bytes = usable_memory() / RETAINED_DIVISOR;
+	layout->wal_buffer_bytes = wal_buffer_bytes();
+	layout->backend_memory = backend_memory();
 	layout->link_slots = LINK_SLOTS;
 	layout->compare_slots = compare_is_wanted() ? 1 : 0;
 	layout->archiver_slots = config_archives() ? 1 : 0;
 	layout->collector_slots = 1;
-	connections = sizing_connections(layout, buffers);
+	connections = sizing_connections(layout);
 	layout->slot_count = shm_first_backend(layout) + connections + layout->compare_slots +
 						 layout->archiver_slots + layout->collector_slots;
-	layout->wal_buffer_bytes = raised("wal-buffers", (uint64_t) config.wal_buffers, least);
 	size_segments(layout);
 	return true;
 }
@@ -330,24 +378,20 @@ sizing_layout(ShmLayout *layout)
 void
 sizing_log_bound(const ShmLayout *layout)
 {
-	uint64_t connections = WITH_RESERVES(layout->connection_limit);
-	uint64_t buffers = layout->buffer_count * PAGE_BYTES;
-	uint64_t short_rings = layout->slot_count - Min(layout->slot_count, LONG_RING_SLOTS);
-	uint64_t shared =
-		shm_bytes(layout) - short_rings * (PROPOSAL_RING_BYTES - SHORT_RING_BYTES) + buffers;
-	uint64_t fixed = BACKEND_FIXED + SOCKET_BUFFERS + TABLES_LEAST + (tls_in_use() ? TLS_FIXED : 0);
-	uint64_t monitors = *config.listen_metrics_urls != '\0' ? MEMORY_FOR_METRICS : 0;
-	uint64_t bound = shared + connections * fixed + TABLES_TOGETHER +
-					 (uint64_t) config.backend_memory +
-					 MEMORY_RESERVE((uint64_t) config.backend_memory) + monitors +
-					 PROC_ESSENTIAL_COUNT * (fixed + TABLES_MOST) +
-					 layout->buffer_count * TABLES_FOR_BUFFER + store_sorting_bytes(buffers);
+	uint64_t bound = bound_bytes(layout), memory = usable_memory();
+	uint64_t fixed = connection_bytes() + BACKEND_BYTES + 2 * TABLES_LEAST;
 
+	if (bound > memory)
+		log_warn("this configuration can exceed the memory limit: raise the limit, or lower "
+				 "--max-connections, --shared-buffers, --backend-memory or --max-request-bytes",
+				 LOG_UNSIGNED("excess-bytes", bound - memory));
 	log_info("maximum memory use of this configuration", LOG_UNSIGNED("bound-bytes", bound),
-			 LOG_UNSIGNED("shared-bytes", shared), LOG_UNSIGNED("shared-buffers-bytes", buffers),
+			 LOG_UNSIGNED("memory-bytes", memory),
+			 LOG_UNSIGNED("shared-bytes", shared_bytes(layout)),
+			 LOG_UNSIGNED("shared-buffers-bytes", layout->buffer_count * PAGE_BYTES),
 			 LOG_UNSIGNED("max-connections", layout->connection_limit),
 			 LOG_UNSIGNED("max-dedicated-backends",
 						  Min(layout->dedicated_limit, layout->connection_limit)),
 			 LOG_UNSIGNED("fixed-bytes-per-connection", fixed),
-			 LOG_UNSIGNED("backend-memory-bytes", config.backend_memory));
+			 LOG_UNSIGNED("backend-memory-bytes", layout->backend_memory));
 }

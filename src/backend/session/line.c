@@ -9,6 +9,7 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -16,10 +17,8 @@
 #include "utils/socket.h"
 
 #define NS_PER_MS 1000000
-/*
- * the socket is not writable while the kernel holds more than this many bytes that it has not sent
- */
-#define UNSENT_MAX (64 * 1024)
+/* line_is_full() asks the kernel once per so many bytes. */
+#define UNCHECKED_MAX (8 * 1024)
 /* See line_limit_input(). */
 #define INPUT_AUTOTUNED (256 * 1024)
 /*
@@ -37,12 +36,27 @@ line_set_up(Line *line, int socket, int64_t limit_ms)
 				   .limit_ns = limit_ms > 0 ? (uint64_t) limit_ms * NS_PER_MS : UINT64_MAX,
 				   .next_ns = UINT64_MAX};
 	socket_set_up(socket);
-	/* Unlike SO_SNDBUF, this does not limit the data in flight to a distant client. */
-	socket_set(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_MAX);
 	socket_set(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+}
+
+void
+line_limit_output(const Line *line, int unsent)
+{
+	socket_set(line->socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent);
+}
+
+bool
+line_is_full(Line *line)
+{
+	if (line->unchecked < UNCHECKED_MAX)
+		return false;
+	if (poll(&(struct pollfd){.fd = line->socket, .events = POLLOUT}, 1, 0) == 0)
+		return true;
+	line->unchecked = 0;
+	return false;
 }
 
 void

@@ -33,6 +33,7 @@ typedef struct Line
 	uint64_t next_ns;
 	/* when the connection was last checked, if data were unanswered at that time; otherwise 0 */
 	uint64_t silent_ns;
+	uint64_t unchecked; /* bytes written since line_is_full() found the socket writable */
 } Line;
 
 /*
@@ -40,6 +41,10 @@ typedef struct Line
  * client ever counts as gone.
  */
 extern void line_set_up(Line *line, int socket, int64_t limit_ms);
+/* Limits the unsent bytes in the kernel, but unlike SO_SNDBUF not those in flight. */
+extern void line_limit_output(const Line *line, int unsent);
+/* Whether that limit is reached.  A write would still append up to 64 KiB to the last segment. */
+extern bool line_is_full(Line *line);
 /*
  * HTTP/1.1 has no flow control, so a waiting request fills the receive buffer, which the kernel may
  * have grown to megabytes.  Prevents that growth if the connection's share of memory is small.

@@ -33,7 +33,8 @@ DEFINE_HEAP(versions, OldVersion, const Living *, is_older)
 uint64_t
 store_sorting_bytes(uint64_t buffer_bytes)
 {
-	return Max(LIVING_BYTES, buffer_bytes / 16);
+	return buffer_bytes == 0 ? LIVING_BYTES
+							 : Max(Min(LIVING_BYTES, buffer_bytes / 8), buffer_bytes / 16);
 }
 
 Status

@@ -367,11 +367,9 @@ extern void page_read_at_random(Shm *shm);
 
 /* ---- tables.c ---- */
 /*
- * The page tables of all backends together should take no more than TABLES_TOGETHER, but each may
- * have TABLES_LEAST, of which it needs half for itself.  No process should have more than
- * TABLES_MOST.
+ * Backends share ShmLayout.retained_bytes for their page tables, but each may have TABLES_LEAST, of
+ * which it needs half for itself.  No process should have more than TABLES_MOST.
  */
-#define TABLES_TOGETHER (256 * 1024 * 1024)
 #define TABLES_LEAST (256 * 1024)
 #define TABLES_MOST (4 * 1024 * 1024)
 /*

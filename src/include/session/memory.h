@@ -9,7 +9,7 @@
  * claims are checked.
  *
  * Each backend may use its first MEMORY_FREE bytes without a claim.  They are enough for small
- * requests and a dozen watches, and belong to the fixed memory of the process (postmaster/sizing.c).
+ * requests and a few watches, and belong to the fixed memory of the process (postmaster/sizing.c).
  * So most connections never add up the totals.
  *
  * What keeps a connection alive, such as the frames of HTTP/2, may exceed each limit by an eighth.
@@ -41,7 +41,7 @@
 #define MEMORY_WAIT_NS UINT64_C(10000000000)
 /* The reserve beyond a limit of this many bytes. */
 #define MEMORY_RESERVE(limit) ((limit) / 8)
-#define MEMORY_FREE (192 * 1024) /* bytes of each backend that do not count towards any limit */
+#define MEMORY_FREE (112 * 1024) /* bytes of each backend that do not count towards any limit */
 /*
  * Memory for connections to --listen-metrics-urls, in addition to --backend-memory.  So monitors
  * are served even if clients have used up --backend-memory.  One answer with all metrics takes

@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""Bursts wait for memory instead of failing, and default flags keep a node within a 256 MiB cgroup.
+
+    backpressure.py --server build/gcc/rusd
+
+test/cluster/backpressure.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import http.client
+import json
+import os
+import resource
+import socket
+import ssl
+import sys
+import tempfile
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from certs import Authority                                         # noqa: E402
+from frames import Frames                                           # noqa: E402
+from group import Group, Grouped                                    # noqa: E402
+from node import Client, Node, Tap, Tls, check, standing_still, wait_until   # noqa: E402
+
+MIB = 1 << 20
+POD = 256 * MIB
+TIMEOUT = 300
+# A slow disk must not fail requests.  The election timeout extends the request timeout.
+PATIENT = ["--unsafe-no-fsync", "--election-timeout=20000"]
+
+
+def begin_puts(clients: list[Client], each: int, size: int) -> list[Any]:
+    request = clients[0].message("PutRequest", key=b"key", value=b"v" * size)
+    return [client.begin("KV/Put", request, timeout=TIMEOUT) for _ in range(each) for client in clients]
+
+
+def all_succeed(futures: list[Any]) -> None:
+    failed = [future.exception() for future in futures if future.exception() is not None]
+    check(not failed, "%d of %d failed: %s" % (len(failed), len(futures), failed[:1]))
+
+
+def burst(node: Node, connections: int, each: int, size: int) -> None:
+    with contextlib.ExitStack() as stack:
+        all_succeed(begin_puts([stack.enter_context(contextlib.closing(Client(node.endpoint, node.tls))) for _ in range(connections)], each, size))
+
+
+def gateway_burst(node: Node, connections: int, size: int) -> list[int]:
+    """Returns the status codes of concurrent HTTP/1.1 puts, with 0 for a closed connection."""
+    body = b'{"key":"YQ==","value":"%s"}' % (b"AAAA" * (size // 3))
+    context = node.tls and node.tls.context()
+    connected = threading.Barrier(connections, timeout=TIMEOUT)
+
+    def put(_: int) -> int:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=TIMEOUT)) as one:
+            one.connect()
+            if context:
+                one.sock = context.wrap_socket(one.sock, server_hostname="localhost")
+            connected.wait()
+            try:
+                one.request("POST", "/v3/kv/put", body)
+                return one.getresponse().status
+            except OSError:
+                return 0
+    with ThreadPoolExecutor(connections) as pool:
+        return list(pool.map(put, range(connections)))
+
+
+def small_calls_overtake(node: Node) -> None:
+    """No put can finish, and yet keep-alives and gets on the same connection do."""
+    with contextlib.closing(Client(node.endpoint)) as client:
+        lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=600)).ID
+        send, responses = client.duplex("Lease/LeaseKeepAlive")
+
+        def keep_alive() -> None:
+            for _ in range(100):                    # more bytes than a narrowed window
+                send(client.message("LeaseKeepAliveRequest", ID=lease))
+            check(all(next(responses).TTL == 600 for _ in range(100)), "the lease was not renewed")
+        keep_alive()
+        waits = node.metrics()["rusd_memory_waits_total"]
+        with standing_still(*node.of_kind("walwriter")):
+            puts = begin_puts([client], 200, 50000)
+            wait_until(lambda: node.metrics()["rusd_memory_waits_total"] > waits, "puts wait")
+            keep_alive()
+            client.range(b"absent", serializable=True)
+            check(not any(put.done() for put in puts), "a put has finished")
+        all_succeed(puts)
+
+
+@contextlib.contextmanager
+def stays_within(group: Group, limit: int, what: str) -> Iterator[None]:
+    """Samples the unreclaimable memory, including the socket buffers that cgroup v1 does not limit."""
+    samples, done = [(0, 0)], threading.Event()
+
+    def sample() -> None:
+        while not done.wait(0.02):
+            samples.append(group.unreclaimable())
+    thread = threading.Thread(target=sample)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+    peak, sockets = max(*samples, group.unreclaimable())
+    print("# %s: peak %d MiB, of which %d MiB in sockets" % (what, peak // MIB, sockets // MIB))
+    check(group.oom_kills() == 0, "a process was killed")
+    check(peak <= limit, "the limit was exceeded")
+
+
+def stalled_reader(node: Node, client: Client, context: ssl.SSLContext | None) -> Frames:
+    """Fills every buffer of a connection: it writes, watches, lists, and then stops reading."""
+    frames = Frames(node.client, context=context)
+    frames.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    puts = [frames.open("KV/Put", client.message("PutRequest", key=b"b", value=b"v" * 15000), more=False) for _ in range(4)]
+    watch = frames.open("Watch/Watch", client.message("WatchRequest", create_request={"key": b"a"}))
+    frames.read(lambda: all(put in frames.ends for put in puts) and (frames.messages[watch] or watch in frames.ends), "responses arrive")
+    frames.open("KV/Range", client.message("RangeRequest", key=b"a", range_end=b"z"), more=False)
+    return frames
+
+
+def small_pod(server: str, group: Group, scheme: str) -> None:
+    with contextlib.ExitStack() as stack:
+        flags, tls = list(PATIENT), None
+        if scheme == "https":
+            authority = Authority(stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-test.")), "ca")
+            cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
+            flags, tls = flags + ["--cert-file", cert, "--key-file", key], Tls(authority.cert)
+        node = stack.enter_context(Grouped(group, server, flags, tls=tls))
+        connections = json.loads(next(line for line in node.log() if "bound-bytes" in line))["max-connections"]
+        print("# the bound is %d MiB with %d connections" % (node.bound() // MIB, connections))
+        check(node.bound() <= POD, "the logged bound exceeds the limit")
+        client = stack.enter_context(contextlib.closing(Client(node.endpoint, tls)))
+        with stays_within(group, POD, "200 large puts"):
+            burst(node, 200, 1, 1000000)
+        wait_until(lambda: node.metrics()["rusd_slots_live"] < 20, "their connections have ended")
+        with stays_within(group, POD, "all connections busy"):
+            context = tls.context() if tls else None
+            for _ in range(connections - 100):
+                stack.enter_context(stalled_reader(node, client, context))
+            check(200 in gateway_burst(node, 100, 500000), "no put succeeded")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", required=True)
+    server = parser.parse_args().server
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    tap = Tap()
+    with Node(server, PATIENT + ["--backend-memory=32MiB"]) as node:
+        for shape in ((1, 1000, 50000), (1, 3000, 4000), (1, 5000, 10), (30, 30, 30000), (40, 1, 1000000)):
+            tap.run("%d connections with %d puts of %d bytes" % shape, burst, node, *shape)
+        tap.run("a burst over HTTP/1.1", lambda: check(set(gateway_burst(node, 40, 1000000)) == {200}, "puts failed"))
+        tap.run("small calls overtake waiting requests", small_calls_overtake, node)
+    group = Group("backpressure")
+    try:
+        if group.path is None or "-asan" in server:
+            print("# skipping the small pod: it needs a memory cgroup and a build without sanitizers")
+        else:
+            group.limit(POD)
+            group.count_sockets()
+            for scheme in ("http", "https"):
+                tap.run("default sizes in a 256 MiB cgroup, %s" % scheme, small_pod, server, group, scheme)
+    finally:
+        group.remove()
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

@@ -411,6 +411,20 @@ windows_open_for_a_whole_request(void **state)
 	assert_true(nghttp2_session_get_remote_window_size(peer->client) >= 1000000);
 }
 
+static void
+small_calls_get_a_small_window(void **state)
+{
+	static const char message[100];
+
+	(void) state;
+	peer_init(peer, NULL);
+	for (int i = 0; i < 1000; i++)
+	{
+		assert_ok(peer_unary(peer, message, sizeof(message)), message, sizeof(message));
+		assert_true(nghttp2_session_get_remote_window_size(peer->client) <= NET_WINDOW_MIN);
+	}
+}
+
 static uint32_t
 announced_window(void)
 {
@@ -863,6 +877,7 @@ main(void)
 		TEST(a_burst_waits_at_the_client),
 		TEST(a_stalled_upload_loses_its_reservation),
 		TEST(windows_open_for_a_whole_request),
+		TEST(small_calls_get_a_small_window),
 		TEST(header_bombs_are_refused),
 		TEST(limit_of_headers_is_announced),
 		TEST(endless_headers_end_the_connection),

@@ -87,12 +87,17 @@ admission_progress(NetSession *session, size_t received)
 			session->now_ns + NET_RESERVATION_NS);
 }
 
+/*
+ * A small call costs far more memory than window, and holds it until the client's WINDOW_UPDATE for
+ * the response arrives behind all earlier requests.  So the window also limits the number of calls.
+ */
 uint64_t
-admission_window(const NetSession *session)
+admission_window(const NetSession *session, size_t frame_bytes)
 {
 	const NetGate *gate = session->limits.gate;
 	bool is_congested = gate->is_tight || !list_is_empty(&session->admission.waiting);
+	uint64_t unreserved =
+		is_congested ? 0 : gate->window / CALL_BYTES * Min(frame_bytes, CALL_BYTES);
 
-	return (is_congested ? NET_WINDOW_MIN : gate->window) +
-		   session->admission.reserved / REQUEST_COPIES;
+	return Max(unreserved, NET_WINDOW_MIN) + session->admission.reserved / REQUEST_COPIES;
 }

@@ -198,6 +198,7 @@ h2_on_data_chunk(nghttp2_session *ng, uint8_t flags, int32_t stream_id, const ui
 		h2_http_data(stream, data, length);
 	else if (likely(stream != NULL))
 		grpc_data(stream, data, length);
+	session->h2.data_bytes = length;
 	return window_adjust(session) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 

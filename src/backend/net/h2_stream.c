@@ -61,7 +61,7 @@ bool
 window_adjust(NetSession *session)
 {
 	H2 *h2 = &session->h2;
-	int32_t target = (int32_t) Min(admission_window(session), INT32_MAX);
+	int32_t target = (int32_t) Min(admission_window(session, h2->data_bytes), INT32_MAX);
 	int32_t open = nghttp2_session_get_local_window_size(h2->ng);
 	uint32_t initial = h2->stream_window;
 

@@ -339,6 +339,7 @@ typedef struct H2
 	KnownHeader known[KNOWN_HEADERS];
 
 	uint32_t stream_window; /* SETTINGS_INITIAL_WINDOW_SIZE as the client knows it */
+	size_t data_bytes;      /* length of the latest chunk of DATA */
 	uint64_t congested_ns;  /* when a request was last seen waiting */
 
 	Pings pings;
@@ -402,8 +403,8 @@ extern void admission_release(NetSession *session, Ticket *ticket);
 /* Admits and returns the first waiting ticket if possible.  Otherwise returns NULL. */
 extern Ticket *admission_next(NetSession *session);
 extern void admission_progress(NetSession *session, size_t received);
-/* Returns how many bytes the client may have in flight. */
-extern uint64_t admission_window(const NetSession *session);
+/* Returns how many bytes the client may have in flight, in DATA frames of about this size. */
+extern uint64_t admission_window(const NetSession *session, size_t frame_bytes);
 
 /* ---- h2_stream.c ---- */
 /* The initial stream window while requests wait.  Messages that fit into it never wait. */

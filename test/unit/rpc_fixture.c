@@ -258,7 +258,9 @@ setup_with(bool decided)
 	now_ns = clock_os.monotonic_ns(&clock_os);
 	/* Makes raft look alive for a day: this is when its loop ran last. */
 	atomic_store(&fixture->shm->control->loop_ns, now_ns + UINT64_C(86400) * 1000000000);
-	budget = (Budget){.budget = {.take = budget_take, .give = budget_give}, .limit = SIZE_MAX};
+	budget =
+		(Budget){.budget = {.take = budget_take, .give = budget_give, .take_spare = budget_take},
+				 .limit = SIZE_MAX};
 	assert_int_equal(
 		front_create(fixture->shm, fixture->slot, &fixture->reader, &budget.budget, &rpc), RUSD_OK);
 	now_ns = rpc->now_ns;

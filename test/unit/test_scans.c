@@ -10,6 +10,7 @@
 
 #include "../../src/backend/store/store_int.h"
 #include "cmocka_all.h"
+#include "port/crc32c.h"
 #include "store/changed.h"
 #include "store/history.h"
 #include "store_fixture.h"
@@ -276,9 +277,9 @@ work_of_hash(const Snapshot *snapshot, MemoryBudget *budget, uint32_t *value)
 	HashKv *hash;
 	Status status;
 
-	(void) budget;
 	tree_work = 0;
 	assert_int_equal(hash_kv_begin(snapshot, 0, false, &hash), RUSD_OK);
+	hash_kv_use_spare(hash, budget);
 	do
 		status = hash_kv_step(hash, value, &compacted, &revision);
 	while (status == RUSD_AGAIN);
@@ -339,6 +340,97 @@ full_reads_do_not_visit_every_clearing_per_key(void **state)
 	fixture_destroy(fixture);
 }
 
+static size_t taken_bytes;
+static uint32_t spare_requests;
+static uint32_t refused_request; /* the only spare request that fails, counted from 1 */
+
+static bool
+take_memory(MemoryBudget *budget, size_t bytes)
+{
+	(void) budget;
+	taken_bytes += bytes;
+	return true;
+}
+
+static bool
+take_spare_memory(MemoryBudget *budget, size_t bytes)
+{
+	return ++spare_requests != refused_request && take_memory(budget, bytes);
+}
+
+static void
+give_memory(MemoryBudget *budget, size_t bytes)
+{
+	(void) budget;
+	taken_bytes -= bytes;
+}
+
+static uint64_t
+work_of_list(const Snapshot *snapshot, const RangeSpec *spec, MemoryBudget *budget, uint32_t *crc)
+{
+	uint8_t buffer[4096];
+	RangeReader *reader;
+	uint64_t bytes;
+	int64_t count;
+	size_t got;
+	bool more;
+
+	tree_work = 0;
+	assert_int_equal(range_open(snapshot, spec, &reader), RUSD_OK);
+	range_use_spare(reader, budget);
+	assert_int_equal(range_measure(reader, &count, &bytes, &more), RUSD_OK);
+	for (*crc = 0; bytes > 0; bytes -= got)
+	{
+		assert_int_equal(range_pull(reader, buffer, sizeof(buffer), &got), RUSD_OK);
+		*crc = crc32c(*crc, buffer, got);
+	}
+	range_close(reader);
+	return tree_work;
+}
+
+static MemoryBudget *
+budget_refusing(uint32_t request)
+{
+	static MemoryBudget budget = {
+		.take = take_memory, .give = give_memory, .take_spare = take_spare_memory};
+
+	spare_requests = 0;
+	refused_request = request;
+	return &budget;
+}
+
+/* Memory that becomes available in the middle of a pass must not change the result. */
+static void
+spare_memory_saves_sorting_passes(void **state)
+{
+	const uint32_t keys = SORTED_MOST + 1000;
+	Fixture *fixture = fixture_create(FRAMES, -1);
+	RangeSpec spec = {.key = FIRST_KEY,
+					  .range_end = no_end,
+					  .view_main = keys + 2,
+					  .target = SORT_MOD,
+					  .field_tag = 0x12};
+	Snapshot snapshot;
+	uint32_t expected;
+	uint32_t found;
+
+	(void) state;
+	for (uint32_t i = 0; i < keys; i++)
+		fixture->model.revision = numbered_put(fixture, i % 10 * keys + i, 1).revision;
+	assert_int_equal(fixture_compact(fixture, keys + 1, false).status, RUSD_OK);
+	snapshot = fixture_snapshot(fixture);
+	assert_true(work_of_list(&snapshot, &spec, budget_refusing(2), &expected) >= 2 * keys);
+	assert_in_range(work_of_list(&snapshot, &spec, budget_refusing(0), &found), keys, keys + 1000);
+	assert_int_equal(found, expected);
+	assert_true(work_of_hash(&snapshot, budget_refusing(1), &expected) >= 2 * keys);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(0), &found), keys, keys + 1000);
+	assert_int_equal(found, expected);
+	assert_in_range(work_of_copy(&snapshot, budget_refusing(0), keys), keys, keys + 1000);
+	assert_int_equal(taken_bytes, 0);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
@@ -350,6 +442,7 @@ main(void)
 	const struct CMUnitTest work[] = {
 		cmocka_unit_test(a_paged_list_after_churn_is_linear),
 		cmocka_unit_test(full_reads_do_not_visit_every_clearing_per_key),
+		cmocka_unit_test(spare_memory_saves_sorting_passes),
 	};
 	int failed = fixture_run("scans", results, lengthof(results));
 

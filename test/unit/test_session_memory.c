@@ -354,6 +354,23 @@ idle_connections_notice_tight_memory(void **state)
 
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
 
+static void
+spare_memory_leaves_room_for_requests(void **state)
+{
+	SessionMemory first;
+	SessionMemory second;
+
+	(void) state;
+	session_memory_init(&first, &shm, PROC_ESSENTIAL_COUNT, 256 * MIB, MIB);
+	session_memory_init(&second, &shm, PROC_ESSENTIAL_COUNT + 1, 256 * MIB, MIB);
+	assert_true(budget_take_spare(&first.budget, 48 * MIB));
+	assert_false(budget_take_spare(&first.budget, MIB));
+	assert_true(budget_take_spare(&second.budget, 16 * MIB));
+	assert_false(budget_take_spare(&second.budget, 2 * MIB));
+	assert_true(first.budget.take(&first.budget, 16 * MIB));
+	assert_int_equal(first.refused + second.refused, 0);
+}
+
 int
 main(void)
 {
@@ -363,6 +380,7 @@ main(void)
 		TEST(one_may_not_take_all),
 		TEST(one_source_leaves_an_eighth),
 		TEST(requests_leave_the_reserve),
+		TEST(spare_memory_leaves_room_for_requests),
 		TEST(one_request_always_fits),
 		TEST(all_together_keep_to_the_limit),
 		TEST(nonsense_hurts_little),

@@ -22,7 +22,10 @@ open_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, OpenRange 
 		return RUSD_MEMORY_EXCEEDED;
 	status = range_open(snapshot, spec, &open->reader);
 	if (status == RUSD_OK)
+	{
+		range_use_spare(open->reader, rpc->budget);
 		return RUSD_OK;
+	}
 	open->reader = NULL;
 	rpc->budget->give(rpc->budget, open->memory);
 	return status;

@@ -95,9 +95,11 @@ hashing_of_keys(RpcCall *call, int64_t revision, bool among_members)
 
 	if (status == RUSD_OK)
 		status = hash_kv_begin(&hashing->shared->snapshot, revision, among_members, &hashing->kv);
-	if (status == RUSD_OK)
-		hashing_begin(call, hashing);
-	return status;
+	if (status != RUSD_OK)
+		return status;
+	hash_kv_use_spare(hashing->kv, call->rpc->budget);
+	hashing_begin(call, hashing);
+	return RUSD_OK;
 }
 
 Status

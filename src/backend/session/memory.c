@@ -147,6 +147,16 @@ take_within(SessionMemory *memory, size_t bytes, const Limits *limits)
 }
 
 static bool
+memory_take_spare(MemoryBudget *budget, size_t bytes)
+{
+	SessionMemory *memory = (SessionMemory *) budget;
+	Limits limits = {
+		.own = memory->own_limit / 4 * 3, .of_source = UINT64_MAX, .of_all = memory->limit / 4};
+
+	return take_within(memory, bytes, &limits);
+}
+
+static bool
 memory_take(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
@@ -309,7 +319,8 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.budget = {.take = memory_take,
 				   .give = memory_give,
 				   .reserve = &memory->reserve,
-				   .refuses_new = memory_refuses_new},
+				   .refuses_new = memory_refuses_new,
+				   .take_spare = memory_take_spare},
 		.reserve = {.take = memory_take_reserve, .give = memory_give_reserve},
 		.gate = {.reserve = memory_reserve, .window = NET_WINDOW_MIN},
 		.shm = shm,

@@ -250,7 +250,7 @@ change_version(VersionSource *source, const Snapshot *snapshot, const Change *ch
 	source->is_beside = false;
 	if (change->is_cleared)
 	{
-		*version = change->cell;
+		cell_assign(version, &change->cell);
 		version->flags = RECORD_TOMBSTONE;
 		version->hi = ~(uint64_t) change->main;
 		version->lo = ~change->sub;

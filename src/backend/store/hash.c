@@ -356,6 +356,12 @@ hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members, Ha
 	return RUSD_OK;
 }
 
+void
+hash_kv_use_spare(HashKv *hash, MemoryBudget *budget)
+{
+	hash->job.linked.living.budget = budget;
+}
+
 Status
 hash_kv_step(HashKv *hash, uint32_t *value, int64_t *compact_revision, int64_t *hash_revision)
 {

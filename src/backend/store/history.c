@@ -32,12 +32,11 @@ struct HistoryReader
 	bool is_linked;
 	int64_t compacted;
 	ReaderStage stage;
-	bool begun; /* `cursor`, `walk` or `changes` has its place */
+	bool begun; /* `cursor` or `changes` has its place */
 	TreeCursor cursor;
-	RangeWalk walk;
 	ChangeWalk changes;
 	Living living;
-	uint64_t left;   /* keys that this call of history_measure() may still look at */
+	bool keys_measured;
 	uint32_t sorted; /* the number of old versions, in the order of revisions */
 	uint32_t copied;
 };
@@ -45,7 +44,7 @@ struct HistoryReader
 static void
 history_rewind(HistoryReader *reader)
 {
-	reader->begun = false;
+	reader->begun = reader->keys_measured = false;
 	reader->stage = reader->is_linked && reader->compacted > 0 ? READER_WALKS : READER_CHANGES;
 	/* The changes of the compaction point itself are in the history. */
 	living_begin(&reader->living, reader->compacted, reader->compacted - 1);
@@ -86,6 +85,7 @@ history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result)
 		if (versions == NULL)
 			return RUSD_MEMORY_EXCEEDED;
 		living_lend(&reader->living, versions, most);
+		reader->living.budget = arena->budget;
 	}
 	history_rewind(reader);
 	*result = reader;
@@ -148,53 +148,74 @@ history_next_change(HistoryReader *reader)
 /* ---- measuring ---- */
 
 static Status
-history_next_by_key(HistoryReader *reader, TreeCell *version)
+measure_version(const TreeCell *version, HistorySize *size)
 {
-	Status status = reader->begun ? tree_next(&reader->cursor)
-								  : tree_seek(&reader->cursor, reader->snapshot->access,
-											  reader->snapshot->root.keys, &(TreeKey){0});
+	RangeItem item;
+	Status status = item_from_version(version, &item);
 
-	reader->begun = true;
-	*version = reader->cursor.cell;
-	return status;
+	if (status != RUSD_OK)
+		return status;
+	size->records++;
+	size->deletions += (version->flags & RECORD_TOMBSTONE) != 0;
+	size->bytes += item_length(&item, ITEM_FULL);
+	return RUSD_OK;
 }
 
+/* Measures the version that the change has replaced or deleted, if any. */
 static Status
-next_living(HistoryReader *reader, TreeCell *version)
+measure_replaced(const Snapshot *snapshot, const Change *change, HistorySize *size)
 {
-	static const uint8_t zero[1];
-	RangeItem item;
+	TreeCell version;
 	Status status;
 
-	if (!reader->begun)
-		walk_begin(&reader->walk, reader->snapshot, (Bytes){0}, (Bytes){zero, 1},
-				   reader->compacted + 1, 0, false, false);
-	reader->walk.left = &reader->left;
-	reader->begun = true;
-	do
-		status = walk_next(&reader->walk, &item);
-	while (status == RUSD_OK && item.mod_revision >= reader->compacted);
-	*version = item.cell;
-	return status;
+	if (change->is_cleared)
+		return measure_version(&change->cell, size);
+	if ((change->cell.flags & RECORD_LINKED) != 0)
+		status = record_replaced(&change->cell, &version) ? RUSD_OK : RUSD_NOT_FOUND;
+	else
+		status = version_find_same(snapshot, &change->cell, change->main, change->sub, &version);
+	if (status != RUSD_OK || (version.flags & RECORD_TOMBSTONE) != 0)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	return measure_version(&version, size);
 }
 
 static Status
-history_next_linked(HistoryReader *reader, TreeCell *version)
+measure_next_change(HistoryReader *reader, HistorySize *size)
 {
+	const Change *change = &reader->changes.change;
 	VersionSource source;
-	Status status = RUSD_END;
+	TreeCell tombstone;
+	Status status = history_next_change(reader);
 
-	if (reader->stage == READER_WALKS)
-		status = next_living(reader, version);
-	if (status != RUSD_END)
+	if (status == RUSD_OK && change->main > reader->compacted)
+		status = measure_replaced(reader->snapshot, change, size);
+	if (status != RUSD_OK || !change->is_delete)
 		return status;
-	if (reader->stage == READER_WALKS)
-		reader->begun = false;
-	reader->stage = READER_CHANGES;
-	status = history_next_change(reader);
-	return status == RUSD_OK
-			   ? change_version(&source, reader->snapshot, &reader->changes.change, version)
-			   : status;
+	status = change_version(&source, reader->snapshot, change, &tombstone);
+	return status == RUSD_OK ? measure_version(&tombstone, size) : status;
+}
+
+/*
+ * A version in the copy is either current, or held by the change after the compaction revision that
+ * ended it.  So sequential scans of the key index and the history find each one once.
+ */
+static Status
+measure_next(HistoryReader *reader, HistorySize *size)
+{
+	const Snapshot *snapshot = reader->snapshot;
+	TreeCursor *cursor = &reader->cursor;
+	Status status;
+
+	if (reader->keys_measured)
+		return measure_next_change(reader, size);
+	status = reader->begun
+				 ? tree_next(cursor)
+				 : tree_seek(cursor, snapshot->access, snapshot->root.keys, &(TreeKey){0});
+	reader->begun = status != RUSD_END;
+	reader->keys_measured = status == RUSD_END && reader->is_linked;
+	if (status == RUSD_OK && (!reader->is_linked || (cursor->cell.flags & RECORD_LIVE) != 0))
+		return measure_version(&cursor->cell, size);
+	return reader->keys_measured ? RUSD_OK : status;
 }
 
 Status
@@ -202,25 +223,11 @@ history_measure(HistoryReader *reader, uint32_t records, HistorySize *size)
 {
 	Status status = RUSD_OK;
 
-	reader->left = records;
 	for (; status == RUSD_OK && records > 0; records--)
-	{
-		TreeCell version;
-		RangeItem item;
-
-		status = reader->is_linked ? history_next_linked(reader, &version)
-								   : history_next_by_key(reader, &version);
-		if (status == RUSD_OK)
-			status = item_from_version(&version, &item);
-		if (status != RUSD_OK)
-			break;
-		size->records++;
-		size->deletions += (version.flags & RECORD_TOMBSTONE) != 0;
-		size->bytes += item_length(&item, ITEM_FULL);
-	}
+		status = measure_next(reader, size);
 	if (status == RUSD_END)
 		history_rewind(reader);
-	return status == RUSD_AGAIN ? RUSD_OK : status;
+	return status;
 }
 
 /* ---- copying ---- */
@@ -304,7 +311,9 @@ copy_old(HistoryReader *reader, HistoryRecord *record)
 		return RUSD_AGAIN;
 	}
 	status = tree_cell_at(snapshot->access, old->page, old->birth, old->position, &cell);
-	if (status == RUSD_OK)
+	if (status == RUSD_OK && ~cell.hi == old->main && ~cell.lo == old->sub)
+		cell_assign(&version, &cell);
+	else if (status == RUSD_OK)
 		status = version_find_same(snapshot, &cell, reader->compacted + 1, 0, &version);
 	if (status == RUSD_NOT_FOUND || (status == RUSD_OK && ~version.hi != old->main))
 		status = RUSD_DAMAGED;

@@ -58,6 +58,31 @@ living_keep(Living *living, const OldVersion *version)
 	return RUSD_OK;
 }
 
+/* Every walk reads all keys again, so a larger heap saves time.  Returns false if it stays full. */
+static bool
+living_grow(Living *living)
+{
+	size_t bytes = ((size_t) living->most + SORTED_MOST) * sizeof(OldVersion);
+	size_t more = living->is_lent ? bytes : SORTED_MOST * sizeof(OldVersion);
+	uint8_t *data;
+
+	/* Once a walk has dropped a version, a larger heap would have a gap. */
+	if (living->is_over || living->most > INT32_MAX - SORTED_MOST ||
+		!budget_take_spare(living->budget, more))
+		return false;
+	living->spare_bytes += more;
+	data = realloc(living->memory.data, bytes);
+	if (data == NULL)
+		return false;
+	if (living->is_lent)
+		memcpy(data, living->versions, living->count * sizeof(OldVersion));
+	living->is_lent = false;
+	living->memory = (Scratch){data, bytes};
+	living->versions = (OldVersion *) (void *) data;
+	living->most += SORTED_MOST;
+	return true;
+}
+
 /* ---- the walk ---- */
 
 void
@@ -87,6 +112,8 @@ living_end(Living *living)
 {
 	free(living->memory.data);
 	free(living->key.data);
+	if (living->spare_bytes > 0)
+		living->budget->give(living->budget, living->spare_bytes);
 	*living = (Living){.revision = 0};
 }
 
@@ -150,7 +177,7 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 			(OldVersion){.main = (uint64_t) item->mod_revision, .sub = (uint32_t) ~item->cell.lo};
 		if (item->mod_revision <= living->newest && is_older(living, &living->floor, version))
 		{
-			bool is_full = living->count == living->most;
+			bool is_full = living->count == living->most && !living_grow(living);
 
 			living->is_over |= is_full;
 			cell_assign(&living->found, &item->cell);

@@ -130,7 +130,8 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 	if (reader->sorted)
 	{
 		status = sorter_create(&reader->sorter, reader->snapshot.access, spec->target,
-							   reader->descending, sort_entries(spec));
+							   reader->descending,
+							   spec->limit > 0 ? (uint64_t) spec->limit : UINT64_MAX);
 		if (status != RUSD_OK)
 		{
 			free(reader);
@@ -139,6 +140,12 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 	}
 	*result = reader;
 	return RUSD_OK;
+}
+
+void
+range_use_spare(RangeReader *reader, MemoryBudget *budget)
+{
+	reader->sorter.budget = budget;
 }
 
 void

@@ -23,6 +23,7 @@ sorter_create(Sorter *sorter, PageAccess *access, SortTarget target, bool descen
 	sorter->access = access;
 	sorter->target = target;
 	sorter->descending = descending;
+	sorter->wanted = wanted;
 	sorter->capacity = (uint32_t) Min(wanted, SORT_ENTRIES_MAX);
 	sorter->entries = malloc(sorter->capacity * sizeof(SortEntry));
 	return sorter->entries == NULL ? RUSD_NO_MEMORY : RUSD_OK;
@@ -33,6 +34,26 @@ sorter_destroy(Sorter *sorter)
 {
 	free(sorter->entries);
 	sorter->entries = NULL;
+	if (sorter->spare_bytes > 0)
+		sorter->budget->give(sorter->budget, sorter->spare_bytes);
+	sorter->spare_bytes = 0;
+}
+
+/* Every pass reads all items again, so a larger heap saves time. */
+static void
+sorter_grow(Sorter *sorter)
+{
+	uint64_t more = Min(Min(sorter->wanted, INT32_MAX) - sorter->capacity, SORT_ENTRIES_MAX);
+	SortEntry *entries;
+
+	if (more == 0 || !budget_take_spare(sorter->budget, more * sizeof(SortEntry)))
+		return;
+	sorter->spare_bytes += more * sizeof(SortEntry);
+	entries = realloc(sorter->entries, (sorter->capacity + more) * sizeof(SortEntry));
+	if (entries == NULL)
+		return;
+	sorter->entries = entries;
+	sorter->capacity += (uint32_t) more;
 }
 
 /* Revisions are below 2^63 and not negative, so they compare as unsigned numbers. */
@@ -164,6 +185,9 @@ sorter_offer(Sorter *sorter, const RangeItem *item)
 	tree_bookmark(&item->cell, &entry.cell);
 	if (sorter->has_floor && !comes_before(sorter, &sorter->floor, &entry))
 		return;
+	/* Once a pass has dropped an entry, a larger heap would have a gap. */
+	if (sorter->count == sorter->capacity && entry.offered == sorter->count)
+		sorter_grow(sorter);
 	if (sorter->count < sorter->capacity)
 	{
 		entries_add(sorter, sorter->entries, sorter->count++, entry);

@@ -433,6 +433,9 @@ typedef struct Sorter
 	bool descending;
 	Status status; /* the first error when a page was read */
 	SortEntry *entries;
+	uint64_t wanted;
+	MemoryBudget *budget; /* for growth beyond SORT_ENTRIES_MAX, or NULL */
+	size_t spare_bytes;   /* taken from it */
 	uint32_t capacity;
 	uint32_t count;
 	uint64_t offered; /* how many entries were offered in this pass */
@@ -492,10 +495,12 @@ typedef struct Living
 	uint32_t most;    /* that the heap takes; 0 at first: LIVING_BYTES of them */
 	uint32_t count;
 	OldVersion *versions;
-	Scratch memory;   /* of `versions` */
-	OldVersion floor; /* versions up to this one were taken already */
-	RangeWalk walk;   /* of the present step */
-	TreeCell found;   /* what living_find() has returned */
+	MemoryBudget *budget; /* if the user sets it, `most` grows while it has spare memory */
+	size_t spare_bytes;   /* taken from it */
+	Scratch memory;       /* of `versions` */
+	OldVersion floor;     /* versions up to this one were taken already */
+	RangeWalk walk;       /* of the present step */
+	TreeCell found;       /* what living_find() has returned */
 	bool has_found;
 	TreeCell last; /* the last key of this step that is done */
 	bool has_last;

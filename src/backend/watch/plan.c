@@ -57,8 +57,8 @@ plan_add_revision(ChangedScan *scan, int64_t revision)
 		uint32_t more = Max(plan->capacity, PLANNED_REVISIONS_MIN);
 		int64_t *revisions;
 
-		if (hub->planned + more > PLANNED_REVISIONS_MAX || !budget_admits(budget) ||
-			!budget->take(budget, more * sizeof(int64_t)))
+		if (hub->planned + more > PLANNED_REVISIONS_MAX ||
+			!budget_take_spare(budget, more * sizeof(int64_t)))
 			return RUSD_MEMORY_EXCEEDED;
 		hub->planned += more;
 		plan->capacity += more;
@@ -108,7 +108,7 @@ plan_create(Watch *watch, int64_t from)
 	WatchHub *hub = watch->stream->hub;
 	MemoryBudget *budget = hub->rpc->budget;
 
-	if (!budget_admits(budget) || !budget->take(budget, sizeof(WatchPlan)))
+	if (!budget_take_spare(budget, sizeof(WatchPlan)))
 		return;
 	watch->plan = malloc(sizeof(WatchPlan));
 	if (watch->plan == NULL)

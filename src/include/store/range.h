@@ -7,8 +7,8 @@
  * runs under main m and has made s changes, the view is (m, s).
  *
  * Order of calls: range_open(), range_measure(), then range_pull() until all bytes are there,
- * range_close().  A sort by anything but the key allocates a heap of at most RANGE_HEAP_BYTES, and
- * makes several passes if the items do not fit into it.  Nothing else is allocated.
+ * range_close().  A sort by anything but the key allocates a heap of at most RANGE_HEAP_BYTES, plus
+ * spare memory if it may, and makes several passes if the items do not fit into it.
  *
  * src/include/store/range.h
  */
@@ -17,6 +17,7 @@
 
 #include "store/item.h"
 #include "store/snapshot.h"
+#include "utils/arena.h"
 
 typedef enum SortOrder
 {
@@ -55,6 +56,8 @@ typedef struct RangeReader RangeReader;
 
 /* The caller must have checked the revision by store_check_revision(). */
 extern Status range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result);
+/* Lets the reader use spare memory beyond range_memory(), until it is closed. */
+extern void range_use_spare(RangeReader *reader, MemoryBudget *budget);
 /*
  * Limits how many keys the next calls may look at, and subtracts those from *left.  Several readers
  * may share `left`.  When it is 0, a call returns RUSD_AGAIN; when the caller has raised it, the same

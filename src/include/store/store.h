@@ -25,6 +25,7 @@
 #include "ipc/root.h"
 #include "port/clock.h"
 #include "store/snapshot.h"
+#include "utils/arena.h"
 
 #define RECORD_LIVE 1
 #define RECORD_TOMBSTONE 2
@@ -146,6 +147,8 @@ extern Status store_cluster_version(const Snapshot *snapshot, char *buffer, size
 typedef struct HashKv HashKv;
 extern Status hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members,
 							HashKv **result); /* RUSD_COMPACTED, RUSD_FUTURE_REV */
+/* Lets the hash sort in spare memory until hash_kv_end(), which saves passes over a large store. */
+extern void hash_kv_use_spare(HashKv *hash, MemoryBudget *budget);
 extern Status hash_kv_step(HashKv *hash, uint32_t *value, int64_t *compact_revision,
 						   int64_t *hash_revision);
 extern void hash_kv_end(HashKv *hash);

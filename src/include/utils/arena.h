@@ -30,7 +30,16 @@ struct MemoryBudget
 	MemoryBudget *reserve;
 	/* Is so little left that it is needed for what has begun already?  NULL: never. */
 	bool (*refuses_new)(MemoryBudget *budget);
+	/* Like take(), but only while memory is plentiful.  NULL: there is never any to spare. */
+	bool (*take_spare)(MemoryBudget *budget, size_t bytes);
 };
+
+/* For memory that only saves time.  A failure is not a refused request.  `budget` may be NULL. */
+static inline bool
+budget_take_spare(MemoryBudget *budget, size_t bytes)
+{
+	return budget != NULL && budget->take_spare != NULL && budget->take_spare(budget, bytes);
+}
 
 /* Whoever is about to begin something new for a client asks this first. */
 static inline bool

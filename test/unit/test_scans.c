@@ -333,7 +333,7 @@ full_reads_do_not_visit_every_clearing_per_key(void **state)
 	for (uint32_t i = 0; i < ranges; i++)
 		numbered_delete(fixture, i * 7 % ranges * 100, i * 7 % ranges * 100 + 50);
 	snapshot = fixture_snapshot(fixture);
-	assert_int_equal(store_tree(&snapshot, STORE_TREES + 24, &tree), RUSD_OK);
+	assert_int_equal(store_tree(&snapshot, STORE_TREES + 31, &tree), RUSD_OK);
 	assert_in_range(work_of_hash(&snapshot, NULL, &hash), keys, 8 * keys);
 	assert_in_range(work_of_copy(&snapshot, NULL, 2 * keys), keys, 8 * keys);
 	snapshot_unpin(&snapshot);
@@ -399,6 +399,39 @@ budget_refusing(uint32_t request)
 	return &budget;
 }
 
+/* test_range.c compares the walked pages with the model. */
+static void
+bookmarked_pages_match_walked_pages(void **state)
+{
+	Fixture *fixture = fixture_create(FRAMES, -1);
+	uint64_t walked = 0;
+	uint64_t bookmarked = 0;
+
+	(void) state;
+	for (int round = 0; round < 400; round++)
+	{
+		RangeSpec spec = {.key = random_key(fixture), .limit = 1 + round % 11, .field_tag = 0x12};
+		Snapshot snapshot;
+		uint32_t expected;
+		uint32_t found;
+
+		fixture_history(fixture, 1);
+		spec.range_end = random_end(fixture);
+		spec.view_main = random_revision(fixture) + 1;
+		spec.min_mod = round % 3 == 0 ? spec.view_main - 10 : 0;
+		spec.order = round % 2 == 0 ? SORT_DESCEND : SORT_NONE;
+		snapshot = fixture_snapshot(fixture);
+		(void) work_of_list(&snapshot, &spec, NULL, &expected); /* caches the count */
+		walked += work_of_list(&snapshot, &spec, NULL, &expected);
+		bookmarked += work_of_list(&snapshot, &spec, budget_refusing(0), &found);
+		assert_int_equal(found, expected);
+		snapshot_unpin(&snapshot);
+	}
+	assert_true(bookmarked < walked);
+	assert_int_equal(taken_bytes, 0);
+	fixture_destroy(fixture);
+}
+
 /* Memory that becomes available in the middle of a pass must not change the result. */
 static void
 spare_memory_saves_sorting_passes(void **state)
@@ -438,6 +471,7 @@ main(void)
 		cmocka_unit_test(cached_counts_match_the_model),
 		cmocka_unit_test(changed_revisions_match_the_model),
 		cmocka_unit_test(the_clearing_index_follows_the_snapshot),
+		cmocka_unit_test(bookmarked_pages_match_walked_pages),
 	};
 	const struct CMUnitTest work[] = {
 		cmocka_unit_test(a_paged_list_after_churn_is_linear),
@@ -447,5 +481,6 @@ main(void)
 	int failed = fixture_run("scans", results, lengthof(results));
 
 	fixture_links_after = 0;
+	clear_keys_least = 2; /* fixture_op() has left an arbitrary value */
 	return failed + cmocka_run_group_tests(work, NULL, NULL);
 }

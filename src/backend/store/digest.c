@@ -66,6 +66,13 @@ hash_version(PageAccess *access, const TreeCell *version, uint32_t *crc, uint64_
 		return status;
 	hash_place(~version->hi, ~version->lo, version->flags, crc, length);
 	/* Of a deletion only the key is encoded. */
+	if (item_is_inline(&item, ITEM_FULL) && item_length(&item, ITEM_FULL) <= sizeof(buffer))
+	{
+		got = (size_t) (item_put(&item, ITEM_FULL, 0, buffer) - buffer);
+		*crc = crc32c(*crc, buffer, got);
+		*length += got;
+		return RUSD_OK;
+	}
 	encoder_begin(&encoder, &item, ITEM_FULL, 0);
 	while (!encoder_is_done(&encoder))
 	{

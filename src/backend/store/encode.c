@@ -213,10 +213,16 @@ item_checksum(uint32_t crc, const RangeItem *item, Bytes key, Bytes value)
 	return crc32c(crc, small, (size_t) (put_tail(item, ITEM_FULL, small) - small));
 }
 
+StaticAssert(offsetof(RangeItem, cell) == 0, "encoder_begin() copies what follows the cell");
+
 void
 encoder_begin(ItemEncoder *encoder, const RangeItem *item, ItemForm form, uint8_t tag)
 {
-	encoder->item = *item;
+	const size_t rest = sizeof(item->cell);
+
+	/* A plain assignment would copy all 2 KiB of the cell's buffer. */
+	cell_assign(&encoder->item.cell, &item->cell);
+	memcpy((uint8_t *) &encoder->item + rest, (const uint8_t *) item + rest, sizeof(*item) - rest);
 	encoder->form = form;
 	encoder->part = PART_HEAD;
 	encoder->offset = 0;

@@ -24,6 +24,7 @@
 
 /* After every LOOK_EVERY items, the walk checks whether the applier has ended the snapshot. */
 #define LOOK_EVERY 256
+#define PAGE_BOOKMARKS_MAX 10000
 
 /* What a walk over the interval has found so far. */
 typedef struct Tally
@@ -58,6 +59,10 @@ struct RangeReader
 	uint32_t place; /* the sorter's next entry */
 	/* The sorter still has the entries of the first pass, which range_measure() made. */
 	bool pass_is_kept;
+	/* The items of a page at a past view, so that range_pull() need not search the history again. */
+	TreeBookmark *page;
+	size_t page_bytes;
+	MemoryBudget *budget;
 	KeyCount count;
 	bool encoding;
 	bool holding; /* `item` holds the next item, which has been read but not begun */
@@ -145,7 +150,7 @@ range_open(const Snapshot *snapshot, const RangeSpec *spec, RangeReader **result
 void
 range_use_spare(RangeReader *reader, MemoryBudget *budget)
 {
-	reader->sorter.budget = budget;
+	reader->budget = reader->sorter.budget = budget;
 }
 
 void
@@ -159,6 +164,9 @@ range_close(RangeReader *reader)
 {
 	if (reader == NULL)
 		return;
+	if (reader->page_bytes > 0)
+		reader->budget->give(reader->budget, reader->page_bytes);
+	free(reader->page);
 	free(reader->count.cached);
 	sorter_destroy(&reader->sorter);
 	free(reader);
@@ -224,10 +232,22 @@ tally(RangeReader *reader, uint64_t enough)
 			reader->walk.only_counts = true;
 			continue;
 		}
+		if (reader->page != NULL)
+			tree_bookmark(&item.cell, &reader->page[found->matches - 1]);
 		found->bytes += item_field_length(&item, reader->form);
 	}
 	reader->tallying = status == RUSD_AGAIN;
 	return status == RUSD_END ? RUSD_OK : status;
+}
+
+static void
+allocate_page_bookmarks(RangeReader *reader, uint64_t limit)
+{
+	if (reader->newest || limit > PAGE_BOOKMARKS_MAX ||
+		!budget_take_spare(reader->budget, limit * sizeof(TreeBookmark)))
+		return;
+	reader->page_bytes = limit * sizeof(TreeBookmark);
+	reader->page = malloc(reader->page_bytes);
 }
 
 /*
@@ -251,6 +271,8 @@ measure_by_key(RangeReader *reader, uint64_t *count, uint64_t *bytes, bool *more
 	}
 	if (is_known)
 		enough = reader->filtered && limit != UINT64_MAX ? limit + 1 : limit;
+	if (!reader->tallying && reader->page_bytes == 0)
+		allocate_page_bookmarks(reader, limit);
 	status = tally(reader, enough);
 	if (status != RUSD_OK)
 		return status;
@@ -358,6 +380,14 @@ range_measure(RangeReader *reader, int64_t *count, uint64_t *bytes, bool *more)
 static Status
 range_next_by_key(RangeReader *reader, RangeItem *item)
 {
+	if (reader->page != NULL)
+	{
+		TreeCell cell;
+		Status status =
+			tree_bookmark_read(reader->snapshot.access, &reader->page[reader->emitted], &cell);
+
+		return status == RUSD_OK ? item_from_cell(&cell, item) : status;
+	}
 	if (!reader->walking)
 	{
 		begin_walk(reader, reader->descending);

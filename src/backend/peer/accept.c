@@ -421,7 +421,7 @@ peer_accept_main(const Connection *connection)
 	int listener = peer_borrow_listen(&loan); /* not possible in the sandbox */
 
 	process_title("peer from %s", connection->peer);
-	snprintf(my_area->what, sizeof(my_area->what), "from %s", connection->peer);
+	snprintf(my_area->what, sizeof(my_area->what), "from %.42s", connection->peer);
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
 	wire.socket = connection->socket;

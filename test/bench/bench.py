@@ -32,6 +32,7 @@ import neighbours
 import nodes
 import rival
 import scale
+import scaling
 import single
 import snapshot
 import stalls
@@ -47,7 +48,7 @@ import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
-         "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "churn": history.churn, "verification": verification.verification,
+         "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "verification": verification.verification,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

@@ -45,10 +45,10 @@ def load(args: argparse.Namespace, server: Node, mode: str, family: Collection[N
     return found
 
 
-def pause(seconds: float) -> None:
+def pause(seconds: float, every: float = 0.2) -> None:
     """Lets the servers go on by themselves."""
     end = time.monotonic() + seconds
-    wait_until(lambda: time.monotonic() > end, "the time is over", seconds + 30, every=0.2)
+    wait_until(lambda: time.monotonic() > end, "the time is over", seconds + 30, every=every)
 
 
 TIMED_OUT = "etcdserver: request timed out"

@@ -42,11 +42,6 @@ SECTIONS = {
     "Puts that fit a 32 MiB quota": (
         ("New keys, in key order", MORE, "quota", "new keys that fit"),
         ("Overwrites", MORE, "quota", "overwrites that fit")),
-    "Reads at an old revision, after all keys were replaced": (
-        ("List 15,000 keys in pages of 500 (CPU s)", LESS, "churn", "paged list, 15000 keys: CPU time, s"),
-        ("List 150,000 keys in pages of 500 (CPU s)", LESS, "churn", "paged list, 150000 keys: CPU time, s"),
-        ("100 clients resume a watch, 45,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 15000 keys: CPU time, s"),
-        ("100 clients resume a watch, 450,000 changes behind (CPU s)", LESS, "churn", "resumed watches, 150000 keys: CPU time, s")),
     "Connections with mTLS": (
         ("Handshakes/s, P-256, dedicated backends", MORE, "handshakes", "handshakes per second"),
         ("Handshakes/s, P-256, pooled backends", MORE, "handshakes", "handshakes per second, pooled"),
@@ -90,11 +85,25 @@ def verification(rows: list[Any]) -> str:
                   for what, ours, other in rows])
 
 
+def scaling(rows: list[Any]) -> str:
+    """A table for each scenario.  Each workload has three consecutive rows: 1x, 10x and growth."""
+    scenarios: dict[str, list[list[str]]] = {}
+    for small, large, growth in zip(rows[::3], rows[1::3], rows[2::3]):
+        scenario, workload, _ = small[0].split(": ")
+        cells = [workload[0].upper() + workload[1:]]
+        for _, ours, other in (small, large):
+            cells += [("**%s**" if ours > other else "%s") % number(ours), number(other)]
+        scenarios.setdefault(scenario, []).append(cells + ["%.1f" % value for value in growth[1:]])
+    head = ["rusd 1x", "etcd 1x", "rusd 10x", "etcd 10x", "rusd growth", "etcd growth"]
+    return "\n\n".join(table(["1x: " + scenario, *head], lines) for scenario, lines in scenarios.items())
+
+
 def render(results: dict[str, Any], template: Path, directory: Path) -> None:
     """Writes the chart to directory, and the template with the text between its markers replaced."""
     tables, svg = comparison(results["parts"])
     blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
-              "results": tables, "verification": verification(results["parts"]["verification"])}
+              "results": tables, "scaling": scaling(results["parts"]["scaling"]),
+              "verification": verification(results["parts"]["verification"])}
     text = template.read_text("utf-8")
     for name, block in blocks.items():
         text, count = re.subn("(<!-- begin %s -->).*(<!-- end %s -->)" % (name, name),

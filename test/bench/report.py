@@ -27,6 +27,7 @@ import overtls
 import page
 import rival
 import scale
+import scaling
 import single
 import table
 import three
@@ -56,7 +57,7 @@ def cluster_puts(args: argparse.Namespace) -> Iterator[table.Row]:
 PARTS = {"scale-1x": scale.small, "scale-10x": scale.large, "cluster-put": cluster_puts,
          "latency": lambda args: single.latency(changed(args, divide=args.divide * 2)),
          "failover": lambda args: elections.failover(changed(args, divide=args.divide * 4)),
-         "fanout": watching.fanout, "quota": history.quota, "churn": history.churn, "handshakes": handshakes,
+         "fanout": watching.fanout, "quota": history.quota, "scaling": scaling.scaling, "handshakes": handshakes,
          "clients": crowd.crowd,
          "verification": lambda args: verification.verification(changed(args, etcd=args.baseline))}
 

@@ -289,6 +289,7 @@ test_long_ranges_are_read_in_slices(void **state)
 	call_end(range);
 
 	/* The sorter cannot hold all items, so each of four passes goes through all keys. */
+	budget.budget.take_spare = NULL;
 	request.min_mod_revision = 0;
 	request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 	request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD;

@@ -313,7 +313,7 @@ typedef struct RangeWalk
 	bool done;
 	/* At so many keys the walk may still look; NULL: at any number. */
 	uint64_t *left;
-	uint64_t lookups; /* number of keys whose version was not the newest */
+	uint64_t lookups; /* number of keys that needed a search in the history */
 	bool rests;       /* *left was 0 when the walk came to the key at the cursor */
 	TreeCursor cursor;
 } RangeWalk;

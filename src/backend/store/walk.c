@@ -229,7 +229,8 @@ look_in_history(RangeWalk *walk, const TreeCell *first, TreeCell *version, Versi
 	if (walk->only_counts && (first->flags & RECORD_LIVE) != 0 &&
 		item_from_cell(first, &item) == RUSD_OK && item.create_revision < walk->view_main)
 		return RUSD_OK;
-	walk->lookups += !is_seen(walk->view_hi, walk->view_lo, first);
+	walk->lookups +=
+		(first->flags & RECORD_LINKED) != 0 && !is_seen(walk->view_hi, walk->view_lo, first);
 	return version_go_back(walk->access, walk->snapshot->root.revisions, walk->view_hi,
 						   walk->view_lo, version, place);
 }

@@ -26,9 +26,8 @@ typedef struct HistoryReader HistoryReader;
 extern Status history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result);
 extern void history_close(HistoryReader *reader);
 /*
- * Measures the next `records` records.  Returns RUSD_END when all are measured.  Goes through them
- * in the order of keys, as far as they are sorted by key in the tree.  To go through them in the
- * order of revisions would take many times longer.
+ * Measures about `records` more records.  Returns RUSD_END when all are measured.  Visits them in
+ * storage order, which needs no searches.
  */
 extern Status history_measure(HistoryReader *reader, uint32_t records, HistorySize *size);
 

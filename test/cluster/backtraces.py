@@ -16,11 +16,11 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, alive, check, wait_until  # noqa: E402
+from node import DEDICATED, Client, Node, Tap, alive, check, wait_until  # noqa: E402
 
 
 def crash(program: str, kind: str, number: int, function: str) -> None:
-    environment = {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0:handle_abort=0"}
+    environment = {**DEDICATED, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0:handle_abort=0"}
     with Node(program, ["--log-level", "fatal"], environment) as node:
         wait_until(lambda: not node.of_kind("backend"), "the health check's backend exits")
         with contextlib.closing(Client(node.endpoint)) as client:

@@ -42,7 +42,8 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/budgets.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/busiest.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/wal_corruption.py --server $(BUILD)/rusd" \
 		"test/cluster/bitrot.py --server $(BUILD)/rusd" "test/cluster/hosts.py --server $(BUILD)/rusd" \
-		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump"
+		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump" \
+		"test/cluster/backtraces.py $(BUILD)/rusd"
 
 # More data than memory.
 check-eviction: inject-build $(BUILD)/rusd $(BUILD)/rusdctl
@@ -106,7 +107,8 @@ check-histories-long:
 .PHONY: check-histories check-histories-long
 
 check-tls: $(BUILD)/rusd
-	@test/run-tap $(if $(V),-v) "test/cluster/tls.py --server $(BUILD)/rusd"
+	@test/run-tap $(if $(V),-v) "test/cluster/tls.py --server $(BUILD)/rusd" \
+		"test/cluster/tls_library.py $(BUILD)/rusd"
 
 # Tests of other targets again, with every connection in a pooled backend.
 POOLED := RUSD_MAX_DEDICATED_BACKENDS=0

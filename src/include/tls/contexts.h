@@ -59,7 +59,7 @@ extern TlsContext *tls_contexts_get(TlsSide side);
 extern uint32_t tls_contexts_version(TlsSide side);
 /*
  * Returns a sealed memfd with a listening side's current credentials and ticket keys, or -1.  It
- * contains the private key, so the caller must close it before forking.
+ * contains the private key, so children that inherit it must close it.
  */
 extern int tls_contexts_export(TlsSide side);
 /*

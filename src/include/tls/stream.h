@@ -133,8 +133,6 @@ stream_write(Stream *stream, const uint8_t *data, size_t length)
 	return tls_write(stream, data, length);
 }
 
-/* Gives back memory that a quiet connection does not need.  The next bytes take it again. */
-extern void stream_trim(Stream *stream);
 /* Tells the other side that nothing more will come, and shuts the socket for writing. */
 extern void stream_shutdown(Stream *stream);
 /* The socket stays open. */

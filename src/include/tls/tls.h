@@ -64,8 +64,8 @@ typedef struct TlsOptions
 must_check extern Status tls_context_create(const TlsOptions *options, TlsContext **result,
 											char *message, size_t message_size);
 /*
- * Erases the private key.  After this no handshake is possible.  A backend must call it after its
- * handshake.  A process that makes no handshakes must call it when it begins.  The rest of the
+ * Erases the private key.  After this no handshake is possible.  A dedicated backend calls it after
+ * its handshake.  A process that makes no handshakes must call it when it begins.  The rest of the
  * context lies in memory shared with the parent, and is not freed.
  */
 extern void tls_context_forget_key(TlsContext *context);

@@ -372,7 +372,7 @@ imported_context_behaves_the_same(void **state)
 	use_import = false;
 }
 
-/* The record buffers alone would take 48 KiB. */
+/* OpenSSL 3.0 keeps 24 kB and 3.5 keeps 33 kB.  A retained buffer would add at least 16 kB. */
 static void
 idle_connections_release_buffers(void **state)
 {
@@ -413,7 +413,7 @@ idle_connections_release_buffers(void **state)
 	if (before == 0)
 		skip(); /* a sanitizer has replaced malloc() */
 	print_message("%zu bytes per idle mTLS connection\n", each);
-	assert_true(each < 32 * 1024);
+	assert_true(each < 38000);
 }
 
 static int

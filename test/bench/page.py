@@ -33,15 +33,12 @@ SECTIONS = {
         ("Memory without OS page cache (MB)", LESS, "scale-10x", "memory, MB"),
         ("Data directory (MB)", LESS, "scale-10x", "data directory, MB"),
         ("Clean restart (s)", LESS, "scale-10x", "clean restart, s")),
-    "30 s of puts on 1,000,000 keys, without compaction": (
+    "Sustained puts on 1,000,000 keys, compacted every 30 s": (
         ("Puts/s", MORE, "scale-10x", "sustained puts per second"),
         ("p99 latency (ms)", LESS, "scale-10x", "sustained put, p99, ms"),
         ("Server CPU time per put (µs)", LESS, "scale-10x", "sustained put, CPU time, us"),
         ("Bytes written per byte put", LESS, "scale-10x", "bytes written per byte put"),
         ("Start after SIGKILL (s)", LESS, "scale-10x", "start after SIGKILL, s")),
-    "Puts that fit a 32 MiB quota": (
-        ("New keys, in key order", MORE, "quota", "new keys that fit"),
-        ("Overwrites", MORE, "quota", "overwrites that fit")),
     "Connections with mTLS": (
         ("Handshakes/s, P-256, dedicated backends", MORE, "handshakes", "handshakes per second"),
         ("Handshakes/s, P-256, pooled backends", MORE, "handshakes", "handshakes per second, pooled"),
@@ -61,6 +58,17 @@ def ratio(ours: float, other: float) -> str:
     return number(ours / other) if ours and other else "n/a"
 
 
+def capacity(rows: list[Any]) -> str:
+    """A row per value size and a column per workload."""
+    cells: dict[str, dict[str, str]] = {}
+    for what, ours, other in rows:
+        value, workload = what.partition(":")[0].split(", ")
+        shown = ratio(ours, other) if ours >= other else "**%s**" % ratio(ours, other)
+        cells.setdefault(value, {})[workload.capitalize()] = "%s / %s = %s" % (number(ours), number(other), shown)
+    return table(["Puts per MiB of quota, rusd / etcd", *next(iter(cells.values()))],
+                 [[value, *row.values()] for value, row in cells.items()])
+
+
 def comparison(parts: dict[str, Any]) -> tuple[str, str]:
     """Returns the tables and their chart."""
     blocks, groups = ["![The ratios of the following tables](%s)" % CHART], {}
@@ -76,6 +84,7 @@ def comparison(parts: dict[str, Any]) -> tuple[str, str]:
                     shown = "**%s**" % shown
             rows.append([label, number(ours), number(other), shown])
         blocks.append(table([heading, "rusd", "etcd", "Ratio"], rows))
+    blocks.append(capacity(parts["quota"]))
     return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", groups)
 
 

@@ -16,7 +16,7 @@ from compaction import on_disk
 from memory import memories
 from node import Failure, Node, kill_together
 from past import restart
-from sustained import KEY, QUOTA, written_to
+from sustained import KEY, QUOTA, compact, written_to
 from table import Row, beside
 
 SMALL, LARGE = 100000, 1000000
@@ -45,10 +45,16 @@ def device_bytes(server: Node) -> int:
 
 
 def write_until_crash(args: argparse.Namespace, server: Node, keys: int) -> dict[str, float]:
-    """All servers must be stopped, because the device counts the writes of the whole machine."""
+    """Measures one compaction cycle after a warm-up of the same length, so each server also removes its history.
+
+    All servers must be stopped, because the device counts the writes of the whole machine.
+    """
     server.start()
-    written, cpu = device_bytes(server), server.cpu()
     client = Writing(args, server, c=10, m=100, k=keys)
+    pause(sized(args, SUSTAINED_SECONDS))
+    written, cpu = device_bytes(server), server.cpu()
+    client.so_far()
+    compact(server)
     found = client.during(sized(args, SUSTAINED_SECONDS))
     cpu = server.cpu() - cpu
     kill_together([server], random.Random(0))

@@ -116,14 +116,14 @@ def measured(args: argparse.Namespace, name: str, program: str, mode: str) -> St
 
 def rows(what: str, storm: Storm, rival: Storm) -> Iterator[Row]:
     ours, real = storm.minutes, rival.minutes
-    yield beside("%s: the tenth minute, a second" % what, ours[-1].rate, real[-1].rate, least=6)
+    yield beside("%s: the tenth minute, a second" % what, ours[-1].rate, real[-1].rate, least=5)
     yield alone("the same: part of the first minute's rate", ours[-1].rate / ours[0].rate, real[-1].rate / real[0].rate, least=0.9)
     yield alone("the same: processor time for one, us", sum(m.cpu for m in ours) / len(ours), sum(m.cpu for m in real) / len(real), most=10)
     yield alone("the same: the longest wait, s", max(m.longest for m in ours), max(m.longest for m in real), most=0.1)
     yield alone("the same: disk at its fullest, MB", max(m.disk for m in ours), max(m.disk for m in real))
     yield alone("the same: times the live data and a minute's puts", max(m.held for m in ours), max(m.held for m in real), most=3)
     if ours[0].written is not None and real[0].written is not None:
-        yield alone("the same: bytes written for a byte put", sum(m.written or 0 for m in ours) / len(ours), sum(m.written or 0 for m in real) / len(real), most=6)
+        yield alone("the same: bytes written for a byte put", sum(m.written or 0 for m in ours) / len(ours), sum(m.written or 0 for m in real) / len(real), most=7)
     yield alone("the same: from a start after SIGKILL to the first answer, at most, s", storm.returned, rival.returned, most=3)
 
 

@@ -253,7 +253,7 @@ objects(uint32_t level)
 	fixture_destroy(fixture);
 }
 
-/* "linked": in the layout of LEVEL_LINKED.  "objects LEVEL": only that. */
+/* "linked", "packed": in the layout of LEVEL_CLEARED or LEVEL_PACKED.  "objects LEVEL": only that. */
 int
 main(int argc, char **argv)
 {
@@ -267,6 +267,8 @@ main(int argc, char **argv)
 		return 0;
 	}
 	if (argc > 1 && strcmp(argv[1], "linked") == 0)
+		fixture_packs_after = UINT64_MAX;
+	if (argc > 1)
 		fixture_links_after = 0;
 	fixture = fixture_create(65536, -1);
 	puts_in_batches(fixture, "new, ascending", 100, 1, 0);

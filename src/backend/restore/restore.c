@@ -169,9 +169,10 @@ restore_begin_store(Restore *restore, Shm *shm)
 	if (status != RUSD_OK)
 		return status;
 	/*
-	 * If the old member's last compaction was not finished, the new member finishes it, or its next
-	 * compaction does.
+	 * All entries count as replayed.  Compactions then skip their hashes, which nobody would read,
+	 * and which take memory in proportion to the frames.
 	 */
+	shm->recovered->hard_state.commit_index = UINT64_MAX;
 	root = (RootState){.revision = Max(1, Max(finished, scheduled)),
 					   .compacted = Max(finished, scheduled),
 					   .compaction_done = finished,
@@ -600,6 +601,25 @@ restore_set_origin(Restore *restore)
 						 NULL, 0, &verdict);
 }
 
+/*
+ * Finishes pending compactions and defragments, so that the member starts at its real size.  Even a
+ * few uncompacted keys can have split most of the full leaves.
+ */
+static Status
+restore_pack(Store *store)
+{
+	Status status = RUSD_OK;
+	bool done = false;
+
+	while (status == RUSD_OK && store_hurry_compaction(store))
+		status = store_background(store, 0);
+	store_defragment_begin(store);
+	while (status == RUSD_OK && !done)
+		status = store_defragment_step(store, 0, &done);
+	store_defragment_end(store);
+	return status;
+}
+
 /* Puts members and content into a new store in this shared memory, and publishes it. */
 static Status
 restore_fill(Restore *restore, Shm *shm)
@@ -612,6 +632,8 @@ restore_fill(Restore *restore, Shm *shm)
 		status = restore_set_level(restore);
 	if (status == RUSD_OK)
 		status = restore_content(restore);
+	if (status == RUSD_OK && !restore->keeps_history)
+		status = restore_pack(restore->store);
 	if (status == RUSD_OK)
 		status = restore_set_origin(restore);
 	if (status == RUSD_OK)

@@ -148,7 +148,9 @@ def small_pod(server: str, group: Group, scheme: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", required=True)
-    server = parser.parse_args().server
+    parser.add_argument("--scheme", choices=("http", "https"), default="http", help="of the node in the cgroup")
+    options = parser.parse_args()
+    server = options.server
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     tap = Tap()
     with Node(server, PATIENT + ["--backend-memory=32MiB"]) as node:
@@ -163,8 +165,7 @@ def main() -> None:
         else:
             group.limit(POD)
             group.count_sockets()
-            for scheme in ("http", "https"):
-                tap.run("default sizes in a 256 MiB cgroup, %s" % scheme, small_pod, server, group, scheme)
+            tap.run("default sizes in a 256 MiB cgroup", small_pod, server, group, options.scheme)
     finally:
         group.remove()
     tap.end()

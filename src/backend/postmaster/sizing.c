@@ -51,7 +51,7 @@
 #define NODE_BYTES (24 * MIB)         /* auxiliary processes, peer links, small shared regions */
 #define BACKEND_BYTES (768 * 1024)    /* stack, I/O buffers, page copies, a long proposal ring */
 #define CONNECTION_BYTES (152 * 1024) /* slot, socket, and the resident part of MEMORY_FREE */
-#define TLS_BYTES (72 * 1024)
+#define TLS_BYTES (64 * 1024)
 #define RETAINED_DIVISOR 128 /* see ShmLayout.retained_bytes */
 /* Below this limit, the default buffers are halved to leave memory for connections. */
 #define SMALL_NODE (1024 * MIB)

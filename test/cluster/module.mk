@@ -42,6 +42,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/budgets.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/busiest.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/wal_corruption.py --server $(BUILD)/rusd" \
 		"test/cluster/bitrot.py --server $(BUILD)/rusd" "test/cluster/hosts.py --server $(BUILD)/rusd" \
+		"test/cluster/sandbox.py --server $(BUILD)/rusd" \
 		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump" \
 		"test/cluster/backtraces.py $(BUILD)/rusd"
 
@@ -155,3 +156,8 @@ check-fencing: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
 .PHONY: check-witness check-witness-long check-fencing
 
 .PHONY: check-tls check-crash check-sync check-backends check-processes check-crash-long check-backends-long
+
+# The server, with forbidden actions attempted each time that a process enters its sandbox.
+$(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(BUILD)/src/backend/main/main.o $(BUILD)/librusd.a $(LINKING)
+	$(call link_program,-Xlinker --wrap=confine $(SERVER_LIBS))
+check-processes: $(BUILD)/rusd_probe $(BUILD)/rusd_witness

@@ -142,9 +142,12 @@ def emptied_disk(server: str) -> str | None:
             client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/app/", range_end=b"/app0"))
             revision = compact(client)
             check(client.range(b"none", revision=revision).header.revision == revision, "a store with space compacts further")
-            while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": b"v" * 1000}):
-                pass
-            wait_until(lambda: error_of(client.range, b"none", revision=revision), "the deleted keys are compacted", 60)
+
+            def is_compacted() -> bool:
+                while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": b"v" * 1000}):
+                    pass
+                return "has been compacted" in str(error_of(client.range, b"none", revision=revision))
+            wait_until(is_compacted, "the deleted keys are compacted", 120)
             client.close()
     return with_tmpfs(server, scene)
 

@@ -42,10 +42,10 @@ needs_space(const Store *store)
 	uint64_t used = store->state.pages_used;
 	uint64_t smallest = atomic_load_explicit(&shm->root->full_quota_pages, memory_order_relaxed);
 
-	if (!is_near_quota(store, used) && !shm_disk_is_full(shm) &&
-		(smallest == 0 || !quota_is_near(smallest, used)))
-		return false;
-	return (store->state.alarms & ROOT_ALARM_NOSPACE) != 0 || store_serves_when_full(shm);
+	if ((store->state.alarms & ROOT_ALARM_NOSPACE) == 0)
+		return is_near_quota(store, used) && store_serves_when_full(shm);
+	return is_near_quota(store, used) || shm_disk_is_full(shm) ||
+		   (smallest != 0 && quota_is_near(smallest, used));
 }
 
 /*

@@ -181,7 +181,7 @@ settle(Node *node)
 }
 
 static bool
-latch_is_set(const Node *node, uint32_t slot)
+slot_is_woken(const Node *node, uint32_t slot)
 {
 	return atomic_load(&node->shm->latches[slot].word) != 0;
 }
@@ -210,7 +210,7 @@ test_put(void **state)
 	assert_int_equal(atomic_load(&node->shm->positions->applied_index), 1);
 	assert_int_equal(atomic_load(&node->shm->positions->applied_position),
 					 atomic_load(&node->shm->positions->appended));
-	assert_true(latch_is_set(node, node->slot));
+	assert_true(slot_is_woken(node, node->slot));
 	assert_true(reply_take(&node->backend, &reply));
 	assert_int_equal(reply.sequence, sequence);
 	assert_int_equal(reply.status, RUSD_OK);
@@ -323,11 +323,11 @@ test_waiters(void **state)
 	(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
 	commit(node);
 	settle(node);
-	assert_false(latch_is_set(node, node->slot));
+	assert_false(slot_is_woken(node, node->slot));
 	(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
 	commit(node);
 	settle(node);
-	assert_true(latch_is_set(node, node->slot));
+	assert_true(slot_is_woken(node, node->slot));
 	node_destroy(node);
 }
 
@@ -358,7 +358,7 @@ told(Node *node, Interest *interest, int64_t seen)
 	commit(node);
 	settle(node);
 	unread = interest_unread(interest, seen);
-	assert_int_equal(latch_is_set(node, node->slot), unread != 0);
+	assert_int_equal(slot_is_woken(node, node->slot), unread != 0);
 	shm_root_read(node->shm, &root);
 	interest_tell(interest, root.revision);
 	return unread;
@@ -383,7 +383,7 @@ test_watches(void **state)
 	interest_show(interest);
 	settle(node);
 	assert_true(interest_is_heard(interest, ticket));
-	assert_true(latch_is_set(node, node->slot));
+	assert_true(slot_is_woken(node, node->slot));
 
 	(void) append_put(node, "l", "3", 0, elsewhere);
 	assert_int_equal(told(node, interest, 2), 0);
@@ -442,7 +442,7 @@ test_hand_over(void **state)
 	for (uint64_t page = 0; page < handed->bitmap_bits; page++)
 		pages += node->shm->checkpoint_bitmap[page / 64] >> (page % 64) & 1;
 	assert_int_equal(pages, handed->root.pages_used);
-	assert_true(latch_is_set(node, PROC_CHECKPOINTER));
+	assert_true(slot_is_woken(node, PROC_CHECKPOINTER));
 	node_destroy(node);
 }
 

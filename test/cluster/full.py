@@ -52,7 +52,7 @@ def writes_without_end(client: Client) -> None:
         error = error_of(client.put, b"/tenant/a", os.urandom(400000))
         check(error in (None, FULL), "a tenant's put fails with %s" % (error,))
         return error is not None
-    wait_until(is_refused, "who writes without end is refused")
+    wait_until(is_refused, "who writes without end is refused", every=0.005)
 
 
 def goes_on(client: Client) -> None:

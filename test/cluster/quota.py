@@ -34,7 +34,7 @@ def fill(client: Client, number: int) -> None:
             check(error in (None, FULL), "a put: %s" % (error,))
         return alarms(client) == [(number, NOSPACE)]
 
-    wait_until(is_raised, "the alarm of the small member")
+    wait_until(is_raised, "the alarm of the small member", every=0.005)
     check(error_of(client.call, "KV/Put", put) == FULL, "writes are refused")
 
 

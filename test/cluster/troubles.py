@@ -138,7 +138,7 @@ def reads_no_news(command: str, ctl: str, program: str) -> None:
             read.readline()
             return waits() == {GUILTY: "client", INNOCENT: "news"}
         wait_until(lambda: waits() == {GUILTY: "news", INNOCENT: "news"}, "both watches wait for news")
-        wait_until(only_one_hangs, "the watch that is not read is told from the other")
+        wait_until(only_one_hangs, "the watch that is not read is told from the other", every=0.005)
         unread.close()
         writer.close()
 

@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include <malloc.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -416,6 +417,86 @@ idle_connections_release_buffers(void **state)
 	assert_true(each < 38000);
 }
 
+/* pair[0] is the server. */
+static void
+open_pair(Stream pair[2])
+{
+	TlsContext *server = context_of(&(End){0}, true), *client = context_of(&(End){0}, false);
+	char refusal[STREAM_ERROR_SIZE];
+	int sockets[2];
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets), 0);
+	assert_int_equal(tls_accept(&pair[0], server, sockets[0], "", 0), RUSD_OK);
+	assert_int_equal(tls_connect(&pair[1], client, sockets[1], "localhost", "h2"), RUSD_OK);
+	shake_hands(pair, refusal);
+	assert_string_equal(refusal, "");
+	tls_context_destroy(server);
+	tls_context_destroy(client);
+}
+
+static void
+close_stream(Stream *stream)
+{
+	stream_close(stream);
+	close(stream->socket);
+}
+
+static void
+send_updates_and_byte(Stream *stream, int updates)
+{
+	for (int i = 0; i < updates; i++)
+	{
+		assert_int_equal(SSL_key_update(stream->ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+		assert_int_equal(SSL_do_handshake(stream->ssl), 1);
+	}
+	assert_int_equal(stream_write(stream, (const uint8_t *) "x", 1), 1);
+}
+
+static void
+key_update_flood_ends_the_connection(void **state)
+{
+	Stream pair[2];
+	uint8_t buffer[100];
+
+	(void) state;
+	open_pair(pair);
+	for (int i = 0; i < 50; i++)
+	{
+		send_updates_and_byte(&pair[1], 2);
+		assert_int_equal(stream_read(&pair[0], buffer, sizeof(buffer)), 1);
+	}
+	for (int i = 0; i < 50; i++)
+		send_updates_and_byte(&pair[1], 0);
+	assert_int_equal(stream_read(&pair[0], buffer, sizeof(buffer)), 50);
+
+	/* Interleaved data does not reset the limit. */
+	for (int i = 0; i < 3; i++)
+		send_updates_and_byte(&pair[1], 20);
+	assert_int_equal(stream_read(&pair[0], buffer, sizeof(buffer)), 1);
+	assert_true(pair[0].pending);
+	assert_int_equal(stream_read(&pair[0], buffer, sizeof(buffer)), 0);
+	close_stream(&pair[0]);
+	close_stream(&pair[1]);
+}
+
+/* A result of 0 would make the caller retry forever. */
+static void
+write_to_a_closed_peer_fails(void **state)
+{
+	Stream pair[2];
+	uint8_t byte = 0;
+
+	(void) state;
+	(void) signal(SIGPIPE, SIG_IGN);
+	open_pair(pair);
+	stream_shutdown(&pair[1]);
+	close_stream(&pair[1]);
+	assert_int_equal(stream_read(&pair[0], &byte, 1), 0);
+	assert_int_equal(stream_write(&pair[0], &byte, 1), -1);
+	assert_int_equal(errno, EPIPE);
+	close_stream(&pair[0]);
+}
+
 static int
 set_up(void **state)
 {
@@ -449,6 +530,8 @@ main(void)
 		cmocka_unit_test(the_right_ones_are_let_in),
 		cmocka_unit_test(imported_context_behaves_the_same),
 		cmocka_unit_test(idle_connections_release_buffers),
+		cmocka_unit_test(key_update_flood_ends_the_connection),
+		cmocka_unit_test(write_to_a_closed_peer_fails),
 	};
 
 	return cmocka_run_group_tests(tests, set_up, tear_down);

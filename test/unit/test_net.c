@@ -53,6 +53,24 @@ excess_streams_are_refused(void **state)
 	assert_int_equal(peer->goaways, 0);
 }
 
+/* gRPC's C core sends this for a call that is cancelled before its headers are written. */
+static void
+reset_of_an_idle_stream_is_ignored(void **state)
+{
+	static const uint8_t reset[] = {0, 0, 4, 3, 0, 0, 0, 1, 1, 0, 0, 0, NGHTTP2_CANCEL};
+
+	(void) state;
+	peer_init(peer, NULL);
+	assert_ok(peer_unary(peer, "a", 1), "a", 1);
+	for (size_t split = 1; split <= sizeof(reset); split++)
+	{
+		peer_raw(peer, reset, split);
+		peer_raw(peer, reset + split, sizeof(reset) - split);
+		assert_ok(peer_unary(peer, "b", 1), "b", 1);
+	}
+	assert_int_equal(peer->goaways, 0);
+}
+
 static void
 no_limit_of_streams_is_not_announced(void **state)
 {
@@ -869,6 +887,7 @@ main(void)
 		TEST(the_reserve_is_enough_to_say_why),
 		TEST(large_message_without_memory_is_refused),
 		TEST(settings_flood_ends_the_connection),
+		TEST(reset_of_an_idle_stream_is_ignored),
 		TEST(rapid_reset_ends_the_connection),
 		TEST(queued_answers_are_bounded),
 		TEST(starved_connection_says_why),

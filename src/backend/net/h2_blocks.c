@@ -7,7 +7,7 @@
  * longer than one frame, until the block is complete.  If the block is longer than the limit that
  * clients know, the call is refused (H2.oversized).  nghttp2 then gets only the fields of the block
  * that change the header table, because later blocks depend on that table.  All other frames go to
- * nghttp2 unchanged.
+ * nghttp2 unchanged, except for resets of idle streams.
  *
  * src/backend/net/h2_blocks.c
  */
@@ -16,7 +16,9 @@
 #include "net_int.h"
 
 #define HEADERS 1
+#define RST_STREAM 3
 #define CONTINUATION 9
+#define UNKNOWN_TYPE 0xff
 #define END_STREAM 1
 #define END_HEADERS 4
 #define PADDED 8
@@ -44,6 +46,24 @@ static bool
 begins_block(const uint8_t *frame)
 {
 	return frame[3] == HEADERS && (frame[4] & END_HEADERS) == 0;
+}
+
+static int32_t
+frame_stream_id(const uint8_t *frame)
+{
+	return (frame[5] & 0x7f) << 24 | frame[6] << 16 | frame[7] << 8 | frame[8];
+}
+
+/*
+ * gRPC's C core resets a cancelled call even if it has not yet sent the headers.  gRPC-Go ignores
+ * that, but nghttp2 would end the connection.  A true result is final only once nghttp2 has
+ * processed all earlier frames.
+ */
+static bool
+resets_idle_stream(const NetSession *session, const uint8_t *frame)
+{
+	return frame[3] == RST_STREAM &&
+		   frame_stream_id(frame) > nghttp2_session_get_last_proc_stream_id(session->h2.ng);
 }
 
 /* ---- the fields of a block (RFC 7541, sections 5 and 6) ---- */
@@ -196,9 +216,7 @@ shorten(NetSession *session, H2Blocks *blocks)
 		keep_changes(session, (Bytes){block.data, block.used}, &fields) &&
 		add_frames(session, first, (Bytes){fields.data, fields.used}, &frames))
 	{
-		session->h2.oversized =
-			(int32_t) ((uint32_t) (first[5] & 0x7f) << 24 | (uint32_t) first[6] << 16 |
-					   (uint32_t) first[7] << 8 | first[8]);
+		session->h2.oversized = frame_stream_id(first);
 		buffer_free(&blocks->held, session->mem.budget);
 		blocks->held = frames;
 		frames = (Buffer){0};
@@ -231,7 +249,7 @@ hold(NetSession *session, H2Blocks *blocks, Bytes *input, Status *status)
 		size_t wanted = has_head ? FRAME_HEADER_BYTES + payload_length(held->data + blocks->frame)
 								 : FRAME_HEADER_BYTES;
 		size_t part = Min(wanted - have, input->length);
-		const uint8_t *frame;
+		uint8_t *frame;
 
 		if (held->used + part > HELD_MAX)
 		{
@@ -248,6 +266,8 @@ hold(NetSession *session, H2Blocks *blocks, Bytes *input, Status *status)
 		if (have + part < wanted)
 			return false;
 		frame = held->data + blocks->frame;
+		if (resets_idle_stream(session, frame))
+			frame[3] = UNKNOWN_TYPE; /* which nghttp2 skips */
 		if (!has_head && !belongs(held, blocks->frame))
 		{
 			/*
@@ -287,7 +307,8 @@ h2_blocks_next(NetSession *session, Bytes *input, Bytes *part)
 		blocks->left -= step;
 		if (input->length == 0)
 			break;
-		if (input->length < FRAME_HEADER_BYTES || begins_block(input->data))
+		if (input->length < FRAME_HEADER_BYTES || begins_block(input->data) ||
+			resets_idle_stream(session, input->data))
 			break;
 		blocks->left = FRAME_HEADER_BYTES + payload_length(input->data);
 	}

@@ -24,7 +24,7 @@ from group import Group, Grouped                                        # noqa: 
 from node import Client, Node, Tap, check, promised_to, wait_until      # noqa: E402
 
 MANY, HOSTILE = 1100, 5000
-PROMISED_MOST = 1750 << 10       # 100 clients and the spare backends commit less than 200 MiB
+PROMISED_MOST = 1500 << 10       # 100 clients and the spare backends commit less than 200 MiB
 LARGE = 1 << 20
 SMALL_MACHINE = 512 << 20
 STREAMS = 12000

@@ -120,40 +120,15 @@ allow_calls(scmp_filter_ctx context, const char *names, const struct scmp_arg_cm
 	return result;
 }
 
-/* Before version 2.6, libseccomp exports only to a descriptor. */
+/* Returns 0 or -errno. */
 static int
-export_filter(scmp_filter_ctx context, struct sock_fprog *filter)
+write_filter(const Sandbox *sandbox, int file)
 {
-	struct sock_filter code[FILTER_MAX];
-	int file = memfd_create("rusd-filter", MFD_CLOEXEC);
-	int result = file < 0 ? -errno : seccomp_export_bpf(context, file);
-
-	if (result == 0)
-	{
-		ssize_t bytes = pread(file, code, sizeof(code), 0);
-
-		Check(bytes > 0 && (size_t) bytes < sizeof(code));
-		filter->len = (unsigned short) ((size_t) bytes / sizeof(code[0]));
-		filter->filter = malloc((size_t) bytes);
-		Check(filter->filter != NULL);
-		memcpy(filter->filter, code, (size_t) bytes);
-	}
-	if (file >= 0)
-		close(file);
-	return result;
-}
-
-bool
-sandbox_compile(Sandbox *sandbox)
-{
-	scmp_filter_ctx context;
+	scmp_filter_ctx context = seccomp_init(SCMP_ACT_TRAP);
 	int result;
 
-	if (!sandbox_support.seccomp)
-		return true;
-	context = seccomp_init(SCMP_ACT_TRAP);
 	if (context == NULL)
-		return false;
+		return -ENOMEM;
 	/* The kernel evaluates a new filter for every call number, which a binary tree speeds up. */
 	(void) seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2);
 	/* A filter cannot inspect the flags of clone3().  glibc falls back to clone(). */
@@ -161,11 +136,38 @@ sandbox_compile(Sandbox *sandbox)
 	for (size_t i = 0; result == 0 && i < lengthof(allowlist); i++)
 		if ((allowlist[i].group & ~sandbox->calls) == 0)
 			result = allow_calls(context, allowlist[i].names, allowlist[i].arguments);
-	if (result == 0)
-		result = export_filter(context, &sandbox->filter);
-	seccomp_release(context);
-	errno = -result;
-	return result == 0;
+	return result == 0 ? seccomp_export_bpf(context, file) : result;
+}
+
+/* Uses a child, because every backend would inherit the heap that libseccomp leaves behind. */
+bool
+sandbox_compile(Sandbox *sandbox)
+{
+	struct sock_filter code[FILTER_MAX];
+	ssize_t bytes = 0;
+	int file, status;
+	pid_t child;
+
+	if (!sandbox_support.seccomp)
+		return true;
+	if ((file = memfd_create("rusd-filter", MFD_CLOEXEC)) < 0)
+		return false;
+	if ((child = fork()) == 0)
+		_exit(-write_filter(sandbox, file));
+	if (child > 0 && waitpid(child, &status, 0) == child)
+	{
+		errno = WIFEXITED(status) ? WEXITSTATUS(status) : EINTR;
+		if (status == 0)
+			bytes = pread(file, code, sizeof(code), 0);
+	}
+	close(file);
+	if (bytes <= 0)
+		return false;
+	sandbox->filter.len = (unsigned short) ((size_t) bytes / sizeof(code[0]));
+	sandbox->filter.filter = malloc((size_t) bytes);
+	Check((size_t) bytes < sizeof(code) && sandbox->filter.filter != NULL);
+	memcpy(sandbox->filter.filter, code, (size_t) bytes);
+	return true;
 }
 
 /* [sandbox-2] ENOSYS makes a library that tries a new system call fall back to an older one. */

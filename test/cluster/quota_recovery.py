@@ -72,6 +72,23 @@ def interleaved_leases(server: str) -> None:
         client.close()
 
 
+def lease_without_quota(server: str) -> str | None:
+    """A revocation takes more pages than the disk had at startup.  The disk is enlarged so that checkpoints succeed."""
+    def scene(program: str, place: str) -> None:
+        with Node(program, ["--quota-backend-bytes=-1"], directory=place) as node:
+            subprocess.run(["mount", "-o", "remount,size=2g", place], check=True)
+            client = Client(node.endpoint)
+            client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=1, TTL=3600))
+            numbers = itertools.count()
+            for _ in range(600):
+                check(put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": b"v" * 1900, "lease": 1 if i % 4 else 0}), "the disk is full")
+            error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=1))
+            check(error is None or "timed out" in error[1], "revoking the lease: %s" % (error,))
+            wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 15000, "the keys are deleted", 120)
+            client.close()
+    return with_tmpfs(server, scene, 256)
+
+
 def fill_and_empty(client: Client) -> int:
     """The keys have no values, so deleting them and compacting at that revision frees nothing.  Returns that revision."""
     numbers, batches = itertools.count(), itertools.count()
@@ -177,4 +194,5 @@ def heavy_writer(server: str) -> None:
 
 
 run_tests(alone=[("interleaved leases end during a backup", interleaved_leases), ("an emptied cluster", emptied_cluster),
+                 ("a large lease ends without a quota", lease_without_quota),
                  ("an emptied node in etcd mode", emptied_in_etcd_mode), ("deleted keys on a full disk", emptied_disk), ("a heavy writer", heavy_writer)])

@@ -158,13 +158,17 @@ data_bytes_most(void)
 /*
  * Returns the hard limit of the data file.  Until the next checkpoint, one deletion can need three
  * new pages for each page in use (growth_delete_all), and a store can reach 125% of its quota.
+ * Without a quota it can fill the disk, so the limit exceeds the disk: a checkpoint can wait for
+ * space, but the applier cannot stop in the middle of an entry.
  */
 static uint64_t
 data_bytes_limit(void)
 {
-	uint64_t quota = config_quota() == UINT64_MAX ? 0 : Min(config_quota(), DATA_MOST);
+	uint64_t normal = data_bytes_most();
+	uint64_t quota = Min(config_quota(), DATA_MOST);
+	uint64_t in_use = config_quota() == UINT64_MAX ? normal : quota + quota / 4;
 
-	return Max(data_bytes_most(), Min(4 * Max(quota + quota / 4, data_file_bytes()), DATA_MOST));
+	return Max(normal, Min(4 * Max(in_use, data_file_bytes()), DATA_MOST));
 }
 
 /*

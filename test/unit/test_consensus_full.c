@@ -462,6 +462,35 @@ estimates_above_the_data_file_limit(void **state)
 	end_world(world);
 }
 
+static void
+a_put_larger_than_the_reserve_must_fit_on_disk(void **state)
+{
+	static const struct
+	{
+		uint64_t half_reserve;
+		uint64_t disk;
+		Status answer; /* RUSD_AGAIN: appended */
+	} cases[] = {
+		{1, 102, RUSD_NOSPACE}, {1, 103, RUSD_AGAIN}, {2, 102, RUSD_AGAIN}, {1, 0, RUSD_AGAIN}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		World *world = begin_ready();
+		Backend backend;
+
+		begin_backend(world, &backend);
+		(void) use_pages(world, 100);
+		atomic_store(&world->shm->requests->data_for_deletions, cases[i].half_reserve);
+		atomic_store(&world->shm->requests->data_most, cases[i].disk);
+		propose(&backend, ENTRY_PUT, 3 * SHM_FRAME_BYTES, 4, PROPOSAL_GROWS);
+		settle(world);
+		assert_int_equal(answer(&backend), cases[i].answer);
+		assert_int_equal(world->seen_count, cases[i].answer == RUSD_AGAIN);
+		end_world(world);
+	}
+}
+
 /* Returns the number of compactions that follow one at a bulk delete, in a store at revision 20. */
 static uint32_t
 compactions_after(World *world, int64_t revision)
@@ -509,6 +538,7 @@ main(void)
 		cmocka_unit_test(who_is_away_is_not_full_for_long),
 		cmocka_unit_test(a_writer_has_a_share_of_the_reserve),
 		cmocka_unit_test(estimates_above_the_data_file_limit),
+		cmocka_unit_test(a_put_larger_than_the_reserve_must_fit_on_disk),
 		cmocka_unit_test(it_compacts_past_one_bulk_delete),
 	};
 

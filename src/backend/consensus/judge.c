@@ -434,6 +434,23 @@ judge_deletion(Consensus *c, uint64_t pages)
 }
 
 /*
+ * The data file's reserve absorbs the entry that crosses a limit, unless that entry is larger.  If
+ * it then does not fit on the disk, no checkpoint succeeds again.
+ */
+static bool
+overflows_disk(const Consensus *c, const ProposalPiece *piece)
+{
+	const ShmRequests *requests = c->shm->requests;
+	uint64_t most = atomic_load_explicit(&requests->data_most, memory_order_relaxed);
+	uint64_t half_reserve =
+		atomic_load_explicit(&requests->data_for_deletions, memory_order_relaxed);
+	uint64_t pages = piece->total_length / SHM_FRAME_BYTES;
+
+	return pages > 2 * half_reserve && most != 0 &&
+		   c->append.root.pages_used + c->pages.reserved + pages > most;
+}
+
+/*
  * Returns RUSD_AGAIN if the backend has to ask again: until the checkpointer has looked for room, until the applier
  * has taken pages back, and until the backend has seen in the log that a member is full.  Only then it judges
  * whether the proposal grows.
@@ -446,6 +463,8 @@ judge_disk(Consensus *c, const ProposalPiece *piece)
 	bool goes_on = (piece->flags & PROPOSAL_GOES_ON) != 0 && (alarms & ROOT_FULL_SERVES) != 0;
 	uint64_t room = atomic_load_explicit(&requests->data_room, memory_order_relaxed);
 
+	if (unlikely(overflows_disk(c, piece)))
+		return RUSD_NOSPACE;
 	if (likely(!c->disk_is_full))
 		return goes_on || is_below(c, room) ? RUSD_OK : RUSD_AGAIN;
 	if (goes_on)

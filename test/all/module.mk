@@ -16,7 +16,7 @@ check-asan:
 
 # What .ci/run adds to make check.  It is one run, so that builds and tests keep all cores busy.
 check-ci:
-	+@test/all/run-schedule rest check-clients asan "CC=clang all unit-programs check-regress" check-sim-compilers
+	+@test/all/run-schedule rest check-clients asan "CC=clang unit-programs check-regress" check-sim-compilers
 
 # The full counts: some 75 minutes on two cores.  make fuzz and check-sim-wal-long take twenty minutes each.
 check-long:

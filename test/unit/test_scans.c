@@ -103,15 +103,6 @@ cached_counts_match_the_model(void **state)
 
 static bool reported[REVISIONS_MAX];
 
-static Status
-report_revision(ChangedScan *scan, int64_t revision)
-{
-	(void) scan;
-	assert_in_range(revision, 1, REVISIONS_MAX - 1);
-	reported[revision] = true;
-	return RUSD_OK;
-}
-
 /* The store changes between the steps, and is sometimes compacted up to the first wanted revision. */
 static void
 scan_in_small_steps(Fixture *fixture, ChangedScan *scan)
@@ -123,8 +114,17 @@ scan_in_small_steps(Fixture *fixture, ChangedScan *scan)
 	{
 		Snapshot snapshot = fixture_snapshot(fixture);
 		int64_t credit = (int64_t) random_below(fixture, 80);
+		ChangedRevisions found;
 
-		status = changed_step(scan, &snapshot, &credit);
+		/* With this much credit, a step ends because its result is full. */
+		if (credit == 1)
+			credit = INT32_MAX;
+		status = changed_step(scan, &snapshot, &credit, &found);
+		for (uint32_t i = 0; i < found.count; i++)
+		{
+			assert_in_range(found.revisions[i], 1, REVISIONS_MAX - 1);
+			reported[found.revisions[i]] = true;
+		}
 		snapshot_unpin(&snapshot);
 		fixture_history(fixture, random_below(fixture, 20) == 0);
 		scan->from += scan->from < scan->until && random_below(fixture, 20) == 0;
@@ -145,7 +145,7 @@ changed_revisions_match_the_model(void **state)
 	(void) state;
 	for (int round = 0; round < 500; round++)
 	{
-		ChangedScan scan = {.key = random_key(fixture), .found = report_revision};
+		ChangedScan scan = {.key = random_key(fixture)};
 		bool expected[REVISIONS_MAX] = {false};
 
 		fixture_history(fixture, 1);

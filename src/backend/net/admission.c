@@ -22,6 +22,18 @@
 #define PROGRESS_BYTES (16 * 1024)
 
 static bool
+reserve_always(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
+{
+	(void) gate;
+	(void) held;
+	(void) wanted;
+	(void) now_ns;
+	return true;
+}
+
+NetGate admission_open_gate = {.reserve = reserve_always, .window = 1024 * 1024};
+
+static bool
 admission_try(NetSession *session, Ticket *ticket)
 {
 	Admission *admission = &session->admission;

@@ -196,18 +196,6 @@ static const NetProtocol unknown = {.name = "",
 
 /* ---- the session ---- */
 
-static bool
-reserve_always(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
-{
-	(void) gate;
-	(void) held;
-	(void) wanted;
-	(void) now_ns;
-	return true;
-}
-
-static NetGate open_gate = {.reserve = reserve_always, .window = 1024 * 1024};
-
 Status
 net_session_create(const NetLimits *limits, const NetMethods *methods, MemoryBudget *budget,
 				   uint64_t now_ns, NetSession **result)
@@ -222,7 +210,7 @@ net_session_create(const NetLimits *limits, const NetMethods *methods, MemoryBud
 	if (session->limits.body_max == 0)
 		session->limits.body_max = session->limits.message_max;
 	if (session->limits.gate == NULL)
-		session->limits.gate = &open_gate;
+		session->limits.gate = &admission_open_gate;
 	list_init(&session->admission.waiting);
 	list_init(&session->admission.admitted);
 	session->methods = *methods;

@@ -403,6 +403,8 @@ extern void admission_release(NetSession *session, Ticket *ticket);
 /* Admits and returns the first waiting ticket if possible.  Otherwise returns NULL. */
 extern Ticket *admission_next(NetSession *session);
 extern void admission_progress(NetSession *session, size_t received);
+/* For sessions without a gate of their own: admits every request. */
+extern NetGate admission_open_gate;
 /* Returns how many bytes the client may have in flight, in DATA frames of about this size. */
 extern uint64_t admission_window(const NetSession *session, size_t frame_bytes);
 

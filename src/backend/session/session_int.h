@@ -26,6 +26,8 @@
 #include "session/session.h"
 #include "tls/stream.h"
 
+#define NS_PER_MS 1000000
+
 #define BUFFER_BYTES (64 * 1024)
 
 typedef enum SessionPhase
@@ -119,6 +121,18 @@ session_wait_event(const Session *session)
 }
 
 /* Returns how many ms a process may sleep that has work at this time, or -1 for ever. */
-extern int session_sleep_ms(uint64_t due_ns, uint64_t now_ns);
+static inline int
+session_sleep_ms(uint64_t due_ns, uint64_t now_ns)
+{
+	uint64_t ms;
+
+	if (due_ns == UINT64_MAX)
+		return -1;
+	if (due_ns <= now_ns)
+		return 0;
+	/* Rounded up, so that the process does not wake a moment too early, again and again. */
+	ms = (due_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
+	return (int) Min(ms, 3600000);
+}
 
 #endif /* SESSION_INT_H */

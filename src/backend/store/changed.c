@@ -49,7 +49,7 @@ changed_pause(ChangedScan *scan, PageAccess *access, const TreeCell *cell, int64
 /* Reports the revisions below `below` in the chain that starts at this cell, newest first. */
 static Status
 changed_in_chain(ChangedScan *scan, const Snapshot *snapshot, const TreeCell *cell, int64_t below,
-				 int64_t *credit)
+				 int64_t *credit, ChangedRevisions *found)
 {
 	TreeCell version;
 
@@ -67,11 +67,9 @@ changed_in_chain(ChangedScan *scan, const Snapshot *snapshot, const TreeCell *ce
 		if (status != RUSD_OK || place != VERSION_SEEN || (int64_t) ~version.hi < scan->from)
 			return status;
 		below = (int64_t) ~version.hi;
-		status = scan->found(scan, below);
-		if (status != RUSD_OK)
-			return status;
+		found->revisions[found->count++] = below;
 		*credit -= SEARCH_WORK;
-		if (*credit <= 0)
+		if (*credit <= 0 || found->count == lengthof(found->revisions))
 			return changed_pause(scan, snapshot->access, cell, below);
 	}
 	return RUSD_OK;
@@ -95,7 +93,7 @@ changed_is_past(const ChangedScan *scan, const TreeCursor *cursor, Bytes end, bo
 /* Scans the keys in [start, end) of one tree.  An empty `end` is no bound. */
 static Status
 changed_in_tree(ChangedScan *scan, const Snapshot *snapshot, TreeRoot tree, Bytes start, Bytes end,
-				int64_t *credit)
+				int64_t *credit, ChangedRevisions *found)
 {
 	TreeCursor cursor;
 	const TreeCell *cell = &cursor.cell;
@@ -118,7 +116,7 @@ changed_in_tree(ChangedScan *scan, const Snapshot *snapshot, TreeRoot tree, Byte
 		if (--*credit < 0 && order != 0)
 			return changed_pause(scan, snapshot->access, cell, 0);
 		if ((int64_t) ~cell->hi >= scan->from)
-			status = changed_in_chain(scan, snapshot, cell, below, credit);
+			status = changed_in_chain(scan, snapshot, cell, below, credit, found);
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -126,7 +124,7 @@ changed_in_tree(ChangedScan *scan, const Snapshot *snapshot, TreeRoot tree, Byte
 }
 
 Status
-changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit)
+changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit, ChangedRevisions *found)
 {
 	Bytes start = scan->key.length > 0 ? scan->key : FIRST_KEY;
 	Bytes end = is_zero_byte(scan->range_end) ? (Bytes){0} : scan->range_end;
@@ -134,6 +132,7 @@ changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit)
 	Piece piece;
 	Status status;
 
+	found->count = 0;
 	if (scan->from < changes_begin(snapshot))
 		return RUSD_COMPACTED;
 	if (scan->resume_key != NULL)
@@ -143,7 +142,7 @@ changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit)
 	if (status == RUSD_OK && piece.main != 0 && (int64_t) piece.main <= scan->until)
 	{
 		scan->until = (int64_t) piece.main;
-		status = scan->found(scan, scan->until);
+		found->revisions[found->count++] = scan->until;
 	}
 	if (status != RUSD_OK)
 		return status;
@@ -151,6 +150,6 @@ changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit)
 			  (end.length > 0 && compare_bytes(end, key_bound_bytes(&piece.end)) <= 0);
 	if (!is_last)
 		end = key_bound_bytes(&piece.end);
-	status = changed_in_tree(scan, snapshot, piece.keys, start, end, credit);
+	status = changed_in_tree(scan, snapshot, piece.keys, start, end, credit, found);
 	return status != RUSD_OK || is_last ? status : changed_resume_at(scan, end, 0);
 }

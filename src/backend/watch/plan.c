@@ -34,7 +34,7 @@ typedef enum PlanState
 
 struct WatchPlan
 {
-	ChangedScan scan; /* must be first */
+	ChangedScan scan;
 	Watch *watch;
 	TAILQ_ENTRY(WatchPlan) link;
 	PlanState state;
@@ -44,9 +44,8 @@ struct WatchPlan
 };
 
 static Status
-plan_add_revision(ChangedScan *scan, int64_t revision)
+plan_add_revision(WatchPlan *plan, int64_t revision)
 {
-	WatchPlan *plan = (WatchPlan *) scan;
 	WatchHub *hub = plan->watch->stream->hub;
 	MemoryBudget *budget = hub->rpc->budget;
 
@@ -69,6 +68,22 @@ plan_add_revision(ChangedScan *scan, int64_t revision)
 	}
 	plan->revisions[plan->count++] = revision;
 	return RUSD_OK;
+}
+
+static Status
+plan_step(WatchPlan *plan, const Snapshot *snapshot, int64_t *credit)
+{
+	ChangedRevisions found;
+	Status status = changed_step(&plan->scan, snapshot, credit, &found);
+
+	for (uint32_t i = 0; i < found.count; i++)
+	{
+		Status added = plan_add_revision(plan, found.revisions[i]);
+
+		if (added != RUSD_OK)
+			return added;
+	}
+	return status;
 }
 
 static void
@@ -119,8 +134,7 @@ plan_create(Watch *watch, int64_t from)
 	*watch->plan = (WatchPlan){.scan = {.key = watch->wish.key,
 										.range_end = watch->wish.range_end,
 										.from = from,
-										.until = hub->seen,
-										.found = plan_add_revision},
+										.until = hub->seen},
 							   .watch = watch,
 							   .state = PLAN_QUEUED};
 	TAILQ_INSERT_TAIL(&hub->plans, watch->plan, link);
@@ -175,7 +189,7 @@ watch_plans_build(WatchHub *hub, Watch **ready)
 		if (status != RUSD_OK)
 			return status;
 		plan->scan.from = Max(plan->scan.from, plan->watch->position);
-		status = changed_step(&plan->scan, &shared->snapshot, &hub->plan_credit);
+		status = plan_step(plan, &shared->snapshot, &hub->plan_credit);
 		if (status == RUSD_AGAIN)
 			continue;
 		/*

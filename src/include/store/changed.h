@@ -21,11 +21,6 @@ struct ChangedScan
 	Bytes range_end;
 	int64_t from;  /* the first revision of interest; the caller may raise it between steps */
 	int64_t until; /* the last one; the scan lowers it to the first bulk delete in the range */
-	/*
-	 * Called for every revision in [from, until] that changed the range, in any order and possibly
-	 * more than once.  May also get other revisions.  An error ends the scan.
-	 */
-	Status (*found)(ChangedScan *scan, int64_t revision);
 	/* Private, and zero at first. */
 	uint8_t *resume_key;
 	size_t resume_length;
@@ -33,10 +28,21 @@ struct ChangedScan
 };
 
 /*
+ * The result of one step.  Together, the steps report every revision in [from, until] that changed the
+ * range, in any order and possibly more than once.  They may also report other revisions.
+ */
+typedef struct ChangedRevisions
+{
+	uint32_t count;
+	int64_t revisions[64];
+} ChangedRevisions;
+
+/*
  * Subtracts its work from *credit, and stops soon after that is used up.  After RUSD_AGAIN, the next step
  * may use a newer snapshot.  Returns RUSD_COMPACTED if the snapshot lacks revision `from`.
  */
-extern Status changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit);
+extern Status changed_step(ChangedScan *scan, const Snapshot *snapshot, int64_t *credit,
+						   ChangedRevisions *found);
 extern void changed_end(ChangedScan *scan);
 
 #endif /* STORE_CHANGED_H */

@@ -464,6 +464,30 @@ spare_memory_saves_sorting_passes(void **state)
 	fixture_destroy(fixture);
 }
 
+/* The history outgrows the window and its cache.  Some versions outlive the window. */
+static void
+full_reads_do_not_search_for_replaced_versions(void **state)
+{
+	const uint32_t puts = 150000;
+	Fixture *fixture = fixture_create(FRAMES, -1);
+	Snapshot snapshot;
+	uint32_t expected;
+	uint32_t found;
+
+	(void) state;
+	for (uint32_t i = 0; i < puts; i++)
+		(void) numbered_put(fixture, i % 100 == 0 ? i % 50000 : i % 100, 1);
+	snapshot = fixture_snapshot(fixture);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(1), &expected), 4 * puts, 6 * puts);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(0), &found), puts,
+					2 * puts + puts / 10);
+	assert_int_equal(found, expected);
+	assert_in_range(work_of_copy(&snapshot, budget_refusing(0), puts), puts, 2 * puts + puts / 10);
+	assert_int_equal(taken_bytes, 0);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
@@ -477,10 +501,11 @@ main(void)
 		cmocka_unit_test(a_paged_list_after_churn_is_linear),
 		cmocka_unit_test(full_reads_do_not_visit_every_clearing_per_key),
 		cmocka_unit_test(spare_memory_saves_sorting_passes),
+		cmocka_unit_test(full_reads_do_not_search_for_replaced_versions),
 	};
 	int failed = fixture_run("scans", results, lengthof(results));
 
-	fixture_links_after = 0;
+	fixture_links_after = fixture_packs_after = 0;
 	clear_keys_least = 2; /* fixture_op() has left an arbitrary value */
 	return failed + cmocka_run_group_tests(work, NULL, NULL);
 }

@@ -81,6 +81,7 @@ hash_job_end(HashJob *job)
 	job->scratch = NULL;
 	job->scratch_bytes = 0;
 	living_end(&job->linked.living);
+	lookahead_end(&job->linked.ahead);
 }
 
 /* The value of a record that is not linked is the key.  *key is valid until the next call. */
@@ -345,6 +346,7 @@ hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members, Ha
 	hash_job_begin(&hash->job, is_linked, revision == 0 ? root->revision : revision,
 				   kept.compact_revision, among_members || has_kept);
 	hash->job.linked.living.most = SORTED_MOST;
+	hash->job.linked.ahead.snapshot = &hash->snapshot;
 	if (kept.is_whole)
 		hash->job.crc = kept.hash;
 	else if (has_kept)
@@ -360,6 +362,7 @@ void
 hash_kv_use_spare(HashKv *hash, MemoryBudget *budget)
 {
 	hash->job.linked.living.budget = budget;
+	hash->job.linked.ahead.budget = budget;
 }
 
 Status

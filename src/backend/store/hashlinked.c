@@ -96,17 +96,18 @@ hash_change(HashJob *job, const Snapshot *snapshot, const Change *change, uint32
 {
 	const OldVersion *hashed =
 		find_hashed(&job->linked, (uint64_t) change->main, (uint32_t) change->sub);
-	VersionSource source;
 	TreeCell version;
-	Status status;
+	Status status = lookahead_advance(&job->linked.ahead, change);
 
+	if (status != RUSD_OK)
+		return status;
 	if (hashed != NULL)
 	{
 		*crc = crc32c_join(*crc, hashed->crc, hashed->length);
 		*length += hashed->length;
 		return RUSD_OK;
 	}
-	status = change_version(&source, snapshot, change, &version);
+	status = lookahead_version(&job->linked.ahead, snapshot, change, &version);
 	return status == RUSD_OK ? hash_version(snapshot->access, &version, crc, length) : status;
 }
 

@@ -36,6 +36,7 @@ struct HistoryReader
 	TreeCursor cursor;
 	ChangeWalk changes;
 	Living living;
+	Lookahead ahead;
 	bool keys_measured;
 	uint32_t sorted; /* the number of old versions, in the order of revisions */
 	uint32_t copied;
@@ -76,7 +77,8 @@ history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result)
 	/* Keys that were deleted since the compaction point lived there. */
 	most = (uint32_t) Min(Max(keys.weight[0] + changes.weight[0] + cleared, SORTED_LEAST),
 						  SORTED_MOST);
-	reader->snapshot = snapshot;
+	reader->snapshot = reader->ahead.snapshot = snapshot;
+	reader->ahead.budget = arena->budget;
 	reader->compacted = Max(snapshot->root.compacted, 0);
 	if (reader->is_linked)
 	{
@@ -96,6 +98,7 @@ void
 history_close(HistoryReader *reader)
 {
 	living_end(&reader->living);
+	lookahead_end(&reader->ahead);
 }
 
 /* ---- changes ---- */
@@ -324,12 +327,14 @@ copy_old(HistoryReader *reader, HistoryRecord *record)
 static Status
 copy_change(HistoryReader *reader, HistoryRecord *record)
 {
-	VersionSource source;
 	TreeCell version;
 	Status status = history_next_change(reader);
 
 	if (status == RUSD_OK)
-		status = change_version(&source, reader->snapshot, &reader->changes.change, &version);
+		status = lookahead_advance(&reader->ahead, &reader->changes.change);
+	if (status == RUSD_OK)
+		status =
+			lookahead_version(&reader->ahead, reader->snapshot, &reader->changes.change, &version);
 	return status == RUSD_OK ? record_of(&version, record) : status;
 }
 

@@ -39,6 +39,7 @@ SERVER_OBJS += src/backend/store/level.o
 SERVER_OBJS += src/backend/store/lineage.o
 SERVER_OBJS += src/backend/store/linked.o
 SERVER_OBJS += src/backend/store/living.o
+SERVER_OBJS += src/backend/store/lookahead.o
 SERVER_OBJS += src/backend/store/members.o
 SERVER_OBJS += src/backend/store/move.o
 SERVER_OBJS += src/backend/store/pace.o

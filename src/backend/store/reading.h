@@ -190,6 +190,9 @@ extern Status version_step_back(PageAccess *access, TreeRoot history, TreeCell *
  */
 extern Status version_find(const Snapshot *snapshot, Bytes key, int64_t view_main,
 						   uint64_t view_sub, TreeCell *version);
+/* The same, if the caller knows which tree has the key at that view. */
+extern Status version_find_in(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view_main,
+							  uint64_t view_sub, TreeCell *version);
 /*
  * Sets *key to all bytes of the cell's key.  If they do not lie in one piece, *copy must be freed, else it
  * is NULL, and *key is valid only as long as *cell is unchanged.
@@ -461,6 +464,29 @@ typedef struct Scratch
 	uint64_t bytes;
 } Scratch;
 
+/* ---- lookahead.c: the versions of consecutive changes ---- */
+typedef struct LookaheadSlot LookaheadSlot;
+
+/* Zero at first, except for the first two fields. */
+typedef struct Lookahead
+{
+	const Snapshot *snapshot; /* NULL disables it, for readers whose snapshot changes */
+	MemoryBudget *budget;     /* NULL: the cache is not accounted */
+	bool started;
+	bool is_charged; /* to the budget */
+	LookaheadSlot *slots;
+	TreeCursor cursor;
+	int64_t distance; /* records between the reader and the cursor */
+	Piece piece;      /* of the last search */
+} Lookahead;
+
+/* Call this once for each change, in revision order. */
+extern Status lookahead_advance(Lookahead *ahead, const Change *change);
+/* Like change_version(), for the change that was last passed to lookahead_advance(). */
+extern Status lookahead_version(Lookahead *ahead, const Snapshot *snapshot, const Change *change,
+								TreeCell *version);
+extern void lookahead_end(Lookahead *ahead);
+
 /* ---- living.c: old versions that still live, sorted by their revisions ---- */
 typedef struct OldVersion
 {
@@ -555,6 +581,7 @@ typedef struct HashLinked
 	HashStage stage;
 	HashedPart known; /* these changes are not read */
 	Living living;
+	Lookahead ahead;
 	OldVersion youngest; /* that the last walk has found */
 	OldVersion last;     /* that was joined */
 	uint32_t sorted;     /* how many the last walk has found; after HASH_JOINS they are in order */

@@ -146,29 +146,39 @@ may_be_linked(const Snapshot *snapshot)
 }
 
 Status
-version_find(const Snapshot *snapshot, Bytes key, int64_t view_main, uint64_t view_sub,
-			 TreeCell *version)
+version_find_in(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view_main,
+				uint64_t view_sub, TreeCell *version)
 {
 	PageAccess *access = snapshot->access;
 	TreeKey seek = {.bytes = key};
 	VersionPlace place;
-	Piece piece;
-	Status status = RUSD_OK;
+	Status status;
 
 	view_first(view_main, view_sub, &seek.hi, &seek.lo);
 	if (!may_be_linked(snapshot))
-		return seek_cell(access, snapshot->root.keys, &seek, version);
-	piece.keys = snapshot->root.keys;
-	if (!view_is_newest(snapshot, view_main))
-		status = piece_find(snapshot, view_main, view_sub, key, false, &piece);
-	if (status == RUSD_OK)
-		status = seek_cell(access, piece.keys, &(TreeKey){.bytes = key}, version);
+		return seek_cell(access, keys, &seek, version);
+	status = seek_cell(access, keys, &(TreeKey){.bytes = key}, version);
 	if (status == RUSD_OK)
 		status =
 			version_go_back(access, snapshot->root.revisions, seek.hi, seek.lo, version, &place);
 	if (status != RUSD_OK || place == VERSION_SEEN)
 		return status;
-	return place == VERSION_NONE ? RUSD_NOT_FOUND : seek_cell(access, piece.keys, &seek, version);
+	return place == VERSION_NONE ? RUSD_NOT_FOUND : seek_cell(access, keys, &seek, version);
+}
+
+Status
+version_find(const Snapshot *snapshot, Bytes key, int64_t view_main, uint64_t view_sub,
+			 TreeCell *version)
+{
+	Piece piece;
+	Status status = RUSD_OK;
+
+	piece.keys = snapshot->root.keys;
+	if (!view_is_newest(snapshot, view_main) && may_be_linked(snapshot))
+		status = piece_find(snapshot, view_main, view_sub, key, false, &piece);
+	return status == RUSD_OK
+			   ? version_find_in(snapshot, piece.keys, key, view_main, view_sub, version)
+			   : status;
 }
 
 Status

@@ -159,7 +159,8 @@ large_answer(void **state)
 		total += length;
 		pieces++;
 		assert_int_equal(http_status, 200);
-		assert_true(budget.taken - before < 24 * 1024); /* [rpc-15] */
+		/* [rpc-15]: less than one value.  The range reader holds three cells. */
+		assert_in_range(budget.taken - before, 0, 18 * 1024 + 3 * TREE_INLINE_MAX);
 	}
 	assert_int_equal(http_body[length - 1], '}');
 	assert_true(pieces > 1);

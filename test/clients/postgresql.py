@@ -112,7 +112,7 @@ def fill(cluster: Cluster) -> None:
     """Somebody puts new keys until one is refused."""
     client = Client(next(iter(cluster.members.values())).endpoint)
     keys = itertools.count()
-    wait_until(lambda: error_of(client.put, b"/much/%d" % next(keys), os.urandom(50000)) is not None, "the store is full", every=0.005)
+    wait_until(lambda: error_of(client.put, b"/much/%d" % next(keys), os.urandom(50000)) is not None, "the store is full", 120, every=0)
     check(error_of(client.put, b"/new", b"1") == ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded"), "a new key is taken")
     client.close()
 

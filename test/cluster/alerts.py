@@ -23,6 +23,7 @@ from node import Client, check, error_of, wait_until                            
 
 QUOTA = 8 << 20
 FLAGS = ["--log-level=info", "--checkpoint-interval=1s", "--metrics=extensive", "--quota-backend-bytes=%d" % QUOTA,
+         "--quota-mode=etcd",           # the default mode accepts small updates, and lowers dbSize without a defragmentation
          "--election-timeout=3000"]     # a change of leader could lose a write
 WINDOW = 2.0                    # seconds between the two looks, at least
 LEAST_IN_USE = 1 << 20          # the published rule looks at fragmentation from 100 MiB on

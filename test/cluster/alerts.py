@@ -265,7 +265,7 @@ def full_database(cluster: Cluster) -> None:
     def is_full() -> bool:
         nonlocal written
         written += 1
-        error = error_of(client.put, b"large%d" % (written % 4), b"v" * (1 << 19))
+        error = error_of(client.put, b"large%d" % (written % 16), b"v" * (QUOTA // 64))      # less than the last 5%
         return error is not None and error[0] == "RESOURCE_EXHAUSTED"
     wait_until(is_full, "the quota is used up", every=0)
     watcher.becomes_true("etcdExcessiveDatabaseGrowth", "etcdDatabaseQuotaLowSpace", "etcdHighNumberOfFailedGRPCRequests warning")

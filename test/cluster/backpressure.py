@@ -35,6 +35,8 @@ PATIENT = ["--unsafe-no-fsync", "--election-timeout=20000"]
 
 
 def begin_puts(clients: list[Client], each: int, size: int) -> list[Any]:
+    for client in clients:
+        client.range(b"absent", serializable=True)      # unlike begin(), this survives grpc's spurious connect error
     request = clients[0].message("PutRequest", key=b"key", value=b"v" * size)
     return [client.begin("KV/Put", request, timeout=TIMEOUT) for _ in range(each) for client in clients]
 

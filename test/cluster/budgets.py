@@ -80,6 +80,8 @@ def in_flight_and_locks(ctl: str, server: str) -> None:
         clients = [Client(node.endpoint) for node in nodes * 4]
         client = clients[0]
         client.put(b"/a/leader", b"1")
+        for each in clients:
+            each.range(b"/a/leader")        # unlike begin(), this survives grpc's spurious connect error
         calls = [each.begin("KV/Put", each.message("PutRequest", key=b"/a/data/%d" % i, value=b"x" * 10000)) for i, each in enumerate(clients * 8)]
         errors = [error_of(call.result) for call in calls]
         check(errors.count(None) == 10 == client.range(b"/a/data/", b"/a/data0").count, "%d puts of 10 kB fit" % errors.count(None))

@@ -175,7 +175,7 @@ def kills_at_each_step(clients: list[Client], members: list[Member], lap: int, k
     kill(0)
     goes_on_for(0)
     before = cleaned()
-    wait_until(lambda: put(b"/nodes/b", b"1") and cleaned() > before, "it cleans itself", 60)
+    wait_until(lambda: put(b"/nodes/b", b"1") and cleaned() > before, "it cleans itself", 60, every=0.005)
     kill(1)
     goes_on_for(1)
     check(clients[0].range(b"/much/", b"/much0", count_only=True).count >= keys, "an answered write is lost")
@@ -212,7 +212,8 @@ def kills(server: str) -> str | None:
                 for member in members:
                     wait_until(lambda member=member: member.of_kind("applier"), "%s recovers" % member.name, 60)
                     processes = member.processes()
-                    pid = min(processes, key=lambda pid: (processes[pid] in killed, processes[pid]))
+                    # There are only nine kills, and a spare backend must not take that of an essential process.
+                    pid = min(processes, key=lambda pid: (processes[pid] in killed, processes[pid] == "pooled", processes[pid]))
                     killed.add(processes[pid])
                     send([pid], signal.SIGKILL)
 

@@ -103,8 +103,8 @@ def last_words(program: str) -> None:
             check(second.wait() == 1, "a second node runs")
             wait_until(lambda: "another rusd is running on this data directory" in [x["msg"] for x in lines_of(directory, "second")], "it says why it does not")
             logger = loggers(node)[0]
-            readers = [pid for pid in children_of(node.pid) if reads_a_pipe(pid)]
-            check(readers == [logger], "others than the logger can read lines: %s" % [title_of(pid) for pid in readers])
+            # A spare backend may not have run since its fork.
+            wait_until(lambda: [pid for pid in children_of(node.pid) if reads_a_pipe(pid)] == [logger], "only the logger can read lines")
             node.process.kill()
             node.wait()
             wait_until(lambda: not alive(logger), "the logger ends")

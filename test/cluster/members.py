@@ -316,8 +316,7 @@ def leader_stands_still(cluster: Cluster) -> None:
     """All processes of the leader stand still for longer than an election timeout.  When they go on, it finds out that another member leads."""
     leader = leader_of(cluster)
     pids = [leader.pid] + list(leader.processes())
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
+    send(pids, signal.SIGSTOP)
     try:
         rest = [m for m in members_of(cluster) if m is not leader]
         write_until(rest[0], b"while-stopped", b"1")

@@ -146,6 +146,7 @@ def descriptors(server: str) -> None:
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (64, 64))
         for _ in range(10):
             stack.enter_context(contextlib.closing(Client(node.endpoint))).range(b"k")
+        wait_until(lambda: node.metrics()["process_open_fds"], "the collector takes its first sample")
         page = node.metrics()
         together = sum(descriptors_of(pid) for pid in [node.pid] + children_of(node.pid))
         check(page["process_max_fds"] == 64 < together, "%g is the limit, %d are open" % (page["process_max_fds"], together))

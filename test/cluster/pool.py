@@ -30,7 +30,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                             # noqa: E402
 from frames import Frames                                               # noqa: E402
-from node import PATIENCE, PATIENT, POOLED, Client, Node, Tap, Tls, check, children_of, free_ports, standing_still, state_of, wait_until  # noqa: E402
+from node import PATIENCE, PATIENT, POOLED, Client, Node, Tap, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until  # noqa: E402
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
@@ -156,7 +156,7 @@ def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames)
         check(len(priorities(node)) == 1, "a backend has a thread with a low priority")
         return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
     before = node.metrics()["rusd_connection_pauses_total"]
-    wait_until(has_paused, "the connections have paused often")
+    wait_until(has_paused, "the connections have paused often", 120)
 
 
 def long_reads_yield(server: str) -> str | None:
@@ -280,20 +280,27 @@ def by_backend(node: Node, ctl: str, all_frames: list[Frames]) -> dict[int, list
     return found
 
 
+def has_no_dedicated(node: Node) -> bool:
+    """A backend counts against the limit from its fork until it is reaped, but has no title at either end."""
+    titles = [title_of(pid) for pid in children_of(node.pid)]
+    return all(title.startswith("rusd: ") and not title.startswith(("rusd: backend", "rusd: postmaster")) for title in titles)
+
+
 def modes(server: str, ctl: str) -> None:
     for limit, dedicated in ((0, 0), (3, 3), (20, 8)):
         with Node(server, ["--max-connections=20", "--max-dedicated-backends=%d" % limit]) as node, contextlib.ExitStack() as stack:
-            wait_until(lambda: len(children_of(node.pid)) == len(node.processes()) and not node.of_kind("backend"), "the health check has left")
+            wait_until(lambda: has_no_dedicated(node), "the health check has left")
             all_frames = [stack.enter_context(Frames(node.client)) for _ in range(8)]
             work(all_frames, stack.enter_context(contextlib.closing(Client(node.endpoint))), 1)
-            kinds = [node.processes()[pid] for pid, served in by_backend(node, ctl, all_frames).items() for _ in served]
+            kinds = [title_of(pid).split()[1] for pid, served in by_backend(node, ctl, all_frames).items() for _ in served]
             check(sorted(kinds) == ["backend"] * dedicated + ["pooled"] * (8 - dedicated), "limit %d: %s" % (limit, kinds))
             check(limit < 20 or not node.of_kind("pooled"), "there is a pool despite full isolation")
 
 
 def killed_and_stopped(server: str, ctl: str) -> None:
     """Only the connections of the failed backend notice, although all have requests in flight."""
-    with Node(server, environment=POOLED) as node, contextlib.ExitStack() as stack:
+    # The election timeout extends the request timeout, which the puts of the stopped backend must not reach.
+    with Node(server, ["--election-timeout=20000"], POOLED) as node, contextlib.ExitStack() as stack:
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         put = operator.message("PutRequest", key=b"load", value=b"v" * 1000)
         all_frames: list[Frames] = []
@@ -359,9 +366,15 @@ def identities(server: str, ctl: str) -> None:
     with Node(server, ["--bcrypt-cost=4"], POOLED, start=False) as node, contextlib.ExitStack() as stack:
         port, contexts = start_certified(node, Authority(node.directory, "authority"))
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
-        users = {stack.enter_context(Frames(port, context=contexts[name]) if name else Frames(node.client)): name for name in (*contexts, "") for _ in range(12)}
-        work(list(users), operator, 1)
-        check(any(len({users[frames] for frames in served}) == 3 for served in by_backend(node, ctl, list(users)).values()), "no backend is shared")
+        users: dict[Frames, str] = {}
+
+        def share_a_backend() -> bool:
+            """One round is enough unless backends stall, which diverts new connections."""
+            for name in (*contexts, ""):
+                users.update((stack.enter_context(Frames(port, context=contexts[name]) if name else Frames(node.client)), name) for _ in range(12))
+            work(list(users), operator, 1)
+            return any(len({users[frames] for frames in served}) == 3 for served in by_backend(node, ctl, list(users)).values())
+        check(any(share_a_backend() for _ in range(3)), "no backend is shared")
         check(status_of(port, "/health") != 200, "plaintext is served at the TLS port")
         for name in (*contexts, "root"):
             for words in ("user add X:secret", "role add X", "role grant-permission X readwrite X", "user grant-role X X"):

@@ -41,6 +41,11 @@ def compact(client: Client) -> int:
     return revision
 
 
+def await_leader(client: Client) -> None:
+    """A member that has not yet heard of a leadership transfer would forward writes to the old leader."""
+    wait_until(lambda: error_of(client.range, b"none") is None, "the member reaches the new leader")
+
+
 def put_batch(client: Client, numbers: Iterator[int], fields: Callable[[int], dict[str, Any]]) -> bool:
     """Puts the next 100 keys in one transaction.  Returns False if the store is full."""
     request = client.message("TxnRequest", success=[{"request_put": fields(i)} for i in itertools.islice(numbers, 100)])
@@ -65,7 +70,7 @@ def interleaved_leases(server: str) -> None:
         for lease in (1, 2):
             error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease))
             check(error is None or "timed out" in error[1], "revoking lease %d: %s" % (lease, error))
-        wait_until(lambda: client.range(b"k", b"l", count_only=True).count == 0, "the keys are deleted", 120)
+        wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 0, "the keys are deleted", 120)
         content = b"".join(part.blob for part in (first, *backup))
         check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the backup is incomplete")
         reader.close()
@@ -96,8 +101,9 @@ def fill_and_empty(client: Client) -> int:
         if next(batches) % 3 == 0:
             compact(client)
     check(status(client).dbSize > QUOTA * 7 // 8, "the store is not full")
-    client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/app/", range_end=b"/app0"))
-    return compact(client)
+    deleted = client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/app/", range_end=b"/app0"))
+    compact(client)
+    return deleted.header.revision
 
 
 def emptied_cluster(server: str) -> None:
@@ -108,6 +114,8 @@ def emptied_cluster(server: str) -> None:
         cluster.start()
         cluster.lead(leader.name)
         client, follower = Client(leader.endpoint), Client(small.endpoint)
+        await_leader(client)
+        await_leader(follower)
         send, events = client.duplex("Watch/Watch")
         send(client.message("WatchRequest", create_request={"key": b"new"}))
         next(events)
@@ -183,6 +191,7 @@ def heavy_writer(server: str) -> None:
         wait_until(lambda: alarms(client), "the store is full")
         for leader in ("m0", "m1"):
             cluster.lead(leader)
+            await_leader(client)
             errors: set[object] = {None}
             while None in errors:
                 calls = [client.begin("KV/Put", client.message("PutRequest", key=key, value=b"v" * 1500)) for key in keys]

@@ -26,6 +26,8 @@ from node import Client, Node, Tap, check, wait_until                       # no
 
 MIB = 1 << 20
 PATIENCE = 240
+# Extends the request timeout, for large writes on a busy machine.
+SLOW_WRITES = "--election-timeout=20000"
 # A child inherits the peak memory of its parent, so a small process measures it.
 MEASURE = ("import resource, subprocess, sys; code = subprocess.call(sys.argv[1:]); "
            "print('peak-kib', resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss); sys.exit(code)")
@@ -96,7 +98,7 @@ def compacted_store_keeps_its_size(program: str) -> None:
 def memory_is_bounded(program: str) -> None:
     """Source and store take 250 MB each.  The bound allows for what a fast machine maps within one timer tick."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
-            Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s"]) as old, closing(Client(old.endpoint)) as client:
+            Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s", SLOW_WRITES]) as old, closing(Client(old.endpoint)) as client:
         ctl(old, "snapshot", "save", "empty")
         for i in range(250):
             put_all(client, ((b"%d/%d" % (k, i), bytes([i]) * 100000) for k in range(10)))
@@ -117,7 +119,7 @@ def memory_is_bounded(program: str) -> None:
 def large_requests_survive(program: str) -> None:
     flag, value = "--max-request-bytes=%d" % (32 * MIB), random.Random(2).randbytes(32 * MIB - 100)
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
-            Node(program, [flag, "--archive-dir=" + archive, "--archive-timeout=1s"]) as old, Node(program, [flag], start=False) as new:
+            Node(program, [flag, "--archive-dir=" + archive, "--archive-timeout=1s", SLOW_WRITES]) as old, Node(program, [flag, SLOW_WRITES], start=False) as new:
         check(os.path.getsize(min(glob.glob(old.stored + "/wal/0*"))) == 16 * MIB, "the limit has enlarged the segments")
         ctl(old, "snapshot", "save", new.directory + "/backup")
         put(old, b"archived", value)

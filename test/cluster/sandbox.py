@@ -174,7 +174,10 @@ def witness(program: str, role: str) -> str | None:
 
 def descriptors(program: str) -> None:
     def private_files(pid: int) -> list[str]:
-        files = [os.readlink(entry.path) for entry in os.scandir("/proc/%d/fd" % pid)]
+        files = []
+        for entry in os.scandir("/proc/%d/fd" % pid):
+            with contextlib.suppress(FileNotFoundError):        # closed since it was listed
+                files.append(os.readlink(entry.path))
         return [name for name in files if node.directory in name or "memfd" in name]
 
     with Node(program, start=False) as node, open(node.directory + "/leaked", "w") as leaked:

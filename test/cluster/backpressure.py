@@ -163,7 +163,7 @@ def main() -> None:
     group = Group("backpressure")
     try:
         if group.path is None or "-asan" in server:
-            print("# skipping the small pod: it needs a memory cgroup and a build without sanitizers")
+            tap.run("default sizes in a 256 MiB cgroup", lambda: "needs a memory cgroup and a build without sanitizers")
         else:
             group.limit(POD)
             group.count_sockets()

@@ -3,6 +3,7 @@
 #	make deb                    for this machine, in dist/
 #	make deb DEB_HOST=arm64     for another one, by Debian's cross compiler
 #	make tarball                static programs with the notices of their libraries, in dist/
+#	make image                  both container images [IMAGE=REPOSITORY/etcd] [ENGINE=docker]
 
 deb:
 	contrib/debian/build $(DEB_HOST)
@@ -26,4 +27,16 @@ tarball: $(BUILD)/static.tar
 	mkdir -p dist
 	gzip -n <$< >dist/$(TARBALL_NAME).tar.gz
 
-.PHONY: deb tarball
+# kubeadm names the image REPOSITORY/etcd, and reads its tag as etcd's semantic version.
+ETCD_API_VERSION = $(shell sed -n 's/^.define ETCD_VERSION_STRING "\(.*\)"/\1/p' src/include/rusd.h)
+IMAGE_TAG = $(ETCD_API_VERSION)-rusd.$(RUSD_VERSION)
+IMAGE ?= localhost/rusd/etcd
+ENGINE ?= $(if $(shell command -v podman),podman,docker)
+
+# podman's default image format has no health checks.
+image: export BUILDAH_FORMAT = docker
+image:
+	$(ENGINE) build -f contrib/container/Containerfile --target drop-in -t $(IMAGE):$(IMAGE_TAG) .
+	$(ENGINE) build -f contrib/container/Containerfile --target debian -t $(IMAGE):$(IMAGE_TAG)-debian .
+
+.PHONY: deb tarball image

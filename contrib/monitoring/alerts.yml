@@ -31,6 +31,14 @@ groups:
           summary: "{{ $labels.instance }} reports corruption"
           runbook: doc/alerts.md#rusdcorruption
 
+      - alert: RusdRepairBlocked
+        expr: rusd_condition{condition=~"repair-.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair its corrupt files: {{ $labels.condition }}"
+          runbook: doc/alerts.md#rusdrepairblocked
+
       - alert: RusdHistoryMismatch
         expr: rusd_condition{condition="history-mismatch"} == 1
         for: 1m
@@ -73,6 +81,16 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
           runbook: doc/alerts.md#rusdquotanearlyused
 
+      - alert: RusdRepaired
+        expr: >-
+          sum by (job, instance) (increase(rusd_repairs_total[1d])) > 0
+          or max by (job, instance) (rusd_recent_repairs) > 0
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired corruption: check its disk"
+          runbook: doc/alerts.md#rusdrepaired
+
       - alert: RusdServesAlone
         expr: rusd_witness_held == 1
         for: 5m
@@ -99,7 +117,7 @@ groups:
 
       - alert: RusdMemberCondition
         expr: >-
-          rusd_condition{condition!~".*-corrupt|history-mismatch|witness-.*",
+          rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*",
           condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
         for: 15m
         labels: {severity: warning}

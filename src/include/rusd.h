@@ -7,8 +7,8 @@
 #ifndef RUSD_H
 #define RUSD_H
 
+#include "base/utils/status.h"
 #include "c.h"
-#include "utils/status.h"
 
 /*
  * The versions that rusd reports to clients.  Some clients use a feature only if the server reports

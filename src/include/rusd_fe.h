@@ -11,8 +11,8 @@
 #error "rusd_fe.h is for tools"
 #endif
 
+#include "base/utils/status.h"
 #include "c.h"
-#include "utils/status.h"
 
 #define ETCD_VERSION_STRING "3.7.1"
 

@@ -27,12 +27,14 @@ import large
 import learners
 import limits
 import listing
+import locking
 import memory
 import neighbours
 import nodes
 import rival
 import scale
 import scaling
+import scrubbing
 import single
 import snapshot
 import stalls
@@ -48,15 +50,16 @@ import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
-         "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "verification": verification.verification,
+         "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "verification": verification.verification, "scrubbing": scrubbing.scrubbing,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
          "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past, "large": large.large,
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
-         "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json}
-WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants"}
+         "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
+         "locks": locking.handoffs}
+WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 
 
 def options() -> argparse.Namespace:

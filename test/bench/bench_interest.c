@@ -10,10 +10,10 @@
 
 #include <time.h>
 
-#include "ipc/interest.h"
-#include "ipc/latch.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
+#include "base/ipc/interest.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
 
 #define CHANGES 2000000
 #define BATCH 512

@@ -16,9 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "ipc/latch.h"
-#include "ipc/ring.h"
-#include "ipc/slot.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/slot.h"
 
 #define ROUNDS 50000
 #define PROPOSALS 3000000

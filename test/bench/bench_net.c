@@ -24,7 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "net/net.h"
+#include "network/net/net.h"
 
 #define BUFFER_BYTES 65536
 

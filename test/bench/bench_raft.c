@@ -11,7 +11,7 @@
 
 #include <time.h>
 
-#include "raft/raft.h"
+#include "replication/raft/raft.h"
 
 #define MEMBERS 3
 #define SPANS 4096

@@ -11,15 +11,15 @@
 
 #include <time.h>
 
-#include "consensus/consensus.h"
-#include "format/entry.h"
-#include "ipc/control.h"
-#include "ipc/positions.h"
-#include "ipc/ring.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
-#include "utils/log.h"
-#include "wal/recovery.h"
+#include "base/format/entry.h"
+#include "base/ipc/control.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
+#include "base/utils/log.h"
+#include "replication/consensus/consensus.h"
+#include "storage/wal/recovery.h"
 
 #define ME 0x4242
 #define BACKENDS 64

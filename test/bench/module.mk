@@ -1,6 +1,6 @@
 # Speed and memory beside etcd and nghttpd (README here).  Not a test: prints figures and ratios.
 
-$(BUILD)/test/bench/load: $(BUILD)/test/bench/load.o $(BUILD)/test/bench/objects.o $(BUILD)/test/bench/wire.o $(BUILD)/src/backend/port/crc32c.o
+$(BUILD)/test/bench/load: $(BUILD)/test/bench/load.o $(BUILD)/test/bench/objects.o $(BUILD)/test/bench/wire.o $(BUILD)/src/backend/base/port/crc32c.o
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
 
 $(BUILD)/test/bench/listen: $(BUILD)/test/bench/listen.o $(BUILD)/test/bench/wire.o
@@ -12,12 +12,15 @@ $(BUILD)/test/bench/crowd: $(BUILD)/test/bench/crowd.o $(BUILD)/test/bench/wire.
 $(BUILD)/test/bench/json: $(BUILD)/test/bench/json.o $(BUILD)/test/bench/wire.o
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
 
+$(BUILD)/test/bench/handoff: $(BUILD)/test/bench/handoff.o $(BUILD)/test/bench/wire.o
+	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
+
 # A server of net/ alone, to see what the wire costs.
 $(BUILD)/test/bench/bench_net: $(BUILD)/test/bench/bench_net.o $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
 BENCH ?=
-bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd json)
+bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd json handoff)
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
 # The baseline is 0.11.0, the last version that did not verify pages on every read.
@@ -32,8 +35,8 @@ $(BUILD)/test/bench/bench_ipc: $(BUILD)/test/bench/bench_ipc.o $(BUILD)/librusd.
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
 # The consensus core alone.
-$(BUILD)/test/bench/bench_raft: $(BUILD)/test/bench/bench_raft.o $(BUILD)/test/unit/check_failed.o \
-		$(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c)))
+$(BUILD)/test/bench/bench_raft: $(BUILD)/test/bench/bench_raft.o $(BUILD)/test/unit/fixtures/check_failed.o \
+		$(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/base/format/membership.c)))
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
 
 # A turn of process raft, without the rest of the node.

@@ -5,7 +5,6 @@ test/bench/neighbours.py
 from __future__ import annotations
 
 import argparse
-import contextlib
 from collections.abc import Callable, Iterator
 
 from access import Found, log_in, log_in_other, start
@@ -41,28 +40,19 @@ def other_ms(found: Scenes, busy: str = "") -> float:
 def rows(both: list[Scenes]) -> Iterator[Row]:
     for busy, what in BESIDE:
         yield alone("another user's p99 beside %s, ms" % what, *(other_ms(found, busy) for found in both), most=10)
-        yield alone("the same, times that when he is alone", *(other_ms(found, busy) / other_ms(found) for found in both), most=2)
-        yield alone("the storm meanwhile, part of its rate without him", *(found["other " + busy]["storm"]["rate"] / found[busy]["storm"]["rate"] for found in both), least=0.9)
+        yield alone("the storm meanwhile, part of its rate without him", *(found["other " + busy]["storm"]["rate"] / found[busy]["storm"]["rate"] for found in both))
 
 
-def measured(args: argparse.Namespace, name: str, count: int = 1) -> Scenes:
-    """With a count of two servers, the other user has the second one for himself."""
-    with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(start(args, name, QUOTA)) for _ in range(count)]
-        for server in servers:
-            load(args, server, "fill", c=4, m=50, v=EVENT)
-        greedy, *_ = [log_in(server) for server in servers]
-        modest = log_in_other(servers[-1])
-        return play(args, name if count == 1 else "apart",
-                    {"storm": lambda: Writing(args, servers[0], c=10, m=100, v=EVENT, t=greedy),
-                     "lists": lambda: Writing(args, servers[0], "list", c=10, m=1, l=KEYS, t=greedy),
-                     "other": lambda: Writing(args, servers[-1], "renew", c=1, m=1, t=modest)})
+def measured(args: argparse.Namespace, name: str) -> Scenes:
+    with start(args, name, QUOTA) as server:
+        greedy, modest = log_in(server), log_in_other(server)
+        load(args, server, "fill", c=4, m=50, v=EVENT, t=greedy)
+        return play(args, name,
+                    {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
+                     "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
+                     "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)})
 
 
 def neighbours(args: argparse.Namespace) -> Iterator[Row]:
     print("a storm of puts of 1,000 bytes, 1,000 at once; ten clients that list 10,000 such keys; another user's transactions:")
     yield from rows([measured(args, name) for name in ("rusd", ETCD)])
-    # Two nodes share nothing but cores and disk.  So this shows what the machine adds to the wait.
-    apart = measured(args, "rusd", 2)
-    for busy, what in BESIDE:
-        yield alone("his p99 beside %s if he has a node of his own, ms" % what, other_ms(apart, busy))

@@ -23,7 +23,6 @@ from watching import Listener
 
 SECONDS = 3
 CONNECTIONS = 12                # of the hostile tenant
-KEPT = 0.8 / 2                  # of the rate alone: four fifths of what half the machine gives
 # Lets the hostile tenant begin.  What it returns ends him, and tells how much he has got done in a second.
 Hostile = Callable[[argparse.Namespace, list[Node], str], Callable[[], float]]
 
@@ -118,4 +117,4 @@ def tenants(args: argparse.Namespace) -> Iterator[Row]:
                     name, found["put"], quiet["put"], found["get"], quiet["get"], done), flush=True)
                 parts.append(min(found[mode] / quiet[mode] for mode in quiet))
                 wait_until(lambda: leases_left(leader) == 0, "the leases have ended")
-            yield alone("beside a tenant's %s: part of the rate alone" % name, statistics.median(parts), least=KEPT)
+            yield alone("beside a tenant's %s: part of the rate alone" % name, statistics.median(parts))

@@ -200,10 +200,10 @@ def what_is_missing(etcd: Optional[str]) -> Optional[str]:
     if etcd is None:
         return None
     if shutil.which(etcd) is None:
-        return "there is no %s: make check-kubernetes ETCD=/path/of/etcd" % etcd
+        return "there is no %s: make check-control-plane ETCD=/path/of/etcd" % etcd
     version = subprocess.run([etcd, "--version"], capture_output=True, text=True, check=True).stdout.split()[2]
     if [int(number) for number in version.split(".")[:2]] < [3, 5]:
-        return "etcd %s cannot be followed, 3.5 can: make check-kubernetes ETCD=/path/of/etcd" % version
+        return "etcd %s cannot be followed, 3.5 can: make check-control-plane ETCD=/path/of/etcd" % version
     return None
 
 

@@ -40,7 +40,7 @@ check-clients: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness $(PATRONI) $
 .PHONY: check-clients
 
 # A Kubernetes control plane: four minutes, and twenty more the first time, when it is built.
-check-kubernetes: $(BUILD)/rusd $(BUILD)/rusdctl
+check-control-plane: $(BUILD)/rusd $(BUILD)/rusdctl
 	@test/run-tap -v -t 6000 "test/clients/kubernetes.py --server $(BUILD)/rusd" \
 		"test/clients/informer.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --etcd $(ETCD)"
-.PHONY: check-kubernetes
+.PHONY: check-control-plane

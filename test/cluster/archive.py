@@ -320,7 +320,8 @@ def shared_directory(program: str, ctl: str) -> None:
         wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", SOON, every=0.1)
         ranges = [tuple(int(x, 16) for x in name[:33].split("-")) for name in archive.files(".part")]
         check(all(a[1] < b[0] for a, b in zip(ranges, ranges[1:])), "parts overlap: %s" % ranges)
-        check(not any(m.logged("could not copy a file to the archive") for m in members), "a second copy is no error")
+        failed = [line for m in members for line in m.log() if "could not copy a file to the archive" in line]
+        check(not failed, "a second copy is an error: %s" % failed)
         with restored(archive, program) as copy:
             check(state_of(copy)[:2] == cluster.hashes_agree(SOON), "the same state")
         with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK]) as stranger:

@@ -95,8 +95,8 @@ def main() -> None:
     options = parser.parse_args()
     tap = Tap()
     for count in (1, 3):
-        # Nobody else is elected because the leader is busy.
-        with Cluster(options.server, count, flags=["--election-timeout=5000"]) as cluster:
+        # Nobody else is elected because the leader is busy.  The server's request timeout follows this flag, and must suit a slow machine.
+        with Cluster(options.server, count, flags=["--election-timeout=15000"]) as cluster:
             cluster.start()
             client = Client(cluster.members[cluster.wait_leader(PATIENCE)].endpoint)
             client.put(b"kept", b"v" * 1000)

@@ -254,6 +254,10 @@ def write_to_corrupt_page(program: str) -> None:
 
 # ---- clusters ----
 
+# A repair would end the reports within milliseconds.  data_repair.py tests the default.
+NO_REPAIR = ["--corrupt-mend=false"]
+
+
 def corrupt_member(cluster: Cluster, leads: bool, stopped: bool = False) -> tuple[Member, Member]:
     """Returns the corrupt member and an intact one."""
     victim, other = cluster.members["m0"], cluster.members["m1"]
@@ -281,13 +285,13 @@ def expect_service_without(victim: Member, other: Member) -> None:
 
 
 def three_members(leads: bool, stopped: bool, program: str) -> None:
-    with Cluster(program, 3) as cluster:
+    with Cluster(program, 3, flags=NO_REPAIR) as cluster:
         cluster.start()
         expect_service_without(*corrupt_member(cluster, leads, stopped))
 
 
 def two_and_witness(program: str) -> None:
-    with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory) as cluster:
+    with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory, NO_REPAIR) as cluster:
         wait_well(cluster)
         expect_service_without(*corrupt_member(cluster, leads=True))
 

@@ -158,7 +158,7 @@ def users(ctl: str, server: str) -> None:
         # Of three connections the last one is refused, until another one ends.
         clients[1].range(b"/k")
         error = error_of(clients[2].range, b"/k")
-        check(error is not None and error[0] == EXCEEDED and "user jobs is used up: 2 connections" in error[1], "the third connection: %s" % (error,))
+        check(error is not None and error[0] == "UNAVAILABLE" and "user jobs is used up: 2 connections" in error[1], "the third connection: %s" % (error,))
         clients[1].close()
         wait_until(lambda: error_of(clients[2].range, b"/k") is None, "it is served when another one has ended")
 
@@ -180,6 +180,56 @@ def users(ctl: str, server: str) -> None:
         check(listed(ctl, node, *root) == [], "the budget outlives its user")
 
 
+def behind_a_proxy(ctl: str, server: str) -> None:
+    """One connection carries the calls of all users.  A user's budgets affect only its own calls."""
+    with Node(server, ["--bcrypt-cost=4", "--backend-memory=64MiB", "--election-timeout=5000"]) as node:
+        for words in ("user add root:x", "user grant-role root root", "role add all", "role grant-permission all readwrite --prefix /",
+                      "user add a:x", "user grant-role a all", "user add b:x", "user grant-role b all",
+                      "budget set user a --writes=1 --connections=1", "budget set user b --watches=2", "auth enable"):
+            told(ctl, node, *words.split())
+        proxy, direct, tokens = Client(node.endpoint), Client(node.endpoint), {}
+        for name in ("a", "b", "root"):
+            proxy.log_in(name, "x")
+            tokens[name] = proxy.metadata
+
+        def as_user(name: str, client: Client = proxy) -> Client:
+            client.metadata = tokens[name]
+            return client
+
+        def watch(name: str, client: Client = proxy) -> Any:
+            send, replies = as_user(name, client).duplex("Watch/Watch")
+            send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"/w")))
+            return replies
+
+        def used(name: str) -> tuple[int, int]:
+            budget, = [b for b in json.loads(told(ctl, node, "budget", "list", "-w", "json", "--user", "root:x"))["budgets"] if b["user"] == name]
+            return int(budget.get("used_watches", 0)), int(budget.get("used_connections", 0))
+
+        watches = [watch(name) for name in "aaabb"]
+        check(not any(next(replies).canceled for replies in watches), "the watches of a count against b")
+        as_user("root").range(b"/w")
+        check((used("a"), used("b")) == ((3, 1), (2, 1)), "used: %s, %s" % (used("a"), used("b")))
+        check(error_of(as_user("a", direct).range, b"/w")[0] == "UNAVAILABLE", "a has a second connection")
+
+        # After a reconnect the old watches may still count.  Clients retry only if the stream ends with UNAVAILABLE.
+        check(error_of(next, watch("b", direct))[0] == "UNAVAILABLE", "a watch over the budget")
+        check(node.metrics()['rusd_budget_refused_total{budget="watches"}'] == 1, "the refusal is not counted once")
+        watches.pop().cancel()
+        wait_until(lambda: used("b")[0] == 1, "the old watch has ended")
+        check(not next(watch("b", direct)).canceled, "the retry is refused")
+
+        # More writes than there are reply places, then more bytes than may wait.  Revisions show that the others overtake them.
+        before = as_user("root").put(b"/k", b"").header.revision
+        waiting = [as_user("a").begin("KV/Put", proxy.message("PutRequest", key=b"/a", value=b"v" * size)) for size in [1] * 300 + [200000] * 20]
+        wait_until(lambda: node.metrics()['rusd_budget_refused_total{budget="writes"}'] > 0, "the queue of a is full")
+        for name in ("b", "root"):
+            puts = [as_user(name).begin("KV/Put", proxy.message("PutRequest", key=b"/k", value=b"v" * size)) for size in [1] * 200 + [200000]]
+            check(max(put.result().header.revision for put in puts) < before + 2 * len(puts) + 100, "%s has waited for the writes of a" % name)
+        check(sum(not put.done() for put in waiting) > 200, "the writes of a no longer wait")
+        proxy.close()
+        direct.close()
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--server", required=True)
@@ -188,7 +238,8 @@ def main() -> None:
     arguments = parser.parse_args()
     tap = Tap()
     for name, function in (("a full prefix", full_prefix), ("budgets are restored, and members that join get them", restored_and_joined),
-                           ("writes in flight and locks", in_flight_and_locks), ("users with budgets", users)):
+                           ("writes in flight and locks", in_flight_and_locks), ("users with budgets", users),
+                           ("behind a proxy", behind_a_proxy)):
         if arguments.only in name:
             tap.run(name, function, arguments.ctl, arguments.server)
     tap.end()

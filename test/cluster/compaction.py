@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Automatic compaction of a running node.  test/unit/test_members_compaction.c, which has a clock of its own, tests the times and revisions.
+"""Automatic compaction of a running node.  test/unit/replication/test_members_compaction.c, which has a clock of its own, tests the times and revisions.
 
     compaction.py --server build/gcc/rusd
 

@@ -103,7 +103,6 @@ def lost_log(program: str) -> None:
     """A follower's volume is rolled back while the same leader stays in office."""
     with Cluster(program, 3) as cluster:
         leader, follower, _ = start(cluster)
-        name = id_of(follower)
         follower.stop()
         shutil.copytree(follower.data, follower.data + ".old")
         follower.start()
@@ -113,8 +112,8 @@ def lost_log(program: str) -> None:
         shutil.rmtree(follower.data)
         os.rename(follower.data + ".old", follower.data)
         follower.launch()
-        shows(leader, "ill", "a follower has lost acknowledged entries: remove it and add it again (member %s)" % name)
-        shows(follower, "starting", "the leader cannot replicate to this member", *SHORT)
+        leader.tells("a member has lost entries that it had acknowledged: replicating them again", "the loss is logged")
+        all_recover(cluster)
 
 
 def refused_link(program: str) -> None:
@@ -223,7 +222,7 @@ def entry_too_large(program: str) -> None:
 
 
 run_tests(alone=[("stalled replication is reported by the leader and the follower", stalled_replication),
-                 ("a follower that has lost its log is reported on both sides", lost_log),
+                 ("a follower that has lost its log is reported and gets it again", lost_log),
                  ("a refused link is reported on both sides", refused_link),
                  ("a member without a quorum says what it waits for", no_quorum),
                  ("a member reports a snapshot transfer and its failure", snapshot_transfer),

@@ -61,7 +61,8 @@ class Guest(Node):
         check(status == 1, "ended with %s" % status)
         for word in words:
             check(self.logged(word), "the message does not say '%s': %s" % (word, self.log()[-1:]))
-        check(contents(self.data) == before, "the directory has changed: %s" % contents(self.data))
+        after = contents(self.data)
+        check(after == before, "these files have changed: %s" % sorted(path for path in before | after if before.get(path) != after.get(path)))
 
 
 def segments_are_prepared(server: Node) -> None:
@@ -208,6 +209,11 @@ def known_by_its_folder(program: str) -> None:
         check(server.logged("using the existing data"), "it does not say that it still has data")
         os.remove(os.path.join(server.data, "RUSD_VERSION"))
         os.makedirs(snap)
+        server.lives()
+        check(server.stored == server.data and server.logged("rewriting it from wal/state"), "RUSD_VERSION is not restored in its place")
+        for name in ("RUSD_VERSION", "wal/state"):
+            os.remove(os.path.join(server.data, name))
+        os.remove(os.path.join(snap, MARK))
         server.refuses("has no RUSD_VERSION")
     with Guest(program) as server:
         for name in ("snap", "wal"):

@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Many clients want one lock.  Some of them are killed, and so is a member.  Never do two clients have the lock, and nobody waits for a dead one.
+"""Many clients want one lock.  Clients, backends and members are killed, and the leader changes.  Never do two clients have the lock, they get it in queue order, and nobody waits for a dead one.
 
     locks.py --server build/gcc/rusd [--seconds 20] [--seed N]
 
-A client is a process with some connections.  Each asks with a lease of its own, gives up at times and asks another member.  It tells when it has the lock, and when it lets it go; after the time of its lease it does not believe to have it.
+A client is a process with some connections, which use the Lock service or etcd's client-side recipe.  Each asks with a lease of its own, gives up at times and asks another member.  It tells when it has the lock, and when it lets it go; after the time of its lease it does not believe to have it.
 
 test/cluster/locks.py
 """
@@ -22,7 +22,7 @@ from typing import Any, List, Tuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster                                             # noqa: E402
-from node import Client, Tap, check, error_of, wait_until               # noqa: E402
+from node import Client, Tap, check, error_of, send, wait_until         # noqa: E402
 
 PROCESSES, CONNECTIONS = 5, 4
 TTL = 3                         # seconds that the others wait for a killed client that had the lock
@@ -31,6 +31,7 @@ PATIENCE = 2.0                  # seconds, at most, that one waits before it giv
 HEALED = 120.0                  # until a test that hangs is given up
 SLOW = 120.0                    # seconds more, at most, until enough is done
 WAITERS = 30
+COMPARE_CREATE, SORT_CREATE, ASCEND = 1, 2, 1       # enums of rpc.proto
 
 
 def request(client: Client, kind: str, /, **fields: Any) -> Any:
@@ -44,20 +45,43 @@ def tell(*words: object) -> None:
     os.write(1, (" ".join(str(word) for word in words) + "\n").encode())
 
 
+def lock_by_service(client: Client, lease: int, patience: float) -> Tuple[bytes, int]:
+    """Returns the key and its create revision, which is 0 if the lease has expired since."""
+    key = client.call("Lock/Lock", request(client, "LockRequest", name=b"n", lease=lease), patience).key
+    return key, sum(kv.create_revision for kv in client.range(key, timeout=2).kvs)
+
+
+def lock_by_recipe(client: Client, lease: int, patience: float) -> Tuple[bytes, int]:
+    """The same as a client library does it, except that it polls.  The revision is also 0 if it gave up."""
+    key, end, clock = b"n/%x" % lease, time.monotonic() + patience, threading.Event()
+    put = client.message("RequestOp", request_put=client.message("PutRequest", key=key, lease=lease))
+    client.call("KV/Txn", client.message("TxnRequest", compare=[client.message("Compare", key=key, target=COMPARE_CREATE)], success=[put]), 2)
+    while time.monotonic() < end:
+        for oldest in client.range(b"n/", b"n0", 2, sort_target=SORT_CREATE, sort_order=ASCEND, limit=1).kvs:
+            if oldest.key == key:
+                return key, oldest.create_revision
+        clock.wait(0.1)
+    return key, 0
+
+
 def take_turns(endpoints: List[str], chooser: random.Random) -> None:
     import grpc
     lease, until, clock = 0, 0.0, threading.Event()
     while True:
         client = Client(chooser.choice(endpoints))
+        if lease:                   # after an error its key may be left, and would stall the queue
+            error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease), 2)
         try:
             while True:
                 if time.monotonic() > until - TTL / 2:
                     until = time.monotonic() + TTL
                     lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=TTL), 2).ID
-                key = client.call("Lock/Lock", request(client, "LockRequest", name=b"n", lease=lease), chooser.random() * PATIENCE).key
-                tell("has", lease, time.monotonic(), until)
-                clock.wait(chooser.random() * HOLDS)
-                tell("lets", lease, time.monotonic())
+                lock = lock_by_recipe if chooser.random() < 0.25 else lock_by_service
+                key, revision = lock(client, lease, chooser.random() * PATIENCE)
+                if revision:
+                    tell("has", lease, time.monotonic(), until, revision)
+                    clock.wait(chooser.random() * HOLDS)
+                    tell("lets", lease, time.monotonic())
                 client.call("Lock/Unlock", request(client, "UnlockRequest", key=key), 2)
                 if chooser.random() < 0.15:
                     until = 0.0
@@ -68,6 +92,10 @@ def take_turns(endpoints: List[str], chooser: random.Random) -> None:
 
 
 def be_client(seed: str, endpoints: List[str]) -> None:
+    def fail(error: Any) -> None:
+        sys.excepthook(error.exc_type, error.exc_value, error.exc_traceback)
+        os._exit(1)
+    threading.excepthook = fail
     chooser = random.Random(int(seed))
     for _ in range(CONNECTIONS):
         threading.Thread(target=take_turns, args=(endpoints, random.Random(chooser.getrandbits(32))), daemon=True).start()
@@ -98,18 +126,18 @@ class Process:
         self.process.wait()
         self.reader.join()
 
-    def held(self) -> List[Tuple[float, float]]:
-        """Returns the times in which it certainly had the lock.  After its death it does not count as having it."""
-        spans, begun = [], {}                       # type: list[tuple[float, float]], dict[str, tuple[float, float]]
+    def held(self) -> List[Tuple[float, float, int]]:
+        """Returns the times in which it certainly had the lock, with its key's create revision.  After its death it does not count as having it."""
+        spans, begun = [], {}                       # type: list[tuple[float, float, int]], dict[str, tuple[float, float, int]]
         for line in self.lines:
             words = line.split()
             if words[0] == "has":
-                begun[words[1]] = float(words[2]), float(words[3])
+                begun[words[1]] = float(words[2]), float(words[3]), int(words[4])
             elif words[0] == "lets":
-                since, until = begun.pop(words[1])
-                spans.append((since, min(until, float(words[2]))))
-        spans += [(since, min(until, self.ends)) for since, until in begun.values()]
-        return [(since, until) for since, until in spans if since < until]
+                since, until, revision = begun.pop(words[1])
+                spans.append((since, min(until, float(words[2])), revision))
+        spans += [(since, min(until, self.ends), revision) for since, until, revision in begun.values()]
+        return [span for span in spans if span[0] < span[1]]
 
 
 def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: random.Random) -> None:
@@ -118,10 +146,14 @@ def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: r
     wait_until(lambda: any(client.held() for client in clients), "somebody has the lock", 60)
     while time.monotonic() < end or (time.monotonic() < end + SLOW and sum(len(client.held()) for client in clients) <= seconds):
         pause.wait(chooser.uniform(0.5, 2))
-        if chooser.random() < 0.15:
-            member = chooser.choice(list(cluster.members.values()))
+        member, choice = chooser.choice(list(cluster.members.values())), chooser.random()
+        if choice < 0.15:
             member.stop(signal.SIGKILL)
             cluster.start([member])
+        elif choice < 0.3:
+            cluster.lead(member.name, HEALED)
+        elif choice < 0.5:
+            send(member.of_kind("backend"), signal.SIGKILL)
         else:
             clients[-PROCESSES].kill()
             clients.append(Process(cluster, chooser.getrandbits(32)))
@@ -140,8 +172,9 @@ def contend(cluster: Cluster, seconds: float, chooser: random.Random) -> None:
     for text, count in errors.most_common(6):
         print("#   %6d  %s" % (count, text))
     check(len(spans) > seconds, "too little was done")
-    for (_, until), (since, _) in zip(spans, spans[1:]):
+    for (_, until, earlier), (since, _, later) in zip(spans, spans[1:]):
         check(since >= until, "two had the lock for %.6f s" % (until - since))
+        check(earlier < later, "the key of revision %d had the lock after that of revision %d" % (later, earlier))
 
 
 def nobody_waits_for_the_dead(cluster: Cluster) -> None:

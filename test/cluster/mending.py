@@ -136,7 +136,7 @@ def a_leader_hands_over_first(program: str, ctl: str) -> None:
         member = spoiled(cluster, "m1")
         wait_until(lambda: member.logged(STEPS[0]) or cluster.lead("m1"), "it finds its own data wrong", 60)
         is_mended(cluster, member)
-        check(member.logged("data is corrupt"), "it has not handed over")
+        check(member.logged("it has found corruption"), "it has not handed over")
 
 
 def killed_at_each_step(program: str, ctl: str) -> None:

@@ -14,8 +14,21 @@ seed = $(if $(SEED),--seed $(SEED))
 
 check-crash: inject-build
 	@test/run-tap $(if $(V),-v) -t 3000 "test/cluster/torture.py --server $(INJECT_SERVER) --rounds $(ROUNDS) $(seed)"
+check-wal-repair: inject-build
+	@test/run-tap $(if $(V),-v) "test/cluster/wal_repair.py --server $(INJECT_SERVER)"
+.PHONY: check-wal-repair
 check-sync: inject-build
 	@test/run-tap $(if $(V),-v) "test/cluster/sync.py --server $(INJECT_SERVER)"
+
+# The corruption matrix.  CELLS=sample runs a few of its 312 cells, and CELLS=TEXT those with that name.
+CELLS ?= all
+check-corruption: $(BUILD)/rusd $(BUILD)/rusdctl
+	@test/run-tap $(if $(V),-v) -t 7200 "test/cluster/corruption.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --cells $(CELLS)"
+.PHONY: check-corruption
+
+check-data-repair: inject-build
+	@test/run-tap $(if $(V),-v) "test/cluster/data_repair.py --server $(INJECT_SERVER)"
+.PHONY: check-data-repair
 
 check-backends: $(BUILD)/rusd
 	@test/run-tap $(if $(V),-v) -t 3000 "test/cluster/backends.py --server $(BUILD)/rusd --kills $(KILLS) $(seed)"
@@ -36,6 +49,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --witness $(BUILD)/rusd_witness" "test/cluster/discovery.py --server $(BUILD)/rusd" "test/cluster/registry.py --server $(BUILD)/rusd" \
 		"test/cluster/follow.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/tutorial.py --server $(BUILD)/rusd" \
 		"test/cluster/names.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/oneway.py --server $(BUILD)/rusd" \
+		"test/cluster/rootpassword.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/archive.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl $(seed)" \
 		"test/cluster/archiving.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/oldmachines.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
@@ -45,6 +59,11 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/sandbox.py --server $(BUILD)/rusd" \
 		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump" \
 		"test/cluster/backtraces.py $(BUILD)/rusd"
+
+CORRUPTIONS ?= 8
+check-salvage: $(BUILD)/rusd $(BUILD)/rusdctl
+	@test/run-tap $(if $(V),-v) -t 3000 "test/cluster/salvage.py --server $(BUILD)/rusd --rounds $(CORRUPTIONS) $(seed)"
+.PHONY: check-salvage
 
 # More data than memory.
 check-eviction: inject-build $(BUILD)/rusd $(BUILD)/rusdctl
@@ -73,7 +92,10 @@ check-members: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
 	@test/run-tap $(if $(V),-v) -t 900 "test/cluster/members.py --server $(BUILD)/rusd" "test/cluster/transfer.py --server $(BUILD)/rusd" \
 		"test/cluster/moved.py --server $(BUILD)/rusd" "test/cluster/locks.py --server $(BUILD)/rusd $(seed)" \
 		"test/cluster/rights.py --server $(BUILD)/rusd $(seed)" "test/cluster/corrupt.py --server $(BUILD)/rusd" \
-		"test/cluster/identity.py --server $(BUILD)/rusd"
+		"test/cluster/identity.py --server $(BUILD)/rusd" "test/cluster/locktable.py --server $(BUILD)/rusd"
+check-locks-long: $(BUILD)/rusd
+	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/locks.py --server $(BUILD)/rusd --seconds 300 $(seed)"
+.PHONY: check-locks-long
 check-hostile: $(BUILD)/rusd $(BUILD)/rusd_waldump
 	@test/run-tap $(if $(V),-v) "test/cluster/hostile.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump $(seed)"
 .PHONY: check-members check-hostile
@@ -151,9 +173,15 @@ check-witness: $(BUILD)/rusd $(BUILD)/rusd_witness build/released/rusd-$(EARLIER
 check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
 		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")
+check-auto: $(BUILD)/rusd $(BUILD)/rusdctl
+	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/auto.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl"
+# ETCD=PATH selects the etcd whose directories are taken over.
+check-takeover: inject-build $(BUILD)/rusdctl $(BUILD)/rusd
+	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/takeover.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl"
+.PHONY: check-takeover
 check-fencing: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
 	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/fencing.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --witness $(BUILD)/rusd_witness"
-.PHONY: check-witness check-witness-long check-fencing
+.PHONY: check-witness check-witness-long check-fencing check-auto
 
 .PHONY: check-tls check-crash check-sync check-backends check-processes check-crash-long check-backends-long
 

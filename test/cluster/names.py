@@ -13,6 +13,7 @@ import argparse
 import contextlib
 import os
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -68,12 +69,51 @@ class Other(threading.Thread):
         self.socket.close()
 
 
+class NameServer(threading.Thread):
+    """Serves the A records in `addresses`.  Other names do not exist, and those that end in `silent` get no response."""
+
+    def __init__(self, addresses: dict[str, str], silent: tuple[str, ...] = ()) -> None:
+        super().__init__(daemon=True)
+        self.addresses, self.silent = addresses, silent
+        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        self.socket.bind(("127.0.0.1", 53))
+        alone.put("/etc/hosts", "127.0.0.1 localhost\n")
+        self.start()
+
+    def run(self) -> None:
+        while True:
+            query, client = self.socket.recvfrom(512)
+            if not query:
+                return
+            at, labels = 12, []
+            while query[at]:
+                labels.append(query[at + 1:at + 1 + query[at]].decode().lower())
+                at += query[at] + 1
+            name = ".".join(labels)
+            address = self.addresses.get(name)
+            record = b"\xc0\x0c" + struct.pack(">HHIH", 1, 1, 30, 4) + socket.inet_aton(address) if address and query[at + 2] == 1 else b""
+            if not name.endswith(self.silent):
+                self.socket.sendto(query[:2] + struct.pack(">5H", 0x8580 if address else 0x8583, 1, bool(record), 0, 0) + query[12:at + 5] + record, client)
+
+    def __enter__(self) -> "NameServer":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.socket.sendto(b"", ("127.0.0.1", 53))
+        self.join()
+        self.socket.close()
+
+
+def peer_flags(authority: Authority, dns: str) -> list[str]:
+    cert, key = authority.issue("member", dns=dns)
+    return ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
+
+
 def localhost(program: str, _: str) -> None:
     """Certificates are for "localhost", which the hosts file knows for one of two addresses, or not at all."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
-        cert, key = authority.issue("member", dns="localhost")
-        flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
+        flags = peer_flags(authority, "localhost")
         for hosts in ("127.0.0.1 localhost\n", ""):
             alone.put("/etc/hosts", hosts)
             with Cluster(program, 3, flags=flags, scheme="https") as cluster:
@@ -91,8 +131,7 @@ def several_names(program: str, _: str) -> None:
     alone.put("/etc/hosts", "127.0.0.1 localhost node.example %s\n" % " ".join(names.values()))
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
-        cert, key = authority.issue("member", dns="*.etcd.svc")
-        flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
+        flags = peer_flags(authority, "*.etcd.svc")
         with Cluster(program, 3, flags=flags, scheme="https") as cluster:
             for member in cluster.members.values():
                 call_by_name(member, names)
@@ -105,6 +144,77 @@ def several_names(program: str, _: str) -> None:
             stranger = Tls(authority.cert, *authority.issue("stranger", dns="*.other.svc"))
             with socket.create_connection(("127.0.0.1", member.peer)) as s, stranger.context().wrap_socket(s, server_hostname=names["m0"]):
                 member.tells(refusal, "a certificate for another domain is taken")
+
+
+def rolling_restart(program: str, _: str) -> None:
+    """Like pods, members return with new addresses.  Their A records follow late, and the absence of their PTR records stays cached."""
+    names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(3)}
+    refusal = "certificate CN=%s: certificate does not match the remote address: lookup %s: no such host"
+    with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, NameServer({}) as dns:
+        authority = Authority(directory, "authority")
+        with Cluster(program, 3, flags=peer_flags(authority, "*.etcd.svc") + ["--feature-gates=SetMemberLocalAddr=true"], scheme="https") as cluster:
+            def move(member: Member, address: str) -> str:
+                """The advertised address becomes the source address of its connections."""
+                subprocess.run(["ip", "address", "add", address + "/32", "dev", "lo"], check=True)
+                url = "https://%s:%d" % (address, member.peer)
+                member.flags += ["--listen-peer-urls=" + url, "--initial-advertise-peer-urls=" + url]
+                return url
+
+            for i, member in enumerate(cluster.members.values()):
+                call_by_name(member, names)
+                move(member, "10.78.0.%d" % (i + 1))
+                dns.addresses[names[member.name]] = "10.78.0.%d" % (i + 1)
+            alone.put("/etc/hosts", "".join("%s %s\n" % (address, name) for name, address in dns.addresses.items()))
+            cluster.start()
+            cluster.lead("m0")
+            alone.put("/etc/hosts", "10.78.0.1 m0.etcd.svc\n")
+            for i, name in enumerate(("m2", "m1")):
+                member, address = cluster.members[name], "10.78.1.%d" % (i + 1)
+                member.stop()
+                url = move(member, address)
+                member.flags.append("--initial-cluster=%s=%s" % (name, url))        # only the store knows the peers' names
+                member.launch()
+                cluster.members["m0"].tells(refusal % ("member", address), "an address that DNS does not confirm is accepted")
+                dns.addresses[names[name]] = address
+                member.wait_ready()
+            first = cluster.members.pop("m0")
+            first.remove()
+            cluster.all_write(b"k", SOON)
+            member = cluster.members["m1"]
+            stranger = Tls(authority.cert, *authority.issue("stranger", dns="*.other.svc"))
+            with socket.create_connection((address, member.peer), source_address=("10.78.1.1", 0)) as s, \
+                    stranger.context().wrap_socket(s, server_hostname=names["m1"]):
+                member.tells(refusal % ("stranger", "10.78.1.1"), "a member's address makes up for a certificate of another domain")
+
+
+def silent_reverse_zone(program: str, _: str) -> None:
+    """Reverse lookups time out later than a connecting member does.  The joining learner has the names only from --initial-cluster."""
+    with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, NameServer({"m0.etcd.svc": "127.0.0.1", "m1.etcd.svc": "127.0.0.1"}, (".arpa",)):
+        alone.put("/etc/hosts", "")
+        with Cluster(program, 2, flags=peer_flags(Authority(directory, "authority"), "*.etcd.svc"), scheme="https") as cluster:
+            names = {name: name + ".etcd.svc" for name in cluster.members}
+            first, learner = cluster.members.values()
+            first.everybody = {"m0": first.routed}
+            learner.flags.append("--initial-cluster-state=existing")
+            for member in (first, learner):
+                call_by_name(member, names)
+            cluster.start([first])
+            with contextlib.closing(Client(first.endpoint)) as client:
+                change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["https://m1.etcd.svc:%d" % learner.peer], isLearner=True))
+                cluster.start([learner])
+                check("m1" in client.members(), "the learner has not joined")
+
+
+def waiting_members(program: str, _: str) -> None:
+    """Members that have no store yet check the certificates of probes."""
+    names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(2)}
+    with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, NameServer(dict.fromkeys(names.values(), "127.0.0.1")):
+        flags = peer_flags(Authority(directory, "authority"), "*.etcd.svc") + ["--initial-cluster-state=auto"]
+        with Cluster(program, 2, flags=flags, scheme="https") as cluster:
+            for member in cluster.members.values():
+                call_by_name(member, names)
+            cluster.start()
+            cluster.all_write(b"k", SOON)
 
 
 def several_addresses(program: str, ctl: str) -> None:
@@ -228,6 +338,9 @@ def main() -> None:
     tap = Tap()
     for name, function in [("certificates for localhost, without ::1 in the hosts file", localhost),
                            ("an address with several names, one of them in the certificate", several_names),
+                           ("a rolling restart with wildcard certificates and late DNS records", rolling_restart),
+                           ("wildcard certificates while reverse lookups time out", silent_reverse_zone),
+                           ("wildcard certificates with --initial-cluster-state=auto", waiting_members),
                            ("somebody else is at the first address of a name", several_addresses),
                            ("members come from the addresses that they advertise", own_address),
                            ("a name that is not known yet", not_known_yet),

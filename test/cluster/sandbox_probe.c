@@ -18,8 +18,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "ipc/process.h"
-#include "sandbox/confine.h"
+#include "base/ipc/process.h"
+#include "network/sandbox/confine.h"
 
 extern void __real_confine(Confinement confinement);
 extern void __wrap_confine(Confinement confinement);

@@ -28,7 +28,7 @@ VALUE, VALUES = 60000, 150      # bytes that do not compress: 9 MB
 PAGE = 8192
 
 
-PROTOCOL, LEVEL = defined("PEER_PROTOCOL", "consensus/peerframe.h"), defined("RUSD_LEVEL", "format/entry.h")
+PROTOCOL, LEVEL = defined("PEER_PROTOCOL", "replication/consensus/peerframe.h"), defined("RUSD_LEVEL", "base/format/entry.h")
 BROKEN_AT = 2 << 20             # bytes of a transfer
 
 

@@ -3,7 +3,7 @@
 
     wal_corruption.py --server build/gcc/rusd [--earlier PROGRAM] [--only TEXT]
 
---earlier names a program from before 0.12.0, and adds a rollback test.
+wal_repair.py tests members that replace their WAL.  --earlier names a program from before 0.12.0, and adds a rollback test.
 
 test/cluster/wal_corruption.py
 """
@@ -31,7 +31,7 @@ SOON = 60.0
 SECTOR = 512
 SEGMENT = 1 << 20
 FLAGS = ["--wal-segment-size=%d" % SEGMENT, "--max-request-bytes=131072", "--wal-keep-size=%d" % (64 * SEGMENT)]
-ADVICE = "remove this member and add it again"
+ADVICE = ("rusdctl verify", "rusdctl salvage")
 CONDITION = "the WAL is corrupt"
 Fault = Callable[[Path, int], None]
 
@@ -96,6 +96,12 @@ def truncate(path: Path, offset: int) -> None:
     os.truncate(path, offset)
 
 
+def replace(path: Path, _: int) -> None:
+    copy = path.with_name("copy")
+    copy.write_bytes(path.read_bytes())
+    copy.rename(path)
+
+
 def crash(*nodes: Node) -> None:
     kill_together(nodes, random.Random(1))
 
@@ -106,7 +112,7 @@ def check_refusal(node: Node, path: Path) -> None:
     before, lines = files(), len(node.log())
     node.launch()
     check(node.wait() == 1, "the exit status is not 1")
-    check(any(path.name[:16] in line and ADVICE in line for line in node.log()[lines:]), "no message names the file and the next step")
+    check(any(path.name[:16] in line and all(text in line for text in ADVICE) for line in node.log()[lines:]), "no message names the file and the next step")
     check(files() == before, "the refused start changed files")
 
 
@@ -164,33 +170,6 @@ def bad_state_file(program: str) -> None:
             check(any("the WAL state file is" in line for line in node.log()[lines:]), "no warning after %s" % fault.__name__)
             check(has(node, fault.__name__), "a write is lost")
             locate(node, fault.__name__)
-
-
-def does_not_vote(program: str, victim: int) -> None:
-    """Only two members have a write.  One loses it, and must not elect the third."""
-    with running(program, 3) as (cluster, members):
-        corrupt, intact, lagging = members[victim], members[1 - victim], members[2]
-        crash(lagging)
-        write(members[0], "last")
-        path, offset = locate(corrupt, "last")
-        crash(corrupt, intact)
-        zero_tail(path, offset)
-        lagging.launch()
-        check_refusal(corrupt, path)
-        cluster.start([intact])
-        check(has(lagging, "last"), "an acknowledged write is lost")
-
-
-def stopped_with_witness(program: str, victim: int) -> None:
-    with running(program, 2) as (_, members):
-        corrupt, intact = members[victim], members[1 - victim]
-        write(members[0], "last")
-        path, offset = locate(corrupt, "last")
-        crash(corrupt)
-        zero_tail(path, offset)
-        check_refusal(corrupt, path)
-        writes_resume(intact)
-        check(has(intact, "last"), "an acknowledged write is lost")
 
 
 def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None:
@@ -293,7 +272,7 @@ def lost_file(program: str, fault: Fault, which: str) -> None:
             wait_until(lambda: len(segments(node)) == 2, "the next segment is prepared")
             fault(segments(node)[-1], 0)
         fault(path, 0)
-        node.tells("save a snapshot now", "the loss is reported")
+        node.tells("save a snapshot now" if which == "data file" else "a WAL segment is corrupt", "the loss is reported")
         check(node.logged(path.name) and node.get("/readyz")[0] == 503, "the file is not named, or the member is ready")
         if which != "data file":
             node.tells("this member no longer needs it", "a checkpoint covers the segment")
@@ -372,15 +351,14 @@ def main() -> None:
     run("a single member refuses a missing, truncated or zeroed segment", single_member)
     run("healthy restarts report no corruption", healthy_restarts)
     run("a bad state file is rebuilt", bad_state_file)
-    for victim, role in enumerate(("leader", "follower")):
-        run("a corrupt %s of three does not vote" % role, does_not_vote, victim)
-        run("two members and a witness survive a corrupt %s" % role, stopped_with_witness, victim)
     run("a running leader retires a missing old segment", running_leader, 3, remove, True)
     run("a running leader with a corrupt current segment steps down and retires it", running_leader, 3, flip, False)
     run("a running leader that served alone saves its data first", running_leader, 2, flip, False)
     for which in ("current segment", "current and prepared segments", "older segment", "data file"):
         for fault in (remove, truncate):
             run("a running member notices a lost file: %s the %s" % (fault.__name__, which), lost_file, fault, which)
+    for which in ("current segment", "data file"):
+        run("a running member notices that a copy has replaced the %s" % which, lost_file, replace, which)
     run("the archiver of a single member reports corruption", archiver, 1)
     run("the archiver of a follower reports corruption", archiver, 3)
     run("the archiver finds corruption in the only copy", last_copy, crash, FLAGS)

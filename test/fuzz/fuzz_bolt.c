@@ -8,9 +8,9 @@
  */
 #include "rusd.h"
 
-#include "bolt/read.h"
-#include "bolt/record.h"
-#include "bolt/schema.h"
+#include "etcdformat/bolt/read.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/bolt/schema.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
  */
 #include "rusd.h"
 
-#include "../../src/backend/utils/config_int.h"
+#include "../../src/backend/base/utils/config_int.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

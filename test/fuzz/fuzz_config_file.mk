@@ -1,5 +1,5 @@
 FUZZ_TARGETS += fuzz_config_file
-fuzz_config_file_OBJS := $(patsubst $(BUILD)/%,%,$(filter $(BUILD)/src/backend/utils/%,$(SERVER_OBJS))) \
-	$(addprefix src/backend/port/,clock.o resolve.o)
+fuzz_config_file_OBJS := $(patsubst $(BUILD)/%,%,$(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))) \
+	$(addprefix src/backend/base/port/,clock.o resolve.o)
 fuzz_config_file_LIBS := $(UTILS_LIBS) -lm
 fuzz_config_file_OPTIONS := -max_len=4096

@@ -9,9 +9,9 @@
  */
 #include "rusd.h"
 
-#include "pagecache/checkpoint.h"
-#include "port/crc32c.h"
-#include "utils/log.h"
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "storage/pagecache/checkpoint.h"
 
 #include "one_file.h"
 

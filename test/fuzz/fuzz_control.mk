@@ -1,4 +1,4 @@
 FUZZ_TARGETS += fuzz_control
-fuzz_control_OBJS := test/fuzz/one_file.o src/backend/pagecache/control.o src/backend/pagecache/files.o \
-	src/backend/pagecache/map.o \
-	src/backend/port/crc32c.o src/backend/port/fs_os.o $(LOG_OBJS)
+fuzz_control_OBJS := test/fuzz/one_file.o src/backend/storage/pagecache/control.o src/backend/storage/pagecache/files.o \
+	src/backend/storage/pagecache/map.o \
+	src/backend/base/port/crc32c.o src/backend/base/port/fs_os.o $(LOG_OBJS)

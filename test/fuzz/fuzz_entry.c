@@ -10,7 +10,7 @@
  */
 #include "rusd.h"
 
-#include "format/follow.h"
+#include "base/format/follow.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,8 +8,8 @@
  */
 #include "rusd.h"
 
-#include "etcdlog/etcdlog.h"
-#include "port/crc32c.h"
+#include "base/port/crc32c.h"
+#include "etcdformat/etcdlog/etcdlog.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

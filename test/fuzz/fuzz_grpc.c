@@ -10,7 +10,7 @@
  */
 #include "rusd.h"
 
-#include "net/grpc_frame.h"
+#include "network/net/grpc_frame.h"
 
 #include "fuzz_net.h"
 

@@ -8,7 +8,7 @@
 
 #include <strings.h>
 
-#include "../../src/backend/net/http1_parser.h"
+#include "../../src/backend/network/net/http1_parser.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

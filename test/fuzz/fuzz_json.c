@@ -9,8 +9,8 @@
 #include "rusd.h"
 
 #include "auth.pb-c.h"
+#include "network/json/json.h"
 #include "rpc.pb-c.h"
-#include "json/json.h"
 
 static const ProtobufCMessageDescriptor *const types[] = {
 	&etcdserverpb__txn_request__descriptor, &etcdserverpb__range_request__descriptor,

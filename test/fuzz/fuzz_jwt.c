@@ -13,8 +13,8 @@
 
 #include <openssl/evp.h>
 
-#include "../../src/backend/auth/auth_int.h"
-#include "utils/config.h"
+#include "../../src/backend/api/auth/auth_int.h"
+#include "base/utils/config.h"
 
 #define NOW UINT64_C(1800000000000000000)
 

@@ -9,11 +9,11 @@
  */
 #include "rusd.h"
 
-#include "ipc/slot.h"
-#include "port/clock.h"
-#include "services/logged.h"
-#include "store/import.h"
-#include "utils/config.h"
+#include "api/services/logged.h"
+#include "base/ipc/slot.h"
+#include "base/port/clock.h"
+#include "base/utils/config.h"
+#include "storage/store/import.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

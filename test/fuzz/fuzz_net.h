@@ -7,7 +7,7 @@
 #ifndef FUZZ_NET_H
 #define FUZZ_NET_H
 
-#include "net/net.h"
+#include "network/net/net.h"
 
 /*
  * Paths that begin with "/a" are known; those with "/as" take a stream of requests.

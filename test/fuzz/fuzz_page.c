@@ -10,15 +10,15 @@
  */
 #include "rusd.h"
 
-#include "btree/btree.h"
-#include "ipc/area.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
-#include "pagecache/space.h"
-#include "port/crc32c.h"
-#include "utils/log.h"
+#include "base/ipc/area.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "storage/btree/btree.h"
+#include "storage/pagecache/space.h"
 
-#include "../unit/tree_check.h"
+#include "../unit/fixtures/tree_check.h"
 #include "one_file.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -9,8 +9,8 @@
  */
 #include "rusd.h"
 
-#include "format/part.h"
-#include "port/crc32c.h"
+#include "base/format/part.h"
+#include "base/port/crc32c.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

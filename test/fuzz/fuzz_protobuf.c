@@ -11,9 +11,9 @@
 #include "rusd.h"
 
 #include "admin.pb-c.h"
+#include "api/rpc/decode.h"
+#include "api/services/services.h"
 #include "follow.pb-c.h"
-#include "rpc/decode.h"
-#include "services/services.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 
@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static const ProtobufCMessageDescriptor *const requests[] = {
 #define RUSD_METHOD(symbol, service, method, messages, request, handler, rights, audit)            \
 	&request##__descriptor,
-#include "rpc/methodlist.h"
+#include "api/rpc/methodlist.h"
 #undef RUSD_METHOD
 	/* Methods to come: strings, packed lists, messages that are no oneof. */
 	&etcdserverpb__watch_request__descriptor,

@@ -10,12 +10,12 @@
  */
 #include "rusd.h"
 
-#include "ipc/slot.h"
-#include "pagecache/checkpoint.h"
-#include "port/crc32c.h"
-#include "transfer/transfer.h"
-#include "utils/log.h"
-#include "wal/recovery.h"
+#include "base/ipc/slot.h"
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/transfer/transfer.h"
+#include "storage/wal/recovery.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -14,11 +14,11 @@
 #include <fcntl.h>
 
 #include "../sim/simdisk.h"
-#include "ipc/positions.h"
-#include "utils/log.h"
-#include "wal/recovery.h"
-#include "wal/segment.h"
-#include "wal/wal.h"
+#include "base/ipc/positions.h"
+#include "base/utils/log.h"
+#include "storage/wal/recovery.h"
+#include "storage/wal/segment.h"
+#include "storage/wal/wal.h"
 
 #define SEGMENT_BYTES 16384
 #define SEGMENTS_MAX 8

@@ -9,7 +9,7 @@
  */
 #include "rusd.h"
 
-#include "witness/wire.h"
+#include "replication/witness/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

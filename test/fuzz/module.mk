@@ -2,7 +2,7 @@
 # test/fuzz/fuzz_<x>.mk:
 #
 #	FUZZ_TARGETS += fuzz_entry
-#	fuzz_entry_OBJS := src/backend/format/entry.o ...   # what it links (below $(BUILD)); without it librusd.a
+#	fuzz_entry_OBJS := src/backend/base/format/entry.o ...   # what it links (below $(BUILD)); without it librusd.a
 #	fuzz_entry_LIBS := -lnghttp2                        # libraries, if any; with librusd.a SERVER_LIBS come by themselves
 #	fuzz_entry_OPTIONS := -max_len=65536                # for libFuzzer, if any
 #

@@ -8,7 +8,7 @@
 #ifndef ONE_FILE_H
 #define ONE_FILE_H
 
-#include "port/fs.h"
+#include "base/port/fs.h"
 
 typedef struct OneFile
 {

@@ -523,24 +523,28 @@ class Client:
     def message(self, name: str, /, **fields: Any) -> Any:
         return self.vectors.TYPES["etcdserverpb." + name](**fields)
 
-    def begin(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
-        """Sends a call; its result() is the answer.  method is 'KV/Put'."""
+    def unary(self, method: str) -> Any:
         stub = self.stubs.get(method)
         if stub is None:
             path, req, rep, _ = self.vectors.METHODS[method]
             types = self.vectors.TYPES
             stub = self.stubs[method] = self.channel.unary_unary(path, types[req].SerializeToString, types[rep].FromString)
-        return stub.future(request, timeout=timeout, metadata=self.metadata)
+        return stub
+
+    def begin(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
+        """Sends a call; its result() is the answer.  method is 'KV/Put'."""
+        return self.unary(method).future(request, timeout=timeout, metadata=self.metadata)
 
     def call(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
+        """Does not use begin(), because a future starts a thread, which doubles the CPU time of a call."""
         try:
-            return self.begin(method, request, timeout).result()
+            return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
         except self.grpc.RpcError as error:
             # connect() has no such error for an IP address.  Debian's grpc reads errno too late, and has sent nothing.
             if not re.search(r"^failed to connect .* ipv[46]:\S+ No such file or directory$", error.details() or ""):
                 raise
         self.grpc.channel_ready_future(self.channel).result(timeout)
-        return self.begin(method, request, timeout).result()
+        return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
 
     def stream(self, method: str, request: Any, timeout: float = KEPT_OPEN, metadata: Sequence[tuple[str, str]] | None = None) -> Any:
         """Begins a call that is answered with many messages; what is returned iterates over them."""

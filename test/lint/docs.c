@@ -9,8 +9,8 @@
  */
 #include "rusd.h"
 
-#include "ipc/waitevent.h"
-#include "utils/config.h"
+#include "base/ipc/waitevent.h"
+#include "base/utils/config.h"
 
 typedef struct ErrorRow
 {
@@ -21,7 +21,7 @@ typedef struct ErrorRow
 
 static const ErrorRow errors[] = {
 #define RUSD_STATUS(symbol, code, text) {#symbol, code, text},
-#include "utils/errlist.h"
+#include "base/utils/errlist.h"
 #undef RUSD_STATUS
 };
 
@@ -44,8 +44,8 @@ print_errors_between(Status first, Status end, const char *title)
 static void
 print_errors(void)
 {
-	printf(
-		"# Errors\n\nGenerated from `src/include/utils/errlist.h` by `make docs`; do not edit.\n");
+	printf("# Errors\n\nGenerated from `src/include/base/utils/errlist.h` by `make docs`; do not "
+		   "edit.\n");
 	printf(
 		"\nAfter a timeout, leader change or lost connection, the outcome of a write is unknown\n"
 		"(see [Durability](cluster.md#durability)).\n");
@@ -61,42 +61,42 @@ print_errors(void)
 static void
 print_wait_events(void)
 {
-	printf(
-		"# Wait events\n\nGenerated from `src/include/ipc/waiteventlist.h` by `make docs`; do not "
-		"edit.\n"
-		"The metric `rusd_process_state_seconds` shows what each process is waiting for.\n\n"
-		"| name | meaning |\n|---|---|\n");
+	printf("# Wait events\n\nGenerated from `src/include/base/ipc/waiteventlist.h` by `make docs`; "
+		   "do not "
+		   "edit.\n"
+		   "The metric `rusd_process_state_seconds` shows what each process is waiting for.\n\n"
+		   "| name | meaning |\n|---|---|\n");
 #define RUSD_WAIT(symbol, name, sentence) printf("| `%s` | %s |\n", name, sentence);
-#include "ipc/waiteventlist.h"
+#include "base/ipc/waiteventlist.h"
 #undef RUSD_WAIT
 }
 
 static void
 print_metrics(void)
 {
-	printf("# Metrics\n\nGenerated from `src/include/activity/metriclist.h` and "
-		   "`src/backend/activity` by `make docs`;\ndo not edit.\n\n"
+	printf("# Metrics\n\nGenerated from `src/include/base/activity/metriclist.h` and "
+		   "`src/backend/base/activity` by\n`make docs`; do not edit.\n\n"
 		   "## Counters\n\n| name | labels | meaning |\n|---|---|---|\n");
 #define RUSD_COUNTER(symbol, name, labels, help) printf("| `%s` | %s | %s |\n", name, labels, help);
-#include "activity/metriclist.h"
+#include "base/activity/metriclist.h"
 	printf("\n## Gauges\n\nSummed over running processes.\n\n| name | meaning |\n|---|---|\n");
 #define RUSD_GAUGE(symbol, name, help) printf("| `%s` | %s |\n", name, help);
-#include "activity/metriclist.h"
+#include "base/activity/metriclist.h"
 	printf("\n## Histograms\n\nBucket bounds increase by a factor of 2.\n\n"
 		   "| name | first bound | bounds | meaning |\n|---|---|---|---|\n");
 #define RUSD_HISTOGRAM(symbol, name, first, per_second, bounds, help)                              \
 	printf("| `%s` | %g s | %d | %s |\n", name, (double) (first) / (per_second), bounds, help);
-#include "activity/metriclist.h"
+#include "base/activity/metriclist.h"
 	printf("\n## Peer metrics\n\nLabels are hexadecimal member IDs. `Remote` is accompanied by "
 		   "`Local`.\n\n| name | label | meaning |\n|---|---|---|\n");
 #define RUSD_PEER_COUNTER(symbol, name, labels, help)                                              \
 	if (name[0] != '\0')                                                                           \
 		printf("| `%s` | %s | %s |\n", name, labels, help);
-#include "activity/metriclist.h"
+#include "base/activity/metriclist.h"
 #define RUSD_PEER_HISTOGRAM(symbol, name, labels, first_ns, bounds, help)                          \
 	printf("| `%s` | %s | Histogram, %d bounds from %g s. %s |\n", name, labels, bounds,           \
 		   first_ns / 1e9, help);
-#include "activity/metriclist.h"
+#include "base/activity/metriclist.h"
 }
 
 int

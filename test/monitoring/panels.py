@@ -141,4 +141,4 @@ def in_prometheus(cluster: Cluster) -> str | None:
 
 if __name__ == "__main__":
     run_tests([("every panel has data, and healthy members raise no alert", in_prometheus)],
-              flags=["--metrics=extensive", "--election-timeout=3000"])
+              flags=["--metrics=extensive", "--election-timeout=3000", "--scrub-interval=1s"])

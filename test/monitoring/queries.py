@@ -132,7 +132,7 @@ def pages_and_cases(_: str) -> None:
 
 
 def conditions_are_documented(_: str) -> None:
-    with open(os.path.join(TOP, "src", "include", "ipc", "conditionlist.h")) as f:
+    with open(os.path.join(TOP, "src", "include", "base", "ipc", "conditionlist.h")) as f:
         names = re.findall(r'^RUSD_CONDITION\(\w+, "([^"]+)"', f.read(), re.M)
     with open(os.path.join(TOP, "doc", "alerts.md")) as f:
         page = f.read()

@@ -287,6 +287,33 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
             exp_annotations: {summary: "over is restarting repeatedly", runbook: doc/alerts.md#rusdrestarts}
+  # A repair that runs is no alert.  One at startup may leave a counter unchanged across the restart.
+  - interval: 1m
+    input_series:
+      - {series: 'rusd_condition{job="kv", instance="m", condition="repair-no-source"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="repairing-data"}', values: '0x9 1x5 0x84'}
+      - {series: 'rusd_repairs_total{job="kv", instance="m", file="data"}', values: '0x39 1x10'}
+      - {series: 'rusd_repairs_total{job="kv", instance="m", file="map"}', values: '0x39 1x10'}
+      - {series: 'rusd_recent_repairs{job="kv", instance="m"}', values: '0x39 1x10'}
+      - {series: 'rusd_repairs_total{job="kv", instance="restarted", file="wal"}', values: '1x50'}
+      - {series: 'rusd_recent_repairs{job="kv", instance="restarted"}', values: '0x39 1x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RusdRepairBlocked, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RusdRepairBlocked
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: repair-no-source, severity: critical}
+            exp_annotations: {summary: "m cannot repair its corrupt files: repair-no-source", runbook: doc/alerts.md#rusdrepairblocked}
+      - {eval_time: 30m, alertname: RusdMemberCondition, exp_alerts: []}
+      - {eval_time: 39m, alertname: RusdRepaired, exp_alerts: []}
+      - eval_time: 41m
+        alertname: RusdRepaired
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, severity: warning}
+            exp_annotations: {summary: "m has repaired corruption: check its disk", runbook: doc/alerts.md#rusdrepaired}
+          - exp_labels: {job: kv, instance: restarted, severity: warning}
+            exp_annotations: {summary: "restarted has repaired corruption: check its disk", runbook: doc/alerts.md#rusdrepaired}
+      - {eval_time: 41m, alertname: RusdRepairBlocked, exp_alerts: []}
   # Conditions begin at minute 10 and end at minute 40.  Each raises exactly one alert.
   - interval: 1m
     input_series:

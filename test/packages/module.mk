@@ -2,12 +2,12 @@
 
 # Two seconds: what make install does, and the names of etcd's programs.
 check-names: all
-	@test/run-tap $(if $(V),-v) "test/packages/names.py"
+	@test/run-tap $(if $(V),-v) "test/packages/names.py" "test/packages/transition.py"
 
 # Not with sanitizers, which need shared libraries.
 check-copied: $(BUILD)/static.tar
 	@test/run-tap $(if $(V),-v) "test/packages/copied.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
-		"test/packages/hardening.py $<"
+		"test/packages/hardening.py $<" "test/kubernetes/chroot.py $<"
 
 # A quarter of an hour, and some minutes more the first time: root, debootstrap and the network for Debian's own packages.  Takes what make deb has built.
 SUITES ?= bookworm trixie

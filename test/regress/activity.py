@@ -318,7 +318,7 @@ def wrong_ids(ctl: str, server: str) -> None:
 def at_etcd(ctl: str, etcd: str) -> None:
     """A server that does not have it is told in one line."""
     with node.Node(etcd) as rival:
-        for words in (["activity"], ["cancel", "1.2.3.4"], ["terminate", "1.2.3"]):
+        for words in (["activity"], ["cancel", "1.2.3.4"], ["terminate", "1.2.3"], ["locks"]):
             done = run(ctl, rival, *words)
             lines = done.stderr.splitlines()
             node.check(done.returncode == 1 and len(lines) == 1 and "it is not rusd" in lines[0] and not done.stdout, "%s: %s" % (words, done))

@@ -50,7 +50,7 @@ def completion(ctl: str) -> None:
     check(subprocess.run(["bash", "-c", '. <("$1" completion bash); complete -p rusdctl', "bash", ctl], capture_output=True, text=True,
                          timeout=60).stdout == "complete -o default -F _rusdctl rusdctl\n", "is in force")
     for line, expected, blank in (
-            ("rusdctl mem", ["member"], True), ("rusdctl member ", ["add", "list", "promote", "remove", "update"], True),
+            ("rusdctl mem", ["member"], True), ("rusdctl member ", ["add", "declare", "list", "promote", "remove", "update"], True),
             ("rusdctl endpoint s", ["status"], True), ("rusdctl get --or", ["--order="], False),
             ("rusdctl get --order=", ["ASCEND", "DESCEND"], True), ("rusdctl get --order D", ["DESCEND"], True),
             ("rusdctl -w ta", ["table"], True), ("rusdctl -w table al", ["alarm"], True), ("rusdctl get key", [], True),

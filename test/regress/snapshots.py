@@ -515,6 +515,19 @@ def made_by_an_image(place: Place) -> None:
         check(told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "", "--from-key", "--keys-only").strip() != "", "it has the keys")
 
 
+def skipped_if_present(place: Place) -> None:
+    """An init container runs before every start."""
+    target = place.path("data")
+    os.makedirs(os.path.join(target, "member", "wal"))
+    done = place.restore("--skip-existing", "--data-dir", target)
+    check(done.returncode == 0 and "Nothing restored" not in done.stdout, "empty directories are no member: " + done.stdout + done.stderr)
+    before = digest(target)
+    done = place.restore("--skip-existing", "--data-dir", target, file=place.path("absent.db"))
+    check(done.returncode == 0 and "Nothing restored" in done.stdout and digest(target) == before, "the member is kept: " + done.stdout + done.stderr)
+    os.remove(os.path.join(target, "member", "RUSD_VERSION"))
+    check(place.restore("--skip-existing", "--data-dir", target).returncode == 1, "other files are neither skipped nor replaced")
+
+
 def killed(place: Place) -> None:
     """At any moment: what is there is whole, or nobody starts on it; and the next restore takes no notice."""
     target, delay, kills = place.path("killed"), 0.0, 0
@@ -617,7 +630,7 @@ def main() -> None:
             if args.only in record.__name__:
                 record(ctl, args.tools, args.newer or args.tools, args.record)
         return
-    tests: List[Callable[[Place], "str | None"]] = [saved_again, permitted_in_parts, saved_at_one_time, saved_into_no_file, certificates_are_gone, back_to_etcd, several_members, alone_again, foreign_log, large_transaction, kept_values, offline, offline_as_root, raised, refused, made_by_an_image, killed, without_room, folder_moves, log_elsewhere]
+    tests: List[Callable[[Place], "str | None"]] = [saved_again, permitted_in_parts, saved_at_one_time, saved_into_no_file, certificates_are_gone, back_to_etcd, several_members, alone_again, foreign_log, large_transaction, kept_values, offline, offline_as_root, raised, refused, made_by_an_image, skipped_if_present, killed, without_room, folder_moves, log_elsewhere]
     versions = ["etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7"]
     for test, name in [(test, name) for name in versions for test in (as_etcd, killed_member)] + [(test, "etcd-3.7") for test in tests]:
         if args.only in test.__name__:

@@ -233,6 +233,26 @@ def empty_password(place: Guarded) -> None:
         check((refused is not None) == (line == "x\n"), "%r: %s" % (line, refused))
 
 
+def password_file(place: Guarded) -> None:
+    """As in a pod, where variables name the user and the file."""
+    path = place.node.data + ".password"
+
+    def put(content: str | None, *words: str) -> tuple[int, str]:
+        if content is not None:
+            with open(path, "w", newline="") as file:
+                file.write(content)
+        done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--command-timeout", "%ds" % SOON, "put", "k", "v", *words], input="a\n",
+                              env={**os.environ, "RUSDCTL_USER": "root", "RUSDCTL_PASSWORD_FILE": path}, capture_output=True, text=True, timeout=2 * SOON)
+        return done.returncode, done.stderr
+    check(put(None) == (128, "Error: --password-file %s: No such file or directory\n" % path), "missing: %s %s" % put(None))
+    check("the file is empty" in put("")[1], "an empty file")
+    for content in ("r", "r\n", "r\r\nmore\n"):
+        check(put(content)[0] == 0, repr(content))
+    check("authentication failed" in put("wrong\n")[1], "a wrong password")
+    check(put(None, "--password", "r")[0] == 0, "--password overrides the file")
+    check(put(None, "--user", "ann")[0] == 0, "another user's password comes from standard input")
+
+
 def main() -> None:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--server", required=True)
@@ -244,7 +264,7 @@ def main() -> None:
         tap.run(part.__name__, part, ctl)
     with Node(args.server, ["--bcrypt-cost=4"]) as node:
         place = Guarded(node, ctl)
-        for part in (empty_password, watch_goes_on, lock_is_released, lease_is_renewed, mirror_goes_on):
+        for part in (empty_password, password_file, watch_goes_on, lock_is_released, lease_is_renewed, mirror_goes_on):
             tap.run(part.__name__.replace("_", " "), part, place, node=node)
     tap.end()
 

@@ -113,11 +113,13 @@ def fill(client: Client) -> None:
 
 
 def single(program: str, folder: str, name: str, flags: tuple[str, ...], number: int) -> None:
-    """One member with alarms, ended by that signal."""
+    """One member with alarms and a declared list, ended by that signal."""
     with tempfile.TemporaryDirectory() as top, Member(program, top, "m0", ["m0"], FLAGS + flags) as member:
         member.start()
         client = Client(member.endpoint)
         fill(client)
+        declared = ("m0=" + peer_url("m0")).encode()
+        administer(client, "Declare", bytes([0x0a, len(declared)]) + declared)
         own = client.range(b"x").header.member_id
         for alarm, whose in ((1, own), (2, 0xabcdef)):
             client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1, memberID=whose, alarm=alarm))

@@ -20,17 +20,19 @@ from typing import Any
 from names import all_names
 from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases, read_state, secret_of, take_addresses, unpack, wait_until
 from cluster import Cluster
+from content import run, told
 from node import Failure, Tap, change_members, check, defined, error_of, kill_together
 
 NEW_LAYOUT = 6                  # the level that has brought it
+root_tokens: dict[object, Any] = {}     # by server process
 
 
 def administrator(member: Member, want: State) -> Client:
     """Who may do everything.  If users were stored, their passwords are still right."""
-    client = Client(member.endpoint)
+    client = as_root(member, want)
     if want.get("auth", {}).get("enabled"):
-        for user in [*want["auth"]["users"], "root"]:
-            failed = error_of(client.log_in, user, secret_of(user))
+        for user in sorted(set(want["auth"]["users"]) - {"root"}):
+            failed = error_of(client.call, "Auth/Authenticate", client.message("AuthenticateRequest", name=user, password=secret_of(user)))
             check((failed is not None) == (user == NO_PASSWORD), "%s logs in at %s: %s" % (user, member.name, failed))
     return client
 
@@ -46,9 +48,11 @@ def compare(member: Member, want: State) -> None:
         client.close()
     for revision, changes in want["changes"].items():
         for old, new in itertools.zip_longest(changes, found["changes"][revision]):
-            check(old == new, "revision %s as %s has it: %s, was %s" % (revision, member.name, new, old))
+            if old != new:
+                raise Failure("revision %s as %s has it: %s, was %s" % (revision, member.name, new, old))
     for name, value in want.items():
-        check(found[name] == value, "%s as %s has it: %s, was %s" % (name, member.name, found[name], value))
+        if found[name] != value:
+            raise Failure("%s as %s has it: %s, was %s" % (name, member.name, found[name], value))
 
 
 def write(member: Member, want: State) -> None:
@@ -65,9 +69,12 @@ def write(member: Member, want: State) -> None:
 
 
 def as_root(member: Member, want: State) -> Client:
+    """Logs in once after each start of the member, because the stored password hashes are slow to check."""
     client = Client(member.endpoint)
-    if want.get("auth", {}).get("enabled"):
+    client.metadata = root_tokens.get(member.process)
+    if client.metadata is None and want.get("auth", {}).get("enabled"):
         client.log_in("root", secret_of("root"))
+        root_tokens[member.process] = client.metadata
     return client
 
 
@@ -84,7 +91,7 @@ def raise_level(members: list[Member], clients: list[Client]) -> None:
     for listed in clients[0].call("Cluster/MemberList", clients[0].message("MemberListRequest")).members:
         if not listed.name:
             change_members(clients[0], "MemberRemove", clients[0].message("MemberRemoveRequest", ID=listed.ID))
-    newest = int(defined("RUSD_LEVEL", "format/entry.h"))
+    newest = int(defined("RUSD_LEVEL", "base/format/entry.h"))
     refusals = []
 
     def has_risen() -> bool:
@@ -164,6 +171,19 @@ def opens(program: str, archive: str) -> None:
                 member.remove()
 
 
+def salvages(ctl: str, archive: str) -> None:
+    """Each member is intact, and a salvage of all of them has the hash that the server's own recovery gives."""
+    with tempfile.TemporaryDirectory(prefix="rusd-released.") as top:
+        directories = ["--data-dir=" + os.path.join(top, name, "data") for name in unpack(archive, top)]
+        for directory in directories:
+            done = run(ctl, "verify", directory)
+            check(done.returncode == 0, done.stdout + done.stderr)
+        done = run(ctl, "salvage", *directories, top + "/backup")
+        check(done.returncode == 0, done.stdout + done.stderr)
+        found = told(ctl, "hashkv", top + "/backup")
+        check(any(told(ctl, "hashkv", directory) == found for directory in directories), "no member has the hash " + found)
+
+
 # Limits that a later version has raised: who relied on the lower one does not notice.
 RAISED = {"rusd --max-connections: default 1024": "rusd --max-connections: default 10000"}
 
@@ -191,11 +211,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
     parser.add_argument("--ctl", required=True)
+    parser.add_argument("--salvage-step", type=int, default=1, help="verify and salvage only every N-th archive")
     arguments = parser.parse_args()
     tap = Tap()
     take_addresses()
     for archive in sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz"))):
         tap.run("%s opens" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], opens, arguments.server, archive)
+    for archive in sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))[::arguments.salvage_step]:
+        tap.run("%s verifies and salvages" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], salvages, arguments.ctl, archive)
     for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
         tap.run("all names of %s are there" % os.path.basename(os.path.dirname(path)), names_stay, arguments.server, arguments.ctl, path)
     tap.end()

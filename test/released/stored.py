@@ -136,6 +136,7 @@ def read_state(client: Client, first: int = 0, last: int = 0) -> State:
         "leases": leases(client),
         "auth": auth(client),
         "budgets": administer(client, "BudgetList").hex(),
+        "declared": administer(client, "Declare", b"\x10\x01").hex(),
         "alarms": sorted(["%x" % a.memberID, a.alarm] for a in alarms),
         "compacted": hashed.compact_revision,
         "hash": hashed.hash,

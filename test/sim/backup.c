@@ -8,8 +8,8 @@
  */
 #include "rusd.h"
 
-#include "export/export.h"
-#include "restore/restore.h"
+#include "backup/restore/restore.h"
+#include "etcdformat/export/export.h"
 #include "sim.h"
 
 static Status

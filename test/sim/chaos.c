@@ -6,7 +6,7 @@
  */
 #include "rusd.h"
 
-#include "ipc/slot.h"
+#include "base/ipc/slot.h"
 #include "sim.h"
 
 #define FAULTS_MIN 6
@@ -98,7 +98,9 @@ chaos_plan(World *world)
 		if (i < world->options.fault_limit && !chaos_is_left_out(world, fault->class))
 			world_add_event(world, fault->at, EVENT_FAULT, 0, i);
 	}
-	if (world->options.disasters)
+	if (world->options.is_auto)
+		scale_plan(world);
+	else if (world->options.disasters)
 		disaster_plan(world);
 }
 
@@ -107,6 +109,7 @@ chaos_plan(World *world)
 static void
 pause_actors(Member *member, uint32_t first, uint32_t count, uint64_t until)
 {
+	member->paused_until = Max(member->paused_until, until);
 	for (uint32_t i = first; i < first + count; i++)
 		member->actors[i].not_before = Max(member->actors[i].not_before, until);
 }
@@ -259,10 +262,11 @@ void
 chaos_begin(World *world, uint32_t number)
 {
 	PlannedFault *fault = &world->faults[number];
-	Member *member = &world->members[fault->member];
+	Member *member;
 
-	if (world->healed)
+	if (world->healed || (world->options.is_auto && scale_strike(world, fault)))
 		return;
+	member = &world->members[fault->member];
 	switch (fault->class)
 	{
 		case CHAOS_POWER_IN_CALL:

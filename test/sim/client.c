@@ -7,17 +7,17 @@
  */
 #include "rusd.h"
 
-#include "btree/btree.h"
-#include "ipc/area.h"
-#include "ipc/control.h"
-#include "ipc/latch.h"
-#include "ipc/marks.h"
-#include "ipc/positions.h"
-#include "ipc/ring.h"
-#include "ipc/slot.h"
+#include "base/ipc/area.h"
+#include "base/ipc/control.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/marks.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/slot.h"
 #include "sim.h"
-#include "store/range.h"
-#include "store/store.h"
+#include "storage/btree/btree.h"
+#include "storage/store/range.h"
+#include "storage/store/store.h"
 
 /* A client that was not answered for so long waits no more. */
 #define PATIENCE_NS (5 * SIM_SECOND)
@@ -186,6 +186,8 @@ take_reply(Client *client, Member *member, const Reply *reply)
 	if (index != 0)
 	{
 		check_committed(client, member, op, reply, index);
+		if (world->options.is_auto && op->kind == OP_IS_MEMBER && reply->status == RUSD_OK)
+			scale_take_reply(member, op);
 		if (!op->given_up)
 			sim_tell(world, member, SIM_ANSWER, client->number, (uint64_t) reply->revision);
 		member->settled_put |= world->healed && op->began >= world->heal_at;

@@ -13,6 +13,7 @@ check_packet(Model *model, Member *member, const Packet *packet)
 {
 	const RaftMessage *message = &packet->message;
 	uint64_t *vote = &member->votes[sim_term_counter(message->term)];
+	VoteFloor acknowledged = {packet->acknowledged.term, message->index};
 
 	Check(sim_term_counter(message->term) < INDEX_MAX);
 	if ((message->kind == MESSAGE_VOTE_ANSWER && !message->reject) || message->kind == MESSAGE_VOTE)
@@ -31,6 +32,41 @@ check_packet(Model *model, Member *member, const Packet *packet)
 					   &packet->acknowledged))
 		MODEL_FAIL(model, "member %" PRIu64 " acknowledges entry %" PRIu64 ", which is not durable",
 				   member->id, message->index);
+	if (message->kind == MESSAGE_APPEND_ANSWER && !message->reject &&
+		message->term == member->raft.hard_state.term &&
+		vote_floor_is_below(member->promised, acknowledged))
+		member->promised = acknowledged;
+}
+
+void
+check_release_promise(Member *member)
+{
+	VoteFloor last = {member->raft.last_term, member->raft.last_index};
+
+	if (vote_floor_is_below(last, member->promised))
+		member->promised = last;
+}
+
+void
+check_promise(Model *model, Member *member, const Packet *packet)
+{
+	const Raft *raft = &member->raft;
+	const RaftMessage *answer = &model->update.messages[0];
+
+	if (!model->has_floors)
+		return;
+	if (vote_floor_is_below((VoteFloor){raft->last_term, raft->last_index}, member->promised) &&
+		vote_floor_is_below(raft->vote_floor, member->promised))
+		MODEL_FAIL(model, "member %" PRIu64 " has forgotten that it acknowledged entry %" PRIu64,
+				   member->id, member->promised.index);
+	if (packet != NULL && model->update.message_count > 0 && answer->kind == MESSAGE_VOTE_ANSWER &&
+		!answer->reject &&
+		vote_floor_is_below((VoteFloor){packet->message.log_term, packet->message.index},
+							member->promised))
+		MODEL_FAIL(model,
+				   "member %" PRIu64 " votes for a log without entry %" PRIu64
+				   ", which it has acknowledged",
+				   member->id, member->promised.index);
 }
 
 void

@@ -200,6 +200,7 @@ reset_member(Model *model, uint64_t id)
 	member->batch_hard_state = false;
 	member->is_alive = member->is_paused = member->is_stalled = false;
 	member->finds_lost = 0;
+	member->vote_floor = member->promised = (VoteFloor){0};
 	member->held_in_term = 0;
 	member->installation_count = 0;
 	memset(member->votes, 0, sizeof(member->votes));
@@ -234,7 +235,7 @@ model_reset(Model *model, uint64_t seed)
 	model->carried_entries = 20;
 	model->span_capacity = SPANS;
 	model->now = 0;
-	model->logs_may_be_lost = false;
+	model->logs_may_be_lost = model->has_floors = false;
 	model->failure[0] = '\0';
 }
 
@@ -303,6 +304,7 @@ model_start(Model *model, Member *member)
 					   .options = model->options,
 					   .configuration = &configuration,
 					   .changes = changes,
+					   .vote_floor = member->vote_floor,
 					   .known_runs = known,
 					   .spans = member->spans,
 					   .span_capacity = model->span_capacity,
@@ -320,6 +322,12 @@ model_start(Model *model, Member *member)
 	memset(member->reads, 0, sizeof(member->reads));
 	if (raft_init(&member->raft, &start) != RUSD_OK)
 		MODEL_FAIL(model, "member %" PRIu64 " does not start", member->id);
+	if (model->has_floors)
+	{
+		raft_step(&member->raft, &(RaftEvent){.kind = RAFT_REPAIR_LOGS}, &model->update);
+		raft_step(&member->raft, &(RaftEvent){.kind = RAFT_COMPACTED, .index = member->base_index},
+				  &model->update);
+	}
 	member->is_alive = true;
 	tell_forget(member);
 }
@@ -345,6 +353,52 @@ model_crash(Model *model, Member *member, size_t unsynced_records)
 	member->installation_count = 0;
 	member->is_alive = member->is_paused = member->is_stalled = false;
 	model->counts.crashes++;
+}
+
+static RaftConfiguration
+configuration_at(const Model *model, uint64_t index)
+{
+	RaftConfiguration configuration = model->bootstrap;
+
+	for (uint32_t i = 0; i < model->committed_change_count; i++)
+	{
+		RaftChange change = model->committed[model->committed_changes[i]].change;
+
+		change.index = model->committed_changes[i];
+		if (change.index <= index)
+			(void) raft_configuration_change(&configuration, &change);
+	}
+	return configuration;
+}
+
+void
+model_lose_log(Model *model, Member *member)
+{
+	RaftRun known[RUNS];
+	RaftStart found = {0};
+	VoteFloor floor;
+	uint64_t index;
+
+	Check(!member->is_alive);
+	core_log_recover(member, &found, known);
+	floor = sim_percent(&model->random, 50)
+				? (VoteFloor){found.last_term, found.last_index}
+				: (VoteFloor){found.hard_state.term, VOTE_FLOOR_INFINITE};
+	if (vote_floor_is_below(member->vote_floor, floor))
+		member->vote_floor = floor;
+	index = Min(found.hard_state.commit_index, member->applied_index);
+	index -= sim_below(&model->random, index - member->base_index + 1);
+	member->base_record = 0;
+	core_log_cut(member, 0);
+	core_log_add(member, (Record){.hard_state = {.term = found.hard_state.term,
+												 .vote = found.hard_state.vote}});
+	member->raft.commit_index = member->raft.commit_term = 0;
+	core_log_close_batch(member);
+	member->flushed = member->position;
+	core_log_begin(member, index, model->committed[index].term);
+	member->base = configuration_at(model, index);
+	model->counts.floors++;
+	tell(model, "member %" PRIu64 " loses its log after entry %" PRIu64, member->id, index);
 }
 
 /* ---- what a member does ----------------------------------------------------------------------- */
@@ -384,6 +438,8 @@ add_entries(Model *model, Member *member, const Packet *packet)
 
 	if (first <= member->applied_index)
 		MODEL_FAIL(model, "member %" PRIu64 " overwrites entry %" PRIu64, member->id, first);
+	if (first <= member->last)
+		check_release_promise(member);
 	tell_entries(model, member, first, packet);
 	for (uint64_t index = first; index <= message->last_index; index++)
 		core_log_add(
@@ -408,6 +464,7 @@ model_take_update(Model *model, Member *member, const Packet *packet)
 	}
 	if (packet != NULL && update->append_count > 0)
 		add_entries(model, member, packet);
+	check_promise(model, member, packet);
 	check_reads(model, member);
 	lease_take(model, member);
 	if (update->configured)
@@ -527,12 +584,15 @@ model_flush(Model *model, Member *member, uint64_t position)
 {
 	member->flushed = position;
 	model_step(model, member, &(RaftEvent){.kind = RAFT_FLUSHED, .position = position});
+	/* No message waits for a changed floor, so it may become durable at any time. */
+	if (model->has_floors && sim_percent(&model->random, 50))
+		member->vote_floor = member->raft.vote_floor;
 }
 
 bool
 model_begin_snapshot(Model *model, Member *member)
 {
-	Installation installation = {.configuration = model->bootstrap};
+	Installation installation;
 	const Member *from;
 
 	if (member->raft.snapshot.from == 0 || member->installation_count == INSTALLATIONS)
@@ -542,14 +602,7 @@ model_begin_snapshot(Model *model, Member *member)
 	if (!from->is_alive || installation.index < member->raft.snapshot.index)
 		return false;
 	installation.term = model->committed[installation.index].term;
-	for (uint32_t i = 0; i < model->committed_change_count; i++)
-	{
-		RaftChange change = model->committed[model->committed_changes[i]].change;
-
-		change.index = model->committed_changes[i];
-		if (change.index <= installation.index)
-			(void) raft_configuration_change(&installation.configuration, &change);
-	}
+	installation.configuration = configuration_at(model, installation.index);
 	model_step(model, member,
 			   &(RaftEvent){.kind = RAFT_SNAPSHOT_INSTALLING,
 							.index = installation.index,
@@ -576,6 +629,7 @@ model_end_snapshot(Model *model, Member *member, bool failed)
 					   installation.index);
 		check_discarded(model, member, &installation);
 		core_log_begin(member, installation.index, installation.term);
+		member->promised = (VoteFloor){0};
 		member->base = installation.configuration;
 		member->read_to = member->count;
 		member->applied_index = installation.index;
@@ -759,6 +813,9 @@ model_print(const Model *model, FILE *to)
 		for (uint32_t m = 0; m < raft->configuration.member_count; m++)
 			(void) fprintf(to, " %" PRIu64 "%s", raft->configuration.members[m].id,
 						   kinds[raft->configuration.members[m].is_learner & 3]);
+		if (raft_has_vote_floor(raft))
+			(void) fprintf(to, ", vote floor %" PRIu64 " of term %" PRIu64, raft->vote_floor.index,
+						   raft->vote_floor.term);
 		(void) fprintf(to, "\n");
 	}
 }

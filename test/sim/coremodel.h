@@ -24,10 +24,10 @@
 
 #include "rusd.h"
 
-#include "port/fault.h"
-#include "raft/raft.h"
+#include "base/port/fault.h"
+#include "replication/raft/raft.h"
+#include "replication/witness/talk.h"
 #include "simrandom.h"
-#include "witness/talk.h"
 
 #define MEMBERS 7
 /* Their ids follow those of the members.  Each is added once at most. */
@@ -109,6 +109,8 @@ typedef struct Member
 	uint64_t base_term;
 	size_t base_record;
 	RaftConfiguration base;
+	VoteFloor vote_floor; /* the durable one */
+	VoteFloor promised; /* the highest entry that it has acknowledged and no leader has replaced */
 	/* the state machine: the committed entries up to here */
 	uint64_t applied_index;
 	size_t read_to; /* records taken in */
@@ -172,6 +174,8 @@ typedef struct ModelCounts
 	uint64_t revoked;
 	uint64_t votes;  /* of witnesses */
 	uint64_t losses; /* of one part of a cluster that went on */
+	uint64_t floors;
+	uint64_t blocked; /* seeds that ended because vote floors left no majority */
 } ModelCounts;
 
 typedef struct Model
@@ -194,6 +198,7 @@ typedef struct Model
 	uint64_t kept_alive[INDEX_MAX]; /* by lease: the term of the last leader that said so */
 	uint64_t next_value;
 	bool logs_may_be_lost;
+	bool has_floors;
 	bool cut[MEMBERS][MEMBERS]; /* from, to */
 	uint32_t loss;              /* percent of messages */
 	uint32_t doubling;
@@ -247,6 +252,8 @@ model_member(Model *model, uint64_t id)
 extern void model_start(Model *model, Member *member);
 /* Of what was not flushed, that many records stay, to the end of their batch. */
 extern void model_crash(Model *model, Member *member, size_t unsynced_records);
+/* After a crash: the log is corrupt, and recovery falls back to a checkpoint with a vote floor. */
+extern void model_lose_log(Model *model, Member *member);
 /* What the last step gave out; packet: the message that it took, or NULL. */
 extern void model_take_update(Model *model, Member *member, const Packet *packet);
 extern void model_step(Model *model, Member *member, const RaftEvent *event);
@@ -311,6 +318,11 @@ extern void check_discarded(Model *model, const Member *member, const Installati
 extern void check_reads(Model *model, Member *member);
 /* The member applies that entry. */
 extern void check_committed(Model *model, const Member *member, uint64_t index, const Entry *entry);
+
+/* After a step: by its log or its vote floor, the member stands by what it has acknowledged. */
+extern void check_promise(Model *model, Member *member, const Packet *packet);
+/* A leader has replaced the end of the member's log. */
+extern void check_release_promise(Member *member);
 
 /* A leader says that a member has lost its log. */
 extern void check_lost_log(Model *model, Member *leader);

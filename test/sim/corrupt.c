@@ -7,8 +7,8 @@
 #include "rusd.h"
 
 #include "sim.h"
-#include "wal/segment.h"
-#include "wal/state.h"
+#include "storage/wal/segment.h"
+#include "storage/wal/state.h"
 
 #define BLOCK_BYTES 4096
 /* The WAL writer records its flushed position within a second. */
@@ -91,7 +91,7 @@ set_byte(SimInode *inode, uint64_t offset, uint8_t byte)
 }
 
 /* Flips a bit in the first nonzero byte from `offset` on, because zeros are mostly padding. */
-static void
+static uint64_t
 flip_bit(const Target *target, uint64_t offset, SimRandom *random)
 {
 	SimInode *inode = target->inode;
@@ -99,6 +99,7 @@ flip_bit(const Target *target, uint64_t offset, SimRandom *random)
 	while (offset + 1 < target->used && inode->live[offset] == 0)
 		offset++;
 	set_byte(inode, offset, inode->live[offset] ^ (uint8_t) (1 << sim_below(random, 8)));
+	return offset;
 }
 
 /* The block gets the contents that it has in `old`, or zeros. */
@@ -119,10 +120,12 @@ corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *rando
 
 	if (drawn < 40)
 	{
-		flip_bit(target, target->offset, random);
-		for (uint64_t at = target->offset;
-			 drawn < 20 && (at += 1 + sim_below(random, BLOCK_BYTES)) < target->used;)
-			flip_bit(target, at, random);
+		/* The number of flips depends on unused bytes of pages, which must not affect the run. */
+		SimRandom flips = {sim_random(random)};
+		uint64_t at = flip_bit(target, target->offset, &flips);
+
+		while (drawn < 20 && (at += 1 + sim_below(&flips, BLOCK_BYTES)) < target->used)
+			at = flip_bit(target, at, &flips);
 		return SIM_BIT_FLIPPED;
 	}
 	if (drawn < 60)
@@ -147,6 +150,16 @@ corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *rando
 	return SIM_FILE_LOST;
 }
 
+/* A stale copy looks valid, so it misleads recovery if the other copy is stale or corrupt too. */
+static void
+note_wal_state(SimVolume *volume, bool is_stale, bool is_whole)
+{
+	volume->has_stale_copy |= is_stale;
+	volume->has_stale_wal_state |=
+		volume->has_stale_copy && (is_whole || volume->has_corrupt_wal_state);
+	volume->has_corrupt_wal_state = true;
+}
+
 void
 corrupt_member(Member *member, const PlannedFault *fault)
 {
@@ -159,13 +172,20 @@ corrupt_member(Member *member, const PlannedFault *fault)
 		return;
 	while (choose_target(member, &random, &target))
 	{
-		SimEventKind how =
-			corrupt_target(member->disk, fault->copies[member->number].disk, &target, &random);
 		SimEventKind what = SIM_OTHER_CORRUPTED;
+		SimEventKind how;
 
+		/* Its old contents could bring back entries that the checkers have given up as lost. */
+		if (world->options.is_repairs && member->volume.has_forgotten &&
+			has_prefix(target.name, WAL_FOLDER "/0"))
+			return;
+		repair_note_corruption(member);
+		how = corrupt_target(member->disk, fault->copies[member->number].disk, &target, &random);
+		member->volume.may_lack_data |= how == SIM_FILE_LOST || how == SIM_FILE_TRUNCATED ||
+										strcmp(target.name, CONTROL_FILE) == 0;
 		if (strcmp(target.name, WAL_STATE_NAME) == 0)
 		{
-			member->volume.has_corrupt_wal_state = true;
+			note_wal_state(&member->volume, how == SIM_BLOCK_STALE, target.length > BLOCK_BYTES);
 			what = SIM_WAL_STATE_CORRUPTED;
 		}
 		else if (has_prefix(target.name, WAL_FOLDER "/"))

@@ -12,6 +12,7 @@
 #include "sim.h"
 
 #define DISASTERS_MAX 3
+#define REPAIRS_MAX 6
 /* So long the victims of a disaster may be on their own: enough for an election and some writes. */
 #define SPLIT_NS (4 * SIM_SECOND)
 
@@ -28,6 +29,11 @@ disaster_plan(World *world)
 	uint64_t count = 1 + sim_below(random, DISASTERS_MAX);
 	uint64_t unmounts = world->share.is_wanted ? sim_below(random, 3) : 0;
 
+	if (world->options.is_repairs)
+	{
+		count = sim_percent(random, 30) ? 1 : 2 + sim_below(random, REPAIRS_MAX - 1);
+		unmounts = 0;
+	}
 	if (world->share.is_wanted && sim_percent(random, 20))
 		kind = CHAOS_FORCE;
 	for (uint64_t i = 0; i < count + unmounts; i++)
@@ -37,11 +43,16 @@ disaster_plan(World *world)
 
 		if (is_mixed)
 			kind = kinds[sim_below(random, lengthof(kinds))];
+		if (world->options.is_repairs)
+			kind = CHAOS_CORRUPTION;
 		*fault = (PlannedFault){.class = i < count ? kind : CHAOS_UNMOUNT};
 		fault->at = world->now + SIM_SECOND + sim_below(random, world->options.chaos_ns / 2);
 		fault->length = sim_below(random, world->options.chaos_ns / 3);
 		fault->member = (uint32_t) sim_below(random, world->member_count);
 		fault->argument = sim_random(random);
+		/* A new cluster needs a moment to reach the feature level for repairs. */
+		if (world->options.is_repairs)
+			fault->at += SIM_SECOND;
 		if (fault->class == CHAOS_BLACKOUT)
 			fault->length /= 8;
 		if (fault->class == CHAOS_UNMOUNT)
@@ -205,12 +216,32 @@ strike_member(Member *member, PlannedFault *fault)
 		backup_restore(member);
 }
 
+/* Often the leader, sometimes a member that was added, and otherwise the planned founder. */
+static uint32_t
+choose_victim(World *world, uint32_t planned)
+{
+	uint64_t drawn = sim_below(&world->chaos, 100);
+
+	for (uint32_t i = world->member_count; i-- > 0 && drawn < 40;)
+	{
+		const Member *member = &world->members[i];
+
+		if (member->state == MEMBER_UP &&
+			(drawn < 25 ? member->control.role == ROLE_LEADER : i >= world->first_members))
+			return i;
+	}
+	return planned;
+}
+
 void
 disaster_prepare(World *world, PlannedFault *fault)
 {
-	uint32_t victims = victims_of(world, fault);
+	uint32_t victims;
 	bool needs_copies = fault->class == CHAOS_CORRUPTION || fault->class == CHAOS_ROLLBACK;
 
+	if (world->options.is_repairs)
+		fault->member = choose_victim(world, fault->member);
+	victims = victims_of(world, fault);
 	if (fault->class == CHAOS_UNMOUNT ||
 		(fault->class == CHAOS_FORCE && world->share.is_wanted && sim_percent(&world->chaos, 25)))
 	{
@@ -248,7 +279,7 @@ disaster_strike(World *world, PlannedFault *fault)
 		black_out(world);
 	if (fault->class == CHAOS_UNMOUNT || fault->class == CHAOS_BLACKOUT)
 		return;
-	for (uint32_t i = 0; i < world->first_members; i++)
+	for (uint32_t i = 0; i < world->member_count; i++)
 	{
 		count += victims >> i & 1;
 		if (victims >> i & 1)

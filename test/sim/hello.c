@@ -2,7 +2,7 @@
  * hello.c
  *	  Which members accept links from each other.
  *
- * The decisions are the server's (startup/identity.h and peer_standing()); this file calls them in
+ * The decisions are the server's (history/identity.h and peer_standing()); this file calls them in
  * the order of peer/accept.c.  A link leads one way, and lasts until either member restarts.  Runs
  * without disasters accept all links, so that removed members keep disturbing the cluster.
  *
@@ -10,7 +10,7 @@
  */
 #include "rusd.h"
 
-#include "../../src/backend/peer/peer_int.h"
+#include "../../src/backend/replication/peer/peer_int.h"
 #include "sim.h"
 
 /* The index of the entry that gave the applied state its identity, or 0. */
@@ -92,6 +92,8 @@ shake_hands(Member *from, Member *to, SimHello *link)
 						  to->number + 1);
 		from->must_exit = true;
 	}
+	if (code == PEER_CODE_REMOVED && world->options.is_auto)
+		auto_refuse_removed(from);
 	if (code != 0)
 		return false;
 	link->from_incarnation = from->shm->incarnation;
@@ -130,6 +132,13 @@ hello_connects(Member *from, Member *to)
 	return shake_hands(from, to, link);
 }
 
+void
+hello_reconnect(Member *from, Member *to)
+{
+	to->hellos[from->number].to_incarnation = 0;
+	(void) hello_connects(from, to);
+}
+
 /* Do two different entries of theirs have the same index and the same untagged term? */
 static bool
 untagged_entries_collide(const MemberLog *a, const MemberLog *b)
@@ -160,6 +169,7 @@ hello_delivers(Member *to, const SimParcel *parcel)
 	if (parcel->to_incarnation != to->shm->incarnation ||
 		!is_open(to, &to->hellos[from], parcel->from_incarnation))
 		return false;
+	to->hellos[from].heard_at = world->now;
 	/* A documented limit: before a cluster has its id, a fork may go unnoticed. */
 	if (!history_is_intact(world) && identified_at(to) == 0 &&
 		identified_at(&world->members[from]) == 0 &&

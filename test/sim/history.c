@@ -161,7 +161,7 @@ history_create(World *world)
 						.requests = calloc(REQUEST_PLACES, sizeof(uint32_t)),
 						.refused = calloc(REQUEST_PLACES, sizeof(RequestId))};
 	Check(check->requests != NULL && check->refused != NULL);
-	model_reset(&history->model, world->first_members);
+	model_reset(&history->model, world->options.is_auto ? 0 : world->first_members);
 	return history;
 }
 

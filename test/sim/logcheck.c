@@ -10,12 +10,12 @@
  */
 #include "rusd.h"
 
-#include "ipc/control.h"
-#include "ipc/positions.h"
-#include "ipc/requests.h"
-#include "port/crc32c.h"
+#include "base/ipc/control.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/port/crc32c.h"
 #include "sim.h"
-#include "wal/segment.h"
+#include "storage/wal/segment.h"
 
 #define CHUNK_BYTES (256 * 1024)
 
@@ -441,6 +441,7 @@ take_forced(World *world, Member *member)
 		return;
 	member->history = history_fork(member->history, log->committed_index);
 	member->history->is_replaying = true;
+	member->volume.served_index = 0;
 	member->volume.must_fence |= member->history->model.members[SIM_WITNESS] == MODEL_VOTER;
 	sim_tell(world, member, SIM_FORCED, log->last_index, member->history->number);
 }
@@ -500,7 +501,10 @@ logcheck_started(World *world, Member *member)
 	const NodeRecovered *found = member->shm->recovered;
 	MemberLog *log = &member->log;
 
-	logcheck_installed(world, member, &found->log_begin, 0);
+	/* After corruption, the checkpoint may be older than the last snapshot or than a new WAL. */
+	if (found->log_begin.position >= log->begin.position || !member->volume.is_corrupt)
+		logcheck_installed(world, member, &found->log_begin, 0);
+	repair_take_new_wal(member);
 	if (member->volume.forced_from != 0)
 		take_forced(world, member);
 	check_recovered_end(world, member);
@@ -528,6 +532,7 @@ logcheck_started(World *world, Member *member)
 	if (member->history->is_replaying)
 		finish_forced(world, member);
 	member->volume.kept_index = log->committed_index;
+	repair_check_start(member);
 	if (wal_is_only_voter(found))
 		member_takes_part(member);
 }
@@ -539,6 +544,8 @@ logcheck_checkpoint(World *world, Member *member, uint64_t index)
 	InstallOrder order;
 
 	if (index == log->begin.index && log->flushed >= log->begin.position)
+		return;
+	if (index == member->volume.repaired_index)
 		return;
 	/* That of a snapshot counts before its entries do. */
 	shm_install_read(member->shm, &order);

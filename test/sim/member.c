@@ -10,17 +10,19 @@
  */
 #include "rusd.h"
 
-#include "btree/btree.h"
-#include "ipc/area.h"
-#include "ipc/control.h"
-#include "ipc/latch.h"
-#include "ipc/leases.h"
-#include "ipc/positions.h"
-#include "ipc/requests.h"
-#include "ipc/slot.h"
+#include "base/ipc/area.h"
+#include "base/ipc/control.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/leases.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/startup.h"
+#include "bootstrap/startup/walrepair.h"
 #include "sim.h"
-#include "startup/startup.h"
-#include "store/store.h"
+#include "storage/btree/btree.h"
+#include "storage/store/store.h"
 
 #define FRAMES 512
 #define ENTRY_FRAMES 32
@@ -31,6 +33,7 @@
 #define WINDOW_BYTES (24 * 1024)
 #define CHECKPOINT_NS (4 * SIM_SECOND)
 #define CHECKPOINT_LOG_BYTES (256 * 1024)
+#define SCRUB_NS (3 * SIM_SECOND)
 #define RESERVE_PAGES 16
 /* A member that has exited so often with a fatal error is not restarted. */
 #define EXITS_MAX 2
@@ -46,6 +49,12 @@ member_clock(const Member *member)
 {
 	return member->clock_base +
 		   (member->world->now - member->clock_since) * member->clock_rate / 1000;
+}
+
+int64_t
+member_seconds(const Member *member)
+{
+	return (int64_t) (member_clock(member) / SIM_SECOND);
 }
 
 static uint64_t
@@ -136,6 +145,9 @@ drop_parts(Member *member)
 		wal_writer_destroy(member->walwriter);
 	applier_destroy(member->applier);
 	pager_destroy(member->pager);
+	/* A killed process saves no progress. */
+	free(member->scrubber);
+	member->scrubber = NULL;
 	if (member->checkpointer != NULL)
 		checkpointer_destroy(member->checkpointer);
 	member->consensus = NULL;
@@ -207,14 +219,38 @@ fresh_memory(Member *member)
 	member->world->salt_state = random.state;
 }
 
+/* As the main loops of the processes decide it. */
+static bool
+restarts_for_repair(Member *member, uint32_t actor, Status status)
+{
+	ApplierFailure action;
+
+	if (actor == PROC_WALWRITER && wal_writer_over_limit(member->walwriter) != NULL)
+		return false;
+	if (actor != PROC_APPLIER)
+		return status == RUSD_DAMAGED && (actor == PROC_PAGER || actor == PROC_WALWRITER);
+	action = applier_failure_action(member->shm, member->applier, status);
+	member->drops_store = action == APPLIER_RESTART_WITHOUT_STORE;
+	/* The applier waits for the pager to record the page. */
+	while (action != APPLIER_STOP && pager_step(member->pager) == RUSD_OK)
+		continue;
+	return action != APPLIER_STOP;
+}
+
 /* Only corruption or a forked history may stop a member. */
 static void
 process_fails(Member *member, uint32_t actor, Status status)
 {
 	World *world = member->world;
 
-	if (actor == PROC_RAFT && status == RUSD_DAMAGED &&
-		(world->history_count > 1 || !history_is_intact(world)))
+	/* The first failure ends the node. */
+	if (member->restarts)
+		return;
+	member->restarts = member->volume.is_corrupt && restarts_for_repair(member, actor, status);
+	if (member->restarts)
+		sim_tell(world, member, SIM_RESTARTS, actor, 0);
+	else if (actor == PROC_RAFT && status == RUSD_DAMAGED &&
+			 (world->history_count > 1 || !history_is_intact(world)))
 		sim_tell(world, member, SIM_EXITED_DIVERGED, 0, 0);
 	else if (member->volume.is_corrupt)
 		sim_tell(world, member, SIM_EXITED_CORRUPT, actor, 0);
@@ -290,7 +326,9 @@ member_founding(const Member *member, Founding *founding)
 	World *world = member->world;
 	uint32_t count = member->number < world->first_members ? world->first_entries : 0;
 
-	for (uint32_t i = 0; i < count; i++)
+	if (world->options.is_auto)
+		count = auto_founding(member, founding);
+	for (uint32_t i = 0; i < count && !world->options.is_auto; i++)
 	{
 		/* A witness is added as a learner, and then gets its vote. */
 		bool is_witness = i >= world->first_members;
@@ -317,8 +355,16 @@ start_node(Member *member, char *message, size_t message_size)
 	NodeBootstrap bootstrap = member_founding(member, &founding);
 	bool is_new = !member->volume.has_begun;
 	uint32_t removed;
-	Status status = node_start(member->shm, fs, is_new ? &bootstrap : NULL, message, message_size);
+	RepairPolicy policy = {.now = member_seconds(member),
+						   .is_forced = member->wants_force,
+						   .without_store = member->drops_store};
+	Status status;
 
+	member->drops_store = false;
+	if (!is_new)
+		(void) version_file_repair(fs);
+	status = is_new ? node_start(member->shm, fs, &bootstrap, message, message_size)
+					: node_recover(member->shm, fs, &policy, message, message_size);
 	if (status != RUSD_OK)
 		return status;
 	if (is_new)
@@ -368,6 +414,7 @@ make_parts(Member *member)
 				 .message_bytes = SIM_MESSAGE_BYTES},
 		.quota = quota_of(member),
 		.history_ns = SIM_SECOND,
+		.repairs_data = true,
 		.request_max = consensus_request_max(&shm->layout),
 		.publication = {publication, member_encode(MEMBER_PUBLISH, member->number, 0, 0,
 												   publication, sizeof(publication))}};
@@ -382,26 +429,42 @@ make_parts(Member *member)
 								   chaos_is_left_out(member->world, CHAOS_LOG_REMOVAL), 0,
 								   &member->walwriter);
 	if (status == RUSD_OK)
+		wal_writer_limit_repairs(member->walwriter, 0);
+	if (status == RUSD_OK)
 		status = pager_create(shm, fs, tree_page_is_sane, &member->pager);
 	if (status == RUSD_OK)
+	{
 		status = applier_create(shm, fs, &member->clock, member_access(member, PROC_APPLIER), -1,
 								&member->applier);
+		if (status != RUSD_OK && member->volume.is_corrupt && !member->disk->is_cut)
+			process_fails(member, PROC_APPLIER, status);
+	}
 	if (status == RUSD_OK)
 		status =
 			checkpointer_create(shm, fs, &member->clock, CHECKPOINT_NS / pace_of(member->world),
 								CHECKPOINT_LOG_BYTES, &member->checkpointer);
 	if (status == RUSD_OK)
 		checkpointer_reserve(member->checkpointer, RESERVE_PAGES);
+	if (status == RUSD_OK && member->world->options.disasters)
+		member->scrubber = scrubber_create(shm, fs, &member->clock, member->checkpointer,
+										   member->world->options.seed % 3 == 0 ? SCRUB_NS : 0);
 	return status;
 }
 
-/* A service manager restarts the member, but gives up if the error persists. */
+/* The postmaster restarts the node for a repair.  Otherwise a service manager tries it a few times. */
 static void
 member_exit(Member *member)
 {
+	bool restarts = member->restarts, drops_store = member->drops_store;
+
+	if (restarts)
+		member->down_ns = 10 * SIM_MS;
 	member_end(member, END_KILLED);
-	if (++member->volume.exits >= EXITS_MAX)
-		member->state = MEMBER_GONE;
+	member->drops_store = drops_store;
+	if (restarts || ++member->volume.exits < EXITS_MAX)
+		return;
+	repair_check_giving_up(member);
+	member->state = MEMBER_GONE;
 }
 
 /* --force-new-cluster is refused if the member does not find itself in its Raft log. */
@@ -420,13 +483,14 @@ void
 member_start(Member *member)
 {
 	World *world = member->world;
-	char message[256] = "";
+	char message[768] = "";
 	Status status;
 
 	if (member->corruption_at_start != NULL)
 		corrupt_member(member, member->corruption_at_start);
 	member->corruption_at_start = NULL;
-	member->must_exit = false;
+	member->must_exit = member->restarts = false;
+	member->vote_floor = (VoteFloor){0};
 	fresh_memory(member);
 	status = start_node(member, message, sizeof(message));
 	if (status == RUSD_OK)
@@ -436,6 +500,11 @@ member_start(Member *member)
 		/* The spare segment has served a start before, and there was no room for another one. */
 		sim_tell(world, member, SIM_NO_ROOM_TO_START, 0, 0);
 		member_end(member, END_KILLED);
+		return;
+	}
+	if (status != RUSD_OK && !member->disk->is_cut && member->restarts)
+	{
+		member_exit(member);
 		return;
 	}
 	if (status != RUSD_OK && !member->disk->is_cut)
@@ -463,6 +532,9 @@ member_start(Member *member)
 			 member->log.committed_index);
 	for (uint32_t actor = 0; actor < PROC_ESSENTIAL_COUNT; actor++)
 		world_wake(member, actor, world->now + sim_below(&world->schedule, 2 * SIM_MS));
+	/* They act as the reconciler too, which runs before the member is ready. */
+	if (world->options.is_auto)
+		clients_connect(member);
 }
 
 void
@@ -476,6 +548,7 @@ member_end(Member *member, MemberEnd how)
 	if (member->down_ns != 0)
 		wait = member->down_ns;
 	member->down_ns = 0;
+	member->drops_store = false;
 	clients_drop(member);
 	transfer_drop(member);
 	drop_parts(member);
@@ -595,6 +668,8 @@ run_walwriter(Member *member)
 		world_wake(member, PROC_WALWRITER, member->world->now + sync_time(member));
 		return RUSD_OK;
 	}
+	if (member->world->options.disasters)
+		wal_writer_check_files(member->walwriter);
 	if (member->io_end != 0)
 		atomic_store(&positions->appended, member->io_end);
 	status = wal_writer_step(member->walwriter);
@@ -627,8 +702,10 @@ run_applier(Member *member)
 static Status
 run_checkpointer(Member *member)
 {
-	Status status = checkpointer_step(member->checkpointer);
+	Status status = member->scrubber == NULL ? RUSD_OK : scrubber_step(member->scrubber);
 
+	if (status == RUSD_OK)
+		status = checkpointer_step(member->checkpointer);
 	world_wake(member, PROC_CHECKPOINTER,
 			   after(member, status == RUSD_OK ? 200 * SIM_US : CHECKPOINTER_TICK_NS));
 	return status == RUSD_NO_ROOM ? RUSD_AGAIN : status;

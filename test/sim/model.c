@@ -35,6 +35,7 @@ model_reset(Model *model, uint32_t voters)
 	model->compacted = -1;
 	model->acknowledged = 1;
 	model->configuration_index = 0;
+	model->first_size = 0;
 	memset(model->leases, 0, sizeof(model->leases));
 	reset_members(model, voters);
 }
@@ -253,9 +254,24 @@ judge_change(const History *history, const EntryMember *change, uint8_t *becomes
 			return is == MODEL_LEARNER ||
 				   (is == MODEL_VOTER && (change->member_id == SIM_FIRST_ID + SIM_WITNESS ||
 										  model_count_members(history, MODEL_VOTER) > 1));
+		case MEMBER_DECLARE:
+			*becomes = is;
+			return is == MODEL_VOTER || is == MODEL_LEARNER;
 		default:
 			return false;
 	}
+}
+
+/* Each member of a simulated list has one URL. */
+static uint32_t
+count_declared(const EntryMember *change, const uint8_t *body)
+{
+	const uint8_t *text = body + sizeof(*change) + sizeof(uint32_t);
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < change->name_length; i++)
+		count += text[i] == '=';
+	return count;
 }
 
 /* The entries that the first members begin with tell what they know already. */
@@ -273,6 +289,8 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	{
 		model->configuration_index = index;
 		model->members[number] = MODEL_VOTER;
+		if (change.action == MEMBER_DECLARE_FIRST)
+			model->first_size = count_declared(&change, body);
 		return;
 	}
 	if (change.judged_at != model->configuration_index || !judge_change(history, &change, &becomes))
@@ -285,6 +303,8 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);
+	if (model_count_members(history, MODEL_VOTER) >= model->first_size)
+		model->first_size = 0;
 	operator_note_change(history, number, change.action);
 	if (change.action == MEMBER_ADD && number != SIM_WITNESS && !history->is_replaying)
 		member_join(history, number);

@@ -1,9 +1,11 @@
 # Simulations; one seed repeats a run.
 #
 #	make check-sim                  SEEDS=2000 FIRST=1 JOBS=2: clusters of the node's real parts (doc/simulator.md)
-#	make check-sim FAULT=name       the same with a mistake switched in (src/include/port/faultlist.h)
+#	make check-sim FAULT=name       the same with a mistake switched in (src/include/base/port/faultlist.h)
 #	make check-sim-disasters        SEEDS=2000 FIRST=1 JOBS=2: corruption, lost volumes, restores, forced clusters
-#	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone
+#	make check-sim-repairs          SEEDS=2000 FIRST=1 JOBS=2: corruption that members must repair by themselves
+#	make check-sim-auto             SEEDS=2000 FIRST=1 JOBS=2: --initial-cluster-state=auto with scaling and lost volumes
+#	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone, also with lost logs
 #	make check-scenarios            named scenarios of the core, told and compared
 #	make check-mutations-core       each mistake that lies in the core is caught there
 #	make check-mutations            each mistake is caught where mutations.txt says
@@ -13,8 +15,8 @@
 #	make check-sim-wal-long         200,000 seeds
 #	build/<variant>/test/sim/test_wal_crash --first 4711 --seeds 1     repeats one
 
-SIM_OBJS := $(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c src/backend/wal/*.c src/backend/format/*.c \
-	src/backend/ipc/*.c src/backend/utils/*.c src/backend/port/*.c)))
+SIM_OBJS := $(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/storage/wal/*.c src/backend/base/format/*.c \
+	src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c)))
 
 $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/test/sim/simdisk.o $(SIM_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS) -lm
@@ -22,7 +24,7 @@ $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/te
 # ---- whole clusters: doc/simulator.md ----
 SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o observe.o client.o workload.o chaos.o model.o \
 	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o \
-	disaster.o corrupt.o backup.o hello.o share.o operator.o)
+	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o)
 
 $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
@@ -38,17 +40,18 @@ endif
 check-sim: $(SIMULATOR)
 	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
 
-check-sim-disasters: $(SIMULATOR)
-	@test/run-tap -v -t 3600 "$< --disasters --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
+check-sim-disasters check-sim-repairs check-sim-auto: $(SIMULATOR)
+	@test/run-tap -v -t 3600 "$< --$(@:check-sim-%=%) --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
 
 CORE_OBJS := $(addprefix $(BUILD)/,test/sim/coremodel.o test/sim/corecheck.o test/sim/corelease.o test/sim/corelog.o test/sim/coretell.o \
-	test/unit/check_failed.o src/backend/witness/record.o src/backend/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/raft/*.c)))
+	test/unit/fixtures/check_failed.o src/backend/replication/witness/record.o src/backend/replication/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/base/format/membership.c)))
 
 $(BUILD)/test/sim/test_raft_core: $(BUILD)/test/sim/test_raft_core.o $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
 
 check-sim-raft: $(BUILD)/test/sim/test_raft_core
-	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),200) --first $(FIRST)"
+	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),200) --first $(FIRST)" \
+		"$< --seeds $(or $(SEEDS),100) --first $(FIRST) --lost-logs"
 
 $(BUILD)/test/sim/test_raft_scenarios: $(addprefix $(BUILD)/test/sim/,test_raft_scenarios.o scenario.o logplays.o memberplays.o witnessplays.o) $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
@@ -92,4 +95,4 @@ check-sim-wal: $(BUILD)/test/sim/test_wal_crash
 check-sim-wal-long: $(BUILD)/test/sim/test_wal_crash
 	@test/run-tap -t 3600 "$< --seeds 200000"
 
-.PHONY: check-sim check-sim-disasters check-sim-long check-sim-raft check-sim-raft-long check-scenarios check-mutations-core check-mutations check-mutations-unit check-sim-compilers check-sim-wal check-sim-wal-long
+.PHONY: check-sim check-sim-auto check-sim-disasters check-sim-repairs check-sim-long check-sim-raft check-sim-raft-long check-scenarios check-mutations-core check-mutations check-mutations-unit check-sim-compilers check-sim-wal check-sim-wal-long

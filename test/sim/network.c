@@ -10,10 +10,10 @@
  */
 #include "rusd.h"
 
-#include "ipc/latch.h"
-#include "ipc/positions.h"
-#include "ipc/slot.h"
-#include "port/fault.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/slot.h"
+#include "base/port/fault.h"
 #include "sim.h"
 
 /* Proposals that wait to be sent; the longest one. */
@@ -57,7 +57,8 @@ network_add_witness(World *world, uint64_t salt)
 	SimRandom random = {salt};
 	SimWitness *witness = &world->witness;
 
-	*witness = (SimWitness){.is_there = world->first_members % 2 == 0 && sim_percent(&random, 70),
+	*witness = (SimWitness){.is_there = world->first_members % 2 == 0 &&
+										(sim_percent(&random, 70) || world->options.is_repairs),
 							.has_record = true,
 							.lost_at = UINT64_MAX,
 							.salt = salt};
@@ -408,6 +409,12 @@ peer_snapshot_fetched(PeerOps *self, uint64_t *index, uint64_t *term,
 }
 
 static bool
+peer_repair_fetched(PeerOps *self, RepairReport *report)
+{
+	return transfer_repair_fetched(member_of(self), report);
+}
+
+static bool
 peer_snapshot_sent(PeerOps *self, uint64_t *member, bool *failed)
 {
 	return transfer_sent(member_of(self), member, failed);
@@ -519,6 +526,7 @@ network_connect(Member *member)
 							  .is_connected = peer_is_connected,
 							  .snapshot_wanted = peer_snapshot_wanted,
 							  .snapshot_fetched = peer_snapshot_fetched,
+							  .repair_fetched = peer_repair_fetched,
 							  .snapshot_sent = peer_snapshot_sent};
 }
 

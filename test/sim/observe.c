@@ -6,11 +6,11 @@
  */
 #include "rusd.h"
 
-#include "ipc/control.h"
-#include "ipc/positions.h"
-#include "ipc/requests.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
+#include "base/ipc/control.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
 #include "sim.h"
 
 static void
@@ -25,6 +25,16 @@ look_at_control(Member *member)
 					  now->term, before.term);
 	if (now->ready && !before.ready)
 		sim_tell(world, member, SIM_READY, 0, 0);
+	if (now->ready && member->history->model.first_size != 0)
+		sim_violation(world, member, "a new cluster serves at its declared size",
+					  "it is ready before there are %u voters", member->history->model.first_size);
+	if (now->ready && member->seen_applied < member->volume.served_index &&
+		history_is_intact(world))
+		sim_violation(world, member, "revisions never go back",
+					  "it serves entry %" PRIu64 " after entry %" PRIu64, member->seen_applied,
+					  member->volume.served_index);
+	if (now->ready)
+		member->volume.served_index = member->seen_applied;
 	if (now->ready && !before.ready)
 		clients_connect(member);
 	if (now->role == before.role && now->term == before.term && now->leader_id == before.leader_id)
@@ -52,6 +62,11 @@ look_at_install(Member *member)
 	member->seen_generation = generation;
 	shm_install_read(member->shm, &order);
 	member->installed_at = member->world->now;
+	if (order.keeps_log)
+	{
+		repair_take_store(member, order.index, order.term);
+		return;
+	}
 	logcheck_installed(
 		member->world, member,
 		&(LogBegin){.position = order.log_begin, .index = order.index, .term = order.term},
@@ -68,10 +83,15 @@ look_at_applied(Member *member)
 
 	if (applied == member->seen_applied)
 		return;
+	if (applied < member->seen_applied)
+		sim_violation(world, member, "revisions never go back",
+					  "entry %" PRIu64 " is applied after entry %" PRIu64, applied,
+					  member->seen_applied);
 	member->seen_applied = applied;
 	shm_root_read(member->shm, &root);
 	sim_tell(world, member, SIM_APPLIED, applied, (uint64_t) root.revision);
-	if (applied > member->log.committed_index)
+	/* A repair may install an entry from the middle of a batch that is only partly committed. */
+	if (applied > Max(member->log.committed_index, member->volume.repaired_index))
 	{
 		sim_violation(world, member, "applied <= committed",
 					  "entry %" PRIu64 " is applied, %" PRIu64 " is committed", applied,
@@ -126,6 +146,7 @@ observe(Member *member, uint32_t actor)
 	if (actor == PROC_RAFT)
 	{
 		look_at_control(member);
+		repair_look_at_floor(member);
 		logcheck_leader(member);
 		logcheck_configuration(world, member);
 		logcheck_changes(world, member,

@@ -2,16 +2,16 @@
  * operator.c
  *	  An operator who repairs the cluster after the disasters of a run.
  *
- * The operator keeps one history, and replaces the members that refuse to run, report corruption,
- * or belong to another history.  Without a quorum it forces a new cluster, and without any member it
- * restores the backup.  It does nothing about a cluster that merely fails to make progress: that is
- * a violation of liveness.
+ * The operator keeps one history, and replaces the members that refuse to run, cannot repair their
+ * store, or belong to another history.  Without a quorum it forces a new cluster, and without any
+ * member it restores the backup.  It does nothing about a cluster that merely fails to make progress:
+ * that is a violation of liveness.
  *
  * test/sim/operator.c
  */
 #include "rusd.h"
 
-#include "ipc/condition.h"
+#include "base/ipc/condition.h"
 #include "sim.h"
 
 /* Members of different histories get this long to meet before the operator steps in. */
@@ -42,6 +42,7 @@ retire(Member *member, SimEventKind reason)
 	if (member->state == MEMBER_UP)
 		member_end(member, END_KILLED);
 	member->state = MEMBER_GONE;
+	member->world->admin.has_helped = true;
 	note_action(member->world);
 }
 
@@ -50,6 +51,7 @@ operator_force(Member *member)
 {
 	if (member->state == MEMBER_UP)
 		member_end(member, END_KILLED);
+	member->world->admin.has_helped = true;
 	member->wants_force = member->volume.has_begun;
 }
 
@@ -59,7 +61,9 @@ static uint64_t
 rank_of(const Member *member)
 {
 	return (uint64_t) (member->state == MEMBER_UP && member->control.role == ROLE_LEADER) << 48 |
-		   (uint64_t) member->history->number << 32 | member->log.committed_index;
+		   (uint64_t) member->history->number << 33 |
+		   (uint64_t) (member->state == MEMBER_UP && !repair_is_pending(member)) << 32 |
+		   member->log.committed_index;
 }
 
 /* The member whose history is kept: a leader if possible, else the most advanced one. */
@@ -94,7 +98,10 @@ retire_unfit(World *world)
 			 conditions.is_raised[CONDITION_WAL_CORRUPT]) &&
 			!member->volume.is_corrupt)
 			sim_violation(world, member, "no false alarm", "an intact member reports corruption");
-		if (conditions.is_raised[CONDITION_DATA_CORRUPT])
+		if (conditions.is_raised[CONDITION_REPAIR_DISABLED])
+			repair_check_giving_up(member);
+		if (conditions.is_raised[CONDITION_REPAIR_DISABLED] ||
+			(conditions.is_raised[CONDITION_REPAIR_NO_SOURCE] && !repair_has_source(member)))
 			retire(member, SIM_RETIRED_CORRUPT);
 		else if (member->history != world->history &&
 				 (!model_has_member(world->history, i) ||
@@ -103,9 +110,9 @@ retire_unfit(World *world)
 	}
 }
 
-/* Could the members that are gone be the reason for a lack of progress? */
+/* Could vote floors, or the members that are gone, be the reason for a lack of progress? */
 static bool
-may_lack_quorum(const World *world)
+may_lack_quorum(World *world)
 {
 	const Model *model = &world->history->model;
 	uint32_t voters = model_count_members(world->history, MODEL_VOTER) +
@@ -120,6 +127,11 @@ may_lack_quorum(const World *world)
 		has_lost |= member->state == MEMBER_GONE && model->members[i] != MODEL_NO_MEMBER;
 		informed += model->members[i] == MODEL_VOTER && is_running(member) &&
 					member->control.configuration_index == model->configuration_index;
+	}
+	if (repair_floors_may_block(world))
+	{
+		sim_tell(world, NULL, SIM_FLOORS_BLOCK, 0, 0);
+		return true;
 	}
 	return !history_is_intact(world) || (has_lost && 2 * informed <= voters);
 }
@@ -194,7 +206,7 @@ operator_free_number(const History *history)
 {
 	World *world = history->world;
 
-	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
+	for (uint32_t i = 0; i < SIM_ADDABLE; i++)
 	{
 		const History **owner = &world->admin.added_by[i];
 
@@ -215,13 +227,21 @@ operator_note_change(History *history, uint32_t number, MemberAction action)
 
 	if (!world->options.disasters || history->is_replaying)
 		return;
+	if (world->options.is_auto)
+	{
+		scale_note_change(world, number);
+		return;
+	}
 	if (number == SIM_WITNESS && action == MEMBER_PROMOTE)
 		share_check_promotion(history);
 	if (number == SIM_WITNESS || !world->healed)
 		return;
 	note_action(world);
 	if (action == MEMBER_REMOVE && world->members[number].state == MEMBER_GONE)
+	{
 		world->admin.replacements++;
+		world->admin.has_helped = true;
+	}
 	if (action == MEMBER_ADD && world->admin.replacements > 0)
 	{
 		world->admin.replacements--;
@@ -247,7 +267,8 @@ operator_choose(const Member *member, ClientOp *op)
 	ModelMember witness = history->model.members[SIM_WITNESS];
 	uint32_t number;
 
-	if (member->control.role != ROLE_LEADER || world->now < world->admin.change_at)
+	if (world->options.is_auto || member->control.role != ROLE_LEADER ||
+		world->now < world->admin.change_at)
 		return false;
 	world->admin.change_at = world->now + CHANGE_EVERY_NS;
 	if (!world->healed)

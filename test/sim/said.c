@@ -6,7 +6,7 @@
  */
 #include "rusd.h"
 
-#include "ipc/control.h"
+#include "base/ipc/control.h"
 #include "sim.h"
 
 /* ---- leaders ---- */

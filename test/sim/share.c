@@ -10,9 +10,10 @@
  */
 #include "rusd.h"
 
-#include "ipc/requests.h"
+#include "base/ipc/requests.h"
+#include "replication/history/fence.h"
+#include "replication/history/identity.h"
 #include "sim.h"
-#include "startup/fence.h"
 
 #define WITNESS_ID (SIM_FIRST_ID + SIM_WITNESS)
 #define SHARED SIM_MEMBERS /* the number of the real directory */
@@ -44,6 +45,7 @@ note_update(Member *member, uint32_t directory, bool creates)
 		sim_tell(world, member, directory == SHARED ? SIM_RECORD_CREATED : SIM_RECORD_MISPLACED, 0,
 				 0);
 	world->share.has_record = true;
+	snprintf(world->share.name, sizeof(world->share.name), "%s", member->asker.talk.name);
 	world->share.updated_by |= 1u << member->number;
 }
 
@@ -82,6 +84,31 @@ share_check_promotion(const History *history)
 			sim_violation(world, NULL, "one witness record",
 						  "the witness is promoted, but m%u has never updated its record", i + 1);
 	}
+}
+
+bool
+share_stands_for(const Member *member)
+{
+	World *world = member->world;
+	WitnessRecord record = {0};
+
+	for (const ShareRecord *stored = world->share.directories[SHARED]; stored->name[0] != '\0';
+		 stored++)
+	{
+		if (strcmp(stored->name, world->share.name) == 0)
+			(void) witness_text_read(stored->stored.text, strlen(stored->stored.text), &record);
+	}
+	for (uint32_t i = 0; i < world->member_count; i++)
+	{
+		const Member *other = &world->members[i];
+		const MemberLog *log = &other->log;
+		uint64_t term = log->count > 0 ? log->records[log->count - 1].term : log->begin.term;
+
+		if (other != member && other->state == MEMBER_UP &&
+			world->history->model.members[i] == MODEL_VOTER && sim_term_counter(term) > record.term)
+			return false;
+	}
+	return record.member == member->id;
 }
 
 /* ---- a member's link ---- */

@@ -17,6 +17,8 @@
  *	  logcheck.c	the logs, watched from outside; checks of consensus
  *	  history.c		committed entries, and the forks that disasters cause
  *	  disaster.c	faults beyond Raft, with corrupt.c, backup.c, hello.c, share.c and operator.c
+ *	  repair.c		checks of vote floors and of repaired files
+ *	  auto.c		hosts under automatic membership; scale.c what happens to them
  *	  trace.c		telling, counting, hashing
  *	  simulator.c	seeds, processes, cutting down
  *
@@ -25,26 +27,28 @@
 #ifndef SIM_H
 #define SIM_H
 
-#include "applier/applier.h"
-#include "consensus/consensus.h"
-#include "consensus/peers.h"
-#include "format/entry.h"
-#include "ipc/control.h"
-#include "ipc/question.h"
-#include "ipc/ring.h"
-#include "ipc/slot.h"
-#include "pagecache/checkpoint.h"
+#include "base/format/entry.h"
+#include "base/ipc/control.h"
+#include "base/ipc/question.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/slot.h"
+#include "bootstrap/startup/startup.h"
+#include "replication/consensus/consensus.h"
+#include "replication/consensus/peers.h"
+#include "replication/history/identity.h"
+#include "replication/witness/check.h"
+#include "replication/witness/talk.h"
 #include "simdisk.h"
 #include "simterm.h"
-#include "startup/identity.h"
-#include "startup/startup.h"
-#include "store/snapshot.h"
-#include "wal/recovery.h"
-#include "wal/wal.h"
-#include "witness/check.h"
-#include "witness/talk.h"
+#include "storage/applier/applier.h"
+#include "storage/checkpointer/scrubber.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/store/snapshot.h"
+#include "storage/wal/recovery.h"
+#include "storage/wal/wal.h"
 
-#define SIM_MEMBERS 9 /* seven to begin with, and some that are added */
+#define SIM_MEMBERS 30 /* under automatic membership, each candidate id takes one */
+#define SIM_ADDABLE 9  /* otherwise: seven to begin with, and some that are added */
 #define SIM_FIRST_ID 0x1000
 /* The witness has the id and the number behind those of all members. */
 #define SIM_WITNESS SIM_MEMBERS
@@ -69,6 +73,8 @@ typedef struct World World;
 typedef struct Member Member;
 typedef struct History History;
 typedef struct PlannedFault PlannedFault;
+typedef struct SimHosts SimHosts;
+typedef struct SimOptions SimOptions;
 
 /* ---- trace.c ------------------------------------------------------------------------------ */
 typedef enum SimEventKind
@@ -95,7 +101,8 @@ extern void sim_violation(World *world, const Member *member, const char *checke
 						  const char *format, ...) printf_like(4, 5);
 /* Adds up counts of a run; prints which kinds did not happen, and how many those are. */
 extern void trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace);
-extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], bool disasters);
+extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options);
+extern void trace_print_repairs(const uint64_t sums[SIM_EVENT_COUNT]);
 extern void trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT]);
 
 /* ---- the logs, watched: logcheck.c ---------------------------------------------------------- */
@@ -128,15 +135,17 @@ typedef struct MemberLog
 	uint64_t last_index;
 	uint64_t term_first_end;     /* end of the first entry of the last term in it */
 	uint64_t committed_by_flush; /* as last seen */
-	LogBegin begin;              /* of an installed snapshot */
+	LogBegin begin;              /* of an installed snapshot or a new WAL */
 	uint64_t changes[4]; /* indexes of changes of the configuration that are not committed */
 	uint32_t change_count;
 	/* Recovery must notice any loss before `unambiguous`.  `aging` is its next value. */
 	uint64_t unambiguous;
 	uint64_t aging;
 	uint64_t aging_since;
-	HardState hard_state; /* the newest term and vote in the WAL */
-	uint64_t vote_end;    /* of the batch that has changed them */
+	HardState hard_state;   /* the newest term and vote in the WAL */
+	uint64_t vote_end;      /* of the batch that has changed them */
+	uint64_t first_segment; /* of the present WAL */
+	VoteFloor promised;     /* the last entry of a replaced WAL, until the new one reaches it */
 	/* what the member has told others, in all its lives */
 	uint64_t said_term;
 	uint64_t said_vote_term;
@@ -241,6 +250,7 @@ typedef struct Model
 	int64_t compacted;
 	int64_t acknowledged; /* the highest revision that any answer has told */
 	uint64_t configuration_index;
+	uint32_t first_size;              /* the declared size of a new cluster, until it is reached */
 	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
 	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */
@@ -449,7 +459,9 @@ typedef struct SimTransfer /* to a member */
 	struct TransferSend *send; /* in a slot of the sender */
 	uint32_t slot;
 	PageAccess access;
-	bool fetched; /* not reported yet */
+	uint64_t repair;     /* ShmRequests.repair_attempt when it began */
+	RepairReport report; /* not taken yet, unless its attempt is 0 */
+	bool fetched;        /* not reported yet */
 	uint64_t fetched_index;
 	uint64_t fetched_term;
 	RaftConfiguration configuration;
@@ -466,6 +478,7 @@ typedef enum SentReport
 extern void transfer_want(Member *member, uint64_t from, uint64_t index);
 extern bool transfer_fetched(Member *member, uint64_t *index, uint64_t *term,
 							 RaftConfiguration *configuration);
+extern bool transfer_repair_fetched(Member *member, RepairReport *report);
 extern bool transfer_sent(Member *member, uint64_t *to, bool *failed);
 extern void transfer_step(Member *member);
 /* The member ends. */
@@ -479,10 +492,18 @@ typedef struct SimVolume
 	bool is_corrupt;
 	bool has_corrupt_wal;
 	bool has_corrupt_wal_state;
+	bool has_stale_copy;
+	bool has_stale_wal_state; /* it may have only stale copies */
+	bool may_lack_data; /* the data file may be gone, or an old control record may name another */
+	bool is_repairable; /* the feature level and the members allowed it at the first corruption */
+	uint32_t corruptions;
+	uint32_t wal_repairs;
 	bool is_behind;     /* it may lack what the member has promised, */
 	bool has_forgotten; /* and the member has taken part since */
 	bool must_fence;
 	uint32_t exits;
+	uint64_t repaired_index;  /* of the last store that a repair has installed */
+	uint64_t served_index;    /* the highest that it has applied while it served clients */
 	uint64_t kept_index;      /* the commit index that it fell back to */
 	uint64_t forced_from;     /* --force-new-cluster may have written from this WAL position on */
 	History *fetched_history; /* of the last Raft snapshot that was fetched */
@@ -510,6 +531,25 @@ extern void corrupt_check_flush(Member *member, uint64_t flushed);
 /* Recovery has accepted a corrupt WAL that lacks flushed batches from `position` on. */
 extern void corrupt_check_loss(Member *member, uint64_t position);
 
+/* After a start.  If recovery has replaced the WAL, forgets the member's records. */
+extern void repair_take_new_wal(Member *member);
+extern void repair_check_start(Member *member);
+/* After each step of raft. */
+extern void repair_look_at_floor(Member *member);
+/* A repair has installed the store as of this entry. */
+extern void repair_take_store(Member *member, uint64_t index, uint64_t term);
+/* The member fetches a snapshot for a repair. */
+extern void repair_check_old_data(Member *member);
+/* Before a file of the member is corrupted. */
+extern void repair_note_corruption(Member *member);
+/* The member will not run again because of corruption. */
+extern void repair_check_giving_up(Member *member);
+extern bool repair_is_pending(const Member *member);
+/* Is there a member whose store could replace that of this one? */
+extern bool repair_has_source(const Member *member);
+/* Could vote floors be the reason why there is no leader? */
+extern bool repair_floors_may_block(World *world);
+
 typedef struct SimBackup
 {
 	uint8_t *bytes; /* NULL: there is none */
@@ -531,12 +571,14 @@ typedef struct SimHello
 	uint64_t to_incarnation;
 	HistoryIdentity identity; /* of the sender, when it connected */
 	bool is_settled;
+	uint64_t heard_at; /* the last message has arrived */
 } SimHello;
 
 /* Checks the comparison of their histories, without any effect on them. */
 extern void hello_check(const Member *from, const Member *to);
 /* Is there a link?  Tries to open one if not. */
 extern bool hello_connects(Member *from, Member *to);
+extern void hello_reconnect(Member *from, Member *to);
 /* Is the link still open on which the parcel was sent? */
 extern bool hello_delivers(Member *to, const SimParcel *parcel);
 
@@ -550,8 +592,9 @@ typedef struct SimShare
 {
 	bool is_wanted;
 	bool has_record;
-	bool is_fenced;      /* a forced member has stopped warning */
-	uint32_t updated_by; /* a bit for each member */
+	char name[WITNESS_NAME_MAX]; /* of the record */
+	bool is_fenced;              /* a forced member has stopped warning */
+	uint32_t updated_by;         /* a bit for each member */
 	/* The bare mount point of each member, then the share; each has the record and confirmations. */
 	ShareRecord directories[SIM_MEMBERS + 1][SIM_MEMBERS + 1];
 } SimShare;
@@ -570,11 +613,14 @@ typedef struct SimAsker
 extern void share_connect(Member *member);
 extern void share_ask(Member *member, const RaftMessage *question);
 extern void share_step(World *world);
+/* Does the record name this member, and does no other one have an entry of a later term? */
+extern bool share_stands_for(const Member *member);
 extern void share_check_promotion(const History *history);
 
 typedef struct SimOperator
 {
 	uint64_t acted_at;
+	bool has_helped;       /* it has stopped, removed or forced a member */
 	uint64_t change_at;    /* no membership change is requested before */
 	uint32_t replacements; /* members that are still to be added */
 	const History *added_by[SIM_MEMBERS];
@@ -627,6 +673,7 @@ struct Member
 	WalWriter *walwriter;
 	Applier *applier;
 	Checkpointer *checkpointer;
+	Scrubber *scrubber; /* only with disasters */
 	Pager *pager;
 	SimActor actors[SIM_ACTORS];
 	Client clients[SIM_CLIENTS];
@@ -641,13 +688,18 @@ struct Member
 	History *history; /* holds all that it has committed */
 	SimVolume volume;
 	uint32_t volume_number;
+	uint32_t host;
+	uint64_t paused_until;
 	SimHello hellos[SIM_MEMBERS]; /* of the links to this member */
 	SimAsker asker;
 	const PlannedFault *corruption_at_start;
 	bool is_unmounted; /* it does not see the share of the witness */
 	bool wants_force;  /* it starts with --force-new-cluster */
 	bool must_exit;    /* a process has hit a fatal error */
+	bool restarts;     /* that error is one after which the postmaster restarts the node */
+	bool drops_store;  /* it starts without its store */
 	/* as last seen, to tell what is new */
+	VoteFloor vote_floor;
 	ControlState control;
 	ControlState control_before; /* of raft's step before */
 	uint64_t seen_applied;
@@ -668,7 +720,7 @@ extern void member_join(History *history, uint32_t number);
 /* EntryHeader and EntryMember with its strings, as backends make them; returns its length. */
 extern uint32_t member_encode(MemberAction action, uint32_t number, uint32_t is_learner,
 							  uint64_t judged_at, uint8_t *buffer, size_t size);
-#define SIM_MEMBER_ENTRY_BYTES 160
+#define SIM_MEMBER_ENTRY_BYTES 256
 typedef struct Founding
 {
 	InitialEntry entries[SIM_MEMBERS];
@@ -703,8 +755,32 @@ extern void member_run(Member *member, uint32_t actor);
 /* observe.c: after a step of that actor. */
 extern void observe(Member *member, uint32_t actor);
 extern uint64_t member_clock(const Member *member);
+extern int64_t member_seconds(const Member *member);
 extern void member_set_clock_rate(Member *member, uint64_t rate);
 extern const char *member_role(const Member *member);
+
+/* ---- automatic membership: auto.c, scale.c ---------------------------------------------------- */
+extern void auto_begin(World *world);
+extern void auto_tick(World *world);
+extern void auto_move_probe(World *world, uint32_t number);
+/* Another member has told this one that it was removed. */
+extern void auto_refuse_removed(Member *member);
+/* Fills in the entries with which the member begins, and returns their number. */
+extern uint32_t auto_founding(const Member *member, Founding *founding);
+/* A step of the member's reconciler.  Returns true if it has filled in a membership change. */
+extern bool auto_choose(Member *member, Client *client, ClientOp *op);
+
+/* Plans the losses of volumes. */
+extern void scale_plan(World *world);
+/* Returns false if the fault is an ordinary one, which now names the member on its host. */
+extern bool scale_strike(World *world, PlannedFault *fault);
+/* A change of that member was committed. */
+extern void scale_note_change(World *world, uint32_t number);
+/* The membership change has succeeded. */
+extern void scale_take_reply(Member *member, const ClientOp *op);
+extern void scale_resize(World *world, uint32_t size);
+/* Takes the place of operator_step().  Are exactly the declared hosts voters? */
+extern bool scale_is_settled(World *world);
 
 /* ---- faults: chaos.c --------------------------------------------------------------------------- */
 typedef enum FaultClass
@@ -771,6 +847,9 @@ typedef enum WorldEventKind
 	EVENT_ARRIVAL,
 	EVENT_TRANSFER,
 	EVENT_SHARE,
+	EVENT_HOSTS,
+	EVENT_PROBE,
+	EVENT_RESIZE,
 	EVENT_HEAL,
 	EVENT_CHECK /* is there progress? */
 } WorldEventKind;
@@ -784,17 +863,19 @@ typedef struct WorldEvent
 	uint32_t argument;
 } WorldEvent;
 
-typedef struct SimOptions
+struct SimOptions
 {
 	uint64_t seed;
 	bool narrate;
 	bool disasters;
+	bool is_auto;         /* implies `disasters`, but has other ones */
+	bool is_repairs;      /* implies `disasters`, and has only corruption */
 	uint64_t chaos_ns;    /* faults and operations end then */
 	uint32_t without;     /* bits of FaultClass: left out */
 	uint32_t fault_limit; /* only so many of the planned faults */
 	uint32_t op_percent;  /* of the operations */
 	uint32_t members;     /* 0: the seed says */
-} SimOptions;
+};
 
 struct World
 {
@@ -814,7 +895,8 @@ struct World
 	SimShare share;
 	SimBackup backup;
 	SimOperator admin;
-	uint32_t split; /* these members, a bit for each, are cut off from the others */
+	SimHosts *hosts; /* NULL without automatic membership */
+	uint32_t split;  /* these members, a bit for each, are cut off from the others */
 	uint64_t split_until;
 	uint64_t cluster_id;
 	uint64_t op_gap; /* mean time between two operations of a client */

@@ -13,8 +13,8 @@
 #ifndef SIMDISK_H
 #define SIMDISK_H
 
-#include "port/clock.h"
-#include "port/fs.h"
+#include "base/port/clock.h"
+#include "base/port/fs.h"
 #include "simrandom.h"
 
 #define SIM_SECTOR 512

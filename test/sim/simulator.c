@@ -2,7 +2,7 @@
  * simulator.c
  *	  Seeds: runs them in processes side by side, counts, and cuts down those that fail.
  *
- *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME] [--disasters]
+ *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME] [--disasters | --repairs | --auto]
  *		simulator --seed S [--trace] [what cutting down has found]
  *
  * A process that dies takes one seed with it, which counts as failed.  So does a seed that never ends.
@@ -20,12 +20,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "port/fault.h"
+#include "base/port/fault.h"
+#include "base/utils/log.h"
 #include "sim.h"
-#include "utils/log.h"
 
 #define CHAOS_NS (42 * SIM_SECOND)
 #define DISASTERS_NS (9 * SIM_SECOND)
+#define AUTO_NS (15 * SIM_SECOND)
 #define JOBS_MAX 64
 /* So many failing seeds are cut down; more are only named. */
 #define CUT_DOWN_MAX 2
@@ -273,7 +274,7 @@ cut_down(const Range *range, uint64_t seed)
 			printf(" --without %s", chaos_class_name((FaultClass) class));
 	}
 	if (options.disasters)
-		printf(" --disasters");
+		printf(options.is_auto ? " --auto" : options.is_repairs ? " --repairs" : " --disasters");
 	if (options.members != 0)
 		printf(" --members %u", options.members);
 	if (range->fault != NULL)
@@ -337,7 +338,9 @@ run_range(Range *range)
 	if (range->counts)
 		trace_print_counts(sum->counts);
 	if (range->seeds >= COMPLETE_SEEDS && range->fault == NULL)
-		missing = trace_missing(sum->counts, range->options.disasters);
+		missing = trace_missing(sum->counts, &range->options);
+	if (range->options.is_repairs)
+		trace_print_repairs(sum->counts);
 	printf("# %" PRIu64 " steps, %" PRIu64 " entries committed, hash %016" PRIx64 "\n", sum->steps,
 		   sum->commits, sum->hash);
 	printf("%" PRIu64 " passed, %" PRIu64 " failed\n", sum->passed, sum->failed + missing);
@@ -362,7 +365,7 @@ switch_fault(const char *name)
 	static const char *const names[] = {
 		"none",
 #define RUSD_FAULT(name, text) #name,
-#include "port/faultlist.h"
+#include "base/port/faultlist.h"
 #undef RUSD_FAULT
 	};
 
@@ -427,9 +430,13 @@ take_option(Command *command, int option, const char *text)
 		case 'm':
 			range->options.members = (uint32_t) Min(number, 7);
 			break;
+		case 'a':
 		case 'd':
+		case 'r':
 			range->options.disasters = true;
-			range->options.chaos_ns = DISASTERS_NS;
+			range->options.is_auto = option == 'a';
+			range->options.is_repairs = option == 'r';
+			range->options.chaos_ns = option == 'a' ? AUTO_NS : DISASTERS_NS;
 			break;
 		case 'c':
 			range->counts = true;
@@ -463,6 +470,8 @@ main(int argc, char **argv)
 												 {"cut-down", no_argument, NULL, 'C'},
 												 {"first-failure", no_argument, NULL, '1'},
 												 {"disasters", no_argument, NULL, 'd'},
+												 {"auto", no_argument, NULL, 'a'},
+												 {"repairs", no_argument, NULL, 'r'},
 												 {NULL, 0, NULL, 0}};
 	Command command = {
 		.range = {.options = {.chaos_ns = CHAOS_NS, .fault_limit = SIM_FAULTS, .op_percent = 100},

@@ -6,7 +6,7 @@
  * its log (coremodel.h), so a seed takes milliseconds, and a mistake of the core is found without the
  * rest.  Beside what the model checks at each step: progress once everything is healed.
  *
- *		test_raft_core [--seeds N] [--first S] [--fault NAME] [--tell]
+ *		test_raft_core [--seeds N] [--first S] [--fault NAME] [--lost-logs] [--tell]
  *		test_raft_core --mutations		each fault of the core is caught within its seeds
  *
  * test/sim/test_raft_core.c
@@ -39,12 +39,37 @@ typedef struct Mood
 		uint32_t doom; /* acts until it crashes; 0: it does not */
 		bool slow;     /* its clock stands still */
 	} members[MEMBERS];
+	bool is_blocked; /* vote floors leave no majority, so the seed ends */
 	uint64_t transfers;
+	bool loses_logs;
 } Mood;
 
 #ifdef USE_FAULTS
 Fault fault_switched_in;
 #endif
+
+static uint32_t
+count_floors(Model *model)
+{
+	uint32_t count = 0;
+
+	for (uint64_t id = 1; id <= MEMBERS; id++)
+		count += model_member(model, id)->vote_floor.term != 0;
+	return count;
+}
+
+/* A second floor often ends the seed, as does one on a member that has served alone. */
+static bool
+loses_log(Model *model, const Member *member)
+{
+	bool is_first = count_floors(model) == (member->vote_floor.term != 0);
+	bool was_alone =
+		member->raft.witness.id != 0 &&
+		model_record(model_witness(model, member->raft.witness.id)).member == member->id;
+
+	return model->has_floors && member->raft.voters_count > 2 &&
+		   sim_percent(&model->random, is_first && !was_alone ? 50 : 2);
+}
 
 static void
 crash_some(Model *model, Mood *mood, Member *member)
@@ -53,6 +78,8 @@ crash_some(Model *model, Mood *mood, Member *member)
 
 	model_crash(model, member, sim_percent(random, 50) ? sim_below(random, 60) : 0);
 	mood->members[member->id - 1].doom = 0;
+	if (!mood->healing && loses_log(model, member))
+		model_lose_log(model, member);
 }
 
 /* ---- what a member does ----------------------------------------------------------------------- */
@@ -324,6 +351,57 @@ is_lost(Model *model)
 		   model_witness(model, newest->witness.id)->stored.number == 0;
 }
 
+/* Would the voters of its configuration elect this member, by their logs and vote floors? */
+static bool
+is_electable(Model *model, const Raft *raft)
+{
+	VoteFloor last = {raft->last_term, raft->last_index};
+	uint32_t votes = 0;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		uint64_t id = raft->configuration.members[i].id;
+
+		if ((raft->configuration.members[i].is_learner & MEMBER_LEARNER) != 0)
+			continue;
+		if (model_is_witness(id))
+		{
+			const Witness *witness = model_witness(model, id);
+			WitnessRecord record = model_record(witness);
+			RaftMessage question = {
+				.from = raft->member_id, .term = INDEX_MAX, .log_term = last.term};
+
+			votes += witness->stored.number != 0 && raft->change_count == 0 &&
+					 witness_votes_for(&record, &question);
+		}
+		else
+		{
+			const Raft *voter = &model_member(model, id)->raft;
+
+			votes += !vote_floor_is_below(last, (VoteFloor){voter->last_term, voter->last_index}) &&
+					 !vote_floor_is_below(last, voter->vote_floor);
+		}
+	}
+	return raft->votes && !raft_has_vote_floor(raft) && 2 * votes > raft->voters_count;
+}
+
+/* Do vote floors leave no majority, and does a member say so? */
+static bool
+is_blocked_by_floors(Model *model)
+{
+	bool is_reported = false;
+
+	for (uint64_t id = 1; id <= MEMBERS; id++)
+	{
+		const Raft *raft = &model_member(model, id)->raft;
+
+		if (is_electable(model, raft))
+			return false;
+		is_reported |= raft_blocking_floor(raft) != 0;
+	}
+	return is_reported;
+}
+
 /* NULL: twenty entries are committed, and all members have what was before; else why not. */
 static const char *
 lack_of_progress(Model *model, uint64_t before)
@@ -340,6 +418,8 @@ lack_of_progress(Model *model, uint64_t before)
 
 		if (!model_is_witness(id) && model_member(model, id)->applied_index < before)
 			return "a member is left behind";
+		if (!model_is_witness(id) && raft_has_vote_floor(&model_member(model, id)->raft))
+			return "a vote floor does not end";
 	}
 	return NULL;
 }
@@ -461,9 +541,12 @@ run_spell(Model *model, Mood *mood)
 	for (unsigned i = 1; i <= HEAL_STEPS && model->failure[0] == '\0' && lack != NULL; i++)
 	{
 		act(model, mood, model_member(model, 1 + sim_below(random, MEMBERS)));
-		if (i % 100 == 0)
-			lack = lack_of_progress(model, before);
+		if (i % 100 != 0)
+			continue;
+		mood->is_blocked = model_leader(model) == NULL && is_blocked_by_floors(model);
+		lack = mood->is_blocked ? NULL : lack_of_progress(model, before);
 	}
+	model->counts.blocked += mood->is_blocked;
 	if (lack != NULL)
 		MODEL_FAIL(model, "no progress since all was healed: %s", lack);
 	else if (should_survive(model))
@@ -477,6 +560,7 @@ run_seed(Model *model, Mood *mood, uint64_t seed)
 
 	memset(mood, 0, offsetof(Mood, transfers));
 	model_reset(model, seed);
+	model->has_floors = model->logs_may_be_lost = mood->loses_logs;
 	model->options.election_ticks = 5 + (uint32_t) sim_below(random, 10);
 	model->options.ill_ticks = 25;
 	model->options.window_bytes = UINT64_C(1024) << sim_below(random, 5);
@@ -494,7 +578,7 @@ run_seed(Model *model, Mood *mood, uint64_t seed)
 		model_bootstrap(model, mood->brief_leaders ? 3 : 1 + (uint32_t) sim_below(random, 5),
 						false);
 	start_all(model);
-	for (unsigned i = 0; i < SPELLS && model->failure[0] == '\0'; i++)
+	for (unsigned i = 0; i < SPELLS && model->failure[0] == '\0' && !mood->is_blocked; i++)
 		run_spell(model, mood);
 }
 
@@ -509,16 +593,20 @@ print_counts(const Model *model, const Mood *mood)
 		   model->counts.changes, model->counts.crashes, mood->transfers, model->counts.reads,
 		   model->counts.kept_alive, model->counts.revoked, model->counts.votes,
 		   model->counts.losses);
+	if (mood->loses_logs)
+		printf("# vote floors %" PRIu64 ", seeds that they have blocked %" PRIu64 "\n",
+			   model->counts.floors, model->counts.blocked);
 }
 
 /* Number of seeds that failed; if it does not go on, it ends with the first. */
 static FILE *tell_to; /* NULL: nobody wants to know what happens */
+static bool with_lost_logs;
 
 static uint64_t
 run_seeds(uint64_t first, uint64_t seeds, bool go_on)
 {
 	Model *model = model_new();
-	Mood mood = {0};
+	Mood mood = {.loses_logs = with_lost_logs};
 	uint64_t failed = 0;
 
 	model->tell = tell_to;
@@ -561,7 +649,9 @@ static const struct
 	MUTATION(witness_votes_twice, 500),      MUTATION(witness_in_two_steps, 500),
 	MUTATION(witness_forgets, 2000),         MUTATION(witness_counted_when_asked, 500),
 	MUTATION(witness_ahead_of_disk, 2000),   MUTATION(witness_kept, 500),
-	MUTATION(witness_replaced_at_once, 500),
+	MUTATION(witness_replaced_at_once, 500), MUTATION(floor_ignored, 500),
+	MUTATION(floor_holder_campaigns, 500),   MUTATION(floor_spares_old_leader, 500),
+	MUTATION(floor_lowered_to_commit, 500),
 #undef MUTATION
 };
 
@@ -594,6 +684,7 @@ run_mutation(size_t mutation)
 	uint64_t seed = 1;
 
 	fault_switched_in = mutations[mutation].fault;
+	with_lost_logs = strncmp(mutations[mutation].name, "floor_", strlen("floor_")) == 0;
 	while (seed <= mutations[mutation].seeds && !is_caught(seed))
 		seed += MUTATION_STEP;
 	printf("%sok %zu - %s is caught within %" PRIu64 " seeds\n",
@@ -607,8 +698,12 @@ main(int argc, char **argv)
 {
 	uint64_t seeds = 500, first = 1, failed;
 
-	if (argc > 1 && strcmp(argv[argc - 1], "--tell") == 0)
-		tell_to = stdout;
+	for (int i = 1; i < argc; i++)
+	{
+		if (strcmp(argv[i], "--tell") == 0)
+			tell_to = stdout;
+		with_lost_logs |= strcmp(argv[i], "--lost-logs") == 0;
+	}
 	for (int i = 1; i + 1 < argc; i += 2)
 	{
 		if (strcmp(argv[i], "--seeds") == 0)

@@ -25,17 +25,17 @@
 
 #include <fcntl.h>
 
-#include "format/entry.h"
-#include "ipc/control.h"
-#include "ipc/positions.h"
-#include "ipc/slot.h"
+#include "base/format/entry.h"
+#include "base/ipc/control.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/slot.h"
+#include "base/utils/log.h"
 #include "simdisk.h"
-#include "utils/log.h"
-#include "wal/fragment.h"
-#include "wal/recovery.h"
-#include "wal/segment.h"
-#include "wal/state.h"
-#include "wal/wal.h"
+#include "storage/wal/fragment.h"
+#include "storage/wal/recovery.h"
+#include "storage/wal/segment.h"
+#include "storage/wal/state.h"
+#include "storage/wal/wal.h"
 
 #define BUFFER_BYTES (64 * 1024)
 #define INCARNATIONS 4
@@ -963,7 +963,7 @@ begin_log(World *world)
 	configuration.members[0].id = 22;
 	/* A crash before the log is there leaves none: it is begun again. */
 	while (wal_initialize(&world->disk->ops, world->shm->layout.wal_segment_bytes, 11, 22,
-						  &configuration, &entry, 0) != RUSD_OK)
+						  BOOTSTRAP_TERM, &configuration, &entry, 0) != RUSD_OK)
 	{
 		NodeRecovered found;
 

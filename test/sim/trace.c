@@ -156,13 +156,16 @@ trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace)
 }
 
 uint32_t
-trace_missing(const uint64_t sums[SIM_EVENT_COUNT], bool disasters)
+trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options)
 {
+	static const int sections[] = {0, SIM_CORRUPTED_RUNNING, SIM_WAL_REPLACED, SIM_WAITS_EMPTY,
+								   SIM_EVENT_COUNT};
+	int mode = options->is_auto ? 3 : options->is_repairs ? 2 : options->disasters;
 	uint32_t missing = 0;
 
-	for (int i = 0; i < SIM_EVENT_COUNT; i++)
+	for (int i = sections[mode]; i < sections[mode + 1]; i++)
 	{
-		if (sums[i] > 0 || !kinds[i].wanted || (i >= SIM_CORRUPTED_RUNNING) != disasters)
+		if (sums[i] > 0 || !kinds[i].wanted)
 			continue;
 		printf("# never happened: %s\n", kinds[i].name);
 		missing++;
@@ -175,4 +178,16 @@ trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT])
 {
 	for (int i = 0; i < SIM_EVENT_COUNT; i++)
 		printf("# %-20s %12" PRIu64 "\n", kinds[i].name, sums[i]);
+}
+
+void
+trace_print_repairs(const uint64_t sums[SIM_EVENT_COUNT])
+{
+	printf("# corrupt files %" PRIu64 ", WALs replaced %" PRIu64 ", vote floors ended %" PRIu64
+		   ", starts without a store %" PRIu64 ", stores repaired %" PRIu64
+		   ", Raft snapshots %" PRIu64 ", membership changes %" PRIu64
+		   ", seeds that healed unattended %" PRIu64 "\n",
+		   sums[SIM_CORRUPTED_RUNNING] + sums[SIM_CORRUPTED_STOPPED], sums[SIM_WAL_REPLACED],
+		   sums[SIM_FLOOR_ENDED], sums[SIM_WITHOUT_STORE], sums[SIM_STORE_REPAIRED],
+		   sums[SIM_SNAPSHOT_INSTALLED], sums[SIM_CONFIGURED], sums[SIM_UNATTENDED]);
 }

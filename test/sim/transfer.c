@@ -10,10 +10,11 @@
  */
 #include "rusd.h"
 
-#include "ipc/latch.h"
-#include "ipc/slot.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/slot.h"
 #include "sim.h"
-#include "transfer/transfer.h"
+#include "storage/transfer/transfer.h"
 
 #define CHUNK_PAGES 4
 #define CHUNK_ROOM (sizeof(TransferChunk) + CHUNK_PAGES * PAGE_BYTES)
@@ -67,11 +68,24 @@ end_transfer(Member *member, bool failed)
 	drop_send(member);
 	drop_receive(member);
 	transfer->wanted = false;
-	if (sender->state != MEMBER_UP)
+	if (sender->state != MEMBER_UP || transfer->repair != 0)
 		return;
 	sender->sent[member->number] = failed ? SENT_FAILED : SENT_WELL;
 	latch_set(&sender->shm->latches[PROC_RAFT]);
 	world_look_at_latches(sender);
+}
+
+/* Raft chooses the source and the backoff of a repair, so it hears of failures too. */
+static void
+end_repair(Member *member, Status status)
+{
+	SimTransfer *transfer = &member->transfer;
+
+	transfer->report =
+		(RepairReport){transfer->repair, status, transfer->fetched_index, transfer->fetched_term};
+	end_transfer(member, status != RUSD_OK);
+	latch_set(&member->shm->latches[PROC_RAFT]);
+	world_look_at_latches(member);
 }
 
 static void
@@ -83,17 +97,21 @@ try_again(Member *member)
 		return;
 	}
 	sim_tell(member->world, member, SIM_SNAPSHOT_GIVEN_UP, member->transfer.from, 0);
-	end_transfer(member, true);
+	if (member->transfer.repair != 0)
+		end_repair(member, RUSD_CONNECTION_LOST);
+	else
+		end_transfer(member, true);
 }
 
 void
 transfer_want(Member *member, uint64_t from, uint64_t index)
 {
 	SimTransfer *transfer = &member->transfer;
+	uint64_t repair = atomic_load(&member->shm->requests->repair_attempt);
 
 	if (from < SIM_FIRST_ID || from >= SIM_FIRST_ID + SIM_MEMBERS)
 		return;
-	if (transfer->wanted && transfer->from == from)
+	if (transfer->wanted && transfer->from == from && transfer->repair == repair)
 	{
 		transfer->index = index;
 		return;
@@ -104,6 +122,7 @@ transfer_want(Member *member, uint64_t from, uint64_t index)
 	transfer->wanted = true;
 	transfer->from = from;
 	transfer->index = index;
+	transfer->repair = repair;
 	transfer->attempts = 0;
 	/* One in four takes so long that much happens meanwhile. */
 	transfer->pace_ns = sim_percent(&member->world->wire, 25) && !member->world->healed
@@ -124,6 +143,14 @@ transfer_fetched(Member *member, uint64_t *index, uint64_t *term, RaftConfigurat
 	*term = transfer->fetched_term;
 	*configuration = transfer->configuration;
 	return true;
+}
+
+bool
+transfer_repair_fetched(Member *member, RepairReport *report)
+{
+	*report = member->transfer.report;
+	member->transfer.report.attempt = 0;
+	return report->attempt != 0;
 }
 
 bool
@@ -191,7 +218,10 @@ begin(Member *member)
 	if (!slot_allocate(sender->shm, &transfer->slot))
 		return RUSD_AGAIN;
 	transfer->access = member_access(sender, transfer->slot);
-	status = transfer_send_create(&transfer->access, &base, &transfer->send);
+	if (transfer->repair != 0)
+		status = transfer_may_repair(&transfer->access, Max(transfer->index, 1));
+	if (status == RUSD_OK)
+		status = transfer_send_create(&transfer->access, &base, &transfer->send);
 	if (status != RUSD_OK)
 		slot_mark_dead(sender->shm, transfer->slot);
 	else
@@ -244,6 +274,11 @@ finish(Member *member)
 		step_later(member, SIM_MS);
 		return;
 	}
+	if (status == RUSD_OK && (transfer->repair != 0 || shm_data_is_corrupt(member->shm)))
+	{
+		while ((status = transfer_receive_verify(transfer->receive)) == RUSD_AGAIN)
+			continue;
+	}
 	if (status != RUSD_OK)
 	{
 		drop_send(member);
@@ -251,12 +286,18 @@ finish(Member *member)
 		try_again(member);
 		return;
 	}
-	transfer->fetched = true;
 	member->volume.fetched_history = sender_of(member)->history;
 	transfer->fetched_index = header->root.applied_index;
 	transfer->fetched_term = header->root.applied_term;
 	transfer->configuration = header->configuration;
 	sim_tell(member->world, member, SIM_SNAPSHOT_FETCHED, transfer->from, transfer->fetched_index);
+	if (transfer->repair != 0)
+	{
+		repair_check_old_data(member);
+		end_repair(member, RUSD_OK);
+		return;
+	}
+	transfer->fetched = true;
 	end_transfer(member, false);
 	latch_set(&member->shm->latches[PROC_RAFT]);
 	world_look_at_latches(member);
@@ -300,11 +341,24 @@ void
 transfer_step(Member *member)
 {
 	Member *sender;
+	Status status;
 
 	if (member->state != MEMBER_UP || !member->transfer.wanted)
 		return;
+	if (member->transfer.repair != atomic_load(&member->shm->requests->repair_attempt))
+	{
+		end_transfer(member, true);
+		return;
+	}
 	sender = sender_of(member);
-	if (!can_reach(member) || begin(member) != RUSD_OK)
+	status = can_reach(member) ? begin(member) : RUSD_AGAIN;
+	if (status != RUSD_OK && status != RUSD_AGAIN && member->transfer.repair != 0)
+	{
+		if (shm_data_is_corrupt(sender->shm))
+			sim_tell(member->world, member, SIM_SOURCE_REFUSES, sender->id, 0);
+		end_repair(member, status);
+	}
+	else if (status != RUSD_OK)
 		try_again(member);
 	else
 		move_chunk(member);

@@ -6,18 +6,19 @@
  */
 #include "rusd.h"
 
-#include "ipc/positions.h"
-#include "ipc/ring.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
-#include "port/crc32c.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
+#include "base/port/crc32c.h"
 #include "sim.h"
-#include "store/store.h"
+#include "storage/store/store.h"
 
 #define OPS_WANTED 1000
 /* Some are lost to times without a leader. */
 #define OPS_AIMED_AT 1700
 #define DISASTER_OPS 450
+#define REPAIR_OPS 350
 
 /* As etcd's enums number them. */
 #define COMPARE_MOD_EQUAL 2
@@ -25,8 +26,10 @@
 uint64_t
 workload_gap(const World *world)
 {
-	uint64_t clients = world->first_members * SIM_CLIENTS;
-	uint64_t ops = world->options.disasters ? DISASTER_OPS : OPS_AIMED_AT;
+	uint64_t clients = (world->options.is_auto ? 3 : world->first_members) * SIM_CLIENTS;
+	uint64_t ops = world->options.is_repairs  ? REPAIR_OPS
+				   : world->options.disasters ? DISASTER_OPS
+											  : OPS_AIMED_AT;
 
 	return world->options.chaos_ns * clients / ops * 100 / world->options.op_percent;
 }
@@ -172,12 +175,12 @@ encode(World *world, const Member *member, ClientOp *op)
 static uint32_t
 draw_member(World *world, const Member *member, ModelMember what)
 {
-	uint32_t first = (uint32_t) sim_below(&world->work, SIM_MEMBERS);
+	uint32_t first = (uint32_t) sim_below(&world->work, SIM_ADDABLE);
 
-	for (uint32_t i = 0; i < SIM_MEMBERS; i++)
+	for (uint32_t i = 0; i < SIM_ADDABLE; i++)
 	{
-		if (member->history->model.members[(first + i) % SIM_MEMBERS] == what)
-			return (first + i) % SIM_MEMBERS;
+		if (member->history->model.members[(first + i) % SIM_ADDABLE] == what)
+			return (first + i) % SIM_ADDABLE;
 	}
 	return SIM_MEMBERS;
 }
@@ -204,7 +207,7 @@ choose_change(World *world, const Member *member, ClientOp *op, SimEventKind *to
 		action = MEMBER_PROMOTE;
 		*told = SIM_PROMOTE;
 	}
-	else if (voters > 1)
+	else if (voters > (world->options.is_repairs ? 3 : 1))
 	{
 		number = draw_member(world, member, share < 95 ? MODEL_VOTER : MODEL_LEARNER);
 		action = MEMBER_REMOVE;
@@ -248,7 +251,8 @@ choose_kind(World *world, const Member *member, ClientOp *op)
 	SimEventKind told;
 
 	op->number = 0;
-	if (world->first_members > 1 && share >= 995 && choose_change(world, member, op, &told))
+	if (world->first_members > 1 && share >= (world->options.is_repairs ? 988 : 995) &&
+		choose_change(world, member, op, &told))
 		return told;
 	if (share < 300 || share < 480)
 	{
@@ -295,6 +299,10 @@ workload_choose(Member *member, Client *client, ClientOp *op)
 	SimEventKind told;
 	uint64_t wanted = ops_wanted(world);
 
+	if (world->options.is_auto && auto_choose(member, client, op))
+		return true;
+	if (world->options.is_auto && !member->control.ready)
+		return false;
 	op->key = (uint32_t) sim_below(&world->work, SIM_KEYS);
 	if (member->history->model.members[member->number] != MODEL_VOTER)
 	{
@@ -398,6 +406,9 @@ workload_has_progress(World *world)
 
 		if (world->history->model.members[i] == MODEL_VOTER && is_lacking(world, member))
 			return false;
+		if (model_has_member(world->history, i) && member->state == MEMBER_UP &&
+			repair_is_pending(member))
+			return !lacks(world, member, "has not finished its repair");
 		if (model_has_member(world->history, i) &&
 			(member->state != MEMBER_UP ||
 			 atomic_load(&member->shm->positions->applied_index) != world->history->check.count))

@@ -8,13 +8,15 @@
 
 #include <sys/mman.h>
 
-#include "ipc/latch.h"
-#include "ipc/slot.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/slot.h"
 #include "sim.h"
 
 /* Progress is looked at so often once all faults have ended, and must be there after so long. */
 #define SETTLE_LOOK_NS (200 * SIM_MS)
 #define SETTLE_LIMIT_NS (60 * SIM_SECOND)
+/* A hundred times the usual. */
+#define REPAIR_STEPS_MAX 1000000
 #define LIFE_NS (60 * SIM_SECOND)
 
 static World *current_world;
@@ -189,9 +191,19 @@ run_actor(World *world, const WorldEvent *event)
 static void
 look_for_progress(World *world)
 {
-	if ((!world->options.disasters || operator_step(world)) && workload_is_settled(world))
+	bool is_repaired = world->options.is_auto ? scale_is_settled(world)
+											  : !world->options.disasters || operator_step(world);
+
+	if (is_repaired && workload_is_settled(world))
 	{
+		if (world->options.is_repairs && !world->admin.has_helped)
+			sim_tell(world, NULL, SIM_UNATTENDED, 0, 0);
 		world->settled = true;
+		return;
+	}
+	if (world->options.is_repairs && world->steps > REPAIR_STEPS_MAX)
+	{
+		sim_violation(world, NULL, "no process spins", "%" PRIu64 " steps", world->steps);
 		return;
 	}
 	if (world->now > world->heal_at + SETTLE_LIMIT_NS)
@@ -228,6 +240,15 @@ handle(World *world, const WorldEvent *event)
 			break;
 		case EVENT_SHARE:
 			share_step(world);
+			break;
+		case EVENT_HOSTS:
+			auto_tick(world);
+			break;
+		case EVENT_PROBE:
+			auto_move_probe(world, event->argument);
+			break;
+		case EVENT_RESIZE:
+			scale_resize(world, event->argument);
 			break;
 		case EVENT_HEAL:
 			sim_tell(world, NULL, SIM_HEALED, 0, 0);
@@ -287,9 +308,14 @@ draw_members(World *world)
 {
 	static const uint8_t sizes[] = {1, 1, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7};
 	static const uint8_t small[] = {1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 5};
+	static const uint8_t repairing[] = {2, 3, 3, 5, 5};
 
+	if (world->options.is_auto)
+		return 1;
 	if (world->options.members != 0)
 		return world->options.members;
+	if (world->options.is_repairs)
+		return repairing[sim_below(&world->chaos, lengthof(repairing))];
 	if (world->options.disasters)
 		return small[sim_below(&world->chaos, lengthof(small))];
 	return sizes[sim_below(&world->chaos, lengthof(sizes))];
@@ -331,10 +357,13 @@ begin(World *world, const SimOptions *options)
 	world->admin = (SimOperator){0};
 	world->split_until = 0;
 	world->history_count = 0;
+	world->first_entries += options->is_auto; /* the declared list */
 	world->history = history_create(world);
 	world->safe_index = UINT64_MAX;
-	for (uint32_t i = 0; i < world->member_count; i++)
+	for (uint32_t i = 0; i < world->member_count && !options->is_auto; i++)
 		member_init(world, i);
+	if (options->is_auto)
+		auto_begin(world);
 	network_reset(world);
 	world->op_gap = workload_gap(world);
 	chaos_plan(world);
@@ -361,6 +390,8 @@ world_run(World *world, const SimOptions *options)
 	disaster_clear(world);
 	for (uint32_t i = 0; i < world->member_count; i++)
 		member_destroy(&world->members[i]);
+	free(world->hosts);
+	world->hosts = NULL;
 }
 
 World *

@@ -1,10 +1,10 @@
-# Unit tests: one program per module, test/unit/test_<module>.c, registered in its own
-# test/unit/test_<module>.mk:
+# Unit tests: each test/unit/GROUP/test_NAME.c is a program, registered in the module.mk next to it.
+# The groups are those of src/backend.
 #
 #	UNIT_TESTS += test_wal
 #	test_wal_LIBS := -lz                            # libraries beyond SERVER_LIBS, if any
-#	test_wal_OBJS := src/backend/wal/writer.o ...   # instead of librusd.a: only these are linked
-#	test_wal_EXTRA := test/unit/wal_fixture.o ...   # helpers of the test, linked besides
+#	test_wal_OBJS := src/backend/storage/wal/writer.o ...   # instead of librusd.a: only these are linked
+#	test_wal_EXTRA := test/unit/fixtures/wal_fixture.o ...   # helpers of the test, linked besides
 #
 # Paths in _OBJS and _EXTRA are below $(BUILD).  With _OBJS, a test does not need the rest of the
 # server to compile (gen/proto/<name>.pb-c.o may be named there too).
@@ -14,20 +14,23 @@
 #	make check-mutations-unit           with a mistake switched in, the test that must notice it fails (test/sim/mutations.txt)
 #	make build/gcc/test/unit/test_wal   builds one, to run it by hand
 
-STORE_FIXTURE := test/unit/store_fixture.o test/unit/store_model.o test/unit/tree_check.o
+STORE_FIXTURE := test/unit/fixtures/store_fixture.o test/unit/fixtures/store_model.o test/unit/fixtures/tree_check.o
 
 UNIT_TESTS :=
--include $(wildcard test/unit/test_*.mk)
+include $(wildcard test/unit/*/module.mk)
 UNIT ?= $(UNIT_TESTS)
 UNIT_PROGRAMS := $(addprefix $(BUILD)/test/unit/,$(UNIT_TESTS))
 
 # What a test links: its own list of objects, or the whole library.
-unit_objects = $(if $(FAULTS),$(BUILD)/test/unit/fault_chosen.o) $(addprefix $(BUILD)/,$($(1)_EXTRA)) \
+unit_objects = $(if $(FAULTS),$(BUILD)/test/unit/fixtures/fault_chosen.o) $(addprefix $(BUILD)/,$($(1)_EXTRA)) \
 	$(if $($(1)_OBJS),$(addprefix $(BUILD)/,$($(1)_OBJS)),$(BUILD)/librusd.a)
 
+# mold links these programs three times as fast as GNU ld.
+UNIT_LINKER := $(if $(shell command -v mold),-fuse-ld=mold)
+
 define UNIT_TEST_RULE
-$(BUILD)/test/unit/$(1): $(BUILD)/test/unit/$(1).o $(call unit_objects,$(1))
-	$$(CC) $$(SANITIZE) $$(LDFLAGS) -o $$@ $$^ $$($(1)_LIBS) $$(SERVER_LIBS) $$(TEST_LIBS)
+$(BUILD)/test/unit/$(1): $(patsubst %.c,$(BUILD)/%.o,$(wildcard test/unit/*/$(1).c)) $(call unit_objects,$(1))
+	$$(CC) $$(UNIT_LINKER) $$(SANITIZE) $$(LDFLAGS) -o $$@ $$^ $$($(1)_LIBS) $$(SERVER_LIBS) $$(TEST_LIBS)
 endef
 $(foreach test,$(UNIT_TESTS),$(eval $(call UNIT_TEST_RULE,$(test))))
 

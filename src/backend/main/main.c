@@ -6,14 +6,19 @@
  */
 #include "rusd.h"
 
-#include "ipc/process.h"
-#include "port/forbidden.h"
-#include "port/init.h"
+#include "api/auth/rootpassword.h"
+#include "backup/restore/commands.h"
+#include "backup/salvage/salvage.h"
+#include "backup/takeover/takeover.h"
+#include "backup/verify/verify.h"
+#include "base/ipc/process.h"
+#include "base/port/forbidden.h"
+#include "base/port/init.h"
+#include "base/utils/config.h"
+#include "base/utils/crash.h"
+#include "base/utils/log.h"
+#include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
-#include "tls/contexts.h"
-#include "utils/config.h"
-#include "utils/crash.h"
-#include "utils/log.h"
 
 int
 main(int argc, char **argv)
@@ -33,6 +38,12 @@ main(int argc, char **argv)
 		return hashkv_main(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "--export") == 0)
 		return export_main(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "--verify") == 0)
+		return verify_main(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "--salvage") == 0)
+		return salvage_main(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "--undo-takeover") == 0)
+		return undo_takeover_main(argc, argv);
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;
@@ -41,5 +52,5 @@ main(int argc, char **argv)
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
-	return tls_library_init() ? postmaster_main() : 1;
+	return root_password_load() && tls_library_init() ? postmaster_main() : 1;
 }

@@ -13,10 +13,10 @@
 #include <netinet/in.h>
 #include <sys/mman.h>
 
-#include "ipc/area.h"
-#include "port/clock.h"
+#include "base/ipc/area.h"
+#include "base/port/clock.h"
+#include "network/tls/contexts.h"
 #include "postmaster_int.h"
-#include "tls/contexts.h"
 
 #define HANDSHAKES_RESERVE_DIVISOR 8
 #define HANDSHAKE_SLOW_NS (3 * NS_PER_S)

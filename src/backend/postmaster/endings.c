@@ -10,16 +10,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "activity/metrics.h"
-#include "ipc/area.h"
-#include "ipc/ending.h"
-#include "ipc/positions.h"
-#include "ipc/requests.h"
-#include "ipc/slot.h"
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/ending.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
-#include "utils/config.h"
-#include "utils/log.h"
+#include "replication/reconciler/reconciler.h"
+#include "storage/applier/applier.h"
 
 /* ==== orders of administrators ==== */
 
@@ -91,19 +93,27 @@ leave_cluster(void)
 	node.removed = true;
 	atomic_store(&node.shm->requests->member_removed, 1);
 	node.leave_at_ns = clock_os.monotonic_ns(&clock_os) + NS_PER_S;
-	log_warn("the member has been permanently removed from the cluster: shutting down; if this was "
-			 "not intended, keep its data directory and see doc/disaster-recovery.md",
-			 LOG_TEXT("data-dir", config.data_dir));
+	if (config_is_auto())
+		log_warn(
+			"this member was removed from the cluster: it waits until the leader adds it again");
+	else
+		log_warn(
+			"the member has been permanently removed from the cluster: shutting down; if this was "
+			"not intended, keep its data directory and see doc/disaster-recovery.md",
+			LOG_TEXT("data-dir", config.data_dir));
 }
 
 /*
  * Stops a removed member, but only after a second (CLUSTER-33).  The client that removed it may
  * still wait for the answer, and the other members must learn what a removed leader has committed.
+ *
+ * [membership-7] Under automatic membership it waits until another member refuses it (EXIT_REMOVED).
+ * The last remaining voter may need its response to a vote request to learn of the commit.
  */
 void
 endings_see_removal(void)
 {
-	if (node.shm != NULL &&
+	if (node.shm != NULL && !config_is_auto() &&
 		atomic_load_explicit(&node.shm->requests->member_removed, memory_order_acquire) != 0)
 		leave_cluster();
 }
@@ -153,10 +163,21 @@ essential_ended(const Child *child, int wait_status)
 		node_begin_kill(NODE_FAILED);
 		return;
 	}
+	/* This cannot loop: without a store the applier reads no pages, and repairs are limited. */
+	if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == EXIT_WITHOUT_STORE &&
+		child->kind == PROC_APPLIER && !node_stop_is_wanted())
+	{
+		node.orders.without_store = true;
+		node_begin_kill(NODE_CRASHED);
+		return;
+	}
 	if (WIFSIGNALED(wait_status))
 		log_error("server process was terminated by a signal",
 				  LOG_TEXT("kind", child_kind_name(child->kind)), LOG_INTEGER("pid", child->pid),
 				  LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
+	else if (WEXITSTATUS(wait_status) == EXIT_REPAIR)
+		log_warn("restarting the node for a repair",
+				 LOG_TEXT("because-of", child_kind_name(child->kind)));
 	else
 		log_error("server process exited", LOG_TEXT("kind", child_kind_name(child->kind)),
 				  LOG_INTEGER("pid", child->pid),
@@ -191,15 +212,6 @@ essential_ended(const Child *child, int wait_status)
 	node_begin_kill(NODE_CRASHED);
 }
 
-void
-endings_free_slot(uint32_t slot)
-{
-	logging_lost(atomic_load_explicit(&node.shm->areas[slot]->audit_lost, memory_order_relaxed));
-	admission_leave(slot);
-	slot_mark_dead(node.shm, slot);
-	node.slots_dead++;
-}
-
 static void
 child_ended(Child *child, int wait_status)
 {
@@ -211,11 +223,12 @@ child_ended(Child *child, int wait_status)
 	if (ended.kind >= PROC_ESSENTIAL_COUNT && ended.kind < PROC_KIND_COUNT)
 	{
 		if (WIFSIGNALED(wait_status))
-			log_warn(ended.kind == PROC_BACKEND     ? "backend was terminated by a signal"
-					 : ended.kind == PROC_COMPARE   ? "compare process was terminated by a signal"
-					 : ended.kind == PROC_ARCHIVER  ? "archiver was terminated by a signal"
-					 : ended.kind == PROC_COLLECTOR ? "collector was terminated by a signal"
-													: "peer process was terminated by a signal",
+			log_warn(ended.kind == PROC_BACKEND      ? "backend was terminated by a signal"
+					 : ended.kind == PROC_COMPARE    ? "compare process was terminated by a signal"
+					 : ended.kind == PROC_ARCHIVER   ? "archiver was terminated by a signal"
+					 : ended.kind == PROC_RECONCILER ? "reconciler was terminated by a signal"
+					 : ended.kind == PROC_COLLECTOR  ? "collector was terminated by a signal"
+													 : "peer process was terminated by a signal",
 					 LOG_INTEGER("pid", ended.pid),
 					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 		if (ended.kind == PROC_PEER)
@@ -231,10 +244,18 @@ child_ended(Child *child, int wait_status)
 				node_begin_kill(NODE_FAILED);
 			}
 		}
+		if (ended.kind == PROC_RECONCILER && WIFEXITED(wait_status) &&
+			WEXITSTATUS(wait_status) == EXIT_FORCE && node.state == NODE_RUN &&
+			node.has_force_request)
+		{
+			log_warn("restarting for rusdctl force-new-cluster");
+			node.orders.must_force = true;
+			node_begin_kill(NODE_CRASHED);
+		}
 		if (ended.kind == PROC_BACKEND)
 			pool_backend_ended(&ended);
 		else
-			endings_free_slot(ended.slot);
+			node_free_slot(ended.slot);
 		return;
 	}
 	if (ended.kind == CHILD_STARTUP && WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 0)
@@ -271,6 +292,9 @@ endings_reap(void)
 		if (child != NULL)
 			child_ended(child, wait_status);
 		else
+		{
 			logging_ended(pid);
+			responder_ended(pid);
+		}
 	}
 }

@@ -17,16 +17,16 @@
 
 #include <signal.h>
 
-#include "ipc/area.h"
-#include "ipc/latch.h"
-#include "ipc/link.h"
-#include "ipc/requests.h"
-#include "ipc/root.h"
-#include "ipc/slot.h"
+#include "base/ipc/area.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/link.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
+#include "base/utils/log.h"
 #include "postmaster_int.h"
-#include "startup/startup.h"
-#include "utils/log.h"
-#include "wal/recovery.h"
+#include "replication/history/identity.h"
+#include "storage/wal/recovery.h"
 
 /* A link that has ended is not started again before this time has passed. */
 #define RESTART_NS UINT64_C(1000000000)
@@ -250,6 +250,7 @@ start_link(Shm *shm, uint64_t member_id, LinkKind kind)
 	links.has_told = false;
 	if (child_start(shm, kind == LINK_FETCH ? PROC_TRANSFER : PROC_PEER, slot, NULL))
 		return true;
+	pool_fork_failed(false);
 	slot_mark_dead(shm, slot);
 	node.slots_dead++;
 	return false;

@@ -19,12 +19,12 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "pagecache/page.h"
-#include "port/proc.h"
+#include "base/port/proc.h"
+#include "base/utils/log.h"
+#include "base/utils/socket.h"
+#include "network/tls/contexts.h"
 #include "postmaster_int.h"
-#include "tls/contexts.h"
-#include "utils/log.h"
-#include "utils/socket.h"
+#include "storage/pagecache/page.h"
 
 /* A backend that leaves a message unread for this long is stalled. */
 #define STALL_NS (250 * NS_PER_MS)
@@ -58,8 +58,6 @@ static uint64_t backoff_until_ns;
 /* The TLS configuration for backends that inherited an older one.  Contains the private key. */
 static int tls_export = -1;
 static uint32_t tls_export_version;
-/* While a pooled backend is forked: further descriptors that it must close. */
-static int unwanted[2] = {-1, -1};
 
 static PooledBackend *
 pool_end(void)
@@ -124,6 +122,13 @@ spares_wanted(void)
 
 /* ---- starting and retiring ---- */
 
+static void
+close_hidden(int descriptor)
+{
+	children_unhide(descriptor);
+	close(descriptor);
+}
+
 /* `client` is a socket that the postmaster holds at the moment, or -1.  Returns NULL on failure. */
 static PooledBackend *
 start_backend(int client)
@@ -153,31 +158,17 @@ start_backend(int client)
 							   .file_generation = node.shm->file_generation,
 							   .idle_since_ns = pool_now()};
 	channel.socket = ends[1];
-	unwanted[0] = ends[0];
-	unwanted[1] = client;
+	children_hide(ends[0]);
+	children_hide(client);
 	set_pid(backend, child_start(node.shm, PROC_BACKEND, first_slot(backend), &channel));
-	unwanted[0] = unwanted[1] = -1;
+	children_unhide(client);
+	children_hide(ends[1]);
 	if (backend->pid != 0)
 		return backend;
-	close(ends[0]);
-	close(ends[1]);
+	pool_fork_failed(true);
+	close_hidden(ends[0]);
+	close_hidden(ends[1]);
 	return NULL;
-}
-
-void
-pool_close_in_child(void)
-{
-	const int others[] = {unwanted[0], unwanted[1], tls_export};
-
-	for (size_t i = 0; i < lengthof(others); i++)
-		if (others[i] >= 0)
-			close(others[i]);
-	for (PooledBackend *backend = pool; backend < pool_end(); backend++)
-		if (backend->pid != 0)
-		{
-			close(backend->channel);
-			close(backend->its_end);
-		}
 }
 
 static void
@@ -237,8 +228,9 @@ export_tls(uint32_t version)
 	if (tls_export >= 0 && tls_export_version == version)
 		return true;
 	if (tls_export >= 0)
-		close(tls_export);
+		close_hidden(tls_export);
 	tls_export = tls_contexts_export(TLS_CLIENTS);
+	children_hide(tls_export);
 	tls_export_version = version;
 	return tls_export >= 0;
 }
@@ -267,7 +259,7 @@ pass(PooledBackend *backend, const Connection *connection, uint32_t *slot)
 	explicit_bzero(&passed.badge, sizeof(passed.badge));
 	if (!is_sent)
 	{
-		endings_free_slot(*slot);
+		node_free_slot(*slot);
 		return false;
 	}
 	backend->connections++;
@@ -327,14 +319,19 @@ assign_dedicated(const Connection *connection, uint32_t *slot)
 	logging_connection(*slot, connection->peer);
 	if (child_start(node.shm, PROC_BACKEND, *slot, connection) == 0)
 	{
-		endings_free_slot(*slot);
+		pool_fork_failed(true);
+		node_free_slot(*slot);
 		return false;
 	}
 	dedicated_count++;
 	return true;
 }
 
-bool
+/*
+ * Finds a backend and a slot for the connection.  The caller keeps its copy of the socket.  Probes
+ * and operators are privileged: they get a few dedicated backends beyond the limit.
+ */
+static bool
 pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot)
 {
 	uint32_t limit = node.layout.dedicated_limit;
@@ -353,6 +350,25 @@ pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot)
 	return assign_pooled(connection, slot);
 }
 
+void
+accepting_dispatch(const Connection *connection)
+{
+	Admission admission = admission_check(connection);
+	bool is_privileged = admission != ADMIT_COMMON || connection->listener == LISTENER_METRICS ||
+						 connection->origin == ORIGIN_UNIX;
+	uint32_t slot;
+
+	if (admission == ADMIT_NONE)
+		accepting_refuse(connection->socket, "--max-connections reached");
+	else if (!pool_assign(connection, is_privileged, &slot))
+		accepting_refuse(connection->socket, "no backend is available");
+	else
+	{
+		admission_enter(connection, admission, slot);
+		close(connection->socket);
+	}
+}
+
 /* ---- supervision ---- */
 
 void
@@ -364,7 +380,7 @@ pool_release(uint32_t slot, uint32_t generation)
 		!slot_is_live(node.shm, slot, generation))
 		return;
 	backend = backend_of_slot(slot);
-	endings_free_slot(slot);
+	node_free_slot(slot);
 	if (--backend->connections == 0)
 		backend->idle_since_ns = pool_now();
 }
@@ -468,7 +484,7 @@ pool_backend_ended(const Child *child)
 	if (child->places == 1)
 	{
 		dedicated_count--;
-		endings_free_slot(child->slot);
+		node_free_slot(child->slot);
 		return;
 	}
 	backend = backend_of_slot(child->slot);
@@ -477,7 +493,7 @@ pool_backend_ended(const Child *child)
 		pool_release(slot, atomic_load(&node.shm->heads[slot].generation));
 	while (node.state == NODE_RUN && take_back(backend))
 		continue;
-	close(backend->channel);
-	close(backend->its_end);
+	close_hidden(backend->channel);
+	close_hidden(backend->its_end);
 	set_pid(backend, 0);
 }

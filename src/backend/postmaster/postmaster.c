@@ -15,21 +15,27 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "activity/procinfo.h"
-#include "auth/token.h"
-#include "ipc/control.h"
-#include "ipc/inject.h"
-#include "ipc/latch.h"
-#include "ipc/positions.h"
-#include "ipc/requests.h"
-#include "ipc/slot.h"
-#include "net/net.h"
+#include "api/auth/token.h"
+#include "backup/takeover/takeover.h"
+#include "base/activity/procinfo.h"
+#include "base/ipc/control.h"
+#include "base/ipc/inject.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/root.h"
+#include "base/ipc/slot.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/waiting.h"
+#include "network/net/net.h"
+#include "network/sandbox/confine.h"
+#include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
-#include "sandbox/confine.h"
-#include "tls/contexts.h"
-#include "utils/config.h"
-#include "utils/log.h"
+#include "replication/membership/force.h"
 
 /* ==== shared memory ==== */
 
@@ -71,6 +77,7 @@ node_share_limits(void)
 	atomic_store(&requests->slow_apply_ns, (uint64_t) Max(config.warning_apply_duration, 1));
 	atomic_store(&requests->slow_request_ns,
 				 (uint64_t) Max(config.warning_unary_request_duration, 0));
+	atomic_store(&requests->lock_wait_ns, (uint64_t) config.log_lock_waits);
 }
 
 /* Creates empty shared memory.  On failure it logs why and returns false. */
@@ -102,6 +109,21 @@ node_make_memory(void)
 	node.slots_dead = 0;
 	links_begin();
 	node_load_injections();
+	return true;
+}
+
+/* Only the history of repairs is kept.  It is merely reported, so it need not be trusted. */
+static bool
+node_replace_memory(void)
+{
+	ShmRepairs repairs;
+
+	memcpy(&repairs, node.shm->repairs, sizeof(repairs));
+	shm_destroy(node.shm);
+	node.shm = NULL;
+	if (!node_make_memory())
+		return false;
+	memcpy(node.shm->repairs, &repairs, offsetof(ShmRepairs, rewrite_wanted));
 	return true;
 }
 
@@ -199,6 +221,15 @@ signals_let_in(const sigset_t *while_waiting)
 	sigprocmask(SIG_SETMASK, &blocked, NULL);
 }
 
+/* A new reconciler checks the request, because its sandbox names the file. */
+static void
+look_for_force_request(void)
+{
+	node.has_force_request = force_is_requested(my_fs);
+	if (node.has_force_request)
+		(void) children_signal(PROC_RECONCILER, SIGTERM);
+}
+
 /* Handles the signals that have come since the last call. */
 static void
 signals_take(void)
@@ -222,6 +253,7 @@ signals_take(void)
 	if (got_reload)
 	{
 		got_reload = 0;
+		look_for_force_request();
 		/* Certificates are checked even if the configuration has an error. */
 		node.look_again_ns = 0;
 		if (config_reload() == RUSD_OK)
@@ -335,8 +367,10 @@ run_node(void)
 	sigset_t while_waiting;
 
 	forbid_core_dumps();
-	if (!datadir_open(config.data_dir) || !waldir_place(my_folder, config.wal_dir) ||
-		!logging_begin_audit())
+	if (!takeover_if_due() || !datadir_open(config.data_dir))
+		return 1;
+	takeover_unlock();
+	if (!waldir_place(my_folder, config.wal_dir) || !logging_begin_audit())
 		return 1;
 	my_fs = fs_os_open(my_folder);
 	if (my_fs == NULL)
@@ -488,6 +522,14 @@ update_links(void)
 		links_missing = !links_update(node.shm);
 }
 
+static bool
+allocate_reconciler(Shm *shm, uint32_t *slot)
+{
+	return (config_is_auto() || node.has_force_request ||
+			atomic_load(&shm->root->declared) != DECLARED_NOT) &&
+		   slot_allocate_reconciler(shm, slot);
+}
+
 /*
  * Starts the processes on which no other process depends.  If one dies, it is restarted, but at
  * most once a second.
@@ -502,6 +544,7 @@ keep_helpers(void)
 		uint64_t begun_ns;
 	} helpers[] = {{.kind = PROC_COMPARE, .allocate = slot_allocate_compare},
 				   {.kind = PROC_ARCHIVER, .allocate = slot_allocate_archiver},
+				   {.kind = PROC_RECONCILER, .allocate = allocate_reconciler},
 				   {.kind = PROC_COLLECTOR, .allocate = slot_allocate_collector}};
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 	uint32_t slot;
@@ -513,7 +556,8 @@ keep_helpers(void)
 		helpers[i].begun_ns = now;
 		if (child_start(node.shm, helpers[i].kind, slot, NULL))
 			continue;
-		endings_free_slot(slot);
+		pool_fork_failed(false);
+		node_free_slot(slot);
 	}
 }
 
@@ -528,7 +572,9 @@ wait_for_events(const sigset_t *while_waiting)
 	 */
 	bool asks = node.state == NODE_STARTUP &&
 				atomic_load_explicit(&node.shm->requests->asks_members, memory_order_acquire) != 0;
-	int count = (node.state == NODE_RUN || asks) && !accepting_is_paused() ? listen_count : 0;
+	bool waits = node.state == NODE_STARTUP && waiting_receive() != NULL;
+	int count =
+		(node.state == NODE_RUN || asks || waits) && !accepting_is_paused() ? listen_count : 0;
 	int timeout_ms = wait_ms();
 	struct timespec timeout = {.tv_sec = timeout_ms / 1000,
 							   .tv_nsec = (long) (timeout_ms % 1000) * 1000000};
@@ -566,7 +612,7 @@ wait_for_events(const sigset_t *while_waiting)
 	{
 		if (listens[i].revents != 0 && asks)
 			accepting_turn_away(&listen_sockets[i]);
-		else if (listens[i].revents != 0 && node.state == NODE_RUN)
+		else if (listens[i].revents != 0 && node.state == (waits ? NODE_STARTUP : NODE_RUN))
 			accepting_take(&listen_sockets[i]);
 	}
 }
@@ -585,7 +631,8 @@ advance_startup(void)
 	if (node_stop_is_wanted())
 		return false;
 	node_enter(NODE_RUN, 0);
-	node.has_run = true;
+	node.orders = (StartupOrders){.is_restart = true};
+	look_for_force_request();
 	no_leader_tell_ns = clock_os.monotonic_ns(&clock_os) + NO_LEADER_FIRST_S * NS_PER_S;
 	if (!start_essential())
 	{
@@ -595,6 +642,21 @@ advance_startup(void)
 	}
 	update_links();
 	return true;
+}
+
+/* Under --initial-cluster-state=auto, a removed member restarts as a candidate instead of stopping. */
+static void
+restart_if_removed(void)
+{
+	RootHistory history;
+
+	if (!node.removed || clock_os.monotonic_ns(&clock_os) < node.leave_at_ns ||
+		!shm_history_read(node.shm, &history))
+		return;
+	node.orders.is_removed = true;
+	node.orders.cluster_id = node.shm->recovered->cluster_id;
+	node.orders.history_id = history.id;
+	node_begin_kill(NODE_CRASHED);
 }
 
 /* Returns true if the last checkpoint is done, or cannot be done. */
@@ -716,6 +778,8 @@ postmaster_advance(void)
 				node_enter(NODE_DRAIN, config_request_limit_ns() + NS_PER_S);
 				advance_stop();
 			}
+			else if (config_is_auto())
+				restart_if_removed();
 			return true;
 		case NODE_DRAIN:
 		case NODE_CHECKPOINT:
@@ -747,10 +811,8 @@ postmaster_advance(void)
 			if (node.state == NODE_FAILED || node_stop_is_wanted())
 				return false;
 			log_info("all server processes exited: reinitializing shared memory");
-			shm_destroy(node.shm);
-			node.shm = NULL;
-			announced = false;
-			if (!node_make_memory() || !child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
+			announced = node.removed = false;
+			if (!node_replace_memory() || !child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
 			{
 				node.exit_status = 1;
 				return false;

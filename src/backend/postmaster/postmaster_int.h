@@ -10,111 +10,18 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "audit/audit.h"
-#include "cluster/ids.h"
-#include "format/walformat.h"
-#include "ipc/latch.h"
-#include "ipc/process.h"
-#include "ipc/shmem.h"
-#include "ipc/slot.h"
-#include "peer/ask.h"
+#include "api/session/session.h"
+#include "base/format/walformat.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/process.h"
+#include "base/ipc/shmem.h"
+#include "base/ipc/slot.h"
+#include "base/utils/config.h"
+#include "bootstrap/startup/sizing.h"
+#include "bootstrap/startup/startup.h"
+#include "monitoring/audit/audit.h"
 #include "postmaster/postmaster.h"
-#include "session/session.h"
-#include "startup/startup.h"
-#include "utils/config.h"
-
-/* ---- datadir.c ---- */
-/*
- * A restore builds the new member in this folder.  If a data directory has nothing but this folder,
- * it has no member yet.
- */
-#define DATADIR_RESTORING "restoring"
-/*
- * A folder without files of rusd beside the log.  Scripts for etcd ask whether it exists.  If it
- * does not, they take the directory for one without data, and may empty it.
- */
-#define SNAP_FOLDER "snap"
-/*
- * Makes or checks the data directory and the folder in it that is for the data, sets my_folder, and
- * locks it.  Waits until the processes of a node that died here are gone.  On failure it logs why
- * and returns false.
- */
-extern bool datadir_open(const char *path);
-/*
- * Makes a directory, and also the missing directories above it.  On failure it logs why and returns
- * false.
- */
-extern bool directory_make(const char *path);
-/* Call it at the very end of a process that has called datadir_open(). */
-extern void datadir_close(void);
-/* Closes the lock files, which are writable.  Processes that modify the directory keep the lock. */
-extern void datadir_close_in_backend(void);
-/*
- * Writes DIRECTORY_LONG_BATCHES to RUSD_VERSION, unless it has that number or a higher one.  On
- * failure it logs why and returns false.
- */
-extern bool datadir_keep_older_out(void);
-/* Writes the postmaster's pid into postmaster.pid. */
-extern void datadir_write_pid(void);
-
-/* ---- waldir.c ---- */
-/*
- * Call it after datadir_open().  Moves the log to --wal-dir if it lies elsewhere, and locks its
- * folder.  On failure it logs why and returns false.
- */
-extern bool waldir_place(const char *folder, const char *wal_dir);
-/* Returns true if a file of a log has this name. */
-extern bool datadir_is_of_log(const char *name);
-/*
- * Returns false if --wal-dir has files of a log, or cannot be read.  The log says so.
- */
-extern bool waldir_is_free(const char *wal_dir);
-/*
- * Copies the log in the folder `from` into the log's folder in `to`, which has no log.  Returns 0 or
- * a negative errno.
- */
-extern int waldir_copy(int from, int to);
-/* Call it in a backend.  Closes the log's folder.  The other processes keep the lock. */
-extern void waldir_close_in_backend(void);
-
-/* ---- discovery.c ---- */
-/* At bootstrap: sets config.initial_cluster from the SRV records of --discovery-srv. */
-extern Status discover_initial_cluster(void);
-
-/*
- * At bootstrap: adds this member to the registry of --discovery-endpoints, waits for all founders,
- * and sets config.initial_cluster to them.
- */
-extern Status register_as_founder(void);
-
-/* ---- startup.c ---- */
-/* Makes the ids and the first log entries.  The entries are valid until the next call. */
-extern void founders_make(const InitialCluster *cluster, NodeBootstrap *start);
-/*
- * Makes a new member, or recovers the one in the data directory, and puts the result into shared
- * memory.  Exits with 0 if the node can start, and with EXIT_STOP if it cannot.
- */
-does_not_return extern void startup_main(Shm *shm);
-
-/* ---- sizing.c ---- */
-extern bool sizing_layout(ShmLayout *layout);
-/* What the flags ask for, and what the system allows. */
-typedef struct BackendLimits
-{
-	uint64_t connections;
-	uint64_t dedicated;
-	bool isolates; /* the operator has ruled out the pool */
-	uint64_t processes;
-	uint64_t files; /* per process */
-	uint64_t slots;
-} BackendLimits;
-
-/* Sets the layout's connection limits and slot groups.  Returns the number of backend slots. */
-extern uint32_t sizing_backends(ShmLayout *layout, const BackendLimits *limits);
-/* Returns the size of the log segments of a new member, in bytes. */
-extern uint64_t sizing_segment_bytes(void);
-/* Logs how much memory this configuration can use at most. */
-extern void sizing_log_bound(const ShmLayout *layout);
+#include "replication/peer/ask.h"
 
 /* ---- listen.c ---- */
 typedef struct ListenSocket
@@ -133,6 +40,25 @@ extern int listen_count;
 
 extern bool listen_open(void);
 extern void listen_close(void);
+
+/* Accepted connections that wait for their handshake, oldest first.  accept.c fills the table. */
+#define HELD_MAX 2048
+
+typedef struct Held
+{
+	int socket;
+	uint32_t listen_number;
+	uint64_t origin;
+} Held;
+
+extern Held held[HELD_MAX];
+extern uint32_t held_count;
+/* Closes them.  Every new process must do so. */
+extern void accepting_close_held(void);
+/* Closes, counts and logs a connection that is not served. */
+extern void accepting_refuse(int socket, const char *why);
+
+/* ---- accept.c ---- */
 /* Returns true for a moment after accept() has failed.  Meanwhile no connection is accepted. */
 extern bool accepting_is_paused(void);
 /* Returns false while clients have to wait because of --max-handshakes. */
@@ -141,24 +67,11 @@ extern bool accepting_may(const ListenSocket *listen_socket);
 extern bool accepting_holds(void);
 /* Serves those of them that may begin it now. */
 extern void accepting_serve_held(void);
-/* For a new process: closes them. */
-extern void accepting_close_held(void);
 extern void accepting_take(const ListenSocket *listen_socket);
-/* Gives a client connection to a backend, or refuses it.  Both functions close the socket. */
-extern void accepting_dispatch(const Connection *connection);
-extern void accepting_refuse(int socket, const char *why);
 /* Closes new connections of members.  Used while this member asks them about the cluster. */
 extern void accepting_turn_away(const ListenSocket *listen_socket);
 
 /* ---- admission.c ---- */
-/* Connections allowed beyond --max-connections, so that nobody is locked out. */
-#define RESERVE_SPARE(limit) ((limit) / 8 + 1) /* for addresses with few connections */
-#define RESERVE_METRICS 6                      /* for --listen-metrics-urls */
-#define RESERVE_UNIX 3
-#define RESERVE_LOCAL 3 /* for TCP clients on this machine */
-#define RESERVE_TOTAL (RESERVE_METRICS + RESERVE_UNIX + RESERVE_LOCAL)
-#define WITH_RESERVES(limit) ((limit) + RESERVE_SPARE(limit) + RESERVE_TOTAL)
-
 #define ORIGIN_UNIX 0
 
 /* The limit that a connection counts against. */
@@ -184,6 +97,21 @@ extern bool handshakes_have_room(uint64_t origin);
  * nothing.
  */
 extern bool handshakes_take_long(void);
+
+/* ---- responder.c ---- */
+/* Serves a connection while the member waits (bootstrap/startup/waiting.h).  Closes the socket. */
+extern void responder_start(const Connection *connection);
+/* Call it for an ended process that is not in the table of children. */
+extern void responder_ended(pid_t pid);
+/* Returns when all responders have exited. */
+extern void responders_kill(void);
+
+/* ---- takeover.c ---- */
+/*
+ * Returns when the data directory is not etcd's, or no longer.  On failure it logs why and returns false.
+ * Call takeover_unlock() after datadir_open().
+ */
+extern bool takeover_if_due(void);
 
 /* ---- links.c ---- */
 /*
@@ -219,6 +147,11 @@ typedef struct Child
 } Child;
 
 extern void children_init(uint32_t slots);
+/* New children close a hidden descriptor.  Unhide it before closing it.  Both ignore -1. */
+extern void children_hide(int descriptor);
+extern void children_unhide(int descriptor);
+/* For a new process: closes those, the listen sockets and the connections that wait. */
+extern void child_close_inherited(void);
 /*
  * Locks the memory of this process, for --memory-mlock.  Children do not inherit the lock.  Each
  * page is locked when it is first touched, because the address space is larger than the memory.
@@ -249,23 +182,18 @@ extern uint32_t children_count(int kind);
 extern const char *child_kind_name(int kind);
 
 /* ---- pool.c ---- */
-#define POOL_BACKENDS_MAX 64
-
-/*
- * Finds a backend and a slot for the connection.  The caller keeps its copy of the socket.  Probes
- * and operators are privileged: they get a few dedicated backends beyond the limit.
- */
-extern bool pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot);
+/* Gives a client connection to a backend, or refuses it.  Closes the socket. */
+extern void accepting_dispatch(const Connection *connection);
 /* Frees the slot of a pooled connection that has ended.  The arguments are untrusted. */
 extern void pool_release(uint32_t slot, uint32_t generation);
 /* Handles stalled, outdated and surplus backends.  Call it again soon while pool_has_queued(). */
 extern void pool_supervise(void);
 extern bool pool_has_queued(void);
+/* Frees PIDs.  Call it when child_start() has failed in a running node. */
 extern void pool_fork_failed(bool for_client);
 /* These two are for backends of both kinds. */
 extern void pool_backend_stopped(const Child *child);
 extern void pool_backend_ended(const Child *child);
-extern void pool_close_in_child(void);
 
 typedef enum NodeState
 {
@@ -293,18 +221,19 @@ typedef struct Node
 	Shm *shm; /* NULL: between a crash and the next start */
 	ShmLayout layout;
 	uint64_t state_deadline_ns; /* end of the time that the present state may take; 0: no limit */
-	bool has_run;           /* the node has been in NODE_RUN, so the next start follows a crash */
-	int stop_signal;        /* SIGTERM, SIGINT or SIGHUP, if one has asked for a stop */
-	bool removed;           /* its cluster has removed this member */
-	uint64_t leave_at_ns;   /* when the node stops because it was removed; 0: never */
-	int exit_status;        /* of the program, if the node ends by itself and not by a signal */
-	uint32_t slots_dead;    /* slots whose processes have ended, and which are not free yet */
-	uint64_t look_again_ns; /* when to check the certificate files again; 0: at once */
+	StartupOrders orders;       /* for the next startup process */
+	bool has_force_request;     /* of "rusdctl force-new-cluster", which the reconciler checks */
+	int stop_signal;            /* SIGTERM, SIGINT or SIGHUP, if one has asked for a stop */
+	bool removed;               /* its cluster has removed this member */
+	uint64_t leave_at_ns;       /* when the node stops because it was removed; 0: never */
+	int exit_status;            /* of the program, if the node ends by itself and not by a signal */
+	uint32_t slots_dead;        /* slots whose processes have ended, and which are not free yet */
+	uint64_t look_again_ns;     /* when to check the certificate files again; 0: at once */
 } Node;
 
 extern Node node;
 
-/* ---- postmaster.c ---- */
+/* ---- child.c: the state of the node ---- */
 /*
  * Enters a state.  `limit_ns` is the most time that the state may take, or 0 if there is no limit.
  */
@@ -314,17 +243,17 @@ extern bool node_deadline_passed(void);
 extern void node_begin_kill(NodeState state);
 /* Returns true if the node has to stop, by a signal or because its cluster has removed it. */
 extern bool node_stop_is_wanted(void);
+/*
+ * The process in this slot has ended, or could not be made, or does not use the slot any more.  The
+ * slot becomes free when raft and applier have let go of it.
+ */
+extern void node_free_slot(uint32_t slot);
 extern void node_free_dead_slots(void);
 
 /* ---- endings.c ---- */
 extern void endings_reap(void);
 extern void endings_kill_named(void);
 extern void endings_see_removal(void);
-/*
- * The process in this slot has ended, or could not be made, or does not use the slot any more.  The
- * slot becomes free when raft and applier have let go of it.
- */
-extern void endings_free_slot(uint32_t slot);
 /* Passes on the orders of administrators to end requests and connections (ipc/ending.h). */
 extern void orders_pass(void);
 

@@ -6,8 +6,8 @@
  */
 #include "rusd_fe.h"
 
+#include "base/utils/utf8.h"
 #include "jsontext.h"
-#include "utils/utf8.h"
 
 void
 json_print_text(const void *text, size_t length)

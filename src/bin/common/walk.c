@@ -9,8 +9,8 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "pagecache/checkpoint.h"
-#include "wal/state.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/state.h"
 #include "walk.h"
 
 /* ==== the data directory ==== */

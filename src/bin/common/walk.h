@@ -10,8 +10,8 @@
 #ifndef COMMON_WALK_H
 #define COMMON_WALK_H
 
-#include "wal/fragment.h"
-#include "wal/segment.h"
+#include "storage/wal/fragment.h"
+#include "storage/wal/segment.h"
 
 /*
  * Returns the folder "member" of a data directory if it has data of rusd.  Otherwise returns the

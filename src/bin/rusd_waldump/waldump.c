@@ -10,10 +10,10 @@
 
 #include "../common/jsontext.h"
 #include "../common/walk.h"
-#include "format/entry.h"
-#include "format/follow.h"
-#include "format/walformat.h"
-#include "pagecache/checkpoint.h"
+#include "base/format/entry.h"
+#include "base/format/follow.h"
+#include "base/format/walformat.h"
+#include "storage/pagecache/checkpoint.h"
 
 /* What the first pass has found, for the second one. */
 typedef struct LogSummary
@@ -164,8 +164,13 @@ static void
 json_member(const EntryBody *body)
 {
 	static const char *const actions[] = {
-		[MEMBER_ADD] = "add",         [MEMBER_REMOVE] = "remove",   [MEMBER_UPDATE] = "update",
-		[MEMBER_PROMOTE] = "promote", [MEMBER_PUBLISH] = "publish",
+		[MEMBER_ADD] = "add",
+		[MEMBER_REMOVE] = "remove",
+		[MEMBER_UPDATE] = "update",
+		[MEMBER_PROMOTE] = "promote",
+		[MEMBER_PUBLISH] = "publish",
+		[MEMBER_DECLARE] = "declare",
+		[MEMBER_DECLARE_FIRST] = "declare-first",
 	};
 	const EntryMember *m = (const EntryMember *) (const void *) body->data;
 	const uint8_t *at = body->data + sizeof(*m);
@@ -373,7 +378,7 @@ static void (*const json_bodies[ENTRY_KIND_END])(const EntryBody *body) = {
 #define RUSD_ENTRY(number, symbol, title, proposer, space, subject, payload, ...)                  \
 	[number] = json_##payload,
 #define RUSD_LOCAL_ENTRY(number, symbol, title, proposer, payload) [number] = json_##payload,
-#include "format/entrylist.h"
+#include "base/format/entrylist.h"
 #undef RUSD_ENTRY
 };
 

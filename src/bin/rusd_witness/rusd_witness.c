@@ -15,11 +15,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "port/clock.h"
-#include "port/fs.h"
-#include "port/init.h"
-#include "port/resolve.h"
-#include "sandbox/sandbox.h"
+#include "base/port/clock.h"
+#include "base/port/fs.h"
+#include "base/port/init.h"
+#include "base/port/resolve.h"
+#include "network/sandbox/sandbox.h"
 #include "serve.h"
 
 #define EXIT_USAGE 2

@@ -12,10 +12,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/net.h"
+#include "network/net/net.h"
+#include "network/tls/stream.h"
+#include "replication/witness/wire.h"
 #include "serve.h"
-#include "tls/stream.h"
-#include "witness/wire.h"
 
 #define NS_PER_S UINT64_C(1000000000)
 /* A member has so much time to make the connection secure. */

@@ -9,7 +9,7 @@
 
 #include <poll.h>
 
-#include "tls/tls.h"
+#include "network/tls/tls.h"
 
 typedef struct Client Client;
 

@@ -6,8 +6,8 @@
  */
 #include "rusd_fe.h"
 
+#include "base/utils/units.h"
 #include "ctl.h"
-#include "utils/units.h"
 
 /* The server removes a limit that is set to this. */
 #define NO_LIMIT UINT64_MAX

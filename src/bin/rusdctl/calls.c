@@ -1,6 +1,6 @@
 /*
  * calls.c
- *	  How commands fail, allocate memory, and call a server.
+ *	  How commands call a server.
  *
  * src/bin/rusdctl/calls.c
  */
@@ -13,120 +13,6 @@
 #include <stdarg.h>
 #include <time.h>
 #include <unistd.h>
-
-/* ---- ending the program ---- */
-
-void
-leave(int status)
-{
-	struct pollfd output = {.fd = STDOUT_FILENO};
-
-	if (fflush(stdout) != 0 || ferror(stdout))
-	{
-		/* Ask the pipe itself, because errno may be that of a later call. */
-		if (poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0)
-			exit(EXIT_NO_READER);
-		fprintf(stderr, "Error: could not write to standard output: %s\n", strerror(errno));
-		exit(EXIT_IO);
-	}
-	exit(status);
-}
-
-void
-ctl_fail(int status, const char *format, ...)
-{
-	va_list args;
-
-	fflush(stdout);
-	fputs("Error: ", stderr);
-	va_start(args, format);
-	vfprintf(stderr, format, args);
-	va_end(args);
-	fputc('\n', stderr);
-	exit(status);
-}
-
-void
-ctl_complain(const char *format, ...)
-{
-	va_list args;
-
-	fflush(stdout);
-	va_start(args, format);
-	vfprintf(stderr, format, args);
-	va_end(args);
-	fputc('\n', stderr);
-}
-
-void
-check_failed(const char *condition, const char *file, int line)
-{
-	fprintf(stderr, "rusdctl: check failed: %s (%s:%d)\n", condition, file, line);
-	abort();
-}
-
-/* ---- memory: a list that lives as long as the program, the newest first ---- */
-
-typedef struct Kept
-{
-	struct Kept *next;
-	/* an answer to a call, which the protobuf library has allocated and must free, or NULL */
-	ProtobufCMessage *answer;
-	max_align_t data[];
-} Kept;
-
-static Kept *kept;
-
-void *
-ctl_alloc(size_t size)
-{
-	Kept *k = calloc(1, sizeof(Kept) + size);
-
-	if (k == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	k->next = kept;
-	kept = k;
-	return k->data;
-}
-
-char *
-ctl_printf(const char *format, ...)
-{
-	va_list args;
-	int length;
-	char *text;
-
-	va_start(args, format);
-	length = vsnprintf(NULL, 0, format, args);
-	va_end(args);
-	text = ctl_alloc((size_t) length + 1);
-	va_start(args, format);
-	vsnprintf(text, (size_t) length + 1, format, args);
-	va_end(args);
-	return text;
-}
-
-const void *
-ctl_mark(void)
-{
-	return kept;
-}
-
-void
-ctl_release(const void *mark)
-{
-	while (kept != mark)
-	{
-		Kept *k = kept;
-
-		kept = k->next;
-		if (k->answer != NULL)
-			protobuf_c_message_free_unpacked(k->answer, NULL);
-		free(k);
-	}
-}
-
-/* ---- calls ---- */
 
 /* How long to wait, in ns, before all endpoints are tried again. */
 #define ROUND_NS 25000000
@@ -171,10 +57,7 @@ call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *reque
 				text != NULL ? text : "");
 	*reply = message;
 	if (code == RPC_OK)
-	{
-		(void) ctl_alloc(0);
-		kept->answer = message;
-	}
+		ctl_keep(message);
 	else
 		*error = ctl_rpc_error(code, text != NULL ? text : "out of memory");
 	free(text);
@@ -283,7 +166,8 @@ ctl_know_password(Access *access)
 	if (access->jwt_token != NULL || access->user == NULL || access->password != NULL)
 		return;
 	/* Each later login needs the password, but our caller may release what ctl_alloc() returns. */
-	access->password = strdup(ask_password(access->question));
+	access->password = strdup(access->password_file != NULL ? read_password(access->password_file)
+															: ask_password(access->question));
 	if (access->password == NULL)
 		ctl_fail(EXIT_ERROR, "out of memory");
 }
@@ -500,6 +384,7 @@ API(role_revoke, "Auth/RoleRevokePermission", auth_enable_response);
 OWN(follow_take, "Follow/Take", take_response, .repeatable = true);
 OWN(usage, "Admin/Usage", usage_response);
 OWN(activity, "Admin/Activity", activity_response, .repeatable = true);
+OWN(locks, "Admin/Locks", locks_response, .repeatable = true);
 OWN(traffic, "Admin/Traffic", traffic_response, .repeatable = true);
 OWN(cancel, "Admin/Cancel", end_response);
 OWN(terminate, "Admin/Terminate", end_response);
@@ -509,4 +394,5 @@ OWN(finish_upgrade, "Admin/FinishUpgrade", upgrade_response);
 OWN(budget_set, "Admin/BudgetSet", budget_response);
 OWN(budget_remove, "Admin/BudgetRemove", budget_response);
 OWN(budget_list, "Admin/BudgetList", budget_list_response, .repeatable = true);
+METHOD(declare, "/rusdpb.Admin/Declare", rusdpb__declare_response);
 METHOD(learner_add, "/rusdpb.Admin/AddLearner", etcdserverpb__member_add_response);

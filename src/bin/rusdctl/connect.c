@@ -2,7 +2,7 @@
  * connect.c
  *	  A byte stream to a server: TCP or a unix socket, plain or in TLS, with deadlines.
  *
- * The socket does not block.  All waiting is done in wait_for_any().  src/backend/tls does the TLS.
+ * The socket does not block.  All waiting is done in wait_for_any().  src/backend/network/tls does the TLS.
  *
  * src/bin/rusdctl/connect.c
  */
@@ -15,9 +15,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/port/resolve.h"
 #include "connect.h"
-#include "port/resolve.h"
-#include "tls/stream.h"
+#include "network/tls/stream.h"
 
 #define NS_PER_S 1000000000
 

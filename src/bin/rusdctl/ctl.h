@@ -8,7 +8,7 @@
 #define RUSDCTL_CTL_H
 
 #include "admin.pb-c.h"
-#include "bolt/read.h"
+#include "etcdformat/bolt/read.h"
 #include "rpc.h"
 #include "rpc.pb-c.h"
 
@@ -19,6 +19,7 @@
 #define EXIT_UNSUPPORTED 4 /* an option has a value that rusdctl does not know */
 #define EXIT_INTERRUPTED 5 /* a watch or a snapshot ended too early, or an interrupt came */
 #define EXIT_IO 6
+#define EXIT_CORRUPT 7 /* not in etcdctl: verify has found corruption, or salvage would lose data */
 #define EXIT_BAD_ARGS 128
 #define EXIT_NO_READER 141 /* what a shell shows for a program that SIGPIPE has ended */
 
@@ -41,8 +42,9 @@ typedef struct Access
 	const char *user; /* is NULL without authentication */
 	/* if this is NULL, the user is asked for it before the first connection */
 	const char *password;
-	const char *question;  /* the prompt that asks for the password */
-	const char *jwt_token; /* may be NULL */
+	const char *password_file; /* replaces the prompt; may be NULL */
+	const char *question;      /* the prompt that asks for the password */
+	const char *jwt_token;     /* may be NULL */
 } Access;
 
 /* The values of the global options. */
@@ -147,7 +149,7 @@ extern int print_version(void);
 /* Prints words that could complete the last argument, for the completion scripts of shells. */
 extern int run_complete(int argc, char **argv);
 
-/* ==== rusdctl.c: the commands and the global options ==== */
+/* ==== rusdctl.c: the commands ==== */
 
 /* The most common commands come first. */
 extern const Command commands[];
@@ -155,18 +157,25 @@ extern const Command commands[];
 extern const char *const offline_commands[];
 
 extern RunCommand run_activity, run_cancel, run_compaction, run_defrag, run_del, run_elect,
-	run_finish_upgrade, run_follow, run_get, run_hashkv, run_import, run_inspect, run_lock,
-	run_mirror, run_move_leader, run_options, run_put, run_report, run_terminate, run_txn,
-	run_usage, run_watch;
+	run_finish_upgrade, run_follow, run_force_new_cluster, run_member_declare, run_get, run_hashkv,
+	run_import, run_inspect, run_lock, run_locks, run_mirror, run_move_leader, run_options, run_put,
+	run_report, run_salvage, run_verify, run_terminate, run_txn, run_undo_takeover, run_usage,
+	run_watch;
 extern Flag activity_flags[], cluster_flags[], compaction_flags[], defrag_flags[], delete_flags[],
-	elect_flags[], follow_flags[], hashkv_flags[], import_flags[], inspect_flags[], lock_flags[],
-	mirror_flags[], put_flags[], range_flags[], report_flags[], txn_flags[], usage_flags[],
+	elect_flags[], follow_flags[], hashkv_flags[], force_new_cluster_flags[], import_flags[],
+	inspect_flags[], lock_flags[], mirror_flags[], put_flags[], range_flags[], report_flags[],
+	salvage_flags[], verify_flags[], txn_flags[], undo_takeover_flags[], usage_flags[],
 	watch_flags[];
 extern const Command alarm_group[], auth_group[], budget_group[], check_group[], completion_group[],
 	downgrade_group[], endpoint_group[], lease_group[], member_group[], role_group[],
 	snapshot_group[], user_group[];
 
+/* ==== global.c: the options of all commands ==== */
+
 extern Flag global_flags[];
+/* Adds the options that exist only under the present program name. */
+extern void global_flags_prepare(void);
+extern const char *format_text; /* --write-out, not yet checked */
 /*
  * Checks the options about endpoints, TLS and the user, and ends the program if one is wrong.  A
  * command that works on files must not call this: a backup is also restored on a machine that has
@@ -176,15 +185,8 @@ extern void set_cluster(void);
 /* These two do it for the second cluster of a command with options like --dest-cert. */
 extern void set_tls(ConnectOptions *connect, bool insecure_transport);
 extern void set_user(Access *access, const char *user, const char *password, const char *question);
-/*
- * Was the program called as etcdctl?  Under this name it prints the same tables as etcdctl, because
- * scripts may read them.
- */
-extern bool is_etcdctl(void);
-/* Was it called as etcdutl?  Under this name it has only commands that work on files. */
-extern bool is_etcdutl(void);
 
-/* ==== calls.c: failing, memory, calls ==== */
+/* ==== support.c: failing, memory, the program name, input ==== */
 
 /*
  * Ends the program.  If standard output could not be written, the exit status is EXIT_IO instead of
@@ -206,6 +208,33 @@ printf_like(1, 2) extern char *ctl_printf(const char *format, ...);
  */
 extern const void *ctl_mark(void);
 extern void ctl_release(const void *mark);
+extern void ctl_keep(ProtobufCMessage *answer); /* until then */
+
+/*
+ * Was the program called as etcdctl?  Under this name it prints the same tables as etcdctl, because
+ * scripts may read them.
+ */
+extern bool is_etcdctl(void);
+/* Was it called as etcdutl?  Under this name it has only commands that work on files. */
+extern bool is_etcdutl(void);
+/*
+ * Returns the next line of standard input.  If there is none, or if standard input is a terminal,
+ * asks at the terminal without showing what is typed.  Ends the program if there is no terminal.
+ */
+extern const char *ask_password(const char *question);
+/* Returns the first line of the file.  Ends the program if there is none. */
+extern const char *read_password(const char *path);
+/*
+ * Reads a word in double quotes, with Go's escapes, and moves *at behind it.  Returns NULL if the
+ * word is wrong.  The word may have NUL bytes in it, so its length is returned too.
+ */
+extern char *take_quoted(const char **at, size_t *length);
+/* Returns the line without a byte order mark, which some editors put at the beginning of a file. */
+extern const char *behind_mark(const char *line);
+/* Reads a line without buffering.  Returns NULL at the end of the input. */
+extern const char *user_take_line(int fd);
+
+/* ==== calls.c ==== */
 
 /*
  * Returns the text of an error.  As in etcdctl, etcd's own errors keep their text, and the other
@@ -261,8 +290,8 @@ extern const RpcMethod range_method, put_method, delete_method, txn_method, comp
 	user_grant_role_method, user_revoke_role_method, role_add_method, role_delete_method,
 	role_get_method, role_list_method, role_grant_method, role_revoke_method, follow_take_method,
 	usage_method, activity_method, traffic_method, figures_method, cancel_method, terminate_method,
-	upgrade_method, finish_upgrade_method, learner_add_method, budget_set_method,
-	budget_remove_method, budget_list_method;
+	upgrade_method, finish_upgrade_method, learner_add_method, declare_method, budget_set_method,
+	budget_remove_method, budget_list_method, locks_method;
 
 /* ==== discovery.c ==== */
 
@@ -313,6 +342,9 @@ extern int program_end(Program *program, const char **error);
 /* Runs rusd in place of this program.  `arguments` begin with "rusd" and end with NULL. */
 does_not_return extern void server_become(const char *const *arguments);
 
+/* Runs rusd with this standard output, and returns its exit status.  A signal ends both programs. */
+extern int server_wait(const char *const *arguments, int output);
+
 typedef enum DataKind
 {
 	DATA_ETCD,
@@ -335,10 +367,11 @@ extern const char *data_owning_db(const char *path);
 /* Writes a snapshot of a stopped rusd member to a file.  Ends the program on failure. */
 extern void data_export(const char *directory, int file);
 
-/* ==== snapshot.c ==== */
-
 /* Opens the file, and checks its digest if it has one.  Ends the program if anything is wrong. */
 extern void dbfile_open(BoltFile *file, const char *path);
+
+/* ==== snapshot.c ==== */
+
 /*
  * Saves a snapshot of an endpoint and returns 0.  `deadline` is a time of client_now().  If the
  * server fails or is too slow, returns an exit status and sets *why.  Ends the program if the file
@@ -346,6 +379,15 @@ extern void dbfile_open(BoltFile *file, const char *path);
  */
 extern int snapshot_save(const char *endpoint, const char *path, int64_t deadline,
 						 const char **why);
+
+/*
+ * Creates PATH.part and returns its descriptor.  It is removed at exit, unless snapshot_finish() has
+ * verified and renamed it.  Both end the program on failure.
+ */
+extern int snapshot_begin(const char *path);
+extern void snapshot_finish(const char *path, bool may_replace);
+/* Removes PATH.part now.  Async-signal-safe. */
+extern void snapshot_discard(void);
 
 /* ==== output.c ==== */
 
@@ -476,13 +518,6 @@ typedef struct List
 } List;
 
 extern void append(List *list, void *item);
-/* Returns the line without a byte order mark, which some editors put at the beginning of a file. */
-extern const char *behind_mark(const char *line);
-/*
- * Reads a word in double quotes, with Go's escapes, and moves *at behind it.  Returns NULL if the
- * word is wrong.  The word may have NUL bytes in it, so its length is returned too.
- */
-extern char *take_quoted(const char **at, size_t *length);
 /*
  * Splits a line into words, which may be in 'single quotes' or, with escapes, in "double quotes".
  * A NULL ends the list, but is not counted.  Do not call this between ctl_mark() and ctl_release().
@@ -575,17 +610,7 @@ extern void expect_reply(const Answers *answers);
 extern void complain_of_members(const Answers *answers);
 extern void close_members(MemberLink *members, size_t count);
 
-/* ==== maintenance.c ==== */
-
 extern const char *alarm_name(Etcdserverpb__AlarmType alarm);
-
-/* ==== user.c ==== */
-
-/*
- * Returns the next line of standard input.  If there is none, or if standard input is a terminal,
- * asks at the terminal without showing what is typed.  Ends the program if there is no terminal.
- */
-extern const char *ask_password(const char *question);
 
 /* ==== lease.c ==== */
 

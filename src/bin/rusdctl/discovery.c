@@ -6,8 +6,8 @@
  */
 #include "rusd_fe.h"
 
+#include "base/port/resolve.h"
 #include "ctl.h"
-#include "port/resolve.h"
 
 /* ==== SRV records ==== */
 

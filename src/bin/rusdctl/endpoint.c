@@ -7,9 +7,10 @@
 #include "rusd_fe.h"
 
 #include "admin.pb-c.h"
+#include "base/format/entry.h"
+#include "base/ipc/condition.h"
+#include "base/ipc/repairs.h"
 #include "ctl.h"
-#include "format/entry.h"
-#include "ipc/condition.h"
 
 /* ==== asking all members ==== */
 
@@ -357,6 +358,45 @@ print_upgrade(const Answers *a)
 			   go_duration((int64_t) (upgrade->left_ms / 1000 * 1000 * NS_PER_MS)));
 }
 
+/* Returns the value of a metric with the label `file`, or 0 if the page lacks it. */
+static uint64_t
+metric_of_file(const char *page, const char *name, RepairFile file)
+{
+	const char *series = ctl_printf("\n%s{file=\"%s\"} ", name, repair_file_name(file));
+	const char *line = strstr(page, series);
+
+	return line != NULL ? strtoull(line + strlen(series), NULL, 10) : 0;
+}
+
+/* A repaired member has no Status error, because clients would take that for a failure. */
+static void
+print_repairs(const Answers *a)
+{
+	for (size_t i = 0; i < a->count; i++)
+	{
+		const char *address = a->endpoints[i].address;
+		const char *all = "";
+		const char *page;
+
+		if (a->replies[i] == NULL)
+			continue;
+		page = http_get(address, "/metrics", &ctl.access.connect,
+						Min(Min(ctl.dial_timeout, ctl.command_timeout), 2 * NS_PER_S),
+						&(const char *){NULL});
+		for (RepairFile file = 0; page != NULL && file < REPAIR_FILE_COUNT; file++)
+		{
+			uint64_t found = metric_of_file(page, "rusd_corruptions_total", file);
+			uint64_t repaired = metric_of_file(page, "rusd_repairs_total", file);
+
+			if (found > 0 || repaired > 0)
+				all = ctl_printf("%s%s%s: %" PRIu64 " found, %" PRIu64 " repaired", all,
+								 *all != '\0' ? "; " : "", repair_file_name(file), found, repaired);
+		}
+		if (*all != '\0')
+			printf("Corruption on %s since it started (%s). Check its disk.\n", address, all);
+	}
+}
+
 /* ---- the command ---- */
 
 static int
@@ -379,6 +419,7 @@ endpoint_run_status(int argc, char **argv)
 	{
 		print_status_table(&a);
 		print_upgrade(&a);
+		print_repairs(&a);
 	}
 	if (for_people || print_answers_encoded(&a, "Status"))
 		return a.failed ? EXIT_ERROR : 0;
@@ -593,7 +634,7 @@ unfit_condition(Client *client)
 	static const char *const texts[] = {
 #define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
 	EFFECT_##effect != EFFECT_WARNING ? text : NULL,
-#include "ipc/conditionlist.h"
+#include "base/ipc/conditionlist.h"
 #undef RUSD_CONDITION
 	};
 	const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
@@ -710,3 +751,18 @@ const Command endpoint_group[] = {
 	 cluster_flags,
 	 "The table format shows the leader, replication lag in entries, and unhealthy members."},
 	{0}};
+
+bool
+is_witness(const Etcdserverpb__Member *member)
+{
+	return member->n_peerurls == 1 &&
+		   strncmp(member->peerurls[0], WITNESS_URL, strlen(WITNESS_URL)) == 0;
+}
+
+const char *
+alarm_name(Etcdserverpb__AlarmType alarm)
+{
+	static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
+
+	return (size_t) alarm < lengthof(names) ? names[alarm] : ctl_printf("%d", (int) alarm);
+}

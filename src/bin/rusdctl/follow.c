@@ -95,49 +95,6 @@ static uint8_t zero[] = {0};
 
 const ProtobufCBinaryData follow_all_keys = {sizeof(zero), zero};
 
-/* A linearizable read: who answers it has everything that the cluster has acknowledged. */
-static Etcdserverpb__RangeRequest
-any_read(void)
-{
-	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-
-	request.key = follow_all_keys;
-	request.count_only = true;
-	return request;
-}
-
-void
-follow_miss_old(int status, const char *why)
-{
-	if (!taker.is_looking)
-		ctl_fail(status, "%s", why);
-	if (!taker.is_missing_told)
-		ctl_complain(
-			"could not fetch leases, users and compactions from the old cluster: retrying (%s)",
-			why);
-	taker.is_missing_told = true;
-	taker.misses_old = true;
-}
-
-Client *
-follow_open(const char **endpoint)
-{
-	Etcdserverpb__RangeRequest request = any_read();
-	const char *why = "no endpoint";
-
-	for (size_t i = 0; i < ctl.endpoint_count; i++)
-	{
-		Client *client = ctl_open(ctl.endpoints[i], &(bool){false}, &why);
-
-		*endpoint = ctl.endpoints[i];
-		if (client != NULL && ctl_try(client, &range_method, &request.base, &why) != NULL)
-			return client;
-		client_close(client);
-	}
-	follow_miss_old(EXIT_BAD_CONNECTION, why);
-	return NULL;
-}
-
 /* Like follow_old_state(), but returns false if the old cluster cannot serve. */
 static bool
 follow_ask_old(Etcdserverpb__ResponseHeader *header, int *status, const char **why)
@@ -315,17 +272,6 @@ set_timer(int64_t ns)
 
 	if (timerfd_settime(state.timer, 0, &once, NULL) != 0)
 		ctl_fail(EXIT_ERROR, "could not create a timer: %s", strerror(errno));
-}
-
-void
-follow_heed_interrupts(void)
-{
-	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-
-	if (poll(&interrupt, 1, 0) <= 0)
-		return;
-	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
-	leave(asked.is_switch ? EXIT_INTERRUPTED : 0);
 }
 
 /* Collects changes, and sends them when state.timer runs out, after a second at most. */
@@ -822,6 +768,7 @@ set_clusters(void)
 	char *text = ctl_printf("%s", asked.from != NULL ? asked.from : "");
 	ConnectOptions *connect = &ctl.access.connect;
 
+	taker.is_switch = asked.is_switch;
 	taker.access = ctl.access;
 	/* Until the switch, the new cluster takes our entries without a user or a token. */
 	taker.access.user = taker.access.jwt_token = NULL;

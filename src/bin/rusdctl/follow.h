@@ -9,10 +9,23 @@
 #ifndef RUSDCTL_FOLLOW_H
 #define RUSDCTL_FOLLOW_H
 
+#include "base/format/follow.h"
 #include "ctl.h"
-#include "format/follow.h"
 
-/* ---- follow.c: the old cluster ---- */
+/* ---- followtake.c: the old cluster ---- */
+
+extern const ProtobufCBinaryData follow_all_keys;
+
+/* A linearizable read: who answers it has everything that the cluster has acknowledged. */
+static inline Etcdserverpb__RangeRequest
+any_read(void)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+	request.key = follow_all_keys;
+	request.count_only = true;
+	return request;
+}
 
 /*
  * Ends the program if the user has interrupted it.  Every loop that may take long must call this.
@@ -37,6 +50,7 @@ typedef struct Taker
 	Access access;
 	char **endpoints;
 	size_t endpoint_count;
+	bool is_switch;  /* --switch */
 	uint64_t source; /* id of the old cluster */
 	/*
 	 * newest revision of the new cluster; some changes of this revision may still be missing there

@@ -6,15 +6,16 @@
  */
 #include "rusd_fe.h"
 
+#include <poll.h>
 #include <unistd.h>
 
 #include "auth.pb-c.h"
-#include "bolt/record.h"
-#include "bolt/schema.h"
+#include "backup/restore/role.h"
+#include "base/utils/progress.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/bolt/schema.h"
 #include "follow.h"
 #include "follow.pb-c.h"
-#include "restore/role.h"
-#include "utils/progress.h"
 
 /* ==== entries for the new cluster ==== */
 
@@ -34,6 +35,49 @@
 #define AUTH_ITEMS 64
 
 Taker taker = {.deadline = INT64_MAX};
+
+void
+follow_heed_interrupts(void)
+{
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+
+	if (poll(&interrupt, 1, 0) <= 0)
+		return;
+	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
+	leave(taker.is_switch ? EXIT_INTERRUPTED : 0);
+}
+
+void
+follow_miss_old(int status, const char *why)
+{
+	if (!taker.is_looking)
+		ctl_fail(status, "%s", why);
+	if (!taker.is_missing_told)
+		ctl_complain(
+			"could not fetch leases, users and compactions from the old cluster: retrying (%s)",
+			why);
+	taker.is_missing_told = true;
+	taker.misses_old = true;
+}
+
+Client *
+follow_open(const char **endpoint)
+{
+	Etcdserverpb__RangeRequest request = any_read();
+	const char *why = "no endpoint";
+
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	{
+		Client *client = ctl_open(ctl.endpoints[i], &(bool){false}, &why);
+
+		*endpoint = ctl.endpoints[i];
+		if (client != NULL && ctl_try(client, &range_method, &request.base, &why) != NULL)
+			return client;
+		client_close(client);
+	}
+	follow_miss_old(EXIT_BAD_CONNECTION, why);
+	return NULL;
+}
 
 /* The entry that is being filled. */
 static struct

@@ -9,8 +9,8 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "base/utils/utf8.h"
 #include "ctl.h"
-#include "utils/utf8.h"
 
 /* ==== words of a line ==== */
 
@@ -49,84 +49,6 @@ word_bytes(const char *word)
 		w = w->next;
 	return (ProtobufCBinaryData){w != NULL ? w->length : strlen(word),
 								 (uint8_t *) (uintptr_t) word};
-}
-
-const char *
-behind_mark(const char *line)
-{
-	return line + (strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
-}
-
-/*
- * Reads an escape such as \x41, \101, \u00fc or \U0001f600, without its backslash.  \x41 and \101 are
- * bytes, the others are characters.  Writes at most four bytes, and sets *written to their number.
- * Returns the length of the escape, or 0 if it is wrong.
- */
-static size_t
-numeric_escape(const char *s, char *out, size_t *written)
-{
-	char digits[9] = {0};
-	char *end;
-	bool hex = !isdigit((unsigned char) *s);
-	size_t want = *s == 'U' ? 8 : *s == 'u' ? 4 : hex ? 2 : 3;
-	bool is_byte = want < 4;
-	unsigned long value;
-
-	strncpy(digits, s + hex, want);
-	/* strtoul() would accept blanks, signs and 0x */
-	if (strspn(digits, "0123456789abcdefABCDEF") != want)
-		return 0;
-	value = strtoul(digits, &end, hex ? 16 : 8);
-	if (*end != '\0' || value > (is_byte ? 0xff : 0x10ffff) ||
-		(!is_byte && value >= 0xd800 && value < 0xe000))
-		return 0;
-	*out = (char) value;
-	*written = is_byte ? 1 : utf8_put((uint8_t *) out, (uint32_t) value);
-	return want + hex;
-}
-
-char *
-take_quoted(const char **at, size_t *length)
-{
-	static const char from[] = "abfnrtv\\\"'";
-	static const char to[] = "\a\b\f\n\r\t\v\\\"'";
-	const char *s = *at;
-	char *word;
-	size_t n = 0;
-
-	if (*s++ != '"')
-		return NULL;
-	word = ctl_alloc(strlen(s) + 1);
-	for (; *s != '"'; s++)
-	{
-		const char *known;
-
-		if (*s == '\0')
-			return NULL;
-		if (*s != '\\')
-		{
-			word[n++] = *s;
-			continue;
-		}
-		s++;
-		known = *s != '\0' ? strchr(from, *s) : NULL;
-		if (known != NULL)
-			word[n++] = to[known - from];
-		else
-		{
-			bool is_number = *s != '\0' && strchr("xuU0123", *s) != NULL;
-			size_t written = 0;
-			size_t used = is_number ? numeric_escape(s, &word[n], &written) : 0;
-
-			if (used == 0)
-				return NULL;
-			n += written;
-			s += used - 1;
-		}
-	}
-	*at = s + 1;
-	*length = n;
-	return word;
 }
 
 bool

@@ -7,8 +7,8 @@
 #include "rusd_fe.h"
 
 #include "admin.pb-c.h"
+#include "base/format/entry.h"
 #include "ctl.h"
-#include "format/entry.h"
 
 /* ==== member ==== */
 
@@ -183,13 +183,6 @@ member_change(const RpcMethod *method, const ProtobufCMessage *request, uint64_t
 
 	member_print_change(&reply->base, reply->header, reply->members, reply->n_members, id, done);
 	return 0;
-}
-
-bool
-is_witness(const Etcdserverpb__Member *member)
-{
-	return member->n_peerurls == 1 &&
-		   strncmp(member->peerurls[0], WITNESS_URL, strlen(WITNESS_URL)) == 0;
 }
 
 /* Prints the variables with which the new member must be started. */
@@ -372,6 +365,14 @@ run_promote(int argc, char **argv)
 const Command member_group[] = {
 	{"add", "NAME", "Add a member", run_add, add_flags,
 	 "Prints the settings with which to start the new member."},
+	{"declare", "[NAME=URL,...]", "Set or show the voters that the cluster is to have",
+	 run_member_declare,
+	 .details =
+		 "The leader adds declared members that run with --initial-cluster-state=auto, and "
+		 "removes\n"
+		 "the other voters.  Returns when the removed members may be stopped, and does not wait "
+		 "for\n"
+		 "additions.  Waits up to 60s unless --command-timeout is given.  Requires a rusd server."},
 	{"list", "", "List the members", member_run_list, list_flags},
 	{"promote", "ID", "Promote a learner or witness to a voting member", run_promote},
 	{"remove", "ID", "Remove a member permanently", run_remove},
@@ -381,14 +382,6 @@ const Command member_group[] = {
 /* ==== alarm, defrag, move-leader, finish-upgrade, downgrade ==== */
 
 /* ---- alarms ---- */
-
-const char *
-alarm_name(Etcdserverpb__AlarmType alarm)
-{
-	static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
-
-	return (size_t) alarm < lengthof(names) ? names[alarm] : ctl_printf("%d", (int) alarm);
-}
 
 static void
 print_alarms(const Etcdserverpb__AlarmResponse *reply)

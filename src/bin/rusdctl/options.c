@@ -9,11 +9,11 @@
 #include <ctype.h>
 #include <stdarg.h>
 
+#include "base/utils/spelling.h"
+#include "base/utils/units.h"
 #include "completion_scripts.h"
 #include "ctl.h"
-#include "tls/tls.h"
-#include "utils/spelling.h"
-#include "utils/units.h"
+#include "network/tls/tls.h"
 
 /* ==== the command among the words ==== */
 
@@ -562,7 +562,7 @@ options_environment(void)
 	const Flag *user = find_flag(global_flags, "user", 4, '\0');
 	const char *given = *(const char **) user->value;
 	size_t length = strcspn(given, ":");
-	/* RUSDCTL_PASSWORD is that of RUSDCTL_USER, and the command line may name another user. */
+	/* RUSDCTL_PASSWORD(_FILE) belongs to RUSDCTL_USER, and the command line may name another user. */
 	bool other_user = user->given && known != NULL && *known != '\0' &&
 					  (strcspn(known, ":") != length || strncmp(known, given, length) != 0);
 
@@ -578,7 +578,7 @@ options_environment(void)
 		 * Scripts for etcdctl do not know variables of rusdctl, for example those of a container.
 		 * So a flag counts more.  But with ETCDCTL_ it is an error, as in etcdctl.
 		 */
-		if ((flag->given || (other_user && strcmp(flag->name, "password") == 0)) &&
+		if ((flag->given || (other_user && strstr(flag->name, "password") != NULL)) &&
 			strncmp(name, "RUSDCTL_", strlen("RUSDCTL_")) == 0)
 			continue;
 		if (flag->given)

@@ -7,10 +7,10 @@
 #include "rusd_fe.h"
 
 #include "../common/jsontext.h"
+#include "base/format/protobuf.h"
+#include "base/utils/units.h"
+#include "base/utils/utf8.h"
 #include "ctl.h"
-#include "format/protobuf.h"
-#include "utils/units.h"
-#include "utils/utf8.h"
 
 /* ==== texts ==== */
 

@@ -12,18 +12,22 @@
 #include <signal.h>
 #include <spawn.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "../common/walk.h"
-#include "bolt/read.h"
-#include "bolt/schema.h"
+#include "base/port/forbidden.h"
+#include "base/utils/progress.h"
+#include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
-#include "etcdlog/etcdlog.h"
-#include "pagecache/checkpoint.h"
-#include "port/forbidden.h"
-#include "postmaster/postmaster.h"
+#include "etcdformat/bolt/digest.h"
+#include "etcdformat/bolt/read.h"
+#include "etcdformat/bolt/schema.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/recovery.h"
 
 /* ==== processes ==== */
 
@@ -184,9 +188,8 @@ server_become(const char *const *arguments)
 	ctl_fail(EXIT_ERROR, "could not run rusd, which this command requires: %s", strerror(errno));
 }
 
-/* Runs rusd with this standard output.  Ends the program if it fails. */
-static void
-server_run(const char *const *arguments, int output)
+int
+server_wait(const char *const *arguments, int output)
 {
 	int status = 0;
 	pid_t pid;
@@ -203,7 +206,14 @@ server_run(const char *const *arguments, int output)
 		;
 	if (WIFSIGNALED(status))
 		ctl_fail(EXIT_ERROR, "rusd was terminated: %s", strsignal(WTERMSIG(status)));
-	if (status != 0)
+	return WEXITSTATUS(status);
+}
+
+/* The same, but ends the program if rusd fails. */
+static void
+server_run(const char *const *arguments, int output)
+{
+	if (server_wait(arguments, output) != 0)
 		leave(EXIT_ERROR);
 }
 
@@ -446,8 +456,9 @@ typedef struct Held
 	uint64_t member_id;
 	uint64_t revision; /* newest revision in the database */
 	uint64_t size;
-	uint64_t applied; /* index of the last log entry that the database contains */
-	uint64_t last;    /* index of the last log entry */
+	uint64_t applied;      /* index of the last log entry that the database contains */
+	uint64_t last;         /* index of the last log entry */
+	uint64_t applied_term; /* only for rusd */
 } Held;
 
 static void
@@ -503,7 +514,8 @@ look_at_rusd(Held *held)
 				   .member_id = control.member_id,
 				   .revision = (uint64_t) control.root.revision,
 				   .size = control.root.pages_end * PAGE_BYTES,
-				   .applied = control.root.applied_index};
+				   .applied = control.root.applied_index,
+				   .applied_term = control.root.applied_term};
 	status = walk_open(&walk, fs);
 	while (status == RUSD_OK && (status = walk_next(&walk, &batch)) == RUSD_OK)
 	{
@@ -546,4 +558,93 @@ run_inspect(int argc, char **argv)
 			{"IN USE", "InUse", "inUse", FIELD_BOOL, data_is_in_use(data_dir)}},
 		9);
 	return 0;
+}
+
+/* ==== opening a file ==== */
+
+#define PART_BYTES ((size_t) 4 * 1024 * 1024)
+
+static const char *
+snapshot_text_of(const uint8_t *digest)
+{
+	const char *text = decimal(digest[0]);
+
+	for (size_t i = 1; i < BOLT_DIGEST_BYTES; i++)
+		text = ctl_printf("%s %u", text, digest[i]);
+	return text;
+}
+
+void
+dbfile_open(BoltFile *file, const char *path)
+{
+	Status status = bolt_map(file, path);
+	uint8_t found[BOLT_DIGEST_BYTES];
+
+	if (status == RUSD_OK && file->digest != NULL)
+	{
+		Bytes bytes = file->bytes;
+		Progress progress = progress_begin("checking", bytes.length);
+		Digest *digest = digest_begin();
+
+		if (digest == NULL)
+			ctl_fail(EXIT_ERROR, "out of memory");
+		for (size_t done = 0; done < bytes.length; done += PART_BYTES)
+		{
+			digest_add(digest, bytes.data + done, Min(PART_BYTES, bytes.length - done));
+			(void) madvise(file->mapping, file->mapping_bytes, MADV_DONTNEED);
+			progress_show(&progress, done);
+		}
+		digest_end(digest, found);
+		progress_end(&progress);
+		/* Say it as etcdutl does, because scripts look for it. */
+		if (memcmp(found, file->digest, sizeof(found)) != 0)
+			ctl_fail(EXIT_ERROR, "expected sha256 [%s], got [%s]: %s is corrupt or was modified",
+					 snapshot_text_of(file->digest), snapshot_text_of(found), path);
+	}
+	if (status != RUSD_OK || bolt_examine(file) != RUSD_OK)
+		ctl_fail(EXIT_ERROR, "%s: %s", path, file->message);
+}
+
+/* ==== undo-takeover ==== */
+
+static bool discards_writes;
+
+Flag undo_takeover_flags[] = {
+	{"data-dir", FLAG_TEXT, &data_dir, "data directory of the stopped member"},
+	{"wal-dir", FLAG_TEXT, &wal_dir,
+	 "etcd's dedicated WAL directory, if the takeover did not finish"},
+	{"discard-writes", FLAG_BOOL, &discards_writes,
+	 "accept the loss of all writes since the takeover"},
+	{0}};
+
+static bool
+member_has(const char *name)
+{
+	return access(ctl_printf("%s/" MEMBER_FOLDER "/%s", data_dir, name), F_OK) == 0;
+}
+
+int
+run_undo_takeover(int argc, char **argv)
+{
+	(void) argv;
+	if (argc != 0 || data_dir == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "undo-takeover needs --data-dir, and no arguments");
+	if (!discards_writes && member_has(SNAP_FOLDER "/" DATADIR_ETCD_OLD) &&
+		member_has(VERSION_FILE_NAME) && !member_has(DATADIR_UNDOING))
+	{
+		Held held;
+
+		data_check_stopped(data_dir);
+		look_at_rusd(&held);
+		/* The conversion leaves no entry in the WAL, and none of a later term. */
+		if (held.last > held.applied || held.applied_term > BOOTSTRAP_TERM)
+			ctl_fail(EXIT_ERROR,
+					 "%s: rusd may have acknowledged writes since the takeover: to keep them, use "
+					 "rusdctl snapshot save and etcdutl snapshot restore; to lose them, add "
+					 "--discard-writes",
+					 data_dir);
+	}
+	server_become((const char *const[]){
+		"rusd", "--undo-takeover", "--log-format=console", ctl_printf("--data-dir=%s", data_dir),
+		ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""), NULL});
 }

@@ -14,59 +14,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "bolt/digest.h"
-#include "bolt/record.h"
-#include "bolt/schema.h"
+#include "backup/restore/archive.h"
+#include "base/port/crc32c.h"
+#include "base/port/scratch.h"
+#include "base/utils/progress.h"
 #include "ctl.h"
-#include "port/crc32c.h"
-#include "port/scratch.h"
-#include "restore/archive.h"
-#include "utils/progress.h"
-
-/* ==== opening a file ==== */
-
-#define PART_BYTES ((size_t) 4 * 1024 * 1024)
-
-static const char *
-snapshot_text_of(const uint8_t *digest)
-{
-	const char *text = decimal(digest[0]);
-
-	for (size_t i = 1; i < BOLT_DIGEST_BYTES; i++)
-		text = ctl_printf("%s %u", text, digest[i]);
-	return text;
-}
-
-void
-dbfile_open(BoltFile *file, const char *path)
-{
-	Status status = bolt_map(file, path);
-	uint8_t found[BOLT_DIGEST_BYTES];
-
-	if (status == RUSD_OK && file->digest != NULL)
-	{
-		Bytes bytes = file->bytes;
-		Progress progress = progress_begin("checking", bytes.length);
-		Digest *digest = digest_begin();
-
-		if (digest == NULL)
-			ctl_fail(EXIT_ERROR, "out of memory");
-		for (size_t done = 0; done < bytes.length; done += PART_BYTES)
-		{
-			digest_add(digest, bytes.data + done, Min(PART_BYTES, bytes.length - done));
-			(void) madvise(file->mapping, file->mapping_bytes, MADV_DONTNEED);
-			progress_show(&progress, done);
-		}
-		digest_end(digest, found);
-		progress_end(&progress);
-		/* Say it as etcdutl does, because scripts look for it. */
-		if (memcmp(found, file->digest, sizeof(found)) != 0)
-			ctl_fail(EXIT_ERROR, "expected sha256 [%s], got [%s]: %s is corrupt or was modified",
-					 snapshot_text_of(file->digest), snapshot_text_of(found), path);
-	}
-	if (status != RUSD_OK || bolt_examine(file) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: %s", path, file->message);
-}
+#include "etcdformat/bolt/digest.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/bolt/schema.h"
+#include "storage/pagecache/checkpoint.h"
 
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
@@ -338,6 +294,7 @@ static const char *from_wal_dir;
 static const char *archive;
 static int64_t to_revision;
 static const char *to_time;
+static bool skip_existing;
 
 /* The options that import and snapshot restore share. */
 #define FLAGS_OF_THE_MEMBER                                                                        \
@@ -375,8 +332,16 @@ static Flag restore_flags[] = {
 	 "the newest"},
 	{"to-time", FLAG_TEXT, &to_time,
 	 "recovery target: \"2026-12-21 14:03:20\" (local time) or 2026-12-21T13:03:20Z", "the newest"},
+	{"skip-existing", FLAG_BOOL, &skip_existing,
+	 "do nothing if the data directory already has a rusd member, as in an init container"},
 	FLAGS_OF_THE_MEMBER,
 	{0}};
+
+static const char *
+restore_target(void)
+{
+	return data_dir != NULL ? data_dir : ctl_printf("%s.etcd", name);
+}
 
 /* `log` is the folder of etcd's log, or "" if there is none. */
 does_not_return static void
@@ -393,7 +358,7 @@ db_restore_make_directory(const char *path, const char *log)
 		decimal(to_time != NULL ? archive_time(to_time) : 0),
 		"--log-format=console",
 		ctl_printf("--name=%s", name),
-		ctl_printf("--data-dir=%s", data_dir != NULL ? data_dir : ctl_printf("%s.etcd", name)),
+		ctl_printf("--data-dir=%s", restore_target()),
 		ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""),
 		ctl_printf("--initial-cluster-token=%s", token),
 		ctl_printf("--initial-advertise-peer-urls=%s", peer_urls),
@@ -427,6 +392,13 @@ run_restore(int argc, char **argv)
 				 "--to-revision must not be negative, and cannot be used with --to-time");
 	if ((to_revision > 0 || to_time != NULL) && archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
+	/* An interrupted restore leaves no version file, so it is repeated. */
+	if (skip_existing &&
+		access(ctl_printf("%s/" MEMBER_FOLDER "/" VERSION_FILE_NAME, restore_target()), F_OK) == 0)
+	{
+		printf("Nothing restored: %s already has a member\n", restore_target());
+		return 0;
+	}
 	if (argc == 0)
 		/* The newest backup that has no changes after the target; what is 0 does not count. */
 		path = find_backup(archive,
@@ -481,8 +453,8 @@ typedef struct Save
 
 static Save save;
 
-static void
-remove_part(void)
+void
+snapshot_discard(void)
 {
 	if (save.part != NULL)
 		(void) unlink(save.part);
@@ -494,7 +466,7 @@ fail_writing(const char *path)
 	ctl_fail(EXIT_IO, "%s: %s", path, strerror(errno));
 }
 
-static void
+int
 snapshot_begin(const char *path)
 {
 	static const char descriptors[] = "/proc/self/fd/";
@@ -526,11 +498,12 @@ snapshot_begin(const char *path)
 	if (ftruncate(save.fd, 0) != 0 || (fchmod(save.fd, 0600) != 0 && errno != EPERM))
 		fail_writing(part);
 	save.part = part;
-	(void) atexit(remove_part);
+	(void) atexit(snapshot_discard);
+	return save.fd;
 }
 
-static void
-snapshot_finish(const char *path)
+void
+snapshot_finish(const char *path, bool may_replace)
 {
 	char *folder = dirname(ctl_printf("%s", path));
 	BoltFile file;
@@ -543,6 +516,8 @@ snapshot_finish(const char *path)
 	if (file.digest == NULL)
 		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
 	bolt_close(&file);
+	if (!may_replace && access(path, F_OK) == 0)
+		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
 	if (rename(save.part, path) != 0)
 		fail_writing(path);
 	save.part = NULL;
@@ -626,15 +601,15 @@ snapshot_save(const char *endpoint, const char *path, int64_t deadline, const ch
 	/* Otherwise a signal could end the program and leave an unfinished file. */
 	(void) interrupt_fd();
 	save = (Save){.part = NULL};
-	snapshot_begin(path);
+	(void) snapshot_begin(path);
 	status = snapshot_receive(client, deadline, why);
 	client_close(client);
 	if (status == 0)
 	{
-		snapshot_finish(path);
+		snapshot_finish(path, true);
 		return 0;
 	}
-	remove_part();
+	snapshot_discard();
 	save.part = NULL;
 	close(save.fd);
 	return status;
@@ -656,9 +631,8 @@ run_save(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
 	if (from_data_dir != NULL)
 	{
-		snapshot_begin(argv[0]);
-		data_export(from_data_dir, save.fd);
-		snapshot_finish(argv[0]);
+		data_export(from_data_dir, snapshot_begin(argv[0]));
+		snapshot_finish(argv[0], true);
 		printf("Snapshot saved at %s\n", argv[0]);
 		return 0;
 	}

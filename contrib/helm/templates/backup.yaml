@@ -1,0 +1,58 @@
+{{- if .Values.backup.enabled }}
+{{- $name := printf "%s-backup" (include "rusd.name" .) }}
+{{- $remote := include "rusd.remote" . }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}
+  labels: {{- include "rusd.labels" . | nindent 4 }}
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: {{ int .Values.backup.timeoutSeconds }}
+      backoffLimit: 3
+      template:
+        metadata:
+          labels: {{- include "rusd.podLabels" (list . "backup") | nindent 12 }}
+        spec:
+          {{- include "rusd.pod" . | nindent 10 }}
+          {{- with .Values.s3.serviceAccountName }}
+          serviceAccountName: {{ quote . }}
+          {{- end }}
+          restartPolicy: Never
+          # Each step runs only if the previous one succeeded, so the last backup never expires.
+          initContainers:
+            - name: save
+              {{- include "rusd.container" . | nindent 14 }}
+              resources: {{- toYaml .Values.jobResources | nindent 16 }}
+              command: [rusdctl, snapshot, save, /scratch/snapshot.db]
+              env: {{- include "rusd.clientEnv" (list . (include "rusd.serviceURL" .)) | nindent 16 }}
+              volumeMounts:
+                - {name: scratch, mountPath: /scratch}
+                {{- include "rusd.clientMounts" . | nindent 16 }}
+          {{- if not .Values.backup.maxAge }}
+          containers:
+          {{- end }}
+            - name: upload
+              {{- include "rusd.rclone" . | nindent 14 }}
+              command: [rclone, copyto, --verbose, /scratch/snapshot.db, {{ printf "%s/$(POD).db" $remote | quote }}]
+          {{- with .Values.backup.maxAge }}
+          containers:
+            - name: expire
+              {{- include "rusd.rclone" $ | nindent 14 }}
+              command:
+                - rclone
+                - delete
+                - --verbose
+                - --min-age={{ . }}
+                - --filter=- /$(POD).db
+                - --filter=+ /{{ $name }}-[0-9]*.db
+                - --filter=- **
+                - {{ quote $remote }}
+          {{- end }}
+          volumes:
+            - {name: scratch, emptyDir: {}}
+            {{- include "rusd.clientVolumes" . | nindent 12 }}
+{{- end }}

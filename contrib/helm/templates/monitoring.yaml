@@ -1,0 +1,26 @@
+{{- $labels := include "rusd.labels" . | fromYaml }}
+{{- if .Values.metrics.serviceMonitor.enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "rusd.name" . }}
+  labels: {{- merge (dict) $labels .Values.metrics.serviceMonitor.labels | toYaml | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "rusd.selector" . | nindent 6 }}
+  endpoints:
+    - port: metrics
+      interval: {{ quote .Values.metrics.serviceMonitor.interval }}
+      # The alert rules follow a member across restarts, which change its address.
+      relabelings:
+        - {action: replace, sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_name], separator: /, targetLabel: instance}
+{{- end }}
+{{- if .Values.metrics.prometheusRule.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "rusd.name" . }}
+  labels: {{- merge (dict) $labels .Values.metrics.prometheusRule.labels | toYaml | nindent 4 }}
+spec: {{- .Files.Get "files/alerts.yml" | required "files/alerts.yml is missing" | nindent 2 }}
+{{- end }}

@@ -1,0 +1,778 @@
+/*
+ * front.c
+ *	  Runs the steps of calls: events of the connection begin and end calls, and each turn goes on with them.
+ *
+ * What is the same for all calls is written here once: they are counted, their answers go to their
+ * sinks, and those that take too long are ended.
+ *
+ * src/backend/api/front/front.c
+ */
+#include "rusd.h"
+
+#include "api/auth/password.h"
+#include "api/rpc/connection.h"
+#include "api/services/services.h"
+#include "api/views/views.h"
+#include "api/watch/watch.h"
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/control.h"
+#include "base/ipc/ending.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/slot.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "front_int.h"
+
+#define CANCELLED 1 /* gRPC's code */
+
+/* ==== steps and their answers ==== */
+
+/* Like etcd, counts a sent message for each unary call, even if the call has failed. */
+static void
+count_ended(const RpcCall *call, int code)
+{
+	const Rpc *rpc = call->rpc;
+	const RpcMethod *method = call->method;
+
+	if (method == NULL)
+		return;
+	count(rpc->area, call_counter(method->number, CALLS_HANDLED + (uint32_t) code), 1);
+	if (method->messages == MESSAGES_UNARY)
+		count(rpc->area, call_counter(method->number, CALLS_SENT), 1);
+	if (unlikely(rpc->times_calls))
+		observe_call(rpc->area, method->number, clock_os.monotonic_ns(&clock_os) - call->begun_ns);
+}
+
+/* Gives the answer to the sink.  Afterwards the call may be freed. */
+static void
+call_deliver(RpcCall *call)
+{
+	bool has_failed = call->answer.kind == ANSWER_FAILURE;
+
+	/*
+	 * No answer may go out before the user's rights were checked [rpc-18].  In a stream of
+	 * requests, the rights are checked for each request separately.
+	 */
+	Check(call->verdict.allows || has_failed || call_has_requests(call));
+	call_move(call, call->answer.kind == ANSWER_STREAM ? CALL_STREAMS : CALL_ANSWERED, call->list);
+	slow_look(call);
+	if (unlikely(call->rpc->audited != 0))
+		audit_call(call, has_failed ? call->answer.code : 0);
+	if (has_failed)
+		secret_forget_unused(call);
+	if (call->stage == CALL_STREAMS)
+	{
+		call->bounded = false;
+		if (call->method != NULL)
+			call->answer.source->begun =
+				&call->rpc->area->counters[call_counter(call->method->number, CALLS_SENT)];
+		leader_watch_begin(call);
+	}
+	else
+	{
+		count_ended(call, call->answer.code);
+		if (unlikely(call->shown.waits))
+			show_answered(call);
+	}
+	if (call->sink.deliver(call->sink.asker, &call->answer))
+		call_gone(call, 0);
+}
+
+/* The client may have a part of the answer, so only the source that sends it can end the stream. */
+static void
+end_stream(RpcCall *call, Status status)
+{
+	call->ending = status;
+	call->sink.go_on(call->sink.asker, false);
+}
+
+static void
+call_fail(RpcCall *call, Status status)
+{
+	if (status == RUSD_NO_MEMORY)
+		status = RUSD_MEMORY_EXCEEDED;
+	/* The pager reports bad checksums, but does not see a malformed record in a valid page. */
+	if (status == RUSD_DAMAGED || status == RUSD_IO)
+		log_error("a request failed because the store could not be read",
+				  LOG_TEXT("client", call->rpc->client.address),
+				  LOG_TEXT("error", status_text(status)));
+	if (status == RUSD_SNAPSHOT_ENDED)
+		count(call->rpc->area, COUNTER_SNAPSHOTS_ENDED, 1);
+	if (call->stage == CALL_STREAMS)
+	{
+		end_stream(call, status);
+		return;
+	}
+	call->answer = (Answer){.kind = ANSWER_FAILURE,
+							.status = status,
+							.code = (uint8_t) failure_code(call->method, status),
+							.text = refusal_text(call->rpc, status)};
+	call_deliver(call);
+}
+
+/* Handles the result of a step.  Afterwards the call may be freed. */
+static void
+call_settle(RpcCall *call, Status status)
+{
+	if (unlikely(call_is_over(call)))
+		call_undo_settle(call, status);
+	else if (unlikely(status == RUSD_AGAIN))
+	{
+		if (call->list != LIST_CPU && call->list != LIST_SHARE)
+			call_to_list(call, LIST_RETRY);
+	}
+	else if (unlikely(status != RUSD_OK))
+		call_fail(call, status);
+	else if (unlikely(call_has_requests(call)))
+	{
+		bool next = call->list == LIST_NONE;
+
+		if (next)
+			call->request = NULL;
+		if (call->stage == CALL_ASKED && call->answer.kind != ANSWER_NONE)
+			call_deliver(call);
+		if (!call_is_over(call))
+			call->sink.go_on(call->sink.asker, next);
+	}
+	else if (call->answer.kind != ANSWER_NONE)
+		call_deliver(call);
+	else
+		Assert(call->list != LIST_NONE);
+}
+
+void
+call_start(RpcCall *call)
+{
+	if (call->method != NULL)
+		count_started(call->rpc->area, call->method->number);
+	call_settle(call, call->step(call));
+}
+
+void
+call_gone(RpcCall *call, int code)
+{
+	if (call->stage == CALL_STREAMS)
+	{
+		leader_watch_end(call);
+		if (call->answer.status != RUSD_CONTEXT_CANCELED)
+			code = status_grpc_code(call->answer.status);
+	}
+	if (unlikely(call->times.answer_ns != 0))
+		slow_look_sent(call);
+	if (!call_is_over(call))
+		count_ended(call, code);
+	if (call->stage == CALL_ASKED)
+	{
+		/*
+		 * Nobody waits for the answer any more.  But what the call has proposed may still happen,
+		 * so the call must be in the audit log.
+		 */
+		if (unlikely(call->rpc->audited != 0))
+			audit_call(call, code);
+		secret_forget_unused(call);
+	}
+	propose_abandon(call);
+	call_move(call, CALL_LEFT, call->list);
+	if (call->on_gone != NULL)
+		call->on_gone(call);
+	call_drop(call, HOLD_ASKER);
+}
+
+/* ==== ends that the backend decides ==== */
+
+static bool
+is_waiting(const RpcCall *call)
+{
+	return !call_is_over(call) && call->list != LIST_NONE;
+}
+
+/* Returns true if the stream is open, and nobody has told its source to end it. */
+static bool
+is_open_stream(const RpcCall *call)
+{
+	return call->stage == CALL_STREAMS && call->ending == RUSD_OK;
+}
+
+/* Does the call fail after T_req?  A get may wait longer for the disk, as in etcd. */
+static bool
+front_is_limited(const RpcCall *call)
+{
+	bool waits_for_page = call->misses > 0 && call->list == LIST_READY;
+
+	return call->bounded && !call->waits_for_others && !waits_for_page && is_waiting(call);
+}
+
+static void
+end_waiting(RpcCall *call, Status status)
+{
+	Status last = RUSD_AGAIN;
+
+	propose_abandon(call);
+	if (call->last_word != NULL)
+		last = call->last_word(call);
+	call_settle(call, last == RUSD_AGAIN ? status : last);
+}
+
+/* Ends calls that have taken longer than T_req, the oldest ones first (RAFT-31, ERR-4, CLUSTER-70). */
+static void
+end_overdue(Rpc *rpc)
+{
+	RpcCall *newer;
+
+	for (RpcCall *call = rpc->oldest;
+		 call != NULL && call->begun_ns + rpc->request_limit_ns <= rpc->now_ns; call = newer)
+	{
+		bool proposes = call->proposal.piece.kind != 0;
+		Status status = RUSD_TIMEOUT;
+
+		newer = call->newer;
+		if (!front_is_limited(call))
+			continue;
+		if (call->goes_on != NULL && call->goes_on(call))
+		{
+			call->bounded = false;
+			continue;
+		}
+		if (proposes)
+			count(rpc->area, COUNTER_PROPOSALS_FAILED, 1);
+		else if (call->read_round != 0)
+			count(rpc->area, COUNTER_FAILED_READ_INDEXES, 1);
+		/*
+		 * A call in LIST_RETRY has found no leader.  In this case a write fails with "context
+		 * deadline exceeded" (ERR-4, RAFT-30), and a read with "request timed out" (CLUSTER-70).
+		 */
+		if (call->list == LIST_RETRY)
+			status = proposes ? RUSD_DEADLINE_EXCEEDED : RUSD_TIMEOUT;
+		else if (rpc_control(rpc)->term != call->term && rpc_control(rpc)->leader_id != 0)
+			status = RUSD_TIMEOUT_LEADER_FAIL;
+		end_waiting(call, status);
+	}
+}
+
+static void
+end_timed(Rpc *rpc)
+{
+	RpcCall *newer;
+
+	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
+	{
+		newer = call->newer;
+		if (!call->timed || call->deadline_ns > rpc->now_ns)
+			continue;
+		if (is_open_stream(call))
+			end_stream(call, RUSD_DEADLINE_EXCEEDED);
+		else if (is_waiting(call))
+			end_waiting(call, RUSD_DEADLINE_EXCEEDED);
+	}
+}
+
+void
+front_end_endless(Rpc *rpc)
+{
+	RpcCall *newer;
+
+	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
+	{
+		newer = call->newer;
+		if (call->answer.is_endless && is_open_stream(call))
+			end_stream(call, RUSD_STOPPED);
+		/* It waits for a lock or for leadership, and may do so for longer than T_req. */
+		else if (call->list == LIST_HELD && !call_has_requests(call) && is_waiting(call))
+			end_waiting(call, RUSD_STOPPED);
+	}
+}
+
+void
+front_stop(Rpc *rpc)
+{
+	RpcCall *newer;
+
+	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
+	{
+		newer = call->newer;
+		if (is_waiting(call) && call->list != LIST_SLICE)
+			end_waiting(call, RUSD_STOPPED);
+	}
+}
+
+/*
+ * Cancels the request that an administrator has named.  If the order is to end the whole
+ * connection, cancels all requests of the connection.
+ */
+static void
+front_obey(Rpc *rpc, uint64_t change_count)
+{
+	EndNotice notice;
+	char client[CONNECTION_CLIENT_BYTES];
+	char text[CONNECTION_CLIENT_BYTES + 80];
+	RpcCall *newer;
+
+	if (!end_notice_read(rpc->shm, rpc->slot, &notice))
+		return;
+	rpc->end_seen = change_count;
+	rpc->is_terminated |= notice.request == END_CONNECTION;
+	(void) snprintf(text, sizeof(text), "%s by %s; a change may have been made all the same",
+					notice.request == END_CONNECTION ? "connection terminated"
+													 : "request cancelled",
+					connection_client(rpc->shm, notice.by, notice.by_generation, client));
+	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
+	{
+		newer = call->newer;
+		/*
+		 * If nobody asks any more, the call only undoes something, and its session may be gone
+		 * already.
+		 */
+		if (call->shown.number == 0 || (call->holds & HOLD_ASKER) == 0 ||
+			(notice.request != END_CONNECTION && call->shown.number != notice.request))
+			continue;
+		/* A call that waits is answered at once.  A reply that still comes for it is dropped. */
+		if (call->stage == CALL_ASKED && is_waiting(call))
+		{
+			propose_abandon(call);
+			call_settle(call, call_answer_failure(call, CANCELLED, text));
+		}
+		else if (call->sink.cancel != NULL)
+			call->sink.cancel(call->sink.asker, text);
+		else if (is_open_stream(call))
+			end_stream(call, RUSD_CONTEXT_CANCELED);
+	}
+}
+
+/* ==== the turn ==== */
+
+/*
+ * Handles the reply to a proposal that was not appended, had no effect, or has exceeded the quota
+ * (QUOTA-6).
+ */
+static Status
+refused_reply(RpcCall *call, const Reply *reply)
+{
+	const Rpc *rpc = call->rpc;
+	Status status = reply->status < RUSD_STATUS_COUNT ? (Status) reply->status : RUSD_INVALID;
+
+	reply_unpin(call->rpc, reply);
+	if (status == RUSD_LEVEL_TOO_LOW)
+		status = propose_later_level(call);
+	/*
+	 * The proposal will never be appended, because the leader or the configuration has changed.  Or
+	 * it had no effect, because users or roles have changed, or writes in flight used up a budget.
+	 * Or the fair queue had deferred it.
+	 *
+	 * The same step runs again, until T_req has passed, and reads everything anew.
+	 */
+	if (status == RUSD_LEADER_CHANGED || status == RUSD_AGAIN || status == RUSD_RIGHTS_CHANGED ||
+		status == RUSD_BUDGET_EXCEEDED)
+	{
+		if (!call->has_ticket)
+			call->read_round = 0;
+		return RUSD_AGAIN;
+	}
+	if (call->step == quota_exceeded)
+		return RUSD_NOSPACE;
+	/*
+	 * RUSD_OK means that the proposal was applied, but exceeds the quota.  If the disk is full, the
+	 * client gets the same answer as for a full quota.
+	 */
+	if (status == RUSD_OK ||
+		(status == RUSD_NOSPACE && shm_disk_is_full(rpc->shm) && !store_serves_when_full(rpc->shm)))
+		return quota_exceeded(call);
+	return status;
+}
+
+static void
+take_replies(Rpc *rpc)
+{
+	RpcCall *call;
+	Asked *beside;
+	Reply reply;
+
+	while ((call = propose_next_reply(rpc, &reply, &beside)) != NULL)
+	{
+		account_run(call);
+		if (unlikely(beside != NULL))
+		{
+			call->on_told(call, beside, &reply);
+			call_to_list(call, LIST_READY);
+			continue;
+		}
+		call_settle(call, reply.status == RUSD_OK && (reply.flags & REPLY_OVER_QUOTA) == 0
+							  ? call->on_reply(call, &reply)
+							  : refused_reply(call, &reply));
+	}
+}
+
+static void
+run_step(RpcCall *call)
+{
+	account_run(call);
+	call_settle(call, call->step(call));
+}
+
+static RpcCall *
+next_slice(const Rpc *rpc)
+{
+	RpcCall *call = rpc->lists[LIST_SLICE].first;
+
+	while (call != NULL && account_is_throttled(rpc, call->account))
+		call = call->next;
+	return call;
+}
+
+/* If a call comes back into the list in this turn, its next step runs in the next turn. */
+static void
+run_list(Rpc *rpc, CallList list)
+{
+	RpcCall *call;
+
+	while ((call = rpc->lists[list].first) != NULL && call->turn != rpc->turn)
+	{
+		call->turn = rpc->turn;
+		call_to_list(call, LIST_NONE);
+		run_step(call);
+	}
+}
+
+void
+front_turn(Rpc *rpc, uint64_t now_ns)
+{
+	uint64_t orders =
+		atomic_load_explicit(&rpc->shm->heads[rpc->slot].end_change_count, memory_order_relaxed);
+	RpcCall *call;
+
+	rpc->now_ns = now_ns;
+	rpc->turn++;
+	rpc->keys_left = KEYS_PER_SLICE;
+	if (unlikely(leader_watch_turn(rpc)))
+		for (call = rpc->oldest; call != NULL; call = call->newer)
+			if (call->needs_leader && call->stage == CALL_STREAMS)
+				end_stream(call, RUSD_NO_LEADER);
+	/*
+	 * If the cluster has begun to follow another one, streams that were opened before must not show
+	 * data of that cluster.
+	 */
+	if (unlikely(atomic_load_explicit(&rpc->shm->root->follows, memory_order_relaxed) != 0))
+		for (call = rpc->oldest; call != NULL; call = call->newer)
+			if (is_open_stream(call) && follows_status(call) != RUSD_OK)
+				end_stream(call, RUSD_FOLLOWING);
+	if (unlikely(orders != rpc->end_seen))
+		front_obey(rpc, orders);
+	snapshots_end_old(rpc);
+	/*
+	 * Do this before any step runs.  After inner_end() an inner call must not run any more, because
+	 * its request may be freed already.
+	 */
+	if (unlikely(rpc->timed_count > 0))
+		end_timed(rpc);
+	take_replies(rpc);
+	propose_waiting(rpc);
+	secrets_turn(rpc);
+	if (unlikely(rpc->lock_waits != NULL))
+		lock_waits_turn(rpc);
+	watches_turn(rpc);
+	while ((call = watches_next_woken(rpc)) != NULL)
+		if (call->stage == CALL_STREAMS)
+			call->sink.go_on(call->sink.asker, false);
+	/* The clients may have given up the gets that missed these pages. */
+	if (rpc->lists[LIST_READY].first == NULL)
+		rpc->missed.count = 0;
+	if (unlikely(rpc->missed.count > 0))
+		page_fetch_missed(rpc->access, &rpc->missed);
+	run_list(rpc, LIST_RETRY);
+	run_list(rpc, LIST_READY);
+	while ((call = accounts_next_call(rpc)) != NULL)
+		run_step(call);
+	call = next_slice(rpc);
+	if (call != NULL)
+	{
+		call_to_list(call, LIST_NONE);
+		if ((call->holds & HOLD_SOURCE) != 0)
+			call->sink.go_on(call->sink.asker, false);
+		/* The call may have ended at its deadline. */
+		else if (!call_is_over(call))
+			run_step(call);
+	}
+	end_overdue(rpc);
+}
+
+uint64_t
+front_next_due(const Rpc *rpc)
+{
+	const RpcCall *call;
+	uint64_t due = Min(Min(watches_due(rpc), secrets_due(rpc)), accounts_due(rpc));
+
+	if (next_slice(rpc) != NULL || rpc->lists[LIST_READY].first != NULL)
+		return 0;
+	if (rpc->lists[LIST_RETRY].first != NULL)
+		due = Min(due, rpc->now_ns + RETRY_NS);
+	if (rpc->leader_watchers > 0)
+		due = Min(due, rpc->leader_check_ns);
+	for (call = rpc->oldest; call != NULL && unlikely(rpc->timed_count > 0); call = call->newer)
+		if (call->timed && (is_open_stream(call) || is_waiting(call)))
+			due = Min(due, call->deadline_ns);
+	for (call = rpc->oldest; call != NULL; call = call->newer)
+		if (front_is_limited(call))
+			return Min(due, call->begun_ns + rpc->request_limit_ns);
+	return due;
+}
+
+void
+front_rest(Rpc *rpc)
+{
+	read_index_begin(rpc);
+	proposal_wake(&rpc->writer);
+	watches_rest(rpc);
+	accounts_tidy(rpc);
+	snapshot_turn_end(rpc);
+}
+
+/* ==== events of the connection ==== */
+
+#define TEMPORARY_REDIRECT 307
+#define BAD_REQUEST 400
+#define MISDIRECTED_REQUEST 421
+#define UNAVAILABLE 503
+
+/*
+ * Sends the client to the clean path, as etcd does.  A client whose endpoint ends in a slash asks
+ * for "//v3/...".
+ */
+static void
+redirect(NetHttp *http, const char *path, bool is_client)
+{
+	static const char line[] = "Location: ";
+	size_t size = sizeof(line) + strlen(path) + 2 + HTTP_CORS_SIZE;
+	char *headers = arena_alloc(&http->arena, size);
+	char cors[HTTP_CORS_SIZE] = "";
+
+	if (is_client)
+		http_cors_lines(http, cors, sizeof(cors));
+	if (headers != NULL)
+		snprintf(headers, size, "%s%s\r\n%s", line, path, cors);
+	net_http_reply(http, headers == NULL ? UNAVAILABLE : TEMPORARY_REDIRECT,
+				   headers == NULL ? "" : headers, (Bytes){NULL, 0});
+}
+
+/*
+ * Returns true if authentication is on and the client's certificate names a user.  The JSON gateway
+ * ignores this name, so the client gets an error (AUTH-70).
+ */
+static bool
+has_useless_name(Rpc *rpc)
+{
+	SharedSnapshot *shared;
+	AuthState state;
+
+	return rpc->identities.certified[0] != '\0' && snapshot_current(rpc, &shared) == RUSD_OK &&
+		   auth_state(&shared->snapshot, &state) == RUSD_OK && state.enabled;
+}
+
+static void
+take_http(Rpc *rpc, NetHttp *http)
+{
+	bool is_client = rpc->listener == LISTENER_CLIENT;
+	/* Requests with the method OPTIONS have the same answer for every path. */
+	bool is_json = is_client && config.enable_grpc_gateway && json_path(http->target) != NULL &&
+				   strcmp(http->method, "OPTIONS") != 0;
+	const char *path;
+	RpcCall *call;
+
+	show_agent(rpc, net_http_header(http, "user-agent"));
+	/*
+	 * Refuse a host that is not on --host-whitelist (HTTP-5).  Otherwise the author of a web page
+	 * could make a visitor's browser send requests to a server in the visitor's private network,
+	 * under a name that points to that server.
+	 */
+	if (is_client && !http_host_is_allowed(http))
+		net_http_reply(http, MISDIRECTED_REQUEST, TEXT_TYPE NOSNIFF,
+					   bytes_of_text("The Host of this request is not on the list of "
+									 "--host-whitelist. Add it there, or use TLS.\n"));
+	else if ((path = http_clean_path(http)) != NULL)
+		redirect(http, path, is_client);
+	else if (is_json && has_useless_name(rpc))
+		net_http_reply(http, BAD_REQUEST, TEXT_TYPE NOSNIFF,
+					   bytes_of_text("CommonName of client sending a request against gateway will "
+									 "be ignored and not used as expected\n"));
+	else if (!is_json || !json_upgrade(http))
+	{
+		call = is_json ? json_call(rpc, http) : http_call(rpc, http);
+		if (call != NULL)
+			call_start(call);
+	}
+}
+
+static void
+take_grpc(Rpc *rpc, NetCall *net)
+{
+	const RpcMethod *method = net->method;
+	RpcCall *call;
+	int code;
+
+	show_agent(rpc, net->user_agent);
+	call = grpc_call(rpc, net);
+	if (likely(call != NULL))
+	{
+		call_start(call);
+		return;
+	}
+	code = failure_code(method, RUSD_MEMORY_EXCEEDED);
+	count_started(rpc->area, method->number);
+	count(rpc->area, call_counter(method->number, CALLS_HANDLED + (uint32_t) code), 1);
+}
+
+/* The client's next message has come, or its stream of messages has ended. */
+static void
+front_take_message(RpcCall *call, bool half_closed)
+{
+	Status status;
+
+	if (call == NULL)
+		return;
+	status = grpc_message(call, half_closed);
+	if (!call_is_over(call) && call->ending == RUSD_OK)
+		call_settle(call, status == RUSD_OK ? call->step(call) : status);
+}
+
+void
+front_take(Rpc *rpc, const NetEvent *event, uint64_t now_ns)
+{
+	const NetCall *net = event->call;
+	int code;
+
+	rpc->now_ns = Max(rpc->now_ns, now_ns);
+	switch (event->kind)
+	{
+		case NET_CALL:
+			take_grpc(rpc, event->call);
+			break;
+		case NET_MESSAGE:
+			front_take_message(net->user, false);
+			break;
+		case NET_HALF_CLOSED:
+			front_take_message(net->user, true);
+			break;
+		case NET_CLOSED:
+			code = net->is_late ? status_grpc_code(RUSD_DEADLINE_EXCEEDED) : CANCELLED;
+			if (net->user != NULL)
+				call_gone(net->user, net->code != 0 ? net->code : code);
+			break;
+		case NET_HTTP:
+			take_http(rpc, event->http);
+			break;
+		case NET_HTTP_MESSAGE:
+			json_message(event->http);
+			break;
+		case NET_HTTP_CLOSED:
+			if (event->http->user != NULL)
+				call_gone(event->http->user, CANCELLED);
+			break;
+	}
+}
+
+/* ==== the session ==== */
+
+bool
+front_is_busy(const Rpc *rpc)
+{
+	return rpc->live_count > 0;
+}
+
+bool
+front_serves_crowd(const Rpc *rpc)
+{
+	return rpc->watches != NULL && rpc->now_ns < rpc->watches->crowded_until_ns;
+}
+
+/*
+ * A watch that falls behind may be cancelled.  So events count only if very many watches get some at once.  A thread
+ * that hashes a password would inherit the priority, and other clients wait for its end.
+ */
+bool
+front_may_give_way(const Rpc *rpc, bool sends)
+{
+	return hasher_is_idle(rpc->hasher) &&
+		   (rpc->lists[LIST_SLICE].first != NULL || (rpc->watches == NULL && sends) ||
+			front_serves_crowd(rpc));
+}
+
+bool
+front_is_undoing(const Rpc *rpc)
+{
+	/* front_destroy() would block the whole process until a running password hash ends. */
+	return rpc->undo_count > 0 || !hasher_is_idle(rpc->hasher);
+}
+
+void
+front_certify(Rpc *rpc, const char *name)
+{
+	rpc->identities.is_certified = true;
+	snprintf(rpc->identities.certified, sizeof(rpc->identities.certified), "%s", name);
+}
+
+Status
+front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, Rpc **result)
+{
+	Rpc *rpc;
+
+	if (!budget->take(budget, sizeof(*rpc)))
+		return RUSD_NO_MEMORY;
+	rpc = aligned_alloc(CACHE_LINE, AlignUp(sizeof(*rpc), CACHE_LINE));
+	if (rpc == NULL)
+	{
+		budget->give(budget, sizeof(*rpc));
+		return RUSD_NO_MEMORY;
+	}
+	memset(rpc, 0, sizeof(*rpc));
+	rpc->scratch = rpc_scratch;
+	rpc->anonymous.client = CLIENT_UNKNOWN;
+	rpc->running = &rpc->anonymous;
+	rpc->shm = shm;
+	rpc->slot = slot;
+	rpc->generation = atomic_load_explicit(&shm->heads[slot].generation, memory_order_relaxed);
+	rpc->listener = my_listener;
+	rpc->access = access;
+	rpc->area = shm->areas[slot];
+	rpc->budget = budget;
+	rpc->election_ns = (uint64_t) config.election_timeout * 1000000;
+	rpc->request_limit_ns = config_request_limit_ns();
+	rpc->times_calls = metrics_are_extensive();
+	rpc->audited = audit_kinds();
+	rpc->tell_of_watch = audit_watch;
+	rpc->now_ns = clock_os.monotonic_ns(&clock_os);
+	rpc->keys_left = KEYS_PER_SLICE;
+	(void) shown_client_read(&rpc->area->client, &rpc->client);
+	rpc->free_places[0] = rpc->free_places[1] = (UINT32_C(1) << SHOWN_OF_A_KIND) - 1;
+	proposal_writer_init(&rpc->writer, shm, slot);
+	name_client(rpc);
+	*result = rpc;
+	return RUSD_OK;
+}
+
+void
+front_destroy(Rpc *rpc)
+{
+	RpcCall *newer;
+
+	rpc->is_over = true;
+	/* Now only inner calls are left, and calls that undo something. */
+	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
+	{
+		newer = call->newer;
+		if ((call->holds & HOLD_ASKER) != 0)
+			call_gone(call, status_grpc_code(RUSD_CONTEXT_CANCELED));
+		else if ((call->holds & HOLD_UNDO) != 0)
+			call->on_gone(call);
+	}
+	secrets_free(rpc);
+	/*
+	 * The calls that are still left wait for replies.  They are freed now, because no reply will be
+	 * read any more.
+	 */
+	calls_free(rpc);
+	identities_free(rpc);
+	watches_free(rpc);
+	accounts_free(rpc);
+	snapshot_turn_end(rpc);
+	rpc->budget->give(rpc->budget, sizeof(*rpc));
+	free(rpc);
+}

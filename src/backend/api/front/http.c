@@ -1,0 +1,845 @@
+/*
+ * http.c
+ *	  Requests over HTTP that are no calls of the API: /health, /metrics and others.  Also what holds for all requests over HTTP.
+ *
+ * src/backend/api/front/http.c
+ */
+#include "rusd.h"
+
+#include "api/rpc/decode.h"
+#include "api/services/services.h"
+#include "base/ipc/condition.h"
+#include "base/ipc/control.h"
+#include "base/ipc/process.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/root.h"
+#include "base/utils/config.h"
+#include "front_int.h"
+#include "network/json/compose.h"
+#include "network/json/json.h"
+#include "storage/wal/recovery.h"
+
+/* ==== --cors, --host-whitelist and clean paths ==== */
+
+const char *
+http_clean_path(NetHttp *http)
+{
+	const char *target = http->target;
+	const char *end = target + strcspn(target, "?");
+	char *clean = arena_alloc(&http->arena, strlen(target) + 2);
+	size_t used = 0, part;
+
+	if (clean == NULL || *target != '/')
+		return NULL;
+	for (const char *at = target; at < end; at += part)
+	{
+		part = strcspn(++at, "/?");
+		if (part == 2 && memcmp(at, "..", 2) == 0)
+			while (used > 0 && clean[--used] != '/')
+				;
+		else if (part > 1 || (part == 1 && *at != '.'))
+		{
+			clean[used++] = '/';
+			memcpy(clean + used, at, part);
+			used += part;
+		}
+	}
+	if (used == 0 || end[-1] == '/')
+		clean[used++] = '/';
+	memcpy(clean + used, end, strlen(end) + 1);
+	return strcmp(clean, target) == 0 ? NULL : clean;
+}
+
+static bool
+list_allows(const char *list, Bytes word)
+{
+	if (*list == '\0')
+		return true;
+	for (;;)
+	{
+		size_t length = strcspn(list, ",");
+
+		if ((length == 1 && *list == '*') ||
+			(length == word.length && memcmp(list, word.data, length) == 0))
+			return true;
+		if (list[length] == '\0')
+			return false;
+		list += length + 1;
+	}
+}
+
+bool
+http_host_is_allowed(const NetHttp *http)
+{
+	const uint8_t *colon;
+	Bytes host;
+
+	/* With TLS, the certificate has proved to the client that this is the right server. */
+	if (http->secured || *config.host_whitelist == '\0')
+		return true;
+	host = net_http_header(http, "host");
+	colon = host.length == 0 ? NULL : memrchr(host.data, ':', host.length);
+	/* Drop the port.  As in Go, an IPv6 address keeps its brackets if there is no port. */
+	if (colon != NULL && host.data[0] == '[' && colon[-1] == ']')
+		host = (Bytes){host.data + 1, (size_t) (colon - host.data) - 2};
+	else if (colon != NULL && host.data[0] != '[' &&
+			 memchr(host.data, ':', host.length) == (const void *) colon)
+		host.length = (size_t) (colon - host.data);
+	return list_allows(config.host_whitelist, host);
+}
+
+const char *
+http_cors_lines(const NetHttp *http, char *lines, size_t size)
+{
+	static const Bytes nobody = {(const uint8_t *) "", 0};
+	Bytes origin = net_http_header(http, "origin");
+
+	lines[0] = '\0';
+	if (list_allows(config.cors, nobody))
+		origin = (Bytes){(const uint8_t *) "*", 1};
+	else if (origin.length == 0 || origin.length > HTTP_ORIGIN_MAX ||
+			 !list_allows(config.cors, origin))
+		return lines;
+	snprintf(lines, size,
+			 "Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE\r\n"
+			 "Access-Control-Allow-Origin: %.*s\r\n"
+			 "Access-Control-Allow-Headers: accept, content-type, authorization\r\n",
+			 (int) origin.length, (const char *) origin.data);
+	return lines;
+}
+
+/* ==== pages ==== */
+
+/*
+ * A page may need a linearizable read that is not possible now.  Then http_page() runs again from
+ * the beginning in a later turn, until the time limit T_req has passed.  So a page keeps nothing
+ * from one turn to the next.
+ *
+ * The port for other members has only /version, /members and front_peer_page.  The ports of --listen-metrics-urls
+ * have the pages that monitors and probes ask for.
+ */
+
+#define METRICS_BYTES (320 * 1024)
+#define UNAVAILABLE 503
+
+/*
+ * A client's request for a page, and the status and headers of the answer.  The body of the answer
+ * is in call->answer, not here.
+ */
+typedef struct HttpPage
+{
+	RpcCall *call;
+	NetHttp *http;
+	size_t path_length; /* of http->target, without the query */
+	const char *query;  /* the text after '?', or "" */
+	bool waits;      /* a read is not possible now, so the page must begin again in a later turn */
+	bool is_overdue; /* the page has to answer now, whether or not a read is possible */
+	int status;      /* HTTP status of the answer */
+	char headers[1024];        /* header lines of the answer, in addition to those of net/ */
+	char cors[HTTP_CORS_SIZE]; /* those for --cors, which each answer must have */
+} HttpPage;
+
+static bool
+path_is(const HttpPage *page, const char *path)
+{
+	return strlen(path) == page->path_length &&
+		   memcmp(page->http->target, path, page->path_length) == 0;
+}
+
+static int
+http_hex_digit(char c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/*
+ * Decodes a name or a value of the query.  The word ends before the first byte that is in `stop`,
+ * or at the end of the text.  Returns where the word ends.
+ */
+static const char *
+decode_word(const char *at, const char *stop, char *word, size_t size)
+{
+	size_t length = 0;
+
+	for (; *at != '\0' && strchr(stop, *at) == NULL; at++)
+	{
+		char byte = *at == '+' ? ' ' : *at;
+
+		if (*at == '%' && http_hex_digit(at[1]) >= 0 && http_hex_digit(at[2]) >= 0)
+		{
+			byte = (char) (http_hex_digit(at[1]) << 4 | http_hex_digit(at[2]));
+			at += 2;
+		}
+		if (length + 1 < size)
+			word[length++] = byte;
+	}
+	word[length] = '\0';
+	return at;
+}
+
+/*
+ * Does the query have a parameter with this name and value?  If `value` is NULL, any value will do.
+ * If `first` is true, only the first parameter with this name counts.
+ */
+static bool
+query_has(const HttpPage *page, const char *name, const char *value, bool first)
+{
+	const char *at = page->query;
+	char found_name[64];
+	char found_value[64];
+
+	while (*at != '\0')
+	{
+		at = decode_word(at, "=&", found_name, sizeof(found_name));
+		found_value[0] = '\0';
+		if (*at == '=')
+			at = decode_word(at + 1, "&", found_value, sizeof(found_value));
+		if (*at == '&')
+			at++;
+		if (strcmp(found_name, name) != 0)
+			continue;
+		if (value == NULL || strcmp(found_value, value) == 0)
+			return true;
+		if (first)
+			return false;
+	}
+	return false;
+}
+
+/* `body` must lie in the call's arena, or in rpc->scratch. */
+static void
+reply_with(HttpPage *page, int status, const char *headers, Bytes body)
+{
+	page->status = status;
+	snprintf(page->headers, sizeof(page->headers), "%s%s", page->cors, headers);
+	(void) call_answer(page->call, body.data, body.length);
+}
+
+static void
+reply(HttpPage *page, int status, const char *headers, const char *body)
+{
+	uint8_t *scratch = page->call->rpc->scratch;
+	size_t length = strlen(body);
+
+	memcpy(scratch, body, length);
+	reply_with(page, status, headers, (Bytes){scratch, length});
+}
+
+/* Is the method GET?  If not, answers with an error.  HEAD gets this error too. */
+static bool
+is_get(HttpPage *page)
+{
+	if (strcmp(page->http->method, "GET") == 0)
+		return true;
+	reply(page, 405, "Allow: GET\r\n" TEXT_TYPE NOSNIFF, "Method Not Allowed\n");
+	return false;
+}
+
+/* ---- /members ---- */
+
+static Status
+add_members(JsonCompose *text, const Snapshot *snapshot)
+{
+	StoreMember member;
+	uint64_t after = 0;
+	char number[40];
+	Status status;
+
+	text->length = 0;
+	json_add(text, "[");
+	while ((status = store_next_member(snapshot, after, &member)) == RUSD_OK)
+	{
+		after = member.id;
+		if (member.is_witness)
+		{
+			store_member_free(&member);
+			continue;
+		}
+		snprintf(number, sizeof(number), "%s{\"id\":\"%" PRIx64 "\"", text->length == 1 ? "" : ",",
+				 member.id);
+		json_add(text, number);
+		json_add_list(text, "peerURLs", member.peer_urls, member.peer_url_count);
+		json_add(text, ",\"name\":");
+		json_add_string(text, member.name);
+		json_add_list(text, "clientURLs", member.client_urls, member.client_url_count);
+		json_add(text, member.is_learner ? ",\"isLearner\":true}" : "}");
+		store_member_free(&member);
+	}
+	json_add(text, "]\n");
+	/*
+	 * A member that has applied its log knows at least itself.  So an empty list means that the log
+	 * is not applied yet.
+	 */
+	if (status == RUSD_END && after == 0)
+		return RUSD_AGAIN;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/*
+ * A new member asks for this page before it has a log (BOOT-23), and compares it with its
+ * --initial-cluster, where no witness stands.  Ids are hexadecimal strings,
+ * because most JSON parsers have no unsigned integers of 64 bits.
+ *
+ * A new member writes the cluster's id from this answer into its own log.  So this answer must
+ * never have the id 0.  ControlState has 0 until raft has published the id, so the id is taken from
+ * what this member has read from its log.
+ */
+static void
+serve_members(HttpPage *page)
+{
+	const NodeRecovered *own = page->call->rpc->shm->recovered;
+	JsonCompose text = {0};
+	SharedSnapshot *shared;
+	char lines[128];
+	Status status;
+
+	if (!is_get(page))
+		return;
+	status = snapshot_current(page->call->rpc, &shared);
+	/*
+	 * Members may be missing in the store until the log is applied again up to this index.  A member
+	 * that did not find itself on this page would believe that the cluster does not know it.
+	 */
+	if (status == RUSD_OK &&
+		shared->snapshot.root.applied_index <
+			(wal_is_only_voter(own) ? own->last_index : own->hard_state.commit_index))
+		status = RUSD_AGAIN;
+	if (status == RUSD_OK)
+		status = add_members(&text, &shared->snapshot);
+	if (status == RUSD_OK)
+	{
+		text.size = text.length;
+		text.buffer = arena_alloc(&page->call->arena, text.size);
+		status = text.buffer == NULL ? RUSD_MEMORY_EXCEEDED : add_members(&text, &shared->snapshot);
+	}
+	page->waits = status == RUSD_AGAIN;
+	if (page->waits)
+		return;
+	if (status != RUSD_OK)
+	{
+		reply(page, 503, TEXT_TYPE NOSNIFF, "the members cannot be read\n");
+		return;
+	}
+	snprintf(lines, sizeof(lines),
+			 "Content-Type: application/json\r\nX-Etcd-Cluster-ID: %" PRIx64 "\r\n",
+			 own->cluster_id);
+	reply_with(page, 200, lines, (Bytes){(const uint8_t *) text.buffer, text.length});
+}
+
+/* ---- /members/hashkv ---- */
+
+/* Reads the revision from the body.  The body must be one HashKVRequest and nothing else. */
+static Status
+read_revision(const HttpPage *page, int64_t *revision)
+{
+	static const DecodeLimits limits = {.depth_max = 1, .memory_max = 4096};
+	const ProtobufCMessageDescriptor *type = &etcdserverpb__hash_kvrequest__descriptor;
+	Arena *arena = &page->call->arena;
+	Bytes body = page->http->body;
+	ProtobufCMessage *message;
+	DecodeFacts facts;
+	JsonError error;
+	Bytes encoded;
+	size_t used;
+	Status status = json_read(type, body, arena, &encoded, &used, &error);
+
+	if (status == RUSD_OK)
+		status = decode_message(type, encoded, &limits, arena, &message, &facts);
+	if (status != RUSD_OK)
+		return status;
+	for (; used < body.length; used++)
+		if (strchr(" \t\r\n", body.data[used]) == NULL)
+			return RUSD_INVALID;
+	*revision = ((const Etcdserverpb__HashKVRequest *) message)->revision;
+	return RUSD_OK;
+}
+
+/* Adds a field to the JSON text.  Like etcd it leaves out a number that is 0. */
+static void
+http_add_number(char *text, size_t size, const char *name, int64_t value)
+{
+	size_t used = strlen(text);
+
+	if (value != 0)
+		snprintf(text + used, size - used, ",\"%s\":%" PRId64, name, value);
+}
+
+static Status
+http_hash_slice(RpcCall *call)
+{
+	const NodeRecovered *own = call->rpc->shm->recovered;
+	char text[256];
+	char lines[160];
+	HashFound found;
+	Status status = hashing_slice_of_keys(call, &found);
+
+	if (status != RUSD_OK)
+		return status == RUSD_AGAIN ? RUSD_OK : status;
+	snprintf(text, sizeof(text), "{\"header\":{\"revision\":%" PRId64 "}", found.revision);
+	http_add_number(text, sizeof(text), "hash", found.hash);
+	http_add_number(text, sizeof(text), "compact_revision", found.compact_revision);
+	http_add_number(text, sizeof(text), "hash_revision", found.hash_revision);
+	snprintf(text + strlen(text), sizeof(text) - strlen(text), "}");
+	snprintf(lines, sizeof(lines),
+			 "Content-Type: application/json\r\nX-Etcd-Cluster-ID: %" PRIx64
+			 "\r\nX-Server-From: %" PRIx64 "\r\n",
+			 own->cluster_id, own->member_id);
+	reply(call->request, 200, lines, text);
+	return RUSD_OK;
+}
+
+/*
+ * One member asks all others for this page, and compares the hashes.  Request and answer have the
+ * same form as in etcd.  The header X-Server-From names the member that answers, because a URL may
+ * lead to another member than before.
+ */
+static Status
+serve_hash(HttpPage *page)
+{
+	RpcCall *call = page->call;
+	Bytes expected = net_http_header(page->http, "x-etcd-cluster-id");
+	char own[20];
+	int length = snprintf(own, sizeof(own), "%" PRIx64, call->rpc->shm->recovered->cluster_id);
+	const char *wrong = NULL;
+	int64_t revision;
+	Status status;
+
+	if (!is_get(page))
+		return RUSD_OK;
+	if (expected.length != 0 &&
+		(expected.length != (size_t) length || memcmp(expected.data, own, (size_t) length) != 0))
+	{
+		reply(page, 412, TEXT_TYPE NOSNIFF, "cluster ID mismatch\n");
+		return RUSD_OK;
+	}
+	status = read_revision(page, &revision);
+	if (status == RUSD_INVALID || status == RUSD_END || status == RUSD_AGAIN)
+	{
+		reply(page, 400, TEXT_TYPE NOSNIFF, "error unmarshalling request\n");
+		return RUSD_OK;
+	}
+	/*
+	 * Hashing takes long, and this process has no other work.  So its priority is lowered, and the
+	 * other processes run first.
+	 */
+	process_yields();
+	if (status == RUSD_OK)
+		status = hashing_of_keys(call, revision, true);
+	if (status == RUSD_OK)
+		return call_go_on(call, http_hash_slice);
+	if (status == RUSD_COMPACTED)
+		wrong = "mvcc: required revision has been compacted\n";
+	else if (status == RUSD_FUTURE_REV)
+		wrong = "mvcc: required revision is a future revision\n";
+	if (wrong == NULL)
+		return status;
+	reply(page, 400, TEXT_TYPE NOSNIFF, wrong);
+	return RUSD_OK;
+}
+
+/* ---- front_peer_page ---- */
+
+FrontPeerPage front_peer_page;
+
+static void
+serve_peer_page(HttpPage *page)
+{
+	const char *body;
+	Status status;
+
+	if (!is_get(page))
+		return;
+	status = front_peer_page.serve(page->http, &page->call->arena, &body);
+	page->waits = status == RUSD_AGAIN && !page->is_overdue;
+	if (status == RUSD_OK)
+		reply_with(page, 200, TEXT_TYPE NOSNIFF, bytes_of_text(body));
+	else if (!page->waits)
+		reply(page, UNAVAILABLE, TEXT_TYPE NOSNIFF, "this member cannot respond yet\n");
+}
+
+/* ---- checks: each returns NULL if all is well, or what is wrong ---- */
+
+static const char *
+http_check_alarms(const HttpPage *page, const Snapshot *snapshot)
+{
+	AlarmMember alarms[64];
+	uint32_t found;
+
+	if (snapshot->root.alarms == 0)
+		return NULL;
+	if (store_alarms(snapshot, alarms, lengthof(alarms), &found) != RUSD_OK)
+		return "ALARM UNKNOWN";
+	for (uint32_t i = 0; i < Min(found, lengthof(alarms)); i++)
+	{
+		if (alarms[i].alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE &&
+			!query_has(page, "exclude", "NOSPACE", false))
+			return "ALARM NOSPACE";
+		if (alarms[i].alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT &&
+			!query_has(page, "exclude", "CORRUPT", false))
+			return "ALARM CORRUPT";
+		if (alarms[i].alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT)
+			return "ALARM UNKNOWN";
+	}
+	return NULL;
+}
+
+/* Reads a key, to find out whether reads work.  If a read is not possible now, sets page->waits. */
+static const char *
+check_read(HttpPage *page, bool serializable)
+{
+	SharedSnapshot *shared;
+	RangeItem item;
+	Status status;
+
+	status = snapshot_for_read(page->call, serializable, &shared);
+	if (status == RUSD_AGAIN && !page->is_overdue)
+	{
+		page->waits = true;
+		return NULL;
+	}
+	/*
+	 * Reads may still work on a leader that cannot write its log or apply entries.  Such a leader
+	 * hands over the leadership, so this lasts only while no other member can lead.
+	 */
+	if (status == RUSD_AGAIN ||
+		(!serializable && rpc_control(page->call->rpc)->role == ROLE_LEADER &&
+		 (rpc_control(page->call->rpc)->ills & (ILL_FLUSH | ILL_APPLY)) != 0))
+		return status_text(RUSD_TIMEOUT);
+	if (status == RUSD_OK)
+		status = range_get(&shared->snapshot, (Bytes){(const uint8_t *) "health", 6},
+						   shared->snapshot.root.revision + 1, 0, &item);
+	return status == RUSD_OK || status == RUSD_NOT_FOUND ? NULL : status_text(status);
+}
+
+static const char *
+check_conditions(const HttpPage *page, ConditionEffect effect)
+{
+	return conditions_find(page->call->rpc->shm, page->call->rpc->now_ns, effect);
+}
+
+static const char *
+check_data_corruption(HttpPage *page)
+{
+	RootState root;
+
+	shm_root_read(page->call->rpc->shm, &root);
+	/* The bit is set while any member has the alarm CORRUPT. */
+	if ((root.alarms & ROOT_ALARM_CORRUPT) != 0)
+		return "alarm activated: CORRUPT";
+	return check_conditions(page, EFFECT_CORRUPT);
+}
+
+static const char *
+check_serializable_read(HttpPage *page)
+{
+	/* A restart by a liveness probe would only interrupt the repair. */
+	return shm_data_is_corrupt(page->call->rpc->shm) ? NULL : check_read(page, true);
+}
+
+/* Fails while this cluster follows another one, because it then serves no clients. */
+static const char *
+check_linearizable_read(HttpPage *page)
+{
+	const char *condition = check_conditions(page, EFFECT_UNREADY);
+
+	if (atomic_load_explicit(&page->call->rpc->shm->root->follows, memory_order_relaxed) != 0)
+		return status_text(RUSD_FOLLOWING);
+	if (condition == NULL)
+		condition = check_read(page, false);
+	if (condition == NULL && !rpc_control(page->call->rpc)->ready)
+		return "the member does not serve clients yet";
+	return condition;
+}
+
+static const char *
+check_non_learner(HttpPage *page)
+{
+	return rpc_control(page->call->rpc)->is_learner && !config.learner_serves
+			   ? "not supported for learner"
+			   : NULL;
+}
+
+/* ---- /health ---- */
+
+static void
+serve_health(HttpPage *page)
+{
+	bool serializable = query_has(page, "serializable", "true", true);
+	const char *reason = NULL;
+	const char *error = NULL;
+	SharedSnapshot *shared;
+	char body[256];
+
+	if (!is_get(page))
+		return;
+	if (snapshot_for_read(page->call, true, &shared) != RUSD_OK)
+	{
+		page->waits = !page->is_overdue;
+		reason = "RANGE ERROR:etcdserver: request timed out";
+	}
+	else
+		reason = http_check_alarms(page, &shared->snapshot);
+	if (reason == NULL && !query_has(page, "exclude", "CORRUPT", false))
+		reason = check_conditions(page, EFFECT_CORRUPT);
+	if (reason == NULL && !serializable)
+	{
+		Status status = leader_status(page->call, rpc_control(page->call->rpc));
+
+		page->waits = status == RUSD_AGAIN;
+		reason = status == RUSD_OK ? NULL : "RAFT NO LEADER";
+	}
+	if (reason == NULL)
+		error = serializable ? check_serializable_read(page) : check_linearizable_read(page);
+	if (page->waits)
+		return;
+	if (reason == NULL && error == NULL)
+	{
+		count(page->call->rpc->area, COUNTER_HEALTH_SUCCESS, 1);
+		reply(page, 200, TEXT_TYPE, "{\"health\":\"true\",\"reason\":\"\"}");
+		return;
+	}
+	count(page->call->rpc->area, COUNTER_HEALTH_FAILURES, 1);
+	snprintf(body, sizeof(body), "{\"health\":\"false\",\"reason\":\"%s%s\"}\n",
+			 error != NULL ? "RANGE ERROR:" : "", error != NULL ? error : reason);
+	reply(page, 503, TEXT_TYPE NOSNIFF, body);
+}
+
+/* ---- /livez, /readyz ---- */
+
+/* The page `group` makes all checks of the group, and the page group/name makes one of them. */
+static const struct
+{
+	const char *group;
+	const char *name;
+	const char *(*check)(HttpPage *page);
+} checks[] = {
+	{"/livez", "serializable_read", .check = check_serializable_read},
+	{"/readyz", "data_corruption", .check = check_data_corruption},
+	{"/readyz", "serializable_read", .check = check_serializable_read},
+	{"/readyz", "linearizable_read", .check = check_linearizable_read},
+	{"/readyz", "non_learner", .check = check_non_learner},
+};
+
+/* Returns false if the page is none of these. */
+static bool
+serve_checks(HttpPage *page)
+{
+	char body[1024];
+	char path[64];
+	size_t at = 0;
+	bool is_known = false;
+	bool good = true;
+
+	for (size_t i = 0; i < lengthof(checks); i++)
+	{
+		bool is_group = path_is(page, checks[i].group);
+		const char *error;
+
+		snprintf(path, sizeof(path), "%s/%s", checks[i].group, checks[i].name);
+		if (!is_group && !path_is(page, path))
+			continue;
+		if (!is_known && !is_get(page))
+			return true;
+		is_known = true;
+		if (is_group && query_has(page, "exclude", checks[i].name, false))
+			continue;
+		error = checks[i].check(page);
+		if (page->waits)
+			return true;
+		if (error == NULL)
+			at += (size_t) snprintf(body + at, sizeof(body) - at, "[+]%s ok\n", checks[i].name);
+		else
+			at += (size_t) snprintf(body + at, sizeof(body) - at, "[-]%s failed: %s\n",
+									checks[i].name, error);
+		good &= error == NULL;
+	}
+	if (good && !query_has(page, "verbose", NULL, false))
+		at = 0;
+	snprintf(body + at, sizeof(body) - at, good ? "ok\n" : "\n");
+	if (is_known)
+		reply(page, good ? 200 : 503, TEXT_TYPE NOSNIFF, body);
+	return is_known;
+}
+
+/* ---- /conditions ---- */
+
+/* Status needs a member that is ready, and a login needs a quorum.  This page needs neither. */
+static void
+serve_conditions(HttpPage *page)
+{
+	const ControlState *control = rpc_control(page->call->rpc);
+	char headers[160];
+	Bytes lines;
+
+	if (!is_get(page))
+		return;
+	snprintf(headers, sizeof(headers), TEXT_TYPE NOSNIFF "X-Rusd-State: %s\r\n",
+			 control->ready ? "serving" : "starting");
+	if (maintenance_conditions(page->call, &lines) == RUSD_OK)
+		reply_with(page, 200, headers, lines);
+	else
+		reply(page, 503, TEXT_TYPE NOSNIFF, "out of memory\n");
+}
+
+/* ---- /version, /metrics ---- */
+
+static void
+read_cluster_version(const HttpPage *page, char *version, size_t size)
+{
+	SharedSnapshot *shared;
+
+	if (snapshot_current(page->call->rpc, &shared) != RUSD_OK ||
+		store_cluster_version(&shared->snapshot, version, size) != RUSD_OK)
+		version[0] = '\0';
+}
+
+static void
+serve_version(HttpPage *page)
+{
+	char version[32];
+	char body[160];
+
+	if (!is_get(page))
+		return;
+	read_cluster_version(page, version, sizeof(version));
+	snprintf(body, sizeof(body),
+			 "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+			 ETCD_VERSION_STRING, version[0] == '\0' ? "not_decided" : version,
+			 version[0] == '\0' ? "unknown" : version);
+	reply(page, 200, "Content-Type: application/json\r\n", body);
+}
+
+static void
+serve_metrics(HttpPage *page)
+{
+	Rpc *rpc = page->call->rpc;
+	Arena *arena = &page->call->arena;
+	char version[32];
+	MetricsOfStore store = {.cluster_version = version,
+							.quota = config_quota_told(),
+							.quota_used = store_quota_used(rpc->shm),
+							.keys = -1};
+	RangeSpec all = {.key = {(const uint8_t *) "", 1},
+					 .range_end = {(const uint8_t *) "", 1},
+					 .count_only = true};
+	SharedSnapshot *shared;
+	Measured keys;
+	size_t size = METRICS_BYTES;
+	size_t length;
+	char *buffer = arena_alloc(arena, size);
+
+	read_cluster_version(page, version, sizeof(version));
+	if (snapshot_current(rpc, &shared) == RUSD_OK)
+	{
+		all.view_main = shared->snapshot.root.revision + 1;
+		if (measure_whole_range(rpc, &shared->snapshot, &all, &keys) == RUSD_OK)
+			store.keys = keys.count;
+	}
+	length = buffer == NULL ? 0 : metrics_text(rpc->shm, &store, buffer, size);
+	if (length >= size)
+	{
+		/* The text is written again.  By then its numbers may have more digits. */
+		size = length + 4096;
+		buffer = arena_alloc(arena, size);
+		length = buffer == NULL ? 0 : Min(metrics_text(rpc->shm, &store, buffer, size), size - 1);
+	}
+	if (buffer == NULL)
+		reply(page, 503, TEXT_TYPE NOSNIFF, "out of memory\n");
+	else
+		reply_with(
+			page, 200,
+			"Content-Type: text/plain; version=0.0.4; charset=utf-8; escaping=underscores\r\n",
+			(Bytes){(const uint8_t *) buffer, length});
+}
+
+/* ==== requests for pages ==== */
+
+#define INSTEAD_OF_PPROF                                                                           \
+	"rusd has no Go profiler. Use /metrics for counters and perf(1) for profiles; process titles " \
+	"show each process's role.\n"
+
+static Status
+http_page(RpcCall *call)
+{
+	HttpPage *page = call->request;
+	bool for_clients = call->rpc->listener == LISTENER_CLIENT;
+	bool for_monitors = for_clients || call->rpc->listener == LISTENER_METRICS;
+
+	page->waits = false;
+	if (call->rpc->listener == LISTENER_PEER && path_is(page, "/members/hashkv"))
+		return serve_hash(page);
+	if (for_clients && strcmp(page->http->method, "OPTIONS") == 0)
+		reply(page, 200, "", "");
+	else if ((for_clients || !for_monitors) && path_is(page, "/version"))
+		serve_version(page);
+	else if (!for_monitors && path_is(page, "/members"))
+		serve_members(page);
+	else if (!for_monitors && front_peer_page.path != NULL && path_is(page, front_peer_page.path))
+		serve_peer_page(page);
+	else if (for_monitors && path_is(page, "/health"))
+		serve_health(page);
+	else if (for_monitors && path_is(page, "/conditions"))
+		serve_conditions(page);
+	else if (for_monitors && path_is(page, "/metrics"))
+		serve_metrics(page);
+	else if (for_monitors && config.enable_pprof &&
+			 strncmp(page->http->target, "/debug/pprof", 12) == 0)
+		reply(page, 501, TEXT_TYPE NOSNIFF, INSTEAD_OF_PPROF);
+	else if (!for_monitors || !serve_checks(page))
+		reply(page, 404, TEXT_TYPE NOSNIFF, "404 page not found\n");
+	return page->waits ? RUSD_AGAIN : RUSD_OK;
+}
+
+static Status
+http_page_now(RpcCall *call)
+{
+	((HttpPage *) call->request)->is_overdue = true;
+	return http_page(call);
+}
+
+static bool
+http_deliver(void *asker, const Answer *answer)
+{
+	const HttpPage *page = asker;
+
+	if (answer->kind == ANSWER_BYTES)
+		net_http_reply(page->http, page->status, page->headers,
+					   (Bytes){answer->data, answer->length});
+	else
+		net_http_reply(page->http, UNAVAILABLE, TEXT_TYPE NOSNIFF, bytes_of_text(answer->text));
+	/* False, because the call must live until net reports NET_HTTP_CLOSED. */
+	return false;
+}
+
+RpcCall *
+http_call(Rpc *rpc, NetHttp *http)
+{
+	RpcCall *call = call_create(rpc);
+	HttpPage *page = call == NULL ? NULL : arena_zalloc(&call->arena, sizeof(*page));
+
+	http->user = call;
+	if (page == NULL)
+	{
+		net_http_reply(http, UNAVAILABLE, TEXT_TYPE NOSNIFF, bytes_of_text("out of memory\n"));
+		return NULL;
+	}
+	page->call = call;
+	page->http = http;
+	page->path_length = strcspn(http->target, "?");
+	page->query = http->target + page->path_length;
+	page->query += *page->query == '?';
+	if (rpc->listener == LISTENER_CLIENT)
+		http_cors_lines(http, page->cors, sizeof(page->cors));
+	call->sink = (Sink){.deliver = http_deliver, .asker = page};
+	call->request = page;
+	/* Pages need no user (AUTH-54). */
+	call->rights = RIGHTS_NOBODY;
+	call->verdict.allows = true;
+	call->step = http_page;
+	call->last_word = http_page_now;
+	return call;
+}

@@ -1,0 +1,406 @@
+/*
+ * answer.c
+ *	  Ranges for answers: they are measured first, and large ones are read while the client takes them.
+ *
+ * src/backend/api/rpc/answer.c
+ */
+#include "rusd.h"
+
+#include "api/rpc/rpc.h"
+#include "base/ipc/ring.h"
+
+/* ==== ranges ==== */
+
+static Status
+open_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, OpenRange *open)
+{
+	Status status;
+
+	open->reader = NULL;
+	open->memory = range_memory(spec);
+	if (!rpc->budget->take(rpc->budget, open->memory))
+		return RUSD_MEMORY_EXCEEDED;
+	status = range_open(snapshot, spec, &open->reader);
+	if (status == RUSD_OK)
+	{
+		range_use_spare(open->reader, rpc->budget);
+		return RUSD_OK;
+	}
+	open->reader = NULL;
+	rpc->budget->give(rpc->budget, open->memory);
+	return status;
+}
+
+void
+finish_range(Rpc *rpc, OpenRange *open)
+{
+	if (open->reader == NULL)
+		return;
+	range_close(open->reader);
+	rpc->budget->give(rpc->budget, open->memory);
+	open->reader = NULL;
+}
+
+Status
+pull_whole_range(OpenRange *open, uint64_t bytes, uint8_t *buffer)
+{
+	uint64_t done = 0;
+	Status status = RUSD_OK;
+
+	range_limit(open->reader, NULL);
+	while (status == RUSD_OK && done < bytes)
+	{
+		size_t got = 0;
+
+		status = range_pull(open->reader, buffer + done, bytes - done, &got);
+		done += got;
+	}
+	return status;
+}
+
+/* ---- measuring ---- */
+
+Status
+measure_range(Rpc *rpc, Measuring *measuring, const Snapshot *snapshot, const RangeSpec *spec,
+			  Measured *found)
+{
+	OpenRange *open = &measuring->open;
+
+	if (open->reader == NULL)
+	{
+		Status status = open_range(rpc, snapshot, spec, open);
+
+		if (status != RUSD_OK)
+			return status;
+		if (measuring->left != UINT64_MAX)
+			range_limit(open->reader, &measuring->left);
+	}
+	return range_measure(open->reader, &found->count, &found->bytes, &found->more);
+}
+
+Status
+measure_whole_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Measured *found)
+{
+	Measuring measuring = {.left = UINT64_MAX};
+	Status status = measure_range(rpc, &measuring, snapshot, spec, found);
+
+	finish_range(rpc, &measuring.open);
+	return status;
+}
+
+Status
+read_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Arena *arena,
+		   uint8_t **buffer, uint64_t *bytes)
+{
+	Measuring measuring = {.left = UINT64_MAX};
+	Measured found = {.bytes = 0};
+	Status status = measure_range(rpc, &measuring, snapshot, spec, &found);
+
+	*bytes = found.bytes;
+	if (status == RUSD_OK && *buffer == NULL)
+		*buffer = arena_alloc(arena, found.bytes);
+	if (status == RUSD_OK && *buffer == NULL)
+		status = RUSD_MEMORY_EXCEEDED;
+	if (status == RUSD_OK)
+		status = pull_whole_range(&measuring.open, found.bytes, *buffer);
+	finish_range(rpc, &measuring.open);
+	return status;
+}
+
+/* Also runs if the client goes away before everything is measured. */
+static void
+measure_give_back(RpcCall *call)
+{
+	finish_range(call->rpc, &call->measuring->open);
+	snapshot_let_go(call);
+}
+
+bool
+measure_goes_on(RpcCall *call, Status status)
+{
+	Measuring *measuring = call->measuring;
+
+	if (status != RUSD_AGAIN || snapshot_keep(call, measuring->shared) != RUSD_OK)
+		return false;
+	/* The time limit is for what other members must do, and the call needs nothing more from them. */
+	call->bounded = false;
+	call->on_gone = measure_give_back;
+	measuring->left = KEYS_PER_SLICE;
+	call_to_list(call, LIST_SLICE);
+	return true;
+}
+
+Status
+measure_end(RpcCall *call, Status status)
+{
+	call->on_gone = NULL;
+	if ((call->holds & HOLD_SOURCE) == 0)
+		measure_give_back(call);
+	return status;
+}
+
+/* ==== answers that are read while the client takes them ==== */
+
+void
+read_by_turns(const RpcCall *call, const OpenRange *open)
+{
+	/* An inner call gives its answer at once.  Such answers are small. */
+	range_limit(open->reader, call->sink.go_on == NULL ? NULL : &call->rpc->keys_left);
+}
+
+Status
+source_goes_on_later(RpcCall *call)
+{
+	call_to_list(call, LIST_SLICE);
+	return RUSD_AGAIN;
+}
+
+void
+source_closed(RpcCall *call, OpenRange *open)
+{
+	call_to_list(call, LIST_NONE);
+	finish_range(call->rpc, open);
+	snapshot_let_go(call);
+	call_drop(call, HOLD_SOURCE);
+}
+
+void
+small_source_begin(SmallSource *small, uint8_t *buffer, size_t max, NetMessage *message)
+{
+	message->length = small->rest.length;
+	message->got = bytes_take(&small->rest, buffer, max);
+}
+
+Status
+small_source_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
+{
+	*got = bytes_take(&((SmallSource *) source)->rest, buffer, max);
+	return RUSD_OK;
+}
+
+void
+small_source_close(NetSource *source)
+{
+	call_drop(((SmallSource *) source)->call, HOLD_SOURCE);
+}
+
+bool
+answer_is_ended(RpcCall *call)
+{
+	snapshots_end_old(call->rpc);
+	return call->kept == NULL;
+}
+
+/*
+ * When an answer comes to a part with a range, it opens a reader for this range.  It closes the
+ * reader when all bytes of the range are sent: their number was measured before.  All readers read
+ * the same snapshot, which the call keeps.
+ */
+typedef struct PartSource
+{
+	NetSource source;
+	RpcCall *call;
+	const AnswerPart *parts;
+	uint32_t count;
+	uint32_t current;
+	/*
+	 * How many bytes of the part were read.  The literal bytes are read first, and then those of
+	 * the range.
+	 */
+	uint64_t offset;
+	OpenRange open;   /* reader of the current part, if it is open */
+	bool is_measured; /* this reader has measured its range, and can be pulled from */
+} PartSource;
+
+/* Reads bytes of the range in the current part. */
+static Status
+pull_range(PartSource *answer, const AnswerPart *part, uint8_t *buffer, size_t max, size_t *got)
+{
+	RpcCall *call = answer->call;
+	uint64_t left = part->literal.length + part->bytes - answer->offset;
+	Status status = RUSD_OK;
+
+	if (answer->open.reader == NULL)
+	{
+		answer->is_measured = false;
+		status = open_range(call->rpc, &call->kept->snapshot, part->spec, &answer->open);
+		if (status != RUSD_OK)
+			return status;
+		read_by_turns(call, &answer->open);
+	}
+	/* A new reader must measure the range before it returns any bytes. */
+	if (!answer->is_measured)
+	{
+		Measured found;
+
+		status = range_measure(answer->open.reader, &found.count, &found.bytes, &found.more);
+		Check(status != RUSD_OK || found.bytes == part->bytes);
+		answer->is_measured = status == RUSD_OK;
+	}
+	if (status == RUSD_OK)
+		status = range_pull(answer->open.reader, buffer, Min(max, left), got);
+	if (status == RUSD_OK && *got == left)
+		finish_range(call->rpc, &answer->open);
+	return status;
+}
+
+static Status
+answer_source_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
+{
+	PartSource *answer = (PartSource *) source;
+
+	*got = 0;
+	if (answer_is_ended(answer->call))
+		return RUSD_SNAPSHOT_ENDED;
+	if (!account_try_run(answer->call))
+		return source_goes_on_later(answer->call);
+	while (*got < max && answer->current < answer->count)
+	{
+		const AnswerPart *part = &answer->parts[answer->current];
+		size_t piece = 0;
+		Status status = RUSD_OK;
+
+		if (answer->offset == part->literal.length + part->bytes)
+		{
+			answer->current++;
+			answer->offset = 0;
+			continue;
+		}
+		if (answer->offset < part->literal.length)
+		{
+			piece = Min(max - *got, part->literal.length - answer->offset);
+			memcpy(buffer + *got, part->literal.data + answer->offset, piece);
+		}
+		else
+			status = pull_range(answer, part, buffer + *got, max - *got, &piece);
+		if (status != RUSD_OK && *got > 0)
+			return RUSD_OK;
+		if (status != RUSD_OK)
+			return status == RUSD_AGAIN ? source_goes_on_later(answer->call) : status;
+		*got += piece;
+		answer->offset += piece;
+	}
+	return RUSD_OK;
+}
+
+static void
+answer_source_close(NetSource *source)
+{
+	PartSource *answer = (PartSource *) source;
+
+	source_closed(answer->call, &answer->open);
+}
+
+Status
+answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t length,
+			OpenRange *first)
+{
+	PartSource *answer = NULL;
+
+	if (length <= LARGEST_ANSWER)
+		answer = arena_zalloc(&call->arena, sizeof(*answer));
+	if (answer == NULL)
+	{
+		if (first != NULL)
+			finish_range(call->rpc, first);
+		snapshot_let_go(call);
+		return length > LARGEST_ANSWER ? RUSD_ANSWER_TOO_LARGE : RUSD_MEMORY_EXCEEDED;
+	}
+	answer->source = (NetSource){.pull = answer_source_pull, .close = answer_source_close};
+	answer->call = call;
+	answer->parts = parts;
+	answer->count = count;
+	if (first != NULL)
+	{
+		answer->open = *first;
+		answer->is_measured = true;
+		read_by_turns(call, first);
+	}
+	call->holds |= HOLD_SOURCE;
+	call->answer = (Answer){.kind = ANSWER_SOURCE, .length = length, .source = &answer->source};
+	return RUSD_OK;
+}
+
+Status
+answer_encode(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts, uint32_t count)
+{
+	Rpc *rpc = call->rpc;
+	uint8_t *at = rpc->scratch;
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
+	{
+		uint64_t bytes = 0;
+
+		memcpy(at, parts[i].literal.data, parts[i].literal.length);
+		at += parts[i].literal.length;
+		if (parts[i].bytes > 0)
+			status = read_range(rpc, snapshot, parts[i].spec, NULL, &at, &bytes);
+		/* The length of the whole answer was computed from parts[i].bytes [rpc-7]. */
+		Check(status != RUSD_OK || bytes == parts[i].bytes);
+		at += bytes;
+	}
+	return status == RUSD_OK ? call_answer(call, rpc->scratch, (uint64_t) (at - rpc->scratch))
+							 : status;
+}
+
+/* ---- answers to writes: they are read from the state that the reply names ---- */
+
+typedef struct PendingAnswer
+{
+	Reply reply;
+	const AnswerPart *parts;
+	uint32_t count;
+	uint64_t length;
+} PendingAnswer;
+
+static void
+pending_gone(RpcCall *call)
+{
+	PendingAnswer *pending = call->state;
+
+	reply_unpin(call->rpc, &pending->reply);
+}
+
+/*
+ * Reads the answer from the state that the applier's reply names.  If no snapshot of this state can
+ * be made now, the state stays pinned, and this step runs again (RUSD_AGAIN).
+ */
+static Status
+pending_send(RpcCall *call)
+{
+	PendingAnswer *pending = call->state;
+	Status status = snapshot_of_answer(call->rpc, &pending->reply, &call->kept);
+
+	call->on_gone = status == RUSD_AGAIN ? pending_gone : NULL;
+	if (status == RUSD_OK)
+		return answer_send(call, pending->parts, pending->count, pending->length, NULL);
+	if (status != RUSD_AGAIN)
+		reply_unpin(call->rpc, &pending->reply);
+	return status;
+}
+
+Status
+answer_reply(RpcCall *call, const Reply *reply, const Snapshot *snapshot, const AnswerPart *parts,
+			 uint32_t count, uint64_t length)
+{
+	PendingAnswer *pending = NULL;
+	Status status;
+
+	if (length <= SMALL_ANSWER)
+	{
+		status = answer_encode(call, snapshot, parts, count);
+		reply_unpin(call->rpc, reply);
+		return status;
+	}
+	if (length <= LARGEST_ANSWER)
+		pending = arena_alloc(&call->arena, sizeof(*pending));
+	if (pending == NULL)
+	{
+		reply_unpin(call->rpc, reply);
+		return length > LARGEST_ANSWER ? RUSD_ANSWER_TOO_LARGE : RUSD_MEMORY_EXCEEDED;
+	}
+	*pending = (PendingAnswer){.reply = *reply, .parts = parts, .count = count, .length = length};
+	call->state = pending;
+	return call_go_on(call, pending_send);
+}

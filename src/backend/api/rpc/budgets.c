@@ -1,0 +1,161 @@
+/*
+ * budgets.c
+ *	  Refuses what would exceed a budget, where waiting does not help.
+ *
+ * Byte budgets are checked by the store (store/write/quota.c).
+ *
+ * src/backend/api/rpc/budgets.c
+ */
+#include "rusd.h"
+
+#include "api/rpc/identity.h"
+#include "api/rpc/rpc.h"
+#include "base/ipc/slot.h"
+#include "base/utils/units.h"
+#include "base/utils/utf8.h"
+
+/* ---- refusals ---- */
+
+/* So many bytes of a name are shown. */
+#define SHOWN_BYTES 64
+
+const char *
+refusal_text(const Rpc *rpc, Status status)
+{
+	return unlikely(status == RUSD_BUDGET_EXCEEDED || status == RUSD_BUDGET_BUSY)
+			   ? rpc->exceeded
+			   : status_text(status);
+}
+
+Status
+budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
+{
+	static const uint32_t counters[BUDGET_LIMITS] = {
+		[BUDGET_BYTES] = COUNTER_BUDGET_BYTES,
+		[BUDGET_WRITES] = COUNTER_BUDGET_WRITES,
+		[BUDGET_WATCHES] = COUNTER_BUDGET_WATCHES,
+		[BUDGET_CONNECTIONS] = COUNTER_BUDGET_CONNECTIONS,
+	};
+	size_t shown = Min(budget->length, SHOWN_BYTES);
+	char name[UTF8_SHOWN_BYTES(SHOWN_BYTES)];
+	char most[UNITS_TEXT_SIZE];
+
+	(void) utf8_show(budget->name, shown, name);
+	if (limit == BUDGET_BYTES)
+		(void) size_round(most, (int64_t) Min(budget->limits[limit], INT64_MAX));
+	else
+		(void) snprintf(most, sizeof(most), "%" PRIu64 " %s", budget->limits[limit],
+						budget_limit_name(limit));
+	(void) snprintf(rpc->exceeded, sizeof(rpc->exceeded),
+					"rusd: the budget of %s %s%s is used up: %s", budget_of_name(budget->of), name,
+					shown < budget->length ? "..." : "", most);
+	count(rpc->area, counters[limit], 1);
+	return RUSD_BUDGET_EXCEEDED;
+}
+
+/* ---- budgets of users ---- */
+
+/*
+ * A rate-limited user's writes hold their reply places for long.  So it gets only as many as its
+ * budget turns over this many times a second, and the rest wait in the backend.
+ */
+#define TURNOVERS_PER_SECOND 8
+#define PLACES_MIN 2
+/* Its waiting writes may take this fraction of --backend-memory on one connection. */
+#define QUEUE_DIVISOR 32
+
+static Status
+refuse_for_now(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
+{
+	(void) budget_refuse(rpc, budget, limit);
+	return RUSD_BUDGET_BUSY;
+}
+
+uint64_t
+budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit)
+{
+	const Shm *shm = rpc->shm;
+	uint32_t end = shm_end_of_backends(&shm->layout);
+	uint64_t sum = 0;
+
+	for (uint32_t slot = slot_next_live(shm, shm_first_backend(&shm->layout)); slot < end;
+		 slot = slot_next_live(shm, slot + 1))
+	{
+		const BackendArea *area = shm->areas[slot];
+		uint32_t users = atomic_load_explicit(&area->user_count, memory_order_acquire);
+
+		for (uint32_t i = 0; i < Min(users, CONNECTION_USERS); i++)
+			if (atomic_load_explicit(&area->users[i].user, memory_order_acquire) == user)
+				sum += limit == BUDGET_CONNECTIONS
+						   ? 1
+						   : atomic_load_explicit(&area->users[i].watches, memory_order_relaxed);
+	}
+	return sum;
+}
+
+static bool
+is_used_up(const Rpc *rpc, Bytes name, BudgetLimit limit, BudgetState *budget)
+{
+	return budget_of_user(rpc->shm, name, budget) && budget->limits[limit] != BUDGET_NONE &&
+		   budgets_count(rpc, budget->user, limit) >= budget->limits[limit];
+}
+
+static void
+read_write_budget(const Rpc *rpc, Account *account, Bytes name)
+{
+	uint64_t changes = budgets_changes(rpc->shm);
+	BudgetState budget;
+
+	if (likely(changes == account->budgets_seen))
+		return;
+	account->budgets_seen = changes;
+	account->writes_max = 0;
+	if (budget_of_user(rpc->shm, name, &budget) && budget.limits[BUDGET_WRITES] != BUDGET_NONE)
+		account->writes_max = (uint32_t) Min(
+			Max(budget.limits[BUDGET_WRITES] / TURNOVERS_PER_SECOND, PLACES_MIN), REPLY_PLACES);
+}
+
+Status
+budgets_admit_connection(RpcCall *call, Bytes name)
+{
+	Rpc *rpc = call->rpc;
+	Account *account = call->account;
+	BudgetState budget;
+
+	if (client_user(account->client) != 0)
+	{
+		read_write_budget(rpc, account, name);
+		if (account->usage == NULL && budgets_exist(rpc->shm) &&
+			is_used_up(rpc, name, BUDGET_CONNECTIONS, &budget))
+			return refuse_for_now(rpc, &budget, BUDGET_CONNECTIONS);
+	}
+	account_publish(rpc, account);
+	return RUSD_OK;
+}
+
+Status
+budgets_judge_watch(const RpcCall *call, bool is_final)
+{
+	BudgetState budget;
+
+	if (likely(!budgets_exist(call->rpc->shm)) || call->verdict.user == 0 ||
+		!is_used_up(call->rpc, identity_name(call), BUDGET_WATCHES, &budget))
+		return RUSD_OK;
+	if (call->watches >= budget.limits[BUDGET_WATCHES])
+		return budget_refuse(call->rpc, &budget, BUDGET_WATCHES);
+	return is_final ? refuse_for_now(call->rpc, &budget, BUDGET_WATCHES) : RUSD_BUDGET_BUSY;
+}
+
+Status
+budgets_queue_write(RpcCall *call)
+{
+	Rpc *rpc = call->rpc;
+	BudgetState budget;
+
+	if (call->account->writes_max != 0 &&
+		call->account->queued_bytes > rpc->shm->layout.backend_memory / QUEUE_DIVISOR &&
+		budget_of_user(rpc->shm, identity_name(call), &budget))
+		return refuse_for_now(rpc, &budget, BUDGET_WRITES);
+	call_to_list(call, LIST_SHARE);
+	return RUSD_AGAIN;
+}

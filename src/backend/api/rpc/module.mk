@@ -1,0 +1,15 @@
+SERVER_OBJS += src/backend/api/rpc/accounts.o
+SERVER_OBJS += src/backend/api/rpc/answer.o
+SERVER_OBJS += src/backend/api/rpc/budgets.o
+SERVER_OBJS += src/backend/api/rpc/calls.o
+SERVER_OBJS += src/backend/api/rpc/decode.o
+SERVER_OBJS += src/backend/api/rpc/identity.o
+SERVER_OBJS += src/backend/api/rpc/innercall.o
+SERVER_OBJS += src/backend/api/rpc/intercept.o
+SERVER_OBJS += src/backend/api/rpc/judge.o
+SERVER_OBJS += src/backend/api/rpc/lockwait.o
+SERVER_OBJS += src/backend/api/rpc/methods.o
+SERVER_OBJS += src/backend/api/rpc/propose.o
+SERVER_OBJS += src/backend/api/rpc/readindex.o
+SERVER_OBJS += src/backend/api/rpc/showing.o
+SERVER_OBJS += src/backend/api/rpc/snapshots.o

@@ -1,0 +1,257 @@
+/*
+ * snapshots.c
+ *	  Gives the calls of one backend their snapshots of the store.
+ *
+ * Small reads of one turn share a snapshot, but only while it is the newest one.  The change count
+ * of the root tells whether it is.  So a read sees every write that was finished before the read
+ * came in.  A large answer or a hash needs the snapshot for longer, and has a reference of its own.
+ *
+ * src/backend/api/rpc/snapshots.c
+ */
+#include "rusd.h"
+
+#include "api/rpc/rpc.h"
+#include "base/ipc/area.h"
+#include "base/ipc/control.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/root.h"
+#include "base/utils/log.h"
+
+/*
+ * Returns a free place for a snapshot, or NULL.  Sets *others to true if another place is free,
+ * too.
+ */
+static SharedSnapshot *
+free_snapshot(Rpc *rpc, bool *others)
+{
+	SharedSnapshot *found = NULL;
+
+	*others = false;
+	for (int i = 0; i < SNAPSHOT_PINS; i++)
+	{
+		if (rpc->snapshots[i].refs != 0)
+			continue;
+		*others = found != NULL;
+		if (found != NULL)
+			break;
+		found = &rpc->snapshots[i];
+	}
+	return found;
+}
+
+bool
+snapshot_may_keep(Rpc *rpc, const SharedSnapshot *shared)
+{
+	bool others;
+
+	return shared->refs > 1 || free_snapshot(rpc, &others) != NULL;
+}
+
+Status
+snapshot_keep(RpcCall *call, SharedSnapshot *shared)
+{
+	if (call->kept != NULL)
+		return RUSD_OK;
+	if (!snapshot_may_keep(call->rpc, shared))
+	{
+		call->keeps = call->waits_for_others = true;
+		return RUSD_AGAIN;
+	}
+	call->kept = snapshot_reference(shared);
+	return RUSD_OK;
+}
+
+SharedSnapshot *
+snapshot_reference(SharedSnapshot *shared)
+{
+	Check(shared->refs > 0);
+	shared->refs++;
+	return shared;
+}
+
+void
+snapshot_release(SharedSnapshot *shared)
+{
+	Check(shared->refs > 0);
+	if (--shared->refs == 0)
+		snapshot_unpin(&shared->snapshot);
+}
+
+void
+snapshot_turn_end(Rpc *rpc)
+{
+	if (rpc->current != NULL)
+		snapshot_release(rpc->current);
+	rpc->current = NULL;
+}
+
+void
+snapshot_let_go(RpcCall *call)
+{
+	if (call->kept != NULL)
+		snapshot_release(call->kept);
+	call->kept = NULL;
+}
+
+void
+snapshots_end_old(Rpc *rpc)
+{
+	uint64_t allowed =
+		atomic_load_explicit(&rpc->shm->root->oldest_allowed_root, memory_order_relaxed);
+
+	if (likely(allowed == rpc->allowed_root))
+		return;
+	rpc->allowed_root = allowed;
+	/*
+	 * rpc->current may be one of the old snapshots.  Release it first, so that no further call uses
+	 * it.
+	 */
+	snapshot_turn_end(rpc);
+	for (RpcCall *call = rpc->oldest; call != NULL; call = call->newer)
+	{
+		if (call->kept == NULL || !snapshot_is_ended(&call->kept->snapshot))
+			continue;
+		/* A call that has not answered yet fails, and is counted then. */
+		if (call->stage != CALL_ASKED)
+			count(rpc->area, COUNTER_SNAPSHOTS_ENDED, 1);
+		log_warn("canceled the read with the oldest snapshot to reclaim pages",
+				 LOG_TEXT("client", rpc->client.address),
+				 LOG_UNSIGNED("root", call->kept->snapshot.root.number));
+		snapshot_let_go(call);
+	}
+}
+
+Status
+snapshot_current(Rpc *rpc, SharedSnapshot **result)
+{
+	SharedSnapshot *shared;
+	bool others;
+	uint64_t change = atomic_load_explicit(&rpc->shm->root->change_count, memory_order_acquire);
+	Status status;
+
+	if (likely(rpc->current != NULL && rpc->current_change == change))
+	{
+		*result = rpc->current;
+		return RUSD_OK;
+	}
+	snapshot_turn_end(rpc);
+	/*
+	 * A place should always be free here, because snapshot_may_keep() does not let a call keep a
+	 * snapshot if no other place is free.
+	 */
+	shared = free_snapshot(rpc, &others);
+	if (shared == NULL)
+		return RUSD_AGAIN;
+	status = snapshot_pin(rpc->access, &shared->snapshot);
+	/*
+	 * This status means that the applier has ended the snapshots of this root.  Usually this member
+	 * is replacing its whole state by that of another member.  No snapshot can be taken until that
+	 * is done.
+	 */
+	if (status == RUSD_TIMEOUT_WAIT_APPLIED)
+		return RUSD_AGAIN;
+	if (status != RUSD_OK)
+		return status;
+	shared->refs = 1;
+	rpc->current = shared;
+	/*
+	 * `change` was read before the root was pinned.  If there was a new root in between, the next
+	 * read pins it once more, which does no harm.
+	 */
+	rpc->current_change = change;
+	*result = shared;
+	return RUSD_OK;
+}
+
+void
+reply_unpin(Rpc *rpc, const Reply *reply)
+{
+	if ((reply->flags & REPLY_PINNED) != 0)
+		result_unpin(rpc->area);
+}
+
+int64_t
+reply_main(const Reply *reply)
+{
+	return (reply->flags & REPLY_CHANGED) != 0 ? reply->revision : reply->revision + 1;
+}
+
+Status
+snapshot_of_answer(Rpc *rpc, const Reply *reply, SharedSnapshot **result)
+{
+	bool others;
+	SharedSnapshot *shared;
+	Status status;
+
+	/* If no call uses the snapshot of this turn, its place can be given to another one. */
+	if (rpc->current != NULL && rpc->current->refs == 1)
+		snapshot_turn_end(rpc);
+	shared = free_snapshot(rpc, &others);
+	if (shared == NULL || !others)
+		return RUSD_AGAIN;
+	status = snapshot_pin_reply(rpc->access, reply, &shared->snapshot);
+	if (status != RUSD_OK)
+		return status;
+	reply_unpin(rpc, reply);
+	shared->refs = 1;
+	*result = shared;
+	return RUSD_OK;
+}
+
+/*
+ * For a linearizable read, the state has all writes that were acknowledged before the request came
+ * in.
+ *
+ * If this member is the only voter, its newest state has all these writes.  reads_are_local must be
+ * read before the state is taken.  In the other order, the state could lack writes that were
+ * acknowledged while the cluster still had other voters.
+ */
+Status
+snapshot_for_read(RpcCall *call, bool serializable, SharedSnapshot **result)
+{
+	Status status = RUSD_OK;
+
+	if (!serializable && unlikely(!rpc_control(call->rpc)->reads_are_local))
+		status = read_index_reached(call);
+	if (status == RUSD_OK)
+		status = snapshot_current(call->rpc, result);
+	if (status == RUSD_OK)
+		status = judge(call, &(*result)->snapshot);
+	call->waits_for_others =
+		status == RUSD_OK && call->keeps && !snapshot_may_keep(call->rpc, *result);
+	return call->waits_for_others ? RUSD_AGAIN : status;
+}
+
+/*
+ * If the newest state here allows a change, that is enough, because the change is checked again
+ * when it is applied.  But a refusal is final, so it needs a state that is as new as the request.
+ */
+Status
+snapshot_that_allows(RpcCall *call, bool must_be_new, SharedSnapshot **result)
+{
+	Status status = snapshot_current(call->rpc, result);
+
+	if (status == RUSD_OK)
+		status = judge(call, &(*result)->snapshot);
+	/* If there is a mark, authentication is on. */
+	if (unlikely(judge_is_refusal(status) || (must_be_new && call->verdict.mark != 0)))
+		return snapshot_for_read(call, false, result);
+	return status;
+}
+
+Status
+snapshot_in_time(RpcCall *call, Status status)
+{
+	const Rpc *rpc = call->rpc;
+
+	if (likely(status != RUSD_AGAIN))
+	{
+		/* The next request of the stream needs a newer read index. */
+		call->read_round = 0;
+		call->waits_ns = 0;
+		return status;
+	}
+	if (call->waits_ns == 0)
+		call->waits_ns = rpc->now_ns;
+	return rpc->now_ns - call->waits_ns >= rpc->request_limit_ns ? RUSD_TIMEOUT : RUSD_AGAIN;
+}

@@ -1,0 +1,470 @@
+/*
+ * lease.c
+ *	  The service Lease.
+ *
+ * src/backend/api/services/lease.c
+ */
+#include "rusd.h"
+
+#include <sys/random.h>
+
+#include "api/services/services.h"
+#include "base/ipc/leases.h"
+#include "base/ipc/root.h"
+#include "base/utils/config.h"
+#include "storage/store/lease.h"
+
+/* ==== LeaseGrant, LeaseRevoke, LeaseLeases ==== */
+
+/* Bytes that the quota counts for a LeaseGrant (QUOTA-3). */
+#define GRANT_COST 64
+
+/*
+ * Adds `by` to the number of leases that the client has created and not revoked.  If the client
+ * revokes a lease that another client has created, the number could fall below 0.  It is set to 0
+ * then.
+ */
+static void
+count_lease(const RpcCall *call, int64_t by)
+{
+	_Atomic int64_t *leases = &call->rpc->area->leases;
+	int64_t count = atomic_load_explicit(leases, memory_order_relaxed) + by;
+
+	atomic_store_explicit(leases, Max(count, 0), memory_order_relaxed);
+}
+
+/* ---- LeaseGrant ---- */
+
+int64_t
+lease_least_ttl(void)
+{
+	int64_t ticks = 3 * (config.election_timeout / config.heartbeat_interval) / 2;
+
+	return (ticks * config.heartbeat_interval + 999) / 1000;
+}
+
+static Status
+grant_replied(RpcCall *call, const Reply *reply)
+{
+	const Etcdserverpb__LeaseGrantRequest *request = call->request;
+	Etcdserverpb__LeaseGrantResponse response = ETCDSERVERPB__LEASE_GRANT_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+
+	response.header = &header;
+	response.id = request->id;
+	response.ttl = Max(request->ttl, lease_least_ttl());
+	count_lease(call, 1);
+	reply_unpin(call->rpc, reply);
+	header_fill_at(call->rpc, &header, reply->revision);
+	return call_answer_message(call, &response.base);
+}
+
+Status
+lease_grant(RpcCall *call)
+{
+	Etcdserverpb__LeaseGrantRequest *request = call->request;
+	EntryLeaseGrant grant;
+	SharedSnapshot *shared;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	if (status != RUSD_OK)
+		return status;
+	if (!quota_fits(call->rpc, GRANT_COST))
+		return quota_exceeded(call);
+	/*
+	 * Choose an id if the request has none (LEASE-1).  With 63 random bits, an id is practically
+	 * unique.  The request keeps the id, so that a second proposal has the same one.
+	 */
+	while (request->id == 0)
+	{
+		if (getrandom(&request->id, sizeof(request->id), 0) != sizeof(request->id))
+			return RUSD_IO;
+		request->id &= INT64_MAX;
+	}
+	grant = (EntryLeaseGrant){
+		.id = request->id, .ttl = request->ttl, .granted = Max(request->ttl, lease_least_ttl())};
+	call->on_reply = grant_replied;
+	return propose_body(call, ENTRY_LEASE_GRANT, &grant, sizeof(grant));
+}
+
+/* ---- LeaseRevoke ---- */
+
+static Status
+revoke_replied(RpcCall *call, const Reply *reply)
+{
+	Etcdserverpb__LeaseRevokeResponse response = ETCDSERVERPB__LEASE_REVOKE_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+
+	response.header = &header;
+	count_lease(call, -1);
+	reply_unpin(call->rpc, reply);
+	header_fill_at(call->rpc, &header, reply->revision);
+	return call_answer_message(call, &response.base);
+}
+
+Status
+lease_revoke(RpcCall *call)
+{
+	const Etcdserverpb__LeaseRevokeRequest *request = call->request;
+	EntryLeaseRevoke revoke = {.id = request->id};
+
+	call->on_reply = revoke_replied;
+	return propose_body(call, ENTRY_LEASE_REVOKE, &revoke, sizeof(revoke));
+}
+
+/* ---- LeaseLeases ---- */
+
+typedef struct Listed
+{
+	/* when the lease would end without renewals, in ns; even the longest TTL fits */
+	uint64_t ends_ns;
+	int64_t id;
+} Listed;
+
+static int
+compare_ends(const void *a, const void *b)
+{
+	const Listed *left = a;
+	const Listed *right = b;
+
+	if (left->ends_ns != right->ends_ns)
+		return left->ends_ns < right->ends_ns ? -1 : 1;
+	return left->id < right->id ? -1 : left->id > right->id;
+}
+
+/*
+ * Leaves out leases that are newer than the snapshot, because nobody has checked whether the client
+ * may see them.  Returns RUSD_AGAIN if one of the leases is being changed.
+ */
+static Status
+list_leases(const Snapshot *snapshot, Listed *list, uint32_t max, uint32_t *count)
+{
+	const Shm *shm = snapshot->access->shm;
+	LeaseState lease;
+
+	*count = 0;
+	for (uint32_t place = 0; place < leases_end(shm) && *count < max; place++)
+	{
+		Status status = leases_read(shm, place, &lease);
+
+		if (status == RUSD_AGAIN)
+			return status;
+		if (status == RUSD_OK && lease.granted_at <= snapshot->root.applied_index)
+			list[(*count)++] =
+				(Listed){.ends_ns = lease.applied_ns + (uint64_t) lease.ttl * UINT64_C(1000000000),
+						 .id = lease.id};
+	}
+	return RUSD_OK;
+}
+
+/* Lists the leases in the order in which they would end without renewals (LEASE-44). */
+Status
+lease_leases(RpcCall *call)
+{
+	uint32_t max = leases_end(call->rpc->shm);
+	uint32_t count;
+	SharedSnapshot *shared;
+	uint8_t *answer;
+	uint8_t *at;
+	Listed *list;
+	Status status = snapshot_that_allows(call, false, &shared);
+
+	if (status != RUSD_OK)
+		return status;
+	list = arena_alloc(&call->arena, (size_t) max * sizeof(*list));
+	answer = arena_alloc(&call->arena, HEADER_MAX + (size_t) max * 13);
+	if (list == NULL || answer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	status = list_leases(&shared->snapshot, list, max, &count);
+	if (status != RUSD_OK)
+		return status;
+	qsort(list, count, sizeof(*list), compare_ends);
+	at = answer + header_encode(rpc_control(call->rpc), shared->snapshot.root.revision, answer);
+	for (uint32_t i = 0; i < count; i++)
+	{
+		at = put_frame(at, 2, varint_field_size((uint64_t) list[i].id));
+		at = put_varint_field(at, 1, (uint64_t) list[i].id);
+	}
+	return call_answer(call, answer, (size_t) (at - answer));
+}
+
+/* ==== LeaseKeepAlive ==== */
+
+/*
+ * The stream asks raft for several renewals at once, so that raft wakes only once for them.  raft
+ * may answer in any order, but the client gets its answers in the order of its requests.
+ */
+
+/*
+ * The most renewals of one stream that may wait at the same time.  This must be lower than the
+ * connection's REPLY_PLACES.
+ */
+#define RENEWALS_MAX 64
+/* The most bytes that an answer takes: header, ID and TTL. */
+#define ANSWER_MAX (HEADER_MAX + 2 * 11)
+
+typedef struct Renewal
+{
+	Asked asked;
+	int64_t id;
+	uint64_t begun_ns;
+	/*
+	 * The store's revision and raft's term, as they were before the renewal.  Both are for the
+	 * header of the answer.
+	 */
+	int64_t revision;
+	uint64_t term;
+	int64_t ttl; /* valid if status is RUSD_OK */
+	/* RUSD_AGAIN until raft has answered; any other failure ends the stream of answers */
+	Status status;
+} Renewal;
+
+typedef struct KeepAlive
+{
+	SmallSource small;
+	uint32_t first;
+	uint32_t count;
+	Renewal renewals[RENEWALS_MAX]; /* a ring, oldest first */
+	uint8_t answer[ANSWER_MAX];     /* the last one that was begun */
+} KeepAlive;
+
+/* ---- answers ---- */
+
+static Bytes
+keepalive_encode(KeepAlive *stream, const Renewal *renewal)
+{
+	uint8_t *at = stream->answer;
+	ControlState control = *rpc_control(stream->small.call->rpc);
+
+	control.term = renewal->term;
+	at += header_encode(&control, renewal->revision, at);
+	at = put_varint_field(at, 2, (uint64_t) renewal->id);
+	at = put_varint_field(at, 3, (uint64_t) renewal->ttl);
+	return (Bytes){stream->answer, (size_t) (at - stream->answer)};
+}
+
+static Status
+keep_alive_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *message)
+{
+	KeepAlive *stream = (KeepAlive *) source;
+	RpcCall *call = stream->small.call;
+	Status status = call->half_closed ? RUSD_END : RUSD_AGAIN;
+
+	*message = (NetMessage){0};
+	if (call->ending != RUSD_OK)
+		status = call->ending;
+	else if (stream->count > 0)
+		status = stream->renewals[stream->first].status;
+	if (status != RUSD_OK)
+	{
+		if (status != RUSD_AGAIN)
+			call->answer.status = status == RUSD_END ? RUSD_OK : status;
+		return status;
+	}
+	stream->small.rest = keepalive_encode(stream, &stream->renewals[stream->first]);
+	small_source_begin(&stream->small, buffer, max, message);
+	stream->first = (stream->first + 1) % RENEWALS_MAX;
+	if (stream->count-- == RENEWALS_MAX)
+		call_to_list(call, LIST_READY);
+	return RUSD_OK;
+}
+
+/* ---- renewals ---- */
+
+/*
+ * Asks raft once more to renew the lease.  If this member is not the leader, the call fails after
+ * T_req (LEASE-35).  The leader refuses to renew a lease that may have expired.  In that case there
+ * is no time limit: the client gets its answer when the lease has been removed (LEASE-34).
+ */
+static Status
+ask_again(RpcCall *call, Renewal *renewal)
+{
+	Rpc *rpc = call->rpc;
+
+	if (rpc_control(rpc)->role != ROLE_LEADER &&
+		rpc->now_ns - renewal->begun_ns >= rpc->request_limit_ns)
+		return rpc_control(rpc)->leader_id == 0 ? RUSD_NO_LEADER : RUSD_TIMEOUT;
+	return ask_beside(call, &renewal->asked, QUESTION_KEEP_ALIVE, (uint64_t) renewal->id) == RUSD_OK
+			   ? RUSD_AGAIN
+			   : RUSD_TOO_MANY_REQUESTS;
+}
+
+static void
+renewal_told(RpcCall *call, Asked *asked, const Reply *reply)
+{
+	Renewal *renewal = (Renewal *) asked;
+
+	renewal->status = reply->status < RUSD_STATUS_COUNT ? (Status) reply->status : RUSD_INVALID;
+	renewal->ttl = reply->lease.granted;
+	if (unlikely(renewal->status == RUSD_AGAIN))
+		renewal->status = ask_again(call, renewal);
+}
+
+static Status
+keepalive_renew(RpcCall *call, int64_t id)
+{
+	KeepAlive *stream = call->state;
+	Renewal *renewal = &stream->renewals[(stream->first + stream->count) % RENEWALS_MAX];
+	RootState root;
+
+	shm_root_read(call->rpc->shm, &root);
+	*renewal = (Renewal){.id = id,
+						 .begun_ns = call->rpc->now_ns,
+						 .revision = root.revision,
+						 .term = rpc_control(call->rpc)->term,
+						 .status = RUSD_AGAIN};
+	if (ask_beside(call, &renewal->asked, QUESTION_KEEP_ALIVE, (uint64_t) id) != RUSD_OK)
+		return RUSD_AGAIN;
+	stream->count++;
+	return RUSD_OK;
+}
+
+/* This step also runs when raft has replied, and when the full ring of renewals has room again. */
+static Status
+keep_alive_step(RpcCall *call)
+{
+	const Etcdserverpb__LeaseKeepAliveRequest *request = call->request;
+	const KeepAlive *stream = call->state;
+	SharedSnapshot *shared;
+	Status status = RUSD_OK;
+
+	/* The user must have the right to write all keys of the lease (LEASE-37). */
+	if (request != NULL)
+		status = snapshot_in_time(call, snapshot_that_allows(call, false, &shared));
+	if (status == RUSD_OK && request != NULL)
+		status = keepalive_renew(call, request->id);
+	if (status != RUSD_OK)
+		return status;
+	call->request = NULL;
+	/* While the call is in this list, it gets no further requests from the client. */
+	if (stream->count == RENEWALS_MAX)
+		call_to_list(call, LIST_REPLY);
+	return RUSD_OK;
+}
+
+Status
+lease_keep_alive(RpcCall *call)
+{
+	KeepAlive *stream = arena_zalloc(&call->arena, sizeof(*stream));
+
+	if (stream == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	stream->small.source = (NetSource){
+		.pull = small_source_pull, .close = small_source_close, .next = keep_alive_next};
+	stream->small.call = call;
+	call->state = stream;
+	call->step = keep_alive_step;
+	call->on_told = renewal_told;
+	return call_answer_stream(call, &stream->small.source, true);
+}
+
+/* ==== LeaseTimeToLive: LEASE-40 to LEASE-43 ==== */
+
+/*
+ * The leader's raft knows how much time is left.  This member reads the keys, from a state that has
+ * everything that was committed when the leader was asked.
+ */
+
+#define FIELD_KEYS 5
+/* The most bytes of an answer without its keys: header, ID, TTL and grantedTTL. */
+#define HEAD_MAX (HEADER_MAX + 3 * 11)
+
+/* Writes the answer without the keys. */
+static size_t
+encode_head(RpcCall *call, const LeaseTime *time, int64_t revision, uint8_t *at)
+{
+	const Etcdserverpb__LeaseTimeToLiveRequest *request = call->request;
+	uint8_t *start = at;
+
+	at += header_encode(rpc_control(call->rpc), revision, at);
+	at = put_varint_field(at, 2, (uint64_t) request->id);
+	at = put_varint_field(at, 3, (uint64_t) (time->granted == 0 ? -1 : time->remaining));
+	at = put_varint_field(at, 4, (uint64_t) time->granted);
+	return (size_t) (at - start);
+}
+
+static Status
+answer_with_keys(RpcCall *call)
+{
+	const Etcdserverpb__LeaseTimeToLiveRequest *request = call->request;
+	Rpc *rpc = call->rpc;
+	SharedSnapshot *shared;
+	LeaseKeys keys;
+	uint64_t length = HEAD_MAX;
+	uint8_t *answer = rpc->scratch;
+	uint8_t *at;
+	Status status = read_index_reached(call);
+
+	if (status == RUSD_OK)
+		status = snapshot_current(rpc, &shared);
+	if (status == RUSD_OK)
+		status = judge(call, &shared->snapshot);
+	if (status != RUSD_OK)
+		return status;
+	for (status = lease_keys_first(&keys, &shared->snapshot, request->id); status == RUSD_OK;
+		 status = lease_keys_next(&keys))
+		length += framed_size(keys.key_length);
+	if (status != RUSD_END)
+		return status;
+	if (length > LARGEST_ANSWER)
+		return RUSD_ANSWER_TOO_LARGE;
+	if (length > SMALL_ANSWER)
+		answer = arena_alloc(&call->arena, length);
+	if (answer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	at = answer + encode_head(call, call->state, shared->snapshot.root.revision, answer);
+	status = lease_keys_first(&keys, &shared->snapshot, request->id);
+	while (status == RUSD_OK)
+	{
+		at = put_frame(at, FIELD_KEYS, keys.key_length);
+		status = lease_keys_read(&keys, at);
+		at += keys.key_length;
+		if (status == RUSD_OK)
+			status = lease_keys_next(&keys);
+	}
+	return status == RUSD_END ? call_answer(call, answer, (uint64_t) (at - answer)) : status;
+}
+
+static Status
+time_told(RpcCall *call, const Reply *reply)
+{
+	const Etcdserverpb__LeaseTimeToLiveRequest *request = call->request;
+	LeaseTime *time;
+	RootState root;
+
+	if (!request->keys || reply->lease.granted == 0)
+	{
+		shm_root_read(call->rpc->shm, &root);
+		return call_answer(call, call->rpc->scratch,
+						   encode_head(call, &reply->lease, root.revision, call->rpc->scratch));
+	}
+	time = arena_alloc(&call->arena, sizeof(*time));
+	if (time == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	*time = reply->lease;
+	call->state = time;
+	read_index_given(call, time->index);
+	return call_go_on(call, answer_with_keys);
+}
+
+/* Runs when the time limit has passed. */
+static Status
+time_overdue(RpcCall *call)
+{
+	if (call->step == answer_with_keys)
+		return answer_with_keys(call);
+	return rpc_control(call->rpc)->leader_id == 0 ? RUSD_NO_LEADER : RUSD_AGAIN;
+}
+
+Status
+lease_time_to_live(RpcCall *call)
+{
+	const Etcdserverpb__LeaseTimeToLiveRequest *request = call->request;
+	SharedSnapshot *shared;
+	/* The user's rights are checked here, and once more when the keys are read. */
+	Status status = snapshot_that_allows(call, false, &shared);
+
+	call->last_word = time_overdue;
+	call->on_reply = time_told;
+	return status == RUSD_OK ? ask(call, QUESTION_TIME_TO_LIVE, (uint64_t) request->id) : status;
+}

@@ -1,0 +1,10 @@
+SERVER_OBJS += src/backend/api/services/auth.o
+SERVER_OBJS += src/backend/api/services/cluster.o
+SERVER_OBJS += src/backend/api/services/election.o
+SERVER_OBJS += src/backend/api/services/kv.o
+SERVER_OBJS += src/backend/api/services/kvrequest.o
+SERVER_OBJS += src/backend/api/services/lease.o
+SERVER_OBJS += src/backend/api/services/logged.o
+SERVER_OBJS += src/backend/api/services/maintenance.o
+SERVER_OBJS += src/backend/api/services/observe.o
+SERVER_OBJS += src/backend/api/services/txn.o

@@ -1,0 +1,332 @@
+/*
+ * memory.c
+ *	  Takes and gives back a backend's share of --backend-memory.
+ *
+ * src/backend/api/session/memory.c
+ */
+#include "rusd.h"
+
+#include <malloc.h>
+
+#include "api/session/memory.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+
+/* The backends of one source leave this part of the memory to others. */
+#define OTHERS_PART 8
+/* A connection may take 25% of the memory, or 50% up to this size. */
+#define OWN_LIMIT_MIN (16 * 1024 * 1024)
+#define READ_MIN 1024
+/* A stream can begin with 20 bytes, and needs 2 kB until it is refused. */
+#define MEMORY_PER_BYTE 128
+
+#define LOAD(word) atomic_load_explicit(&(word), memory_order_relaxed)
+#define STORE(word, value) atomic_store_explicit(&(word), value, memory_order_relaxed)
+
+/* Bytes that this process has freed and not reused since the last malloc_trim(). */
+static _Atomic uint64_t retained;
+
+/* The most that this backend, those of its source, and all together may have claimed. */
+typedef struct Limits
+{
+	uint64_t own;
+	uint64_t of_source;
+	uint64_t of_all;
+} Limits;
+
+/* The totals of one source, or of all connections. */
+typedef struct Demand
+{
+	uint64_t taken;
+	uint64_t reserved; /* includes the requests that are queued before this connection's */
+	uint32_t first;    /* slot of the oldest other waiter, or 0 */
+	uint64_t first_ns;
+} Demand;
+
+static uint64_t
+source_limit(const SessionMemory *memory)
+{
+	return Max(memory->limit - memory->limit / OTHERS_PART, memory->own_limit);
+}
+
+static void
+demand_add(Demand *demand, const SessionMemory *memory, uint32_t slot, bool is_queued,
+		   uint64_t now_ns)
+{
+	const SlotClaim *other = &memory->shm->claims[slot];
+	uint64_t most = memory->own_limit + MEMORY_RESERVE(memory->own_limit);
+	uint64_t taken = LOAD(other->memory_taken), reserved, wanted, since_ns;
+
+	demand->taken += Min(taken, most);
+	if (likely(LOAD(other->expires_ns) <= now_ns))
+		return;
+	reserved = LOAD(other->reserved);
+	wanted = is_queued && slot != memory->slot ? LOAD(other->wanted) : 0;
+	since_ns = LOAD(other->wanted_since_ns);
+	demand->reserved += Min(reserved + (since_ns < memory->wanted_since_ns ? wanted : 0), most);
+	if (wanted > 0 && (demand->first == 0 || since_ns < demand->first_ns))
+	{
+		demand->first = slot;
+		demand->first_ns = since_ns;
+	}
+}
+
+static bool
+is_mostly_taken(uint64_t taken, uint64_t limit)
+{
+	return taken > limit / 8 * 5;
+}
+
+/*
+ * Adds up all claims, and the reservations that are valid at now_ns.  Because of the fence, of two
+ * backends that have just changed their claims, at least one sees both changes.
+ */
+static void
+survey(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of_all)
+{
+	const Shm *shm = memory->shm;
+	uint32_t source = LOAD(shm->claims[memory->slot].source);
+	bool is_tight;
+
+	*of_source = *of_all = (Demand){0};
+	atomic_thread_fence(memory_order_seq_cst);
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
+		 slot = slot_next_live(shm, slot + 1))
+	{
+		demand_add(of_all, memory, slot, LOAD(shm->claims[slot].is_eligible) != 0, now_ns);
+		if (LOAD(shm->claims[slot].source) == source)
+			demand_add(of_source, memory, slot, true, now_ns);
+	}
+	is_tight = is_mostly_taken(of_all->taken, memory->limit);
+	if (LOAD(*shm->memory_is_tight) != is_tight)
+		STORE(*shm->memory_is_tight, is_tight);
+}
+
+/* ---- allocations ---- */
+
+/* Raises this backend's claim to `total`, unless its source or all backends would have too much. */
+static bool
+claim(SessionMemory *memory, uint64_t total, const Limits *limits)
+{
+	SlotClaim *own = &memory->shm->claims[memory->slot];
+	Demand of_source, of_all;
+
+	STORE(own->memory_taken, total);
+	survey(memory, UINT64_MAX, &of_source, &of_all);
+	if (of_source.taken > limits->of_source || of_all.taken > limits->of_all)
+	{
+		STORE(own->memory_taken, memory->claimed);
+		return false;
+	}
+	memory->claimed = total;
+	return true;
+}
+
+static bool
+take_within(SessionMemory *memory, size_t bytes, const Limits *limits)
+{
+	uint64_t own_limit = limits->own;
+	uint64_t wanted = memory->used + bytes;
+	uint64_t reusable = LOAD(retained);
+
+	/* More than own_limit may be claimed already, for the reserve. */
+	if (unlikely(wanted > MEMORY_FREE + Min(memory->claimed, own_limit)))
+	{
+		uint64_t beyond = wanted - MEMORY_FREE;
+
+		/* Claims a whole chunk if possible, so that the next requests need no claim. */
+		if (bytes > own_limit || beyond > own_limit ||
+			(!claim(memory, Min(AlignUp(beyond, MEMORY_CHUNK), own_limit), limits) &&
+			 !claim(memory, beyond, limits)))
+			return false;
+	}
+	memory->used = wanted;
+	STORE(retained, reusable - Min(reusable, bytes));
+	return true;
+}
+
+static bool
+memory_take_spare(MemoryBudget *budget, size_t bytes)
+{
+	SessionMemory *memory = (SessionMemory *) budget;
+	Limits limits = {
+		.own = memory->own_limit / 4 * 3, .of_source = UINT64_MAX, .of_all = memory->limit / 4};
+
+	return take_within(memory, bytes, &limits);
+}
+
+static bool
+memory_take(MemoryBudget *budget, size_t bytes)
+{
+	SessionMemory *memory = (SessionMemory *) budget;
+	Limits limits = {
+		.own = memory->own_limit, .of_source = source_limit(memory), .of_all = memory->limit};
+
+	if (likely(take_within(memory, bytes, &limits)))
+		return true;
+	memory->refused++;
+	return false;
+}
+
+static void
+memory_give(MemoryBudget *budget, size_t bytes)
+{
+	SessionMemory *memory = (SessionMemory *) budget;
+	uint64_t needed;
+
+	Check(bytes <= memory->used);
+	memory->used -= bytes;
+	STORE(retained, LOAD(retained) + bytes);
+	/* Keeps no chunk for the next request: thousands of idle connections would have all there is. */
+	needed = AlignUp(memory->used - Min(memory->used, MEMORY_FREE), MEMORY_CHUNK);
+	if (unlikely(memory->claimed > needed))
+	{
+		memory->claimed = needed;
+		STORE(memory->shm->claims[memory->slot].memory_taken, needed);
+	}
+}
+
+/* A call that waits for a lock, and a stream of keepalives, need memory again and again. */
+static bool
+memory_refuses_new(MemoryBudget *budget)
+{
+	SessionMemory *memory = (SessionMemory *) budget;
+	bool is_tight = memory->used > MEMORY_FREE + memory->own_limit - memory->own_limit / 16;
+
+	memory->refused += is_tight;
+	return is_tight;
+}
+
+static SessionMemory *
+memory_of_reserve(MemoryBudget *reserve)
+{
+	return (SessionMemory *) (void *) ((uint8_t *) reserve - offsetof(SessionMemory, reserve));
+}
+
+static bool
+memory_take_reserve(MemoryBudget *budget, size_t bytes)
+{
+	SessionMemory *memory = memory_of_reserve(budget);
+	Limits limits = {.own = memory->own_limit + MEMORY_RESERVE(memory->own_limit),
+					 .of_source = UINT64_MAX,
+					 .of_all = memory->limit + MEMORY_RESERVE(memory->limit)};
+
+	return take_within(memory, bytes, &limits);
+}
+
+static void
+memory_give_reserve(MemoryBudget *budget, size_t bytes)
+{
+	memory_give(&memory_of_reserve(budget)->budget, bytes);
+}
+
+void
+session_memory_trim(uint64_t allowed)
+{
+	if (likely(LOAD(retained) <= allowed))
+		return;
+	STORE(retained, 0);
+	(void) malloc_trim(0);
+}
+
+/* ---- backpressure ---- */
+
+/*
+ * Reservations may cover `percent` of the free memory, which leaves the rest to small requests and
+ * responses.  A single reservation may cover all of it, so the queue always advances.
+ */
+static bool
+has_capacity(const SessionMemory *memory, const Demand *demand, uint64_t limit, uint64_t percent,
+			 uint64_t now_ns)
+{
+	uint64_t available = limit - Min(limit, demand->taken);
+
+	if (demand->reserved > 0)
+		return demand->reserved + memory->wanted <= available / 100 * percent;
+	return memory->wanted <= available || memory->wanted > limit ||
+		   now_ns - memory->wanted_since_ns >= MEMORY_WAIT_NS;
+}
+
+static bool
+memory_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
+{
+	SessionMemory *memory =
+		(SessionMemory *) (void *) ((uint8_t *) gate - offsetof(SessionMemory, gate));
+	SlotClaim *own = &memory->shm->claims[memory->slot];
+	Demand of_own = {.taken = memory->claimed, .reserved = held}, of_source, of_all;
+	bool wakes = held < memory->reserved || wanted < memory->wanted, is_eligible, is_granted;
+
+	if (memory->wanted == 0)
+		memory->wanted_since_ns = now_ns;
+	memory->reserved = held;
+	memory->wanted = wanted;
+	is_eligible = wanted > 0 && has_capacity(memory, &of_own, memory->own_limit, 50, now_ns);
+	STORE(own->reserved, held);
+	STORE(own->wanted_since_ns, memory->wanted_since_ns);
+	STORE(own->wanted, is_eligible ? wanted : 0);
+	STORE(own->is_eligible, is_eligible);
+	STORE(own->expires_ns, now_ns + NET_RESERVATION_NS);
+	if (!is_eligible && !wakes)
+		return false;
+
+	survey(memory, now_ns, &of_source, &of_all);
+	is_eligible = is_eligible && has_capacity(memory, &of_source, source_limit(memory), 50, now_ns);
+	is_granted = is_eligible && has_capacity(memory, &of_all, memory->limit, 75, now_ns);
+	STORE(own->is_eligible, is_eligible);
+	if (is_granted)
+	{
+		memory->reserved += wanted;
+		memory->wanted = 0;
+		STORE(own->reserved, memory->reserved);
+		STORE(own->wanted, 0);
+	}
+	/* Each waiter that leaves the queue wakes the next.  Polling covers races and dead waiters. */
+	if ((wakes || is_granted) && of_source.first != 0)
+		latch_set(&memory->shm->latches[of_source.first]);
+	if ((wakes || is_granted) && of_all.first != 0)
+		latch_set(&memory->shm->latches[of_all.first]);
+	return is_granted;
+}
+
+uint64_t
+session_memory_before_read(SessionMemory *memory)
+{
+	const Shm *shm = memory->shm;
+	NetGate *gate = &memory->gate;
+	uint32_t live = LOAD(shm->requests->slots_live);
+	uint64_t bytes;
+
+	/* Freeing memory does not clear the hint. */
+	if (unlikely(LOAD(*shm->memory_is_tight) != 0))
+		survey(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
+	gate->is_tight =
+		LOAD(*shm->memory_is_tight) != 0 || is_mostly_taken(memory->claimed, memory->own_limit);
+	gate->window = Max(memory->limit / 4 / Max(live, 1), NET_WINDOW_MIN);
+
+	/* One read must not start more calls than there is memory for, if only to reject them. */
+	bytes = (gate->is_tight ? 0 : gate->window / 4) + memory->reserved;
+	return Max(Min(bytes, session_memory_left(memory) / MEMORY_PER_BYTE), READ_MIN);
+}
+
+void
+session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
+					uint64_t largest_request)
+{
+	uint64_t share = Max(limit / 4, Min(limit / 2, OWN_LIMIT_MIN));
+
+	*memory = (SessionMemory){
+		.budget = {.take = memory_take,
+				   .give = memory_give,
+				   .reserve = &memory->reserve,
+				   .refuses_new = memory_refuses_new,
+				   .take_spare = memory_take_spare},
+		.reserve = {.take = memory_take_reserve, .give = memory_give_reserve},
+		.gate = {.reserve = memory_reserve, .window = NET_WINDOW_MIN},
+		.shm = shm,
+		.slot = slot,
+		.limit = limit,
+		.own_limit = Min(limit, Max(share, largest_request)),
+	};
+	STORE(shm->claims[slot].memory_taken, 0);
+}

@@ -1,0 +1,119 @@
+/*
+ * secure.c
+ *	  From a client's socket to a stream: the TLS handshake.
+ *
+ * Processes of links make their handshakes here, too.
+ *
+ * src/backend/api/session/secure.c
+ */
+#include "rusd.h"
+
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/process.h"
+#include "base/utils/log.h"
+#include "network/tls/contexts.h"
+#include "session_int.h"
+
+#define TLS_HANDSHAKE_RECORD 22
+
+static void
+log_refused(const char *peer, Status status, const char *why)
+{
+	const char *message = my_listener == LISTENER_PEER ? "rejected connection on peer endpoint"
+													   : "rejected connection on client endpoint";
+
+	/* The client has sent nothing.  Programs that check whether a port is open do that. */
+	if (status == RUSD_END)
+	{
+		log_debug(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
+		return;
+	}
+	count(my_area, COUNTER_TLS_REFUSED, 1);
+	log_warn(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
+}
+
+/* Counts and logs a finished handshake.  Returns false if the client is refused. */
+static bool
+report_handshake(const char *peer, Stream *stream, Status status)
+{
+	char text[128];
+
+	if (status == RUSD_OK && strcmp(stream_protocol(stream), "h2") == 0 &&
+		stream_forbids_h2(stream))
+	{
+		snprintf(stream->error, sizeof(stream->error), "HTTP/2 forbids %s",
+				 stream_cipher(stream, text, sizeof(text)));
+		status = RUSD_INVALID;
+	}
+	if (status != RUSD_OK)
+	{
+		log_refused(peer, status, stream->error[0] != '\0' ? stream->error : "handshake timed out");
+		return false;
+	}
+	count(my_area, stream_is_resumed(stream) ? COUNTER_TLS_RESUMED : COUNTER_TLS_HANDSHAKES, 1);
+	log_debug("TLS", LOG_TEXT("remote-addr", peer),
+			  LOG_TEXT("cipher", stream_cipher(stream, text, sizeof(text))),
+			  LOG_TEXT("protocol", stream_protocol(stream)));
+	return true;
+}
+
+/* Starts TLS, unless the port also accepts plaintext and the first byte is not that of TLS. */
+static Status
+start_tls(const Connection *connection, Stream *stream)
+{
+	if (connection->transport == TRANSPORT_EITHER)
+	{
+		uint8_t byte = 0;
+
+		if (recv(connection->socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 &&
+			(errno == EAGAIN || errno == EINTR))
+			return RUSD_AGAIN;
+		if (byte != TLS_HANDSHAKE_RECORD)
+			return RUSD_OK;
+	}
+	return tls_accept(stream,
+					  tls_contexts_get(my_listener == LISTENER_PEER ? TLS_PEERS : TLS_CLIENTS),
+					  connection->socket, connection->peer, connection->listen_number);
+}
+
+Status
+session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns)
+{
+	Status status;
+
+	if (connection->transport == TRANSPORT_PLAIN)
+		return RUSD_OK;
+	status = stream->has_tls ? RUSD_OK : start_tls(connection, stream);
+	if (status == RUSD_OK)
+		status = stream_handshake(stream);
+	if (status == RUSD_AGAIN && clock_os.monotonic_ns(&clock_os) < deadline_ns)
+		return RUSD_AGAIN;
+	if (stream->has_tls ? !report_handshake(connection->peer, stream, status) : status != RUSD_OK)
+		return RUSD_INVALID;
+	atomic_store_explicit(&my_area->established, my_generation, memory_order_relaxed);
+	return RUSD_OK;
+}
+
+bool
+session_secure(const Connection *connection, Stream *stream)
+{
+	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + TLS_HANDSHAKE_NS;
+	Status status;
+
+	stream_plain(stream, connection->socket);
+	while ((status = session_handshake(connection, stream, deadline_ns)) == RUSD_AGAIN &&
+		   !stop_requested)
+	{
+		(void) latch_wait_socket(my_latch, stream->socket, stream->read_waits,
+								 session_sleep_ms(deadline_ns, clock_os.monotonic_ns(&clock_os)),
+								 WAIT_EVENT_HANDSHAKE);
+		latch_reset(my_latch);
+	}
+	tls_contexts_keep(TLS_NO_SIDE);
+	return status == RUSD_OK;
+}

@@ -1,0 +1,823 @@
+/*
+ * session.c
+ *	  The turns in which process "backend" serves a client connection.
+ *
+ * The loop reads bytes from the socket and gives them to net.  Each event that net reports goes to
+ * rpc.  rpc answers through net, and the loop writes the bytes that net gives.  It waits for its
+ * socket and its latch at the same time.
+ *
+ * While the client takes nothing of what it is sent, the loop does not read from it either.  So a
+ * client that does not read costs one buffer and the answers that it has asked for, and no more.
+ * But as long as the client takes something, the loop also reads from it, however much is still to
+ * be sent.  The reason is that the client may want to cancel a request.  It may also send pings,
+ * and would believe that the server is dead if the answers to them had to wait for a large answer.
+ *
+ * src/backend/api/session/session.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "api/front/front.h"
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/control.h"
+#include "base/ipc/ending.h"
+#include "base/ipc/inject.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/process.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+#include "base/port/proc.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "monitoring/audit/audit.h"
+#include "network/sandbox/confine.h"
+#include "network/tls/contexts.h"
+#include "session_int.h"
+
+/* What a backend has at least in oom_score_adj, and by how much it exceeds the postmaster. */
+#define OOM_SCORE 600
+#define OOM_SCORE_MORE 50
+/*
+ * A turn writes to the socket at most this many times.  Then it handles replies and timers, and
+ * reads.  The next turn writes the rest.
+ */
+#define WRITES_A_TURN 16
+/* raft wakes all backends when this member is ready.  They also look by themselves. */
+#define READY_POLL_MS 1000
+/* While memory is tight, a connection with this many writes in flight is not read. */
+#define TIGHT_PROPOSALS 8
+#define LINGER_MS 500
+#define TLS_HEADER_LIST_MAX 1048896
+/*
+ * After QUIET_NS without a byte from or to the client, a backend gives memory back.  It does that at
+ * most once in GIVE_BACK_NS, so that pings and keepalives do not cost two turns each.
+ */
+#define QUIET_NS ((uint64_t) 2000 * NS_PER_MS)
+#define GIVE_BACK_NS ((uint64_t) 60000 * NS_PER_MS)
+/* give_stack_back() needs less than this below the base of its frame, even with a sanitizer. */
+#define STACK_KEPT 4096
+#define STACK_GIVEN (96 * 1024)
+/* How often a connection that is ending looks whether its time is over. */
+#define DRAIN_LOOK_NS ((uint64_t) 50 * NS_PER_MS)
+#define PAGE_POLL_MS 100
+/* One TLS record.  A pooled connection holds this much while its client does not read. */
+#define POOLED_OUTPUT_BYTES (16 * 1024)
+
+/*
+ * The kernel gives these buffers a page of memory only when the page is first used.  So a
+ * connection with short messages needs little memory.
+ */
+static uint8_t in_buffer[BUFFER_BYTES] __attribute__((aligned(4096)));
+/*
+ * The output of a dedicated backend starts one cache line into this.  The kernel copies it to the
+ * start of other pages, which takes twice as long if both have the same offset.
+ */
+static uint8_t out_buffer[CACHE_LINE + BUFFER_BYTES] __attribute__((aligned(4096)));
+
+static uint64_t
+session_read_clock(Session *session)
+{
+	return session->now_ns = session->clock->monotonic_ns(session->clock);
+}
+
+/* ---- beginning ---- */
+
+/*
+ * If the machine runs out of memory, the kernel should kill a backend, and not another process of
+ * rusd.  A process may raise its own oom_score_adj without any privilege, but not lower it.  In
+ * Kubernetes the postmaster's may be high already.
+ */
+void
+session_offer_to_die(void)
+{
+	int file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+	char text[16] = "";
+	long score;
+
+	if (file < 0)
+		return;
+	(void) !read(file, text, sizeof(text) - 1);
+	score = Min(1000, Max(OOM_SCORE, strtol(text, NULL, 10) + OOM_SCORE_MORE));
+	if (write(file, text, (size_t) snprintf(text, sizeof(text), "%ld", score)) < 0)
+		log_debug("could not raise oom_score_adj", LOG_ERRNO(errno));
+	close(file);
+}
+
+/*
+ * For some parameters, 0 means the default of etcd's gRPC library.
+ *
+ * If a TLS port serves both HTTP and gRPC, etcd uses Go's HTTP server, which sends no keepalive
+ * pings, and speaks HTTP/2 only if ALPN has agreed on it.  rusd does the same.
+ */
+static NetLimits
+net_limits(const Session *session)
+{
+	Serves serves = session->from->serves;
+	bool tls = session->stream.has_tls;
+	/*
+	 * In etcd, a TLS port that serves only gRPC uses the gRPC server, and not Go's HTTP server.
+	 */
+	bool is_mixed = tls && serves != SERVES_GRPC;
+	bool own_keepalive =
+		!is_mixed && config.grpc_keepalive_interval > 0 && config.grpc_keepalive_timeout > 0;
+
+	return (NetLimits){
+		.message_max = config_message_max(),
+		/*
+		 * A message is longer as JSON, because its bytes are in base64 and its fields have names.
+		 */
+		.body_max = (uint32_t) Min(2 * (uint64_t) config_message_max(), INT32_MAX),
+		.streams_max = config.max_concurrent_streams > 0 ? (uint32_t) config.max_concurrent_streams
+														 : UINT32_MAX,
+		.keepalive_min_ns = config.grpc_keepalive_min_time > 0
+								? (uint64_t) config.grpc_keepalive_min_time
+								: UINT64_C(300) * 1000 * NS_PER_MS,
+		.keepalive_interval_ns = own_keepalive ? (uint64_t) config.grpc_keepalive_interval
+											   : UINT64_C(7200) * 1000 * NS_PER_MS,
+		.keepalive_timeout_ns = own_keepalive ? (uint64_t) config.grpc_keepalive_timeout
+											  : UINT64_C(20) * 1000 * NS_PER_MS,
+		.pings_are_free = is_mixed,
+		.http_over_h2 = is_mixed,
+		.no_grpc = serves == SERVES_HTTP,
+		.secured = tls,
+		.http1_only = my_listener == LISTENER_PEER || (serves == SERVES_HTTP && !tls) ||
+					  (tls && strcmp(stream_protocol(&session->stream), "h2") != 0),
+		.http2_only = serves == SERVES_GRPC,
+		.header_list_max = tls ? TLS_HEADER_LIST_MAX : 0,
+	};
+}
+
+/*
+ * The store calls this in the middle of a turn, to wait for a page that is read from the disk.
+ *
+ * Waits on the latch, and resets it.  But the latch may have been set for other work.  So this
+ * function sets latch_taken, which makes the turn look for that work.
+ */
+static Status
+wait_for_page(PageAccess *access)
+{
+	SessionPages *pages = (SessionPages *) access;
+	uint64_t began = clock_os.monotonic_ns(&clock_os);
+
+	(void) latch_wait(my_latch, PAGE_POLL_MS, WAIT_EVENT_PAGE_WANTED);
+	latch_reset(my_latch);
+	pages->latch_taken = true;
+	access->waited_ns += clock_os.monotonic_ns(&clock_os) - began;
+	return RUSD_OK;
+}
+
+/*
+ * Identifies the connection for calls without a user, and for the limits on memory and logins, which
+ * apply before the user is known.  Monitors have memory of their own, so they count apart.
+ */
+static void
+identify_connection(const Session *session)
+{
+	const char *name = session->rpc->identities.certified;
+	ClientId client = name[0] != '\0'
+						  ? client_of_name((Bytes){(const uint8_t *) name, strlen(name)})
+						  : client_of_origin(session->from->origin);
+
+	session->rpc->anonymous.client = client;
+	atomic_store_explicit(&my_shm->claims[my_slot].source,
+						  my_listener == LISTENER_METRICS ? 0 : (uint32_t) client,
+						  memory_order_relaxed);
+}
+
+static Status
+set_up_session(Session *session)
+{
+	const NetMethods methods = {
+		.arg = &my_listener, .find_method = rpc_find_method, .unknown_method = rpc_unknown_method};
+	NetLimits limits = net_limits(session);
+	uint64_t memory = my_shm->layout.backend_memory;
+	char name[CERTIFIED_NAME_BYTES];
+	Status status;
+
+	if (my_listener == LISTENER_METRICS)
+		memory += MEMORY_FOR_METRICS;
+	/* Enough for a request as JSON, as protobuf, decoded and as a proposal. */
+	session_memory_init(&session->memory, my_shm, my_slot, memory,
+						5 * (uint64_t) limits.message_max);
+	limits.gate = &session->memory.gate;
+	session->pages.access =
+		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = wait_for_page};
+	status = front_create(my_shm, my_slot, &session->pages.access, &session->memory.budget,
+						  &session->rpc);
+	if (status != RUSD_OK)
+		return status;
+	if (config.client_cert_auth && session->stream.has_tls)
+		front_certify(session->rpc, stream_peer_name(&session->stream, name, sizeof(name)));
+	identify_connection(session);
+	status = net_session_create(&limits, &methods, &session->memory.budget,
+								session_read_clock(session), &session->net);
+	if (status != RUSD_OK)
+		front_destroy(session->rpc);
+	return status;
+}
+
+/*
+ * Clients wait until this member has published its name and URLs (BOOT-25), but peers and monitors
+ * do not.  Returns RUSD_AGAIN to wait, or RUSD_END if the client has gone.
+ *
+ * A gRPC client must not even get SETTINGS, or its balancer would send requests to this member.  Only
+ * the page that says what the member waits for is served, if it is named in the first packet.
+ */
+static Status
+await_member(Session *session)
+{
+	/* Under automatic membership or without a store, a member may wait for long, and must pass for live meanwhile. */
+	static const char *const exempt[] = {"GET /conditions ", "GET /livez", "GET /readyz",
+										 "GET /health", "GET /metrics"};
+	uint8_t first[16];
+	ControlState control;
+	ssize_t got;
+
+	if (my_listener != LISTENER_CLIENT)
+		return RUSD_OK;
+	shm_control_read(my_shm, &control);
+	if (control.ready)
+		return RUSD_OK;
+	got = stream_peek(&session->stream, first, sizeof(first));
+	for (size_t i = 0;
+		 i < (config_is_auto() || shm_store_is_missing(my_shm) ? lengthof(exempt) : 1); i++)
+		if (got >= (ssize_t) strlen(exempt[i]) && memcmp(first, exempt[i], strlen(exempt[i])) == 0)
+			return RUSD_OK;
+	if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
+		return RUSD_END;
+	session->wanted = got < 0 ? session->stream.read_waits : WAIT_CLOSED;
+	session->due_ns = session->now_ns + (uint64_t) READY_POLL_MS * NS_PER_MS;
+	return RUSD_AGAIN;
+}
+
+/* Advances the phases before SESSION_SERVES.  Returns RUSD_AGAIN to wait. */
+static Status
+open_connection(Session *session)
+{
+	Status status;
+
+	if (session->phase == SESSION_HANDSHAKE)
+	{
+		status = session_handshake(session->from, &session->stream, session->handshake_deadline_ns);
+		session->wanted = session->stream.read_waits;
+		session->due_ns = session->handshake_deadline_ns;
+		if (status != RUSD_OK)
+			return status;
+		if (!session->is_pooled)
+			tls_contexts_keep(TLS_NO_SIDE);
+		session->phase = SESSION_AWAITS_MEMBER;
+	}
+	status = await_member(session);
+	if (status != RUSD_OK)
+		return status;
+	status = set_up_session(session);
+	if (status != RUSD_OK)
+		log_warn("could not serve a connection", LOG_TEXT("remote-addr", session->from->peer),
+				 LOG_TEXT("error", status_text(status)));
+	return status;
+}
+
+static void
+opening_turn(Session *session)
+{
+	EndNotice notice;
+	Status status;
+
+	(void) session_read_clock(session);
+	status = session->lost ? RUSD_END : open_connection(session);
+	if (status == RUSD_OK)
+	{
+		session->phase = SESSION_SERVES;
+		session->wanted = 0;
+	}
+	else if (status != RUSD_AGAIN || stop_requested ||
+			 (end_notice_read(my_shm, my_slot, &notice) && notice.request == END_CONNECTION))
+	{
+		/* Lingering lets a refused client read the TLS alert. */
+		stream_shutdown(&session->stream);
+		session->phase = SESSION_LINGERS;
+		session->ended_ns = session->now_ns;
+	}
+}
+
+StaticAssert(STREAM_READABLE == WAIT_READABLE && STREAM_WRITABLE == WAIT_WRITABLE,
+			 "what a stream waits for is what a latch waits for");
+
+/* ---- sending ---- */
+
+/*
+ * Takes all events from net and passes them to rpc.  Returns false if there were none.  The clock
+ * must have been read since this process slept last.
+ */
+static bool
+session_take_events(Session *session)
+{
+	NetEvent event;
+	bool any = false;
+
+	while (net_session_next(session->net, &event))
+	{
+		front_take(session->rpc, &event, session->now_ns);
+		any = true;
+	}
+	return any;
+}
+
+static void
+release_output(Session *session)
+{
+	if (session->is_pooled)
+		free(session->output);
+	session->output = NULL;
+}
+
+/*
+ * Gets the next bytes to send from net, and passes the events of net to rpc.  If there were events
+ * but no bytes, asks net again, because rpc may have answered the events.
+ */
+static bool
+fill_output(Session *session)
+{
+	size_t size = session->is_pooled ? POOLED_OUTPUT_BYTES : BUFFER_BYTES;
+	bool any;
+
+	if (session->output == NULL)
+		session->output = session->is_pooled ? malloc(size) : out_buffer + CACHE_LINE;
+	if (unlikely(session->output == NULL))
+	{
+		log_warn("closing a connection: out of memory",
+				 LOG_TEXT("remote-addr", session->from->peer));
+		session->lost = true;
+		return false;
+	}
+	session->unsent_start = 0;
+	do
+	{
+		session->unsent_length = net_session_send(session->net, session->output, size);
+		any = session_take_events(session);
+	} while (session->unsent_length == 0 && any);
+	if (session->unsent_length == 0)
+		release_output(session);
+	return session->unsent_length > 0;
+}
+
+/*
+ * Returns false if the audit log does not accept the lines, and --audit-log-on-failure is "refuse".
+ * In that case the answers must not be sent [audit-1].
+ */
+static bool
+session_tell_audit_log(void)
+{
+	bool told = audit_send();
+
+	atomic_store_explicit(&my_area->audit_lost, (uint32_t) Min(audit_lost(), UINT32_MAX),
+						  memory_order_relaxed);
+	return told || strcmp(config.audit_log_on_failure, "refuse") != 0;
+}
+
+static void
+flush(Session *session)
+{
+	session->more = false;
+	session->took = false;
+	for (int i = 0; i < WRITES_A_TURN; i++)
+	{
+		ssize_t sent;
+
+		if (session->unsent_length == 0)
+		{
+			if (session->is_pooled && line_is_full(&session->line))
+			{
+				release_output(session);
+				break;
+			}
+			if (!fill_output(session))
+				return;
+			INJECT("backend-before-send");
+		}
+		if (unlikely(*config.audit_log != '\0') && !session_tell_audit_log())
+		{
+			session->lost = true;
+			return;
+		}
+		sent = stream_write(&session->stream, session->output + session->unsent_start,
+							session->unsent_length);
+		if (sent < 0)
+		{
+			session->lost |= errno != EAGAIN && errno != EINTR;
+			return;
+		}
+		count(my_area, COUNTER_SENT_BYTES, (uint64_t) sent);
+		session->took = true;
+		session->line.unchecked += (uint64_t) sent;
+		session->unsent_start += (size_t) sent;
+		session->unsent_length -= (size_t) sent;
+		if (session->unsent_length > 0)
+			return;
+	}
+	session->more = true;
+}
+
+/* ---- receiving ---- */
+
+static void
+client_is_active(Session *session)
+{
+	session->give_back_ns = Max(session->now_ns + QUIET_NS, session->gave_back_ns + GIVE_BACK_NS);
+}
+
+/* The client has closed its side of the connection. */
+static void
+end_receiving(Session *session)
+{
+	session->receive_over = true;
+	session->lost |= session->phase != SESSION_SERVES || net_session_eof(session->net);
+}
+
+/*
+ * Reads once.  If the client has sent more, the next turn reads it.
+ *
+ * If little memory is left, reads little, and then answers that.  So a client that opens thousands of
+ * streams at once is told that there is no memory for them, and keeps those that it has.
+ */
+static void
+session_receive(Session *session)
+{
+	uint64_t most = session_memory_before_read(&session->memory);
+	ssize_t got = stream_read(&session->stream, in_buffer, Min(most, sizeof(in_buffer)));
+	Status status;
+
+	if (got < 0)
+	{
+		session->lost |= errno != EAGAIN && errno != EINTR;
+		return;
+	}
+	if (got == 0)
+	{
+		end_receiving(session);
+		return;
+	}
+	count(my_area, COUNTER_RECEIVED_BYTES, (uint64_t) got);
+	client_is_active(session);
+	status = net_session_receive(session->net, in_buffer, (size_t) got, session->now_ns);
+	(void) session_take_events(session);
+	if (status == RUSD_END)
+		session->receive_over = true;
+	else if (status != RUSD_OK)
+	{
+		log_debug("closed a connection", LOG_TEXT("remote-addr", session->from->peer),
+				  LOG_TEXT("reason", net_session_end_reason(session->net)));
+		session->lost = true;
+	}
+	if (unlikely(session->titled != net_session_protocol(session->net)))
+	{
+		session->titled = net_session_protocol(session->net);
+		if (!session->is_pooled)
+			process_title("backend %s %s", session->from->peer, session->titled);
+		show_protocol(session->rpc, session->titled);
+		if (strcmp(session->titled, "http/1.1") == 0)
+			line_limit_input(&session->line, session->memory.gate.window);
+	}
+}
+
+/* ---- the loop ---- */
+
+/*
+ * If this member has received the state of another member, it has a new data file, which this
+ * process cannot open.  So the connection is closed.  The client's next connection gets a process
+ * that has the new file.
+ */
+static void
+see_other_file(Session *session)
+{
+	if (likely(!page_file_is_old(my_shm) && my_shm->file_pages != NULL) || session->is_cut_off)
+		return;
+	session->is_cut_off = true;
+	log_info("closing a client connection after installing a snapshot: the client can reconnect",
+			 LOG_TEXT("remote-addr", session->from->peer));
+}
+
+/* Gives the whole pages in this memory back to the kernel.  They are zero when they are next used. */
+static void
+give_pages_back(const void *memory, size_t length)
+{
+	uintptr_t page = (uintptr_t) sysconf(_SC_PAGESIZE);
+	uintptr_t begin = AlignUp((uintptr_t) memory, page);
+	uintptr_t end = ((uintptr_t) memory + length) & ~(page - 1);
+
+	/* Pages that the stack has not reached are no error. */
+	if (begin < end)
+		(void) madvise((void *) begin, end - begin, MADV_DONTNEED);
+}
+
+/* If this function were inlined, its frame would have the variables of its caller, too. */
+static __attribute__((noinline)) void
+give_stack_back(void)
+{
+	give_pages_back((uint8_t *) __builtin_frame_address(0) - STACK_KEPT - STACK_GIVEN, STACK_GIVEN);
+}
+
+void
+session_trim_process(void)
+{
+	page_drop_tables(my_shm);
+	page_drop_copies(my_shm);
+	store_drop_clearing_index();
+	(void) malloc_trim(0);
+	give_pages_back(rpc_scratch, sizeof(rpc_scratch));
+	give_pages_back(in_buffer, sizeof(in_buffer));
+	give_stack_back();
+}
+
+/*
+ * Most connections are idle most of the time.  What a request or a handshake has left behind goes
+ * back to the kernel: page tables, and free pages of heap, buffers and stack.
+ */
+static void
+give_memory_back(Session *session)
+{
+	session->give_back_ns = UINT64_MAX;
+	session->gave_back_ns = session->now_ns;
+	net_session_trim(session->net);
+	if (session->is_pooled)
+		return;
+	if (session->unsent_length == 0)
+		give_pages_back(out_buffer, sizeof(out_buffer));
+	session_trim_process();
+}
+
+/*
+ * Sends a GOAWAY to the client, and ends the streams that would never end by themselves.  Running
+ * calls may finish within T_req, which is 5 s plus two election timeouts (BOOT-51).
+ *
+ * Not all clients close an idle connection after the GOAWAY.  So an idle connection is cut after
+ * LINGER_MS, which is enough time for the client to see the GOAWAY.
+ */
+static void
+drain(Session *session, uint64_t now_ns)
+{
+	bool idle = (net_session_streams(session->net) == 0 && !front_is_busy(session->rpc)) ||
+				session->rpc->is_terminated;
+
+	if (atomic_load_explicit(&my_shm->requests->member_removed, memory_order_relaxed) != 0)
+		front_stop(session->rpc);
+	front_end_endless(session->rpc);
+	if (session->drain_began_ns == 0)
+	{
+		session->drain_began_ns = now_ns;
+		net_session_drain(session->net);
+		return;
+	}
+	if (now_ns - session->drain_began_ns >=
+		(idle ? (uint64_t) LINGER_MS * NS_PER_MS : config_request_limit_ns()))
+	{
+		front_stop(session->rpc);
+		flush(session);
+		net_session_cut(session->net);
+		flush(session);
+		session->lost = true;
+	}
+}
+
+static bool
+session_is_over(const Session *session)
+{
+	return session->lost ||
+		   (session->unsent_length == 0 && !session->more && net_session_is_done(session->net));
+}
+
+/* Returns when the connection's reservations need another turn. */
+static uint64_t
+tend_memory(Session *session)
+{
+	SessionMemory *memory = &session->memory;
+	uint32_t live = atomic_load_explicit(&my_shm->requests->slots_live, memory_order_relaxed);
+
+	if (unlikely(memory->refused + memory->gate.waits > 0))
+	{
+		count(my_area, COUNTER_MEMORY_REFUSED, memory->refused);
+		count(my_area, COUNTER_MEMORY_WAITS, memory->gate.waits);
+		memory->refused = memory->gate.waits = 0;
+	}
+	session_memory_trim(
+		Max(page_tables_share(my_shm), my_shm->layout.retained_bytes / Max(live, 1)));
+	/* While the client does not read, they are left to expire. */
+	return memory->reserved + memory->wanted > 0 && session->unsent_length == 0 && !session->more
+			   ? session->now_ns + MEMORY_POLL_NS
+			   : UINT64_MAX;
+}
+
+/*
+ * Stream windows cannot hold back a flood of small writes, so TCP does.  This cannot deadlock,
+ * because proposals complete without input from the client.
+ */
+static bool
+waits_for_writes(const Session *session)
+{
+	return unlikely(session->memory.gate.is_tight) && session->rpc->proposals >= TIGHT_PROPOSALS;
+}
+
+/* The clock must just have been read.  Returns false if the connection is over. */
+static bool
+serve(Session *session)
+{
+	uint64_t now_ns = session->now_ns, due_ns, memory_ns;
+
+	session->pages.latch_taken = false;
+	see_other_file(session);
+	front_turn(session->rpc, now_ns);
+	(void) session_take_events(session);
+	due_ns = net_session_timers(session->net, now_ns);
+	if (unlikely(stop_requested || session->is_cut_off || session->rpc->is_terminated))
+	{
+		drain(session, now_ns);
+		due_ns = Min(due_ns, now_ns + DRAIN_LOOK_NS);
+	}
+	flush(session);
+	if (session->took)
+	{
+		line_sent(&session->line, now_ns);
+		client_is_active(session);
+	}
+	if (line_is_dead(&session->line, now_ns))
+	{
+		log_debug("closed a connection", LOG_TEXT("remote-addr", session->from->peer),
+				  LOG_TEXT("reason", "client stopped responding"));
+		session->lost = true;
+	}
+	memory_ns = tend_memory(session);
+	due_ns = Min(due_ns, Min(memory_ns, session->line.next_ns));
+	due_ns = Min(due_ns, front_next_due(session->rpc));
+	atomic_store_explicit(&my_area->streams, net_session_streams(session->net),
+						  memory_order_relaxed);
+	if (unlikely(session_is_over(session)))
+		return false;
+
+	if (session->unsent_length > 0 || session->more)
+		session->wanted = session->stream.write_waits;
+	if ((session->wanted == 0 || session->took) && !session->receive_over)
+	{
+		if (net_session_wants_read(session->net) && !waits_for_writes(session))
+			session->reads = session->stream.read_waits;
+		else if (net_session_needs_client(session->net))
+			session->wanted |= WAIT_CLOSED;
+	}
+	front_rest(session->rpc);
+	/* This comes last, because whatever is read of shared memory afterwards needs page tables again. */
+	if (unlikely(now_ns >= session->give_back_ns))
+		give_memory_back(session);
+	else
+		page_trim_tables(my_shm, page_tables_share(my_shm));
+	due_ns = Min(due_ns, session->give_back_ns);
+	session->due_ns =
+		session->pages.latch_taken || (session->reads != 0 && session->stream.pending) ? 0 : due_ns;
+	return true;
+}
+
+/* ---- the end ---- */
+
+/*
+ * Ends all calls, to release their snapshots.  A reply that comes later is dropped, because the
+ * slot then has another generation.
+ */
+static void
+begin_end(Session *session)
+{
+	session->phase = SESSION_UNDOES;
+	session->ended_ns = session_read_clock(session);
+	net_session_close(session->net);
+	(void) session_take_events(session);
+	net_session_destroy(session->net);
+	release_output(session);
+	stream_shutdown(&session->stream);
+}
+
+/*
+ * The client has gone, but its calls may have changed something.  This function lets each call undo
+ * that.  For example, a call that waits for a lock deletes its key.  Otherwise it would later get
+ * the lock for nobody.
+ *
+ * This takes at most T_req.  Keys that were not deleted by then disappear when their leases end.
+ */
+static void
+undo(Session *session)
+{
+	uint64_t now_ns = session_read_clock(session);
+	uint64_t give_up_ns = session->ended_ns + config_request_limit_ns();
+
+	session->pages.latch_taken = false;
+	if (front_is_undoing(session->rpc) && now_ns < give_up_ns)
+	{
+		front_turn(session->rpc, now_ns);
+		session->due_ns = Min(give_up_ns, front_next_due(session->rpc));
+		front_rest(session->rpc);
+		if (session->pages.latch_taken)
+			session->due_ns = 0;
+		if (front_is_undoing(session->rpc))
+			return;
+	}
+	front_destroy(session->rpc);
+	/* A leak would accumulate in a pooled backend. */
+	Assert(session->memory.used == 0);
+	(void) session_tell_audit_log();
+	session->phase = SESSION_LINGERS;
+}
+
+/*
+ * Reads until the client has closed its side too, for LINGER_MS at most.  If the socket were closed
+ * with unread input, the kernel would reset the connection, and the client might lose the last
+ * bytes.
+ */
+static void
+linger(Session *session)
+{
+	uint64_t now_ns = session_read_clock(session);
+	uint64_t give_up_ns = session->ended_ns + (uint64_t) LINGER_MS * NS_PER_MS;
+	ssize_t got = recv(session->stream.socket, in_buffer, sizeof(in_buffer), MSG_DONTWAIT);
+
+	session->wanted = WAIT_READABLE;
+	session->due_ns = give_up_ns;
+	if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR) || now_ns >= give_up_ns)
+		session->phase = SESSION_OVER;
+}
+
+void
+session_turn(Session *session)
+{
+	session->wanted = session->reads = 0;
+	if (unlikely(session->phase < SESSION_SERVES))
+		opening_turn(session);
+	if (likely(session->phase == SESSION_SERVES))
+	{
+		accounts_start_clock(session->rpc, session_read_clock(session));
+		if (!session_is_over(session) && serve(session))
+		{
+			/* [session-7] */
+			accounts_stop_clock(session->rpc, session_read_clock(session));
+			accounts_charge(session->rpc, session->cores, session->now_ns);
+			return;
+		}
+		begin_end(session);
+	}
+	if (session->phase == SESSION_UNDOES)
+		undo(session);
+	if (session->phase == SESSION_LINGERS)
+		linger(session);
+}
+
+void
+session_hear(Session *session, int happened)
+{
+	if ((happened & WAIT_CLOSED) != 0)
+		end_receiving(session);
+	if (session->reads != 0 && ((happened & session->reads) != 0 || session->stream.pending))
+	{
+		accounts_start_clock(session->rpc, session_read_clock(session));
+		session_receive(session);
+		accounts_stop_clock(session->rpc, session_read_clock(session));
+	}
+}
+
+/* ---- the process ---- */
+
+void
+session_begin(Session *session, const Connection *connection, const Stream *secured)
+{
+	ClientFacts client = {.address = ""};
+
+	session->from = connection;
+	session->clock = &clock_os;
+	session->cores = cores_of_user(proc_cores());
+	session->give_back_ns = UINT64_MAX;
+	session->titled = "";
+	snprintf(client.address, sizeof(client.address), "%s", connection->peer);
+	shown_client_write(&my_area->client, &client);
+	line_set_up(&session->line, connection->socket, config.grpc_keepalive_timeout / NS_PER_MS);
+	line_limit_output(&session->line, session->is_pooled ? POOLED_OUTPUT_BYTES / 2 : BUFFER_BYTES);
+	INJECT("backend-start");
+	session->handshake_deadline_ns = session_read_clock(session) + TLS_HANDSHAKE_NS;
+	session->phase = secured != NULL ? SESSION_AWAITS_MEMBER : SESSION_HANDSHAKE;
+	if (secured != NULL)
+		session->stream = *secured;
+	else
+		stream_plain(&session->stream, connection->socket);
+}
+
+void
+session_give_up_rights(uint32_t places)
+{
+	session_offer_to_die();
+	if (shm_restrict(my_shm, my_slot, places) != RUSD_OK)
+	{
+		log_warn("could not drop write access to shared memory: exiting");
+		_exit(1);
+	}
+	confine(CONFINE_BACKEND);
+}

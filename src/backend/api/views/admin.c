@@ -1,0 +1,879 @@
+/*
+ * admin.c
+ *	  The service Admin: what only rusd tells of itself.
+ *
+ * src/backend/api/views/admin.c
+ */
+#include "rusd.h"
+
+#include "admin.pb-c.h"
+#include "api/rpc/connection.h"
+#include "api/services/services.h"
+#include "base/activity/figures.h"
+#include "base/ipc/ending.h"
+#include "base/ipc/ring.h"
+#include "base/ipc/slot.h"
+#include "base/ipc/waitevent.h"
+#include "base/ipc/work.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "base/utils/utf8.h"
+#include "storage/store/usage.h"
+
+/* Codes of gRPC. */
+#define INVALID_ARGUMENT 3
+#define NOT_FOUND 5
+
+#define NS_PER_MS 1000000
+
+/* ==== Activity ==== */
+
+/*
+ * Each backend writes about itself into its own area of shared memory, and the answer is read from
+ * there.  No other backend has to do anything for the answer, so it also shows a backend that
+ * hangs.  What an area says is checked, because a backend may be hostile or may have died while it
+ * wrote.
+ */
+
+static const RpcMethod methods[METHOD_COUNT] = {
+#define RUSD_METHOD(symbol, service_name, method_name, kind, type, handler, rights, audit)         \
+	[METHOD_##symbol] = {.method = method_name, .messages = MESSAGES_##kind},
+#include "api/rpc/methodlist.h"
+#undef RUSD_METHOD
+};
+
+/* What a request waits for.  The index is ShownCall.state. */
+static const char *const waits[] = {
+	[LIST_NONE] = "running", [LIST_READY] = "running", [LIST_RETRY] = "state",
+	[LIST_PUT] = "room",     [LIST_REPLY] = "commit",  [LIST_SLICE] = "running",
+	[LIST_INNER] = "commit", [LIST_HASH] = "password", [LIST_HELD] = "turn",
+	[LIST_CPU] = "cores",    [LIST_SHARE] = "room",    [STATE_ANSWERED] = "client",
+};
+
+StaticAssert(lengthof(waits) == STATE_ANSWERED + 1, "each state has a name");
+
+static const char *const scopes[] = {
+	[SCOPE_KEY] = "key", [SCOPE_PREFIX] = "prefix", [SCOPE_RANGE] = "range"};
+
+/*
+ * Returns how long ago `then` was, or 0 if `then` is in the future.  A hostile backend may report
+ * such a time.
+ */
+static uint64_t
+ms_since(uint64_t then, uint64_t now)
+{
+	return then < now ? (now - then) / NS_PER_MS : 0;
+}
+
+/* ---- texts: the functions return NULL if there is no memory ---- */
+
+static char *
+copy_text(RpcCall *call, const char *text)
+{
+	size_t size = strlen(text) + 1;
+	char *copy = arena_alloc(&call->arena, size);
+
+	return copy != NULL ? memcpy(copy, text, size) : NULL;
+}
+
+/*
+ * Makes a text that can be shown from any bytes.  If `is_cut` is true, the bytes are only the
+ * beginning of a longer text.
+ */
+static char *
+show_bytes(RpcCall *call, const void *data, size_t length, bool is_cut)
+{
+	char text[UTF8_SHOWN_BYTES(sizeof(ClientFacts))];
+
+	(void) utf8_show(data, is_cut ? utf8_whole(data, length) : length, text);
+	return copy_text(call, text);
+}
+
+/* ---- requests ---- */
+
+/*
+ * Does the request wait in the fair queue?  Raft publishes that only per connection, whose other
+ * writes will be answered in a moment.  Questions to raft never wait for that.
+ */
+static bool
+is_held_back(const Shm *shm, uint32_t slot, const CallFacts *facts)
+{
+	return (facts->state == LIST_SHARE || facts->state == LIST_REPLY) &&
+		   facts->method != METHOD_LEASE_KEEP_ALIVE && facts->method != METHOD_LEASE_TIME_TO_LIVE &&
+		   facts->method != METHOD_MOVE_LEADER &&
+		   atomic_load(&shm->ring_tails[slot].held_since_ns) != 0;
+}
+
+static Status
+fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
+		  Rusdpb__ActivityCall *message)
+{
+	const BackendArea *area = call->rpc->shm->areas[name->slot];
+	const RpcMethod *method = &methods[facts->method];
+	uint32_t state = Min(facts->state, STATE_ANSWERED);
+	uint32_t wait_event = atomic_load(&area->wait_event);
+	size_t length = Min(facts->key_length, SHOWN_KEY_BYTES);
+	const char *waits_for = waits[state];
+	char id[CONNECTION_NAME_BYTES];
+
+	/* A long read is throttled, or the process waits in the middle of a step for a page. */
+	if ((wait_event == WAIT_EVENT_CORES && (state == LIST_SLICE || state == STATE_ANSWERED)) ||
+		(wait_event == WAIT_EVENT_PAGE_WANTED && (state == LIST_NONE || state == LIST_SLICE)))
+		waits_for = wait_event_name(wait_event);
+	else if (is_held_back(call->rpc->shm, name->slot, facts))
+		waits_for = atomic_load(&call->rpc->shm->ring_tails[name->slot].held_by_budget) != 0
+						? "budget"
+						: "share";
+	/* The watches have news, but the client does not take it. */
+	else if (facts->method == METHOD_WATCH &&
+			 (wait_event == WAIT_EVENT_CLIENT || wait_event == WAIT_EVENT_LOCK) &&
+			 atomic_load(&area->gauges[GAUGE_SLOW_WATCHERS]) != 0)
+		waits_for = waits[STATE_ANSWERED];
+	else if (state == STATE_ANSWERED && method->messages != MESSAGES_UNARY &&
+			 facts->method != METHOD_RANGE_STREAM && facts->method != METHOD_SNAPSHOT)
+		waits_for = "news";
+	rusdpb__activity_call__init(message);
+	connection_name_write(name, facts->number, id);
+	message->id = copy_text(call, id);
+	message->method = (char *) (uintptr_t) method->method;
+	message->waits_for = (char *) (uintptr_t) waits_for;
+	message->age_ms = ms_since(facts->begun_ns, call->rpc->now_ns);
+	message->key = show_bytes(call, facts->key, length, facts->key_length > length);
+	message->key_bytes = facts->key_length;
+	if (length > 0)
+		message->scope = (char *) (uintptr_t) scopes[facts->scope];
+	return message->id != NULL && message->key != NULL ? RUSD_OK : RUSD_MEMORY_EXCEEDED;
+}
+
+static uint32_t
+read_calls(const BackendArea *area, CallFacts facts[SHOWN_CALLS])
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < SHOWN_CALLS; i++)
+	{
+		CallFacts next;
+		uint32_t place = count;
+
+		if (!shown_call_read(&area->calls[i], &next) || next.method >= METHOD_COUNT)
+			continue;
+		for (; place > 0 && facts[place - 1].number > next.number; place--)
+			facts[place] = facts[place - 1];
+		facts[place] = next;
+		count++;
+	}
+	return count;
+}
+
+static Status
+fill_calls(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConnection *message)
+{
+	CallFacts facts[SHOWN_CALLS];
+	uint32_t count = read_calls(call->rpc->shm->areas[name->slot], facts);
+	Rusdpb__ActivityCall *calls = arena_alloc(&call->arena, count * sizeof(*calls));
+
+	message->calls = arena_alloc(&call->arena, count * sizeof(*message->calls));
+	if (calls == NULL || message->calls == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (; message->n_calls < count; message->n_calls++)
+	{
+		Status status = fill_call(call, name, &facts[message->n_calls], &calls[message->n_calls]);
+
+		if (status != RUSD_OK)
+			return status;
+		message->calls[message->n_calls] = &calls[message->n_calls];
+	}
+	return RUSD_OK;
+}
+
+/* ---- connections ---- */
+
+static Status
+fill_connection(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConnection *message)
+{
+	const Rpc *rpc = call->rpc;
+	const BackendArea *area = rpc->shm->areas[name->slot];
+	const SlotHead *head = &rpc->shm->heads[name->slot];
+	const RingTails *tails = &rpc->shm->ring_tails[name->slot];
+	uint64_t held_since = atomic_load(&tails->held_since_ns);
+	char id[CONNECTION_NAME_BYTES];
+	ClientFacts facts;
+
+	rusdpb__activity_connection__init(message);
+	connection_name_write(name, 0, id);
+	message->id = copy_text(call, id);
+	message->wait_event = (char *) (uintptr_t) wait_event_name(atomic_load(&area->wait_event));
+	message->wait_ms = ms_since(atomic_load(&area->state_since_ns), rpc->now_ns);
+	message->age_ms = ms_since(atomic_load(&head->started_ns), clock_os.wall_ns(&clock_os));
+	message->pid = atomic_load(&head->pid);
+	message->requests = atomic_load(&area->requests);
+	message->received_bytes = atomic_load(&area->counters[COUNTER_RECEIVED_BYTES]);
+	message->sent_bytes = atomic_load(&area->counters[COUNTER_SENT_BYTES]);
+	message->streams = atomic_load(&area->streams);
+	message->watches = atomic_load(&area->gauges[GAUGE_WATCHERS]);
+	message->leases = (uint64_t) atomic_load(&area->leases);
+	message->held_ms = atomic_load(&tails->held_ns) / NS_PER_MS +
+					   (held_since != 0 ? ms_since(held_since, rpc->now_ns) : 0);
+	(void) shown_client_read(&area->client, &facts);
+	message->address = show_bytes(call, facts.address, strlen(facts.address), false);
+	message->user = show_bytes(call, facts.user, strlen(facts.user), true);
+	message->program = show_bytes(call, facts.agent, strlen(facts.agent), true);
+	message->protocol = show_bytes(call, facts.protocol, strlen(facts.protocol), false);
+	if (message->id == NULL || message->address == NULL || message->user == NULL ||
+		message->program == NULL || message->protocol == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	return fill_calls(call, name, message);
+}
+
+static Status
+fill_connections(RpcCall *call, Rusdpb__ActivityResponse *response)
+{
+	const Shm *shm = call->rpc->shm;
+	uint32_t first = shm_first_backend(&shm->layout);
+	uint32_t end = shm_end_of_backends(&shm->layout);
+
+	response->connections =
+		arena_alloc(&call->arena, (end - first) * sizeof(*response->connections));
+	if (response->connections == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint32_t slot = first; slot < end; slot++)
+	{
+		Rusdpb__ActivityConnection *message;
+		ConnectionName name;
+		Status status;
+
+		if (!connection_of_slot(shm, slot, &name))
+			continue;
+		message = arena_alloc(&call->arena, sizeof(*message));
+		status = message != NULL ? fill_connection(call, &name, message) : RUSD_MEMORY_EXCEEDED;
+		if (status != RUSD_OK)
+			return status;
+		/*
+		 * The connection may have ended, and what was read may be about the next connection in this
+		 * slot.
+		 */
+		if (slot_is_live(shm, slot, name.generation))
+			response->connections[response->n_connections++] = message;
+	}
+	return RUSD_OK;
+}
+
+/* ---- long work ---- */
+
+static const struct
+{
+	const char *name;
+	const char *unit;
+	const char *early_unit; /* if it counts something else until it knows how much there is */
+} works[WORK_KIND_COUNT] = {
+	[WORK_CHECKPOINT] = {"checkpoint", "bytes", NULL},
+	[WORK_COMPACTION] = {"compaction", "revisions", "steps"},
+	[WORK_DEFRAGMENTATION] = {"defragmentation", "passes", NULL},
+	[WORK_STATE_SENT] = {"state sent", "bytes", NULL},
+	[WORK_STATE_FETCHED] = {"state fetched", "bytes", NULL},
+};
+
+/* Only essential processes and links have long work. */
+static Status
+fill_works(RpcCall *call, Rusdpb__ActivityResponse *response)
+{
+	const Shm *shm = call->rpc->shm;
+	uint32_t end = shm_first_backend(&shm->layout);
+
+	response->works = arena_alloc(&call->arena, end * sizeof(*response->works));
+	if (response->works == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint32_t slot = 0; slot < end; slot++)
+	{
+		const BackendArea *area = shm->areas[slot];
+		uint32_t kind = atomic_load(&area->work);
+		Rusdpb__ActivityWork *message;
+
+		if (kind == WORK_NONE || kind >= WORK_KIND_COUNT ||
+			atomic_load(&shm->heads[slot].state) != SLOT_LIVE)
+			continue;
+		message = arena_alloc(&call->arena, sizeof(*message));
+		if (message == NULL)
+			return RUSD_MEMORY_EXCEEDED;
+		rusdpb__activity_work__init(message);
+		message->name = (char *) (uintptr_t) works[kind].name;
+		message->unit = (char *) (uintptr_t) works[kind].unit;
+		message->age_ms = ms_since(atomic_load(&area->work_begun_ns), call->rpc->now_ns);
+		message->done = atomic_load(&area->work_done);
+		message->all = atomic_load(&area->work_all);
+		if (message->all == 0 && works[kind].early_unit != NULL)
+			message->unit = (char *) (uintptr_t) works[kind].early_unit;
+		message->member_id = atomic_load(&shm->heads[slot].member_id);
+		response->works[response->n_works++] = message;
+	}
+	return RUSD_OK;
+}
+
+Status
+admin_activity(RpcCall *call)
+{
+	Rusdpb__ActivityResponse response = RUSDPB__ACTIVITY_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+	Status status = fill_connections(call, &response);
+
+	if (status == RUSD_OK)
+		status = fill_works(call, &response);
+	if (status != RUSD_OK)
+		return status;
+	header_fill_now(call->rpc, &header);
+	response.header = &header;
+	response.member = (char *) (uintptr_t) config.name;
+	return call_answer_message(call, &response.base);
+}
+
+/* ==== Figures ==== */
+
+#define MS_PER_HOUR (NS_PER_HOUR / 1000000)
+#define STEPS_MAX (FIGURES_HOURS * FIGURES_SAMPLES)
+#define WARNINGS_MAX (FIGURES_HOURS * FIGURES_WARNINGS)
+
+/* The messages of one answer, and lists of pointers to them, as protobuf-c wants them. */
+typedef struct Answered
+{
+	Rusdpb__FiguresStep steps[STEPS_MAX];
+	Rusdpb__FiguresStep *step_list[STEPS_MAX];
+	Rusdpb__FiguresWarning warnings[WARNINGS_MAX];
+	Rusdpb__FiguresWarning *warning_list[WARNINGS_MAX];
+	FiguresHour hour; /* a copy, because the collector may be changing the hour */
+	char texts[WARNINGS_MAX][sizeof(((FiguresWarning *) 0)->message)];
+} Answered;
+
+static void
+add_hour(Rusdpb__FiguresResponse *response, Answered *answered, uint64_t since_ms)
+{
+	const FiguresHour *hour = &answered->hour;
+
+	for (uint32_t i = 0; i < FIGURES_SAMPLES; i++)
+	{
+		const FiguresSample *sample = &hour->samples[i];
+		Rusdpb__FiguresStep *step = &answered->steps[response->n_steps];
+
+		if (sample->wall_ms == 0 || sample->wall_ms < since_ms)
+			continue;
+		rusdpb__figures_step__init(step);
+		step->time_ms = sample->wall_ms;
+		step->writes = sample->traffic.writes;
+		step->written_bytes = sample->traffic.written_bytes;
+		step->reads = sample->traffic.reads;
+		step->read_bytes = sample->traffic.read_bytes;
+		step->syncs = sample->syncs;
+		step->slowest_sync_ns = sample->slowest_sync_ns;
+		step->leader_changes = sample->leader_changes;
+		step->warnings = sample->warnings;
+		step->leads = sample->leads != 0;
+		step->data_bytes = sample->data_bytes;
+		step->used_bytes = sample->used_bytes;
+		step->connections = sample->connections;
+		answered->step_list[response->n_steps++] = step;
+	}
+	for (uint32_t i = 0; i < FIGURES_WARNINGS; i++)
+	{
+		const FiguresWarning *warning = &hour->warnings[i];
+		Rusdpb__FiguresWarning *message = &answered->warnings[response->n_warnings];
+		char *text = answered->texts[response->n_warnings];
+		size_t length = strnlen(warning->message, sizeof(warning->message) - 1);
+
+		/* If one message was not valid UTF-8, clients that check this would refuse the whole answer. */
+		if (warning->lines == 0 || warning->wall_ms < since_ms ||
+			!utf8_is_valid((const uint8_t *) warning->message, length))
+			continue;
+		rusdpb__figures_warning__init(message);
+		memcpy(text, warning->message, length);
+		text[length] = '\0';
+		message->message = text;
+		message->lines = warning->lines;
+		message->time_ms = warning->wall_ms;
+		answered->warning_list[response->n_warnings++] = message;
+	}
+}
+
+Status
+admin_figures(RpcCall *call)
+{
+	const Rusdpb__FiguresRequest *request = call->request;
+	Rusdpb__FiguresResponse response = RUSDPB__FIGURES_RESPONSE__INIT;
+	Answered *answered = arena_alloc(&call->arena, sizeof(*answered));
+	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
+	Etcdserverpb__ResponseHeader header;
+
+	if (answered == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint64_t number = now - FIGURES_HOURS + 1; number <= now; number++)
+	{
+		memcpy(&answered->hour, &call->rpc->shm->figures->hours[number % FIGURES_HOURS],
+			   sizeof(answered->hour));
+		if (answered->hour.hour == number && (number + 1) * MS_PER_HOUR > request->since_ms)
+			add_hour(&response, answered, request->since_ms);
+	}
+	header_fill_now(call->rpc, &header);
+	response.header = &header;
+	response.steps = answered->step_list;
+	response.warnings = answered->warning_list;
+	return call_answer_message(call, &response.base);
+}
+
+/* ==== ending a connection or a request ==== */
+
+/*
+ * The backend of a connection keeps only the last order that it got.  So if two administrators give
+ * orders for one connection at the same time, one order may be lost.  That does no harm, because
+ * each call repeats its order until the request or connection has ended.
+ */
+
+typedef struct Ending
+{
+	EndOrder order;
+	const char *id;
+	bool is_given;
+} Ending;
+
+static Status
+end_it(RpcCall *call)
+{
+	Rusdpb__EndResponse response = RUSDPB__END_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+	Ending *ending = call->state;
+	const EndOrder *order = &ending->order;
+	bool is_connection = order->request == END_CONNECTION;
+	const Shm *shm = call->rpc->shm;
+	char by[CONNECTION_CLIENT_BYTES];
+	CallFacts facts;
+	/* Does the connection or request that the order wants to end still exist? */
+	bool is_live = slot_is_live(shm, order->slot, order->generation);
+	bool is_there = is_live && is_connection;
+
+	for (uint32_t i = 0; i < SHOWN_CALLS && is_live && !is_there; i++)
+		is_there = shown_call_read(&shm->areas[order->slot]->calls[i], &facts) &&
+				   facts.number == order->request;
+	if (!is_there && !ending->is_given)
+		return call_answer_failure(call, NOT_FOUND,
+								   "this member has no such request or "
+								   "connection: it may have ended");
+	if (!is_there)
+	{
+		header_fill_now(call->rpc, &header);
+		response.header = &header;
+		return call_answer_message(call, &response.base);
+	}
+	if (!ending->is_given)
+		log_info(
+			is_connection ? "connection terminated by an administrator"
+						  : "request canceled by an administrator",
+			LOG_TEXT("id", ending->id),
+			LOG_TEXT("by", connection_client(shm, call->rpc->slot, call->rpc->generation, by)));
+	ending->is_given = true;
+	end_order_give(call->rpc->shm, call->rpc->slot, order);
+	return RUSD_AGAIN;
+}
+
+static Status
+ending_begin(RpcCall *call, const char *id, bool is_connection)
+{
+	Ending *ending = arena_zalloc(&call->arena, sizeof(*ending));
+	ConnectionName name;
+	uint64_t request;
+
+	if (ending == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	if (!connection_name_read(id, &name, &request))
+		return call_answer_failure(call, INVALID_ARGUMENT,
+								   "this is not the id of a request or connection");
+	if (!is_connection && request == 0)
+		return call_answer_failure(call, INVALID_ARGUMENT,
+								   "this is the id of a connection, not of a request");
+	if (name.incarnation != (uint32_t) call->rpc->shm->incarnation ||
+		name.slot < shm_first_backend(&call->rpc->shm->layout) ||
+		name.slot >= shm_end_of_backends(&call->rpc->shm->layout))
+		return call_answer_failure(call, NOT_FOUND,
+								   "this id was given out by another member, or by "
+								   "this one before its last start");
+	ending->id = id;
+	ending->order = (EndOrder){.slot = name.slot,
+							   .generation = name.generation,
+							   .request = is_connection ? END_CONNECTION : request};
+	call->state = ending;
+	return call_go_on(call, end_it);
+}
+
+Status
+admin_cancel(RpcCall *call)
+{
+	return ending_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, false);
+}
+
+Status
+admin_terminate(RpcCall *call)
+{
+	return ending_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, true);
+}
+
+/* ==== Usage ==== */
+
+/*
+ * Each turn of the backend counts one slice.  The call keeps no snapshot between two slices.  So it
+ * may take long without holding back pages that others need.
+ */
+
+typedef struct Counting
+{
+	StoreTime since;
+	Usage usage;
+} Counting;
+
+/* ---- the answer ---- */
+
+/* Returns the limit if just this prefix has a budget, and otherwise 0. */
+static uint64_t
+usage_budget(const Shm *shm, Bytes prefix)
+{
+	BudgetState budget;
+	uint64_t id;
+
+	return budgets_exist(shm) && budget_of_key(shm, prefix, &budget, &id) &&
+				   budget.length == prefix.length
+			   ? budget.limits[BUDGET_BYTES]
+			   : 0;
+}
+
+static Status
+usage_fill_size(RpcCall *call, Rusdpb__UsageSize *message, const UsageSize *size, Bytes key)
+{
+	char name[KUBERNETES_NAME_BYTES];
+
+	rusdpb__usage_size__init(message);
+	message->prefix = field_of(key);
+	message->keys = size->keys;
+	message->live_bytes = size->live_bytes;
+	message->old_versions = size->old_versions;
+	message->old_bytes = size->old_bytes;
+	message->new_versions = size->new_versions;
+	message->new_bytes = size->new_bytes;
+	message->budget_bytes = usage_budget(call->rpc->shm, key);
+	if (!kubernetes_name(key, name))
+		return RUSD_OK;
+	message->name = copy_text(call, name);
+	return message->name != NULL ? RUSD_OK : RUSD_MEMORY_EXCEEDED;
+}
+
+static Status
+usage_fill_rows(RpcCall *call, const UsageTop *top, Rusdpb__UsageSize ***list)
+{
+	Rusdpb__UsageSize *messages = arena_alloc(&call->arena, top->count * sizeof(*messages));
+
+	*list = arena_alloc(&call->arena, top->count * sizeof(**list));
+	if (messages == NULL || *list == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint32_t i = 0; i < top->count; i++)
+	{
+		const UsageRow *row = top->rows[i];
+		Status status =
+			usage_fill_size(call, &messages[i], &row->size, (Bytes){row->key, row->length});
+
+		if (status != RUSD_OK)
+			return status;
+		(*list)[i] = &messages[i];
+	}
+	return RUSD_OK;
+}
+
+/* ---- the call ---- */
+
+static Status
+count_slice(RpcCall *call)
+{
+	Counting *counting = call->state;
+	const Usage *usage = &counting->usage;
+	Rusdpb__UsageResponse response = RUSDPB__USAGE_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+	Rusdpb__UsageSize total;
+	SharedSnapshot *shared;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	if (status != RUSD_OK)
+		return status;
+	status = usage_step(&counting->usage, &shared->snapshot);
+	/* Counting takes many turns, and the user may have lost the right to ask in the meantime. */
+	if (status == RUSD_OK)
+		status = judge(call, &shared->snapshot);
+	else if (status == RUSD_AGAIN)
+	{
+		call_to_list(call, LIST_SLICE);
+		return RUSD_OK;
+	}
+	if (status == RUSD_OK)
+		status = usage_fill_size(call, &total, &usage->total, usage->question.prefix);
+	if (status == RUSD_OK)
+		status = usage_fill_rows(call, &usage->groups.top, &response.groups);
+	if (status == RUSD_OK)
+		status = usage_fill_rows(call, &usage->keys, &response.keys);
+	if (status != RUSD_OK)
+		return status;
+	header_fill_at(call->rpc, &header, shared->snapshot.root.revision);
+	response.header = &header;
+	response.total = &total;
+	response.n_groups = usage->groups.top.count;
+	response.group_count = usage->groups.count;
+	response.n_keys = usage->keys.count;
+	response.since_ms = counting->since.wall_ms;
+	response.gave_up = usage->gave_up;
+	response.compact_revision = shared->snapshot.root.compacted;
+	return call_answer_message(call, &response.base);
+}
+
+/* Checks what the requests of Usage and Traffic have in common.  Returns what is wrong, or NULL. */
+static const char *
+usage_wrong_with(size_t prefix_length, uint32_t depth, uint32_t limit)
+{
+	if (prefix_length > USAGE_KEY_MAX)
+		return "the prefix is longer than 1024 bytes";
+	if (depth > USAGE_DEPTH_MAX)
+		return "the depth is above 16";
+	if (limit > USAGE_ROWS_MAX)
+		return "the limit is above 1000";
+	return NULL;
+}
+
+Status
+admin_usage(RpcCall *call)
+{
+	const Rusdpb__UsageRequest *request = call->request;
+	const char *wrong = usage_wrong_with(request->prefix.len, request->depth, request->limit);
+	StoreTime since = {.revision = INT64_MAX};
+	Counting *counting;
+	SharedSnapshot *shared;
+	Status status = RUSD_OK;
+
+	if (wrong != NULL)
+		return call_answer_failure(call, INVALID_ARGUMENT, wrong);
+	/*
+	 * A version counts as new if its revision is higher than the one that the store had at this
+	 * time.  If the store knows no revision for it, no version counts as new.
+	 */
+	if (request->since_ms != 0)
+		status = snapshot_current(call->rpc, &shared);
+	if (status == RUSD_OK && request->since_ms != 0)
+		status = store_find_time(&shared->snapshot, request->since_ms, &since);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	counting = arena_alloc(&call->arena, sizeof(*counting));
+	if (counting == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	counting->since = since;
+	status = usage_begin(&counting->usage,
+						 &(UsageQuestion){.prefix = bytes_of_data(request->prefix),
+										  .separator = bytes_of_data(request->separator),
+										  .depth = request->depth,
+										  .rows = request->limit,
+										  .since = since.revision,
+										  .live_only = request->live_only},
+						 &call->arena);
+	if (status != RUSD_OK)
+		return status;
+	call->state = counting;
+	call->bounded = false;
+	return call_go_on(call, count_slice);
+}
+
+/* ==== Traffic ==== */
+
+/*
+ * For each hour the collector keeps tables of the key prefixes and the clients with the most
+ * traffic.  This file adds up the tables of several hours in a larger table of the same kind.
+ */
+
+/*
+ * Traffic is added up for at most this many different names.  In one hour there are about a hundred
+ * names.
+ */
+#define NAMES_MAX 1024
+
+typedef TRAFFIC_ARRAYS(NAMES_MAX) Names;
+
+typedef struct Sums
+{
+	const Rusdpb__TrafficRequest *request;
+	Bytes prefix;
+	TrafficSum total;
+	Traffic groups;
+	Traffic clients;
+} Sums;
+
+/* ---- adding up ---- */
+
+static bool
+traffic_is_wanted(const Sums *sums, Bytes key)
+{
+	if (key.length < sums->prefix.length)
+		return false;
+	return compare_bytes((Bytes){key.data, sums->prefix.length}, sums->prefix) == 0;
+}
+
+static void
+add_prefixes(Sums *sums, FiguresHour *hour)
+{
+	const Traffic prefixes = TRAFFIC_OF(&hour->prefixes);
+	const Bytes separator = bytes_of_data(sums->request->separator);
+	TrafficRow row;
+
+	for (uint32_t i = 0; i < prefixes.room; i++)
+	{
+		Bytes key = {row.name, 0};
+
+		if (traffic_copy_row(&prefixes, i, &row) == 0)
+			continue;
+		key.length = row.length;
+		if (!traffic_is_wanted(sums, key))
+			continue;
+		if (sums->prefix.length > 0)
+			traffic_sum_add(&sums->total, &row.sum);
+		key.length = group_name_length(key, sums->prefix.length, separator, sums->request->depth);
+		traffic_add(&sums->groups, key, &row.sum);
+	}
+}
+
+static void
+add_clients(Sums *sums, FiguresHour *hour)
+{
+	const Traffic clients =
+		sums->prefix.length == 0 ? TRAFFIC_OF(&hour->clients) : TRAFFIC_OF(&hour->both);
+	TrafficRow row;
+
+	for (uint32_t i = 0; i < clients.room; i++)
+	{
+		size_t length;
+
+		if (traffic_copy_row(&clients, i, &row) == 0)
+			continue;
+		length = strnlen((const char *) row.name, row.length);
+		if (length == row.length ||
+			traffic_is_wanted(sums, (Bytes){row.name + length + 1, row.length - length - 1}))
+			traffic_add(&sums->clients, (Bytes){row.name, length}, &row.sum);
+	}
+}
+
+/* ---- the answer ---- */
+
+static Status
+traffic_fill_size(RpcCall *call, Rusdpb__TrafficSize *message, const TrafficSum *sum, Bytes key,
+				  const char *name)
+{
+	rusdpb__traffic_size__init(message);
+	message->prefix = field_of(key);
+	message->writes = sum->writes;
+	message->written_bytes = sum->written_bytes;
+	message->reads = sum->reads;
+	message->read_bytes = sum->read_bytes;
+	message->cost = traffic_cost(sum);
+	message->name = copy_text(call, name);
+	return message->name != NULL ? RUSD_OK : RUSD_MEMORY_EXCEEDED;
+}
+
+static int
+compare_rows(const void *a, const void *b)
+{
+	uint64_t of_a = traffic_cost(&(*(const TrafficRow *const *) a)->sum);
+	uint64_t of_b = traffic_cost(&(*(const TrafficRow *const *) b)->sum);
+
+	return (of_a < of_b) - (of_a > of_b);
+}
+
+/* Returns the rows that have names, the heaviest first.  Returns NULL if there is no memory. */
+static const TrafficRow **
+sort_rows(RpcCall *call, const Traffic *table, size_t *count)
+{
+	const TrafficRow **rows = arena_alloc(&call->arena, table->room * sizeof(TrafficRow *));
+
+	*count = 0;
+	for (uint32_t i = 0; rows != NULL && i < table->room; i++)
+		if (table->hashes[i] != 0)
+			rows[(*count)++] = &table->rows[i];
+	if (rows != NULL)
+		qsort(rows, *count, sizeof(TrafficRow *), compare_rows);
+	return rows;
+}
+
+static Status
+traffic_fill_rows(RpcCall *call, const Traffic *table, bool are_clients, size_t *count,
+				  Rusdpb__TrafficSize ***list)
+{
+	const Rusdpb__TrafficRequest *request = call->request;
+	const TrafficRow **rows = sort_rows(call, table, count);
+	Rusdpb__TrafficSize *messages;
+	Status status = RUSD_OK;
+
+	*count = Min(*count, request->limit);
+	messages = arena_alloc(&call->arena, *count * sizeof(*messages));
+	*list = arena_alloc(&call->arena, *count * sizeof(**list));
+	if (rows == NULL || messages == NULL || *list == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (size_t i = 0; i < *count && status == RUSD_OK; i++)
+	{
+		Bytes key = {rows[i]->name, rows[i]->length};
+		char name[Max(KUBERNETES_NAME_BYTES, UTF8_SHOWN_BYTES(TRAFFIC_NAME_BYTES))] = "";
+
+		if (!are_clients)
+			(void) kubernetes_name(key, name);
+		else
+			(void) utf8_show(key.data, key.length, name);
+		status = traffic_fill_size(call, &messages[i], &rows[i]->sum,
+								   are_clients ? (Bytes){NULL, 0} : key, name);
+		(*list)[i] = &messages[i];
+	}
+	return status;
+}
+
+/* ---- the call ---- */
+
+Status
+admin_traffic(RpcCall *call)
+{
+	const Rusdpb__TrafficRequest *request = call->request;
+	const char *wrong = usage_wrong_with(request->prefix.len, request->depth, request->limit);
+	uint64_t first = request->since_ms / (NS_PER_HOUR / NS_PER_MS);
+	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
+	Rusdpb__TrafficResponse response = RUSDPB__TRAFFIC_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+	Rusdpb__TrafficSize total;
+	Names *groups, *clients;
+	Sums sums = {.request = request, .prefix = bytes_of_data(request->prefix)};
+	Status status;
+
+	if (wrong != NULL)
+		return call_answer_failure(call, INVALID_ARGUMENT, wrong);
+	groups = arena_zalloc(&call->arena, sizeof(*groups));
+	clients = arena_zalloc(&call->arena, sizeof(*clients));
+	if (groups == NULL || clients == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	sums.groups = TRAFFIC_OF(groups);
+	sums.clients = TRAFFIC_OF(clients);
+	for (uint32_t i = 0; i < FIGURES_HOURS; i++)
+	{
+		FiguresHour *hour = &call->rpc->shm->figures->hours[i];
+
+		/* Hour 0 marks an empty place. */
+		if (hour->hour < Max(first, 1) || hour->hour > now)
+			continue;
+		if (sums.prefix.length == 0)
+			traffic_sum_add(&sums.total, &hour->total);
+		add_prefixes(&sums, hour);
+		add_clients(&sums, hour);
+	}
+	status = traffic_fill_size(call, &total, &sums.total, sums.prefix, "");
+	if (status == RUSD_OK)
+		status = traffic_fill_rows(call, &sums.groups, false, &response.n_groups, &response.groups);
+	if (status == RUSD_OK)
+		status =
+			traffic_fill_rows(call, &sums.clients, true, &response.n_clients, &response.clients);
+	if (status != RUSD_OK)
+		return status;
+	header_fill_now(call->rpc, &header);
+	response.header = &header;
+	response.total = &total;
+	response.since_ms = first * (NS_PER_HOUR / NS_PER_MS);
+	return call_answer_message(call, &response.base);
+}

@@ -1,2 +1,0 @@
-SERVER_OBJS += src/backend/auth/token.o
-SERVER_OBJS += src/backend/auth/password.o

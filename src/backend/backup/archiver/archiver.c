@@ -1,0 +1,413 @@
+/*
+ * archiver.c
+ *	  Process archiver: makes parts and backups, lets a child copy them, and drops some if copies fail.
+ *
+ * src/backend/backup/archiver/archiver.c
+ */
+#include "rusd.h"
+
+#include <unistd.h>
+
+#include "archiver_int.h"
+#include "base/activity/metrics.h"
+#include "base/format/entry.h"
+#include "base/format/part.h"
+#include "base/ipc/control.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/process.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/root.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "storage/wal/recovery.h"
+
+#define NS_PER_S UINT64_C(1000000000)
+/*
+ * The process sleeps at most LOOK_MS at a time while a child copies a file, and at most IDLE_MS at
+ * other times.
+ */
+#define LOOK_MS 50
+#define IDLE_MS 1000
+/* How long a stop waits for the last copies.  The postmaster kills processes after 10 s. */
+#define STOP_LIMIT_NS (8 * NS_PER_S)
+/* After parts_step() has found no new entry this many times in a row, the log is at its end. */
+#define LOOKS_AT_END 3
+/*
+ * PART_PAUSE_NS is the pause after a failure to write a part.  BACKUP_PAUSE_NS is the pause after a
+ * failure to take a backup.
+ */
+#define PART_PAUSE_NS (5 * NS_PER_S)
+#define BACKUP_PAUSE_NS (60 * NS_PER_S)
+/*
+ * After the archiver has dropped a file, the walwriter needs this time to notice that there is room
+ * again.
+ */
+#define ROOM_PAUSE_NS (2 * NS_PER_S)
+/* By then NTP has set a wrong clock, if there is NTP. */
+#define NTP_NS (3600 * NS_PER_S)
+/*
+ * A leader that archives writes a POINT after each second with writes.  If other entries come for
+ * this long without a POINT, the leader does not archive.
+ */
+#define POINT_LIMIT_NS (10 * NS_PER_S)
+
+typedef struct Archiver
+{
+	PageAccess access;
+	Parts *parts;
+	Waiting waiting;
+	Sending sending;
+	uint64_t told_bytes;  /* the value that GAUGE_ARCHIVE_WAITING has */
+	uint64_t backup_ns;   /* when the last backup was taken, by the wall clock */
+	uint64_t since_ns;    /* the same by the monotonic clock, or when this process began */
+	uint64_t parts_at_ns; /* when to try to make parts again, by the monotonic clock */
+	uint64_t backup_at_ns;
+	uint64_t room_at_ns;
+	uint64_t unmarked;    /* the last value of parts_unmarked() */
+	uint64_t unmarked_ns; /* when `unmarked` got its present value */
+	bool warned_leader;
+} Archiver;
+
+static uint64_t
+archiver_now_ns(void)
+{
+	return clock_os.monotonic_ns(&clock_os);
+}
+
+/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
+static void
+archiver_fail(const char *message, Status status)
+{
+	count(my_area, COUNTER_ARCHIVE_FAILED, 1);
+	log_warn(message, LOG_TEXT("error", status_text(status)));
+}
+
+/* ---- files that wait for their copy ---- */
+
+static void
+look_at_folder(Archiver *archiver)
+{
+	Status status = waiting_look(my_fs, &archiver->waiting);
+
+	if (status != RUSD_OK)
+		archiver_fail("could not read the archive staging directory", status);
+	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
+			  (int64_t) (archiver->waiting.bytes - archiver->told_bytes));
+	archiver->told_bytes = archiver->waiting.bytes;
+}
+
+static bool
+has_too_much(const Archiver *archiver)
+{
+	/*
+	 * Files are dropped only while copies fail.  While copies succeed, each file is removed after
+	 * its copy.  If the disk is full, a copy that takes very long is no better than one that fails.
+	 */
+	bool is_full = shm_disk_is_full(my_shm) && archiver_now_ns() >= archiver->room_at_ns;
+
+	if (archiver->waiting.files == 0)
+		return false;
+	if (archiver->sending.failures == 0)
+		return is_full && sending_is_slow(&archiver->sending, archiver_now_ns());
+	return is_full || archiver->waiting.bytes > (uint64_t) config.archive_keep_size;
+}
+
+/*
+ * Requests a new backup, because entries are missing in the archive, and a restore from an older
+ * backup would stop at the gap.  The request is kept in a file, so that a restart does not lose it.
+ */
+static void
+want_backup(Archiver *archiver)
+{
+	archiver->backup_ns = BACKUP_IS_WANTED;
+	waiting_put_backup_time(my_fs, BACKUP_IS_WANTED);
+}
+
+static void
+archiver_give_up(Archiver *archiver)
+{
+	while (has_too_much(archiver) && !stop_requested)
+	{
+		char name[WAITING_NAME_BYTES];
+
+		/* While no copy fails, only the one that takes very long is in the way. */
+		(void) snprintf(name, sizeof(name), "%s",
+						archiver->sending.failures == 0 ? archiver->sending.name
+														: archiver->waiting.oldest);
+		if (strcmp(name, archiver->sending.name) == 0)
+			sending_stop(&archiver->sending);
+		log_error("discarding a file that was not archived: too many files are awaiting archiving",
+				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes),
+				  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
+		count(my_area, COUNTER_ARCHIVE_LOST, 1);
+		archiver->room_at_ns = archiver_now_ns() + ROOM_PAUSE_NS;
+		want_backup(archiver);
+		if (waiting_remove(my_fs, name) != RUSD_OK)
+			return;
+		look_at_folder(archiver);
+	}
+}
+
+/* ---- copies ---- */
+
+static void
+copied(Archiver *archiver)
+{
+	uint64_t index;
+
+	count(my_area, COUNTER_ARCHIVED, 1);
+	if (backup_parse(archiver->sending.name, &index))
+	{
+		/*
+		 * A backup that was wanted has closed the gap only now.  But if another one is wanted,
+		 * there may be a newer gap.  After a restart nobody knows, so another one is taken then,
+		 * too.
+		 */
+		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_WANTED)
+			waiting_put_backup_time(my_fs, archiver->backup_ns);
+		archiver->sending.is_wanted = false;
+	}
+	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
+		log_warn("could not remove an archived file: it will be archived again",
+				 LOG_TEXT("file", archiver->sending.name));
+	look_at_folder(archiver);
+}
+
+/*
+ * Chooses the next file to copy.  Parts are copied before backups during a stop, because a backup
+ * may take long.  They are copied first after a failure too, because there may be room for a part
+ * but not for a backup.
+ */
+static const char *
+next_file(const Archiver *archiver)
+{
+	const Waiting *waiting = &archiver->waiting;
+	bool parts_first = stop_requested || archiver->sending.failures > 0;
+
+	return parts_first && waiting->oldest_part[0] != '\0' ? waiting->oldest_part : waiting->oldest;
+}
+
+static bool
+send_files(Archiver *archiver)
+{
+	Sending *sending = &archiver->sending;
+	Status status;
+
+	if (sending->pid == 0)
+		return archiver->waiting.files > 0 && archiver_now_ns() >= sending->retry_ns &&
+			   sending_begin(sending, next_file(archiver), archiver_now_ns(),
+							 archiver->waiting.bytes);
+	status = sending_look(sending, archiver_now_ns());
+	if (status == RUSD_OK)
+		copied(archiver);
+	else if (status != RUSD_AGAIN)
+		count(my_area, COUNTER_ARCHIVE_FAILED, 1);
+	return status == RUSD_OK;
+}
+
+/* ---- parts and backups ---- */
+
+static bool
+archiver_make_parts(Archiver *archiver)
+{
+	bool finished;
+	Status status;
+
+	if (archiver_now_ns() < archiver->parts_at_ns)
+		return false;
+	status = parts_step(archiver->parts, &finished);
+	if (status != RUSD_OK && status != RUSD_AGAIN)
+	{
+		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
+		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
+	}
+	if (parts_take_gap(archiver->parts))
+		want_backup(archiver);
+	if (finished)
+		look_at_folder(archiver);
+	if (status == RUSD_OK)
+	{
+		/* Warn once if the leader does not archive. */
+		uint64_t unmarked = parts_unmarked(archiver->parts);
+
+		if (unmarked != archiver->unmarked)
+		{
+			archiver->unmarked = unmarked;
+			archiver->unmarked_ns = archiver_now_ns();
+		}
+		if (!archiver->warned_leader && unmarked != 0 &&
+			archiver_now_ns() - archiver->unmarked_ns >= POINT_LIMIT_NS &&
+			atomic_load_explicit(&my_shm->root->level, memory_order_relaxed) >=
+				entry_level(ENTRY_POINT))
+		{
+			archiver->warned_leader = true;
+			log_warn("--archive-timeout has no effect because the leader does not archive: set the "
+					 "same --archive-dir or --archive-command on all members");
+		}
+	}
+	return status == RUSD_OK;
+}
+
+static bool
+has_lost_wal(void)
+{
+	return atomic_load(&my_shm->repairs->found[REPAIR_WAL]) != 0 ||
+		   my_shm->recovered->state.floor.term != 0;
+}
+
+static bool
+backup_is_due(const Archiver *archiver, uint64_t wall_ns)
+{
+	uint64_t last_ns = archiver->backup_ns;
+	ControlState control;
+
+	/* Before that the applier may not have opened the store. */
+	shm_control_read(my_shm, &control);
+	if (!control.ready)
+		return false;
+	/* A WAL repair needs no operator, so nobody would know that the archive lacks a backup. */
+	if (config.backup_interval == 0 && !(last_ns == BACKUP_IS_WANTED && has_lost_wal()))
+		return false;
+	if (archiver_now_ns() < archiver->backup_at_ns || archiver->waiting.has_backup ||
+		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
+		return false;
+	if (last_ns == BACKUP_IS_WANTED)
+		return archiver->waiting.files == 0;
+	/*
+	 * If the last backup lies in the future, its age is not known.  Often that is so only until NTP
+	 * has set the clock.
+	 */
+	if (last_ns > wall_ns)
+		return archiver_now_ns() - archiver->since_ns >=
+			   Min((uint64_t) config.backup_interval, NTP_NS);
+	return wall_ns - last_ns >= (uint64_t) config.backup_interval;
+}
+
+static void
+take_backup(Archiver *archiver)
+{
+	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
+	Status status;
+
+	if (!backup_is_due(archiver, wall_ns))
+		return;
+	status = backup_take(&archiver->access, my_fs);
+	if (status != RUSD_OK)
+	{
+		archiver->backup_at_ns = archiver_now_ns() + BACKUP_PAUSE_NS;
+		if (!stop_requested)
+			archiver_fail("could not take a backup: retrying later", status);
+		return;
+	}
+	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_WANTED;
+	archiver->backup_ns = wall_ns;
+	archiver->since_ns = archiver_now_ns();
+	/* If the backup is lost before it is copied, another one is still wanted. */
+	if (!archiver->sending.is_wanted)
+		waiting_put_backup_time(my_fs, wall_ns);
+	look_at_folder(archiver);
+}
+
+/* ---- the end ---- */
+
+static Status
+make_last_parts(const Archiver *archiver, uint64_t end_ns)
+{
+	int empty = 0;
+
+	while (empty < LOOKS_AT_END && archiver_now_ns() < end_ns)
+	{
+		bool finished;
+		Status status = parts_step(archiver->parts, &finished);
+
+		if (status != RUSD_OK && status != RUSD_AGAIN)
+			return status;
+		empty = status == RUSD_AGAIN ? empty + 1 : 0;
+	}
+	return parts_finish(archiver->parts);
+}
+
+/*
+ * Copies what is left when the node stops.  What cannot be copied now is copied after the next
+ * start.
+ */
+static void
+archiver_finish(Archiver *archiver)
+{
+	uint64_t end_ns = archiver_now_ns() + STOP_LIMIT_NS;
+	Sending *sending = &archiver->sending;
+	Status status = make_last_parts(archiver, end_ns);
+	uint64_t index;
+
+	if (status != RUSD_OK)
+		archiver_fail("could not prepare the last WAL part for archiving", status);
+	look_at_folder(archiver);
+	if (sending->pid != 0 && backup_parse(sending->name, &index))
+		sending_stop(sending);
+	sending->retry_ns = 0;
+	sending->failures = 0;
+	while (archiver->waiting.files > 0 && sending->failures == 0 && archiver_now_ns() < end_ns)
+	{
+		latch_reset(my_latch);
+		if (!send_files(archiver))
+			(void) latch_wait(my_latch, LOOK_MS, WAIT_EVENT_ARCHIVER_MAIN);
+	}
+	sending_stop(sending);
+	if (archiver->waiting.files > 0)
+		log_warn(
+			"shutting down before all files are archived: archiving resumes at the next startup",
+			LOG_UNSIGNED("files", archiver->waiting.files),
+			LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
+}
+
+/* ---- the process ---- */
+
+static Status
+archiver_begin(Archiver *archiver)
+{
+	Status status = waiting_open(my_fs);
+
+	archiver->access =
+		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
+	if (status != RUSD_OK)
+		return status;
+	look_at_folder(archiver);
+	archiver->backup_ns = waiting_backup_time(my_fs);
+	archiver->since_ns = archiver_now_ns();
+	archiver->sending.is_wanted = archiver->backup_ns == BACKUP_IS_WANTED;
+	/* Without an earlier part, no index would reveal the gap. */
+	if (archiver->waiting.next_index == 0 && has_lost_wal())
+		want_backup(archiver);
+	return parts_create(my_shm, my_fs, archiver->waiting.next_index, &archiver->parts);
+}
+
+does_not_return void
+archiver_main(void)
+{
+	static Archiver archiver;
+	Status status;
+
+	process_yields();
+	status = archiver_begin(&archiver);
+	if (status != RUSD_OK)
+	{
+		archiver_fail("could not start the archiver", status);
+		_exit(1);
+	}
+	while (!stop_requested)
+	{
+		bool did;
+
+		latch_reset(my_latch);
+		did = archiver_make_parts(&archiver);
+		take_backup(&archiver);
+		archiver_give_up(&archiver);
+		did |= send_files(&archiver);
+		if (!did && !stop_requested)
+			(void) latch_wait(my_latch, archiver.sending.pid != 0 ? LOOK_MS : IDLE_MS,
+							  WAIT_EVENT_ARCHIVER_MAIN);
+	}
+	archiver_finish(&archiver);
+	_exit(0);
+}

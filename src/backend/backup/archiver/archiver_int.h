@@ -1,0 +1,148 @@
+/*
+ * archiver_int.h
+ *	  Types and functions that the files of archiver/ share.
+ *
+ * src/backend/backup/archiver/archiver_int.h
+ */
+#ifndef ARCHIVER_INT_H
+#define ARCHIVER_INT_H
+
+#include "backup/archiver/archiver.h"
+#include "base/ipc/shmem.h"
+#include "base/port/fs.h"
+#include "replication/history/identity.h"
+#include "storage/pagecache/page.h"
+
+/* Room for the longest name in the folder archive/, with its NUL. */
+#define WAITING_NAME_BYTES 48
+
+/* ---- parts.c ---- */
+typedef struct Parts Parts;
+
+/*
+ * `next_index` is the index of the first entry in the first part.  0 means the oldest entry in the
+ * log.
+ */
+extern Status parts_create(Shm *shm, FileOps *fs, uint64_t next_index, Parts **result);
+extern void parts_destroy(Parts *parts);
+/*
+ * Adds committed entries to the unfinished part, about 4 MiB at most.  Sets *finished if the part
+ * is complete.  Returns RUSD_AGAIN if there are no new entries.  After any other error, the next
+ * call begins the part anew.
+ */
+extern Status parts_step(Parts *parts, bool *finished);
+/*
+ * Looks at the entries that follow the last POINT and belong to the newest term.  Returns the index
+ * of the first of these entries, or 0 if there is none.
+ */
+extern uint64_t parts_unmarked(const Parts *parts);
+/* Finishes the unfinished part with the entries that it has. */
+extern Status parts_finish(Parts *parts);
+/*
+ * Returns true if entries were left out since the previous call, because they were no longer in the
+ * log.
+ */
+extern bool parts_take_gap(Parts *parts);
+/* How many bytes a backup leaves free on the disk of the data, so that the log can still grow. */
+static inline uint64_t
+backup_leaves_free(const Shm *shm)
+{
+	return 4 * shm->layout.wal_segment_bytes;
+}
+
+/*
+ * Writes a backup of the newest state into archive/.  Returns RUSD_SNAPSHOT_ENDED if the applier
+ * needed the pages of the state, and RUSD_AGAIN if this process cannot pin another snapshot at the
+ * moment.  Returns RUSD_NO_ROOM, without having written anything, if the disk has no room for the
+ * backup.
+ */
+extern Status backup_take(PageAccess *access, FileOps *fs);
+typedef struct Waiting
+{
+	char oldest[WAITING_NAME_BYTES];      /* "" if nothing waits */
+	char oldest_part[WAITING_NAME_BYTES]; /* "" if no part waits */
+	uint32_t files;
+	bool has_backup; /* one of the files is a backup */
+	uint64_t bytes;
+	/* The index of the first entry that is in no part yet, or 0 if no part was ever made here. */
+	uint64_t next_index;
+} Waiting;
+
+/* Makes the folder, and removes files that were not finished. */
+extern Status waiting_open(FileOps *fs);
+extern Status waiting_look(FileOps *fs, Waiting *waiting);
+/* Removes a file from the folder, because it was copied or will never be copied. */
+extern Status waiting_remove(FileOps *fs, const char *name);
+/*
+ * Returns the time of this member's last backup in this archive, in ns of the wall clock, or 0 if it
+ * is not known.
+ * Returns BACKUP_IS_WANTED if entries are missing in the archive, so that a new backup must be
+ * taken.
+ */
+#define BACKUP_IS_WANTED 1
+extern uint64_t waiting_backup_time(FileOps *fs);
+extern void waiting_put_backup_time(FileOps *fs, uint64_t wall_ns);
+
+/* ---- sending.c ---- */
+typedef struct Sending
+{
+	pid_t pid; /* of the child that copies, or 0 if there is none */
+	char name[WAITING_NAME_BYTES];
+	uint64_t slow_ns;  /* from then on the copy is slow, by the monotonic clock */
+	uint64_t limit_ns; /* when to give up the copy, by the monotonic clock */
+	uint32_t failures; /* how many copies have failed in a row */
+	uint64_t retry_ns; /* when to try again, by the monotonic clock */
+	bool is_wanted;    /* entries are missing in the archive that the next backup has */
+} Sending;
+
+/*
+ * Begins to copy a file of the folder.  `bytes` is at least its size: a copy that takes far too
+ * long for it counts as failed.  Returns false if no process could be made.
+ */
+extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
+/*
+ * To be called often.  Returns RUSD_AGAIN while the child is still at work, and RUSD_OK if the copy
+ * is safe.  Returns RUSD_IO if the copy has failed.  The reason for the failure is in the server's
+ * log.
+ */
+extern Status sending_look(Sending *sending, uint64_t now_ns);
+static inline bool
+sending_is_slow(const Sending *sending, uint64_t now_ns)
+{
+	return sending->pid != 0 && now_ns >= sending->slow_ns;
+}
+/* Ends the child and all programs that it has started. */
+extern void sending_stop(Sending *sending);
+
+typedef struct Place
+{
+	const char *directory; /* --archive-dir */
+	uint64_t cluster_id;
+	uint64_t member_id;
+	void (*read_identity)(HistoryIdentity *identity);
+	/*
+	 * The time between two backups.  A backup is not stored if the directory has one that was
+	 * stored less than half of this time before the new one was taken, or later.
+	 */
+	uint64_t interval_ns;
+	/*
+	 * Entries are missing in the archive, so only a backup with at least the same index can take
+	 * the place of the new one.
+	 */
+	bool is_wanted;
+	/*
+	 * The number of backups that are kept, or 0 if all are kept.  When an older backup is removed,
+	 * the parts that the kept backups do not need are removed too.
+	 */
+	uint32_t keep;
+	/* How many bytes a backup must leave free if the directory is on the disk of the data. */
+	uint64_t leaves_free;
+} Place;
+
+/*
+ * Does nothing if the directory already has the same part.  Also removes what interrupted copies of
+ * this member have left there.  On failure logs why.
+ */
+extern bool place_copy(const Place *place, const char *path, const char *name);
+
+#endif /* ARCHIVER_INT_H */

@@ -1,0 +1,54 @@
+/*
+ * backup.c
+ *	  Writes a snapshot of a store as a backup file.
+ *
+ * src/backend/backup/restore/backup.c
+ */
+#include "rusd.h"
+
+#include "backup/restore/restore.h"
+#include "base/utils/progress.h"
+#include "etcdformat/bolt/digest.h"
+#include "etcdformat/export/export.h"
+
+Status
+restore_export(const Snapshot *snapshot, FILE *output)
+{
+	uint8_t piece[4096];
+	Arena arena = {0};
+	Export *export = NULL;
+	Digest *digest = digest_begin();
+	Progress progress = progress_begin("writing the backup", 0);
+	uint64_t left = 0;
+	Status status;
+
+	if (digest == NULL)
+		return RUSD_NO_MEMORY;
+	status = export_create(snapshot, &arena, &export);
+	while (status == RUSD_OK && (status = export_measure(export, &left)) == RUSD_AGAIN)
+		status = RUSD_OK;
+	progress.all = left;
+	while (left > 0 && (status == RUSD_OK || status == RUSD_AGAIN))
+	{
+		size_t length;
+
+		status = export_pull(export, piece, Min(left, sizeof(piece)), &length);
+		if (status != RUSD_OK)
+			continue;
+		digest_add(digest, piece, length);
+		if ((left - length) >> 20 != left >> 20)
+			progress_show(&progress, progress.all - left);
+		left -= length;
+		if (fwrite(piece, length, 1, output) != 1)
+			status = fs_status(-errno);
+	}
+	progress_end(&progress);
+	digest_end(digest, piece);
+	if (status == RUSD_OK &&
+		(fwrite(piece, BOLT_DIGEST_BYTES, 1, output) != 1 || fflush(output) != 0))
+		status = fs_status(-errno);
+	if (export != NULL)
+		export_end(export);
+	arena_destroy(&arena);
+	return status;
+}

@@ -1,0 +1,584 @@
+/*
+ * commands.c
+ *	  Programs of their own that rusdctl calls: rusd --restore, --changes, --hashkv and --export.
+ *
+ * src/backend/backup/restore/commands.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <grp.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "backup/restore/commands.h"
+#include "backup/restore/restore.h"
+#include "backup/restore/spill.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/process.h"
+#include "base/ipc/slot.h"
+#include "base/port/clock.h"
+#include "base/port/largestatic.h"
+#include "base/port/scratch.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/sizing.h"
+#include "replication/raft/raft.h"
+#include "storage/applier/applier.h"
+#include "storage/btree/btree.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/pagecache/page.h"
+#include "storage/store/store.h"
+#include "storage/wal/segment.h"
+
+/* ==== --restore and --changes ==== */
+
+/*
+ * rusdctl calls it, as initdb calls postgres.  So the program that will run on a directory also
+ * makes it, and rusdctl needs no copy of the store.
+ *
+ * The restore makes all files in a folder inside the folder "member", because that may be a mount
+ * point.  Then it moves the finished files up.  RUSD_VERSION comes last, because no node starts
+ * without it.  If a restore is killed, or fails while it moves the files, its folder stays.  No node
+ * starts on such a directory either, and the next restore replaces what is there.
+ */
+
+static bool
+is_lost_and_found(void *arg, int folder, const char *name)
+{
+	(void) arg;
+	(void) folder;
+	return strcmp(name, "lost+found") == 0;
+}
+
+static bool
+is_empty_folder(void *arg, int folder, const char *name)
+{
+	return is_lost_and_found(arg, folder, name) || fs_each(folder, name, is_lost_and_found, arg);
+}
+
+static bool
+restore_exists(const char *folder, const char *name)
+{
+	char path[PATH_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
+	return access(path, F_OK) == 0;
+}
+
+/*
+ * The folder "member" may be there.  The file system makes lost+found in it.  Images for etcd make
+ * folders before the first start, or disks are mounted there: without files in them they are no
+ * data.  What a killed restore has left is replaced.  A folder that cannot be read may hold a
+ * member, so it is not free.
+ */
+static bool
+restore_is_free(const char *data_dir, const char *member)
+{
+	if (restore_exists(data_dir, VERSION_FILE_NAME) || restore_exists(data_dir, CONTROL_FILE))
+	{
+		log_error("the data directory is not empty: it has data from an earlier version of rusd "
+				  "outside directory \"member\"; empty it or restore elsewhere",
+				  LOG_TEXT("path", data_dir));
+		return false;
+	}
+	if (!restore_exists(data_dir, MEMBER_FOLDER) ||
+		fs_each(AT_FDCWD, member, is_empty_folder, NULL) ||
+		(restore_exists(member, DATADIR_RESTORING) && !restore_exists(member, VERSION_FILE_NAME)))
+		return true;
+	log_error("the data directory is not empty", LOG_TEXT("path", data_dir),
+			  LOG_TEXT("file", MEMBER_FOLDER));
+	return false;
+}
+
+static int
+restore_open_folder(const char *path)
+{
+	int directory;
+
+	if (!directory_make(path))
+		return -1;
+	directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (directory >= 0 && flock(directory, LOCK_EX | LOCK_NB) == 0 && directory_clear(path))
+		return directory;
+	if (errno == EWOULDBLOCK)
+		log_error("another restore into this directory is in progress", LOG_TEXT("path", path));
+	else
+		log_error("could not prepare a directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	if (directory >= 0)
+		close(directory);
+	return -1;
+}
+
+static bool
+restore_fill_directory(const char *folder, RestorePlan *plan, ControlRecord *control)
+{
+	InitialCluster *cluster = LARGE_STATIC(InitialCluster);
+	char message[512] = "";
+	FileOps *fs;
+	Status status;
+
+	if (config_initial_cluster(cluster) != RUSD_OK)
+		return false;
+	founders_make(cluster, &plan->founding);
+	/*
+	 * If the new cluster had the id of the old one, their archives would get mixed up, because both
+	 * have entries with the same indexes.
+	 */
+	if (plan->archive != NULL && plan->archive->cluster_id == plan->founding.cluster_id)
+	{
+		log_error("the new cluster would have the same ID as the old one, so their archives would "
+				  "collide: use a different --initial-cluster-token",
+				  LOG_ID("cluster-id", plan->founding.cluster_id));
+		return false;
+	}
+	fs = fs_os_open(folder);
+	if (fs == NULL)
+	{
+		log_error("could not open a directory", LOG_TEXT("path", folder), LOG_ERRNO(errno));
+		return false;
+	}
+	plan->scratch = folder;
+	status = restore_member(fs, plan, message, sizeof(message));
+	plan->scratch = NULL;
+	if (status == RUSD_OK && (status = control_read(fs, control)) != RUSD_OK)
+		(void) snprintf(message, sizeof(message), "could not read the control record back");
+	fs_os_close(fs);
+	if (status != RUSD_OK)
+		log_error("could not restore the data", LOG_TEXT("error", message));
+	return status == RUSD_OK;
+}
+
+/*
+ * Removes the folder of the restore, and returns true if it is gone.
+ *
+ * A restore that has failed can be run again.  So the member does not stay complete when only its
+ * log could not be moved to --wal-dir.  If files have been moved up, the folder stays beside them,
+ * empty.  It tells the next start that they are no member, and the next restore that it may replace
+ * them.
+ */
+static bool
+restore_end_process(const char *member, const char *folder, int restored, bool good)
+{
+	if (!good)
+		(void) unlinkat(restored, "../" VERSION_FILE_NAME, 0);
+	return directory_clear(folder) && (good || fs_each(AT_FDCWD, member, is_empty_folder, NULL)) &&
+		   rmdir(folder) == 0;
+}
+
+static void
+report_restored(const char *path, const ControlRecord *control)
+{
+	uint64_t bytes = control->root.pages_used * PAGE_BYTES;
+
+	log_info("restored the data", LOG_TEXT("path", path), LOG_TEXT("data-dir", config.data_dir),
+			 LOG_ID("cluster-id", control->cluster_id), LOG_ID("member-id", control->member_id),
+			 LOG_INTEGER("revision", control->root.revision), LOG_UNSIGNED("size-bytes", bytes));
+	if ((control->root.alarms & (ROOT_ALARM_NOSPACE | ROOT_ALARM_CORRUPT)) != 0)
+		log_warn("the restored data has an active alarm: see rusdctl alarm list");
+	if (bytes > config_quota())
+		log_warn("the restored data exceeds the default quota: start all members with a "
+				 "--quota-backend-bytes above its size, or they will refuse writes",
+				 LOG_UNSIGNED("size-bytes", bytes), LOG_UNSIGNED("quota-bytes", config_quota()));
+}
+
+static bool
+restore(const char *path, RestorePlan *plan)
+{
+	char member[PATH_MAX - sizeof("/" DATADIR_RESTORING)];
+	char folder[PATH_MAX];
+	bool was_there = access(config.data_dir, F_OK) == 0;
+	bool had_member = restore_exists(config.data_dir, MEMBER_FOLDER);
+	ControlRecord control;
+	int directory;
+	bool good;
+
+	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, config.data_dir);
+	(void) snprintf(folder, sizeof(folder), "%s/" DATADIR_RESTORING, member);
+	if (!restore_is_free(config.data_dir, member) ||
+		(*config.wal_dir != '\0' && !waldir_is_free(config.wal_dir)))
+		return false;
+	directory = restore_open_folder(folder);
+	if (directory < 0)
+		return false;
+	log_info("restoring data", LOG_TEXT("path", path), LOG_TEXT("data-dir", config.data_dir),
+			 LOG_TEXT("wal-dir", config.wal_dir));
+	good = restore_fill_directory(folder, plan, &control);
+	/*
+	 * When staging_move_in() has returned, the member is complete.  If the process is killed while
+	 * it moves the log, the next start completes the move.
+	 */
+	good =
+		good && staging_move_in(member, DATADIR_RESTORING) && waldir_place(member, config.wal_dir);
+	if (good)
+		report_restored(path, &control);
+	/* What was not there before goes again if it is empty. */
+	if (restore_end_process(member, folder, directory, good) && !good && !had_member &&
+		rmdir(member) == 0 && !was_there)
+		(void) rmdir(config.data_dir);
+	close(directory);
+	return good;
+}
+
+static bool
+open_source(const char *path, const char *directory, RestoreTarget target, RestorePlan *plan)
+{
+	static Archive archive;
+	uint64_t index;
+	uint64_t cluster_id;
+	Status status = bolt_open(plan->file, path);
+
+	if (status != RUSD_OK)
+	{
+		log_error("could not read the data", LOG_TEXT("path", path),
+				  LOG_TEXT("error", plan->file->message));
+		return false;
+	}
+	if (directory[0] == '\0')
+		return true;
+	plan->archive = &archive;
+	if (!restore_place(plan->file, &index, &cluster_id))
+	{
+		log_error("the archive cannot be used with this snapshot: snapshots from etcd or an older "
+				  "rusd do not record their Raft log position",
+				  LOG_TEXT("path", path));
+		return false;
+	}
+	if (cluster_id == 0)
+	{
+		log_error("the archive cannot be used with a backup that was salvaged with data loss",
+				  LOG_TEXT("path", path));
+		return false;
+	}
+	status = archive_open(&archive, directory, target);
+	if (status == RUSD_OK)
+		status = archive_check(&archive, index, cluster_id);
+	if (status != RUSD_OK)
+		log_error("the archive cannot be used", LOG_TEXT("error", archive.message));
+	return status == RUSD_OK;
+}
+
+static bool
+begin_log(const char *process)
+{
+	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
+		return false;
+	log_set_process(process);
+	return true;
+}
+
+int
+restore_main(int argc, char **argv)
+{
+	BoltFile file;
+	RestorePlan plan = {.file = &file};
+	RestoreTarget target;
+	int exit_status;
+
+	if (argc < 8)
+	{
+		(void) fprintf(stderr, "rusd --restore is called by rusdctl snapshot restore\n");
+		return 2;
+	}
+	exit_status = config_parse(argc - 7, argv + 7);
+	if (exit_status >= 0)
+		return exit_status;
+	if (!begin_log("restore"))
+		return 1;
+	plan.log_path = argv[3][0] != '\0' ? argv[3] : NULL;
+	plan.bump = strtoull(argv[4], NULL, 10);
+	plan.segment_bytes = sizing_segment_bytes();
+	target = (RestoreTarget){.revision = strtoll(argv[6], NULL, 10),
+							 .wall_ms = strtoull(argv[7], NULL, 10)};
+	if (!open_source(argv[2], argv[5], target, &plan))
+		return 1;
+	return restore(argv[2], &plan) ? 0 : 1;
+}
+
+int
+changes_main(int argc, char **argv)
+{
+	char *defaults[] = {argv[0], (char[]){"--log-format=console"}, NULL};
+	char message[512];
+	BoltFile file;
+	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
+
+	if (argc != 5)
+	{
+		(void) fprintf(stderr, "rusd --changes is called by rusdctl snapshot changes\n");
+		return 2;
+	}
+	if (config_parse(2, defaults) >= 0 || !begin_log("changes"))
+		return 1;
+	plan.segment_bytes = sizing_segment_bytes();
+	if (!open_source(argv[2], argv[3], (RestoreTarget){.revision = 0}, &plan))
+		return 1;
+	if (restore_print_changes(&plan, strtoll(argv[4], NULL, 10), stdout, message,
+							  sizeof(message)) == RUSD_OK &&
+		fflush(stdout) == 0 && !ferror(stdout))
+		return 0;
+	if (ferror(stdout))
+		snprintf(message, sizeof(message), "could not write to standard output");
+	log_error("could not list key changes", LOG_TEXT("error", message));
+	return 1;
+}
+
+/* ==== --hashkv and --export ==== */
+
+/*
+ * rusdctl calls it, because only the server's own code knows how keys are stored and hashed.  The
+ * data are a file of etcd's, the directory of a stopped member of etcd, or that of a stopped member
+ * of rusd.
+ *
+ * To read a stopped member of rusd, this process recovers it and does the work of its applier and
+ * pager.  It writes no checkpoint.  So the directory is left as after any start: recovered, and
+ * with the same data.
+ */
+
+/* ---- a file of etcd's ---- */
+
+static Status
+hash_file(const char *path, const char *log_path, int64_t revision, RestoredHash *hash,
+		  char *message, size_t message_size)
+{
+	BoltFile file;
+	RestorePlan plan = {.file = &file,
+						.scratch = scratch_directory(),
+						.segment_bytes = sizing_segment_bytes(),
+						.log_path = log_path[0] != '\0' ? log_path : NULL};
+	Status status = bolt_open(&file, path);
+
+	if (status != RUSD_OK)
+	{
+		(void) snprintf(message, message_size, "%s: %s", path, file.message);
+		return status;
+	}
+	status = restore_hash(&plan, revision, hash, message, message_size);
+	bolt_close(&file);
+	return status;
+}
+
+/* ---- a member of rusd ---- */
+
+/* Recovery writes files.  If root owned them, the member could not start again. */
+static bool
+become_owner(const char *data_dir)
+{
+	char member[PATH_MAX];
+	struct stat about;
+
+	/* The data directory itself may be a volume that belongs to root. */
+	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, data_dir);
+	if (geteuid() != 0 || (stat(member, &about) != 0 && stat(data_dir, &about) != 0) ||
+		about.st_uid == 0)
+		return true;
+	return setgroups(1, &about.st_gid) == 0 && setgid(about.st_gid) == 0 &&
+		   setuid(about.st_uid) == 0;
+}
+
+static Status
+hashkv_read_page(PageAccess *access)
+{
+	(void) pager_step(access->arg);
+	return RUSD_OK;
+}
+
+/* What to do with the state of a stopped member. */
+typedef struct MemberJob
+{
+	bool is_export;
+	int64_t revision; /* to hash */
+	RestoredHash *hash;
+} MemberJob;
+
+static Status
+run_member_job(PageAccess *access, const MemberJob *job)
+{
+	Snapshot snapshot;
+	Status status = snapshot_pin(access, &snapshot);
+
+	if (status != RUSD_OK)
+		return status;
+	status = job->is_export ? restore_export(&snapshot, stdout)
+							: restore_hash_snapshot(&snapshot, job->revision, job->hash);
+	snapshot_unpin(&snapshot);
+	return status;
+}
+
+/*
+ * A member learns of a commit after the client does.  Like --force-new-cluster, an export therefore
+ * takes the whole Raft log, so that it loses no acknowledged write that this member has stored.
+ */
+static Status
+check_exported_member(const Shm *shm, char *message, size_t message_size)
+{
+	const NodeRecovered *found = shm->recovered;
+
+	if (!node_may_stand_alone(shm, my_fs, message, message_size))
+		return RUSD_INVALID;
+	if (found->last_index == 0)
+	{
+		(void) snprintf(message, message_size,
+						"this member has never received data from its cluster: use another member");
+		return RUSD_NOT_FOUND;
+	}
+	if (!wal_is_only_voter(found))
+		log_warn("other members may have newer data: use the one with the highest last-term, "
+				 "then last-index; entries after commit-index are included",
+				 LOG_TEXT("data-dir", config.data_dir),
+				 LOG_UNSIGNED("last-term", term_untagged(found->last_term)),
+				 LOG_UNSIGNED("last-index", found->last_index),
+				 LOG_UNSIGNED("commit-index", found->hard_state.commit_index));
+	return RUSD_OK;
+}
+
+/*
+ * Returns false if an entry waits for free pages.  Only a checkpoint would bring some, and
+ * there is none here.
+ */
+static bool
+has_applied_all(const ShmPositions *positions)
+{
+	return atomic_load(&positions->applied_position) >= positions_committed(positions);
+}
+
+/* Applies the log entries that came after the checkpoint, then runs the job. */
+static Status
+replay_member(Shm *shm, Pager *pager, const MemberJob *job, char *message, size_t message_size)
+{
+	PageAccess access = {.shm = shm,
+						 .area = shm->areas[PROC_APPLIER],
+						 .slot = PROC_APPLIER,
+						 .wait = hashkv_read_page,
+						 .arg = pager};
+	Applier *applier;
+	Status status = applier_create(shm, my_fs, &clock_os, access, -1, &applier);
+
+	if (status != RUSD_OK)
+		return status;
+	while ((status = applier_step(applier)) == RUSD_OK)
+		;
+	if (status == RUSD_AGAIN && !has_applied_all(shm->positions))
+	{
+		(void) snprintf(message, message_size,
+						"not enough memory to replay the WAL: start the member, stop it with "
+						"SIGTERM, and run this command again");
+		status = RUSD_NO_MEMORY;
+	}
+	else if (status == RUSD_AGAIN)
+		status = run_member_job(&access, job);
+	applier_destroy(applier);
+	return status;
+}
+
+static Status
+read_member(const MemberJob *job, char *message, size_t message_size)
+{
+	ShmLayout layout = {.frame_count = 0};
+	Pager *pager = NULL;
+	Shm *shm;
+	Status status;
+
+	(void) snprintf(message, message_size, "the directory cannot be used");
+	if (!become_owner(config.data_dir) || !datadir_open(config.data_dir) ||
+		!waldir_place(my_folder, ""))
+		return RUSD_INVALID;
+	my_fs = fs_os_open(my_folder);
+	if (my_fs == NULL || !sizing_layout(&layout))
+		return RUSD_INVALID;
+	/*
+	 * No checkpointer runs here, so the memory of a frame is never freed.  Therefore buffer_count
+	 * allows memory for all frames.
+	 */
+	layout.buffer_count = layout.frame_count;
+	status = shm_create(&layout, false, &shm);
+	if (status != RUSD_OK)
+		return status;
+	shm->fs = my_fs;
+	spill_begin((Bytes){0});
+	/* Without a temporary file, the changes since the last checkpoint must fit into memory. */
+	(void) spill_frames(shm, scratch_directory());
+	message[0] = '\0';
+	status = node_start(shm, my_fs, NULL, message, message_size);
+	if (status == RUSD_OK && job->is_export)
+		status = check_exported_member(shm, message, message_size);
+	/* In a running node raft marks the last batch as committed, but raft does not run here. */
+	if (status == RUSD_OK && (job->is_export || wal_is_only_voter(shm->recovered)))
+		atomic_store(&shm->positions->committed_by_flush, shm->recovered->log_end);
+	for (uint32_t slot = 0; slot < PROC_ESSENTIAL_COUNT; slot++)
+		slot_occupy(shm, slot);
+	if (status == RUSD_OK)
+		status = pager_create(shm, my_fs, tree_page_is_sane, &pager);
+	if (status == RUSD_OK)
+		status = replay_member(shm, pager, job, message, message_size);
+	spill_end();
+	pager_destroy(pager);
+	shm_destroy(shm);
+	return status;
+}
+
+/* ---- the program ---- */
+
+int
+hashkv_main(int argc, char **argv)
+{
+	char message[512] = "";
+	RestoredHash hash;
+	int64_t revision;
+	int exit_status;
+	Status status;
+
+	if (argc < 5)
+	{
+		(void) fprintf(stderr, "rusd --hashkv is called by rusdctl hashkv\n");
+		return 2;
+	}
+	exit_status = config_parse(argc - 4, argv + 4);
+	if (exit_status >= 0)
+		return exit_status;
+	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
+		return 1;
+	log_set_process("hashkv");
+	revision = strtoll(argv[4], NULL, 10);
+	status = argv[2][0] != '\0'
+				 ? hash_file(argv[2], argv[3], revision, &hash, message, sizeof(message))
+				 : read_member(&(MemberJob){.revision = revision, .hash = &hash}, message,
+							   sizeof(message));
+	datadir_close();
+	if (status != RUSD_OK)
+	{
+		log_error("could not hash the data",
+				  LOG_TEXT("error", message[0] != '\0' ? message : status_text(status)));
+		return 1;
+	}
+	(void) printf("%" PRIu32 " %" PRId64 " %" PRId64 "\n", hash.hash, hash.revision,
+				  hash.compact_revision);
+	return fflush(stdout) == 0 ? 0 : 1;
+}
+
+int
+export_main(int argc, char **argv)
+{
+	char message[512] = "";
+	int exit_status = config_parse(argc - 1, argv + 1);
+	Status status;
+
+	if (exit_status >= 0)
+		return exit_status;
+	if (!config_is_set("data-dir"))
+	{
+		(void) fprintf(stderr, "rusd --export is called by rusdctl snapshot save --data-dir\n");
+		return 2;
+	}
+	if (!begin_log("export"))
+		return 1;
+	status = read_member(&(MemberJob){.is_export = true}, message, sizeof(message));
+	datadir_close();
+	if (status != RUSD_OK)
+		log_error("could not export the data", LOG_TEXT("data-dir", config.data_dir),
+				  LOG_TEXT("error", message[0] != '\0' ? message : status_text(status)));
+	return status == RUSD_OK ? 0 : 1;
+}

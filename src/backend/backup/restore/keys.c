@@ -1,0 +1,129 @@
+/*
+ * keys.c
+ *	  Imports the key versions of an etcd database, which are in revision order.
+ *
+ * Versions before the last finished compaction need no history, so they are sorted by key first.
+ * That fills the leaves of the key index, and writes each of them once.
+ *
+ * src/backend/backup/restore/keys.c
+ */
+#include "rusd.h"
+
+#include <sys/mman.h>
+
+#include "backup/restore/sort.h"
+#include "base/port/scratch.h"
+#include "base/utils/log.h"
+#include "base/utils/progress.h"
+#include "etcdformat/bolt/record.h"
+#include "restore_int.h"
+
+#define PROGRESS_VERSIONS 4096
+#define SORT_RUN_BYTES ((size_t) 24 << 20)
+
+typedef struct KeyImport
+{
+	Restore *restore;
+	VersionSort *sort;   /* NULL once the compacted versions are in the store */
+	SchemaRevision last; /* of the previous version in the file */
+	Progress progress;
+	uint64_t versions;
+	uint64_t bytes;
+} KeyImport;
+
+static Status
+keys_store(void *arg, const ImportedVersion *version)
+{
+	KeyImport *import = arg;
+
+	import->bytes += version->key.length + version->value.length;
+	if (++import->versions % PROGRESS_VERSIONS == 0)
+		progress_show(&import->progress, import->bytes);
+	if (import->sort != NULL && version->is_tombstone)
+		return RUSD_OK;
+	return store_import_version(import->restore->store, version);
+}
+
+static Status
+keys_store_sorted(KeyImport *import)
+{
+	Status status =
+		import->sort == NULL ? RUSD_OK : version_sort_finish(import->sort, keys_store, import);
+
+	version_sort_destroy(import->sort);
+	import->sort = NULL;
+	return status;
+}
+
+static Status
+keys_add(KeyImport *import, Bytes name, Bytes value)
+{
+	Restore *restore = import->restore;
+	SchemaRevision revision;
+	RecordKeyValue record;
+	ImportedVersion version;
+	Status status;
+
+	if (!schema_take_revision(name, &revision) || revision.main >= INT64_MAX)
+		return restore_fail(restore, RUSD_DAMAGED, "a key has no revision");
+	if (record_key_value(value, &record) != RUSD_OK)
+		return restore_fail(restore, RUSD_DAMAGED, "the key of revision %" PRIu64 " is corrupt",
+							revision.main);
+	/* etcdutl raises the revision by writing an empty record. */
+	if (record.key.length == 0)
+	{
+		store_import_revision(restore->store, (int64_t) revision.main);
+		return RUSD_OK;
+	}
+	/* The same revision may stand there twice only if one of the two is a deletion. */
+	if (revision.sub > UINT32_MAX ||
+		(revision.main == import->last.main && revision.sub == import->last.sub))
+		return restore_fail(restore, RUSD_DAMAGED, "two keys have the revision %" PRIu64,
+							revision.main);
+	import->last = revision;
+	version = (ImportedVersion){.main = (int64_t) revision.main,
+								.sub = revision.sub,
+								.is_tombstone = revision.is_tombstone,
+								.key = record.key,
+								.record = {.create_revision = record.create_revision,
+										   .version = record.version,
+										   .lease = record.lease},
+								.value = record.value};
+	if (import->sort != NULL && version.main < store_compaction_finished(restore->store))
+		return version_sort_add(import->sort, &version);
+	status = keys_store_sorted(import);
+	return status == RUSD_OK ? keys_store(import, &version) : status;
+}
+
+Status
+restore_keys(Restore *restore)
+{
+	const RestorePlan *plan = restore->plan;
+	KeyImport import = {.restore = restore,
+						.progress = progress_begin("reading keys", plan->file->bytes.length)};
+	int file = plan->scratch != NULL ? scratch_file(plan->scratch) : -1;
+	uint64_t lost = 0;
+	BoltCursor cursor;
+	Status status;
+
+	/* restore_begin_memory() has warned if large data gets no temporary file. */
+	if (file < 0)
+		file = memfd_create("rusd-sort", MFD_CLOEXEC);
+	if (file < 0 || (import.sort = version_sort_create(
+						 file, Min(SORT_RUN_BYTES, plan->file->bytes.length))) == NULL)
+		return RUSD_NO_MEMORY;
+	status = bolt_first_of(&cursor, plan->file, schema_bucket_names[SCHEMA_KEY]);
+	while (status == RUSD_OK && (status = keys_add(&import, cursor.key, cursor.value)) == RUSD_OK)
+		status = bolt_next(&cursor);
+	if (status == RUSD_END)
+		status = keys_store_sorted(&import);
+	version_sort_destroy(import.sort);
+	progress_end(&import.progress);
+	if (status == RUSD_OK)
+		status = store_import_attachments(restore->store, &lost);
+	if (lost > 0)
+		log_warn(
+			"some keys refer to leases that are not in the file: restoring them without a lease",
+			LOG_UNSIGNED("keys", lost));
+	return status;
+}

@@ -1,0 +1,636 @@
+/*
+ * log.c
+ *	  Applies entries without writing a log, among them those of the log behind a file: that of a member
+ *	  of etcd, or the archived log behind a backup.
+ *
+ * src/backend/backup/restore/log.c
+ */
+#include "rusd.h"
+
+#include <stdarg.h>
+
+#include "api/services/logged.h"
+#include "base/utils/log.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/bolt/schema.h"
+#include "restore_int.h"
+#include "storage/store/import.h"
+
+/* ==== entries ==== */
+
+/* Other members do not need these entries: they get the state, which already has the effects. */
+
+Status
+restore_fail(const Restore *restore, Status status, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(restore->message, restore->message_size, format, arguments);
+	va_end(arguments);
+	return status;
+}
+
+Status
+restore_entry(Restore *restore, uint32_t kind, Bytes payload, Status *verdict)
+{
+	ApplyResult result;
+	uint64_t needed;
+	Status status = entry_check(kind, payload.data, payload.length);
+
+	if (status == RUSD_OK)
+		status = store_pages_needed(restore->store, kind, payload.data, payload.length, &needed);
+	if (status == RUSD_OK && needed > store_pages_free(restore->store))
+		status = RUSD_NO_MEMORY;
+	if (status == RUSD_OK)
+		status = store_apply(restore->store, kind, ++restore->index, BOOTSTRAP_TERM, payload.data,
+							 payload.length, &result);
+	*verdict = status == RUSD_OK ? result.status : status;
+	return status;
+}
+
+Status
+restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings, uint32_t count,
+			  Status *verdict)
+{
+	size_t length = sizeof(EntryHeader) + body.length;
+	uint8_t *payload;
+	uint8_t *end;
+	Status status;
+
+	for (uint32_t i = 0; i < count; i++)
+		length += strings[i].length;
+	payload = calloc(1, AlignUp(length, 8));
+	if (payload == NULL)
+		return RUSD_NO_MEMORY;
+	end = (uint8_t *) memcpy(payload + sizeof(EntryHeader), body.data, body.length) + body.length;
+	for (uint32_t i = 0; i < count; i++)
+	{
+		if (strings[i].length > 0)
+			memcpy(end, strings[i].data, strings[i].length);
+		end += strings[i].length;
+	}
+	status = restore_entry(restore, kind, (Bytes){payload, length}, verdict);
+	free(payload);
+	return status;
+}
+
+/* ==== the log of a member of etcd ==== */
+
+/*
+ * etcd writes its database ten times a second.  A member that was killed has the last changes only
+ * in its log, and applies them when it starts again.  This file applies them too, by the store's
+ * own code, so that no acknowledged write is missing.
+ *
+ * Only committed entries count.  If the member is the only voter, its whole log is committed.  With
+ * other voters its hard state tells how far the log was committed at least.  Only a majority knows
+ * whether later entries were committed.  If one of these changes data, nothing is restored, because
+ * it may be wrong to apply that change, and also to leave it out.
+ *
+ * Changes of members have no effect here, because the new cluster has members of its own.  They
+ * only tell who the voters are.
+ */
+
+#define VOTERS_MAX 64
+/*
+ * Advice to the user if the log cannot be read.  When etcd starts, it writes everything from the
+ * log into its database, and then the log is not needed.
+ */
+#define START_AGAIN                                                                                \
+	"restart etcd on this directory, put any key, stop it with SIGTERM, and try again"
+
+typedef struct Voters
+{
+	uint64_t ids[VOTERS_MAX];
+	uint32_t count;
+} Voters;
+
+/* ---- who votes ---- */
+
+static bool
+is_voter(const Voters *voters, uint64_t id)
+{
+	for (uint32_t i = 0; i < voters->count; i++)
+	{
+		if (voters->ids[i] == id)
+			return true;
+	}
+	return false;
+}
+
+static Status
+add_voter(const Restore *restore, Voters *voters, uint64_t id)
+{
+	if (is_voter(voters, id))
+		return RUSD_OK;
+	if (voters->count == VOTERS_MAX)
+		return restore_fail(restore, RUSD_INVALID, "the cluster has more than %d members",
+							VOTERS_MAX);
+	voters->ids[voters->count++] = id;
+	return RUSD_OK;
+}
+
+/*
+ * Finds the voters in raft's last change of members, in JSON: "voters":[1,2,3].  There are none in a
+ * database of etcd 3.4.
+ */
+static Status
+find_voters_of_raft(const Restore *restore, Voters *voters)
+{
+	static const char name[] = "\"voters\":[";
+	Status status;
+	const char *at;
+	const char *end;
+	Bytes value;
+
+	status = bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META],
+					   SCHEMA_META_CONF_STATE, &value);
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	at = memmem(value.data, value.length, name, sizeof(name) - 1);
+	if (at == NULL)
+		return RUSD_OK;
+	end = (const char *) value.data + value.length;
+	at += sizeof(name) - 1;
+	while (status == RUSD_OK && at < end && *at != ']')
+	{
+		uint64_t id = 0;
+
+		if (*at < '0' || *at > '9')
+			return RUSD_OK;
+		for (; at < end && *at >= '0' && *at <= '9'; at++)
+			id = 10 * id + (uint64_t) (*at - '0');
+		status = add_voter(restore, voters, id);
+		if (at < end && *at == ',')
+			at++;
+	}
+	return status;
+}
+
+/*
+ * The records of the members tell who they are.  A learner counts as a voter if raft knows it as one:
+ * etcd 3.5.1 to 3.5.19 does not write in its record that it was promoted.  What raft knows is not
+ * enough by itself, because `etcdutl snapshot restore` may leave the voters of the old cluster there.
+ * No name can look like the key "isLearner", because JSON writes a quote within a name as \".
+ *
+ * If the database does not list the member that wrote the log, the log belongs to another database.
+ */
+static Status
+find_voters(const Restore *restore, Voters *voters)
+{
+	static const char learner[] = "\"isLearner\":true";
+	Voters promoted = {.count = 0};
+	bool has_members = false;
+	bool has_own = false;
+	BoltCursor cursor;
+	Status status = find_voters_of_raft(restore, &promoted);
+
+	if (status == RUSD_OK)
+		status = bolt_first_of(&cursor, restore->plan->file, schema_bucket_names[SCHEMA_MEMBERS]);
+
+	while (status == RUSD_OK)
+	{
+		char text[17] = "";
+		uint64_t id;
+
+		memcpy(text, cursor.key.data, Min(cursor.key.length, sizeof(text) - 1));
+		id = strtoull(text, NULL, 16);
+		has_members = true;
+		has_own |= id == restore->log.member_id;
+		if (memmem(cursor.value.data, cursor.value.length, learner, sizeof(learner) - 1) == NULL ||
+			is_voter(&promoted, id))
+			status = add_voter(restore, voters, id);
+		if (status == RUSD_OK)
+			status = bolt_next(&cursor);
+	}
+	if (status != RUSD_END)
+		return status;
+	if (has_members && !has_own)
+		return restore_fail(restore, RUSD_INVALID,
+							"the WAL belongs to member %" PRIx64
+							", which is not in the database: specify the matching WAL.  If this is "
+							"the right one, " START_AGAIN,
+							restore->log.member_id);
+	return RUSD_OK;
+}
+
+/* `change` is a raftpb.ConfChange with the fields ID, type and node_id. */
+static Status
+change_voters(const Restore *restore, Voters *voters, Bytes change)
+{
+	uint64_t numbers[4] = {0};
+	RecordField field;
+	Status status;
+
+	while ((status = record_next(&change, &field)) == RUSD_OK)
+	{
+		if (field.number < lengthof(numbers))
+			numbers[field.number] = field.value;
+	}
+	if (status != RUSD_END)
+		return restore_fail(restore, RUSD_DAMAGED, "a membership change is corrupt");
+	if (numbers[2] == ETCD_ADD_VOTER)
+		return add_voter(restore, voters, numbers[3]);
+	if (numbers[2] == ETCD_REMOVE)
+		for (uint32_t i = 0; i < voters->count; i++)
+			if (voters->ids[i] == numbers[3])
+				voters->ids[i--] = voters->ids[--voters->count];
+	return RUSD_OK;
+}
+
+/* ---- entries ---- */
+
+static Status
+apply_request(Restore *restore, const EtcdEntry *entry)
+{
+	Arena arena = {0};
+	LoggedEntry logged;
+	Snapshot snapshot;
+	Status verdict;
+	uint32_t field;
+	Status status;
+
+	store_import_snapshot(restore->store, &snapshot);
+	status = logged_translate(&snapshot, entry->data, &arena, &logged, &field);
+	if (status == RUSD_INVALID)
+		(void) restore_fail(restore, status,
+							"WAL entry %" PRIu64 " is an unsupported request (field %" PRIu32
+							"): " START_AGAIN,
+							entry->index, field);
+	/* `verdict` does not matter: what etcd refused, the store refuses again. */
+	if (status == RUSD_OK && logged.kind != ENTRY_EMPTY)
+		status = restore_apply(restore, logged.kind, logged.body, logged.strings,
+							   lengthof(logged.strings), &verdict);
+	arena_destroy(&arena);
+	return status;
+}
+
+static Status
+apply_entry(Restore *restore, Voters *voters, const EtcdEntry *entry)
+{
+	switch (entry->kind)
+	{
+		case ETCD_ENTRY_NORMAL:
+			return apply_request(restore, entry);
+		case ETCD_ENTRY_MEMBER:
+			return change_voters(restore, voters, entry->data);
+		default:
+			return restore_fail(restore, RUSD_INVALID,
+								"WAL entry %" PRIu64 " has an unsupported type (%" PRIu32
+								"): " START_AGAIN,
+								entry->index, entry->kind);
+	}
+}
+
+/* The caller has chosen this Raft log as a leader would be elected, so all of it counts. */
+static Status
+apply_whole_log(Restore *restore)
+{
+	const EtcdLog *log = &restore->log;
+	Status status = RUSD_OK;
+
+	for (size_t i = 0; i < log->count && status == RUSD_OK; i++)
+		if (log->entries[i].kind == ETCD_ENTRY_NORMAL &&
+			log->entries[i].index <= restore->plan->log_end)
+			status = apply_request(restore, &log->entries[i]);
+	return status;
+}
+
+Status
+restore_log(Restore *restore)
+{
+	const EtcdLog *log = &restore->log;
+	Voters voters = {.count = 0};
+	size_t applied = 0;
+	Status status;
+
+	if (restore->plan->log_path == NULL)
+		return RUSD_OK;
+	if (restore->plan->log_end != 0)
+		return apply_whole_log(restore);
+	status = find_voters(restore, &voters);
+	for (size_t i = 0; i < log->count && status == RUSD_OK; i++)
+	{
+		const EtcdEntry *entry = &log->entries[i];
+
+		/* Everything in the log of an only voter is committed. */
+		if ((voters.count == 1 && voters.ids[0] == log->member_id) ||
+			entry->index <= log->committed)
+		{
+			status = apply_entry(restore, &voters, entry);
+			applied++;
+		}
+		else if (entry->kind == ETCD_ENTRY_NORMAL && logged_changes_data(entry->data))
+			return restore_fail(
+				restore, RUSD_INVALID,
+				"WAL entries from %" PRIu64
+				" on may or may not be committed: restart all members, stop them with SIGTERM, and "
+				"import again.  If the other members are lost, start etcd with --force-new-cluster "
+				"on a copy of this directory, stop it, and import the copy",
+				entry->index);
+	}
+	if (status == RUSD_OK && applied > 0)
+		log_info("applied WAL entries missing from the database", LOG_UNSIGNED("entries", applied),
+				 LOG_UNSIGNED("last-index", log->applied + applied));
+	return status;
+}
+
+/* ---- opening ---- */
+
+Status
+restore_open_log(Restore *restore)
+{
+	EtcdLog *log = &restore->log;
+	uint64_t applied;
+	Status status;
+	Bytes value;
+
+	etcdlog_begin(log, 0);
+	if (restore->plan->log_path == NULL)
+		return RUSD_OK;
+	/* The index of the last entry that the database contains. */
+	status =
+		bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value);
+	applied = 0;
+	if (status == RUSD_OK && !schema_take_number(value, &applied))
+		status = restore_fail(restore, RUSD_DAMAGED,
+							  "the index of the last entry in the database is not a number");
+	else if (status == RUSD_NOT_FOUND)
+		status = RUSD_OK;
+	if (status != RUSD_OK)
+		return status;
+	status = etcdlog_open(log, restore->plan->log_path, applied);
+	if (status != RUSD_OK)
+		return restore_fail(restore, status, "etcd WAL: %s", log->message);
+	if (log->state > applied)
+		return restore_fail(restore, RUSD_INVALID,
+							"the member was killed while installing a snapshot at entry %" PRIu64
+							": " START_AGAIN,
+							log->state);
+	if (log->committed > Max(log->last, applied))
+		return restore_fail(restore, RUSD_DAMAGED,
+							"the WAL ends after entry %" PRIu64 ", but entry %" PRIu64
+							" was committed: import another member",
+							log->last, log->committed);
+	return RUSD_OK;
+}
+
+/* ==== the archived log ==== */
+
+/*
+ * The backup tells the last entry that it holds, so each entry is applied once.  For each lease the
+ * backup also tells which entry has granted it, and which user has attached keys.  Entries of the
+ * log refer to these facts.
+ *
+ * Each entry of the kind POINT tells which revision the store had after an earlier entry.  So the
+ * replay notices if backup and parts do not belong together, and if it comes to another result than
+ * the cluster did.
+ */
+
+/*
+ * For restore_replay_check_point(), the replay remembers the store's revision after each of the
+ * latest entries.  This is the number of these entries.
+ */
+#define REVISIONS_KEPT 65536
+
+typedef struct Replay
+{
+	Restore *restore;
+	uint64_t first_index; /* index of the last entry that the backup holds */
+	/* revisions[i % REVISIONS_KEPT] is the revision after the entry with index i. */
+	int64_t revisions[REVISIONS_KEPT];
+	/* A ring: the members that were removed last. */
+	uint64_t removed[CONFIG_MEMBERS_MAX];
+	uint64_t removed_count;
+	int64_t target_revision; /* 0: none */
+	bool is_done;            /* the target is reached */
+} Replay;
+
+/*
+ * An entry of the kind POINT says which revision the old cluster had after an earlier entry.
+ * Returns an error if the replay had another revision after that entry.
+ */
+static Status
+restore_replay_check_point(const Replay *replay, const EntryPoint *point)
+{
+	const Restore *restore = replay->restore;
+	int64_t revision = replay->revisions[point->index % REVISIONS_KEPT];
+
+	if (point->index < replay->first_index || point->index + REVISIONS_KEPT <= restore->index ||
+		point->index > restore->index || point->revision == revision)
+		return RUSD_OK;
+	return restore_fail(restore, RUSD_DAMAGED,
+						"backup and WAL do not match: after entry %" PRIx64
+						" the cluster was at revision %" PRId64 ", but replay is at %" PRId64,
+						point->index, point->revision, revision);
+}
+
+/* The new cluster has its own members, version, level and login tokens. */
+static bool
+is_left_out(uint32_t kind)
+{
+	return kind == ENTRY_MEMBER || kind == ENTRY_MEMBER_ATTRIBUTES ||
+		   kind == ENTRY_CLUSTER_VERSION || kind == ENTRY_LEVEL || kind == ENTRY_TOKEN ||
+		   kind == ENTRY_HISTORY;
+}
+
+/*
+ * A removal of a member is left out, too.  But it has also ended what the member had said about being full,
+ * and later entries were judged without that.
+ */
+static Status
+note_removal(Replay *replay, const WalRecordHeader *record)
+{
+	EntryMember member;
+
+	if (record->kind != ENTRY_MEMBER)
+		return RUSD_OK;
+	memcpy(&member, (const uint8_t *) (record + 1) + sizeof(EntryHeader), sizeof(member));
+	if (member.action != MEMBER_REMOVE)
+		return RUSD_OK;
+	replay->removed[replay->removed_count++ % lengthof(replay->removed)] = member.member_id;
+	return store_note_full(replay->restore->store, &(EntryFull){.member_id = member.member_id});
+}
+
+/* Did a member say that it is full, and was removed before the entry was applied? */
+static bool
+is_told_too_late(const Replay *replay, const WalRecordHeader *record)
+{
+	EntryFull full;
+
+	if (record->kind != ENTRY_FULL)
+		return false;
+	memcpy(&full, (const uint8_t *) (record + 1) + sizeof(EntryHeader), sizeof(full));
+	for (size_t i = 0; i < Min(replay->removed_count, lengthof(replay->removed)); i++)
+		if (replay->removed[i] == full.member_id)
+			return true;
+	return false;
+}
+
+static Status
+restore_replay_apply(Replay *replay, const WalRecordHeader *record)
+{
+	Restore *restore = replay->restore;
+	const uint8_t *payload = (const uint8_t *) (record + 1);
+	uint32_t kind =
+		is_left_out(record->kind) || is_told_too_late(replay, record) ? ENTRY_EMPTY : record->kind;
+	size_t length = kind == record->kind ? record->length : sizeof(EntryHeader);
+	Status verdict;
+	/* If the old cluster refused this entry, the store refuses it again.  That is no failure. */
+	Status status = restore_entry(restore, kind, (Bytes){payload, length}, &verdict);
+	int64_t revision = store_root(restore->store)->revision;
+
+	if (status == RUSD_OK)
+		status = note_removal(replay, record);
+	if (status != RUSD_OK)
+		return restore_fail(restore, status, "could not apply WAL entry %" PRIx64 ": %s",
+							record->index, status_text(status));
+	replay->revisions[record->index % REVISIONS_KEPT] = revision;
+	replay->is_done = replay->target_revision == revision;
+	return kind == ENTRY_POINT
+			   ? restore_replay_check_point(
+					 replay, (const EntryPoint *) (const void *) (payload + sizeof(EntryHeader)))
+			   : RUSD_OK;
+}
+
+/* Otherwise a long log would need memory for everything that was ever written. */
+static Status
+remove_compacted(Store *store)
+{
+	Status status = RUSD_OK;
+
+	while (status == RUSD_OK && store_has_background(store))
+		status = store_background(store, 0);
+	return status == RUSD_AGAIN ? RUSD_OK : status;
+}
+
+static Status
+apply_feed(Replay *replay, RestoreFeed *feed)
+{
+	Store *store = replay->restore->store;
+	const WalRecordHeader *record;
+	Status status;
+
+	while ((status = feed->next(feed, store, &record)) == RUSD_OK)
+	{
+		status = restore_replay_apply(replay, record);
+		if (status == RUSD_OK && record->kind == ENTRY_COMPACT)
+			status = remove_compacted(store);
+		if (status != RUSD_OK)
+			return status;
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+static Status
+apply_all(Replay *replay)
+{
+	const Restore *restore = replay->restore;
+	Archive *archive = restore->plan->archive;
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < archive->part_count && status == RUSD_OK && !replay->is_done; i++)
+	{
+		PartFile file;
+
+		status = archive_map(archive, &archive->parts[i], &file);
+		if (status != RUSD_OK)
+			return restore_fail(restore, status, "%s", archive->message);
+		for (const WalRecordHeader *record = part_first(file.header);
+			 record != NULL && status == RUSD_OK && !replay->is_done;
+			 record = part_next(file.header, record))
+		{
+			if (record->index <= restore->index)
+				continue;
+			replay->is_done = record->index > restore->plan->archive->stop_index;
+			if (!replay->is_done)
+				status = restore_replay_apply(replay, record);
+		}
+		archive_unmap(&file);
+		if (status == RUSD_OK && !restore->keeps_history)
+			status = remove_compacted(restore->store);
+		/* An archive can have thousands of small parts. */
+		if ((i + 1) % 64 == 0 || i + 1 == archive->part_count || replay->is_done)
+			log_info("replaying the archived WAL", LOG_UNSIGNED("parts", i + 1),
+					 LOG_UNSIGNED("of", archive->part_count),
+					 LOG_INTEGER("revision", store_root(restore->store)->revision));
+	}
+	return status;
+}
+
+/*
+ * It is an error if the replay has not reached the revision that the user wants.  If it has not
+ * reached the time that the user wants, there is only a warning.
+ */
+static Status
+restore_replay_check_target(const Replay *replay)
+{
+	const Restore *restore = replay->restore;
+	const RestoreTarget *target = &restore->plan->archive->target;
+	int64_t revision = store_root(restore->store)->revision;
+
+	if (target->revision != 0 && revision != target->revision)
+		return restore_fail(
+			restore, RUSD_NOT_FOUND, "revision %" PRId64 " cannot be restored: %s %" PRId64,
+			target->revision,
+			revision < target->revision ? "the archive ends at" : "the backup is already at",
+			revision);
+	if (restore->plan->archive->ends_early)
+		log_warn("the archive ends before the target time: restoring all of it",
+				 LOG_INTEGER("revision", revision));
+	return RUSD_OK;
+}
+
+static bool
+find_number(BoltFile *file, const char *name, uint64_t *number)
+{
+	Bytes value;
+
+	return bolt_find(file, schema_bucket_names[SCHEMA_META], name, &value) == RUSD_OK &&
+		   schema_take_number(value, number);
+}
+
+bool
+restore_place(BoltFile *file, uint64_t *index, uint64_t *cluster_id)
+{
+	return find_number(file, SCHEMA_META_INDEX, index) &&
+		   find_number(file, SCHEMA_META_CLUSTER, cluster_id);
+}
+
+Status
+restore_replay(Restore *restore)
+{
+	static const EntryHeader nothing;
+	RestoreFeed *feed = restore->plan->feed;
+	Replay *replay;
+	uint64_t cluster_id;
+	Status verdict;
+	Status status;
+
+	if (feed != NULL && feed->fill != NULL)
+		restore->index = feed->root.applied_index;
+	else if (!restore_place(restore->plan->file, &restore->index, &cluster_id))
+		return RUSD_DAMAGED;
+	/*
+	 * Applies an empty entry with the index of the backup's last entry.  The store then accepts the
+	 * entry that follows in the archived log.
+	 */
+	restore->index--;
+	status = restore_entry(restore, ENTRY_EMPTY,
+						   (Bytes){(const uint8_t *) &nothing, sizeof(nothing)}, &verdict);
+	if (status != RUSD_OK)
+		return status;
+	replay = calloc(1, sizeof(*replay));
+	if (replay == NULL)
+		return RUSD_NO_MEMORY;
+	replay->restore = restore;
+	replay->first_index = restore->index;
+	replay->revisions[restore->index % REVISIONS_KEPT] = store_root(restore->store)->revision;
+	replay->target_revision = feed == NULL ? restore->plan->archive->target.revision : 0;
+	replay->is_done = replay->target_revision == store_root(restore->store)->revision;
+	status = feed != NULL ? apply_feed(replay, feed) : apply_all(replay);
+	if (status == RUSD_OK && feed == NULL)
+		status = restore_replay_check_target(replay);
+	free(replay);
+	return status;
+}

@@ -1,0 +1,911 @@
+/*
+ * restore.c
+ *	  Puts the content of an etcd file into a new store, and makes a member of it, a hash, or a list of
+ *	  changes.
+ *
+ * src/backend/backup/restore/restore.c
+ */
+#include "rusd.h"
+
+#include "api/services/logged.h"
+#include "backup/restore/role.h"
+#include "backup/restore/spill.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+#include "base/port/clock.h"
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "base/utils/progress.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/bolt/schema.h"
+#include "replication/raft/raft.h"
+#include "restore_int.h"
+#include "storage/btree/btree.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/store/auth.h"
+#include "storage/store/history.h"
+#include "storage/store/import.h"
+
+/* ==== memory and store ==== */
+
+/*
+ * The most bytes of memory that one byte of the file needs.  Keys just above a kilobyte need the
+ * most.  Each version of such a key takes a page, and a second page if it has a lease.  If GROWTH
+ * is too high, that does no harm, because only used pages take memory.
+ */
+#define GROWTH 24
+#define FRAMES_LEAST 8192
+/*
+ * The number of frames that are planned for each operation in a log of etcd.  A few are enough,
+ * because most operations only write to pages that exist already.
+ */
+#define FRAMES_AN_OPERATION 4
+/*
+ * The free frames that each operation of an entry needs.  This is the most that a put with a lease
+ * takes in trees of five levels (store/write/growth.c).
+ */
+#define FRAMES_FREE_AN_OPERATION 72
+/* The most frames for kept values: 1 TiB, the normal limit of the data file. */
+#define FRAMES_KEPT_MOST (UINT64_C(1) << 27)
+/* The entries of a feed are not counted, and may write more than their own length. */
+#define FEED_SPARE_BYTES (UINT64_C(256) << 20)
+
+/* If the file is damaged, this does not matter here: reading the keys will fail. */
+static uint64_t
+longest_record(BoltFile *file)
+{
+	uint64_t longest = 0;
+	BoltCursor cursor;
+
+	for (Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_KEY]);
+		 status == RUSD_OK; status = bolt_next(&cursor))
+		longest = Max(longest, cursor.value.length);
+	return longest;
+}
+
+/*
+ * Counts the frames for puts that keep the old value (ignore_value).  Such a put is short in the
+ * log, but writes the whole value again.  Nobody knows yet how long that is, so each put gets room
+ * for the longest value.  `entry_longest` is the length of the longest entry in the log.
+ */
+static uint64_t
+frames_for_kept(const Restore *restore, uint64_t puts, uint64_t entry_longest)
+{
+	uint64_t longest;
+
+	if (puts == 0)
+		return 0;
+	longest = Max(entry_longest, longest_record(restore->plan->file));
+	return Min(puts * (longest / TREE_OVERFLOW_BYTES + 1), FRAMES_KEPT_MOST);
+}
+
+/* Counts the frames for all data of the file, and for all that the log may add to them. */
+static uint64_t
+frames_for(const Restore *restore)
+{
+	static const Archive none;
+	const Archive *archive = restore->plan->archive != NULL ? restore->plan->archive : &none;
+	uint64_t bytes = restore->plan->file->bytes.length + archive->bytes;
+	uint64_t operations = 0;
+	uint64_t most = archive->operations_most;
+	uint64_t longest = archive->entry_longest;
+	const RestoreFeed *feed = restore->plan->feed;
+
+	if (feed != NULL)
+	{
+		bytes += feed->bytes + FEED_SPARE_BYTES;
+		most = feed->entry_longest / sizeof(OpHeader);
+	}
+	for (size_t i = 0; i < restore->log.count; i++)
+	{
+		Bytes request = restore->log.entries[i].data;
+		uint64_t count = logged_operations(request);
+
+		bytes += request.length;
+		operations += count;
+		most = Max(most, count);
+		longest = Max(longest, request.length);
+	}
+	/* Each operation in a log of etcd is taken for a put that keeps the value. */
+	return bytes / PAGE_BYTES * GROWTH + operations * FRAMES_AN_OPERATION +
+		   most * FRAMES_FREE_AN_OPERATION +
+		   frames_for_kept(restore, archive->values_kept + operations, longest) + FRAMES_LEAST;
+}
+
+/* Creates the frames for all data.  restore_finish() frees them. */
+static Status
+restore_begin_memory(Restore *restore, Shm **shm)
+{
+	const RestorePlan *plan = restore->plan;
+	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
+						.wal_buffer_bytes = plan->segment_bytes,
+						.wal_segment_bytes = plan->segment_bytes};
+	uint64_t input = plan->file->bytes.length + (plan->archive != NULL ? plan->archive->bytes : 0);
+	Status status;
+
+	if (plan->scratch != NULL && plan->feed == NULL)
+		spill_begin((Bytes){plan->file->mapping, plan->file->mapping_bytes});
+	layout.frame_count = frames_for(restore);
+	status = shm_create(&layout, false, shm);
+	if (status != RUSD_OK)
+		return restore_fail(restore, status, "not enough memory for the data");
+	restore->shm = *shm;
+	slot_occupy(*shm, PROC_APPLIER);
+	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && input > SPILL_AFTER_BYTES)
+		log_warn("could not map a temporary file: all data must fit into memory",
+				 LOG_TEXT("path", plan->scratch), LOG_ERRNO(errno));
+	return RUSD_OK;
+}
+
+/* All pages were built in memory, so the store never has to wait for a page from a disk. */
+static Status
+no_wait(PageAccess *access)
+{
+	(void) access;
+	return RUSD_DAMAGED;
+}
+
+static Status
+read_compaction(const Restore *restore, const char *name, int64_t *revision)
+{
+	SchemaRevision found;
+	Bytes value;
+	Status status = bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META], name, &value);
+
+	*revision = -1;
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	if (!schema_take_revision(value, &found) || found.main >= INT64_MAX)
+		return restore_fail(restore, RUSD_DAMAGED, "the value of %s is not a revision", name);
+	*revision = (int64_t) found.main;
+	return RUSD_OK;
+}
+
+static bool
+is_filled_by_feed(const RestorePlan *plan)
+{
+	return plan->feed != NULL && plan->feed->fill != NULL;
+}
+
+static Status
+root_of_file(const Restore *restore, RootState *root)
+{
+	int64_t finished;
+	int64_t scheduled;
+	Status status = read_compaction(restore, SCHEMA_META_FINISHED, &finished);
+
+	if (status == RUSD_OK)
+		status = read_compaction(restore, SCHEMA_META_SCHEDULED, &scheduled);
+	if (status == RUSD_OK)
+		*root = (RootState){.revision = Max(1, Max(finished, scheduled)),
+							.compacted = Max(finished, scheduled),
+							.compaction_done = finished};
+	return status;
+}
+
+/* Creates the store in this shared memory.  restore_finish() frees it. */
+static Status
+restore_begin_store(Restore *restore, Shm *shm)
+{
+	PageAccess access = {
+		.shm = shm, .area = shm->areas[PROC_APPLIER], .slot = PROC_APPLIER, .wait = no_wait};
+	RootState root;
+	Status status = RUSD_OK;
+
+	if (is_filled_by_feed(restore->plan))
+		root = restore->plan->feed->root;
+	else
+		status = root_of_file(restore, &root);
+	if (status != RUSD_OK)
+		return status;
+	/*
+	 * All entries count as replayed.  Compactions then skip their hashes, which nobody would read,
+	 * and which take memory in proportion to the frames.
+	 */
+	shm->recovered->hard_state.commit_index = UINT64_MAX;
+	root.keys.page = root.revisions.page = root.system.page = PAGE_NONE;
+	return store_create(shm, &clock_os, access, &root, NULL, 0, -1,
+						restore->plan->founding.member_id, NULL, &restore->store);
+}
+
+/*
+ * Sets RUSD_LEVEL, because the import may use all kinds of entries.  An older program may not know
+ * them all, and must not run the member.
+ */
+static Status
+restore_set_level(Restore *restore)
+{
+	EntryLevel level = {.level = RUSD_LEVEL};
+	Status verdict;
+
+	return restore_apply(restore, ENTRY_LEVEL, (Bytes){(const uint8_t *) &level, sizeof(level)},
+						 NULL, 0, &verdict);
+}
+
+static Status
+restore_finish(Restore *restore, Status status)
+{
+	if (restore->plan->feed == NULL)
+		spill_end();
+	else
+		spill_forget(restore->shm);
+	store_destroy(restore->store);
+	if (restore->shm != NULL)
+		shm_destroy(restore->shm);
+	etcdlog_close(&restore->log);
+	if (status == RUSD_DAMAGED && restore->message[0] == '\0')
+		(void) restore_fail(restore, status, "%s", restore->plan->file->message);
+	if (status != RUSD_OK && restore->message[0] == '\0')
+		(void) restore_fail(restore, status, "%s", status_text(status));
+	return status;
+}
+
+/* ==== users, roles and the switch of authentication ==== */
+
+/* Applies an entry of the kind AUTH with this action. */
+static Status
+restore_users_change(Restore *restore, AuthAction action, int32_t option, const Bytes strings[3])
+{
+	EntryAuth entry = {.action = action,
+					   .option = option,
+					   .name_length = (uint32_t) strings[0].length,
+					   .second_length = (uint32_t) strings[1].length,
+					   .third_length = (uint32_t) strings[2].length};
+	Status verdict;
+	Status status =
+		restore_apply(restore, ENTRY_AUTH, (Bytes){(const uint8_t *) &entry, sizeof(entry)},
+					  strings, 3, &verdict);
+
+	if (status != RUSD_OK)
+		return status;
+	/* Older versions of etcd accepted permissions for empty ranges, but the store refuses them. */
+	if (verdict == RUSD_INVALID_AUTH_MANAGEMENT && action == AUTH_ROLE_PERMIT)
+		log_warn("skipped a role permission with an empty key range",
+				 LOG_TEXT("error", status_text(verdict)));
+	else if (verdict != RUSD_OK)
+		return restore_fail(restore, verdict, "%s of %.*s: %s", auth_action_name(action),
+							(int) Min(strings[0].length, 100), (const char *) strings[0].data,
+							status_text(verdict));
+	return RUSD_OK;
+}
+
+/* The record is an authpb.Role. */
+static Status
+restore_users_add_role(Restore *restore, Bytes name, Bytes record)
+{
+	RoleReader reader = {.rest = record};
+	const RolePermission *permission = &reader.permission;
+	Status status = restore_users_change(restore, AUTH_ROLE_ADD, 0, (Bytes[3]){name});
+
+	while (status == RUSD_OK && (status = role_next(&reader)) == RUSD_OK)
+		status = restore_users_change(restore, AUTH_ROLE_PERMIT, permission->type,
+									  (Bytes[3]){name, permission->key, permission->range_end});
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/* The record is an authpb.UserAddOptions with the field no_password. */
+static Status
+restore_users_read_options(Bytes record, bool *no_password)
+{
+	RecordField field;
+	Status status;
+
+	while ((status = record_next(&record, &field)) == RUSD_OK)
+		*no_password |= field.number == 1 && field.value != 0;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/*
+ * The record is an authpb.User with the fields name, password, roles and options.  It is read
+ * twice, because only a user that exists can get roles.
+ */
+static Status
+restore_users_add_user(Restore *restore, Bytes name, Bytes record)
+{
+	Bytes strings[3] = {name};
+	bool no_password = false;
+	Bytes rest = record;
+	RecordField field;
+	Status status = RUSD_OK;
+
+	while (status == RUSD_OK && (status = record_next(&rest, &field)) == RUSD_OK)
+	{
+		if (field.number == 2)
+			strings[1] = field.bytes;
+		else if (field.number == 4)
+			status = restore_users_read_options(field.bytes, &no_password);
+	}
+	if (status == RUSD_END)
+		status = restore_users_change(restore, AUTH_USER_ADD, no_password, strings);
+	while (status == RUSD_OK && (status = record_next(&record, &field)) == RUSD_OK)
+	{
+		if (field.number == 3)
+			status =
+				restore_users_change(restore, AUTH_USER_GRANT, 0, (Bytes[3]){name, field.bytes});
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/* Calls `add` for each record of the bucket, until one fails. */
+static Status
+restore_each_of(Restore *restore, SchemaBucket bucket,
+				Status (*add)(Restore *restore, Bytes key, Bytes value))
+{
+	const char *name = schema_bucket_names[bucket];
+	BoltCursor cursor;
+	Status status = bolt_first_of(&cursor, restore->plan->file, name);
+
+	while (status == RUSD_OK)
+	{
+		status = add(restore, cursor.key, cursor.value);
+		if (status == RUSD_DAMAGED && restore->message[0] == '\0')
+			return restore_fail(restore, status, "in %s, the record of %.*s is corrupt", name,
+								(int) Min(cursor.key.length, 100), (const char *) cursor.key.data);
+		if (status == RUSD_OK)
+			status = bolt_next(&cursor);
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+static Status
+restore_users(Restore *restore)
+{
+	/* Roles come first, because a user can only get a role that exists. */
+	Status status = restore_each_of(restore, SCHEMA_AUTH_ROLES, restore_users_add_role);
+	const char *bucket;
+	uint64_t revision = 1;
+	bool enabled = false;
+	Bytes value;
+
+	if (status == RUSD_OK)
+		status = restore_each_of(restore, SCHEMA_AUTH_USERS, restore_users_add_user);
+	if (status != RUSD_OK)
+		return status;
+	bucket = schema_bucket_names[SCHEMA_AUTH];
+	status = bolt_find(restore->plan->file, bucket, SCHEMA_AUTH_ENABLED, &value);
+	if (status == RUSD_OK)
+		enabled = value.length == 1 && value.data[0] == 1;
+	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
+		status = bolt_find(restore->plan->file, bucket, SCHEMA_AUTH_REVISION, &value);
+	if (status == RUSD_OK && !schema_take_number(value, &revision))
+		return restore_fail(restore, RUSD_DAMAGED, "the auth revision is not a number");
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	return store_import_auth(restore->store, enabled, revision);
+}
+
+/* ==== the content of the file ==== */
+
+/*
+ * The order matters.  Leases come before the keys that name them.  Alarms come before the log,
+ * because an active alarm decides which entries are refused.
+ */
+
+/*
+ * The record is a leasepb.Lease with the fields ID, TTL and RemainingTTL.  Fields with the number
+ * SCHEMA_LEASE_OWN or a higher one are rusd's own.
+ */
+static Status
+add_lease(Restore *restore, Bytes key, Bytes record)
+{
+	int64_t numbers[4] = {0};
+	uint64_t own[4] = {0};
+	RecordField field;
+	EntryLeaseGrant grant;
+	Status verdict;
+	Status status;
+
+	(void) key;
+	while ((status = record_next(&record, &field)) == RUSD_OK)
+	{
+		if (field.number < lengthof(numbers))
+			numbers[field.number] = (int64_t) field.value;
+		else if (field.number - SCHEMA_LEASE_OWN < lengthof(own))
+			own[field.number - SCHEMA_LEASE_OWN] = field.value;
+	}
+	if (status != RUSD_END)
+		return restore_fail(restore, status, "a lease is corrupt");
+	grant = (EntryLeaseGrant){.id = numbers[1], .ttl = numbers[2], .granted = numbers[2]};
+	status = restore_apply(restore, ENTRY_LEASE_GRANT,
+						   (Bytes){(const uint8_t *) &grant, sizeof(grant)}, NULL, 0, &verdict);
+	if (status == RUSD_OK && verdict != RUSD_OK)
+		return restore_fail(restore, verdict, "lease %" PRIx64 ": %s", (uint64_t) grant.id,
+							status_text(verdict));
+	if (status == RUSD_OK && numbers[3] > 0)
+	{
+		EntryLeaseRemaining left = {
+			.id = grant.id, .granted_at = restore->index, .remaining = numbers[3]};
+
+		status = restore_apply(restore, ENTRY_LEASE_REMAINING,
+							   (Bytes){(const uint8_t *) &left, sizeof(left)}, NULL, 0, &verdict);
+	}
+	/* `own` has indexes of the old log, which are of use only to later entries of that log. */
+	if (status == RUSD_OK && (restore->plan->archive != NULL || restore->plan->feed != NULL))
+		status = store_import_lease(restore->store, &(LeaseState){.id = grant.id,
+																  .granted_at = own[0],
+																  .attached_at = own[1],
+																  .attached_by = own[2],
+																  .others_at = own[3]});
+	return status;
+}
+
+/*
+ * The record is an AlarmMember with the fields memberID and alarm.  etcd stores it as a key with an
+ * empty value.  If the member has raised the alarm itself, the value is an EntryFull.
+ */
+static Status
+add_alarm(Restore *restore, Bytes record, Bytes full)
+{
+	EntryAlarm alarm = {.action = ALARM_ACTIVATE};
+	RecordField field;
+	Status verdict;
+	Status status;
+
+	if (full.length == sizeof(EntryFull))
+		return restore_apply(restore, ENTRY_FULL, full, NULL, 0, &verdict);
+	while ((status = record_next(&record, &field)) == RUSD_OK)
+	{
+		if (field.number == 1)
+			alarm.member_id = field.value;
+		else if (field.number == 2)
+			alarm.alarm = (uint32_t) field.value;
+	}
+	if (status != RUSD_END)
+		return restore_fail(restore, status, "an alarm is corrupt");
+	status = restore_apply(restore, ENTRY_ALARM, (Bytes){(const uint8_t *) &alarm, sizeof(alarm)},
+						   NULL, 0, &verdict);
+	return status == RUSD_OK ? verdict : status;
+}
+
+/* etcd's own keys are in the same bucket. */
+static Status
+restore_add_budget(Restore *restore, Bytes key, Bytes entry)
+{
+	const size_t head = strlen(SCHEMA_META_BUDGET);
+	Status verdict;
+	Status status;
+
+	if (key.length < head || memcmp(key.data, SCHEMA_META_BUDGET, head) != 0)
+		return RUSD_OK;
+	if (entry.length < sizeof(EntryBudget))
+		return RUSD_DAMAGED;
+	status = restore_apply(restore, ENTRY_BUDGET, entry, NULL, 0, &verdict);
+	if (status == RUSD_INVALID)
+		return RUSD_DAMAGED;
+	return status == RUSD_OK ? verdict : status;
+}
+
+/* Puts all of the file into the store, except the members. */
+static Status
+restore_file(Restore *restore)
+{
+	Status status = restore_each_of(restore, SCHEMA_LEASE, add_lease);
+
+	if (status == RUSD_OK)
+		status = restore_keys(restore);
+	if (status == RUSD_OK)
+		status = restore_users(restore);
+	if (status == RUSD_OK)
+		status = restore_each_of(restore, SCHEMA_ALARM, add_alarm);
+	if (status == RUSD_OK)
+		status = restore_each_of(restore, SCHEMA_META, restore_add_budget);
+	return status;
+}
+
+/* Puts the file or the feed into the store, and applies the entries after it. */
+static Status
+restore_content(Restore *restore)
+{
+	const RestorePlan *plan = restore->plan;
+	Status status = is_filled_by_feed(plan) ? plan->feed->fill(plan->feed, restore->store)
+											: restore_file(restore);
+	int64_t revision;
+
+	if (status == RUSD_OK)
+		status = plan->archive != NULL || plan->feed != NULL ? restore_replay(restore)
+															 : restore_log(restore);
+	if (status == RUSD_OK)
+		status = store_forget_full(restore->store);
+	if (status != RUSD_OK)
+		return status;
+	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */
+	revision = store_root(restore->store)->revision;
+	if (restore->plan->bump == 0)
+		return RUSD_OK;
+	/* All later writes need revisions, too. */
+	if (restore->plan->bump > (uint64_t) (INT64_MAX / 2) ||
+		revision > INT64_MAX / 2 - (int64_t) restore->plan->bump)
+		return restore_fail(restore, RUSD_INVALID, "the revision bump is too large");
+	return store_import_compaction(restore->store, revision + (int64_t) restore->plan->bump);
+}
+
+/* ==== a member ==== */
+
+/*
+ * The log is empty and begins after the last entry that the state contains, as if another member
+ * had sent the state.  So a member that joins later gets the state.  Raft does not assume that any
+ * member has it already.
+ */
+
+static Status
+write_checkpoint(const Restore *restore, Shm *shm, FileOps *fs)
+{
+	ShmRequests *requests = shm->requests;
+	Progress progress = progress_begin("writing the data", 0);
+	Checkpointer *checkpointer;
+	Status status = checkpointer_create(shm, fs, &clock_os, UINT64_MAX, UINT64_MAX, &checkpointer);
+
+	if (status != RUSD_OK)
+		return status;
+	atomic_store(&requests->checkpoint_wanted, 1);
+	while (status == RUSD_OK && atomic_load(&requests->checkpoint_done) == 0)
+	{
+		uint64_t wanted = atomic_load(&requests->root_wanted);
+		uint64_t pages;
+		uint64_t written;
+
+		status = checkpointer_step(checkpointer);
+		written = checkpointer_written(checkpointer, &pages);
+		progress.all = pages * PAGE_BYTES;
+		if (pages > 0)
+			progress_show(&progress, written * PAGE_BYTES);
+		if (status != RUSD_AGAIN)
+			continue;
+		status = RUSD_OK;
+		if (wanted != atomic_load(&shm->checkpoint_root->root_given))
+		{
+			/* Give the checkpointer the store's root, as the applier does in a running member. */
+			CheckpointRoot *handed = shm->checkpoint_root;
+			uint64_t position = shm->recovered->log_end;
+
+			store_hand_over(restore->store, handed);
+			handed->log_position = position;
+			handed->hard_state = (HardState){.term = shm->recovered->hard_state.term,
+											 .commit_index = restore->index,
+											 .commit_term = BOOTSTRAP_TERM};
+			handed->configuration = restore->configuration;
+			handed->generation = atomic_load(&shm->root->data_generation);
+			handed->log_begin =
+				(LogBegin){.position = position, .index = restore->index, .term = BOOTSTRAP_TERM};
+			atomic_store(&handed->root_given, wanted);
+		}
+	}
+	progress_end(&progress);
+	checkpointer_destroy(checkpointer);
+	return status;
+}
+
+/*
+ * The older copy of the control record describes the empty store, and the WAL cannot bring that up to
+ * date.  Overwrite it, or a start would fall back to it if the newer copy became corrupt.
+ */
+static Status
+repeat_control(FileOps *fs)
+{
+	ControlRecord control;
+	Status status = control_read(fs, &control);
+
+	return status == RUSD_OK ? control_write(fs, &control) : status;
+}
+
+/* Applies the entries that add the members. */
+static Status
+restore_found(Restore *restore)
+{
+	const NodeBootstrap *founding = &restore->plan->founding;
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < founding->entry_count && status == RUSD_OK; i++)
+	{
+		const InitialEntry *entry = &founding->entries[i];
+		RaftChange change = raft_change_of_entry(restore->index + 1, entry->payload.data);
+		Status verdict;
+
+		status = restore_entry(restore, entry->kind, entry->payload, &verdict);
+		if (status == RUSD_OK)
+			status = verdict;
+		if (status == RUSD_OK)
+			status = raft_configuration_change(&restore->configuration, &change);
+	}
+	return status == RUSD_OK ? status
+							 : restore_fail(restore, status, "could not create the members: %s",
+											status_text(status));
+}
+
+/*
+ * Records a digest of the restored state.  Members that were restored separately from the same data
+ * get the same origin [restore-1], and refuse members that were restored from other data.
+ */
+static Status
+restore_set_origin(Restore *restore)
+{
+	EntryHistory entry = {.action = HISTORY_RESTORE};
+	Snapshot snapshot;
+	HashAll *job;
+	uint32_t hash;
+	Status status, verdict;
+
+	store_import_snapshot(restore->store, &snapshot);
+	status = hash_all_begin(&snapshot, &job);
+	if (status != RUSD_OK)
+		return status;
+	while ((status = hash_all_step(job, &hash)) == RUSD_AGAIN)
+		continue;
+	hash_all_end(job);
+	if (status != RUSD_OK)
+		return status;
+	/* The trees do not show the Raft index, or a revision that --bump-revision has raised. */
+	hash = crc32c(hash, &snapshot.root.revision, sizeof(snapshot.root.revision));
+	entry.value = Max(restore->index << 32 | (hash ^ restore->plan->origin_salt), 1);
+	return restore_apply(restore, ENTRY_HISTORY, (Bytes){(const uint8_t *) &entry, sizeof(entry)},
+						 NULL, 0, &verdict);
+}
+
+/*
+ * Finishes pending compactions and defragments, so that the member starts at its real size.  Even a
+ * few uncompacted keys can have split most of the full leaves.
+ */
+static Status
+restore_pack(Store *store)
+{
+	Status status = RUSD_OK;
+	bool done = false;
+
+	while (status == RUSD_OK && store_hurry_compaction(store))
+		status = store_background(store, 0);
+	store_defragment_begin(store);
+	while (status == RUSD_OK && !done)
+		status = store_defragment_step(store, 0, &done);
+	store_defragment_end(store);
+	return status;
+}
+
+/* Puts members and content into a new store in this shared memory, and publishes it. */
+static Status
+restore_fill(Restore *restore, Shm *shm)
+{
+	Status status = restore_begin_store(restore, shm);
+
+	if (status == RUSD_OK)
+		status = restore_found(restore);
+	if (status == RUSD_OK)
+		status = restore_set_level(restore);
+	if (status == RUSD_OK)
+		status = restore_content(restore);
+	if (status == RUSD_OK && !restore->keeps_history)
+		status = restore_pack(restore->store);
+	if (status == RUSD_OK)
+		status = restore_set_origin(restore);
+	if (status == RUSD_OK)
+		(void) store_publish(restore->store);
+	return status;
+}
+
+Status
+restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t message_size)
+{
+	Restore restore = {
+		.plan = plan, .index = plan->base_index, .message = message, .message_size = message_size};
+	NodeBootstrap nobody = {.cluster_id = plan->founding.cluster_id,
+							.member_id = plan->founding.member_id,
+							.term = plan->founding.term};
+	Shm *shm;
+	Status status;
+
+	message[0] = '\0';
+	status = restore_open_log(&restore);
+	if (status == RUSD_OK)
+		status = restore_begin_memory(&restore, &shm);
+	if (status != RUSD_OK)
+		return restore_finish(&restore, status);
+	status = node_start(shm, fs, &nobody, message, message_size);
+	if (status == RUSD_OK)
+		status = restore_fill(&restore, shm);
+	/* RUSD_VERSION comes first: no older program may open a checkpoint that it cannot read. */
+	if (status == RUSD_OK)
+		status = version_file_write(fs, store_level(restore.store));
+	if (status == RUSD_OK)
+		status = write_checkpoint(&restore, shm, fs);
+	if (status == RUSD_OK)
+		status = repeat_control(fs);
+	return restore_finish(&restore, status);
+}
+
+/* ==== a backup ==== */
+
+static Status
+restore_lock_down(Restore *restore, const char *root_hash)
+{
+	const Bytes hash = {(const uint8_t *) root_hash, strlen(root_hash)};
+	Status status = restore_users_change(restore, AUTH_ROLE_ADD, 0, (Bytes[3]){auth_root});
+
+	if (status == RUSD_OK)
+		status = restore_users_change(restore, AUTH_USER_ADD, 0, (Bytes[3]){auth_root, hash});
+	if (status == RUSD_OK)
+		status =
+			restore_users_change(restore, AUTH_USER_GRANT, 0, (Bytes[3]){auth_root, auth_root});
+	/* The bumped revision is above the lost auth revision, which invalidates old JWT tokens. */
+	return status == RUSD_OK ? store_import_auth(restore->store, true,
+												 (uint64_t) store_root(restore->store)->revision)
+							 : status;
+}
+
+Status
+restore_backup(const RestorePlan *plan, FILE *output, int64_t *revision, char *message,
+			   size_t message_size)
+{
+	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
+	Snapshot snapshot;
+	Shm *shm;
+	Status status;
+
+	message[0] = '\0';
+	status = restore_begin_memory(&restore, &shm);
+	if (status == RUSD_OK)
+		status = restore_begin_store(&restore, shm);
+	if (status == RUSD_OK)
+		status = restore_set_level(&restore);
+	if (status == RUSD_OK)
+		status = restore_content(&restore);
+	if (status == RUSD_OK && plan->feed->root_hash != NULL)
+		status = restore_lock_down(&restore, plan->feed->root_hash);
+	while (status == RUSD_OK && store_hurry_compaction(restore.store))
+		status = store_background(restore.store, 0);
+	if (status != RUSD_OK)
+		return restore_finish(&restore, status);
+	(void) store_publish(restore.store);
+	store_import_snapshot(restore.store, &snapshot);
+	*revision = snapshot.root.revision;
+	shm->recovered->cluster_id = plan->feed->cluster_id;
+	return restore_finish(&restore, output != NULL ? restore_export(&snapshot, output) : RUSD_OK);
+}
+
+/* ==== a hash ==== */
+
+Status
+restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *hash)
+{
+	HashKv *job;
+	Status status = hash_kv_begin(snapshot, revision, false, &job);
+
+	if (status != RUSD_OK)
+		return status;
+	do
+		status = hash_kv_step(job, &hash->hash, &hash->compact_revision, &hash->revision);
+	while (status == RUSD_AGAIN);
+	hash_kv_end(job);
+	return status;
+}
+
+Status
+restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash, char *message,
+			 size_t message_size)
+{
+	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
+	Shm *shm;
+	Status status;
+
+	message[0] = '\0';
+	status = restore_open_log(&restore);
+	if (status == RUSD_OK)
+		status = restore_begin_memory(&restore, &shm);
+	if (status != RUSD_OK)
+		return restore_finish(&restore, status);
+	status = restore_begin_store(&restore, shm);
+	if (status == RUSD_OK)
+		status = restore_set_level(&restore);
+	if (status == RUSD_OK)
+		status = restore_content(&restore);
+	if (status == RUSD_OK)
+	{
+		Snapshot snapshot;
+
+		store_import_snapshot(restore.store, &snapshot);
+		status = restore_hash_snapshot(&snapshot, revision, hash);
+	}
+
+	return restore_finish(&restore, status);
+}
+
+/* ==== a list of changes ==== */
+
+/*
+ * The log holds requests: conditions, ranges to be deleted, leases that run out.  Only a store can
+ * tell which keys they have changed.  So this file applies the log to the backup, in memory, and
+ * then lists the changes in that store.
+ */
+
+static void
+print_text(FILE *output, Bytes bytes)
+{
+	for (size_t i = 0; i < bytes.length; i++)
+	{
+		uint8_t byte = bytes.data[i];
+
+		if (byte == '\\')
+			(void) fputs("\\\\", output);
+		/* Bytes above 127 are printed as they are, because most of them are UTF-8. */
+		else if (byte >= ' ' && byte != 0x7f)
+			(void) fputc(byte, output);
+		else
+			(void) fprintf(output, "\\x%02x", byte);
+	}
+}
+
+static Status
+restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Change *change)
+{
+	ItemEncoder encoder;
+	RecordKeyValue record;
+	uint64_t length;
+	uint8_t *bytes;
+	Status status = history_begin(&encoder, snapshot, change, &length);
+
+	if (status != RUSD_OK)
+		return status;
+	bytes = malloc(Max(length, 1));
+	if (bytes == NULL)
+		return RUSD_NO_MEMORY;
+	status = history_read(&encoder, snapshot, bytes, length);
+	if (status == RUSD_OK)
+		status = record_key_value((Bytes){bytes, length}, &record);
+	if (status == RUSD_OK)
+	{
+		(void) fprintf(output, "%" PRId64 "\t%s\t", change->main,
+					   change->is_delete ? "DELETE" : "PUT");
+		print_text(output, record.key);
+		(void) fputc('\t', output);
+		print_text(output, record.value);
+		(void) fputc('\n', output);
+	}
+	free(bytes);
+	return status;
+}
+
+static Status
+restore_changes_print_all(const Restore *restore, Shm *shm, int64_t after, FILE *output)
+{
+	PageAccess access = {.shm = shm, .area = shm->areas[PROC_APPLIER], .slot = PROC_APPLIER};
+	Snapshot snapshot;
+	ChangeWalk walk;
+	Status status = snapshot_pin(&access, &snapshot);
+
+	if (status != RUSD_OK)
+		return status;
+	if (after == 0)
+		after = changes_begin(&snapshot) - 1;
+	if (changes_begin(&snapshot) > after + 1)
+		return restore_fail(restore, RUSD_COMPACTED,
+							"the backup has changes only from revision %" PRId64
+							" on: use an older backup",
+							changes_begin(&snapshot));
+	for (status = changes_first(&walk, &snapshot, after + 1); status == RUSD_OK;
+		 status = changes_next(&walk))
+	{
+		status = restore_changes_print_change(output, &snapshot, &walk.change);
+		if (status != RUSD_OK)
+			break;
+	}
+	snapshot_unpin(&snapshot);
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
+restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output, char *message,
+					  size_t message_size)
+{
+	Restore restore = {
+		.plan = plan, .keeps_history = true, .message = message, .message_size = message_size};
+	Shm *shm;
+	Status status;
+
+	message[0] = '\0';
+	status = restore_begin_memory(&restore, &shm);
+	if (status != RUSD_OK)
+		return restore_finish(&restore, status);
+	status = restore_fill(&restore, shm);
+	if (status == RUSD_OK)
+		status = restore_changes_print_all(&restore, shm, after, output);
+	return restore_finish(&restore, status);
+}

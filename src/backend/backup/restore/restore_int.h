@@ -1,0 +1,51 @@
+/*
+ * restore_int.h
+ *	  Types and functions that the files of restore/ share.
+ *
+ * src/backend/backup/restore/restore_int.h
+ */
+#ifndef RESTORE_INT_H
+#define RESTORE_INT_H
+
+#include "backup/restore/restore.h"
+#include "etcdformat/bolt/schema.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+#include "storage/store/store.h"
+
+typedef struct Restore
+{
+	const RestorePlan *plan;
+	EtcdLog log; /* the log of the etcd member; it has no entries if there is no log to apply */
+	Shm *shm;
+	Store *store;
+	RaftConfiguration configuration; /* the members as they are after the last applied entry */
+	uint64_t index;                  /* index of the last entry that was applied */
+	/* Old versions are kept, even if an entry of the log compacts them. */
+	bool keeps_history;
+	char *message;
+	size_t message_size;
+} Restore;
+
+/* Writes the reason for a failure into restore->message, and returns `status`. */
+extern Status restore_fail(const Restore *restore, Status status, const char *format, ...)
+	printf_like(3, 4);
+/*
+ * Applies an entry with the index restore->index + 1.  *verdict is the result of the entry itself,
+ * which may be an error even if the function returns RUSD_OK.
+ */
+extern Status restore_entry(Restore *restore, uint32_t kind, Bytes payload, Status *verdict);
+/* Does the same with an entry that consists of a body and strings. */
+extern Status restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
+							uint32_t count, Status *verdict);
+/* Imports all key versions of the file.  Its leases must be in the store. */
+extern Status restore_keys(Restore *restore);
+/*
+ * Opens the log at the first entry that the file does not contain.  The caller closes restore->log.
+ */
+extern Status restore_open_log(Restore *restore);
+/* Applies the entries of the log that were committed, or those up to plan->log_end. */
+extern Status restore_log(Restore *restore);
+/* Applies the archived log up to the user's target, after all of the file is in the store. */
+extern Status restore_replay(Restore *restore);
+
+#endif /* RESTORE_INT_H */

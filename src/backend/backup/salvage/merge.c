@@ -1,0 +1,625 @@
+/*
+ * merge.c
+ *	  Rebuilds the state of one checkpoint from the intact cells of all checkpoints.
+ *
+ * The members' pages differ, but a version of a key is the same everywhere and never changes.  So
+ * the versions of all sources are united by revision, and the union is then proved complete
+ * [salvage-3].  System records do change, so another checkpoint supplies a table only if no entry
+ * between the two can have changed it.
+ *
+ * src/backend/backup/salvage/merge.c
+ */
+#include "rusd.h"
+
+#include "base/utils/progress.h"
+#include "salvage_int.h"
+#include "storage/store/auth.h"
+#include "storage/store/range.h"
+
+#define SOURCES_MAX (2 * DIRECTORIES_MAX)
+#define PROGRESS_VERSIONS 4096
+
+/* A cell of the spool is replaced only by a more complete one. */
+typedef enum Spooled
+{
+	SPOOLED_CLEARED, /* the history lists a deletion of an unknown key */
+	SPOOLED_CHANGE,  /* it lists a put of this key, whose version has not been found */
+	SPOOLED_TOMBSTONE,
+	SPOOLED_VERSION
+} Spooled;
+
+/* The key and the value follow it. */
+typedef struct SpooledHead
+{
+	KeyRecord record;
+	uint64_t key_length;
+} SpooledHead;
+
+typedef struct SystemTable
+{
+	const char *from;
+	const char *to;
+	uint64_t changed_by; /* kinds of entries */
+	const char *what;
+} SystemTable;
+
+#define BY_AUTH (KIND_BIT(ENTRY_AUTH) | KIND_BIT(ENTRY_FOLLOW))
+
+/* The tables that a backup or the replay needs.  The first AUTH_TABLES are useful only together. */
+static const SystemTable tables[] = {
+	{"auth", "auth/", BY_AUTH, "the authentication state"},
+	{"role/", "role0", BY_AUTH, "roles"},
+	{"user-number/", "user0", BY_AUTH, "users"},
+	{"budget-user/", "budget-user0", BY_AUTH | KIND_BIT(ENTRY_BUDGET), "budgets of users"},
+	{"budget-prefix/", "budget-prefix0", KIND_BIT(ENTRY_BUDGET), "budgets of prefixes"},
+	{"alarm/", "alarm0", KIND_BIT(ENTRY_ALARM) | KIND_BIT(ENTRY_FULL) | KIND_BIT(ENTRY_MEMBER),
+	 "alarms"},
+	{"follow", "follow/", KIND_BIT(ENTRY_FOLLOW), "the state of a live migration"},
+	{"lease/", "lease0",
+	 KIND_BIT(ENTRY_LEASE_GRANT) | KIND_BIT(ENTRY_LEASE_REVOKE) | KIND_BIT(ENTRY_LEASE_REMAINING) |
+		 KIND_BIT(ENTRY_FOLLOW) | KIND_AUTHORIZED_PUT,
+	 "leases"}};
+
+#define AUTH_TABLES 3
+#define TABLE_USER_BUDGETS 3
+#define TABLE_FOLLOW 6
+
+typedef struct Merging
+{
+	CellSink sink;
+	Merge *merge;
+	Store *store;
+	Spool spool; /* versions by revision, then system records by name */
+	Arena arena; /* for one cell */
+	int64_t revision;
+	int64_t floor; /* changes from here on are kept, and the versions that are live here */
+	Checkpoint *scanned[SOURCES_MAX];
+	uint64_t kinds_between[SOURCES_MAX]; /* the base and that source */
+	uint32_t scanned_count;
+	bool is_repaired; /* the base has gaps */
+	uint64_t versions_lost;
+} Merging;
+
+static const RootState *
+root_of(const Checkpoint *checkpoint)
+{
+	return &checkpoint->control.root;
+}
+
+static TreeKey
+name_key(const char *name)
+{
+	return (TreeKey){.bytes = {(const uint8_t *) name, strlen(name)}};
+}
+
+static const SystemTable *
+table_of(Bytes name)
+{
+	for (const SystemTable *table = tables; table < tables + lengthof(tables); table++)
+		if (compare_bytes(name, name_key(table->from).bytes) >= 0 &&
+			compare_bytes(name, name_key(table->to).bytes) < 0)
+			return table;
+	return NULL;
+}
+
+/* ---- collecting ---- */
+
+static Status
+spool_version(Merging *merging, Spooled kind, const ImportedVersion *version)
+{
+	SpooledHead head = {version->record, version->key.length};
+	uint8_t *body = arena_alloc(&merging->arena, version->key.length + version->value.length);
+
+	if (body == NULL)
+		return RUSD_NO_MEMORY;
+	if (version->key.length > 0)
+		memcpy(body, version->key.data, version->key.length);
+	if (version->value.length > 0)
+		memcpy(body + version->key.length, version->value.data, version->value.length);
+	return spool_put(&merging->spool,
+					 &(TreeKey){.hi = (uint64_t) version->main, .lo = version->sub}, (uint8_t) kind,
+					 (Bytes){(const uint8_t *) &head, sizeof(head)},
+					 (Bytes){body, version->key.length + version->value.length});
+}
+
+static bool
+change_is_kept(const Merging *merging, int64_t main)
+{
+	return main >= merging->floor && main <= merging->revision;
+}
+
+static Status
+take_change(Merging *merging, Checkpoint *source, const TreeCell *cell, Spooled kind, int64_t main,
+			uint64_t sub)
+{
+	ImportedVersion change = {.main = main, .sub = sub};
+	Status status;
+
+	if (!change_is_kept(merging, main))
+		return RUSD_OK;
+	status = scan_key(&source->access, cell, &merging->arena, &change.key);
+	return status == RUSD_OK ? spool_version(merging, kind, &change) : status;
+}
+
+/* In the unlinked layout, only a search shows when an old version was replaced. */
+static bool
+is_live_at_floor(const Merging *merging, Checkpoint *source, const ImportedVersion *version)
+{
+	RangeItem item;
+
+	return root_of(source)->compacted <= merging->floor &&
+		   root_of(source)->revision >= merging->floor &&
+		   range_get(&source->snapshot, version->key, merging->floor + 1, 0, &item) == RUSD_OK &&
+		   item.mod_revision == version->main && ~item.cell.lo == version->sub;
+}
+
+/* The version was not replaced before the revision `until`.  0: that is unknown. */
+static Status
+take_version(Merging *merging, Checkpoint *source, const TreeCell *cell, int64_t until)
+{
+	int64_t main = (int64_t) ~cell->hi;
+	ImportedVersion version;
+	Status status;
+
+	if ((cell->flags & RECORD_TOMBSTONE) != 0 || main > merging->revision ||
+		(main < merging->floor && until != 0 && until <= merging->floor))
+		return RUSD_OK;
+	status = scan_version(&source->access, cell, &merging->arena, &version);
+	if (status != RUSD_OK ||
+		(main < merging->floor && until == 0 && !is_live_at_floor(merging, source, &version)))
+		return status;
+	return spool_version(merging, SPOOLED_VERSION, &version);
+}
+
+static Status
+take_history_record(Merging *merging, Checkpoint *source, const TreeCell *cell)
+{
+	int64_t main = (int64_t) cell->hi;
+	int64_t compacted = root_of(source)->compacted;
+	ScannedRecord record;
+	Status status = scan_record(cell, &record);
+
+	if (status != RUSD_OK || main < compacted)
+		return status;
+	for (uint64_t i = 0; i < record.cleared && change_is_kept(merging, main) && status == RUSD_OK;
+		 i++)
+		status = spool_version(merging, SPOOLED_CLEARED,
+							   &(ImportedVersion){.main = main, .sub = cell->lo + i});
+	if (record.cleared > 0)
+		return status;
+	status = take_change(merging, source, &record.change,
+						 (cell->flags & RECORD_TOMBSTONE) != 0 ? SPOOLED_TOMBSTONE : SPOOLED_CHANGE,
+						 main, cell->lo);
+	/* A compaction removes the values that its own revision has replaced. */
+	if (status == RUSD_OK && record.has_replaced && main > compacted)
+		status = take_version(merging, source, &record.replaced, main);
+	return status;
+}
+
+static Status
+take_cleared(Merging *merging, Checkpoint *source, const TreeCell *cell,
+			 const ScannedClearing *clearing, uint64_t rank)
+{
+	bool is_live = (cell->flags & RECORD_LIVE) != 0;
+	Status status = RUSD_OK;
+
+	if (is_live && clearing->main >= root_of(source)->compacted)
+		status = take_change(merging, source, cell, SPOOLED_TOMBSTONE, clearing->main,
+							 clearing->sub + rank);
+	if (status == RUSD_OK && clearing->main > root_of(source)->compacted)
+		status = take_version(merging, source, cell, is_live ? clearing->main : 0);
+	return status;
+}
+
+static Status
+take_system_record(Merging *merging, Checkpoint *source, const TreeCell *cell)
+{
+	const SystemTable *table = table_of(inline_key(cell));
+	TreeKey name = {0};
+	Bytes value;
+	Status status;
+
+	if (table == NULL ||
+		(table->changed_by & merging->kinds_between[merging->scanned_count - 1]) != 0)
+		return RUSD_OK;
+	status = scan_key(&source->access, cell, &merging->arena, &name.bytes);
+	if (status == RUSD_OK)
+		status = scan_value(&source->access, cell, &merging->arena, &value);
+	return status == RUSD_OK ? spool_put(&merging->spool, &name, 0, (Bytes){0}, value) : status;
+}
+
+static Status
+merge_take_cell(CellSink *sink, Checkpoint *source, TreeKind tree, const TreeCell *cell,
+				const ScannedClearing *clearing, uint64_t rank)
+{
+	Merging *merging = (Merging *) sink;
+
+	arena_reset(&merging->arena);
+	if (tree == TREE_SYSTEM)
+		return take_system_record(merging, source, cell);
+	if (tree == TREE_HISTORY)
+		return take_history_record(merging, source, cell);
+	if (tree == TREE_CLEARING)
+		return take_cleared(merging, source, cell, clearing, rank);
+	return take_version(merging, source, cell,
+						(cell->flags & RECORD_LIVE) != 0 ? root_of(source)->revision + 1 : 0);
+}
+
+static Status
+scan_source(Merging *merging, Checkpoint *source)
+{
+	uint64_t base = root_of(merging->merge->base)->applied_index;
+	uint64_t own = root_of(source)->applied_index;
+
+	merging->kinds_between[merging->scanned_count] =
+		journal_kinds(merging->merge->journal, Min(base, own), Max(base, own));
+	merging->scanned[merging->scanned_count++] = source;
+	return checkpoint_scan(source, &merging->sink);
+}
+
+static Status
+collect(Merging *merging)
+{
+	const Merge *merge = merging->merge;
+	uint64_t bytes = 0;
+	Status status;
+
+	for (uint32_t i = 0; i < merge->source_count; i++)
+		bytes = Max(bytes, merge->sources[i]->access.shm->layout.frame_count * PAGE_BYTES);
+	spool_destroy(&merging->spool);
+	merging->scanned_count = 0;
+	status = spool_create(&merging->spool, merge->scratch, bytes);
+	if (status == RUSD_OK)
+		status = scan_source(merging, merge->base);
+	merging->is_repaired = merge->base->gap_count > 0;
+	for (uint32_t i = 0; i < merge->source_count && status == RUSD_OK && merging->is_repaired; i++)
+		if (merge->sources[i] != merge->base)
+			status = scan_source(merging, merge->sources[i]);
+	return status;
+}
+
+/* ---- coverage ---- */
+
+/* Returns the key before which the source has all cells from `from` on, up to `to`. */
+static TreeKey
+readable_until(const Checkpoint *source, TreeKind tree, const TreeKey *from, const TreeKey *to)
+{
+	TreeKey end = *to;
+
+	if (tree == TREE_HISTORY && (int64_t) from->hi < root_of(source)->compacted)
+		return *from;
+	if (tree == TREE_HISTORY)
+		end.hi = Min(end.hi, (uint64_t) root_of(source)->revision + 1);
+	for (const Gap *gap = source->gaps; gap < source->gaps + source->gap_count; gap++)
+		if (gap->tree == tree && !gap->is_bridged && tree_key_order(&gap->from, &end) < 0 &&
+			(!gap->has_to || tree_key_order(&gap->to, from) > 0))
+			end = gap->from;
+	return end;
+}
+
+/* Do the sources together have [from, to)?  Those with entries of `changed_by` in between do not count. */
+static bool
+is_covered(const Merging *merging, TreeKind tree, TreeKey from, TreeKey to, uint64_t changed_by)
+{
+	for (bool advanced = true; advanced && tree_key_order(&from, &to) < 0;)
+	{
+		advanced = false;
+		for (uint32_t i = 0; i < merging->scanned_count; i++)
+		{
+			TreeKey end = readable_until(merging->scanned[i], tree, &from, &to);
+
+			if ((merging->kinds_between[i] & changed_by) != 0 || tree_key_order(&end, &from) <= 0)
+				continue;
+			from = end;
+			advanced = true;
+		}
+	}
+	return tree_key_order(&from, &to) >= 0;
+}
+
+/* Is the key of each change since the floor known? */
+static bool
+history_is_listed(Merging *merging)
+{
+	TreeCursor cursor;
+	Status status;
+
+	if (!is_covered(merging, TREE_HISTORY, (TreeKey){.hi = (uint64_t) Max(merging->floor, 2)},
+					(TreeKey){.hi = (uint64_t) merging->revision + 1}, 0))
+		return false;
+	for (status = spool_seek(&merging->spool, &(TreeKey){0}, &cursor);
+		 status == RUSD_OK && cursor.cell.key_length == 0; status = tree_next(&cursor))
+		if (cursor.cell.flags == SPOOLED_CLEARED)
+			return false;
+	return true;
+}
+
+/* Has one source supplied every key that is live at the base's revision? */
+static bool
+has_all_keys(const Merging *merging, const Checkpoint *source)
+{
+	uint64_t revision = (uint64_t) merging->revision;
+
+	if (root_of(source)->revision < merging->revision ||
+		root_of(source)->compacted > merging->revision)
+		return false;
+	for (const Gap *gap = source->gaps; gap < source->gaps + source->gap_count; gap++)
+	{
+		if (gap->is_bridged || gap->tree == TREE_SYSTEM)
+			continue;
+		/* It keeps the keys that have changed since in its history and its clearings. */
+		if (gap->tree == TREE_KEYS ||
+			(root_of(source)->revision > merging->revision &&
+			 (gap->tree != TREE_HISTORY || !gap->has_to || gap->to.hi > revision)))
+			return false;
+	}
+	return true;
+}
+
+/* The imported versions are a subset of the true ones, so equal sums prove that none is missing. */
+static bool
+key_gap_is_filled(const Merging *merging, const Gap *gap)
+{
+	Snapshot snapshot;
+	TreeSum found;
+	TreeSum expected;
+
+	store_import_snapshot(merging->store, &snapshot);
+	if (tree_sum(snapshot.access, snapshot.root.keys, store_weigh_keys, &gap->from,
+				 gap->has_to ? &gap->to : NULL, &found) != RUSD_OK)
+		return false;
+	if (gap->has_sum)
+		return memcmp(&found, &gap->sum, sizeof(found)) == 0;
+	for (uint32_t i = 0; i < merging->scanned_count; i++)
+	{
+		Checkpoint *source = merging->scanned[i];
+
+		if (has_all_keys(merging, source) ||
+			(root_of(source)->revision == merging->revision &&
+			 tree_sum(&source->access, root_of(source)->keys, store_weigh_keys, &gap->from,
+					  gap->has_to ? &gap->to : NULL, &expected) == RUSD_OK &&
+			 memcmp(&found, &expected, sizeof(found)) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* ---- importing ---- */
+
+/* Fails the merge, or reports the loss and continues. */
+static Status
+lose(Merging *merging, Finding finding, const char *what)
+{
+	if (!merging->merge->accepts_loss)
+		return RUSD_NOT_FOUND;
+	finding.kind = FINDING_LOSS;
+	report_finding(finding, "no source has %s", what);
+	return RUSD_OK;
+}
+
+/* Sets a bit in *lost for each table that is incomplete. */
+static Status
+check_tables(Merging *merging, uint32_t *lost)
+{
+	bool follows = (root_of(merging->merge->base)->alarms & ROOT_FOLLOWS) != 0;
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < lengthof(tables) && status == RUSD_OK; i++)
+	{
+		TreeKey from = name_key(tables[i].from);
+		TreeKey to = name_key(tables[i].to);
+		char what[80];
+
+		if ((i == TABLE_FOLLOW && !follows) ||
+			is_covered(merging, TREE_SYSTEM, from, to, tables[i].changed_by))
+			continue;
+		*lost |= 1u << i;
+		(void) snprintf(what, sizeof(what), "all records of %s", tables[i].what);
+		status =
+			lose(merging,
+				 (Finding){.scope = SCOPE_RECORDS, .key = from.bytes, .range_end = to.bytes}, what);
+	}
+	return status;
+}
+
+/* `dropped` has a bit for each table to leave out. */
+static Status
+import_records(Merging *merging, uint32_t dropped)
+{
+	TreeCursor cursor;
+	Status status = spool_seek(&merging->spool, &(TreeKey){.hi = UINT64_MAX}, &cursor);
+
+	for (; status == RUSD_OK; status = tree_next(&cursor))
+	{
+		Bytes name;
+		Bytes record;
+
+		arena_reset(&merging->arena);
+		if ((dropped >> (table_of(inline_key(&cursor.cell)) - tables) & 1) != 0)
+			continue;
+		status = scan_key(cursor.access, &cursor.cell, &merging->arena, &name);
+		if (status == RUSD_OK)
+			status = scan_value(cursor.access, &cursor.cell, &merging->arena, &record);
+		if (status == RUSD_OK)
+			status = store_import_record(merging->store, name, record);
+		if (status != RUSD_OK)
+			return status;
+	}
+	return status == RUSD_END ? store_import_tables(merging->store) : status;
+}
+
+/* Is authentication known to be off?  Only the base's own record is trusted. */
+static bool
+auth_is_off(const Merging *merging)
+{
+	AuthState state;
+
+	return auth_state(&merging->merge->base->snapshot, &state) == RUSD_OK && !state.enabled;
+}
+
+static Status
+import_tables(Merging *merging)
+{
+	const uint32_t auth_tables = (1u << AUTH_TABLES) - 1;
+	Merge *merge = merging->merge;
+	uint32_t lost = 0;
+	Status status = check_tables(merging, &lost);
+
+	merge->lacks_data |= lost != 0;
+	merge->lacks_auth = (lost & auth_tables) != 0;
+	merge->may_need_auth = merge->lacks_auth && !auth_is_off(merging);
+	/* Users without their roles could not be restored. */
+	return status == RUSD_OK
+			   ? import_records(merging,
+								merge->lacks_auth ? auth_tables | 1u << TABLE_USER_BUDGETS : 0)
+			   : status;
+}
+
+/* A deletion or an update needs the version before it. */
+static bool
+lacks_predecessor(const Merging *merging, const ImportedVersion *version)
+{
+	Snapshot snapshot;
+	RangeItem item;
+
+	if (!merging->is_repaired || version->main <= merging->floor ||
+		(!version->is_tombstone && version->record.version == 1))
+		return false;
+	store_import_snapshot(merging->store, &snapshot);
+	return range_get(&snapshot, version->key, version->main + 1, 0, &item) != RUSD_OK;
+}
+
+static Status
+import_spooled(Merging *merging, PageAccess *access, const TreeCell *cell)
+{
+	ImportedVersion version = {.main = (int64_t) cell->hi,
+							   .sub = cell->lo,
+							   .is_tombstone = cell->flags != SPOOLED_VERSION};
+	SpooledHead head;
+	Bytes stored;
+	Status status = scan_value(access, cell, &merging->arena, &stored);
+
+	/* If such a version is live at the floor, a later check misses it. */
+	if (status != RUSD_OK || cell->flags == SPOOLED_CLEARED ||
+		(cell->flags == SPOOLED_CHANGE && version.main == merging->floor))
+		return status;
+	memcpy(&head, stored.data, sizeof(head));
+	version.record = head.record;
+	version.key = (Bytes){stored.data + sizeof(head), head.key_length};
+	version.value =
+		(Bytes){version.key.data + head.key_length, stored.length - sizeof(head) - head.key_length};
+	/* A lost put becomes a deletion, so that the previous value does not pass for the newest. */
+	merging->versions_lost += cell->flags == SPOOLED_CHANGE || lacks_predecessor(merging, &version);
+	return store_import_version(merging->store, &version);
+}
+
+static Status
+import_versions(Merging *merging)
+{
+	Progress progress = progress_begin("merging keys", merging->spool.bytes);
+	uint64_t bytes = 0;
+	uint64_t count = 0;
+	TreeCursor cursor;
+	Status status = spool_seek(&merging->spool, &(TreeKey){0}, &cursor);
+
+	while (status == RUSD_OK && cursor.cell.key_length == 0)
+	{
+		bytes += cursor.cell.value_length;
+		if (++count % PROGRESS_VERSIONS == 0)
+			progress_show(&progress, bytes);
+		arena_reset(&merging->arena);
+		status = import_spooled(merging, cursor.access, &cursor.cell);
+		if (status == RUSD_OK)
+			status = tree_next(&cursor);
+	}
+	progress_end(&progress);
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+static Status
+check_keys(Merging *merging)
+{
+	Merge *merge = merging->merge;
+	const Checkpoint *base = merge->base;
+	Snapshot snapshot;
+	TreeSum sum = {{0}};
+	Status status;
+
+	store_import_snapshot(merging->store, &snapshot);
+	status = tree_sum(snapshot.access, snapshot.root.keys, store_weigh_keys, NULL, NULL, &sum);
+	merge->keys = sum.weight[0];
+	for (size_t i = 0; i < base->gap_count && status == RUSD_OK; i++)
+	{
+		const Gap *gap = &base->gaps[i];
+		char what[80] = "all keys of this range";
+
+		if (gap->tree != TREE_KEYS || key_gap_is_filled(merging, gap))
+			continue;
+		if (gap->has_sum)
+			(void) snprintf(what, sizeof(what), "all %" PRIu64 " keys of this range",
+							gap->sum.weight[0]);
+		merge->lacks_data = true;
+		status = lose(merging, gap_finding(base, gap, FINDING_LOSS), what);
+	}
+	return status;
+}
+
+/* The replay repeats the compactions of newer sources, so the history below them is not needed. */
+static int64_t
+history_floor(const Merge *merge)
+{
+	int64_t floor = -1;
+
+	for (uint32_t i = 0; i < merge->source_count; i++)
+		floor = Max(floor, root_of(merge->sources[i])->compacted);
+	return Min(floor, root_of(merge->base)->revision);
+}
+
+static Status
+merge_into_store(Merging *merging)
+{
+	Finding history = {.scope = SCOPE_REVISIONS,
+					   .first = (uint64_t) Max(merging->floor, 1),
+					   .last = (uint64_t) merging->revision};
+	uint64_t without_lease = 0;
+	Status status = collect(merging);
+	bool is_listed = status != RUSD_OK || history_is_listed(merging);
+
+	if (!is_listed)
+		status = lose(merging, history, "the whole history");
+	/* With an unknown deletion, an old version would stay live.  So take only the newest ones. */
+	if (!is_listed && status == RUSD_OK)
+	{
+		merging->floor = merging->revision;
+		status = collect(merging);
+	}
+	if (status == RUSD_OK)
+		status = import_tables(merging);
+	if (status == RUSD_OK)
+		status = import_versions(merging);
+	if (status == RUSD_OK)
+		status = check_keys(merging);
+	if (status == RUSD_OK && is_listed && merging->versions_lost > 0)
+		status = lose(merging, history, "all versions in the history");
+	if (status == RUSD_OK)
+		status = store_import_attachments(merging->store, &without_lease);
+	if (status == RUSD_OK && without_lease > 0)
+		status =
+			lose(merging, (Finding){0}, "the leases of some keys, which will no longer expire");
+	return status;
+}
+
+Status
+merge_fill(Merge *merge, Store *store)
+{
+	Merging merging = {.sink.cell = merge_take_cell,
+					   .merge = merge,
+					   .store = store,
+					   .revision = root_of(merge->base)->revision,
+					   .floor = history_floor(merge)};
+	Status status = merge_into_store(&merging);
+
+	spool_destroy(&merging.spool);
+	arena_destroy(&merging.arena);
+	return status;
+}

@@ -1,0 +1,573 @@
+/*
+ * salvage.c
+ *	  Chooses the state to start from, replays the Raft log on it, and writes the backup.
+ *
+ * src/backend/backup/salvage/salvage.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/auth/rootpassword.h"
+#include "backup/restore/spill.h"
+#include "backup/salvage/salvage.h"
+#include "base/port/largestatic.h"
+#include "base/utils/progress.h"
+#include "etcdformat/bolt/digest.h"
+#include "salvage_int.h"
+#include "storage/store/system.h"
+
+/* As Kubernetes recommends: more revisions than a cluster writes in a week. */
+#define REVISION_BUMP UINT64_C(1000000000)
+#define PROGRESS_ENTRIES 1024
+#define FIXED_ARGUMENTS 7
+
+/* Entries that change nothing in a backup. */
+#define KINDS_WITHOUT_DATA                                                                         \
+	(KIND_BIT(ENTRY_EMPTY) | KIND_BIT(ENTRY_MEMBER_ATTRIBUTES) | KIND_BIT(ENTRY_CLUSTER_VERSION) | \
+	 KIND_BIT(ENTRY_LEVEL) | KIND_BIT(ENTRY_TIME) | KIND_BIT(ENTRY_LEASE_REMAINING) |              \
+	 KIND_BIT(ENTRY_TOKEN) | KIND_BIT(ENTRY_POINT) | KIND_BIT(ENTRY_FULL) |                        \
+	 KIND_BIT(ENTRY_HISTORY))
+
+/* A state to start from: a backup of the archive, a checkpoint, or the empty store. */
+typedef struct Base
+{
+	uint64_t index;
+	bool is_backup;
+	Checkpoint *checkpoint;
+	bool is_unusable;
+	uint64_t keys; /* that an incomplete checkpoint has yielded */
+} Base;
+
+typedef struct Salvage
+{
+	RestoreFeed feed;
+	FILE *output;
+	const char *scratch;
+	bool accepts_loss;
+	Directory directories[DIRECTORIES_MAX];
+	uint32_t directory_count;
+	Checkpoint *sources[2 * DIRECTORIES_MAX];
+	uint32_t source_count;
+	uint64_t cluster_id;
+	Archive archive;
+	uint32_t parts_unread; /* the oldest parts of the archive */
+	Journal journal;
+	Base *bases;
+	size_t base_count;
+	/* The present attempt. */
+	Merge merge;
+	uint64_t last_index;
+	bool is_lossy;
+	Arena arena;
+	Progress progress;
+	uint64_t bytes_replayed;
+	int64_t revision;
+	char message[512];
+} Salvage;
+
+/* ---- the sources ---- */
+
+static bool
+add_file_size(void *arg, int folder, const char *name)
+{
+	struct stat about;
+
+	if (fstatat(folder, name, &about, 0) == 0 && S_ISREG(about.st_mode))
+		*(uint64_t *) arg += (uint64_t) about.st_size;
+	return true;
+}
+
+/* Returns false if the record is unreadable.  The terms in the WAL then have to tell. */
+static bool
+read_lineage(Checkpoint *checkpoint, RootHistory *lineage)
+{
+	TreeCell cell;
+
+	return system_find(&checkpoint->snapshot, "history", (Bytes){0}, &cell) == RUSD_OK &&
+		   cell.value_length == sizeof(*lineage) &&
+		   tree_read_value(&checkpoint->access, &cell, 0, lineage, sizeof(*lineage),
+						   &(TreeHint){0}) == RUSD_OK;
+}
+
+static bool
+lineages_differ(Checkpoint *a, Checkpoint *b)
+{
+	RootHistory one;
+	RootHistory other;
+
+	if (!read_lineage(a, &one) || !read_lineage(b, &other))
+		return false;
+	if (one.id == 0 && other.id == 0 && one.provisional != 0 && other.provisional != 0 &&
+		one.provisional != other.provisional)
+		return true;
+	return one.origin != other.origin || (one.id != 0 && other.id != 0 && one.id != other.id);
+}
+
+static Status
+add_directory(Salvage *salvage, Directory *directory)
+{
+	uint64_t cluster_id = 0;
+	Status status = journal_add_directory(&salvage->journal, directory, &cluster_id);
+
+	if (status != RUSD_OK)
+		return status;
+	if (salvage->cluster_id != 0 && cluster_id != salvage->cluster_id)
+		return report_error(directory->path,
+							"it belongs to cluster %" PRIx64 ", but %s to %" PRIx64, cluster_id,
+							salvage->directories[0].path, salvage->cluster_id);
+	salvage->cluster_id = cluster_id;
+	for (Directory *other = salvage->directories; other < directory; other++)
+		if (directory->checkpoint_count > 0 && other->checkpoint_count > 0 &&
+			lineages_differ(directory->checkpoints, other->checkpoints))
+			return report_error(directory->path,
+								"it belongs to another history of the cluster than %s",
+								other->path);
+	/* Every store has members.  A control record without them stands for no data. */
+	for (uint32_t i = 0; i < directory->checkpoint_count; i++)
+		if (directory->checkpoints[i].control.root.system.page != PAGE_NONE)
+			salvage->sources[salvage->source_count++] = &directory->checkpoints[i];
+	return RUSD_OK;
+}
+
+/* Reads the parts with entries from `index` on that have not been read yet. */
+static Status
+read_parts_from(Salvage *salvage, uint64_t index)
+{
+	Archive *archive = &salvage->archive;
+	uint32_t first = 0;
+	Status status = RUSD_OK;
+
+	/* The newest part is always read, because it shows whose archive this is. */
+	while (first + 1 < archive->part_count && archive->parts[first].last_index < index)
+		first++;
+	for (uint32_t i = first; i < salvage->parts_unread && status == RUSD_OK; i++)
+	{
+		const ArchivePart *part = &archive->parts[i];
+		PartFile file;
+
+		if (archive_map(archive, part, &file) != RUSD_OK)
+		{
+			report_finding((Finding){.kind = FINDING_CORRUPT,
+									 .scope = SCOPE_ENTRIES,
+									 .first = part->first_index,
+									 .last = part->last_index},
+						   "%s", archive->message);
+			continue;
+		}
+		status = file.header->cluster_id == salvage->cluster_id
+					 ? journal_add_part(&salvage->journal, file.header)
+					 : report_error(archive->directory,
+									"the archive belongs to cluster %" PRIx64
+									", but the data to %" PRIx64,
+									file.header->cluster_id, salvage->cluster_id);
+		archive_unmap(&file);
+	}
+	salvage->parts_unread = Min(first, salvage->parts_unread);
+	return status;
+}
+
+static Status
+open_archive(Salvage *salvage, const char *path, uint64_t *bytes)
+{
+	Archive *archive = &salvage->archive;
+
+	if (archive_open(archive, path, (RestoreTarget){0}) != RUSD_OK)
+		return report_error(NULL, "%s", archive->message);
+	if (archive->part_count == 0 && archive->backup_count == 0)
+		return report_error(path, "the directory has no backup and no WAL part");
+	salvage->parts_unread = archive->part_count;
+	(void) fs_each(AT_FDCWD, path, add_file_size, bytes);
+	return RUSD_OK;
+}
+
+/* `paths` has a data directory and a WAL directory for each member. */
+static Status
+open_sources(Salvage *salvage, const char *archive, char **paths, uint32_t count)
+{
+	uint64_t bytes = 0;
+	uint64_t oldest = UINT64_MAX;
+	Status status = *archive != '\0' ? open_archive(salvage, archive, &bytes) : RUSD_OK;
+
+	if (count > DIRECTORIES_MAX)
+		return report_error(NULL, "at most %d data directories can be combined", DIRECTORIES_MAX);
+	for (size_t i = 0; i < count && status == RUSD_OK; i++)
+	{
+		Directory *directory = &salvage->directories[salvage->directory_count++];
+
+		status = directory_open(directory, paths[2 * i], paths[2 * i + 1]);
+		(void) fs_each(AT_FDCWD, directory->view.wal_path, add_file_size, &bytes);
+	}
+	/* Entries take little more space in the spool than in their files. */
+	if (status == RUSD_OK)
+		status = spool_create(&salvage->journal.entries, salvage->scratch, bytes / 16);
+	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
+		status = add_directory(salvage, &salvage->directories[i]);
+	for (uint32_t i = 0; i < salvage->source_count; i++)
+		oldest = Min(oldest, salvage->sources[i]->control.root.applied_index);
+	if (status == RUSD_OK)
+		status = read_parts_from(salvage, oldest);
+	return status == RUSD_OK ? journal_decide(&salvage->journal) : status;
+}
+
+/* ---- one attempt ---- */
+
+static Status
+fill_from_checkpoints(RestoreFeed *feed, Store *store)
+{
+	Salvage *salvage = (Salvage *) feed;
+
+	return salvage->merge.base != NULL ? merge_fill(&salvage->merge, store) : RUSD_OK;
+}
+
+/* Checkpoints show what the replay must produce [salvage-4]. */
+static Status
+check_replay(Salvage *salvage, const Store *store)
+{
+	const RootState *root = store_root(store);
+
+	for (uint32_t i = 0; i < salvage->source_count && !salvage->merge.lacks_data; i++)
+	{
+		const RootState *expected = &salvage->sources[i]->control.root;
+
+		if (expected->applied_index == root->applied_index && expected->revision != root->revision)
+			return report_error(salvage->sources[i]->view->data_path,
+								"the sources disagree: its checkpoint at entry %" PRIu64
+								" has revision %" PRId64 ", but the replay has %" PRId64,
+								root->applied_index, expected->revision, root->revision);
+	}
+	return RUSD_OK;
+}
+
+/* [salvage-5] Without the old records, authentication counts as on unless it is known to be off. */
+static Status
+end_replay(Salvage *salvage)
+{
+	progress_end(&salvage->progress);
+	if (!salvage->merge.may_need_auth)
+		return RUSD_END;
+	salvage->feed.root_hash = root_password_hash();
+	if (salvage->feed.root_hash == NULL && salvage->accepts_loss)
+		return report_error(NULL, "the auth records are lost, so the backup needs a new password "
+								  "for root: use --root-password-file");
+	report_finding((Finding){.kind = FINDING_LOSS},
+				   "all users and roles are dropped: authentication is enabled, and root has the "
+				   "password from --root-password-file");
+	return RUSD_END;
+}
+
+static Status
+next_entry(RestoreFeed *feed, const Store *store, const WalRecordHeader **result)
+{
+	Salvage *salvage = (Salvage *) feed;
+	uint64_t index = store_root(store)->applied_index + 1;
+	WalRecordHeader *record;
+	Status status = check_replay(salvage, store);
+
+	if (status != RUSD_OK || index > salvage->last_index)
+		return status != RUSD_OK ? status : end_replay(salvage);
+	arena_reset(&salvage->arena);
+	status = journal_read(&salvage->journal, index, &salvage->arena, &record);
+	if (status != RUSD_OK)
+		return status;
+	if (salvage->bytes_replayed == 0)
+		salvage->progress = progress_begin("replaying the WAL", salvage->journal.entries.bytes);
+	salvage->bytes_replayed += sizeof(*record) + record->length;
+	if (index % PROGRESS_ENTRIES == 0)
+		progress_show(&salvage->progress, salvage->bytes_replayed);
+	salvage->merge.may_need_auth |= salvage->merge.lacks_auth && record->kind == ENTRY_AUTH;
+	/* The revisions in a point no longer match once data is missing. */
+	if ((salvage->merge.lacks_auth &&
+		 (record->kind == ENTRY_AUTH || record->kind == ENTRY_BUDGET)) ||
+		(salvage->merge.lacks_data && record->kind == ENTRY_POINT))
+	{
+		record->kind = ENTRY_EMPTY;
+		record->length = Min(record->length, sizeof(EntryHeader));
+	}
+	*result = record;
+	return RUSD_OK;
+}
+
+static bool
+digest_matches(const BoltFile *file)
+{
+	uint8_t found[BOLT_DIGEST_BYTES];
+	Digest *digest = file->digest != NULL ? digest_begin() : NULL;
+
+	if (digest == NULL)
+		return false;
+	digest_add(digest, file->bytes.data, file->bytes.length);
+	digest_end(digest, found);
+	return memcmp(found, file->digest, sizeof(found)) == 0;
+}
+
+/* Returns RUSD_NOT_FOUND if the backup is corrupt.  The caller closes the file. */
+static Status
+open_backup(Salvage *salvage, Base *base, BoltFile *file)
+{
+	char name[PART_NAME_BYTES];
+	char path[PATH_MAX];
+	uint64_t index = 0;
+	uint64_t cluster_id = 0;
+	Status status;
+
+	backup_name(name, base->index);
+	(void) snprintf(path, sizeof(path), "%s/%s", salvage->archive.directory, name);
+	status = bolt_map(file, path);
+	if (status == RUSD_OK)
+		spill_set_source((Bytes){file->mapping, file->mapping_bytes});
+	if (status != RUSD_OK || !digest_matches(file) || bolt_examine(file) != RUSD_OK ||
+		!restore_place(file, &index, &cluster_id) || index != base->index)
+	{
+		report_finding((Finding){.kind = FINDING_CORRUPT, .file = path}, "%s",
+					   file->message[0] != '\0' ? file->message : "the backup is corrupt");
+		base->is_unusable = true;
+		return RUSD_NOT_FOUND;
+	}
+	if (cluster_id != salvage->cluster_id)
+		return report_error(path,
+							"the backup belongs to cluster %" PRIx64 ", but the data to %" PRIx64,
+							cluster_id, salvage->cluster_id);
+	return RUSD_OK;
+}
+
+static void
+prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
+{
+	static const RootState empty = {.revision = 1, .compacted = -1};
+	const RootState *root = base->checkpoint != NULL ? &base->checkpoint->control.root : &empty;
+	const Journal *journal = &salvage->journal;
+
+	salvage->last_index = journal_reach(journal, base->index);
+	/* [salvage-1] */
+	salvage->is_lossy =
+		accepts_gaps || journal->may_continue ||
+		(journal_kinds(&salvage->journal, Min(salvage->last_index, journal->committed),
+					   journal->acknowledged) &
+		 ~KINDS_WITHOUT_DATA) != 0;
+	salvage->bytes_replayed = 0;
+	salvage->progress = (Progress){0};
+	salvage->merge = (Merge){.base = base->checkpoint,
+							 .sources = salvage->sources,
+							 .source_count = salvage->source_count,
+							 .journal = &salvage->journal,
+							 .scratch = salvage->scratch,
+							 .accepts_loss = accepts_gaps};
+	salvage->feed = (RestoreFeed){.fill = base->is_backup ? NULL : fill_from_checkpoints,
+								  .root = {.revision = root->revision,
+										   .compacted = root->compacted,
+										   .compaction_done = root->compacted,
+										   .applied_index = base->index,
+										   .alarms = root->alarms},
+								  .bytes = root->pages_used * PAGE_BYTES + journal->entries.bytes,
+								  .entry_longest = journal->entry_longest,
+								  .next = next_entry,
+								  /* The archive must never be replayed on a lossy backup. */
+								  .cluster_id = salvage->is_lossy ? 0 : salvage->cluster_id};
+}
+
+/* Returns RUSD_NOT_FOUND if the base is incomplete, and that is not accepted. */
+static Status
+attempt(Salvage *salvage, Base *base, bool accepts_gaps)
+{
+	BoltFile file = {0};
+	RestorePlan plan = {.file = &file,
+						.feed = &salvage->feed,
+						.scratch = salvage->scratch,
+						.segment_bytes = 1 << 20};
+	Status status = base->is_backup ? open_backup(salvage, base, &file) : RUSD_OK;
+
+	prepare_attempt(salvage, base, accepts_gaps);
+	/* [salvage-6] Clients may have seen the revision of any checkpoint. */
+	for (uint32_t i = 0; i < salvage->source_count && salvage->is_lossy; i++)
+		plan.bump = Max(plan.bump, (uint64_t) salvage->sources[i]->control.root.revision);
+	plan.bump += salvage->is_lossy ? REVISION_BUMP : 0;
+	if (status == RUSD_OK)
+		status = restore_backup(
+			&plan, !salvage->is_lossy || salvage->accepts_loss ? salvage->output : NULL,
+			&salvage->revision, salvage->message, sizeof(salvage->message));
+	spill_set_source((Bytes){0});
+	if (file.mapping != NULL)
+		bolt_close(&file);
+	base->keys = salvage->merge.keys;
+	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
+		return status;
+	return report_error(
+		NULL, "could not %s the backup: %s", ferror(salvage->output) ? "write" : "build",
+		ferror(salvage->output) && status == RUSD_NO_ROOM ? strerror(ENOSPC) : salvage->message);
+}
+
+/* ---- choosing ---- */
+
+static int
+compare_newest_first(const void *a, const void *b)
+{
+	uint64_t left = (*(Checkpoint *const *) a)->control.root.applied_index;
+	uint64_t right = (*(Checkpoint *const *) b)->control.root.applied_index;
+
+	return (left < right) - (left > right);
+}
+
+static void
+add_base(Salvage *salvage, Base base)
+{
+	*(Base *) array_append(&salvage->bases, &salvage->base_count, sizeof(base)) = base;
+}
+
+static void
+list_bases(Salvage *salvage)
+{
+	const Archive *archive = &salvage->archive;
+	Journal *journal = &salvage->journal;
+
+	/* A backup beyond all known entries shows that no source has the end of the Raft log. */
+	if (archive->backup_count > 0 &&
+		archive->backups[archive->backup_count - 1] > journal->acknowledged)
+	{
+		journal->acknowledged = archive->backups[archive->backup_count - 1];
+		journal->may_continue = true;
+	}
+	if (archive->backup_count > 0)
+		journal->committed = Max(journal->committed, archive->backups[archive->backup_count - 1]);
+	qsort(salvage->sources, salvage->source_count, sizeof(Checkpoint *), compare_newest_first);
+	for (uint32_t i = salvage->archive.backup_count; i-- > 0;)
+		add_base(salvage, (Base){.index = salvage->archive.backups[i], .is_backup = true});
+	for (uint32_t i = 0; i < salvage->source_count; i++)
+		add_base(salvage, (Base){.index = salvage->sources[i]->control.root.applied_index,
+								 .checkpoint = salvage->sources[i]});
+	add_base(salvage, (Base){.index = 0});
+}
+
+/* Tries the bases from which the log reaches `goal`.  Sets *next to the highest lower reach. */
+static Status
+try_bases(Salvage *salvage, uint64_t goal, Base **used, uint64_t *next)
+{
+	Base *fullest = NULL;
+
+	*next = 0;
+	for (Base *base = salvage->bases; base < salvage->bases + salvage->base_count; base++)
+	{
+		uint32_t unread = salvage->parts_unread;
+		Status status = base->is_unusable ? RUSD_NOT_FOUND : read_parts_from(salvage, base->index);
+		uint64_t reach;
+
+		if (status == RUSD_OK && salvage->parts_unread != unread)
+			status = journal_recheck(&salvage->journal);
+		reach = journal_reach(&salvage->journal, base->index);
+		if (status == RUSD_OK && reach < goal)
+			*next = Max(*next, reach);
+		if (status == RUSD_OK)
+			status = reach < goal ? RUSD_NOT_FOUND : attempt(salvage, *used = base, false);
+		if (status != RUSD_NOT_FOUND)
+			return status;
+		if (reach >= goal && base->checkpoint != NULL &&
+			(fullest == NULL || base->keys > fullest->keys))
+			fullest = base;
+	}
+	return fullest != NULL ? attempt(salvage, *used = fullest, true) : RUSD_NOT_FOUND;
+}
+
+static void
+report_entries_lost(uint64_t first, uint64_t last, const char *why)
+{
+	if (first <= last)
+		report_finding(
+			(Finding){.kind = FINDING_LOSS, .scope = SCOPE_ENTRIES, .first = first, .last = last},
+			"%s", why);
+}
+
+static void
+report_log_losses(Salvage *salvage, const Base *base)
+{
+	Journal *journal = &salvage->journal;
+	uint64_t last = salvage->last_index;
+
+	if (salvage->merge.lacks_data &&
+		(journal_kinds(journal, base->index, last) & ~KINDS_WITHOUT_DATA) != 0)
+		report_entries_lost(base->index + 1, last,
+							"applied to incomplete data, so transactions and revisions may differ");
+	if ((journal_kinds(journal, journal->committed, last) & ~KINDS_WITHOUT_DATA) != 0)
+		report_entries_lost(journal->committed + 1, last,
+							"applied, but the sources do not show whether they were committed");
+	if ((journal_kinds(journal, last, journal->acknowledged) & ~KINDS_WITHOUT_DATA) != 0)
+		report_entries_lost(last + 1, journal->acknowledged,
+							"not applied, because no source has the first of them");
+	if (journal->may_continue)
+		report_entries_lost(
+			Max(last, journal->acknowledged) + 1, UINT64_MAX,
+			"later writes may have been acknowledged, because the end of the WAL is "
+			"corrupt or unavailable for too many members");
+}
+
+static void
+report_sources(const Salvage *salvage, const Base *base)
+{
+	const char *name = base->checkpoint != NULL ? base->checkpoint->view->data_path : NULL;
+
+	/* The pages of an older checkpoint are free, so they may have been overwritten. */
+	for (uint32_t i = 0; i < salvage->directory_count; i++)
+	{
+		const Checkpoint *newest = salvage->directories[i].checkpoints;
+
+		if (newest->was_scanned)
+			checkpoint_report(newest);
+	}
+	report_finding((Finding){.kind = FINDING_NOTE,
+							 .file = base->is_backup ? salvage->archive.directory : name},
+				   "started from %s at entry %" PRIu64 ", and replayed %" PRIu64 " entries",
+				   base->is_backup ? "the backup"
+				   : name != NULL  ? "the checkpoint"
+								   : "an empty store",
+				   base->index, salvage->last_index - base->index);
+}
+
+static Status
+salvage_best(Salvage *salvage)
+{
+	Base *base = NULL;
+	Status status = RUSD_NOT_FOUND;
+
+	list_bases(salvage);
+	for (uint64_t goal = salvage->journal.acknowledged; goal > 0 && status == RUSD_NOT_FOUND;)
+		status = try_bases(salvage, goal, &base, &goal);
+	if (status == RUSD_NOT_FOUND)
+		return report_error(NULL,
+							"nothing can be salvaged: no checkpoint or backup is readable, and "
+							"the WAL does not begin with the first entry");
+	if (status != RUSD_OK)
+		return status;
+	report_log_losses(salvage, base);
+	report_sources(salvage, base);
+	return RUSD_OK;
+}
+
+int
+salvage_main(int argc, char **argv)
+{
+	Salvage *salvage = LARGE_STATIC(Salvage);
+	Status status;
+
+	if (argc <= FIXED_ARGUMENTS || (argc - FIXED_ARGUMENTS) % 2 != 0 ||
+		(salvage->output = fdopen((int) strtol(argv[2], NULL, 10), "w")) == NULL)
+	{
+		(void) fprintf(stderr, "rusd --salvage is called by rusdctl salvage\n");
+		return 2;
+	}
+	if (!report_begin(2, argv + 4))
+		return 1;
+	salvage->scratch = argv[3];
+	salvage->accepts_loss = strcmp(argv[4], "accept") == 0;
+	status = root_password_load()
+				 ? open_sources(salvage, argv[6], argv + FIXED_ARGUMENTS,
+								(uint32_t) (argc - FIXED_ARGUMENTS) / 2)
+				 : report_error(strchr(argv[5], '=') + 1,
+								"the file must be readable, and hold one line of 1 to 72 bytes");
+	if (status == RUSD_OK)
+		status = salvage_best(salvage);
+	spool_destroy(&salvage->journal.entries);
+	for (uint32_t i = 0; i < salvage->directory_count; i++)
+		directory_close(&salvage->directories[i]);
+	return report_end(status, salvage->revision, salvage->last_index);
+}

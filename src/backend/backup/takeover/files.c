@@ -1,0 +1,447 @@
+/*
+ * files.c
+ *	  Locks and fences etcd's files, sets them aside, and puts them back (rusd --undo-takeover).
+ *
+ * Files only move into a subdirectory of their own directory, so any of these directories may be a
+ * mount point or a symbolic link.
+ *
+ * src/backend/backup/takeover/files.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/ipc/inject.h"
+#include "base/port/fs.h"
+#include "base/port/largestatic.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/membership/olddata.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/segment.h"
+#include "takeover_int.h"
+
+/* The processes of a killed server need a moment to release their locks. */
+#define LOCK_WAIT_MS 5000
+#define LOCK_RETRY_MS 10
+
+static int member_lock = -1;
+
+bool
+takeover_failed(const char *message, const char *path)
+{
+	log_error(message, LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return false;
+}
+
+void
+takeover_load_injections(void)
+{
+#ifdef RUSD_INJECT
+	static InjectTable table;
+	const char *text = getenv("RUSD_INJECT");
+
+	inject_configure(&table, text != NULL ? text : "");
+	inject_attach(&table);
+#endif
+}
+
+/* ---- paths ---- */
+
+static bool
+join_path(char path[TAKEOVER_PATH_BYTES], const char *directory, const char *rest)
+{
+	if (snprintf(path, TAKEOVER_PATH_BYTES, "%s%s", directory, rest) < TAKEOVER_PATH_BYTES)
+		return true;
+	log_error("directory path is too long", LOG_TEXT("path", directory));
+	return false;
+}
+
+bool
+takeover_paths(TakeoverPaths *paths)
+{
+	return join_path(paths->member, config.data_dir, "/" MEMBER_FOLDER) &&
+		   join_path(paths->staging, paths->member, "/" TAKEOVER_STAGING) &&
+		   join_path(paths->snap, paths->member, "/" SNAP_FOLDER) &&
+		   (*config.wal_dir != '\0' ? join_path(paths->wal, config.wal_dir, "")
+									: join_path(paths->wal, paths->member, "/" WAL_FOLDER));
+}
+
+static int
+open_below(const char *directory, const char *name, int flags)
+{
+	char path[PATH_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
+	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
+	return open(path, flags | O_CLOEXEC | O_NONBLOCK);
+}
+
+bool
+takeover_has(const char *directory, const char *name)
+{
+	int file = open_below(directory, name, O_PATH);
+
+	if (file >= 0)
+		close(file);
+	return file >= 0;
+}
+
+bool
+takeover_is_fenced(const TakeoverPaths *paths)
+{
+	return takeover_has(paths->wal, ETCDLOG_FENCE);
+}
+
+bool
+takeover_is_staged(const TakeoverPaths *paths)
+{
+	return takeover_has(paths->staging, VERSION_FILE_NAME);
+}
+
+/* Runs a step on an open directory, and syncs the directory. */
+static bool
+in_directory(const char *path, bool (*step)(int directory), const char *message)
+{
+	int directory = open_below(path, ".", O_RDONLY | O_DIRECTORY);
+	bool good = (directory >= 0 && step(directory) && fs_sync_directory(directory) == 0) ||
+				takeover_failed(message, path);
+
+	if (directory >= 0)
+		close(directory);
+	return good;
+}
+
+/* ---- locks ---- */
+
+/* Succeeds for a file that is not open, and on file systems without locks. */
+static bool
+lock_soon(int file)
+{
+	for (int waited = 0; file >= 0 && flock(file, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+		 waited += LOCK_RETRY_MS)
+	{
+		if (waited >= LOCK_WAIT_MS)
+			return false;
+		(void) poll(NULL, 0, LOCK_RETRY_MS);
+	}
+	return true;
+}
+
+bool
+takeover_lock(const TakeoverPaths *paths)
+{
+	member_lock = open_below(paths->member, ".", O_RDONLY | O_DIRECTORY);
+	if (lock_soon(member_lock))
+		return true;
+	log_error("another rusd is running on this data directory", LOG_TEXT("path", config.data_dir));
+	return false;
+}
+
+void
+takeover_unlock(void)
+{
+	if (member_lock >= 0)
+		close(member_lock);
+	member_lock = -1;
+}
+
+static bool
+has_suffix(const char *name, const char *suffix)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot != NULL && strcmp(dot, suffix) == 0;
+}
+
+/* etcd holds a record lock on each segment that it needs.  Sets *is_locked if it does. */
+static bool
+lock_segment(void *is_locked, int directory, const char *name)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	int file =
+		has_suffix(name, ".wal") ? openat(directory, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+
+	if (file >= 0 && fcntl(file, F_OFD_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES))
+		*(bool *) is_locked = true;
+	return true;
+}
+
+bool
+takeover_lock_etcd(const TakeoverPaths *paths)
+{
+	bool is_locked = !lock_soon(open_below(paths->snap, ETCD_DATABASE, O_RDONLY));
+
+	/* Whatever cannot be opened here is reported when it is read. */
+	(void) fs_each(AT_FDCWD, paths->wal, lock_segment, &is_locked);
+	if (is_locked)
+		log_error("etcd is running on this data directory: stop it first",
+				  LOG_TEXT("path", config.data_dir));
+	return !is_locked;
+}
+
+/* ---- the way there ---- */
+
+static bool
+create_fence(int wal)
+{
+	return fs_create_directory(wal, ETCDLOG_FENCE) == 0;
+}
+
+bool
+takeover_fence(const TakeoverPaths *paths)
+{
+	return in_directory(paths->wal, create_fence, "could not create the fence that keeps etcd out");
+}
+
+/* The names that etcd uses in either directory.  --wal-dir may contain other things too. */
+static bool
+is_etcd_file(const char *name)
+{
+	static const char *const suffixes[] = {".wal", ".snap", ".db", ".tmp", ".broken"};
+	bool matches = strcmp(name, ETCD_DATABASE) == 0;
+
+	for (size_t i = 0; i < lengthof(suffixes); i++)
+		matches |= has_suffix(name, suffixes[i]);
+	return matches && !datadir_is_of_log(name) && strcmp(name, ETCDLOG_FENCE) != 0;
+}
+
+static bool
+move_aside(void *old, int directory, const char *name)
+{
+	if (!is_etcd_file(name))
+		return true;
+	INJECT("takeover-set-aside");
+	/* A fenced etcd creates an empty database before it fails.  That must not replace the real one. */
+	if (faccessat(*(const int *) old, name, F_OK, 0) == 0)
+		return unlinkat(directory, name, 0) == 0;
+	return renameat(directory, name, *(const int *) old, name) == 0;
+}
+
+static bool
+set_aside(int directory)
+{
+	int old;
+	bool good;
+
+	if (fs_create_directory(directory, DATADIR_ETCD_OLD) != 0 && errno != EEXIST)
+		return false;
+	old = openat(directory, DATADIR_ETCD_OLD, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	good = old >= 0 && fs_each(directory, ".", move_aside, &old) && fs_sync_directory(old) == 0;
+	if (old >= 0)
+		close(old);
+	return good;
+}
+
+bool
+takeover_set_aside(const TakeoverPaths *paths)
+{
+	static const char message[] = "could not move etcd's files to " DATADIR_ETCD_OLD;
+
+	return in_directory(paths->snap, set_aside, message) &&
+		   in_directory(paths->wal, set_aside, message);
+}
+
+/* Removes a file, a symbolic link or a whole directory, if it exists. */
+static bool
+remove_tree(const char *path)
+{
+	return unlink(path) == 0 || errno == ENOENT || (directory_clear(path) && rmdir(path) == 0) ||
+		   takeover_failed("could not remove a file or directory", path);
+}
+
+bool
+takeover_remove_staging(const TakeoverPaths *paths)
+{
+	return remove_tree(paths->staging);
+}
+
+/* ---- the way back ---- */
+
+static bool
+remove_own(void *member, int directory, const char *name)
+{
+	char path[PATH_MAX];
+
+	(void) directory;
+	if (!datadir_is_own(name))
+		return true;
+	INJECT("takeover-undo");
+	(void) snprintf(path, sizeof(path), "%s/%s", (const char *) member, name);
+	return remove_tree(path);
+}
+
+static bool
+remove_own_segment(void *arg, int directory, const char *name)
+{
+	bool is_own = datadir_is_of_log(name) || strcmp(name, WALDIR_COPY_MARK) == 0 ||
+				  strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0;
+
+	(void) arg;
+	return !is_own || unlinkat(directory, name, 0) == 0;
+}
+
+static bool
+remove_own_wal(int wal)
+{
+	return fs_each(wal, ".", remove_own_segment, NULL);
+}
+
+/* With --wal-dir, rusd's WAL is in "member" until the first start has moved it. */
+static bool
+remove_unmoved_wal(int member)
+{
+	if (!fs_each(member, WAL_FOLDER, remove_own_segment, NULL) && errno != ENOENT)
+		return false;
+	/* This fails if it is etcd's WAL directory or a link to it. */
+	(void) unlinkat(member, WAL_FOLDER, AT_REMOVEDIR);
+	return true;
+}
+
+/* A node that was killed has left this file. */
+static bool
+remove_pid_file(int data)
+{
+	return unlinkat(data, DATADIR_PID_FILE, 0) == 0 || errno == ENOENT;
+}
+
+static bool
+move_back(void *directory, int old, const char *name)
+{
+	INJECT("takeover-undo");
+	return renameat(old, name, *(const int *) directory, name) == 0;
+}
+
+static bool
+put_back(int directory)
+{
+	if (faccessat(directory, DATADIR_ETCD_OLD, F_OK, 0) != 0)
+		return errno == ENOENT;
+	return fs_each(directory, DATADIR_ETCD_OLD, move_back, &directory) &&
+		   fs_sync_directory(directory) == 0 &&
+		   unlinkat(directory, DATADIR_ETCD_OLD, AT_REMOVEDIR) == 0;
+}
+
+static bool
+remove_fence(int wal)
+{
+	INJECT("takeover-undo");
+	return unlinkat(wal, ETCDLOG_FENCE, AT_REMOVEDIR) == 0 || errno == ENOENT;
+}
+
+static bool
+create_undo_marker(int member)
+{
+	int file = fs_create(member, DATADIR_UNDOING, O_WRONLY);
+
+	return file >= 0 && close(file) == 0;
+}
+
+static bool
+remove_undo_marker(int member)
+{
+	INJECT("takeover-undo");
+	return unlinkat(member, DATADIR_UNDOING, 0) == 0;
+}
+
+/* rusd's data is deleted only if etcd's can be read. */
+static bool
+undo_begin(const TakeoverPaths *paths)
+{
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	char snap[TAKEOVER_PATH_BYTES], wal[TAKEOVER_PATH_BYTES];
+
+	if (!join_path(snap, paths->snap, "/" DATADIR_ETCD_OLD) ||
+		!join_path(wal, paths->wal, "/" DATADIR_ETCD_OLD))
+		return false;
+	if ((takeover_is_staged(paths) || !takeover_has(paths->member, VERSION_FILE_NAME)) &&
+		!takeover_set_aside(paths))
+		return false;
+	if (etcddir_read(etcd, snap, wal))
+		return in_directory(paths->member, create_undo_marker, "could not create " DATADIR_UNDOING);
+	log_error("cannot undo the takeover without etcd's old files: use rusdctl snapshot save and "
+			  "etcdutl snapshot restore",
+			  LOG_TEXT("error", etcd->message));
+	return false;
+}
+
+/* [takeover-4] */
+static bool
+undo_finish(TakeoverPaths *paths)
+{
+	static const char removing[] = "could not remove rusd's files";
+	static const char restoring[] = "could not move etcd's files back";
+
+	return takeover_remove_staging(paths) &&
+		   (fs_each(AT_FDCWD, paths->member, remove_own, paths->member) ||
+			takeover_failed(removing, paths->member)) &&
+		   in_directory(config.data_dir, remove_pid_file, removing) &&
+		   in_directory(paths->member, remove_unmoved_wal, removing) &&
+		   in_directory(paths->wal, remove_own_wal, removing) &&
+		   in_directory(paths->snap, put_back, restoring) &&
+		   in_directory(paths->wal, put_back, restoring) &&
+		   in_directory(paths->wal, remove_fence, "could not remove the fence") &&
+		   in_directory(paths->member, remove_undo_marker, "could not remove " DATADIR_UNDOING);
+}
+
+static bool
+undo(TakeoverPaths *paths)
+{
+	bool is_begun = takeover_has(paths->member, DATADIR_UNDOING);
+	bool is_fenced = takeover_is_fenced(paths);
+
+	/* Without the fence, the WAL directory must be etcd's own, and otherwise it is the wrong one. */
+	if (!is_fenced &&
+		(!datadir_has_etcd_wal(AT_FDCWD, paths->wal) || !takeover_has(paths->snap, ETCD_DATABASE) ||
+		 takeover_has(paths->member, CONTROL_FILE)))
+	{
+		log_error("found no takeover to undo: check --data-dir, and give --wal-dir if etcd used it",
+				  LOG_TEXT("path", config.data_dir));
+		return false;
+	}
+	if (!is_fenced && !is_begun)
+		return takeover_remove_staging(paths);
+	return (is_begun || undo_begin(paths)) && undo_finish(paths);
+}
+
+static bool
+lock_stopped_member(const TakeoverPaths *paths)
+{
+	/* The lock on the WAL directory also finds a node on a copy of the data directory [pm-9]. */
+	if (lock_soon(open_below(paths->member, DATADIR_LOCK_FILE, O_RDONLY)) &&
+		lock_soon(open_below(paths->wal, ".", O_RDONLY | O_DIRECTORY)))
+		return true;
+	log_error("rusd is running on this data directory: stop all members first",
+			  LOG_TEXT("path", config.data_dir));
+	return false;
+}
+
+int
+undo_takeover_main(int argc, char **argv)
+{
+	TakeoverPaths paths;
+	int exit_status = config_parse(argc - 1, argv + 1);
+
+	if (exit_status >= 0)
+		return exit_status;
+	if (!config_is_set("data-dir"))
+	{
+		(void) fprintf(stderr, "rusd --undo-takeover is called by rusdctl undo-takeover\n");
+		return 2;
+	}
+	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
+		return 1;
+	log_set_process("undo-takeover");
+	takeover_load_injections();
+	if (!takeover_paths(&paths) || !takeover_lock(&paths) || !lock_stopped_member(&paths) ||
+		!undo(&paths))
+		return 1;
+	log_info("the data directory belongs to etcd", LOG_TEXT("path", config.data_dir));
+	return 0;
+}

@@ -1,0 +1,4 @@
+SERVER_OBJS += src/backend/backup/takeover/agree.o
+SERVER_OBJS += src/backend/backup/takeover/decision.o
+SERVER_OBJS += src/backend/backup/takeover/files.o
+SERVER_OBJS += src/backend/backup/takeover/takeover.o

@@ -1,0 +1,352 @@
+/*
+ * takeover.c
+ *	  Converts an etcd data directory in place: stage, fence, set etcd's files aside, move in.
+ *
+ * src/backend/backup/takeover/takeover.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "backup/restore/restore.h"
+#include "base/format/entry.h"
+#include "base/ipc/inject.h"
+#include "base/ipc/process.h"
+#include "base/port/crc32c.h"
+#include "base/port/largestatic.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/sizing.h"
+#include "replication/consensus/consensus.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/segment.h"
+#include "takeover_int.h"
+
+/* In the staging directory of a winner that must still wait for other members. */
+#define DECISION_FILE "decision"
+/* The conversion keeps a temporary copy of the store, and a member starts with a few segments. */
+#define DATA_COPIES 2
+#define FIRST_SEGMENTS 4
+/* Terms must leave room for their tags, and for later elections. */
+#define TERM_MAX (UINT64_C(1) << (TERM_TAG_BITS - 1))
+
+/* ---- the check at each start ---- */
+
+static bool
+has_etcd_data(const TakeoverPaths *paths)
+{
+	return takeover_has(paths->snap, ETCD_DATABASE) ||
+		   takeover_has(paths->snap, DATADIR_ETCD_OLD) ||
+		   datadir_has_etcd_wal(AT_FDCWD, paths->wal);
+}
+
+TakeoverNeed
+takeover_check(void)
+{
+	TakeoverPaths paths;
+
+	if (!takeover_paths(&paths) || !takeover_lock(&paths))
+		return TAKEOVER_REFUSED;
+	if (takeover_has(paths.member, DATADIR_UNDOING))
+	{
+		log_error("rusdctl undo-takeover did not finish in this directory: run it again",
+				  LOG_TEXT("path", config.data_dir));
+		return TAKEOVER_REFUSED;
+	}
+	if (takeover_has(config.data_dir, VERSION_FILE_NAME))
+		return TAKEOVER_NONE;
+	if (!takeover_is_staged(&paths))
+	{
+		/* A member that was removed later may have set its control record aside. */
+		bool is_taken_over =
+			takeover_has(paths.member, VERSION_FILE_NAME) && takeover_is_fenced(&paths);
+
+		/* The takeover may have been killed before its last step. */
+		if (is_taken_over)
+			(void) takeover_remove_staging(&paths);
+		if (is_taken_over || takeover_has(paths.member, CONTROL_FILE) || !has_etcd_data(&paths))
+			return TAKEOVER_NONE;
+	}
+	if (config.take_over_etcd)
+		return TAKEOVER_DUE;
+	log_error("this is an etcd data directory: to convert it in place, start all members with "
+			  "--take-over-etcd or RUSD_TAKE_OVER_ETCD=true, or set take-over-etcd in the "
+			  "configuration file if there is one; rusdctl import makes a copy instead",
+			  LOG_TEXT("path", config.data_dir), LOG_TEXT("wal-dir", paths.wal));
+	return TAKEOVER_REFUSED;
+}
+
+/* ---- etcd's directory ---- */
+
+static bool
+read_etcd(const TakeoverPaths *paths, EtcdDirectory *etcd)
+{
+	if (!etcddir_read(etcd, paths->snap, paths->wal))
+	{
+		log_error("cannot take over the etcd data directory", LOG_TEXT("path", config.data_dir),
+				  LOG_TEXT("error", etcd->message));
+		return false;
+	}
+	log_info("taking over the etcd data directory", LOG_TEXT("path", config.data_dir),
+			 LOG_ID("cluster-id", etcd->cluster_id), LOG_ID("local-member-id", etcd->member_id),
+			 LOG_UNSIGNED("members", etcd->members.count),
+			 LOG_UNSIGNED("last-term", etcd->last_term),
+			 LOG_UNSIGNED("last-index", etcd->last_index));
+	if (etcd->has_v2_keys)
+		log_warn("etcd has keys of the v2 API, which rusd does not serve: they remain only "
+				 "in " DATADIR_ETCD_OLD);
+	return true;
+}
+
+static bool
+check_space(const char *path, uint64_t needed)
+{
+	struct statvfs disk;
+
+	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0 ||
+		(uint64_t) disk.f_bavail * disk.f_frsize >= needed)
+		return true;
+	log_error("not enough disk space to take over the etcd data directory", LOG_TEXT("path", path),
+			  LOG_UNSIGNED("needed-bytes", needed),
+			  LOG_UNSIGNED("free-bytes", (uint64_t) disk.f_bavail * disk.f_frsize));
+	return false;
+}
+
+/* Finds what would make this member fail after the others have committed themselves. */
+static bool
+check_resources(const TakeoverPaths *paths, const EtcdDirectory *etcd)
+{
+	const char *const directories[] = {paths->member, paths->snap, paths->wal};
+	uint64_t wal_bytes = FIRST_SEGMENTS * sizing_segment_bytes();
+
+	for (size_t i = 0; i < lengthof(directories); i++)
+		if (faccessat(AT_FDCWD, directories[i], R_OK | W_OK | X_OK, AT_EACCESS) != 0)
+			return takeover_failed("cannot write to the etcd data directory", directories[i]);
+	/* The WAL is staged next to the data, and then copied if it has a disk of its own. */
+	return check_space(paths->member, DATA_COPIES * etcd->data_bytes + wal_bytes) &&
+		   check_space(paths->wal, wal_bytes);
+}
+
+/* ---- the new member ---- */
+
+/*
+ * The members keep their ids and URLs, but have no names until they publish them.  A named member with
+ * an empty Raft log would be refused as one that has lost its data.
+ */
+static void
+encode_members(const EtcdMembers *members, uint64_t base_index, InitialEntry *entries)
+{
+	for (uint32_t i = 0; i < members->count; i++)
+	{
+		const EtcdMember *member = &members->members[i];
+		const char *urls[CONFIG_URLS_MAX];
+		EntryMember entry = {.member_id = member->id,
+							 .action = MEMBER_ADD,
+							 .is_learner = member->is_learner ? MEMBER_LEARNER : 0,
+							 .max_learners = CONFIG_MEMBERS_MAX,
+							 .peer_url_count = member->url_count,
+							 .judged_at = i == 0 ? 0 : base_index + i};
+
+		for (uint32_t k = 0; k < member->url_count; k++)
+			urls[k] = member->urls[k];
+		entries[i] =
+			(InitialEntry){.kind = ENTRY_MEMBER, .payload = member_entry_encode(&entry, "", urls)};
+	}
+}
+
+static Status
+build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
+			 const Decision *decision, char *message, size_t message_size)
+{
+	InitialEntry entries[CONFIG_MEMBERS_MAX];
+	char path[PATH_MAX];
+	BoltFile file;
+	RestorePlan plan = {.file = &file,
+						.founding = {.cluster_id = etcd->cluster_id,
+									 .member_id = etcd->member_id,
+									 .term = decision->term,
+									 .entries = entries,
+									 .entry_count = etcd->members.count},
+						.segment_bytes = sizing_segment_bytes(),
+						.log_path = paths->wal,
+						.log_end = etcd->last_index,
+						.base_index = decision->index,
+						.origin_salt = crc32c(0, decision->text, strlen(decision->text)),
+						.scratch = paths->staging};
+	Status status = RUSD_INVALID;
+
+	(void) snprintf(path, sizeof(path), "%s/" ETCD_DATABASE, paths->snap);
+	if (decision->term >= TERM_MAX)
+		(void) snprintf(message, message_size, "the Raft term is too high: use rusdctl import");
+	else if ((status = bolt_open(&file, path)) != RUSD_OK)
+		(void) snprintf(message, message_size, "%s", file.message);
+	if (status != RUSD_OK)
+		return status;
+	encode_members(&etcd->members, decision->index, entries);
+	status = restore_member(fs, &plan, message, message_size);
+	for (uint32_t i = 0; i < etcd->members.count; i++)
+		free((void *) (uintptr_t) entries[i].payload.data);
+	bolt_close(&file);
+	return status;
+}
+
+/* Like a member that joins, it has only its ids, and gets the data as a Raft snapshot. */
+static Status
+build_empty(FileOps *fs, const EtcdDirectory *etcd, char *message, size_t message_size)
+{
+	const NodeBootstrap ids = {.cluster_id = etcd->cluster_id, .member_id = etcd->member_id};
+	const ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
+							  .frame_count = 1024,
+							  .wal_buffer_bytes = sizing_segment_bytes(),
+							  .wal_segment_bytes = sizing_segment_bytes()};
+	Shm *shm;
+	Status status = shm_create(&layout, false, &shm);
+
+	if (status != RUSD_OK)
+		return status;
+	status = node_start(shm, fs, &ids, message, message_size);
+	shm_destroy(shm);
+	return status == RUSD_OK ? version_file_write(fs, RUSD_LEVEL) : status;
+}
+
+static Status
+save_decision(FileOps *fs, const Decision *decision)
+{
+	int file = fs->open(fs, DECISION_FILE, O_RDWR | O_CREAT | O_TRUNC);
+	int64_t result =
+		file < 0 ? file : fs->pwrite(fs, file, decision->text, strlen(decision->text), 0);
+
+	if (result >= 0)
+		result = fs->sync(fs, file);
+	if (file >= 0)
+		fs->close(fs, file);
+	return fs_status(result);
+}
+
+/* Leaves a complete and durable member in the staging directory. */
+static bool
+build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, const Decision *decision)
+{
+	bool is_winner = decision->winner == etcd->member_id;
+	char message[512] = "";
+	FileOps *fs;
+	Status status;
+
+	if (!takeover_remove_staging(paths) || !directory_make(paths->staging))
+		return false;
+	fs = fs_os_open(paths->staging);
+	if (fs == NULL)
+		return takeover_failed("could not open a directory", paths->staging);
+	INJECT("takeover-build");
+	status = is_winner ? build_winner(fs, paths, etcd, decision, message, sizeof(message))
+					   : build_empty(fs, etcd, message, sizeof(message));
+	if (status == RUSD_OK && is_winner && etcd->members.count > 1)
+		status = save_decision(fs, decision);
+	if (status == RUSD_OK)
+		status = fs_status(fs->sync_dir(fs, "."));
+	fs_os_close(fs);
+	if (status != RUSD_OK)
+		log_error("could not convert etcd's data", LOG_TEXT("path", config.data_dir),
+				  LOG_TEXT("error", message[0] != '\0' ? message : status_text(status)));
+	return status == RUSD_OK;
+}
+
+/* A conversion can take minutes, in which etcd may run again.  So the winner decides once more. */
+static bool
+stage_member(const TakeoverPaths *paths, const EtcdDirectory *etcd)
+{
+	Decision *built = LARGE_STATIC(Decision);
+	Decision *decision = LARGE_STATIC(Decision);
+
+	if (!agree_decide(etcd, decision))
+		return false;
+	do
+	{
+		*built = *decision;
+		if (!build_member(paths, etcd, built))
+			return false;
+		INJECT("takeover-built");
+		if (built->winner == etcd->member_id && !agree_decide(etcd, decision))
+			return false;
+	} while (decision->winner != built->winner || strcmp(decision->text, built->text) != 0);
+	return true;
+}
+
+/* ---- the steps ---- */
+
+/* [takeover-1] Everything up to the fence. */
+static bool
+takeover_begin(const TakeoverPaths *paths, EtcdDirectory *etcd)
+{
+	if (takeover_is_fenced(paths) || takeover_has(paths->snap, DATADIR_ETCD_OLD) ||
+		takeover_has(paths->wal, DATADIR_ETCD_OLD))
+	{
+		log_error("cannot continue an earlier takeover of this directory: check --wal-dir, or run "
+				  "rusdctl undo-takeover",
+				  LOG_TEXT("path", config.data_dir));
+		return false;
+	}
+	if (!read_etcd(paths, etcd) || !takeover_remove_staging(paths) ||
+		!check_resources(paths, etcd) || !waldir_is_free(paths->wal))
+		return false;
+	if (stage_member(paths, etcd))
+		return takeover_fence(paths);
+	(void) takeover_remove_staging(paths);
+	return false;
+}
+
+/* [takeover-3] The decision file exists until all other members are known to be fenced for it. */
+static bool
+await_others(const TakeoverPaths *paths, EtcdDirectory *etcd)
+{
+	char *decision = *LARGE_STATIC(char[DECISION_TEXT_BYTES]);
+	char path[PATH_MAX];
+	ssize_t length;
+	int file;
+
+	(void) snprintf(path, sizeof(path), "%s/" DECISION_FILE, paths->staging);
+	file = open(path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return errno == ENOENT || takeover_failed("could not open a file", path);
+	length = read(file, decision, DECISION_TEXT_BYTES - 1);
+	if (length < 0)
+		(void) takeover_failed("could not read a file", path);
+	close(file);
+	if (length < 0 || (etcd->member_id == 0 && !read_etcd(paths, etcd)))
+		return false;
+	agree_confirm(etcd, decision);
+	INJECT("takeover-confirmed");
+	file = open(paths->staging, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (file < 0 || unlink(path) != 0 || fs_sync_directory(file) != 0)
+		return takeover_failed("could not remove a file or directory", path);
+	close(file);
+	return true;
+}
+
+bool
+takeover_run(void)
+{
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	TakeoverPaths paths;
+
+	takeover_load_injections();
+	if (!takeover_paths(&paths) || !takeover_lock_etcd(&paths))
+		return false;
+	if (takeover_is_fenced(&paths) && takeover_is_staged(&paths))
+		log_info("resuming the takeover", LOG_TEXT("path", config.data_dir));
+	else if (!takeover_begin(&paths, etcd))
+		return false;
+	INJECT("takeover-fenced");
+	if (!await_others(&paths, etcd) || !takeover_set_aside(&paths) ||
+		!staging_move_in(paths.member, TAKEOVER_STAGING))
+		return false;
+	INJECT("takeover-installed");
+	(void) takeover_remove_staging(&paths);
+	log_info("took over the etcd data directory: etcd's files are kept in " DATADIR_ETCD_OLD
+			 " for rusdctl undo-takeover",
+			 LOG_TEXT("path", paths.snap), LOG_TEXT("wal-dir", paths.wal));
+	return true;
+}

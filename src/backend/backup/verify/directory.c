@@ -1,0 +1,208 @@
+/*
+ * directory.c
+ *	  Finds and locks the data of a stopped member, and checks its small files.
+ *
+ * src/backend/backup/verify/directory.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "backup/verify/verify.h"
+#include "bootstrap/datadir/datadir.h"
+#include "storage/wal/segment.h"
+
+/* Versions that know this level keep wal/state. */
+#define VERSION_WITH_WAL_STATE 12
+
+static bool
+folder_has(const char *folder, const char *name)
+{
+	char path[2 * PATH_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
+	return access(path, F_OK) == 0;
+}
+
+/* Any of these files may be the one that is lost. */
+static bool
+folder_has_member(const char *folder)
+{
+	return folder_has(folder, VERSION_FILE_NAME) || folder_has(folder, CONTROL_FILE) ||
+		   folder_has(folder, WAL_STOP_NAME);
+}
+
+static Status
+find_member(Directory *directory, const char *wal_path)
+{
+	const char *path = directory->path;
+	char member[PATH_MAX];
+	struct stat about;
+
+	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, path);
+	if (stat(path, &about) != 0 || (S_ISDIR(about.st_mode) && access(path, X_OK) != 0))
+		return report_error(path, "%s", strerror(errno));
+	if (!S_ISDIR(about.st_mode))
+		return report_error(path, "not a directory: for a backup, use rusdctl snapshot status");
+	if (access(member, X_OK) != 0 && errno == EACCES)
+		return report_error(member, "%s", strerror(errno));
+	if (*wal_path != '\0' && access(wal_path, F_OK) != 0)
+		return report_error(wal_path, "%s", strerror(errno));
+	if (folder_has_member(member))
+		return view_open(&directory->view, member, wal_path);
+	if (folder_has_member(path))
+		return view_open(&directory->view, path, wal_path);
+	if (folder_has(member, SNAP_FOLDER "/db"))
+		return report_error(path, "this is an etcd data directory: use etcd's tools");
+	return report_error(path, "no rusd data found");
+}
+
+/* A running member holds both locks exclusively, and a starting one waits for them. */
+static Status
+lock_member(Directory *directory)
+{
+	const char *paths[] = {view_path(&directory->view, DATADIR_LOCK_FILE),
+						   directory->view.wal_path};
+
+	for (size_t i = 0; i < lengthof(paths); i++)
+	{
+		int file = directory->locks[i] = open(paths[i], O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+		if (file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+			return report_error(i == 0 ? directory->path : paths[i],
+								"the directory is in use: stop the member first");
+	}
+	return RUSD_OK;
+}
+
+static Finding
+corrupt_file(const Directory *directory, const char *name)
+{
+	return (Finding){.kind = FINDING_CORRUPT, .file = view_path(&directory->view, name)};
+}
+
+/* The first checkpoint writes the second copy. */
+static bool
+second_copy_is_unused(View *view, const ControlRecord *first)
+{
+	static const ControlRecord zeros;
+	ControlRecord second;
+	int file = view->ops.open(&view->ops, CONTROL_FILE, O_RDONLY);
+	ssize_t got;
+
+	if (file < 0)
+		return false;
+	got = view->ops.pread(&view->ops, file, &second, sizeof(second), CONTROL_COPY_BYTES);
+	view->ops.close(&view->ops, file);
+	return first->sequence == 1 && got == (ssize_t) sizeof(second) &&
+		   memcmp(&second, &zeros, sizeof(zeros)) == 0;
+}
+
+static Status
+read_checkpoints(Directory *directory)
+{
+	View *view = &directory->view;
+	ControlRecord copies[2];
+	uint32_t valid = 0;
+	Status status = RUSD_OK;
+
+	for (view->hidden_copy = 0; view->hidden_copy < 2; view->hidden_copy++)
+		valid += control_read(&view->ops, &copies[valid]) == RUSD_OK;
+	view->hidden_copy = -1;
+	if (valid == 0)
+		report_finding(corrupt_file(directory, CONTROL_FILE),
+					   "the control record is corrupt or missing: the data file cannot be read");
+	else if (valid == 1 && !second_copy_is_unused(view, &copies[0]))
+		report_finding(corrupt_file(directory, CONTROL_FILE),
+					   "one copy of the control record is corrupt or was torn by a power failure");
+	for (uint32_t i = 0; i < valid && status == RUSD_OK; i++)
+	{
+		Checkpoint *checkpoint = &directory->checkpoints[directory->checkpoint_count++];
+
+		checkpoint->view = view;
+		checkpoint->control =
+			copies[valid == 2 && copies[1].sequence > copies[0].sequence ? 1 - i : i];
+		status = checkpoint_open(checkpoint);
+	}
+	return status;
+}
+
+Status
+directory_open(Directory *directory, const char *path, const char *wal_path)
+{
+	Status status;
+
+	*directory = (Directory){.path = path, .locks = {-1, -1}};
+	status = find_member(directory, wal_path);
+	if (status == RUSD_OK)
+		status = lock_member(directory);
+	if (status != RUSD_OK)
+		return status;
+	if (version_file_read(&directory->view.ops, &directory->version) != RUSD_OK)
+		report_finding(corrupt_file(directory, VERSION_FILE_NAME),
+					   "the file is corrupt or missing");
+	if (directory->version > DIRECTORY_NEWEST)
+		return report_error(path, "format version %" PRIu32 " needs a newer rusd",
+							directory->version);
+	status = read_checkpoints(directory);
+	return status == RUSD_OK && directory->view.has_failed ? RUSD_IO : status;
+}
+
+void
+directory_close(Directory *directory)
+{
+	for (uint32_t i = 0; i < directory->checkpoint_count; i++)
+		checkpoint_close(&directory->checkpoints[i]);
+	for (size_t i = 0; i < lengthof(directory->locks); i++)
+		if (directory->locks[i] >= 0)
+			close(directory->locks[i]);
+	view_close(&directory->view);
+}
+
+/* A rebuilt WAL is valid, but lacks entries until the member has caught up. */
+static void
+check_vote_floor(const Directory *directory, const WalScan *scan)
+{
+	VoteFloor floor = scan->state.body.floor;
+	uint64_t term = Max(scan->last_term, scan->control ? scan->control->root.applied_term : 0);
+	Finding finding = corrupt_file(directory, WAL_FOLDER);
+
+	finding.scope = floor.index > scan->last_index ? SCOPE_ENTRIES : SCOPE_NONE;
+	finding.first = scan->last_index + 1;
+	finding.last = floor.index;
+	if (vote_floor_is_below((VoteFloor){term_untagged(term), scan->last_index}, floor))
+		report_finding(finding,
+					   "a WAL repair has not finished, so acknowledged writes may be missing");
+}
+
+Status
+directory_scan_wal(Directory *directory, WalScan *scan)
+{
+	const WalState *state = &scan->state;
+	Status status;
+
+	scan->view = &directory->view;
+	scan->control = directory->checkpoint_count > 0 ? &directory->checkpoints[0].control : NULL;
+	status = wal_scan(scan);
+	if (status != RUSD_OK || directory->view.has_failed)
+		return status != RUSD_OK ? status : RUSD_IO;
+	if (scan->cluster_id == 0 && scan->control == NULL)
+		return report_error(directory->path, "found neither a control record nor a WAL");
+	if (scan->cluster_id != 0 && scan->control != NULL &&
+		(scan->cluster_id != scan->control->cluster_id ||
+		 scan->member_id != scan->control->member_id))
+		return report_error(directory->view.wal_path,
+							"the WAL belongs to another member than the data in %s",
+							directory->path);
+	if (state->exists ? state->valid_copies < WAL_STATE_COPIES
+					  : directory->version >= VERSION_WITH_WAL_STATE)
+		report_finding(corrupt_file(directory, WAL_STATE_NAME), "%s",
+					   state->valid_copies > 0
+						   ? "one copy is corrupt or was torn by a power failure"
+						   : "the file is corrupt or missing");
+	check_vote_floor(directory, scan);
+	return RUSD_OK;
+}

@@ -1,0 +1,196 @@
+/*
+ * part.c
+ *	  Makes and checks parts of the archive.
+ *
+ * The functions are pure.  The archiver, a restore and the tools call them.
+ *
+ * src/backend/base/format/part.c
+ */
+#include "rusd.h"
+
+#include "base/format/entry.h"
+#include "base/format/part.h"
+#include "base/port/crc32c.h"
+
+#define DIGITS 16
+
+static const uint8_t zeros[8];
+
+/* ---- names ---- */
+
+void
+part_name(char name[PART_NAME_BYTES], uint64_t first_index, uint64_t last_index)
+{
+	(void) snprintf(name, PART_NAME_BYTES, "%016" PRIx64 "-%016" PRIx64 ".part", first_index,
+					last_index);
+}
+
+void
+backup_name(char name[PART_NAME_BYTES], uint64_t index)
+{
+	(void) snprintf(name, PART_NAME_BYTES, "%016" PRIx64 ".db", index);
+}
+
+/* strtoull() accepts more than part_name() writes, so the name is made again and compared. */
+bool
+part_parse(const char *name, uint64_t *first_index, uint64_t *last_index)
+{
+	char again[PART_NAME_BYTES];
+
+	if (strlen(name) < 2 * DIGITS + 1)
+		return false;
+	*first_index = strtoull(name, NULL, 16);
+	*last_index = strtoull(name + DIGITS + 1, NULL, 16);
+	part_name(again, *first_index, *last_index);
+	return strcmp(name, again) == 0;
+}
+
+bool
+backup_parse(const char *name, uint64_t *index)
+{
+	char again[PART_NAME_BYTES];
+
+	*index = strtoull(name, NULL, 16);
+	backup_name(again, *index);
+	return strcmp(name, again) == 0;
+}
+
+/* ---- making ---- */
+
+void
+part_begin(PartHeader *header, uint64_t cluster_id)
+{
+	*header = (PartHeader){.magic = PART_MAGIC, .version = PART_VERSION, .cluster_id = cluster_id};
+}
+
+/* Updates the indexes, terms, times and revisions of the header for one more entry. */
+static void
+part_note(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload)
+{
+	EntryPoint point;
+
+	if (header->first_index == 0)
+	{
+		header->first_index = record->index;
+		header->first_term = record->term;
+	}
+	header->last_index = record->index;
+	header->last_term = record->term;
+	if (record->kind != ENTRY_POINT)
+		return;
+	memcpy(&point, payload + sizeof(EntryHeader), sizeof(point));
+	if (header->last_ms == 0)
+	{
+		header->first_ms = point.wall_ms;
+		header->first_revision = point.revision;
+	}
+	header->last_ms = point.wall_ms;
+	header->last_revision = point.revision;
+}
+
+void
+part_add(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload)
+{
+	size_t padding = AlignUp((size_t) record->length, 8) - record->length;
+
+	part_note(header, record, payload);
+	header->records_bytes += wal_record_bytes(record->length);
+	header->records_crc = crc32c(header->records_crc, record, sizeof(*record));
+	header->records_crc = crc32c(header->records_crc, payload, record->length);
+	header->records_crc = crc32c(header->records_crc, zeros, padding);
+}
+
+static uint32_t
+part_header_crc(const PartHeader *header)
+{
+	return crc32c(0, &header->magic, sizeof(*header) - offsetof(PartHeader, magic));
+}
+
+void
+part_seal(PartHeader *header)
+{
+	header->crc = part_header_crc(header);
+}
+
+/* ---- checking ---- */
+
+const WalRecordHeader *
+part_first(const PartHeader *header)
+{
+	return (const WalRecordHeader *) (header + 1);
+}
+
+const WalRecordHeader *
+part_next(const PartHeader *header, const WalRecordHeader *record)
+{
+	const uint8_t *end = (const uint8_t *) (header + 1) + header->records_bytes;
+	const WalRecordHeader *next = wal_record_next(record);
+
+	return (const uint8_t *) next < end ? next : NULL;
+}
+
+const char *
+part_header_fault(const PartHeader *header, size_t length)
+{
+	if (length < sizeof(*header))
+		return "header is truncated";
+	if (header->magic != PART_MAGIC)
+		return "not a WAL archive part";
+	if (header->crc != part_header_crc(header))
+		return "header is corrupt";
+	if (header->version != PART_VERSION)
+		return "written by a later version of rusd";
+	if (length - sizeof(*header) < header->records_bytes)
+		return "file is truncated";
+	if (length - sizeof(*header) > header->records_bytes)
+		return "file is longer than its header specifies";
+	return NULL;
+}
+
+/*
+ * Returns what is wrong with the entries, or NULL.  Fills *seen with the header that fits the
+ * entries, so that the caller can compare it with the part's header.
+ */
+static const char *
+records_fault(PartHeader *seen, Bytes records)
+{
+	const uint8_t *at = records.data;
+	size_t left = records.length;
+
+	while (left > 0)
+	{
+		const WalRecordHeader *record = (const WalRecordHeader *) (const void *) at;
+
+		if (left < sizeof(*record) || wal_record_bytes(record->length) > left ||
+			record->index == 0 || (seen->last_index != 0 && record->index != seen->last_index + 1))
+			return "entries are not consecutive";
+		if (entry_check(record->kind, at + sizeof(*record), record->length) != RUSD_OK)
+			return "entry type is unknown to this version of rusd";
+		part_note(seen, record, at + sizeof(*record));
+		at += wal_record_bytes(record->length);
+		left -= wal_record_bytes(record->length);
+	}
+	return seen->last_index == 0 ? "file has no entries" : NULL;
+}
+
+const char *
+part_fault(Bytes bytes)
+{
+	const PartHeader *header = (const PartHeader *) (const void *) bytes.data;
+	const char *fault = part_header_fault(header, bytes.length);
+	Bytes records = {bytes.data + sizeof(*header), bytes.length - sizeof(*header)};
+	PartHeader seen;
+
+	if (fault != NULL)
+		return fault;
+	if (crc32c(0, records.data, records.length) != header->records_crc)
+		return "entries are corrupt";
+	part_begin(&seen, header->cluster_id);
+	fault = records_fault(&seen, records);
+	if (fault != NULL)
+		return fault;
+	seen.records_bytes = header->records_bytes;
+	seen.records_crc = header->records_crc;
+	part_seal(&seen);
+	return seen.crc == header->crc ? NULL : "header does not match the entries";
+}

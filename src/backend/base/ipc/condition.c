@@ -1,0 +1,157 @@
+/*
+ * condition.c
+ *	  Raises, clears and collects the conditions of a member.
+ *
+ * src/backend/base/ipc/condition.c
+ */
+#include "rusd.h"
+
+#include "base/ipc/area.h"
+#include "base/ipc/condition.h"
+#include "base/ipc/slot.h"
+
+#define UNTIL_CLEARED UINT64_MAX
+
+static const struct
+{
+	const char *name;
+	ConditionEffect effect;
+	ConditionDetail detail;
+	const char *text;
+} condition_table[CONDITION_COUNT] = {
+#define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
+	{name, EFFECT_##effect, DETAIL_##detail, text},
+#include "base/ipc/conditionlist.h"
+#undef RUSD_CONDITION
+};
+
+/* Returns the previous value of until_ns. */
+static uint64_t
+condition_store(ConditionState *state, uint64_t detail, uint64_t until_ns)
+{
+	atomic_store_explicit(&state->detail, detail, memory_order_relaxed);
+	return atomic_exchange_explicit(&state->until_ns, until_ns, memory_order_release);
+}
+
+bool
+condition_raise(BackendArea *own, Condition condition, uint64_t detail)
+{
+	Assert(condition < CONDITION_COUNT);
+	return condition_store(&own->conditions[condition], detail, UNTIL_CLEARED) != UNTIL_CLEARED;
+}
+
+void
+condition_report(BackendArea *own, Condition condition, uint64_t detail, uint64_t now_ns)
+{
+	Assert(condition < CONDITION_COUNT);
+	condition_store(&own->conditions[condition], detail, now_ns + CONDITION_REPORT_NS);
+}
+
+bool
+condition_clear(BackendArea *own, Condition condition)
+{
+	Assert(condition < CONDITION_COUNT);
+	return atomic_exchange(&own->conditions[condition].until_ns, 0) != 0;
+}
+
+/* Compare, archiver and reconciler have the slots that follow those of the backends. */
+static uint32_t
+end_of_reporters(const ShmLayout *layout)
+{
+	return shm_end_of_backends(layout) + layout->compare_slots + layout->archiver_slots +
+		   layout->reconciler_slots;
+}
+
+void
+conditions_keep_ended(Shm *shm, uint32_t slot)
+{
+	const ShmLayout *layout = &shm->layout;
+
+	if ((slot >= shm_first_backend(layout) && slot < shm_end_of_backends(layout)) ||
+		slot >= end_of_reporters(layout))
+		return;
+	for (int i = 0; i < CONDITION_COUNT; i++)
+	{
+		const ConditionState *state = &shm->areas[slot]->conditions[i];
+		uint64_t until_ns = atomic_load(&state->until_ns);
+
+		if (until_ns != UNTIL_CLEARED && until_ns > atomic_load(&shm->ended_conditions[i].until_ns))
+			condition_store(&shm->ended_conditions[i], atomic_load(&state->detail), until_ns);
+	}
+}
+
+static void
+conditions_merge(Conditions *conditions, const ConditionState *states, uint64_t now_ns)
+{
+	for (int i = 0; i < CONDITION_COUNT; i++)
+	{
+		if (conditions->is_raised[i] || atomic_load(&states[i].until_ns) <= now_ns)
+			continue;
+		conditions->is_raised[i] = true;
+		conditions->details[i] = atomic_load(&states[i].detail);
+	}
+}
+
+static void
+conditions_merge_slots(Conditions *conditions, const Shm *shm, uint32_t first, uint32_t end,
+					   uint64_t now_ns)
+{
+	/* Reading the area of a slot that was never used would allocate memory for it. */
+	for (uint32_t slot = first; slot < end; slot++)
+		if (slot < PROC_ESSENTIAL_COUNT || atomic_load(&shm->heads[slot].state) != SLOT_FREE)
+			conditions_merge(conditions, shm->areas[slot]->conditions, now_ns);
+}
+
+void
+conditions_read(const Shm *shm, uint64_t now_ns, Conditions *conditions)
+{
+	const ShmLayout *layout = &shm->layout;
+
+	memset(conditions, 0, sizeof(*conditions));
+	conditions_merge_slots(conditions, shm, 0, shm_first_backend(layout), now_ns);
+	conditions_merge_slots(conditions, shm, shm_end_of_backends(layout), end_of_reporters(layout),
+						   now_ns);
+	/* Last, because the postmaster copies a report here before it clears the area. */
+	conditions_merge(conditions, shm->ended_conditions, now_ns);
+}
+
+const char *
+conditions_find(const Shm *shm, uint64_t now_ns, ConditionEffect effect)
+{
+	Conditions conditions;
+
+	conditions_read(shm, now_ns, &conditions);
+	for (int i = 0; i < CONDITION_COUNT; i++)
+		if (conditions.is_raised[i] && condition_table[i].effect == effect)
+			return condition_table[i].text;
+	return NULL;
+}
+
+const char *
+condition_name(Condition condition)
+{
+	Assert(condition < CONDITION_COUNT);
+	return condition_table[condition].name;
+}
+
+void
+condition_describe(Condition condition, uint64_t detail, char text[CONDITION_TEXT_BYTES])
+{
+	const char *what = condition_table[condition].text;
+
+	switch (detail == CONDITION_NO_DETAIL ? DETAIL_NONE : condition_table[condition].detail)
+	{
+		case DETAIL_MEMBER:
+			snprintf(text, CONDITION_TEXT_BYTES, "%s (member %" PRIx64 ")", what, detail);
+			break;
+		case DETAIL_PAGE:
+			snprintf(text, CONDITION_TEXT_BYTES, "%s (page %" PRIu64 ")", what, detail);
+			break;
+		case DETAIL_SEGMENT:
+			snprintf(text, CONDITION_TEXT_BYTES, "%s (segment %016" PRIx64 ")", what, detail);
+			break;
+		default:
+			snprintf(text, CONDITION_TEXT_BYTES, "%s", what);
+			break;
+	}
+}

@@ -1,0 +1,48 @@
+/*
+ * cores.c
+ *	  CPU throttling: under contention, one client gets only a share of the cores.
+ *
+ * src/backend/base/ipc/cores.c
+ */
+#include "rusd.h"
+
+#include "base/ipc/cores.h"
+
+/* Shared cache lines are written only after this much work, or this long after the last time. */
+#define PAY_NS UINT64_C(1000000)
+#define NOTE_NS UINT64_C(100000000)
+/* Lets a few concurrent lists pass unthrottled. */
+#define BURST_NS UINT64_C(20000000)
+/* The essential processes and light clients need no more cores, however large the machine is. */
+#define CORES_LEFT_MAX 4
+
+uint32_t
+cores_of_user(uint32_t cores)
+{
+	Assert(cores > 0);
+	return cores - Min(cores / 2, CORES_LEFT_MAX);
+}
+
+uint64_t
+cores_pay(CoreAccounts *accounts, CoreUse *use, ClientId client, uint32_t cores, uint64_t now_ns)
+{
+	TokenBucket *bucket = &accounts->buckets[client % CORES_ACCOUNTS];
+	uint64_t worked_ns = use->worked_ns, cost_ns = worked_ns / cores;
+
+	if (likely(worked_ns < PAY_NS && (!use->has_asked || now_ns - use->noted_ns < NOTE_NS)))
+		return 0;
+	contention_note(&accounts->contention, client, now_ns);
+	use->noted_ns = now_ns;
+	use->has_asked = false;
+	if (worked_ns < PAY_NS)
+		return 0;
+	use->worked_ns = 0;
+	if (!is_contended(&accounts->contention, now_ns, CORES_ALONE_NS))
+		return 0;
+	/* Tokens that were earned during the work count in addition to the burst. */
+	bucket_take(bucket, now_ns, BURST_NS + cost_ns, cost_ns, CORES_PAUSE_MAX_NS);
+	/* Calls wait only while both buckets are in debt. */
+	bucket_take(&use->own, now_ns, BURST_NS * CORES_OWN_PART, worked_ns * CORES_OWN_PART,
+				Min(bucket_debt(bucket, now_ns), CORES_PAUSE_MAX_NS));
+	return bucket_debt(&use->own, now_ns);
+}

@@ -1,0 +1,14 @@
+SERVER_OBJS += src/backend/base/ipc/shmem.o
+SERVER_OBJS += src/backend/base/ipc/publish.o
+SERVER_OBJS += src/backend/base/ipc/tables.o
+SERVER_OBJS += src/backend/base/ipc/locks.o
+SERVER_OBJS += src/backend/base/ipc/budgets.o
+SERVER_OBJS += src/backend/base/ipc/slot.o
+SERVER_OBJS += src/backend/base/ipc/latch.o
+SERVER_OBJS += src/backend/base/ipc/ring.o
+SERVER_OBJS += src/backend/base/ipc/process.o
+SERVER_OBJS += src/backend/base/ipc/inject.o
+SERVER_OBJS += src/backend/base/ipc/interest.o
+SERVER_OBJS += src/backend/base/ipc/interests.o
+SERVER_OBJS += src/backend/base/ipc/cores.o
+SERVER_OBJS += src/backend/base/ipc/condition.o

@@ -1,0 +1,16 @@
+SERVER_OBJS += src/backend/base/port/proc.o
+SERVER_OBJS += src/backend/base/port/clock.o
+SERVER_OBJS += src/backend/base/port/crc32c.o
+SERVER_OBJS += src/backend/base/port/fs_os.o
+SERVER_OBJS += src/backend/base/port/resolve.o
+SERVER_OBJS += src/backend/base/port/forbidden.o
+SERVER_OBJS += src/backend/base/port/scratch.o
+SERVER_OBJS += src/backend/base/port/thread.o
+SERVER_OBJS += src/backend/base/port/mapped.o
+
+TOOL_COMMON_OBJS += src/backend/base/port/clock.o
+TOOL_COMMON_OBJS += src/backend/base/port/crc32c.o
+TOOL_COMMON_OBJS += src/backend/base/port/fs_os.o
+TOOL_COMMON_OBJS += src/backend/base/port/resolve.o
+TOOL_COMMON_OBJS += src/backend/base/port/forbidden.o
+TOOL_COMMON_OBJS += src/backend/base/port/scratch.o

@@ -1,0 +1,657 @@
+/*
+ * config.c
+ *	  Reads the parameters of the server: flags as Go does, variables, and files.
+ *
+ * src/backend/base/utils/config.c
+ */
+#include "rusd.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <stdarg.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/utils/log.h"
+#include "base/utils/units.h"
+#include "config_int.h"
+
+/* ==== values that depend on others ==== */
+
+/* Least value of --raft-read-timeout and --raft-write-timeout in ns, the same as in etcd. */
+#define LINK_TIMEOUT_LEAST INT64_C(5000000000)
+#define QUOTA_DEFAULT (UINT64_C(2) * 1024 * 1024 * 1024)
+#define NS_PER_MS 1000000
+
+static int config_refuse(const char *error);
+
+uint64_t
+config_quota(void)
+{
+	if (config.quota_backend_bytes < 0)
+		return UINT64_MAX;
+	return config.quota_backend_bytes == 0 ? QUOTA_DEFAULT : (uint64_t) config.quota_backend_bytes;
+}
+
+bool
+config_serves_when_full(void)
+{
+	return strcmp(config.quota_mode, "etcd") != 0;
+}
+
+int64_t
+config_quota_told(void)
+{
+	return config.quota_backend_bytes == 0 ? (int64_t) QUOTA_DEFAULT : config.quota_backend_bytes;
+}
+
+bool
+config_archives(void)
+{
+	return *config.archive_command != '\0' || *config.archive_dir != '\0';
+}
+
+uint32_t
+config_message_max(void)
+{
+	return (uint32_t) Min((uint64_t) config.max_request_bytes + 512 * 1024, INT32_MAX);
+}
+
+uint64_t
+config_request_limit_ns(void)
+{
+	return (5000 + 2 * (uint64_t) config.election_timeout) * NS_PER_MS;
+}
+
+/* connect() on a datagram socket sends nothing: it only looks into the routing table. */
+static bool
+default_route_address(char *buffer, size_t size)
+{
+	struct sockaddr_in far = {.sin_family = AF_INET, .sin_port = htons(9)};
+	struct sockaddr_in near = {0};
+	socklen_t length = sizeof(near);
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	bool found;
+
+	if (fd < 0)
+		return false;
+	/* 192.0.2.1 is reserved for documentation, so the kernel uses the default route for it. */
+	far.sin_addr.s_addr = htonl(0xc0000201);
+	found = connect(fd, (struct sockaddr *) &far, sizeof(far)) == 0 &&
+			getsockname(fd, (struct sockaddr *) &near, &length) == 0 &&
+			inet_ntop(AF_INET, &near.sin_addr, buffer, (socklen_t) size) != NULL;
+	(void) close(fd);
+	return found;
+}
+
+/*
+ * Returns the URL to advertise.  This is `told`, except if the member listens on 0.0.0.0 and `told`
+ * is the default.  The default has the host localhost, where other machines would not find this
+ * member.  So this function puts a real address in its place.
+ */
+static const char *
+advertised(const char *listened, const char *told, const char *by_default)
+{
+	ConfigUrl listen;
+	ConfigUrl tell;
+	char error[CONFIG_ERROR_SIZE];
+	char address[INET_ADDRSTRLEN];
+
+	if (strcmp(told, by_default) != 0 ||
+		!config_url_parse(listened, strcspn(listened, ","), &listen, error) ||
+		!config_url_parse(told, strcspn(told, ","), &tell, error) ||
+		strcmp(listen.host, "0.0.0.0") != 0 || !default_route_address(address, sizeof(address)))
+		return told;
+	return config_keep_formatted("%s://%s:%s", tell.scheme, address, listen.port);
+}
+
+static const char *
+default_of(const char *flag)
+{
+	return param_find(flag, strlen(flag))->default_text;
+}
+
+/* Sets defaults that depend on other parameters. */
+static void
+config_derive(Config *of)
+{
+	of->initial_advertise_peer_urls =
+		advertised(of->listen_peer_urls, of->initial_advertise_peer_urls,
+				   default_of("initial-advertise-peer-urls"));
+	of->advertise_client_urls = advertised(of->listen_client_urls, of->advertise_client_urls,
+										   default_of("advertise-client-urls"));
+	if (strcmp(of->logger, "capnslog") == 0 && !config_is_set("log-format"))
+		of->log_format = "console";
+	of->raft_read_timeout = Max(of->raft_read_timeout, LINK_TIMEOUT_LEAST);
+	of->raft_write_timeout = Max(of->raft_write_timeout, LINK_TIMEOUT_LEAST);
+	if (*of->data_dir == '\0')
+		of->data_dir = config_keep_formatted("%s.etcd", of->name);
+	if (*of->initial_cluster == '\0')
+	{
+		const char *rest = of->initial_advertise_peer_urls;
+		const char *url;
+		size_t length;
+
+		/* This member alone: "name=url,name=url" if it has two URLs. */
+		while ((url = list_next(&rest, &length)) != NULL)
+			of->initial_cluster = config_keep_formatted("%s%s%s=%.*s", of->initial_cluster,
+														*of->initial_cluster == '\0' ? "" : ",",
+														of->name, (int) length, url);
+		/* If the user has given an empty value, the parameter counts as not given. */
+		config_came_from(param_find("initial-cluster", 15), SOURCE_DEFAULT);
+	}
+}
+
+/* ==== the file of --config-reload ==== */
+
+static Config without_reload;
+
+/* Reads one line of the file.  It is "name=value", a comment, or empty. */
+static bool
+config_take_line(char *line, Config *into, char error[CONFIG_ERROR_SIZE])
+{
+	char reason[CONFIG_ERROR_SIZE];
+	char name[ODDITY_SIZE];
+	size_t length = strlen(line);
+	const char *odd = text_oddity(line, length, name);
+	const char *there_is = odd != NULL ? "; found " : "";
+	const char *key = text_trim(line, &length);
+	const char *equals = memchr(key, '=', length);
+	size_t key_length = equals != NULL ? (size_t) (equals - key) : length;
+	size_t value_length = equals != NULL ? length - key_length - 1 : 0;
+	const Param *param;
+	const char *value;
+
+	if (length == 0 || *key == '#')
+		return true;
+	key = text_trim(key, &key_length);
+	param = param_find(key, key_length);
+	odd = odd != NULL ? odd : "";
+	/* Shows only the first word, because the rest may be a password. */
+	if (equals == NULL || param == NULL)
+		return refuse(error, "expected name=value: %.*s%s%s", (int) Min(strcspn(key, " \t="), 200),
+					  key, there_is, odd);
+	if (!param->reload)
+		return refuse(error, "%s cannot be changed without a restart", param->flag);
+	value = text_trim(equals + 1, &value_length);
+	line[(size_t) (value - line) + value_length] = '\0';
+	if (!param_set(param, into, value, reason))
+		return refuse(error, "invalid value for %s: %.500s%s%s", param->flag, reason, there_is,
+					  odd);
+	config_came_from(param, SOURCE_FILE);
+	return true;
+}
+
+/* Makes *next of the parameters at the start and the file. */
+static Status
+apply_reload_file(Config *next, char error[CONFIG_ERROR_SIZE])
+{
+	size_t length;
+	char *text = NULL, *rest;
+	bool fine = true;
+
+	*next = without_reload;
+	if (*next->config_reload != '\0')
+	{
+		text = text_read(next->config_reload, &length, error);
+		if (text == NULL)
+			return RUSD_IO;
+	}
+	for (rest = text; fine && rest != NULL;)
+		fine = config_take_line(strsep(&rest, "\n"), next, error);
+	free(text);
+	return fine && config_check(next, error) ? RUSD_OK : RUSD_INVALID;
+}
+
+Status
+config_reload(void)
+{
+	Config next;
+	char error[CONFIG_ERROR_SIZE];
+	Status status = apply_reload_file(&next, error);
+
+	if (status != RUSD_OK)
+	{
+		log_warn("could not reload the configuration", LOG_TEXT("error", error));
+		return status;
+	}
+	config = next;
+	return log_set_level(config.log_level);
+}
+
+/* ==== variables ==== */
+
+#define VARIABLE_SIZE 80
+
+static const char *const prefixes[] = {"ETCD_", "RUSD_"};
+
+extern char **environ;
+
+/* `name` gets the name of the variable.  Returns NULL if it is empty or does not exist. */
+static const char *
+variable_value(const Param *param, const char *prefix, char *name, size_t size)
+{
+	const char *value;
+
+	param_variable(param, prefix, name, size);
+	value = getenv(name);
+	if (value != NULL)
+		value = text_unwrap(value);
+	return value == NULL || *value == '\0' ? NULL : value;
+}
+
+/*
+ * rusd's own parameters have no variable that begins with ETCD_.  Old names of etcd's parameters
+ * have no variable that begins with RUSD_.
+ */
+static bool
+has_variable(const Param *param, const char *prefix)
+{
+	return *prefix == 'E' ? !param_section(param)->own : param->today == NULL;
+}
+
+/* As with etcd, a parameter may not be given both as a flag and as a variable. */
+static bool
+read_variable(const Param *param, const char *prefix, ParamSource source)
+{
+	char variable[VARIABLE_SIZE];
+	const char *value = variable_value(param, prefix, variable, sizeof(variable));
+	char reason[CONFIG_ERROR_SIZE];
+	char error[CONFIG_ERROR_SIZE];
+
+	/* Ignore ETCD_VERSION, as etcd does: packages set it for their own use. */
+	if (value == NULL || !has_variable(param, prefix) || strcmp(param->flag, "version") == 0)
+		return true;
+	if (config_source(param) == SOURCE_FLAG)
+	{
+		log_error("conflicting environment variable is shadowed by corresponding command-line flag "
+				  "(either unset environment variable or disable flag))",
+				  LOG_TEXT("environment-variable", variable));
+		return false;
+	}
+	/* docker's --env-file does not remove a comment after a value. */
+	if (strstr(value, " #") != NULL)
+		(void) snprintf(reason, sizeof(reason),
+						"remove the trailing comment where the variable is set");
+	else if (config_take_given(param, value, source, reason))
+		return true;
+	(void) snprintf(error, sizeof(error), "invalid value \"%.300s\" for %s: %.500s",
+					config_shown(param, value), variable, reason);
+	(void) config_refuse(error);
+	return false;
+}
+
+/* ---- variables that belong to no parameter ---- */
+
+/* Returns the length of an unknown name that begins with ETCD_ or RUSD_, otherwise 0. */
+static size_t
+unknown_length(const char *entry)
+{
+	static const char *const others[] = {"ETCD_UNSUPPORTED_ARCH", "RUSD_INJECT",
+										 "ETCD_ROOT_PASSWORD", "RUSD_ROOT_PASSWORD"};
+	size_t length = strcspn(entry, "=");
+	char variable[VARIABLE_SIZE];
+	bool etcd = strncmp(entry, "ETCD_", 5) == 0;
+
+	if (!etcd && strncmp(entry, "RUSD_", 5) != 0)
+		return 0;
+	for (int i = 0; i < param_count_with_old; i++)
+	{
+		const char *prefix = etcd ? "ETCD_" : "RUSD_";
+
+		if (!has_variable(&params[i], prefix))
+			continue;
+		param_variable(&params[i], prefix, variable, sizeof(variable));
+		if (strlen(variable) == length && strncmp(entry, variable, length) == 0 &&
+			strcmp(params[i].flag, "version") != 0)
+			return 0;
+	}
+	for (size_t i = 0; i < lengthof(others); i++)
+	{
+		if (strlen(others[i]) == length && strncmp(entry, others[i], length) == 0)
+			return 0;
+	}
+	return length;
+}
+
+/*
+ * Returns false if the node must not start.  There are two reasons: a byte order mark before the
+ * name, or an unknown name that resembles the name of a parameter that restricts access [utils-7].
+ */
+static bool
+check_unknown(const char *entry)
+{
+	size_t length = unknown_length(entry);
+	const Param *meant = length > 5 ? param_meant(entry + 5, length - 5) : NULL;
+	const Param *today = meant != NULL ? param_today(meant) : NULL;
+	char variable[VARIABLE_SIZE];
+	char error[CONFIG_ERROR_SIZE];
+
+	if (strncmp(entry, "\xef\xbb\xbf", 3) == 0 &&
+		(strncmp(entry + 3, "ETCD_", 5) == 0 || strncmp(entry + 3, "RUSD_", 5) == 0))
+	{
+		(void) refuse(error,
+					  "environment variable %.*s begins with a byte order mark: save the file that "
+					  "sets it without one",
+					  (int) Min(strcspn(entry, "="), (size_t) 300), entry);
+		(void) config_refuse(error);
+		return false;
+	}
+	/* Start scripts and clients of etcd have variables of their own with similar names. */
+	if (today == NULL || !param_section(today)->guards || config_source(meant) != SOURCE_DEFAULT)
+		return true;
+	/* A certificate and its key keep nobody out, and an https URL without them stops the start. */
+	if (strstr(today->flag, "cert-file") != NULL || strstr(today->flag, "key-file") != NULL)
+		return true;
+	/* Programs that share the environment have variables like ETCD_CLIENT_CERT_PATH. */
+	if (entry[length] == '\0' || entry[length + 1] == '\0' ||
+		(meant->type == PARAM_BOOL && strchr(entry + length, '/') != NULL))
+		return true;
+	param_variable(meant, "", variable, sizeof(variable));
+	(void) refuse(
+		error,
+		"unknown environment variable %.*s, which may affect access control; did you mean %.5s%s?",
+		(int) Min(length, (size_t) 300), entry, entry, variable);
+	(void) config_refuse(error);
+	return false;
+}
+
+/* Returns false if the node must not start. */
+static bool
+variables_read(void)
+{
+	for (int i = 0; i < param_count_with_old; i++)
+	{
+		if (!read_variable(&params[i], "ETCD_", SOURCE_ETCD_VARIABLE) ||
+			!read_variable(&params[i], "RUSD_", SOURCE_RUSD_VARIABLE))
+			return false;
+	}
+	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
+	{
+		if (!check_unknown(*entry))
+			return false;
+	}
+	return true;
+}
+
+/* ---- what is logged once the log is open ---- */
+
+static void
+announce_used(const Param *param)
+{
+	char variable[VARIABLE_SIZE];
+	ParamSource source = config_source(param);
+	const char *value;
+
+	if (source == SOURCE_RUSD_VARIABLE && !param_section(param)->own &&
+		variable_value(param, "ETCD_", variable, sizeof(variable)) != NULL)
+		log_warn("environment variable is shadowed by the RUSD_ variable of the same parameter",
+				 LOG_TEXT("environment-variable", variable));
+	if (source != SOURCE_ETCD_VARIABLE && source != SOURCE_RUSD_VARIABLE)
+		return;
+	value = variable_value(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", variable,
+						   sizeof(variable));
+	log_info("recognized and used environment variable", LOG_TEXT("variable-name", variable),
+			 LOG_TEXT("variable-value", config_shown(param, value)));
+	if (strcmp(value, getenv(variable)) != 0)
+		log_warn("ignoring quotes or whitespace around the value of an environment variable",
+				 LOG_TEXT("environment-variable", variable));
+}
+
+/* ==== flags ==== */
+
+/*
+ * First reads the flags, in the syntax of Go's flag package, and then the variables that begin with
+ * ETCD_ or RUSD_.  If there is a --config-file, it replaces both.  The file of --config-reload is
+ * read last.
+ *
+ * Runs in the postmaster, before any fork.  Messages that people and tools know from etcd have the
+ * same text.
+ */
+
+#define MAX_IGNORED 32
+
+/* These functions return GO_ON if the server can start, or else the exit status. */
+#define GO_ON (-1)
+#define EXIT_REFUSED 1
+#define EXIT_USAGE 2
+
+/* flags that were given on the command line, but have no effect because of --config-file */
+static bool idle_flags[MAX_PARAMS];
+/* flags that were given more than once, so that only the last value counts */
+static bool repeated_flags[MAX_PARAMS];
+/* flags whose value had quotes or blanks around it */
+static bool wrapped_flags[MAX_PARAMS];
+static bool ignored_given[MAX_IGNORED];
+
+/* ---- flags ---- */
+
+printf_like(1, 2) static int usage_error(const char *format, ...)
+{
+	char text[2 * CONFIG_ERROR_SIZE];
+	va_list args;
+
+	va_start(args, format);
+	(void) vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	/* A control character could make the terminal overwrite the text, so it becomes a number. */
+	for (const char *at = text; *at != '\0'; at++)
+		(void) fprintf(stderr, iscntrl((unsigned char) *at) ? "\\x%02x" : "%c",
+					   (unsigned char) *at);
+	(void) fputc('\n', stderr);
+	config_print_usage(stderr);
+	return EXIT_USAGE;
+}
+
+/* Logs why the node does not start, and returns the exit status. */
+static int
+config_refuse(const char *error)
+{
+	log_error("failed to verify flags", LOG_TEXT("error", error));
+	return EXIT_REFUSED;
+}
+
+static int
+set_from_flag(const Param *param, const char *given)
+{
+	const char *value = text_unwrap(given);
+	char error[CONFIG_ERROR_SIZE];
+
+	/* As with etcd, an empty list of URLs does not count.  Scripts pass variables that are empty. */
+	if (param->type == PARAM_URLS && *value == '\0')
+		return GO_ON;
+	repeated_flags[param - params] = config_source(param) == SOURCE_FLAG;
+	wrapped_flags[param - params] = value != given;
+	if (config_take_given(param, value, SOURCE_FLAG, error))
+		return GO_ON;
+	if (param->type == PARAM_BOOL)
+		return usage_error("invalid boolean value \"%s\" for -%s: %s", value, param->flag, error);
+	return usage_error("invalid value \"%s\" for flag -%s: %s", config_shown(param, value),
+					   param->flag, error);
+}
+
+/* Takes the flag at argv[*at] and its value, and moves *at behind them. */
+static int
+take_flag(int argc, char **argv, int *at)
+{
+	const char *argument = argv[(*at)++];
+	const char *name = argument + (argument[1] == '-' ? 2 : 1);
+	size_t length = strcspn(name, "=");
+	const char *value = name[length] == '=' ? name + length + 1 : NULL;
+	const Param *param = param_find(name, length);
+	char buffer[ODDITY_SIZE];
+	const char *odd;
+	bool ignored;
+
+	if (*name == '\0' || *name == '-' || *name == '=')
+		return usage_error("bad flag syntax: %s", argument);
+	for (int i = 0; i < ignored_flag_count; i++)
+	{
+		if (strlen(ignored_flags[i]) != length || memcmp(ignored_flags[i], name, length) != 0)
+			continue;
+		ignored_given[i] = true;
+		if (value == NULL || bool_parse(value, &ignored))
+			return GO_ON;
+		return usage_error(
+			"invalid boolean value \"%s\" for -%s: parse error: it must be true or false", value,
+			ignored_flags[i]);
+	}
+	if ((length == 4 && strncmp(name, "help", 4) == 0) || (length == 1 && *name == 'h'))
+	{
+		config_print_help();
+		return 0;
+	}
+	if (param == NULL)
+	{
+		odd = text_oddity(name, length, buffer);
+		return usage_error("flag provided but not defined: -%.*s%s%s", (int) length, name,
+						   odd != NULL ? ": found " : "", odd != NULL ? odd : "");
+	}
+	if (value == NULL && param->type == PARAM_BOOL)
+		value = "true";
+	if (value == NULL && *at == argc)
+		return usage_error("flag needs an argument: -%s", param->flag);
+	return set_from_flag(param, value != NULL ? value : argv[(*at)++]);
+}
+
+static int
+read_flags(int argc, char **argv)
+{
+	char error[CONFIG_ERROR_SIZE];
+	int at = 1;
+
+	while (at < argc && argv[at][0] == '-' && argv[at][1] != '\0')
+	{
+		int result;
+
+		if (strcmp(argv[at], "--") == 0)
+		{
+			at++;
+			break;
+		}
+		result = take_flag(argc, argv, &at);
+		if (result != GO_ON)
+			return result;
+	}
+	if (at < argc)
+	{
+		char buffer[ODDITY_SIZE];
+		const char *odd = text_oddity(argv[at], strlen(argv[at]), buffer);
+		/* What to use instead of a subcommand of etcd that rusd does not have. */
+		const char *instead =
+			strcmp(argv[at], "gateway") == 0
+				? ". rusd has no gateway: give clients the URLs of all members, or use a TCP proxy"
+			: strcmp(argv[at], "grpc-proxy") == 0 ? ". rusd has no gRPC proxy: connect clients "
+													"directly to the members, or use etcd's proxy"
+												  : "";
+
+		(void) refuse(error, "\"%.700s\" is not a valid flag%s%s%s", argv[at],
+					  odd != NULL ? ": found " : "", odd != NULL ? odd : "", instead);
+		return config_refuse(error);
+	}
+	if (config.version)
+	{
+		config_print_version();
+		return 0;
+	}
+	return GO_ON;
+}
+
+/* ---- everything in its order ---- */
+
+int
+config_parse(int argc, char **argv)
+{
+	char error[CONFIG_ERROR_SIZE] = "";
+	char variable[VARIABLE_SIZE];
+	const Param *param;
+	const char *file;
+	int result;
+
+	Check(ignored_flag_count <= MAX_IGNORED);
+	config_forget();
+	memset(ignored_given, 0, sizeof(ignored_given));
+	memset(idle_flags, 0, sizeof(idle_flags));
+	memset(repeated_flags, 0, sizeof(repeated_flags));
+	memset(wrapped_flags, 0, sizeof(wrapped_flags));
+	result = read_flags(argc, argv);
+	if (result != GO_ON)
+		return result;
+	/* A configuration file replaces all other flags and all variables (BOOT-1). */
+	param = param_find("config-file", strlen("config-file"));
+	file = *config.config_file != '\0' ? config.config_file : NULL;
+	for (int i = 1; i >= 0 && file == NULL; i--)
+		file = variable_value(param, prefixes[i], variable, sizeof(variable));
+	if (file == NULL && !variables_read())
+		return EXIT_REFUSED;
+	if (file != NULL)
+	{
+		file = config_keep_text(file);
+		for (int i = 0; i < param_count_with_old; i++)
+			idle_flags[i] = config_source(&params[i]) == SOURCE_FLAG && &params[i] != param;
+		config_forget();
+		config.config_file = file;
+		if (!config_file_read(file, error))
+			return config_refuse(error);
+	}
+	if (config_is_set("default-listen-client-urls") && !config_is_set("listen-client-urls"))
+		config.listen_client_urls = config.default_listen_client_urls;
+	if (!old_names_apply(error) || !config_check(&config, error))
+		return config_refuse(error);
+	config_derive(&config);
+	/* Each later reload begins with this copy, so a line deleted from the file loses its effect. */
+	without_reload = config;
+	return apply_reload_file(&config, error) == RUSD_OK ? GO_ON : config_refuse(error);
+}
+
+/* ---- what is logged once the log is open ---- */
+
+void
+config_announce(void)
+{
+	bool has_file = *config.config_file != '\0';
+	char name[300];
+
+	if (has_file)
+		config_file_announce(config.config_file);
+	for (int i = 0; i < param_count_with_old; i++)
+	{
+		if (idle_flags[i])
+			log_warn("flag is ignored: only the configuration file is used",
+					 LOG_TEXT("flag", params[i].flag));
+		else if (repeated_flags[i])
+			log_warn("flag is given more than once: the last value is used",
+					 LOG_TEXT("flag", params[i].flag));
+		if (wrapped_flags[i] && !idle_flags[i])
+			log_warn("ignoring quotes or whitespace around the value of a flag",
+					 LOG_TEXT("flag", params[i].flag));
+	}
+	for (const Param *param = params; param < params + param_count_with_old; param++)
+	{
+		if (!has_file)
+			announce_used(param);
+		for (int i = 0; has_file && i < 2; i++)
+			if (has_variable(param, prefixes[i]) &&
+				variable_value(param, prefixes[i], name, sizeof(name)) != NULL &&
+				strcmp(param->flag, "config-file") != 0 && strcmp(param->flag, "version") != 0)
+				log_warn("environment variable is ignored: only the configuration file is used",
+						 LOG_TEXT("environment-variable", name));
+	}
+	for (char **entry = environ; !has_file && entry != NULL && *entry != NULL; entry++)
+	{
+		size_t length = unknown_length(*entry);
+
+		if (length == 0)
+			continue;
+		/* Without the value: images and charts have passwords in variables like ETCD_SECRET. */
+		(void) snprintf(name, sizeof(name), "%.*s", (int) Min(length, sizeof(name)), *entry);
+		log_warn("unrecognized environment variable", LOG_TEXT("environment-variable", name));
+	}
+	old_names_announce();
+	for (int i = 0; i < ignored_flag_count; i++)
+	{
+		if (ignored_given[i])
+			log_warn("flag is no longer supported - ignoring", LOG_TEXT("flag", ignored_flags[i]));
+	}
+	config_warn(&config);
+}

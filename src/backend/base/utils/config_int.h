@@ -1,0 +1,336 @@
+/*
+ * config_int.h
+ *	  Types and functions that the files of the configuration share.
+ *
+ * src/backend/base/utils/config_int.h
+ */
+#ifndef CONFIG_INT_H
+#define CONFIG_INT_H
+
+#include "base/utils/arena.h"
+#include "base/utils/config.h"
+
+typedef enum ParamType
+{
+	PARAM_BOOL,
+	PARAM_STRING,
+	PARAM_STRINGS,
+	PARAM_URLS,
+	PARAM_ORIGINS,
+	PARAM_ENUM,
+	PARAM_WORD,
+	PARAM_GATES,
+	PARAM_INT,
+	PARAM_INT64,
+	PARAM_UINT,
+	PARAM_UINT32,
+	PARAM_UINT64,
+	PARAM_DURATION,
+	PARAM_SIZE
+} ParamType;
+
+typedef enum ParamStatus
+{
+	PARAM_HONOURED,
+	PARAM_WARNED
+} ParamStatus;
+
+typedef enum ParamSource
+{
+	SOURCE_DEFAULT,
+	SOURCE_FLAG,
+	SOURCE_ETCD_VARIABLE,
+	SOURCE_RUSD_VARIABLE,
+	SOURCE_OLD_NAME,    /* the flag or variable had an old name of the parameter */
+	SOURCE_CONFIG_FILE, /* --config-file, which replaces all sources above */
+	SOURCE_FILE         /* --config-reload */
+} ParamSource;
+
+typedef struct Param
+{
+	const char *flag;
+	ParamType type;
+	ParamStatus status;
+	bool reload;
+	int line;      /* line of its entry in configlist.h; param_section() finds the section by it */
+	size_t offset; /* offset of its field in Config */
+	const char *default_text;
+	int64_t default_number; /* also for booleans */
+	int64_t min;
+	int64_t max;
+	const char *choices; /* separated by '|'; a choice may have further names, each after a '/' */
+	const char *sentence;
+	const char *note;
+	/*
+	 * If this is an old name, it has no field in Config, and `today` is the flag that replaces it.
+	 * Otherwise `today` is NULL.
+	 */
+	const char *today;
+} Param;
+
+typedef struct ParamSection
+{
+	const char *title;
+	bool own;    /* only rusd has these parameters, so they have no ETCD_ variables */
+	bool guards; /* these parameters restrict who has access */
+	int line;
+} ParamSection;
+
+/* ---- config_params.c: the table, and values in a Config ---- */
+extern const Param params[];
+/*
+ * The first `param_count` elements of `params` are parameters.  Old names of parameters follow
+ * them.
+ */
+extern const int param_count;
+extern const int param_count_with_old;
+
+#define CONFIG_ERROR_SIZE 1024
+
+extern const char *const ignored_flags[];
+extern const int ignored_flag_count;
+
+extern const ParamSection *param_section(const Param *param);
+/*
+ * If `param` is an old name, returns the parameter that replaces it, or NULL if there is none.
+ * Otherwise returns `param` itself.
+ */
+extern const Param *param_today(const Param *param);
+/*
+ * Does the parameter restrict access?  If an unknown name is similar to the name of such a
+ * parameter, the node does not start [utils-7].
+ */
+extern bool param_guards(const Param *param);
+/* `flag` need not end with a NUL byte: callers pass a part of a text like "name=value". */
+extern const Param *param_find(const char *flag, size_t length);
+extern void params_set_defaults(Config *into);
+/* Reads a value as Go does.  On failure `error` has the reason. */
+extern bool param_set(const Param *param, Config *into, const char *value,
+					  char error[CONFIG_ERROR_SIZE]);
+/* Returns the value as it is spelled in the list of choices, or NULL if it is not one of them. */
+extern const char *param_choice(const Param *param, const char *value);
+extern bool param_is_default(const Param *param, const Config *from);
+extern const char *param_text(const Param *param, const Config *from);
+extern int64_t param_number(const Param *param, const Config *from);
+/*
+ * Writes the name of the variable for this parameter: the prefix, and the flag in capitals with '_'
+ * instead of '-'.
+ */
+extern void param_variable(const Param *param, const char *prefix, char *buffer, size_t size);
+extern const char *param_type_name(const Param *param);
+/* Returns the default value as one would write it on the command line.  May use `buffer` for it. */
+extern const char *param_default(const Param *param, char *buffer, size_t size);
+
+/*
+ * Reads an integer like Go's ParseInt with base 0.  Returns false if the text is no integer, or if
+ * the number is too large.
+ */
+extern bool config_parse_integer(const char *text, int64_t *number);
+
+/* ---- config_text.c: texts as people save and type them ---- */
+/* Returns a copy of the text.  The copy is never freed. */
+extern const char *config_keep_text(const char *text);
+/* Like config_keep_text(), for a formatted text. */
+printf_like(1, 2) extern const char *config_keep_formatted(const char *format, ...);
+#define TEXT_FILE_MAX (1024 * 1024)
+/*
+ * The buffer of text_decode() must have this size for `bytes` bytes.  That includes the NUL at the
+ * end.
+ */
+#define TEXT_DECODED_MAX(bytes) (3 * (bytes) + 1)
+#define ODDITY_SIZE 96
+
+/* Turns UTF-8 or UTF-16 into UTF-8 without a byte order mark, and all line ends into '\n'. */
+extern size_t text_decode(const char *bytes, size_t length, char *text);
+/*
+ * Reads a file with text_decode().  The caller must free the text.  On failure returns NULL, and
+ * `error` has the reason.
+ */
+extern char *text_read(const char *path, size_t *length, char error[CONFIG_ERROR_SIZE]);
+/*
+ * Describes the first character that only looks like ASCII, such as a curly quote.  Returns NULL if
+ * there is none.
+ */
+extern const char *text_oddity(const char *text, size_t length, char name[ODDITY_SIZE]);
+/*
+ * Describes bytes that text_decode() has not recognised as text.  Returns NULL if there are none.
+ */
+extern const char *text_damage(const char *text);
+extern bool text_is_utf8(const char *text);
+/*
+ * Describes a character at the beginning or end of a value that only looks like a blank or a quote.
+ * Returns NULL if there is none.
+ */
+extern const char *text_edge_fault(const char *value, size_t length, char name[ODDITY_SIZE]);
+/*
+ * Returns the value of a flag or variable without blanks, line ends and a pair of quotes around it.
+ * Lists in YAML and files of docker's --env-file leave them there.  If there are none, returns
+ * `value` itself.
+ */
+extern const char *text_unwrap(const char *value);
+
+/* ---- config_params.c: the parameters of this process ---- */
+#define MAX_PARAMS 256
+
+/* Sets all parameters to their defaults.  After that, none of them counts as given. */
+extern void config_forget(void);
+/* Sets a parameter and remembers where its value came from. */
+extern bool config_take(const Param *param, const char *value, ParamSource source,
+						char error[CONFIG_ERROR_SIZE]);
+/*
+ * Like config_take(), but for values of flags and variables.  Refuses a value with typographic
+ * quotes or blanks around it.
+ */
+extern bool config_take_given(const Param *param, const char *value, ParamSource source,
+							  char error[CONFIG_ERROR_SIZE]);
+/* Returns the value for a message, or "(not shown)" if it may contain a password or a key. */
+extern const char *config_shown(const Param *param, const char *value);
+extern void config_came_from(const Param *param, ParamSource source);
+extern ParamSource config_source(const Param *param);
+
+/* ---- config_params.c: names that parameters had in earlier versions of etcd ---- */
+/* Sets the parameters that were given under old names.  Call this after everything was read. */
+extern bool old_names_apply(char error[CONFIG_ERROR_SIZE]);
+/* Logs the present name for each old name that was used. */
+extern void old_names_announce(void);
+
+/* ---- config_file.c: the file of --config-file, and guesses for unknown names ---- */
+/* Guesses what an unknown name was meant to be.  Returns NULL if no known name is similar. */
+extern const Param *param_meant(const char *name, size_t length);
+/* Sets all parameters that are in the file.  On failure `error` has file, line and reason. */
+extern bool config_file_read(const char *path, char error[CONFIG_ERROR_SIZE]);
+/*
+ * Like config_file_read(), but reads a text that text_decode() has returned.  `error` does not name
+ * a file.
+ */
+extern bool config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]);
+/* Logs that the file was used, and which of its keys were ignored. */
+extern void config_file_announce(const char *path);
+
+/* ---- config_check.c: the rules BOOT-10 to BOOT-15, and what rusd does not support yet ---- */
+extern bool config_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
+/* Logs a warning for each parameter that was changed but has no effect in rusd. */
+extern void config_warn(const Config *of);
+
+/* ---- config_gates.c ---- */
+extern bool gates_parse(const char *list, char error[CONFIG_ERROR_SIZE]);
+extern bool gates_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
+extern void gates_warn(const Config *of);
+
+/* ---- config_urls.c: lists, and URLs ---- */
+/* Writes what is wrong with a value, and returns false. */
+printf_like(2, 3) extern bool refuse(char error[CONFIG_ERROR_SIZE], const char *format, ...);
+/* The same for a file: "line 3: ...". */
+printf_like(3, 4) extern bool refuse_line(char error[CONFIG_ERROR_SIZE], size_t line,
+										  const char *format, ...);
+/*
+ * Returns the next item of a list with commas between them, or NULL after the last one.  *rest is the
+ * list before the first call.  An empty list has one item, which is empty.
+ */
+extern const char *list_next(const char **rest, size_t *length);
+/* Returns the text without the blanks around it. */
+extern const char *text_trim(const char *text, size_t *length);
+/* Like config_urls(), but on failure `error` has the reason.  `urls` may be NULL. */
+extern int config_urls_explained(const char *list, ConfigUrl *urls, int max,
+								 char error[CONFIG_ERROR_SIZE]);
+/* Reads one URL, which has `length` bytes.  On failure returns false with the reason in `error`. */
+extern bool config_url_parse(const char *text, size_t length, ConfigUrl *url,
+							 char error[CONFIG_ERROR_SIZE]);
+
+/* ---- config_help.c ---- */
+extern void config_print_usage(FILE *to);
+extern void config_print_version(void);
+
+/* ---- config_tree.c: a YAML document, with the types that etcd's library gives to its values ---- */
+
+/* The types of YAML 1.1. */
+typedef enum NodeKind
+{
+	NODE_NULL,
+	NODE_BOOL,
+	NODE_INT,
+	NODE_FLOAT, /* a fraction, or an integer that does not fit into 64 bits */
+	NODE_TEXT,
+	NODE_LIST,
+	NODE_MAP
+} NodeKind;
+
+typedef struct Node Node;
+
+/*
+ * If the value is an alias in the file, `value` is the node of the anchor that the alias names.  So
+ * a node may be in the tree several times, but never within itself.
+ */
+typedef struct Pair
+{
+	const struct Pair *next;
+	const Node *key; /* NULL in a list */
+	const Node *value;
+	int line; /* the line of the key; in a list, the line of the item */
+} Pair;
+
+struct Node
+{
+	NodeKind kind;
+	int line;
+	bool plain;    /* a scalar without quotes and without a tag */
+	bool anchored; /* it has an anchor, so aliases can refer to it */
+	bool used;     /* an alias refers to it */
+	bool merges;   /* it is the key "<<", which merges other mappings */
+	const char *text;
+	size_t length;
+	int64_t number; /* value of a NODE_INT; 0 or 1 for a NODE_BOOL */
+	const Pair *pairs;
+};
+
+typedef struct Tree
+{
+	const Node *root;   /* the first document, or NULL if there is none */
+	const Pair *others; /* the documents after the first one, up to the first syntax error */
+	int others_line;    /* the line where they begin, or 0 if there are none */
+} Tree;
+
+/* Reads a text that text_decode() has returned.  The tree is allocated in the arena. */
+extern bool tree_read(const char *text, size_t length, Arena *arena, Tree *tree,
+					  char error[CONFIG_ERROR_SIZE]);
+extern const char *node_kind_name(NodeKind kind);
+
+/*
+ * A key that has an effect.  It is in the mapping itself, or in a mapping that "<<" merges into it.
+ */
+typedef struct Entry
+{
+	const Node *key;
+	const Node *value;
+	int line; /* line of the key */
+	/* the value of a merged mapping that this value replaces, or NULL if there is none */
+	const Node *covered;
+	/*
+	 * Another value of the same key.  It has no effect, because `value` replaces it.  This is NULL
+	 * if the key has no other value.
+	 */
+	const Node *lost;
+	bool merged;
+	int place; /* position of the key in the mapping, or of the "<<" that has merged it */
+	int order; /* position in the order in which values are set */
+} Entry;
+
+typedef struct Entries
+{
+	Entry *at;
+	size_t count;
+} Entries;
+
+/*
+ * Merges all mappings that "<<" names.  Sets *entries to the keys that have an effect, in the order
+ * in which etcd's library sets them.
+ */
+extern bool merged_entries(const Node *map, Arena *arena, int *budget, Entries *entries,
+						   char error[CONFIG_ERROR_SIZE]);
+/*
+ * The caller sets *budget to this number of keys, once for each file.  Without a limit, a small
+ * file could produce endless work.
+ */
+#define MERGE_BUDGET 100000
+
+#endif /* CONFIG_INT_H */

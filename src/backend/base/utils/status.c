@@ -1,0 +1,69 @@
+/*
+ * status.c
+ *	  Texts, gRPC codes and names of all statuses, from errlist.h.
+ *
+ * Runs in any process, and in the tools.
+ *
+ * src/backend/base/utils/status.c
+ */
+#ifdef FRONTEND
+#include "rusd_fe.h"
+#else
+#include "rusd.h"
+#endif
+
+typedef struct StatusInfo
+{
+	int code;
+	const char *name;
+	const char *text;
+} StatusInfo;
+
+static const StatusInfo infos[] = {
+	{0, "OK", "OK"},
+#define RUSD_STATUS(symbol, code, text) {code, #symbol, text},
+#include "base/utils/errlist.h"
+#undef RUSD_STATUS
+};
+
+StaticAssert(lengthof(infos) == RUSD_STATUS_COUNT, "one row for each status");
+
+static const char *const grpc_codes[] = {
+	"OK",       "Canceled",        "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+	"NotFound", "AlreadyExists",   "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+	"Aborted",  "OutOfRange",      "Unimplemented",    "Internal",          "Unavailable",
+	"DataLoss", "Unauthenticated",
+};
+
+static const StatusInfo *
+info_of(Status status)
+{
+	static const StatusInfo unknown = {2, "UNKNOWN", "unknown status"};
+
+	return (unsigned) status < RUSD_STATUS_COUNT ? &infos[status] : &unknown;
+}
+
+const char *
+status_text(Status status)
+{
+	return info_of(status)->text;
+}
+
+int
+status_grpc_code(Status status)
+{
+	return info_of(status)->code;
+}
+
+const char *
+status_name(Status status)
+{
+	return info_of(status)->name;
+}
+
+const char *
+grpc_code_name(int code)
+{
+	Assert(code >= 0 && (size_t) code < lengthof(grpc_codes));
+	return grpc_codes[code];
+}

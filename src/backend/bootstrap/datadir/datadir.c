@@ -1,0 +1,870 @@
+/*
+ * datadir.c
+ *	  The data directory: what is in it, whether this program can use it, and its two locks.
+ *
+ * src/backend/bootstrap/datadir/datadir.c
+ */
+#include "rusd.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "base/activity/figures.h"
+#include "base/format/entry.h"
+#include "base/format/walformat.h"
+#include "base/ipc/process.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/history/fence.h"
+#include "replication/membership/olddata.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/repair.h"
+#include "storage/wal/segment.h"
+#include "storage/wal/state.h"
+
+#define DATA_NAME_DIGITS 32
+
+typedef struct DataName
+{
+	char text[DATA_NAME_DIGITS + 1];
+} DataName;
+
+/* In a directory of an earlier version: tells people who look into "member" where the data are. */
+#define DATADIR_MEMBER_MARK "member/snap/data-lie-beside-member"
+
+/* ==== its name, and the folder "member" of earlier versions ==== */
+
+/*
+ * postmaster.lock has the name.
+ *
+ * Earlier versions have their data beside the folder "member".  It is there because scripts for etcd
+ * ask whether it exists.  Some of these scripts also copy or move this folder alone.  So it has a
+ * file with the name of its directory, and a start sees when the folder has come without the data.
+ */
+
+static bool
+read_name(int file, DataName *name)
+{
+	ssize_t got = read(file, name->text, DATA_NAME_DIGITS);
+
+	name->text[Max(got, 0)] = '\0';
+	return got == DATA_NAME_DIGITS && strspn(name->text, "0123456789abcdef") == DATA_NAME_DIGITS;
+}
+
+static bool
+read_name_of(int directory, const char *path, DataName *name)
+{
+	int file = openat(directory, path, O_RDONLY | O_CLOEXEC);
+	bool has_name = file >= 0 && read_name(file, name);
+
+	if (file >= 0)
+		close(file);
+	return has_name;
+}
+
+static bool
+write_name(int file, const DataName *name)
+{
+	return pwrite(file, name->text, DATA_NAME_DIGITS, 0) == DATA_NAME_DIGITS && fsync(file) == 0;
+}
+
+/* Makes a new random name.  On failure returns false with errno. */
+static bool
+dataname_make(DataName *name)
+{
+	uint64_t random[2];
+
+	if (getrandom(random, sizeof(random), 0) != sizeof(random))
+		return false;
+	snprintf(name->text, sizeof(name->text), "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
+	return true;
+}
+
+/*
+ * The folder "member" may have an earlier name of this directory.  That must be gone for good before
+ * there is a new name.  Otherwise, if the process is killed in between, the folder seems to have come
+ * from elsewhere.
+ */
+static bool
+forget_mark(int directory)
+{
+	int snap;
+	bool is_gone;
+
+	/* If this process may not enter the folder, no check sees a mark in it. */
+	if (unlinkat(directory, DATADIR_MEMBER_MARK, 0) != 0)
+		return faccessat(directory, DATADIR_MEMBER_MARK, F_OK, 0) != 0;
+	snap = openat(directory, "member/snap", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	is_gone = snap >= 0 && fs_sync_directory(snap) == 0;
+	if (snap >= 0)
+		close(snap);
+	return is_gone;
+}
+
+/*
+ * The name must be in the directory for good before it is in the folder.  Otherwise a loss of power
+ * could leave a folder that seems to have come from elsewhere.
+ */
+static bool
+mark(int directory, const DataName *name)
+{
+	DataName present;
+	int file;
+	bool good;
+
+	if (read_name_of(directory, DATADIR_MEMBER_MARK, &present) &&
+		strcmp(present.text, name->text) == 0)
+		return true;
+	if (fs_sync_directory(directory) != 0)
+		return false;
+	file = fs_create(directory, DATADIR_MEMBER_MARK, O_WRONLY);
+	if (file < 0)
+		return false;
+	good = write_name(file, name);
+	close(file);
+	return good;
+}
+
+/*
+ * Returns false if the folder "member" has no data, but comes from a directory of an earlier version
+ * that has them beside it.  The log says so.
+ */
+static bool
+dataname_check_member(int directory, const char *path)
+{
+	DataName own;
+	DataName members;
+
+	if (faccessat(directory, DATADIR_MEMBER_MARK, F_OK, 0) != 0 ||
+		faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
+		return true;
+	if (!version_file_is_known(directory, path))
+	{
+		log_error("directory \"member\" was copied without its data, which is in its original "
+				  "parent directory: empty this data directory, then copy the whole original or "
+				  "restore a backup",
+				  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
+		return false;
+	}
+	/* Whoever has removed the lock file, or emptied it, still has his data. */
+	if (!read_name_of(directory, DATADIR_LOCK_FILE, &own) ||
+		!read_name_of(directory, DATADIR_MEMBER_MARK, &members) ||
+		strcmp(own.text, members.text) == 0)
+		return true;
+	log_error("directory \"member\" belongs to another data directory and may have been copied "
+			  "without its data: to restore a backup, use rusdctl and an empty directory; if the "
+			  "data here is correct, remove the named file",
+			  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
+	return false;
+}
+
+/* ==== what is in it ==== */
+
+/*
+ * A volume may belong to root and be open to a group, or belong to a user of another machine.  It
+ * may contain lost+found, snapshots of the file system, or files of a shell.  None of that disturbs
+ * rusd, because all files that it makes are for its owner alone (port/fs_os.c).  So rusd only
+ * warns, as etcd does.
+ *
+ * rusd refuses a directory only if data could be mixed up or lost.  That is so if another program
+ * has written files under names that rusd uses.
+ */
+
+/* linux/magic.h does not have these two numbers. */
+#define ZFS_MAGIC 0x2fc12fc1
+#define BCACHEFS_MAGIC 0xca451a4e
+
+typedef enum NameKind
+{
+	NAME_STRANGE, /* rusd does not know a file of this name */
+	NAME_KNOWN,   /* rusd knows this name, and no check needs it */
+	NAME_LOCK,    /* a start that was interrupted leaves this file empty */
+	NAME_LOG,     /* may be empty too, or the mount point of a disk for the log */
+	NAME_WRITTEN,
+	NAME_POSTGRES,
+	NAME_RESTORING,
+	NAME_KINDS
+} NameKind;
+
+static const struct
+{
+	const char *name;
+	NameKind kind;
+} known_names[] = {
+	{".", NAME_KNOWN},
+	{"..", NAME_KNOWN},
+	{"lost+found", NAME_KNOWN},
+	{VERSION_FILE_NAME, NAME_KNOWN},
+	{VERSION_FILE_NAME ".new", NAME_KNOWN},
+	{FIGURES_FILE, NAME_KNOWN},
+	{ORIGINAL_FILE, NAME_KNOWN},
+	{SCRUB_FILE, NAME_KNOWN},
+	{CORRUPT_FILE, NAME_KNOWN},
+	{FORCE_FILE, NAME_KNOWN},
+	{"damaged", NAME_KNOWN},
+	{"fixtures", NAME_KNOWN},
+	{"inject", NAME_KNOWN},
+	{DATADIR_PID_FILE, NAME_LOCK},
+	{DATADIR_LOCK_FILE, NAME_LOCK},
+	{CONTROL_FILE, NAME_WRITTEN},
+	{CONTROL_FILE ".new", NAME_WRITTEN},
+	{WAL_FOLDER, NAME_LOG},
+	{WAL_FOLDER_NEW, NAME_KNOWN},
+	{WAL_FOLDER_OLD, NAME_KNOWN},
+	{INCOMING_FOLDER, NAME_WRITTEN},
+	{ARCHIVE_FOLDER, NAME_WRITTEN},
+	{MEMBER_FOLDER, NAME_KNOWN},
+	{SNAP_FOLDER, NAME_KNOWN},
+	{"PG_VERSION", NAME_POSTGRES},
+	{DATADIR_RESTORING, NAME_RESTORING},
+};
+
+typedef struct Findings
+{
+	char first[NAME_KINDS][NAME_MAX + 1]; /* one file name of each kind */
+	char denied[NAME_MAX + 1]; /* a file that this process has no right to read or to write */
+	uid_t owner;               /* user id of the owner of the file in denied */
+} Findings;
+
+static NameKind
+data_check_kind_of(const char *name)
+{
+	for (size_t i = 0; i < lengthof(known_names); i++)
+	{
+		if (strcmp(name, known_names[i].name) == 0)
+			return known_names[i].kind;
+	}
+	if (strncmp(name, FENCE_FILE_PREFIX, strlen(FENCE_FILE_PREFIX)) == 0 ||
+		strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0)
+		return NAME_KNOWN;
+	/* The names data.N and map.N.M. */
+	if ((strncmp(name, "data.", 5) == 0 && isdigit((unsigned char) name[5])) ||
+		(strncmp(name, "map.", 4) == 0 && isdigit((unsigned char) name[4])))
+		return NAME_WRITTEN;
+	return NAME_STRANGE;
+}
+
+bool
+datadir_is_own(const char *name)
+{
+	static const char *const shared[] = {"lost+found", "fixtures", MEMBER_FOLDER, WAL_FOLDER,
+										 SNAP_FOLDER};
+	NameKind kind = data_check_kind_of(name);
+
+	for (size_t i = 0; i < lengthof(shared); i++)
+		if (strcmp(name, shared[i]) == 0)
+			return false;
+	return kind != NAME_STRANGE && kind != NAME_POSTGRES;
+}
+
+static void
+data_check_look_at(int directory, const char *name, NameKind kind, Findings *found)
+{
+	struct stat status;
+
+	if (kind != NAME_LOCK && kind != NAME_LOG && kind != NAME_WRITTEN)
+	{
+		if (found->first[kind][0] == '\0')
+			snprintf(found->first[kind], sizeof(found->first[kind]), "%s", name);
+		return;
+	}
+	if (fstatat(directory, name, &status, 0) != 0)
+		return;
+	if (kind == NAME_WRITTEN || (kind == NAME_LOCK && status.st_size > 0))
+		snprintf(found->first[NAME_WRITTEN], sizeof(found->first[NAME_WRITTEN]), "%s", name);
+	if (faccessat(directory, name, R_OK | W_OK, AT_EACCESS) == 0)
+		return;
+	snprintf(found->denied, sizeof(found->denied), "%s", name);
+	found->owner = status.st_uid;
+}
+
+static bool
+look_at_name(void *arg, int directory, const char *name)
+{
+	data_check_look_at(directory, name, data_check_kind_of(name), arg);
+	return true;
+}
+
+static bool
+data_check_look_at_log(void *arg, int directory, const char *name)
+{
+	if (datadir_is_of_log(name))
+		data_check_look_at(directory, name, NAME_WRITTEN, arg);
+	return true;
+}
+
+/* Stops at the first file of a log of etcd, and sets *arg then. */
+static bool
+is_no_log_of_etcd(void *arg, int folder, const char *name)
+{
+	const char *end = strrchr(name, '.');
+	bool *found = arg;
+
+	(void) folder;
+	*found = end != NULL && strcmp(end, ".wal") == 0 && !datadir_is_of_log(name) &&
+			 strcmp(name, ETCDLOG_FENCE) != 0;
+	return !*found;
+}
+
+bool
+datadir_has_etcd_wal(int at, const char *wal)
+{
+	bool has_log = false;
+
+	(void) fs_each(at, wal, is_no_log_of_etcd, &has_log);
+	return has_log;
+}
+
+/* The folders alone are no data.  rusd makes both, and disks may be mounted there. */
+static bool
+has_data_of_etcd(int folder)
+{
+	return datadir_has_etcd_wal(folder, WAL_FOLDER) ||
+		   faccessat(folder, SNAP_FOLDER "/db", F_OK, 0) == 0;
+}
+
+/*
+ * Finds out whether another program has written the files, or a restore that was not finished.  If
+ * so, logs that and returns false.
+ */
+static bool
+check_names(int directory, const char *path, const Findings *found)
+{
+	/*
+	 * Look for RUSD_VERSION only now, when the caller has listed the files.  Another process may be
+	 * making the directory at this moment, and writes RUSD_VERSION before the other files.
+	 */
+	if (version_file_is_known(directory, path))
+		return true;
+	if (found->first[NAME_RESTORING][0] != '\0')
+		log_error("a restore into this directory did not finish: run it again",
+				  LOG_TEXT("path", path));
+	else if (found->first[NAME_POSTGRES][0] != '\0')
+		log_error("this is a PostgreSQL data directory: use a separate directory for rusd",
+				  LOG_TEXT("path", path));
+	else if (found->first[NAME_WRITTEN][0] != '\0')
+		log_error("this directory has no RUSD_VERSION but contains a file name that rusd uses: use "
+				  "a separate directory for rusd, or restore RUSD_VERSION",
+				  LOG_TEXT("path", path), LOG_TEXT("file", found->first[NAME_WRITTEN]));
+	else
+		return true;
+	return false;
+}
+
+static bool
+check_access(int directory, const char *path, const Findings *found)
+{
+	struct stat status;
+
+	if (faccessat(directory, ".", R_OK | W_OK | X_OK, AT_EACCESS) != 0)
+	{
+		int error = errno;
+
+		(void) fstat(directory, &status);
+		log_error("cannot write to the data directory", LOG_TEXT("path", path), LOG_ERRNO(error),
+				  LOG_UNSIGNED("owner-id", status.st_uid), LOG_UNSIGNED("user-id", geteuid()));
+		return false;
+	}
+	if (found->denied[0] == '\0')
+		return true;
+	log_error("no permission to read and write a file in the data directory: check whether another "
+			  "user has run rusd here",
+			  LOG_TEXT("path", path), LOG_TEXT("file", found->denied),
+			  LOG_UNSIGNED("owner-id", found->owner), LOG_UNSIGNED("user-id", geteuid()));
+	return false;
+}
+
+/*
+ * Describes what may happen to the data on this file system.  Returns NULL if no danger is known.
+ */
+static const char *
+danger_of_disk(int directory)
+{
+	struct statfs status;
+	bool is_in_place = true;
+	int file;
+
+	if (fstatfs(directory, &status) != 0)
+		return NULL;
+	switch (status.f_type)
+	{
+		case BTRFS_SUPER_MAGIC:
+			/*
+			 * The control record was made together with the directory.  So it shows whether the
+			 * files that are already there are overwritten in place.
+			 */
+			file = openat(directory, CONTROL_FILE, O_RDONLY | O_CLOEXEC);
+			if (file >= 0)
+			{
+				is_in_place = fs_is_overwritten_in_place(file);
+				close(file);
+			}
+			return is_in_place ? NULL
+							   : "WAL and data files were created with copy-on-write: on a full "
+								 "disk the node stops and cannot restart; recreate the directory "
+								 "(doc/hardware.md, Copy-on-write file systems)";
+		case ZFS_MAGIC:
+		case BCACHEFS_MAGIC:
+			return "this is a copy-on-write file system: when it is full the node stops and cannot "
+				   "restart; reserve space (doc/hardware.md, Copy-on-write file systems)";
+		case OVERLAYFS_SUPER_MAGIC:
+			return "the data directory is not on a volume: it will be lost when the container is "
+				   "removed";
+		default:
+			return NULL;
+	}
+}
+
+static void
+warn(int directory, const char *path, const Findings *found)
+{
+	struct stat status;
+	char mode[8];
+
+	if (fstat(directory, &status) == 0 && (status.st_mode & 077) != 0)
+	{
+		snprintf(mode, sizeof(mode), "%04o", status.st_mode & 07777);
+		log_warn("the data directory is accessible to other users: its mode should be 0700",
+				 LOG_TEXT("path", path), LOG_TEXT("mode", mode));
+	}
+	if (found->first[NAME_STRANGE][0] != '\0')
+		log_warn("found unrecognized files in the data directory", LOG_TEXT("path", path),
+				 LOG_TEXT("file", found->first[NAME_STRANGE]));
+}
+
+static bool
+data_check_list_names(int directory, const char *path, Findings *found)
+{
+	if (fs_each(directory, ".", look_at_name, found))
+		return true;
+	log_error("could not list the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return false;
+}
+
+/*
+ * The first function is for a data directory, the second for the folder with its data.  They return
+ * false if rusd cannot use it.  The log says why.
+ */
+static bool
+datadir_check_top(int directory, const char *path)
+{
+	Findings found = {0};
+	Findings member = {0};
+
+	if (!data_check_list_names(directory, path, &found))
+		return false;
+	/*
+	 * rusd writes only into the folder "member", so other programs may use its names here.  But an
+	 * earlier version has left its data here if there is a control record.
+	 */
+	if (faccessat(directory, CONTROL_FILE, F_OK, 0) != 0)
+		found.first[NAME_WRITTEN][0] = '\0';
+	data_check_look_at(directory, MEMBER_FOLDER, NAME_WRITTEN, &member);
+	data_check_look_at(directory, DATADIR_PID_FILE, NAME_LOCK, &member);
+	if ((faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) != 0 &&
+		 !check_names(directory, path, &found)) ||
+		!check_access(directory, path, &member))
+		return false;
+	warn(directory, path, &found);
+	return true;
+}
+
+static bool
+datadir_check(int folder, const char *path)
+{
+	const char *danger = danger_of_disk(folder);
+	Findings found = {0};
+	bool has_database = faccessat(folder, SNAP_FOLDER "/db", F_OK, 0) == 0 ||
+						faccessat(folder, MEMBER_FOLDER "/" SNAP_FOLDER "/db", F_OK, 0) == 0;
+
+	if (!data_check_list_names(folder, path, &found))
+		return false;
+	(void) fs_each(folder, WAL_FOLDER, data_check_look_at_log, &found);
+	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
+	if (faccessat(folder, CONTROL_FILE, F_OK, 0) != 0 && has_data_of_etcd(folder))
+	{
+		log_error(
+			"this is an etcd data directory: use the directory that contains \"member\", with "
+			"--take-over-etcd, or convert it with rusdctl import --from-data-dir",
+			LOG_TEXT("path", path));
+		return false;
+	}
+	if (!check_names(folder, path, &found) || !check_access(folder, path, &found))
+		return false;
+	warn(folder, path, &found);
+	if (has_database)
+		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
+				 "rusdctl and an empty directory",
+				 LOG_TEXT("path", path));
+	if (danger != NULL)
+		log_warn(danger, LOG_TEXT("path", path));
+	return true;
+}
+
+/* ==== taking it ==== */
+
+/*
+ * All that a node stores lies in the folder "member", because people who know etcd remove or restore
+ * this folder alone.  Beside it is only postmaster.pid, while the node runs.  Earlier versions of
+ * rusd have their data in the data directory itself, and such a directory stays as it is: then the
+ * earlier version can be put back.
+ *
+ * There are two locks.  A record lock (fcntl) on postmaster.pid belongs to the postmaster alone.
+ * It shows that a node runs here: a second start fails at once.  A lock on the open file
+ * postmaster.lock (flock) belongs to all processes of the node, because they inherit the
+ * descriptor.  The kernel releases it when the last of these processes has ended.  A new start
+ * waits for that: a walwriter that is still dying must not write beside its successor.
+ *
+ * These locks do not protect against a copy of the directory, because the copy has locks of its
+ * own.  If nodes ran on both, the cluster would have the same member twice.  So postmaster.lock
+ * holds a random name, which a copy has too, and the node binds an abstract unix socket to that
+ * name.  The kernel gives the name to one node in a network namespace, and takes it back when its
+ * last process ends.  The ids of cluster and member cannot serve as such a name.  They follow from
+ * URLs and a token, so two nodes that somebody tries out side by side may have the same ids.  If a
+ * copy runs elsewhere, the other members find it (peer/hello.c).
+ */
+
+#define PREDECESSOR_WAIT_S 30
+/* When a node has died, the name of its socket may stay in use for longer than its lock. */
+#define NAME_WAIT_S 5
+
+static int pid_file = -1;  /* closing it would release the record lock */
+static const char *locked; /* the data directory; NULL: this process does not have its lock */
+static bool repaired_version;
+static int lock_file = -1; /* every child inherits it, and the lock with it */
+
+/* Returns -1 if it cannot be opened.  The log says why. */
+static int
+open_directory(const char *path)
+{
+	int directory;
+
+	if (!directory_make(path))
+		return -1;
+	directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (directory < 0)
+		log_error("could not open data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return directory;
+}
+
+/*
+ * Checks RUSD_VERSION.  If the file is missing, writes version 1.  The applier raises the version
+ * with the level of the cluster.
+ */
+static bool
+data_dir_check_version(const char *path)
+{
+	FileOps *fs = fs_os_open(path);
+	uint32_t version = 0;
+	Status status;
+
+	repaired_version = fs != NULL && version_file_repair(fs);
+	status = fs == NULL ? RUSD_IO : version_file_read(fs, &version);
+	if (status == RUSD_NOT_FOUND)
+		status = version_file_write(fs, 1);
+	if (fs != NULL)
+		fs_os_close(fs);
+	if (status == RUSD_OK && version <= DIRECTORY_NEWEST)
+		return true;
+	if (status != RUSD_OK && status != RUSD_INVALID)
+		log_error("could not read or write RUSD_VERSION", LOG_TEXT("path", path),
+				  LOG_TEXT("error", status_text(status)));
+	else
+		log_error("the data directory has a format version that this rusd does not support",
+				  LOG_TEXT("path", path), LOG_UNSIGNED("found", version),
+				  LOG_UNSIGNED("known", DIRECTORY_NEWEST));
+	return false;
+}
+
+static bool
+lock_alone(int directory, const char *path)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+
+	pid_file = fs_create(directory, DATADIR_PID_FILE, O_RDWR);
+	/* A full XFS cannot even create an empty file.  postmaster.lock still excludes a second node. */
+	if (pid_file < 0 && fs_status(-errno) == RUSD_NO_ROOM)
+	{
+		log_warn("no disk space for postmaster.pid: continuing without it", LOG_TEXT("path", path));
+		return true;
+	}
+	if (pid_file < 0)
+	{
+		log_error("could not open postmaster.pid", LOG_TEXT("path", path), LOG_ERRNO(errno));
+		return false;
+	}
+	if (fcntl(pid_file, F_SETLK, &lock) == 0)
+	{
+		locked = path;
+		return true;
+	}
+	if (fcntl(pid_file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK)
+		log_error("another rusd is running on this data directory", LOG_TEXT("path", path),
+				  LOG_INTEGER("pid", lock.l_pid));
+	else
+		log_error("could not lock the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return false;
+}
+
+static bool
+lock_shared(int directory, const char *path)
+{
+	lock_file = fs_create(directory, DATADIR_LOCK_FILE, O_RDWR);
+	if (lock_file < 0)
+	{
+		log_error("could not open postmaster.lock", LOG_TEXT("path", path), LOG_ERRNO(errno));
+		return false;
+	}
+	if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
+		return true;
+	log_info("waiting for old server processes on this data directory to exit",
+			 LOG_TEXT("path", path));
+	for (int tries = 0; tries < PREDECESSOR_WAIT_S * 100; tries++)
+	{
+		(void) poll(NULL, 0, 10);
+		if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
+			return true;
+	}
+	log_error("old server processes still use this data directory: terminate them and restart rusd",
+			  LOG_TEXT("path", path));
+	return false;
+}
+
+/*
+ * Reads the name of a data directory from its lock file, or gives it a new one.  A copy of the
+ * directory has the same name, so lock_name() notices if another node uses the copy.
+ */
+static bool
+get_name(int directory, const char *path, DataName *name)
+{
+	if (read_name(lock_file, name) ||
+		(forget_mark(directory) && dataname_make(name) && write_name(lock_file, name)))
+		return true;
+	log_error("could not write postmaster.lock", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return false;
+}
+
+static bool
+lock_name(const char *path, const DataName *name)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	/*
+	 * The child processes inherit this socket, so its name stays in use until they have ended too.
+	 */
+	int holder = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	socklen_t length;
+
+	length = (socklen_t) (offsetof(struct sockaddr_un, sun_path) + 1 +
+						  (size_t) snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1,
+											"rusd-%s", name->text));
+	for (int tries = 0; bind(holder, (struct sockaddr *) &address, length) != 0; tries++)
+	{
+		if (errno != EADDRINUSE)
+		{
+			log_warn("could not determine whether a copy of the data directory is in use",
+					 LOG_TEXT("path", path), LOG_ERRNO(errno));
+			return true;
+		}
+		if (tries == NAME_WAIT_S * 100)
+		{
+			log_error("a copy of this data directory is in use: two nodes must not be the same "
+					  "member; stop the other one first",
+					  LOG_TEXT("path", path), LOG_TEXT("unix-socket", address.sun_path + 1));
+			return false;
+		}
+		(void) poll(NULL, 0, 10);
+	}
+	return true;
+}
+
+/* `directory` is the data directory, and `folder` the place of the data: in it, or itself. */
+static bool
+data_dir_open_folder(int directory, const char *path, int folder, const char *folder_path,
+					 DataName *name)
+{
+	my_folder = folder_path;
+	return datadir_check(folder, folder_path) && lock_alone(directory, path) &&
+		   lock_shared(folder, path) && data_dir_check_version(folder_path) &&
+		   get_name(folder, path, name) && lock_name(path, name);
+}
+
+static bool
+open_member(int directory, const char *path)
+{
+	DataName name;
+	char *member;
+	int folder;
+	bool good;
+
+	Check(asprintf(&member, "%s/" MEMBER_FOLDER, path) > 0);
+	folder = open_directory(member);
+	good = folder >= 0 && data_dir_open_folder(directory, path, folder, member, &name);
+	if (good && fs_create_directory(folder, SNAP_FOLDER) != 0 && errno != EEXIST)
+		log_warn("could not create a directory that etcd scripts use to detect existing data",
+				 LOG_TEXT("path", member), LOG_TEXT("folder", SNAP_FOLDER), LOG_ERRNO(errno));
+	if (folder >= 0)
+		close(folder);
+	return good;
+}
+
+/* An earlier version has made this directory. */
+static bool
+open_earlier(int directory, const char *path)
+{
+	DataName name;
+
+	if (faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
+	{
+		log_error("found data both in directory \"member\" and, from an earlier version of rusd, "
+				  "next to it: move the unwanted copy away",
+				  LOG_TEXT("path", path));
+		return false;
+	}
+	if (!data_dir_open_folder(directory, path, directory, path, &name))
+		return false;
+	if (faccessat(directory, MEMBER_FOLDER, F_OK, 0) != 0 &&
+		faccessat(directory, CONTROL_FILE, F_OK, 0) == 0)
+		log_warn("directory \"member\" is missing (removed, or never created by an earlier version "
+				 "of rusd): using the existing data in the data directory; to start from scratch, "
+				 "empty the whole directory",
+				 LOG_TEXT("path", path));
+	/*
+	 * For a directory of an earlier version: make the folder member/snap with the name in it.  The
+	 * node itself does not need it, so a failure is only a warning.
+	 */
+	if ((fs_create_directory(directory, MEMBER_FOLDER) != 0 && errno != EEXIST) ||
+		(fs_create_directory(directory, MEMBER_FOLDER "/" SNAP_FOLDER) != 0 && errno != EEXIST) ||
+		!mark(directory, &name))
+		log_warn("could not write to member/snap, which etcd scripts use to detect existing data",
+				 LOG_ERRNO(errno));
+	return true;
+}
+
+bool
+datadir_open(const char *path)
+{
+	int directory = open_directory(path);
+	bool good = directory >= 0 && dataname_check_member(directory, path);
+
+	if (good && version_file_is_known(directory, path))
+		good = open_earlier(directory, path);
+	else if (good)
+		good = datadir_check_top(directory, path) && open_member(directory, path);
+	if (directory >= 0)
+		close(directory);
+	return good;
+}
+
+bool
+datadir_repaired_version(void)
+{
+	return repaired_version;
+}
+
+void
+datadir_close(void)
+{
+	char path[PATH_MAX];
+
+	/* Who removes the folder "member" of a stopped node leaves an empty directory, as with etcd. */
+	if (locked != NULL &&
+		snprintf(path, sizeof(path), "%s/" DATADIR_PID_FILE, locked) < (int) sizeof(path))
+		(void) unlink(path);
+}
+
+void
+datadir_close_in_backend(void)
+{
+	/* The record lock stays, because the postmaster holds it. */
+	close(pid_file);
+	close(lock_file);
+}
+
+void
+datadir_write_pid(void)
+{
+	char text[32];
+	int length = snprintf(text, sizeof(text), "%d\n", (int) getpid());
+
+	if (pid_file >= 0 &&
+		(ftruncate(pid_file, 0) != 0 || pwrite(pid_file, text, (size_t) length, 0) != length))
+		log_warn("could not write postmaster.pid", LOG_ERRNO(errno));
+}
+
+/* Some network file systems do not say EEXIST of a directory that exists. */
+static bool
+is_directory(const char *path)
+{
+	struct stat about;
+
+	return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+}
+
+bool
+directory_make(const char *path)
+{
+	char part[PATH_MAX];
+	size_t length = strlen(path);
+
+	if (length >= sizeof(part))
+	{
+		log_error("directory path is too long", LOG_TEXT("path", path));
+		return false;
+	}
+	for (size_t end = 1; end <= length; end++)
+	{
+		if (path[end] != '/' && path[end] != '\0')
+			continue;
+		memcpy(part, path, end);
+		part[end] = '\0';
+		if (!is_directory(part) && fs_create_directory(AT_FDCWD, part) != 0 && errno != EEXIST)
+		{
+			log_error("could not create a directory", LOG_TEXT("path", path),
+					  LOG_TEXT("part", part), LOG_ERRNO(errno));
+			return false;
+		}
+	}
+	return true;
+}
+
+bool
+datadir_keep_older_out(void)
+{
+	uint32_t version = 0;
+	Status status = version_file_read(my_fs, &version);
+
+	if (status == RUSD_OK && version < DIRECTORY_LONG_BATCHES)
+		status = version_file_write(my_fs, DIRECTORY_LONG_BATCHES);
+	if (status != RUSD_OK)
+		log_error("could not update RUSD_VERSION as required by this --max-request-bytes",
+				  LOG_TEXT("error", status_text(status)));
+	return status == RUSD_OK;
+}
+
+bool
+datadir_is_of_log(const char *name)
+{
+	uint64_t sequence;
+	uint64_t first_index;
+	size_t prefix = strlen(WAL_SET_ASIDE_PREFIX);
+
+	return wal_segment_parse(name + (strncmp(name, WAL_SET_ASIDE_PREFIX, prefix) == 0 ? prefix : 0),
+							 &sequence, &first_index) ||
+		   strcmp(name, FS_RESERVED_ENTRY) == 0 ||
+		   strcmp(name, strchr(WAL_PREPARE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_SPARE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_STOP_NAME, '/') + 1) == 0;
+}

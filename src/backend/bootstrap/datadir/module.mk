@@ -1,0 +1,4 @@
+SERVER_OBJS += src/backend/bootstrap/datadir/datadir.o
+SERVER_OBJS += src/backend/bootstrap/datadir/staging.o
+SERVER_OBJS += src/backend/bootstrap/datadir/waldir.o
+SERVER_OBJS += src/backend/bootstrap/datadir/versionrepair.o

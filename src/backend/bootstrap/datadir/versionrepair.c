@@ -1,0 +1,101 @@
+/*
+ * versionrepair.c
+ *	  Rewrites a corrupt or missing RUSD_VERSION from the copy of its value in wal/state.
+ *
+ * The file has no checksum, so a flipped bit can yield another valid level.  The level never falls,
+ * which exposes a lower one.  A higher one is believed unless it is one bit from the recorded level
+ * and no newer program has started here, as every program records its level before it can raise it.
+ *
+ * src/backend/bootstrap/datadir/versionrepair.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/format/entry.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/state.h"
+
+#define TEXT_BYTES 16
+
+/* Returns false if no level was recorded that an older program cannot have outdated. */
+static bool
+read_recorded(FileOps *fs, WalState *state)
+{
+	return wal_state_read(fs, 0, 0, state) == 0 && wal_state_allows_repair(&state->body);
+}
+
+bool
+version_file_is_known(int directory, const char *path)
+{
+	FileOps *fs;
+	WalState state;
+	bool is_recorded;
+
+	if (faccessat(directory, VERSION_FILE_NAME, F_OK, 0) == 0)
+		return true;
+	/* A restore moves the file in last. */
+	if (faccessat(directory, CONTROL_FILE, F_OK, 0) != 0 ||
+		faccessat(directory, DATADIR_RESTORING, F_OK, 0) == 0 || (fs = fs_os_open(path)) == NULL)
+		return false;
+	is_recorded = read_recorded(fs, &state);
+	fs_os_close(fs);
+	return is_recorded;
+}
+
+static bool
+differs_by_one_bit(uint32_t level, uint32_t other)
+{
+	char text[TEXT_BYTES] = "", other_text[TEXT_BYTES] = "";
+	int bits = 0;
+
+	(void) snprintf(text, sizeof(text), "%" PRIu32, level);
+	(void) snprintf(other_text, sizeof(other_text), "%" PRIu32, other);
+	for (size_t i = 0; i < sizeof(text); i++)
+		bits += __builtin_popcount((unsigned char) (text[i] ^ other_text[i]));
+	return bits == 1;
+}
+
+/* A file that cannot even be opened has the wrong permissions, which is not corruption. */
+static bool
+can_open(FileOps *fs)
+{
+	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
+
+	if (file >= 0)
+		fs->close(fs, file);
+	return file >= 0;
+}
+
+static bool
+is_corrupt(FileOps *fs, const WalStateBody *recorded)
+{
+	uint32_t version = 0;
+	Status status = version_file_read(fs, &version);
+
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND || can_open(fs);
+	return version < recorded->directory_version ||
+		   (version > recorded->program_level &&
+			differs_by_one_bit(version, recorded->directory_version));
+}
+
+bool
+version_file_repair(FileOps *fs)
+{
+	WalState state;
+	Status status;
+
+	/* The files of a newer program are not this one's to change. */
+	if (!read_recorded(fs, &state) || state.body.program_level > RUSD_LEVEL ||
+		!is_corrupt(fs, &state.body))
+		return false;
+	status = version_file_write(fs, state.body.directory_version);
+	log_warn("RUSD_VERSION is corrupt or missing: rewriting it from " WAL_STATE_NAME,
+			 LOG_UNSIGNED("version", state.body.directory_version),
+			 LOG_TEXT("result", status_text(status)));
+	return status == RUSD_OK;
+}

@@ -1,0 +1,7 @@
+SERVER_OBJS += src/backend/bootstrap/startup/discovery.o
+SERVER_OBJS += src/backend/bootstrap/startup/nodestart.o
+SERVER_OBJS += src/backend/bootstrap/startup/sizing.o
+SERVER_OBJS += src/backend/bootstrap/startup/startup.o
+SERVER_OBJS += src/backend/bootstrap/startup/waiting.o
+SERVER_OBJS += src/backend/bootstrap/startup/walrepair.o
+SERVER_OBJS += src/backend/bootstrap/startup/auto.o

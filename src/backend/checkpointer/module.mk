@@ -1,2 +1,0 @@
-SERVER_OBJS += src/backend/checkpointer/checkpointer.o
-SERVER_OBJS += src/backend/checkpointer/xfs.o

@@ -1,2 +1,0 @@
-SERVER_OBJS += src/backend/collector/collector.o
-SERVER_OBJS += src/backend/collector/quota.o

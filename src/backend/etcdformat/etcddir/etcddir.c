@@ -1,0 +1,269 @@
+/*
+ * etcddir.c
+ *	  Reads the Raft state of a stopped etcd member from its database, snapshot files and WAL.
+ *
+ * src/backend/etcdformat/etcddir/etcddir.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <stdarg.h>
+
+#include "base/port/fs.h"
+#include "etcdformat/bolt/schema.h"
+#include "etcdformat/etcddir/etcddir.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+
+#define MINOR_VERSION_MIN 4
+#define MINOR_VERSION_MAX 7
+#define RUN_ETCD_AGAIN                                                                             \
+	"start etcd on all members, wait until it is healthy, and stop it with SIGTERM"
+
+static bool etcddir_fail(EtcdDirectory *directory, const char *format, ...) printf_like(2, 3);
+
+static bool
+etcddir_fail(EtcdDirectory *directory, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(directory->message, sizeof(directory->message), format, arguments);
+	va_end(arguments);
+	return false;
+}
+
+/* ---- the database ---- */
+
+/* A new or restored cluster has no version, or 3.0.0, until its leader has seen all members. */
+static bool
+check_etcd_version(EtcdDirectory *directory, BoltFile *file, SchemaBucket bucket, const char *key)
+{
+	char text[32] = "";
+	unsigned long minor;
+	Bytes value;
+
+	if (bolt_find(file, schema_bucket_names[bucket], key, &value) != RUSD_OK)
+		return true;
+	memcpy(text, value.data, Min(value.length, sizeof(text) - 1));
+	minor = strtoul(text + 2, NULL, 10);
+	if (strncmp(text, "3.", 2) == 0 &&
+		(minor == 0 || (minor >= MINOR_VERSION_MIN && minor <= MINOR_VERSION_MAX)))
+		return true;
+	return etcddir_fail(directory, "the data is from etcd %s: only 3.%d to 3.%d are supported",
+						text, MINOR_VERSION_MIN, MINOR_VERSION_MAX);
+}
+
+static bool
+read_database(EtcdDirectory *directory, BoltFile *file, const char *path)
+{
+	BoltCursor cursor;
+	Bytes value;
+
+	if (!check_etcd_version(directory, file, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION) ||
+		!check_etcd_version(directory, file, SCHEMA_META, SCHEMA_META_STORAGE))
+		return false;
+	if (bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value) == RUSD_OK &&
+		!schema_take_number(value, &directory->applied))
+		return etcddir_fail(directory, "%s: the applied index is not a number", path);
+	directory->revision = schema_newest_revision(file);
+	for (Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_KEY]);
+		 status == RUSD_OK; status = bolt_next(&cursor))
+		directory->data_bytes += cursor.key.length + cursor.value.length;
+	/* The lookups above take a corrupt page for a missing key. */
+	return file->message[0] == '\0' || etcddir_fail(directory, "%s: %s", path, file->message);
+}
+
+/* Has this member ever belonged to the cluster? */
+static bool
+database_knows(void *file, uint64_t id)
+{
+	char key[17];
+	Bytes value;
+
+	(void) snprintf(key, sizeof(key), "%" PRIx64, id);
+	return bolt_find(file, schema_bucket_names[SCHEMA_MEMBERS], key, &value) == RUSD_OK ||
+		   bolt_find(file, schema_bucket_names[SCHEMA_MEMBERS_REMOVED], key, &value) == RUSD_OK;
+}
+
+/* ---- snapshot files ---- */
+
+typedef struct SnapshotSearch
+{
+	uint64_t index_max;
+	uint64_t index;
+	char name[NAME_MAX + 1];
+} SnapshotSearch;
+
+/* The name is TERM-INDEX.snap. */
+static bool
+note_snapshot(void *arg, int folder, const char *name)
+{
+	SnapshotSearch *search = arg;
+	uint64_t index;
+
+	(void) folder;
+	if (strlen(name) != 38 || name[16] != '-' || strcmp(name + 33, ".snap") != 0)
+		return true;
+	index = strtoull(name + 17, NULL, 16);
+	if (index > search->index && index <= search->index_max)
+	{
+		search->index = index;
+		(void) snprintf(search->name, sizeof(search->name), "%s", name);
+	}
+	return true;
+}
+
+static bool
+load_snapshot_file(EtcdDirectory *directory, const char *path, uint64_t index,
+				   EtcdSnapshot *snapshot)
+{
+	BoltFile mapped;
+	bool good;
+
+	if (bolt_map(&mapped, path) != RUSD_OK)
+		return etcddir_fail(directory, "%s: %s", path, mapped.message);
+	good = etcd_members_load(&directory->members, (Bytes){mapped.mapping, mapped.mapping_bytes},
+							 snapshot) &&
+		   snapshot->index == index;
+	bolt_close(&mapped);
+	return good || etcddir_fail(directory, "%s: the file is corrupt", path);
+}
+
+/*
+ * Loads the newest readable snapshot that the database has reached.  A young member has none.  Sets
+ * *broken to the lowest index of those that were skipped, which directory->message describes.
+ */
+static bool
+read_snapshot(EtcdDirectory *directory, const char *snap, EtcdSnapshot *snapshot, uint64_t *broken)
+{
+	for (uint64_t index_max = directory->applied;; index_max = *broken - 1)
+	{
+		SnapshotSearch search = {.index_max = index_max};
+		char path[PATH_MAX];
+
+		*snapshot = (EtcdSnapshot){.index = 0};
+		directory->members.count = 0;
+		if (!fs_each(AT_FDCWD, snap, note_snapshot, &search))
+			return etcddir_fail(directory, "%s: %s", snap, strerror(errno));
+		(void) snprintf(path, sizeof(path), "%s/%s", snap, search.name);
+		if (search.index == 0 || load_snapshot_file(directory, path, search.index, snapshot))
+			return true;
+		*broken = search.index;
+	}
+}
+
+/* ---- the WAL ---- */
+
+static bool
+read_position(EtcdDirectory *directory, const EtcdLog *log, const EtcdSnapshot *snapshot)
+{
+	const EtcdEntry *last = log->count > 0 ? &log->entries[log->count - 1] : NULL;
+	/* A segment that begins right after the snapshot may have only a hard state. */
+	uint64_t end = Max(Max(log->last, log->state), Min(log->committed, snapshot->index));
+
+	if (log->state > directory->applied)
+		return etcddir_fail(directory,
+							"etcd was killed while installing a snapshot at entry %" PRIu64
+							": " RUN_ETCD_AGAIN,
+							log->state);
+	if (Max(log->committed, directory->applied) > end)
+		return etcddir_fail(directory,
+							"the WAL ends after entry %" PRIu64 ", but entry %" PRIu64
+							" was committed: " RUN_ETCD_AGAIN,
+							end, Max(log->committed, directory->applied));
+	if (log->state > snapshot->index &&
+		(last == NULL || last->index < log->state || log->entries[0].index != snapshot->index + 1))
+		return etcddir_fail(directory, "the snapshot file for entry %" PRIu64 " is missing",
+							log->state);
+	/* A snapshot from the leader replaces a conflicting Raft log, but its entries stay in the WAL. */
+	if (last != NULL && last->term < snapshot->term)
+		last = NULL;
+	directory->cluster_id = log->cluster_id;
+	directory->member_id = log->member_id;
+	directory->last_term = last != NULL ? last->term : snapshot->term;
+	directory->last_index = last != NULL ? last->index : snapshot->index;
+	directory->term = Max(log->term, directory->last_term);
+	return true;
+}
+
+static bool
+read_entries(EtcdDirectory *directory, const EtcdLog *log, BoltFile *file)
+{
+	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
+	{
+		const EtcdEntry *entry = &log->entries[i];
+
+		if (entry->index > directory->applied)
+			directory->data_bytes += entry->data.length;
+		if (entry->kind == ETCD_ENTRY_NORMAL)
+			continue;
+		if (entry->index > Max(log->committed, directory->applied))
+			return etcddir_fail(directory,
+								"the membership change in WAL entry %" PRIu64
+								" is pending: " RUN_ETCD_AGAIN,
+								entry->index);
+		if (entry->kind != ETCD_ENTRY_MEMBER ||
+			!etcd_members_change(&directory->members, entry->data, database_knows, file))
+			return etcddir_fail(directory,
+								"the membership change in WAL entry %" PRIu64 " is not supported",
+								entry->index);
+	}
+	return true;
+}
+
+/*
+ * Without a snapshot, the members come from the WAL alone, so the database must know one of them.  A
+ * member that was killed right after its first start has not written its database yet.
+ */
+static bool
+wal_matches(const EtcdDirectory *directory, const EtcdSnapshot *snapshot, BoltFile *file)
+{
+	bool is_known = snapshot->index > 0 || directory->applied == 0;
+
+	for (uint32_t i = 0; i < directory->members.count; i++)
+		is_known |= database_knows(file, directory->members.members[i].id);
+	return is_known && etcd_members_find(&directory->members, directory->member_id) != NULL;
+}
+
+static bool
+read_wal(EtcdDirectory *directory, const char *wal, const EtcdSnapshot *snapshot, uint64_t broken,
+		 BoltFile *file)
+{
+	EtcdLog log;
+	bool good;
+
+	if (etcdlog_open(&log, wal, snapshot->index) != RUSD_OK)
+		return etcddir_fail(directory, "WAL: %s", log.message);
+	/* etcd logs a snapshot after it has written the file.  A crash before that may leave it torn. */
+	good = (broken == UINT64_MAX || log.state < broken) && read_position(directory, &log, snapshot);
+	good = good && read_entries(directory, &log, file);
+	etcdlog_close(&log);
+	if (!good || wal_matches(directory, snapshot, file))
+		return good;
+	return etcddir_fail(directory,
+						"%s belongs to member %" PRIx64
+						", which is not in this data directory's cluster: check --wal-dir, and "
+						"whether the member was removed",
+						wal, directory->member_id);
+}
+
+bool
+etcddir_read(EtcdDirectory *directory, const char *snap, const char *wal)
+{
+	EtcdSnapshot snapshot = {.index = 0};
+	uint64_t broken = UINT64_MAX;
+	char path[PATH_MAX];
+	BoltFile file;
+	bool good;
+
+	memset(directory, 0, sizeof(*directory));
+	(void) snprintf(path, sizeof(path), "%s/" ETCD_DATABASE, snap);
+	if (bolt_open(&file, path) != RUSD_OK)
+		return etcddir_fail(directory, "%s: %s", path, file.message);
+	good = read_database(directory, &file, path) &&
+		   read_snapshot(directory, snap, &snapshot, &broken) &&
+		   read_wal(directory, wal, &snapshot, broken, &file);
+	directory->has_v2_keys = snapshot.has_v2_keys;
+	bolt_close(&file);
+	return good;
+}

@@ -1,0 +1,2 @@
+SERVER_OBJS += src/backend/etcdformat/etcddir/etcddir.o
+SERVER_OBJS += src/backend/etcdformat/etcddir/members.o

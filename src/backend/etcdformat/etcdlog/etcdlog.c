@@ -1,0 +1,373 @@
+/*
+ * etcdlog.c
+ *	  Reads the log of a stopped member of etcd, whose files are mapped into memory.
+ *
+ * A log file is a row of frames.  A frame has a length, whose highest byte tells the padding, and a
+ * message with type, checksum and data.  The checksum goes on over all data of the log, and each
+ * file begins with its value so far.  Zeros follow the last frame, because files are made long
+ * before they are filled.
+ *
+ * A new leader may replace entries.  So an entry replaces an earlier one with the same index, and
+ * all entries after that one.
+ *
+ * src/backend/etcdformat/etcdlog/etcdlog.c
+ */
+#ifdef FRONTEND
+#include "rusd_fe.h"
+#else
+#include "rusd.h"
+#endif
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/port/crc32c.h"
+#include "etcdformat/bolt/record.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+
+/* A disk writes a sector whole or not at all, and etcd relies on that. */
+#define SECTOR 512
+#define ROOM_LEAST 1024
+
+/* The types of records, with the numbers that etcd's package walpb uses. */
+enum
+{
+	RECORD_METADATA = 1,
+	RECORD_ENTRY,
+	RECORD_HARD_STATE,
+	RECORD_CRC,
+	RECORD_STATE
+};
+
+typedef struct EtcdLogFile
+{
+	struct EtcdLogFile *next;
+	Bytes bytes;
+} EtcdLogFile;
+
+static Status etcdlog_fail(EtcdLog *log, Status status, const char *format, ...) printf_like(3, 4);
+
+static Status
+etcdlog_fail(EtcdLog *log, Status status, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(log->message, sizeof(log->message), format, arguments);
+	va_end(arguments);
+	return status;
+}
+
+/* ---- what records say ---- */
+
+/*
+ * A protobuf message.  numbers[n] is the value of field n.  `bytes` is the last string or message
+ * among the fields.
+ */
+typedef struct Message
+{
+	uint64_t numbers[5];
+	Bytes bytes;
+} Message;
+
+static bool
+etcdlog_read_message(Bytes bytes, Message *message)
+{
+	RecordField field;
+	Status status;
+
+	*message = (Message){.bytes = {0}};
+	while ((status = record_next(&bytes, &field)) == RUSD_OK)
+	{
+		if (field.bytes.data != NULL)
+			message->bytes = field.bytes;
+		else if (field.number < lengthof(message->numbers))
+			message->numbers[field.number] = field.value;
+	}
+	return status == RUSD_END;
+}
+
+static bool
+etcdlog_make_room(EtcdLog *log)
+{
+	size_t room = Max(2 * log->room, ROOM_LEAST);
+	EtcdEntry *entries;
+
+	if (log->count < log->room)
+		return true;
+	entries = realloc(log->entries, room * sizeof(*entries));
+	if (entries == NULL)
+		return false;
+	log->entries = entries;
+	log->room = room;
+	return true;
+}
+
+/* Takes an entry.  Its message is a raftpb.Entry: type, term, index, data. */
+static Status
+etcdlog_take_entry(EtcdLog *log, const Message *message)
+{
+	EtcdEntry entry = {.kind = (uint32_t) message->numbers[1],
+					   .term = message->numbers[2],
+					   .index = message->numbers[3],
+					   .data = message->bytes};
+	/*
+	 * No entry is missing before the first one, because read_files() begins with a file whose first
+	 * entry is at most `applied` + 1.
+	 */
+	uint64_t before = log->last != 0 ? log->last : log->applied;
+
+	/* Only a state from another member may leave a gap.  The next entry follows that state. */
+	if (entry.index > before + 1 && entry.index != log->state + 1)
+		return etcdlog_fail(log, RUSD_DAMAGED, "entry %" PRIu64 " follows entry %" PRIu64,
+							entry.index, before);
+	if (entry.index > before + 1)
+		log->count = 0;
+	log->last = entry.index;
+	if (entry.index <= log->applied)
+	{
+		log->count = 0;
+		return RUSD_OK;
+	}
+	if (log->count > 0 && entry.index >= log->entries[0].index)
+		log->count = (size_t) (entry.index - log->entries[0].index);
+	else
+		log->count = 0;
+	if (!etcdlog_make_room(log))
+		return etcdlog_fail(log, RUSD_NO_MEMORY, "out of memory for WAL entries");
+	log->entries[log->count++] = entry;
+	return RUSD_OK;
+}
+
+static Status
+etcdlog_take_record(EtcdLog *log, uint64_t type, Bytes data)
+{
+	Message message;
+
+	if (!etcdlog_read_message(data, &message))
+		return etcdlog_fail(log, RUSD_DAMAGED, "a record after entry %" PRIu64 " cannot be decoded",
+							log->last);
+	switch (type)
+	{
+		case RECORD_METADATA: /* the fields of etcdserverpb.Metadata are NodeID and ClusterID */
+			log->member_id = message.numbers[1];
+			log->cluster_id = message.numbers[2];
+			return RUSD_OK;
+		case RECORD_ENTRY:
+			return etcdlog_take_entry(log, &message);
+		case RECORD_HARD_STATE: /* the fields of raftpb.HardState are term, vote and commit */
+			log->term = message.numbers[1];
+			log->committed = message.numbers[3];
+			return RUSD_OK;
+		case RECORD_STATE: /* the fields of walpb.Snapshot are index and term */
+			log->state = Max(log->state, message.numbers[1]);
+			return RUSD_OK;
+		default:
+			return etcdlog_fail(log, RUSD_DAMAGED, "a record has the unknown type %" PRIu64, type);
+	}
+}
+
+/* ---- frames ---- */
+
+/*
+ * Reads a frame.  Field 1 of its message is the type of the record, and field 2 is the checksum.
+ * Returns RUSD_DAMAGED, with an empty log->message, if the frame is malformed or its checksum is
+ * wrong.  This happens, for example, when a crash has interrupted the writing of the frame.
+ */
+static Status
+etcdlog_take_frame(EtcdLog *log, Bytes frame)
+{
+	Message message;
+
+	if (!etcdlog_read_message(frame, &message))
+		return RUSD_DAMAGED;
+	if (message.numbers[1] == RECORD_CRC)
+	{
+		if (log->has_crc && log->crc != message.numbers[2])
+			return RUSD_DAMAGED;
+		log->crc = (uint32_t) message.numbers[2];
+		log->has_crc = true;
+		return RUSD_OK;
+	}
+	if (crc32c(log->crc, message.bytes.data, message.bytes.length) != message.numbers[2])
+		return RUSD_DAMAGED;
+	log->crc = (uint32_t) message.numbers[2];
+	return etcdlog_take_record(log, message.numbers[1], message.bytes);
+}
+
+/*
+ * Was this part of the file cut off by a crash?  A crash leaves at least one whole sector
+ * unwritten, and such a sector contains only zeros.
+ */
+static bool
+is_cut_off(Bytes file, uint64_t begin, uint64_t end)
+{
+	static const uint8_t zeros[SECTOR];
+
+	for (uint64_t at = begin; at < end;)
+	{
+		uint64_t next = Min(end, at / SECTOR * SECTOR + SECTOR);
+
+		if (memcmp(file.data + at, zeros, next - at) == 0)
+			return true;
+		at = next;
+	}
+	return false;
+}
+
+Status
+etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
+{
+	uint64_t head;
+
+	for (uint64_t at = 0; file.length - at >= sizeof(head);)
+	{
+		uint64_t begin = at + sizeof(head);
+		uint64_t length;
+		uint64_t padding;
+		bool is_whole;
+		Status status = RUSD_DAMAGED;
+
+		memcpy(&head, file.data + at, sizeof(head));
+		if (head == 0)
+			return RUSD_OK;
+		length = head & (UINT64_MAX >> 8);
+		padding = head >> 63 != 0 ? head >> 56 & 7 : 0;
+		is_whole = length + padding <= file.length - begin;
+		log->message[0] = '\0';
+		if (is_whole)
+			status = etcdlog_take_frame(log, (Bytes){file.data + begin, length});
+		if (status != RUSD_OK && log->message[0] != '\0')
+			return status;
+		if (status != RUSD_OK && is_last && (!is_whole || is_cut_off(file, begin, begin + length)))
+			return RUSD_OK;
+		if (status != RUSD_OK)
+			return etcdlog_fail(log, status, "the record after entry %" PRIu64 " is corrupt",
+								log->last);
+		at = begin + length + padding;
+	}
+	return RUSD_OK;
+}
+
+/* ---- files ---- */
+
+/* The name is SEQUENCE-INDEX.wal, both with 16 hex digits. */
+static bool
+first_index(const char *name, uint64_t *index)
+{
+	uint64_t sequence;
+	int end = 0;
+
+	return sscanf(name, "%16" SCNx64 "-%16" SCNx64 ".wal%n", &sequence, index, &end) == 2 &&
+		   end > 0 && name[end] == '\0';
+}
+
+static int
+is_of_log(const struct dirent *entry)
+{
+	return first_index(entry->d_name, &(uint64_t){0}) && strcmp(entry->d_name, ETCDLOG_FENCE) != 0;
+}
+
+/* Maps a log file into memory.  An empty file counts as an error, because etcd never leaves one. */
+static Status
+etcdlog_map_file(EtcdLog *log, const char *path, Bytes *bytes)
+{
+	EtcdLogFile *file = malloc(sizeof(*file));
+	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	struct stat about = {.st_size = 0};
+	void *mapping = MAP_FAILED;
+
+	if (file != NULL && fd >= 0 && fstat(fd, &about) == 0)
+		mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, fd, 0);
+	if (mapping == MAP_FAILED)
+		(void) etcdlog_fail(log, RUSD_IO, "could not read %s: %s", path, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	if (mapping == MAP_FAILED)
+	{
+		free(file);
+		return RUSD_IO;
+	}
+	*bytes = (Bytes){mapping, (size_t) about.st_size};
+	*file = (EtcdLogFile){.next = log->files, .bytes = *bytes};
+	log->files = file;
+	return RUSD_OK;
+}
+
+/* Reads the files of the log, but only those that may hold entries after log->applied. */
+static Status
+read_files(EtcdLog *log, const char *folder, struct dirent **names, int count)
+{
+	int first = count - 1;
+	uint64_t index = 0;
+	Status status = RUSD_OK;
+
+	while (first >= 0 && first_index(names[first]->d_name, &index) && index > log->applied + 1)
+		first--;
+	if (count <= 0)
+		return etcdlog_fail(log, RUSD_IO, "%s: no etcd WAL files found", folder);
+	if (first < 0)
+		return etcdlog_fail(log, RUSD_DAMAGED,
+							"%s: the WAL does not reach back to the database's entry %" PRIu64,
+							folder, log->applied);
+	for (int i = first; i < count && status == RUSD_OK; i++)
+	{
+		char path[PATH_MAX];
+		Bytes bytes;
+
+		(void) snprintf(path, sizeof(path), "%s/%s", folder, names[i]->d_name);
+		status = etcdlog_map_file(log, path, &bytes);
+		if (status != RUSD_OK)
+			break;
+		status = etcdlog_take(log, bytes, i == count - 1);
+		/* Only the last few entries are read again. */
+		(void) madvise((void *) (uintptr_t) bytes.data, bytes.length, MADV_DONTNEED);
+	}
+	return status;
+}
+
+void
+etcdlog_begin(EtcdLog *log, uint64_t applied)
+{
+	*log = (EtcdLog){.applied = applied};
+}
+
+Status
+etcdlog_open(EtcdLog *log, const char *folder, uint64_t applied)
+{
+	struct dirent **names = NULL;
+	int count;
+	Status status;
+
+	etcdlog_begin(log, applied);
+	count = scandir(folder, &names, is_of_log, alphasort);
+	status = count < 0 ? etcdlog_fail(log, RUSD_IO, "%s: %s", folder, strerror(errno))
+					   : read_files(log, folder, names, count);
+	for (int i = 0; i < count; i++)
+		free(names[i]);
+	free(names);
+	if (status != RUSD_OK)
+		etcdlog_close(log);
+	return status;
+}
+
+void
+etcdlog_close(EtcdLog *log)
+{
+	while (log->files != NULL)
+	{
+		EtcdLogFile *file = log->files;
+
+		log->files = file->next;
+		(void) munmap((void *) (uintptr_t) file->bytes.data, file->bytes.length);
+		free(file);
+	}
+	free(log->entries);
+	log->entries = NULL;
+	log->count = 0;
+}

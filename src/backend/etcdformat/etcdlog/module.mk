@@ -1,0 +1,3 @@
+SERVER_OBJS += src/backend/etcdformat/etcdlog/etcdlog.o
+
+TOOL_COMMON_OBJS += src/backend/etcdformat/etcdlog/etcdlog.o

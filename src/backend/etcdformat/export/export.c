@@ -1,0 +1,780 @@
+/*
+ * export.c
+ *	  Supplies the pairs of all buckets, one after the other: first to measure them, then to write
+ *	  them into the file.
+ *
+ * Nearly all pairs are versions of keys.  In the file they stand in the order of their revisions.
+ * Reading them in that order is slow, because neighbours lie far apart in the tree by key.  Their
+ * total length does not depend on the order, so they are measured in the order of that tree.  All
+ * other pairs are measured in the order in which they are written.
+ *
+ * Runs in backends.
+ *
+ * src/backend/etcdformat/export/export.c
+ */
+#include "rusd.h"
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "auth.pb-c.h"
+#include "base/utils/arena.h"
+#include "etcdformat/bolt/schema.h"
+#include "etcdformat/bolt/write.h"
+#include "etcdformat/export/export.h"
+#include "lease.pb-c.h"
+#include "network/json/compose.h"
+#include "rpc.pb-c.h"
+#include "storage/store/auth.h"
+#include "storage/store/budget.h"
+#include "storage/store/history.h"
+#include "storage/store/lease.h"
+#include "storage/store/system.h"
+#include "storage/wal/recovery.h"
+
+typedef struct ExportPair
+{
+	Bytes key;
+	Bytes value;
+} ExportPair;
+
+typedef struct ExportList
+{
+	ExportPair *pairs; /* in ascending order of their keys */
+	uint32_t count;
+	uint32_t room;
+} ExportList;
+
+/* ---- leases, users and roles as the messages that etcd stores -------------------------------- */
+
+/*
+ * These functions encode the lease, the user or the role at which the walk stands.  Key and value
+ * lie in the arena.
+ */
+
+/* Encodes a message into the arena. */
+static Status
+export_message(const ProtobufCMessage *message, Arena *arena, Bytes *result)
+{
+	size_t length = protobuf_c_message_get_packed_size(message);
+	uint8_t *buffer = arena_alloc(arena, length);
+
+	if (buffer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	*result = (Bytes){buffer, protobuf_c_message_pack(message, buffer)};
+	return RUSD_OK;
+}
+
+static ProtobufCBinaryData
+export_records_binary(Bytes bytes)
+{
+	return (ProtobufCBinaryData){.len = bytes.length, .data = (uint8_t *) (uintptr_t) bytes.data};
+}
+
+static Status
+export_lease(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+{
+	Leasepb__Lease message = LEASEPB__LEASE__INIT;
+	uint8_t *key = arena_alloc(arena, SCHEMA_NUMBER_BYTES);
+	LeaseState lease;
+	Status status = lease_read_record(walk, &lease);
+
+	if (key == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	if (status != RUSD_OK)
+		return status;
+	schema_put_number(key, (uint64_t) lease.id);
+	pair->key = (Bytes){key, SCHEMA_NUMBER_BYTES};
+	message.id = lease.id;
+	message.ttl = lease.ttl;
+	message.remainingttl = lease.remaining;
+	message.granted_at = lease.granted_at;
+	message.attached_at = lease.attached_at;
+	message.attached_by = lease.attached_by;
+	message.others_at = lease.others_at;
+	return export_message(&message.base, arena, &pair->value);
+}
+
+/* protobuf needs a NUL at the end of each name, which the stored names do not have. */
+static Status
+names_of_roles(const AuthUser *user, Arena *arena, char ***names)
+{
+	*names = arena_alloc(arena, user->role_count * sizeof(char *));
+	if (*names == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint32_t i = 0; i < user->role_count; i++)
+	{
+		char *name = arena_zalloc(arena, user->roles[i].length + 1);
+
+		if (name == NULL)
+			return RUSD_MEMORY_EXCEEDED;
+		memcpy(name, user->roles[i].data, user->roles[i].length);
+		(*names)[i] = name;
+	}
+	return RUSD_OK;
+}
+
+static Status
+export_user(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+{
+	Authpb__User message = AUTHPB__USER__INIT;
+	Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+	AuthUser user;
+	Status status = auth_read_user(walk, arena, &pair->key, &user);
+
+	if (status == RUSD_OK)
+		status = names_of_roles(&user, arena, &message.roles);
+	if (status != RUSD_OK)
+		return status;
+	message.name = export_records_binary(pair->key);
+	message.password = export_records_binary(user.hash);
+	message.n_roles = user.role_count;
+	message.options = &options;
+	options.no_password = user.no_password;
+	return export_message(&message.base, arena, &pair->value);
+}
+
+static Status
+export_role(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+{
+	Authpb__Role message = AUTHPB__ROLE__INIT;
+	Authpb__Permission *permissions;
+	AuthRole role;
+	Status status = auth_read_role(walk, arena, &pair->key, &role);
+
+	if (status != RUSD_OK)
+		return status;
+	permissions = arena_alloc(arena, role.permission_count * sizeof(*permissions));
+	message.keypermission = arena_alloc(arena, role.permission_count * sizeof(permissions));
+	if (permissions == NULL || message.keypermission == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	for (uint32_t i = 0; i < role.permission_count; i++)
+	{
+		authpb__permission__init(&permissions[i]);
+		permissions[i].permtype = (Authpb__Permission__Type) role.permissions[i].type;
+		permissions[i].key = export_records_binary(role.permissions[i].key);
+		permissions[i].range_end = export_records_binary(role.permissions[i].range_end);
+		message.keypermission[i] = &permissions[i];
+	}
+	message.name = export_records_binary(pair->key);
+	message.n_keypermission = role.permission_count;
+	return export_message(&message.base, arena, &pair->value);
+}
+
+/* ---- buckets that have only a few pairs ------------------------------------------------------ */
+
+typedef struct Lists
+{
+	const Snapshot *snapshot;
+	Arena *arena;
+	ExportList *lists; /* one for each bucket */
+} Lists;
+
+static Bytes
+export_lists_text(const char *string)
+{
+	return (Bytes){(const uint8_t *) string, strlen(string)};
+}
+
+/* Adds a pair.  Key and value are not copied. */
+static Status
+export_lists_add(const Lists *lists, SchemaBucket bucket, Bytes key, Bytes value)
+{
+	ExportList *list = &lists->lists[bucket];
+
+	if (list->count == list->room)
+	{
+		uint32_t room = Max(2 * list->room, 16);
+		ExportPair *pairs = arena_alloc(lists->arena, room * sizeof(*pairs));
+
+		if (pairs == NULL)
+			return RUSD_MEMORY_EXCEEDED;
+		if (list->count > 0)
+			memcpy(pairs, list->pairs, list->count * sizeof(*pairs));
+		list->pairs = pairs;
+		list->room = room;
+	}
+	list->pairs[list->count++] = (ExportPair){key, value};
+	return RUSD_OK;
+}
+
+/* Adds a pair with a copy of the value. */
+static Status
+add_copy(const Lists *lists, SchemaBucket bucket, const char *key, Bytes value)
+{
+	uint8_t *copy = arena_alloc(lists->arena, value.length);
+
+	if (copy == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	memcpy(copy, value.data, value.length);
+	return export_lists_add(lists, bucket, export_lists_text(key), (Bytes){copy, value.length});
+}
+
+static Status
+export_add_number(const Lists *lists, SchemaBucket bucket, const char *key, uint64_t number)
+{
+	uint8_t value[SCHEMA_NUMBER_BYTES];
+
+	schema_put_number(value, number);
+	return add_copy(lists, bucket, key, (Bytes){value, sizeof(value)});
+}
+
+static Status
+add_revision(const Lists *lists, const char *key, int64_t revision)
+{
+	uint8_t value[SCHEMA_REVISION_MAX];
+	size_t length;
+
+	if (revision < 0)
+		return RUSD_OK;
+	length = schema_put_revision(value, &(SchemaRevision){.main = (uint64_t) revision});
+	return add_copy(lists, SCHEMA_META, key, (Bytes){value, length});
+}
+
+/* ---- members ---- */
+
+/* Makes the key of a member: its id in hex. */
+static Status
+id_key(const Lists *lists, uint64_t id, Bytes *key)
+{
+	char *digits = arena_alloc(lists->arena, 17);
+
+	if (digits == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	*key = (Bytes){(const uint8_t *) digits, (size_t) snprintf(digits, 17, "%" PRIx64, id)};
+	return RUSD_OK;
+}
+
+static void
+compose_member(JsonCompose *json, const StoreMember *member)
+{
+	char head[40];
+
+	json->length = 0;
+	snprintf(head, sizeof(head), "{\"id\":%" PRIu64, member->id);
+	json_add(json, head);
+	json_add_list(json, "peerURLs", member->peer_urls, member->peer_url_count);
+	if (member->is_learner)
+		json_add(json, ",\"isLearner\":true");
+	json_add(json, ",\"name\":");
+	json_add_string(json, member->name);
+	json_add_list(json, "clientURLs", member->client_urls, member->client_url_count);
+	json_add(json, "}");
+}
+
+static Status
+export_add_member(const Lists *lists, const StoreMember *member)
+{
+	JsonCompose json = {0};
+	Bytes key;
+	Status status = id_key(lists, member->id, &key);
+
+	compose_member(&json, member);
+	json.size = json.length;
+	json.buffer = arena_alloc(lists->arena, json.size);
+	if (status != RUSD_OK || json.buffer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	compose_member(&json, member);
+	return export_lists_add(lists, SCHEMA_MEMBERS, key,
+							(Bytes){(const uint8_t *) json.buffer, json.length});
+}
+
+/* Adds a list with the ids of all voters, or of all learners, as numbers. */
+static Status
+compose_ids(JsonCompose *json, const Snapshot *snapshot, const char *name, bool learners)
+{
+	StoreMember member;
+	uint64_t after = 0;
+	uint32_t count = 0;
+	char number[32];
+	Status status;
+
+	while ((status = store_next_member(snapshot, after, &member)) == RUSD_OK)
+	{
+		after = member.id;
+		if (member.is_learner == learners && !member.is_witness)
+		{
+			json_add(json, count == 0 ? name : ",");
+			snprintf(number, sizeof(number), "%" PRIu64, member.id);
+			json_add(json, number);
+			count++;
+		}
+		store_member_free(&member);
+	}
+	json_add(json, count == 0 ? "" : "],");
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+static Status
+compose_configuration(JsonCompose *json, const Snapshot *snapshot)
+{
+	Status status;
+
+	json->length = 0;
+	json_add(json, "{");
+	status = compose_ids(json, snapshot, "\"voters\":[", false);
+	if (status == RUSD_OK)
+		status = compose_ids(json, snapshot, "\"learners\":[", true);
+	json_add(json, "\"auto_leave\":false}");
+	return status;
+}
+
+static Status
+add_configuration(const Lists *lists)
+{
+	JsonCompose json = {0};
+	Status status = compose_configuration(&json, lists->snapshot);
+
+	if (status != RUSD_OK)
+		return status;
+	json.size = json.length;
+	json.buffer = arena_alloc(lists->arena, json.size);
+	if (json.buffer == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	status = compose_configuration(&json, lists->snapshot);
+	return status == RUSD_OK
+			   ? export_lists_add(lists, SCHEMA_META, export_lists_text(SCHEMA_META_CONF_STATE),
+								  (Bytes){(const uint8_t *) json.buffer, json.length})
+			   : status;
+}
+
+static Status
+list_members(const Lists *lists)
+{
+	StoreMember member;
+	uint64_t id = 0;
+	Bytes key;
+	Status status;
+
+	while ((status = store_next_member(lists->snapshot, id, &member)) == RUSD_OK)
+	{
+		id = member.id;
+		status = member.is_witness ? RUSD_OK : export_add_member(lists, &member);
+		store_member_free(&member);
+		if (status != RUSD_OK)
+			return status;
+	}
+	if (status != RUSD_END)
+		return status;
+	for (id = 0; (status = store_next_removed(lists->snapshot, id, &id)) == RUSD_OK;)
+	{
+		status = id_key(lists, id, &key);
+		if (status == RUSD_OK)
+			status = export_lists_add(lists, SCHEMA_MEMBERS_REMOVED, key,
+									  export_lists_text(SCHEMA_REMOVED));
+		if (status != RUSD_OK)
+			return status;
+	}
+	return status == RUSD_END ? add_configuration(lists) : status;
+}
+
+/* ---- the other buckets ---- */
+
+static Status
+export_list_alarms(const Lists *lists)
+{
+	AlarmMember *alarms;
+	EntryFull *full;
+	uint32_t count;
+	uint32_t found;
+	Status status = store_alarms(lists->snapshot, NULL, 0, &count);
+
+	if (status != RUSD_OK || count == 0)
+		return status;
+	alarms = arena_alloc(lists->arena, count * sizeof(*alarms));
+	full = arena_alloc(lists->arena, count * sizeof(*full));
+	if (alarms == NULL || full == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	status = store_alarms(lists->snapshot, alarms, count, &found);
+	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
+	{
+		Etcdserverpb__AlarmMember message = ETCDSERVERPB__ALARM_MEMBER__INIT;
+		Bytes value = {0};
+		Bytes key;
+
+		message.memberid = alarms[i].member_id;
+		message.alarm = (Etcdserverpb__AlarmType) alarms[i].alarm;
+		full[i] = (EntryFull){.member_id = alarms[i].member_id,
+							  .since = alarms[i].full_since,
+							  .state = alarms[i].full};
+		/* etcd ignores the value.  A restore needs it to judge the later entries of an archive. */
+		if (alarms[i].full != FULL_BY_CLIENT)
+			value = (Bytes){(const uint8_t *) &full[i], sizeof(full[i])};
+		status = export_message(&message.base, lists->arena, &key);
+		if (status == RUSD_OK)
+			status = export_lists_add(lists, SCHEMA_ALARM, key, value);
+	}
+	return status;
+}
+
+static Status
+list_authentication(const Lists *lists)
+{
+	AuthState state;
+	uint8_t enabled;
+	Status status = auth_state(lists->snapshot, &state);
+
+	if (status != RUSD_OK)
+		return status;
+	enabled = state.enabled;
+	status = add_copy(lists, SCHEMA_AUTH, SCHEMA_AUTH_ENABLED, (Bytes){&enabled, 1});
+	return status == RUSD_OK
+			   ? export_add_number(lists, SCHEMA_AUTH, SCHEMA_AUTH_REVISION, state.revision)
+			   : status;
+}
+
+/*
+ * etcd refuses a file if the version in it is newer than etcd's own version.  If the version in the
+ * file is older, etcd accepts the file and updates this version.  Exported files have nothing that
+ * etcd 3.6 does not know, so they name version 3.6.
+ */
+static Status
+list_versions(const Lists *lists)
+{
+	static const char version[] = "3.6.0";
+	Status status =
+		add_copy(lists, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, export_lists_text(version));
+
+	return status == RUSD_OK
+			   ? add_copy(lists, SCHEMA_META, SCHEMA_META_STORAGE, export_lists_text(version))
+			   : status;
+}
+
+/*
+ * A compaction may still be removing old versions.  So the file has two revisions: that of the
+ * compaction, and the one up to which everything is removed.  A server that uses the file finishes
+ * the compaction.
+ */
+static Status
+list_positions(const Lists *lists)
+{
+	const RootState *root = &lists->snapshot->root;
+	Status status = export_add_number(lists, SCHEMA_META, SCHEMA_META_INDEX, root->applied_index);
+
+	if (status == RUSD_OK)
+		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_TERM,
+								   term_untagged(root->applied_term));
+	if (status == RUSD_OK)
+		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_CLUSTER,
+								   lists->snapshot->access->shm->recovered->cluster_id);
+	if (status == RUSD_OK)
+		status = add_revision(lists, SCHEMA_META_SCHEDULED, root->compacted);
+	return status == RUSD_OK ? add_revision(lists, SCHEMA_META_FINISHED, root->compaction_done)
+							 : status;
+}
+
+static Status
+export_add_budget(const Lists *lists, const BudgetState *budget)
+{
+	const size_t head = sizeof(SCHEMA_META_BUDGET);
+	EntryBudget entry = {.of = budget->of, .name_length = budget->length};
+	uint8_t *key = arena_alloc(lists->arena, head + budget->length);
+	uint8_t *value = arena_alloc(lists->arena, sizeof(entry) + budget->length);
+
+	if (key == NULL || value == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	memcpy(key, SCHEMA_META_BUDGET, head - 1);
+	key[head - 1] = (uint8_t) ('0' + budget->of);
+	memcpy(key + head, budget->name, budget->length);
+	memcpy(entry.limits, budget->limits, sizeof(entry.limits));
+	memcpy(value, &entry, sizeof(entry));
+	memcpy(value + sizeof(entry), budget->name, budget->length);
+	return export_lists_add(lists, SCHEMA_META, (Bytes){key, head + budget->length},
+							(Bytes){value, sizeof(entry) + budget->length});
+}
+
+static Status
+list_budgets(const Lists *lists)
+{
+	BudgetState budget;
+	RecordWalk walk;
+
+	for (BudgetOf of = BUDGET_OF_PREFIX; of < BUDGET_OF_END; of++)
+	{
+		Status status = budget_first(&walk, lists->snapshot, of);
+
+		while (status == RUSD_OK)
+		{
+			status = budget_read(&walk, of, &budget);
+			if (status == RUSD_OK)
+				status = export_add_budget(lists, &budget);
+			if (status == RUSD_OK)
+				status = system_next(&walk);
+		}
+		if (status != RUSD_END)
+			return status;
+	}
+	return RUSD_OK;
+}
+
+static int
+compare_pairs(const void *a, const void *b)
+{
+	return compare_bytes(((const ExportPair *) a)->key, ((const ExportPair *) b)->key);
+}
+
+/* Makes the small buckets in the arena.  export.c reads the large ones pair by pair. */
+static Status
+export_lists(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
+{
+	static Status (*const makers[])(const Lists *lists) = {list_members,        export_list_alarms,
+														   list_authentication, list_versions,
+														   list_positions,      list_budgets};
+	Lists all = {.snapshot = snapshot, .arena = arena, .lists = lists};
+	Status status = RUSD_OK;
+
+	for (size_t i = 0; i < lengthof(makers) && status == RUSD_OK; i++)
+		status = makers[i](&all);
+	for (uint32_t bucket = 0; bucket < SCHEMA_BUCKETS; bucket++)
+		if (lists[bucket].count > 0)
+			qsort(lists[bucket].pairs, lists[bucket].count, sizeof(ExportPair), compare_pairs);
+	return status;
+}
+
+/* ---- all pairs -------------------------------------------------------------------------------- */
+
+/*
+ * The number of pairs that are measured in one slice.  A slice takes some tenths of a millisecond.
+ */
+#define PAIRS_PER_SLICE 2000
+
+struct Export
+{
+	BoltSource source;
+	const Snapshot *snapshot;
+	Arena *arena;
+	Arena pair_arena; /* holds the last pair, if it had to be made */
+	ExportList lists[SCHEMA_BUCKETS];
+	BoltSize sizes[SCHEMA_BUCKETS];
+	HistoryReader *history;
+	HistorySize history_size;
+	BoltWriter *writer;
+	/* The next fields say which pair the source returns next. */
+	uint32_t bucket;
+	bool begun; /* the first pair of the bucket was returned */
+	uint32_t position;
+	int64_t newest;      /* revision of the last version that was returned */
+	bool tells_revision; /* the record without content was returned (see next_key()) */
+	RecordWalk records;
+	/*
+	 * The value of the pair that was returned most recently.  Either `value` has all of it, or
+	 * `record` reads it from the store in pieces.
+	 */
+	Bytes value;
+	HistoryRecord record;
+	uint8_t revision[SCHEMA_REVISION_MAX];
+};
+
+/* ---- pairs ---- */
+
+static Status
+next_listed(Export *export, BoltPair *pair)
+{
+	const ExportList *list = &export->lists[export->bucket];
+
+	if (export->position == list->count)
+		return RUSD_END;
+	export->value = list->pairs[export->position].value;
+	*pair = (BoltPair){list->pairs[export->position].key, export->value.length};
+	export->position++;
+	return RUSD_OK;
+}
+
+static Status
+export_next_version(Export *export, BoltPair *pair)
+{
+	const HistoryRecord *record = &export->record;
+	SchemaRevision revision;
+	Status status = history_next(export->history, &export->record);
+
+	if (status != RUSD_OK)
+		return status;
+	export->newest = record->main;
+	revision = (SchemaRevision){
+		.main = (uint64_t) record->main, .sub = record->sub, .is_tombstone = record->is_delete};
+	*pair = (BoltPair){{export->revision, schema_put_revision(export->revision, &revision)},
+					   record->length};
+	return RUSD_OK;
+}
+
+/* Is a compaction still removing versions? */
+static bool
+is_removing(const Export *export)
+{
+	const RootState *root = &export->snapshot->root;
+
+	return root->compaction_done < root->compacted;
+}
+
+/*
+ * etcd takes its revision only from records and finished compactions.  After a restore with
+ * --bump-revision an unfinished compaction may have the highest revision.  So the export ends with
+ * a record that has this revision and no content.  etcdutl writes such a record too.
+ */
+static Status
+next_key(Export *export, BoltPair *pair)
+{
+	Status status = export->tells_revision ? RUSD_END : export_next_version(export, pair);
+	SchemaRevision revision = {.main = (uint64_t) export->snapshot->root.compacted};
+
+	if (status != RUSD_END || export->tells_revision || !is_removing(export) ||
+		export->newest >= export->snapshot->root.compacted)
+		return status;
+	export->tells_revision = true;
+	*pair = (BoltPair){.key = {export->revision, schema_put_revision(export->revision, &revision)}};
+	return RUSD_OK;
+}
+
+typedef struct Table
+{
+	Status (*first)(RecordWalk *walk, const Snapshot *snapshot);
+	Status (*read)(const RecordWalk *walk, Arena *arena, ExportPair *pair);
+} Table;
+
+static const Table tables[SCHEMA_BUCKETS] = {
+	[SCHEMA_AUTH_ROLES] = {.first = auth_first_role, .read = export_role},
+	[SCHEMA_AUTH_USERS] = {.first = auth_first_user, .read = export_user},
+	[SCHEMA_LEASE] = {.first = lease_first_record, .read = export_lease},
+};
+
+static Status
+export_next_record(Export *export, BoltPair *pair)
+{
+	const Table *table = &tables[export->bucket];
+	ExportPair made;
+	Status status = export->begun ? system_next(&export->records)
+								  : table->first(&export->records, export->snapshot);
+
+	if (status != RUSD_OK)
+		return status;
+	arena_reset(&export->pair_arena);
+	status = table->read(&export->records, &export->pair_arena, &made);
+	if (status != RUSD_OK)
+		return status;
+	export->value = made.value;
+	*pair = (BoltPair){made.key, made.value.length};
+	return RUSD_OK;
+}
+
+static void
+begin_bucket(Export *export, uint32_t bucket)
+{
+	export->bucket = bucket;
+	export->begun = false;
+	export->position = 0;
+}
+
+static Status
+source_next(BoltSource *source, BoltPair *pair)
+{
+	Export *export = (Export *) source;
+	Status status;
+
+	if (export->bucket == SCHEMA_KEY)
+		status = next_key(export, pair);
+	else if (tables[export->bucket].first != NULL)
+		status = export_next_record(export, pair);
+	else
+		status = next_listed(export, pair);
+	export->begun = true;
+	if (status == RUSD_END)
+		begin_bucket(export, export->bucket + 1);
+	return status;
+}
+
+static Status
+source_read(BoltSource *source, uint8_t *buffer, size_t length)
+{
+	Export *export = (Export *) source;
+
+	if (export->bucket == SCHEMA_KEY && !export->tells_revision)
+		return history_read(&export->record.encoder, export->snapshot, buffer, length);
+	(void) bytes_take(&export->value, buffer, length);
+	return RUSD_OK;
+}
+
+/* ---- the file ---- */
+
+Status
+export_create(const Snapshot *snapshot, Arena *arena, Export **result)
+{
+	Export *export = arena_zalloc(arena, sizeof(*export));
+	Status status;
+
+	if (export == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	export->source = (BoltSource){.next = source_next, .read = source_read};
+	export->snapshot = snapshot;
+	export->arena = arena;
+	arena_init(&export->pair_arena, arena->budget);
+	status = history_open(snapshot, arena, &export->history);
+	if (status != RUSD_OK)
+		return status;
+	*result = export;
+	return export_lists(snapshot, arena, export->lists);
+}
+
+static Status
+measure_keys(Export *export)
+{
+	HistorySize *size = &export->history_size;
+	uint64_t records;
+	Status status = history_measure(export->history, PAIRS_PER_SLICE, size);
+
+	if (status != RUSD_END)
+		return status;
+	records = size->records + is_removing(export);
+	export->sizes[SCHEMA_KEY] =
+		(BoltSize){.pairs = records,
+				   .key_bytes = records * (SCHEMA_REVISION_MAX - 1) + size->deletions,
+				   .value_bytes = size->bytes,
+				   .longest_key = SCHEMA_REVISION_MAX};
+	begin_bucket(export, SCHEMA_KEY + 1);
+	return RUSD_OK;
+}
+
+static Status
+measure_others(Export *export)
+{
+	for (uint32_t i = 0; i < PAIRS_PER_SLICE; i++)
+	{
+		uint32_t bucket = export->bucket;
+		BoltPair pair;
+		Status status = source_next(&export->source, &pair);
+
+		if (status != RUSD_OK)
+			return status == RUSD_END ? RUSD_OK : status;
+		bolt_size_add(&export->sizes[bucket], &pair);
+	}
+	return RUSD_OK;
+}
+
+Status
+export_measure(Export *export, uint64_t *length)
+{
+	Status status;
+
+	if (export->bucket < SCHEMA_BUCKETS)
+	{
+		status = export->bucket == SCHEMA_KEY ? measure_keys(export) : measure_others(export);
+		return status == RUSD_OK ? RUSD_AGAIN : status;
+	}
+	begin_bucket(export, 0);
+	status = bolt_writer_create(&export->source, schema_bucket_names, export->sizes, SCHEMA_BUCKETS,
+								export->arena, &export->writer);
+	if (status == RUSD_OK)
+		*length = bolt_writer_length(export->writer);
+	return status;
+}
+
+Status
+export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got)
+{
+	return bolt_writer_pull(export->writer, buffer, max, got);
+}
+
+void
+export_end(Export *export)
+{
+	history_close(export->history);
+	arena_destroy(&export->pair_arena);
+}

@@ -1,1 +1,0 @@
-SERVER_OBJS += src/backend/export/export.o

@@ -1,0 +1,2 @@
+SERVER_OBJS += src/backend/monitoring/collector/collector.o
+SERVER_OBJS += src/backend/monitoring/collector/quota.o

@@ -1,0 +1,2 @@
+SERVER_OBJS += src/backend/monitoring/logger/logger.o
+SERVER_OBJS += src/backend/monitoring/logger/logfile.o

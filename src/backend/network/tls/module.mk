@@ -1,0 +1,16 @@
+SERVER_OBJS += src/backend/network/tls/certificate.o
+SERVER_OBJS += src/backend/network/tls/chain.o
+SERVER_OBJS += src/backend/network/tls/verify.o
+SERVER_OBJS += src/backend/network/tls/context.o
+SERVER_OBJS += src/backend/network/tls/contexts.o
+SERVER_OBJS += src/backend/network/tls/export.o
+SERVER_OBJS += src/backend/network/tls/files.o
+SERVER_OBJS += src/backend/network/tls/library.o
+SERVER_OBJS += src/backend/network/tls/stream.o
+TOOL_COMMON_OBJS += src/backend/network/tls/certificate.o
+TOOL_COMMON_OBJS += src/backend/network/tls/chain.o
+TOOL_COMMON_OBJS += src/backend/network/tls/verify.o
+TOOL_COMMON_OBJS += src/backend/network/tls/context.o
+TOOL_COMMON_OBJS += src/backend/network/tls/files.o
+TOOL_COMMON_OBJS += src/backend/network/tls/library.o
+TOOL_COMMON_OBJS += src/backend/network/tls/stream.o

@@ -1,0 +1,118 @@
+/*
+ * tls_int.h
+ *	  What the files of tls/ share.
+ *
+ * src/backend/network/tls/tls_int.h
+ */
+#ifndef TLS_INT_H
+#define TLS_INT_H
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509.h>
+#include <openssl/x509v3.h>
+
+#include "network/tls/contexts.h"
+#include "network/tls/keys.h"
+#include "network/tls/stream.h"
+
+#define NS_PER_S UINT64_C(1000000000)
+#define TICKET_KEYS_BYTES 80 /* a name, and keys for AES-256 and HMAC-SHA256 */
+/*
+ * Up to this OpenSSL security level, 1024-bit RSA certificates are accepted, as in etcd.  A higher
+ * level in openssl.cnf applies in full.
+ */
+#define DEFAULT_SECURITY_LEVEL 2
+#define RSA_BITS_MIN 1024
+
+struct TlsContext
+{
+	/* Whoever made the context, and each stream until its handshake is over. */
+	uint32_t holders;
+	/*
+	 * This SSL_CTX has no key.  give_certificate() gives the key to each stream for its handshake.
+	 */
+	SSL_CTX *ssl_context;
+	bool listens;
+	bool demands; /* the other side must show a certificate */
+	bool check_address;
+	X509 *certificate; /* may be NULL, but only on a side that connects */
+	/*
+	 * The key of the certificate in DER, on pages of its own.  So a new process can erase it at once.
+	 * data is NULL if there is none, or if it was erased.
+	 */
+	Bytes kept_key;
+	EVP_PKEY *key; /* the same, once this process has made a handshake; otherwise NULL */
+	/* the other certificates in the file of `certificate`, which lead to an authority */
+	STACK_OF(X509) * chain;
+	STACK_OF(X509) * trusted;
+	STACK_OF(X509_CRL) * revoked;
+	char *allowed_cn; /* allowed common names, separated by commas, or "" if all are allowed */
+	char *allowed_hostname; /* allowed host names, separated by commas, or "" if all are allowed */
+};
+
+/* ---- context.c ---- */
+/* Returns a context without credentials, or NULL. */
+extern TlsContext *tls_context_new(const TlsOptions *options);
+/* Completes a context once its credentials are loaded. */
+must_check extern Status tls_context_configure(const TlsOptions *options, TlsContext *context,
+											   char *message, size_t size);
+
+/* ---- files.c, besides tls/keys.h.  On failure `message` says which file is bad and why ---- */
+must_check extern Status tls_load_certificates(const char *path, STACK_OF(X509) * *result,
+											   char *message, size_t size);
+/* Also sorts the lists.  Otherwise every process would have to sort them at its first search. */
+must_check extern Status tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result,
+									   char *message, size_t size);
+/* Loads the system CAs.  Unless `eager` is set, CA directories are read during handshakes. */
+extern bool tls_load_system_cas(X509_STORE *store, bool eager);
+/* Returns the reason of the oldest error in OpenSSL's queue, and empties the queue. */
+extern const char *tls_library_error(void);
+
+/* ---- library.c ---- */
+/*
+ * Makes OpenSSL erase memory before it is freed.  A process that will fork must switch this on
+ * while it reads or uses a key.  Returns whether it was on before.
+ */
+extern bool tls_erase_freed(bool wanted);
+
+/* ---- export.c: for listening contexts ---- */
+/* Returns a sealed memfd, or -1. */
+extern int tls_context_export(const TlsContext *context);
+/* `options` must be those of the exported context.  Returns NULL on failure. */
+extern TlsContext *tls_context_import(const TlsOptions *options, int file);
+
+/* ---- chain.c ---- */
+/*
+ * Verifies the certificate in `request` for `usage`, an XKU_* value.  Stores the chain in `request`,
+ * or the error and the certificate that caused it.
+ */
+extern bool tls_verify_chain(X509_STORE_CTX *request, uint32_t usage, int64_t now);
+
+/* ---- verify.c ---- */
+/* libssl's verification callback: checks the chain, revocation and names. */
+extern int tls_verify(X509_STORE_CTX *store_context, void *arg);
+
+/* ---- certificate.c ---- */
+/*
+ * Returns the time when the certificate expires, in seconds since 1970, or INT64_MAX if it never
+ * expires.
+ */
+extern int64_t certificate_expires(const X509 *certificate);
+/*
+ * Returns the earliest time at which a certificate of the chain expires, in seconds since 1970.
+ * Returns INT64_MAX if none of them ever expires.
+ */
+extern int64_t chain_expires(const STACK_OF(X509) * chain);
+/*
+ * Does the certificate name this host?  `host` is a name, or an address with or without brackets.
+ * Only the SAN of the certificate counts.
+ */
+extern bool tls_names_host(const X509 *certificate, const char *host);
+/*
+ * Copies the last common name to `buffer`, in UTF-8.  If there is none, or if it does not fit, sets
+ * `buffer` to "" and returns false.
+ */
+extern bool tls_common_name(const X509 *certificate, char *buffer, size_t size);
+
+#endif /* TLS_INT_H */

@@ -1,0 +1,403 @@
+/*
+ * verify.c
+ *	  Checks the other side's certificate: its chain, revocation, and whom the options allow.
+ *
+ * src/backend/network/tls/verify.c
+ */
+#include "rusd.h"
+
+#include <netdb.h>
+#include <strings.h>
+
+#include "base/port/clock.h"
+#include "base/port/resolve.h"
+#include "tls_int.h"
+
+/*
+ * For backends, peer processes and tools, in each handshake.  The rules are etcd's.  A certificate is
+ * revoked if its serial number is in a revocation list.  It does not matter who has issued the list,
+ * or whether the list has expired.
+ */
+
+#define NAME_SIZE 256
+
+/*
+ * Limits for each lookup and for all lookups in the first pass of an address check.  A peer gives
+ * up after --raft-write-timeout, which is less than one lookup can take.
+ */
+#define QUICK_LOOKUP_NS (UINT64_C(300) * 1000 * 1000)
+#define QUICK_PASS_NS (UINT64_C(1200) * 1000 * 1000)
+
+/* A walk over the host names of a certificate. */
+typedef struct Names
+{
+	GENERAL_NAMES *all;
+	int next;
+} Names;
+
+/* One pass over the DNS lookups that can tie a certificate to the client's address. */
+typedef struct AddressCheck
+{
+	X509 *certificate;
+	GENERAL_NAMES *names;
+	const char *address;
+	uint64_t lookup_ns; /* the time limit of each lookup */
+	uint64_t end_ns;    /* the deadline of the pass */
+	bool has_timed_out;
+	char error[RESOLVE_ERROR_BYTES]; /* of the reverse lookup */
+} AddressCheck;
+
+static const char *(*expected_hosts)(void);
+
+static bool comes_from_its_address(Stream *stream, X509 *certificate);
+static bool tls_verify_refuse(Stream *stream, const X509 *certificate, const char *why);
+
+/*
+ * Writes the owner of a certificate to `buffer`, such as "CN=x".  Cuts the text if it does not fit.
+ */
+static const char *
+tls_subject(const X509 *certificate, char *buffer, size_t size)
+{
+	BIO *bio = BIO_new(BIO_s_mem());
+	int length = 0;
+
+	if (bio != NULL &&
+		X509_NAME_print_ex(bio, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253) >= 0)
+		length = BIO_read(bio, buffer, (int) size - 1);
+	buffer[Max(length, 0)] = '\0';
+	BIO_free(bio);
+	return buffer;
+}
+
+static bool
+tls_verify_on_list(const char *list, void *arg, bool (*matches)(void *arg, const char *item))
+{
+	for (const char *at = list;; at++)
+	{
+		size_t length = strcspn(at, ",");
+		char item[NAME_SIZE];
+
+		if (length > 0 && length < sizeof(item))
+		{
+			memcpy(item, at, length);
+			item[length] = '\0';
+			if (matches(arg, item))
+				return true;
+		}
+		at += length;
+		if (*at == '\0')
+			return false;
+	}
+}
+
+static bool
+has_common_name(void *certificate, const char *name)
+{
+	char text[NAME_SIZE];
+
+	return tls_common_name(certificate, text, sizeof(text)) && strcmp(text, name) == 0;
+}
+
+static bool
+has_host_name(void *certificate, const char *name)
+{
+	return tls_names_host(certificate, name);
+}
+
+static bool
+is_allowed(Stream *stream, X509 *certificate)
+{
+	const TlsContext *context = stream->context;
+
+	if (*context->allowed_cn != '\0' &&
+		!tls_verify_on_list(context->allowed_cn, certificate, has_common_name))
+		return tls_verify_refuse(stream, certificate, "common name is not allowed");
+	if (*context->allowed_hostname != '\0' &&
+		!tls_verify_on_list(context->allowed_hostname, certificate, has_host_name))
+		return tls_verify_refuse(stream, certificate,
+								 "none of the certificate's host names is allowed");
+	return true;
+}
+
+/*
+ * An indirect list has revoked certificates of several authorities.  As in etcd, only the serial
+ * number is compared.
+ */
+static bool
+is_on_indirect_list(X509_CRL *list, const ASN1_INTEGER *number)
+{
+	STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(list);
+
+	if (X509_CRL_get_ext_by_NID(list, NID_issuing_distribution_point, -1) < 0)
+		return false;
+	for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
+		if (ASN1_INTEGER_cmp(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i)),
+							 number) == 0)
+			return true;
+	return false;
+}
+
+static bool
+is_revoked(const TlsContext *context, X509 *certificate)
+{
+	ASN1_INTEGER *number = X509_get_serialNumber(certificate);
+
+	for (int i = 0; i < sk_X509_CRL_num(context->revoked); i++)
+	{
+		X509_CRL *list = sk_X509_CRL_value(context->revoked, i);
+		X509_REVOKED *found;
+
+		if (X509_CRL_get0_by_serial(list, &found, number) != 0 || is_on_indirect_list(list, number))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Returns a certificate that is revoked, or NULL.  Only serial numbers are compared.  So a
+ * certificate also counts as revoked if another authority has revoked one with the same number.
+ * This must not happen to a self-signed authority, so those in the chain are not checked.  An
+ * administrator who no longer trusts such an authority removes it from the trusted ones.
+ */
+static X509 *
+find_revoked(const TlsContext *context, X509_STORE_CTX *store_context)
+{
+	const STACK_OF(X509) *shown = X509_STORE_CTX_get0_untrusted(store_context);
+	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store_context);
+
+	for (int i = 0; i < sk_X509_num(shown); i++)
+		if (is_revoked(context, sk_X509_value(shown, i)))
+			return sk_X509_value(shown, i);
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if ((X509_get_extension_flags(sk_X509_value(chain, i)) & EXFLAG_SS) == 0 &&
+			is_revoked(context, sk_X509_value(chain, i)))
+			return sk_X509_value(chain, i);
+	return NULL;
+}
+
+int
+tls_verify(X509_STORE_CTX *store_context, void *arg)
+{
+	const SSL *ssl =
+		X509_STORE_CTX_get_ex_data(store_context, SSL_get_ex_data_X509_STORE_CTX_idx());
+	Stream *stream = SSL_get_app_data(ssl);
+	const TlsContext *context = stream->context;
+	X509 *certificate = X509_STORE_CTX_get0_cert(store_context), *revoked;
+	int error = X509_V_OK;
+
+	(void) arg;
+	if (!tls_verify_chain(store_context, context->listens ? XKU_SSL_CLIENT : XKU_SSL_SERVER,
+						  (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S)))
+	{
+		error = X509_STORE_CTX_get_error(store_context);
+		certificate = X509_STORE_CTX_get_current_cert(store_context);
+	}
+	else if (!context->listens && !tls_names_host(certificate, stream->remote))
+		error = X509_V_ERR_HOSTNAME_MISMATCH;
+	else if ((revoked = find_revoked(context, store_context)) != NULL)
+	{
+		error = X509_V_ERR_CERT_REVOKED;
+		certificate = revoked;
+	}
+	else if (!is_allowed(stream, certificate) ||
+			 (stream->context->check_address && !comes_from_its_address(stream, certificate)))
+	{
+		X509_STORE_CTX_set_error(store_context, X509_V_ERR_APPLICATION_VERIFICATION);
+		return 0;
+	}
+	X509_STORE_CTX_set_error(store_context, error);
+	/* A chain that did not fit may have left an error, and SSL_get_error() would find it. */
+	if (error == X509_V_OK)
+		ERR_clear_error();
+	return error == X509_V_OK ||
+		   tls_verify_refuse(stream, certificate, X509_verify_cert_error_string(error));
+}
+
+/* ---- a certificate that names hosts must come from one of them ---- */
+
+static bool
+tls_verify_next_name(Names *names, char *buffer, size_t size)
+{
+	while (names->next < sk_GENERAL_NAME_num(names->all))
+	{
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names->all, names->next++);
+		int length;
+
+		if (name->type != GEN_DNS)
+			continue;
+		length = ASN1_STRING_length(name->d.dNSName);
+		if (length <= 0 || (size_t) length >= size)
+			continue;
+		memcpy(buffer, ASN1_STRING_get0_data(name->d.dNSName), (size_t) length);
+		buffer[length] = '\0';
+		if (strlen(buffer) == (size_t) length)
+			return true;
+	}
+	return false;
+}
+
+/* As in etcd, the * of a certificate stands for any number of labels here. */
+static bool
+covers(const char *pattern, const char *name)
+{
+	size_t length = strlen(name), suffix = strlen(pattern) - 1;
+
+	if (pattern[0] != '*' || pattern[1] != '.')
+		return strcasecmp(name, pattern) == 0;
+	return length > suffix && strcasecmp(name + length - suffix, pattern + 1) == 0;
+}
+
+/* Is this name of the client's address in the certificate?  `arg` has the certificate's names. */
+static bool
+is_in_certificate(void *arg, const char *name)
+{
+	Names names = {.all = arg};
+	char pattern[NAME_SIZE];
+
+	while (tls_verify_next_name(&names, pattern, sizeof(pattern)))
+		if (covers(pattern, name))
+			return true;
+	return false;
+}
+
+void
+tls_expect_hosts(const char *(*list)(void) )
+{
+	expected_hosts = list;
+}
+
+static uint64_t
+lookup_deadline(const AddressCheck *check)
+{
+	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + check->lookup_ns;
+
+	return Min(deadline_ns, check->end_ns);
+}
+
+static bool
+reverse_lookup_matches(AddressCheck *check)
+{
+	uint64_t deadline_ns = lookup_deadline(check);
+	bool found =
+		resolve_names(check->address, is_in_certificate, check->names, deadline_ns, check->error);
+
+	check->has_timed_out |= clock_os.monotonic_ns(&clock_os) >= deadline_ns;
+	return found;
+}
+
+static bool
+forward_lookup_matches(AddressCheck *check, const char *name)
+{
+	char error[RESOLVE_ERROR_BYTES];
+	uint64_t deadline_ns = lookup_deadline(check);
+	struct addrinfo *addresses = resolve_until(name, "0", deadline_ns, error);
+	struct addrinfo *own = resolve_known(check->address, "0");
+	bool found = resolve_meet(addresses, own);
+
+	check->has_timed_out |= clock_os.monotonic_ns(&clock_os) >= deadline_ns;
+	resolve_free(addresses);
+	resolve_free(own);
+	return found;
+}
+
+static bool
+expected_host_matches(void *arg, const char *name)
+{
+	AddressCheck *check = arg;
+
+	return tls_names_host(check->certificate, name) && forward_lookup_matches(check, name);
+}
+
+/*
+ * etcd can match a wildcard only through the PTR record.  A restarted pod connects before it has
+ * one, and a DNS cache then repeats the negative response for its TTL.  So the expected hosts that
+ * the wildcard covers are looked up as if the certificate listed them.
+ */
+static bool
+any_lookup_matches(AddressCheck *check)
+{
+	Names names = {.all = check->names};
+	char name[NAME_SIZE];
+	bool has_wildcard = false;
+
+	if (reverse_lookup_matches(check))
+		return true;
+	while (tls_verify_next_name(&names, name, sizeof(name)))
+	{
+		if (name[0] == '*')
+			has_wildcard = true;
+		else if (forward_lookup_matches(check, name))
+			return true;
+	}
+	return has_wildcard && expected_hosts != NULL &&
+		   tls_verify_on_list(expected_hosts(), check, expected_host_matches);
+}
+
+/* The quick pass keeps a lookup that gets no response from hiding a later one that matches. */
+static bool
+dns_confirms_address(AddressCheck *check)
+{
+	check->lookup_ns = QUICK_LOOKUP_NS;
+	check->end_ns = clock_os.monotonic_ns(&clock_os) + QUICK_PASS_NS;
+	if (any_lookup_matches(check))
+		return true;
+	check->lookup_ns = RESOLVE_WAIT_NS;
+	check->end_ns = UINT64_MAX;
+	return check->has_timed_out && any_lookup_matches(check);
+}
+
+/* Copies the host without its port: "127.0.0.1" from "127.0.0.1:80", "::1" from "[::1]:80". */
+static void
+split_remote(const char *remote, char *host, size_t size)
+{
+	const char *colon = strrchr(remote, ':');
+	size_t length = colon == NULL ? strlen(remote) : (size_t) (colon - remote);
+
+	if (length >= 2 && remote[0] == '[' && remote[length - 1] == ']')
+	{
+		remote++;
+		length -= 2;
+	}
+	snprintf(host, size, "%.*s", (int) length, remote);
+}
+
+static bool
+comes_from_its_address(Stream *stream, X509 *certificate)
+{
+	char host[sizeof(stream->remote)];
+	char why[NAME_SIZE];
+	int state; /* this becomes -1 if the certificate has no SAN */
+	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, &state, NULL);
+	AddressCheck check = {.certificate = certificate, .names = names, .address = host};
+	bool named = false, addressed = false, found;
+
+	if (names == NULL && state != -1)
+		return tls_verify_refuse(stream, certificate, "could not read the certificate's names");
+	split_remote(stream->remote, host, sizeof(host));
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+	{
+		int type = sk_GENERAL_NAME_value(names, i)->type;
+
+		named |= type == GEN_DNS;
+		addressed |= type == GEN_IPADD;
+	}
+	/* A client on a unix socket has no address.  It is on this machine, so it is accepted. */
+	found = (!named && !addressed) || strcmp(host, "unix") == 0 ||
+			tls_names_host(certificate, host) || (named && dns_confirms_address(&check));
+	GENERAL_NAMES_free(names);
+	if (found)
+		return true;
+	snprintf(why, sizeof(why), "certificate does not match the remote address%s%.200s",
+			 check.error[0] != '\0' ? ": " : "", check.error);
+	return tls_verify_refuse(stream, certificate, why);
+}
+
+static bool
+tls_verify_refuse(Stream *stream, const X509 *certificate, const char *why)
+{
+	char subject[NAME_SIZE];
+
+	snprintf(stream->error, sizeof(stream->error), "certificate %s: %s",
+			 tls_subject(certificate, subject, sizeof(subject)), why);
+	return false;
+}

@@ -1,1 +1,0 @@
-SERVER_OBJS += $(addprefix src/backend/peer/, ask.o sender.o accept.o borrow.o hello.o places.o route.o dial.o wire.o original.o witness.o serve.o fetch.o)

@@ -1,0 +1,345 @@
+/*
+ * responder.c
+ *	  Serves a connection while the member waits for its first state (bootstrap/startup/waiting.h).
+ *
+ * Backends need a store, and their slots need raft and the applier.  A responder has neither: it
+ * inherits what the waiting process has published, unmaps shared memory, and serves one HTTP request.
+ * It closes gRPC connections, so that clients turn to other members.
+ *
+ * src/backend/postmaster/responder.c
+ */
+#include "rusd.h"
+
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "api/auth/token.h"
+#include "backup/takeover/takeover.h"
+#include "base/ipc/condition.h"
+#include "base/port/largestatic.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/waiting.h"
+#include "network/net/net.h"
+#include "network/sandbox/confine.h"
+#include "network/tls/contexts.h"
+#include "postmaster_int.h"
+#include "replication/peer/peer.h"
+
+#define CONNECTION_LIMIT_NS (5 * NS_PER_S)
+#define REQUEST_BYTES_MAX (16 * 1024)
+#define MEMORY_BYTES ((size_t) 1024 * 1024)
+#define BODY_BYTES PROBE_RESPONSE_BYTES
+/* Per kind of listener, so that clients cannot crowd out probes. */
+#define RESPONDERS_MAX 16
+#define LISTENER_KINDS (LISTENER_METRICS + 1)
+#define TLS_HANDSHAKE_RECORD 22
+
+typedef struct Responder
+{
+	MemoryBudget budget; /* first, for the casts below */
+	size_t memory_used;
+	const Connection *connection;
+	Stream stream;
+	uint64_t deadline_ns;
+	const WaitingState *state;
+	char body[BODY_BYTES];
+} Responder;
+
+static pid_t responders[LISTENER_KINDS][RESPONDERS_MAX];
+
+/* ---- pages ---- */
+
+/* Matches the path itself, and those of its single checks. */
+static bool
+is_page(const NetHttp *http, const char *path)
+{
+	size_t length = strlen(path);
+
+	return strncmp(http->target, path, length) == 0 && strchr("/?", http->target[length]) != NULL;
+}
+
+/* Fills the body, and returns the HTTP status. */
+static int
+monitor_page(Responder *responder, const NetHttp *http)
+{
+	const char *reason = responder->state->reason;
+	char *body = responder->body;
+	char text[CONDITION_TEXT_BYTES];
+
+	condition_describe(CONDITION_WAITING_TO_START, CONDITION_NO_DETAIL, text);
+	if (is_page(http, "/livez"))
+		(void) snprintf(body, BODY_BYTES, "ok\n");
+	else if (is_page(http, "/conditions"))
+		(void) snprintf(body, BODY_BYTES, "%s: %s\n", text, reason);
+	else if (is_page(http, "/metrics"))
+		(void) snprintf(body, BODY_BYTES,
+						"# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 0\n"
+						"# TYPE rusd_condition gauge\nrusd_condition{condition=\"%s\"} 1\n",
+						condition_name(CONDITION_WAITING_TO_START));
+	else if (is_page(http, "/health"))
+	{
+		/* Liveness probes for etcd use this form, which does not depend on the other members. */
+		bool is_local = strstr(http->target, "serializable=true") != NULL;
+
+		(void) snprintf(body, BODY_BYTES, "{\"health\":\"%s\",\"reason\":\"%s\"}\n",
+						is_local ? "true" : "false", is_local ? "" : text);
+		return is_local ? 200 : 503;
+	}
+	else
+	{
+		(void) snprintf(body, BODY_BYTES, "%s: %s\n", text, reason);
+		return 503;
+	}
+	return 200;
+}
+
+static int
+peer_page(Responder *responder, const NetHttp *http)
+{
+	ProbeRequest request = probe_request_decode(net_http_header(http, PROBE_HEADER));
+
+	if (!is_page(http, PROBE_PATH))
+	{
+		(void) snprintf(responder->body, BODY_BYTES, WAITING_PEER_TEXT "\n");
+		return 503;
+	}
+	if (request.cluster_id != 0)
+		waiting_pass(&request);
+	(void) snprintf(responder->body, BODY_BYTES, "%s", responder->state->response);
+	return 200;
+}
+
+static void
+respond(Responder *responder, NetHttp *http)
+{
+	int status = responder->connection->listener == LISTENER_PEER ? peer_page(responder, http)
+																  : monitor_page(responder, http);
+
+	net_http_reply(http, status,
+				   "Content-Type: text/plain; charset=utf-8\r\n"
+				   "X-Content-Type-Options: nosniff\r\nX-Rusd-State: starting\r\n",
+				   (Bytes){(const uint8_t *) responder->body, strlen(responder->body)});
+}
+
+/* ---- the connection ---- */
+
+/* Exits when the time for this connection is up. */
+static void
+responder_wait(const Responder *responder, int waits)
+{
+	struct pollfd polled = {.fd = responder->stream.socket,
+							.events = (waits & STREAM_WRITABLE) != 0 ? POLLOUT : POLLIN};
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+
+	if (now >= responder->deadline_ns ||
+		poll(&polled, 1, (int) ((responder->deadline_ns - now) / NS_PER_MS) + 1) == 0)
+		_exit(0);
+}
+
+static bool
+responder_secure(Responder *responder)
+{
+	const Connection *connection = responder->connection;
+	bool is_peer = connection->listener == LISTENER_PEER;
+	Stream *stream = &responder->stream;
+	uint8_t first = 0;
+	Status status;
+
+	stream_plain(stream, connection->socket);
+	responder_wait(responder, STREAM_READABLE);
+	if (connection->transport == TRANSPORT_PLAIN ||
+		(connection->transport == TRANSPORT_EITHER && stream_peek(stream, &first, 1) == 1 &&
+		 first != TLS_HANDSHAKE_RECORD))
+		return true;
+	tls_expect_hosts(peer_places_hosts);
+	status = tls_accept(stream, tls_contexts_get(is_peer ? TLS_PEERS : TLS_CLIENTS),
+						connection->socket, connection->peer, connection->listen_number);
+	if (status != RUSD_OK)
+		return false;
+	while ((status = stream_handshake(stream)) == RUSD_AGAIN)
+		responder_wait(responder, stream->read_waits);
+	if (status == RUSD_INVALID)
+		log_warn(is_peer ? "rejected connection on peer endpoint"
+						 : "rejected connection on client endpoint",
+				 LOG_TEXT("remote-addr", connection->peer), LOG_TEXT("error", stream->error));
+	return status == RUSD_OK;
+}
+
+static void
+responder_flush(Responder *responder, NetSession *net)
+{
+	uint8_t buffer[REQUEST_BYTES_MAX];
+	size_t length;
+
+	while ((length = net_session_send(net, buffer, sizeof(buffer))) > 0)
+	{
+		for (size_t sent = 0; sent < length;)
+		{
+			ssize_t taken = stream_write(&responder->stream, buffer + sent, length - sent);
+
+			if (taken < 0 && errno != EAGAIN && errno != EINTR)
+				_exit(0);
+			if (taken < 0)
+				responder_wait(responder, responder->stream.write_waits);
+			sent += (size_t) Max(taken, 0);
+		}
+	}
+}
+
+static bool
+responder_take(MemoryBudget *budget, size_t bytes)
+{
+	Responder *responder = (Responder *) budget;
+
+	if (bytes > MEMORY_BYTES - responder->memory_used)
+		return false;
+	responder->memory_used += bytes;
+	return true;
+}
+
+static void
+responder_give(MemoryBudget *budget, size_t bytes)
+{
+	((Responder *) budget)->memory_used -= bytes;
+}
+
+static void
+responder_serve(Responder *responder)
+{
+	Stream *stream = &responder->stream;
+	/* Where gRPC is served, SETTINGS would make a client's balancer send requests here. */
+	const NetLimits limits = {.message_max = REQUEST_BYTES_MAX,
+							  .header_list_max = REQUEST_BYTES_MAX,
+							  .streams_max = 1,
+							  .keepalive_interval_ns = CONNECTION_LIMIT_NS,
+							  .keepalive_timeout_ns = CONNECTION_LIMIT_NS,
+							  .secured = stream->has_tls,
+							  .http_over_h2 = true,
+							  .no_grpc = true,
+							  .http1_only = responder->connection->serves != SERVES_HTTP};
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+	uint8_t buffer[REQUEST_BYTES_MAX];
+	NetSession *net;
+	NetEvent event;
+	Status status = net_session_create(&limits, &(NetMethods){0}, &responder->budget, now, &net);
+
+	while (status == RUSD_OK && !net_session_is_done(net) &&
+		   (now = clock_os.monotonic_ns(&clock_os)) < responder->deadline_ns)
+	{
+		ssize_t got = stream_read(stream, buffer, sizeof(buffer));
+		bool has_responded = false;
+
+		if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
+			break;
+		if (got < 0)
+		{
+			responder_wait(responder, stream->read_waits);
+			continue;
+		}
+		status = net_session_receive(net, buffer, (size_t) got, now);
+		while (!has_responded && net_session_next(net, &event))
+			has_responded = event.kind == NET_HTTP;
+		if (has_responded)
+		{
+			/* A second request would get the state of the time of the fork. */
+			net_session_drain(net);
+			respond(responder, event.http);
+		}
+		responder_flush(responder, net);
+		if (has_responded)
+			break;
+	}
+	stream_shutdown(stream);
+}
+
+/* ---- processes ---- */
+
+does_not_return static void
+responder_main(const Connection *connection, const WaitingState *state, pid_t parent)
+{
+	Responder *responder = LARGE_STATIC(Responder);
+	bool is_peer = connection->listener == LISTENER_PEER;
+	bool resolves = is_peer && connection->transport != TRANSPORT_PLAIN;
+
+	process_drop_privileges(false);
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
+		_exit(1);
+	log_set_process("responder");
+	process_title("responder %s", connection->peer);
+	logging_leave(false);
+	child_close_inherited();
+	takeover_unlock();
+	datadir_close_in_backend();
+	waldir_close_in_backend();
+	waiting_channel_close(false, true);
+	tokens_forget_key();
+	tls_contexts_keep(connection->transport == TRANSPORT_PLAIN ? TLS_NO_SIDE
+					  : is_peer                                ? TLS_PEERS
+															   : TLS_CLIENTS);
+	if (node.shm != NULL)
+		shm_destroy(node.shm);
+	confine(resolves ? CONFINE_PEER_HANDSHAKE : CONFINE_BACKEND);
+	responder->budget = (MemoryBudget){.take = responder_take, .give = responder_give};
+	responder->connection = connection;
+	responder->state = state;
+	responder->deadline_ns = clock_os.monotonic_ns(&clock_os) + CONNECTION_LIMIT_NS;
+	if (responder_secure(responder))
+	{
+		tls_contexts_keep(TLS_NO_SIDE);
+		if (resolves)
+			confine(CONFINE_BACKEND);
+		responder_serve(responder);
+	}
+	_exit(0);
+}
+
+void
+responder_start(const Connection *connection)
+{
+	/* After accept(), so that the response is no older than the request. */
+	const WaitingState *state = waiting_receive();
+	pid_t *pids = responders[connection->listener];
+	pid_t parent = getpid();
+	int unused = 0;
+
+	while (unused < RESPONDERS_MAX && pids[unused] != 0)
+		unused++;
+	if (state != NULL && unused < RESPONDERS_MAX)
+	{
+		/* The postmaster's signals stay blocked in the child, which ends by its deadline. */
+		pid_t pid = fork();
+
+		if (pid == 0)
+			responder_main(connection, state, parent);
+		if (pid < 0)
+			log_warn("could not fork", LOG_TEXT("kind", "responder"), LOG_ERRNO(errno));
+		pids[unused] = Max(pid, 0);
+	}
+	close(connection->socket);
+}
+
+void
+responder_ended(pid_t pid)
+{
+	for (int listener = 0; listener < LISTENER_KINDS; listener++)
+		for (int i = 0; i < RESPONDERS_MAX; i++)
+			if (responders[listener][i] == pid)
+				responders[listener][i] = 0;
+}
+
+void
+responders_kill(void)
+{
+	for (int listener = 0; listener < LISTENER_KINDS; listener++)
+		for (int i = 0; i < RESPONDERS_MAX; i++)
+		{
+			pid_t pid = responders[listener][i];
+
+			if (pid != 0 && kill(pid, SIGKILL) == 0)
+				(void) waitpid(pid, NULL, 0);
+			responders[listener][i] = 0;
+		}
+}

@@ -1,0 +1,599 @@
+/*
+ * announce.c
+ *	  Entries that this member makes by itself: compactions, the level of the cluster, the time,
+ *	  points for the archive, votes for learners, and what it tells about itself.
+ *
+ * src/backend/replication/consensus/announce.c
+ */
+#include "rusd.h"
+
+#include "base/utils/log.h"
+#include "consensus_int.h"
+#include "etcdformat/ids/ids.h"
+
+/* ==== automatic compaction ==== */
+
+/*
+ * The leader writes compactions to the log, the other members only remember revisions (BOOT-60 to
+ * BOOT-64).
+ *
+ * If history is kept for a period of time, the compactor notes the store's revision ten times in
+ * each interval.  The interval is the period, but one hour at most.  Once in an interval it
+ * compacts to the oldest revision that it remembers.  For example, with a period of ten hours it
+ * notes the revision every six minutes.  Every hour it compacts to the revision of ten hours and
+ * six minutes ago.
+ *
+ * If a number of revisions is kept, it checks every five minutes whether there are more, and
+ * remembers nothing.
+ *
+ * All members remember revisions, so that a new leader knows at once how far it may compact.  When
+ * the compactor looks at the store the next time, it sees whether its last compaction was applied.
+ * If not, it writes the compaction again.
+ */
+
+#define INTERVAL_MAX_NS UINT64_C(3600000000000)
+#define LOOKS_PER_INTERVAL 10
+#define LOOK_AT_REVISIONS_NS UINT64_C(300000000000)
+
+void
+compactor_begin(Consensus *c)
+{
+	Compactor *compactor = &c->compactor;
+	uint64_t period_ns = c->options.compaction_period_ns;
+
+	compactor->next_look_ns = UINT64_MAX;
+	compactor->begun_ns = c->now_ns;
+	compactor->wait_ns = period_ns;
+	compactor->interval_ns = Min(period_ns, INTERVAL_MAX_NS);
+	if (period_ns != 0)
+	{
+		compactor->next_look_ns = c->now_ns;
+		compactor->look_every_ns = Max(compactor->interval_ns / LOOKS_PER_INTERVAL, 1);
+		compactor->remembered = period_ns / compactor->look_every_ns + 1;
+		/* For a period of years the array is large, but untouched parts of it take no memory. */
+		compactor->revisions = calloc(compactor->remembered, sizeof(compactor->revisions[0]));
+		Check(compactor->revisions != NULL);
+	}
+	else if (c->options.compaction_revisions != 0)
+	{
+		compactor->next_look_ns = c->now_ns + LOOK_AT_REVISIONS_NS;
+		compactor->look_every_ns = LOOK_AT_REVISIONS_NS;
+	}
+}
+
+void
+compactor_tick(Consensus *c)
+{
+	Compactor *compactor = &c->compactor;
+	const RootState *root = &c->append.root;
+	int64_t compacted = Max(root->compacted, 0);
+	int64_t oldest; /* the oldest revision to keep */
+	bool waits;
+
+	if (likely(c->now_ns < compactor->next_look_ns))
+		return;
+	compactor->next_look_ns = c->now_ns + compactor->look_every_ns;
+	if (compactor->remembered == 0)
+		oldest = root->revision - (int64_t) c->options.compaction_revisions;
+	else
+	{
+		uint64_t place = compactor->looks % compactor->remembered;
+
+		oldest = compactor->revisions[compactor->looks < compactor->remembered ? 0 : place];
+		compactor->revisions[place] = root->revision;
+		compactor->looks++;
+	}
+	waits = compactor->reached <= compacted && c->now_ns - compactor->begun_ns < compactor->wait_ns;
+	compactor->wanted = c->raft.role == ROLE_LEADER && oldest > compacted && !waits ? oldest : 0;
+}
+
+/* Writes a compaction to the log.  Returns false if that is not possible now. */
+static bool
+compact(Consensus *c, const EntryCompact *entry)
+{
+	ProposalPiece piece = {.kind = ENTRY_COMPACT,
+						   .flags = PROPOSAL_FREES_SPACE,
+						   .total_length = sizeof(EntryHeader) + sizeof(*entry)};
+	uint64_t pages;
+
+	return c->raft.role == ROLE_LEADER && judge_proposal(c, &piece, &pages) == RUSD_OK &&
+		   append_own(c, c->raft.hard_state.term, ENTRY_COMPACT, entry, sizeof(*entry), pages) != 0;
+}
+
+/* If the compaction cannot be written now, the next turn tries again. */
+void
+compactor_step(Consensus *c)
+{
+	Compactor *compactor = &c->compactor;
+	EntryCompact entry = {.revision = compactor->wanted};
+
+	if (likely(compactor->wanted == 0) || !compact(c, &entry))
+		return;
+	log_info("automatic compaction", LOG_INTEGER("revision", entry.revision));
+	compactor->reached = compactor->wanted;
+	compactor->wanted = 0;
+	compactor->begun_ns = c->now_ns;
+	compactor->wait_ns = compactor->interval_ns;
+}
+
+/* ==== a member that is full ==== */
+
+/*
+ * From the level on that ENTRY_FULL needs, each member says how full it is (store/write/quota.c), and takes it back
+ * by itself.  The leader also compacts when somebody is nearly full.  reserve.c does the arithmetic.
+ */
+
+/* A disk that had no room for a proposal counts as full until it has had room for so long. */
+#define DISK_RESTS_NS UINT64_C(3000000000)
+/* A member that is full counts for so long after it was lost. */
+#define AWAY_NS UINT64_C(60000000000)
+
+static uint64_t
+bytes_used(const Consensus *c)
+{
+	return c->append.root.pages_used * SHM_FRAME_BYTES;
+}
+
+/*
+ * A member that is away cannot take back what it has said.  So the leader does that for it after some time.
+ * The member says it again when it is back, if it still holds.
+ */
+static void
+forget_who_is_away(Consensus *c)
+{
+	PeerOps *peers = c->options.peers;
+	EntryFull entry = {.member_id =
+						   atomic_load_explicit(&c->shm->root->full_other, memory_order_relaxed),
+					   .state = FULL_NOT};
+
+	if (entry.member_id == 0 || c->raft.role != ROLE_LEADER ||
+		peers->level(peers, entry.member_id) != 0)
+		c->fullness.away_ns = 0;
+	else if (c->fullness.away_ns == 0)
+		c->fullness.away_ns = c->now_ns;
+	else if (c->now_ns - c->fullness.away_ns >= AWAY_NS)
+	{
+		c->fullness.away_ns = 0;
+		if (append_own(c, c->raft.hard_state.term, ENTRY_FULL, &entry, sizeof(entry), 0) != 0)
+			log_info("clearing the out-of-space state of a member that has been unreachable for a "
+					 "minute",
+					 LOG_ID("member-id", entry.member_id));
+	}
+}
+
+/* Notes revisions, and finds out whether a compaction for room is due. */
+void
+fullness_tick(Consensus *c)
+{
+	const RootState *root = &c->append.root;
+	Fullness *fullness = &c->fullness;
+	int64_t oldest;
+	bool is_short = (root->alarms & ROOT_FULL) != 0 || c->disk_is_full ||
+					(!c->append.is_replaying && quota_is_near(c->options.quota, bytes_used(c)));
+
+	/* Else nothing would be compacted for the first ten minutes after a restart. */
+	c->reserve.old_revision =
+		atomic_load_explicit(&c->shm->root->old_revision, memory_order_relaxed);
+	oldest = reserve_note(&c->reserve, c->now_ns, root->revision);
+	if (oldest >= Max(root->compacted, 1) || c->raft.role != ROLE_LEADER)
+		fullness->passed_to = 0;
+	forget_who_is_away(c);
+	if (c->disk_is_full && fullness->disk_refused_ns != 0)
+		fullness->disk_refused_ns = c->now_ns;
+	else if (c->now_ns - fullness->disk_refused_ns >= DISK_RESTS_NS)
+		fullness->disk_refused_ns = 0;
+	if (oldest != 0)
+		fullness->compact_to = serves_when_full(c) && is_short && c->raft.role == ROLE_LEADER &&
+									   oldest > Max(root->compacted, 0)
+								   ? oldest
+								   : 0;
+}
+
+/*
+ * Compacts one more revision if a bulk delete at the compaction revision holds needed space.  This
+ * does not repeat within --quota-history, or a series of bulk deletes would erode the history.
+ */
+static void
+compact_past_delete(Consensus *c)
+{
+	int64_t revision = atomic_load_explicit(&c->shm->root->compact_past, memory_order_acquire);
+	EntryCompact entry = {.revision = revision + 1, .for_room = 1};
+
+	if (likely(revision <= c->fullness.passed_to) || revision != c->append.root.compacted ||
+		(revision == c->append.root.revision && c->level < LEVEL_EMPTY_REVISION) ||
+		!compact(c, &entry))
+		return;
+	c->fullness.passed_to = entry.revision;
+	log_info("compacting past a bulk delete because a member's quota or disk is nearly full",
+			 LOG_INTEGER("revision", entry.revision));
+}
+
+void
+fullness_step(Consensus *c)
+{
+	EntryCompact entry = {.revision = c->fullness.compact_to, .for_room = 1};
+
+	compact_past_delete(c);
+	if (likely(entry.revision == 0) || !compact(c, &entry))
+		return;
+	c->fullness.compact_to = 0;
+	log_info("compacting history because a member's quota or disk is nearly full",
+			 LOG_INTEGER("revision", entry.revision));
+}
+
+/* Sets *state to how full this member is.  Returns false if the log says the same. */
+static bool
+fullness_changes(const Consensus *c, FullState *state)
+{
+	uint32_t told = atomic_load_explicit(&c->shm->root->full, memory_order_acquire);
+
+	*state = FULL_NOT;
+	if (c->level < entry_level(ENTRY_FULL) || told == FULL_BY_CLIENT || c->append.is_replaying)
+		return false;
+	/* It takes back what it has said before --quota-mode=etcd. */
+	if (c->options.quota == 0)
+		return told != FULL_NOT;
+	*state = reserve_state(c->options.quota, bytes_used(c), (FullState) told);
+	/* A member that does not lead needs no room for clients. */
+	if (*state == FULL_NOT && c->raft.role == ROLE_LEADER && c->fullness.disk_refused_ns != 0)
+		*state = FULL_SERVES;
+	return *state != (FullState) told;
+}
+
+/* ==== the level of the cluster, the time, points for the archive ==== */
+
+/*
+ * The level of the cluster tells which kinds of entries all members know (RUSD_LEVEL in
+ * format/entry.h).  So members can be upgraded one after the other.  The level of a member counts
+ * only while its link is up.  When the member comes back it may run the older program again.
+ *
+ * Until the level rises, each member can go back to the older program.  So the leader waits for
+ * --level-delay after the last member was upgraded, because an upgrade may show its faults late.
+ * The time begins anew when a member is away, and with each new leader.
+ *
+ * The entries with the time let people ask for the state of "yesterday at noon", although the store
+ * itself knows only revisions (store/system/cluster.c).
+ *
+ * While the log is archived, the leader writes a point (ENTRY_POINT) into it for each second in
+ * which something was written.  The leader also decides which points end a part of the archive, so
+ * that all members cut the same parts (archiver/README).
+ */
+
+#define TIME_EVERY_NS UINT64_C(60000000000)
+#define POINT_EVERY_NS UINT64_C(1000000000)
+/* A part of the archive ends when it holds this much of the log, or shortly after that. */
+#define PART_BYTES (16 * 1024 * 1024)
+
+/* Appends an entry to the log.  Returns false if that is not possible at the moment. */
+static bool
+levels_put(Consensus *c, uint32_t kind, const void *body, uint32_t length)
+{
+	uint64_t index = append_own(c, c->raft.hard_state.term, kind, body, length, 0);
+
+	if (index != 0)
+		c->levels.index = index;
+	return index != 0;
+}
+
+/*
+ * Returns the highest RUSD_LEVEL that all members know, learners too.  Returns 0 if a member is not
+ * connected.
+ */
+static uint32_t
+common_level(const Consensus *c)
+{
+	const RaftConfiguration *configuration = &c->raft.configuration;
+	PeerOps *peers = c->options.peers;
+	uint32_t least = RUSD_LEVEL;
+
+	for (uint32_t i = 0; i < configuration->member_count; i++)
+		if (configuration->members[i].id != c->raft.member_id &&
+			!configuration_has_witness_at(configuration, i))
+			least = Min(least, peers->level(peers, configuration->members[i].id));
+	return least;
+}
+
+/* Notes since when a higher level is known.  Tells backends when the cluster will use it. */
+static void
+levels_know(Consensus *c, uint64_t known_ns)
+{
+	if (c->levels.known_ns == known_ns)
+		return;
+	c->levels.known_ns = known_ns;
+	atomic_store_explicit(&c->shm->control->level_rises_ns,
+						  known_ns == 0 ? 0 : known_ns + c->options.level_delay_ns,
+						  memory_order_relaxed);
+}
+
+/* May the higher level that all members know be used now? */
+static bool
+level_may_rise(const Consensus *c)
+{
+	uint64_t asked_ns = c->intake.raise_asked_ns;
+
+	return c->now_ns - c->levels.known_ns >= c->options.level_delay_ns ||
+		   /* In a new cluster nobody has an older program to go back to. */
+		   c->shm->recovered->directory_version >= RUSD_LEVEL ||
+		   (asked_ns != 0 && c->now_ns - asked_ns < c->election_ns);
+}
+
+static void
+raise_level(Consensus *c)
+{
+	Levels *levels = &c->levels;
+	EntryLevel entry;
+
+	if (levels->looked_ns != 0 && c->now_ns - levels->looked_ns < c->options.heartbeat_ns)
+		return;
+	levels->looked_ns = c->now_ns;
+	entry = (EntryLevel){.level = common_level(c)};
+	if (entry.level <= c->level)
+		levels_know(c, 0);
+	else if (levels->known_ns == 0)
+	{
+		levels_know(c, c->now_ns);
+		if (!level_may_rise(c))
+			log_info("all members support a higher feature level: it is enabled after "
+					 "--level-delay or by rusdctl finish-upgrade; rollback is possible until then",
+					 LOG_UNSIGNED("cluster-level", c->level), LOG_UNSIGNED("known", entry.level));
+	}
+	if (levels->known_ns == 0 || !level_may_rise(c) ||
+		!levels_put(c, ENTRY_LEVEL, &entry, sizeof(entry)))
+		return;
+	levels_know(c, 0);
+	log_info("enabling a higher feature level: rollback to a rusd version with a lower level is no "
+			 "longer possible",
+			 LOG_UNSIGNED("cluster-level", entry.level));
+}
+
+static void
+tell_point(Consensus *c, uint64_t wall_ms)
+{
+	Levels *levels = &c->levels;
+	bool is_written = c->raft.last_index > levels->point_index;
+	uint64_t end = c->append.wal.position;
+	EntryPoint entry = {.wall_ms = wall_ms,
+						.index = c->append.root.applied_index,
+						.revision = c->append.root.revision};
+
+	levels->part_has_entries |= is_written;
+	entry.ends_part =
+		levels->part_has_entries && (c->now_ns - levels->part_ns >= c->options.archive_timeout_ns ||
+									 end - levels->part_position >= PART_BYTES);
+	if (entry.ends_part == 0 && (!is_written || c->now_ns - levels->point_ns < POINT_EVERY_NS))
+		return;
+	levels->point_ns = c->now_ns;
+	if (!levels_put(c, ENTRY_POINT, &entry, sizeof(entry)))
+		return;
+	levels->point_index = levels->index;
+	if (entry.ends_part == 0)
+		return;
+	levels->part_ns = c->now_ns;
+	levels->part_position = end;
+	levels->part_has_entries = false;
+}
+
+void
+levels_step(Consensus *c)
+{
+	Levels *levels = &c->levels;
+	const Raft *raft = &c->raft;
+	const ClockOps *clock = c->options.clock;
+
+	/*
+	 * If this member is no longer the leader, the entries that it wrote may never be applied.  So
+	 * `index` and `point_index`, which would make later entries wait for them, are forgotten.
+	 */
+	if (raft->role != ROLE_LEADER)
+	{
+		levels->index = levels->point_index = 0;
+		levels_know(c, 0);
+	}
+	/*
+	 * Writes nothing until two things are applied: the last entry that was written here, and all
+	 * entries of earlier leaders.
+	 */
+	if (raft->role != ROLE_LEADER ||
+		raft->applied_index < Max(levels->index, raft->term_first_index) || handover_waits(c) ||
+		handover_is_leaving(c))
+		return;
+	if (unlikely(c->level < RUSD_LEVEL))
+		raise_level(c);
+	/* The time is written only if the log has other new entries. */
+	if (c->level >= entry_level(ENTRY_TIME) && raft->last_index > levels->index &&
+		c->now_ns - levels->timed_ns >= TIME_EVERY_NS)
+	{
+		EntryTime entry = {.wall_ms = clock->wall_ns(clock) / 1000000};
+
+		if (levels_put(c, ENTRY_TIME, &entry, sizeof(entry)))
+			levels->timed_ns = c->now_ns;
+	}
+	if (c->options.archive_timeout_ns != 0 && c->level >= entry_level(ENTRY_POINT))
+		tell_point(c, clock->wall_ns(clock) / 1000000);
+}
+
+/* ==== learners that were added to get a vote ==== */
+
+/*
+ * Such a learner has caught up when it has all that was committed a heartbeat ago.  The ids of the
+ * members tell which learners these are (ids/ids.h).  So every leader knows it, and a new leader
+ * goes on where the last one has ended.
+ */
+
+/* The entry is judged like that of an operator, and is refused if the learner lags after all. */
+static void
+promote(Consensus *c, uint64_t member_id)
+{
+	static const RequestId nobody;
+	/* `name_length` is the length that stands before the name, which is empty. */
+	struct
+	{
+		EntryHeader header;
+		EntryMember body;
+		uint32_t name_length;
+	} entry = {.body = {.member_id = member_id,
+						.action = MEMBER_PROMOTE,
+						.judged_at = c->raft.configuration.index}};
+	ProposalPiece piece = {.kind = ENTRY_MEMBER,
+						   .total_length = offsetof(__typeof__(entry), name_length) +
+										   sizeof(entry.name_length)};
+
+	if (append_room(c, wal_record_bytes(piece.total_length)) &&
+		append_proposal(c, &piece, &nobody, (const uint8_t *) &entry, 0) == RUSD_OK)
+		log_info("promoting a learner that has caught up", LOG_ID("member-id", member_id));
+}
+
+void
+promotion_step(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	PeerOps *peers = c->options.peers;
+	uint64_t committed = c->promotion.committed;
+
+	if (raft->role != ROLE_LEADER || handover_waits(c) || handover_is_leaving(c))
+	{
+		c->promotion.committed = 0;
+		return;
+	}
+	if (c->now_ns - c->promotion.looked_ns < c->options.heartbeat_ns)
+		return;
+	c->promotion = (Promotion){.looked_ns = c->now_ns, .committed = raft->commit_index};
+	for (uint32_t i = 0; i < raft->configuration.member_count && committed != 0; i++)
+	{
+		uint64_t id = raft->configuration.members[i].id;
+
+		if (raft->configuration.members[i].is_learner && member_id_awaits_vote(id) &&
+			raft->progress[i].match >= committed && peers->level(peers, id) != 0)
+		{
+			promote(c, id);
+			return;
+		}
+	}
+}
+
+/* ==== what this member tells about itself ==== */
+
+/*
+ * After each start it proposes its name and client URLs (BOOT-25).  When that entry is applied,
+ * everything that was acknowledged before the start is applied too, and backends may serve.  A
+ * leader also proposes the version of the cluster.  Later this member raises an alarm if it has
+ * applied a write of another member that did not fit into its quota (QUOTA-6).  Each proposal is
+ * repeated until it is applied.
+ *
+ * Once the other members know that this one has started, it must never come back with an empty log
+ * (BOOT-21).  So it publishes its name only when its disk holds more than the log of a new cluster.
+ */
+
+/*
+ * Returns true if the request has to be proposed now.  Returns false if it is applied or under way,
+ * or if any OwnRequest has failed within the last heartbeat interval.
+ */
+static bool
+own_is_due(const Consensus *c, OwnRequest which)
+{
+	return !c->own.requests[which].is_done && !c->own.requests[which].is_open &&
+		   (c->own.failed_ns == 0 || c->now_ns - c->own.failed_ns >= c->options.heartbeat_ns);
+}
+
+/* Does this member have to raise an alarm, because it has exceeded its quota? */
+static bool
+announce_is_over_quota(Consensus *c)
+{
+	uint64_t index = atomic_load_explicit(&c->shm->requests->over_quota, memory_order_acquire);
+
+	if (unlikely(index != c->announce.over_quota))
+	{
+		c->announce.over_quota = index;
+		c->own.requests[OWN_ALARM].is_done = false;
+	}
+	return index != 0 && !serves_when_full(c) && own_is_due(c, OWN_ALARM);
+}
+
+/* Does the disk hold an entry of an elected leader, and not only the log of a new cluster? */
+static bool
+has_durable_log(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+
+	if (c->announce.known_from == 0 && raft->last_term > BOOTSTRAP_TERM &&
+		raft->appended_index == raft->last_index)
+	{
+		c->announce.known_from = raft->appended;
+		/*
+		 * The new term must be published before the name is proposed.  Otherwise another member
+		 * could already know this member's name while this member still reports the first term.
+		 * The other member would conclude that this member has lost its data, and would refuse its
+		 * connections (BOOT-21).
+		 */
+		(void) tell_control(c);
+	}
+	return c->announce.known_from != 0 && raft->flushed >= c->announce.known_from;
+}
+
+void
+propose_own(Consensus *c, OwnRequest which, uint32_t kind, void *payload, uint32_t length)
+{
+	RequestId id = {
+		.member_id = c->raft.member_id, .incarnation = c->shm->incarnation, .slot = OWN_SLOT};
+	ProposalPiece piece = {.total_length = length, .kind = (uint16_t) kind};
+	bool leads = c->raft.role == ROLE_LEADER;
+
+	if (!own_is_due(c, which) ||
+		!(leads ? append_room(c, wal_record_bytes(length)) : forward_has_room(c, length)))
+		return;
+	id.sequence = ++c->own.sequence;
+	c->own.requests[which].sequence = id.sequence;
+	c->own.requests[which].is_open = true;
+	if (!leads)
+		forward_send(c, &id, &piece, payload);
+	else if (append_entry(c, kind, &id, payload, length, 0) != RUSD_OK)
+		own_failed(c, id.sequence);
+}
+
+void
+announce_step(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	bool leads = raft->role == ROLE_LEADER;
+	struct
+	{
+		EntryHeader header;
+		EntryAlarm body;
+	} alarm = {
+		.body = {.action = ALARM_ACTIVATE, .alarm = ALARM_NOSPACE, .member_id = raft->member_id}};
+	struct
+	{
+		EntryHeader header;
+		char text[sizeof(ETCD_CLUSTER_VERSION_STRING)];
+	} version = {.text = ETCD_CLUSTER_VERSION_STRING};
+	struct
+	{
+		EntryHeader header;
+		EntryFull body;
+	} full = {.body = {.member_id = raft->member_id}};
+	FullState state = FULL_NOT;
+	bool changes = fullness_changes(c, &state);
+
+	if (likely(c->own.requests[OWN_ATTRIBUTES].is_done && c->own.requests[OWN_VERSION].is_done &&
+			   !announce_is_over_quota(c) && !changes))
+		return;
+	if (handover_is_leaving(c) || !has_leader(c) ||
+		(leads && raft->commit_index < raft->term_first_index) || !has_durable_log(c))
+		return;
+	propose_own(c, OWN_ATTRIBUTES, ENTRY_MEMBER_ATTRIBUTES, c->announce.publication,
+				(uint32_t) c->options.publication.length);
+	/* Before, this member may see the state of long ago, because it still applies the log. */
+	if (changes && c->own.requests[OWN_ATTRIBUTES].is_done)
+	{
+		full.body.state = state;
+		full.body.quota_pages =
+			(uint32_t) Min(c->options.quota / SHM_FRAME_BYTES, (uint64_t) UINT32_MAX);
+		c->own.requests[OWN_FULL].is_done = false;
+		propose_own(c, OWN_FULL, ENTRY_FULL, &full, sizeof(full));
+	}
+	if (announce_is_over_quota(c))
+		propose_own(c, OWN_ALARM, ENTRY_ALARM, &alarm, sizeof(alarm));
+	if (leads)
+		propose_own(c, OWN_VERSION, ENTRY_CLUSTER_VERSION, &version,
+					(uint32_t) (offsetof(__typeof__(version), text) + strlen(version.text)));
+}

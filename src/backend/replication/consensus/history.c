@@ -1,0 +1,66 @@
+/*
+ * history.c
+ *	  Gives the cluster its history id (history/identity.h).
+ *
+ * At LEVEL_HISTORY the leader starts to tag the terms of its entries.  When every member has a tagged
+ * entry, the leader appends a random id [consensus-20].  The id takes effect when it is applied, so a
+ * crash or a leader change on the way needs no special handling.
+ *
+ * src/backend/replication/consensus/history.c
+ */
+#include "rusd.h"
+
+#include "base/port/fault.h"
+#include "consensus_int.h"
+
+/* Is the entry committed, and on the disk of every member, this leader and learners included? */
+static bool
+all_members_have(const Raft *raft, uint64_t index)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		if (raft->progress[i].id != raft->member_id && raft->progress[i].match < index &&
+			!configuration_has_witness_at(&raft->configuration, i) && !FAULT(id_before_tags))
+			return false;
+	return raft->commit_index >= index && raft_last_durable(raft) >= index;
+}
+
+/* Appends a tagged entry if there is none, and returns true once all members have one. */
+static bool
+all_members_are_tagged(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+
+	if (!term_is_tagged(raft->last_term) &&
+		append_own(c, raft->hard_state.term, ENTRY_EMPTY, "", 0, 0) == 0)
+		return false;
+	if (c->history.tagged_index == 0)
+		c->history.tagged_index = raft->last_index;
+	return all_members_have(raft, c->history.tagged_index);
+}
+
+void
+history_step(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	EntryHistory entry = {.action = HISTORY_START};
+	RootHistory applied;
+
+	if (raft->role != ROLE_LEADER || !raft->tags_terms)
+		return;
+	if (c->history.term != raft->hard_state.term)
+		c->history = (History){.term = raft->hard_state.term};
+	if (likely(c->history.is_done) || !shm_history_read(c->shm, &applied))
+		return;
+	c->history.is_done = applied.id != 0;
+	if (c->history.is_done || handover_is_leaving(c))
+		return;
+	/* A restored cluster has had tags from its first election on, so it need not wait. */
+	if ((applied.origin == 0 || FAULT(write_before_id)) && !all_members_are_tagged(c))
+		return;
+	while (entry.value == 0)
+		entry.value = core_random(c);
+	c->history.is_done =
+		append_own(c, c->history.term, ENTRY_HISTORY, &entry, sizeof(entry), 0) != 0;
+	if (FAULT(bind_uncommitted))
+		shm_history_write(c->shm, &(RootHistory){.origin = applied.origin, .id = entry.value});
+}

@@ -1,0 +1,212 @@
+/*
+ * reads.c
+ *	  Read indexes, and the word of a quorum that this member still leads.
+ *
+ * src/backend/replication/consensus/reads.c
+ */
+#include "rusd.h"
+
+#include "base/port/fault.h"
+#include "base/utils/log.h"
+#include "consensus_int.h"
+
+/* ==== does this member lead? ==== */
+
+/*
+ * All callers share one round.  Those that ask while it is under way wait for the next one.  If a
+ * round fails, another one begins as long as this member leads.  Callers check by themselves
+ * whether the term is still the same.
+ *
+ * For confirm_is_fresh(), an answer of the quorum counts for one election timeout less a heartbeat.
+ * When this member uses the answer, another one may lead already.  That does no harm, because a new
+ * leader gives each lease an additional election timeout.  The time must not be much shorter,
+ * because the answers of a quorum may take that long when members are far apart.
+ */
+
+uint64_t
+confirm_want(Consensus *c)
+{
+	c->confirm.wanted = c->confirm.begun + 1;
+	return c->confirm.wanted;
+}
+
+uint64_t
+confirm_index(const Consensus *c, uint64_t round)
+{
+	return c->confirm.answered >= round ? c->confirm.index : 0;
+}
+
+bool
+confirm_is_fresh(Consensus *c)
+{
+	const ClockOps *clock = c->options.clock;
+	uint64_t heartbeat_ns = c->options.heartbeat_ns;
+	uint64_t age_ns = c->now_ns - c->confirm.answered_ns;
+
+	if (age_ns >= heartbeat_ns && c->confirm.wanted <= c->confirm.answered)
+		(void) confirm_want(c);
+	/*
+	 * This process may have stood still since the turn began, and another member may lead by now.
+	 * So the time of the turn does not do.
+	 */
+	return c->confirm.answered_ns != 0 && age_ns + heartbeat_ns <= c->election_ns &&
+		   clock->monotonic_ns(clock) - c->now_ns < heartbeat_ns;
+}
+
+bool
+confirm_is_due(const Consensus *c)
+{
+	return unlikely(c->confirm.wanted > c->confirm.answered) && c->confirm.read_id == 0;
+}
+
+void
+confirm_begun(Consensus *c, uint64_t read_id)
+{
+	c->confirm.begun++;
+	c->confirm.begun_ns = c->now_ns;
+	c->confirm.read_id = read_id;
+}
+
+void
+confirm_take(Consensus *c, const RaftUpdate *update)
+{
+	for (uint32_t i = 0; i < update->read_count; i++)
+	{
+		const RaftReadReady *ready = &update->reads[i];
+
+		if (ready->read_id != c->confirm.read_id)
+			continue;
+		c->confirm.read_id = 0;
+		if (ready->index == 0)
+			continue;
+		c->confirm.answered = c->confirm.begun;
+		c->confirm.answered_ns = c->confirm.begun_ns;
+		c->confirm.index = ready->index;
+	}
+}
+
+/* ==== read indexes ==== */
+
+/*
+ * A linearizable read waits until everything up to its read index is applied.  All backends that
+ * have asked share one attempt to get a read index (RAFT-22).  Those that ask while it is under way
+ * wait for the next one.  If an attempt gets no answer within half an election timeout, it is
+ * replaced by another one with a new id (RAFT-23).  The core refuses an attempt when there is no
+ * leader or when the leader has committed nothing in its term.  Such an attempt is repeated when
+ * something has changed.
+ */
+
+/*
+ * The list cannot grow without limit, because each open request needs a free place for its answer
+ * in the ring of its backend.
+ */
+void
+reads_add(Consensus *c, uint32_t slot, uint32_t generation, uint64_t sequence)
+{
+	Reads *reads = &c->reads;
+
+	if (reads->count == reads->capacity)
+	{
+		uint32_t capacity = Max(2 * reads->capacity, 64);
+		Waiter *grown = realloc(reads->list, capacity * sizeof(*grown));
+
+		Check(grown != NULL);
+		reads->list = grown;
+		reads->capacity = capacity;
+	}
+	if (reads->count == 0)
+		reads->told_ns = c->now_ns;
+	reads->list[reads->count++] =
+		(Waiter){.sequence = sequence, .slot = slot, .generation = generation};
+	answers_owe(c, slot, generation, 1);
+}
+
+bool
+reads_begin(Consensus *c, RaftEvent *event)
+{
+	Reads *reads = &c->reads;
+	bool again = reads->asked > 0;
+
+	if (again ? !reads->ask_again : reads->count == 0)
+		return false;
+	reads->asked = reads->count;
+	reads->ask_again = false;
+	reads->asked_in_vain = false;
+	reads->asked_ns = c->now_ns;
+	*event = (RaftEvent){.kind = RAFT_READ, .read_id = again ? reads->attempt : 0};
+	return true;
+}
+
+static void
+answer_reads(Consensus *c, uint64_t index)
+{
+	Reads *reads = &c->reads;
+
+	for (uint32_t i = 0; i < reads->asked; i++)
+	{
+		const Waiter *waiter = &reads->list[i];
+
+		answers_owe(c, waiter->slot, waiter->generation, -1);
+		answers_give(c, waiter->slot, waiter->generation, waiter->sequence, RUSD_OK, index);
+	}
+	reads->count -= reads->asked;
+	memmove(reads->list, reads->list + reads->asked, reads->count * sizeof(reads->list[0]));
+	reads->asked = 0;
+	reads->told_ns = c->now_ns;
+}
+
+void
+reads_take(Consensus *c, const RaftUpdate *update, bool has_other_leader)
+{
+	Reads *reads = &c->reads;
+	bool has_changed = update->role_changed || update->committed || update->configured;
+
+	if (update->read_id != 0)
+		reads->attempt = update->read_id;
+	for (uint32_t i = 0; i < update->read_count; i++)
+	{
+		const RaftReadReady *read = &update->reads[i];
+
+		if (read->read_id != reads->attempt || reads->asked == 0)
+			continue;
+		if (read->index == 0)
+			reads->asked_in_vain = true;
+		else
+			answer_reads(c, read->index);
+	}
+	if (reads->asked > 0)
+		reads->ask_again |= has_other_leader || (has_changed && reads->asked_in_vain);
+}
+
+void
+reads_tick(Consensus *c)
+{
+	Reads *reads = &c->reads;
+	uint64_t patience_ns = c->election_ns / 2;
+
+	if (reads->asked > 0 && (reads->asked_in_vain || c->now_ns - reads->asked_ns >= patience_ns))
+		reads->ask_again = true;
+	/* Logs a warning only if a backend waits and none was answered for a while. */
+	if (reads->count == 0 || c->now_ns - reads->told_ns < patience_ns)
+		return;
+	reads->told_ns = c->now_ns;
+	log_warn("waiting for ReadIndex response took too long, retrying",
+			 LOG_UNSIGNED("sent-request-id", reads->attempt),
+			 LOG_TIME("retry-timeout", patience_ns));
+}
+
+void
+reads_forget_slot(Consensus *c, uint32_t slot)
+{
+	Reads *reads = &c->reads;
+	uint32_t kept = 0, asked = 0;
+
+	for (uint32_t i = 0; i < reads->count; i++)
+		if (reads->list[i].slot != slot || FAULT(answer_to_successor))
+		{
+			asked += i < reads->asked;
+			reads->list[kept++] = reads->list[i];
+		}
+	reads->count = kept;
+	reads->asked = asked;
+}

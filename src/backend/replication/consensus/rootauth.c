@@ -1,0 +1,116 @@
+/*
+ * rootauth.c
+ *	  Enables authentication in a new cluster with the configured root password, before this member
+ *	  serves clients [consensus-21].
+ *
+ * The entries cannot be part of the bootstrap log, which must be identical on all founding members
+ * although each has its own salt and may have another password.  Instead, each member proposes the
+ * entries of `user add root` and `auth enable`, one after the other.  A repeated entry changes
+ * nothing, and none takes effect once authentication is on (store_verdict).  So members may race,
+ * the first password wins, and a member simply starts over after a crash.
+ *
+ * src/backend/replication/consensus/rootauth.c
+ */
+#include "rusd.h"
+
+#include "api/auth/password.h"
+#include "base/ipc/condition.h"
+#include "base/utils/log.h"
+#include "consensus_int.h"
+
+#define ROOT "root"
+/* Members that start together reach the feature level well within this time. */
+#define LEVEL_WARN_NS UINT64_C(5000000000)
+
+static const AuthAction steps[] = {AUTH_USER_ADD, AUTH_ROLE_ADD, AUTH_USER_GRANT, AUTH_ENABLE};
+
+/*
+ * Enabling authentication for existing data would lock their clients out.  The auth revision starts
+ * at 1, and each step but the last raises it.  Only `auth disable` sets tokens_after.
+ */
+static bool
+cluster_is_new(const Consensus *c, const RootAuth *auth)
+{
+	return c->append.root.revision == 1 && auth->revision <= lengthof(steps) &&
+		   auth->tokens_after == 0;
+}
+
+static void
+propose_step(Consensus *c, AuthAction action)
+{
+	const char *name = action == AUTH_ENABLE ? "" : ROOT;
+	const char *second = action == AUTH_USER_ADD     ? c->options.root_password_hash
+						 : action == AUTH_USER_GRANT ? ROOT
+													 : "";
+	struct
+	{
+		EntryHeader header;
+		EntryAuth body;
+		char strings[sizeof(ROOT) + PASSWORD_HASH_BYTES];
+	} entry = {.body = {.action = action,
+						.name_length = (uint32_t) strlen(name),
+						.second_length = (uint32_t) strlen(second)}};
+	int length = snprintf(entry.strings, sizeof(entry.strings), "%s%s", name, second);
+
+	propose_own(c, OWN_AUTH, ENTRY_AUTH, &entry,
+				(uint32_t) (offsetof(__typeof__(entry), strings) + (size_t) length));
+}
+
+/* The level of a new cluster rises only when all its members are connected. */
+static bool
+level_allows_auth(Consensus *c)
+{
+	RootAuthSetup *setup = &c->root_auth;
+
+	if (c->level >= entry_level(ENTRY_AUTH))
+		return true;
+	if (setup->warn_ns == 0)
+		setup->warn_ns = c->now_ns + LEVEL_WARN_NS;
+	if (c->now_ns >= setup->warn_ns)
+	{
+		setup->warn_ns = UINT64_MAX;
+		log_warn("cannot enable authentication yet: clients are not served until all members of "
+				 "the new cluster have started");
+	}
+	return false;
+}
+
+static void
+set_up(Consensus *c, const RootAuth *auth)
+{
+	RootAuthSetup *setup = &c->root_auth;
+
+	if (c->own.requests[OWN_AUTH].is_done)
+		setup->step = (setup->step + 1) % lengthof(steps);
+	c->own.requests[OWN_AUTH].is_done = false;
+	/* Once begun, it continues even if a member without the password has accepted a write. */
+	setup->is_settled =
+		auth->enabled != 0 || auth->tokens_after != 0 ||
+		(setup->step == 0 && !c->own.requests[OWN_AUTH].is_open && !cluster_is_new(c, auth));
+	if (setup->is_settled && auth->enabled != 0)
+		log_info("authentication is enabled: the configured root password applies only to a new "
+				 "cluster, and does not replace a stored one");
+	if (!setup->is_settled && level_allows_auth(c) && !handover_is_leaving(c))
+		propose_step(c, steps[setup->step]);
+}
+
+void
+root_auth_step(Consensus *c)
+{
+	BackendArea *own = c->shm->areas[PROC_RAFT];
+	RootAuth auth;
+
+	/* Until the member's attributes are applied, its store may be out of date. */
+	if (likely(c->options.root_password_hash == NULL) || !c->own.requests[OWN_ATTRIBUTES].is_done ||
+		!shm_auth_read(c->shm, c->append.root.number, &auth))
+		return;
+	if (!c->root_auth.is_settled)
+		set_up(c, &auth);
+	if (auth.enabled != 0)
+		(void) condition_clear(own, CONDITION_AUTH_DISABLED);
+	else if (c->root_auth.is_settled &&
+			 condition_raise(own, CONDITION_AUTH_DISABLED, CONDITION_NO_DETAIL))
+		log_warn("authentication is off, and any client has full access: the configured root "
+				 "password applies only to a new cluster; run \"rusdctl user add root\" and "
+				 "\"rusdctl auth enable\", or remove the setting");
+}

@@ -1,0 +1,2 @@
+SERVER_OBJS += src/backend/replication/history/fence.o
+SERVER_OBJS += src/backend/replication/history/identity.o

@@ -1,0 +1,189 @@
+/*
+ * olddata.c
+ *	  Sets the data of a removed member aside, and deletes them later.
+ *
+ * A marker file is durable before the first rename and until after the last, so that a start never
+ * takes half of the files for a member.  The file "removed.member" then shows that the member is not
+ * empty, even if the data were deleted for lack of space.
+ *
+ * src/backend/replication/membership/olddata.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+
+#include "base/utils/log.h"
+#include "replication/history/fence.h"
+#include "replication/membership/olddata.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/segment.h"
+#include "storage/wal/state.h"
+
+#define SUFFIX ".old"
+#define MARKER_PENDING OLDDATA_PREFIX "pending"
+#define MARKER_DONE OLDDATA_PREFIX "member"
+#define PATH_BYTES 128
+#define BATCH 64
+
+typedef bool Selector(const char *name);
+
+typedef struct Listing
+{
+	Selector *selects;
+	uint32_t count;
+	char names[BATCH][PATH_BYTES / 2];
+} Listing;
+
+static bool
+begins_with(const char *name, const char *prefix)
+{
+	return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+static bool
+is_numbered(const char *name, const char *prefix)
+{
+	return begins_with(name, prefix) &&
+		   name[strlen(prefix) + strspn(name + strlen(prefix), "0123456789.")] == '\0';
+}
+
+/* The directory may have files of other programs too. */
+static bool
+is_member_file(const char *name)
+{
+	uint64_t sequence, first_index;
+
+	return strcmp(name, CONTROL_FILE) == 0 || strcmp(name, CONTROL_FILE ".new") == 0 ||
+		   is_numbered(name, "data.") || is_numbered(name, "map.") ||
+		   begins_with(name, FENCE_FILE_PREFIX) || strcmp(name, ORIGINAL_FILE) == 0 ||
+		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
+		   wal_segment_parse(name, &sequence, &first_index);
+}
+
+static bool
+is_old_file(const char *name)
+{
+	return begins_with(name, OLDDATA_PREFIX) && strcmp(strrchr(name, '.'), SUFFIX) == 0;
+}
+
+static void
+olddata_visit(void *arg, const char *name)
+{
+	Listing *listing = arg;
+
+	if (listing->count < BATCH && strlen(name) < sizeof(listing->names[0]) &&
+		listing->selects(name))
+		memcpy(listing->names[listing->count++], name, strlen(name) + 1);
+}
+
+static int64_t
+olddata_size(FileOps *fs, const char *path)
+{
+	int file = fs->open(fs, path, O_RDONLY);
+	int64_t size = file < 0 ? 0 : fs->size(fs, file);
+
+	if (file >= 0)
+		fs->close(fs, file);
+	return Max(size, 0);
+}
+
+/* Renames the selected files and adds their sizes to *kept, or deletes them if it is NULL. */
+static int
+sweep_directory(FileOps *fs, const char *directory, Selector *selects, int64_t *kept)
+{
+	const char *prefix = strcmp(directory, ".") == 0 ? "" : WAL_FOLDER "/";
+	Listing listing = {.selects = selects};
+	int result;
+
+	do
+	{
+		listing.count = 0;
+		result = fs->list(fs, directory, olddata_visit, &listing);
+		if (result == -ENOENT)
+			return 0;
+		for (uint32_t i = 0; i < listing.count && result >= 0; i++)
+		{
+			char from[PATH_BYTES], to[PATH_BYTES];
+
+			(void) snprintf(from, sizeof(from), "%s%s", prefix, listing.names[i]);
+			(void) snprintf(to, sizeof(to), "%s" OLDDATA_PREFIX "%s" SUFFIX, prefix,
+							listing.names[i]);
+			if (kept != NULL)
+				*kept += olddata_size(fs, from);
+			result = kept != NULL ? fs->rename(fs, from, to) : fs->unlink(fs, from);
+		}
+	} while (result >= 0 && listing.count == BATCH);
+	return result < 0 ? result : fs->sync_dir(fs, directory);
+}
+
+static int
+sweep(FileOps *fs, Selector *selects, int64_t *kept)
+{
+	int result = sweep_directory(fs, ".", selects, kept);
+
+	return result < 0 ? result : sweep_directory(fs, WAL_FOLDER, selects, kept);
+}
+
+/* Returns 1, 0 or -errno. */
+static int
+has_marker(FileOps *fs, const char *name, int flags)
+{
+	int file = fs->open(fs, name, flags);
+
+	if (file < 0)
+		return file == -ENOENT ? 0 : file;
+	fs->close(fs, file);
+	return 1;
+}
+
+Status
+olddata_resume(FileOps *fs)
+{
+	int64_t bytes = 0;
+	int result = has_marker(fs, MARKER_PENDING, O_RDONLY);
+
+	if (result <= 0)
+		return fs_status(result);
+	/* A killed process may have left the marker unsynced. */
+	result = fs->sync_dir(fs, ".");
+	if (result >= 0)
+		result = sweep(fs, is_member_file, &bytes);
+	if (result >= 0 && fs->room != NULL && fs->room(fs) < 2 * bytes)
+	{
+		log_warn("deleting the data from before this member's removal: the disk cannot hold them "
+				 "and a new copy");
+		result = sweep(fs, is_old_file, NULL);
+	}
+	if (result >= 0)
+		result = fs->rename(fs, MARKER_PENDING, MARKER_DONE);
+	return fs_status(result < 0 ? result : fs->sync_dir(fs, "."));
+}
+
+Status
+olddata_set_aside(FileOps *fs)
+{
+	int result = sweep(fs, is_old_file, NULL);
+
+	if (result >= 0)
+		result = has_marker(fs, MARKER_PENDING, O_RDWR | O_CREAT);
+	return result < 0 ? fs_status(result) : olddata_resume(fs);
+}
+
+Status
+olddata_exists(FileOps *fs, bool *exists)
+{
+	int result = has_marker(fs, MARKER_DONE, O_RDONLY);
+
+	*exists = result > 0;
+	return fs_status(Min(result, 0));
+}
+
+Status
+olddata_delete(FileOps *fs)
+{
+	int result = sweep(fs, is_old_file, NULL);
+
+	if (result >= 0)
+		result = fs->unlink(fs, MARKER_DONE);
+	return fs_status(result == -ENOENT ? 0 : Min(result, 0));
+}

@@ -1,0 +1,343 @@
+/*
+ * peer_int.h
+ *	  Declarations that the files of peer/ share.
+ *
+ *	  sender.c	a link that this member makes: sends the messages of raft
+ *	  accept.c	a link that another member has made: passes messages to raft; and connections that this
+ *				member lends
+ *	  borrow.c	uses connections that another member lends
+ *	  original.c	finds out whether the data directory is a copy
+ *	  witness.c	asks the witness what raft wants to know
+ *	  serve.c	sends the state of this member to another one
+ *	  fetch.c	fetches the state of another member
+ *	  hello.c	the fields at the beginning of a link, and the reasons to refuse it
+ *	  dial.c	connects to another member
+ *	  route.c	chooses the next address to try
+ *	  places.c	collects the URLs where a member may be
+ *	  wire.c	moves bytes between a NetLink and its socket
+ *
+ * src/backend/replication/peer/peer_int.h
+ */
+#ifndef PEER_INT_H
+#define PEER_INT_H
+
+#include "base/ipc/area.h"
+#include "base/ipc/process.h"
+#include "base/ipc/waitevent.h"
+#include "base/port/resolve.h"
+#include "base/utils/config.h"
+#include "network/net/link.h"
+#include "network/tls/stream.h"
+#include "replication/consensus/peerframe.h"
+#include "replication/history/identity.h"
+#include "storage/pagecache/page.h"
+#include "storage/transfer/transfer.h"
+#include "storage/wal/wal.h"
+
+#define NS_PER_MS UINT64_C(1000000)
+/* A member sends its state in chunks of this many bytes.  Each chunk is one message. */
+#define PEER_CHUNK_BYTES (256 * 1024)
+
+/* ---- wire.c: a connection ---- */
+typedef struct PeerWire
+{
+	int socket;
+	Stream stream; /* plain or with TLS, over this socket */
+	NetLink *link;
+	uint64_t heard_ns;    /* when the other side last sent something */
+	uint64_t pinged_ns;   /* when the newest ping was sent */
+	uint64_t answered_ns; /* when the newest ping was sent that has been answered */
+	/*
+	 * How long the other side took to answer that ping.  The sender sets it to 0 after it has
+	 * added the time to the metrics.
+	 */
+	uint64_t round_trip_ns;
+	/*
+	 * When the dialling side replaces the connection, because a certificate expires soon.  0 on the
+	 * accepting side.
+	 */
+	uint64_t renew_ns;
+	bool is_lost;         /* the connection has to be closed */
+	HistoryIdentity sent; /* what the hello of a dialled connection has said */
+} PeerWire;
+
+extern void peer_wire_set_up(int socket);
+/*
+ * Sleeps until the latch is set, something arrives, or limit_ms have passed.  If `is_blocked` is
+ * true, the process also wakes up when the socket takes more bytes.  Then calls the handlers of the
+ * link, and resets the latch.
+ */
+extern void peer_wire_wait(PeerWire *wire, bool is_blocked, int limit_ms, WaitEvent event);
+/* Sends what is queued, as far as the socket takes it.  Returns true if unsent bytes are left. */
+extern bool peer_wire_flush(PeerWire *wire);
+/*
+ * Sends a ping each second.  Returns true if no answer came in time.  The connection then counts as
+ * lost.
+ */
+extern bool peer_wire_is_silent(PeerWire *wire, uint64_t now_ns);
+/* The longest time that a process may sleep between two calls of peer_wire_is_silent(). */
+#define PEER_WIRE_SLEEP_MS 1000
+extern void peer_wire_close(PeerWire *wire);
+
+/* ---- hello.c ---- */
+typedef struct PeerHello
+{
+	uint64_t cluster_id;
+	uint64_t from;
+	uint64_t to;
+	uint32_t protocol;
+	uint32_t level;       /* RUSD_LEVEL of the sender's program */
+	uint64_t log_term;    /* the term of the last entry in the sender's log */
+	uint64_t incarnation; /* the incarnation of the sender's shared memory; 0: it did not send it */
+	/* Which part of the state the sender already has, if it asks for the state. */
+	TransferBase base;
+	uint64_t repair_index;    /* the lowest index of a snapshot that is for a repair; otherwise 0 */
+	HistoryIdentity identity; /* versions before 0.12.0 send none, and conflict with no history */
+	char version[32];
+	char urls[LINK_URLS_BYTES]; /* the sender's own URLs */
+} PeerHello;
+
+/*
+ * The name of a field in the answer to a hello.  Its value is the length in bytes of the longest
+ * proposal that the member's log accepts.
+ */
+#define PEER_REQUEST_MAX "rusd-request-max"
+/*
+ * The name of a field in the hello and in the answer to it.  Its value is the RUSD_LEVEL of the
+ * program.  If the field is missing, the level is 1.
+ */
+#define PEER_LEVEL "rusd-level"
+
+/* The name of a field in the answer to a hello: the member can use a connection that is lent. */
+#define PEER_BORROWS "rusd-borrows"
+
+/* The gRPC code FAILED_PRECONDITION.  It is sent if peer_hello_refusal() has returned a reason. */
+#define PEER_CODE_OTHER 9
+
+#define PEER_PATH_CONTROL "/rusd.raft.v1.Link/Control"
+#define PEER_PATH_ENTRIES "/rusd.raft.v1.Link/Entries"
+#define PEER_PATH_SNAPSHOT "/rusd.raft.v1.Link/Snapshot"
+
+typedef struct PeerHelloText
+{
+	char texts[12][LINK_URLS_BYTES];
+	NetLinkField fields[12];
+} PeerHelloText;
+
+/*
+ * Makes a hello for the member with the id `to`.  If this member asks for the state of the other
+ * one, `base` says which part of that state this member already has.  Otherwise `base` is all 0.
+ */
+extern void peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls,
+							const TransferBase *base, uint64_t repair_index,
+							const HistoryIdentity *identity);
+extern Status peer_hello_read(const NetLinkField *fields, uint32_t count, PeerHello *hello);
+/* Returns the value of PEER_REQUEST_MAX in an answer, or 0 if it is missing. */
+extern uint32_t peer_answer_request_max(const NetLinkField *fields, uint32_t count);
+/* Can the other side use connections that this member lends it? */
+extern bool peer_answer_borrows(const NetLinkField *fields, uint32_t count);
+extern uint32_t peer_level_of(const NetLinkField *fields, uint32_t count);
+/* Returns false if the level is below the one that the cluster uses. */
+extern bool peer_level_suffices(uint32_t level);
+/*
+ * Returns the reason if the link must be refused.  For example, the version does not suit, the
+ * hello comes from another cluster, or it is meant for another member.  Otherwise returns NULL.
+ */
+extern const char *peer_hello_refusal(const PeerHello *hello);
+
+/* ---- accept.c: a connection that is lent ---- */
+/* The first bytes of a connection that is lent, and its address: little-endian, like all frames. */
+#define PEER_LOAN_MAGIC "LEND"
+typedef struct PeerLoan
+{
+	char magic[8]; /* PEER_LOAN_MAGIC, and zeros */
+	uint64_t cluster_id;
+	uint64_t from; /* the member that lends */
+	uint64_t to;
+} PeerLoan;
+
+StaticAssert(sizeof(PeerLoan) == 32, "the layout of the wire");
+
+/* The main function for LINK_LENT. */
+does_not_return extern void peer_lend_main(void);
+
+/* ---- original.c ---- */
+
+/* Is the data directory a copy of the one that original_is_this() has seen last?  False if nobody knows. */
+extern bool original_is_another(void);
+/* If this fails, a later copy is not noticed. */
+extern bool original_is_this(void);
+
+/* ---- witness.c ---- */
+/* The main function for LINK_WITNESS. */
+does_not_return extern void peer_witness_main(void);
+
+/* ---- borrow.c ---- */
+/*
+ * Offers the connection to the processes of this node that connect to the member that lends it.
+ * Moves the bytes between that member and the first process that comes.  Returns when one of them
+ * has ended.
+ */
+extern void peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name);
+/* Returns the listener for peer_borrow(), or -errno. */
+extern int peer_borrow_listen(uint64_t *name);
+/* ---- hello.c: members that are refused ---- */
+/* The gRPC codes that tell a member that it has no place in the cluster.  Its node then ends. */
+#define PEER_CODE_REMOVED 7      /* PERMISSION_DENIED */
+#define PEER_CODE_BOOTSTRAPPED 6 /* ALREADY_EXISTS */
+#define PEER_CODE_DOUBLE 10      /* ABORTED */
+#define PEER_CODE_CORRUPT 14     /* UNAVAILABLE: this member cannot be the source of a repair */
+#define PEER_CODE_UNKNOWN (-1)   /* this member cannot tell yet: look again later */
+/* DATA_LOSS: the members belong to different histories.  Both keep running. */
+#define PEER_CODE_HISTORY 15
+
+/*
+ * Returns the code with which the sender is refused, 0 if it has a place in the cluster, or
+ * PEER_CODE_UNKNOWN.
+ */
+extern int peer_standing(PageAccess *access, const PeerHello *hello);
+/*
+ * Returns the text that is sent with the code.  The refused member compares the text, because a
+ * proxy may send the same code for another reason.
+ */
+extern const char *peer_standing_text(int code);
+
+/*
+ * Returns PEER_CODE_DOUBLE if another node with the same member id is connected and alive, 0 if
+ * there is none, or PEER_CODE_UNKNOWN.  `came_ns` is the time when the hello was read, by the
+ * monotonic clock.
+ */
+extern int peer_find_double(const Shm *shm, const PeerHello *hello, uint64_t came_ns);
+
+/* ---- places.c: where a member may be ---- */
+/* The URLs come from three sources: the store, the member itself, and --initial-cluster. */
+#define PEER_PLACES_MAX (3 * CONFIG_URLS_MAX + 1)
+/* The text of the place that stands for a connection that the member lends. */
+#define PEER_LOAN_URL "lent"
+
+typedef struct PeerPlaces
+{
+	uint32_t count;
+	uint32_t stored_count; /* number of URLs from the store; they come first */
+	bool has_tls;          /* only URLs with TLS may be used */
+	bool has_loan;         /* the last place is PEER_LOAN_URL */
+	/*
+	 * When the member last connected to this one, by the wall clock.  It is 0 if there is no
+	 * connection.
+	 */
+	uint64_t came_ns;
+	ConfigUrl urls[PEER_PLACES_MAX];
+} PeerPlaces;
+
+extern void peer_places_find(PeerPlaces *places, PageAccess *access, uint64_t member_id);
+/* Writes to `urls` the URLs where other members can reach this one, separated by commas. */
+extern void peer_places_own(PageAccess *access, char urls[LINK_URLS_BYTES]);
+/*
+ * Returns how many connections that member lends, and that nobody uses yet.  If there is one, sets
+ * *name, which may be NULL, to its name.
+ */
+extern uint32_t peer_loans_of(const Shm *shm, uint64_t member_id, uint64_t *name);
+/*
+ * Returns the address of the unix socket for the connection with this name.  Returns NULL without
+ * memory.  Must be freed with resolve_free().
+ */
+extern struct addrinfo *peer_loan_address(uint64_t name);
+/* The same for any connection that the member lends.  Returns NULL if there is none. */
+extern struct addrinfo *peer_loan_find(const Shm *shm, uint64_t member_id);
+/* Does the process at the other end of this unix socket belong to the user of this one? */
+extern bool peer_is_own_user(int socket);
+
+/* ---- route.c: which address is tried next ---- */
+typedef struct PeerPast
+{
+	char url[CONFIG_URL_SIZE];
+	char told[256]; /* the last failure that was logged for this URL */
+	uint64_t told_ns;
+	/* How long this URL is left alone, because another member has answered there; 0: not at all. */
+	uint64_t pause_ns;
+	uint64_t paused_ns; /* when that pause began */
+} PeerPast;
+
+typedef struct PeerRoute
+{
+	PageAccess *access;
+	uint64_t to;
+	const char *link;      /* what the connection is for, in log messages */
+	uint64_t repair_index; /* for PeerHello */
+	/* The current round, in which each place is tried once. */
+	bool is_under_way;
+	PeerPlaces places;
+	uint32_t first; /* the index of the place that the round begins with */
+	uint32_t tried; /* number of places that were tried */
+	/* The current place. */
+	const ConfigUrl *url;
+	struct addrinfo *found;
+	const struct addrinfo *address; /* the current one of the addresses in `found` */
+	bool met_other;
+	bool borrows; /* the last link uses a connection that the member has lent */
+	char error[STREAM_ERROR_SIZE];
+	/* What the route remembers of earlier rounds. */
+	char good[CONFIG_URL_SIZE]; /* the URL of the last link */
+	PeerPast pasts[CONFIG_URLS_MAX];
+} PeerRoute;
+
+/* Initializes the route, which must be all 0 before. */
+extern void peer_route_to(PeerRoute *route, PageAccess *access, uint64_t to, const char *link);
+/* The next round tries only this URL, whatever else is known. */
+extern void peer_route_only(PeerRoute *route, const ConfigUrl *url);
+/*
+ * Returns the next address of the member, and sets route->url.  Returns NULL if all addresses were
+ * tried, or if the process has to stop.  After NULL, the next call begins a new round.  Blocks in
+ * the resolver.
+ */
+extern const struct addrinfo *peer_route_next(PeerRoute *route);
+/* Returns true if the current address is that of a connection that the member lends. */
+extern bool peer_route_has_loan(const PeerRoute *route);
+/*
+ * Reports that the current address does not work.  If `is_other` is true, another member has
+ * answered at this address.
+ */
+extern void peer_route_fails(PeerRoute *route, const char *why, bool is_other);
+/* The caller reports that the member has accepted a link at the current address. */
+extern void peer_route_leads(PeerRoute *route);
+
+/* ---- dial.c ---- */
+/*
+ * Connects to the next address that works.  The caller then opens a stream, and reports to the
+ * route as after peer_connect().  The results are those of peer_connect().
+ */
+extern Status peer_reach(PeerRoute *route, PeerWire *wire);
+/*
+ * Connects to the first address that works, and opens the stream.  The handlers get the answer.
+ * After that the caller must call peer_route_leads() or peer_route_fails().  If this member asks
+ * for the state of the other one, `base` says which part of that state this member already has.
+ * Otherwise `base` is all 0.
+ *
+ * Returns RUSD_IO if all addresses were tried.  The next call then begins a new round.  Returns
+ * RUSD_NOT_FOUND if no address is known.  After an error *wire is closed.
+ */
+extern Status peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
+						   const NetLinkHandlers *handlers, uint32_t message_max, PeerWire *wire);
+/*
+ * Call it when another member has connected to this one.  The links from this member to that member
+ * then end their pause, and connect at once.
+ */
+extern void peer_wake_links_to(Shm *shm, uint64_t member_id);
+/* Does this refusal of a dialled connection prove that the peer belongs to another history? */
+extern bool peer_history_differs(const PeerWire *wire, int grpc_code, const char *text);
+/* Returns a random time between ms / 2 and ms, so that not all processes connect at once. */
+extern uint32_t peer_jitter(uint32_t ms);
+
+/* ---- serve.c ---- */
+/*
+ * Sends the state of this member to the sender of the hello.  Returns when raft knows the outcome.
+ * The caller's handlers must set *received when the other side has everything, and *has_ended when
+ * the stream has ended.
+ */
+extern void peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received,
+					   const bool *has_ended);
+
+/* Sends a report to raft through the ring of this process. */
+extern void peer_report(const PeerFrame *report, Bytes body);
+
+#endif /* PEER_INT_H */

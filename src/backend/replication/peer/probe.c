@@ -1,0 +1,53 @@
+/*
+ * probe.c
+ *	  Sends probes (membership/probe.h) as HTTP requests.
+ *
+ * src/backend/replication/peer/probe.c
+ */
+#include "rusd.h"
+
+#include "network/tls/contexts.h"
+#include "replication/peer/probe.h"
+
+static Status
+take_report(void *report, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+{
+	if (probe_report_decode(answer->body, report))
+		return RUSD_OK;
+	snprintf(error, PEER_ASK_ERROR_SIZE, "malformed response to a probe");
+	return RUSD_IO;
+}
+
+Status
+probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, ProbeReport *report,
+		   char error[PEER_ASK_ERROR_SIZE])
+{
+	char value[PROBE_REQUEST_BYTES];
+	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
+	const PeerQuestion question = {
+		.path = PROBE_PATH, .headers = header, .body = "", .take = take_report, .taker = report};
+
+	if (request != NULL)
+	{
+		probe_request_encode(request, value);
+		snprintf(header, sizeof(header), PROBE_HEADER ": %s\r\n", value);
+	}
+	/* A member may probe for longer than its certificate is valid. */
+	if (config_url_has_tls(url))
+		(void) tls_contexts_look();
+	return peer_ask(url, tls_contexts_get(TLS_TO_PEERS), &question, timeout_ms, error);
+}
+
+Status
+probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, int timeout_ms,
+		  ProbeReport *report, char error[PEER_ASK_ERROR_SIZE])
+{
+	ConfigUrl url;
+
+	snprintf(error, PEER_ASK_ERROR_SIZE, "no valid peer URL");
+	for (uint32_t i = 0; i < count; i++)
+		if (config_urls(urls[i], &url, 1) == 1 &&
+			probe_send(&url, request, timeout_ms, report, error) == RUSD_OK)
+			return RUSD_OK;
+	return RUSD_IO;
+}

@@ -1,0 +1,711 @@
+/*
+ * sender.c
+ *	  Process peer, for a link that this member makes: sends the messages of raft.
+ *
+ * The process takes messages from the ring of the link and keeps those that depend on a flush.  It
+ * adds entries from the log, and sends the messages.  If a message cannot be sent it is lost, which
+ * raft allows.  After the connection is lost the process makes a new one.  Before that it pauses,
+ * and the pause grows with each failure and has a random part.
+ *
+ * src/backend/replication/peer/sender.c
+ */
+#include "rusd.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/assembly.h"
+#include "base/ipc/inject.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/link.h"
+#include "base/ipc/marks.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/slot.h"
+#include "base/port/largestatic.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "network/sandbox/confine.h"
+#include "network/tls/contexts.h"
+#include "peer_int.h"
+#include "replication/peer/peer.h"
+#include "storage/wal/recovery.h"
+
+/* The buffer for messages from raft keeps this many bytes of memory between two messages. */
+#define KEPT_BYTES (64 * 1024)
+/* While more bytes than this are unsent, the process takes no further message from raft. */
+#define UNSENT_MAX (4 * 1024 * 1024)
+#define RETRY_FIRST_MS 20
+#define RETRY_MAX_MS 1000
+/* If a connection has lasted this long, the pause after it is the shortest one, RETRY_FIRST_MS. */
+#define GOOD_NS (UINT64_C(200) * NS_PER_MS)
+#define URLS_POLL_MS 20
+/* The longest message that the other side may send.  It sends none, so a small limit suffices. */
+#define MESSAGE_MAX 4096
+/*
+ * If the reader of entries would have to skip more bytes than this, a new reader is made at the
+ * right place.
+ */
+#define WALK_MAX (1024 * 1024)
+#define ROOM_FIRST (64 * 1024)
+#define HELD_MAX 1024
+
+/*
+ * A message that waits until the log is flushed up to `depends_on`.  Such messages are few and
+ * small, because only answers and votes depend on a flush.
+ */
+typedef struct Held
+{
+	uint64_t depends_on;
+	uint32_t length;
+	uint8_t *bytes;
+} Held;
+
+/*
+ * The entries of an APPEND.  Each link has a reader of its own, because the next message usually
+ * begins where the last one ended.
+ */
+typedef struct Entries
+{
+	WalReader *reader; /* NULL: there is none */
+	bool has_record;   /* `record` was read, but is not used yet */
+	WalRecord record;
+	uint8_t *bytes; /* the entries of the current frame */
+	size_t length;
+	size_t capacity;
+	uint64_t failed_index; /* the last entry that was logged as unreadable */
+} Entries;
+
+typedef struct Sender
+{
+	uint64_t to;
+	LinkKind kind;
+	const char *name; /* of the link, in log messages */
+	PeerWire wire;
+	Entries entries;
+	Held held[HELD_MAX];
+	uint32_t held_count;
+	/* Held messages that do not depend on more than this are sent. */
+	uint64_t flushed;
+	PageAccess access;
+	PeerRoute route;
+	uint32_t level; /* RUSD_LEVEL of the other side's program */
+	bool is_open;   /* the other side has accepted the stream */
+	bool has_ended;
+	int end_code;     /* the gRPC code with which the stream has ended */
+	char reason[256]; /* the reason in words */
+	/* The gRPC code with which another member has refused this member for ever, or 0. */
+	int out_code;
+	uint32_t retry_ms;
+	Assembly assembly; /* the message from raft that is being put together */
+	AssemblyMemory memory;
+} Sender;
+
+/* ---- the entries of an APPEND ---------------------------------------------------------------- */
+
+/*
+ * raft may replace entries at the end of the log.  An APPEND therefore names a position of the log,
+ * and the entries that are valid there are read, from the WAL buffers or from segments.  raft does
+ * not wait for this reader, and may overwrite the buffers while the reader copies from them.  So
+ * entries from the buffers count only if they are still intact after the copy [peer-2].
+ */
+
+static void
+drop_reader(Entries *entries)
+{
+	if (entries->reader != NULL)
+		wal_reader_destroy(entries->reader);
+	entries->reader = NULL;
+	entries->has_record = false;
+}
+
+static Status
+begin_at(Entries *entries, uint64_t position)
+{
+	drop_reader(entries);
+	return wal_reader_create(my_shm, my_fs, position, &entries->reader);
+}
+
+/*
+ * Reads up to the entry with this index.  Returns RUSD_END or RUSD_NOT_FOUND if the reader cannot
+ * reach the entry from its present place.
+ */
+static Status
+walk_to(Entries *entries, uint64_t index, uint64_t limit)
+{
+	while (!entries->has_record || entries->record.header.index < index)
+	{
+		Status status = RUSD_OK;
+
+		/* raft may have overwritten the batch in which the reader has stopped. */
+		if (!wal_reader_can_go_on(entries->reader))
+			status = begin_at(entries, wal_reader_position(entries->reader));
+		if (status == RUSD_OK)
+			status = wal_reader_next(entries->reader, limit, &entries->record);
+		/* If raft has overwritten the record, even its length may be wrong. */
+		if (status == RUSD_OK && !wal_reader_is_intact(entries->reader))
+			status = RUSD_AGAIN;
+		entries->has_record = status == RUSD_OK;
+		if (status != RUSD_OK)
+			return status;
+	}
+	return entries->record.header.index == index ? RUSD_OK : RUSD_NOT_FOUND;
+}
+
+static Status
+sender_find_first(Entries *entries, const RaftMessage *message, uint64_t index)
+{
+	uint64_t position = message->log_begin;
+	Status status = RUSD_NOT_FOUND;
+
+	if (entries->reader != NULL &&
+		(position == 0 || wal_reader_position(entries->reader) + WALK_MAX >= position))
+		status = walk_to(entries, index, message->log_end);
+	if (status == RUSD_OK)
+		return status;
+	if (position != 0)
+	{
+		status = begin_at(entries, position);
+		if (status == RUSD_OK)
+			status = walk_to(entries, index, message->log_end);
+		/* The position may be the end of a removed segment, while the next one has the entry. */
+		if (status != RUSD_NOT_FOUND)
+			return status;
+	}
+	status = wal_find_index(my_shm, my_fs, index, &position);
+	if (status == RUSD_OK)
+		status = begin_at(entries, position);
+	return status == RUSD_OK ? walk_to(entries, index, message->log_end) : status;
+}
+
+/* Appends the current record to the frame. */
+static Status
+copy_record(Entries *entries)
+{
+	const WalRecord *record = &entries->record;
+	size_t size = wal_record_bytes(record->header.length);
+	size_t capacity = Max(entries->capacity, (size_t) ROOM_FIRST);
+	uint8_t *at;
+
+	while (capacity < entries->length + size)
+		capacity *= 2;
+	if (capacity > entries->capacity)
+	{
+		at = realloc(entries->bytes, capacity);
+		if (at == NULL)
+			return RUSD_NO_MEMORY;
+		entries->bytes = at;
+		entries->capacity = capacity;
+	}
+	INJECT("peer-copies-entry");
+	at = entries->bytes + entries->length;
+	memset(at + size - 8, 0, 8);
+	memcpy(at, &record->header, sizeof(record->header));
+	memcpy(at + sizeof(record->header), record->payload, record->header.length);
+	if (!wal_reader_is_intact(entries->reader))
+		return RUSD_AGAIN;
+	entries->length += size;
+	return RUSD_OK;
+}
+
+static uint64_t
+term_of(const RaftMessage *message, uint64_t index)
+{
+	uint64_t term = message->log_term;
+
+	for (uint32_t i = 0; i < message->run_count && message->runs[i].first_index <= index; i++)
+		term = message->runs[i].term;
+	return term;
+}
+
+/* Collects as many entries as fit into a frame.  Sets *next to the first entry that did not fit. */
+static Status
+sender_gather(Entries *entries, const RaftMessage *message, uint64_t index, uint64_t *next)
+{
+	entries->length = 0;
+	for (*next = index; *next <= message->last_index; (*next)++)
+	{
+		Status status = walk_to(entries, *next, message->log_end);
+
+		if (status == RUSD_OK && entries->record.header.term != term_of(message, *next))
+			status = RUSD_NOT_FOUND;
+		if (status == RUSD_OK && entries->length > 0 &&
+			entries->length + wal_record_bytes(entries->record.header.length) > PEER_ENTRIES_MAX)
+			break;
+		if (status == RUSD_OK)
+			status = copy_record(entries);
+		if (status != RUSD_OK)
+			return status;
+	}
+	return RUSD_OK;
+}
+
+/* Sends the part of the message that has the entries from `index` to `last`. */
+static void
+put_part(const Entries *entries, const RaftMessage *message, uint64_t index, uint64_t last,
+		 NetLink *link)
+{
+	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
+	PeerMessage part = {.kind = PEER_RAFT, .raft = *message};
+	Bytes parts[2] = {{head, 0}, {entries->bytes, entries->length}};
+
+	part.raft.index = index - 1;
+	part.raft.log_term = term_of(message, index - 1);
+	part.raft.last_index = last;
+	part.raft.run_count = 0;
+	for (uint32_t i = 0; i < message->run_count; i++)
+	{
+		const RaftRun *run = &message->runs[i];
+		bool ends_before = i + 1 < message->run_count && message->runs[i + 1].first_index <= index;
+
+		if (!ends_before && run->first_index <= last)
+			part.raft.runs[part.raft.run_count++] =
+				(RaftRun){Max(run->first_index, index), run->term};
+	}
+	parts[0].length = peer_frame_encode(&part, (uint32_t) entries->length, head);
+	peer_frame_seal(head, (uint32_t) parts[0].length, parts[1]);
+	(void) net_link_put(link, parts, 2);
+}
+
+/*
+ * Sends the entries of an APPEND from *index on, in as many frames as they need, and advances
+ * *index.  If message->may_be_cut is true, sends only one frame.
+ */
+static Status
+send_frames(Entries *entries, const RaftMessage *message, uint64_t *index, NetLink *link)
+{
+	Status status = sender_find_first(entries, message, *index);
+
+	while (status == RUSD_OK && *index <= message->last_index)
+	{
+		uint64_t next;
+
+		status = sender_gather(entries, message, *index, &next);
+		if (status != RUSD_OK)
+			break;
+		put_part(entries, message, *index, next - 1, link);
+		*index = next;
+		if (message->may_be_cut)
+			break;
+	}
+	return status;
+}
+
+/*
+ * A batch may leave the WAL buffers while this process reads it, because the faster members have
+ * committed it.  From then on it is read from its segment, so no batch causes a second repetition.
+ * If an entry cannot be read at all, the rest of the message is lost.  The WAL reader has then
+ * reported the failure to the walwriter [wal-11].
+ */
+static void
+send_entries(Entries *entries, const RaftMessage *message, NetLink *link)
+{
+	uint64_t index = message->index + 1;
+	Status status;
+
+	while ((status = send_frames(entries, message, &index, link)) == RUSD_AGAIN)
+		drop_reader(entries);
+	if (status == RUSD_OK)
+		return;
+	/* A compacted entry is no fault: raft sends a snapshot instead. */
+	if (index > atomic_load(&my_shm->segments->compacted) && index != entries->failed_index)
+		log_warn("could not read entries for a peer from the WAL",
+				 LOG_ID("remote-peer-id", message->to), LOG_UNSIGNED("index", index),
+				 LOG_TEXT("error", status_text(status)));
+	entries->failed_index = index;
+	drop_reader(entries);
+}
+
+/* ---- messages from raft ---------------------------------------------------------------------- */
+
+/*
+ * Returns the length of the next message, or 0 if there is none.  The message is in
+ * sender->assembly until the next call.
+ */
+static uint32_t
+next_message(Sender *sender)
+{
+	Assembly *assembly = &sender->assembly;
+	LinkPiece piece;
+	uint8_t *place;
+
+	if (assembly_is_whole(assembly))
+		assembly_clear(assembly, &sender->memory);
+	while (link_peek(my_shm, my_slot, &piece) == RUSD_OK)
+	{
+		Check(assembly_place(assembly, &sender->memory, piece.total_length, piece.offset, &place) ==
+			  RUSD_OK);
+		link_accept(my_shm, my_slot, &piece, place);
+		assembly_add(assembly, piece.length);
+		if (assembly_is_whole(assembly))
+			return assembly->total;
+	}
+	return 0;
+}
+
+/* Drops the messages that raft has put into the ring, because there is no connection. */
+static void
+drop_messages(Sender *sender)
+{
+	while (next_message(sender) > 0)
+		count_peer(my_area, PEER_SENT_FAILURES, 1);
+}
+
+static void
+send_message(Sender *sender, const uint8_t *bytes, uint32_t length)
+{
+	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
+	PeerMessage message;
+	Bytes parts[2];
+
+	Check(peer_frame_decode(bytes, length, &message) == RUSD_OK);
+	if (message.kind == PEER_RAFT && message.raft.kind == MESSAGE_APPEND &&
+		message.raft.last_index > message.raft.index)
+	{
+		send_entries(&sender->entries, &message.raft, sender->wire.link);
+		return;
+	}
+	parts[1] = message.payload;
+	parts[0] = (Bytes){head, length - parts[1].length};
+	memcpy(head, bytes, parts[0].length);
+	peer_frame_seal(head, (uint32_t) parts[0].length, parts[1]);
+	(void) net_link_put(sender->wire.link, parts, 2);
+}
+
+static void
+remove_held(Sender *sender, uint32_t i)
+{
+	free(sender->held[i].bytes);
+	sender->held_count--;
+	memmove(&sender->held[i], &sender->held[i + 1], (sender->held_count - i) * sizeof(Held));
+}
+
+static void
+hold_message(Sender *sender, uint64_t depends_on, uint32_t length)
+{
+	uint8_t *copy = malloc(length);
+
+	if (copy == NULL)
+		return;
+	memcpy(copy, sender->assembly.bytes, length);
+	/*
+	 * The disk does not respond.  It does no harm to lose the oldest message, because raft asks
+	 * again for a lost answer.
+	 */
+	if (sender->held_count == HELD_MAX)
+		remove_held(sender, 0);
+	sender->held[sender->held_count++] = (Held){depends_on, length, copy};
+}
+
+/*
+ * Sends the messages that raft has put into the ring, and those for which the log is flushed now.
+ */
+static void
+take_messages(Sender *sender)
+{
+	const ShmPositions *positions = my_shm->positions;
+	uint32_t length;
+
+	while (net_link_unsent(sender->wire.link) < UNSENT_MAX && (length = next_message(sender)) > 0)
+	{
+		const PeerFrame *frame = (const PeerFrame *) (const void *) sender->assembly.bytes;
+
+		if (frame->depends_on > atomic_load_explicit(&positions->flushed, memory_order_acquire))
+			hold_message(sender, frame->depends_on, length);
+		else
+			send_message(sender, sender->assembly.bytes, length);
+	}
+	sender->flushed = atomic_load_explicit(&positions->flushed, memory_order_acquire);
+	for (uint32_t i = 0; i < sender->held_count;)
+	{
+		if (sender->held[i].depends_on > sender->flushed)
+		{
+			i++;
+			continue;
+		}
+		send_message(sender, sender->held[i].bytes, sender->held[i].length);
+		remove_held(sender, i);
+	}
+}
+
+/*
+ * Asks walwriter to wake this process after the next flush, if messages wait for one.  Returns true
+ * if the log was flushed since take_messages() has looked.  Then nobody would wake this process for
+ * that flush, so it must not sleep.
+ */
+static bool
+wait_for_flush(Sender *sender)
+{
+	if (!sender->is_open || sender->held_count == 0)
+		return false;
+	marks_set(my_shm->flush_marks, my_slot);
+	return atomic_load_explicit(&my_shm->positions->flushed, memory_order_seq_cst) !=
+		   sender->flushed;
+}
+
+/* ---- the connection -------------------------------------------------------------------------- */
+
+static void
+peer_sender_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
+{
+	Sender *sender = arg;
+	PeerFrame report = {.kind = LINK_REPORT_UP,
+						.length = sizeof(report),
+						.from = sender->to,
+						.flags = FRAME_REJECT};
+	uint32_t level = peer_level_of(fields, count);
+	bool may_lend;
+
+	(void) path;
+	if (!peer_level_suffices(level))
+	{
+		/* The other program would stop at the first entry that it does not know. */
+		log_warn("a member runs a version of rusd that is too old for this cluster: upgrade rusd "
+				 "on that member",
+				 LOG_ID("remote-peer-id", sender->to), LOG_UNSIGNED("remote-peer-level", level));
+		sender->wire.is_lost = true;
+		return;
+	}
+	sender->is_open = true;
+	peer_route_leads(&sender->route);
+	atomic_store_explicit(&my_area->link_request_max, peer_answer_request_max(fields, count),
+						  memory_order_relaxed);
+	sender->level = level;
+	atomic_store_explicit(&my_area->link_level, level, memory_order_relaxed);
+	/*
+	 * If others must use TLS to connect to this member, a connection without TLS that it lends
+	 * would be a way around that.
+	 */
+	may_lend = peer_answer_borrows(fields, count) && !peer_route_has_loan(&sender->route) &&
+			   (sender->wire.stream.has_tls || tls_contexts_get(TLS_PEERS) == NULL);
+	snprintf(my_area->link_urls, sizeof(my_area->link_urls), "%s",
+			 may_lend ? sender->route.url->text : "");
+	atomic_store_explicit(&my_area->link_up_ns, clock_os.monotonic_ns(&clock_os),
+						  memory_order_relaxed);
+	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_release);
+	(void) condition_clear(my_area, CONDITION_HISTORY_MISMATCH);
+	peer_report(&report, (Bytes){NULL, 0});
+	/* Wakes the postmaster: it may have to lend a connection to the other member. */
+	(void) kill(getppid(), SIGURG);
+	/* Scripts of containers start a member, and wait for this text of etcd's. */
+	log_info("established TCP streaming connection with remote peer",
+			 LOG_ID("remote-peer-id", sender->to), LOG_TEXT("link", sender->name));
+}
+
+/*
+ * The other side must not send a message over this stream.  If it does, the connection is closed.
+ */
+static void
+peer_sender_on_message(void *arg, const uint8_t *data, size_t length)
+{
+	(void) data;
+	(void) length;
+	((Sender *) arg)->wire.is_lost = true;
+}
+
+static void
+peer_sender_on_end(void *arg, int grpc_code, const char *text)
+{
+	Sender *sender = arg;
+
+	sender->has_ended = true;
+	sender->end_code = grpc_code;
+	snprintf(sender->reason, sizeof(sender->reason), "%s", text);
+	if (peer_history_differs(&sender->wire, grpc_code, text))
+		condition_report(my_area, CONDITION_HISTORY_MISMATCH, sender->to,
+						 clock_os.monotonic_ns(&clock_os));
+	if (grpc_code != PEER_CODE_REMOVED && grpc_code != PEER_CODE_BOOTSTRAPPED &&
+		grpc_code != PEER_CODE_DOUBLE)
+		return;
+	/* A proxy between the members may refuse with the same code, but not with this text. */
+	if (strcmp(text, peer_standing_text(grpc_code)) != 0)
+		return;
+	/*
+	 * Another member may wrongly believe that this member has lost its data.  That happens if the
+	 * other member reads the first hello of this member only after this member was announced in the
+	 * cluster (consensus/announce.c).  But a member that has received entries of a leader has not
+	 * lost its data, because a member without its data is refused, and receives no entries.
+	 */
+	if (grpc_code == PEER_CODE_BOOTSTRAPPED && identity_log_term(my_shm) > BOOTSTRAP_TERM)
+		return;
+	sender->out_code = grpc_code;
+}
+
+/* Ends the node if another member has refused this one for ever. */
+static void
+end_if_out(const Sender *sender)
+{
+	if (sender->out_code == PEER_CODE_REMOVED)
+		_exit(EXIT_REMOVED);
+	if (sender->out_code == PEER_CODE_DOUBLE)
+		log_stop("another node already runs as this member: the data directory here is a copy; "
+				 "delete it, or stop the other node and copy again",
+				 LOG_ID("local-member-id", my_shm->recovered->member_id),
+				 LOG_ID("remote-peer-id", sender->to));
+	if (sender->out_code == PEER_CODE_BOOTSTRAPPED)
+		log_stop("this member has already been bootstrapped, but its data is missing: restore the "
+				 "data directory, or remove the member and add it again",
+				 LOG_ID("local-member-id", my_shm->recovered->member_id),
+				 LOG_ID("remote-peer-id", sender->to));
+}
+
+static uint32_t
+count_from(const Sender *sender)
+{
+	return link_count_from(my_shm, sender->to) + peer_loans_of(my_shm, sender->to, NULL);
+}
+
+/*
+ * Waits for `ms` milliseconds, and drops raft's messages meanwhile.  Returns early if the other
+ * member connects to this one, or lends it a connection.
+ */
+static void
+pause_for(Sender *sender, uint32_t ms)
+{
+	uint32_t came = count_from(sender);
+	uint64_t end = clock_os.monotonic_ns(&clock_os) + peer_jitter(ms) * NS_PER_MS;
+
+	for (;;)
+	{
+		uint64_t now = clock_os.monotonic_ns(&clock_os);
+
+		latch_reset(my_latch);
+		drop_messages(sender);
+		if (now >= end || stop_requested || count_from(sender) > came)
+			return;
+		(void) latch_wait(my_latch, (int) ((end - now) / NS_PER_MS) + 1, WAIT_EVENT_PEER_PAUSE);
+	}
+}
+
+/* Each pause is twice as long as the one before. */
+static void
+back_off(Sender *sender)
+{
+	pause_for(sender, sender->retry_ms);
+	sender->retry_ms = Min(sender->retry_ms * 2, RETRY_MAX_MS);
+}
+
+static void
+run_link(Sender *sender)
+{
+	PeerWire *wire = &sender->wire;
+
+	wire->heard_ns = clock_os.monotonic_ns(&clock_os);
+	while (!wire->is_lost && !sender->has_ended && !stop_requested)
+	{
+		uint64_t now = clock_os.monotonic_ns(&clock_os);
+		bool is_blocked;
+
+		if (sender->is_open)
+			take_messages(sender);
+		else
+			drop_messages(sender);
+		is_blocked = peer_wire_flush(wire);
+		if (wire->is_lost || peer_wire_is_silent(wire, now) ||
+			(sender->is_open && !peer_level_suffices(sender->level)))
+			break;
+		if (wire->round_trip_ns > 0 && sender->kind == LINK_CONTROL)
+			observe_peer(my_area, ROUND_TRIP, wire->round_trip_ns);
+		wire->round_trip_ns = 0;
+		if (unlikely(now >= wire->renew_ns) && !is_blocked && sender->is_open)
+		{
+			log_info("reconnecting to a member because a certificate expires soon",
+					 LOG_ID("remote-peer-id", sender->to), LOG_TEXT("link", sender->name));
+			stream_shutdown(&wire->stream);
+			return;
+		}
+		peer_wire_wait(wire, is_blocked, wait_for_flush(sender) ? 0 : PEER_WIRE_SLEEP_MS,
+					   WAIT_EVENT_PEER_SEND);
+	}
+	/*
+	 * Clear link_is_up before any pause, because other processes trust the data of the link while
+	 * it is set.
+	 */
+	atomic_store_explicit(&my_area->link_is_up, 0, memory_order_release);
+	if (stop_requested)
+	{
+		/* raft's last message may tell the other member that it was removed (CLUSTER-34). */
+		if (sender->is_open && !wire->is_lost)
+		{
+			take_messages(sender);
+			(void) peer_wire_flush(wire);
+		}
+		return;
+	}
+	if (!sender->is_open)
+	{
+		peer_route_fails(&sender->route,
+						 sender->has_ended ? sender->reason : "closed before it was accepted",
+						 sender->has_ended && sender->end_code == PEER_CODE_OTHER);
+		return;
+	}
+	count_peer(my_area, PEER_DISCONNECTED, sender->kind == LINK_CONTROL);
+	log_warn("lost the connection to a member", LOG_ID("remote-peer-id", sender->to),
+			 LOG_TEXT("link", sender->name),
+			 LOG_TEXT("error", sender->has_ended ? sender->reason : "closed, or no response"));
+	peer_wire_close(wire);
+	if (clock_os.monotonic_ns(&clock_os) -
+			atomic_load_explicit(&my_area->link_up_ns, memory_order_relaxed) >=
+		GOOD_NS)
+		sender->retry_ms = RETRY_FIRST_MS;
+	back_off(sender);
+}
+
+does_not_return void
+peer_send_main(void)
+{
+	Sender *sender = LARGE_STATIC(Sender);
+	const SlotHead *head = &my_shm->heads[my_slot];
+	const TransferBase nothing = {0};
+	const NetLinkHandlers handlers = {.arg = sender,
+									  .on_open = peer_sender_on_open,
+									  .on_message = peer_sender_on_message,
+									  .on_end = peer_sender_on_end};
+
+	sender->kind = (LinkKind) atomic_load_explicit(&head->link, memory_order_relaxed);
+	if (sender->kind == LINK_LENT)
+		peer_lend_main();
+	if (sender->kind == LINK_WITNESS || sender->kind == LINK_FENCE)
+		peer_witness_main();
+	sender->name = sender->kind == LINK_CONTROL ? "control" : "entries";
+	sender->to = atomic_load_explicit(&head->member_id, memory_order_relaxed);
+	sender->wire.socket = -1;
+	sender->retry_ms = RETRY_FIRST_MS;
+	atomic_store_explicit(&my_area->counted_member, sender->to, memory_order_relaxed);
+	if (shm_restrict_sender(my_shm, my_slot) != RUSD_OK)
+		_exit(1);
+	confine(CONFINE_PEER_OUTGOING);
+	sender->access =
+		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
+	peer_route_to(&sender->route, &sender->access, sender->to, sender->name);
+	/*
+	 * The memory for long messages needs no limit here, because there is only one message at a
+	 * time, and raft limits its length.
+	 */
+	sender->memory = (AssemblyMemory){.limit = UINT32_MAX, .kept = KEPT_BYTES};
+	process_title("peer %s to %" PRIx64, sender->name, sender->to);
+	snprintf(my_area->what, sizeof(my_area->what), "%s to %" PRIx64, sender->name, sender->to);
+	while (!stop_requested)
+	{
+		Status status;
+
+		sender->is_open = sender->has_ended = false;
+		status = peer_connect(&sender->route,
+							  sender->kind == LINK_CONTROL ? PEER_PATH_CONTROL : PEER_PATH_ENTRIES,
+							  &nothing, &handlers, MESSAGE_MAX, &sender->wire);
+		if (status == RUSD_OK)
+			run_link(sender);
+		else if (status == RUSD_NOT_FOUND)
+			pause_for(sender, URLS_POLL_MS);
+		else
+			back_off(sender);
+		atomic_store_explicit(&my_area->link_is_up, 0, memory_order_release);
+		peer_wire_close(&sender->wire);
+		end_if_out(sender);
+		while (sender->held_count > 0)
+			remove_held(sender, sender->held_count - 1);
+		drop_messages(sender);
+	}
+	_exit(0);
+}

@@ -1,0 +1,459 @@
+/*
+ * leader.c
+ *	  What a leader learns from the answers of the other members and from time, and how it hands
+ *	  leadership over.
+ *
+ * src/backend/replication/raft/leader.c
+ */
+#include "rusd.h"
+
+#include "raft_int.h"
+
+/* After this many ticks without an answer, a message or its answer counts as lost. */
+#define LOST_TICKS 3
+/* A member that runs has answered within this many ticks. */
+#define ANSWER_TICKS 2
+/*
+ * If a target is silent for this many ticks, or does not take over within them although its log is
+ * complete, the leader tries another one.
+ */
+#define TARGET_TICKS 3
+
+/* ==== handing leadership over ==== */
+
+/*
+ * Raft 3.10.  The target begins an election as soon as its log is complete and the leader has told
+ * it to.  If the leader itself has chosen the target, and that one does not take over, the leader
+ * tries the next one.  A member that has just stopped is the usual reason: its log may still be the
+ * longest.  A member that answers, and only needs time to complete its log, is given that time.
+ */
+
+void
+raft_note_gone(Raft *raft, uint64_t gone)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		raft->progress[i].is_gone = (gone >> i & 1) != 0;
+}
+
+static bool
+could_lead(const Raft *raft, const RaftProgress *progress)
+{
+	uint32_t place = (uint32_t) (progress - raft->progress);
+
+	return raft_is_voter(raft, place) && !raft_is_witness(raft, place) &&
+		   progress->id != raft->member_id && !progress->is_ill && !progress->has_lost_log &&
+		   progress->silent_ticks < raft->options.election_ticks;
+}
+
+static bool
+is_better_target(const RaftProgress *progress, const RaftProgress *than)
+{
+	bool answers = progress->silent_ticks < ANSWER_TICKS;
+
+	if (progress->is_gone != than->is_gone)
+		return than->is_gone;
+	if (answers != (than->silent_ticks < ANSWER_TICKS))
+		return answers;
+	return progress->match > than->match;
+}
+
+/* Returns the best member that was not a target yet, or NULL. */
+static RaftProgress *
+choose_target(Raft *raft)
+{
+	RaftProgress *best = NULL;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		RaftProgress *progress = &raft->progress[i];
+
+		/* A member that has acknowledged nothing in this term is perhaps not running. */
+		if (could_lead(raft, progress) && progress->match > 0 && !progress->was_target &&
+			(best == NULL || is_better_target(progress, best)))
+			best = progress;
+	}
+	return best;
+}
+
+static void
+forget_targets(Raft *raft)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		raft->progress[i].was_target = false;
+}
+
+/* The target was chosen, or has acknowledged entries.  Tells it to begin, if it has all. */
+static void
+go_on_with_transfer(Raft *raft, const RaftProgress *target, RaftUpdate *update)
+{
+	raft->target_ticks = 0;
+	if (target->match == raft->last_index)
+		raft_message(raft, update, MESSAGE_TIMEOUT_NOW, target->id);
+}
+
+static void
+hand_to(Raft *raft, RaftProgress *target, RaftUpdate *update)
+{
+	target->was_target = true;
+	raft->transfer_to = target->id;
+	go_on_with_transfer(raft, target, update);
+}
+
+Status
+raft_transfer(Raft *raft, uint64_t member, RaftUpdate *update)
+{
+	RaftProgress *target;
+
+	if (raft->role != ROLE_LEADER)
+		return RUSD_NO_LEADER;
+	if (member == 0 && raft->transfer_to != 0)
+	{
+		raft->transfer_is_free = true;
+		return RUSD_OK;
+	}
+	forget_targets(raft);
+	target = member == 0 ? choose_target(raft) : raft_progress_of(raft, member);
+	if (target == NULL || !could_lead(raft, target))
+		return RUSD_NOT_FOUND;
+	if (raft->transfer_to == target->id)
+		return RUSD_OK;
+	raft->transfer_is_free = member == 0;
+	raft->transfer_ticks = 0;
+	hand_to(raft, target, update);
+	return RUSD_OK;
+}
+
+static void
+transfer_tick(Raft *raft, RaftUpdate *update)
+{
+	const RaftProgress *target = raft_progress_of(raft, raft->transfer_to);
+	RaftProgress *next;
+	bool is_catching_up;
+
+	if (raft->transfer_to == 0)
+		return;
+	if (++raft->transfer_ticks >= raft->options.election_ticks)
+	{
+		raft->transfer_to = 0;
+		return;
+	}
+	raft->target_ticks++;
+	is_catching_up = target->match < raft->last_index && target->silent_ticks < TARGET_TICKS &&
+					 could_lead(raft, target);
+	if (!raft->transfer_is_free ||
+		(!target->is_gone && (raft->target_ticks < TARGET_TICKS || is_catching_up)))
+		return;
+	next = choose_target(raft);
+	if (next == NULL)
+	{
+		/* All were tried.  By now one of the first may be able to take over. */
+		forget_targets(raft);
+		next = choose_target(raft);
+	}
+	if (next != NULL)
+		hand_to(raft, next, update);
+}
+
+/* ==== answers ==== */
+
+/*
+ * The member may have died, and an offer to a dead member would be lost.  So the next offer waits
+ * for the answer to a heartbeat that is sent after this.
+ */
+static void
+offer_again(const Raft *raft, RaftProgress *progress)
+{
+	progress->state = PROGRESS_PROBE;
+	progress->waits = false;
+	progress->waited_ticks = 0;
+	progress->next = progress->match + 1;
+	progress->offer_round = raft->round + 1;
+}
+
+static RaftProgress *
+heard_from(Raft *raft, const RaftMessage *message)
+{
+	RaftProgress *progress = raft_progress_of(raft, message->from);
+
+	if (raft->role != ROLE_LEADER || progress == NULL || progress->has_lost_log ||
+		progress->id == raft->witness.id)
+		return NULL;
+	/* The link was down, or the member was started again.  It may not know of the offer. */
+	if (progress->state == PROGRESS_SNAPSHOT && progress->silent_ticks >= LOST_TICKS)
+		offer_again(raft, progress);
+	progress->silent_ticks = 0;
+	progress->is_ill = message->is_ill;
+	progress->acked_round = Max(progress->acked_round, message->round);
+	return progress;
+}
+
+/*
+ * Returns true if the member has lost entries that it had acknowledged.  Its disk may have been
+ * replaced, or set back to an older copy.  Raft 3.8 assumes that this never happens.
+ *
+ * An answer proves the loss only if its round of heartbeats began after the acknowledgement.  The
+ * member may have answered an earlier round before the entries arrived.
+ *
+ * The member gets a vote floor, and its entries again.  If it may run a version without vote floors,
+ * this leader ignores it instead.  The next leader does not know of the loss, and accepts it.
+ */
+static bool
+has_lost_log(Raft *raft, RaftProgress *progress, const RaftMessage *message, uint64_t missing,
+			 RaftUpdate *update)
+{
+	if (missing > progress->match || message->round < progress->match_round)
+		return false;
+	progress->has_lost_log = true;
+	progress->match = 0;
+	progress->acked_round = 0;
+	update->member_lost_log = progress->id;
+	if (raft->repairs_logs)
+		raft_floor_impose(raft, progress);
+	return true;
+}
+
+void
+raft_repair_logs(Raft *raft)
+{
+	raft->repairs_logs = true;
+	for (uint32_t i = 0; raft->role == ROLE_LEADER && i < raft->configuration.member_count; i++)
+		if (raft->progress[i].has_lost_log)
+			raft_floor_impose(raft, &raft->progress[i]);
+}
+
+static void
+step_back(Raft *raft, RaftProgress *progress, const RaftMessage *message)
+{
+	uint64_t last = raft_index_of_term(raft, message->index, message->log_term);
+	uint64_t term;
+
+	/*
+	 * Ignore an old answer.  Either the entries were acknowledged since then, or the answer belongs
+	 * to an older probe.
+	 */
+	if (message->refused_at <= progress->match || progress->state == PROGRESS_SNAPSHOT ||
+		(progress->state == PROGRESS_PROBE && message->refused_at != progress->next - 1))
+		return;
+	progress->state = PROGRESS_PROBE;
+	/*
+	 * `last` is the last entry that both logs may share.  If this log does not have that entry any
+	 * more, `last` is first_index - 1.  If the term of that index is too high, the member would
+	 * refuse every probe with it.  So `last` is lowered by one.  The leader does not have the entry
+	 * after `last` any more, and offers its state instead.
+	 */
+	last = Min(last, message->index);
+	if (raft_term_at(raft, last, &term) && term > message->log_term)
+		last--;
+	progress->next = Max(last, progress->match) + 1;
+	progress->waits = false;
+}
+
+static void
+move_on(Raft *raft, RaftProgress *progress, uint64_t match, RaftUpdate *update)
+{
+	bool news = match > progress->match;
+	/* The commit may put other members into use.  Then `progress` belongs to another member. */
+	uint64_t member = progress->id;
+	uint64_t acked_end;
+
+	if (news)
+	{
+		progress->match = match;
+		progress->match_round = raft->round + 1;
+	}
+	progress->waited_ticks = 0;
+	/*
+	 * While the leader waits for an answer, progress->next is the first entry in its message.  If
+	 * that entry is acknowledged, the answer has come.
+	 */
+	if (progress->match >= progress->next)
+		progress->waits = false;
+	progress->next = Max(progress->next, progress->match + 1);
+	if (progress->state == PROGRESS_SNAPSHOT && progress->match + 1 < raft->first_index)
+		return;
+	if (progress->state != PROGRESS_REPLICATE && (news || match == progress->match))
+	{
+		progress->state = PROGRESS_REPLICATE;
+		progress->next = progress->match + 1;
+		progress->sent_end = 0;
+		progress->acked_end = 0;
+		progress->waits = false;
+	}
+	acked_end = raft_end_at(raft, progress->match);
+	if (acked_end > 0)
+		progress->acked_end = acked_end;
+	progress->sent_end = Max(progress->sent_end, progress->acked_end);
+	/*
+	 * If the member has acknowledged all entries that were sent, acked_end is equal to sent_end.
+	 * The value that was computed above may be too low, because the core does not remember all
+	 * batches.
+	 */
+	if (progress->match + 1 == progress->next)
+		progress->acked_end = progress->sent_end;
+	if (!news)
+		return;
+	raft_count_commit(raft, update);
+	if (raft->role == ROLE_LEADER && raft->transfer_to == member)
+		go_on_with_transfer(raft, raft_progress_of(raft, member), update);
+}
+
+void
+raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *update)
+{
+	RaftProgress *progress = heard_from(raft, message);
+
+	if (progress == NULL || message->index > raft->last_index)
+		return;
+	if (!message->reject)
+	{
+		move_on(raft, progress, message->index, update);
+		if (unlikely(raft->witness.is_returning))
+			raft_go_back_to_members(raft, update);
+	}
+	else if (has_lost_log(raft, progress, message, message->refused_at, update))
+		return;
+	else
+		step_back(raft, progress, message);
+	if (raft->role == ROLE_LEADER)
+		raft_confirm_reads(raft, update);
+}
+
+void
+raft_receive_heartbeat_answer(Raft *raft, const RaftMessage *message, RaftUpdate *update)
+{
+	RaftProgress *progress = heard_from(raft, message);
+
+	if (progress == NULL)
+		return;
+	progress->floor_id = message->read_id;
+	if (has_lost_log(raft, progress, message, message->index + 1, update))
+		return;
+	/*
+	 * A message or its answer was lost, or the member's disk is slow.  The member has the entries
+	 * up to message->index, so ask for an acknowledgement instead of sending them again.
+	 */
+	if (progress->waited_ticks >= LOST_TICKS && progress->state != PROGRESS_SNAPSHOT &&
+		(progress->waits || progress->match + 1 < progress->next))
+	{
+		progress->state = PROGRESS_PROBE;
+		progress->next = Min(progress->next, Max(progress->match, message->index) + 1);
+		progress->waits = false;
+	}
+	raft_confirm_reads(raft, update);
+}
+
+void
+raft_snapshot_sent(Raft *raft, const RaftEvent *event)
+{
+	RaftProgress *progress = raft_progress_of(raft, event->member);
+
+	if (raft->role != ROLE_LEADER || progress == NULL || progress->state != PROGRESS_SNAPSHOT)
+		return;
+	if (event->failed)
+	{
+		offer_again(raft, progress);
+		return;
+	}
+	/* The answer to the probe shows whether the state has to be offered again. */
+	progress->state = PROGRESS_PROBE;
+	progress->waits = true;
+	progress->waited_ticks = 0;
+	progress->next = Max(progress->match, progress->snapshot) + 1;
+}
+
+bool
+raft_is_settled(const Raft *raft)
+{
+	/* If the ceiling is at the end of the log, only the disk of this member is waited for. */
+	bool is_acknowledged =
+		raft->commit_index == raft->last_index ||
+		(raft->ceiling == raft->appended && raft->appended_index == raft->last_index);
+
+	if (raft->role != ROLE_LEADER || !is_acknowledged || raft->read_count > 0 ||
+		raft->transfer_to != 0)
+		return false;
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		const RaftProgress *progress = &raft->progress[i];
+
+		if (progress->id != raft->member_id && !progress->has_lost_log &&
+			(progress->state != PROGRESS_REPLICATE || progress->next <= raft->appended_index))
+			return false;
+	}
+	return true;
+}
+
+/* ==== time ==== */
+
+/* Has a majority answered within so many ticks? */
+static bool
+quorum_is_heard(const Raft *raft, uint32_t ticks)
+{
+	uint32_t heard = raft_holds_witness(raft) ? 1 : 0;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		if (raft_is_voter(raft, i) && !raft_is_witness(raft, i) &&
+			(raft->progress[i].id == raft->member_id || raft->progress[i].silent_ticks <= ticks))
+			heard++;
+	return heard >= raft_majority(raft);
+}
+
+/*
+ * The witness may be far away.  If the leader stepped down while its vote is on the way, nobody else could
+ * get the vote, and this member would need a whole election.  So it waits for two election timeouts, which
+ * is the longest time that any leader stays without a majority.
+ */
+static bool
+waits_for_witness(const Raft *raft)
+{
+	return raft->witness.asked_term == raft->hard_state.term && !raft_holds_witness(raft) &&
+		   quorum_is_heard(raft, 2 * raft->options.election_ticks - 1);
+}
+
+/*
+ * Hands over leadership if disk, applier or page reads make no progress.  If no other member could
+ * lead, a member with a working disk leads on: the others may still lack what only its log has.
+ */
+static void
+watch_own_health(Raft *raft, RaftUpdate *update)
+{
+	bool is_ill = raft->is_ill ||
+				  (raft->options.ill_ticks != 0 && raft->stall_ticks >= raft->options.ill_ticks);
+
+	if (!is_ill || raft->voters_count == 1 || raft->transfer_to != 0 || FAULT(stalled_leader_stays))
+		return;
+	if (raft_transfer(raft, 0, update) == RUSD_NOT_FOUND && !raft->is_ill)
+		raft_become_follower(raft, raft->hard_state.term, 0, update);
+}
+
+void
+raft_leader_tick(Raft *raft, RaftUpdate *update)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		RaftProgress *progress = &raft->progress[i];
+
+		progress->silent_ticks++;
+		progress->waited_ticks++;
+		/* No report has come for a long time: the offer or the report was lost. */
+		if (progress->state == PROGRESS_SNAPSHOT &&
+			progress->waited_ticks >= 10 * raft->options.election_ticks)
+			offer_again(raft, progress);
+	}
+	if (++raft->leader_elapsed >= raft->options.election_ticks && !waits_for_witness(raft))
+	{
+		raft->leader_elapsed = 0;
+		/* Raft 6.2: a leader that hears no majority for an election timeout steps down. */
+		if (!quorum_is_heard(raft, raft->options.election_ticks))
+		{
+			raft_become_follower(raft, raft->hard_state.term, 0, update);
+			return;
+		}
+	}
+	transfer_tick(raft, update);
+	watch_own_health(raft, update);
+	if (raft->role == ROLE_LEADER && raft->witness.id != 0)
+		raft_witness_tick(raft, update);
+	if (raft->role == ROLE_LEADER)
+		raft_send_heartbeats(raft, update);
+}

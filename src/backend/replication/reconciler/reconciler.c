@@ -1,0 +1,356 @@
+/*
+ * reconciler.c
+ *	  The process reconciler: the I/O around reconcile_step(), and the check before a forced cluster.
+ *
+ * src/backend/replication/reconciler/reconciler.c
+ */
+#include "rusd.h"
+
+#include <unistd.h>
+
+#include "base/ipc/area.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/process.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/ring.h"
+#include "base/port/largestatic.h"
+#include "base/utils/log.h"
+#include "etcdformat/ids/ids.h"
+#include "network/sandbox/confine.h"
+#include "replication/membership/force.h"
+#include "replication/membership/olddata.h"
+#include "replication/membership/reconcile.h"
+#include "replication/peer/probe.h"
+#include "replication/reconciler/reconciler.h"
+#include "storage/wal/recovery.h"
+
+#define NS_PER_MS UINT64_C(1000000)
+#define PROBE_MS 1000
+#define BUSY_MS 50
+#define IDLE_MS 200
+/* An ordinary join is over sooner, and is neither a condition nor worth a warning. */
+#define PENDING_NS (5000 * NS_PER_MS)
+#define LOG_AGAIN_NS (30000 * NS_PER_MS)
+/* Members believe in their leader for up to two election timeouts after the quorum is lost. */
+#define FORCE_ELECTIONS 4
+
+static uint64_t
+reconciler_now(void)
+{
+	return clock_os.monotonic_ns(&clock_os);
+}
+
+static void
+reconciler_sleep(int ms)
+{
+	latch_reset(my_latch);
+	if (!stop_requested)
+		(void) latch_wait(my_latch, ms, WAIT_EVENT_RECONCILER_MAIN);
+}
+
+/* ---- rusdctl force-new-cluster ---- */
+
+/* What the rounds of probes for one request have found. */
+typedef struct ForceCheck
+{
+	uint64_t objecting; /* a bit for each member whose last response spoke against the request */
+	bool has_silence;   /* in the last round */
+	char refusal[FORCE_OUTCOME_BYTES];
+} ForceCheck;
+
+StaticAssert(CONFIG_MEMBERS_MAX <= 64, "each member has a bit");
+
+/*
+ * Returns true and fills `refusal` if what a peer reports speaks against the request.  The order of
+ * the members is total, so that only one of them acts if the command is run on all at once.
+ */
+static bool
+peer_objects(const ProbeReport *own, const ProbeReport *peer, char refusal[FORCE_OUTCOME_BYTES])
+{
+	if (peer->leader_id != 0)
+		(void) snprintf(refusal, FORCE_OUTCOME_BYTES, "member %s has a leader", peer->name);
+	else if (peer->last_term > own->last_term ||
+			 (peer->last_term == own->last_term && peer->last_index > own->last_index))
+		(void) snprintf(refusal, FORCE_OUTCOME_BYTES,
+						"member %s has a newer Raft log: run the command there", peer->name);
+	else if (peer->last_term == own->last_term && peer->last_index == own->last_index &&
+			 peer->member_id < own->member_id)
+		(void) snprintf(refusal, FORCE_OUTCOME_BYTES,
+						"member %s has the same Raft log and a lower ID: run the command there",
+						peer->name);
+	else
+		return false;
+	return true;
+}
+
+static Status
+read_next_member(PageAccess *access, uint64_t after, StoreMember *member)
+{
+	Snapshot snapshot;
+	Status status = snapshot_pin(access, &snapshot);
+
+	if (status != RUSD_OK)
+		return status;
+	status = store_next_member(&snapshot, after, member);
+	snapshot_unpin(&snapshot);
+	return status;
+}
+
+/* Returns true if the member runs.  An objection outlasts silence, which may be a forced restart. */
+static bool
+check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, ForceCheck *check)
+{
+	ProbeReport *peer = LARGE_STATIC(ProbeReport);
+	char error[PEER_ASK_ERROR_SIZE];
+	bool has_data;
+
+	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL, PROBE_MS,
+				  peer, error) != RUSD_OK)
+	{
+		check->has_silence = true;
+		return false;
+	}
+	has_data = peer->state == PROBE_MEMBER && peer->cluster_id == own->cluster_id;
+	if (!has_data || !peer_objects(own, peer, check->refusal))
+		check->objecting &= ~bit;
+	else if ((check->objecting & bit) == 0)
+	{
+		check->objecting |= bit;
+		log_info("a peer objects to rusdctl force-new-cluster", LOG_TEXT("reason", check->refusal));
+	}
+	return has_data && peer->member_id == member->id && peer->history_id == own->history_id;
+}
+
+/* Returns true and fills the refusal if the cluster may work without force, or would lose more. */
+static bool
+peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
+{
+	uint32_t voters = 0, running = 0;
+	StoreMember member;
+	Status status;
+
+	check->has_silence = false;
+	for (uint64_t after = 0, bit = 1;
+		 (status = read_next_member(access, after, &member)) == RUSD_OK; bit <<= 1)
+	{
+		bool runs = member.id == own->member_id ||
+					(!member.is_witness && check_peer(own, &member, bit, check));
+
+		after = member.id;
+		voters += !member.is_learner;
+		running += !member.is_learner && runs;
+		store_member_free(&member);
+	}
+	if (check->objecting != 0)
+		return true;
+	if (status != RUSD_END)
+		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES, "could not read the members: %s",
+						status_text(status));
+	else if (2 * running > voters)
+		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES,
+						"a majority of the voters is running: see why they elect no leader");
+	else
+		return false;
+	return true;
+}
+
+/* Exits with EXIT_FORCE, or settles the request.  The startup process applies it. */
+static void
+check_force_request(PageAccess *access)
+{
+	ProbeReport *own = LARGE_STATIC(ProbeReport);
+	ForceCheck check = {0};
+	uint64_t end_ns = 0;
+
+	for (; !stop_requested; reconciler_sleep(IDLE_MS))
+	{
+		ControlState control;
+		bool is_last;
+
+		/* Its applier would never catch up. */
+		if (shm_store_is_missing(my_shm))
+		{
+			force_settle(my_fs, false, FORCE_WITHOUT_STORE);
+			return;
+		}
+		/* The members in the store are out of date until the WAL is replayed. */
+		if (atomic_load(&my_shm->positions->applied_index) <
+				my_shm->recovered->hard_state.commit_index ||
+			!probe_report_running(my_shm, own))
+			continue;
+		shm_control_read(my_shm, &control);
+		if (control.role == ROLE_LEADER && control.voters_count == 1)
+		{
+			force_settle(my_fs, true, "this member is already the only voter");
+			return;
+		}
+		if (end_ns == 0)
+			end_ns =
+				reconciler_now() + FORCE_ELECTIONS * (uint64_t) config.election_timeout * NS_PER_MS;
+		is_last = reconciler_now() >= end_ns;
+		if (atomic_load(&my_shm->requests->member_removed) != 0)
+			(void) snprintf(check.refusal, FORCE_OUTCOME_BYTES,
+							"this member was removed from its cluster");
+		else if (own->leader_id != 0)
+			(void) snprintf(check.refusal, FORCE_OUTCOME_BYTES, "this member has a leader");
+		/* A silent member may only be starting, so it gets the whole time to object. */
+		else if (!peers_object(access, own, &check) && (is_last || !check.has_silence) &&
+				 !stop_requested)
+			_exit(EXIT_FORCE);
+		if (is_last && !stop_requested)
+		{
+			force_settle(my_fs, false, check.refusal);
+			return;
+		}
+	}
+}
+
+/* ---- the declared list ---- */
+
+/* Returns the status of the applied entry, or why raft has refused it. */
+static Status
+propose_and_wait(ProposalWriter *writer, Bytes payload)
+{
+	ProposalPiece piece = {.total_length = (uint32_t) payload.length,
+						   .kind = ENTRY_MEMBER,
+						   .flags = PROPOSAL_FREES_SPACE,
+						   .deadline_ns = reconciler_now() + config_request_limit_ns()};
+	uint32_t offset = 0;
+	Reply reply;
+
+	piece.sequence = proposal_begin(writer);
+	/* The ring is empty, because each earlier proposal has got its reply. */
+	Check(proposal_put(writer, &piece, payload.data, &offset));
+	proposal_wake(writer);
+	/* Without a leader that takes any time, during which this process has nothing else to do. */
+	for (;;)
+	{
+		latch_reset(my_latch);
+		if (stop_requested)
+			return RUSD_STOPPED;
+		if (reply_take(writer, &reply))
+			return reply.status < RUSD_STATUS_COUNT ? (Status) reply.status : RUSD_INVALID;
+		(void) latch_wait(my_latch, IDLE_MS, WAIT_EVENT_RECONCILER_MAIN);
+	}
+}
+
+/* Returns false if the change was refused.  The next step decides again. */
+static bool
+carry_out_change(Reconciler *reconciler, ProposalWriter *writer, const ReconcileAction *action)
+{
+	Status status = propose_and_wait(writer, action->payload);
+	RaftChange change = raft_change_of_entry(0, action->payload.data);
+
+	free((void *) (uintptr_t) action->payload.data);
+	if (status == RUSD_OK)
+		log_info(action->message, LOG_ID("member-id", change.member_id));
+	else
+		(void) snprintf(reconciler->problem, sizeof(reconciler->problem), "%s: %s", action->message,
+						status_text(status));
+	return status == RUSD_OK;
+}
+
+static void
+carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
+{
+	ProbeReport *report = LARGE_STATIC(ProbeReport);
+	char error[PEER_ASK_ERROR_SIZE];
+	Status status = probe_any(action->target->urls, action->target->url_count, &action->request,
+							  PROBE_MS, report, error);
+
+	reconcile_take(reconciler, action, status == RUSD_OK ? report : NULL, error);
+}
+
+static void
+report_problem(const char *problem)
+{
+	static uint64_t since_ns, log_again_ns;
+	uint64_t now = reconciler_now();
+
+	if (*problem == '\0')
+	{
+		since_ns = log_again_ns = 0;
+		if (condition_clear(my_area, CONDITION_MEMBERSHIP_PENDING))
+			log_info("this member no longer waits for a membership change");
+		return;
+	}
+	if (since_ns == 0)
+		since_ns = now;
+	if (now - since_ns < PENDING_NS || now < log_again_ns)
+		return;
+	log_again_ns = now + LOG_AGAIN_NS;
+	(void) condition_raise(my_area, CONDITION_MEMBERSHIP_PENDING, CONDITION_NO_DETAIL);
+	log_warn("the members differ from the declared list", LOG_TEXT("reason", problem));
+}
+
+/* Returns true when nothing is left to do. */
+static bool
+delete_old_data(const ControlState *control)
+{
+	bool exists;
+	Status status;
+
+	if (!control->ready || control->is_learner)
+		return false;
+	status = olddata_exists(my_fs, &exists);
+	if (status == RUSD_OK && exists && (status = olddata_delete(my_fs)) == RUSD_OK)
+		log_info("deleted the data from before this member's removal");
+	if (status != RUSD_OK)
+		log_warn("could not delete the data from before this member's removal",
+				 LOG_TEXT("files", OLDDATA_PREFIX "*"), LOG_TEXT("error", status_text(status)));
+	return true;
+}
+
+/* A member with data starts with any --initial-cluster.  An invalid one then names no member. */
+static const DeclaredList *
+read_initial_list(void)
+{
+	DeclaredList *list = LARGE_STATIC(DeclaredList);
+	char error[DECLARED_ERROR_BYTES];
+
+	if (!declared_parse(config.initial_cluster, list, error))
+		list->count = 0;
+	return list;
+}
+
+does_not_return void
+reconciler_main(void)
+{
+	Reconciler *reconciler = LARGE_STATIC(Reconciler);
+	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
+	/* Before the sandbox, which allows writing only to a request that exists now. */
+	bool has_request = force_is_requested(my_fs);
+	bool is_clean = false;
+	ProposalWriter writer;
+
+	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
+		_exit(1);
+	confine(CONFINE_RECONCILER);
+	proposal_writer_init(&writer, my_shm, my_slot);
+	reconciler->token = probe_digest(config.initial_cluster_token);
+	reconciler->initial = config_is_auto() ? read_initial_list() : NULL;
+	reconciler->is_candidate_id = member_id_is_candidate;
+	if (has_request)
+		check_force_request(&access);
+	while (!stop_requested)
+	{
+		ReconcileAction action;
+		Status status = reconcile_step(reconciler, &access, reconciler_now(), &action);
+		bool has_acted = action.kind == RECONCILE_PROBE;
+
+		if (status != RUSD_OK)
+			(void) snprintf(reconciler->problem, sizeof(reconciler->problem),
+							"could not read the members: %s", status_text(status));
+		else if (action.kind == RECONCILE_PROPOSE)
+			has_acted = carry_out_change(reconciler, &writer, &action);
+		else if (action.kind == RECONCILE_PROBE)
+			carry_out_probe(reconciler, &action);
+		report_problem(reconciler->problem);
+		is_clean = is_clean || delete_old_data(&reconciler->control);
+		if (!has_acted)
+			reconciler_sleep(reconciler->problem[0] != '\0' ? BUSY_MS : IDLE_MS);
+	}
+	_exit(0);
+}

@@ -1,0 +1,10 @@
+SERVER_OBJS += src/backend/storage/applier/answers.o
+SERVER_OBJS += src/backend/storage/applier/applier.o
+SERVER_OBJS += src/backend/storage/applier/appliermain.o
+SERVER_OBJS += src/backend/storage/applier/checkpoints.o
+SERVER_OBJS += src/backend/storage/applier/room.o
+SERVER_OBJS += src/backend/storage/applier/defragment.o
+SERVER_OBJS += src/backend/storage/applier/holders.o
+SERVER_OBJS += src/backend/storage/applier/install.o
+SERVER_OBJS += src/backend/storage/applier/memory.o
+SERVER_OBJS += src/backend/storage/applier/warming.o

@@ -1,0 +1,576 @@
+/*
+ * treewrite.c
+ *	  Inserts, changes and removes cells.
+ *
+ * Applier only.  An error means that a page could not be read.  The tree being built is half
+ * changed then, so the node must stop.  The published tree is as before.
+ *
+ * src/backend/storage/btree/treewrite.c
+ */
+#include "rusd.h"
+
+#include "base/ipc/root.h"
+#include "btree_int.h"
+
+StaticAssert(sizeof(LeafCell) + TREE_KEY_INLINE_MAX + TREE_HEAD_MAX + sizeof(ChainRef) <=
+				 TREE_CELL_MAX,
+			 "a cell has room for a key, the head of a value and a chain");
+
+/* Every so many records, one keeps its whole key, which bounds the work to restore a prefix. */
+#define RESTART_INTERVAL 16
+
+static ChainRef
+write_chain_ref(TreeWriter *writer, uint64_t whole_length, Bytes rest)
+{
+	uint64_t page;
+	uint64_t birth;
+
+	chain_write(writer, rest, &page, &birth);
+	return (ChainRef){whole_length, page, birth};
+}
+
+static ChainRef
+key_chain_of(const TreeCell *cell)
+{
+	if (cell->key_overflow_page == PAGE_NONE)
+		return (ChainRef){0};
+	return (ChainRef){cell->key_length, cell->key_overflow_page, cell->key_overflow_birth};
+}
+
+/* Moves the end of a long key to a chain, or takes over that of the replaced cell, if any. */
+static void
+spill_key(TreeWriter *writer, const TreeCell *replaced, LeafParts *parts)
+{
+	Bytes key = parts->key.bytes;
+
+	if (likely(key.length <= TREE_KEY_INLINE_MAX))
+		return;
+	parts->key.bytes.length = TREE_LONG_KEY_PREFIX;
+	if (replaced != NULL)
+		parts->key_chain = key_chain_of(replaced);
+	else
+		parts->key_chain = write_chain_ref(
+			writer, key.length,
+			(Bytes){key.data + TREE_LONG_KEY_PREFIX, key.length - TREE_LONG_KEY_PREFIX});
+}
+
+/*
+ * Builds a leaf cell in `buffer`.  Long keys and values go into chains.  If `replaced` is not NULL,
+ * it is the cell of the same key that the new one replaces.
+ */
+static CellSpan
+build_leaf(TreeWriter *writer, const TreeKey *key, const TreeValue *value, const TreeCell *replaced,
+		   uint8_t *buffer)
+{
+	LeafParts parts = {.key = *key, .value = *value, .packed = writer->packs};
+	Bytes *body = &parts.value.body;
+	size_t room =
+		leaf_cell_max(parts.packed, false) - (parts.packed ? PACKED_HEAD_MAX : sizeof(LeafCell));
+
+	spill_key(writer, replaced, &parts);
+	room -= parts.key.bytes.length + (parts.key_chain.length > 0 ? sizeof(ChainRef) : 0) +
+			value->head.length;
+	if (body->length > room)
+	{
+		/* A long value has its first bytes here, so that its overflow pages are full. */
+		size_t in_chain = chain_share(writer, body->length, room - sizeof(ChainRef));
+
+		body->length -= in_chain;
+		parts.value_chain = write_chain_ref(writer, value->head.length + value->body.length,
+											(Bytes){body->data + body->length, in_chain});
+	}
+	return leaf_cell_encode(&parts, buffer);
+}
+
+/* Describes an existing cell without its value, to encode it again. */
+static LeafParts
+parts_without_value(CellSpan cell, const TreeCell *view)
+{
+	return (LeafParts){.key = {inline_key(view), view->hi, view->lo},
+					   .value.flags = view->flags,
+					   .key_chain = key_chain_of(view),
+					   .omitted = (uint8_t) leaf_omitted(cell),
+					   .is_record = (leaf_form(cell) & FORM_RECORD) != 0,
+					   .packed = cell.packed};
+}
+
+/* Gives an empty tree its first leaf.  After that, path_descend() always finds a path. */
+static void
+plant(TreeWriter *writer)
+{
+	TreePage *leaf;
+
+	if (likely(writer->root.page != PAGE_NONE))
+		return;
+	leaf = fresh_page(writer, 0);
+	writer->root = (TreeRoot){.page = leaf->header.number, .birth = leaf->header.birth};
+}
+
+Status
+tree_insert(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, Bytes body)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	TreePath path;
+	TreeSum plus;
+	TreeSum minus = {{0}};
+	CellSpan built;
+	bool equal;
+	Status status;
+
+	Check(head.length <= TREE_HEAD_MAX);
+	plant(writer);
+	status = path_descend(writer, key, &path, &equal);
+	if (status != RUSD_OK)
+		return status;
+	if (equal)
+	{
+		TreePage *leaf = path.steps[path.depth - 1].page;
+		uint32_t position = path.steps[path.depth - 1].position;
+
+		leaf_weigh(page_span(leaf, position), writer->weigh, &minus);
+		status = leaf_free_chains(writer, page_span(leaf, position));
+		if (status != RUSD_OK)
+			return status;
+		page_drop(leaf, position);
+	}
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
+	path_change_sums(&path, &plus, &minus);
+	return path_put(writer, &path, built);
+}
+
+/*
+ * Checks that the key comes after all cells of the leaf at the end of the path.  If it does not,
+ * returns RUSD_DAMAGED.
+ */
+static Status
+check_behind(TreeWriter *writer, const TreePath *path, const TreeKey *key)
+{
+	const TreePage *leaf = path->steps[path->depth - 1].page;
+	CellKey last;
+	int order;
+	Status status;
+
+	if (leaf->header.used == 0)
+		return RUSD_OK;
+	leaf_key(page_span(leaf, leaf->header.used - 1u), &last);
+	status = key_compare(&writer->access, &last, key, &order);
+	return status == RUSD_OK && order >= 0 ? RUSD_DAMAGED : status;
+}
+
+/* Finds the place behind the last cell.  The key must come after that cell. */
+static Status
+append_begin(TreeWriter *writer, const TreeKey *key, TreePath *path)
+{
+	Status status;
+
+	plant(writer);
+	status = path_descend(writer, NULL, path, NULL);
+	return status == RUSD_OK ? check_behind(writer, path, key) : status;
+}
+
+static Status
+append_end(TreeWriter *writer, TreePath *path, CellSpan cell)
+{
+	static const TreeSum nothing;
+	TreeSum plus;
+
+	leaf_weigh(cell, writer->weigh, &plus);
+	path_change_sums(path, &plus, &nothing);
+	return path_put(writer, path, cell);
+}
+
+Status
+tree_append(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, Bytes body)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	TreePath path;
+	Status status;
+
+	Check(head.length <= TREE_HEAD_MAX);
+	status = append_begin(writer, key, &path);
+	if (status != RUSD_OK)
+		return status;
+	return append_end(writer, &path,
+					  build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer));
+}
+
+/*
+ * If the leaf's last record has no value, removes the prefix that its key shares with the record
+ * about to be appended [btree-10].
+ */
+static void
+front_code_last(TreePage *leaf, Bytes next_key, uint32_t next_length)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	uint32_t position = leaf->header.used - 1u;
+	CellSpan last;
+	TreeCell view;
+	LeafParts parts;
+
+	if (leaf->header.used % RESTART_INTERVAL == 0 ||
+		page_filled(leaf) + next_length + sizeof(TreeSlot) > TREE_PAGE_ROOM)
+		return;
+	last = page_span(leaf, position);
+	leaf_cell_view(last, &view);
+	if (!last.packed || leaf_form(last) != FORM_RECORD || view.value_length > 0)
+		return;
+	parts = parts_without_value(last, &view);
+	parts.omitted = (uint8_t) common_length(parts.key.bytes.data, Min(view.key_length, UINT8_MAX),
+											next_key.data, next_key.length);
+	parts.key.bytes.data += parts.omitted;
+	parts.key.bytes.length -= parts.omitted;
+	last = leaf_cell_encode(&parts, buffer);
+	page_drop(leaf, position);
+	Check(page_put(leaf, position, last));
+}
+
+bool
+tree_record_has_room(size_t key_length, size_t parts_length)
+{
+	bool long_key = key_length > TREE_KEY_INLINE_MAX;
+
+	return sizeof(LeafCell) + (long_key ? TREE_LONG_KEY_PREFIX : key_length) + parts_length +
+			   2 * sizeof(ChainRef) <=
+		   TREE_RECORD_MAX;
+}
+
+Status
+tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *value,
+				   const TreeCell *from)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	LeafParts parts = {.key = *key, .value = *value, .is_record = true, .packed = writer->packs};
+	TreePath path;
+	CellSpan built;
+	Status status = append_begin(writer, &(TreeKey){.hi = key->hi, .lo = key->lo}, &path);
+
+	if (status != RUSD_OK)
+		return status;
+	spill_key(writer, NULL, &parts);
+	if (from != NULL && from->value_overflow_page != PAGE_NONE)
+		parts.value_chain = (ChainRef){value->head.length + value->body.length +
+										   from->value_length - from->value_inline.length,
+									   from->value_overflow_page, from->value_overflow_birth};
+	built = leaf_cell_encode(&parts, buffer);
+	front_code_last(path.steps[path.depth - 1].page, parts.key.bytes, built.length);
+	return append_end(writer, &path, built);
+}
+
+/*
+ * Finds the cell that holds the previous version of the key.  Newer versions lie before older ones,
+ * so this is the cell directly after the place for the new cell.  Sets cell->cell to NULL if the key has
+ * no previous version.  Returns RUSD_AGAIN if this leaf is not enough to find that out.
+ */
+static Status
+find_replaced(const TreePath *path, const TreeKey *key, CellSpan *cell)
+{
+	const TreePage *leaf = path->steps[path->depth - 1].page;
+	uint32_t position = path->steps[path->depth - 1].position;
+	CellKey found;
+
+	*cell = (CellSpan){0};
+	if (position == leaf->header.used)
+	{
+		for (int step = 0; step < path->depth - 1; step++)
+			if (path->steps[step].position + 1u < path->steps[step].page->header.used)
+				return RUSD_AGAIN;
+		return RUSD_OK;
+	}
+	leaf_key(page_span(leaf, position), &found);
+	if (found.page != PAGE_NONE)
+		return RUSD_AGAIN;
+	if (found.length == key->bytes.length &&
+		memcmp(found.bytes, key->bytes.data, found.length) == 0)
+		*cell = page_span(leaf, position);
+	return RUSD_OK;
+}
+
+Status
+tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t flags, TreeSucceed succeed,
+				   void *arg)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	TreePath path;
+	TreeSum plus;
+	TreeSum minus = {{0}};
+	TreeSum rest = {{0}};
+	TreeCell view;
+	CellSpan replaced;
+	Bytes head, body;
+	CellSpan built;
+	bool equal;
+	Status status;
+
+	if (writer->root.page == PAGE_NONE || key->bytes.length > TREE_KEY_INLINE_MAX)
+		return RUSD_AGAIN;
+	status = path_descend(writer, key, &path, &equal);
+	if (status == RUSD_OK)
+		status = equal ? RUSD_AGAIN : find_replaced(&path, key, &replaced);
+	if (status != RUSD_OK)
+		return status;
+	if (replaced.cell != NULL)
+		leaf_cell_view(replaced, &view);
+	status = succeed(arg, replaced.cell != NULL ? &view : NULL, &head, &body);
+	if (status != RUSD_OK)
+		return status;
+	/*
+	 * The new cell is built first, because `head` and `body` may lie in the page that changes next.
+	 */
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
+	if (replaced.cell != NULL)
+	{
+		leaf_weigh(replaced, writer->weigh, &minus);
+		leaf_set_flags(replaced, 0);
+		leaf_weigh(replaced, writer->weigh, &rest);
+		for (int w = 0; w < TREE_WEIGHTS; w++)
+			plus.weight[w] += rest.weight[w];
+	}
+	path_change_sums(&path, &plus, &minus);
+	return path_put(writer, &path, built);
+}
+
+/*
+ * Finds the first cell with these bytes, which a search for them and the numbers 0 has led to.  Sets
+ * cell->cell to NULL if there is none.
+ */
+static Status
+find_first(TreeWriter *writer, const TreePath *path, const TreeKey *key, CellSpan *cell)
+{
+	const TreePage *leaf = path->steps[path->depth - 1].page;
+	uint32_t position = path->steps[path->depth - 1].position;
+	TreeCursor next;
+	TreeCell view;
+	int order = 1;
+	Status status = RUSD_OK;
+
+	*cell = (CellSpan){0};
+	if (position < leaf->header.used)
+	{
+		leaf_cell_view(page_span(leaf, position), &view);
+		status = tree_cell_compare(&writer->access, &view, key->bytes, &order);
+		if (order == 0)
+			*cell = page_span(leaf, position);
+		return status;
+	}
+	/*
+	 * The first cell of a key never stands behind a separator that is above it.  So if the next leaf
+	 * begins with this key, the tree is damaged.
+	 */
+	if (leaf->header.used > 0)
+		status = tree_seek(&next, &writer->access, writer->root, key);
+	if (status == RUSD_OK && leaf->header.used > 0)
+		status = tree_cell_compare(&writer->access, &next.cell, key->bytes, &order);
+	if (status == RUSD_OK && order == 0)
+		return RUSD_DAMAGED;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
+tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
+{
+	TreeKey first = {.bytes = key->bytes};
+	uint8_t buffer[LEAF_CELL_MAX];
+	TreePath path;
+	TreePage *leaf;
+	uint32_t position;
+	TreeSum plus;
+	TreeSum minus = {{0}};
+	TreeCell view;
+	CellSpan replaced;
+	TreeValue value;
+	CellSpan built;
+	bool equal;
+	Status status;
+
+	plant(writer);
+	status = path_descend(writer, &first, &path, &equal);
+	if (status == RUSD_OK)
+		status = find_first(writer, &path, &first, &replaced);
+	if (status != RUSD_OK)
+		return status;
+	if (replaced.cell != NULL)
+	{
+		leaf_cell_view(replaced, &view);
+		writer->weigh(&view, &minus);
+		Check(key->hi < view.hi || (key->hi == view.hi && key->lo < view.lo));
+	}
+	status = renew(arg, replaced.cell != NULL ? &view : NULL, &value);
+	if (status != RUSD_OK)
+		return status;
+	Check(value.head.length <= TREE_HEAD_MAX);
+	/* The new cell is built first, because the value may lie in the page that changes next. */
+	built = build_leaf(writer, key, &value, replaced.cell != NULL ? &view : NULL, buffer);
+	leaf_weigh(built, writer->weigh, &plus);
+	path_change_sums(&path, &plus, &minus);
+	leaf = path.steps[path.depth - 1].page;
+	position = path.steps[path.depth - 1].position;
+	if (replaced.cell != NULL && replaced.length == built.length && replaced.packed == built.packed)
+	{
+		memcpy((uint8_t *) leaf + leaf->slots[position].offset, buffer, built.length);
+		return RUSD_OK;
+	}
+	if (replaced.cell != NULL)
+		page_drop(leaf, position);
+	/* A deletion has reserved no pages for siblings. */
+	if (writer->packs)
+		status = path_make_room(writer, &path, built, plus.weight[0] > 0);
+	return status == RUSD_OK ? path_put(writer, &path, built) : status;
+}
+
+Status
+tree_renew_root(TreeWriter *writer)
+{
+	TreePath path = {.depth = 1};
+	const TreePage *page;
+	Status status;
+
+	if (likely(writer->root.page == PAGE_NONE ||
+			   space_root(writer->space) - writer->root.birth <= TREE_ROOT_AGE_MAX))
+		return RUSD_OK;
+	status = tree_page(&writer->access, writer->root.page, writer->root.birth, &page);
+	if (status != RUSD_OK)
+		return status;
+	path.steps[0].page = (TreePage *) (uintptr_t) page;
+	path_make_writable(writer, &path);
+	return RUSD_OK;
+}
+
+/*
+ * Finds a cell to change it in place, and its weights.  After the change, end_change() must be called.
+ */
+static Status
+begin_change(TreeWriter *writer, const TreeKey *key, TreePath *path, CellSpan *cell, TreeSum *minus)
+{
+	bool equal = false;
+	Status status;
+
+	if (writer->root.page == PAGE_NONE)
+		return RUSD_NOT_FOUND;
+	status = path_descend(writer, key, path, &equal);
+	if (status != RUSD_OK || !equal)
+		return status != RUSD_OK ? status : RUSD_NOT_FOUND;
+	*cell = page_span(path->steps[path->depth - 1].page, path->steps[path->depth - 1].position);
+	leaf_weigh(*cell, writer->weigh, minus);
+	return RUSD_OK;
+}
+
+static void
+end_change(TreeWriter *writer, TreePath *path, CellSpan cell, const TreeSum *minus)
+{
+	TreeSum plus;
+
+	leaf_weigh(cell, writer->weigh, &plus);
+	path_change_sums(path, &plus, minus);
+}
+
+Status
+tree_set_flags(TreeWriter *writer, const TreeKey *key, uint8_t flags)
+{
+	TreePath path;
+	TreeSum minus;
+	CellSpan cell;
+	Status status = begin_change(writer, key, &path, &cell, &minus);
+
+	if (status != RUSD_OK)
+		return status;
+	leaf_set_flags(cell, flags);
+	end_change(writer, &path, cell, &minus);
+	return RUSD_OK;
+}
+
+Status
+tree_overwrite(TreeWriter *writer, const TreeKey *key, size_t offset, Bytes bytes)
+{
+	TreePath path;
+	TreeSum minus;
+	CellSpan cell;
+	TreeCell view;
+	Status status = begin_change(writer, key, &path, &cell, &minus);
+
+	if (status != RUSD_OK)
+		return status;
+	leaf_cell_view(cell, &view);
+	if (view.value_inline.length < offset + bytes.length)
+		return RUSD_DAMAGED;
+	memcpy((uint8_t *) (uintptr_t) inline_value(&view).data + offset, bytes.data, bytes.length);
+	end_change(writer, &path, cell, &minus);
+	return RUSD_OK;
+}
+
+Status
+tree_shorten(TreeWriter *writer, const TreeKey *key, size_t length)
+{
+	uint8_t buffer[LEAF_CELL_MAX];
+	LeafParts parts;
+	CellSpan built;
+	TreePath path;
+	TreePage *leaf;
+	uint32_t position;
+	TreeSum minus;
+	TreeSum plus;
+	CellSpan cell;
+	TreeCell view;
+	Status status = begin_change(writer, key, &path, &cell, &minus);
+
+	if (status != RUSD_OK)
+		return status;
+	leaf_cell_view(cell, &view);
+	if (view.value_inline.length < length)
+		return RUSD_DAMAGED;
+	parts = parts_without_value(cell, &view);
+	parts.value.head = (Bytes){inline_value(&view).data, length};
+	built = leaf_cell_encode(&parts, buffer);
+	if (view.value_overflow_page != PAGE_NONE)
+		status = chain_free(writer, view.value_overflow_page, view.value_overflow_birth,
+							view.value_length - view.value_inline.length);
+	if (status != RUSD_OK)
+		return status;
+	leaf_weigh(built, writer->weigh, &plus);
+	path_change_sums(&path, &plus, &minus);
+	leaf = path.steps[path.depth - 1].page;
+	position = path.steps[path.depth - 1].position;
+	page_drop(leaf, position);
+	Check(page_put(leaf, position, built));
+	return path_settle(writer, &path);
+}
+
+Status
+tree_delete(TreeWriter *writer, const TreeKey *key)
+{
+	TreePath path;
+	TreeSum plus = {{0}};
+	TreeSum minus;
+	bool equal = false;
+	CellSpan cell;
+	Status status;
+
+	if (writer->root.page == PAGE_NONE)
+		return RUSD_NOT_FOUND;
+	status = path_descend(writer, key, &path, &equal);
+	if (status != RUSD_OK || !equal)
+		return status != RUSD_OK ? status : RUSD_NOT_FOUND;
+	cell = page_span(path.steps[path.depth - 1].page, path.steps[path.depth - 1].position);
+	leaf_weigh(cell, writer->weigh, &minus);
+	path_change_sums(&path, &plus, &minus);
+	status = leaf_free_chains(writer, cell);
+	if (status != RUSD_OK)
+		return status;
+	return path_drop(writer, &path);
+}
+
+uint64_t
+tree_insert_pages(const TreeWriter *writer)
+{
+	PageAccess access = writer->access;
+	const TreePage *page;
+	uint64_t levels = TREE_DEPTH_MAX;
+
+	if (writer->root.page == PAGE_NONE)
+		return 1;
+	if (tree_page(&access, writer->root.page, writer->root.birth, &page) == RUSD_OK)
+		levels = page->level + 1u;
+	/* Each page of the path may be copied and split, and there may be a new root. */
+	return 2 * levels + 1;
+}

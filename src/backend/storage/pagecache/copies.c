@@ -1,0 +1,205 @@
+/*
+ * copies.c
+ *	  Verified private copies of pages in the data file.
+ *
+ * The kernel may evict a mapped page and read it again between any two instructions, so a checksum
+ * computed in place proves nothing about the next access.  This is the only file that reads the
+ * mapping: it copies first, verifies the copy, and hands out only the copy [pagecache-8].
+ *
+ * Each process has a small set-associative LRU cache of copies.  The caller chooses the set, and so
+ * controls which reads can evict a page that it is still using.  A published page never changes, so
+ * its number and birth identify a copy for as long as the data file is the same.  The threads of a
+ * backend never read pages at the same time.
+ *
+ * src/backend/storage/pagecache/copies.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+
+#include "base/port/crc32c.h"
+#include "base/port/fault.h"
+#include "base/port/mapped.h"
+#include "base/utils/log.h"
+#include "pagecache_int.h"
+
+/* All zero is an empty set, because no page has birth 0. */
+typedef struct CopySet
+{
+	union
+	{
+		PageHeader header;
+		uint8_t bytes[PAGE_BYTES];
+	} pages[PAGE_COPY_WAYS];
+	uint64_t last_use[PAGE_COPY_WAYS];
+	uint64_t uses;
+} CopySet;
+
+StaticAssert(sizeof(CopySet) <= SHM_COPY_SET_BYTES, "a set fits into its mapping");
+
+/* A set stays mapped as long as `shm` exists, so page_is_still() can always read a header. */
+static CopySet *
+copy_set(Shm *shm, uint32_t set)
+{
+	Check(set < SHM_COPY_SETS);
+	if (unlikely(shm->page_copies[set] == NULL))
+	{
+		void *memory = mmap(NULL, SHM_COPY_SET_BYTES, PROT_READ | PROT_WRITE,
+							MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+		shm->page_copies[set] = memory == MAP_FAILED ? NULL : memory;
+	}
+	return shm->page_copies[set];
+}
+
+/* Returns the buffer that holds the page, or else the least recently used one. */
+static PageHeader *
+choose_copy(CopySet *set, uint64_t number, uint64_t birth)
+{
+	uint32_t chosen = 0;
+
+	for (uint32_t way = 0; way < PAGE_COPY_WAYS; way++)
+	{
+		if (page_is_still(&set->pages[way].header, number, birth))
+		{
+			chosen = way;
+			break;
+		}
+		if (set->last_use[way] < set->last_use[chosen])
+			chosen = way;
+	}
+	set->last_use[chosen] = ++set->uses;
+	return &set->pages[chosen].header;
+}
+
+/* Returns the defect, or NULL.  The pager has already validated the structure of the page. */
+static const char *
+copy_and_verify(const Shm *shm, uint64_t number, uint64_t birth, PageHeader *copy)
+{
+	const char *defect;
+
+	if (!mapped_copy(copy, shm->file_pages + page_offset(number), page_length(number)))
+		return "I/O error or truncated file";
+	defect = FAULT(page_verified_once) ? NULL : page_defect(copy, number, NULL);
+	return defect == NULL && copy->birth != birth ? DEFECT_STALE : defect;
+}
+
+Status
+page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+		  const PageHeader **page)
+{
+	Shm *shm = access->shm;
+	CopySet *copies = copy_set(shm, set);
+	Status status = copies == NULL ? RUSD_NO_MEMORY : page_map_file(shm);
+	PageHeader *copy;
+
+	Assert(birth != 0);
+	if (status != RUSD_OK)
+		return status;
+	copy = choose_copy(copies, number, birth);
+	if (!page_is_still(copy, number, birth))
+	{
+		const char *defect = copy_and_verify(shm, number, birth, copy);
+
+		if (unlikely(defect != NULL))
+		{
+			copy->birth = 0;
+			return corrupt_report(access, number, birth, defect);
+		}
+	}
+	*page = FAULT(page_verified_in_place)
+				? (const PageHeader *) (shm->file_pages + page_offset(number))
+				: copy;
+	return RUSD_OK;
+}
+
+bool
+page_copy_part(const Shm *shm, uint64_t number, uint32_t offset, uint32_t length, uint32_t crc,
+			   void *to)
+{
+	Assert(offset + length <= page_length(number));
+	return shm->file_pages != NULL &&
+		   atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_relaxed) ==
+			   PAGE_STORED &&
+		   mapped_copy(to, shm->file_pages + page_offset(number) + offset, length) &&
+		   crc32c(0, to, length) == crc;
+}
+
+void
+page_drop_copies(const Shm *shm)
+{
+	for (uint32_t set = 0; set < SHM_COPY_SETS; set++)
+	{
+		void *copies = shm->page_copies[set];
+
+		/* madvise() refuses locked memory. */
+		if (copies != NULL && madvise(copies, SHM_COPY_SET_BYTES, MADV_DONTNEED) != 0)
+			memset(copies, 0, SHM_COPY_SET_BYTES);
+	}
+}
+
+void
+page_read_at_random(Shm *shm)
+{
+	shm->reads_at_random = true;
+	if (shm->file_pages != NULL)
+		(void) madvise((void *) (uintptr_t) shm->file_pages, shm->layout.frame_count * PAGE_BYTES,
+					   MADV_RANDOM);
+}
+
+Status
+page_map_file(Shm *shm)
+{
+	uint64_t generation = atomic_load_explicit(&shm->root->data_generation, memory_order_acquire);
+	char name[DATA_NAME_BYTES];
+	int file;
+
+	if (shm->file_pages != NULL)
+		return RUSD_OK;
+	if (shm->fs == NULL)
+		return RUSD_STOPPED;
+	data_file_name(name, generation);
+	/* Opens the file without the right to write, so that nobody can make the mapping writable. */
+	file = shm->fs->open(shm->fs, name, O_RDONLY);
+	if (file >= 0)
+	{
+		shm->file_pages = shm->fs->map(shm->fs, file, shm->layout.frame_count * PAGE_BYTES);
+		shm->file_generation = generation;
+		shm->fs->close(shm->fs, file);
+	}
+	if (shm->reads_at_random)
+		page_read_at_random(shm);
+	if (shm->file_pages != NULL)
+		return RUSD_OK;
+	log_error("the data file cannot be mapped into memory", LOG_TEXT("file", name),
+			  LOG_ERRNO(file < 0 ? -file : errno));
+	return RUSD_IO;
+}
+
+static uint32_t
+checksum_of(const PageHeader *page, size_t length)
+{
+	return crc32c(0, (const uint8_t *) page + sizeof(page->crc), length - sizeof(page->crc));
+}
+
+uint32_t
+page_checksum(const PageHeader *page)
+{
+	return checksum_of(page, page_length(page->number));
+}
+
+const char *
+page_defect(const PageHeader *page, uint64_t number, PageIsSane is_sane)
+{
+	/* If the page is damaged, the number in it may be that of a longer one. */
+	if (page->crc != checksum_of(page, page_length(number)))
+		return "checksum does not match";
+	if (page->number != number)
+		return "wrong page number: a write was misdirected";
+	if (page->kind < PAGE_LEAF || page->kind > PAGE_OVERFLOW)
+		return "unknown kind of page";
+	if (is_sane != NULL && !is_sane(page))
+		return "invalid page structure";
+	return NULL;
+}

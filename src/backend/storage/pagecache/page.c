@@ -1,0 +1,259 @@
+/*
+ * page.c
+ *	  Gives readers the pages that page_get() does not find at once.
+ *
+ * Runs in any process.  A page that nobody has checked since the start is checked by the pager
+ * first (pageread.c).  This process sleeps meanwhile.
+ *
+ * src/backend/storage/pagecache/page.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+
+#include "base/ipc/area.h"
+#include "base/ipc/inject.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/marks.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/repairs.h"
+#include "base/ipc/shmem.h"
+#include "base/ipc/slot.h"
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "pagecache_int.h"
+
+#define WAIT_TICK_MS 100
+/* Together with the page that is wanted, the pager reads so many in one call. */
+#define PAGES_GUESSED 15
+
+Status
+page_wait_latch(PageAccess *access)
+{
+	Latch *latch = &access->shm->latches[access->slot];
+
+	/* The result does not matter, because the caller also looks again after a time-out. */
+	(void) latch_wait(latch, WAIT_TICK_MS, WAIT_EVENT_PAGE_WANTED);
+	latch_reset(latch);
+	return RUSD_OK;
+}
+
+/*
+ * Asks the pager for the page.  A faulty backend may clear the mark that this function sets.  So
+ * page_fault() calls the function again and again until the page is there.
+ */
+static void
+ask_pager(PageAccess *access, uint64_t number)
+{
+	atomic_store_explicit(&access->area->page_wanted, number + 1, memory_order_relaxed);
+	marks_set(access->shm->page_marks, access->slot);
+	latch_set(&access->shm->latches[PROC_PAGER]);
+}
+
+void
+page_drop_file(Shm *shm)
+{
+	/*
+	 * If `fs` is NULL, this process cannot open files, and so keeps the old generation
+	 * (see_other_file()).
+	 */
+	if (shm->fs != NULL)
+	{
+		if (shm->file_pages != NULL)
+			shm->fs->unmap(shm->fs, shm->file_pages, shm->layout.frame_count * PAGE_BYTES);
+		shm->file_generation =
+			atomic_load_explicit(&shm->root->data_generation, memory_order_relaxed);
+	}
+	shm->file_pages = NULL;
+	page_drop_copies(shm);
+}
+
+void
+page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count)
+{
+	_Atomic uint64_t *next = access->area == NULL ? NULL : access->area->pages_next;
+
+	if (next == NULL)
+		return;
+	count = Min(count, PAGES_NEXT);
+	for (uint32_t i = 0; i < count; i++)
+		atomic_store_explicit(&next[i], numbers[i] + 1, memory_order_relaxed);
+	if (count < PAGES_NEXT)
+		atomic_store_explicit(&next[count], 0, memory_order_relaxed);
+}
+
+void
+page_expect_run(PageAccess *access, uint64_t first, uint64_t count)
+{
+	uint64_t next[PAGES_GUESSED];
+
+	count = Min(count, PAGES_GUESSED);
+	for (uint64_t i = 0; i < count; i++)
+		next[i] = first + i;
+	page_expect(access, next, (uint32_t) count);
+}
+
+/*
+ * Finds the page without waiting for it.  Returns RUSD_AGAIN if the pager has to check the page
+ * first.
+ */
+static Status
+find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+		  const PageHeader **page)
+{
+	const PageMeta *meta = page_meta_of(access->shm, number);
+	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
+
+	if (state == PAGE_ABSENT || state == PAGE_BUSY)
+		return RUSD_AGAIN;
+	if (state == PAGE_BROKEN)
+		return corrupt_report(access, number, birth, NULL);
+	if (state == PAGE_FREE || state == PAGE_SPLIT || birth == 0)
+		return corrupt_report(access, number, birth, "reference to an unused page");
+	if (atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth)
+		return corrupt_report(access, number, birth, DEFECT_STALE);
+	if (state != PAGE_RESIDENT)
+		return page_copy(access, set, number, birth, page);
+	*page = page_in_frame(access->shm, number);
+	return RUSD_OK;
+}
+
+static void
+ask_no_more(PageAccess *access)
+{
+	atomic_store_explicit(&access->area->page_wanted, 0, memory_order_relaxed);
+	page_expect(access, NULL, 0);
+}
+
+Status
+page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+		   const PageHeader **page)
+{
+	bool asked = false;
+	Status status;
+
+	if (page_whole(number) >= access->shm->layout.frame_count)
+		return corrupt_report(access, number, birth, "page number out of range");
+	while ((status = find_page(access, set, number, birth, page)) == RUSD_AGAIN)
+	{
+		if (access->wait == NULL)
+			return RUSD_DAMAGED;
+		if (access->missed != NULL)
+		{
+			Check(access->missed->count < lengthof(access->missed->numbers));
+			access->missed->numbers[access->missed->count++] = number;
+			break;
+		}
+		ask_pager(access, number);
+		asked = true;
+		status = access->wait(access);
+		if (status != RUSD_OK)
+			break;
+	}
+	if (asked && status != RUSD_AGAIN)
+		ask_no_more(access);
+	return status;
+}
+
+static bool
+needs_pager(const Shm *shm, uint64_t number)
+{
+	uint32_t state = atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_acquire);
+
+	return state == PAGE_ABSENT || state == PAGE_BUSY;
+}
+
+void
+page_fetch_missed(PageAccess *access, PagesMissed *missed)
+{
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < missed->count; i++)
+	{
+		while (status == RUSD_OK && needs_pager(access->shm, missed->numbers[i]))
+		{
+			page_expect(access, missed->numbers + i + 1, missed->count - i - 1);
+			ask_pager(access, missed->numbers[i]);
+			status = access->wait(access);
+		}
+	}
+	ask_no_more(access);
+	missed->count = 0;
+}
+
+bool
+page_is_awaited(PageAccess *access)
+{
+	uint64_t wanted;
+
+	if (access->area == NULL)
+		return false;
+	wanted = atomic_load_explicit(&access->area->page_wanted, memory_order_relaxed);
+	if (wanted == 0)
+		return false;
+	if (needs_pager(access->shm, wanted - 1))
+		return true;
+	ask_no_more(access);
+	return false;
+}
+
+static void
+page_is_stored(Shm *shm, uint64_t number)
+{
+	PageMeta *meta = page_meta_of(shm, number);
+	uint32_t state = PAGE_FREE;
+
+	if (atomic_load_explicit(&meta->state, memory_order_relaxed) != PAGE_FREE)
+		return;
+	/*
+	 * This page may come from another member.  `birth` and `to_next` may still describe the page
+	 * that had this number before.
+	 */
+	atomic_store_explicit(&meta->birth, 0, memory_order_relaxed);
+	atomic_store_explicit(&meta->to_next, 0, memory_order_relaxed);
+	(void) atomic_compare_exchange_strong(&meta->state, &state, PAGE_ABSENT);
+}
+
+void
+pages_are_stored(Shm *shm, const uint64_t *map, uint64_t pages)
+{
+	for (uint64_t page = 0; page < Min(pages, shm->layout.frame_count); page++)
+	{
+		uint32_t halves = map_halves(map, pages, page);
+
+		if (map_has(map, page))
+			page_is_stored(shm, page);
+		else if (halves != 0)
+			atomic_store_explicit(&shm->page_meta[page].state, PAGE_SPLIT, memory_order_relaxed);
+		for (uint64_t half = 0; half < 2; half++)
+			if ((halves >> half & 1) != 0)
+				page_is_stored(shm, PAGE_HALF + 2 * page + half);
+	}
+}
+
+Status
+control_read_current(const Shm *shm, FileOps *fs, ControlRecord *record)
+{
+	if (!shm_store_is_missing(shm))
+		return control_read(fs, record);
+	*record = (ControlRecord){.generation = atomic_load(&shm->root->data_generation)};
+	shm_root_read(shm, &record->root);
+	return RUSD_OK;
+}
+
+Status
+checkpoint_mark_stored(Shm *shm, FileOps *fs)
+{
+	ControlRecord record;
+	uint64_t *used = NULL;
+	uint64_t bits = 0;
+	Status status = control_read_current(shm, fs, &record);
+
+	if (status == RUSD_OK)
+		status = checkpoint_read_used(fs, &record, &used, &bits);
+	if (status == RUSD_OK)
+		pages_are_stored(shm, used, bits);
+	free(used);
+	return status;
+}

@@ -1,0 +1,520 @@
+/*
+ * release.c
+ *	  Lets pages that are in the data file leave their frames.
+ *
+ * Checkpointer only.  It goes round over all pages, a window at a time, while somebody needs frames.
+ *
+ * Pages that the last checkpoint has are in the file.  So are those of the checkpoint under way that
+ * the disk has received.  A write alone is not enough, because it may still get lost.  These pages
+ * become LEAVING: from then on readers take them from the file.  But a process may have got a pointer
+ * into the frame before that.  So the frame is given up only when nobody can have such a pointer any
+ * more: each process that had a pin at that time was seen without it, and the applier was seen
+ * between two turns [pagecache-12].
+ *
+ *		reader							checkpointer
+ *		stores its pin					stores LEAVING
+ *		fence							fence
+ *		reads the state of the page		reads the pins
+ *
+ * One of the two fences comes first.  So either the reader sees LEAVING, or the checkpointer sees
+ * the pin.
+ *
+ * A pinned root reaches no page that was born after it.  So a slow reader keeps only the memory of
+ * pages that are older than its root.  The checkpointer waits a short time for it, once.  After that
+ * it leaves those pages alone until the reader is done.
+ *
+ * src/backend/storage/pagecache/release.c
+ */
+#include "rusd.h"
+
+#include "base/ipc/area.h"
+#include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
+#include "checkpoint_int.h"
+
+/*
+ * A window ends when this part of the buffers, or LEAVING_LEAST pages, are leaving.  It must not be
+ * much larger than needed, because all its written pages leave the memory, also those that are used
+ * all the time.  But each window costs a look at all pins, and often a wait for readers.  So a
+ * window must not be small where few pages of a large data file have memory.
+ */
+#define LEAVING_PART 16
+#define LEAVING_LEAST 1024
+#define WINDOW_PAGES 65536 /* the most pages that a window has */
+#define EMPTY_PAGES 4096   /* the same if none of them leaves */
+/* How long the checkpointer waits for a reader. */
+#define PATIENCE_NS UINT64_C(50000000)
+/*
+ * How long the checkpointer waits if readers keep all frames.  By then these readers are gone,
+ * because the applier ends reads that take more than a second (applier/memory.c).
+ */
+#define PATIENCE_STUCK_NS UINT64_C(3000000000)
+/* This part of the frames with memory should be ready for new pages. */
+#define WARM_PART 16
+/* A round looks at all pages.  So unless frames are short, it waits until this part of them was written anew. */
+#define WRITTEN_PART 32
+/* A round that waits for written pages begins after this time all the same. */
+#define ROUND_NS UINT64_C(1000000000)
+
+/* If the page is split, its halves leave the memory one by one.  Returns how many numbers there are. */
+static uint32_t
+parts_of(const Checkpointer *checkpointer, uint64_t page, uint64_t numbers[2])
+{
+	bool is_split = atomic_load_explicit(&checkpointer->shm->page_meta[page].state,
+										 memory_order_acquire) == PAGE_SPLIT;
+
+	numbers[0] = is_split ? PAGE_HALF + 2 * page : page;
+	numbers[1] = numbers[0] + 1;
+	return is_split ? 2 : 1;
+}
+
+/* ---- who is reading ---------------------------------------------------------------------------- */
+
+static bool
+still_holds(const Shm *shm, const Holder *holder)
+{
+	const BackendArea *area = shm->areas[holder->slot];
+	uint64_t results;
+
+	if (holder->pin < SNAPSHOT_PINS)
+		return atomic_load_explicit(&area->snapshot_pins[holder->pin], memory_order_acquire) ==
+			   holder->root;
+	results = atomic_load_explicit(&area->result_pin, memory_order_acquire);
+	return (results & 0xffff) != 0 && results >> 16 == holder->root;
+}
+
+/*
+ * This holder can read only pages that were born in a root below the returned number.  For a result
+ * pin the function returns UINT64_MAX, because an answer may come from a newer root than the pinned
+ * one.
+ */
+static uint64_t
+kept_below(const Holder *holder)
+{
+	return holder->pin == SNAPSHOT_PINS ? UINT64_MAX : holder->root + 1;
+}
+
+static void
+note_holder(Checkpointer *checkpointer, Holder holder)
+{
+	Release *release = &checkpointer->release;
+
+	/*
+	 * There is no root with such a high number yet.  Only a broken backend can pin it, and such a
+	 * pin holds no pages.
+	 */
+	if (holder.root > release->newest)
+		return;
+	Check(release->holder_count < release->holder_capacity);
+	release->holders[release->holder_count++] = holder;
+}
+
+/* Notes every pin, and whether the applier is in the middle of a turn. */
+static void
+note_holders(Checkpointer *checkpointer)
+{
+	const Shm *shm = checkpointer->shm;
+	Release *release = &checkpointer->release;
+	RootState root;
+
+	atomic_thread_fence(memory_order_seq_cst);
+	/*
+	 * The applier pins a result just before it publishes the root.  So a pin may name the root that
+	 * follows the newest published one.
+	 */
+	shm_root_read(shm, &root);
+	release->newest = root.number + 1;
+	release->holder_count = 0;
+	release->applier_turn =
+		atomic_load_explicit(&shm->positions->applier_turn, memory_order_acquire);
+	for (uint32_t slot = 0; slot < shm->layout.slot_count; slot++)
+	{
+		const BackendArea *area = shm->areas[slot];
+		uint64_t results;
+
+		if (atomic_load_explicit(&shm->heads[slot].state, memory_order_relaxed) == SLOT_FREE)
+			continue;
+		/*
+		 * Must be read before the snapshot pins.  A process that replaces its result pin sets a
+		 * snapshot pin first, so at least one of the two is seen.
+		 */
+		results = atomic_load_explicit(&area->result_pin, memory_order_acquire);
+		if ((results & 0xffff) != 0)
+			note_holder(checkpointer, (Holder){slot, SNAPSHOT_PINS, results >> 16});
+		for (uint32_t pin = 0; pin < SNAPSHOT_PINS; pin++)
+		{
+			uint64_t number = atomic_load_explicit(&area->snapshot_pins[pin], memory_order_acquire);
+
+			if (number != 0)
+				note_holder(checkpointer, (Holder){slot, pin, number});
+		}
+	}
+}
+
+/* Is the applier still in the turn in which the window began? */
+static bool
+applier_may_read(const Checkpointer *checkpointer)
+{
+	uint64_t turn = checkpointer->release.applier_turn;
+
+	return turn % 2 == 1 && atomic_load_explicit(&checkpointer->shm->positions->applier_turn,
+												 memory_order_acquire) == turn;
+}
+
+/*
+ * No process can be reading a page that was born in the root with the returned number, or in a
+ * later root.
+ */
+static uint64_t
+nobody_reads_from(Checkpointer *checkpointer)
+{
+	const Shm *shm = checkpointer->shm;
+	Release *release = &checkpointer->release;
+	uint64_t from = 0;
+	uint32_t kept = 0;
+
+	if (applier_may_read(checkpointer))
+		return UINT64_MAX;
+	for (uint32_t i = 0; i < release->holder_count; i++)
+	{
+		Holder holder = release->holders[i];
+
+		if (!still_holds(shm, &holder))
+			continue;
+		release->holders[kept++] = holder;
+		if (kept_below(&holder) > from)
+		{
+			from = kept_below(&holder);
+			release->slowest = holder;
+		}
+	}
+	release->holder_count = kept;
+	return from;
+}
+
+/* ---- a window ---------------------------------------------------------------------------------- */
+
+void
+release_received(Checkpointer *checkpointer, uint64_t end)
+{
+	checkpointer->received_end = end;
+	checkpointer->release.received++;
+}
+
+/* Does the newest durable checkpoint have the page, or one before it? */
+static bool
+is_durable(const Checkpointer *checkpointer, uint64_t number)
+{
+	const PageMeta *meta = page_meta_of(checkpointer->shm, number);
+
+	return atomic_load_explicit(&meta->birth, memory_order_relaxed) <=
+		   checkpointer->record.root.number;
+}
+
+static bool
+is_used(const Checkpointer *checkpointer, uint64_t number)
+{
+	return map_reaches(checkpointer->shm->checkpoint_bitmap, checkpointer->bits, number);
+}
+
+/*
+ * Does the disk have the page, for the last checkpoint or for the one under way, and does that one need
+ * it?  Then the page does not become free before the last checkpoint is replaced, or before the next
+ * root is handed over [pagecache-3].  No page is LEAVING then.
+ */
+static bool
+is_kept_in_file(const Checkpointer *checkpointer, uint64_t number)
+{
+	if (is_durable(checkpointer, number))
+		return map_reaches(checkpointer->durable_bitmap, checkpointer->durable_bits, number);
+	return page_offset(number) < checkpointer->received_end && is_used(checkpointer, number);
+}
+
+/* The end of the pages that may leave. */
+static uint64_t
+pages_end(const Checkpointer *checkpointer)
+{
+	return Max(checkpointer->bits, checkpointer->durable_bits);
+}
+
+/* Ends the leaving of the pages whose frames nobody can read any more. */
+static void
+vacate_unread(Checkpointer *checkpointer)
+{
+	Release *release = &checkpointer->release;
+	uint64_t from = nobody_reads_from(checkpointer);
+
+	for (uint64_t page = release->begin; page < release->end && from != UINT64_MAX; page++)
+	{
+		uint64_t numbers[2];
+		uint32_t count = parts_of(checkpointer, page, numbers);
+
+		for (uint32_t i = 0; i < count; i++)
+		{
+			PageMeta *meta = page_meta_of(checkpointer->shm, numbers[i]);
+
+			if (atomic_load_explicit(&meta->state, memory_order_relaxed) != PAGE_LEAVING ||
+				atomic_load_explicit(&meta->birth, memory_order_relaxed) < from)
+				continue;
+			atomic_store_explicit(&meta->state, PAGE_STORED, memory_order_release);
+			frame_vacate(checkpointer->shm, page);
+			release->freed++;
+			release->leaving--;
+		}
+	}
+}
+
+/*
+ * Lets a page or a half leave, if it may.  `kept` is as in kept_below(), of the slow reader.  Returns true if it
+ * stays only because of a reader.
+ */
+static bool
+begin_leaving(Checkpointer *checkpointer, uint64_t number, uint64_t kept)
+{
+	PageMeta *meta = page_meta_of(checkpointer->shm, number);
+
+	if (atomic_load_explicit(&meta->state, memory_order_acquire) != PAGE_RESIDENT)
+		return false;
+	if (atomic_load_explicit(&meta->birth, memory_order_relaxed) < kept ||
+		!is_kept_in_file(checkpointer, number))
+		return is_durable(checkpointer, number);
+	atomic_store_explicit(&meta->state, PAGE_LEAVING, memory_order_release);
+	checkpointer->release.leaving++;
+	return false;
+}
+
+static uint64_t
+pages_written(const Checkpointer *checkpointer)
+{
+	return atomic_load_explicit(&checkpointer->shm->positions->pages_written, memory_order_relaxed);
+}
+
+static void
+begin_window(Checkpointer *checkpointer, uint64_t now)
+{
+	Release *release = &checkpointer->release;
+	uint64_t kept = still_holds(checkpointer->shm, &release->slow) ? kept_below(&release->slow) : 0;
+	uint64_t most = Max(checkpointer->shm->layout.buffer_count / LEAVING_PART, LEAVING_LEAST);
+	uint64_t last = Min(release->end + WINDOW_PAGES, pages_end(checkpointer));
+
+	if (release->end == 0)
+	{
+		release->begun_at = release->received;
+		release->written = pages_written(checkpointer);
+	}
+	release->begin = release->end;
+	while (release->end < last && release->leaving < most &&
+		   (release->leaving > 0 || release->end - release->begin < EMPTY_PAGES))
+	{
+		uint64_t numbers[2];
+		uint32_t count = parts_of(checkpointer, release->end++, numbers);
+		bool is_held = false;
+
+		for (uint32_t i = 0; i < count; i++)
+			is_held |= begin_leaving(checkpointer, numbers[i], kept);
+		release->held += is_held;
+	}
+	if (release->leaving == 0)
+		return;
+	note_holders(checkpointer);
+	release->since_ns = now;
+	vacate_unread(checkpointer);
+}
+
+uint64_t
+release_end_window(Checkpointer *checkpointer)
+{
+	Release *release = &checkpointer->release;
+	uint64_t frames = 0;
+
+	for (uint64_t page = release->begin; release->leaving > 0; page++)
+	{
+		uint64_t numbers[2];
+		uint32_t count = parts_of(checkpointer, page, numbers);
+		uint64_t before = release->leaving;
+
+		for (uint32_t i = 0; i < count; i++)
+		{
+			PageMeta *meta = page_meta_of(checkpointer->shm, numbers[i]);
+
+			if (atomic_load_explicit(&meta->state, memory_order_relaxed) != PAGE_LEAVING)
+				continue;
+			release->stayed_end = Max(release->stayed_end, page + 1);
+			release->stayed_birth = Max(release->stayed_birth,
+										atomic_load_explicit(&meta->birth, memory_order_relaxed));
+			atomic_store_explicit(&meta->state, PAGE_RESIDENT, memory_order_release);
+			release->leaving--;
+		}
+		frames += release->leaving < before;
+	}
+	return frames;
+}
+
+/* ---- rounds ------------------------------------------------------------------------------------ */
+
+/*
+ * Returns true if the applier uses the data file of the last checkpoint, and if the bitmap also
+ * belongs to this file.  In PHASE_ROOT the applier writes the bitmap.
+ */
+static bool
+may_release(const Checkpointer *checkpointer)
+{
+	uint64_t generation = checkpointer->record.generation;
+
+	return checkpointer->phase != PHASE_ROOT && checkpointer->bits > 0 &&
+		   checkpointer->new_record.generation == generation &&
+		   atomic_load_explicit(&checkpointer->shm->root->data_generation, memory_order_acquire) ==
+			   generation;
+}
+
+static void
+end_round(Checkpointer *checkpointer, uint64_t now)
+{
+	Release *release = &checkpointer->release;
+
+	release->nothing_left = release->freed == 0;
+	release->freed = 0;
+	atomic_store_explicit(&checkpointer->shm->positions->frames_held, release->held,
+						  memory_order_relaxed);
+	release->held = 0;
+	release->begin = release->end = 0;
+	release->round_at = release->begun_at;
+	release->round_ns = now;
+}
+
+/* Has the last round found nothing, and has the disk received no page since it began? */
+static bool
+nothing_is_left(const Checkpointer *checkpointer)
+{
+	const Release *release = &checkpointer->release;
+
+	return checkpointer->bits == 0 ||
+		   (release->nothing_left && release->round_at == release->received);
+}
+
+bool
+release_needs_checkpoint(const Checkpointer *checkpointer)
+{
+	const Shm *shm = checkpointer->shm;
+	uint64_t taken = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
+	/* If readers hold the rest, the checkpoint must come before the reserved frames are used up. */
+	uint64_t enough = Min(shm->layout.buffer_count / 16, shm->layout.entry_count / 2);
+
+	return frames_are_many(shm) && nothing_is_left(checkpointer) &&
+		   taken - checkpointer->release.taken >= enough;
+}
+
+/*
+ * Sets frames_stuck.  Other processes read it to decide whether they should wait for free memory.
+ * Wakes the applier and raft if there are free frames again.
+ */
+static void
+tell(Checkpointer *checkpointer)
+{
+	Shm *shm = checkpointer->shm;
+	Release *release = &checkpointer->release;
+	FramesStuck stuck = STUCK_NOT;
+	bool is_full;
+
+	if (frames_are_many(shm) && checkpointer->failures > 0)
+		stuck = STUCK_BY_DISK;
+	else if (frames_are_many(shm) && nothing_is_left(checkpointer) &&
+			 checkpointer->phase == PHASE_IDLE && !release_needs_checkpoint(checkpointer))
+		stuck = STUCK_BY_READERS;
+	atomic_store_explicit(&shm->requests->frames_stuck, (uint32_t) stuck, memory_order_release);
+	is_full = frames_are_full(shm);
+	if (release->was_full && !is_full)
+	{
+		latch_set(&shm->latches[PROC_APPLIER]);
+		latch_set(&shm->latches[PROC_RAFT]);
+	}
+	release->was_full = is_full;
+}
+
+/* Is it worth beginning a round? */
+static bool
+is_due(Checkpointer *checkpointer, uint64_t now)
+{
+	Release *release = &checkpointer->release;
+	bool has_let_go = !still_holds(checkpointer->shm, &release->slow);
+	bool is_worth =
+		frames_are_many(checkpointer->shm) ||
+		pages_written(checkpointer) - release->written >= pages_end(checkpointer) / WRITTEN_PART;
+
+	if (has_let_go)
+		release->slow = (Holder){0};
+	return has_let_go || (is_worth && !nothing_is_left(checkpointer)) ||
+		   now - release->round_ns >= ROUND_NS || release->end > 0;
+}
+
+static uint64_t
+patience(const Checkpointer *checkpointer)
+{
+	const _Atomic uint32_t *stuck = &checkpointer->shm->requests->frames_stuck;
+
+	return atomic_load_explicit(stuck, memory_order_relaxed) == STUCK_BY_READERS ? PATIENCE_STUCK_NS
+																				 : PATIENCE_NS;
+}
+
+/*
+ * Pages leave if frames run short, or if writes have needed much less memory for a while.  They also leave
+ * before a storm takes more memory from the kernel, because the file cache has them too.  But not if the disk is tight: a
+ * checkpoint that fails can give back only the blocks of pages that have not left.
+ */
+static bool
+somebody_needs_frames(const Checkpointer *checkpointer)
+{
+	const Shm *shm = checkpointer->shm;
+	uint64_t needed = frames_with_pages(shm);
+	uint64_t filled = frames_with_memory(shm);
+	uint64_t plenty = Max(filled - filled / WARM_PART, shm->layout.buffer_count / KEPT_LEAST_PART);
+
+	return frames_are_many(shm) || needed > frames_kept(shm) ||
+		   (needed > plenty && frames_are_limited(shm) && !shm_disk_is_full(shm) &&
+			checkpointer->failures == 0);
+}
+
+bool
+release_step(Checkpointer *checkpointer)
+{
+	Release *release = &checkpointer->release;
+	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
+	/* A long turn of the applier ends by itself, and is no slow reader. */
+	bool is_patient =
+		applier_may_read(checkpointer) || now - release->since_ns < patience(checkpointer);
+	bool did = false;
+
+	/* The applier may have filled the last frame, and sleep, since tell() looked. */
+	release->was_full |= frames_are_full(checkpointer->shm);
+	if (release->leaving > 0 && may_release(checkpointer))
+		vacate_unread(checkpointer);
+	if (release->leaving > 0 && !is_patient)
+	{
+		release->slow = release->slowest;
+		release->held += release_end_window(checkpointer);
+	}
+	if (release->leaving == 0 && !somebody_needs_frames(checkpointer))
+	{
+		/* Rounds stop, so nobody would notice that a reader has let go. */
+		release->held = 0;
+		atomic_store_explicit(&checkpointer->shm->positions->frames_held, 0, memory_order_relaxed);
+	}
+	else if (release->leaving == 0 && may_release(checkpointer) && is_due(checkpointer, now))
+	{
+		if (release->end >= pages_end(checkpointer))
+			end_round(checkpointer, now);
+		else
+			begin_window(checkpointer, now);
+		did = release->leaving == 0;
+	}
+	tell(checkpointer);
+	return did;
+}
+
+bool
+checkpointer_waits_for_readers(const Checkpointer *checkpointer)
+{
+	return checkpointer->release.leaving > 0;
+}

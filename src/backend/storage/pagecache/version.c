@@ -1,0 +1,76 @@
+/*
+ * version.c
+ *	  The file RUSD_VERSION.  It names a level: the directory may hold data of that level and of lower ones.
+ *
+ * For postmaster and applier.  An older program reads this file before anything else, and does not
+ * touch a directory that it would misread.  So the file must be durable before a checkpoint can
+ * hold anything of a new level.
+ *
+ * src/backend/storage/pagecache/version.c
+ */
+#ifdef FRONTEND
+#include "rusd_fe.h"
+#else
+#include "rusd.h"
+#endif
+
+#include <fcntl.h>
+
+#include "storage/pagecache/checkpoint.h"
+
+#define BESIDE VERSION_FILE_NAME ".new"
+
+Status
+version_file_read(FileOps *fs, uint32_t *version)
+{
+	char text[16] = "";
+	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
+	unsigned long number;
+	char *end;
+	ssize_t got;
+
+	*version = 0;
+	if (file < 0)
+		return file == -ENOENT ? RUSD_NOT_FOUND : fs_status(file);
+	got = fs->pread(fs, file, text, sizeof(text) - 1, 0);
+	fs->close(fs, file);
+	if (got < 0)
+		return fs_status(got);
+	number = strtoul(text, &end, 10);
+	if (end == text || strcmp(end, "\n") != 0 || number == 0 || number > UINT32_MAX)
+		return RUSD_INVALID;
+	*version = (uint32_t) number;
+	return RUSD_OK;
+}
+
+static int64_t
+write_version(FileOps *fs, const char *name, int flags, uint32_t version)
+{
+	char text[16];
+	int length = snprintf(text, sizeof(text), "%" PRIu32 "\n", version);
+	int file = fs->open(fs, name, flags);
+	int64_t result = file;
+
+	if (file < 0)
+		return file;
+	result = fs->pwrite(fs, file, text, (size_t) length, 0);
+	if (result >= 0)
+		result = fs->sync(fs, file);
+	fs->close(fs, file);
+	return result;
+}
+
+Status
+version_file_write(FileOps *fs, uint32_t version)
+{
+	int64_t result = write_version(fs, BESIDE, O_RDWR | O_CREAT | O_TRUNC, version);
+
+	/* On a full disk the old file still has its block, and the disk writes these few bytes at once. */
+	if (fs_status(Min(result, 0)) == RUSD_NO_ROOM)
+		return write_version(fs, VERSION_FILE_NAME, O_RDWR, version) < 0 ? RUSD_NO_ROOM : RUSD_OK;
+	if (result >= 0)
+		result = fs->rename(fs, BESIDE, VERSION_FILE_NAME);
+	if (result >= 0)
+		result = fs->sync_dir(fs, ".");
+	return fs_status(Min(result, 0));
+}

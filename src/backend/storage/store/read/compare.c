@@ -1,0 +1,161 @@
+/*
+ * compare.c
+ *	  Evaluates the compares of a transaction (TXN-20 to TXN-25).
+ *
+ * The applier does so to choose the branch.  Backends do so afterwards, to find out which branch
+ * was chosen.  Both look at the view before the transaction, so they get the same answer whatever
+ * the transaction has changed.
+ *
+ * src/backend/storage/store/read/compare.c
+ */
+#include "rusd.h"
+
+#include "../reading.h"
+
+/* The numbers are those of etcd's enums. */
+enum
+{
+	TARGET_VERSION,
+	TARGET_CREATE,
+	TARGET_MOD,
+	TARGET_VALUE,
+	TARGET_LEASE
+};
+
+enum
+{
+	RESULT_EQUAL,
+	RESULT_GREATER,
+	RESULT_LESS,
+	RESULT_NOT_EQUAL
+};
+
+static bool
+result_holds(uint32_t result, int order)
+{
+	switch (result)
+	{
+		case RESULT_EQUAL:
+			return order == 0;
+		case RESULT_GREATER:
+			return order > 0;
+		case RESULT_LESS:
+			return order < 0;
+		case RESULT_NOT_EQUAL:
+			return order != 0;
+		default:
+			return true; /* a compare with an unknown `result` always holds (TXN-21) */
+	}
+}
+
+static int
+compare_numbers(int64_t a, int64_t b)
+{
+	return a < b ? -1 : a > b;
+}
+
+/*
+ * `item` is the version of the key that is compared.  It is NULL if the key does not exist
+ * (TXN-23).
+ */
+static Status
+compare_item(PageAccess *access, const Op *compare, const RangeItem *item, bool *holds)
+{
+	static const RangeItem missing;
+	uint32_t target = compare->header->target & 0xff;
+	uint32_t result = compare->header->target >> 8;
+	int64_t operand = compare->header->number;
+	int order = 0; /* an unknown target compares as equal (TXN-21) */
+	Status status = RUSD_OK;
+
+	if (item == NULL && target == TARGET_VALUE)
+	{
+		*holds = false;
+		return RUSD_OK;
+	}
+	if (item == NULL)
+		item = &missing;
+	switch (target)
+	{
+		case TARGET_VERSION:
+			order = compare_numbers(item->version, operand);
+			break;
+		case TARGET_CREATE:
+			order = compare_numbers(item->create_revision, operand);
+			break;
+		case TARGET_MOD:
+			order = compare_numbers(item->mod_revision, operand);
+			break;
+		case TARGET_LEASE:
+			order = compare_numbers(item->lease, operand);
+			break;
+		case TARGET_VALUE:
+			status = compare_value(access, &item->cell, item->value_offset, compare->value, &order);
+			break;
+		default:
+			break;
+	}
+	*holds = result_holds(result, order);
+	return status;
+}
+
+/* The compare must hold for each key.  An empty interval counts as a missing key (TXN-24). */
+static Status
+compare_interval(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
+{
+	RangeWalk walk;
+	RangeItem item;
+	bool any = false;
+	Status status;
+
+	walk_begin(&walk, snapshot, compare->key, compare->range_end, view_main, 0,
+			   view_is_newest(snapshot, view_main), false);
+	*holds = true;
+	while (*holds && (status = walk_next(&walk, &item)) == RUSD_OK)
+	{
+		any = true;
+		status = compare_item(snapshot->access, compare, &item, holds);
+		if (status != RUSD_OK)
+			return status;
+	}
+	if (!*holds)
+		return RUSD_OK;
+	if (status != RUSD_END)
+		return status;
+	return any ? RUSD_OK : compare_item(snapshot->access, compare, NULL, holds);
+}
+
+static Status
+compare_one(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
+{
+	RangeItem item;
+	Status status;
+
+	if (compare->range_end.length != 0)
+		return compare_interval(snapshot, compare, view_main, holds);
+	status = range_get(snapshot, compare->key, view_main, 0, &item);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	return compare_item(snapshot->access, compare, status == RUSD_OK ? &item : NULL, holds);
+}
+
+Status
+store_compare(const Snapshot *snapshot, const uint8_t *ops, const Op *txn, int64_t view_main,
+			  bool *holds)
+{
+	uint32_t offset = txn->next;
+
+	*holds = true;
+	for (uint32_t i = 0; i < txn->header->target && *holds; i++)
+	{
+		Op compare;
+		Status status;
+
+		op_at(ops, offset, &compare);
+		status = compare_one(snapshot, &compare, view_main, holds);
+		if (status != RUSD_OK)
+			return status;
+		offset = compare.next;
+	}
+	return RUSD_OK;
+}

@@ -1,0 +1,607 @@
+/*
+ * hash.c
+ *	  HashKV and Hash.
+ *
+ * src/backend/storage/store/read/hash.c
+ */
+#include "rusd.h"
+
+#include "../reading.h"
+#include "../store_int.h"
+#include "base/ipc/root.h"
+#include "base/port/crc32c.h"
+
+/* ==== linked versions ==== */
+
+/*
+ * HashKV where versions are linked: versions that stand in the order of keys, hashed in that of revisions.
+ *
+ * For backends, and for the applier, which hashes each compaction.
+ *
+ * The hash covers what is above the compaction point, and what is older and still lives.  The former is in
+ * the history, in the right order.  The latter comes from history.c.  Each version is hashed alone, because
+ * the checksum of the whole follows from those of its parts.  The old ones come from the last to the first,
+ * so each is joined in front of those behind it.
+ *
+ * The applier knows the checksum of most changes already (see below), and these are not read.  The walk that
+ * finds the old versions reads all keys in their order.  So it also hashes the versions of earlier changes that
+ * live.  To read each of them later, in the order of revisions, would cost a page or two.
+ *
+ * If no key lives at the hashed revision, clients get a hash of all that lived at the compaction point
+ * (MAINT-32).
+ */
+
+/* Looks at some more keys.  Returns RUSD_END after the last one. */
+static Status
+hash_living(Living *living, const Snapshot *snapshot, uint64_t keys)
+{
+	RangeItem item;
+	OldVersion version;
+	Status status = RUSD_OK;
+
+	living_resume(living, snapshot, &keys);
+	while (status == RUSD_OK)
+	{
+		status = living_find(living, &item, &version);
+		if (status == RUSD_OK)
+			status = hash_version(snapshot->access, &item.cell, &version.crc, &version.length);
+		if (status == RUSD_OK)
+			status = living_keep(living, &version);
+	}
+	return living_pause(living, status);
+}
+
+/* Joins some of the versions that the last walk has found.  Returns RUSD_END after all of them. */
+static Status
+join_living(HashJob *job, uint32_t versions)
+{
+	HashLinked *linked = &job->linked;
+	OldVersion version;
+
+	for (; versions > 0; versions--)
+	{
+		if (!living_take(&linked->living, &version))
+		{
+			job->crc = crc32c_join(job->crc, linked->behind, linked->behind_length);
+			linked->behind = 0;
+			linked->behind_length = 0;
+			return RUSD_END;
+		}
+		/* Its place at the end of the heap is free.  In the end they are in order. */
+		linked->living.versions[linked->living.count] = version;
+		if (linked->living.count + 1 == linked->sorted)
+			linked->youngest = version;
+		if ((int64_t) version.main > job->compacted)
+			continue; /* a change */
+		/* A step that could not end properly may have found it twice. */
+		if (linked->behind_length > 0 && version.main == linked->last.main &&
+			version.sub == linked->last.sub)
+			continue;
+		linked->last = version;
+		linked->behind = crc32c_join(version.crc, linked->behind, linked->behind_length);
+		linked->behind_length += version.length;
+	}
+	return RUSD_OK;
+}
+
+/* Returns what the last walk has found of the version that this change has made, or NULL. */
+static const OldVersion *
+find_hashed(HashLinked *linked, uint64_t main, uint32_t sub)
+{
+	for (; linked->next < linked->sorted; linked->next++)
+	{
+		const OldVersion *version = &linked->living.versions[linked->next];
+
+		if (version->main > main || (version->main == main && version->sub >= sub))
+			return version->main == main && version->sub == sub ? version : NULL;
+	}
+	return NULL;
+}
+
+static Status
+hash_change(HashJob *job, const Snapshot *snapshot, const Change *change, uint32_t *crc,
+			uint64_t *length)
+{
+	const OldVersion *hashed =
+		find_hashed(&job->linked, (uint64_t) change->main, (uint32_t) change->sub);
+	TreeCell version;
+	Status status = lookahead_advance(&job->linked.ahead, change);
+
+	if (status != RUSD_OK)
+		return status;
+	if (hashed != NULL)
+	{
+		*crc = crc32c_join(*crc, hashed->crc, hashed->length);
+		*length += hashed->length;
+		return RUSD_OK;
+	}
+	status = lookahead_version(&job->linked.ahead, snapshot, change, &version);
+	return status == RUSD_OK ? hash_version(snapshot->access, &version, crc, length) : status;
+}
+
+static Status
+hash_changes(HashJob *job, const Snapshot *snapshot, uint32_t records)
+{
+	const HashedPart *known = &job->linked.known;
+	ChangeWalk walk;
+	Status status;
+
+	/* The history may not have these changes any more. */
+	if (job->next_main == (uint64_t) known->from)
+	{
+		job->crc = crc32c_join(job->crc, known->crc, known->length);
+		job->linked.changes_length += known->length;
+		job->next_main = (uint64_t) known->to;
+	}
+	status = changes_from(&walk, snapshot, job->next_main, job->next_sub);
+	for (; status == RUSD_OK && walk.change.main <= job->revision; status = changes_next(&walk))
+	{
+		uint32_t crc = job->crc;
+		uint64_t length = 0;
+
+		job->next_main = (uint64_t) walk.change.main;
+		job->next_sub = walk.change.sub;
+		if (walk.change.main == known->from || records-- == 0)
+			return RUSD_AGAIN;
+		status = hash_change(job, snapshot, &walk.change, &crc, &length);
+		if (status != RUSD_OK)
+			return status;
+		job->crc = crc;
+		job->linked.changes_length += length;
+		job->next_sub++;
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/* All that the last walk has found is joined. */
+static void
+choose_next(HashJob *job)
+{
+	HashLinked *linked = &job->linked;
+
+	linked->stage = HASH_LIVING;
+	if ((int64_t) linked->youngest.main <= job->compacted &&
+		living_goes_on(&linked->living, &linked->youngest))
+		return;
+	if (linked->living.any || job->keep_any)
+		linked->stage = HASH_CHANGES;
+	else
+		living_begin(&linked->living, job->compacted, job->compacted);
+	job->keep_any = true;
+}
+
+static void
+hash_linked_begin(HashJob *job)
+{
+	job->linked.stage = job->compacted > 0 && job->revision > 0 ? HASH_LIVING : HASH_CHANGES;
+	living_begin(&job->linked.living, job->revision, job->revision);
+	job->next_main = (uint64_t) Max(job->compacted, 0) + 1;
+	job->next_sub = 0;
+}
+
+void
+hash_linked_know(HashJob *job, HashedPart part)
+{
+	job->linked.known = part;
+	if (part.from != 0)
+		living_begin(&job->linked.living, job->revision, part.from - 1);
+}
+
+void
+hash_linked_changes_only(HashJob *job)
+{
+	job->linked.stage = HASH_CHANGES;
+	job->crc = 0;
+}
+
+static Status
+hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
+{
+	HashLinked *linked = &job->linked;
+	Status status = RUSD_OK;
+
+	switch (linked->stage)
+	{
+		case HASH_LIVING:
+			status = hash_living(&linked->living, snapshot, records);
+			if (status != RUSD_END)
+				break;
+			linked->sorted = linked->living.count;
+			linked->next = 0;
+			linked->stage = HASH_JOINS;
+			break;
+		case HASH_JOINS:
+			status = join_living(job, records);
+			if (status == RUSD_END)
+				choose_next(job);
+			break;
+		case HASH_CHANGES:
+			return hash_changes(job, snapshot, records);
+	}
+	return status == RUSD_OK || status == RUSD_END ? RUSD_AGAIN : status;
+}
+
+/* ==== hash jobs ==== */
+
+/*
+ * HashKV (MAINT-31 to MAINT-34) and Hash (MAINT-30).
+ *
+ * For backends; the applier uses it for the hashes of compactions.
+ *
+ * A HashJob remembers revisions instead of a cursor, so it can go on in the next published root.
+ * Up to the revision of the job, only the removal of compacted versions changes anything.  That
+ * removal waits for the hash.
+ *
+ * A hash that leaves nothing out depends on how many old records have been removed already.  etcd
+ * gives clients such hashes, and so does rusd.  When members compare their data, the hash always
+ * leaves out what was compacted.  The hash of a compaction does that too.  Its set is never empty,
+ * because it has the newest record at the revision, even a tombstone.
+ *
+ * A compaction of a large store hashes only the changes that it removes.  What is older and still lives can
+ * be read until the next compaction, so HashKV adds it if somebody asks.
+ */
+
+#define RECORDS_PER_STEP 512
+
+struct HashKv
+{
+	Snapshot snapshot;
+	HashJob job;
+	bool is_kept; /* `job` has the answer from the beginning */
+};
+
+struct HashAll
+{
+	Snapshot snapshot;
+	/* the tree that is being hashed: 0 is keys, 1 revisions, 2 system; 3 if all are done */
+	uint32_t tree;
+	bool started;
+	TreeCursor cursor;
+	uint32_t crc;
+};
+
+/* ---- hashing one record after the other ---- */
+
+void
+hash_job_begin(HashJob *job, bool is_linked, int64_t revision, int64_t compacted,
+			   bool among_members)
+{
+	memset(job, 0, sizeof(*job));
+	job->revision = revision;
+	job->compacted = compacted;
+	job->crc = crc32c(0, "key", 3);
+	/*
+	 * If `among_members` is true, `keep_any` must be true.  If nothing is compacted, or if there
+	 * are no records, the value of `keep_any` makes no difference.  In all other cases
+	 * look_for_kept() must find out the value of `keep_any` before the first record is hashed.
+	 */
+	job->keep_known = among_members || compacted <= 0 || revision <= 0;
+	job->keep_any = among_members;
+	if (!job->keep_known)
+		job->next_main = (uint64_t) revision + 1;
+	job->is_linked = is_linked;
+	if (is_linked)
+		hash_linked_begin(job);
+}
+
+void
+hash_job_end(HashJob *job)
+{
+	free(job->scratch);
+	job->scratch = NULL;
+	job->scratch_bytes = 0;
+	living_end(&job->linked.living);
+	lookahead_end(&job->linked.ahead);
+}
+
+Status
+hash_job_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
+{
+	return job->is_linked ? hash_linked_step(job, snapshot, records)
+						  : unlinked_hash_step(job, snapshot, records);
+}
+
+/* ---- hashes of finished compactions ---------------------------------------- */
+
+void
+hash_keep(HashKept *kept, const KeptHash *hash)
+{
+	uint64_t count = atomic_load_explicit(&kept->change_count, memory_order_relaxed);
+	uint64_t place = count / 2 % HASHES_KEPT;
+
+	/*
+	 * `change_count` is odd while a hash is being written.  If hashes_kept() finds an odd number,
+	 * it reads again.
+	 */
+	atomic_store_explicit(&kept->change_count, count + 1, memory_order_relaxed);
+	atomic_thread_fence(memory_order_release);
+	atomic_store_explicit(&kept->kept[place].revision, hash->revision, memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].compact_revision, hash->compact_revision,
+						  memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].hash, hash->hash, memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].changes_length, hash->changes_length,
+						  memory_order_relaxed);
+	atomic_store_explicit(&kept->kept[place].is_whole, hash->is_whole, memory_order_relaxed);
+	atomic_store_explicit(&kept->change_count, count + 2, memory_order_release);
+}
+
+static int
+compare_kept(const void *left, const void *right)
+{
+	int64_t a = ((const KeptHash *) left)->revision;
+	int64_t b = ((const KeptHash *) right)->revision;
+
+	return (a < b) - (a > b);
+}
+
+uint32_t
+hashes_kept(const HashKept *kept, KeptHash hashes[HASHES_KEPT])
+{
+	for (;;)
+	{
+		uint64_t count = atomic_load_explicit(&kept->change_count, memory_order_acquire);
+		uint32_t found = 0;
+
+		for (int i = 0; i < HASHES_KEPT; i++)
+		{
+			hashes[found] = (KeptHash){
+				.revision = atomic_load_explicit(&kept->kept[i].revision, memory_order_relaxed),
+				.compact_revision =
+					atomic_load_explicit(&kept->kept[i].compact_revision, memory_order_relaxed),
+				.hash = (uint32_t) atomic_load_explicit(&kept->kept[i].hash, memory_order_relaxed),
+				.changes_length =
+					atomic_load_explicit(&kept->kept[i].changes_length, memory_order_relaxed),
+				.is_whole = atomic_load_explicit(&kept->kept[i].is_whole, memory_order_relaxed)};
+			found += hashes[found].revision > 0;
+		}
+		atomic_thread_fence(memory_order_acquire);
+		if (count % 2 != 0 ||
+			atomic_load_explicit(&kept->change_count, memory_order_relaxed) != count)
+			continue;
+		qsort(hashes, found, sizeof(KeptHash), compare_kept);
+		return found;
+	}
+}
+
+static bool
+find_kept(const HashKept *kept, int64_t revision, KeptHash *hash)
+{
+	KeptHash hashes[HASHES_KEPT];
+
+	for (uint32_t i = revision > 0 ? hashes_kept(kept, hashes) : 0; i > 0; i--)
+		if (hashes[i - 1].revision == revision)
+		{
+			*hash = hashes[i - 1];
+			return true;
+		}
+	return false;
+}
+
+/* ---- HashKV ---------------------------------------------------------------- */
+
+Status
+hash_kv_begin(const Snapshot *snapshot, int64_t revision, bool among_members, HashKv **result)
+{
+	const RootState *root = &snapshot->root;
+	KeptHash kept = {.compact_revision = root->compacted};
+	bool has_kept = find_kept(snapshot->access->shm->hashes_kept, revision, &kept);
+	HashKv *hash;
+	Layout layout;
+	Status status = level_layout(snapshot, &layout);
+
+	if (status != RUSD_OK)
+		return status;
+	if (!kept.is_whole && revision > 0 && (revision > root->revision || revision < root->compacted))
+		return revision > root->revision ? RUSD_FUTURE_REV : RUSD_COMPACTED;
+	hash = calloc(1, sizeof(*hash));
+	if (hash == NULL)
+		return RUSD_NO_MEMORY;
+	hash->snapshot = *snapshot;
+	hash->is_kept = kept.is_whole;
+	hash_job_begin(&hash->job, layout.links, revision == 0 ? root->revision : revision,
+				   kept.compact_revision, among_members || has_kept);
+	hash->job.linked.living.most = SORTED_MOST;
+	hash->job.linked.ahead.snapshot = &hash->snapshot;
+	if (kept.is_whole)
+		hash->job.crc = kept.hash;
+	else if (has_kept)
+		hash_linked_know(&hash->job, (HashedPart){.from = kept.compact_revision + 1,
+												  .to = revision + 1,
+												  .length = kept.changes_length,
+												  .crc = kept.hash});
+	*result = hash;
+	return RUSD_OK;
+}
+
+void
+hash_kv_use_spare(HashKv *hash, MemoryBudget *budget)
+{
+	hash->job.linked.living.budget = budget;
+	hash->job.linked.ahead.budget = budget;
+}
+
+Status
+hash_kv_step(HashKv *hash, uint32_t *value, int64_t *compact_revision, int64_t *hash_revision)
+{
+	Status status = RUSD_OK;
+
+	if (!hash->is_kept)
+		status = snapshot_is_ended(&hash->snapshot)
+					 ? RUSD_SNAPSHOT_ENDED
+					 : hash_job_step(&hash->job, &hash->snapshot, RECORDS_PER_STEP);
+	*hash_revision = hash->job.revision;
+	*compact_revision = hash->job.compacted;
+	*value = hash->job.crc;
+	return status;
+}
+
+void
+hash_kv_end(HashKv *hash)
+{
+	if (hash == NULL)
+		return;
+	hash_job_end(&hash->job);
+	free(hash);
+}
+
+/* ---- Hash ------------------------------------------------------------------ */
+
+Status
+hash_all_begin(const Snapshot *snapshot, HashAll **result)
+{
+	HashAll *hash = calloc(1, sizeof(*hash));
+
+	if (hash == NULL)
+		return RUSD_NO_MEMORY;
+	hash->snapshot = *snapshot;
+	*result = hash;
+	return RUSD_OK;
+}
+
+void
+hash_all_end(HashAll *hash)
+{
+	free(hash);
+}
+
+typedef Status (*ReadPart)(PageAccess *, const TreeCell *, uint64_t, void *, uint64_t, TreeHint *);
+
+static Status
+feed_all(HashAll *hash, ReadPart read, const TreeCell *cell, uint64_t length)
+{
+	PageAccess *access = hash->snapshot.access;
+	TreeHint hint = {0};
+	uint8_t buffer[4096];
+
+	for (uint64_t offset = 0; offset < length;)
+	{
+		uint64_t piece = Min(length - offset, sizeof(buffer));
+		Status status = read(access, cell, offset, buffer, piece, &hint);
+
+		if (status != RUSD_OK)
+			return status;
+		hash->crc = crc32c(hash->crc, buffer, piece);
+		offset += piece;
+	}
+	return RUSD_OK;
+}
+
+static Status
+feed_cell(HashAll *hash, const TreeCell *cell)
+{
+	uint64_t numbers[6] = {hash->tree, cell->key_length,   cell->hi,
+						   cell->lo,   cell->value_length, cell->flags};
+	Status status;
+
+	hash->crc = crc32c(hash->crc, numbers, sizeof(numbers));
+	status = feed_all(hash, tree_read_key, cell, cell->key_length);
+	if (status == RUSD_OK)
+		status = feed_all(hash, tree_read_value, cell, cell->value_length);
+	return status;
+}
+
+Status
+hash_all_step(HashAll *hash, uint32_t *value)
+{
+	const RootState *root = &hash->snapshot.root;
+	const TreeRoot trees[STORE_TREES] = {root->keys, root->revisions, root->system};
+
+	if (snapshot_is_ended(&hash->snapshot))
+		return RUSD_SNAPSHOT_ENDED;
+	for (uint32_t cells = 0; hash->tree < STORE_TREES; cells++)
+	{
+		Status status;
+
+		if (cells == RECORDS_PER_STEP)
+			return RUSD_AGAIN;
+		if (hash->started)
+			status = tree_next(&hash->cursor);
+		else
+			/* The cells of clearings have numbers of pages, which each member has its own. */
+			status = tree_seek(&hash->cursor, hash->snapshot.access, trees[hash->tree],
+							   &(TreeKey){.bytes = hash->tree == 0 ? FIRST_KEY : (Bytes){0}});
+		hash->started = status == RUSD_OK;
+		if (status == RUSD_END)
+		{
+			hash->tree++;
+			continue;
+		}
+		if (status == RUSD_OK)
+			status = feed_cell(hash, &hash->cursor.cell);
+		if (status != RUSD_OK)
+			return status;
+	}
+	*value = hash->crc == 0 ? 1 : hash->crc; /* the answer must not be 0 (MAINT-30) */
+	return RUSD_OK;
+}
+
+/* ==== checksums of new changes ==== */
+
+/*
+ * Hashes changes while they are written, so that a compaction need not read the history that it removes.
+ *
+ * Applier only.  The hash of a compaction covers all changes since the one before (MAINT-34), and their
+ * removal waits for it.  Most of these changes have left the memory by then.  So the applier keeps a checksum of
+ * all that it has written, and notes it from time to time in a mark.  The checksum of the changes between two
+ * marks follows from those two.  The compaction reads only the changes before its first mark and behind its
+ * last one.
+ *
+ * Marks are not stored.  After a start they begin with the first change that is replayed.
+ */
+
+/*
+ * Marks lie this part of the history apart.  So a compaction reads about this part of it, and a history of a
+ * trillion revisions has fewer than HASH_MARKS.
+ */
+#define APART_PART 128
+
+static const HashMark *
+mark_at(const HashMarks *marks, uint64_t number)
+{
+	return &marks->ring[number % HASH_MARKS];
+}
+
+void
+hash_marks_add(Store *store, Bytes key, const TreeValue *version)
+{
+	HashMarks *marks = &store->compaction.marks;
+	int64_t apart = (store->main - store->state.compacted) / APART_PART;
+
+	if (store->sub == 0 &&
+		(marks->count == 0 || store->main - mark_at(marks, marks->count - 1)->main > apart))
+	{
+		marks->written.main = store->main;
+		marks->ring[marks->count++ % HASH_MARKS] = marks->written;
+	}
+	hash_new_version((Place){.main = (uint64_t) store->main, .sub = (uint32_t) store->sub}, key,
+					 version, &marks->written.crc, &marks->written.length);
+}
+
+void
+hash_marks_forget(Store *store)
+{
+	store->compaction.marks.count = 0;
+}
+
+HashedPart
+hash_marks_between(const HashMarks *marks, int64_t after, int64_t last)
+{
+	uint64_t first = marks->count - Min(marks->count, HASH_MARKS);
+	uint64_t end = marks->count;
+	const HashMark *from;
+	const HashMark *to;
+
+	while (first < end && mark_at(marks, first)->main <= after)
+		first++;
+	while (first < end && mark_at(marks, end - 1)->main > last + 1)
+		end--;
+	if (end - first < 2)
+		return (HashedPart){.from = 0};
+	from = mark_at(marks, first);
+	to = mark_at(marks, end - 1);
+	/* To join a checksum a second time takes it out again. */
+	return (HashedPart){.from = from->main,
+						.to = to->main,
+						.length = to->length - from->length,
+						.crc = crc32c_join(from->crc, to->crc, to->length - from->length)};
+}

@@ -1,0 +1,490 @@
+/*
+ * follow.c
+ *	  Live migration: applies the data of the source cluster.
+ *
+ * src/backend/storage/store/write/follow.c
+ */
+#include "rusd.h"
+
+#include "../store_int.h"
+#include "base/format/follow.h"
+#include "base/ipc/leases.h"
+#include "base/utils/log.h"
+#include "storage/store/import.h"
+#include "storage/store/lease.h"
+
+/* ==== leases of the source ==== */
+
+/*
+ * Leases of the cluster that this one follows.
+ *
+ * A key may come before the TTL of its lease.  Then the lease is created with a remaining time
+ * above 0 (LEASE-60).  When its TTL comes, the remaining time is set to 0.  So the remaining time
+ * shows whether the TTL has come.
+ */
+
+/*
+ * A lease has this TTL (in seconds) until its own TTL is received from the followed cluster.  If
+ * that cluster is lost earlier, the lease keeps this TTL.  It is long enough for a client to renew
+ * the lease.
+ */
+#define UNTOLD_S 3600
+
+/*
+ * Call this for a key that names the lease `id`.  If there is no such lease, creates it and adds 1
+ * to *provided.
+ */
+static Status
+follow_provide_lease(Store *store, int64_t id, uint64_t *provided)
+{
+	LeaseState lease = {.id = id,
+						.ttl = UNTOLD_S,
+						.remaining = UNTOLD_S,
+						.granted_at = store->index,
+						.applied_ns = store->clock->monotonic_ns(store->clock)};
+	LeaseState known;
+	uint32_t place;
+	Status status;
+
+	if (id == 0 || leases_find(store->shm, id, &place, &known) == RUSD_OK)
+		return RUSD_OK;
+	(*provided)++;
+	status = lease_put_record(store, &lease);
+	return status == RUSD_OK ? lease_tell(store, &lease) : status;
+}
+
+/*
+ * Detaches the key from the lease.  If follow_provide_lease() has created the lease, and it has no
+ * more keys, removes the lease.
+ */
+static Status
+follow_leave_lease(Store *store, int64_t id, Bytes key)
+{
+	LeaseState lease;
+	uint32_t place;
+	Status status = lease_detach(store, id, key);
+
+	if (status != RUSD_OK || id == 0 || leases_find(store->shm, id, &place, &lease) != RUSD_OK ||
+		lease.keys > 0 || lease.remaining == 0)
+		return status;
+	leases_remove(store->shm, id);
+	return lease_remove_record(store, id);
+}
+
+/*
+ * The follow command sends all leases again and again.  Each time, this function sets `granted_at`
+ * of a lease to the index of the entry.  A lease that has ended is not sent again, so its
+ * `granted_at` stays low.  This is how follow_prune() recognizes the leases that have ended.
+ * Sets result->value to the index of the entry.
+ */
+static Status
+follow_take_leases(Store *store, const EntryFollow *follow, ApplyResult *result)
+{
+	const EntryLeaseGrant *grants = (const EntryLeaseGrant *) (const void *) (follow + 1);
+	Status status = RUSD_OK;
+
+	if (leases_count(store->shm) + (uint64_t) follow->count > LEASES_MAX)
+		result->status = RUSD_TOO_MANY_LEASES;
+	for (uint32_t i = 0; i < follow->count && status == RUSD_OK && result->status == RUSD_OK; i++)
+	{
+		LeaseState lease;
+		uint32_t place;
+
+		status = follow_provide_lease(store, grants[i].id, &(uint64_t){0});
+		if (status != RUSD_OK)
+			break;
+		Check(leases_find(store->shm, grants[i].id, &place, &lease) == RUSD_OK);
+		lease.ttl = Min(grants[i].granted, LEASE_TTL_MAX);
+		lease.remaining = 0;
+		lease.granted_at = store->index;
+		status = lease_put_record(store, &lease);
+		if (status == RUSD_OK)
+			leases_put(store->shm, &lease);
+	}
+	result->value = store->index;
+	return status;
+}
+
+/*
+ * Finds the leases that were not sent in an entry with the index `since` or a higher one.  Leases
+ * with keys stay until the deletion of these keys was copied.
+ */
+static Status
+find_ended(const Store *store, uint64_t since, int64_t *ids, uint32_t *count)
+{
+	Snapshot snapshot;
+	RecordWalk walk;
+	Status status;
+
+	*count = 0;
+	store_building(store, &snapshot);
+	for (status = lease_first_record(&walk, &snapshot); status == RUSD_OK && *count < FOLLOW_PRUNED;
+		 status = system_next(&walk))
+	{
+		LeaseState lease;
+		uint32_t place;
+
+		status = lease_read_record(&walk, &lease);
+		if (status != RUSD_OK)
+			return status;
+		Check(leases_find(store->shm, lease.id, &place, &lease) == RUSD_OK);
+		if (lease.granted_at < since && lease.keys == 0)
+			ids[(*count)++] = lease.id;
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/* Removes leases that have ended in the followed cluster.  Sets result->value to their number. */
+static Status
+follow_prune(Store *store, const EntryFollow *follow, ApplyResult *result)
+{
+	int64_t ids[FOLLOW_PRUNED];
+	uint32_t count;
+	Status status = find_ended(store, follow->number, ids, &count);
+
+	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
+	{
+		leases_remove(store->shm, ids[i]);
+		status = lease_remove_record(store, ids[i]);
+	}
+	result->value = count;
+	return status;
+}
+
+/* ==== entries ==== */
+
+/*
+ * Applies the data of another cluster that this one follows, until this one takes its place.
+ *
+ * The record "follow" of the system tree says which cluster that is.  While it is there, RootState
+ * has ROOT_FOLLOWS, and store_apply() refuses what clients ask for.  So this cluster has no
+ * revisions, leases or users of its own that could collide with the copied ones.
+ *
+ * After an interruption, the other cluster may be asked for the same data again.  Changes that were
+ * taken before are skipped.
+ */
+
+#define RECORD "follow"
+
+typedef struct FollowRecord
+{
+	uint64_t source;
+	/*
+	 * The auth revision of the followed cluster when its users were copied, or 0 if not all of them
+	 * are copied.
+	 */
+	uint64_t auth_revision;
+	uint32_t auth_enabled;
+	uint32_t reserved;
+} FollowRecord;
+
+StaticAssert(sizeof(FollowRecord) == 24, "disk format");
+
+static Status
+follow_read_record(const Store *store, FollowRecord *record)
+{
+	TreeHint hint = {0};
+	Snapshot snapshot;
+	TreeCell cell;
+	Status status;
+
+	store_building(store, &snapshot);
+	status = system_find(&snapshot, RECORD, (Bytes){0}, &cell);
+	if (status == RUSD_OK && cell.value_length != sizeof(*record))
+		return RUSD_DAMAGED;
+	return status == RUSD_OK
+			   ? tree_read_value(snapshot.access, &cell, 0, record, sizeof(*record), &hint)
+			   : status;
+}
+
+static Status
+write_record(Store *store, const FollowRecord *record)
+{
+	return system_put(store, RECORD, (Bytes){0},
+					  (Bytes){(const uint8_t *) record, sizeof(*record)});
+}
+
+/* ---- the beginning ---- */
+
+/*
+ * Makes this cluster follow the other one.  If it already does, only sets result->value to
+ * FollowRecord.auth_revision.
+ */
+static Status
+follow_begin_copy(Store *store, const EntryFollow *follow, ApplyResult *result)
+{
+	FollowRecord record = {.source = follow->source};
+
+	if ((store->state.alarms & ROOT_FOLLOWS) != 0)
+	{
+		Status status = follow_read_record(store, &record);
+
+		result->value = record.auth_revision;
+		return status;
+	}
+	if (store->state.revision > 1 || store->auth.revision > 1 || leases_count(store->shm) > 0)
+	{
+		result->status = RUSD_NOT_EMPTY;
+		return RUSD_OK;
+	}
+	store->state.alarms |= ROOT_FOLLOWS;
+	if (!store_repeats(store))
+		log_info("this cluster replicates from another cluster, and serves no clients until "
+				 "'rusdctl follow --switch'",
+				 LOG_ID("cluster-id", follow->source));
+	return write_record(store, &record);
+}
+
+/* ---- versions of keys ---- */
+
+/*
+ * Finds the newest change that was copied.  Sets *main to 0 if there is none, or if a compaction
+ * has removed it.
+ */
+static Status
+find_last(Store *store, int64_t *main, uint64_t *sub)
+{
+	TreeCursor cursor;
+	Status status = tree_seek_before(&cursor, &store->access, store->revisions.root, NULL);
+
+	*main = status == RUSD_OK ? (int64_t) cursor.cell.hi : 0;
+	*sub = status == RUSD_OK ? cursor.cell.lo : 0;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/* If the lease of the key is not known yet, creates the lease and adds 1 to *provided. */
+static Status
+follow_take_version(Store *store, const EntryVersion *item, uint64_t *provided)
+{
+	ImportedVersion version = {.main = item->main,
+							   .sub = item->sub,
+							   .is_tombstone = item->is_tombstone != 0,
+							   .key = version_key(item),
+							   .record = {.create_revision = item->create_revision,
+										  .version = item->version,
+										  .lease = item->lease},
+							   .value = version_value(item)};
+	int64_t old_lease;
+	Status status = import_version(store, &version, &old_lease);
+
+	if (status != RUSD_OK || old_lease == item->lease)
+		return status;
+	status = follow_leave_lease(store, old_lease, version.key);
+	if (status == RUSD_OK)
+		status = follow_provide_lease(store, item->lease, provided);
+	return status == RUSD_OK ? lease_attach(store, item->lease, version.key) : status;
+}
+
+/*
+ * Writes copied versions of keys into the store.  If a key is copied before its lease, creates the
+ * lease, and counts it in result->value.
+ */
+static Status
+take_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
+{
+	const EntryVersion *version = follow_versions(follow);
+	int64_t revision = store->state.revision;
+	int64_t main;
+	uint64_t sub;
+	Status status = find_last(store, &main, &sub);
+
+	if (leases_count(store->shm) + (uint64_t) follow->count > LEASES_MAX)
+	{
+		result->status = RUSD_TOO_MANY_LEASES;
+		return status;
+	}
+	for (uint32_t i = 0; i < follow->count && status == RUSD_OK;
+		 i++, version = version_next(version))
+	{
+		if (version->main < revision ||
+			(version->main == revision && (version->main != main || version->sub <= sub)))
+			continue;
+		status = follow_take_version(store, version, &result->value);
+		revision = main = version->main;
+		sub = version->sub;
+	}
+	/*
+	 * If the other cluster has compacted its newest changes, none of the copied versions has the
+	 * newest revision of that cluster.  So the entry also names this revision, in follow->number.
+	 */
+	store_import_revision(store, Max(revision, (int64_t) follow->number));
+	store->main = store->state.revision;
+	return status;
+}
+
+/* ---- users and roles ---- */
+
+/* Removes some users, or some roles if there are no users.  result->value is their number. */
+static Status
+forget(Store *store, ApplyResult *result)
+{
+	static const struct
+	{
+		Status (*names)(const Snapshot *snapshot, Arena *arena, Bytes **names, uint32_t *count);
+		AuthAction action;
+	} kinds[] = {{.names = auth_user_names, .action = AUTH_USER_DELETE},
+				 {.names = auth_role_names, .action = AUTH_ROLE_DELETE}};
+	Status status = RUSD_OK;
+
+	for (size_t i = 0; i < lengthof(kinds) && result->value == 0 && status == RUSD_OK; i++)
+	{
+		Arena arena = {0};
+		Snapshot snapshot;
+		Bytes *names;
+		uint32_t count = 0;
+
+		store_building(store, &snapshot);
+		status = kinds[i].names(&snapshot, &arena, &names, &count);
+		count = Min(count, FOLLOW_FORGOTTEN);
+		for (uint32_t k = 0; k < count && status == RUSD_OK; k++)
+			status = auth_apply(store, &(AuthEntry){.action = kinds[i].action, .name = names[k]},
+								&result->status);
+		result->value = count;
+		arena_destroy(&arena);
+	}
+	return status;
+}
+
+static Status
+note_users(Store *store, uint64_t revision, bool enabled)
+{
+	FollowRecord record;
+	Status status = follow_read_record(store, &record);
+
+	record.auth_revision = revision;
+	record.auth_enabled = enabled;
+	return status == RUSD_OK ? write_record(store, &record) : status;
+}
+
+/*
+ * May this refusal be ignored?  An entry may be sent twice, and old versions of etcd have accepted
+ * permissions for empty ranges.
+ */
+static bool
+is_harmless(AuthAction action, Status verdict)
+{
+	return verdict == RUSD_ROLE_EXISTS || verdict == RUSD_USER_EXISTS ||
+		   (action == AUTH_ROLE_PERMIT && verdict == RUSD_INVALID_AUTH_MANAGEMENT);
+}
+
+/*
+ * Applies changes of users and roles that were copied.  If a permission is refused, the changes
+ * after it are still applied.  If any other change is refused, and is_harmless() is false, the
+ * changes after it are not applied.
+ *
+ * Do not change this rule: members with older versions of rusd follow it too, and all members must
+ * have the same data.
+ */
+static Status
+take_users(Store *store, const EntryFollow *follow, ApplyResult *result)
+{
+	const EntryAuth *item = (const EntryAuth *) (const void *) (follow + 1);
+	Status refusal = RUSD_OK;
+	Status status = RUSD_OK;
+
+	for (uint32_t i = 0; i < follow->count && status == RUSD_OK && result->status == RUSD_OK;
+		 i++, item = auth_item_next(item))
+	{
+		AuthEntry entry = entry_auth(&(EntryBody){.data = (const uint8_t *) item});
+		Status verdict = RUSD_OK;
+
+		status = auth_apply(store, &entry, &verdict);
+		if (is_harmless(entry.action, verdict))
+			continue;
+		if (entry.action == AUTH_ROLE_PERMIT)
+			refusal = verdict != RUSD_OK ? verdict : refusal;
+		else
+			result->status = verdict;
+	}
+	if (status != RUSD_OK || result->status != RUSD_OK)
+		return status;
+	result->status = refusal;
+	return note_users(store, follow->number, follow->enabled != 0);
+}
+
+/* ---- the end ---- */
+
+static Status
+end(Store *store, ApplyResult *result)
+{
+	FollowRecord record;
+	Status status = follow_read_record(store, &record);
+
+	if (status != RUSD_OK)
+		return status;
+	if (record.auth_revision == 0)
+	{
+		result->status = RUSD_COPY_UNFINISHED;
+		return RUSD_OK;
+	}
+	status = system_remove(store, RECORD, (Bytes){0});
+	if (status == RUSD_OK)
+		status = store_import_auth(store, record.auth_enabled != 0, record.auth_revision);
+	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
+	if (!store_repeats(store))
+		log_info("this cluster has replaced the old cluster, and serves clients from now on",
+				 LOG_ID("cluster-id", record.source),
+				 LOG_UNSIGNED("revision", (uint64_t) store->state.revision));
+	return status;
+}
+
+/* ---- entries ---- */
+
+/* Sets *verdict to an error if this cluster does not follow the one that the entry names. */
+static Status
+check_source(Store *store, const EntryFollow *follow, Status *verdict)
+{
+	FollowRecord record;
+	Status status;
+
+	if ((store->state.alarms & ROOT_FOLLOWS) == 0)
+	{
+		*verdict = follow->action == FOLLOW_BEGIN ? RUSD_OK : RUSD_NOT_FOLLOWING;
+		return RUSD_OK;
+	}
+	status = follow_read_record(store, &record);
+	/*
+	 * In an entry FOLLOW_END, the source may be 0.  If the followed cluster was lost, its id may be
+	 * unknown.
+	 */
+	if (status == RUSD_OK && record.source != follow->source &&
+		(follow->action != FOLLOW_END || follow->source != 0))
+		*verdict = RUSD_FOLLOWS_ANOTHER;
+	return status;
+}
+
+Status
+apply_follow(Store *store, const EntryBody *body, ApplyResult *result)
+{
+	const EntryFollow *follow = (const EntryFollow *) (const void *) body->data;
+	EntryCompact compact = {.revision = (int64_t) follow->number};
+	Status status = check_source(store, follow, &result->status);
+
+	if (status != RUSD_OK || result->status != RUSD_OK)
+		return status;
+	switch ((FollowAction) follow->action)
+	{
+		case FOLLOW_BEGIN:
+			return follow_begin_copy(store, follow, result);
+		case FOLLOW_VERSIONS:
+			return take_versions(store, follow, result);
+		case FOLLOW_LEASES:
+			return follow_take_leases(store, follow, result);
+		case FOLLOW_PRUNE:
+			return follow_prune(store, follow, result);
+		case FOLLOW_COMPACT:
+			if (compact.revision <= store->state.compacted)
+				return RUSD_OK;
+			return apply_compact(store, &(EntryBody){.data = (const uint8_t *) &compact}, result);
+		case FOLLOW_FORGET:
+			status = note_users(store, 0, false);
+			return status == RUSD_OK ? forget(store, result) : status;
+		case FOLLOW_USERS:
+			return take_users(store, follow, result);
+		case FOLLOW_END:
+			return end(store, result);
+		case FOLLOW_ACTION_END:
+			break;
+	}
+	return RUSD_INVALID;
+}

@@ -1,0 +1,344 @@
+/*
+ * quota.c
+ *	  Admission of puts at the quota and at byte budgets.
+ *
+ * src/backend/storage/store/write/quota.c
+ */
+#include "rusd.h"
+
+#include "../store_int.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/root.h"
+#include "base/utils/config.h"
+#include "storage/store/usage.h"
+
+/* ==== full members ==== */
+
+/*
+ * Judges puts while members are full: what exists goes on, new data and real growth are refused.
+ *
+ * The judgement follows from the entry, the trees and the compaction point alone, so all members agree
+ * [store-5].  A compaction removes versions on each member at another time.  So nothing may depend on a
+ * version that is compacted, except the newest one at the compaction point.
+ */
+
+/*
+ * A value may grow by this much.  It is enough for what Kubernetes writes into an object before it deletes
+ * it, and for a new condition in its status.
+ */
+#define GROWTH_MOST 4096
+/*
+ * Key and value of a new key may have so many bytes in all.  Hardly any object of Kubernetes is so small.  It also
+ * creates events by comparing, and they would use up what is left for new keys.
+ */
+#define NEW_MOST 256
+/* The same for a key with a lease that is put without a comparison.  So servers and services say where they are. */
+#define REGISTERED_MOST 1024
+/* Among so many keys of its directory a lease is looked for. */
+#define NEIGHBOURS 16
+
+/*
+ * A key that was deleted may come back, because the key of a leader is deleted with its lease.  But it may
+ * do so only as long as the history knows it.
+ */
+static Status
+most_of_deleted(const Snapshot *snapshot, Bytes key, const TreeCell *deletion, uint64_t *most)
+{
+	int64_t main = (int64_t) ~deletion->hi;
+	RangeItem item;
+	Status status;
+
+	if (main <= snapshot->root.compacted && !FAULT(removal_judged))
+		return RUSD_NOT_FOUND;
+	status = range_get(snapshot, key, main, ~deletion->lo, &item);
+	if (status == RUSD_OK)
+		*most = Max(item.value_length, GROWTH_MOST);
+	return status;
+}
+
+/* The same for a key that was deleted together with many others (clearings.c). */
+static Status
+most_of_cleared(const Snapshot *snapshot, Bytes key, uint64_t *most)
+{
+	TreeCursor cursor;
+	Clearing clearing;
+	Status status = clearings_first(&cursor, snapshot, &clearing);
+
+	for (; status == RUSD_OK && (int64_t) clearing.main > snapshot->root.compacted;
+		 status = clearings_next(&cursor, &clearing))
+	{
+		TreeCell last;
+		RangeItem item;
+
+		status = version_find(snapshot, key, (int64_t) clearing.main, clearing.sub, &last);
+		if (status == RUSD_OK && (last.flags & RECORD_TOMBSTONE) != 0)
+			return most_of_deleted(snapshot, key, &last, most);
+		if (status == RUSD_OK)
+			status = item_from_cell(&last, &item);
+		if (status == RUSD_OK)
+			*most = Max(item.value_length, GROWTH_MOST);
+		if (status != RUSD_NOT_FOUND)
+			return status;
+	}
+	return status == RUSD_OK || status == RUSD_END ? RUSD_NOT_FOUND : status;
+}
+
+/*
+ * If each write could add GROWTH_MOST bytes to the one before, a value would grow without end.  So the
+ * length counts that the value had when the first member became full.  If the value is younger, or its old
+ * versions may be removed, a later length counts.
+ */
+static Status
+most_of_living(const Snapshot *snapshot, Bytes key, const TreeCell *newest, uint64_t *most)
+{
+	RangeItem item;
+	RangeItem before;
+	int64_t since;
+	Status status = item_from_cell(newest, &item);
+
+	if (status == RUSD_OK)
+		status = alarms_full_since(snapshot, &since);
+	if (status != RUSD_OK)
+		return status;
+	since = Max(Max(since, snapshot->root.compacted), item.create_revision);
+	before = item;
+	if (since < item.mod_revision)
+		status = range_get(snapshot, key, since + 1, 0, &before);
+	*most = Max(item.value_length, before.value_length + GROWTH_MOST);
+	return status;
+}
+
+/* Has one of the first keys of this directory, which means up to the last "/", a lease? */
+static Status
+directory_has_lease(const Snapshot *snapshot, Bytes key, bool *has)
+{
+	const uint8_t *slash = memrchr(key.data, '/', key.length);
+	uint8_t end[NEW_MOST];
+	Bytes directory = {.data = key.data};
+	RangeWalk walk;
+	RangeItem item;
+	Status status = RUSD_OK;
+
+	*has = false;
+	if (slash == NULL)
+		return RUSD_OK;
+	Assert(key.length <= sizeof(end));
+	directory.length = (size_t) (slash - key.data) + 1;
+	memcpy(end, directory.data, directory.length);
+	end[directory.length - 1]++;
+	walk_begin(&walk, snapshot, directory, (Bytes){end, directory.length}, INT64_MAX, 0, true,
+			   false);
+	for (int i = 0; i < NEIGHBOURS && !*has && status == RUSD_OK; i++)
+	{
+		status = walk_next(&walk, &item);
+		*has = status == RUSD_OK && item.lease != 0;
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/*
+ * Who elects a leader, takes a lock, joins a cluster or agrees on a compaction creates a small key for it.
+ * Without that, what exists would not go on for long.  Such a key is created by a transaction that compares,
+ * or a lease keeps it, or one beside it.  Any other new key is refused, however small.
+ * Sets *verdict to FULL_CREATES if the put writes a coordination key, and otherwise leaves it.
+ */
+static Status
+full_judge_new(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
+{
+	bool has_lease = op->header->number != 0;
+	bool coordinates = compares || has_lease;
+	Status status = RUSD_OK;
+
+	if (op->key.length + op->value.length > (has_lease && !compares ? REGISTERED_MOST : NEW_MOST))
+		return RUSD_OK;
+	if (!coordinates)
+		status = directory_has_lease(snapshot, op->key, &coordinates);
+	if (coordinates)
+		*verdict = FULL_CREATES;
+	return status;
+}
+
+Status
+full_judge_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
+{
+	uint64_t most = 0;
+	TreeCell newest;
+	Status status = version_find(snapshot, op->key, INT64_MAX, 0, &newest);
+
+	*verdict = FULL_REFUSES;
+	if (status == RUSD_NOT_FOUND)
+		status = most_of_cleared(snapshot, op->key, &most);
+	else if (status == RUSD_OK)
+		status = (newest.flags & RECORD_TOMBSTONE) != 0
+					 ? most_of_deleted(snapshot, op->key, &newest, &most)
+					 : most_of_living(snapshot, op->key, &newest, &most);
+	if (status == RUSD_NOT_FOUND)
+		return full_judge_new(snapshot, op, compares, verdict);
+	if (status == RUSD_OK && op->value.length <= most)
+		*verdict = FULL_GOES_ON;
+	return status;
+}
+
+bool
+store_serves_when_full(const Shm *shm)
+{
+	return atomic_load_explicit(&shm->root->level, memory_order_relaxed) >=
+			   entry_level(ENTRY_FULL) &&
+		   config_serves_when_full();
+}
+
+uint64_t
+store_quota_used(const Shm *shm)
+{
+	RootState root;
+
+	/* As in etcd, a compaction alone does not help (QUOTA-2). */
+	if (!store_serves_when_full(shm))
+		return atomic_load_explicit(&shm->positions->size_pages, memory_order_relaxed) * PAGE_BYTES;
+	shm_root_read(shm, &root);
+	return root.pages_used * PAGE_BYTES;
+}
+
+/* ==== byte budgets ==== */
+
+/*
+ * Checks puts against the byte budgets of their prefixes.
+ *
+ * A backend checks first, to keep rejected writes out of the WAL.  The applier checks again, and so
+ * counts the writes that were in flight on any member.  The result must therefore depend only on
+ * replicated state [store-5] [store-14], and changing a rule here needs a new feature level.
+ *
+ * Like the quota, a budget has a reserve in which locks and elections continue (quota.c).
+ */
+
+/* What a new key takes besides its key and value: revisions, lease and lengths. */
+#define KEY_OVERHEAD 32
+/* A timestamp or counter varies the length of a heartbeat by less than this. */
+#define HEARTBEAT_JITTER 32
+/* The longest value with which a deleted key can return in the reserve. */
+#define RECREATED_MAX 4096
+#define RESERVE_DIVISOR 4
+#define RESERVE_MIN 4096
+
+bool
+budgets_cover(const Shm *shm, const EntryBody *body)
+{
+	BudgetState budget;
+	uint64_t id;
+	Op op;
+
+	if (body->kind != ENTRY_PUT && body->kind != ENTRY_TXN)
+		return false;
+	for (uint32_t offset = 0; offset < body->length; offset = op.next)
+	{
+		op_at(body->data, offset, &op);
+		if (op.header->kind == OP_PUT && budget_of_key(shm, op.key, &budget, &id))
+			return true;
+	}
+	return false;
+}
+
+/* Adds `growth` to the size of the prefix, and returns the sum in *bytes. */
+static Status
+tally_add(const Snapshot *snapshot, BudgetTally *tally, const BudgetState *budget, uint64_t id,
+		  uint64_t growth, uint64_t *bytes)
+{
+	uint32_t i = 0;
+
+	while (i < tally->count && tally->ids[i] != id)
+		i++;
+	/* Only in a backend, while budgets are changing. */
+	if (i == BUDGETS_MAX)
+		return RUSD_AGAIN;
+	if (i == tally->count)
+	{
+		UsageSize size;
+		Status status = usage_live(snapshot, (Bytes){budget->name, budget->length}, &size);
+
+		if (status != RUSD_OK)
+			return status;
+		tally->ids[i] = id;
+		tally->bytes[i] = size.live_bytes;
+		tally->count++;
+	}
+	tally->bytes[i] += growth;
+	*bytes = tally->bytes[i];
+	return RUSD_OK;
+}
+
+/* Compares with the oldest readable version too, so that small steps do not add up. */
+static Status
+check_heartbeat(const Snapshot *snapshot, const Op *op, const RangeItem *current)
+{
+	int64_t revision = Max(snapshot->root.compacted, current->create_revision);
+	RangeItem oldest = *current;
+	Status status = RUSD_OK;
+
+	if (revision < current->mod_revision)
+		status = range_get(snapshot, op->key, revision + 1, 0, &oldest);
+	if (status == RUSD_OK &&
+		op->value.length >= Min(oldest.value_length, current->value_length) + HEARTBEAT_JITTER)
+		return RUSD_BUDGET_EXCEEDED;
+	return status;
+}
+
+static bool
+fits_reserve(const BudgetState *budget, uint64_t bytes)
+{
+	uint64_t limit = budget->limits[BUDGET_BYTES];
+	uint64_t baseline = budget->limits[BUDGET_BASELINE];
+
+	Assert(bytes > limit);
+	return bytes <=
+		   (baseline == BUDGET_NONE ? limit : baseline) + Max(limit / RESERVE_DIVISOR, RESERVE_MIN);
+}
+
+/* Checks a put that exceeds a budget.  `current` is NULL if the key does not exist. */
+static Status
+check_excess(const Snapshot *snapshot, const Op *op, bool compares, const RangeItem *current,
+			 bool in_reserve)
+{
+	FullVerdict verdict = FULL_REFUSES;
+	Status status = RUSD_OK;
+
+	if (in_reserve && op->value.length <= RECREATED_MAX)
+		status = current == NULL ? full_judge_put(snapshot, op, compares, &verdict)
+								 : full_judge_new(snapshot, op, compares, &verdict);
+	if (status != RUSD_OK || verdict != FULL_REFUSES)
+		return status;
+	return current == NULL ? RUSD_BUDGET_EXCEEDED : check_heartbeat(snapshot, op, current);
+}
+
+Status
+budgets_charge(const Snapshot *snapshot, const Op *op, bool compares, BudgetTally *tally,
+			   BudgetState *budget)
+{
+	const Shm *shm = snapshot->access->shm;
+	const RangeItem *current = NULL;
+	uint64_t growth = op->key.length + op->value.length + KEY_OVERHEAD;
+	uint64_t id;
+	RangeItem item;
+	Status status;
+
+	if ((op->header->flags & OP_IGNORE_VALUE) != 0 || !budget_of_key(shm, op->key, budget, &id))
+		return RUSD_OK;
+	status = range_get(snapshot, op->key, INT64_MAX, 0, &item);
+	if (status != RUSD_NOT_FOUND)
+	{
+		if (status != RUSD_OK || op->value.length <= item.value_length)
+			return status;
+		current = &item;
+		growth = op->value.length - item.value_length;
+	}
+	/* Nested budgets all apply, from the longest prefix to the shortest. */
+	do
+	{
+		uint64_t bytes = 0;
+
+		status = tally_add(snapshot, tally, budget, id, growth, &bytes);
+		if (status == RUSD_OK && bytes > budget->limits[BUDGET_BYTES])
+			status = check_excess(snapshot, op, compares, current, fits_reserve(budget, bytes));
+	} while (status == RUSD_OK &&
+			 budget_of_key(shm, (Bytes){op->key.data, budget->length - 1}, budget, &id));
+	return status;
+}

@@ -1,0 +1,19 @@
+SERVER_OBJS += src/backend/storage/wal/anchor.o
+SERVER_OBJS += src/backend/storage/wal/appender.o
+SERVER_OBJS += src/backend/storage/wal/scrub.o
+SERVER_OBJS += src/backend/storage/wal/build.o
+SERVER_OBJS += src/backend/storage/wal/corruption.o
+SERVER_OBJS += src/backend/storage/wal/fragment.o
+SERVER_OBJS += src/backend/storage/wal/keeper.o
+SERVER_OBJS += src/backend/storage/wal/limit.o
+SERVER_OBJS += src/backend/storage/wal/rebuild.o
+SERVER_OBJS += src/backend/storage/wal/recovery.o
+SERVER_OBJS += src/backend/storage/wal/prepare.o
+SERVER_OBJS += src/backend/storage/wal/reader.o
+SERVER_OBJS += src/backend/storage/wal/segment.o
+SERVER_OBJS += src/backend/storage/wal/state.o
+SERVER_OBJS += src/backend/storage/wal/writer.o
+
+TOOL_COMMON_OBJS += src/backend/storage/wal/segment.o
+TOOL_COMMON_OBJS += src/backend/storage/wal/state.o
+TOOL_COMMON_OBJS += src/backend/storage/wal/fragment.o

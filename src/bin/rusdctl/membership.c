@@ -1,0 +1,248 @@
+/*
+ * membership.c
+ *	  The commands for automatic membership: member declare and force-new-cluster.
+ *
+ * src/bin/rusdctl/membership.c
+ */
+#include "rusd_fe.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "../common/walk.h"
+#include "bootstrap/datadir/datadir.h"
+#include "ctl.h"
+#include "replication/membership/force.h"
+#include "storage/pagecache/checkpoint.h"
+
+/* Both commands wait for elections, so the usual --command-timeout is too short. */
+#define WAIT_NS (60 * NS_PER_S)
+#define CALL_NS (5 * NS_PER_S)
+#define POLL_MS 100
+
+static int64_t
+membership_deadline(void)
+{
+	return client_now() + (is_given("command-timeout") ? ctl.command_timeout : WAIT_NS);
+}
+
+/* ==== member declare ==== */
+
+/* Any other error may come from a member that is joining, leaving or without a leader. */
+static bool
+is_final_error(const char *error)
+{
+	static const char *const texts[] = {"code = InvalidArgument", "code = Unimplemented",
+										"permission denied",      "authentication failed",
+										"user name is empty",     "invalid auth token"};
+
+	for (size_t i = 0; i < lengthof(texts); i++)
+		if (strstr(error, texts[i]) != NULL)
+			return true;
+	return strstr(error, status_text(RUSD_LEVEL_TOO_LOW)) != NULL;
+}
+
+static const char *
+list_leaving(const Rusdpb__DeclareResponse *reply)
+{
+	const char *text = "";
+
+	for (size_t i = 0; i < reply->n_leaving; i++)
+		text = ctl_printf("%s %" PRIx64, text, reply->leaving[i]);
+	return text;
+}
+
+static const char *
+shown_text(char *text)
+{
+	return table_bytes((ProtobufCBinaryData){strlen(text), (uint8_t *) text});
+}
+
+static void
+print_declared(const Rusdpb__DeclareResponse *reply)
+{
+	if (print_encoded(&reply->base))
+		return;
+	if (*reply->list == '\0')
+		printf("No members are declared\n");
+	else
+		printf("Declared members: %s\n", shown_text(reply->list));
+	for (size_t i = 0; i < reply->n_joining; i++)
+		printf("Not a voter yet: %s\n", shown_text(reply->joining[i]));
+	if (reply->n_leaving > 0)
+		printf("Not removed yet:%s\n", list_leaving(reply));
+}
+
+int
+run_member_declare(int argc, char **argv)
+{
+	Rusdpb__DeclareRequest request = RUSDPB__DECLARE_REQUEST__INIT;
+	const Rusdpb__DeclareResponse *last = NULL;
+	int64_t deadline = membership_deadline();
+	const char *error = "";
+	Client *client = NULL;
+	size_t next = 0;
+
+	if (argc > 1)
+		ctl_fail(EXIT_BAD_ARGS, "member declare takes one list: NAME=URL,NAME=URL,...");
+	request.show = argc == 0;
+	if (request.show)
+	{
+		print_declared(ctl_call(&declare_method, &request.base));
+		return 0;
+	}
+	request.list = argv[0];
+	ctl.command_timeout = Min(ctl.command_timeout, CALL_NS);
+	do
+	{
+		const Rusdpb__DeclareResponse *reply = NULL;
+		bool is_absent;
+
+		if (client == NULL)
+			client = ctl_open(ctl.endpoints[next++ % ctl.endpoint_count], &is_absent, &error);
+		if (client != NULL)
+			reply = ctl_try(client, &declare_method, &request.base, &error);
+		if (reply == NULL && is_final_error(error))
+			ctl_fail(EXIT_ERROR, "%s", error);
+		if (reply == NULL)
+		{
+			client_close(client);
+			client = NULL;
+		}
+		else
+			last = reply;
+	} while ((last == NULL || !last->done) && client_now() < deadline &&
+			 poll(NULL, 0, POLL_MS) <= 0);
+	client_close(client);
+	if (last == NULL)
+		ctl_fail(EXIT_ERROR, "%s", error);
+	if (!last->done)
+		ctl_fail(
+			EXIT_ERROR,
+			"the list is in force, but these members are not known to be removed:%s\n"
+			"Keep them running.  The leader removes them once a majority of the other voters is "
+			"up to date; repeat this command to wait for that",
+			list_leaving(last));
+	print_declared(last);
+	return 0;
+}
+
+/* ==== force-new-cluster ==== */
+
+static const char *force_data_dir;
+
+Flag force_new_cluster_flags[] = {
+	{"data-dir", FLAG_TEXT, &force_data_dir, "data directory of the surviving member"}, {0}};
+
+static bool
+is_in_use(const char *folder)
+{
+	int file = open(ctl_printf("%s/" DATADIR_LOCK_FILE, folder), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	bool is_locked = file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+
+	if (file >= 0)
+		close(file);
+	return is_locked;
+}
+
+/* Returns 0 if no server runs, and -1 if one runs whose PID is unknown here. */
+static pid_t
+find_server(const char *folder)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	int file =
+		open(ctl_printf("%s/" DATADIR_PID_FILE, force_data_dir), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	bool runs = file >= 0 && fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+
+	if (file >= 0)
+		close(file);
+	if (runs && lock.l_pid > 0)
+		return lock.l_pid;
+	return runs || is_in_use(folder) ? -1 : 0;
+}
+
+/* The server must be able to write the file, even if this command runs as root. */
+static int
+create_request(const char *folder, const char *path)
+{
+	int directory = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct stat control;
+	int file = -1;
+
+	if (directory >= 0 && fstatat(directory, CONTROL_FILE, &control, 0) == 0 &&
+		(unlink(path) == 0 || errno == ENOENT))
+		file = open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (file < 0 || (geteuid() == 0 && fchown(file, control.st_uid, control.st_gid) != 0) ||
+		fsync(file) != 0 || fs_sync_directory(directory) != 0)
+	{
+		const char *error = strerror(errno);
+
+		if (file >= 0)
+			(void) unlink(path);
+		ctl_fail(EXIT_ERROR, "%s: %s", path, error);
+	}
+	close(directory);
+	return file;
+}
+
+static int
+await_outcome(int file, const char *path)
+{
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+	int64_t deadline = membership_deadline();
+	char outcome[FORCE_OUTCOME_BYTES] = "";
+
+	while (pread(file, outcome, sizeof(outcome) - 1, 0) == 0 && client_now() < deadline &&
+		   poll(&interrupt, 1, POLL_MS) <= 0)
+		;
+	/* A request that nobody waits for must not take effect much later. */
+	(void) unlink(path);
+	if (pread(file, outcome, sizeof(outcome) - 1, 0) <= 0 || outcome[0] == '\0')
+		ctl_fail(EXIT_ERROR,
+				 "the server has reported no outcome, and the request is withdrawn: see "
+				 "the server log");
+	outcome[strcspn(outcome, "\n")] = '\0';
+	if (strncmp(outcome, FORCE_DONE, strlen(FORCE_DONE)) != 0)
+		ctl_fail(EXIT_ERROR, "%s", shown_text(outcome));
+	printf("Forced a new cluster: %s\n", shown_text(outcome + strlen(FORCE_DONE)));
+	return 0;
+}
+
+int
+run_force_new_cluster(int argc, char **argv)
+{
+	const char *folder, *path;
+	pid_t server;
+	int file;
+
+	(void) argv;
+	if (argc != 0 || force_data_dir == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "force-new-cluster needs --data-dir, and no arguments");
+	if (data_kind(force_data_dir) != DATA_RUSD)
+		ctl_fail(EXIT_ERROR, "%s is an etcd data directory", force_data_dir);
+	folder = folder_with_data(force_data_dir);
+	path = ctl_printf("%s/" FORCE_FILE, folder);
+	(void) interrupt_fd();
+	file = create_request(folder, path);
+	server = find_server(folder);
+	if (server > 0 && kill(server, SIGHUP) == 0)
+		return await_outcome(file, path);
+	/* The request would lie unseen until some later restart, when the peers may be down too. */
+	if (server != 0)
+	{
+		(void) unlink(path);
+		ctl_fail(EXIT_ERROR,
+				 "a server uses this directory, but cannot be signaled: give the server's own "
+				 "--data-dir, and run the command in its container and as its user; or stop it "
+				 "first");
+	}
+	printf("Start the member to force a new cluster.  It refuses if a peer then has a leader or a "
+		   "newer Raft log.\nThe outcome is in its server log and in %s.  Delete that file to "
+		   "withdraw the request.\n",
+		   path);
+	return 0;
+}

@@ -1,0 +1,347 @@
+/*
+ * support.c
+ *	  What every command needs: failing, memory, the program name and passwords.
+ *
+ * src/bin/rusdctl/support.c
+ */
+#include "rusd_fe.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <sys/signalfd.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "base/utils/utf8.h"
+#include "ctl.h"
+
+/* ---- ending the program ---- */
+
+void
+leave(int status)
+{
+	struct pollfd output = {.fd = STDOUT_FILENO};
+
+	if (fflush(stdout) != 0 || ferror(stdout))
+	{
+		/* Ask the pipe itself, because errno may be that of a later call. */
+		if (poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0)
+			exit(EXIT_NO_READER);
+		fprintf(stderr, "Error: could not write to standard output: %s\n", strerror(errno));
+		exit(EXIT_IO);
+	}
+	exit(status);
+}
+
+void
+ctl_fail(int status, const char *format, ...)
+{
+	va_list args;
+
+	fflush(stdout);
+	fputs("Error: ", stderr);
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	fputc('\n', stderr);
+	exit(status);
+}
+
+void
+ctl_complain(const char *format, ...)
+{
+	va_list args;
+
+	fflush(stdout);
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	fputc('\n', stderr);
+}
+
+void
+check_failed(const char *condition, const char *file, int line)
+{
+	fprintf(stderr, "rusdctl: check failed: %s (%s:%d)\n", condition, file, line);
+	abort();
+}
+
+/* ---- memory: a list that lives as long as the program, the newest first ---- */
+
+typedef struct Kept
+{
+	struct Kept *next;
+	/* an answer to a call, which the protobuf library has allocated and must free, or NULL */
+	ProtobufCMessage *answer;
+	max_align_t data[];
+} Kept;
+
+static Kept *kept;
+
+void *
+ctl_alloc(size_t size)
+{
+	Kept *k = calloc(1, sizeof(Kept) + size);
+
+	if (k == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	k->next = kept;
+	kept = k;
+	return k->data;
+}
+
+char *
+ctl_printf(const char *format, ...)
+{
+	va_list args;
+	int length;
+	char *text;
+
+	va_start(args, format);
+	length = vsnprintf(NULL, 0, format, args);
+	va_end(args);
+	text = ctl_alloc((size_t) length + 1);
+	va_start(args, format);
+	vsnprintf(text, (size_t) length + 1, format, args);
+	va_end(args);
+	return text;
+}
+
+void
+ctl_keep(ProtobufCMessage *answer)
+{
+	(void) ctl_alloc(0);
+	kept->answer = answer;
+}
+
+const void *
+ctl_mark(void)
+{
+	return kept;
+}
+
+void
+ctl_release(const void *mark)
+{
+	while (kept != mark)
+	{
+		Kept *k = kept;
+
+		kept = k->next;
+		if (k->answer != NULL)
+			protobuf_c_message_free_unpacked(k->answer, NULL);
+		free(k);
+	}
+}
+
+/* ---- the program name ---- */
+
+bool
+is_etcdctl(void)
+{
+	return strcmp(ctl.name, "etcdctl") == 0;
+}
+
+bool
+is_etcdutl(void)
+{
+	return strcmp(ctl.name, "etcdutl") == 0;
+}
+
+/* ---- input ---- */
+
+/*
+ * The terminal does not show what is typed.  If a signal ends or stops the program in the meantime,
+ * the terminal is first set back to normal.
+ */
+
+#define LINE_BYTES 4096 /* the longest line that a terminal accepts */
+
+const char *
+behind_mark(const char *line)
+{
+	return line + (strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+}
+
+/* Reads byte by byte, so that the rest of the input is left for the command. */
+const char *
+user_take_line(int fd)
+{
+	char *line = ctl_alloc(LINE_BYTES);
+	size_t length = 0;
+	ssize_t n;
+
+	while ((n = read(fd, line + length, 1)) == 1 && line[length] != '\n')
+	{
+		if (++length == LINE_BYTES)
+			ctl_fail(EXIT_BAD_ARGS, "a password must not exceed %d bytes", LINE_BYTES - 1);
+	}
+	if (n != 1 && length == 0)
+		return NULL;
+	if (length > 0 && line[length - 1] == '\r')
+		length--; /* a line end of Windows is "\r\n" */
+	line[length] = '\0';
+	for (size_t at = 0, n; at < length; at += n)
+	{
+		n = line[at] != '\0' ? utf8_length((const uint8_t *) line + at, length - at) : 0;
+		if (n == 0)
+			ctl_fail(EXIT_BAD_ARGS,
+					 "the password is not valid UTF-8: save the password file as UTF-8");
+	}
+	return behind_mark(line);
+}
+
+/*
+ * Reads a line without showing what is typed.  Returns NULL if the process was stopped meanwhile.
+ * The caller must then ask again.
+ */
+static const char *
+take_unseen(int tty, const char *question)
+{
+	struct termios usual;
+	struct termios silent;
+	sigset_t signals;
+	sigset_t blocked;
+	struct pollfd fds[] = {{.events = POLLIN}, {.fd = tty, .events = POLLIN}};
+	const char *line = NULL;
+
+	sigemptyset(&signals);
+	for (const int *s = (const int[]){SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, 0}; *s != 0; s++)
+		sigaddset(&signals, *s);
+	sigprocmask(SIG_BLOCK, &signals, &blocked);
+	fds[0].fd = signalfd(-1, &signals, SFD_CLOEXEC);
+	if (fds[0].fd < 0 || tcgetattr(tty, &usual) != 0)
+		ctl_fail(EXIT_ERROR, "could not prompt for the password: %s", strerror(errno));
+	silent = usual;
+	silent.c_lflag &= (tcflag_t) ~ECHO;
+	/*
+	 * If this fails, the password is visible.  What was typed before the question is kept, because
+	 * scripts do not wait for it.
+	 */
+	(void) tcsetattr(tty, TCSADRAIN, &silent);
+	dprintf(tty, "%s", question);
+	if (poll(fds, lengthof(fds), -1) > 0 && fds[0].revents == 0)
+	{
+		line = user_take_line(tty);
+		line = line != NULL ? line : "";
+	}
+	/* After a signal, the next program must not find half a password. */
+	(void) tcsetattr(tty, line != NULL ? TCSADRAIN : TCSAFLUSH, &usual);
+	dprintf(tty, "\n");
+	close(fds[0].fd);
+	if (line == NULL)
+		sigprocmask(SIG_UNBLOCK, &signals, NULL);
+	sigprocmask(SIG_SETMASK, &blocked, NULL);
+	return line;
+}
+
+const char *
+ask_password(const char *question)
+{
+	const char *line = isatty(STDIN_FILENO) ? NULL : user_take_line(STDIN_FILENO);
+	int tty;
+
+	if (line != NULL)
+		return line;
+	tty = open("/dev/tty", O_RDWR | O_CLOEXEC);
+	if (tty < 0)
+		ctl_fail(EXIT_BAD_ARGS,
+				 "no password: none on standard input, and no terminal to prompt on");
+	while (line == NULL)
+		line = take_unseen(tty, question);
+	close(tty);
+	return line;
+}
+
+const char *
+read_password(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const char *line = NULL;
+
+	if (fd >= 0)
+	{
+		errno = 0;
+		line = user_take_line(fd);
+	}
+	if (line == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "--password-file %s: %s", path,
+				 errno != 0 ? strerror(errno) : "the file is empty");
+	close(fd);
+	return line;
+}
+
+/*
+ * Reads an escape such as \x41, \101, \u00fc or \U0001f600, without its backslash.  \x41 and \101 are
+ * bytes, the others are characters.  Writes at most four bytes, and sets *written to their number.
+ * Returns the length of the escape, or 0 if it is wrong.
+ */
+static size_t
+numeric_escape(const char *s, char *out, size_t *written)
+{
+	char digits[9] = {0};
+	char *end;
+	bool hex = !isdigit((unsigned char) *s);
+	size_t want = *s == 'U' ? 8 : *s == 'u' ? 4 : hex ? 2 : 3;
+	bool is_byte = want < 4;
+	unsigned long value;
+
+	strncpy(digits, s + hex, want);
+	/* strtoul() would accept blanks, signs and 0x */
+	if (strspn(digits, "0123456789abcdefABCDEF") != want)
+		return 0;
+	value = strtoul(digits, &end, hex ? 16 : 8);
+	if (*end != '\0' || value > (is_byte ? 0xff : 0x10ffff) ||
+		(!is_byte && value >= 0xd800 && value < 0xe000))
+		return 0;
+	*out = (char) value;
+	*written = is_byte ? 1 : utf8_put((uint8_t *) out, (uint32_t) value);
+	return want + hex;
+}
+
+char *
+take_quoted(const char **at, size_t *length)
+{
+	static const char from[] = "abfnrtv\\\"'";
+	static const char to[] = "\a\b\f\n\r\t\v\\\"'";
+	const char *s = *at;
+	char *word;
+	size_t n = 0;
+
+	if (*s++ != '"')
+		return NULL;
+	word = ctl_alloc(strlen(s) + 1);
+	for (; *s != '"'; s++)
+	{
+		const char *known;
+
+		if (*s == '\0')
+			return NULL;
+		if (*s != '\\')
+		{
+			word[n++] = *s;
+			continue;
+		}
+		s++;
+		known = *s != '\0' ? strchr(from, *s) : NULL;
+		if (known != NULL)
+			word[n++] = to[known - from];
+		else
+		{
+			bool is_number = *s != '\0' && strchr("xuU0123", *s) != NULL;
+			size_t written = 0;
+			size_t used = is_number ? numeric_escape(s, &word[n], &written) : 0;
+
+			if (used == 0)
+				return NULL;
+			n += written;
+			s += used - 1;
+		}
+	}
+	*at = s + 1;
+	*length = n;
+	return word;
+}

@@ -1,0 +1,19 @@
+/*
+ * rootpassword.h
+ *	  The root password for a new cluster, from --root-password-file or ETCD_ROOT_PASSWORD.
+ *
+ * src/include/api/auth/rootpassword.h
+ */
+#ifndef AUTH_ROOTPASSWORD_H
+#define AUTH_ROOTPASSWORD_H
+
+/*
+ * Reads and hashes the password, and erases it from memory and from the environment.  Must run
+ * before the first fork [auth-6].  Returns false, and logs why, if the node must not start.
+ */
+must_check extern bool root_password_load(void);
+
+/* Returns the bcrypt hash, or NULL if no password is configured. */
+extern const char *root_password_hash(void);
+
+#endif /* AUTH_ROOTPASSWORD_H */

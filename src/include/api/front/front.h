@@ -1,0 +1,80 @@
+/*
+ * front.h
+ *	  The etcd API: decodes and checks requests, reads the store or proposes a change, encodes answers.
+ *
+ * rpc runs only in backends.  The session tells it what has happened on the connection (front_take),
+ * and gives it time in each turn (front_turn).
+ *
+ * src/include/api/front/front.h
+ */
+#ifndef FRONT_FRONT_H
+#define FRONT_FRONT_H
+
+#include "api/rpc/identity.h"
+#include "base/ipc/ring.h"
+#include "network/net/net.h"
+#include "storage/store/store.h"
+
+/*
+ * A page on the peer port that a higher layer provides.  serve() fills `body` with a string in the
+ * arena, or returns RUSD_AGAIN to be called again later.
+ */
+typedef struct FrontPeerPage
+{
+	const char *path;
+	Status (*serve)(const NetHttp *http, Arena *arena, const char **body);
+} FrontPeerPage;
+
+extern FrontPeerPage front_peer_page;
+
+/* `budget` is the backend's share of --backend-memory. */
+extern Status front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget,
+						   Rpc **result);
+extern void front_destroy(Rpc *rpc);
+/*
+ * Sets the name that the client's certificate has, or "" if there is none.  If --client-cert-auth
+ * is set, this must be called before the first call of the client.
+ */
+extern void front_certify(Rpc *rpc, const char *name);
+/*
+ * `now_ns` is the monotonic time.  A client may send something after hours of silence, so the time
+ * of the last turn would not do.
+ */
+extern void front_take(Rpc *rpc, const NetEvent *event, uint64_t now_ns);
+/* To be called once in each turn of the session's loop, after the latch was reset. */
+extern void front_turn(Rpc *rpc, uint64_t now_ns);
+/*
+ * The session calls this right before it sleeps.  Wakes raft for the proposals of this turn, and
+ * releases the shared snapshot, because an idle backend must not hold its pages.
+ */
+extern void front_rest(Rpc *rpc);
+/* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
+extern uint64_t front_next_due(const Rpc *rpc);
+extern bool front_is_busy(const Rpc *rpc);
+/* Do very many watches get events at once? */
+extern bool front_serves_crowd(const Rpc *rpc);
+/*
+ * Does the next turn go on with a long read, or with the events of such a crowd?  Then it may have a low
+ * priority.  `sends` tells whether bytes wait for the socket.
+ */
+extern bool front_may_give_way(const Rpc *rpc, bool sends);
+
+/*
+ * When the client has gone, some calls must undo their work.  For example, they release a lock.
+ * While this returns true, the session must go on calling front_turn() for them, for T_req at most.
+ */
+extern bool front_is_undoing(const Rpc *rpc);
+
+/*
+ * To be called in each turn while this member stops.  Ends watches and other endless calls with
+ * RUSD_STOPPED, so that clients begin them at another member.  One call is not enough: a client may
+ * begin another watch before it sees the GOAWAY.
+ */
+extern void front_end_endless(Rpc *rpc);
+/*
+ * Ends all calls that are waiting.  Their clients get RUSD_STOPPED.  A removed member needs this
+ * when it stops, because the other members do not answer it any more (CLUSTER-33).
+ */
+extern void front_stop(Rpc *rpc);
+
+#endif /* FRONT_FRONT_H */

@@ -1,0 +1,665 @@
+/*
+ * rpc.h
+ *	  The state that one backend has for all its calls (Rpc), and the functions that the files of rpc/ share.
+ *
+ * The sections are in the order of calls: a file calls only functions of the sections above its
+ * own.  The services (services.h) may call all of them.
+ *
+ * src/include/api/rpc/rpc.h
+ */
+#ifndef RPC_RPC_H
+#define RPC_RPC_H
+
+#include <sys/queue.h>
+
+#include "api/rpc/call.h"
+#include "api/rpc/identity.h"
+#include "api/rpc/wire.h"
+#include "base/activity/metrics.h"
+#include "base/ipc/area.h"
+#include "base/ipc/budgets.h"
+#include "base/ipc/control.h"
+#include "base/ipc/cores.h"
+#include "base/ipc/question.h"
+#include "base/ipc/ring.h"
+#include "rpc.pb-c.h"
+#include "storage/store/range.h"
+
+/* A smaller answer is encoded at once.  A larger one is made while the client takes it. */
+#define SMALL_ANSWER (32 * 1024)
+/*
+ * In a turn, a call looks at this many keys of a range.  That takes a fraction of a millisecond.
+ * If the range has more, the call goes on in later turns.  Between them others get the core.
+ */
+#define KEYS_PER_SLICE 1500
+/* etcd cannot send a longer message (KV-45). */
+#define LARGEST_ANSWER INT32_MAX
+/*
+ * Proposals leave so many reply places free.  Otherwise a client that always has many puts under
+ * way could renew no lease, and read nothing.  A read index needs one, and keepalives the others.
+ */
+#define PLACES_FOR_QUESTIONS 65
+/* A call that cannot go on tries again after this time, if nobody wakes the backend before. */
+#define RETRY_NS (UINT64_C(20) * 1000 * 1000)
+
+/* A snapshot that several calls of a backend read.  It is released when refs becomes 0. */
+struct SharedSnapshot
+{
+	Snapshot snapshot;
+	uint32_t refs;
+};
+
+#define BUDGET_TEXT_BYTES 384
+
+#define SEQUENCE_BUCKETS 256
+
+typedef struct WatchHub WatchHub;
+typedef struct LockWaits LockWaits;
+typedef struct Hasher Hasher;
+
+/*
+ * This backend's questions to raft for a read index (readindex.c).  Many reads share one question,
+ * which is called a round.  Rounds are numbered from 1, and one is under way at a time.
+ */
+typedef struct ReadRounds
+{
+	uint64_t wanted; /* the highest round that a call waits for */
+	uint64_t begun;
+	uint64_t answered;
+	uint64_t sequence; /* sequence number of the question under way; 0: there is none */
+	uint64_t asked_ns; /* when that question was asked */
+	uint64_t index;    /* the read index of the last answer */
+	Status status;     /* RUSD_OK, or why the last answer had no read index */
+} ReadRounds;
+
+/* One client's use of this connection (accounts.c). */
+struct Account
+{
+	Account *next;
+	ClientId client;
+	uint32_t calls;
+	uint32_t watches;
+	UserUsage *usage; /* NULL: the connection does not count towards the user's budgets */
+	CoreUse cpu;
+	uint64_t resume_ns; /* the end of CPU throttling */
+	CallQueue for_cpu;
+	uint32_t writes;       /* calls for which call_is_writing() */
+	uint32_t writes_max;   /* derived from the write budget; 0: there is none */
+	uint64_t budgets_seen; /* budgets_changes() when writes_max was set */
+	CallQueue for_share;
+	uint64_t queued_bytes; /* approximate memory of the calls in for_share */
+};
+
+struct Rpc
+{
+	Shm *shm;
+	uint32_t slot;
+	uint32_t generation;
+	Listener listener;
+	PageAccess *access;
+	PagesMissed missed; /* by gets that wait in LIST_READY */
+	BackendArea *area;
+	MemoryBudget *budget;
+	uint64_t request_limit_ns; /* T_req: 5 s and two election timeouts */
+	uint64_t election_ns;
+	bool times_calls; /* with --metrics=extensive: the time of each call is counted */
+	uint8_t audited;  /* the kinds of calls that the audit log records (audit.c); 0: none */
+	/* Writes a record of a new watch to the audit log.  `code` is the gRPC code of its answer. */
+	void (*tell_of_watch)(const RpcCall *call, Bytes key, Bytes range_end, int code);
+	uint64_t now_ns;         /* the time when this turn began, or when a later event came */
+	ControlState control;    /* the latest state that rpc_control() has read */
+	uint64_t control_change; /* the change count of `control` when it was read, or a lower one */
+	/* These fields are for streams that must end if there is no leader (RPC-7, intercept.c). */
+	uint32_t leader_watchers; /* how many such streams are open */
+	uint32_t leader_misses;   /* how many checks in a row have found no leader */
+	uint64_t leader_check_ns; /* when the next check is due; valid while such a stream is open */
+	/* These fields are for snapshots.c. */
+	SharedSnapshot snapshots[SNAPSHOT_PINS];
+	/* the snapshot for all small reads of this turn; the turn itself has one reference to it */
+	SharedSnapshot *current;
+	/* the root's change count when `current` was pinned; if it has changed, `current` is old */
+	uint64_t current_change;
+	uint64_t allowed_root; /* ShmRoot.oldest_allowed_root at the last call of snapshots_end_old() */
+	/* These fields are for calls.c. */
+	CallQueue lists[LIST_COUNT];
+	RpcCall *oldest;
+	RpcCall *newest;
+	RpcCall *spare; /* freed calls, kept for reuse */
+	uint32_t spare_count;
+	uint32_t live_count;   /* calls whose asker still needs something */
+	uint32_t timed_count;  /* calls that the turn must end at a deadline of their own */
+	uint32_t undo_count;   /* calls that undo what they have done, after their asker has gone */
+	bool is_over;          /* front_destroy() runs: nothing new may begin */
+	uint32_t turn;         /* number of this turn */
+	uint64_t keys_left;    /* at so many keys the sources of answers may still look in this turn */
+	WatchHub *watches;     /* NULL until there is a watch */
+	LockWaits *lock_waits; /* NULL unless a call waits for a lock */
+	Hasher *hasher;        /* NULL until there is a password to hash */
+	Identities identities; /* the users that the client's last tokens have named (identity.c) */
+	/*
+	 * These fields are for showing.c.  The arrays have an element for requests with one answer, and
+	 * one for streams.
+	 */
+	ClientFacts client;      /* what area->client shows */
+	uint64_t begun_count;    /* how many requests of the client have begun */
+	uint32_t free_places[2]; /* bits: the free places of area->calls */
+	uint64_t end_seen;       /* SlotHead.end_change_count at the last order of an administrator */
+	bool is_terminated;      /* an administrator ends the connection */
+	CallQueue unshown[2];    /* requests without a place, linked by RpcCall.shown.after */
+	/* These fields are for accounts.c. */
+	Account anonymous;         /* for calls without a user; the head of the list of accounts */
+	Account *latest;           /* of the latest call that counts the connection for its user */
+	Account *running;          /* pays for the current work */
+	uint64_t running_since_ns; /* 0: the backend is not working for this connection */
+	uint32_t writes;           /* the sum of Account.writes */
+	/* These fields are for propose.c. */
+	ProposalWriter writer;
+	Asked *by_sequence[SEQUENCE_BUCKETS];
+	uint32_t proposals;  /* how many proposals have begun and wait for their reply */
+	bool changes_rights; /* a proposal that changes users or roles waits for its reply */
+	char exceeded[BUDGET_TEXT_BYTES]; /* says which budget was exceeded most recently */
+	ReadRounds reads;
+	/*
+	 * The row of area->traffic to which showing.c has added most recently, and the length of its
+	 * name.
+	 */
+	uint32_t traffic_row;
+	uint32_t traffic_name;
+	bool traffic_has_row;  /* something was added already */
+	bool traffic_is_whole; /* the group of this row has no smaller groups in it */
+	/*
+	 * Memory for small proposals and answers.  The next step may overwrite them.  By then the sink
+	 * has taken the answer, and a proposal that must wait was copied.
+	 */
+	uint8_t *scratch;
+};
+
+/* Rpc.scratch of all connections in this process. */
+extern uint8_t rpc_scratch[SMALL_ANSWER + 1024];
+
+/*
+ * Returns the present ControlState.  This is a copy, because most calls ask several times, and the
+ * state rarely changes.  The next call of this function may change the copy.
+ */
+static inline const ControlState *
+rpc_control(Rpc *rpc)
+{
+	uint64_t change = atomic_load_explicit(&rpc->shm->control->change_count, memory_order_acquire);
+
+	if (unlikely(change != rpc->control_change))
+	{
+		shm_control_read(rpc->shm, &rpc->control);
+		rpc->control_change = change;
+	}
+	return &rpc->control;
+}
+
+/* ---- methods.c ---- */
+/* For NetMethods.find_method.  `arg` points to the Listener of the connection. */
+extern NetMethod rpc_find_method(void *arg, const char *path);
+/*
+ * Returns the error text for a path that no method has (ERR-9), or NULL if there is such a method.
+ */
+extern const char *rpc_unknown_method(void *arg, const char *path, char *buffer, size_t size);
+
+/* ---- showing.c ---- */
+/* Shows in which list the call is, or that it is answered. */
+static inline void
+show_state(const RpcCall *call)
+{
+	if (call->shown.place != NULL)
+		atomic_store_explicit(&call->shown.place->state,
+							  call->stage == CALL_ASKED ? call->list : STATE_ANSWERED,
+							  memory_order_relaxed);
+}
+
+/* Notes the protocol of the client, so that other processes can see it. */
+extern void show_protocol(Rpc *rpc, const char *protocol);
+/*
+ * These two functions show which program the client runs, and which user it names.  An empty
+ * `agent` changes nothing.
+ */
+extern void show_agent(Rpc *rpc, Bytes agent);
+extern void show_user(Rpc *rpc, Bytes name);
+/*
+ * Makes the request visible to administrators until show_end().  If call->request names keys, they
+ * are visible too.
+ */
+extern void show_begin(RpcCall *call);
+/* Shows the keys of a request if they were not known yet when show_begin() was called. */
+extern void show_keys(const RpcCall *call);
+/* Call it when the request is answered.  A request that waits for a place needs none from then on. */
+extern void show_answered(RpcCall *call);
+extern void show_end(RpcCall *call);
+
+/* Call it when rpc->client has changed.  Tells by which name traffic is counted. */
+extern void name_client(Rpc *rpc);
+/*
+ * Call one of these two functions once for each operation that has succeeded.  Each operation of a
+ * transaction counts, too.  For a read, `bytes` is the size of the answer.  For a write, it is the
+ * size of the keys and the value in the request.
+ */
+extern void traffic_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
+extern void traffic_wrote(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
+
+/* ---- calls.c ---- */
+#define HEADER_MAX 64 /* a whole header field, with its tag and length */
+/*
+ * Writes the header as field 1 of an answer.  If `at` is NULL, only returns its length.  If
+ * `control` is NULL, the header has only a revision, and with revision 0 it is empty (RPC-12).
+ */
+extern size_t header_encode(const ControlState *control, int64_t revision, uint8_t *at);
+extern void header_fill_at(Rpc *rpc, Etcdserverpb__ResponseHeader *header, int64_t revision);
+/* Like header_fill_at(), with the newest revision of this member's store. */
+extern void header_fill_now(Rpc *rpc, Etcdserverpb__ResponseHeader *header);
+
+/* ---- accounts.c ---- */
+/* Finds or creates the client's account.  Returns NULL if there is no memory. */
+extern Account *account_find(Rpc *rpc, ClientId client);
+extern void account_assign(RpcCall *call, Account *account);
+/*
+ * Counts the connection and the account's watches towards the user's budgets.  That lasts while the
+ * user has calls here, or has made the latest one.
+ */
+extern void account_publish(Rpc *rpc, Account *account);
+extern void account_add_watches(Account *account, int32_t count);
+/*
+ * Call it once the call's account is known.  Returns RUSD_AGAIN if the call is new and must wait for
+ * CPU time.  Streams of requests never wait here.
+ */
+extern Status account_admit_call(RpcCall *call);
+/* If not, the call must wait in LIST_SHARE. */
+extern bool account_admits_write(const RpcCall *call);
+/* Dequeues a call whose wait is over, or returns NULL. */
+extern RpcCall *accounts_next_call(Rpc *rpc);
+extern uint64_t accounts_due(const Rpc *rpc);
+/* The time between these two calls, less disk waits, is charged to the running accounts. */
+extern void accounts_start_clock(Rpc *rpc, uint64_t now_ns);
+extern void accounts_stop_clock(Rpc *rpc, uint64_t now_ns);
+extern void account_switch(Rpc *rpc, Account *account);
+/* Throttles the accounts that are over their share.  `cores` is the result of cores_of_user(). */
+extern void accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns);
+extern void accounts_tidy(Rpc *rpc);
+extern void accounts_free(Rpc *rpc);
+
+static inline bool
+account_is_throttled(const Rpc *rpc, const Account *account)
+{
+	return unlikely(rpc->now_ns < account->resume_ns);
+}
+
+/* Charges the following work to the call's client. */
+static inline void
+account_run(const RpcCall *call)
+{
+	if (unlikely(call->account != call->rpc->running) && call->is_accounted)
+		account_switch(call->rpc, call->account);
+}
+
+/* For sources of long responses.  Like account_run(), but returns false if the work must wait. */
+static inline bool
+account_try_run(const RpcCall *call)
+{
+	/* The response of an inner call is read in one go. */
+	if (account_is_throttled(call->rpc, call->account) && call->method != NULL)
+		return false;
+	account_run(call);
+	return true;
+}
+
+/* ---- lockwait.c ---- */
+/* A call's registration in the lock table.  It must be zeroed at first. */
+typedef struct LockWait
+{
+	RpcCall *call; /* NULL: not registered */
+	int64_t revision;
+	LIST_ENTRY(LockWait) link;
+} LockWait;
+
+/*
+ * Waits for the deletion of the key with this create revision, instead of the previous one.  The
+ * caller must then check in a new snapshot that the key still exists, and wait in LIST_HELD.  Its
+ * step may also run again while the key exists.  May fail with RUSD_MEMORY_EXCEEDED.
+ */
+extern Status lock_wait_begin(LockWait *wait, RpcCall *call, int64_t revision);
+extern void lock_wait_end(LockWait *wait);
+/* Resumes the calls whose key may have been deleted.  Rpc.lock_waits must not be NULL. */
+extern void lock_waits_turn(Rpc *rpc);
+
+/* ---- readindex.c ---- */
+/*
+ * Returns RUSD_AGAIN if this member has not yet applied all that the read must see.  The backend is
+ * woken when the member has applied it.  After any other error the call must fail.
+ */
+extern Status read_index_reached(RpcCall *call);
+/*
+ * The reply to some questions, such as QUESTION_TIME_TO_LIVE, has a read index too.  With that
+ * index, read_index_reached() needs no round for this call.
+ */
+extern void read_index_given(RpcCall *call, uint64_t index);
+/*
+ * Returns true if the index is applied.  Otherwise the applier wakes the backend later, and the
+ * call must ask again.
+ */
+extern bool index_is_applied(Rpc *rpc, uint64_t index);
+/* Call it before the session sleeps.  Asks raft for a read index if a call needs a new round. */
+extern void read_index_begin(Rpc *rpc);
+/* If the reply is for a round, handles the reply and returns true. */
+extern bool read_index_replied(Rpc *rpc, const Reply *reply);
+
+/* ---- judge.c ---- */
+/*
+ * Checks the user's rights as they are in this snapshot.  Sets call->is_judged and call->verdict.
+ *
+ * snapshot_for_read() and propose() use this function.  A handler that uses neither of them must
+ * begin with judge().
+ */
+extern Status judge(RpcCall *call, const Snapshot *snapshot);
+/* Like judge(), for a range of keys that the call reads although its request does not name it. */
+extern Status judge_read(RpcCall *call, const Snapshot *snapshot, Bytes key, Bytes range_end);
+/*
+ * Checks a request without a call.  `known_revision` is the revision of users and roles that the
+ * user's token knows.
+ */
+extern Status judge_user(const Snapshot *snapshot, Bytes user, uint64_t known_revision,
+						 Rights rights, const ProtobufCMessage *request);
+/*
+ * Returns true if the status means that the user does not have the right.  Returns false if the
+ * user has it, or if judge() could not find out.
+ */
+extern bool judge_is_refusal(Status status);
+/*
+ * Writes call->verdict into an entry.  Also writes the result of lease_hands() for each lease that
+ * the entry revokes, and for each lease that gets keys from the entry.  `snapshot` must be the
+ * snapshot that was passed to judge().
+ *
+ * After an entry of the kind LEASE_REVOKE there must be room for an EntryLeaseJudged.  If the
+ * function writes one, *length includes it.
+ */
+extern Status judge_sign(const RpcCall *call, const Snapshot *snapshot, EntryKind kind,
+						 uint8_t *payload, size_t *length);
+
+/* ---- snapshots.c ---- */
+/*
+ * Finds the newest state, which all reads of this turn share.  Returns RUSD_AGAIN if no snapshot
+ * can be taken now, for example while this member installs the state of another member.
+ */
+extern Status snapshot_current(Rpc *rpc, SharedSnapshot **result);
+/* Adds a reference, for a call that needs the snapshot for longer than this turn. */
+extern SharedSnapshot *snapshot_reference(SharedSnapshot *shared);
+/*
+ * May a call keep the snapshot for longer than this turn?  It may not if small reads and writes
+ * need the last free pin.
+ */
+extern bool snapshot_may_keep(Rpc *rpc, const SharedSnapshot *shared);
+/*
+ * Keeps the snapshot as call->kept, unless it is kept already.  Returns RUSD_AGAIN if the call may
+ * not keep it now.  Then the step must return that too, and gets a snapshot that it may keep when it
+ * runs again.
+ */
+extern Status snapshot_keep(RpcCall *call, SharedSnapshot *shared);
+extern void snapshot_release(SharedSnapshot *shared);
+extern void snapshot_turn_end(Rpc *rpc);
+/* Releases call->kept, if it is set. */
+extern void snapshot_let_go(RpcCall *call);
+/*
+ * Call it in each turn, and while an answer is sent.  The store forbids old snapshots if it needs
+ * room, or if it installs a received state.  An answer that uses such a snapshot ends with
+ * RUSD_SNAPSHOT_ENDED.
+ */
+extern void snapshots_end_old(Rpc *rpc);
+/*
+ * Finds the state for a read, and checks the user's rights as they are in this state.  The state is
+ * new enough for a linearizable read, unless `serializable` is true (doc/architecture.md#reads).
+ * If call->keeps is set, the call may keep the snapshot for longer than the turn.
+ *
+ * Returns RUSD_AGAIN if there is no such state now, and RUSD_STOPPED if raft takes no more
+ * questions.
+ */
+extern Status snapshot_for_read(RpcCall *call, bool serializable, SharedSnapshot **result);
+/*
+ * Finds the newest state on this member, and checks the user's rights as they are in this state.
+ * For calls that change something, or that need no linearizable read.
+ *
+ * This member may not have applied the latest changes of users and roles.  So if the user's rights
+ * are not enough, they are checked again in a state that has all changes from before the call
+ * [rpc-18].  If nobody checks the rights again when the call is applied, `must_be_new` is true, and
+ * also a user whose rights suffice is checked in such a state.
+ */
+extern Status snapshot_that_allows(RpcCall *call, bool must_be_new, SharedSnapshot **result);
+/*
+ * Call it with the result of snapshot_that_allows() for a stream, which has no time limit of its
+ * own.  Without a leader it gives RUSD_TIMEOUT after T_req, so that the client tries another member.
+ */
+extern Status snapshot_in_time(RpcCall *call, Status status);
+/* Releases the pin of a reply, if it has one.  The pin keeps the state that the reply names. */
+extern void reply_unpin(Rpc *rpc, const Reply *reply);
+/*
+ * Returns the main revision of a write.  Two writes can have the same one, if the first of them has
+ * changed nothing.
+ */
+extern int64_t reply_main(const Reply *reply);
+/*
+ * Takes a snapshot of the root that a reply names.  Only then releases the reply's own pin, because
+ * a root may be read only while a pin holds it.
+ *
+ * Returns RUSD_AGAIN if no snapshot is free, and RUSD_SNAPSHOT_ENDED if the root is too old.  In
+ * both cases the reply keeps its pin.
+ */
+extern Status snapshot_of_answer(Rpc *rpc, const Reply *reply, SharedSnapshot **result);
+
+/* ---- answer.c ---- */
+/* What range_measure() has found. */
+typedef struct Measured
+{
+	int64_t count;
+	uint64_t bytes;
+	bool more;
+} Measured;
+
+/* A part of an answer: some bytes, then the keys of a range, which are read from the store. */
+typedef struct AnswerPart
+{
+	Bytes literal;
+	const RangeSpec *spec; /* the range; NULL: there is none */
+	uint64_t bytes;        /* length of the encoded keys of the range */
+} AnswerPart;
+
+/*
+ * An open reader of a range, and the memory that counts for it.  `reader` is NULL if none is open.
+ */
+typedef struct OpenRange
+{
+	RangeReader *reader;
+	uint64_t memory;
+} OpenRange;
+
+extern void finish_range(Rpc *rpc, OpenRange *open);
+/* Reads a measured range into `buffer`. */
+extern Status pull_whole_range(OpenRange *open, uint64_t bytes, uint8_t *buffer);
+
+/*
+ * What a call measures before it answers.  Most ranges are measured at once.  A walk over millions
+ * of keys is divided into slices, one in each turn, so that the client is heard meanwhile
+ * [session-1].  From the second slice on, the call keeps its snapshot.
+ */
+struct Measuring
+{
+	SharedSnapshot *shared;
+	OpenRange open; /* the range that is being measured */
+	uint64_t left;  /* at so many keys its reader may still look in this turn */
+};
+
+/* Measures the range, or goes on with it.  It stays open until finish_range(). */
+extern Status measure_range(Rpc *rpc, Measuring *measuring, const Snapshot *snapshot,
+							const RangeSpec *spec, Measured *found);
+/*
+ * Call it after each slice of call->measuring, with its status.  Returns true if there is more to
+ * measure.  The calling function must then return RUSD_OK, and be the next step of the call.
+ *
+ * If there is more, but the call may not keep the snapshot now, returns false.  The step then ends
+ * with RUSD_AGAIN, and begins anew later.
+ */
+extern bool measure_goes_on(RpcCall *call, Status status);
+/*
+ * Call it when the call has answered, or has failed with `status`.  Returns `status`.  Closes the
+ * range, unless the source of the answer has taken it over.
+ */
+extern Status measure_end(RpcCall *call, Status status);
+/* Measures a range in one go. */
+extern Status measure_whole_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec,
+								  Measured *found);
+/* Reads a range in one go.  If *buffer is NULL, takes memory from the arena. */
+extern Status read_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Arena *arena,
+						 uint8_t **buffer, uint64_t *bytes);
+/*
+ * Call it when the source of an answer begins to read the range.  In each turn, all sources together
+ * look at KEYS_PER_SLICE keys.  After that the reader returns RUSD_AGAIN.  The source must then
+ * return source_goes_on_later(), and is asked again in a later turn.
+ */
+extern void read_by_turns(const RpcCall *call, const OpenRange *open);
+extern Status source_goes_on_later(RpcCall *call);
+/*
+ * The source of a stream whose messages are small: each lies in memory as a whole.  It must be at
+ * the beginning of the handler's struct.
+ */
+typedef struct SmallSource
+{
+	NetSource source;
+	RpcCall *call;
+	Bytes rest; /* the part of the message that was not sent yet */
+} SmallSource;
+/* For NetSource.next.  Begins to send the message in small->rest. */
+extern void small_source_begin(SmallSource *small, uint8_t *buffer, size_t max,
+							   NetMessage *message);
+/* For NetSource.pull and NetSource.close. */
+extern Status small_source_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got);
+extern void small_source_close(NetSource *source);
+/* Call it when the source of an answer is closed.  Releases what the source has used. */
+extern void source_closed(RpcCall *call, OpenRange *open);
+/*
+ * Returns true if the store has ended the snapshot.  In that case the answer must end with
+ * RUSD_SNAPSHOT_ENDED.
+ */
+extern bool answer_is_ended(RpcCall *call);
+/* Answers with these parts at once.  They must fit into rpc->scratch. */
+extern Status answer_encode(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts,
+							uint32_t count);
+/*
+ * Sends a large answer piece by piece.  The calling step must return the result.
+ *
+ * The ranges are read from call->kept.  `parts` and all that they point to must lie in call->arena.
+ * If the first part with a range has an open and measured reader, `first` is this reader.  Otherwise
+ * `first` is NULL.  The function takes over both the snapshot and the reader.
+ */
+extern Status answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t length,
+						  OpenRange *first);
+/*
+ * Answers with these parts.  `snapshot` is the state that the reply names, from
+ * snapshot_of_reply().  The function releases the reply's pin.
+ */
+extern Status answer_reply(RpcCall *call, const Reply *reply, const Snapshot *snapshot,
+						   const AnswerPart *parts, uint32_t count, uint64_t length);
+
+/* ---- budgets.c ---- */
+/* Counts a refusal, and notes for the client which budget is used up.  Returns RUSD_BUDGET_EXCEEDED. */
+extern Status budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit);
+/*
+ * Counts the connection for the call's user.  Returns RUSD_BUDGET_BUSY if that would exceed its
+ * budget of connections.
+ */
+extern Status budgets_admit_connection(RpcCall *call, Bytes name);
+/* Returns how many watches or connections the user with this number has on this member. */
+extern uint64_t budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit);
+/*
+ * May the call have another watch?  Returns RUSD_BUDGET_EXCEEDED if its own watches fill the budget,
+ * and RUSD_BUDGET_BUSY if it takes those of other calls, which may be about to end.  The latter counts
+ * as a refusal only if `is_final`.
+ */
+extern Status budgets_judge_watch(const RpcCall *call, bool is_final);
+/* Moves a write to LIST_SHARE and returns RUSD_AGAIN, or RUSD_BUDGET_BUSY if that is full. */
+extern Status budgets_queue_write(RpcCall *call);
+/*
+ * Returns the text for a client whose request fails with this status.  It may change when another
+ * request exceeds a budget.
+ */
+extern const char *refusal_text(const Rpc *rpc, Status status);
+
+/* ---- propose.c ---- */
+/*
+ * Proposes an entry for the log.  The calling step must return the result.  When the entry was
+ * applied, call->on_reply gets the reply.
+ *
+ * payload must begin with room for an EntryHeader.  It may lie in rpc->scratch, because a proposal
+ * is copied if it has to wait.
+ */
+extern Status propose(RpcCall *call, EntryKind kind, uint8_t *payload, size_t length,
+					  uint32_t entry_flags);
+/*
+ * For a request that the cluster's level does not allow.  Returns RUSD_AGAIN while the level may be
+ * about to rise, and later RUSD_LEVEL_TOO_LOW.
+ */
+extern Status propose_later_level(const RpcCall *call);
+/* The same for an entry that has nothing but this body. */
+extern Status propose_body(RpcCall *call, EntryKind kind, const void *body, size_t length);
+/*
+ * Asks raft a question that needs no place in the log (ipc/question.h).  The calling step must
+ * return the result.  call->on_reply gets the reply.
+ */
+extern Status ask(RpcCall *call, QuestionKind kind, uint64_t value);
+/*
+ * Like ask(), for a stream that does not wait for the reply.  call->on_told gets the reply with
+ * `asked`, which must stay in call->arena until then.  Returns RUSD_AGAIN if too many questions are
+ * open.
+ */
+extern Status ask_beside(RpcCall *call, Asked *asked, QuestionKind kind, uint64_t value);
+/*
+ * Returns memory for a proposal, or NULL if no memory is left.  If the call must propose again, it
+ * gets the same memory.
+ */
+extern uint8_t *proposal_memory(RpcCall *call, size_t length);
+/*
+ * Returns the call that the next reply is for, or NULL.  If the reply is for a question of
+ * ask_beside(), sets *beside to this question.
+ */
+extern RpcCall *propose_next_reply(Rpc *rpc, Reply *reply, Asked **beside);
+/* Puts waiting proposals into the ring, as far as there is room. */
+extern void propose_waiting(Rpc *rpc);
+/*
+ * Call it when the asker has gone, or when the call has taken too long.  If a part of the proposal
+ * is in the ring, the rest follows, and the call stays until the reply comes.
+ */
+extern void propose_abandon(RpcCall *call);
+
+extern bool quota_fits(const Rpc *rpc, uint64_t cost);
+/* Raises the alarm NOSPACE for this member, then fails with RUSD_NOSPACE (QUOTA-5, QUOTA-6). */
+extern Status quota_exceeded(RpcCall *call);
+
+/* ---- intercept.c ---- */
+/*
+ * Makes the checks that come before any handler (RPC-1 to RPC-6).  Returns RUSD_AGAIN if this
+ * member does not serve yet.
+ */
+extern Status intercept(RpcCall *call, const ControlState *control);
+/*
+ * While this cluster follows another one, it refuses most calls.  After the status with which it
+ * refuses a write or a login, clients of etcd try their other endpoints.  So a client that also has
+ * endpoints of the other cluster reaches that cluster.
+ */
+extern Status follows_status(const RpcCall *call);
+/*
+ * Returns RUSD_OK if this member knows a leader, and otherwise RUSD_NO_LEADER.  If raft has not run
+ * for a while, all processes may have stood still together, for example in a paused container.  Then
+ * returns RUSD_AGAIN at first, to give raft time for a turn.
+ */
+extern Status leader_status(const RpcCall *call, const ControlState *control);
+/*
+ * These functions are for streams that must end when there is no leader (RPC-7).
+ * leader_watch_begin() and leader_watch_end() count the open streams.  Call leader_watch_turn() in
+ * each turn.  If it returns true, these streams must end.
+ */
+extern void leader_watch_begin(const RpcCall *call);
+extern void leader_watch_end(const RpcCall *call);
+extern bool leader_watch_turn(Rpc *rpc);
+
+#endif /* RPC_RPC_H */

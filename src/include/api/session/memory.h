@@ -1,0 +1,89 @@
+/*
+ * memory.h
+ *	  A backend's share of --backend-memory.
+ *
+ * Each backend writes into its SlotClaim how much it has claimed, in chunks.  To claim more it
+ * stores its new total, passes a fence, and adds up the totals of all live backends.  If the sum is
+ * above the limit, it takes its claim back.  If two backends claim at once, at least one of them
+ * sees the total of the other.  So the sum is above the limit only for the moment in which such
+ * claims are checked.
+ *
+ * Each backend may use its first MEMORY_FREE bytes without a claim.  They are enough for small
+ * requests and a few watches, and belong to the fixed memory of the process (startup/sizing.c).
+ * So most connections never add up the totals.
+ *
+ * What keeps a connection alive, such as the frames of HTTP/2, may exceed each limit by an eighth.
+ * So a connection whose requests have used up the memory goes on.  New calls and watches leave the last
+ * sixteenth of a backend's limit to those that run.
+ *
+ * One backend may take at most a quarter of --backend-memory, but always enough for one request.
+ * All backends of one source (SlotClaim) leave an eighth.  So a client cannot starve the others with requests that it
+ * never completes, unless it has several addresses or certificates.  A broken or hostile
+ * backend may write any total, so no total counts for more than the most that one backend may take.
+ *
+ * Large requests wait for a reservation (net/admission.c), so that bursts stay below these limits.
+ * Waiters are served in FIFO order, first within their source and then among all sources, and each
+ * connection queues one request at a time.  The queue is only a timestamp in each SlotClaim, which
+ * expires unless it is renewed: a killed or stopped backend cannot block it.
+ *
+ * src/include/api/session/memory.h
+ */
+#ifndef SESSION_MEMORY_H
+#define SESSION_MEMORY_H
+
+#include "base/ipc/shmem.h"
+#include "network/net/net.h"
+
+#define MEMORY_CHUNK (32 * 1024)
+/* How often a connection renews its reservation, or retries without having been woken. */
+#define MEMORY_POLL_NS (NET_RESERVATION_NS / 4)
+/* If long-lived calls hold the memory, a request is tried after this time, and probably fails. */
+#define MEMORY_WAIT_NS UINT64_C(10000000000)
+/* The reserve beyond a limit of this many bytes. */
+#define MEMORY_RESERVE(limit) ((limit) / 8)
+#define MEMORY_FREE (112 * 1024) /* bytes of each backend that do not count towards any limit */
+/*
+ * Memory for connections to --listen-metrics-urls, in addition to --backend-memory.  So monitors
+ * are served even if clients have used up --backend-memory.  One answer with all metrics takes
+ * about half a MiB.
+ */
+#define MEMORY_FOR_METRICS (4 * 1024 * 1024)
+
+typedef struct SessionMemory
+{
+	MemoryBudget budget; /* must come first, because memory_take() casts a pointer to it */
+	MemoryBudget reserve;
+	NetGate gate;
+	Shm *shm;
+	uint32_t slot;
+	uint64_t limit; /* the most bytes for all backends together */
+	uint64_t own_limit;
+	uint64_t used;
+	uint64_t claimed; /* reserved bytes beyond MEMORY_FREE, as in SlotClaim.memory_taken */
+	uint64_t refused;
+	uint64_t reserved; /* these two as of the last NetGate.reserve() */
+	uint64_t wanted;
+	uint64_t wanted_since_ns;
+} SessionMemory;
+
+/*
+ * `limit` is how much all backends together may claim.  This backend alone may claim at least
+ * `largest_request`, unless `limit` is lower.
+ */
+extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
+								uint64_t largest_request);
+/* Updates the gate's window and is_tight.  Returns how many bytes the next read may take. */
+extern uint64_t session_memory_before_read(SessionMemory *memory);
+/* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */
+extern void session_memory_trim(uint64_t allowed);
+
+/* Returns how much this backend may still take, with its reserve. */
+static inline uint64_t
+session_memory_left(const SessionMemory *memory)
+{
+	uint64_t most = MEMORY_FREE + memory->own_limit + MEMORY_RESERVE(memory->own_limit);
+
+	return most - Min(most, memory->used);
+}
+
+#endif /* SESSION_MEMORY_H */

@@ -1,0 +1,71 @@
+/*
+ * archive.h
+ *	  Finds in a directory of the archive what a restore needs: a backup, and the parts of the log
+ *	  that follow it.
+ *
+ * src/include/backup/restore/archive.h
+ */
+#ifndef RESTORE_ARCHIVE_H
+#define RESTORE_ARCHIVE_H
+
+#include "base/format/part.h"
+
+/* How far a restore goes.  If both fields are 0, it goes to the newest entry in the archive. */
+typedef struct RestoreTarget
+{
+	int64_t revision; /* the last revision to apply; 0: wall_ms is the limit */
+	uint64_t wall_ms; /* milliseconds since 1970 */
+} RestoreTarget;
+
+typedef struct ArchivePart
+{
+	uint64_t first_index;
+	uint64_t last_index;
+} ArchivePart;
+
+typedef struct Archive
+{
+	const char *directory;
+	RestoreTarget target;
+	uint64_t cluster_id; /* the cluster whose log it is; set by archive_check() */
+	/* All parts, sorted by first_index.  After archive_check() only those that are needed. */
+	ArchivePart *parts;
+	uint32_t part_count;
+	uint64_t *backups; /* indexes of the last entries that the backups hold, ascending */
+	uint32_t backup_count;
+	uint64_t bytes;           /* length of all needed parts together */
+	uint64_t operations_most; /* operations in the largest transaction of the needed parts */
+	uint64_t entry_longest;   /* length of the longest entry of the needed parts */
+	uint64_t values_kept;     /* how many puts of the needed parts write the old value again */
+	/* The last entry before the time of the target; UINT64_MAX: there is no such limit. */
+	uint64_t stop_index;
+	bool ends_early; /* nothing in the archive is later than the time of the target */
+	char message[512];
+} Archive;
+
+/* If any function of this file fails, archive->message says why in a sentence. */
+extern Status archive_open(Archive *archive, const char *directory, RestoreTarget target);
+extern void archive_close(Archive *archive);
+
+/* Finds the newest backup that ends at or before the target.  `path` has PATH_MAX bytes. */
+extern Status archive_find_backup(Archive *archive, char *path);
+/* Finds the oldest backup from which on no part of the log is missing. */
+extern Status archive_find_oldest(Archive *archive, char *path);
+
+/*
+ * Chooses the parts with the entries after `index`, up to the target, and checks all of their
+ * content.  Returns RUSD_NOT_FOUND if a part is missing, and RUSD_DAMAGED if a part cannot be used.
+ * Returns RUSD_INVALID if the entry `index` is already later than the target.
+ */
+extern Status archive_check(Archive *archive, uint64_t index, uint64_t cluster_id);
+
+typedef struct PartFile
+{
+	const PartHeader *header;
+	size_t length;
+} PartFile;
+
+extern Status archive_map(Archive *archive, const ArchivePart *part, PartFile *file);
+extern void archive_unmap(PartFile *file);
+
+#endif /* RESTORE_ARCHIVE_H */

@@ -1,0 +1,107 @@
+/*
+ * restore.h
+ *	  Makes a member from the content of an etcd database file.
+ *
+ * src/include/backup/restore/restore.h
+ */
+#ifndef RESTORE_RESTORE_H
+#define RESTORE_RESTORE_H
+
+#include "backup/restore/archive.h"
+#include "base/port/fs.h"
+#include "bootstrap/startup/startup.h"
+#include "etcdformat/bolt/read.h"
+#include "storage/store/store.h"
+
+/* What a salvage adds to a restore.  Its caller has called spill_begin(). */
+typedef struct RestoreFeed RestoreFeed;
+struct RestoreFeed
+{
+	/* If set, it replaces the file: it imports into a new store that begins with `root`. */
+	Status (*fill)(RestoreFeed *self, Store *store);
+	RootState root;
+	uint64_t bytes;         /* about how much it and the entries add */
+	uint64_t entry_longest; /* in bytes */
+	/* Gets the entry after the store's applied index, or returns RUSD_END. */
+	Status (*next)(RestoreFeed *self, const Store *store, const WalRecordHeader **record);
+	/* If set, authentication is enabled at the end, and the only user is root with this hash. */
+	const char *root_hash;
+	uint64_t cluster_id; /* for the backup */
+};
+
+typedef struct RestorePlan
+{
+	BoltFile *file;
+	NodeBootstrap founding; /* ids, and the entries that add the members */
+	uint64_t segment_bytes;
+	/*
+	 * This is added to the revision (BOOT-39).  Everything before the new revision then counts as
+	 * compacted.
+	 */
+	uint64_t bump;
+	/* The folder of etcd's log, with committed entries that are not in the file.  NULL: none. */
+	const char *log_path;
+	/*
+	 * The archived log with the entries that are newer than the file.  archive_check() must have
+	 * checked it.  NULL: there is none.
+	 */
+	Archive *archive;
+	RestoreFeed *feed; /* replaces the archive; NULL: none */
+	/* The directory for a temporary file.  NULL: the store is built in memory. */
+	const char *scratch;
+	/*
+	 * For a takeover: the entries of etcd's WAL up to this index are applied, committed or not.
+	 * 0: only committed ones.
+	 */
+	uint64_t log_end;
+	uint64_t base_index;  /* the founding entries follow this index */
+	uint32_t origin_salt; /* distinguishes histories that begin with equal data */
+} RestorePlan;
+
+/*
+ * Finds the index of the last entry that the file contains, and the cluster whose log has that
+ * entry.  Returns false if the file does not say.
+ */
+extern bool restore_place(BoltFile *file, uint64_t *index, uint64_t *cluster_id);
+
+/*
+ * Makes a member in an empty directory.  Each member that the founding entries name can be made
+ * from the same file, with its own member_id.  After a crash the directory may contain an
+ * incomplete member.
+ */
+extern Status restore_member(FileOps *fs, const RestorePlan *plan, char *message,
+							 size_t message_size);
+
+/* Builds the store with plan->feed, and writes a backup of it.  Without `output` it only builds. */
+extern Status restore_backup(const RestorePlan *plan, FILE *output, int64_t *revision,
+							 char *message, size_t message_size);
+/* Writes a backup with its digest. */
+extern Status restore_export(const Snapshot *snapshot, FILE *output);
+
+/* The answer that HashKV would give in a cluster with the content of the file (MAINT-31). */
+typedef struct RestoredHash
+{
+	uint32_t hash;
+	int64_t revision;
+	int64_t compact_revision;
+} RestoredHash;
+
+/*
+ * `revision` is as in a HashKV request, or 0 for the newest one.  Uses only plan->file and
+ * plan->log_path.
+ */
+extern Status restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash,
+						   char *message, size_t message_size);
+
+/* Hashes the keys of a snapshot, until that is done. */
+extern Status restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *hash);
+
+/*
+ * Prints a line for each change after the revision `after`: revision, PUT or DELETE, key, value,
+ * with tabs between them.  Bytes that are not printable text become \xNN.  Uses only plan->file and
+ * plan->archive.
+ */
+extern Status restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output,
+									char *message, size_t message_size);
+
+#endif /* RESTORE_RESTORE_H */

@@ -1,0 +1,34 @@
+/*
+ * takeover.h
+ *	  Converts an etcd data directory in place (--take-over-etcd), and back.
+ *
+ * src/include/backup/takeover/takeover.h
+ */
+#ifndef TAKEOVER_TAKEOVER_H
+#define TAKEOVER_TAKEOVER_H
+
+typedef enum TakeoverNeed
+{
+	TAKEOVER_NONE,
+	TAKEOVER_DUE,
+	TAKEOVER_REFUSED /* the node must not start; the reason is logged */
+} TakeoverNeed;
+
+/*
+ * For the postmaster, before datadir_open().  Keeps other takeovers and rusdctl undo-takeover out until
+ * takeover_unlock().
+ */
+extern TakeoverNeed takeover_check(void);
+extern void takeover_unlock(void);
+
+/*
+ * For a child of the postmaster, after TAKEOVER_DUE.  Waits for the other members for any time, as in
+ * bootstrap/startup/waiting.h.  Returns true when the directory holds a rusd member, and otherwise logs
+ * the reason.  It may be killed at any point.
+ */
+must_check extern bool takeover_run(void);
+
+/* rusd --undo-takeover FLAGS...: rusdctl must have checked that the writes may be discarded. */
+extern int undo_takeover_main(int argc, char **argv);
+
+#endif /* TAKEOVER_TAKEOVER_H */

@@ -1,0 +1,167 @@
+/*
+ * metrics.h
+ *	  Counters and the text of /metrics.
+ *
+ * src/include/base/activity/metrics.h
+ */
+#ifndef ACTIVITY_METRICS_H
+#define ACTIVITY_METRICS_H
+
+#include "base/ipc/area.h"
+#include "base/ipc/process.h"
+#include "base/ipc/slot.h"
+
+/* A histogram has a counter for each bound, one for longer times, and one for the sum of times. */
+typedef enum Counter
+{
+#define RUSD_COUNTER(symbol, name, labels, help) COUNTER_##symbol,
+#include "base/activity/metriclist.h"
+	COUNTER_LISTED,
+	COUNTER_LAST_LISTED = COUNTER_LISTED - 1,
+#define RUSD_HISTOGRAM(symbol, name, first, per_second, bounds, help)                              \
+	HISTOGRAM_##symbol, HISTOGRAM_END_##symbol = HISTOGRAM_##symbol + (bounds) + 1,
+#include "base/activity/metriclist.h"
+	COUNTER_COUNT
+} Counter;
+
+typedef enum Gauge
+{
+#define RUSD_GAUGE(symbol, name, help) GAUGE_##symbol,
+#include "base/activity/metriclist.h"
+	GAUGE_COUNT
+} Gauge;
+
+StaticAssert(GAUGE_COUNT <= SLOT_GAUGES, "gauges fit into a slot");
+
+/* What a member counts about its connections with one other member. */
+typedef enum PeerCounter
+{
+#define RUSD_PEER_COUNTER(symbol, name, labels, help) PEER_##symbol,
+#include "base/activity/metriclist.h"
+	PEER_LISTED,
+	PEER_LAST_LISTED = PEER_LISTED - 1,
+#define RUSD_PEER_HISTOGRAM(symbol, name, labels, first_ns, bounds, help)                          \
+	PEER_HISTOGRAM_##symbol, PEER_HISTOGRAM_END_##symbol = PEER_HISTOGRAM_##symbol + (bounds) + 1,
+#include "base/activity/metriclist.h"
+	PEER_COUNTER_COUNT
+} PeerCounter;
+
+enum
+{
+#define RUSD_HISTOGRAM(symbol, name, first, per_second, bounds, help)                              \
+	HISTOGRAM_FIRST_##symbol = (first), HISTOGRAM_BOUNDS_##symbol = (bounds),
+#define RUSD_PEER_HISTOGRAM(symbol, name, labels, first_ns, bounds, help)                          \
+	PEER_HISTOGRAM_FIRST_##symbol = (first_ns), PEER_HISTOGRAM_BOUNDS_##symbol = (bounds),
+#include "base/activity/metriclist.h"
+};
+
+StaticAssert(PEER_COUNTER_COUNT <= PEER_COUNTERS, "counters of a member fit into a slot");
+
+/* Each method has CALL_COUNTERS counters.  They come after the counters of metriclist.h. */
+#define GRPC_CODES 17
+#define CALL_TIME_BOUNDS 11
+
+typedef enum CallCounter
+{
+	CALLS_STARTED,
+	CALLS_RECEIVED, /* messages that clients have sent */
+	CALLS_SENT,
+	CALLS_HANDLED, /* a counter for each gRPC code that calls end with */
+	/* histogram of how long calls took; counted only with --metrics=extensive */
+	CALLS_TIMES = CALLS_HANDLED + GRPC_CODES,
+	CALL_COUNTERS = CALLS_TIMES + CALL_TIME_BOUNDS + 2
+} CallCounter;
+
+StaticAssert(COUNTER_COUNT + METHODS_COUNTED * CALL_COUNTERS <= SLOT_COUNTERS,
+			 "counters fit into a slot");
+
+/*
+ * `what` is a CallCounter, or CALLS_HANDLED + a gRPC code, or CALLS_TIMES + a place in the
+ * histogram.
+ */
+static inline Counter
+call_counter(uint32_t method, uint32_t what)
+{
+	return (Counter) (COUNTER_COUNT + method * CALL_COUNTERS + what);
+}
+
+/* Raises a counter without a lock.  So only the process that owns the area may call this. */
+static inline void
+count(BackendArea *area, Counter counter, uint64_t by)
+{
+	atomic_store_explicit(&area->counters[counter],
+						  atomic_load_explicit(&area->counters[counter], memory_order_relaxed) + by,
+						  memory_order_relaxed);
+}
+
+/* The other counters of a method are visible only after this. */
+static inline void
+count_started(BackendArea *area, uint32_t method)
+{
+	atomic_store_explicit(&area->method_used[method], 1, memory_order_relaxed);
+	count(area, call_counter(method, CALLS_STARTED), 1);
+}
+
+/* Only the process that owns the area may call this. */
+static inline void
+gauge_add(BackendArea *area, Gauge gauge, int64_t by)
+{
+	_Atomic uint64_t *place = &area->gauges[gauge];
+
+	atomic_store_explicit(place, atomic_load_explicit(place, memory_order_relaxed) + (uint64_t) by,
+						  memory_order_relaxed);
+}
+
+static inline void
+count_peer(BackendArea *area, PeerCounter counter, uint64_t by)
+{
+	_Atomic uint64_t *place = &area->peer_counters[counter];
+
+	atomic_store_explicit(place, atomic_load_explicit(place, memory_order_relaxed) + by,
+						  memory_order_relaxed);
+}
+
+/* Only the process that owns the histogram may call this. */
+static inline void
+observe_time(_Atomic uint64_t *places, uint64_t first, uint32_t bounds, uint64_t time)
+{
+	uint32_t place = 0;
+
+	for (uint64_t bound = first; place < bounds && time > bound; bound *= 2)
+		place++;
+	atomic_store_explicit(&places[place],
+						  atomic_load_explicit(&places[place], memory_order_relaxed) + 1,
+						  memory_order_relaxed);
+	atomic_store_explicit(&places[bounds + 1],
+						  atomic_load_explicit(&places[bounds + 1], memory_order_relaxed) + time,
+						  memory_order_relaxed);
+}
+
+#define observe(area, symbol, time)                                                                \
+	observe_time(&(area)->counters[HISTOGRAM_##symbol], HISTOGRAM_FIRST_##symbol,                  \
+				 HISTOGRAM_BOUNDS_##symbol, time)
+#define observe_peer(area, symbol, ns)                                                             \
+	observe_time(&(area)->peer_counters[PEER_HISTOGRAM_##symbol], PEER_HISTOGRAM_FIRST_##symbol,   \
+				 PEER_HISTOGRAM_BOUNDS_##symbol, ns)
+
+/* Counts how long a call of a method took.  To be called only if metrics_are_extensive(). */
+extern void observe_call(BackendArea *area, uint32_t method, uint64_t ns);
+extern bool metrics_are_extensive(void);
+
+/* Values for /metrics that the caller reads from a snapshot of the store. */
+typedef struct MetricsOfStore
+{
+	const char *cluster_version; /* for example "3.7.0"; "" while undecided */
+	int64_t keys;                /* -1: not known now, because another state is being installed */
+	int64_t quota;
+	uint64_t quota_used;
+} MetricsOfStore;
+
+/*
+ * Returns the length of the whole text, even if it did not fit.  Only a child of the postmaster may
+ * call this.  The metrics process_* are about the postmaster, and this function finds it as the
+ * parent of the calling process.
+ */
+extern size_t metrics_text(const Shm *shm, const MetricsOfStore *store, char *buffer, size_t size);
+
+#endif /* ACTIVITY_METRICS_H */

@@ -1,0 +1,127 @@
+/*
+ * follow.h
+ *	  Entries of the kind FOLLOW: the data of another cluster, as a cluster that follows it takes
+ *	  them.
+ *
+ * An entry has one action.  The EntryFollow is followed by `count` items, each padded to 8 bytes:
+ *	  BEGIN		nothing: the cluster, which must be empty, follows the cluster `source` from now on
+ *	  VERSIONS	EntryVersion, key, value: versions of keys in the order of revisions.  With this
+ *				entry, all changes up to the revision `number` have come
+ *	  LEASES	EntryLeaseGrant: leases that exist there
+ *	  PRUNE		nothing: removes leases that have not come again since the entry with the
+ *				index `number`, some at a time
+ *	  COMPACT	nothing: `number` is the revision to which the source is compacted
+ *	  FORGET	nothing: removes users and roles, some at a time
+ *	  USERS		EntryAuth and its strings: changes that make the users and roles of the source.
+ *				`number` is 0, except in the last such entry: there it is their revision
+ *	  END		nothing: the cluster serves clients from now on
+ *
+ * rusdctl encodes these entries, and a backend checks them.
+ *
+ * src/include/base/format/follow.h
+ */
+#ifndef FORMAT_FOLLOW_H
+#define FORMAT_FOLLOW_H
+
+#include "base/format/entry.h"
+
+typedef enum FollowAction
+{
+	FOLLOW_BEGIN = 1,
+	FOLLOW_VERSIONS,
+	FOLLOW_LEASES,
+	FOLLOW_COMPACT,
+	FOLLOW_FORGET,
+	FOLLOW_USERS,
+	FOLLOW_END,
+	FOLLOW_PRUNE,
+	FOLLOW_ACTION_END
+} FollowAction;
+
+/* The most users or roles that one FORGET entry removes. */
+#define FOLLOW_FORGOTTEN 64
+/* The most leases that one PRUNE entry removes. */
+#define FOLLOW_PRUNED 256
+
+typedef struct EntryFollow
+{
+	uint32_t action; /* FollowAction */
+	uint32_t count;  /* how many items follow this struct */
+	uint64_t source; /* id of the cluster that is followed */
+	/*
+	 * In VERSIONS, COMPACT and USERS, a revision of the source.  In PRUNE, the index of an entry.
+	 * Otherwise 0.
+	 */
+	uint64_t number;
+	/* Used only in the last USERS entry.  It is 1 if authentication is on in the source. */
+	uint32_t enabled;
+	uint32_t reserved;
+} EntryFollow;
+
+StaticAssert(sizeof(EntryFollow) == 32, "disk format");
+
+/* A version of a key, with the revision that it has in the cluster that is followed. */
+typedef struct EntryVersion
+{
+	int64_t main;
+	uint64_t sub; /* place among the changes of that revision */
+	int64_t create_revision;
+	int64_t version;
+	int64_t lease;
+	uint32_t key_length;
+	uint32_t value_length;
+	/*
+	 * This field is 1 if the version is the deletion of the key.  In that case value_length,
+	 * version and lease are 0.
+	 */
+	uint32_t is_tombstone;
+	uint32_t reserved;
+} EntryVersion;
+
+StaticAssert(sizeof(EntryVersion) == 56, "disk format");
+
+static inline Bytes
+version_key(const EntryVersion *version)
+{
+	return (Bytes){(const uint8_t *) (version + 1), version->key_length};
+}
+
+static inline Bytes
+version_value(const EntryVersion *version)
+{
+	return (Bytes){(const uint8_t *) (version + 1) + version->key_length, version->value_length};
+}
+
+/* The entry must have passed follow_is_sound(). */
+static inline const EntryVersion *
+follow_versions(const EntryFollow *follow)
+{
+	return (const EntryVersion *) (const void *) (follow + 1);
+}
+
+static inline const EntryVersion *
+version_next(const EntryVersion *version)
+{
+	return (const EntryVersion *) (const void *) ((const uint8_t *) (version + 1) +
+												  AlignUp((uint64_t) version->key_length +
+															  version->value_length,
+														  8));
+}
+
+static inline uint64_t
+auth_item_length(const EntryAuth *auth)
+{
+	return sizeof(*auth) + (uint64_t) auth->name_length + auth->second_length + auth->third_length;
+}
+
+static inline const EntryAuth *
+auth_item_next(const EntryAuth *auth)
+{
+	return (const EntryAuth *) (const void *) ((const uint8_t *) auth +
+											   AlignUp(auth_item_length(auth), 8));
+}
+
+extern bool follow_is_sound(const uint8_t *body, size_t length);
+extern const char *follow_action_name(uint32_t action);
+
+#endif /* FORMAT_FOLLOW_H */

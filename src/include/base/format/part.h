@@ -1,0 +1,76 @@
+/*
+ * part.h
+ *	  A part of the archive: committed entries of the log in the order of their indexes, in a file
+ *	  of its own.
+ *
+ * Everything in it follows from the entries and the cluster, so the same part is the same file,
+ * whichever member has made it.  After the header come the records, as in a batch of the log:
+ * WalRecordHeader, payload, padding to 8 bytes.  doc/formats/archive.md describes the file.
+ *
+ * src/include/base/format/part.h
+ */
+#ifndef FORMAT_PART_H
+#define FORMAT_PART_H
+
+#include "base/format/walformat.h"
+
+#define PART_MAGIC 0x54524150 /* "PART" */
+#define PART_VERSION 1
+
+/*
+ * Room for the name of a file.  A part is called <first index>-<last index>.part, and a backup
+ * <last index>.db.  Indexes have 16 hex digits.
+ */
+#define PART_NAME_BYTES 40
+
+typedef struct PartHeader
+{
+	uint32_t crc; /* of all that follows in this struct */
+	uint32_t magic;
+	uint32_t version;
+	uint32_t records_crc;
+	uint64_t records_bytes;
+	uint64_t cluster_id;
+	uint64_t first_index;
+	uint64_t last_index;
+	uint64_t first_term;
+	uint64_t last_term;
+	/*
+	 * The remaining fields are copied from the first and the last EntryPoint in the part.  They are
+	 * all 0 if the part has no EntryPoint.
+	 */
+	uint64_t first_ms;
+	uint64_t last_ms;
+	int64_t first_revision;
+	int64_t last_revision;
+} PartHeader;
+
+StaticAssert(sizeof(PartHeader) == 96, "disk format");
+
+extern void part_begin(PartHeader *header, uint64_t cluster_id);
+/* The index of the record must be one higher than that of the previous record. */
+extern void part_add(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload);
+/* Fills in the checksum of the header.  Call this after the last part_add(). */
+extern void part_seal(PartHeader *header);
+
+/*
+ * Returns NULL if the file is sound.  Otherwise returns a human-readable text that says what is
+ * wrong.  bytes.data must be 8-aligned.
+ */
+extern const char *part_fault(Bytes bytes);
+/* Like part_fault(), but checks only the header and the length of the file, which is fast. */
+extern const char *part_header_fault(const PartHeader *header, size_t length);
+
+/*
+ * Both functions are only for a part that has passed part_fault().  They return NULL if there are
+ * no more records.
+ */
+extern const WalRecordHeader *part_first(const PartHeader *header);
+extern const WalRecordHeader *part_next(const PartHeader *header, const WalRecordHeader *record);
+
+extern void part_name(char name[PART_NAME_BYTES], uint64_t first_index, uint64_t last_index);
+extern bool part_parse(const char *name, uint64_t *first_index, uint64_t *last_index);
+extern void backup_name(char name[PART_NAME_BYTES], uint64_t index);
+extern bool backup_parse(const char *name, uint64_t *index);
+
+#endif /* FORMAT_PART_H */

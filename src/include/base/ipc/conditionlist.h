@@ -1,0 +1,47 @@
+/*
+ * conditionlist.h
+ *	  The conditions of a member: RUSD_CONDITION(symbol, name, effect, detail, text).
+ *
+ * name		The label in the metric rusd_condition.  It never changes once it is released.
+ * effect	A ConditionEffect.
+ * detail	A ConditionDetail: what the number means that is raised with the condition.
+ * text		The entry in the errors of the Status RPC.  rusdctl also shows a text that begins with
+ *			"the witness " in the row of the witness.
+ *
+ * Each condition needs an alert in contrib/monitoring/alerts.yml and a runbook in doc/alerts.md.
+ * Clients such as kubeadm may take any Status error for a failure, so a healthy member has none.
+ *
+ * There is no include guard, because the list is expanded several times.
+ *
+ * src/include/base/ipc/conditionlist.h
+ */
+RUSD_CONDITION(DATA_CORRUPT, "data-corrupt", CORRUPT, PAGE, "the data file is corrupt: see the server log")
+RUSD_CONDITION(WAL_CORRUPT, "wal-corrupt", CORRUPT, SEGMENT, "the WAL is corrupt or unreadable: see the server log")
+RUSD_CONDITION(METADATA_CORRUPT, "metadata-corrupt", CORRUPT, NONE, "a metadata file is corrupt and could not be rewritten: see the server log")
+RUSD_CONDITION(REPAIRING_DATA, "repairing-data", UNREADY, MEMBER, "repairing the data file from another member")
+RUSD_CONDITION(REPAIRING_WAL, "repairing-wal", UNREADY, NONE, "repairing the WAL: this member cannot be elected until it has caught up with a leader")
+RUSD_CONDITION(REPAIR_NO_SOURCE, "repair-no-source", UNREADY, NONE, "the repair is waiting for a member with intact data: start one, or run rusdctl salvage")
+RUSD_CONDITION(REPAIR_NO_SPACE, "repair-no-space", UNREADY, NONE, "the repair is waiting for disk space for a second copy of the data")
+RUSD_CONDITION(REPAIR_NO_QUORUM, "repair-no-quorum", UNREADY, NONE, "the repair is waiting for a leader, which only members with an intact WAL can elect: start all members")
+RUSD_CONDITION(REPAIR_DISABLED, "repair-disabled", UNREADY, NONE, "automatic repair requires another member, feature level 15 and --corrupt-mend: see rusdctl salvage")
+RUSD_CONDITION(HISTORY_MISMATCH, "history-mismatch", WARNING, MEMBER, "history mismatch: a peer has unrelated data")
+RUSD_CONDITION(WITNESS_NOT_FENCED, "witness-not-fenced", WARNING, NONE, "witness not fenced: keep the former members stopped, because they could still win its vote")
+RUSD_CONDITION(WITNESS_FENCED, "witness-fenced", WARNING, NONE, "the witness is fenced: a member was started with --force-new-cluster")
+RUSD_CONDITION(WITNESS_LOST, "witness-lost", WARNING, NONE, "the witness has lost its record: remove it, and add it anew")
+RUSD_CONDITION(WITNESS_NO_RECORD, "witness-no-record", WARNING, NONE, "the witness has no record that this member can see: check that all members share its storage, then remove it and add it again")
+RUSD_CONDITION(WITNESS_READ_ONLY, "witness-read-only", WARNING, NONE, "the witness rejects writes from this member: check its permissions and free space")
+RUSD_CONDITION(WITNESS_UNCONFIRMED, "witness-unconfirmed", WARNING, MEMBER, "the witness is not confirmed by a voter, which may be down, outdated or using different storage")
+RUSD_CONDITION(WITNESS_NOT_PROMOTED, "witness-not-promoted", WARNING, NONE, "the witness is not promoted and cannot vote")
+RUSD_CONDITION(WITNESS_COPY, "witness-copied-directory", WARNING, NONE, "waiting for another member: this data directory is a copy, so it cannot use the witness")
+RUSD_CONDITION(COMMIT_STALLED, "commit-stalled", UNREADY, NONE, "entries are not being committed: waiting for a quorum to store them")
+RUSD_CONDITION(REPLICATION_STALLED, "replication-stalled", WARNING, MEMBER, "replication to a connected follower is stalled")
+RUSD_CONDITION(FOLLOWER_LOST_LOG, "follower-lost-log", WARNING, MEMBER, "a follower has lost acknowledged entries: remove it and add it again")
+RUSD_CONDITION(NOT_REPLICATING, "not-replicating", UNREADY, NONE, "the leader cannot replicate to this member")
+RUSD_CONDITION(PEER_REFUSED, "peer-refused", WARNING, MEMBER, "a peer link was refused: see the server log")
+RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", WARNING, NONE, "an entry is too large for this member: raise --max-request-bytes")
+RUSD_CONDITION(AWAITING_SNAPSHOT, "awaiting-snapshot", UNREADY, NONE, "waiting for a snapshot from the leader")
+RUSD_CONDITION(SNAPSHOT_FAILING, "snapshot-failing", WARNING, MEMBER, "a snapshot transfer has failed: see the server log")
+RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", WARNING, NONE, "waiting for disk space to receive a snapshot")
+RUSD_CONDITION(WAITING_TO_START, "waiting-to-start", UNREADY, NONE, "waiting for other members before it can start")
+RUSD_CONDITION(AUTH_DISABLED, "auth-disabled", WARNING, NONE, "authentication is off although a root password is configured: run rusdctl auth enable, or remove the setting")
+RUSD_CONDITION(MEMBERSHIP_PENDING, "membership-pending", WARNING, NONE, "the members differ from the declared list: see rusdctl member declare and the server log")

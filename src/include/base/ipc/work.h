@@ -1,0 +1,43 @@
+/*
+ * work.h
+ *	  How far a process is with work that takes long, for operators.
+ *
+ * src/include/base/ipc/work.h
+ */
+#ifndef IPC_WORK_H
+#define IPC_WORK_H
+
+#include "base/ipc/area.h"
+
+typedef enum WorkKind
+{
+	WORK_NONE,
+	WORK_CHECKPOINT,
+	WORK_COMPACTION,
+	WORK_DEFRAGMENTATION,
+	WORK_STATE_SENT,
+	WORK_STATE_FETCHED,
+	WORK_KIND_COUNT
+} WorkKind;
+
+/*
+ * The unit of `done` and `all` depends on the kind.  If `all` is 0, nobody knows yet how much there
+ * is to do.
+ */
+static inline void
+work_show(BackendArea *area, WorkKind kind, uint64_t now_ns, uint64_t done, uint64_t all)
+{
+	if (atomic_load_explicit(&area->work, memory_order_relaxed) != (uint32_t) kind)
+		atomic_store_explicit(&area->work_begun_ns, now_ns, memory_order_relaxed);
+	atomic_store_explicit(&area->work_done, done, memory_order_relaxed);
+	atomic_store_explicit(&area->work_all, all, memory_order_relaxed);
+	atomic_store_explicit(&area->work, kind, memory_order_release);
+}
+
+static inline void
+work_end(BackendArea *area)
+{
+	atomic_store_explicit(&area->work, WORK_NONE, memory_order_relaxed);
+}
+
+#endif /* IPC_WORK_H */

@@ -1,0 +1,15 @@
+/*
+ * scratch.h
+ *	  Temporary files for offline commands.
+ *
+ * src/include/base/port/scratch.h
+ */
+#ifndef PORT_SCRATCH_H
+#define PORT_SCRATCH_H
+
+/* $TMPDIR, or else /var/tmp, because /tmp is often in memory. */
+extern const char *scratch_directory(void);
+/* Creates an unlinked file that stays open across exec.  Returns -1 with errno. */
+extern int scratch_file(const char *directory);
+
+#endif /* PORT_SCRATCH_H */

@@ -1,0 +1,13 @@
+/*
+ * crash.h
+ *	  Logs a backtrace when a process crashes.
+ *
+ * src/include/base/utils/crash.h
+ */
+#ifndef UTILS_CRASH_H
+#define UTILS_CRASH_H
+
+/* Children inherit the handlers, and call this again only if they reset all signals. */
+extern void crash_handlers_install(void);
+
+#endif /* UTILS_CRASH_H */

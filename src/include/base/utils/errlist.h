@@ -1,0 +1,135 @@
+/*
+ * errlist.h
+ *	  All statuses: RUSD_STATUS(symbol, gRPC code, text).
+ *
+ * The first block has the errors that etcd declares.  Their texts must be exactly those of etcd,
+ * because clients compare them (ERR-1).  The second block has other texts of etcd, which come with
+ * the code Unknown (ERR-2, ERR-3), and errors of the gRPC layer.  The third block is for the
+ * server's own code.  A client sees one of these only if something is damaged or broken.  The
+ * fourth block has statuses that were added later, and clients see them like those of the first
+ * two.
+ *
+ * Members send each other the numbers of statuses.  So a new status goes to the end, where it does
+ * not change the other numbers.  There is no include guard, because this file is included several
+ * times.
+ *
+ * src/include/base/utils/errlist.h
+ */
+
+/* clang-format off */
+/* ---- declared by etcd ---- */
+RUSD_STATUS(EMPTY_KEY, 3, "etcdserver: key is not provided")
+RUSD_STATUS(KEY_NOT_FOUND, 3, "etcdserver: key not found")
+RUSD_STATUS(VALUE_PROVIDED, 3, "etcdserver: value is provided")
+RUSD_STATUS(LEASE_PROVIDED, 3, "etcdserver: lease is provided")
+RUSD_STATUS(TOO_MANY_OPS, 3, "etcdserver: too many operations in txn request")
+RUSD_STATUS(DUPLICATE_KEY, 3, "etcdserver: duplicate key given in txn request")
+RUSD_STATUS(INVALID_CLIENT_API_VERSION, 3, "etcdserver: invalid client api version")
+RUSD_STATUS(INVALID_SORT_OPTION, 3, "etcdserver: invalid sort option")
+RUSD_STATUS(MEMBER_BAD_URLS, 3, "etcdserver: given member URLs are invalid")
+RUSD_STATUS(BAD_DOWNGRADE_VERSION, 3, "etcdserver: wrong downgrade target version format")
+RUSD_STATUS(INVALID_DOWNGRADE_TARGET, 3, "etcdserver: invalid downgrade target version")
+RUSD_STATUS(REQUEST_TOO_LARGE, 3, "etcdserver: request is too large")
+RUSD_STATUS(COMPACTED, 11, "etcdserver: mvcc: required revision has been compacted")
+RUSD_STATUS(FUTURE_REV, 11, "etcdserver: mvcc: required revision is a future revision")
+RUSD_STATUS(LEASE_TTL_TOO_LARGE, 11, "etcdserver: too large lease TTL")
+RUSD_STATUS(NOSPACE, 8, "etcdserver: mvcc: database space exceeded")
+RUSD_STATUS(LEASE_NOT_FOUND, 5, "etcdserver: requested lease not found")
+RUSD_STATUS(MEMBER_NOT_FOUND, 5, "etcdserver: member not found")
+RUSD_STATUS(LEASE_EXISTS, 9, "etcdserver: lease already exists")
+RUSD_STATUS(MEMBER_EXISTS, 9, "etcdserver: member ID already exist")
+RUSD_STATUS(PEER_URL_EXISTS, 9, "etcdserver: Peer URLs already exists")
+RUSD_STATUS(MEMBER_NOT_LEARNER, 9, "etcdserver: can only promote a learner member")
+RUSD_STATUS(LEARNER_NOT_READY, 9, "etcdserver: can only promote a learner member which is in sync with leader")
+RUSD_STATUS(TOO_MANY_LEARNERS, 9, "etcdserver: too many learner members in cluster")
+RUSD_STATUS(NOT_LEADER, 9, "etcdserver: not leader")
+RUSD_STATUS(BAD_TRANSFEREE, 9, "etcdserver: bad leader transferee")
+RUSD_STATUS(CLUSTER_VERSION_UNAVAILABLE, 9, "etcdserver: cluster version not found during downgrade")
+RUSD_STATUS(NOT_CAPABLE, 9, "etcdserver: not capable")
+RUSD_STATUS(NOT_SUPPORTED_FOR_LEARNER, 9, "etcdserver: rpc not supported for learner")
+RUSD_STATUS(REQUEST_CANCELED, 1, "etcdserver: request canceled")
+RUSD_STATUS(CORRUPT, 15, "etcdserver: corrupt cluster")
+RUSD_STATUS(NO_LEADER, 14, "etcdserver: no leader")
+RUSD_STATUS(LEADER_CHANGED, 14, "etcdserver: leader changed")
+RUSD_STATUS(STOPPED, 14, "etcdserver: server stopped")
+RUSD_STATUS(TIMEOUT, 14, "etcdserver: request timed out")
+RUSD_STATUS(TIMEOUT_LEADER_FAIL, 14, "etcdserver: request timed out, possibly due to previous leader failure")
+RUSD_STATUS(TIMEOUT_CONNECTION_LOST, 14, "etcdserver: request timed out, possibly due to connection lost")
+RUSD_STATUS(TIMEOUT_WAIT_APPLIED, 14, "etcdserver: request timed out, waiting for the applied index took too long")
+RUSD_STATUS(UNHEALTHY, 14, "etcdserver: unhealthy cluster")
+
+/* ---- raw texts, and those of the gRPC layer ---- */
+RUSD_STATUS(TOO_MANY_REQUESTS, 2, "etcdserver: too many requests")
+RUSD_STATUS(NOT_ENOUGH_STARTED, 2, "etcdserver: re-configuration failed due to not enough started members")
+RUSD_STATUS(PROPOSAL_DROPPED, 2, "raft proposal dropped")
+RUSD_STATUS(STREAM_SORT, 12, "RangeStream does not support custom sort orders")
+RUSD_STATUS(STREAM_FILTER, 12, "RangeStream does not support revision filters")
+RUSD_STATUS(UNKNOWN_METHOD, 2, "etcdserver: unknown method")
+RUSD_STATUS(TRANSFER_TIMEOUT, 2, "etcdserver: request timed out, leader transfer took too long")
+RUSD_STATUS(CONTEXT_CANCELED, 1, "context canceled")
+RUSD_STATUS(DEADLINE_EXCEEDED, 4, "context deadline exceeded")
+RUSD_STATUS(MEMORY_EXCEEDED, 8, "rusd: out of the memory granted to requests (see --backend-memory)")
+RUSD_STATUS(SNAPSHOT_ENDED, 8, "rusd: the read was ended to make room: its snapshot was the oldest")
+RUSD_STATUS(ANSWER_TOO_LARGE, 8, "rusd: answer is larger than 2147483647 bytes")
+
+/* ---- used only inside of rusd ---- */
+/* not done yet: the caller must call the function again; the comment on the function says when */
+RUSD_STATUS(AGAIN, 2, "not now")
+RUSD_STATUS(NOT_FOUND, 2, "not found")
+RUSD_STATUS(END, 2, "end")							/* the iteration has no further item */
+RUSD_STATUS(NO_MEMORY, 8, "out of memory")
+RUSD_STATUS(NO_ROOM, 8, "no space left on device")	/* ENOSPC or EDQUOT */
+RUSD_STATUS(IO, 13, "input/output error")			/* any other error of a file */
+/* a checksum or another field that is checked is wrong */
+RUSD_STATUS(DAMAGED, 15, "stored data is damaged")
+RUSD_STATUS(CONNECTION_LOST, 14, "the connection is lost")
+RUSD_STATUS(INVALID, 13, "invalid encoding")		/* bytes that do not decode */
+
+/* ---- statuses that were added later: users and roles, and errors of rusd's own ---- */
+RUSD_STATUS(LEVEL_TOO_LOW, 9, "rusd: the cluster does not take this kind of request yet: start and upgrade all members, then call rusdctl finish-upgrade or wait for --level-delay")
+RUSD_STATUS(TOO_MANY_LEASES, 8, "rusd: the cluster has as many leases as it can have")
+RUSD_STATUS(WATCH_ENDED, 14, "rusd: the watches of this stream were ended to make room: they can go on after their last revisions")
+/* Users and roles: first the errors that etcd declares, then other texts of etcd. */
+RUSD_STATUS(ROOT_USER_NOT_EXIST, 9, "etcdserver: root user does not exist")
+RUSD_STATUS(ROOT_ROLE_NOT_EXIST, 9, "etcdserver: root user does not have root role")
+RUSD_STATUS(USER_EXISTS, 9, "etcdserver: user name already exists")
+RUSD_STATUS(USER_EMPTY, 3, "etcdserver: user name is empty")
+RUSD_STATUS(USER_NOT_FOUND, 9, "etcdserver: user name not found")
+RUSD_STATUS(ROLE_EXISTS, 9, "etcdserver: role name already exists")
+RUSD_STATUS(ROLE_NOT_FOUND, 9, "etcdserver: role name not found")
+RUSD_STATUS(ROLE_EMPTY, 3, "etcdserver: role name is empty")
+RUSD_STATUS(AUTH_FAILED, 3, "etcdserver: authentication failed, invalid user ID or password")
+RUSD_STATUS(PERMISSION_NOT_GIVEN, 3, "etcdserver: permission not given")
+RUSD_STATUS(PERMISSION_DENIED, 7, "etcdserver: permission denied")
+RUSD_STATUS(ROLE_NOT_GRANTED, 9, "etcdserver: role is not granted to the user")
+RUSD_STATUS(PERMISSION_NOT_GRANTED, 9, "etcdserver: permission is not granted to the role")
+RUSD_STATUS(AUTH_NOT_ENABLED, 9, "etcdserver: authentication is not enabled")
+RUSD_STATUS(INVALID_AUTH_TOKEN, 16, "etcdserver: invalid auth token")
+RUSD_STATUS(INVALID_AUTH_MANAGEMENT, 3, "etcdserver: invalid auth management")
+RUSD_STATUS(AUTH_OLD_REVISION, 3, "etcdserver: revision of auth store is old")
+RUSD_STATUS(NO_PASSWORD_USER, 2, "auth: authentication failed, password was given for no password user")
+RUSD_STATUS(TOKEN_VERIFY_ONLY, 2, "auth: token signing attempted with verify-only key")
+RUSD_STATUS(PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")
+/* Users or roles have changed since the check.  The server tries again; no client sees this. */
+RUSD_STATUS(RIGHTS_CHANGED, 14, "rusd: users or roles have changed")
+RUSD_STATUS(TOO_MANY_USERS, 8, "rusd: the cluster has as many users as it can have")
+RUSD_STATUS(PASSWORD_HAS_NUL, 3, "rusd: a password cannot have a NUL byte in it")
+/* For a cluster that follows another one (rusdctl follow). */
+RUSD_STATUS(FOLLOWING, 14, "rusd: this cluster follows another one and serves nobody before the switch: rusdctl follow --switch")
+/* etcd's clients repeat a failed write at another endpoint only after this text (CLIENT-2). */
+RUSD_STATUS(NOT_CONNECTED, 14, "there is no connection available")
+RUSD_STATUS(NOT_FOLLOWING, 9, "rusd: this cluster follows no other one")
+RUSD_STATUS(FOLLOWS_ANOTHER, 9, "rusd: this cluster follows another cluster, and takes data only from that one")
+RUSD_STATUS(NOT_EMPTY, 9, "rusd: only an empty cluster can follow another one, and this one has data of its own")
+RUSD_STATUS(COPY_UNFINISHED, 9, "rusd: the copy of the other cluster is not complete")
+/* Used only if --audit-log-on-failure is "refuse". */
+RUSD_STATUS(AUDIT_FAILS, 14, "rusd: the audit log cannot be written, and no request goes on without it")
+RUSD_STATUS(HAS_WITNESS, 9, "rusd: the cluster has a witness already: remove that one first")
+RUSD_STATUS(WITNESS_STAYS, 9, "rusd: a witness cannot have another URL, where its record is not: remove it, and add a new one")
+/* Clients get a text that names the budget, but not at the end of a stream (rpc/budgets.c). */
+RUSD_STATUS(BUDGET_EXCEEDED, 8, "rusd: a budget is used up")
+RUSD_STATUS(BUDGET_NOT_FOUND, 5, "rusd: there is no such budget")
+RUSD_STATUS(TOO_MANY_BUDGETS, 8, "rusd: the cluster has as many budgets as it can have")
+RUSD_STATUS(MEMBER_NOT_DECLARED, 9, "rusd: the leader would remove this voter again: run rusdctl member declare first")
+RUSD_STATUS(BUDGET_BUSY, 14, "rusd: the user's budget of watches or connections is used up for now")
+RUSD_STATUS(DATA_CORRUPT, 15, "rusd: the data file is corrupt, and writes are refused until it is repaired: see rusdctl verify and rusdctl salvage")

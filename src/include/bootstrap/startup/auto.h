@@ -1,0 +1,29 @@
+/*
+ * auto.h
+ *	  --initial-cluster-state=auto in the startup process: waits until the member may join or bootstrap.
+ *
+ * src/include/bootstrap/startup/auto.h
+ */
+#ifndef STARTUP_AUTO_H
+#define STARTUP_AUTO_H
+
+#include "bootstrap/startup/startup.h"
+#include "storage/store/declared.h"
+
+/*
+ * Returns true if this member is to bootstrap the cluster.  Otherwise a cluster has added it: the
+ * data directory is then empty, and *join has the ids.  Exits if the member cannot start.
+ * check_seed() is called first if this member may bootstrap, while it is already reported as live.
+ */
+extern bool auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join);
+
+/*
+ * Makes the first entries of a new cluster, which add the seed and declare `list`.  The
+ * caller frees their payloads.
+ */
+extern void auto_seed_entries(const DeclaredList *list, uint64_t member_id,
+							  InitialEntry entries[2]);
+/* --initial-cluster as a declared list.  Exits if it is invalid. */
+extern const DeclaredList *auto_initial_list(void);
+
+#endif /* STARTUP_AUTO_H */

@@ -1,0 +1,49 @@
+/*
+ * waiting.h
+ *	  Lets a member wait for its peers before it has a store.
+ *
+ * While a child of the postmaster waits, the postmaster forks a responder for each connection
+ * (postmaster/responder.c).  It answers probes on the peer port, and reports the member as live but
+ * not ready on the other ports.  None of this needs shared memory or a data directory, and the child
+ * may block for any time.
+ *
+ * src/include/bootstrap/startup/waiting.h
+ */
+#ifndef STARTUP_WAITING_H
+#define STARTUP_WAITING_H
+
+#include "replication/membership/probe.h"
+
+#define WAITING_REASON_BYTES 768
+/* The response on the peer port to anything but a probe. */
+#define WAITING_PEER_TEXT "this member is waiting to start"
+
+/* What responders serve.  The texts are NUL-terminated. */
+typedef struct WaitingState
+{
+	char reason[WAITING_REASON_BYTES]; /* empty: the member does not wait */
+	char response[PROBE_RESPONSE_BYTES];
+} WaitingState;
+
+/* ---- the child that waits ---- */
+/* Begins to wait, or changes what is reported.  Logs `reason` if it is new, and every 30 seconds. */
+extern void waiting_publish(const ProbeReport *report, const char *reason);
+/*
+ * Sleeps until a leader's probe arrives, but at most for `ms`.  Returns true and fills *request if
+ * one has arrived.  With a NULL request, it ignores probes.
+ */
+extern bool waiting_sleep(int ms, ProbeRequest *request);
+/* New connections queue again until the node runs. */
+extern void waiting_end(void);
+
+/* ---- the postmaster and its other children ---- */
+/* Call it before the fork of a child that may wait.  Forgets the previous one.  Logs a failure. */
+extern bool waiting_channel_open(void);
+/* Returns what the child has published last, or NULL if it does not wait. */
+extern const WaitingState *waiting_receive(void);
+/* For each child: closes the ends of the channel that it does not use. */
+extern void waiting_channel_close(bool may_wait, bool is_responder);
+/* For a responder: passes a request to waiting_sleep(), or drops it if too many are queued. */
+extern void waiting_pass(const ProbeRequest *request);
+
+#endif /* STARTUP_WAITING_H */

@@ -1,0 +1,99 @@
+/*
+ * tls.h
+ *	  A TLS context: certificate, key, authorities, and what the other side must show.
+ *
+ * A context is made from files, either for listening or for connecting, and never changes.  If a
+ * file changes, a new context replaces it; tls/contexts.h does that for the node.  Streams are made
+ * with a context (tls/stream.h).
+ *
+ * A context belongs to one process.  A forked child has a copy of its own, key included.  So the
+ * postmaster parses a certificate only once for all backends, and a ticket that one backend issues
+ * is valid at the next.
+ *
+ * Only src/backend/network/tls uses OpenSSL for connections.  Some other files use its hash functions and
+ * signatures; test/lint/libraries.txt names them.  Tools can use this code too (see stream.h).
+ *
+ * src/include/network/tls/tls.h
+ */
+#ifndef TLS_TLS_H
+#define TLS_TLS_H
+
+typedef struct TlsContext TlsContext;
+
+/* No string is NULL.  Lists are comma-separated.  Each file is PEM, or DER with a single object. */
+typedef struct TlsOptions
+{
+	bool listens; /* true: for connections that come in; false: for those that go out */
+	/* The certificate, followed by its chain.  A listening side must have one. */
+	const char *cert_file;
+	const char *key_file; /* the private key of the certificate, not encrypted */
+	/*
+	 * The trusted authorities.  Without this file, a connecting side trusts the authorities of the
+	 * system.
+	 */
+	const char *ca_file;
+	const char *crl_file; /* any number of revocation lists */
+	/*
+	 * For a listening side: each client must show a certificate.  If `ca_file` is set, clients must
+	 * always do so, and this field is not needed.  If `ca_file` is not set, the system's trusted
+	 * authorities are used to check the certificate.
+	 */
+	bool demand_certificate;
+	/* For a connecting side: the server's certificate is not checked. */
+	bool skip_verify;
+	/*
+	 * The next two fields restrict which certificates are accepted.  `allowed_cn` lists the allowed
+	 * common names.  If a certificate has several, its last one counts, as in etcd.
+	 * `allowed_hostname` lists the allowed host names in the SAN.  Only one of the two fields may
+	 * be set.
+	 */
+	const char *allowed_cn;
+	const char *allowed_hostname;
+	/*
+	 * For a listening side: if the client's certificate has a SAN, the SAN must contain the address
+	 * that the client connects from, or a host name with this address.  The handshake blocks while
+	 * it waits for the resolver.
+	 */
+	bool check_address;
+	const char *cipher_suites; /* IANA's names of the allowed cipher suites; "": rusd's own list */
+	const char *min_version;   /* "TLS1.2", "TLS1.3"; "": TLS1.2 */
+	const char *max_version;   /* "TLS1.2", "TLS1.3"; "": no limit */
+} TlsOptions;
+
+/* `message` says in one line which file is bad and why. */
+must_check extern Status tls_context_create(const TlsOptions *options, TlsContext **result,
+											char *message, size_t message_size);
+/*
+ * Erases the private key.  After this no handshake is possible.  A dedicated backend calls it after
+ * its handshake.  A process that makes no handshakes must call it when it begins.  The rest of the
+ * context lies in memory shared with the parent, and is not freed.
+ */
+extern void tls_context_forget_key(TlsContext *context);
+/* For a listening context: all earlier session tickets become invalid. */
+must_check extern Status tls_context_renew_tickets(TlsContext *context);
+/* Streams that were begun with the context stay usable.  NULL is allowed. */
+extern void tls_context_destroy(TlsContext *context);
+
+/*
+ * Finds the cipher suites in `list` that etcd knows but this OpenSSL lacks.  tls_context_create()
+ * leaves them out.
+ */
+extern void tls_missing_ciphers(const char *list, char *missing, size_t size);
+
+/*
+ * Returns the earliest time at which a certificate of the context's own chain expires, in seconds
+ * since 1970.  Returns INT64_MAX if the context has no certificate.
+ */
+extern int64_t tls_context_expires(const TlsContext *context);
+
+/*
+ * For check_address in this process.  list() returns the host names of the expected clients,
+ * separated by commas.  A wildcard certificate is also accepted from an address of any of these
+ * names that it is valid for.
+ */
+extern void tls_expect_hosts(const char *(*list)(void) );
+
+/* The version of OpenSSL at run time, such as "3.0.19". */
+extern const char *tls_library_version(void);
+
+#endif /* TLS_TLS_H */

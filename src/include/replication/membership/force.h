@@ -1,0 +1,28 @@
+/*
+ * force.h
+ *	  The request of "rusdctl force-new-cluster", which is a file next to the member's data.
+ *
+ * rusdctl creates it empty, and sends SIGHUP if the server runs.  The server writes the outcome into
+ * it, so that it acts on a request only once.
+ *
+ * src/include/replication/membership/force.h
+ */
+#ifndef MEMBERSHIP_FORCE_H
+#define MEMBERSHIP_FORCE_H
+
+#include "base/port/fs.h"
+#include "storage/pagecache/checkpoint.h" /* FORCE_FILE */
+
+/* The outcome is one line, which begins with one of these. */
+#define FORCE_DONE "done: "
+#define FORCE_REFUSED "refused: "
+#define FORCE_OUTCOME_BYTES 512
+#define FORCE_WITHOUT_STORE                                                                        \
+	"cannot force a new cluster from a member without a usable store: use another "                \
+	"member, or run rusdctl salvage"
+
+extern bool force_is_requested(FileOps *fs);
+/* Logs the outcome and makes it durable.  Stops the node if the request would stay pending. */
+extern void force_settle(FileOps *fs, bool is_done, const char *text);
+
+#endif /* MEMBERSHIP_FORCE_H */

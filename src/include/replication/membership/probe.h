@@ -1,0 +1,73 @@
+/*
+ * probe.h
+ *	  Probes: HTTP requests to the peer port that ask a member who it is, even if it has no data.
+ *
+ * doc/formats/probe.md describes the encoding.  replication/peer/probe.h sends a probe.
+ *
+ * src/include/replication/membership/probe.h
+ */
+#ifndef MEMBERSHIP_PROBE_H
+#define MEMBERSHIP_PROBE_H
+
+#include "base/ipc/shmem.h"
+
+#define PROBE_PATH "/probe"
+#define PROBE_HEADER "x-rusd-probe"
+#define PROBE_NAME_BYTES 256
+#define PROBE_REQUEST_BYTES 128
+#define PROBE_EXTRA_BYTES 32768
+#define PROBE_RESPONSE_BYTES (PROBE_EXTRA_BYTES + 512)
+
+typedef enum ProbeState
+{
+	PROBE_EMPTY,   /* waits, and has no data */
+	PROBE_REMOVED, /* waits, and has the data of a removed member */
+	PROBE_ETCD,    /* waits, and has data of etcd */
+	PROBE_MEMBER,  /* runs */
+	PROBE_STATE_COUNT
+} ProbeState;
+
+/* The response.  A number is 0 if it does not apply or is not known. */
+typedef struct ProbeReport
+{
+	ProbeState state;
+	uint64_t token;     /* probe_digest() of --initial-cluster-token */
+	uint64_t member_id; /* PROBE_EMPTY and PROBE_REMOVED: the candidate id */
+	uint64_t cluster_id;
+	uint64_t history_id;
+	uint64_t leader_id;
+	uint64_t last_term; /* of the last entry in the Raft log */
+	uint64_t last_index;
+	char name[PROBE_NAME_BYTES];
+	char extra[PROBE_EXTRA_BYTES]; /* any text, such as the report for a takeover from etcd */
+} ProbeReport;
+
+/* What a leader says to a declared member.  Other senders leave it out, which reads as zeros. */
+typedef struct ProbeRequest
+{
+	uint64_t token;
+	uint64_t name; /* probe_digest() of the declared name */
+	uint64_t cluster_id;
+	uint64_t history_id;
+	uint64_t member_id;  /* the id that the cluster has for this name: an invitation to use it */
+	uint64_t removed_id; /* the id in the previous response, if the cluster has removed it */
+} ProbeRequest;
+
+/* A checksum for comparing settings.  It is never 0, and keeps nothing secret. */
+extern uint64_t probe_digest(const char *text);
+
+/* Clears the report, and fills in this member's name and token. */
+extern void probe_report_init(ProbeReport *report, ProbeState state);
+/* The report of a running member.  Returns false if it is not known yet: try again later. */
+extern bool probe_report_running(const Shm *shm, ProbeReport *report);
+/* Does the request prove that the cluster of this running member has removed it? */
+extern bool probe_proves_removal(const Shm *shm, const ProbeRequest *request);
+
+extern void probe_report_encode(const ProbeReport *report, char text[PROBE_RESPONSE_BYTES]);
+must_check extern bool probe_report_decode(const char *text, ProbeReport *report);
+
+/* The value of PROBE_HEADER.  A missing or malformed value decodes to zeros. */
+extern void probe_request_encode(const ProbeRequest *request, char text[PROBE_REQUEST_BYTES]);
+extern ProbeRequest probe_request_decode(Bytes value);
+
+#endif /* MEMBERSHIP_PROBE_H */

@@ -1,0 +1,47 @@
+/*
+ * ask.h
+ *	  Asks another member one question by HTTP, on its port for members.
+ *
+ * For processes that have no link: the startup process, and the one that compares the data of the
+ * members.  The calling process does nothing else until the answer is there.
+ *
+ * src/include/replication/peer/ask.h
+ */
+#ifndef PEER_ASK_H
+#define PEER_ASK_H
+
+#include "base/utils/config.h"
+#include "network/tls/tls.h"
+
+#define PEER_ASK_ERROR_SIZE 512
+
+typedef struct PeerAnswer
+{
+	uint64_t cluster_id; /* 0: the answer does not say */
+	uint64_t member_id;  /* 0: the answer does not say */
+	const char *body;    /* NUL-terminated */
+} PeerAnswer;
+
+typedef struct PeerQuestion
+{
+	const char *path;
+	/* Header lines that end with "\r\n".  peer_ask() adds Host, Connection and Content-Length. */
+	const char *headers;
+	const char *body;
+	/*
+	 * Called for an answer with status 200.  If it returns RUSD_OK, the answer is accepted.
+	 * Otherwise peer_ask() asks the next address.
+	 */
+	Status (*take)(void *taker, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE]);
+	void *taker;
+} PeerQuestion;
+
+/*
+ * Asks the URL's addresses in turn, until take() accepts an answer.  Blocks while the resolver
+ * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds.  `context`
+ * is needed for https.  If it is NULL, an https URL fails.
+ */
+extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question,
+					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);
+
+#endif /* PEER_ASK_H */

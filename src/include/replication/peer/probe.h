@@ -1,0 +1,23 @@
+/*
+ * probe.h
+ *	  Sends a probe (membership/probe.h) to the peer port of another member.
+ *
+ * src/include/replication/peer/probe.h
+ */
+#ifndef PEER_PROBE_H
+#define PEER_PROBE_H
+
+#include "replication/membership/probe.h"
+#include "replication/peer/ask.h"
+
+/*
+ * Blocks like peer_ask(), and makes the same TLS checks as a link.  `request` may be NULL.  Returns
+ * RUSD_IO and fills `error` if there is no valid response.
+ */
+extern Status probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms,
+						 ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
+/* Tries the URLs of a member until one responds. */
+extern Status probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
+						int timeout_ms, ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
+
+#endif /* PEER_PROBE_H */

@@ -1,0 +1,15 @@
+/*
+ * reconciler.h
+ *	  The process that carries out automatic membership, and checks "rusdctl force-new-cluster".
+ *
+ * src/include/replication/reconciler/reconciler.h
+ */
+#ifndef RECONCILER_RECONCILER_H
+#define RECONCILER_RECONCILER_H
+
+/* The exit status with which it asks the postmaster to restart the node as a new cluster. */
+#define EXIT_FORCE 6
+
+does_not_return extern void reconciler_main(void);
+
+#endif /* RECONCILER_RECONCILER_H */

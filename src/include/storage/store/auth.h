@@ -1,0 +1,101 @@
+/*
+ * auth.h
+ *	  Reads users, roles and the state of authentication from the system tree, for any process with a snapshot.
+ *
+ * Only replicated entries change users and roles, so they are the same on all members.  This module
+ * reads their records.  rpc/ decides by these records what a user may do, and reads them from the
+ * same snapshot as the keys.
+ *
+ * A backend that has allowed a request writes into the entry which revision of users and roles it
+ * saw (EntryHeader.judged).  If users or roles have changed by the time the entry is applied, the
+ * entry changes nothing (RUSD_RIGHTS_CHANGED), and the backend checks the request again.
+ *
+ * src/include/storage/store/auth.h
+ */
+#ifndef STORE_AUTH_H
+#define STORE_AUTH_H
+
+#include "base/utils/arena.h"
+#include "storage/store/system.h"
+
+typedef struct AuthState
+{
+	bool enabled;
+	uint64_t revision; /* number of changes, from 1 (AUTH-7) */
+	/*
+	 * The index of the entry that last switched authentication off.  Simple tokens that were issued
+	 * before that are not valid.
+	 */
+	uint64_t tokens_after;
+} AuthState;
+
+/*
+ * Finds the state of authentication at the time of the snapshot.  Searches the tree only if the
+ * state has changed since then.
+ */
+extern Status auth_state(const Snapshot *snapshot, AuthState *state);
+
+/* "root": the name of both the user and the role that may do everything (AUTH-1). */
+extern const Bytes auth_root;
+
+/*
+ * Returns a value for EntryHeader.judged.  It is never 0, because 0 means that authentication was
+ * off.
+ */
+extern uint32_t auth_mark(uint64_t revision);
+
+typedef struct AuthUser
+{
+	/*
+	 * From 1 to ENTRY_USERS_MAX.  The number of a deleted user is used again only when all other
+	 * numbers have been used.
+	 */
+	uint32_t number;
+	bool no_password;
+	/*
+	 * The index of the entry that created the user or last set the password.  Simple tokens that
+	 * the user got before that are not valid.
+	 */
+	uint64_t tokens_after;
+	Bytes hash;   /* bcrypt's text; empty: no password matches */
+	Bytes *roles; /* names, ascending */
+	uint32_t role_count;
+} AuthUser;
+
+typedef struct AuthPermission
+{
+	int32_t type; /* READ 0, WRITE 1, READWRITE 2; any other number is stored and gives no right */
+	Bytes key;
+	Bytes range_end;
+} AuthPermission;
+
+typedef struct AuthRole
+{
+	/* Sorted by key.  Permissions with the same key are in the order in which they were granted. */
+	AuthPermission *permissions;
+	uint32_t permission_count;
+} AuthRole;
+
+/* *user lies in the arena.  May also return what PageAccess.wait() returns. */
+extern Status auth_find_user(const Snapshot *snapshot, Bytes name, Arena *arena, AuthUser *user);
+/* Finds a user's name by the number.  This is for tokens, which hold only the number. */
+extern Status auth_user_name(const Snapshot *snapshot, uint32_t number, Arena *arena, Bytes *name);
+extern bool auth_has_role(const AuthUser *user, Bytes role);
+extern Status auth_find_role(const Snapshot *snapshot, Bytes name, Arena *arena, AuthRole *role);
+/* Both copy all names into the arena, in ascending order. */
+extern Status auth_user_names(const Snapshot *snapshot, Arena *arena, Bytes **names,
+							  uint32_t *count);
+extern Status auth_role_names(const Snapshot *snapshot, Arena *arena, Bytes **names,
+							  uint32_t *count);
+
+/*
+ * These functions walk over all users, or over all roles, in ascending order of names.
+ * system_next() goes to the next record.  auth_read_...() copies the record that the walk has
+ * reached into the arena.
+ */
+extern Status auth_first_user(RecordWalk *walk, const Snapshot *snapshot);
+extern Status auth_read_user(const RecordWalk *walk, Arena *arena, Bytes *name, AuthUser *user);
+extern Status auth_first_role(RecordWalk *walk, const Snapshot *snapshot);
+extern Status auth_read_role(const RecordWalk *walk, Arena *arena, Bytes *name, AuthRole *role);
+
+#endif /* STORE_AUTH_H */

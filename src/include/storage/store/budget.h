@@ -1,0 +1,34 @@
+/*
+ * budget.h
+ *	  Reads budgets from the system tree, for any process with a snapshot.
+ *
+ * Who checks a request uses the table in shared memory instead (ipc/budgets.h).
+ *
+ * src/include/storage/store/budget.h
+ */
+#ifndef STORE_BUDGET_H
+#define STORE_BUDGET_H
+
+#include "base/ipc/budgets.h"
+#include "storage/store/system.h"
+
+/*
+ * Walk over all budgets of this kind, in ascending order of names.  system_next() goes to the next one,
+ * and budget_read() reads the one that the walk has reached.
+ */
+extern Status budget_first(RecordWalk *walk, const Snapshot *snapshot, BudgetOf of);
+extern Status budget_read(const RecordWalk *walk, BudgetOf of, BudgetState *budget);
+
+/* From this level on, backends set ENTRY_CHECKS_BUDGETS. */
+#define LEVEL_EXACT_BUDGETS 13
+/*
+ * A prefix has no rate limit.  That field holds its size when the budget was set, if it already
+ * exceeded the budget, and is thus replicated and backed up with the limits.
+ */
+#define BUDGET_BASELINE BUDGET_WRITES
+
+/* Returns RUSD_BUDGET_EXCEEDED, and the budget, if the puts that the entry would execute exceed one. */
+extern Status store_check_budgets(const Snapshot *snapshot, const EntryBody *body,
+								  BudgetState *exceeded);
+
+#endif /* STORE_BUDGET_H */

@@ -1,0 +1,56 @@
+/*
+ * history.h
+ *	  All versions of all keys in etcd's own form: a KeyValue for each version, only the key for a deletion (MAINT-32).
+ *
+ * Copies of the whole store are made with these functions.  store/events.h finds the changes, in
+ * the order of revisions; the functions here encode the versions.
+ *
+ * src/include/storage/store/history.h
+ */
+#ifndef STORE_HISTORY_H
+#define STORE_HISTORY_H
+
+#include "base/utils/arena.h"
+#include "storage/store/events.h"
+
+typedef struct HistorySize
+{
+	uint64_t records;
+	uint64_t deletions;
+	uint64_t bytes;
+} HistorySize;
+
+/* Goes through all versions twice: first to measure them, then to copy them. */
+typedef struct HistoryReader HistoryReader;
+/* The reader lies in the arena.  It may be used until history_close(). */
+extern Status history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result);
+extern void history_close(HistoryReader *reader);
+/*
+ * Measures about `records` more records.  Returns RUSD_END when all are measured.  Visits them in
+ * storage order, which needs no searches.
+ */
+extern Status history_measure(HistoryReader *reader, uint32_t records, HistorySize *size);
+
+typedef struct HistoryRecord
+{
+	int64_t main;
+	uint64_t sub;
+	bool is_delete;
+	uint64_t length;
+	ItemEncoder encoder; /* for history_read() */
+} HistoryRecord;
+
+/*
+ * Finds the next record, in the order of revisions.  Returns RUSD_AGAIN if that takes longer: the next call
+ * goes on.
+ */
+extern Status history_next(HistoryReader *reader, HistoryRecord *record);
+
+/* Begins the record of one change.  *length becomes the length of the record. */
+extern Status history_begin(ItemEncoder *record, const Snapshot *snapshot, const Change *change,
+							uint64_t *length);
+/* The caller must not ask for more bytes than are left. */
+extern Status history_read(ItemEncoder *record, const Snapshot *snapshot, uint8_t *buffer,
+						   size_t length);
+
+#endif /* STORE_HISTORY_H */

@@ -1,0 +1,270 @@
+#!/usr/bin/python3
+"""A root password at bootstrap: --root-password-file and ETCD_ROOT_PASSWORD.
+
+    rootpassword.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
+
+test/cluster/rootpassword.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from cluster import Cluster                                                                        # noqa: E402
+from node import PATIENCE, Client, Node, Tap, change_members, check, children_of, error_of, wait_until     # noqa: E402
+
+FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
+PASSWORD = "correct horse #battery"
+SET = {"ETCD_ROOT_PASSWORD": PASSWORD}
+NO_USER = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
+WARNING = "authentication is off, and any client has full access"
+CONDITION = 'rusd_condition{condition="auth-disabled"}'
+
+
+def connect(node: Node) -> contextlib.closing[Client]:
+    return contextlib.closing(Client(node.endpoint))
+
+
+def auth(client: Client, method: str, **fields: Any) -> Any:
+    return client.call("Auth/" + method, client.message("Auth%sRequest" % method.removeprefix("Auth"), **fields))
+
+
+def accepts(node: Node, password: str) -> bool:
+    with connect(node) as client:
+        error = error_of(client.log_in, "root", password)
+        check(error is None or "authentication failed" in error[1], "a login fails with %s" % (error,))
+        return error is None and auth(client, "UserList").users == ["root"]
+
+
+def check_closed(node: Node) -> None:
+    with connect(node) as client:
+        error = error_of(client.put, b"anonymous", b"")
+    check(error == NO_USER, "an anonymous put: %s" % (error,))
+    check(node.metrics().get(CONDITION, 0) == 0, "a condition is raised")
+
+
+def check_open_with_warning(node: Node) -> None:
+    node.tells(WARNING, "there is no warning")
+    with connect(node) as client:
+        check(not auth(client, "AuthStatus").enabled, "authentication is on")
+        errors = client.call("Maintenance/Status", client.message("StatusRequest")).errors
+    check(any("authentication is off" in error for error in errors), "the status has %s" % errors)
+    check(node.metrics()[CONDITION] == 1 and node.healthy(), "no condition, or not healthy")
+
+
+def write_file(node: Node, content: bytes) -> str:
+    path = os.path.join(node.directory, "password")
+    with open(path, "wb") as file:
+        file.write(content)
+    return path
+
+
+def processes_with(node: Node, text: str) -> list[int]:
+    """Searches the private memory of all processes, which includes their titles and environments."""
+    found = []
+    for pid in [node.pid] + children_of(node.pid):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError), open("/proc/%d/maps" % pid) as maps, open("/proc/%d/mem" % pid, "rb", 0) as memory:
+            for line in maps.readlines():
+                span, mode = line.split()[:2]
+                begin, end = (int(address, 16) for address in span.split("-"))
+                if mode == "rw-p" and end - begin <= 16 << 20:
+                    with contextlib.suppress(OSError):
+                        if text.encode() in os.pread(memory.fileno(), end - begin, begin):
+                            found.append(pid)
+    return found
+
+
+def leaves_no_trace(program: str, _: str) -> str | None:
+    if os.geteuid() != 0:
+        return "needs root to read the memory of the processes"
+    # The sanitizers' runtime keeps its own copy of the initial environment.
+    for from_file in (True,) if "ASAN_OPTIONS" in os.environ else (False, True):
+        with Node(program, FLAGS + ["--log-level=debug"], {"CONTROL": "must be found"}, start=False) as node:
+            node.environment |= {"ETCD_ROOT_PASSWORD_FILE": write_file(node, PASSWORD.encode())} if from_file else SET
+            node.start()
+            check_closed(node)
+            check(processes_with(node, "must be found"), "the search does not work")
+            for part in (PASSWORD[:10], PASSWORD[-10:]):
+                check(not processes_with(node, part), "the password is in memory")
+                check(not node.logged(part), "the password is in the server log")
+            check(not node.logged("unrecognized environment variable"), "the variable is reported as unknown")
+            check(accepts(node, PASSWORD), "the password does not work")
+    return None
+
+
+def stays_set(program: str, _: str) -> None:
+    """No key is ever written, so only the state of authentication shows that the cluster is not new."""
+    longest = "ü" * 36
+    with Node(program, FLAGS, start=False) as node:
+        node.flags.append("--root-password-file=" + write_file(node, longest.encode() + b"\r\n"))
+        node.start()
+        check_closed(node)
+        for path in ("/health", "/livez", "/readyz"):
+            check(node.get(path)[0] == 200, path + " fails")
+        with connect(node) as client:
+            client.log_in("root", longest)
+            check(auth(client, "RoleList").roles == ["root"], "there is no role root")
+            auth(client, "UserChangePassword", name="root", password="changed")
+        node.stop(signal.SIGKILL)
+        node.start()
+        check(accepts(node, "changed") and not accepts(node, longest), "a restart undoes the change of the password")
+        with connect(node) as client:
+            client.log_in("root", "changed")
+            auth(client, "AuthDisable")
+        check_open_with_warning(node)
+        node.stop()
+        node.start()
+        check_open_with_warning(node)
+
+
+def resumes(program: str, _: str) -> None:
+    """A client creates the states that a crash between two entries leaves."""
+    steps = [("UserAdd", {"name": "root", "password": "first"}), ("RoleAdd", {"name": "root"}), ("UserGrantRole", {"user": "root", "role": "root"})]
+    for count in range(len(steps) + 1):
+        with Node(program, FLAGS) as node:
+            with connect(node) as client:
+                for method, fields in steps[:count]:
+                    auth(client, method, **fields)
+            node.stop(signal.SIGKILL)
+            node.environment = SET
+            node.start()
+            check_closed(node)
+            check(accepts(node, "first" if count else PASSWORD), "wrong password after %d steps" % count)
+
+
+def existing_data(program: str, ctl: str) -> None:
+    with Node(program, FLAGS) as node, Node(program, FLAGS, SET, start=False) as restored:
+        with connect(node) as client:
+            client.put(b"key", b"value")
+        snapshot, peer = os.path.join(node.directory, "snapshot"), "http://127.0.0.1:%d" % restored.peer
+        for words in (["--endpoints", node.endpoint, "snapshot", "save", snapshot],
+                      ["snapshot", "restore", snapshot, "--data-dir", restored.data, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer]):
+            subprocess.run([ctl, *words], check=True, capture_output=True)
+        restored.start()
+        check_open_with_warning(restored)
+        node.stop()
+        node.environment = SET
+        node.start()
+        check_open_with_warning(node)
+        with connect(node) as client:
+            auth(client, "UserAdd", name="root", password="manual")
+            auth(client, "UserGrantRole", user="root", role="root")
+            auth(client, "AuthEnable")
+        wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
+
+
+def bad_settings(program: str, _: str) -> None:
+    with Node(program, FLAGS, start=False) as node:
+        def refused(environment: dict[str, str], reason: str) -> None:
+            run = subprocess.run(node.argv(), env=os.environ | environment, capture_output=True, text=True, timeout=PATIENCE)
+            check(run.returncode == 1 and reason in run.stderr and "hunter" not in run.stderr, "expected %r: %s" % (reason, run))
+            check(not os.path.exists(node.data), "the data directory was created")
+
+        for content, reason in [(b"", "is empty"), (b"\r\n", "is empty"), (b"hunter".ljust(73, b"2") + b"\n", "longer than 72 bytes"),
+                                (b"hunter2" + b"\n" * 300 + b"more", "longer than 72 bytes"), (b"hunter2\nhunter3\n", "more than one line"),
+                                ("hunter2".encode("utf-16"), "NUL byte"), ("hunter2".encode("utf-8-sig"), "byte order mark")]:
+            refused({"RUSD_ROOT_PASSWORD_FILE": write_file(node, content)}, reason)
+        refused({"ETCD_ROOT_PASSWORD_FILE": os.path.join(node.directory, "missing")}, "No such file or directory")
+        refused({"ETCD_ROOT_PASSWORD_FILE": node.directory}, "Is a directory")
+        refused({"ETCD_ROOT_PASSWORD": ""}, "is empty")
+        refused({"RUSD_ROOT_PASSWORD": "hunter2" * 100}, "longer than 72 bytes")
+        refused({"ETCD_ROOT_PASSWORD": "hunter2", "ETCD_ROOT_PASSWORD_FILE": write_file(node, b"hunter2")}, "use only one")
+        refused({"ETCD_ROOT_PASSWORD_FLIE": "hunter2"}, "did you mean ETCD_ROOT_PASSWORD_FILE")
+        node.environment = {"ETCD_ROOT_PASSWORD": "", "ALLOW_NONE_AUTHENTICATION": "yes"}
+        node.start()
+        with connect(node) as client:
+            client.put(b"key", b"value")
+        check(not node.logged(WARNING), "it warns without a password")
+
+
+def members_disagree(program: str, _: str) -> None:
+    """A request waits at a majority whose third member is late, and one of the two crashes meanwhile."""
+    with Cluster(program, 3, flags=FLAGS) as cluster:
+        first, second, late = members = list(cluster.members.values())
+        probes = Node(program, directory=cluster.directory, start=False)
+        first.flags.append("--listen-metrics-urls=http://" + probes.endpoint)
+        for member in members:
+            member.environment = {"ETCD_ROOT_PASSWORD": member.name + "\n"}
+        first.launch()
+        second.launch()
+        first.tells("until all members of the new cluster have started", "it does not say what it waits for")
+        check((probes.get("/livez")[0], probes.get("/readyz")[0]) == (200, 503), "wrong probes while it waits")
+        with connect(first) as client:
+            early = client.begin("KV/Put", client.message("PutRequest", key=b"early"))
+            second.stop(signal.SIGKILL)
+            cluster.start([second, late])
+            error = error_of(early.result)
+        check(error == NO_USER, "the first request: %s" % (error,))
+        for member in members:
+            check_closed(member)
+        valid = [[other.name for other in members if accepts(member, other.name)] for member in members]
+        check(len(valid[0]) == 1 and valid == valid[:1] * 3, "valid passwords: %s" % valid)
+
+
+def only_a_follower(program: str, _: str) -> None:
+    """The leader has no password.  Later, a member with another one joins."""
+    with Cluster(program, 3, flags=FLAGS) as cluster:
+        leader, follower, joiner = cluster.members.values()
+        leader.everybody = follower.everybody = {member.name: member.routed for member in (leader, follower)}
+        follower.flags += ["--election-timeout=50000", "--initial-election-tick-advance=false"]
+        follower.environment = SET
+        cluster.start([leader, follower])
+        check_closed(follower)
+        with connect(leader) as client:
+            wait_until(lambda: auth(client, "AuthStatus").enabled, "the leader has applied the entries")
+            client.log_in("root", PASSWORD)
+            change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % joiner.routed], isLearner=True))
+        joiner.flags += ["--initial-cluster-state=existing", "--learner-serves"]
+        joiner.environment = {"ETCD_ROOT_PASSWORD": "another"}
+        cluster.start([joiner])
+        check(accepts(leader, PASSWORD) and not accepts(joiner, "another"), "a joining member changes the password")
+
+
+def automatic_membership(program: str, _: str) -> None:
+    """A changed password survives the loss of the seed's volume."""
+    with Cluster(program, 3, flags=FLAGS + ["--initial-cluster-state=auto"]) as cluster:
+        seed = cluster.members["m0"]
+        for member in cluster.members.values():
+            member.environment = SET
+        cluster.start()
+        for member in cluster.members.values():
+            check_closed(member)
+        with connect(seed) as client:
+            client.log_in("root", PASSWORD)
+            auth(client, "UserChangePassword", name="root", password="changed")
+        seed.stop(signal.SIGKILL)
+        shutil.rmtree(seed.data)
+        seed.start()
+        check_closed(seed)
+        check(accepts(seed, "changed") and not accepts(seed, PASSWORD), "the rejoined member resets the password")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    tap = Tap()
+    for name, function in [("the password is in no process and no log [auth-6]", leaves_no_trace),
+                           ("the setting undoes neither a new password nor auth disable", stays_set),
+                           ("an interrupted setup resumes", resumes),
+                           ("existing and restored data stay open, with a warning", existing_data),
+                           ("bad settings prevent the start", bad_settings),
+                           ("no client is served early, and one password wins [consensus-21]", members_disagree),
+                           ("only a follower has the password, and another member joins", only_a_follower),
+                           ("with --initial-cluster-state=auto", automatic_membership)]:
+        if options.only in name:
+            tap.run(name, function, options.server, options.ctl)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

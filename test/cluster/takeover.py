@@ -1,0 +1,683 @@
+#!/usr/bin/python3
+"""--take-over-etcd and rusdctl undo-takeover, on directories that a real etcd has written.
+
+usage: takeover.py --server RUSD --ctl RUSDCTL [--only TEXT]     RUSD is built with INJECT=1; $ETCD selects the etcd
+
+test/cluster/takeover.py
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import glob
+import itertools
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Callable, Iterable, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import content
+from certs import Authority
+from cluster import Cluster, Member
+from disk_full import with_tmpfs
+from node import Client, Node, Tap, change_members, check, error_of, free_ports, wait_until
+
+ETCD = shutil.which(os.environ.get("ETCD", "etcd"))
+FENCE = "ffffffffffffffff-0000000000000000.wal"
+TAKE = {"RUSD_TAKE_OVER_ETCD": "true", "RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000",
+        "RUSD_FEATURE_GATES": "InitialCorruptCheck=true"}
+STEPS = ["takeover-build", "takeover-built", "takeover-fenced", "takeover-set-aside", "staging-move", "takeover-installed"]
+RUSD = CTL = ""
+
+
+def as_etcd(*nodes: Node) -> None:
+    for node in nodes:
+        node.program, node.environment = ETCD, {}
+
+
+def as_rusd(*nodes: Node, **environment: str) -> None:
+    for node in nodes:
+        node.program, node.environment = RUSD, TAKE | environment
+
+
+def kill(*nodes: Node) -> None:
+    for node in nodes:
+        node.stop(signal.SIGKILL)
+
+
+def files(*directories: str) -> dict[str, object]:
+    """A rename keeps what this returns for a file, and a write changes it."""
+    found: dict[str, object] = {}
+    for directory in directories:
+        for top, _, names in os.walk(directory):
+            found[top] = "directory"
+            for path in (os.path.join(top, name) for name in names):
+                about = os.lstat(path)
+                found[path] = (about.st_ino, about.st_size, about.st_mtime_ns)
+    return found
+
+
+def same_files(before: dict[str, object], *directories: str) -> None:
+    now = files(*directories)
+    check(now == before, "these files differ: %s" % sorted(path for path in now.keys() | before.keys() if now.get(path) != before.get(path)))
+
+
+def fails(node: Node, text: str) -> None:
+    """Starts the node, which must exit with an error that has this text."""
+    begin = len(node.log())
+    node.launch()
+    status = node.wait()
+    lines = node.log()[begin:]
+    check(status > 0 and any(text in line for line in lines), "status %d, and no %r in %s" % (status, text, lines[-4:]))
+
+
+def etcd_is_fenced(node: Node, *flags: str) -> None:
+    done = content.run(ETCD, *node.argv()[1:], *flags)
+    check(done.returncode > 0 and FENCE in done.stderr, "etcd exits with %d: %s" % (done.returncode, done.stderr[-600:]))
+
+
+def undo(node: Node, *options: str) -> None:
+    content.told(CTL, "undo-takeover", "--data-dir", node.data, *options)
+
+
+def undo_refuses(node: Node, text: str, *options: str) -> None:
+    before = files(node.data)
+    done = content.run(CTL, "undo-takeover", "--data-dir", node.data, *options)
+    check(done.returncode == 1 and text in done.stderr, "status %d: %s" % (done.returncode, done.stderr))
+    if node.process.poll() is not None:
+        same_files(before, node.data)
+
+
+@contextlib.contextmanager
+def connect(node: Node) -> Iterator[Client]:
+    with contextlib.closing(Client(node.endpoint)) as client:
+        yield client
+
+
+def put(node: Node, *keys: bytes) -> None:
+    with connect(node) as client:
+        for key in keys:
+            wait_until(lambda key=key: error_of(client.put, key, b"v") is None, "a put succeeds")
+
+
+def keys(node: Node, **fields: bool) -> set[bytes]:
+    with connect(node) as client:
+        wait_until(lambda: error_of(client.range, b"a", **fields) is None, "a read succeeds")
+        return {pair.key for pair in client.range(b"\0", b"\0", **fields).kvs}
+
+
+def status(node: Node, *login: str) -> dict:
+    return json.loads(content.told(CTL, "--endpoints", node.endpoint, *login, "endpoint", "status", "-w", "json"))[0]["Status"]
+
+
+def members(node: Node) -> list[tuple]:
+    with connect(node) as client:
+        client.members()
+        return sorted((m.ID, m.name, list(m.peerURLs), list(m.clientURLs), m.isLearner)
+                      for m in client.call("Cluster/MemberList", client.message("MemberListRequest")).members)
+
+
+def etcd_restore(snapshot: str, node: Node) -> None:
+    """etcd's own restore, with the node's flags.  Before 3.5 it is a command of etcdctl."""
+    beside = [os.path.join(os.path.dirname(ETCD), name) for name in ("etcdutl", "etcdctl")]
+    words = node.argv()
+    flags = [word for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls") if flag in words
+             for word in (flag, words[words.index(flag) + 1])]
+    content.told(next(filter(os.path.exists, beside)), "snapshot", "restore", snapshot, *flags)
+
+
+# ---- one member ----
+
+def there_and_back() -> None:
+    with Node(ETCD, ["--snapshot-count=20", "--bcrypt-cost=4"]) as node:
+        content.fill(CTL, node)
+        content.change(CTL, node)
+        old = status(node, *content.ROOT)
+        kill(node)
+        # etcd forgets the hashes of past compactions when it restarts, so a restarted copy says what to expect.
+        with Node(ETCD, node.flags, start=False) as copy:
+            content.told("cp", "-a", "--sparse=always", node.data, copy.data)
+            copy.start()
+            expected = list(content.questions(CTL, copy))
+        before = files(node.data)
+        as_rusd(node, RUSD_TAKE_OVER_ETCD="false")
+        fails(node, "--take-over-etcd")
+        same_files(before, node.data)
+
+        as_rusd(node)
+        node.start()
+        content.compare(list(content.questions(CTL, node)), expected)
+        new = status(node, *content.ROOT)
+        check(all(new["header"][name] == old["header"][name] for name in ("cluster_id", "member_id", "revision")), "%s, then %s" % (old, new))
+        check(new["raftTerm"] > old["raftTerm"] and new["raftIndex"] > old["raftIndex"], "%s, then %s" % (old, new))
+        root = (CTL, "--endpoints", node.endpoint, *content.ROOT)
+        content.told(*root, "alarm", "disarm")
+        content.told(*root, "put", "new", "by rusd")
+        undo_refuses(node, "is in use")
+        undo_refuses(node, "rusd is running", "--discard-writes")
+        kill(node)
+        undo_refuses(node, "--discard-writes")
+        etcd_is_fenced(node)
+        etcd_is_fenced(node, "--force-new-cluster")
+        node.start()
+        check("by rusd" in content.told(*root, "get", "new"), "a restart with the flag keeps rusd's data")
+        node.stop()
+        undo_refuses(node, "--discard-writes")
+
+        undo(node, "--discard-writes")
+        same_files(before, node.data)
+        undo(node)
+        as_etcd(node)
+        node.start()
+        check(status(node, *content.ROOT)["header"]["revision"] == old["header"]["revision"], "etcd is back at its revision")
+
+
+@contextlib.contextmanager
+def stopped_etcd(has_wal_dir: bool = False) -> Iterator[Node]:
+    """A killed etcd with the keys k0 to k7 and a snapshot file."""
+    with Node(ETCD, ["--snapshot-count=5"], start=False) as node:
+        node.flags += ["--wal-dir", os.path.join(node.directory, "wal")] if has_wal_dir else []
+        node.start()
+        put(node, *(b"k%d" % i for i in range(8)))
+        wait_until(lambda: glob.glob(node.data + "/member/snap/*.snap"), "etcd writes a snapshot file")
+        kill(node)
+        yield node
+
+
+def kill_points(steps: Iterable[str], is_killed: Callable[[str], bool]) -> Iterator[str]:
+    """Yields after each kill.  A step that loops is killed at each of its passes."""
+    for step in steps:
+        for passes in itertools.count():
+            if not is_killed("%s=kill:%d" % (step, passes)):
+                check(passes > 0, "%s is never reached" % step)
+                break
+            yield step
+
+
+def takeover_is_killed(node: Node, injection: str) -> bool:
+    """If the point is not reached, the takeover is undone."""
+    as_rusd(node, RUSD_INJECT=injection)
+    node.launch()
+    wait_until(lambda: node.process.poll() is not None or node.healthy(), "rusd is killed or serves")
+    as_rusd(node)
+    if node.process.poll() is not None:
+        check(any("was interrupted" in line for line in node.log()[-2:]), "rusd has failed for another reason")
+        return True
+    kill(node)
+    undo(node, "--discard-writes")
+    return False
+
+
+def killed_at_each_step(has_wal_dir: bool) -> None:
+    with stopped_etcd(has_wal_dir) as node:
+        expected = {b"k%d" % i for i in range(8)}
+        for step in kill_points(STEPS, lambda injection: takeover_is_killed(node, injection)):
+            if step not in STEPS[:2]:
+                etcd_is_fenced(node)
+            if step != "takeover-installed":
+                as_rusd(node, RUSD_TAKE_OVER_ETCD="false")
+                fails(node, "--take-over-etcd")
+                as_rusd(node)
+            node.start()
+            check(keys(node) == expected, "keys are missing after a kill at " + step)
+            kill(node)
+            check(not os.path.exists(node.data + "/member/takeover"), "the staging directory is left after " + step)
+            undo(node, "--discard-writes")
+        as_etcd(node)
+        node.start()
+        check(keys(node) == expected, "etcd has its keys")
+
+
+def undone_at_each_step(has_wal_dir: bool) -> None:
+    with stopped_etcd(has_wal_dir) as node:
+        wal_dir = node.flags[-2:] if has_wal_dir else []
+        directories = [node.data, *wal_dir[1:]]
+        before = files(*directories)
+        for step in kill_points(STEPS, lambda injection: takeover_is_killed(node, injection)):
+            if has_wal_dir and step == "takeover-fenced" and not os.path.exists(node.data + "/member/wal"):
+                undo_refuses(node, "--wal-dir")
+                node.flags = node.flags[:-2]
+                fails(node, "cannot take over")
+                node.flags += wal_dir
+            undo(node, *wal_dir)
+            same_files(before, *directories)
+
+        def undo_is_killed(injection: str) -> bool:
+            node.start()
+            kill(node)
+            # rusdctl passes no variables on.
+            done = subprocess.run([RUSD, "--undo-takeover", "--data-dir", node.data], env=content.ENVIRONMENT | {"RUSD_INJECT": injection},
+                                  capture_output=True, check=False)
+            check(done.returncode in (0, -signal.SIGKILL), "undo-takeover: %r" % done.stderr)
+            return done.returncode != 0
+        for _ in kill_points(["takeover-undo"], undo_is_killed):
+            fails(node, "undo-takeover did not finish")
+            undo(node)
+            same_files(before, *directories)
+
+
+@contextlib.contextmanager
+def replaced(path: str, change: Callable[[bytes], bytes] | None) -> Iterator[None]:
+    """Changes the first MiB of the file and drops the rest, or removes the file, until the end of the with statement."""
+    with tempfile.TemporaryDirectory() as directory:
+        shutil.move(path, directory + "/saved")
+        if change is not None:
+            with open(directory + "/saved", "rb") as saved, open(path, "wb") as file:
+                file.write(change(saved.read(1 << 20)))
+        yield
+        shutil.move(directory + "/saved", path)
+
+
+def bad_directories() -> None:
+    with stopped_etcd() as node, stopped_etcd(True) as other:
+        def refused(text: str, **environment: str) -> None:
+            before = files(node.data)
+            as_rusd(node, **environment)
+            fails(node, text)
+            same_files(before, node.data)
+
+        # After a clean stop, the database has its version, and the WAL names the newest snapshot file.
+        node.start()
+        put(node, *(b"k%d" % i for i in range(8)))
+        node.stop()
+        db, wal = node.data + "/member/snap/db", glob.glob(node.data + "/member/wal/*.wal")[0]
+        snap = max(glob.glob(node.data + "/member/snap/*.snap"))
+        for path, change, text in [
+                (db, lambda data: bytes(len(data)), "snap/db"),
+                (db, lambda data: data[:9000], "snap/db"),
+                (db, None, "snap/db"),
+                (db, lambda data: data.replace(b"clusterVersion3.", b"clusterVersion4."), "only 3.4 to 3.7"),
+                (snap, lambda data: data.replace(b"peerURLs", b"peerURLz"), "is corrupt"),
+                (wal, lambda data: data.replace(b"k7", b"k8"), "is corrupt"),
+                (wal, lambda data: data[:100], "cannot take over"),
+                (wal, None, "no etcd WAL files")]:
+            with replaced(path, change):
+                refused(text)
+        refused("cannot take over", RUSD_WAL_DIR=other.flags[-1])
+        disk = os.statvfs(node.data)
+        if disk.f_bavail * disk.f_frsize < 63 << 30:
+            refused("not enough disk space", RUSD_WAL_SEGMENT_SIZE="16GiB")
+        with socket.create_server(("127.0.0.1", node.client)):
+            refused("already in use")
+
+        # etcd's WAL alone is not an empty member either.
+        shutil.rmtree(other.data)
+        as_rusd(other, RUSD_TAKE_OVER_ETCD="false")
+        fails(other, "--take-over-etcd")
+
+        as_etcd(node)
+        node.start()
+        with Node(RUSD, environment=TAKE, start=False) as second:
+            second.data = node.data
+            fails(second, "etcd is running")
+        check(len(keys(node)) == 8, "etcd still has its keys")
+
+
+def unflushed_database() -> None:
+    with Node(ETCD, ["--backend-batch-interval=1h"]) as node, Node(ETCD) as other:
+        # The longer WAL reaches the other database's last entry.
+        put(node, *[b"k"] * 5)
+        put(other, b"other")
+        kill(node)
+        other.stop()
+        as_rusd(other, RUSD_WAL_DIR=node.data + "/member/wal")
+        fails(other, "not in this data directory's cluster")
+        as_rusd(node)
+        node.start()
+        check(keys(node) == {b"k"} and len(members(node)) == 1, "the member has the WAL's data")
+
+
+def torn_snapshot_file() -> None:
+    with Node(ETCD) as node:
+        put(node, b"k")
+        node.stop()
+        for index, text in ((2, ""), (3, "torn")):
+            with open(node.data + "/member/snap/%016x-%016x.snap" % (2, index), "w") as file:
+                file.write(text)
+        as_rusd(node)
+        node.start()
+        check(keys(node) == {b"k"} and len(members(node)) == 1, "the member has etcd's data")
+
+
+def small_wal_disk(_: str, disk: str) -> None:
+    with stopped_etcd(True) as node:
+        # etcd's segment is mostly preallocated zeros.
+        content.told("cp", "-a", "--sparse=always", node.flags[-1], disk + "/wal")
+        node.flags[-1] = disk + "/wal"
+        before = files(node.data, disk)
+        as_rusd(node)
+        fails(node, "not enough disk space")
+        same_files(before, node.data, disk)
+
+
+def without_old_files() -> None:
+    with stopped_etcd() as node:
+        as_rusd(node)
+        node.start()
+        node.stop()
+        node.flags += ["--wal-dir", node.directory + "/moved"]
+        fails(node, "cannot move the WAL")
+        shutil.rmtree(node.data + "/member/wal/etcd.old")
+        undo_refuses(node, "cannot undo", "--discard-writes")
+        shutil.rmtree(node.data + "/member/snap/etcd.old")
+        node.start()
+        check(len(keys(node)) == 8 and not os.path.exists(node.data + "/member/wal.old"), "the WAL has moved")
+    with Node(RUSD, environment=TAKE) as node:
+        put(node, b"k")
+        node.stop()
+        undo_refuses(node, "no takeover to undo", "--discard-writes")
+
+
+# ---- clusters ----
+
+def restored_directories() -> None:
+    """The restored database still lists the old member, and the way back that keeps writes is the same restore."""
+    with Node(ETCD) as old, Node(RUSD, environment=TAKE, start=False) as one, Cluster(RUSD, 3) as cluster:
+        first, second, third = (old.directory + "/%d.db" % i for i in range(3))
+        put(old, b"a")
+        content.told(CTL, "--endpoints", old.endpoint, "snapshot", "save", first)
+        kill(old)
+        etcd_restore(first, one)
+        one.start()
+        check(keys(one) == {b"a"} and len(members(one)) == 1, "one member has the snapshot's keys")
+        put(one, b"b")
+        content.told(CTL, "--endpoints", one.endpoint, "snapshot", "save", second)
+        kill(one)
+
+        a, b, c = cluster.members.values()
+        as_rusd(a, b, c)
+        for member, snapshot in ((a, second), (b, second), (c, first)):
+            etcd_restore(snapshot, member)
+        a.launch()
+        c.launch()
+        wait_until(lambda: a.logged("different revisions") or c.logged("different revisions"), "different snapshots are refused")
+        kill(a, c)
+        shutil.rmtree(c.data)
+        etcd_restore(second, c)
+        cluster.start()
+        check(all(keys(member) == {b"a", b"b"} for member in (a, b, c)), "all members have the snapshot's keys")
+        put(a, b"c")
+        content.told(CTL, "--endpoints", a.endpoint, "snapshot", "save", third)
+        kill(a, b, c)
+
+        shutil.rmtree(old.data)
+        etcd_restore(third, old)
+        old.start()
+        check(keys(old) == {b"a", b"b", b"c"}, "etcd has rusd's writes")
+
+
+def waits(member: Member, text: str) -> None:
+    member.tells(text, "%s waits: %s" % (member.name, text))
+    check(member.get("/livez")[0] == 200 and member.get("/readyz")[0] == 503, "%s is live, but not ready" % member.name)
+
+
+def swapped_under_load() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        authority = Authority(directory, "peers")
+        cert, key = authority.issue("peer", ip="127.0.0.1")
+        flags = ["--snapshot-count=50", "--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
+        with Cluster(ETCD, 4, flags=flags, scheme="https") as cluster:
+            swap_members(cluster)
+
+
+def swap_members(cluster: Cluster) -> None:
+    a, b, c, learner = cluster.members.values()
+    cluster.start_with_learners(1)
+    # etcd logs these changes, and rejects them when it applies them.
+    with connect(a) as client:
+        for port, text in ((1, "too many learner"), (b.routed, "already exists")):
+            request = client.message("MemberAddRequest", peerURLs=["https://127.0.0.1:%d" % port], isLearner=True)
+            wait_until(lambda request=request, text=text: text in str(error_of(client.call, "Cluster/MemberAdd", request)), "etcd says " + text)
+    expected = members(a)
+    for member in cluster.members.values():
+        put(b, member.name.encode())
+        wait_until(lambda member=member: member.name.encode() in keys(member, serializable=True), "%s is up to date" % member.name)
+    cluster.lead(c.name)
+
+    # Until the last member is swapped, nothing changes, and etcd can return.
+    kill(a)
+    before = files(a.data)
+    as_rusd(a)
+    a.launch()
+    waits(a, "waits for member")
+    a.stop()
+    same_files(before, a.data)
+    as_etcd(a)
+    a.start()
+
+    acknowledged: list[bytes] = []
+    stop = threading.Event()
+
+    def write() -> None:
+        numbers = itertools.count()
+        # A channel that has failed takes seconds to reconnect, so each error gets a new one.
+        while not stop.wait(0.05):
+            with connect(c) as client:
+                while not stop.is_set() and error_of(client.put, key := b"w%d" % next(numbers), b"v", 10) is None:
+                    acknowledged.append(key)
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        for member in (a, learner, b, c):
+            if member is not c:
+                goal = len(acknowledged) + 20
+                wait_until(lambda goal=goal: len(acknowledged) >= goal, "etcd acknowledges writes")
+            kill(member)
+            as_rusd(member)
+            member.launch()
+        goal = len(acknowledged) + 5
+        wait_until(lambda: len(acknowledged) >= goal, "rusd acknowledges writes", 120)
+    finally:
+        stop.set()
+        writer.join()
+    check(members(b) == expected, "the members are %s instead of %s" % (members(b), expected))
+    for member in (a, b, c, learner):
+        wait_until(lambda member=member: keys(member, serializable=True) >= set(acknowledged), "%s has all acknowledged writes" % member.name)
+    with connect(a) as client:
+        change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=next(m[0] for m in expected if m[4])))
+    cluster.hashes_agree(60)
+
+
+def changed_members() -> None:
+    with Cluster(ETCD, 2) as cluster:
+        a, b = cluster.members.values()
+        cluster.start_with_learners(1)
+        with connect(a) as client:
+            change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=client.members()[b.name]))
+            urls = ["http://127.0.0.1:%d" % port for port in (b.routed, *free_ports(1))]
+            change_members(client, "MemberUpdate", client.message("MemberUpdateRequest", ID=client.members()[b.name], peerURLs=urls))
+        expected = members(a)
+        put(a, b"k")
+        keys(b)
+        kill(a, b)
+        as_rusd(a, b)
+        # The takeover's processes share the logger of a rotated file.
+        a.flags += ["--log-outputs", a.directory + "/rotated", "--enable-log-rotation"]
+        cluster.start()
+        check(members(b) == expected and keys(b) == {b"k"}, "the members are %s instead of %s" % (members(b), expected))
+        a.stop()
+        with open(a.directory + "/rotated") as log:
+            check("took over" in log.read(), "the server log has the takeover")
+
+
+@contextlib.contextmanager
+def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
+    """Three killed etcd members.  The first lacks the key "acknowledged", and only the last has "uncommitted" in its WAL."""
+    with Cluster(ETCD, 3) as cluster:
+        a, b, c = cluster.members.values()
+        cluster.start()
+        members(a)
+        put(a, b"first")
+        # A slow election would depose the leader before it has logged the last entry.
+        for number in itertools.count():
+            cluster.lead(c.name)
+            kill(a)
+            put(c, b"acknowledged")
+            with connect(c) as client:
+                client.range(b"first")
+                kill(b)
+                error_of(client.put, b"uncommitted", b"v", 1)
+            kill(c)
+            with open(glob.glob(c.data + "/member/wal/*.wal")[0], "rb") as wal:
+                if b"uncommitted" in wal.read(1 << 20):
+                    break
+            check(number < 10, "the leader logs an entry without a quorum")
+            cluster.start()
+        as_rusd(a, b, c)
+        yield cluster, a, b, c
+
+
+def cluster_is_killed() -> None:
+    with stopped_cluster() as (cluster, a, b, winner):
+        before = files(a.data, b.data, winner.data)
+        cases = [(winner, step) for step in ("takeover-built", "takeover-fenced", "takeover-confirmed", "staging-move")]
+        for victim, step in cases + [(a, "takeover-built"), (a, "takeover-fenced")]:
+            as_rusd(victim, RUSD_INJECT=step + "=kill")
+            for member in (a, b, winner):
+                member.launch()
+            check(victim.wait() == 1, "%s is killed at %s" % (victim.name, step))
+            check(not any(member.healthy() for member in (a, b, winner)), "a member serves before all are fenced")
+            kill(a, b, winner)
+            as_rusd(victim)
+            cluster.start()
+            check(keys(a) == {b"first", b"acknowledged", b"uncommitted"}, "keys are missing after a kill at " + step)
+            kill(a, b, winner)
+            for member in (a, b, winner):
+                undo(member, "--discard-writes")
+            same_files(before, a.data, b.data, winner.data)
+
+
+def etcd_runs_after_the_decision() -> None:
+    with stopped_cluster() as (cluster, a, b, winner):
+        as_rusd(winner, RUSD_INJECT="takeover-fenced=kill")
+        for member in (a, b, winner):
+            member.launch()
+        winner.wait()
+        kill(a, b)
+        as_etcd(a, b)
+        cluster.start([a, b])
+        put(a, b"later")
+        kill(a, b)
+
+        as_rusd(a, b, winner)
+        winner.launch()
+        for member in (a, b):
+            fails(member, "undo-takeover")
+        waits(winner, "waits for member")
+        kill(winner)
+        for member in (a, b, winner):
+            undo(member)
+        cluster.start()
+        check(keys(winner) == {b"first", b"acknowledged", b"later"}, "the later term wins")
+
+        # The way back, done on one member only and then on all.
+        kill(a)
+        undo(a, "--discard-writes")
+        a.launch()
+        waits(a, "undo it on all members")
+        kill(a, b, winner)
+        for member in (a, b, winner):
+            undo(member, "--discard-writes")
+        as_etcd(a, b, winner)
+        cluster.start()
+        check(keys(winner) == {b"first", b"acknowledged", b"later"}, "etcd has its keys")
+
+
+def with_automatic_membership() -> None:
+    with stopped_cluster() as (cluster, a, b, c):
+        for member in (a, b, c):
+            member.flags += ["--initial-cluster-state=auto"]
+        # The seed has lost its volume, and must not take the others for empty.
+        os.rename(a.data, a.data + ".lost")
+        for member in (a, b, c):
+            member.launch()
+        waits(b, "it has no data")
+        waits(a, "etcd")
+        kill(a)
+        shutil.rmtree(a.data)
+        os.rename(a.data + ".lost", a.data)
+        cluster.start([a])
+        old = members(a)
+        wait_until(lambda: a.name in content.run(CTL, "--endpoints", c.endpoint, "member", "declare").stdout, "the leader declares the members")
+
+        # One member is replaced on its volume, next to etcd.old, and another after losing it.
+        for member, loses_volume in ((a, False), (b, True)):
+            old_id = next(m[0] for m in old if m[1] == member.name)
+            if loses_volume:
+                kill(member)
+                shutil.rmtree(member.data)
+                member.launch()
+            else:
+                with connect(c) as client:
+                    change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=old_id))
+            wait_until(lambda member=member, old_id=old_id: any(m[1] == member.name and m[0] != old_id and not m[4] for m in members(c)),
+                       "%s is a voter again" % member.name, 120)
+        kill(a)
+        a.start()
+        check(all(keys(member) == {b"first", b"acknowledged", b"uncommitted"} for member in (a, b)), "the new members have the keys")
+
+
+def empty_member() -> None:
+    with Cluster(ETCD, 2) as cluster:
+        empty, other = cluster.members.values()
+        cluster.start()
+        kill(empty)
+        shutil.rmtree(empty.data)
+        as_rusd(empty)
+        fails(empty, "has etcd's data, but this one is empty")
+        kill(other)
+        as_rusd(other)
+        other.launch()
+        waits(other, "waits for member")
+        fails(empty, "has etcd's data, but this one is empty")
+
+
+def survivor_alone() -> None:
+    with stopped_cluster() as (_, _, b, _):
+        b.flags += ["--force-new-cluster"]
+        b.start()
+        check(keys(b) == {b"first", b"acknowledged"} and len(members(b)) == 1, "the survivor serves its own Raft log")
+
+
+def main() -> None:
+    global RUSD, CTL
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    parser.add_argument("--only", default="")
+    arguments = parser.parse_args()
+    RUSD, CTL = os.path.abspath(arguments.server), os.path.abspath(arguments.ctl)
+    tap = Tap()
+    for name, function, *rest in [
+            ("one member: everything is kept, etcd is fenced, and undo restores its files", there_and_back),
+            ("one member resumes after a kill at each step", killed_at_each_step, False),
+            ("one member with --wal-dir resumes after a kill at each step", killed_at_each_step, True),
+            ("undo works after a kill at each step, also of its own", undone_at_each_step, False),
+            ("undo with --wal-dir works after a kill at each step, also of its own", undone_at_each_step, True),
+            ("a bad directory is refused and stays untouched", bad_directories),
+            ("a WAL counts with its own unflushed database, and not with another", unflushed_database),
+            ("a snapshot file that a kill has torn is skipped", torn_snapshot_file),
+            ("a --wal-dir without space is refused before the fence", with_tmpfs, RUSD, small_wal_disk, 2),
+            ("undo deletes nothing without etcd's old files", without_old_files),
+            ("directories from etcd's snapshot restore start", restored_directories),
+            ("a cluster with TLS and a learner is swapped under load", swapped_under_load),
+            ("a cluster keeps a promotion and changed URLs", changed_members),
+            ("a cluster resumes after kills, with the whole newest Raft log", cluster_is_killed),
+            ("a cluster loses nothing if etcd runs after the decision", etcd_runs_after_the_decision),
+            ("a cluster with --initial-cluster-state=auto never starts empty, and replaces members afterwards", with_automatic_membership),
+            ("an empty member does not bootstrap next to etcd's data", empty_member),
+            ("a survivor starts with --force-new-cluster", survivor_alone)]:
+        if arguments.only in name:
+            tap.run(name, function if ETCD else lambda *_: "etcd is not installed", *rest)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

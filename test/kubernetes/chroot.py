@@ -1,0 +1,90 @@
+#!/usr/bin/python3
+"""The files and the command of the drop-in image, in a chroot.  Needs root.  TAP.
+
+    chroot.py build/gcc/static.tar
+
+test/kubernetes/chroot.py
+"""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import alone                                                                                # noqa: E402
+from certs import Authority                                                                 # noqa: E402
+from node import PATIENT, SLOW_DISK, TOP, Tap, check, wait_until                            # noqa: E402
+
+STAGE = Path(TOP, "contrib/container/Containerfile").read_text().partition(" AS drop-in\n")[2]
+SETTINGS = dict(re.findall(r"^([A-Z]+) (.*)$", STAGE, re.M))
+BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
+
+
+def inside(root: str, user: int, *words: str, **variables: str) -> list[str]:
+    return ["env", "-i", SETTINGS["ENV"], *("%s=%s" % pair for pair in variables.items()),
+            "unshare", "--root", root, "--wd", SETTINGS["WORKDIR"], "--setuid", str(user), "--setgid", str(user), *words]
+
+
+def succeeds(root: str, user: int, *words: str) -> bool:
+    return subprocess.run(inside(root, user, *words), stdout=subprocess.DEVNULL, timeout=SLOW_DISK).returncode == 0
+
+
+@contextlib.contextmanager
+def container(root: str, user: int, endpoint: str, **variables: str) -> Iterator[None]:
+    with subprocess.Popen(inside(root, user, *json.loads(SETTINGS["CMD"]), ETCD_LOG_LEVEL="error", **variables)) as server:
+        try:
+            wait_until(lambda: server.poll() is not None or succeeds(root, user, "etcdctl", "--endpoints", endpoint, "put", "key", "value"), "a put", SLOW_DISK)
+            check(server.poll() is None, "the server has exited")
+            yield
+        finally:
+            server.terminate()
+
+
+def size(root: str) -> None:
+    total = sum(path.lstat().st_size for path in Path(root).rglob("*"))
+    print("# %.1f MB" % (total / 1e6))
+    check(total <= 30_000_000, "%d bytes" % total)
+
+
+def defaults(root: str) -> None:
+    """127.0.0.2 stands for an address other than localhost."""
+    with container(root, 12345, "127.0.0.2:2379"):
+        check(succeeds(root, 12345, "/usr/local/bin/etcdctl", *PATIENT, "snapshot", "save", "/tmp/saved.db"), "a backup")
+    check(succeeds(root, 12345, "etcdutl", "snapshot", "restore", "/tmp/saved.db", "--data-dir", "restored"), "a restore")
+
+
+def variables(root: str) -> None:
+    """The client has no --cacert, so it must find the CA among those of the image."""
+    authority = Authority(root + "/tmp", "ca")
+    cert, key = (path[len(root):] for path in authority.issue("server", ip="127.0.0.1"))
+    with open(root + BUNDLE, "a") as bundle:
+        bundle.write(Path(authority.cert).read_text())
+    url = "https://127.0.0.1:1234"
+    with container(root, 0, url, ETCD_LISTEN_CLIENT_URLS=url, ETCD_ADVERTISE_CLIENT_URLS=url, ETCD_DATA_DIR="/data", ETCD_CERT_FILE=cert, ETCD_KEY_FILE=key):
+        check(os.path.isdir(root + "/data/member"), "the data directory")
+        check(not succeeds(root, 0, "etcdctl", "--command-timeout=200ms", "get", "key"), "nothing listens on the default port")
+
+
+def main() -> None:
+    tap = Tap()
+    why = alone.enter() if os.path.exists(BUNDLE) else "ca-certificates is not installed"
+    if why:
+        tap.run("the drop-in image", lambda: why)
+        tap.end()
+    with tempfile.TemporaryDirectory(prefix="rusd-image.") as scratch:
+        root = scratch + "/root"
+        subprocess.run([TOP + "/contrib/container/make-root", sys.argv[1], root], check=True)
+        tap.run("it has at most 30 MB", size, root)
+        tap.run("any user can serve, back up and restore", defaults, root)
+        tap.run("variables override its defaults, and its CA bundle is used", variables, root)
+    tap.end()
+
+
+main()

@@ -1,0 +1,70 @@
+#!/usr/bin/python3
+"""contrib/debian/etcd-transition on made-up root directories: when the packages block rusd.service, and when they take over.
+
+test/packages/transition.py
+"""
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from node import TOP, Tap, check
+
+HOLD = "etc/systemd/system/rusd.service.d/hold.conf"
+SETTINGS = "etc/systemd/system/rusd.service.d/00-etcd.conf"
+POSTRM = "var/lib/dpkg/info/etcd-server.postrm"
+DEBIAN = {"etc/default/etcd": "# ETCD_DATA_DIR=/nowhere\n", "var/lib/etcd/default/member/snap/db": ""}
+REMOVED_PACKAGE = {
+    "var/lib/dpkg/status": "Package: etcd-server\nStatus: deinstall ok config-files\nVersion: 3.4.23\nArchitecture: all\nMaintainer: none\nDescription: none\n",
+    POSTRM: 'if [ "$1" = "purge" ]; then\n\tdeluser --system etcd || true\n\trm -rf /var/lib/etcd || true\nfi\n'}
+
+
+def step(root: Path, name: str) -> bool:
+    done = subprocess.run([os.path.join(TOP, "contrib/debian/etcd-transition"), name], env=os.environ | {"DPKG_ROOT": str(root)},
+                          capture_output=True, text=True, check=False)
+    check(done.returncode in (0, 3), "%s exits with %d: %s" % (name, done.returncode, done.stderr))
+    return done.returncode == 0
+
+
+def state(root: Path) -> str:
+    if (root / HOLD).exists():
+        return "blocked"
+    if not (root / SETTINGS).exists():
+        return "unchanged"
+    return "takes over" if "RUSD_TAKE_OVER_ETCD=true" in (root / SETTINGS).read_text() else "reads etcd's file"
+
+
+def installs(files: dict[str, str], with_rusd: str, with_rusd_etcd: str) -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        root = Path(directory)
+        for name, text in files.items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(text)
+        step(root, "hold")
+        check(state(root) == with_rusd, "with rusd, the unit is " + state(root))
+        if not step(root, "adopt"):
+            step(root, "follow")
+        check(state(root) == with_rusd_etcd, "with rusd-etcd, the unit is " + state(root))
+        if POSTRM in files:
+            commands = [line.split()[0] for line in (root / POSTRM).read_text().splitlines()]
+            check(commands == ["if", ":", ":", "fi"], "etcd-server's purge runs %s" % commands)
+        step(root, "abandon")
+        check(state(root) == with_rusd_etcd.replace("takes over", "blocked"), "after the removal, the unit is " + state(root))
+
+
+tap = Tap()
+for title, *case in [
+        ("a machine without etcd", {}, "unchanged", "reads etcd's file"),
+        ("Debian's etcd", DEBIAN | REMOVED_PACKAGE, "blocked", "takes over"),
+        ("another configured directory", {"etc/default/etcd": 'ETCD_DATA_DIR="/var/lib/etcd"\n', "var/lib/etcd/member/snap/db": ""}, "blocked", "takes over"),
+        ("data in a directory that is not configured", {"var/lib/etcd/member/snap/db": ""}, "blocked", "blocked"),
+        ("a custom etcd.service", DEBIAN | {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked"),
+        ("a custom etcd.service with its data elsewhere", {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked"),
+        ("a data directory in /etc/default/rusd", DEBIAN | {"etc/default/rusd": "RUSD_DATA_DIR=/srv\n"}, "blocked", "blocked"),
+        ("rusd has data already", DEBIAN | {"var/lib/rusd/member/control": ""}, "unchanged", "unchanged")]:
+    tap.run(title, installs, *case)
+tap.end()

@@ -1,0 +1,15 @@
+UNIT_TESTS += test_archive
+test_archive_OBJS := src/backend/etcdformat/bolt/read.o src/backend/etcdformat/bolt/schema.o src/backend/base/format/entry.o src/backend/base/format/follow.o src/backend/base/format/ops.o src/backend/base/format/part.o \
+	src/backend/base/format/walformat.o src/backend/base/port/crc32c.o src/backend/backup/restore/archive.o
+test_archive_EXTRA := test/unit/fixtures/bolt_fixture.o test/unit/fixtures/check_failed.o test/unit/fixtures/part_fixture.o
+UNIT_TESTS += test_archiver
+test_archiver_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
+UNIT_TESTS += test_import
+test_import_EXTRA := $(STORE_FIXTURE)
+UNIT_TESTS += test_place
+test_place_LIBS := -Wl,--wrap=fs_each
+UNIT_TESTS += test_role
+test_role_OBJS := src/backend/etcdformat/bolt/record.o src/backend/backup/restore/role.o
+
+UNIT_TESTS += test_takeover
+test_takeover_OBJS := src/backend/backup/takeover/decision.o src/backend/etcdformat/etcddir/members.o src/backend/etcdformat/bolt/record.o src/backend/base/port/crc32c.o test/unit/fixtures/check_failed.o

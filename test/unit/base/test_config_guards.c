@@ -1,0 +1,341 @@
+/*
+ * test_config_guards.c
+ *	  What may have been meant to decide who is let in stops the start where nobody understands it [utils-7]: in files, variables
+ *	  and flags.  What etcd passes over otherwise is passed over.
+ *
+ * test/unit/base/test_config_guards.c
+ */
+#include "rusd.h"
+
+#include "../../../src/backend/base/utils/config_int.h"
+#include "../fixtures/cmocka_all.h"
+#include "../fixtures/config_fixture.h"
+
+static void
+unknown_keys_of_transport_security_are_refused(void **state)
+{
+	(void) state;
+	file_refused(
+		"name: a\nclient-transport-security:\n  client_cert_auth: true\n",
+		"line 3: unknown key \"client-transport-security.client_cert_auth\", which may affect "
+		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
+	file_refused(
+		"peer-transport-security: {ca-file: x}\n",
+		"line 1: unknown key \"peer-transport-security.ca-file\", which may affect access control");
+	/* The right name in the wrong section. */
+	file_refused("client-transport-security: {tls-min-version: TLS1.3}\n",
+				 "line 1: unknown key \"client-transport-security.tls-min-version\", which may "
+				 "affect access control: did you mean \"tls-min-version\"?");
+	file_refused(
+		"client-transport-security: {client-transport-security: {client-cert-auth: true}}\n",
+		"line 1: unknown key \"client-transport-security.client-transport-security\", which may "
+		"affect access control: did you mean \"client-transport-security\"?");
+	/*
+	 * An empty or false value cannot have been meant to keep anybody out.  The last key has no
+	 * flag, because rusd behaves like that anyway.
+	 */
+	file_accepted("client-transport-security: {ca-file: , other: '', more: [], "
+				  "skip-client-san-verification: true}\n");
+	told("\"key\":\"client-transport-security.ca-file\",\"line\":1");
+	file_refused(
+		"client-transport-security: {skip-client-san-verification: maybe}\n",
+		"line 1: \"client-transport-security.skip-client-san-verification\" must be true or "
+		"false, but is a string");
+}
+
+static void
+what_belongs_to_transport_security_is_refused_elsewhere(void **state)
+{
+	(void) state;
+	/* The key is not indented, so the section is empty. */
+	file_refused("client-transport-security:\nclient-cert-auth: true\n",
+				 "line 2: unknown key \"client-cert-auth\", which may affect access control: did "
+				 "you mean \"client-transport-security.client-cert-auth\"?");
+	file_refused("peer-cert-allowed-cn: [a]\n",
+				 "line 1: unknown key \"peer-cert-allowed-cn\", which may affect access control: "
+				 "did you mean \"peer-transport-security.allowed-cn\"?");
+	file_refused("clienttransportsecurity: {cert-file: a}\n",
+				 "line 1: unknown key \"clienttransportsecurity\", which may affect access "
+				 "control: did you mean \"client-transport-security\"?");
+	/* The key is nested too deeply. */
+	file_refused("name: a\nsecurity:\n  tls:\n  - trusted-ca-file: a\n",
+				 "line 4: unknown key \"security.tls.-.trusted-ca-file\", which may affect access "
+				 "control: did you mean \"client-transport-security.trusted-ca-file\"?");
+	file_refused(
+		"socket-options:\n  reuse-port: true\n  peer-transport-security: {auto-tls: true}\n",
+		"line 3: unknown key \"socket-options.peer-transport-security\", which may affect access "
+		"control: did you mean \"peer-transport-security\"?");
+	/*
+	 * A key with dots, as in other formats; then one that is nested more deeply than a line is
+	 * long.
+	 */
+	file_refused(
+		"client-transport-security.client-cert-auth: true\n",
+		"line 1: unknown key \"client-transport-security\\.client-cert-auth\", which may affect "
+		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
+	file_refused("an-unknown-section-with-a-long-name:\n  and-a-second-one-that-is-as-long-as-it:\n"
+				 "    and-a-third-one-that-is-longer-than-the-two-before-it-are:\n"
+				 "      client-cert-auth: true\n",
+				 "line 4: unknown key \"...client-cert-auth\", which may affect access control: "
+				 "did you mean \"client-transport-security.client-cert-auth\"?");
+	/* In a second document. */
+	file_refused("---\n# a title\n---\nclient-transport-security: {client-cert-auth: true}\n",
+				 "line 4: unknown key \"further document.client-transport-security\", which may "
+				 "affect access control: did you mean \"client-transport-security\"?");
+}
+
+/* etcd passes over all keys of transport security at the top of a file.  What keeps nobody out may be there. */
+static void
+keys_without_restriction_are_passed_over_at_the_top(void **state)
+{
+	static const char *const harmless[] = {
+		"cert-file: /c",
+		"key-file: /k",
+		"auto-tls: true",
+		"auto_tls: false",
+		"client-cert-file: /c",
+		"client-key-file: /k",
+		"client-cert-auth: false",
+		"skip-client-san-verification: true",
+		"peer-cert-file: /c",
+		"peer-key-file: /k",
+		"peer-auto-tls: true",
+		"peer-client-cert-auth: false",
+		"peer-skip-client-san-verification: true",
+		"tls: {cert-file: /c, key-file: /k, client-cert-auth: false}",
+	};
+	static const char *const restricting[] = {
+		"client-cert-auth: true",
+		"trusted-ca-file: /a",
+		"client-cert-allowed-hostname: a",
+		"allowed-cn: a",
+		"peer-client-cert-auth: true",
+		"peer-trusted-ca-file: /a",
+		"peer-cert-allowed-cn: a",
+		"peer-cert-allowed-hostname: a",
+		"tls: {cert-file: /c, client-cert-auth: true}",
+		"client-transport-security: {certfile: /c}",
+	};
+	char error[CONFIG_ERROR_SIZE];
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(harmless); i++)
+	{
+		file_accepted(harmless[i]);
+		told("unknown key in the configuration file - ignoring");
+	}
+	for (size_t i = 0; i < lengthof(restricting); i++)
+	{
+		if (config_file_parse(restricting[i], strlen(restricting[i]), error) ||
+			strstr(error, "which may affect access control") == NULL)
+			fail_msg("%s: %s", restricting[i], error);
+	}
+}
+
+static void
+misspelled_names_are_refused(void **state)
+{
+	(void) state;
+	file_refused("tls-min-verson: TLS1.3\n",
+				 "line 1: unknown key \"tls-min-verson\", which may affect access control: did you "
+				 "mean \"tls-min-version\"?");
+	file_refused("cipher-suite: [a]\n", "line 1: unknown key \"cipher-suite\", which may affect "
+										"access control: did you mean \"cipher-suites\"?");
+	file_refused("listen-client-url: http://127.0.0.1:1\n",
+				 "line 1: unknown key \"listen-client-url\", which may affect access control: did "
+				 "you mean \"listen-client-urls\"?");
+	file_refused("auth_token: jwt\n", "line 1: unknown key \"auth_token\", which may affect access "
+									  "control: did you mean \"auth-token\"?");
+}
+
+/* Keys that people add for their own tools. */
+static void
+other_unknown_keys_are_passed_over(void **state)
+{
+	static const char *const names[] = {
+		"initial-cluster-size", "tls", "auth", "ca", "x-vars",
+	};
+	char text[128];
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(names); i++)
+	{
+		(void) snprintf(text, sizeof(text), "%s: {a: [b, {c: 1}]}\n", names[i]);
+		file_accepted(text);
+		told("unknown key in the configuration file - ignoring");
+	}
+	/* Templates: mappings and values that others name. */
+	file_accepted("x-vars: {trusted-ca-file: &ca /a, server: &server {client-cert-auth: true}}\n"
+				  "client-transport-security: {<<: *server, trusted-ca-file: *ca}\n");
+	assert_true(config.client_cert_auth);
+	assert_string_equal(config.trusted_ca_file, "/a");
+	/* An anchor that nobody refers to does not turn a key at the top into a template. */
+	file_accepted("trusted-ca-file: &ca /a\nclient-transport-security: {trusted-ca-file: *ca}\n");
+	assert_string_equal(config.trusted_ca_file, "/a");
+	file_refused("trusted-ca-file: &ca /a\n",
+				 "line 1: unknown key \"trusted-ca-file\", which may affect access control: did "
+				 "you mean \"client-transport-security.trusted-ca-file\"?");
+	file_refused("client-transport-securty: &x {client-cert-auth: true}\n"
+				 "peer-transport-security: *x\n",
+				 "line 1: unknown key \"client-transport-securty\", which may affect access "
+				 "control: did you mean \"client-transport-security\"?");
+}
+
+static void
+values_that_mean_nothing_are_never_off(void **state)
+{
+	(void) state;
+	file_refused(
+		"client-transport-security: {client-cert-auth: \"true\"}\n",
+		"line 1: \"client-transport-security.client-cert-auth\" must be true or false, but is a "
+		"string");
+	file_refused(
+		"client-transport-security: {client-cert-auth: 1}\n",
+		"line 1: \"client-transport-security.client-cert-auth\" must be true or false, but is a "
+		"number");
+	file_refused("client-transport-security: [client-cert-auth]\n",
+				 "line 1: \"client-transport-security\" must be a mapping, but is a list");
+	file_refused(
+		"peer-transport-security: {allowed-cn: ['']}\n",
+		"line 1: \"peer-transport-security.allowed-cn\" has an empty entry, or one with a comma, "
+		"or is too long");
+	file_accepted("client-transport-security:\n  client-cert-auth:\n");
+	told("configuration key has no value: using the "
+		 "default\",\"key\":\"client-transport-security.client-cert-auth\",\"line\":2");
+	file_accepted("client-transport-security: {client-cert-auth: on, auto-tls: No}\n");
+	assert_true(config.client_cert_auth);
+	assert_false(config.auto_tls);
+	not_told("has no value");
+}
+
+/*
+ * An empty entry may mean that nobody is allowed, or that there is no list.  With etcd nobody gets
+ * in then.  rusd refuses the start.
+ */
+static void
+lists_of_names_have_no_holes(void **state)
+{
+	(void) state;
+	refused("--client-cert-allowed-hostname=",
+			"--client-cert-allowed-hostname has an empty entry (set to \"\")");
+	refused("--peer-cert-allowed-cn=a,",
+			"--peer-cert-allowed-cn has an empty entry (set to \"a,\")");
+	refused("--cipher-suites=,", "--cipher-suites has an empty entry (set to \",\")");
+	accepted("--peer-cert-allowed-cn=a,b");
+}
+
+static void
+misspelled_variables_are_refused(void **state)
+{
+	/* Kubernetes sets such variables for services, and some images have their own. */
+	static const char *const others[] = {"ETCD_SERVICE_HOST",
+										 "ETCD_SERVICE_PORT_CLIENT",
+										 "ETCD_PORT_2379_TCP_ADDR",
+										 "ETCD_CLIENT_SERVICE_HOST",
+										 "ETCD_CLIENT_PORT",
+										 "ETCD_PEER_SERVICE_PORT",
+										 "ETCD_ROOT_PASSWORD",
+										 "ETCD_CA_FILE",
+										 "ETCD_CLIENT_CA_FILE",
+										 "ETCD_CERTFILE",
+										 "ETCD_KEYFILE",
+										 "ETCD_IMAGE_TAG",
+										 "ETCD_ON_K8S",
+										 "ETCD_CLUSTER_DOMAIN",
+										 "ETCD_CONF_FILE",
+										 "ETCD_DISABLE_PRESTOP",
+										 "ETCD_SECRET",
+										 "ETCD_HOST"};
+
+	(void) state;
+	(void) setenv("ETCD_CLIENT_CERT_AUT", "true", 1);
+	refused("", "unknown environment variable ETCD_CLIENT_CERT_AUT, which may affect access "
+				"control; did you mean ETCD_CLIENT_CERT_AUTH?");
+	(void) setenv("ETCD_CLIENT_CERT_AUT", "/certs/client.crt", 1);
+	accepted("");
+	(void) setenv("ETCD_CLIENT_CERT_AUT", "", 1);
+	accepted("");
+	(void) setenv("RUSD_TRUSTED-CA-FILE", "x", 1);
+	refused("", "unknown environment variable RUSD_TRUSTED-CA-FILE, which may affect access "
+				"control; did you mean RUSD_TRUSTED_CA_FILE?");
+	(void) unsetenv("RUSD_TRUSTED-CA-FILE");
+	for (size_t i = 0; i < lengthof(others); i++)
+		(void) setenv(others[i], "x", 1);
+	accepted("");
+	told("ETCD_CLIENT_PORT");
+	(void) setenv("ETCD_CLIENT_CERT_AUTH", "yes", 1);
+	refused(
+		"",
+		"invalid value \"yes\" for ETCD_CLIENT_CERT_AUTH: parse error: it must be true or false");
+}
+
+/*
+ * Scripts keep a value in a variable of their own, and give it to the server as a flag.  A node without
+ * an address listens on localhost alone.
+ */
+static void
+a_misspelled_variable_is_harmless_where_nothing_is_lost(void **state)
+{
+	(void) state;
+	(void) setenv("ETCD_LISTEN_PEER_URL", "http://127.0.0.1:1", 1);
+	accepted("");
+	/* Without the value, which may be a password. */
+	told(
+		"\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCD_LISTEN_PEER_"
+		"URL\"");
+	(void) setenv("ETCD_TRUSTED_CAFILE", "/ca", 1);
+	refused("", "unknown environment variable ETCD_TRUSTED_CAFILE, which may affect access "
+				"control; did you mean ETCD_TRUSTED_CA_FILE?");
+	accepted("--trusted-ca-file=/ca");
+	(void) setenv("ETCD_TRUSTED_CA_FILE", "/ca", 1);
+	accepted("");
+}
+
+/* With --peer-auto-tls members make their own certificates, which no other member can check. */
+static void
+limits_without_effect_are_told(void **state)
+{
+	(void) state;
+	accepted("--trusted-ca-file=a");
+	told("an access control flag has no effect for a URL: without TLS, no certificates are "
+		 "checked\",\"url\":\"http://localhost:2379\",\"flag\":\"trusted-ca-file\"");
+	accepted("--peer-crl-file=a");
+	told("\"url\":\"http://localhost:2380\",\"flag\":\"peer-crl-file\"");
+	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls --peer-client-cert-auth");
+	told("members with --peer-auto-tls do not check "
+		 "certificates\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-client-cert-auth\"");
+	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls");
+	not_told("an access control flag");
+	/*
+	 * Without authorities of its own a cluster trusts those of the system.  Anybody can get a
+	 * certificate from them.
+	 */
+	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
+			 "--peer-client-cert-auth");
+	told("no trusted CA file is set, so certificates from any system CA are accepted: specify your "
+		 "own CA\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-trusted-ca-file\"");
+	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
+			 "--peer-client-cert-auth --peer-trusted-ca-file=a");
+	not_told("authorities");
+}
+
+#define plain_test(function) cmocka_unit_test_setup(function, clear_environment)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		file_test(unknown_keys_of_transport_security_are_refused),
+		file_test(what_belongs_to_transport_security_is_refused_elsewhere),
+		file_test(keys_without_restriction_are_passed_over_at_the_top),
+		file_test(misspelled_names_are_refused),
+		file_test(other_unknown_keys_are_passed_over),
+		file_test(values_that_mean_nothing_are_never_off),
+		plain_test(lists_of_names_have_no_holes),
+		plain_test(misspelled_variables_are_refused),
+		plain_test(a_misspelled_variable_is_harmless_where_nothing_is_lost),
+		plain_test(limits_without_effect_are_told),
+	};
+
+	return cmocka_run_group_tests_name("config guards", tests, NULL, NULL);
+}

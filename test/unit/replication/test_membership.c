@@ -1,0 +1,217 @@
+/*
+ * test_membership.c
+ *	  The parsers of probes and declared lists, and the setting aside of a removed member's files.
+ *
+ * The simulator tests the decisions (test/sim/auto.c).
+ *
+ * test/unit/replication/test_membership.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+
+#include "../../sim/simdisk.h"
+#include "replication/membership/olddata.h"
+#include "replication/membership/probe.h"
+#include "storage/store/declared.h"
+
+#include "../fixtures/cmocka_all.h"
+
+#define MUTATIONS 20000
+
+/* Changes, inserts or deletes a few bytes.  The buffer has room for that. */
+static void
+mutate(SimRandom *random, char *text)
+{
+	static const char bytes[] = ",= \n:/0afx-\x80";
+
+	for (uint64_t left = 1 + sim_below(random, 3); left > 0 && *text != '\0'; left--)
+	{
+		char *at = text + sim_below(random, strlen(text));
+		uint64_t how = sim_below(random, 8);
+
+		if (how < 2)
+			memmove(at, at + 1, strlen(at));
+		else if (how < 5)
+			memmove(at + 1, at, strlen(at) + 1);
+		if (how >= 2)
+			*at = bytes[sim_below(random, sizeof(bytes))];
+	}
+}
+
+static void
+a_list_has_one_form(void **state)
+{
+	static DeclaredList list;
+	static char long_text[DECLARED_BYTES + 1];
+	char error[DECLARED_ERROR_BYTES];
+	size_t used = 0;
+
+	(void) state;
+	assert_true(declared_parse("b=http://b:2,,a=HTTP://a:1,b=http://b:1,", &list, error));
+	assert_string_equal(list.text, "a=http://a:1,b=http://b:1,b=http://b:2");
+	assert_int_equal(list.count, 2);
+	assert_int_equal(declared_find_url(&list, "http://b:2"), 1);
+	for (int i = 0; i <= CONFIG_MEMBERS_MAX; i++)
+		used += (size_t) sprintf(long_text + used, "m%d=http://m:%d,", i, i + 1);
+	assert_false(declared_parse(long_text, &list, error));
+	assert_string_equal(error, "more than 64 members");
+	memset(long_text, ',', DECLARED_BYTES);
+	assert_false(declared_parse(long_text, &list, error));
+	assert_non_null(strstr(error, "longer"));
+}
+
+static void
+an_accepted_list_reads_back(void **state)
+{
+	static DeclaredList list, again;
+	SimRandom random = {1};
+	char error[DECLARED_ERROR_BYTES];
+	int accepted = 0;
+
+	(void) state;
+	for (int i = 0; i < MUTATIONS; i++)
+	{
+		char text[128] = "b=https://[::1]:2380,a=http://a.example:1,b=unix://path:0";
+
+		mutate(&random, text);
+		if (!declared_parse(text, &list, error))
+			continue;
+		accepted++;
+		assert_true(declared_parse(list.text, &again, error));
+		assert_string_equal(again.text, list.text);
+	}
+	assert_in_range(accepted, 1, MUTATIONS - 1);
+}
+
+static void
+assert_reports_equal(const ProbeReport *a, const ProbeReport *b)
+{
+	assert_int_equal(a->state, b->state);
+	assert_memory_equal(&a->token, &b->token,
+						offsetof(ProbeReport, name) - offsetof(ProbeReport, token));
+	assert_string_equal(a->name, b->name);
+	assert_string_equal(a->extra, b->extra);
+}
+
+static void
+an_accepted_probe_reads_back(void **state)
+{
+	static ProbeReport sent = {PROBE_REMOVED, 1, UINT64_MAX, 3, 4, 5, 6, 7, "a name", "more\ntext"};
+	static ProbeReport got, again;
+	static char text[PROBE_RESPONSE_BYTES];
+	const ProbeRequest request = {1, 2, UINT64_MAX, 4, 5, 6};
+	SimRandom random = {2};
+	int accepted = 0;
+
+	(void) state;
+	for (int i = 0; i < MUTATIONS; i++)
+	{
+		ProbeRequest decoded;
+
+		probe_request_encode(&request, text);
+		if (i > 0)
+			mutate(&random, text);
+		decoded = probe_request_decode((Bytes){(const uint8_t *) text, strlen(text)});
+		assert_true(i > 0 || memcmp(&decoded, &request, sizeof(request)) == 0);
+		probe_report_encode(&sent, text);
+		if (i > 0)
+			mutate(&random, text);
+		if (!probe_report_decode(text, &got))
+			continue;
+		accepted++;
+		if (i == 0)
+			assert_reports_equal(&got, &sent);
+		probe_report_encode(&got, text);
+		assert_true(probe_report_decode(text, &again));
+		assert_reports_equal(&again, &got);
+	}
+	assert_in_range(accepted, 2, MUTATIONS - 1);
+}
+
+static const char *const member_files[] = {"control", "data.0", "map.0.1", "wal/state",
+										   "wal/0000000000000001-0000000000000001"};
+
+static SimDisk *
+disk_with_member(uint64_t seed)
+{
+	SimDisk *disk = sim_disk_create(seed);
+	FileOps *fs = &disk->ops;
+
+	assert_int_equal(fs->mkdir(fs, "wal"), 0);
+	for (size_t i = 0; i <= lengthof(member_files); i++)
+	{
+		int file = fs->open(fs, i < lengthof(member_files) ? member_files[i] : "data.txt",
+							O_RDWR | O_CREAT);
+
+		assert_int_equal(fs->pwrite(fs, file, "x", 1, 0), 1);
+		assert_int_equal(fs->sync(fs, file), 0);
+		fs->close(fs, file);
+	}
+	assert_int_equal(fs->sync_dir(fs, "wal") | fs->sync_dir(fs, "."), 0);
+	return disk;
+}
+
+static void
+files_are_set_aside_all_or_none(void **state)
+{
+	(void) state;
+	for (uint64_t seed = 0; seed < 400; seed++)
+	{
+		SimDisk *disk = disk_with_member(seed);
+		FileOps *fs = &disk->ops;
+		bool is_done, exists;
+
+		disk->power_left = seed % 20;
+		is_done = olddata_set_aside(fs) == RUSD_OK;
+		sim_disk_power_cut(disk);
+		disk->power_left = UINT64_MAX;
+		assert_int_equal(olddata_resume(fs), RUSD_OK);
+		assert_int_equal(olddata_exists(fs, &exists), RUSD_OK);
+		assert_true(exists || !is_done);
+		for (size_t i = 0; i < lengthof(member_files); i++)
+			assert_int_equal(sim_disk_inode(disk, member_files[i]) == NULL, exists);
+		assert_int_equal(sim_disk_inode(disk, "wal/removed.state.old") != NULL, exists);
+		assert_int_equal(olddata_delete(fs), RUSD_OK);
+		assert_null(sim_disk_inode(disk, "removed.control.old"));
+		assert_non_null(sim_disk_inode(disk, "data.txt"));
+		sim_disk_destroy(disk);
+	}
+}
+
+static int64_t
+no_room(FileOps *fs)
+{
+	(void) fs;
+	return 1;
+}
+
+static void
+a_full_disk_keeps_only_the_marker(void **state)
+{
+	SimDisk *disk = disk_with_member(1);
+	bool exists;
+
+	(void) state;
+	disk->ops.room = no_room;
+	assert_int_equal(olddata_set_aside(&disk->ops), RUSD_OK);
+	assert_null(sim_disk_inode(disk, "data.0"));
+	assert_null(sim_disk_inode(disk, "removed.data.0.old"));
+	assert_int_equal(olddata_exists(&disk->ops, &exists), RUSD_OK);
+	assert_true(exists);
+	sim_disk_destroy(disk);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_list_has_one_form),
+		cmocka_unit_test(an_accepted_list_reads_back),
+		cmocka_unit_test(an_accepted_probe_reads_back),
+		cmocka_unit_test(files_are_set_aside_all_or_none),
+		cmocka_unit_test(a_full_disk_keeps_only_the_marker),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,188 @@
+/*
+ * test_level.c
+ *	  What the leader tells the store of its own accord: the level of the cluster, and the time.
+ *
+ * test/unit/storage/test_level.c
+ */
+#include "rusd.h"
+
+#include "../../../src/backend/storage/store/store_int.h"
+#include "../fixtures/cmocka_all.h"
+#include "../fixtures/store_fixture.h"
+#include "base/ipc/root.h"
+#include "storage/store/system.h"
+
+static void
+set_level(Fixture *fixture, uint32_t level)
+{
+	EntryLevel entry = {.level = level};
+
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &entry, sizeof(entry));
+}
+
+/* Members of a lower level could not read what is stored at this one. */
+static void
+it_never_falls(void **state)
+{
+	Fixture *fixture = fixture_create(1000, -1);
+
+	(void) state;
+	assert_int_equal(store_level(fixture->store), 1);
+	set_level(fixture, 2);
+	set_level(fixture, 1);
+	assert_int_equal(store_level(fixture->store), 2);
+	fixture_restart(fixture);
+	assert_int_equal(store_level(fixture->store), 2);
+	assert_int_equal(atomic_load(&fixture->shm->root->level), 2);
+	fixture_destroy(fixture);
+}
+
+/*
+ * Before a root with a new level is published, the file RUSD_VERSION gets that level.  Raft must not use it
+ * earlier.  Only linked versions need it at once: the next entry reads them.
+ */
+static void
+others_learn_it_with_the_next_root(void **state)
+{
+	Fixture *fixture = fixture_create(1000, -1);
+	const _Atomic uint32_t *told = &fixture->shm->root->level;
+
+	(void) state;
+	set_level(fixture, LEVEL_LINKED - 1);
+	assert_int_equal(atomic_load(told), 1);
+	(void) store_publish(fixture->store);
+	assert_int_equal(atomic_load(told), LEVEL_LINKED - 1);
+	set_level(fixture, LEVEL_LINKED);
+	assert_int_equal(atomic_load(told), LEVEL_LINKED);
+	fixture_destroy(fixture);
+}
+
+/*
+ * A program that does not know LEVEL_LINKED may apply the entry, if it is put back right after the new one was
+ * killed.  It stores the level alone, and goes on as before.
+ */
+static void
+an_older_program_may_store_it(void **state)
+{
+	static const uint32_t level = LEVEL_LINKED;
+	Fixture *fixture = fixture_create(1000, -1);
+
+	(void) state;
+	(void) fixture_put(fixture, "key", "1");
+	assert_int_equal(system_put(fixture->store, "level", (Bytes){0},
+								(Bytes){(const uint8_t *) &level, sizeof(level)}),
+					 RUSD_OK);
+	(void) fixture_put(fixture, "key", "2");
+	fixture_restart(fixture);
+	fixture->links = true;
+	(void) fixture_put(fixture, "key", "3");
+	(void) fixture_put(fixture, "key", "4");
+	(void) fixture_compact(fixture, fixture->model.revision - 1, false);
+	fixture_finish_background(fixture);
+	fixture_check(fixture);
+	fixture_destroy(fixture);
+}
+
+static uint32_t
+count_times(Fixture *fixture, uint64_t *oldest_ms)
+{
+	Snapshot snapshot = fixture_snapshot(fixture);
+	RecordWalk walk;
+	Status status;
+	uint32_t count = 0;
+
+	for (status = system_first(&walk, &snapshot, "time", (Bytes){0}); status == RUSD_OK;
+		 status = system_next(&walk), count++)
+	{
+		assert_int_equal(walk.cursor.cell.value_length, sizeof(EntryTime));
+		if (count == 0)
+			memcpy(oldest_ms, inline_value(&walk.cursor.cell).data, sizeof(*oldest_ms));
+	}
+	assert_int_equal(status, RUSD_END);
+	snapshot_unpin(&snapshot);
+	return count;
+}
+
+/* One record tells the time of the compacted revision.  Older ones are removed. */
+static void
+times_go_with_their_revisions(void **state)
+{
+	Fixture *fixture = fixture_create(1000, -1);
+	uint64_t oldest_ms = 0;
+
+	(void) state;
+	for (uint64_t i = 0; i < 10; i++)
+	{
+		EntryTime entry = {.wall_ms = 1000 + i};
+
+		(void) fixture_put(fixture, "a", "1");
+		(void) fixture_entry(fixture, ENTRY_TIME, &entry, sizeof(entry));
+	}
+	assert_int_equal(count_times(fixture, &oldest_ms), 10);
+	assert_int_equal(oldest_ms, 1000);
+	/* The first put made revision 2, so the store had revision 7 at time 1005. */
+	(void) fixture_compact(fixture, 7, true);
+	(void) fixture_entry(fixture, ENTRY_TIME, &(EntryTime){.wall_ms = 2000}, sizeof(EntryTime));
+	assert_int_equal(count_times(fixture, &oldest_ms), 5);
+	assert_int_equal(oldest_ms, 1005);
+	fixture_destroy(fixture);
+}
+
+static void
+history_entries_set_the_identity(void **state)
+{
+	static const struct
+	{
+		EntryHistory entry;
+		RootHistory result;
+	} steps[] = {{{8, HISTORY_RESTORE, 0}, {8, 0, 0, 0}},
+				 {{5, HISTORY_START, 0}, {8, 5, 0, 0}},
+				 {{6, HISTORY_START, 0}, {8, 5, 0, 0}},
+				 {{7, HISTORY_FORK, 0}, {8, 7, 5, 0}}};
+	Fixture *fixture = fixture_create(1000, -1);
+	RootHistory history;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(steps); i++)
+	{
+		(void) fixture_entry(fixture, ENTRY_HISTORY, &steps[i].entry, sizeof(EntryHistory));
+		fixture_restart(fixture);
+		assert_true(shm_history_read(fixture->shm, &history));
+		assert_memory_equal(&history, &steps[i].result, sizeof(history));
+	}
+	fixture_destroy(fixture);
+}
+
+/* Numbers on disks and between members. */
+static void
+kinds_have_their_level(void **state)
+{
+	(void) state;
+	assert_int_equal(entry_level(ENTRY_PUT), 1);
+	assert_int_equal(entry_level(ENTRY_LEVEL), 2);
+	assert_int_equal(entry_level(ENTRY_TIME), 2);
+	assert_int_equal(entry_level(ENTRY_LEASE_REMAINING), 2);
+	assert_int_equal(entry_level(ENTRY_AUTH), 3);
+	assert_int_equal(entry_level(ENTRY_TOKEN), 3);
+	assert_int_equal(entry_level(ENTRY_FOLLOW), 4);
+	assert_int_equal(entry_level(ENTRY_FULL), 7);
+	assert_int_equal(entry_level(ENTRY_BUDGET), 10);
+	assert_int_equal(entry_level(ENTRY_HISTORY), LEVEL_HISTORY);
+	assert_int_equal(entry_level(0), UINT32_MAX);
+	assert_int_equal(entry_level(ENTRY_KIND_END), UINT32_MAX);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(it_never_falls),
+		cmocka_unit_test(others_learn_it_with_the_next_root),
+		cmocka_unit_test(an_older_program_may_store_it),
+		cmocka_unit_test(times_go_with_their_revisions),
+		cmocka_unit_test(history_entries_set_the_identity),
+		cmocka_unit_test(kinds_have_their_level),
+	};
+
+	return cmocka_run_group_tests_name("level", tests, NULL, NULL);
+}

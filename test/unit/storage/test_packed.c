@@ -1,0 +1,300 @@
+/*
+ * test_packed.c
+ *	  LEVEL_PACKED: space per put, stored bytes, and stores that mix layouts.
+ *
+ * test/unit/storage/test_packed.c
+ */
+#include "rusd.h"
+
+#include "../../../src/backend/storage/btree/btree_int.h"
+#include "../../../src/backend/storage/store/layout/layout_int.h"
+#include "../../../src/backend/storage/store/store_int.h"
+#include "../fixtures/cmocka_all.h"
+#include "../fixtures/store_fixture.h"
+#include "../fixtures/tree_check.h"
+#include "base/ipc/positions.h"
+
+typedef enum Workload
+{
+	ASCENDING,
+	INTERLEAVED, /* ascending within each of two directories */
+	RANDOM,
+	OVERWRITES,
+	WORKLOADS
+} Workload;
+
+static Fixture *
+create_packed_after(uint64_t entries)
+{
+	fixture_links_after = 0;
+	fixture_packs_after = entries;
+	return fixture_create(20000, -1);
+}
+
+/* bbolt fills 4 KiB pages to 90%, with at least two records.  Branch pages add 1%. */
+static uint64_t
+etcd_bytes(uint64_t puts, size_t key_length, size_t value_length)
+{
+	uint64_t record = 48 + key_length + value_length;
+	uint64_t per_leaf = Max((4096 * 9 / 10 - 16) / record, 2);
+
+	return puts * (AlignUp(16 + per_leaf * record, 4096) + 37) / per_leaf;
+}
+
+static uint64_t
+stored_bytes(Workload workload, uint32_t puts, int key_length, size_t value_length)
+{
+	static const uint8_t value[8192];
+	Fixture *fixture = create_packed_after(0);
+	Store *store = fixture->store;
+	Snapshot snapshot;
+	uint64_t pages;
+
+	(void) fixture_put(fixture, "!", "");
+	pages = space_pages_used(store->space);
+	for (uint32_t i = 0; i < puts; i++)
+	{
+		uint32_t numbers[WORKLOADS] = {i, i % 2 * puts + i,
+									   (uint32_t) random_below(fixture, 100000000),
+									   (uint32_t) random_below(fixture, 50)};
+		OpHeader header = {.kind = OP_PUT};
+		char key[100];
+
+		(void) snprintf(key, sizeof(key), "%0*u", key_length, numbers[workload]);
+		store->main = store->state.revision = 100000 + i;
+		store->sub = 0;
+		assert_int_equal(store_put(store, &(Op){.header = &header,
+												.key = bytes_of(key),
+												.value = {value, value_length}}),
+						 RUSD_OK);
+	}
+	pages = space_pages_used(store->space) - pages;
+	snapshot = fixture_snapshot(fixture);
+	fixture_check_pages(fixture, &snapshot);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+	return pages * PAGE_BYTES;
+}
+
+static void
+puts_take_no_more_space_than_in_etcd(void **state)
+{
+	static const size_t values[] = {10, 100, 256, 512, 1024, 1500, 2048, 4096};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(values); i++)
+		for (int key = 16; key <= 64; key *= 4)
+			for (Workload workload = 0; workload < WORKLOADS; workload++)
+			{
+				uint32_t puts = (uint32_t) (4000000 / (values[i] + 200));
+
+				assert_in_range(stored_bytes(workload, puts, key, values[i]), puts * values[i],
+								etcd_bytes(puts, (size_t) key, values[i]));
+			}
+}
+
+static void
+assert_cell(Fixture *fixture, TreeRoot root, uint32_t position, const char *bytes, size_t length)
+{
+	const TreePage *leaf;
+
+	assert_int_equal(tree_page(&fixture->applier, root.page, root.birth, &leaf), RUSD_OK);
+	assert_true(leaf->slots[position].packed);
+	assert_int_equal(leaf->slots[position].length, length);
+	assert_memory_equal(page_cell(leaf, position), bytes, length);
+}
+
+#define ASSERT_CELL(tree, position, bytes)                                                         \
+	assert_cell(fixture, fixture->store->tree.root, position, bytes, sizeof(bytes) - 1)
+
+/* The bytes follow from doc/formats/pages.md. */
+static void
+cells_have_the_documented_bytes(void **state)
+{
+	Fixture *fixture = create_packed_after(0);
+
+	(void) state;
+	(void) fixture_grant(fixture, 3);
+	(void) fixture_put(fixture, "key", "old");
+	(void) fixture_put(fixture, "kez", "x");
+	(void) fixture_op(
+		fixture,
+		&(TestOp){.kind = OP_PUT, .key = bytes_of("key"), .value = bytes_of("new"), .number = 3});
+	(void) fixture_delete(fixture, "kez", "");
+	ASSERT_CELL(keys, 0, "\x50\3\4\0key\7\3\0\0\0\0\0\0\0\2\2\1\1\4new");
+	ASSERT_CELL(keys, 1, "\x60\3\5\0kez\4\1\1\4");
+	ASSERT_CELL(revisions, 0, "\x4c\2\1\2\0y");
+	ASSERT_CELL(revisions, 2, "\x48\3\4\0key\5\4\0old");
+	ASSERT_CELL(revisions, 3, "\x68\3\5\0kez\5\4\0x");
+	fixture_destroy(fixture);
+}
+
+/* Rollback depends on this. */
+static void
+nothing_is_packed_below_the_level(void **state)
+{
+	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Store *store = fixture->store;
+	const TreeWriter *trees[] = {&store->keys, &store->revisions, &store->system};
+	EntryLevel level = {.level = LEVEL_PACKED - 1};
+
+	(void) state;
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
+	fixture_history(fixture, 300);
+	for (size_t i = 0; i < lengthof(trees); i++)
+	{
+		TreeCursor cursor;
+		Status status = tree_seek(&cursor, &store->access, trees[i]->root, &(TreeKey){0});
+
+		assert_int_equal(status, RUSD_OK);
+		for (; status == RUSD_OK; status = tree_next(&cursor))
+			assert_false(cursor.cell.packed);
+		assert_int_equal(status, RUSD_END);
+	}
+	fixture_destroy(fixture);
+}
+
+/* Any cell, with any key, fits into a record when it is replaced. */
+static void
+values_at_the_inline_limits_survive_the_upgrade(void **state)
+{
+	static const size_t keys[] = {1, TREE_KEY_INLINE_MAX, TREE_KEY_INLINE_MAX + 1};
+	static uint8_t bytes[LEAF_CELL_MAX];
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (uint8_t) (i % 251 + 1);
+	for (size_t k = 0; k < lengthof(keys); k++)
+	{
+		Fixture *fixture = create_packed_after(128);
+		size_t in_cell = keys[k] > TREE_KEY_INLINE_MAX ? TREE_LONG_KEY_PREFIX : keys[k];
+
+		for (size_t i = 0; i < 512; i++)
+		{
+			size_t limit = i < 128 ? TREE_CELL_MAX : LEAF_CELL_MAX;
+
+			(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT,
+												 .key = {bytes + i % 128, keys[k]},
+												 .value = {bytes, limit - in_cell - i % 128}});
+		}
+		fixture_check(fixture);
+		fixture_destroy(fixture);
+	}
+}
+
+/* Leaves shift cells of all sizes and layouts, while old roots and page bounds stay valid. */
+static void
+shifts_keep_the_model_and_the_page_bound(void **state)
+{
+	static const uint8_t value[3000];
+	Fixture *fixture = create_packed_after(600);
+	Store *store = fixture->store;
+	Snapshot old = fixture_snapshot(fixture);
+
+	(void) state;
+	fixture_links_after = 300;
+	for (uint32_t i = 1; i <= 2400; i++)
+	{
+		unsigned number = (unsigned) random_below(fixture, 1000);
+		TestOp op = {.kind = i % 8 == 0 ? OP_DELETE : OP_PUT};
+		uint64_t before = atomic_load(&fixture->shm->positions->pages_taken);
+		Snapshot now;
+		Depths depths;
+		char key[1200];
+
+		(void) snprintf(key, sizeof(key), "%-*u", number % 16 == 0 ? 1100 : 8, number);
+		op.key = bytes_of(key);
+		if (op.kind == OP_PUT)
+			op.value = (Bytes){value, random_below(fixture, i % 3 == 0 ? sizeof(value) : 200)};
+		store_building(store, &now);
+		assert_int_equal(estimate_depths(&now, &depths), RUSD_OK);
+		(void) fixture_op(fixture, &op);
+		(void) store_publish(store);
+		assert_in_range(atomic_load(&fixture->shm->positions->pages_taken) - before, 0,
+						growth_put(&depths, op.key.length, op.value.length));
+		if (i % 800 != 0)
+			continue;
+		fixture_check(fixture);
+		assert_int_equal(
+			tree_check(old.access, old.root.keys, store_weigh_keys, NULL, NULL, key, sizeof(key)),
+			RUSD_OK);
+		snapshot_unpin(&old);
+		old = fixture_snapshot(fixture);
+	}
+	snapshot_unpin(&old);
+	fixture_destroy(fixture);
+}
+
+/* Decodes everything that a reader would from a leaf that has passed validation. */
+static void
+decode_leaf(const TreePage *leaf)
+{
+	for (uint32_t i = 0; i < leaf->header.used; i++)
+	{
+		uint8_t prefix[UINT8_MAX];
+		TreeCell cell;
+		TreeCell version;
+		VersionHead head;
+
+		leaf_cell_view(page_span(leaf, i), &cell);
+		leaf_restore_prefix(leaf, i, prefix);
+		assert_true(inline_value(&cell).data + cell.value_inline.length <=
+					(const uint8_t *) leaf + PAGE_BYTES);
+		if (record_check(&cell) != RUSD_OK || !record_replaced(&cell, &version) ||
+			version_head(&version, &head) != RUSD_OK)
+			continue;
+		assert_in_range(head.length, head.rungs.length, version.value_inline.length);
+		(void) rungs_skip(&head.rungs, version.packed, UINT32_MAX, (Place){0}, &(Place){100, 0});
+	}
+}
+
+/* A seeded fuzzer.  Sanitizer builds also catch any read past the page. */
+static void
+corrupt_cells_are_rejected_or_stay_within_the_page(void **state)
+{
+	Fixture *fixture = create_packed_after(3);
+	const TreeRoot *root = &fixture->store->revisions.root;
+	TreePage *copy = malloc(PAGE_BYTES);
+	const TreePage *leaf;
+	uint32_t rejected = 0;
+
+	(void) state;
+	for (uint32_t i = 0; i < 40; i++)
+		(void) numbered_put(fixture, i % 4 < 2 ? 0 : i, i == 8 ? 5000 : 1);
+	assert_int_equal(tree_page(&fixture->applier, root->page, root->birth, &leaf), RUSD_OK);
+	for (uint32_t round = 0; round < 20000; round++)
+	{
+		memcpy(copy, leaf, PAGE_BYTES);
+		for (uint32_t flips = 0; flips <= round % 4; flips++)
+		{
+			TreeSlot *slot = &copy->slots[random_below(fixture, copy->header.used)];
+
+			slot->packed = slot->packed != (round % 32 == 0);
+			((uint8_t *)
+				 copy)[slot->offset + random_below(fixture, Min((uint64_t) slot->length, 32))] =
+				(uint8_t) random_below(fixture, 256);
+		}
+		if (tree_page_is_sane(&copy->header))
+			decode_leaf(copy);
+		else
+			rejected++;
+	}
+	assert_in_range(rejected, 1000, 19000);
+	free(copy);
+	fixture_destroy(fixture);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(puts_take_no_more_space_than_in_etcd),
+		cmocka_unit_test(cells_have_the_documented_bytes),
+		cmocka_unit_test(nothing_is_packed_below_the_level),
+		cmocka_unit_test(values_at_the_inline_limits_survive_the_upgrade),
+		cmocka_unit_test(shifts_keep_the_model_and_the_page_bound),
+		cmocka_unit_test(corrupt_cells_are_rejected_or_stay_within_the_page),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_cert_files
-test_cert_files_EXTRA := test/unit/certs_fixture.o

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_constants
-test_constants_OBJS := src/backend/port/proc.o

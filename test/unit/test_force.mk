@@ -1,2 +1,0 @@
-UNIT_TESTS += test_force
-test_force_EXTRA := test/sim/simdisk.o

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_import
-test_import_EXTRA := $(STORE_FIXTURE)

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_layout
-test_layout_EXTRA := test/unit/check_failed.o

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_link
-test_link_EXTRA := test/unit/ipc_fixture.o

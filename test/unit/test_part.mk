@@ -1,4 +1,0 @@
-UNIT_TESTS += test_part
-test_part_OBJS := src/backend/format/entry.o src/backend/format/follow.o src/backend/format/ops.o src/backend/format/part.o \
-	src/backend/format/walformat.o src/backend/port/crc32c.o
-test_part_EXTRA := test/unit/check_failed.o test/unit/part_fixture.o

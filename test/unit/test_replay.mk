@@ -1,2 +1,0 @@
-UNIT_TESTS += test_replay
-test_replay_EXTRA := test/sim/simdisk.o test/unit/node_fixture.o

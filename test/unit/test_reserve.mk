@@ -1,2 +1,0 @@
-UNIT_TESTS += test_reserve
-test_reserve_OBJS := src/backend/consensus/reserve.o src/backend/port/crc32c.o

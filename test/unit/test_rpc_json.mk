@@ -1,2 +1,0 @@
-UNIT_TESTS += test_rpc_json
-test_rpc_json_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE)

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_rpc_long
-test_rpc_long_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE)

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_rpc_snapshot
-test_rpc_snapshot_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE)

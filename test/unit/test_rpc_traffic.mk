@@ -1,2 +1,0 @@
-UNIT_TESTS += test_rpc_traffic
-test_rpc_traffic_EXTRA := test/unit/rpc_fixture.o $(STORE_FIXTURE)

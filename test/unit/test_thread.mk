@@ -1,1 +1,0 @@
-UNIT_TESTS += test_thread

@@ -1,2 +1,0 @@
-UNIT_TESTS += test_transfer
-test_transfer_EXTRA := test/sim/simdisk.o test/unit/node_fixture.o

@@ -87,18 +87,58 @@ corrupt_tail_is_refused(void **state)
 }
 
 static void
-loss_of_a_published_vote_is_detected(void **state)
+append_vote(Fixture *f)
 {
-	Fixture *f = *state;
 	HardState vote = {.term = BOOTSTRAP_TERM, .vote = 77};
-	uint64_t position = f->appender.position;
 
 	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(vote))), RUSD_OK);
 	memcpy(wal_batch_add(&f->appender, ENTRY_HARD_STATE, 0, 0, sizeof(vote)), &vote, sizeof(vote));
 	(void) wal_batch_end(&f->appender, 0, 0);
+}
+
+static void
+loss_of_a_published_vote_is_detected(void **state)
+{
+	Fixture *f = *state;
+	uint64_t position = f->appender.position;
+
+	append_vote(f);
 	assert_int_equal(wal_writer_step(f->writer), RUSD_OK);
 	zero_sector(f, position);
 	expect_refusal(f, SEGMENT_1);
+}
+
+/* Cuts the power at each write and sync of the step. */
+static void
+a_vote_is_recorded_before_it_is_published(void **state)
+{
+	Fixture *f = *state;
+	SimDisk *original = f->disk;
+	int published_count = 0;
+
+	end(f);
+	for (uint64_t seed = 0; seed < 64; seed++)
+	{
+		uint64_t position;
+		bool is_published, is_recorded;
+
+		f->disk = sim_disk_copy(original, seed);
+		assert_int_equal(recover(f, 0), RUSD_OK);
+		begin(f, false);
+		position = f->appender.position;
+		append_vote(f);
+		f->disk->power_left = seed % 8;
+		(void) wal_writer_step(f->writer);
+		is_published = flushed(f) > position;
+		end(f);
+		sim_disk_power_cut(f->disk);
+		is_recorded = recorded(f) > position;
+		sim_disk_destroy(f->disk);
+		f->disk = original;
+		assert_true(is_recorded || !is_published);
+		published_count += is_published;
+	}
+	assert_in_range(published_count, 1, 63);
 }
 
 static void
@@ -391,6 +431,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		WAL_TEST(corrupt_tail_is_refused),
 		WAL_TEST(loss_of_a_published_vote_is_detected),
+		WAL_TEST(a_vote_is_recorded_before_it_is_published),
 		WAL_TEST(loss_of_a_published_segment_is_detected),
 		WAL_TEST(power_loss_is_never_corruption),
 		WAL_TEST(state_is_updated_only_when_due),

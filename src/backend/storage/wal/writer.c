@@ -321,7 +321,8 @@ take_vote(WalWriter *writer, uint64_t from, uint64_t end)
 		if (found != NULL)
 		{
 			/* Both copies get it, or one bad block could take the vote from a WAL repair. */
-			writer->keeper.is_dirty |= body->term != found->term || body->vote != found->vote;
+			if (!FAULT(vote_before_wal_state))
+				writer->keeper.is_dirty |= body->term != found->term || body->vote != found->vote;
 			body->term = found->term;
 			body->vote = found->vote;
 		}

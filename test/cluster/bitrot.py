@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member, run_tests                              # noqa: E402
 from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame             # noqa: E402
-from node import Client, Node, check, error_of, wait_until                  # noqa: E402
+from node import Client, Node, check, error_of, standing_still, wait_until  # noqa: E402
 from witness import SOON, two, wait_well                                    # noqa: E402
 
 KEYS = 3000
@@ -128,6 +128,19 @@ def while_running(fault: Fault, program: str) -> None:
     with stored(program) as node:
         fault(node)
         expect_failed_get(node)
+        expect_report(node)
+
+
+def reader_exits_first(program: str) -> None:
+    """The slot of the backend that found the page is reused before the pager runs."""
+    with stored(program) as node:
+        rot_value(node)
+        with standing_still(*node.of_kind("pager")):
+            expect_failed_get(node)
+            for _ in range(2):
+                wait_until(lambda: not node.of_kind("backend"), "the backend exits")
+                with connect(node) as client:
+                    client.range(b"key/0001")
         expect_report(node)
 
 
@@ -299,6 +312,7 @@ def two_and_witness(program: str) -> None:
 if __name__ == "__main__":
     run_tests(alone=[
         ("a leaf changes", functools.partial(while_running, rot_value)),
+        ("a report outlives its backend", reader_exits_first),
         ("a large value changes", large_value),
         ("an inner page changes", functools.partial(while_running, rot_inner_pages)),
         ("the data file is truncated", functools.partial(while_running, truncate)),

@@ -386,6 +386,7 @@ static void
 clear_area(Shm *shm, uint32_t slot)
 {
 	BackendArea *area = shm->areas[slot];
+	size_t kept = offsetof(BackendArea, snapshot_pins);
 	uint64_t member_id;
 	EndedPeer *peer;
 
@@ -401,7 +402,7 @@ clear_area(Shm *shm, uint32_t slot)
 			memory_order_relaxed);
 	traffic_keep_ended(shm, slot);
 	conditions_keep_ended(shm, slot);
-	memset(area, 0, offsetof(BackendArea, counters));
+	memset((uint8_t *) area + kept, 0, offsetof(BackendArea, counters) - kept);
 }
 
 bool

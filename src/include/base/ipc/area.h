@@ -69,6 +69,13 @@ typedef struct UserUsage
 
 typedef struct BackendArea
 {
+	/*
+	 * The last page that failed verification, for the pager to confirm (pagecache/corrupt.c).
+	 * clear_area() keeps it, because the process may exit before the pager runs.
+	 */
+	_Atomic uint64_t bad_page;
+	_Atomic uint64_t bad_page_birth;
+	_Atomic uint64_t bad_page_seal;
 	/* -- Pins: see store/snapshot.h. -- */
 	/* Roots that this process has pinned, by their numbers; 0: the place is free. */
 	cache_aligned _Atomic uint64_t snapshot_pins[SNAPSHOT_PINS];
@@ -90,10 +97,6 @@ typedef struct BackendArea
 	 * ends the list.
 	 */
 	_Atomic uint64_t pages_next[PAGES_NEXT];
-	/* The last page that failed verification, for the pager to confirm (pagecache/corrupt.c). */
-	_Atomic uint64_t bad_page;
-	_Atomic uint64_t bad_page_birth;
-	_Atomic uint64_t bad_page_seal;
 	/* -- Rings. -- */
 	/* How many bytes were ever put into the proposal ring. */
 	cache_aligned _Atomic uint64_t proposal_head;

@@ -373,12 +373,24 @@ def missing_entry_ends_the_replay(world: World) -> None:
     check(findings(report, "lost", "entries") and keys[key_of(1)].value == b"second" and b"done/second" not in keys, str(report))
 
 
+def backup_before_a_missing_entry(world: World) -> None:
+    archive, hole = tempfile.mkdtemp(dir=world.top), rot("wal/0*", b"<first:entry>")
+    shutil.copy(min(glob.glob(world.archive + "/*.db")), archive)
+    unreadable = world.copy(world.single, hole, removed("data.*"))
+    report = world.salvage([unreadable], "--archive", archive, "--accept-data-loss")
+    check(report["status"] == "lossy" and key_of(300) in world.state_in(report)["keys"], "an empty checkpoint is preferred: %s" % report)
+    check(world.salvage([unreadable])["status"] == "refused", "without the backup, the WAL is not offered")
+    report = world.salvage([world.copy(world.single, hole, bad_value(300))], "--archive", archive)
+    check("its backup at entry" in str(report), "the backup is not mentioned: %s" % report)
+
+
 def lost_auth_records_keep_authentication_on(world: World) -> None:
     directory, password = world.copy(world.single, bad_root(SYSTEM)), pathlib.Path(world.path())
     check(findings(world.salvage([directory]), "lost", "records"), "the loss is not listed")
     check("--root-password-file" in world.salvage([directory], "--accept-data-loss").get("error", ""), "root has no password")
     password.write_text("new\n")
     report = world.salvage([directory], "--accept-data-loss", "--root-password-file", str(password))
+    check("lost lease" in str(findings(report, "lost", "entries")), "puts are dropped silently: %s" % report)
     with world.restored(report["backup"]) as node, connect(node) as client:
         check("user name is empty" in str(error_of(client.range, b"large")), "authentication is off")
         client.log_in("root", "new")
@@ -416,6 +428,8 @@ def three_members(world: World) -> None:
                                      world.copy(intact[2], bad_root(KEY_INDEX), bad_maps)]), expected_hash)
     lost = findings(world.salvage([world.copy(directory, bad_value(200)) for directory in rotten]), "lost", "keys")
     check([n for n in (100, 200, 300, 500) if is_named(key_of(n), lost)] == [200], str(lost))
+    report = world.salvage([world.copy(intact[1], bad_root(SYSTEM)), world.copy(intact[2], removed("data.*"))])
+    check(findings(report, "lost", "records") and not findings(report, "lost", "keys"), "the fullest checkpoint is not used: %s" % report)
     check(findings(world.salvage(intact[:1] * 2), "lost", "entries"), "a minority passes for the whole cluster")
     check("belongs to cluster" in world.salvage([intact[0], world.single]).get("error", ""), "two clusters are mixed")
     check("belongs to cluster" in world.salvage(intact, "--archive", world.archive).get("error", ""), "a foreign archive is used")
@@ -584,7 +598,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-salvage.") as top:
         world = World(arguments.server, top)
         for test, *more in [(verify_names_faults,), (single_member_without_loss,), (single_member_with_archive,),
-                            (single_member_without_archive,), (missing_entry_ends_the_replay,),
+                            (single_member_without_archive,), (missing_entry_ends_the_replay,), (backup_before_a_missing_entry,),
                             (lost_auth_records_keep_authentication_on,), (three_members,), (uncommitted_entries,), (set_aside_segments,),
                             (other_histories_are_refused,), (careless_operator,), (full_disk_leaves_nothing,), (interrupt_leaves_nothing,),
                             (random_corruption, arguments.seed, arguments.rounds)]:

@@ -63,6 +63,7 @@ static const SystemTable tables[] = {
 #define AUTH_TABLES 3
 #define TABLE_USER_BUDGETS 3
 #define TABLE_FOLLOW 6
+#define TABLE_LEASES 7
 
 typedef struct Merging
 {
@@ -77,6 +78,7 @@ typedef struct Merging
 	uint64_t kinds_between[SOURCES_MAX]; /* the base and that source */
 	uint32_t scanned_count;
 	bool is_repaired; /* the base has gaps */
+	bool must_fail;
 	uint64_t versions_lost;
 } Merging;
 
@@ -386,25 +388,25 @@ key_gap_is_filled(const Merging *merging, const Gap *gap)
 
 /* ---- importing ---- */
 
-/* Fails the merge, or reports the loss and continues. */
-static Status
+/* The merge continues even if it must fail, so that incomplete checkpoints can be compared. */
+static void
 lose(Merging *merging, Finding finding, const char *what)
 {
-	if (!merging->merge->accepts_loss)
-		return RUSD_NOT_FOUND;
 	finding.kind = FINDING_LOSS;
-	report_finding(finding, "no source has %s", what);
-	return RUSD_OK;
+	if (merging->merge->accepts_loss)
+		report_finding(finding, "no source has %s", what);
+	else
+		merging->must_fail = true;
 }
 
-/* Sets a bit in *lost for each table that is incomplete. */
-static Status
-check_tables(Merging *merging, uint32_t *lost)
+/* Returns a bit for each table that is incomplete. */
+static uint32_t
+check_tables(Merging *merging)
 {
 	bool follows = (root_of(merging->merge->base)->alarms & ROOT_FOLLOWS) != 0;
-	Status status = RUSD_OK;
+	uint32_t lost = 0;
 
-	for (uint32_t i = 0; i < lengthof(tables) && status == RUSD_OK; i++)
+	for (uint32_t i = 0; i < lengthof(tables); i++)
 	{
 		TreeKey from = name_key(tables[i].from);
 		TreeKey to = name_key(tables[i].to);
@@ -413,13 +415,12 @@ check_tables(Merging *merging, uint32_t *lost)
 		if ((i == TABLE_FOLLOW && !follows) ||
 			is_covered(merging, TREE_SYSTEM, from, to, tables[i].changed_by))
 			continue;
-		*lost |= 1u << i;
+		lost |= 1u << i;
 		(void) snprintf(what, sizeof(what), "all records of %s", tables[i].what);
-		status =
-			lose(merging,
-				 (Finding){.scope = SCOPE_RECORDS, .key = from.bytes, .range_end = to.bytes}, what);
+		lose(merging, (Finding){.scope = SCOPE_RECORDS, .key = from.bytes, .range_end = to.bytes},
+			 what);
 	}
-	return status;
+	return lost;
 }
 
 /* `dropped` has a bit for each table to leave out. */
@@ -462,17 +463,14 @@ import_tables(Merging *merging)
 {
 	const uint32_t auth_tables = (1u << AUTH_TABLES) - 1;
 	Merge *merge = merging->merge;
-	uint32_t lost = 0;
-	Status status = check_tables(merging, &lost);
+	uint32_t lost = check_tables(merging);
 
 	merge->lacks_data |= lost != 0;
+	merge->lacks_leases = (lost >> TABLE_LEASES & 1) != 0;
 	merge->lacks_auth = (lost & auth_tables) != 0;
 	merge->may_need_auth = merge->lacks_auth && !auth_is_off(merging);
 	/* Users without their roles could not be restored. */
-	return status == RUSD_OK
-			   ? import_records(merging,
-								merge->lacks_auth ? auth_tables | 1u << TABLE_USER_BUDGETS : 0)
-			   : status;
+	return import_records(merging, merge->lacks_auth ? auth_tables | 1u << TABLE_USER_BUDGETS : 0);
 }
 
 /* A deletion or an update needs the version before it. */
@@ -547,8 +545,10 @@ check_keys(Merging *merging)
 
 	store_import_snapshot(merging->store, &snapshot);
 	status = tree_sum(snapshot.access, snapshot.root.keys, store_weigh_keys, NULL, NULL, &sum);
-	merge->keys = sum.weight[0];
-	for (size_t i = 0; i < base->gap_count && status == RUSD_OK; i++)
+	if (status != RUSD_OK)
+		return status;
+	merge->rank = merge->lacks_data ? RANK_ALL_KEYS : RANK_ALL_KEYS_AND_TABLES;
+	for (size_t i = 0; i < base->gap_count; i++)
 	{
 		const Gap *gap = &base->gaps[i];
 		char what[80] = "all keys of this range";
@@ -559,9 +559,10 @@ check_keys(Merging *merging)
 			(void) snprintf(what, sizeof(what), "all %" PRIu64 " keys of this range",
 							gap->sum.weight[0]);
 		merge->lacks_data = true;
-		status = lose(merging, gap_finding(base, gap, FINDING_LOSS), what);
+		merge->rank = sum.weight[0];
+		lose(merging, gap_finding(base, gap, FINDING_LOSS), what);
 	}
-	return status;
+	return RUSD_OK;
 }
 
 /* The replay repeats the compactions of newer sources, so the history below them is not needed. */
@@ -585,11 +586,10 @@ merge_into_store(Merging *merging)
 	Status status = collect(merging);
 	bool is_listed = status != RUSD_OK || history_is_listed(merging);
 
-	if (!is_listed)
-		status = lose(merging, history, "the whole history");
 	/* With an unknown deletion, an old version would stay live.  So take only the newest ones. */
-	if (!is_listed && status == RUSD_OK)
+	if (!is_listed)
 	{
+		lose(merging, history, "the whole history");
 		merging->floor = merging->revision;
 		status = collect(merging);
 	}
@@ -600,13 +600,13 @@ merge_into_store(Merging *merging)
 	if (status == RUSD_OK)
 		status = check_keys(merging);
 	if (status == RUSD_OK && is_listed && merging->versions_lost > 0)
-		status = lose(merging, history, "all versions in the history");
+		lose(merging, history, "all versions in the history");
 	if (status == RUSD_OK)
 		status = store_import_attachments(merging->store, &without_lease);
 	if (status == RUSD_OK && without_lease > 0)
-		status =
-			lose(merging, (Finding){0}, "the leases of some keys, which will no longer expire");
-	return status;
+		lose(merging, (Finding){0}, "the leases of some keys, which will no longer expire");
+	return merging->must_fail && (status == RUSD_OK || status == RUSD_DAMAGED) ? RUSD_NOT_FOUND
+																			   : status;
 }
 
 Status

@@ -38,7 +38,7 @@ typedef struct Base
 	bool is_backup;
 	Checkpoint *checkpoint;
 	bool is_unusable;
-	uint64_t keys; /* that an incomplete checkpoint has yielded */
+	uint64_t rank; /* of an incomplete checkpoint; see Merge */
 } Base;
 
 typedef struct Salvage
@@ -57,6 +57,7 @@ typedef struct Salvage
 	Journal journal;
 	Base *bases;
 	size_t base_count;
+	Base *last_resort; /* a checkpoint whose keys are all lost */
 	/* The present attempt. */
 	Merge merge;
 	uint64_t last_index;
@@ -391,7 +392,7 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 	spill_set_source((Bytes){0});
 	if (file.mapping != NULL)
 		bolt_close(&file);
-	base->keys = salvage->merge.keys;
+	base->rank = salvage->merge.rank;
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		return status;
 	return report_error(
@@ -440,6 +441,18 @@ list_bases(Salvage *salvage)
 	add_base(salvage, (Base){.index = 0});
 }
 
+/* The empty store has no keys either, so it is better only if more entries follow it. */
+static void
+set_last_resort(Salvage *salvage, Base *base)
+{
+	const Journal *journal = &salvage->journal;
+	Base *empty = &salvage->bases[salvage->base_count - 1];
+
+	salvage->last_resort = base;
+	empty->is_unusable =
+		journal_reach(journal, 0) < journal_reach(journal, base->index) - base->index;
+}
+
 /* Tries the bases from which the log reaches `goal`.  Sets *next to the highest lower reach. */
 static Status
 try_bases(Salvage *salvage, uint64_t goal, Base **used, uint64_t *next)
@@ -463,10 +476,14 @@ try_bases(Salvage *salvage, uint64_t goal, Base **used, uint64_t *next)
 		if (status != RUSD_NOT_FOUND)
 			return status;
 		if (reach >= goal && base->checkpoint != NULL &&
-			(fullest == NULL || base->keys > fullest->keys))
+			(fullest == NULL || base->rank > fullest->rank))
 			fullest = base;
 	}
-	return fullest != NULL ? attempt(salvage, *used = fullest, true) : RUSD_NOT_FOUND;
+	if (fullest != NULL && fullest->rank > 0)
+		return attempt(salvage, *used = fullest, true);
+	if (fullest != NULL && salvage->last_resort == NULL)
+		set_last_resort(salvage, fullest);
+	return RUSD_NOT_FOUND;
 }
 
 static void
@@ -486,8 +503,12 @@ report_log_losses(Salvage *salvage, const Base *base)
 
 	if (salvage->merge.lacks_data &&
 		(journal_kinds(journal, base->index, last) & ~KINDS_WITHOUT_DATA) != 0)
-		report_entries_lost(base->index + 1, last,
-							"applied to incomplete data, so transactions and revisions may differ");
+		report_entries_lost(
+			base->index + 1, last,
+			salvage->merge.lacks_leases
+				? "applied to incomplete data, so transactions and revisions may differ, and puts "
+				  "and revocations that name a lost lease have no effect"
+				: "applied to incomplete data, so transactions and revisions may differ");
 	if ((journal_kinds(journal, journal->committed, last) & ~KINDS_WITHOUT_DATA) != 0)
 		report_entries_lost(journal->committed + 1, last,
 							"applied, but the sources do not show whether they were committed");
@@ -523,6 +544,29 @@ report_sources(const Salvage *salvage, const Base *base)
 				   base->index, salvage->last_index - base->index);
 }
 
+/* Only the operator knows whether the lost keys or the newest entries matter more. */
+static void
+report_alternative(const Salvage *salvage)
+{
+	for (const Base *base = salvage->bases; base < salvage->bases + salvage->base_count; base++)
+	{
+		const Checkpoint *checkpoint = base->checkpoint;
+		bool is_intact =
+			checkpoint != NULL && checkpoint->was_scanned && checkpoint->gap_count == 0;
+
+		if (base->is_unusable || !(base->is_backup || is_intact))
+			continue;
+		report_finding(
+			(Finding){.kind = FINDING_NOTE,
+					  .file = is_intact ? checkpoint->view->data_path : salvage->archive.directory},
+			"its %s at entry %" PRIu64
+			" may have the lost data, but the Raft log leads from there only to entry %" PRIu64,
+			is_intact ? "checkpoint" : "backup", base->index,
+			journal_reach(&salvage->journal, base->index));
+		return;
+	}
+}
+
 static Status
 salvage_best(Salvage *salvage)
 {
@@ -532,6 +576,8 @@ salvage_best(Salvage *salvage)
 	list_bases(salvage);
 	for (uint64_t goal = salvage->journal.acknowledged; goal > 0 && status == RUSD_NOT_FOUND;)
 		status = try_bases(salvage, goal, &base, &goal);
+	if (status == RUSD_NOT_FOUND && salvage->last_resort != NULL)
+		status = attempt(salvage, base = salvage->last_resort, true);
 	if (status == RUSD_NOT_FOUND)
 		return report_error(NULL,
 							"nothing can be salvaged: no checkpoint or backup is readable, and "
@@ -540,6 +586,8 @@ salvage_best(Salvage *salvage)
 		return status;
 	report_log_losses(salvage, base);
 	report_sources(salvage, base);
+	if (salvage->merge.lacks_data)
+		report_alternative(salvage);
 	return RUSD_OK;
 }
 

@@ -99,6 +99,9 @@ extern uint64_t journal_kinds(Journal *journal, uint64_t after, uint64_t last);
 #define KIND_AUTHORIZED_PUT KIND_BIT(0)
 
 /* ---- merge.c: the state at one checkpoint, from the intact parts of all ---- */
+#define RANK_ALL_KEYS (UINT64_MAX - 1)
+#define RANK_ALL_KEYS_AND_TABLES UINT64_MAX
+
 typedef struct Merge
 {
 	Checkpoint *base;
@@ -108,9 +111,10 @@ typedef struct Merge
 	const char *scratch;
 	bool accepts_loss; /* losses are reported; otherwise they fail the merge */
 	/* The results. */
-	uint64_t keys;
+	uint64_t rank;   /* higher is more complete: the number of keys if some are lost */
 	bool lacks_data; /* that later entries may depend on */
 	bool lacks_auth; /* all users and roles were left out */
+	bool lacks_leases;
 	bool may_need_auth;
 } Merge;
 

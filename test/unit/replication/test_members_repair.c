@@ -12,6 +12,7 @@
 #include "../fixtures/members_fixture.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
+#include "storage/wal/recovery.h"
 
 #define TICKS_PER_SECOND 10
 
@@ -218,6 +219,8 @@ nothing_is_repaired_below_the_feature_level(void **state)
 	Node *node = follower(net);
 
 	(void) state;
+	/* A new directory has the program's version, whatever the cluster's level is. */
+	node->shm->recovered->directory_version = LEVEL_REPAIR;
 	corrupt(node);
 	assert_int_equal(pause_applier(node), 0);
 	assert_true(has_condition(node, CONDITION_REPAIR_DISABLED));

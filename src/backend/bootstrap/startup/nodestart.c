@@ -184,9 +184,9 @@ look_at_disk(NodeStart *start)
 	status = wal_segment_bytes_on_disk(start->fs, &segment_bytes);
 	/* Without its state file too, the WAL directory is more likely unmounted than corrupt. */
 	if (status == RUSD_NOT_FOUND && start->has_control && !has_wal_state(start))
-		return node_start_fail(
-			start, RUSD_DAMAGED,
-			"found a control record but no WAL: check that --wal-dir is mounted");
+		return node_start_fail(start, RUSD_DAMAGED,
+							   "found a control record but no WAL: check that --wal-dir is "
+							   "mounted; if the WAL is lost, replace this member");
 	/* wal_recover() reports any other error, with the name of the file. */
 	start->has_log = status != RUSD_NOT_FOUND || start->has_control;
 	if (!start->has_control || start->without_store)
@@ -494,10 +494,11 @@ node_start_without_store(Shm *shm, FileOps *fs, char *message, size_t message_si
 	if (status != RUSD_OK)
 		return status;
 	if (found->directory_version < LEVEL_REPAIR || !has_repair_source(found))
-		return node_start_fail(&start, RUSD_DAMAGED,
-							   "%s; a repair needs another member and feature level 15: run "
-							   "rusdctl verify and rusdctl salvage, or restore a backup",
-							   cause);
+		return node_start_fail(
+			&start, RUSD_DAMAGED,
+			"%s; a repair needs another member and feature level 15: replace "
+			"this member, restore a backup, or run rusdctl verify and rusdctl salvage",
+			cause);
 	/*
 	 * An interrupted installation may have left the next generation, which takes disk space.  But if
 	 * a copy of the control record is lost, or the record is older than the data files, that

@@ -304,8 +304,8 @@ show_condition(Consensus *c, Condition condition, bool is_raised, uint64_t detai
 	else if (condition_raise(own, condition, detail) && condition == CONDITION_REPAIR_DISABLED)
 	{
 		condition_describe(condition, detail, text);
-		log_error("the data file is corrupt, and this member cannot repair it: stop it, then run "
-				  "rusdctl verify and rusdctl salvage",
+		log_error("the data file is corrupt, and this member cannot repair it: replace it, or "
+				  "run rusdctl salvage if no member is intact",
 				  LOG_TEXT("reason", text));
 	}
 }
@@ -319,17 +319,27 @@ is_short_of_space(const Consensus *c)
 			atomic_load(&c->shm->requests->spare_wanted) != 0);
 }
 
+/*
+ * After a start, the level is too low until the applier has opened the store and replayed.  It stays
+ * below the version of a directory that was created next to older members.
+ */
+static bool
+knows_level(const Consensus *c)
+{
+	return c->level >= Min(c->shm->recovered->directory_version, LEVEL_REPAIR) ||
+		   (has_leader(c) && c->raft.applied_index >= c->raft.commit_index &&
+			c->level == atomic_load(&c->shm->root->level));
+}
+
 static void
 show_state(Consensus *c)
 {
 	const Repair *repair = &c->repair;
 	bool may_repair = repair->is_needed && is_enabled(c);
 	bool is_busy = repair->phase != REPAIR_IDLE || awaits_leader_snapshot(c);
-	/* After a start, the level is too low until the applier has opened the store and replayed. */
-	bool knows_level = c->level >= Min(c->shm->recovered->directory_version, LEVEL_REPAIR);
 
 	show_condition(c, CONDITION_DATA_CORRUPT, shm_store_is_missing(c->shm), CONDITION_NO_DETAIL);
-	show_condition(c, CONDITION_REPAIR_DISABLED, repair->is_needed && !may_repair && knows_level,
+	show_condition(c, CONDITION_REPAIR_DISABLED, repair->is_needed && !may_repair && knows_level(c),
 				   CONDITION_NO_DETAIL);
 	show_condition(c, CONDITION_REPAIRING_DATA, may_repair && is_busy,
 				   repair->phase != REPAIR_IDLE ? repair->source : c->raft.snapshot.from);

@@ -10,6 +10,8 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
+
 #include "base/ipc/inject.h"
 #include "base/port/fault.h"
 #include "storage/wal/repair.h"
@@ -141,6 +143,22 @@ is_unopened(FileOps *fs, const WalState *state, const WalName *name)
 	return result;
 }
 
+/* Without any old segment, node_may_stand_alone() would assume that the operator accepts the loss. */
+static Status
+set_aside_placeholder(FileOps *fs, uint64_t sequence)
+{
+	char name[WAL_NAME_BYTES], path[SET_ASIDE_NAME_BYTES];
+	int file;
+
+	wal_segment_name(name, sequence, 1);
+	(void) snprintf(path, sizeof(path), SET_ASIDE_PATH "%s", name + sizeof(WAL_FOLDER));
+	file = fs->open(fs, path, O_RDWR | O_CREAT);
+	if (file < 0)
+		return fs_status(file);
+	fs->close(fs, file);
+	return fs_status(fs->sync_dir(fs, WAL_FOLDER));
+}
+
 Status
 wal_rebuild(FileOps *fs, const WalState *state, const NodeRecovered *checkpoint)
 {
@@ -174,7 +192,10 @@ wal_rebuild(FileOps *fs, const WalState *state, const NodeRecovered *checkpoint)
 		if (is_unopened(fs, state, &names[count - 1]))
 			garbage = &names[count - 1];
 	}
-	status = wal_write_empty_segment(fs, &header, garbage);
+	if (count == (garbage != NULL ? 1 : 0))
+		status = set_aside_placeholder(fs, header.sequence - 1);
+	if (status == RUSD_OK)
+		status = wal_write_empty_segment(fs, &header, garbage);
 	free(names);
 	return status;
 }

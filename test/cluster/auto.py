@@ -363,6 +363,35 @@ def restore(options: argparse.Namespace) -> None:
         check(pods.listed(3) in pods.must("member", "declare"), "the voters are not declared")
 
 
+def survivor_without_wal(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        survivor = pods.all[2]
+        survivor.stop()
+        pods.launch(survivor)
+        pods.settle()
+        pods.all_write(b"acknowledged", LIMIT)
+        survivor.stop(signal.SIGKILL)
+        for m in pods.all[:2]:
+            lose_volume(m)
+        for segment in glob.glob(survivor.stored + "/wal/0*"):
+            os.remove(segment)
+        pods.launch(survivor)
+        waits(survivor, "repair")
+        pods.refuses("lacks entries", "force-new-cluster", "--data-dir", survivor.data)
+        survivor.stop()
+        salvage = pods.ctl("salvage", "--data-dir", survivor.data, os.path.join(pods.directory, "saved.db"))
+        check(salvage.returncode == 7, "salvage reports no loss: %s" % salvage)
+
+
+def wrong_declared_url(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        last = pods.all[2]
+        pods.must("member", "declare", "%s,%s=http://%s" % (pods.listed(2), last.name, last.endpoint), "--command-timeout=%ds" % LIMIT)
+        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", LIMIT)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--server", required=True)
@@ -377,6 +406,8 @@ def main() -> None:
                            ("two of three volumes lost: nothing is served until one command", lost_quorum),
                            ("forcing a stopped survivor, of which there are two", stopped_survivors),
                            ("of two survivors with the same Raft log, only one can be forced", equal_survivors),
+                           ("a survivor that has lost its WAL segments cannot be forced", survivor_without_wal),
+                           ("a wrong declared URL is reported", wrong_declared_url),
                            ("an existing cluster with authentication and a full store", existing_cluster),
                            ("a restored cluster takes in a member that was not restored", restore)]:
         if options.only in name:

@@ -599,7 +599,7 @@ def with_automatic_membership() -> None:
         for member in (a, b, c):
             member.launch()
         waits(b, "it has no data")
-        waits(a, "etcd")
+        waits(a, "has etcd's data, but this one is empty")
         kill(a)
         shutil.rmtree(a.data)
         os.rename(a.data + ".lost", a.data)

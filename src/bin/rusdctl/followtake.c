@@ -135,6 +135,11 @@ call_taker(const RpcMethod *method, const ProtobufCMessage *request)
 			taker.has_ended = true;
 			return NULL;
 		}
+		if (strstr(why, "user name is empty") != NULL)
+			ctl_fail(EXIT_ERROR,
+					 "request to the new cluster failed: %s (it must be empty, and started without "
+					 "a root password)",
+					 why);
 		if (!absent || client_now() >= taker.deadline)
 			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
 		if (!is_told && endpoint + 1 == taker.endpoint_count)

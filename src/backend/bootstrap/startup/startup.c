@@ -597,7 +597,7 @@ apply_force_request(Shm *shm, char *message, size_t message_size)
 	(void) snprintf(outcome, sizeof(outcome),
 					"%" PRIu32
 					" other members were removed; declared members rejoin once their data "
-					"directories are empty",
+					"directories are empty (check the list with rusdctl member declare)",
 					removed);
 	force_settle(my_fs, status == RUSD_OK, status == RUSD_OK ? outcome : message);
 	/* RUSD_INVALID: this member is not in its own configuration yet, and nothing was changed. */

@@ -51,6 +51,12 @@ judge_report(const Candidate *c, const ProbeReport *report, const char **text)
 				"good, run rusdctl force-new-cluster on a survivor";
 		return SIGHTING_DATA;
 	}
+	if (report->state == PROBE_ETCD)
+	{
+		*text = "has etcd's data, but this one is empty: check --data-dir, or replace this member "
+				"in etcd first";
+		return c->sighting == SIGHTING_DATA ? SIGHTING_MISMATCH : SIGHTING_DATA;
+	}
 	if (report->state != PROBE_EMPTY && !FAULT(auto_removed_is_empty))
 	{
 		*text = "has data from an earlier cluster: start that cluster, restore a backup, or empty "

@@ -234,6 +234,21 @@ check_complete(Reconciler *r)
 	return is_complete;
 }
 
+/* Such a voter could not be replaced after a volume loss, because probes do not reach it. */
+static void
+check_urls(Reconciler *r)
+{
+	for (uint32_t i = 0; i < r->roster.list.count; i++)
+	{
+		const RosterMember *member = member_for(r, i);
+		const char *found = r->findings[i].problem;
+
+		if (member != NULL && !member->has_declared_urls)
+			note_problem(r, "%s is not at its declared URLs%s%s", r->roster.list.members[i].name,
+						 *found != '\0' ? ": " : "", found);
+	}
+}
+
 /* ---- probes ---- */
 
 static void
@@ -402,6 +417,7 @@ reconcile_plan(Reconciler *r, const Snapshot *snapshot, uint64_t now_ns, Reconci
 	for (uint32_t i = 0; i < r->roster.list.count; i++)
 		if (plan_arrival(r, i, action))
 			return RUSD_OK;
+	check_urls(r);
 	if (check_complete(r) && r->state == DECLARED_FIRST)
 		(void) propose_list(r, "the new cluster has reached its declared size", action);
 	else

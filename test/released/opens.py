@@ -188,23 +188,21 @@ def salvages(ctl: str, archive: str) -> None:
 RAISED = {"rusd --max-connections: default 1024": "rusd --max-connections: default 10000"}
 
 
-def names_stay(program: str, ctl: str, path: str) -> None:
+def names_stay(cluster: Cluster, ctl: str, path: str, seen: set[str]) -> None:
+    """All versions share `seen`, because listing the names runs rusdctl once per command."""
     with open(path) as file:
         want = {RAISED.get(fact, fact) for fact in file.read().splitlines()}
-    with Cluster(program, 2) as cluster:
-        cluster.start()
-        missing = want
 
-        def all_there() -> bool:
-            """Some metrics come with the first time that something happens."""
-            nonlocal missing
-            missing = want - set(all_names(ctl, cluster.members["m0"].get("/metrics")[1]))
-            return not missing
-        try:
-            wait_until(all_there, "all names are there", every=0.5)
-        finally:
-            for name in sorted(missing):
-                print("# missing: " + name)
+    def all_there() -> bool:
+        """Some metrics come with the first time that something happens."""
+        if not want <= seen:
+            seen.update(all_names(ctl, cluster.members["m0"].get("/metrics")[1]))
+        return want <= seen
+    try:
+        wait_until(all_there, "all names are there", every=0.5)
+    finally:
+        for name in sorted(want - seen):
+            print("# missing: " + name)
 
 
 def main() -> None:
@@ -219,8 +217,11 @@ def main() -> None:
         tap.run("%s opens" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], opens, arguments.server, archive)
     for archive in sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))[::arguments.salvage_step]:
         tap.run("%s verifies and salvages" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], salvages, arguments.ctl, archive)
-    for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
-        tap.run("all names of %s are there" % os.path.basename(os.path.dirname(path)), names_stay, arguments.server, arguments.ctl, path)
+    with Cluster(arguments.server, 2) as cluster:
+        cluster.start()
+        seen: set[str] = set()
+        for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
+            tap.run("all names of %s are there" % os.path.basename(os.path.dirname(path)), names_stay, cluster, arguments.ctl, path, seen)
     tap.end()
 
 

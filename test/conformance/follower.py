@@ -22,7 +22,8 @@ from certs import Authority                                             # noqa: 
 from cluster import Cluster, Member                                     # noqa: E402
 from node import Client, error_of, free_ports, wait_until               # noqa: E402
 
-FLAGS = ["--log-level=error", "--quota-mode=etcd", "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them
+FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
+         "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them
 LISTED = re.compile(r"(\S+)\s+([\d,-]+)\s+([A-Z]+-\d+)\s+(\S.*)$")
 
 

@@ -3,10 +3,11 @@
 CONFORMANCE ?=
 # Which fifths of the conversations, for example 13.
 FIFTHS ?= 12345
+# Each conversation gets a new server, which zero-fills its WAL segments, so those are small.
 CONFORMANCE_SERVER = $(BUILD)/rusd --data-dir {data} \
 	--listen-client-urls http://127.0.0.1:{client} --advertise-client-urls http://127.0.0.1:{client} \
 	--listen-peer-urls http://127.0.0.1:{peer} --initial-advertise-peer-urls http://127.0.0.1:{peer} \
-	--initial-cluster default=http://127.0.0.1:{peer} --log-level=error --quota-mode=etcd
+	--initial-cluster default=http://127.0.0.1:{peer} --log-level=error --quota-mode=etcd --wal-segment-size=1MiB
 
 check-conformance: $(BUILD)/rusd
 	@test/run-tap $(if $(V),-v) -t 1500 "test/conformance/vectors.py replay -j 2 --fifths $(FIFTHS) $(CONFORMANCE) --server '$(CONFORMANCE_SERVER)' test/conformance/node.list test/conformance/cluster.list"

@@ -9,12 +9,15 @@ Needs Debian's python3-grpcio and python3-protobuf. README.md beside this file d
 from __future__ import annotations
 
 import argparse, concurrent.futures, hashlib, http.client, json, os, queue, re, shlex, shutil, signal
-import socket, subprocess, sys, tempfile, threading, time
+import subprocess, sys, tempfile, threading, time
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from node import free_ports             # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PATIENCE = 30.0       # seconds until an answer that has to come is given up
@@ -239,23 +242,6 @@ def from_json(v: Any, names: Names, loose: Collection[str] = (), key: str = "") 
 
 # ---- a server under test --------------------------------------------------------------------------------------
 
-GIVEN, GIVING = set(), threading.Lock()
-
-
-def free_ports(n: int) -> list[int]:
-    """None twice: a server that is still to take its ports would meet another one there, and both scenarios that one."""
-    ports = []
-    with GIVING:
-        while len(ports) < n:
-            with socket.socket() as s:
-                s.bind(("127.0.0.1", 0))
-                port = s.getsockname()[1]
-            if port not in GIVEN:
-                GIVEN.add(port)
-                ports.append(port)
-    return ports
-
-
 def named_urls(peer: int, extra: int) -> dict[str, str]:
     return {"$url": "http://127.0.0.1:%d" % peer, **{"$extra%d" % i: url % extra for i, url in enumerate(EXTRA)}}
 
@@ -280,7 +266,7 @@ class Server:
         self.client, self.peer, self.extra = free_ports(3)    # extra: a port for the scenario's flags
         place = {"client": self.client, "peer": self.peer, "extra": self.extra, "data": self.dir + "/data"}
         self.argv = [a.format(**place) for a in shlex.split(command) + list(flags)]
-        self.log = open(log, "ab") if log else subprocess.DEVNULL
+        self.log = open(log or self.dir + "/log", "ab")
         try:
             self.start()
         except Exception:
@@ -301,7 +287,9 @@ class Server:
             if ready:
                 break
             if self.proc.poll() is not None or time.time() > end:
-                raise RuntimeError("the server did not become healthy: %s" % " ".join(self.argv))
+                with open(self.log.name, errors="replace") as log:
+                    raise RuntimeError("the server did not become healthy (status %s): %s; command: %s" % (
+                        self.proc.poll(), " | ".join(log.read().splitlines()[-3:]), " ".join(self.argv)))
             self.gone(0.03)
         self.channel = channel_to(self.client)
 

@@ -168,7 +168,9 @@ class Writer(threading.Thread):
             raise Failure("revision %d has a value that nobody wrote: %s" % (revision, name_of(kvs[0].value)))
         there = {kv.key.decode() for kv in client.range(b"a", b"\0", revision=revision, keys_only=True, timeout=LIMIT).kvs}
         gone = set(self.model.state) - there
-        for write in self.open.values():
-            if gone and {key for key, value, _ in write.effect(self.model) if value is None} == gone:
+        # The revision has no put, so a lost transaction that deletes the same keys did not make it.  Of deletions with the same effect the newest
+        # is taken: an older one may still be applied later.
+        for write in reversed(self.open.values()):
+            if gone and {(key, value) for key, value, _ in write.effect(self.model)} == {(key, None) for key in gone}:
                 return write
         raise Failure("revision %d has lost %s, and no deletion explains it" % (revision, sorted(gone)))

@@ -67,7 +67,8 @@ check-salvage: $(BUILD)/rusd $(BUILD)/rusdctl
 
 # More data than memory.
 check-eviction: inject-build $(BUILD)/rusd $(BUILD)/rusdctl
-	@test/run-tap $(if $(V),-v) "test/cluster/small_cache.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl $(seed)"
+	@test/run-tap $(if $(V),-v) "test/cluster/small_cache.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl $(seed)" \
+		"test/cluster/lost_writes.py --server $(BUILD)/rusd"
 # A node in a memory group that is much smaller than its data.  A minute or two; check-large-data-long takes about an hour, and 60 GB of disk.
 DATA ?= 1GiB
 GROUP ?= 128MiB

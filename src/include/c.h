@@ -59,8 +59,22 @@ prefetch_bytes(const void *memory, size_t length)
 }
 
 /* ---- 3. small arithmetic ---- */
-#define Min(a, b) ((a) < (b) ? (a) : (b))
-#define Max(a, b) ((a) > (b) ? (a) : (b))
+/*
+ * Min and Max evaluate each argument once, so it may read a clock or shared memory, or do I/O.  The
+ * dead comparison keeps the compiler's warning about mixed signedness.
+ */
+#define Choose(a, op, b)                                                                           \
+	__extension__({                                                                                \
+		__typeof__(1 ? (a) : (b)) left_ = (a), right_ = (b);                                       \
+		if (0)                                                                                     \
+			(void) ((a) op(b));                                                                    \
+		left_ op right_ ? left_ : right_;                                                          \
+	})
+#define Min(a, b) Choose(a, <, b)
+#define Max(a, b) Choose(a, >, b)
+
+/* For constant expressions, such as array sizes.  Anything else does not compile. */
+#define ConstMax(a, b) __builtin_choose_expr((a) > (b), (a), (b))
 #define lengthof(array) (sizeof(array) / sizeof((array)[0]))
 /* Rounds up to a multiple of a power of two. */
 #define AlignUp(x, to) (((x) + ((to) -1)) & ~((uint64_t) (to) -1))

@@ -1,6 +1,6 @@
 /*
  * test_utils.c
- *	  Arenas and their budget, statuses, durations and sizes.
+ *	  Arenas and their budget, statuses, durations, sizes, Min and Max.
  *
  * test/unit/base/test_utils.c
  */
@@ -370,6 +370,42 @@ sizes_are_read_and_written(void **state)
 	assert_string_equal(size_format(buffer, 0), "0");
 }
 
+/* ---- arithmetic ---- */
+
+static uint64_t
+next_tick(uint64_t *clock)
+{
+	return (*clock)++;
+}
+
+/* A second reading of this clock would pass the bound that the first was compared with. */
+static void
+min_and_max_evaluate_each_argument_once(void **state)
+{
+	uint64_t clock = 9;
+
+	(void) state;
+	assert_int_equal(Min(next_tick(&clock), 10), 9);
+	assert_int_equal(Min(11, next_tick(&clock)), 10);
+	assert_int_equal(Max(next_tick(&clock), 5), 11);
+	assert_int_equal(Max(5, Min(next_tick(&clock), 100)), 12);
+	assert_int_equal(clock, 13);
+}
+
+static void
+min_and_max_use_the_common_type(void **state)
+{
+	uint8_t small = 200;
+	uint64_t large = UINT64_MAX;
+	int64_t negative = -1;
+
+	(void) state;
+	assert_true(Max(small, large) == UINT64_MAX);
+	assert_true(Min(small, negative) == -1);
+	assert_true(Max(small, 200.5) == 200.5);
+	assert_int_equal(sizeof(char[ConstMax(3, 4)]), 4);
+}
+
 int
 main(void)
 {
@@ -383,6 +419,8 @@ main(void)
 		cmocka_unit_test(durations_are_read_as_go_reads_them),
 		cmocka_unit_test(durations_are_written_as_go_writes_them),
 		cmocka_unit_test(sizes_are_read_and_written),
+		cmocka_unit_test(min_and_max_evaluate_each_argument_once),
+		cmocka_unit_test(min_and_max_use_the_common_type),
 	};
 
 	return cmocka_run_group_tests_name("utils", tests, NULL, NULL);

@@ -814,7 +814,7 @@ traffic_fill_rows(RpcCall *call, const Traffic *table, bool are_clients, size_t 
 	for (size_t i = 0; i < *count && status == RUSD_OK; i++)
 	{
 		Bytes key = {rows[i]->name, rows[i]->length};
-		char name[Max(KUBERNETES_NAME_BYTES, UTF8_SHOWN_BYTES(TRAFFIC_NAME_BYTES))] = "";
+		char name[ConstMax(KUBERNETES_NAME_BYTES, UTF8_SHOWN_BYTES(TRAFFIC_NAME_BYTES))] = "";
 
 		if (!are_clients)
 			(void) kubernetes_name(key, name);

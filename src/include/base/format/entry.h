@@ -80,7 +80,7 @@ typedef enum EntryKind
 #define DIRECTORY_LONG_BATCHES 5
 StaticAssert(RUSD_LEVEL != DIRECTORY_LONG_BATCHES, "the number is taken");
 /* The highest RUSD_VERSION that this program knows. */
-#define DIRECTORY_NEWEST Max(RUSD_LEVEL, DIRECTORY_LONG_BATCHES)
+#define DIRECTORY_NEWEST ConstMax(RUSD_LEVEL, DIRECTORY_LONG_BATCHES)
 
 /* Returns the column `since` of entrylist.h. */
 extern uint32_t entry_level(uint32_t kind);

@@ -7,6 +7,7 @@ The test changes a value in the data file of a stopped member, and seals the pag
 
 test/cluster/corrupt.py
 """
+import itertools
 import os
 import shutil
 import signal
@@ -182,18 +183,21 @@ def sound_members_raise_none(program: str) -> None:
         client = Client(cluster.members["m0"].endpoint)
         wait_until(lambda: error_of(add, client, learner.peer, learner=True) is None, "a learner is added")
         learner.start()
-        end, number = passes(cluster) + 50, 0
-        while number % 10 != 0 or passes(cluster) < end:
-            number += 1
-            revision = client.put(b"k%d" % (number % 7), b"%d" % number).header.revision
-            if number % 5 == 0:
-                revision = client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"\0", range_end=b"\0")).header.revision
-            if number % 3 == 0:
-                client.call("KV/Compact", client.message("CompactionRequest", revision=revision))
-            if number % 200 == 100:
-                cluster.members["m%d" % (1 + number // 200 % 2)].stop()
-            if number % 200 == 199:
-                cluster.members["m%d" % (1 + number // 200 % 2)].start()
+        end, numbers = passes(cluster) + 50, itertools.count(1)
+
+        def has_compared() -> bool:
+            for number in itertools.islice(numbers, 10):
+                revision = client.put(b"k%d" % (number % 7), b"%d" % number).header.revision
+                if number % 5 == 0:
+                    revision = client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"\0", range_end=b"\0")).header.revision
+                if number % 3 == 0:
+                    client.call("KV/Compact", client.message("CompactionRequest", revision=revision))
+                if number % 200 == 100:
+                    cluster.members["m%d" % (1 + number // 200 % 2)].stop()
+                if number % 200 == 199:
+                    cluster.members["m%d" % (1 + number // 200 % 2)].start()
+            return passes(cluster) >= end
+        wait_until(has_compared, "the members keep comparing", 600, every=0)
         client.close()
         check(alarms(cluster.members["m0"]) == [], "there is an alarm")
 

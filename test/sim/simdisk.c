@@ -110,29 +110,61 @@ grow(SimInode *inode, uint64_t size)
 
 	if (size <= inode->capacity)
 		return;
-	if (inode->mapped == 0)
-		inode->live = realloc(inode->live, capacity);
-	else
+	if (inode->mapped != 0)
 		capacity = Min(capacity, inode->mapped);
 	Check(size <= capacity);
-	inode->durable = realloc(inode->durable, capacity);
 	inode->dirty = realloc(inode->dirty, capacity / SIM_SECTOR);
-	Check(inode->live != NULL && inode->durable != NULL && inode->dirty != NULL);
-	if (inode->mapped == 0)
-		memset(inode->live + inode->capacity, 0, capacity - inode->capacity);
-	memset(inode->durable + inode->capacity, 0, capacity - inode->capacity);
+	Check(inode->dirty != NULL);
 	memset(inode->dirty + inode->capacity / SIM_SECTOR, 0,
 		   (capacity - inode->capacity) / SIM_SECTOR);
 	inode->capacity = capacity;
 }
 
+/* Allocates memory for at least the first `size` bytes, which must be within the capacity. */
+static void
+store(SimInode *inode, uint64_t size)
+{
+	uint64_t stored = Min(AlignUp(Max(size, 2 * inode->stored), 4096), inode->capacity);
+
+	if (size <= inode->stored)
+		return;
+	if (inode->mapped == 0)
+		inode->live = realloc(inode->live, stored);
+	inode->durable = realloc(inode->durable, stored);
+	Check(inode->live != NULL && inode->durable != NULL);
+	if (inode->mapped == 0)
+		memset(inode->live + inode->stored, 0, stored - inode->stored);
+	memset(inode->durable + inode->stored, 0, stored - inode->stored);
+	inode->stored = stored;
+}
+
+/* Returns how many of the `length` bytes at `offset` are stored. */
+static uint64_t
+stored_part(const SimInode *inode, uint64_t offset, uint64_t length)
+{
+	return offset >= inode->stored ? 0 : Min(length, inode->stored - offset);
+}
+
+/* Zeroes a range of `content`, which is inode->live or inode->durable. */
+static void
+zero_range(const SimInode *inode, uint8_t *content, uint64_t begin, uint64_t end)
+{
+	if (begin < Min(end, inode->stored))
+		memset(content + begin, 0, stored_part(inode, begin, end - begin));
+}
+
+static bool
+is_zero(const uint8_t *bytes, size_t length)
+{
+	return length == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, length - 1) == 0);
+}
+
 uint64_t
 sim_inode_used(const SimInode *inode)
 {
-	static const uint8_t zeros[SIM_SECTOR];
-	uint64_t end = AlignUp(inode->live_size, SIM_SECTOR);
+	uint64_t end = Min(AlignUp(inode->live_size, SIM_SECTOR), inode->stored);
 
-	while (end > 0 && memcmp(inode->live + end - SIM_SECTOR, zeros, SIM_SECTOR) == 0)
+	while (end > 0 && is_zero(inode->live + end - SIM_SECTOR, SIM_SECTOR))
 		end -= SIM_SECTOR;
 	return Min(end, inode->live_size);
 }
@@ -162,13 +194,20 @@ make_clean(SimInode *inode)
 static void
 make_durable(SimInode *inode)
 {
+	uint64_t end = Min(inode->dirty_end, inode->stored / SIM_SECTOR);
+
 	if (!inode->unsynced)
 		return;
-	for (uint64_t sector = inode->dirty_begin; sector < inode->dirty_end; sector++)
+	/* One copy for each run of dirty sectors is much faster than one for each sector. */
+	for (uint64_t sector = inode->dirty_begin; sector < end; sector++)
 	{
-		if (inode->dirty[sector])
-			memcpy(inode->durable + sector * SIM_SECTOR, inode->live + sector * SIM_SECTOR,
-				   SIM_SECTOR);
+		uint64_t first = sector;
+
+		while (sector < end && inode->dirty[sector])
+			sector++;
+		if (sector > first)
+			memcpy(inode->durable + first * SIM_SECTOR, inode->live + first * SIM_SECTOR,
+				   (sector - first) * SIM_SECTOR);
 	}
 	inode->durable_size = inode->live_size;
 	make_clean(inode);
@@ -234,11 +273,8 @@ new_inode(SimDisk *disk)
 		if (used)
 			continue;
 		make_clean(inode);
-		if (inode->capacity > 0)
-		{
-			memset(inode->live, 0, inode->capacity);
-			memset(inode->durable, 0, inode->capacity);
-		}
+		zero_range(inode, inode->live, 0, inode->capacity);
+		zero_range(inode, inode->durable, 0, inode->capacity);
 		inode->live_size = inode->durable_size = 0;
 		inode->unsynced = true;
 		return (int) i;
@@ -274,7 +310,7 @@ sim_open(FileOps *self, const char *name, int flags)
 	inode = &disk->inodes[number];
 	if ((flags & O_TRUNC) != 0 && inode->live_size > 0)
 	{
-		memset(inode->live, 0, inode->capacity);
+		zero_range(inode, inode->live, 0, inode->capacity);
 		make_dirty(inode, 0, inode->capacity / SIM_SECTOR);
 		inode->live_size = 0;
 	}
@@ -313,6 +349,7 @@ sim_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset)
 {
 	SimDisk *disk = (SimDisk *) self;
 	SimInode *inode = inode_of(disk, file);
+	size_t stored;
 
 	disk->reads++;
 	if (disk->is_cut)
@@ -320,7 +357,11 @@ sim_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset)
 	if (offset >= inode->live_size)
 		return 0;
 	length = Min(length, inode->live_size - offset);
-	memcpy(buffer, inode->live + offset, length);
+	stored = stored_part(inode, offset, length);
+	if (stored > 0)
+		memcpy(buffer, inode->live + offset, stored);
+	if (stored < length)
+		memset((uint8_t *) buffer + stored, 0, length - stored);
 	return (ssize_t) length;
 }
 
@@ -347,7 +388,11 @@ sim_pwrite(FileOps *self, int file, const void *buffer, size_t length, uint64_t 
 	if (length > 0)
 	{
 		grow(inode, offset + length);
-		memcpy(inode->live + offset, buffer, length);
+		if (offset < inode->stored || !is_zero(buffer, length))
+		{
+			store(inode, offset + length);
+			memcpy(inode->live + offset, buffer, length);
+		}
 		make_dirty(inode, offset / SIM_SECTOR, (offset + length - 1) / SIM_SECTOR + 1);
 		inode->live_size = Max(inode->live_size, offset + length);
 	}
@@ -370,7 +415,7 @@ sim_map(FileOps *self, int file, uint64_t length)
 	bytes = mmap(NULL, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE,
 				 -1, 0);
 	Check(bytes != MAP_FAILED);
-	if (inode->capacity > 0)
+	if (inode->stored > 0)
 		memcpy(bytes, inode->live, sim_inode_used(inode));
 	free(inode->live);
 	inode->live = bytes;
@@ -443,7 +488,7 @@ sim_truncate(FileOps *self, int file, uint64_t length)
 	grow(inode, length);
 	if (length < inode->live_size)
 	{
-		memset(inode->live + length, 0, inode->live_size - length);
+		zero_range(inode, inode->live, length, inode->live_size);
 		make_dirty(inode, length / SIM_SECTOR, AlignUp(inode->live_size, SIM_SECTOR) / SIM_SECTOR);
 	}
 	inode->live_size = length;
@@ -628,6 +673,15 @@ sim_disk_destroy(SimDisk *disk)
 	free(disk);
 }
 
+static uint8_t *
+duplicate(const uint8_t *bytes, size_t length)
+{
+	uint8_t *copy = malloc(length);
+
+	Check(copy != NULL);
+	return memcpy(copy, bytes, length);
+}
+
 SimDisk *
 sim_disk_copy(const SimDisk *disk, uint64_t seed)
 {
@@ -646,11 +700,13 @@ sim_disk_copy(const SimDisk *disk, uint64_t seed)
 
 		grow(to, from->capacity);
 		if (from->capacity > 0)
-		{
-			memcpy(to->live, from->live, from->capacity);
-			memcpy(to->durable, from->durable, from->capacity);
 			memcpy(to->dirty, from->dirty, from->capacity / SIM_SECTOR);
+		if (from->stored > 0)
+		{
+			to->live = duplicate(from->live, from->stored);
+			to->durable = duplicate(from->durable, from->stored);
 		}
+		to->stored = from->stored;
 		to->live_size = from->live_size;
 		to->durable_size = from->durable_size;
 		to->unsynced = from->unsynced;
@@ -692,10 +748,14 @@ lose_sectors(SimDisk *disk, SimInode *inode)
 	for (uint64_t i = inode->dirty_begin; i < inode->dirty_end; i++)
 	{
 		uint64_t at = i * SIM_SECTOR;
+		bool is_kept;
 
 		if (!inode->dirty[i])
 			continue;
-		if (sim_percent(&disk->random, share))
+		is_kept = sim_percent(&disk->random, share);
+		if (at >= inode->stored)
+			continue;
+		if (is_kept)
 			memcpy(inode->durable + at, inode->live + at, SIM_SECTOR);
 		else
 			memcpy(inode->live + at, inode->durable + at, SIM_SECTOR);
@@ -703,12 +763,8 @@ lose_sectors(SimDisk *disk, SimInode *inode)
 	if (new_size)
 		inode->durable_size = inode->live_size;
 	/* What is written behind the end is not there when the file grows over it again. */
-	size = Min(AlignUp(size, SIM_SECTOR), inode->capacity);
-	if (inode->durable_size < size)
-	{
-		memset(inode->durable + inode->durable_size, 0, size - inode->durable_size);
-		memset(inode->live + inode->durable_size, 0, size - inode->durable_size);
-	}
+	zero_range(inode, inode->durable, inode->durable_size, AlignUp(size, SIM_SECTOR));
+	zero_range(inode, inode->live, inode->durable_size, AlignUp(size, SIM_SECTOR));
 	inode->live_size = inode->durable_size;
 	make_clean(inode);
 }
@@ -740,15 +796,19 @@ sim_disk_inode(SimDisk *disk, const char *name)
 {
 	SimName *found = find_name(&disk->live, name);
 
-	return found == NULL ? NULL : &disk->inodes[found->inode];
+	if (found == NULL)
+		return NULL;
+	/* The caller may access any byte of the file. */
+	store(&disk->inodes[found->inode], disk->inodes[found->inode].capacity);
+	return &disk->inodes[found->inode];
 }
 
 void
 sim_disk_lose_tail(SimDisk *disk, SimInode *inode, uint64_t size)
 {
 	Check(size <= inode->live_size);
-	memset(inode->live + size, 0, inode->capacity - size);
-	memset(inode->durable + size, 0, inode->capacity - size);
+	zero_range(inode, inode->live, size, inode->capacity);
+	zero_range(inode, inode->durable, size, inode->capacity);
 	inode->live_size = size;
 	inode->durable_size = Min(inode->durable_size, size);
 	disk->has_lost_tail = true;

@@ -26,7 +26,8 @@ typedef struct SimInode
 	uint8_t *dirty;   /* one byte a sector: live may differ from durable */
 	uint64_t live_size;
 	uint64_t durable_size;
-	uint64_t capacity;
+	uint64_t capacity; /* bytes that `dirty` covers */
+	uint64_t stored;   /* bytes in `live` and `durable`; the rest of the file is zeros */
 	uint64_t
 		mapped; /* bytes that `live` can have without moving, because somebody has mapped the file; 0: nobody has */
 	unsigned opened; /* handles */
@@ -100,7 +101,10 @@ extern void sim_disk_power_cut(SimDisk *disk);
 /* Bytes that all files together take. */
 extern uint64_t sim_disk_used(const SimDisk *disk);
 
-/* For tests that damage what is stored: both kinds of content of a file, or NULL. */
+/*
+ * For tests that corrupt a file: returns it, or NULL.  `live` and `durable` cover the whole file
+ * until it grows.
+ */
 extern SimInode *sim_disk_inode(SimDisk *disk, const char *name);
 /* The size of a file without the sectors of zeros at its end. */
 extern uint64_t sim_inode_used(const SimInode *inode);

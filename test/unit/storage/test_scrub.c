@@ -68,7 +68,7 @@ disk_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset
 	(void) self;
 	if (bad_sector - offset < length && inode == sim_disk_inode(node->disk, "data.0"))
 		return -EIO;
-	for (uint64_t at = offset, next; at < end; at = next)
+	for (uint64_t at = offset, next; at < Min(end, inode->stored); at = next)
 	{
 		next = Min(end, AlignUp(at + 1, SIM_SECTOR));
 		if (!inode->dirty[at / SIM_SECTOR])

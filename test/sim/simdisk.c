@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <sys/mman.h>
 
 #include "simdisk.h"
@@ -647,6 +648,9 @@ sim_disk_create(uint64_t seed)
 	SimDisk *disk = calloc(1, sizeof(*disk));
 
 	Check(disk != NULL);
+	/* Freed memory stays with the process: the next disk would only have to fault it in again. */
+	mallopt(M_TRIM_THRESHOLD, INT_MAX);
+	mallopt(M_MMAP_THRESHOLD, 64 * 1024 * 1024);
 	disk->random.state = seed;
 	disk->now_ns = 1;
 	install(disk);

@@ -12,7 +12,6 @@
 #include "rusd.h"
 
 #include <getopt.h>
-#include <malloc.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/time.h>
@@ -486,10 +485,6 @@ main(int argc, char **argv)
 		if (!take_option(&command, option, optarg))
 			return 2;
 	}
-	/* What one seed frees the next one takes: giving it back to the kernel between them costs more
-	 * than the seeds themselves. */
-	mallopt(M_TRIM_THRESHOLD, INT_MAX);
-	mallopt(M_MMAP_THRESHOLD, 64 * 1024 * 1024);
 	Check(log_set_level(command.range.options.narrate ? "warn" : "panic") == RUSD_OK);
 	/* A trace must be complete even if an assertion ends the process. */
 	setvbuf(stdout, NULL, _IOLBF, 0);

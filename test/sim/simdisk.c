@@ -416,8 +416,12 @@ sim_map(FileOps *self, int file, uint64_t length)
 	bytes = mmap(NULL, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE,
 				 -1, 0);
 	Check(bytes != MAP_FAILED);
-	if (inode->stored > 0)
-		memcpy(bytes, inode->live, sim_inode_used(inode));
+	/* Most of a data file is zeros, which are not worth a page fault. */
+	for (uint64_t at = 0; at < inode->stored; at += 4096)
+	{
+		if (!is_zero(inode->live + at, 4096))
+			memcpy(bytes + at, inode->live + at, 4096);
+	}
 	free(inode->live);
 	inode->live = bytes;
 	inode->mapped = room;

@@ -505,6 +505,10 @@ def careless_operator(world: World) -> None:
         world.fails(text if path != world.top else "must be outside", "salvage", "--data-dir", str(path), output)
     world.fails("already exists", "salvage", "--data-dir", world.single, world.seed_backup)
     world.fails("no backup", "salvage", "--data-dir", world.single, "--archive", str(junk), output)
+    world.fails("one member", "verify", "--data-dir", str(junk), "--data-dir", world.single)
+    for wrong in (world.single + "/member", world.seed_backup):
+        world.fails("no WAL found", "verify", "--data-dir", world.single, "--wal-dir", wrong)
+        world.fails("no WAL found", "salvage", "--data-dir", world.single, "--wal-dir", wrong, "--accept-data-loss", output)
     check(os.listdir(os.path.dirname(output)) == [], "a failure leaves a file")
 
     directory, wal = world.copy(world.single), world.path()
@@ -517,6 +521,7 @@ def careless_operator(world: World) -> None:
         path.chmod(0o500)
     check(world.verify(directory, "--wal-dir", wal)["status"] == "intact", "a read-only directory is not intact")
     world.is_lossless(world.salvage([directory], "--wal-dir", wal))
+    world.is_lossless(world.salvage([world.single, directory], "--wal-dir=", "--wal-dir", wal))
     for path in paths:
         path.chmod(0o700)
 

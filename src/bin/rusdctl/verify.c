@@ -216,14 +216,29 @@ refuse_protobuf(void)
 		ctl_fail(EXIT_UNSUPPORTED, "protobuf not supported as output format");
 }
 
+/* Splits a FLAG_LIST at its commas, unless it is the name of one directory. */
+static List
+directory_list(const char *text)
+{
+	char *rest = text != NULL ? ctl_printf("%s", text) : NULL;
+	List list = {0};
+
+	if (text != NULL && access(text, F_OK) == 0)
+		append(&list, rest);
+	else
+		while (rest != NULL)
+			append(&list, strsep(&rest, ","));
+	return list;
+}
+
 /* ==== verify ==== */
 
 static const char *data_dir;
 static const char *wal_dir;
 
 Flag verify_flags[] = {
-	{"data-dir", FLAG_TEXT, &data_dir, "data directory of the stopped member"},
-	{"wal-dir", FLAG_TEXT, &wal_dir, "its WAL directory, if that has moved since the last start"},
+	{"data-dir", FLAG_LIST, &data_dir, "data directory of the stopped member"},
+	{"wal-dir", FLAG_LIST, &wal_dir, "its WAL directory, if that has moved since the last start"},
 	{0}};
 
 int
@@ -234,6 +249,9 @@ run_verify(int argc, char **argv)
 	(void) argv;
 	if (argc != 0 || data_dir == NULL || *data_dir == '\0')
 		ctl_fail(EXIT_BAD_ARGS, "verify needs --data-dir, and no arguments");
+	/* salvage takes several.  Checking only the last would pass for a check of all. */
+	if (directory_list(data_dir).count > 1 || directory_list(wal_dir).count > 1)
+		ctl_fail(EXIT_BAD_ARGS, "verify checks one member: run it once for each --data-dir");
 	refuse_protobuf();
 	report = run_reporter(
 		(const char *const[]){"rusd", "--verify", data_dir, wal_dir != NULL ? wal_dir : "", NULL});
@@ -264,21 +282,6 @@ Flag salvage_flags[] = {
 	{"root-password-file", FLAG_TEXT, &root_password_file,
 	 "password for a new user root, needed only if the auth records are lost"},
 	{0}};
-
-/* Splits a FLAG_LIST at its commas, unless it is the name of one directory. */
-static List
-directory_list(const char *text)
-{
-	char *rest = text != NULL ? ctl_printf("%s", text) : NULL;
-	List list = {0};
-
-	if (text != NULL && access(text, F_OK) == 0)
-		append(&list, rest);
-	else
-		while (rest != NULL)
-			append(&list, strsep(&rest, ","));
-	return list;
-}
 
 /* The output directory also takes the temporary files. */
 static void

@@ -60,6 +60,24 @@ find_member(Directory *directory, const char *wal_path)
 	return report_error(path, "no rusd data found");
 }
 
+/* A wrong --wal-dir must not pass for a lost WAL, whose entries salvage would offer to drop. */
+static Status
+check_given_wal(View *view)
+{
+	WalName *names = NULL;
+	size_t count = 0;
+	Status status = wal_list_segments(&view->ops, &names, &count);
+
+	free(names);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return report_error(view->wal_path, "%s", status_text(status));
+	if (count > 0 || access(view_path(view, WAL_STATE_NAME), F_OK) == 0 ||
+		access(view_path(view, WAL_STOP_NAME), F_OK) == 0)
+		return RUSD_OK;
+	return report_error(view->wal_path,
+						"no WAL found: correct --wal-dir, or use --wal-dir= if the WAL is lost");
+}
+
 /* A running member holds both locks exclusively, and a starting one waits for them. */
 static Status
 lock_member(Directory *directory)
@@ -139,6 +157,8 @@ directory_open(Directory *directory, const char *path, const char *wal_path)
 	status = find_member(directory, wal_path);
 	if (status == RUSD_OK)
 		status = lock_member(directory);
+	if (status == RUSD_OK && *wal_path != '\0')
+		status = check_given_wal(&directory->view);
 	if (status != RUSD_OK)
 		return status;
 	if (version_file_read(&directory->view.ops, &directory->version) != RUSD_OK)

@@ -31,7 +31,9 @@ view_path(const View *view, const char *name)
 {
 	static char path[2 * PATH_MAX];
 
-	if (name_in_wal(name) != NULL)
+	if (strcmp(name, WAL_FOLDER) == 0)
+		(void) snprintf(path, sizeof(path), "%s", view->wal_path);
+	else if (name_in_wal(name) != NULL)
 		(void) snprintf(path, sizeof(path), "%s/%s%s", view->wal_path, view->wal_prefix,
 						name_in_wal(name));
 	else

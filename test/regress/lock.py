@@ -161,7 +161,10 @@ def members_are_killed(place: Place) -> None:
         check(waiter.lines == [], "two have the lock: %s" % waiter.lines)
         end(holder)
         waiter.printed(second)
-        end(waiter)
+        waiter.process.send_signal(signal.SIGINT)
+        # Without a leader no member serves a watch.  If an election outlasts one attempt at each of them, the waiter has to say so.
+        check(waiter.ended() == 0 and all(line.startswith("no endpoint is available for the watch: retrying (") for line in waiter.complaints),
+              "ended with %s %s" % (waiter.process.returncode, waiter.complaints))
 
 
 def majority_comes_later(place: Place) -> None:

@@ -537,9 +537,11 @@ class Client:
 
     def call(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
         """Does not use begin(), because a future starts a thread, which doubles the CPU time of a call."""
+        deadline = time.monotonic() + timeout
         try:
             return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
         except self.grpc.RpcError as error:
+            error.time_remaining = lambda: max(deadline - time.monotonic(), 0)          # as a future has it, for error_of()
             # connect() has no such error for an IP address.  Debian's grpc reads errno too late, and has sent nothing.
             if not re.search(r"^failed to connect .* ipv[46]:\S+ No such file or directory$", error.details() or ""):
                 raise
@@ -588,6 +590,9 @@ def error_of(call: Callable[..., Any], *arguments: Any, **named: Any) -> tuple[s
         call(*arguments, **named)
         return None
     except grpc.RpcError as error:
+        # Like etcd, rusd resets a stream at its deadline.  grpc compares that with a cached time, which may be old on a busy machine.
+        if error.details() == "Received RST_STREAM with error code 8" and hasattr(error, "time_remaining") and error.time_remaining() == 0:
+            return "DEADLINE_EXCEEDED", error.details()
         return error.code().name, error.details()
 
 

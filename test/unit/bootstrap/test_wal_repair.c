@@ -138,6 +138,73 @@ checkpoint_beyond_the_state_file_proves_a_loss(void **state)
 	expect_floor(f, TERM, VOTE_FLOOR_INFINITE);
 }
 
+/* Appends what raft writes after it has installed a snapshot, of which `control` knows nothing. */
+static void
+continue_after_snapshot(Fixture *f, uint64_t index, bool has_entry)
+{
+	uint64_t term = term_tagged(TERM, 5);
+
+	wal_appender_begin_behind(&f->appender, index);
+	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(EntryHeader))), RUSD_OK);
+	if (has_entry)
+		memset(wal_batch_add(&f->appender, ENTRY_EMPTY, index + 1, term, sizeof(EntryHeader)), 0,
+			   sizeof(EntryHeader));
+	(void) wal_batch_end(&f->appender, index, term);
+	settle(f);
+	end(f);
+}
+
+static void
+entries_after_an_unknown_snapshot_are_repaired(void **state)
+{
+	Fixture *f = *state;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	continue_after_snapshot(f, 100, true);
+	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
+	assert_int_equal(f->shm->recovered->last_index, 0);
+	expect_floor(f, TERM, 101);
+}
+
+static void
+floor_covers_an_unknown_snapshot(void **state)
+{
+	Fixture *f = *state;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	continue_after_snapshot(f, 100, false);
+	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
+	assert_int_equal(f->shm->recovered->last_index, 0);
+	expect_floor(f, TERM, VOTE_FLOOR_INFINITE);
+}
+
+/* The snapshot conflicts with the last entries.  The WAL has no gap, so only the files show it. */
+static void
+outdated_control_never_revives_void_entries(void **state)
+{
+	Fixture *f = *state;
+	FileOps *fs = &f->disk->ops;
+	ControlRecord control;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	continue_after_snapshot(f, ENTRIES - 1, true);
+	assert_int_equal(control_read(fs, &control), RUSD_OK);
+	control.configuration = three;
+	control.root.applied_index = 1;
+	control.root.applied_term = term_tagged(TERM - 1, 5);
+	assert_int_equal(control_write(fs, &control), RUSD_OK);
+	assert_true(control_copies_are_valid(fs));
+	assert_int_equal(fs->rename(fs, "data.0", "data.1"), 0);
+	for (int start = 0; start < 2; start++)
+	{
+		assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
+		assert_true(f->shm->recovered->control_is_lost);
+		assert_int_equal(f->shm->recovered->last_index, ENTRIES);
+		assert_int_equal(atomic_load(&f->shm->segments->compacted), ENTRIES - 1);
+		assert_non_null(sim_disk_inode(f->disk, "data.1"));
+	}
+}
+
 /* The old segments, under either name. */
 static size_t
 count_old_segments(SimDisk *disk, SimDisk *original)
@@ -409,6 +476,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		WAL_TEST(floor_bounds_the_lost_entries),
 		WAL_TEST(checkpoint_beyond_the_state_file_proves_a_loss),
+		WAL_TEST(entries_after_an_unknown_snapshot_are_repaired),
+		WAL_TEST(floor_covers_an_unknown_snapshot),
+		WAL_TEST(outdated_control_never_revives_void_entries),
 		WAL_TEST(crash_at_every_step_loses_nothing),
 		WAL_TEST(only_voter_keeps_its_wal),
 		WAL_TEST(lower_level_keeps_its_wal),

@@ -41,6 +41,8 @@ typedef struct NodeStart
 	bool has_control;
 	bool has_log;
 	bool without_store;
+	uint64_t newest_generation; /* of the files on disk; set only without a store */
+	bool control_is_outdated;   /* it is valid, but a snapshot has replaced its data file */
 	char *message;
 	size_t message_size;
 } NodeStart;
@@ -204,7 +206,8 @@ node_start_recover(NodeStart *start)
 	Status status;
 
 	memset(found, 0, sizeof(*found));
-	found->control_is_lost = start->without_store && !control_copies_are_valid(start->fs);
+	found->control_is_lost = start->without_store &&
+							 (start->control_is_outdated || !control_copies_are_valid(start->fs));
 	/* A log that was just made has nothing to replay. */
 	if (!start->has_control && start->has_log && !start->without_store)
 		log_warn("no checkpoint found: replaying the whole WAL, which may take a long time");
@@ -413,21 +416,16 @@ create_data_file(NodeStart *start)
  * Entries that a snapshot has voided can look valid without the control record that said so.  They
  * all lie below the commit index, so this member sends no entry up to it to a peer any more.
  */
-static Status
+static void
 distrust_old_entries(NodeStart *start)
 {
 	NodeRecovered *found = start->shm->recovered;
-	uint64_t newest;
-	Status status = data_files_find_newest(start->fs, &newest);
 
-	if (status != RUSD_OK)
-		return node_start_fail(start, status, "could not read the data directory");
-	if (newest > (start->has_control ? start->control.generation : 0))
+	if (start->newest_generation > (start->has_control ? start->control.generation : 0))
 	{
 		found->log_begin.index = found->hard_state.commit_index;
 		found->log_begin.term = found->hard_state.commit_term;
 	}
-	return RUSD_OK;
 }
 
 static bool
@@ -444,6 +442,20 @@ has_data(FileOps *fs, uint64_t generation)
 	bytes = fs->size(fs, file);
 	fs->close(fs, file);
 	return bytes > 0;
+}
+
+/* A disk that loses writes leaves a control file whose copies are both valid, but too old. */
+static Status
+check_generation(NodeStart *start)
+{
+	uint64_t generation = start->control.generation;
+	Status status = data_files_find_newest(start->fs, &start->newest_generation);
+
+	if (status != RUSD_OK)
+		return node_start_fail(start, status, "could not read the data directory");
+	start->control_is_outdated =
+		start->newest_generation > generation && !has_data(start->fs, generation);
+	return RUSD_OK;
 }
 
 /* A rebuilt WAL may name no members yet, but only a member with peers takes a vote floor. */
@@ -490,6 +502,8 @@ node_start_without_store(Shm *shm, FileOps *fs, char *message, size_t message_si
 	if (status == RUSD_OK && (status = transfer_incoming_remove(fs)) != RUSD_OK)
 		status = node_start_fail(&start, status, "could not remove the files of a snapshot");
 	if (status == RUSD_OK)
+		status = check_generation(&start);
+	if (status == RUSD_OK)
 		status = node_start_recover(&start);
 	if (status != RUSD_OK)
 		return status;
@@ -501,17 +515,19 @@ node_start_without_store(Shm *shm, FileOps *fs, char *message, size_t message_si
 			cause);
 	/*
 	 * An interrupted installation may have left the next generation, which takes disk space.  But if
-	 * a copy of the control record is lost, or the record is older than the data files, that
-	 * generation may be the only complete one.
+	 * the newest control record is lost, that generation may be the only complete one.
 	 */
-	if (!found->control_is_lost && has_data(fs, start.control.generation) &&
-		(status = data_files_remove_others(fs, start.control.generation)) != RUSD_OK)
+	if (found->control_is_lost)
+		distrust_old_entries(&start);
+	else if (has_data(fs, start.control.generation) &&
+			 (status = data_files_remove_others(fs, start.control.generation)) != RUSD_OK)
 		return node_start_fail(&start, status, "could not remove the files of a snapshot");
 	if ((status = fence_resume(shm, fs)) != RUSD_OK)
 		return node_start_fail(&start, status, "could not check for witnesses to fence");
-	status = found->control_is_lost ? distrust_old_entries(&start) : RUSD_OK;
-	if (status == RUSD_OK)
-		status = create_data_file(&start);
+	/* An empty file of the old generation would make an empty checkpoint usable at the next start. */
+	if (start.control_is_outdated)
+		start.control.generation = start.newest_generation;
+	status = create_data_file(&start);
 	if (status != RUSD_OK)
 		return status;
 	log_warn("starting without a store: this member votes and replicates, but serves no clients "

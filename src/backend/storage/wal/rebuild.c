@@ -65,6 +65,10 @@ tail_add(TailChain *tail, const WalBatchHeader *stored, const LogBegin *log_begi
 		if (record->index != 0)
 			tail->last_entry = (VoteFloor){term_untagged(record->term), record->index};
 	}
+	/* A snapshot that the control record does not know has taken the log beyond its last entry. */
+	if (vote_floor_is_below(tail->last_entry,
+							(VoteFloor){term_untagged(batch->commit_term), batch->commit_index}))
+		tail->last_entry = (VoteFloor){0};
 	return RUSD_OK;
 }
 

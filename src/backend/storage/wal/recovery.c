@@ -84,6 +84,9 @@ wal_recovery_damaged(Recovery *recovery, const char *format, ...)
 /*
  * Valid checksums on wrong content mean mixed-up files or a bug, which a repair would only hide.
  * But a lost control record explains them: only it knew that a snapshot had voided entries.
+ *
+ * Entries that are missing after the checkpoint are always repairable, as a missing segment is.  An
+ * outdated control record causes that, and the files that would prove it may be gone already.
  */
 static Status
 not_repairable(Recovery *recovery, Status status)
@@ -353,8 +356,10 @@ take_change(Recovery *recovery, const WalBatchHeader *batch, const WalRecordHead
 									   Max(result->hard_state.commit_index, batch->commit_index));
 	if (entry_check(record->kind, payload, record->length) != RUSD_OK ||
 		result->change_count == RAFT_CHANGES_MAX)
-		return wal_recovery_damaged(
-			recovery, "the membership change at index %" PRIu64 " is invalid", record->index);
+		return not_repairable(
+			recovery,
+			wal_recovery_damaged(recovery, "the membership change at index %" PRIu64 " is invalid",
+								 record->index));
 	result->changes[result->change_count++] = raft_change_of_entry(record->index, payload);
 	return RUSD_OK;
 }
@@ -485,10 +490,12 @@ take_stored_batch(Recovery *recovery, const WalBatchHeader *stored)
 	Status status = wal_assemble(&recovery->assembly, stored, &batch);
 
 	if (status == RUSD_DAMAGED || (batch == stored && !wal_batch_well_formed(batch)))
-		return wal_recovery_damaged(recovery,
-									"the batch at position %" PRIu64
-									" has the right checksum, but its contents are not valid",
-									stored->position);
+		return not_repairable(
+			recovery,
+			wal_recovery_damaged(recovery,
+								 "the batch at position %" PRIu64
+								 " has the right checksum, but its contents are not valid",
+								 stored->position));
 	if (status != RUSD_OK)
 		return status;
 	if (batch != NULL)
@@ -525,7 +532,7 @@ walk_segment(Recovery *recovery, size_t which)
 			return RUSD_OK;
 		status = take_stored_batch(recovery, batch);
 		if (status != RUSD_OK)
-			return not_repairable(recovery, status);
+			return status;
 		recovery->crc = batch->crc;
 		recovery->position += wal_batch_sectors(batch->length);
 	}
@@ -672,11 +679,13 @@ wal_recovery_finish(Recovery *recovery)
 	HardState *hard_state = &result->hard_state;
 
 	if (recovery->applied_term != 0 && recovery->applied_term != result->applied_term)
-		return wal_recovery_damaged(
-			recovery,
-			"the entry at index %" PRIu64 ", where the checkpoint ends, has term %" PRIu64
-			" in the WAL, but term %" PRIu64 " in the checkpoint",
-			result->applied_index, recovery->applied_term, result->applied_term);
+		return not_repairable(
+			recovery, wal_recovery_damaged(recovery,
+										   "the entry at index %" PRIu64
+										   ", where the checkpoint ends, has term %" PRIu64
+										   " in the WAL, but term %" PRIu64 " in the checkpoint",
+										   result->applied_index, recovery->applied_term,
+										   result->applied_term));
 	/*
 	 * The log must have the entry that the commit index names, because an entry is written before a
 	 * commit index that includes it.
@@ -742,7 +751,7 @@ wal_recovery_recover(Recovery *recovery)
 	if (status == RUSD_OK)
 		status = check_reaches_checkpoint(recovery);
 	if (status == RUSD_OK)
-		status = not_repairable(recovery, wal_recovery_finish(recovery));
+		status = wal_recovery_finish(recovery);
 	if (status == RUSD_OK)
 		status = discard_unused(recovery);
 	/* Older segments belong to the WAL that wal_rebuild() has replaced. */

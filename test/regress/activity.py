@@ -87,7 +87,8 @@ def cancelled(ctl: str, server: node.Node, call: Call, result: Any, with_text: b
 
 def each_kind(ctl: str, server: str) -> None:
     """A lock, a watch, a change and a large answer are shown for what they are, and end when they are cancelled.  Their connection goes on."""
-    with node.Node(server) as own:
+    # A long election timeout keeps the put from timing out while the WAL writer is stopped.
+    with node.Node(server, flags=["--election-timeout=50000"]) as own:
         client, slow = node.Client(own.endpoint), node.Client(own.endpoint, window=65536)
         lock(client, STRANGE).result()
         waiter = lock(client, STRANGE)

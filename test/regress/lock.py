@@ -106,6 +106,7 @@ def who_waits_ends_first(place: Place) -> None:
     """The end of one in the middle gives the lock to nobody."""
     with place.lock("m", by=place.other) as holder, place.lock("m") as middle, place.lock("m") as last:
         keys = place.keys("m")
+        holder.printed(keys[0])             # etcdctl fails if it is interrupted earlier
         end(middle, 1, "Error: context canceled")
         wait_until(lambda: place.keys("m") == [keys[0], keys[2]], "the key is gone", SOON)
         check(last.lines == [], "two have the lock: %s" % last.lines)
@@ -174,7 +175,8 @@ def majority_comes_later(place: Place) -> None:
         for member in down:
             member.process.kill()
             member.wait()
-        with Running(place.ctl, place.endpoints, "lock", "later", "--command-timeout=1s", "--", "echo", "has it") as command:
+        # The timeout also limits the requests that follow the lease grant, which are not retried.  The TTL counts from the start of the attempt.
+        with Running(place.ctl, place.endpoints, "lock", "later", "--command-timeout=8s", "--ttl=%d" % SOON, "--", "echo", "has it") as command:
             wait_until(lambda: command.complaints, "it says what it waits for", SOON)
             place.cluster.start(down)
             command.printed("has it")

@@ -160,9 +160,9 @@ def young(server: str, ctl: str) -> None:
     """The page of a node that has just begun has no empty hours."""
     with Cluster(server, 1) as cluster:
         cluster.start()
-        began = time.time()
         first, last = re.search(r"<p class=dim>(.*?) to (.*?) \(", make_report(ctl, cluster)).groups()
-        minutes = {time.strftime("%d %b %H:%M", time.localtime(began - 60 * ago)) for ago in range(7)}
+        now = time.time()           # after the report, because its first step may begin while rusdctl runs
+        minutes = {time.strftime("%d %b %H:%M", time.localtime(now - 60 * ago)) for ago in range(7)}
         check(first in minutes, "it is from %s to %s" % (first, last))
 
 

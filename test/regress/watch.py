@@ -171,7 +171,7 @@ def interrupted(cluster: Cluster, ctl: str) -> None:
 
 def check_perf(cluster: Cluster, ctl: str) -> None:
     """What is measured so far is told, and the keys go."""
-    with Running(ctl, endpoints_of(cluster), "check", "perf", "--prefix", "perf/") as command:
+    with Running(ctl, endpoints_of(cluster), *PATIENT, "check", "perf", "--prefix", "perf/") as command:
         wait_until(lambda: pairs(endpoints_of(cluster)[0], b"perf/"), "it has begun: %s" % command.complaints, SOON)
         command.process.send_signal(signal.SIGINT)
         status = command.ended()

@@ -116,15 +116,22 @@ def members_can_be_chosen(cluster: Cluster, prometheus: Prometheus) -> None:
     for variable in dashboard()["templating"]["list"]:
         if variable["type"] == "query":
             series, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]["query"]).groups()
-            values = prometheus.get("label/%s/values" % label, **{"match[]": filled(series)})
-            check(values == ([CHOSEN["$job"]] if label == "job" else sorted(m.endpoint for m in cluster.members.values())), "%s: %s" % (label, values))
+            wanted = [CHOSEN["$job"]] if label == "job" else sorted(m.endpoint for m in cluster.members.values())
+            # One member is enough to fill the panels.  All scrapes of another one may have timed out so far.
+            wait_until(lambda: prometheus.get("label/%s/values" % label, **{"match[]": filled(series)}) == wanted, "%s has the values %s" % (label, wanted),
+                       every=0.5)
 
 
 def healthy_members_raise_no_alert(prometheus: Prometheus) -> None:
     def rules() -> list[dict[str, Any]]:
         return [rule for group in (prometheus.get("rules") or {"groups": []})["groups"] for rule in group["rules"]]
-    wait_until(lambda: (found := rules()) and all(rule["health"] != "unknown" for rule in found), "the alerts have been evaluated")
-    for rule in rules():
+
+    def evaluated() -> list[dict[str, Any]] | None:
+        """A scrape times out after 1 s.  RusdMemberDown is then rightly pending until the next one succeeds."""
+        found = rules()
+        is_early = any(rule["health"] == "unknown" or (rule["name"], rule["state"]) == ("RusdMemberDown", "pending") for rule in found)
+        return None if is_early else found
+    for rule in wait_until(evaluated, "the alerts have been evaluated, and RusdMemberDown is not pending"):
         check(rule["health"] == "ok", "%s: %s" % (rule["name"], rule.get("lastError")))
         check(rule["state"] == "inactive" or rule["name"] in MAY_BE_RAISED, "%s is %s: %s" % (rule["name"], rule["state"], rule["alerts"]))
 

@@ -76,6 +76,7 @@ class Cluster:
             cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
             self.scheme = "https"
             flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"]
+        flags.append("--election-timeout=3000")         # both clients must see the same leader and term
         cluster = ",".join("m%d=http://127.0.0.1:%d" % (i, p[1]) for i, p in enumerate(ports))
         self.nodes = []
         for i, p in enumerate(ports):
@@ -264,8 +265,8 @@ def watches(pair: Pair) -> None:
     words = {"simple": b"%s\n", "fields": b'"%s"\n', "json": None, "protobuf": b"%s"}
     for form, shown in words.items():
         def has(out: IO[bytes], key: bytes) -> bool:
-            out.seek(0)
-            return (shown % key if shown else base64.b64encode(key)) in out.read()
+            # The client shares the file offset, so a seek would make it overwrite its earlier output.
+            return (shown % key if shown else base64.b64encode(key)) in os.pread(out.fileno(), os.fstat(out.fileno()).st_size, 0)
 
         kept = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)CTL_", k)}
         kept.update({"ETCDCTL_API": "3"}, ETCDCTL_ENDPOINTS=pair.one, **(pair.environment or {}))
@@ -293,11 +294,12 @@ def watches(pair: Pair) -> None:
 
 
 def after_first(out: bytes, form: str) -> bytes:
-    """From the first change that both were there for; the message with it begins before its key."""
+    """From the first change that both were there for; the message with it begins before its key.  Other formats than JSON are cut at the last key,
+    because etcdctl prints an event line by line and may be killed in between."""
     if form == "json":
         lines = out.splitlines(True)
         return b"".join(lines[[base64.b64encode(b"wfirst") in line for line in lines].index(True):])
-    return out[out.index(b"wfirst"):]
+    return out[out.index(b"wfirst"):out.index(b"wend")]
 
 
 def glance(pair: Pair) -> None:

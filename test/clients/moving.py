@@ -158,7 +158,8 @@ def one_of_three(tools: Tools) -> None:
     """All were killed under load: one whose log ends with what only the others know is refused, until all have been started again."""
     ports = {name: free_ports(2) for name in "abc"}
     founders = ",".join("%s=http://127.0.0.1:%d" % (name, ports[name][1]) for name in ports)
-    nodes = [Node(tools.etcd, ["--name", name, "--initial-cluster", founders], ports=ports[name], start=False) for name in ports]
+    # A leader without a quorum steps down after an election timeout.  It must receive the last put before that.
+    nodes = [Node(tools.etcd, ["--name", name, "--initial-cluster", founders, "--election-timeout=5000"], ports=ports[name], start=False) for name in ports]
     try:
         for node in nodes:
             node.launch()

@@ -25,7 +25,7 @@ import grpc
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                               # noqa: E402
 from cluster import Cluster, Member                                                       # noqa: E402
-from node import Client, Tap, check, error_of, wait_until                                 # noqa: E402
+from node import PATIENT, Client, Tap, check, error_of, wait_until                        # noqa: E402
 
 AUTO = "--initial-cluster-state=auto"
 LIMIT = 120
@@ -78,12 +78,12 @@ class Pods(Cluster):
         return subprocess.run([self.program, "--endpoints", endpoints, *self.login, *words], capture_output=True, text=True, timeout=2 * LIMIT)
 
     def must(self, *words: str) -> str:
-        ended = self.ctl(*words)
+        ended = self.ctl(*PATIENT, *words)
         check(ended.returncode == 0, "%s: %s" % (words, ended.stderr))
         return ended.stdout
 
     def refuses(self, text: str, *words: str) -> None:
-        ended = self.ctl(*words)
+        ended = self.ctl(*PATIENT, *words)
         check(ended.returncode != 0 and text in ended.stderr, "%s: %s%s" % (words, ended.stdout, ended.stderr))
 
     def voters(self) -> dict[str, int]:
@@ -164,7 +164,8 @@ def bootstrap(options: argparse.Namespace) -> None:
         waits(seed, "m2 does not respond")
         check(seed.metrics()['rusd_condition{condition="waiting-to-start"}'] == 1, "no metric")
         check(page(seed, "/health")[0] == 503, "a waiting member is healthy")
-        check("m2 does not respond" in pods.ctl("endpoint", "status", "--command-timeout=1s", at=[seed]).stderr, "endpoint status gives no reason")
+        # rusdctl waits at most 1 s for the reason.
+        wait_until(lambda: "m2 does not respond" in pods.ctl("endpoint", "status", "--command-timeout=1s", at=[seed]).stderr, "endpoint status gives the reason")
         check(second.stop() == -signal.SIGTERM, "a waiting member does not stop cleanly")
         third.flags.append("--initial-cluster-token=other")
         pods.launch(second, third)
@@ -188,7 +189,7 @@ def resizing(options: argparse.Namespace) -> None:
             for size in 3, 5, 3:
                 progress()
                 before = pods.scale(size)
-            pods.must("move-leader", "%x" % before["m2"])
+            wait_until(lambda: pods.ctl("move-leader", "%x" % before["m2"]).returncode == 0, "m2 becomes the leader", LIMIT, every=0.1)
             pods.scale(1)
             progress()
             # Without the hook, members on retained volumes only wait.
@@ -198,7 +199,7 @@ def resizing(options: argparse.Namespace) -> None:
             after = pods.scale(3)
             check(after["m0"] == before["m0"] and after["m1"] != before["m1"], "wrong ids: %s after %s" % (after, before))
             wait_until(lambda: not old_files(pods.all[1]) + old_files(pods.all[2]), "the old data are deleted")
-            check(pods.all[2].logged("deleted the data from before"), "the old data were never set aside")
+            pods.all[2].tells("deleted the data from before", "the old data were never set aside")
 
 
 def lost_volumes(options: argparse.Namespace) -> None:
@@ -213,7 +214,7 @@ def lost_volumes(options: argparse.Namespace) -> None:
                 after = pods.settle()
                 check([name for name in after if after[name] != before[name]] == [m.name], "wrong ids: %s after %s" % (after, before))
             # A member that is removed by hand is still declared, so this replaces it.
-            wait_until(lambda: pods.ctl("member", "remove", "%x" % after["m2"], at=pods.all[:1]).returncode == 0, "m2 is removed", LIMIT, every=0.5)
+            wait_until(lambda: pods.ctl(*PATIENT, "member", "remove", "%x" % after["m2"], at=pods.all[:1]).returncode == 0, "m2 is removed", LIMIT, every=0.5)
             wait_until(lambda: pods.voters().get("m2", after["m2"]) != after["m2"], "m2 rejoins", LIMIT, every=0.2)
             pods.settle()
 
@@ -280,7 +281,8 @@ def stopped_survivors(options: argparse.Namespace) -> None:
         pods.must("force-new-cluster", "--data-dir", ahead.data)
         pods.launch(ahead, *pods.all[:3])
         waits(behind, "empty its data directory")
-        ahead.tells("m3 has not joined: it has data of another history", "the leader gives no reason")
+        # The leader logs one reason every 30 s, and the first may be about a member that is still starting.
+        wait_until(lambda: any(m.logged("m3 has not joined: it has data of another history") for m in pods.all), "the leader gives the reason", LIMIT)
         wait_until(lambda: any(m.metrics().get('rusd_condition{condition="membership-pending"}') for m in pods.all), "no condition")
         lose_volume(behind)
         pods.launch(behind)
@@ -292,7 +294,7 @@ def equal_survivors(options: argparse.Namespace) -> None:
     with Pods(options, 4) as pods:
         pods.begin(4)
         pods.lead("m0")
-        ids = pods.voters()
+        ids = wait_until(pods.voters, "the members are listed")
         lower, higher = sorted(pods.all[:2], key=lambda m: ids[m.name])
         # It needs both survivors to commit.
         pods.all[3].stop(signal.SIGKILL)
@@ -341,7 +343,7 @@ def existing_cluster(options: argparse.Namespace) -> None:
         # The removal of a voter must not cost the quorum.
         pods.all[1].stop()
         pods.refuses("Keep them running", "member", "declare", pods.listed(2), "--command-timeout=8s")
-        check(len(pods.voters()) == 3, "a voter was removed")
+        check(len(wait_until(pods.voters, "the members are listed")) == 3, "a voter was removed")
         pods.launch(pods.all[1])
         pods.scale(2)
 

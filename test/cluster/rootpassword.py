@@ -18,7 +18,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster                                                                        # noqa: E402
-from node import PATIENCE, Client, Node, Tap, change_members, check, children_of, error_of, wait_until     # noqa: E402
+from node import PATIENCE, PATIENT, SLOW_DISK, Client, Node, Tap, change_members, check, children_of, error_of, wait_until     # noqa: E402
 
 FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
 PASSWORD = "correct horse #battery"
@@ -144,7 +144,7 @@ def existing_data(program: str, ctl: str) -> None:
         with connect(node) as client:
             client.put(b"key", b"value")
         snapshot, peer = os.path.join(node.directory, "snapshot"), "http://127.0.0.1:%d" % restored.peer
-        for words in (["--endpoints", node.endpoint, "snapshot", "save", snapshot],
+        for words in (["--endpoints", node.endpoint, *PATIENT, "snapshot", "save", snapshot],
                       ["snapshot", "restore", snapshot, "--data-dir", restored.data, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer]):
             subprocess.run([ctl, *words], check=True, capture_output=True)
         restored.start()
@@ -197,7 +197,8 @@ def members_disagree(program: str, _: str) -> None:
         first.tells("until all members of the new cluster have started", "it does not say what it waits for")
         check((probes.get("/livez")[0], probes.get("/readyz")[0]) == (200, 503), "wrong probes while it waits")
         with connect(first) as client:
-            early = client.begin("KV/Put", client.message("PutRequest", key=b"early"))
+            # gRPC abandons a connection attempt after 20 s, and the other members may need longer to start.
+            early = client.unary("KV/Put").future(client.message("PutRequest", key=b"early"), timeout=SLOW_DISK, wait_for_ready=True)
             second.stop(signal.SIGKILL)
             cluster.start([second, late])
             error = error_of(early.result)

@@ -32,7 +32,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster                                                 # noqa: E402
 from crc import crc32c                                                      # noqa: E402
-from node import Client, Node, Tap, check, error_of, kill_together, wait_until  # noqa: E402
+from node import PATIENT, Client, Node, Tap, check, error_of, kill_together, wait_until  # noqa: E402
 
 KEYS, PAGE, SECTOR = 600, 8192, 512
 CORRUPT, BUMP = 7, 10 ** 9
@@ -50,7 +50,7 @@ class World:
         self.seed_backup = self.path()
         with Node(server, FLAGS) as node, connect(node) as client:
             fill(client)
-            self.must("--endpoints", node.endpoint, "snapshot", "save", self.seed_backup)
+            self.must("--endpoints", node.endpoint, *PATIENT, "snapshot", "save", self.seed_backup)
         self.archive = tempfile.mkdtemp(dir=top)
         with self.restored(self.seed_backup, "--archive-dir=" + self.archive, "--backup-interval=24h") as node:
             wait_until(lambda: glob.glob(self.archive + "/*.db"), "the archive has a backup")
@@ -469,7 +469,7 @@ def set_aside_segments(world: World) -> None:
                 change(client, mark)
                 cluster.hashes_agree(60)        # so that later batches prove the flush of these
         backup = world.path()
-        world.must("--endpoints", members[0].endpoint, "snapshot", "save", backup)
+        world.must("--endpoints", members[0].endpoint, *PATIENT, "snapshot", "save", backup)
         kill_together(members, random.Random(0))
         for member, mark in zip(members[:2], (b"first", b"second"), strict=True):
             rot("wal/0*", b"<%s:entry>" % mark)(member.data)

@@ -21,13 +21,14 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import content
 from certs import Authority
 from cluster import Cluster, Member
 from disk_full import with_tmpfs
-from node import Client, Node, Tap, change_members, check, error_of, free_ports, wait_until
+from node import SLOW_DISK, Client, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, wait_until
 
 ETCD = shutil.which(os.environ.get("ETCD", "etcd"))
 FENCE = "ffffffffffffffff-0000000000000000.wal"
@@ -47,9 +48,12 @@ def as_rusd(*nodes: Node, **environment: str) -> None:
         node.program, node.environment = RUSD, TAKE | environment
 
 
-def kill(*nodes: Node) -> None:
+def kill(*nodes: Node, number: int = signal.SIGKILL) -> None:
+    """Node.stop() waits only for children.  The takeover process is a grandchild, and holds the locks on etcd's files."""
     for node in nodes:
-        node.stop(signal.SIGKILL)
+        grandchildren = [pid for child in children_of(node.pid) for pid in children_of(child)]
+        node.stop(number)
+        wait_until(lambda pids=grandchildren: not any(map(alive, pids)), "the takeover's processes end")
 
 
 def files(*directories: str) -> dict[str, object]:
@@ -108,9 +112,12 @@ def put(node: Node, *keys: bytes) -> None:
 
 
 def keys(node: Node, **fields: bool) -> set[bytes]:
+    def read() -> Any:
+        with contextlib.suppress(client.grpc.RpcError):
+            return client.range(b"\0", b"\0", **fields)
+        return None
     with connect(node) as client:
-        wait_until(lambda: error_of(client.range, b"a", **fields) is None, "a read succeeds")
-        return {pair.key for pair in client.range(b"\0", b"\0", **fields).kvs}
+        return {pair.key for pair in wait_until(read, "a read succeeds").kvs}
 
 
 def status(node: Node, *login: str) -> dict:
@@ -205,7 +212,7 @@ def takeover_is_killed(node: Node, injection: str) -> bool:
     """If the point is not reached, the takeover is undone."""
     as_rusd(node, RUSD_INJECT=injection)
     node.launch()
-    wait_until(lambda: node.process.poll() is not None or node.healthy(), "rusd is killed or serves")
+    wait_until(lambda: node.process.poll() is not None or node.healthy(), "rusd is killed or serves", SLOW_DISK)
     as_rusd(node)
     if node.process.poll() is not None:
         check(any("was interrupted" in line for line in node.log()[-2:]), "rusd has failed for another reason")
@@ -447,7 +454,7 @@ def swap_members(cluster: Cluster) -> None:
     as_rusd(a)
     a.launch()
     waits(a, "waits for member")
-    a.stop()
+    kill(a, number=signal.SIGTERM)
     same_files(before, a.data)
     as_etcd(a)
     a.start()
@@ -477,6 +484,9 @@ def swap_members(cluster: Cluster) -> None:
     finally:
         stop.set()
         writer.join()
+    # A quorum suffices for the writes, so one voter and the learner may still be starting.
+    for member in (a, b, c, learner):
+        member.wait_ready()
     check(members(b) == expected, "the members are %s instead of %s" % (members(b), expected))
     for member in (a, b, c, learner):
         wait_until(lambda member=member: keys(member, serializable=True) >= set(acknowledged), "%s has all acknowledged writes" % member.name)
@@ -521,7 +531,7 @@ def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
             kill(a)
             put(c, b"acknowledged")
             with connect(c) as client:
-                client.range(b"first")
+                wait_until(lambda: error_of(client.range, b"first") is None, "a read succeeds")
                 kill(b)
                 error_of(client.put, b"uncommitted", b"v", 1)
             kill(c)

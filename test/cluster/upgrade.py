@@ -52,6 +52,11 @@ def ask_ctl(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[st
     return subprocess.run([ctl, "--endpoints", node.endpoint] + PATIENT + list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
 
 
+def finish_upgrade(ctl: str, node: Node) -> str:
+    """Returns the output.  rusdctl asks each member once, and so fails during an election."""
+    return wait_until(lambda: (done := ask_ctl(ctl, node, "finish-upgrade")).returncode == 0 and done.stdout, "finish-upgrade succeeds", every=0.1)
+
+
 def set_budget(ctl: str, node: Node) -> str:
     """Returns the error, or nothing."""
     return ask_ctl(ctl, node, "budget", "set", "prefix", "/a/", "--bytes=1GiB").stderr
@@ -91,7 +96,9 @@ def lease_and_watch(cluster: Cluster) -> None:
         check(next(replies).created, "a watch is not created")
         client.call("KV/Put", client.message("PutRequest", key=b"leased", value=b"1", lease=lease))
         client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease))
-        kinds = [event.type for _ in range(2) for event in next(replies).events]
+        kinds: list[int] = []
+        while len(kinds) < 2:                   # one response may have both events
+            kinds += [event.type for event in next(replies).events]
         check(kinds == [0, 1], "the watch of %s tells %s" % (member.name, kinds))
         send(None)
         replies.cancel()
@@ -118,9 +125,9 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
             restart(cluster, nodes[2], program)
             wait_until(lambda: "rollback is possible until then" in upgrade_told(ctl, nodes[0]), "the leader tells that the level waits", every=0.1)
             check([version_of(x) for x in nodes] == ["1"] * 3, "a directory has changed before the upgrade is finished")
-            finished = ask_ctl(ctl, nodes[0], "finish-upgrade")
-            check(re.match(r"The cluster uses level \d+: rollback is no longer possible\n", finished.stdout) is not None, "finish-upgrade: %s" % finished)
-            check(ask_ctl(ctl, nodes[0], "finish-upgrade").returncode == 0 and not upgrade_told(ctl, nodes[0]), "it is not finished")
+            finished = finish_upgrade(ctl, nodes[0])
+            check(re.match(r"The cluster uses level \d+: rollback is no longer possible\n", finished) is not None, "finish-upgrade: %s" % finished)
+            check(finish_upgrade(ctl, nodes[0]) and not upgrade_told(ctl, nodes[0]), "it is not finished")
             for node in nodes:
                 wait_until(lambda n=node: raised(n), "%s has the new level" % node.name)
             writers.wait_progress("all are new")
@@ -156,7 +163,7 @@ def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
                     cluster.lead(member.name)
                     cluster.all_write(b"mixed", 30)
             check(all(version_of(x) == level and history_of(x) is None for x in nodes), "new features are in use before finish-upgrade")
-            wait_until(lambda: ask_ctl(ctl, nodes[0], "finish-upgrade").returncode == 0, "finish-upgrade succeeds", every=0.1)
+            finish_upgrade(ctl, nodes[0])
             common_history(nodes)
             writers.wait_progress("the upgrade is finished")
         finally:

@@ -182,6 +182,8 @@ def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None
         if is_old:
             fill_segment(leader)
         path, offset = locate(leader, "last")
+        if count == 3:
+            cluster.lead(leader.name)           # only the leader reads the entry, and an election may have replaced it
         fault(path, offset)
         lagging.launch()
         wait_until(lambda: any(CONDITION in error for error in leader.told_status().errors), "status reports the corruption", every=0.05)

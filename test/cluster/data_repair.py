@@ -124,13 +124,15 @@ def third_is_down(program: str) -> None:
         expect_repair(victim, old_file)
 
 
-def control_lost_after_snapshot(program: str) -> None:
+def control_lost_after_snapshot(program: str, is_outdated: bool = False) -> None:
     """Only the control record knew where the snapshot has interrupted the Raft log."""
     with Cluster(program, 3, flags=[*FLAGS, "--wal-segment-size=1048576", "--wal-keep-size=0", "--snapshot-catchup-entries=0"]) as cluster:
         cluster.start()
         intact, other, victim = cluster.members.values()
         cluster.hashes_agree(SOON)
         victim.stop()
+        control = Path(victim.stored, "control")
+        outdated = control.read_bytes()
         for _ in range(3):
             fill(intact)
         for member in (intact, other):
@@ -141,7 +143,10 @@ def control_lost_after_snapshot(program: str) -> None:
         wait_until(lambda: len(glob.glob(os.path.join(victim.stored, "data.*"))) == 1, "the checkpointer removes the replaced data file")
         old_file = data_file(victim)
         victim.stop()
-        os.remove(os.path.join(victim.stored, "control"))
+        if is_outdated:
+            control.write_bytes(outdated)
+        else:
+            control.unlink()
         victim.launch()
         expect_repair(victim, old_file)
         cluster.hashes_agree(SOON)
@@ -310,6 +315,7 @@ if __name__ == "__main__":
     run_tests(alone=[
         ("three repairs while the third member is down, and the limit", third_is_down),
         ("the control record is lost after a snapshot", control_lost_after_snapshot),
+        ("the control file reverts to before a snapshot", lambda program: control_lost_after_snapshot(program, is_outdated=True)),
         ("an outdated control file", outdated_control),
         ("authentication stays on", authentication_stays_on),
         ("every member has a different bad page", all_are_corrupt),

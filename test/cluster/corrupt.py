@@ -7,6 +7,7 @@ The test changes a value in the data file of a stopped member, and seals the pag
 
 test/cluster/corrupt.py
 """
+import contextlib
 import itertools
 import os
 import shutil
@@ -234,6 +235,8 @@ def a_large_store_is_read_only_to_compare(program: str) -> None:
         gated.flags += COMPACTIONS
         cluster.start()
         revisions = [write(gated, b"large%d" % n, bytes([n]) * (1 << 20)) for n in range(72)][-3:]
+        with contextlib.closing(Client(other.endpoint)) as client:
+            client.range(b"a")              # waits until it has applied these revisions: HashKV fails for a future one
         for revision in revisions:
             compact(gated, revision)
             wait_until(lambda revision=revision: hash_at(other, revision) == hash_at(gated, revision), "the hashes are the same", every=0.1)

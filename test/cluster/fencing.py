@@ -21,8 +21,8 @@ from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, Member                                                       # noqa: E402
-from node import Client, Node, Tap, check, error_of, send, wait_until                     # noqa: E402
-from witness import SOON, Witness, ask, errors_of, family_of, wait_well, witness_id       # noqa: E402
+from node import PATIENT, Client, Node, Tap, check, error_of, send, wait_until            # noqa: E402
+from witness import SOON, Witness, ask, errors_of, family_of, remove, wait_well, witness_id       # noqa: E402
 
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 FENCED = "the witness is fenced"
@@ -32,6 +32,8 @@ READ_ONLY = "the witness rejects writes"
 UNCONFIRMED = "the witness is not confirmed by a voter"
 # Each member has its own working directory, so a symbolic link there stands in for a mount.
 SHARE = "file:///proc/self/cwd/share"
+# Only the leader that added the witness creates its record, so tests that rely on that leader need a stable one.
+STABLE_LEADER = "--election-timeout=3000"
 
 
 def reports(member: Member, text: str) -> bool:
@@ -48,7 +50,7 @@ def writes(member: Member, timeout: float = 2) -> bool:
 
 
 def ctl(options: argparse.Namespace, member: Member, *arguments: str) -> str:
-    run = subprocess.run([options.ctl, "--endpoints", member.endpoint, "--command-timeout=60s", *arguments], capture_output=True, text=True)
+    run = subprocess.run([options.ctl, "--endpoints", member.endpoint, *PATIENT, *arguments], capture_output=True, text=True)
     check(run.returncode == 0, "rusdctl %s: %s" % (" ".join(arguments), run.stderr))
     return run.stdout
 
@@ -65,8 +67,8 @@ def mount(member: Member, target: str) -> None:
 
 
 @contextlib.contextmanager
-def members(options: argparse.Namespace, count: int = 2) -> Iterator[Cluster]:
-    with Cluster(options.server, count, flags=["--strict-reconfig-check=false"]) as cluster:
+def members(options: argparse.Namespace, *flags: str, count: int = 2) -> Iterator[Cluster]:
+    with Cluster(options.server, count, flags=["--strict-reconfig-check=false", *flags]) as cluster:
         for member in cluster.members.values():
             script = member.directory + "/start"
             with open(script, "w") as file:
@@ -103,7 +105,7 @@ def cannot_return(old: Member, forced: Member) -> None:
 
 
 def unmounted_share(options: argparse.Namespace, count: int) -> None:
-    with members(options, count) as cluster:
+    with members(options, STABLE_LEADER, count=count) as cluster:
         first, last = cluster.members["m0"], cluster.members["m%d" % (count - 1)]
         mount(last, cluster.directory + "/empty")
         cluster.lead(first.name)
@@ -131,7 +133,7 @@ def restart_link(member: Member) -> None:
 
 
 def creator_loses_share(options: argparse.Namespace) -> None:
-    with members(options) as cluster:
+    with members(options, STABLE_LEADER) as cluster:
         leader, _ = wait_well(cluster)
         check(ask(leader, "Add", peerURLs=["witness+" + SHARE]) is None, "the witness is not added")
         wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record", SOON)
@@ -143,15 +145,17 @@ def creator_loses_share(options: argparse.Namespace) -> None:
 
 def leader_change(options: argparse.Namespace) -> None:
     """The leader that adds the witness loses leadership before it can create the record."""
-    with members(options) as cluster:
+    with members(options, STABLE_LEADER) as cluster:
         leader, follower = wait_well(cluster)
         os.unlink(leader.directory + "/share")
         with subprocess.Popen([options.ctl, "--endpoints", follower.endpoint, "member", "add", "witness", "--witness", "--promote",
-                               "--peer-urls=" + SHARE], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
+                               "--peer-urls=" + SHARE, "--dial-timeout=60s", "--command-timeout=15s"],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
             wait_report(follower, NO_RECORD)
-            leader.stop()
+            # No restart: two members would have no quorum meanwhile, and the command's request could time out.
+            cluster.lead(follower.name)
+            restart_link(leader)            # the old link process may still create the record
             mount(leader, cluster.directory + "/share")
-            leader.start()
             errors = command.communicate()[1]
         check(command.returncode == 0 and "adding it again" in errors, "the command did not start over: " + errors)
         wait_well(cluster)
@@ -274,13 +278,13 @@ def forced_copy(options: argparse.Namespace) -> None:
         cluster.start()
         wait_report(follower, FENCED)
         cluster.all_write(b"k", SOON)
-        check(ask(follower, "Remove", ID=witness_id(follower)) is None, "the fenced witness cannot be removed")
+        remove(follower, witness_id(follower))
         add_witness(options, cluster, SHARE)
 
 
 def restore(options: argparse.Namespace) -> None:
     with members(options) as cluster, Cluster(options.server, 1) as staging:
-        leader, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
+        leader, _ = add_witness(options, cluster, "file://%s/share" % cluster.directory)
         restored, backup = staging.members["m0"], staging.directory + "/backup"
         url = "http://127.0.0.1:%d" % restored.routed
         ctl(options, leader, "snapshot", "save", backup)
@@ -288,6 +292,7 @@ def restore(options: argparse.Namespace) -> None:
             "--initial-advertise-peer-urls=" + url)
         force(restored)
         check("witness" not in ctl(options, restored, "member", "list"), "the restored cluster has the old witness")
+        leader, follower = wait_well(cluster)           # the other member may serve alone by now
         follower.stop(signal.SIGKILL)
         wait_until(lambda: writes(leader), "the original cluster still gets the vote", SOON)
 

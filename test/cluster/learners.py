@@ -129,7 +129,7 @@ def commands(program: str, ctl: str) -> None:
         wait_until(lambda: other.range(b"k", serializable=True).count == 1, "it answers a serializable read")
 
         check(tell(learner.endpoint, "get", "k") == "k\nv\n", "another value")
-        with subprocess.Popen([ctl, "--endpoints", learner.endpoint, "watch", "--rev=1", "k"], stdout=subprocess.PIPE, text=True) as watching:
+        with subprocess.Popen([ctl, "--endpoints", learner.endpoint, *PATIENT, "watch", "--rev=1", "k"], stdout=subprocess.PIPE, text=True) as watching:
             check([watching.stdout.readline() for _ in range(3)] == ["PUT\n", "k\n", "v\n"], "another event")
             watching.terminate()
         for words in ("endpoint health", "endpoint status", "endpoint hashkv", "alarm list", "lease list", "defrag", "user list", "auth status"):

@@ -89,7 +89,7 @@ def recipe(member: Member, name: str) -> Iterator[Running]:
     def count() -> int:
         return int(client.range(name.encode() + b"/", name.encode() + b"0", count_only=True).count)
     before = count()
-    with Running(ctl_of(member), [member.endpoint], "lock", "--ttl=%d" % TTL, name) as running:
+    with Running(ctl_of(member), [member.endpoint], *PATIENT, "lock", "--ttl=%d" % TTL, name) as running:
         wait_until(lambda: count() > before, "the key is queued")
         client.close()
         yield running

@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -23,6 +22,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                     # noqa: E402
 from cluster import Cluster, Member, run_tests                                  # noqa: E402
+from membership import start_without_data                                       # noqa: E402
 from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until      # noqa: E402
 
 SEED = 1                        # ports of the router, which only passes on bytes here
@@ -625,9 +625,7 @@ def lost_and_replaced(cluster: Cluster) -> None:
     lost, other = followers_of(cluster)
     number = lost.told_status().header.member_id
     lost.stop()
-    shutil.rmtree(lost.data)
-    lost.launch()
-    wait_until(lambda: lost.process.poll() is not None, "who founds the cluster once more ends")
+    start_without_data(lost)
     lost.tells("has already been bootstrapped", "it does not say why")
     check(not os.path.exists(os.path.join(lost.stored, "wal")), "it has begun a log before it asked")
     client = connect(other)
@@ -697,6 +695,8 @@ def certificates_are_renewed(program: str) -> None:
             cluster.start()
             for member in members_of(cluster):
                 member.tells("a certificate expires soon", "%s does not warn of it" % member.name)
+                # A link that connects after the renewal has no reason to reconnect.
+                wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= 4, "%s has all its links" % member.name)
             made = {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
             authority.issue("member", ip="127.0.0.1")
             for member in members_of(cluster):

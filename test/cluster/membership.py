@@ -196,6 +196,9 @@ def dead_member_is_replaced(program: str) -> None:
         again.tells("has already been bootstrapped", "it does not say why: %s" % again.log()[-2:])
         client = Client(alive.endpoint)
         change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=number))
+        for node in three.nodes:
+            if node is not dead:
+                put_until(node, b"removed", b"1")       # it has applied the removal, so both give the same reason
         # A member that was not added is refused.
         again.launch()
         check(again.wait(SOON) == 1 and again.logged("member count is unequal"), "it joined without being added")
@@ -279,6 +282,18 @@ class Founder(Joiner):
         return words
 
 
+def start_without_data(node: Node) -> None:
+    """Starts one of three founders with an empty directory, at log level info, and waits for its end.  It gives the two others 1 s in total.  If neither
+    responds in time, it creates a WAL before they refuse it, so the start is repeated."""
+    def got_response() -> bool:
+        seen = len(node.log())
+        shutil.rmtree(node.data)
+        node.launch()
+        node.wait(SOON)
+        return sum("could not fetch the member list from a peer" in line for line in node.log()[seen:]) < 2
+    wait_until(got_response, "another founder responds in time", 2 * SOON)
+
+
 def lost_data_do_not_found_anew(program: str) -> None:
     """BOOT-21, CAT-90: a founder has lost its directory and founds the same cluster again.  It must not vote, because it has forgotten its
     earlier vote."""
@@ -293,9 +308,9 @@ def lost_data_do_not_found_anew(program: str) -> None:
             node.wait_ready(SOON)
             put_until(node, b"k", b"v")
         nodes[0].stop(signal.SIGKILL)
-        shutil.rmtree(nodes[0].data)
-        nodes[0].launch()
-        check(nodes[0].wait(SOON) == 1, "it ended with status %s" % nodes[0].process.returncode)
+        nodes[0].flags = ["--log-level=info"]
+        start_without_data(nodes[0])
+        check(nodes[0].process.returncode == 1, "it ended with status %s" % nodes[0].process.returncode)
         check(nodes[0].logged("has already been bootstrapped, but its data is missing: restore the data directory, or remove and re-add the member"),
               "it does not say why, and what to do")
         # It asks the others before it makes any file.

@@ -8,6 +8,7 @@ test/cluster/mending.py
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import re
 import signal
@@ -19,7 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from cluster import Cluster, Member                                                             # noqa: E402
 from corrupt import SOUND, alarms, begun, spoil                                                 # noqa: E402
 from membership import Joiner, add_until, error_free, members, put_until                        # noqa: E402
-from node import PATIENT, Client, Node, Tap, change_members, check, free_ports, wait_until      # noqa: E402
+from node import PATIENT, Client, Node, Tap, change_members, check, error_of, free_ports, wait_until      # noqa: E402
 
 
 def tell(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
@@ -53,6 +54,12 @@ def kill_leader(cluster: Cluster) -> Member:
     return leader
 
 
+def hand_over(node: Node, target: Member) -> None:
+    """Has no effect unless the node leads."""
+    with contextlib.closing(Client(node.endpoint)) as client:
+        error_of(client.call, "Maintenance/MoveLeader", client.message("MoveLeaderRequest", targetID=target.told_status().header.member_id), 5)
+
+
 def learner_gets_a_vote(program: str, ctl: str) -> None:
     """Whoever leads when it has caught up knows that it was added for that.  Another learner stays one."""
     with Cluster(program, 3, flags=["--max-learners=2"]) as cluster:
@@ -75,6 +82,7 @@ def learner_gets_a_vote(program: str, ctl: str) -> None:
             joiner.stop(signal.SIGKILL)
             joiner.launch()             # it may have its vote by now, and then the others need it
             cluster.start([down])
+            wait_until(lambda: cluster.leader() or hand_over(joiner, nodes[0]), "a founder leads")      # the joiner may have been elected
             down = kill_leader(cluster)
             alive = next(m for m in nodes if m is not down)
             wait_until(lambda: learners(alive) == {stays.ID}, "it gets its vote, and the other learner none")
@@ -142,15 +150,20 @@ def a_leader_hands_over_first(program: str, ctl: str) -> None:
 def killed_at_each_step(program: str, ctl: str) -> None:
     """The damaged file stays until the data are right."""
     with begun(program, CHECKED) as cluster:
-        for step in STEPS:
+        def killed_in_time(step: str) -> bool:
+            """The repair ends 1 to 2 s after its last step, even if this process is stalled."""
             cluster.lead("m0")
             seen = len(cluster.members["m2"].log())
             member = spoiled(cluster, "m2")
             wait_until(lambda: any(step in line for line in member.log()[seen:]), "it says: %s" % step, 60, every=0.0005)
             member.stop(signal.SIGKILL)
-            check(os.path.exists(os.path.join(member.stored, "damaged")), "the damaged file is gone")
+            has_ended = any(WELL in line for line in member.log()[seen:])
+            check(has_ended or os.path.exists(os.path.join(member.stored, "damaged")), "the damaged file is gone")
             member.start()
             is_mended(cluster, member, seen)
+            return not has_ended
+        for step in STEPS:
+            check(any(killed_in_time(step) for _ in range(3)), "the repair always ends before the kill after: %s" % step)
 
 
 def the_others_need_it(program: str, ctl: str) -> None:

@@ -71,12 +71,6 @@ def three(program: str, chosen: str, flags: list[str] | None = None, scheme: str
             yield cluster, certificates
 
 
-def move_leader(cluster: Cluster, target: Member) -> None:
-    client = Client(cluster.members[cluster.wait_leader(SOON)].endpoint)
-    client.call("Maintenance/MoveLeader", client.message("MoveLeaderRequest", targetID=target.told_status().header.member_id))
-    client.close()
-
-
 def a_new_cluster(program: str) -> None:
     """The others refuse the connections of m2.  It serves all the same, and can lead."""
     with three(program, "refused") as (cluster, _):
@@ -85,9 +79,7 @@ def a_new_cluster(program: str) -> None:
         late = cluster.members["m2"]
         late.tells(LENDS, "the log does not say why others connect for it")
         cluster.members["m0"].tells("certificate does not match the remote address", "nobody has refused it")
-        if cluster.wait_leader(SOON) != "m2":
-            move_leader(cluster, late)
-            wait_until(lambda: cluster.leader() == "m2", "m2 leads")
+        cluster.lead("m2")
         cluster.all_write(b"l", SOON)
         # With m2 and one more there is a majority.
         cluster.members["m0"].stop()
@@ -111,8 +103,8 @@ def one_that_returns(program: str) -> None:
         client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
         client.put(b"last", b"")
         client.close()
-        for name in ("m0", "m1"):
-            wait_until(lambda n=name: cluster.members[n].metrics()["rusd_wal_segments"] < 8, "old segments of %s are removed" % name, every=0.1)
+        for name in ("m0", "m1"):           # these writes have filled 7 segments
+            wait_until(lambda n=name: cluster.members[n].metrics()["rusd_wal_segments"] < 6, "old segments of %s are removed" % name, every=0.1)
         late.flags = SHORT_LOG + certificates.refused
         cluster.start([late])
         late.tells("fetched a snapshot from a peer", "it did not need the state")

@@ -22,7 +22,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import TOP, Failure, Tap, alive, check, children_of, free_ports, wait_until       # noqa: E402
+from node import TOP, Failure, Tap, alive, check, children_of, free_ports, send, wait_until       # noqa: E402
 
 # Each page continues with the cluster that the previous one leaves.
 PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
@@ -139,8 +139,7 @@ class Machines:
     def end(self) -> None:
         for machine in list(self.running):
             self.kill(machine)
-        for pid in self.in_background():
-            os.kill(pid, signal.SIGKILL)
+        send(self.in_background(), signal.SIGKILL)
         shutil.rmtree(self.directory, ignore_errors=True)
 
 

@@ -51,8 +51,10 @@ def put(client: Client, key: bytes, value: bytes) -> int:
 
 def compact(client: Client) -> None:
     """Compacts all history.  At the compacted revision itself HashKV would tell the hash of the compaction before, so one more write follows."""
-    revision = put(client, b"last", b"")
-    wait_until(lambda: error_of(client.call, "KV/Compact", client.message("CompactionRequest", revision=revision, physical=True), 5) is None, "a compaction")
+    def compacted() -> bool:
+        revision = put(client, b"last", b"")        # a new one each time: an attempt that timed out may have compacted the previous one
+        return error_of(client.call, "KV/Compact", client.message("CompactionRequest", revision=revision, physical=True)) is None
+    wait_until(compacted, "a compaction")
     put(client, b"last", b"")
 
 

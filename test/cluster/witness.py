@@ -26,7 +26,7 @@ from collections.abc import Callable, Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import Authority                                                                                            # noqa: E402
 from cluster import ELECTION_MS, Cluster, Member                                                                       # noqa: E402
-from node import Client, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, send, wait_until  # noqa: E402
+from node import Client, Failure, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, send, wait_until  # noqa: E402
 from router import UNKNOWN, Router                                                                                     # noqa: E402
 from writers import Writers                                                                                            # noqa: E402
 
@@ -101,6 +101,12 @@ def ask(member: Member, method: str, **fields: object) -> tuple[str, str] | None
         return error_of(client.call, "Cluster/Member" + method, client.message("Member%sRequest" % method, **fields))
     finally:
         client.close()
+
+
+def remove(member: Member, number: int) -> None:
+    """A leader with a witness refuses this while the other member's responses are late."""
+    with contextlib.closing(Client(member.endpoint)) as client:
+        change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=number))
 
 
 def witness_id(member: Member) -> int:
@@ -247,7 +253,7 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         client = Client(leader.endpoint)
         client.put(b"alone", b"1")
         client.close()
-        check(ALONE in errors_of(leader), "the leader does not tell that it serves alone: %s" % errors_of(leader))
+        wait_until(lambda: ALONE in errors_of(leader), "the leader reports that it serves alone")
         check(leader.metrics()["rusd_witness_held"] == 1, "the metric does not tell that it serves alone")
         leader.stop(signal.SIGKILL)
         send(pids, signal.SIGCONT)
@@ -271,14 +277,18 @@ def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
         def has_asked() -> bool:
             return ASKED in errors_of(site.leader)
-        # The leader gives up soon after its question, so a busy machine may not see that it has asked.
+
+        def is_over() -> bool:
+            status = site.leader.told_status()
+            return status.leader == 0 or ALONE in status.errors
+        # The leader gives up soon after its question, so a busy machine may not see that it has asked.  It may also have got the vote just before the cut.
         for _ in range(10):
             site = Site(cluster, witness, far)
             term = site.leader.told_status().raftTerm
             site.harm("leader", "loses the line to the witness")
             site.harm("follower", "is stopped")
             seen = []
-            wait_until(lambda: seen.append(has_asked()) or seen[-1] or site.leader.told_status().leader == 0, "the leader misses the other member", SOON)
+            wait_until(lambda: seen.append(has_asked()) or seen[-1] or is_over(), "the leader misses the other member", SOON)
             site.heal()
             leader, _ = wait_well(cluster)
             if seen[-1]:
@@ -307,8 +317,14 @@ def the_newest_writes_are_lost(options: argparse.Namespace) -> None:
 
 
 def kill_all(cluster: Cluster, witness: Witness) -> None:
-    """The witness goes first, so that its record names neither member."""
+    """The witness goes first.  It may just have voted, so both members must then commit a write in a term without its vote."""
     witness.kill()
+
+    def are_together() -> bool:
+        states = [member.told_status() for member in cluster.members.values()]
+        return len({s.raftTerm for s in states}) == 1 and all(s.leader != 0 and ALONE not in s.errors and ASKED not in s.errors for s in states)
+    wait_until(are_together, "the members have a leader without the witness", TOGETHER, every=0.1)
+    cluster.all_write(b"k", SOON)
     for member in cluster.members.values():
         member.stop(signal.SIGKILL)
     witness.start()
@@ -402,8 +418,14 @@ def changes_of_members(options: argparse.Namespace) -> None:
         for url in ("witness+ftp://127.0.0.1:1", "witness+http://127.0.0.1", "witness+http://127.0.0.1:", "witness+unix://here", "witness+file://here", "witness+"):
             error = ask(leader, "Add", peerURLs=[url])
             check(error == ("INVALID_ARGUMENT", "etcdserver: given member URLs are invalid"), "%s: %s" % (url, error))
-        error = ask(leader, "Add", peerURLs=["witness+http://127.0.0.1:1"])
-        check(error is not None and "the cluster has a witness already" in error[1], "a second witness: %s" % (error,))
+
+        def second_is_refused() -> bool:
+            error = ask(leader, "Add", peerURLs=["witness+http://127.0.0.1:1"])
+            if error == ("UNAVAILABLE", "etcdserver: unhealthy cluster"):       # this member's link is not 5 s old yet (CLUSTER-21)
+                return False
+            check(error is not None and "the cluster has a witness already" in error[1], "a second witness: %s" % (error,))
+            return True
+        wait_until(second_is_refused, "a second witness is refused")
         before = leader.metrics()["rusd_witness_requests_total"]
         client = Client(leader.endpoint)
         for n in range(500):
@@ -417,12 +439,10 @@ def changes_of_members(options: argparse.Namespace) -> None:
             shutil.rmtree(os.path.join(witness.directory, name))
         witness.start()
         wait_until(lambda: LOST in errors_of(leader), "a lost record is told", SOON, every=0.1)
-        check(ask(leader, "Remove", ID=old) is None, "the witness cannot be removed")
+        remove(leader, old)
         give_witness(cluster, witness.url)
         check(witness_id(leader) != old, "the new witness has the id of the old one")
-        leader, follower = wait_well(cluster)
-        leader.stop(signal.SIGKILL)
-        follower.wait_ready()
+        _, follower = fail_over(cluster)
         # While one member serves alone, it cannot be left alone without a witness, either.
         error = ask(follower, "Remove", ID=witness_id(follower))
         check(error is not None, "the witness was removed while it was needed")
@@ -452,13 +472,23 @@ def a_third_member_joins(options: argparse.Namespace) -> None:
             cluster.members["m2"] = late
 
 
+def fail_over(cluster: Cluster) -> tuple[Member, Member]:
+    """Kills the leader and waits until the follower takes writes.  Returns both.  If the follower was late just before the kill, the leader has got the
+    vote of the witness, and the follower must wait for it.  Then the leader is restarted first."""
+    for _ in range(3):
+        leader, follower = wait_well(cluster)
+        leader.stop(signal.SIGKILL)
+        with contextlib.closing(Client(follower.endpoint)) as client:
+            if wait_until(lambda: "writes" if error_of(client.put, b"after", b"1", timeout=5) is None else lacks_writes_of(follower, leader),
+                          "the other member takes writes", SOON) == "writes":
+                return leader, follower
+        cluster.start([leader])
+    raise Failure("the follower never takes over")
+
+
 def takes_over(cluster: Cluster) -> None:
     """The leader dies, and returns.  The other one has led meanwhile."""
-    leader, follower = wait_well(cluster)
-    leader.stop(signal.SIGKILL)
-    client = Client(follower.endpoint)
-    wait_until(lambda: error_of(client.put, b"after", b"1", timeout=5) is None, "the other member takes writes", SOON)
-    client.close()
+    leader, _ = fail_over(cluster)
     cluster.start([leader])
     wait_well(cluster)
     cluster.hashes_agree(SOON)

@@ -82,6 +82,8 @@ KINDS: tuple[Request, ...] = (put, put_old_value, delete_range, large_txn, grant
 def none_is_refused(cluster: Cluster, kind: Request) -> None:
     members = list(cluster.members.values())
     clients = [Client(members[i % len(members)].endpoint) for i in range(CLIENTS)]
+    for c in clients:
+        c.range(b"absent", serializable=True)       # unlike begin(), this survives grpc's spurious connect error
     futures = [clients[i % CLIENTS].begin(*kind(clients[i % CLIENTS], i), timeout=PATIENCE) for i in range(CLIENTS * CALLS)]
     failed = [f.exception() for f in futures if f.exception() is not None]
     check(not failed, "%d of %d failed: %s" % (len(failed), len(futures), sorted({e.details() for e in failed})[:5]))

@@ -41,6 +41,7 @@ def open_streams(node: Node, service: str) -> float:
 
 def watches(node: Node) -> None:
     client = Client(node.endpoint)
+    client.range(b"k")          # unlike duplex(), this survives grpc's spurious connect error
     send, answers = client.duplex("Watch/Watch")
     for end in (b"", b"l", b"\0"):
         send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"k", range_end=end)))
@@ -75,8 +76,8 @@ def leases(node: Node) -> None:
     page = node.metrics()
     # etcd counts here what expires in the store of its second version, so nothing.
     becomes(node, KEYS_EXPIRED=1 if "rusd_slots_live" in page else 0)
-    buckets = {bound: page['%s_bucket{le="%s"}' % (TTLS, bound)] for bound in ("1", "2", "64", "4096", "8192", "+Inf")}
-    check(buckets == {"1": 0, "2": 1, "64": 2, "4096": 2, "8192": 3, "+Inf": 3}, "TTLs by size: %s" % buckets)
+    buckets = {bound: page['%s_bucket{le="%s"}' % (TTLS, bound)] for bound in ("4", "8", "64", "4096", "8192", "+Inf")}
+    check(buckets == {"4": 0, "8": 1, "64": 2, "4096": 2, "8192": 3, "+Inf": 3}, "TTLs by size: %s" % buckets)
     client.close()
 
 
@@ -95,7 +96,8 @@ def main() -> None:
     options.add_argument("--server", required=True)
     server = options.parse_args().server
     tap = Tap()
-    with Node(server) as node:
+    # The minimum TTL is 1.5 election timeouts, here 8 s.  The shortest lease must last until its key is put.
+    with Node(server, ["--election-timeout=5000"]) as node:
         tap.run("watches", watches, node, node=node)
         tap.run("keys that a compaction removes", compacted, node, node=node)
         tap.run("leases", leases, node, node=node)

@@ -25,11 +25,13 @@ PUTS = 100
 BYTES = 1000000                                     # a share is 64 MiB, and a put takes three times its size
 CLIENTS = 80
 FREE = 256 * 1024                                   # of each backend, not counted towards --backend-memory
+SLOW_WRITES = "--election-timeout=20000"            # extends the request timeout, for a busy machine
 
 
 def all_are_taken(program: str) -> None:
-    with Node(program) as node:
+    with Node(program, [SLOW_WRITES]) as node:
         client = Client(node.endpoint)
+        client.range(b"absent")                     # unlike begin(), this survives grpc's spurious connect error
         futures = [client.begin("KV/Put", client.message("PutRequest", key=b"key%d" % (i % 10), value=bytes([i]) * BYTES), timeout=120)
                    for i in range(PUTS)]
         failed = [f.exception() for f in futures if f.exception() is not None]
@@ -41,8 +43,10 @@ def all_are_taken(program: str) -> None:
 
 def deletions_at_once(program: str) -> None:
     """Each of many deletions of a range needs few pages, so none is refused."""
-    with Node(program) as node:
+    with Node(program, [SLOW_WRITES]) as node:
         clients = [Client(node.endpoint) for _ in range(10)]
+        for c in clients:
+            c.range(b"absent")                      # connects, as in all_are_taken()
         futures = [c.begin("KV/DeleteRange", c.message("DeleteRangeRequest", key=b"a/", range_end=b"a0"), timeout=120)
                    for _ in range(200) for c in clients]
         failed = [f.exception() for f in futures if f.exception() is not None]
@@ -60,7 +64,7 @@ def limit_is_raised_later(program: str) -> None:
             check(error_of(client.put, b"key", large) is not None, "it is too large")
             client.close()
             node.stop()
-            with Node(program, ["--max-request-bytes=10485760"], directory=directory) as raised:
+            with Node(program, ["--max-request-bytes=10485760", SLOW_WRITES], directory=directory) as raised:
                 client = Client(raised.endpoint)
                 for last in (b"1", b"2", b"3"):
                     client.put(b"key", large + last)

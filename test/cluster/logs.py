@@ -156,7 +156,8 @@ def moved_files(program: str) -> None:
                     f.write(text)
                 os.rename(log, moved)
                 node.send(signal.SIGHUP)
-                wait_until(lambda: not holders(node, moved), "all have left it: %s" % told)
+                # The logger closes the old file before it creates the new one.
+                wait_until(lambda: not holders(node, moved) and os.path.exists(log), "all have left it: %s" % told)
                 wait_until(lambda told=told: told in [x["msg"] for x in lines_of(directory, "rusd")], "the new file says: %s" % told)
 
 

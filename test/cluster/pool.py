@@ -105,8 +105,13 @@ def activity(node: Node, ctl: str) -> dict[str, dict[str, Any]]:
 
 def audited(node: Node, all_frames: list[Frames]) -> None:
     """The audit log has each put, and says by which connection it came."""
-    with open(os.path.join(node.directory, "audit.log")) as f:
-        lines = [line for line in map(json.loads, f) if line.get("operation") == "put" and line["key"].startswith("key ")]
+    def all_puts() -> list[dict[str, Any]] | None:
+        """A response proves only that its record is in the pipe.  The audit logger may be in the middle of a line."""
+        with open(os.path.join(node.directory, "audit.log")) as f:
+            complete = f.read().split("\n")[:-1]
+        puts = [line for line in map(json.loads, complete) if line.get("operation") == "put" and line["key"].startswith("key ")]
+        return puts if len(puts) >= len(all_frames) else None
+    lines = wait_until(all_puts, "the audit logger writes a line for each put")
     check({line["key"]: line["remote"] for line in lines} == {"key %d" % number: name_of(frames) for number, frames in enumerate(all_frames)},
           "lines are missing, or have the address of another connection")
     check(all(line["line"] == 1 for line in lines) and len({line["connection"] for line in lines}) == len(lines), "connections are mixed up")

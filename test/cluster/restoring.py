@@ -22,7 +22,7 @@ from contextlib import closing
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster                                                 # noqa: E402
-from node import Client, Node, Tap, check, wait_until                       # noqa: E402
+from node import PATIENT, Client, Node, Tap, check, wait_until              # noqa: E402
 
 MIB = 1 << 20
 PATIENCE = 240
@@ -34,7 +34,7 @@ MEASURE = ("import resource, subprocess, sys; code = subprocess.call(sys.argv[1:
 
 
 def ctl(node: Node, *arguments: str, fails: bool = False) -> str:
-    done = subprocess.run([sys.executable, "-c", MEASURE, node.program + "ctl", "--endpoints", node.endpoint, *arguments], cwd=node.directory,
+    done = subprocess.run([sys.executable, "-c", MEASURE, node.program + "ctl", "--endpoints", node.endpoint, *PATIENT, *arguments], cwd=node.directory,
                           env=dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0", TMPDIR=node.directory),
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
     check((done.returncode != 0) == fails, "%s: status %d: %s" % (arguments, done.returncode, done.stdout))

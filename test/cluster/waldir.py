@@ -17,7 +17,6 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from node import Client, Node, Tap, check                               # noqa: E402
 
-SOON = 20.0
 MARK = "rusd-moves-its-log"
 
 
@@ -34,7 +33,7 @@ class Mover(Node):
     def works(self, wal_dir: str | None) -> None:
         """Checks that it has all data, takes one more write, and kills it."""
         self.flags = ["--wal-dir=" + wal_dir] if wal_dir else []
-        self.start(SOON)
+        self.start()
         client = Client(self.endpoint)
         check(client.range(b"k", b"l").count == self.written, "%d writes are there" % client.range(b"k", b"l").count)
         client.put(b"k%d" % self.written, b"x" * 1000)
@@ -45,7 +44,7 @@ class Mover(Node):
     def refuses(self, wal_dir: str, word: str) -> None:
         self.flags = ["--wal-dir=" + wal_dir]
         self.launch()
-        status = self.wait(SOON)
+        status = self.wait()
         check(status == 1 and self.logged(word), "ended with %s: %s" % (status, self.log()[-1:]))
 
 
@@ -186,7 +185,7 @@ def of_two(program: str) -> None:
         shutil.copytree(owner.data, node.data, symlinks=True)
         # In another network namespace the lock that both copies share has no effect.
         os.unlink(os.path.join(node.stored, "postmaster.lock"))
-        owner.start(SOON)
+        owner.start()
         node.refuses(node.place("other"), "another node uses this WAL directory")
         owner.stop(signal.SIGKILL)
         owner.works(None)

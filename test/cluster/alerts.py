@@ -273,7 +273,9 @@ def full_database(cluster: Cluster) -> None:
         check(error_of(client.put, b"k", b"v") is not None, "a write beyond the quota succeeds")
     watcher.becomes_true("etcdHighNumberOfFailedGRPCRequests critical")
     client.call("KV/Compact", client.message("CompactionRequest", revision=client.range(b"k").header.revision, physical=True))
-    watcher.becomes_true("etcdDatabaseHighFragmentationRatio")
+    # A member that is defragmented before it has applied the compaction stays full.
+    wait_until(lambda: all(RULES["etcdDatabaseHighFragmentationRatio"]([r]) for r in watcher.ranges()),
+               "etcdDatabaseHighFragmentationRatio is true for every member", every=0.1)
     for member in cluster.members.values():
         own = Client(member.endpoint)
         own.call("Maintenance/Defragment", own.message("DefragmentRequest"))

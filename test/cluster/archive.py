@@ -20,7 +20,7 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster                                                                     # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, children_of, error_of, wait_until           # noqa: E402
+from node import PATIENT, Client, Node, Tap, alive, check, children_of, error_of, wait_until    # noqa: E402
 
 SOON = 60.0
 QUICK = ["--archive-timeout=1s", "--bcrypt-cost=4"]
@@ -242,7 +242,10 @@ def kill_something(node: Node, chance: random.Random) -> None:
         node.stop(signal.SIGKILL)
         node.start()
     else:
-        kill(node.of_kind("applier"))
+        # Until the postmaster has noticed the crash, the old processes still pass a health check.
+        there = node.processes()
+        kill([pid for pid, name in there.items() if name == "applier"])
+        wait_until(lambda: not any(alive(pid) for pid, name in there.items() if name in ("raft", "backend")), "the other processes are stopped")
         node.wait_ready()
 
 
@@ -254,6 +257,7 @@ def kills(program: str, ctl: str, seed: int) -> None:
         copy = "dd if=%p of={0}/.%f.$$ bs=1k 2>/dev/null && mv {0}/.%f.$$ {0}/%f".format(archive.place)
         node.flags = ["--archive-command=" + copy, "--backup-interval=3s", *QUICK]
         node.start()
+        archive.wait_for_backup(node)
         written = [0]
         over = threading.Event()
 
@@ -310,7 +314,8 @@ def shared_directory(program: str, ctl: str) -> None:
             member.flags += ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         cluster.start()
         members = list(cluster.members.values())
-        archive.wait_for_backup(members[0])
+        # A staged backup is not enough: another member may take a later one and store it first.
+        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
         for i in range(3):
             cluster.all_write(b"key%d" % i, SOON)
         client = Client(members[0].endpoint)
@@ -405,14 +410,15 @@ def damaged(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        backup, = wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
         client = Client(node.endpoint)
         for i in range(3):
             client.put(b"key%d" % i, b"")
             archive.wait_for("key%d" % i)
         client.close()
         node.stop()
-        middle = os.path.join(archive.place, archive.files(".part")[1])
+        needed = [name for name in archive.files(".part") if int(name[17:33], 16) > int(backup[:16], 16)]
+        middle = os.path.join(archive.place, needed[1])
         with open(middle, "rb") as file:
             whole = file.read()
         for content, word in ((whole[:-9], "file is truncated"), (whole[:200] + b"\xff" + whole[201:], "corrupt"), (b"", "file is empty"), (b"x" * 999, "not a WAL archive part"),

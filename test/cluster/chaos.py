@@ -113,7 +113,8 @@ class Run:
                 fault.begin()
             self.clock.wait(self.chooser.uniform(*LASTS))
         finally:
-            for fault in begun:
+            # Links first: fail-log waits for a WAL sync, and an isolated member may never make one.
+            for fault in sorted(begun, key=lambda fault: not isinstance(fault, Links)):
                 fault.end()
         began = time.monotonic()
         self.cluster.all_write(b"probe/%d" % (number % 4), HEALED)

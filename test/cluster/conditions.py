@@ -60,11 +60,11 @@ def all_recover(cluster: Cluster) -> None:
         shows(m, "ok", "")
 
 
-def start(cluster: Cluster) -> list[Member]:
-    """Makes m0 the leader.  Long election timeouts keep it so on a busy machine."""
+def start(cluster: Cluster, election_ms: int = 2000) -> list[Member]:
+    """Makes m0 the leader.  Long election timeouts keep it so on a busy machine, but a stall is only reported after 5 of them."""
     members = list(cluster.members.values())
     for m in members:
-        m.flags.append("--election-timeout=%d" % (1000 if m.name == "m0" else 1500))
+        m.flags.append("--election-timeout=%d" % (election_ms if m.name == "m0" else election_ms + 1000))
     cluster.start()
     cluster.lead("m0")
     cluster.all_write(b"first", 60)
@@ -92,8 +92,13 @@ def stalled_replication(program: str) -> None:
                 pending = client.begin("KV/Put", client.message("PutRequest", key=b"k"))
                 raises(leader, "replication-stalled", "commit-stalled")
                 is_unready(leader, "entries are not being committed")
-                status, output = ctl(leader, "endpoint", "health")
-                check(status == 1 and "entries are not being committed" in output, output)
+
+                def is_explained() -> bool:
+                    """rusdctl waits at most 1 s for the reason."""
+                    status, output = ctl(leader, "endpoint", "health")
+                    check(status == 1, output)
+                    return "entries are not being committed" in output
+                wait_until(is_explained, "endpoint health reports the reason")
                 leader.tells("replication is stalled", "the stall is logged")
                 pending.cancel()
         all_recover(cluster)
@@ -102,7 +107,7 @@ def stalled_replication(program: str) -> None:
 def lost_log(program: str) -> None:
     """A follower's volume is rolled back while the same leader stays in office."""
     with Cluster(program, 3) as cluster:
-        leader, follower, _ = start(cluster)
+        leader, follower, _ = start(cluster, 4000)      # with one follower down, a stall of the other would cost the quorum
         follower.stop()
         shutil.copytree(follower.data, follower.data + ".old")
         follower.start()
@@ -218,7 +223,7 @@ def entry_too_large(program: str) -> None:
         small.flags += [*SMALL_WAL, "--wal-buffers=1MiB"]
         small.launch()
         shows(small, "starting", "an entry is too large for this member", *SHORT)
-        raises(cluster.members[cluster.wait_leader(60)], "replication-stalled")
+        wait_until(lambda: raised(cluster.members[cluster.wait_leader(60)]) == {"replication-stalled"}, "the current leader reports the stall", 60, every=0.2)
 
 
 run_tests(alone=[("stalled replication is reported by the leader and the follower", stalled_replication),

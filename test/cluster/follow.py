@@ -23,7 +23,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "regress")]
 from cluster import Cluster                                                             # noqa: E402
 from content import permit_in_parts, use_both_parts                                     # noqa: E402
-from node import Client, Node, Tap, check, children_of, error_of, wait_until                         # noqa: E402
+from node import Client, Node, Tap, check, children_of, error_of, standing_still, wait_until         # noqa: E402
 from running import Running                                                             # noqa: E402
 from snapshots import ROOT, fill, questions                                             # noqa: E402
 from writers import Writers, hashes_agree                                               # noqa: E402
@@ -185,6 +185,7 @@ def lost_during_a_look(tools: Tools) -> None:
     """The old cluster dies while it is asked for its leases.  The command waits for it, and goes on."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
+        client.range(b"absent")         # unlike begin(), this survives grpc's spurious connect error
         grants = [client.begin("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=number + 1, TTL=9000)) for number in range(3000)]
         for grant in grants:
             grant.result()
@@ -318,13 +319,8 @@ def disturbed(tools: Tools) -> None:
             wait_until(lambda: before.call("Maintenance/Alarm", before.message("AlarmRequest")).alarms or command.process.poll() is not None,
                        "the switch is under way", every=0.001)
             return command
-        with switch() as command:
-            family = [new.pid] + children_of(new.pid)
-            for process in family:
-                os.kill(process, signal.SIGSTOP)
+        with switch() as command, standing_still(new.pid, *children_of(new.pid)):
             failed = command.ended() != 0
-            for process in family:
-                os.kill(process, signal.SIGCONT)
         if any("it is not known whether the new cluster serves" in line for line in command.complaints):
             check(not takes_writes(before), "both may take writes: %s" % command.complaints)        # it stood still in the very last step
         else:

@@ -150,6 +150,12 @@ class Attack:
         self.change("AuthEnable", "Enable")
         self.root.log_in("root", self.password("root"))
 
+    def connected(self) -> Client:
+        """Makes a first call with call(), which unlike begin() survives grpc's spurious connect error."""
+        client = Client(self.node.endpoint)
+        error_of(client.range, b"absent")
+        return client
+
     def logged_in(self, name: str) -> Tuple[Client, str]:
         client = Client(self.node.endpoint)
         client.log_in(name, self.password(name))
@@ -163,7 +169,7 @@ class Attack:
 
     def guess(self) -> None:
         """Guesses one password after the other, until the test ends."""
-        client, number = Client(self.node.endpoint), 0
+        client, number = self.connected(), 0
         while not self.stopped.is_set():
             number += 1
             self.guesses[error_of(self.login(client, ("root", "ann", "nobody")[number % 3], "%s %d" % (self.mark, number)).result)] += 1
@@ -185,7 +191,7 @@ class Attack:
 
     def refuse(self, tokens: Dict[str, str], used: Client) -> None:
         """Checks that a token is refused: by the connection that has used it, by a new one and by JSON; for reading, writing and administration."""
-        clients, asked = [used, Client(self.node.endpoint)], []
+        clients, asked = [used, self.connected()], []
         for client in clients:
             message = client.message
             for token, why in tokens.items():

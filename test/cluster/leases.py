@@ -106,6 +106,7 @@ class Run:
     def grant(self) -> None:
         """Grants some leases at once, each with one to three keys.  Half of them are kept alive to the end, the others until some time before."""
         client = Client(self.endpoint())
+        client.range(b"x", serializable=True)           # unlike begin(), this survives grpc's spurious connect error
         message, most = client.message, time.monotonic() + self.args.seconds
         for _ in range(0, self.args.leases, 50):
             made, began = [], time.monotonic()

@@ -23,7 +23,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import HEARTBEAT_MS, Cluster, Member, run_tests                    # noqa: E402
-from node import Client, check, wait_until                                      # noqa: E402
+from node import PATIENCE, Client, check, wait_until                            # noqa: E402
 
 # Other members elect nobody while the leader is held for a moment.  A follower asks for a read index again after this time.
 ELECTION_MS = 4000
@@ -62,10 +62,10 @@ def hold(member: Member, point: str, seconds: float, act: Callable[[], Any]) -> 
     return call.result()
 
 
-def pass_time() -> None:
-    """Lets a fault last for half a second."""
+def pass_time(duration: float = 0.5) -> None:
+    """Lets a fault last for this many seconds."""
     began = time.monotonic()
-    wait_until(lambda: time.monotonic() > began + 0.5, "the time of the fault", every=0.05)
+    wait_until(lambda: time.monotonic() > began + duration, "the time of the fault", every=0.05)
 
 
 @contextlib.contextmanager
@@ -162,8 +162,12 @@ def slow_reader(cluster: Cluster) -> None:
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         s.connect(("127.0.0.1", member.client))
+        s.settimeout(PATIENCE)
+        began = time.monotonic()
         s.sendall(b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body.encode()))
-        pass_time()
+        # The wait for the client begins with the response, and must exceed all waits before it.
+        s.recv(1, socket.MSG_PEEK)
+        pass_time(0.5 + time.monotonic() - began)
         while s.recv(1 << 20):
             pass
     line = has_line(member, "request stats", response_type="/etcdserverpb.KV/Range", response_count=4)

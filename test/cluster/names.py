@@ -240,7 +240,7 @@ def several_addresses(program: str, ctl: str) -> None:
         before = others[1].count
         run = subprocess.run([ctl, "--endpoints", "http://node-m0:%d" % first.client, *PATIENT, "get", "k", "--print-value-only"], capture_output=True, text=True)
         check(run.returncode == 0 and run.stdout.startswith("m"), "rusdctl: %s" % run)
-        check(others[1].count > before, "::1 is not the first address here")
+        wait_until(lambda: others[1].count > before, "rusdctl has tried ::1 first")
 
 
 def own_address(program: str, _: str) -> None:

@@ -303,6 +303,7 @@ class Torture:
     def read_each(self) -> int:
         """Compares each key.  Returns how many give an error that names the damage."""
         client, wrong, now = Client(self.server.endpoint), 0, self.model.revision
+        error_of(client.range, b"absent")           # unlike begin(), this survives grpc's spurious connect error
         calls = {key: client.begin("KV/Range", client.message("RangeRequest", key=key.encode(), revision=now), ALL_READ) for key in self.model.state}
         for key, call in calls.items():
             error = error_of(call.result)

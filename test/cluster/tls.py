@@ -29,7 +29,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from certs import GUIDE, RSA, Authority                                  # noqa: E402
 from cluster import Cluster, Member                                      # noqa: E402
-from node import DEDICATED, Client, Node, Tap, Tls, change_members, check, error_of, free_ports, wait_until         # noqa: E402
+from node import DEDICATED, PATIENT, SLOW_DISK, Client, Node, Tap, Tls, change_members, check, error_of, free_ports, wait_until         # noqa: E402
 
 SILENT = 5000                   # connections of one client
 
@@ -193,7 +193,7 @@ def renewed_authority(program: str, files: Files) -> None:
             check(refusal(server.client, Tls(new.cert, cert, key).context()) is None, "%s is refused" % cert)
             if is_rusd(program):
                 done = subprocess.run([os.path.join(os.path.dirname(program), "rusdctl"), "--endpoints", server.endpoint, "--cacert", both,
-                                       "--cert", cert, "--key", key, "put", "a", "b"], capture_output=True, text=True)
+                                       "--cert", cert, "--key", key, *PATIENT, "put", "a", "b"], capture_output=True, text=True)
                 check(done.stdout == "OK\n", "rusdctl with %s: %s" % (cert, done.stderr))
         check(refusal(server.client, Tls(new.cert, *files.stranger.issue("client")).context()) is not None, "a stranger is let in")
 
@@ -305,11 +305,14 @@ def revoked_since(program: str, files: Files) -> None:
             _, sessions[version], _ = ask(server.client, context)
             check(not ask(server.client, context, sessions[version])[2], "%s: the session is resumed" % version)
         files.authority.revoke(files.revoked[0])
+        # A health check that has timed out during the start also counts as refused.
+        refused = 'rusd_tls_handshakes_total{result="refused"}'
+        before = server.metrics()[refused]
         for version, context in contexts.items():
             check(refusal(server.client, context, session=sessions[version]) is not None, "%s: a revoked certificate is accepted" % version)
         told(server, "certificate CN=revoked: certificate revoked")
         # A client hears of it before it is counted.
-        wait_until(lambda: server.metrics()['rusd_tls_handshakes_total{result="refused"}'] == 2, "both refused handshakes are counted")
+        wait_until(lambda: server.metrics()[refused] == before + 2, "both refused handshakes are counted")
 
 
 # ---- files that change ----
@@ -474,7 +477,7 @@ def back_after_restart(program: str, files: Files) -> None:
         answers = []
 
         def come_back() -> None:
-            wait_until(lambda: refusal(server.client, tls.context()) is None, "a client is served again")
+            wait_until(lambda: refusal(server.client, tls.context()) is None, "a client is served again", SLOW_DISK)
             answers.append(True)
         for number in (signal.SIGTERM, signal.SIGKILL):
             server.stop(number)

@@ -104,7 +104,8 @@ def lists_everything(command: str, ctl: str, program: str) -> None:
             innocent.put(b"jobs/%d" % i, 10000)
         guilty.ask("kv/range", key=b"jobs/1")
         innocent.ask("kv/range", **everything)
-        check(host(rows(told(command, ctl, server), "CLIENT")[0]) == INNOCENT, "who has read once is shown as the one who reads most")
+        # A backend counts bytes after it has sent them.
+        wait_until(lambda: host(rows(told(command, ctl, server), "CLIENT")[0]) == INNOCENT, "the client that has read all keys comes first")
         for _ in range(20):
             guilty.ask("kv/range", **everything)
         first = rows(told(command, ctl, server), "CLIENT")[0]
@@ -220,7 +221,7 @@ def compaction_stops(command: str, ctl: str, program: str) -> None:
         def done() -> str | None:
             return next((row["DONE"] for row in rows(told(command, ctl, server), "WORK") if row["WORK"] == "compaction"), None)
         client.call("KV/Compact", client.message("CompactionRequest", revision=write_all(), physical=True))
-        check(done() is None, "a compaction that has ended is shown")
+        wait_until(lambda: done() is None, "a compaction that has ended is no longer shown")
         newest = delete_some()
         wait_until(lambda: len({server.metrics()[name] for name in ("rusd_root_number", "rusd_checkpoint_root")}) == 1, "a checkpoint has all of that")
         checkpointer, = server.of_kind("checkpointer")

@@ -29,8 +29,10 @@ SEPARATOR = "END-OF-STEP\n"
 
 def run_script(script: str, programs: str) -> str:
     """Returns the standard output of a script that must succeed and leave no files behind."""
+    # The script reads the leader from one status table, which shows none during an election.
     environment = dict(os.environ, PATH=programs + ":" + os.environ["PATH"],
-                       RUSDCTL_COMMAND_TIMEOUT="60s")
+                       RUSDCTL_COMMAND_TIMEOUT="60s", RUSDCTL_DIAL_TIMEOUT="60s",
+                       RUSD_ELECTION_TIMEOUT="3000")
     with tempfile.TemporaryDirectory(prefix="rusd-tutorial.") as directory:
         shell = subprocess.Popen(["bash", "-exc", script], cwd=directory, env=environment,
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

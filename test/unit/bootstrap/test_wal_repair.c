@@ -355,6 +355,32 @@ latest_vote_survives_one_bad_copy(void **state)
 	}
 }
 
+/* A vote updates the file at once, before the periodic check can see the fault. */
+static void
+update_reports_the_fault_that_it_overwrites(void **state)
+{
+	Fixture *f = *state;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	for (uint64_t fault = 0; fault <= WAL_STATE_COPIES; fault++)
+	{
+		HardState vote = {.term = TERM + 1 + fault, .vote = VOTE};
+
+		if (fault < WAL_STATE_COPIES)
+			sim_disk_inode(f->disk, WAL_STATE_NAME)->live[fault * WAL_STATE_COPY_BYTES] ^= 1;
+		else
+			sim_disk_lose_file(f->disk, WAL_STATE_NAME);
+		assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(vote))), RUSD_OK);
+		memcpy(wal_batch_add(&f->appender, ENTRY_HARD_STATE, 0, 0, sizeof(vote)), &vote,
+			   sizeof(vote));
+		(void) wal_batch_end(&f->appender, 0, 0);
+		settle(f);
+		assert_int_equal(atomic_load(&f->shm->repairs->found[REPAIR_WAL_STATE]), fault + 1);
+		assert_int_equal(atomic_load(&f->shm->repairs->repaired[REPAIR_WAL_STATE]), fault + 1);
+		assert_int_equal(stored_state(f->disk).valid_copies, WAL_STATE_COPIES);
+	}
+}
+
 static void
 old_segments_stay_until_the_floor_ends(void **state)
 {
@@ -484,6 +510,7 @@ main(void)
 		WAL_TEST(lower_level_keeps_its_wal),
 		WAL_TEST(lost_vote_stops_the_member),
 		WAL_TEST(latest_vote_survives_one_bad_copy),
+		WAL_TEST(update_reports_the_fault_that_it_overwrites),
 		WAL_TEST(old_segments_stay_until_the_floor_ends),
 		WAL_TEST(scrubber_report_needs_no_confirmation),
 		WAL_TEST(fourth_repair_stops_until_the_reset),

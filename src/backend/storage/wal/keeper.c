@@ -109,33 +109,6 @@ wal_keeper_collect(WalKeeper *keeper)
 	return keeper->is_dirty;
 }
 
-int
-wal_keeper_write(WalKeeper *keeper, uint64_t flushed)
-{
-	Shm *shm = keeper->shm;
-	const WalStateBody *body = &keeper->state.body;
-	int result;
-
-	if (likely(!keeper->is_dirty))
-		return wal_state_write(keeper->fs, &keeper->state, flushed);
-	result = wal_state_write_both(keeper->fs, &keeper->state, flushed);
-	if (result < 0)
-		return result;
-	keeper->is_dirty = false;
-	keeper->check_at_ns = 0;
-	if (keeper->is_corrupt)
-		repairs_count_repaired(shm, REPAIR_WAL_STATE);
-	keeper->is_corrupt = false;
-	keeper->is_over_limit =
-		repair_limit_is_exceeded(body, keeper->reset, keeper->message, sizeof(keeper->message));
-	if ((body->flags & WAL_STATE_REPAIRING_DATA) != 0 && !keeper->is_over_limit)
-	{
-		atomic_store(&shm->segments->data_repair_counted, 1);
-		latch_set(&shm->latches[PROC_RAFT]);
-	}
-	return 0;
-}
-
 /* An idle member would otherwise find a bad file only at its next start, and take a vote floor. */
 static void
 verify_file(WalKeeper *keeper)
@@ -150,7 +123,7 @@ verify_file(WalKeeper *keeper)
 		keeper->rewrites = rewrites;
 		keeper->is_corrupt = keeper->is_dirty = true;
 	}
-	if (keeper->is_dirty || state->valid_copies < WAL_STATE_COPIES ||
+	if (keeper->is_corrupt || keeper->is_unwritten || state->valid_copies < WAL_STATE_COPIES ||
 		wal_state_read(keeper->fs, state->cluster_id, state->member_id, &stored) < 0 ||
 		(stored.valid_copies == WAL_STATE_COPIES && stored.sequence == state->sequence))
 		return;
@@ -158,6 +131,35 @@ verify_file(WalKeeper *keeper)
 			 LOG_TEXT("file", WAL_STATE_NAME));
 	repairs_count_found(keeper->shm, REPAIR_WAL_STATE);
 	keeper->is_corrupt = keeper->is_dirty = true;
+}
+
+int
+wal_keeper_write(WalKeeper *keeper, uint64_t flushed)
+{
+	Shm *shm = keeper->shm;
+	const WalStateBody *body = &keeper->state.body;
+	int result;
+
+	/* The update would overwrite a fault, and nobody would learn of the bad disk. */
+	verify_file(keeper);
+	result = keeper->is_dirty ? wal_state_write_both(keeper->fs, &keeper->state, flushed)
+							  : wal_state_write(keeper->fs, &keeper->state, flushed);
+	keeper->is_unwritten = result < 0;
+	if (result < 0 || likely(!keeper->is_dirty))
+		return result;
+	keeper->is_dirty = false;
+	keeper->check_at_ns = 0;
+	if (keeper->is_corrupt)
+		repairs_count_repaired(shm, REPAIR_WAL_STATE);
+	keeper->is_corrupt = false;
+	keeper->is_over_limit =
+		repair_limit_is_exceeded(body, keeper->reset, keeper->message, sizeof(keeper->message));
+	if ((body->flags & WAL_STATE_REPAIRING_DATA) != 0 && !keeper->is_over_limit)
+	{
+		atomic_store(&shm->segments->data_repair_counted, 1);
+		latch_set(&shm->latches[PROC_RAFT]);
+	}
+	return 0;
 }
 
 /* Deletes one segment per call, because each deletion delays flushes. */

@@ -57,6 +57,7 @@ typedef struct WalKeeper
 	uint64_t check_at_ns;
 	bool is_dirty; /* both copies must be written */
 	bool is_corrupt;
+	bool is_unwritten; /* the last update failed, so the contents of the file are unknown */
 	bool is_repairing; /* the WAL was corrupt, and the repair is not counted as finished yet */
 	bool is_over_limit;
 	char message[192]; /* if is_over_limit */

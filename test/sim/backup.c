@@ -49,7 +49,11 @@ backup_take(Member *member)
 	if (member->state != MEMBER_UP || !member->control.ready)
 		return;
 	access = member_access(member, PROC_PAGER);
-	Check(snapshot_pin(&access, &snapshot) == RUSD_OK);
+	status = snapshot_pin(&access, &snapshot);
+	/* A snapshot installation admits no new readers while it waits for the old ones. */
+	if (status == RUSD_TIMEOUT_WAIT_APPLIED)
+		return;
+	Check(status == RUSD_OK);
 	backup.index = snapshot.root.applied_index;
 	backup.revision = snapshot.root.revision;
 	arena_init(&arena, NULL);

@@ -297,9 +297,12 @@ class Node:
     def log(self) -> list[str]:
         try:
             with open(self.logfile, errors="replace") as f:
-                return f.read().splitlines()
+                text = f.read()
         except OSError:
             return []
+        # A running server may be in the middle of a line, and some tests parse each line as JSON.
+        is_running = self.process is not None and self.process.poll() is None
+        return (text[:text.rfind("\n") + 1] if is_running else text).splitlines()
 
     def logged(self, text: str) -> bool:
         return any(text in line for line in self.log())

@@ -456,6 +456,47 @@ def uncommitted_entries(world: World) -> None:
         check(report["status"] == ("refused" if has_entry else "lossless"), str(report))
 
 
+def checkpoint_before_a_snapshot(world: World) -> None:
+    """A snapshot has voided a deposed leader's entries, so its WAL has no gap.  Then its store is put back from an older copy."""
+    with Cluster(world.server, 3, flags=[*FLAGS, "--wal-keep-size=0", "--snapshot-catchup-entries=0", "--election-timeout=3000"]) as cluster:
+        *others, victim = cluster.members.values()
+        victim.flags.append("--election-timeout=30000")         # it must go on leading without a quorum
+        cluster.start()
+        cluster.all_write(b"ready", 60)
+        victim.stop()
+        stored = pathlib.Path(victim.stored)
+        old = {path: path.read_bytes() for pattern in ("control", "data.*", "map.*") for path in stored.glob(pattern)}
+        victim.start()
+        cluster.lead(victim.name)
+        with connect(victim) as client:
+            client.put(b"committed", b"")
+            kill_together(others, random.Random(0))
+            calls = [client.begin("KV/Put", client.message("PutRequest", key=b"<void %d>" % n)) for n in range(100)]
+            wait_until(lambda: sum(path.read_bytes().count(b"<void ") for path in stored.glob("wal/0*")) >= len(calls), "the WAL has the puts", every=0.1)
+            victim.stop(signal.SIGKILL)
+        cluster.start(others)
+        with connect(others[0]) as client:
+            for _ in range(6):
+                wait_until(lambda: error_of(client.put, b"large", bytes(1 << 19)) is None, "a put succeeds")
+        for member in others:           # a stop takes a checkpoint, which frees the old segments
+            member.stop()
+            member.start()
+            wait_until(lambda member=member: not glob.glob(member.stored + "/wal/0*-0000000000000001"), "the first segment is removed")
+        victim.start()
+        cluster.all_write(b"after", 60)
+        cluster.hashes_agree(60)
+        check(victim.logged("a received snapshot was installed"), "the member has caught up without a snapshot")
+        victim.stop()
+        for path, content in old.items():
+            path.write_bytes(content)
+
+        check("follows a snapshot" in str(findings(world.verify(victim.data), "corrupt", "entries")), "verify accepts the old checkpoint")
+        check(world.salvage([victim.data])["status"] == "refused", "salvage bridges the snapshot with void entries")
+        victim.start()
+        check(victim.logged("follows a snapshot"), "recovery accepts the old checkpoint")
+        cluster.hashes_agree(60)
+
+
 def set_aside_segments(world: World) -> None:
     """Two members have begun to repair their WAL and the third is gone, so the cluster waits."""
     with Cluster(world.server, 3, flags=FLAGS) as cluster:
@@ -605,6 +646,7 @@ def main() -> None:
         for test, *more in [(verify_names_faults,), (single_member_without_loss,), (single_member_with_archive,),
                             (single_member_without_archive,), (missing_entry_ends_the_replay,), (backup_before_a_missing_entry,),
                             (lost_auth_records_keep_authentication_on,), (three_members,), (uncommitted_entries,), (set_aside_segments,),
+                            (checkpoint_before_a_snapshot,),
                             (other_histories_are_refused,), (careless_operator,), (full_disk_leaves_nothing,), (interrupt_leaves_nothing,),
                             (random_corruption, arguments.seed, arguments.rounds)]:
             if arguments.only in test.__name__:

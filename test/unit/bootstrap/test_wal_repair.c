@@ -22,6 +22,9 @@
 #define VOTE 33
 #define ENTRIES 20
 #define NOW 1000000
+/* For continue_after_snapshot().  Earlier versions write no hard state. */
+#define WITH_HARD_STATE 1u
+#define WITH_ENTRY 2u
 
 static const RaftConfiguration three = {
 	.index = 1, .member_count = 3, .members = {{.id = 22}, {.id = VOTE}, {.id = 44}}};
@@ -140,16 +143,22 @@ checkpoint_beyond_the_state_file_proves_a_loss(void **state)
 
 /* Appends what raft writes after it has installed a snapshot, of which `control` knows nothing. */
 static void
-continue_after_snapshot(Fixture *f, uint64_t index, bool has_entry)
+continue_after_snapshot(Fixture *f, uint64_t index, unsigned what)
 {
 	uint64_t term = term_tagged(TERM, 5);
+	HardState stored = {TERM, VOTE, index, term};
 
 	wal_appender_begin_behind(&f->appender, index);
-	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(EntryHeader))), RUSD_OK);
-	if (has_entry)
+	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(stored)) +
+													   wal_record_bytes(sizeof(EntryHeader))),
+					 RUSD_OK);
+	if (what & WITH_HARD_STATE)
+		memcpy(wal_batch_add(&f->appender, ENTRY_HARD_STATE, 0, 0, sizeof(stored)), &stored,
+			   sizeof(stored));
+	if (what & WITH_ENTRY)
 		memset(wal_batch_add(&f->appender, ENTRY_EMPTY, index + 1, term, sizeof(EntryHeader)), 0,
 			   sizeof(EntryHeader));
-	(void) wal_batch_end(&f->appender, index, term);
+	(void) wal_batch_end(&f->appender, index + ((what & WITH_ENTRY) != 0), term);
 	settle(f);
 	end(f);
 }
@@ -160,7 +169,7 @@ entries_after_an_unknown_snapshot_are_repaired(void **state)
 	Fixture *f = *state;
 
 	run_member(f, LEVEL_REPAIR, &three);
-	continue_after_snapshot(f, 100, true);
+	continue_after_snapshot(f, 100, WITH_HARD_STATE | WITH_ENTRY);
 	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
 	assert_int_equal(f->shm->recovered->last_index, 0);
 	expect_floor(f, TERM, 101);
@@ -172,13 +181,33 @@ floor_covers_an_unknown_snapshot(void **state)
 	Fixture *f = *state;
 
 	run_member(f, LEVEL_REPAIR, &three);
-	continue_after_snapshot(f, 100, false);
+	continue_after_snapshot(f, 100, WITH_HARD_STATE);
 	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
 	assert_int_equal(f->shm->recovered->last_index, 0);
 	expect_floor(f, TERM, VOTE_FLOOR_INFINITE);
 }
 
-/* The snapshot conflicts with the last entries.  The WAL has no gap, so only the files show it. */
+/* The snapshot conflicts with the last entries, so the WAL has no gap.  The old store is intact. */
+static void
+void_entries_are_not_replayed(void **state)
+{
+	Fixture *f = *state;
+	FileOps *fs = &f->disk->ops;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	continue_after_snapshot(f, ENTRIES - 1, WITH_HARD_STATE | WITH_ENTRY);
+	fs->close(fs, fs->open(fs, "data.1", O_RDWR | O_CREAT));
+	assert_int_equal(
+		node_recover(f->shm, fs, &(RepairPolicy){.is_disabled = true}, message, sizeof(message)),
+		RUSD_DAMAGED);
+	assert_non_null(strstr(message, "follows a snapshot at index 19"));
+	assert_non_null(sim_disk_inode(f->disk, "data.1"));
+	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
+	assert_int_equal(f->shm->recovered->last_index, 0);
+	expect_floor(f, TERM, ENTRIES);
+}
+
+/* The same in the WAL of an earlier version, where only the data files show the snapshot. */
 static void
 outdated_control_never_revives_void_entries(void **state)
 {
@@ -187,7 +216,7 @@ outdated_control_never_revives_void_entries(void **state)
 	ControlRecord control;
 
 	run_member(f, LEVEL_REPAIR, &three);
-	continue_after_snapshot(f, ENTRIES - 1, true);
+	continue_after_snapshot(f, ENTRIES - 1, WITH_ENTRY);
 	assert_int_equal(control_read(fs, &control), RUSD_OK);
 	control.configuration = three;
 	control.root.applied_index = 1;
@@ -200,7 +229,7 @@ outdated_control_never_revives_void_entries(void **state)
 		assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
 		assert_true(f->shm->recovered->control_is_lost);
 		assert_int_equal(f->shm->recovered->last_index, ENTRIES);
-		assert_int_equal(atomic_load(&f->shm->segments->compacted), ENTRIES - 1);
+		assert_int_equal(atomic_load(&f->shm->segments->compacted), ENTRIES);
 		assert_non_null(sim_disk_inode(f->disk, "data.1"));
 	}
 }
@@ -504,6 +533,7 @@ main(void)
 		WAL_TEST(checkpoint_beyond_the_state_file_proves_a_loss),
 		WAL_TEST(entries_after_an_unknown_snapshot_are_repaired),
 		WAL_TEST(floor_covers_an_unknown_snapshot),
+		WAL_TEST(void_entries_are_not_replayed),
 		WAL_TEST(outdated_control_never_revives_void_entries),
 		WAL_TEST(crash_at_every_step_loses_nothing),
 		WAL_TEST(only_voter_keeps_its_wal),

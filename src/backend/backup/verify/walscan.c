@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "backup/verify/verify.h"
+#include "base/format/entry.h"
 #include "base/utils/progress.h"
 #include "storage/wal/fragment.h"
 #include "storage/wal/segment.h"
@@ -43,6 +44,8 @@ typedef struct Reading
 	/* Faults whose entries are known only when the next index has been read. */
 	WalFault *pending;
 	size_t pending_count;
+	RaftRun *runs; /* the terms of the entries since the last break of the chain */
+	size_t run_count;
 } Reading;
 
 static void
@@ -84,6 +87,7 @@ static void
 break_chain(Reading *reading)
 {
 	reading->follows = reading->knows_index = reading->scan->end_is_intact = false;
+	reading->run_count = 0;
 	wal_assembly_reset(&reading->assembly);
 }
 
@@ -122,6 +126,28 @@ resume_after(Reading *reading, uint64_t index)
 
 /* ---- batches ---- */
 
+static void
+walscan_take_term(Reading *reading, const WalRecordHeader *record)
+{
+	while (reading->run_count > 0 &&
+		   reading->runs[reading->run_count - 1].first_index >= record->index)
+		reading->run_count--;
+	if (reading->run_count == 0 || reading->runs[reading->run_count - 1].term != record->term)
+		*(RaftRun *) array_append(&reading->runs, &reading->run_count, sizeof(RaftRun)) =
+			(RaftRun){.first_index = record->index, .term = record->term};
+}
+
+/* Does a hard state show a snapshot that has voided the entries before it [wal-14]? */
+static bool
+shows_unknown_snapshot(const Reading *reading, const HardState *stored)
+{
+	for (size_t i = reading->run_count;
+		 stored->commit_index <= reading->scan->last_index && i-- > 0;)
+		if (reading->runs[i].first_index <= stored->commit_index)
+			return reading->runs[i].term != stored->commit_term;
+	return false;
+}
+
 static Status
 walscan_take_entry(Reading *reading, const WalRecordHeader *record)
 {
@@ -135,6 +161,7 @@ walscan_take_entry(Reading *reading, const WalRecordHeader *record)
 	follows = reading->follows && record->index <= scan->last_index + 1;
 	scan->last_index = record->index;
 	scan->last_term = record->term;
+	walscan_take_term(reading, record);
 	reading->follows = scan->end_is_intact = true;
 	if (scan->control != NULL && record->index == scan->control->root.applied_index)
 		reading->applied_term = record->term;
@@ -147,6 +174,24 @@ walscan_take_commit(Reading *reading, uint64_t index, uint64_t term)
 	reading->commit_index = Max(reading->commit_index, index);
 	if (reading->scan->commit != NULL)
 		reading->scan->commit(reading->scan, index, term);
+}
+
+/* After an unknown snapshot the next entry does not follow the one before it, whatever its index. */
+static void
+walscan_take_hard_state(Reading *reading, const HardState *stored)
+{
+	WalScan *scan = reading->scan;
+
+	if (!shows_unknown_snapshot(reading, stored))
+		return;
+	if (scan->control != NULL && stored->commit_index > scan->control->root.applied_index)
+		report_entries(reading, reading->file,
+					   "the WAL follows a snapshot, but the checkpoint is older",
+					   scan->control->root.applied_index + 1, stored->commit_index);
+	scan->last_index = stored->commit_index;
+	scan->last_term = stored->commit_term;
+	reading->follows = false;
+	reading->run_count = 0;
 }
 
 static Status
@@ -169,6 +214,8 @@ walscan_take_batch(Reading *reading, const WalBatchHeader *stored)
 		/* A snapshot has replaced the entries before the log begin. */
 		if (record->index != 0 && batch->position >= reading->begin.position)
 			status = walscan_take_entry(reading, record);
+		else if (record->kind == ENTRY_HARD_STATE && record->length == sizeof(HardState))
+			walscan_take_hard_state(reading, (const HardState *) (record + 1));
 		record = wal_record_next(record);
 	}
 	walscan_take_commit(reading, batch->commit_index, batch->commit_term);
@@ -410,6 +457,7 @@ wal_scan(WalScan *scan)
 	wal_segment_destroy(&reading.segment);
 	wal_assembly_reset(&reading.assembly);
 	free(reading.pending);
+	free(reading.runs);
 	free(reading.names);
 	return status;
 }

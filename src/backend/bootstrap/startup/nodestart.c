@@ -244,6 +244,26 @@ node_start_recover(NodeStart *start)
 	return RUSD_OK;
 }
 
+/*
+ * An interrupted installation leaves the files of another generation.  But if the control record is
+ * outdated, they are the newest data, so they stay until the WAL has confirmed the record.
+ */
+static Status
+recover_and_remove_others(NodeStart *start)
+{
+	Status recovered = node_start_recover(start);
+	Status status;
+
+	/* Recovery needs disk space only after all its checks. */
+	if (recovered != RUSD_OK && recovered != RUSD_NO_ROOM)
+		return recovered;
+	status = data_files_remove_others(start->fs, start->control.generation);
+	if (status != RUSD_OK)
+		return node_start_fail(start, status,
+							   "could not remove the files of a snapshot that was not installed");
+	return recovered == RUSD_OK ? RUSD_OK : node_start_recover(start);
+}
+
 static bool
 has_first_data_file(FileOps *fs)
 {
@@ -357,17 +377,9 @@ node_start(Shm *shm, FileOps *fs, const NodeBootstrap *bootstrap, char *message,
 	NodeStart start = {.shm = shm, .fs = fs, .message = message, .message_size = message_size};
 	Status status = look_at_disk(&start);
 
-	/* If the disk is full, the log needs the space that leftovers take.  So remove them first. */
-	if (status == RUSD_OK)
-	{
-		/* A crash may have interrupted the transfer or the installation of a snapshot. */
-		status = data_files_remove_others(start.fs, start.control.generation);
-		if (status == RUSD_OK)
-			status = transfer_incoming_remove(start.fs);
-		if (status != RUSD_OK)
-			status = node_start_fail(
-				&start, status, "could not remove the files of a snapshot that was not installed");
-	}
+	/* If the disk is full, the log needs the space that an interrupted transfer takes. */
+	if (status == RUSD_OK && (status = transfer_incoming_remove(start.fs)) != RUSD_OK)
+		status = node_start_fail(&start, status, "could not remove the files of a snapshot");
 	if (status == RUSD_OK && !start.has_log)
 	{
 		static const RaftConfiguration nobody;
@@ -382,7 +394,7 @@ node_start(Shm *shm, FileOps *fs, const NodeBootstrap *bootstrap, char *message,
 			status = node_start_fail(&start, status, "could not create the WAL");
 	}
 	if (status == RUSD_OK)
-		status = node_start_recover(&start);
+		status = recover_and_remove_others(&start);
 	if (status == RUSD_OK && !start.has_control)
 		status = first_control(&start);
 	if (status == RUSD_OK && !start.has_control)

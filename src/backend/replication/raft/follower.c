@@ -265,6 +265,8 @@ raft_snapshot_installed(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->commit_term = raft->hard_state.commit_term = event->log_term;
 	raft->commit_position = Max(raft->commit_position, event->position);
 	raft->applied_index = event->index;
+	/* Precedes the next entry, so that recovery can tell whether a checkpoint knows this snapshot. */
+	raft_give_hard_state(raft, update);
 	raft_use_configuration(raft, event->configuration);
 	raft_floor_reach(raft, event->index, update);
 	update->committed = true;

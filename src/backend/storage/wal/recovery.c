@@ -85,8 +85,8 @@ wal_recovery_damaged(Recovery *recovery, const char *format, ...)
  * Valid checksums on wrong content mean mixed-up files or a bug, which a repair would only hide.
  * But a lost control record explains them: only it knew that a snapshot had voided entries.
  *
- * Entries that are missing after the checkpoint are always repairable, as a missing segment is.  An
- * outdated control record causes that, and the files that would prove it may be gone already.
+ * A WAL that does not continue the checkpoint is always repairable, as a missing segment is.  An
+ * outdated control record causes that, and no other file may prove it.
  */
 static Status
 not_repairable(Recovery *recovery, Status status)
@@ -444,6 +444,38 @@ take_hard_state(Recovery *recovery, const HardState *stored)
 	take_commit(recovery, stored->commit_index, stored->commit_term);
 }
 
+/* Returns 0 if recovery has not read that entry, or no longer remembers it. */
+static uint64_t
+recovered_term_at(const NodeRecovered *result, uint64_t index)
+{
+	for (uint32_t i = result->run_count; index <= result->last_index && i-- > 0;)
+	{
+		if (result->runs[i].first_index <= index)
+			return result->runs[i].term;
+	}
+	return 0;
+}
+
+/*
+ * A hard state follows each snapshot installation, and commits the snapshot's index and term.  If
+ * the entry with that index has another term, the snapshot has voided it, and the checkpoint is too
+ * old to know.  Replay would apply entries that were never committed [wal-14].
+ */
+static Status
+check_committed_term(Recovery *recovery, const WalBatchHeader *batch, const HardState *stored)
+{
+	uint64_t term = recovered_term_at(recovery->result, stored->commit_index);
+
+	if (stored->commit_index <= recovery->result->applied_index || term == 0 ||
+		term == stored->commit_term)
+		return RUSD_OK;
+	return wal_recovery_damaged(recovery,
+								"the batch at position %" PRIu64
+								" follows a snapshot at index %" PRIu64
+								", but the checkpoint is older",
+								batch->position, stored->commit_index);
+}
+
 static Status
 take_batch(Recovery *recovery, const WalBatchHeader *batch, uint64_t end)
 {
@@ -466,7 +498,13 @@ take_batch(Recovery *recovery, const WalBatchHeader *batch, uint64_t end)
 			status = wal_recovery_take_entry(recovery, batch, record);
 		}
 		else if (record->kind == ENTRY_HARD_STATE && record->length == sizeof(HardState))
-			take_hard_state(recovery, (const HardState *) (record + 1));
+		{
+			const HardState *stored = (const HardState *) (record + 1);
+
+			if (!is_void)
+				status = check_committed_term(recovery, batch, stored);
+			take_hard_state(recovery, stored);
+		}
 		if (status != RUSD_OK)
 			return status;
 		record = wal_record_next(record);

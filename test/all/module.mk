@@ -12,7 +12,7 @@ check-rest:
 
 # The same with sanitizers and injection points, at a tenth of the counts.
 check-asan:
-	+@test/all/run-schedule asan
+	+@test/all/run-schedule asan asan-rest
 
 # What .ci/run adds to make check.  It is one run, so that builds and tests keep all cores busy.
 check-ci:

@@ -69,7 +69,8 @@ declare_replied(RpcCall *call, const Reply *reply)
 	Declaration *declaration = call->state;
 
 	reply_unpin(call->rpc, reply);
-	declaration->is_done = roster_count_undeclared(&declaration->roster) == 0;
+	declaration->is_done =
+		declaration->roster.list.count == 0 || roster_count_undeclared(&declaration->roster) == 0;
 	return declare_answer(call);
 }
 
@@ -115,6 +116,10 @@ declare_step(RpcCall *call)
 		status = store_match_declared(&shared->snapshot, roster);
 	if (status != RUSD_OK)
 		return status;
+	if (!only_reads && roster->list.count == 0)
+		return atomic_load(&call->rpc->shm->root->level) < LEVEL_UNDECLARE
+				   ? propose_later_level(call)
+				   : declare_propose(call, configuration.index);
 	if (only_reads || (strcmp(declaration->stored.text, roster->list.text) == 0 &&
 					   roster_count_undeclared(roster) > 0))
 		return declare_answer(call);
@@ -138,7 +143,11 @@ admin_declare(RpcCall *call)
 
 	if (declaration == NULL || error == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	if (!request->show && !declared_parse(request->list, &declaration->roster.list, error))
+	if (request->clear && *request->list != '\0')
+		return call_answer_failure(call, INVALID_ARGUMENT,
+								   "rusd: a list cannot be set and cleared at once");
+	if (!request->show && !request->clear &&
+		!declared_parse(request->list, &declaration->roster.list, error))
 		return call_answer_failure(call, INVALID_ARGUMENT, error);
 	call->state = declaration;
 	return call_go_on(call, declare_step);

@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 15
+#define RUSD_LEVEL 16
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
@@ -72,6 +72,8 @@ typedef enum EntryKind
 #define LEVEL_DECLARED 14
 /* The level from which members repair corruption themselves, and may have a vote floor. */
 #define LEVEL_REPAIR 15
+/* The level from which an empty declared list removes the list. */
+#define LEVEL_UNDECLARE 16
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write

@@ -627,11 +627,14 @@ declared_apply(Store *store, uint32_t action, const char *text)
 {
 	char record[1 + DECLARED_BYTES];
 
-	record[0] = action == MEMBER_DECLARE_FIRST ? DECLARED_FIRST : DECLARED_SET;
+	record[0] = *text == '\0'                    ? DECLARED_NOT
+				: action == MEMBER_DECLARE_FIRST ? DECLARED_FIRST
+												 : DECLARED_SET;
 	(void) snprintf(record + 1, DECLARED_BYTES, "%s", text);
 	atomic_store(&store->shm->root->declared, (uint8_t) record[0]);
 	if (!store_repeats(store))
-		log_info("members were declared", LOG_TEXT("list", text));
+		log_info(*text == '\0' ? "the declared list was removed" : "members were declared",
+				 LOG_TEXT("list", text));
 	return system_put(store, DECLARED_RECORD, (Bytes){0},
 					  (Bytes){(const uint8_t *) record, 1 + strlen(record + 1)});
 }

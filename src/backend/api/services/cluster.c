@@ -575,6 +575,13 @@ add_member(RpcCall *call, bool is_learner, bool awaits_vote)
 						 .peer_url_count = (uint32_t) request->n_peerurls};
 	char seconds[24];
 
+	/* The leader adds declared voters as learners first, so that they cannot cost the quorum. */
+	if (entry.is_learner == 0 && atomic_load(&call->rpc->shm->root->declared) != DECLARED_NOT)
+	{
+		entry.is_learner = MEMBER_LEARNER;
+		entry.max_learners = UINT32_MAX;
+		awaits_vote = true;
+	}
 	if (is_witness ? !member_url_check_witness(request->peerurls, request->n_peerurls)
 				   : member_urls_check(request->peerurls, request->n_peerurls) != RUSD_OK)
 		return RUSD_MEMBER_BAD_URLS;

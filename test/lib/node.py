@@ -210,8 +210,10 @@ class Node:
 
     def argv(self) -> list[str]:
         client, peer = "http%s://127.0.0.1:%d" % ("s" if self.tls else "", self.client), "http://127.0.0.1:%d" % self.peer
+        # This list is rusd's default.  With the flag, a first start would listen for an earlier cluster for over a second.
+        cluster = [] if os.path.basename(self.program) == "rusd" else ["--initial-cluster", "default=" + peer]
         return [self.program, "--data-dir", self.data, "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer] + self.flags
+                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, *cluster] + self.flags
 
     # ---- starting and stopping ----
 

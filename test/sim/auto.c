@@ -32,6 +32,13 @@ is_any_id(uint64_t id)
 	return id != 0;
 }
 
+/* A host never runs with the volume of another. */
+static bool
+is_any_url(const char *url)
+{
+	return *url != '\0';
+}
+
 void
 auto_begin(World *world)
 {
@@ -238,7 +245,7 @@ respond(World *world, SimProbe *probe)
 	if (host->state == HOST_WAITING && world->now >= host->not_before)
 	{
 		probe->report = host->candidate.report;
-		if (probe->incarnation != 0)
+		if (probe->action.is_call)
 		{
 			host->request = probe->action.request;
 			host->inviter = probe->sender->history;
@@ -247,7 +254,7 @@ respond(World *world, SimProbe *probe)
 	}
 	if (member->state != MEMBER_UP || !probe_report_running(member->shm, &probe->report))
 		return false;
-	if (probe_proves_removal(member->shm, &probe->action.request))
+	if (probe->action.is_call && probe_proves_removal(member->shm, &probe->action.request))
 	{
 		sim_tell(world, member, SIM_TOLD_OF_REMOVAL, 0, 0);
 		auto_refuse_removed(member);
@@ -443,7 +450,8 @@ auto_choose(Member *member, Client *client, ClientOp *op)
 
 	if (host->reconciler_of != member->shm->incarnation)
 		host->reconciler = (Reconciler){.token = probe_digest(config.initial_cluster_token),
-										.is_candidate_id = is_any_id};
+										.is_candidate_id = is_any_id,
+										.is_own_url = is_any_url};
 	host->reconciler_of = member->shm->incarnation;
 	status = reconcile_step(&host->reconciler, &client->access, member_clock(member), &action);
 	if (status != RUSD_OK && status != RUSD_AGAIN)

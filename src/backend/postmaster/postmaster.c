@@ -568,7 +568,7 @@ wait_for_events(const sigset_t *while_waiting)
 	/*
 	 * Until the node can serve, connections wait in the accept queue (BOOT-25).  But while this
 	 * member asks the other members, it closes their connections at once.  It cannot answer them
-	 * yet, and they must not wait for an answer.
+	 * yet, and they must not wait for an answer.  If it also waits, responders serve only them.
 	 */
 	bool asks = node.state == NODE_STARTUP &&
 				atomic_load_explicit(&node.shm->requests->asks_members, memory_order_acquire) != 0;
@@ -610,7 +610,7 @@ wait_for_events(const sigset_t *while_waiting)
 	}
 	for (int i = 0; ready > 0 && i < count; i++)
 	{
-		if (listens[i].revents != 0 && asks)
+		if (listens[i].revents != 0 && asks && !waits)
 			accepting_turn_away(&listen_sockets[i]);
 		else if (listens[i].revents != 0 && node.state == (waits ? NODE_STARTUP : NODE_RUN))
 			accepting_take(&listen_sockets[i]);
@@ -656,6 +656,9 @@ restart_if_removed(void)
 	node.orders.is_removed = true;
 	node.orders.cluster_id = node.shm->recovered->cluster_id;
 	node.orders.history_id = history.id;
+	/* Without a sequence lock, which the postmaster must not wait for. */
+	node.orders.revision =
+		atomic_load(&node.shm->root->words[offsetof(RootState, revision) / sizeof(uint64_t)]);
 	node_begin_kill(NODE_CRASHED);
 }
 

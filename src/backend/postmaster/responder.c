@@ -22,6 +22,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/waiting.h"
+#include "network/net/link.h"
 #include "network/net/net.h"
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
@@ -36,6 +37,7 @@
 #define RESPONDERS_MAX 16
 #define LISTENER_KINDS (LISTENER_METRICS + 1)
 #define TLS_HANDSHAKE_RECORD 22
+#define HTTP2_PREFACE "PRI "
 
 typedef struct Responder
 {
@@ -99,15 +101,15 @@ monitor_page(Responder *responder, const NetHttp *http)
 static int
 peer_page(Responder *responder, const NetHttp *http)
 {
-	ProbeRequest request = probe_request_decode(net_http_header(http, PROBE_HEADER));
+	WaitingCall call = {.request = probe_request_decode(net_http_header(http, PROBE_HEADER))};
 
 	if (!is_page(http, PROBE_PATH))
 	{
 		(void) snprintf(responder->body, BODY_BYTES, WAITING_PEER_TEXT "\n");
 		return 503;
 	}
-	if (request.cluster_id != 0)
-		waiting_pass(&request);
+	if (call.request.cluster_id != 0)
+		waiting_pass(&call);
 	(void) snprintf(responder->body, BODY_BYTES, "%s", responder->state->response);
 	return 200;
 }
@@ -189,6 +191,57 @@ responder_flush(Responder *responder, NetSession *net)
 	}
 }
 
+/* Waits for bytes.  Returns 0 at the end of the connection. */
+static size_t
+responder_read(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX])
+{
+	ssize_t got;
+
+	while ((got = stream_read(&responder->stream, buffer, REQUEST_BYTES_MAX)) < 0 &&
+		   (errno == EAGAIN || errno == EINTR))
+		responder_wait(responder, responder->stream.read_waits);
+	return clock_os.monotonic_ns(&clock_os) < responder->deadline_ns ? (size_t) Max(got, 0) : 0;
+}
+
+/* ---- peer links ---- */
+
+static void
+link_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
+{
+	WaitingCall call = {0};
+
+	(void) arg;
+	(void) path;
+	if (peer_hello_has_data(fields, count, call.member_urls, sizeof(call.member_urls)))
+		waiting_pass(&call);
+	_exit(0);
+}
+
+static void
+link_on_end(void *arg, int grpc_code, const char *text)
+{
+	(void) arg;
+	(void) grpc_code;
+	(void) text;
+	_exit(0);
+}
+
+/* A member that connects is a sign of an earlier cluster.  Its link ends after the hello. */
+static void
+responder_hear_hello(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX], size_t length)
+{
+	const NetLinkHandlers handlers = {.on_open = link_on_open, .on_end = link_on_end};
+	NetLink *link;
+
+	if (net_link_listen(&handlers, REQUEST_BYTES_MAX, &link) != RUSD_OK)
+		return;
+	while (length > 0 && net_link_receive(link, buffer, length) == RUSD_OK)
+		length = responder_read(responder, buffer);
+	net_link_destroy(link);
+}
+
+/* ---- HTTP ---- */
+
 static bool
 responder_take(MemoryBudget *budget, size_t bytes)
 {
@@ -207,7 +260,7 @@ responder_give(MemoryBudget *budget, size_t bytes)
 }
 
 static void
-responder_serve(Responder *responder)
+responder_serve(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX], size_t length)
 {
 	Stream *stream = &responder->stream;
 	/* Where gRPC is served, SETTINGS would make a client's balancer send requests here. */
@@ -221,25 +274,15 @@ responder_serve(Responder *responder)
 							  .no_grpc = true,
 							  .http1_only = responder->connection->serves != SERVES_HTTP};
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
-	uint8_t buffer[REQUEST_BYTES_MAX];
 	NetSession *net;
 	NetEvent event;
 	Status status = net_session_create(&limits, &(NetMethods){0}, &responder->budget, now, &net);
 
-	while (status == RUSD_OK && !net_session_is_done(net) &&
-		   (now = clock_os.monotonic_ns(&clock_os)) < responder->deadline_ns)
+	for (; status == RUSD_OK && length > 0; length = responder_read(responder, buffer))
 	{
-		ssize_t got = stream_read(stream, buffer, sizeof(buffer));
 		bool has_responded = false;
 
-		if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
-			break;
-		if (got < 0)
-		{
-			responder_wait(responder, stream->read_waits);
-			continue;
-		}
-		status = net_session_receive(net, buffer, (size_t) got, now);
+		status = net_session_receive(net, buffer, length, clock_os.monotonic_ns(&clock_os));
 		while (!has_responded && net_session_next(net, &event))
 			has_responded = event.kind == NET_HTTP;
 		if (has_responded)
@@ -249,7 +292,7 @@ responder_serve(Responder *responder)
 			respond(responder, event.http);
 		}
 		responder_flush(responder, net);
-		if (has_responded)
+		if (has_responded || status != RUSD_OK || net_session_is_done(net))
 			break;
 	}
 	stream_shutdown(stream);
@@ -263,6 +306,8 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	Responder *responder = LARGE_STATIC(Responder);
 	bool is_peer = connection->listener == LISTENER_PEER;
 	bool resolves = is_peer && connection->transport != TRANSPORT_PLAIN;
+	uint8_t buffer[REQUEST_BYTES_MAX];
+	size_t length;
 
 	process_drop_privileges(false);
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
@@ -285,13 +330,19 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	responder->budget = (MemoryBudget){.take = responder_take, .give = responder_give};
 	responder->connection = connection;
 	responder->state = state;
-	responder->deadline_ns = clock_os.monotonic_ns(&clock_os) + CONNECTION_LIMIT_NS;
+	responder->deadline_ns = clock_os.monotonic_ns(&clock_os) +
+							 Max(CONNECTION_LIMIT_NS, (uint64_t) probe_timeout_ms() * NS_PER_MS);
 	if (responder_secure(responder))
 	{
 		tls_contexts_keep(TLS_NO_SIDE);
 		if (resolves)
 			confine(CONFINE_BACKEND);
-		responder_serve(responder);
+		length = responder_read(responder, buffer);
+		if (is_peer && length >= strlen(HTTP2_PREFACE) &&
+			memcmp(buffer, HTTP2_PREFACE, strlen(HTTP2_PREFACE)) == 0)
+			responder_hear_hello(responder, buffer, length);
+		else
+			responder_serve(responder, buffer, length);
 	}
 	_exit(0);
 }

@@ -366,7 +366,7 @@ const Command member_group[] = {
 	{"add", "NAME", "Add a member", run_add, add_flags,
 	 "Prints the settings with which to start the new member."},
 	{"declare", "[NAME=URL,...]", "Set or show the voters that the cluster is to have",
-	 run_member_declare,
+	 run_member_declare, member_declare_flags,
 	 .details =
 		 "The leader adds declared members that run with --initial-cluster-state=auto, and "
 		 "removes\n"

@@ -1,6 +1,6 @@
 /*
  * membership.c
- *	  The commands for automatic membership: member declare and force-new-cluster.
+ *	  The commands for automatic membership: member declare, force-new-cluster and bootstrap.
  *
  * src/bin/rusdctl/membership.c
  */
@@ -31,6 +31,11 @@ membership_deadline(void)
 }
 
 /* ==== member declare ==== */
+
+static bool clears_list;
+
+Flag member_declare_flags[] = {
+	{"clear", FLAG_BOOL, &clears_list, "remove the list, and keep the members"}, {0}};
 
 /* Any other error may come from a member that is joining, leaving or without a leader. */
 static bool
@@ -87,15 +92,17 @@ run_member_declare(int argc, char **argv)
 	Client *client = NULL;
 	size_t next = 0;
 
-	if (argc > 1)
-		ctl_fail(EXIT_BAD_ARGS, "member declare takes one list: NAME=URL,NAME=URL,...");
-	request.show = argc == 0;
+	if (argc + clears_list > 1)
+		ctl_fail(EXIT_BAD_ARGS, "member declare takes one list (NAME=URL,NAME=URL,...) or --clear");
+	request.clear = clears_list;
+	request.show = argc == 0 && !clears_list;
 	if (request.show)
 	{
 		print_declared(ctl_call(&declare_method, &request.base));
 		return 0;
 	}
-	request.list = argv[0];
+	if (argc == 1)
+		request.list = argv[0];
 	ctl.command_timeout = Min(ctl.command_timeout, CALL_NS);
 	do
 	{
@@ -167,16 +174,16 @@ find_server(const char *folder)
 
 /* The server must be able to write the file, even if this command runs as root. */
 static int
-create_request(const char *folder, const char *path)
+create_request(const char *folder, const char *owned_file, const char *path)
 {
 	int directory = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct stat control;
+	struct stat owner;
 	int file = -1;
 
-	if (directory >= 0 && fstatat(directory, CONTROL_FILE, &control, 0) == 0 &&
+	if (directory >= 0 && fstatat(directory, owned_file, &owner, 0) == 0 &&
 		(unlink(path) == 0 || errno == ENOENT))
 		file = open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (file < 0 || (geteuid() == 0 && fchown(file, control.st_uid, control.st_gid) != 0) ||
+	if (file < 0 || (geteuid() == 0 && fchown(file, owner.st_uid, owner.st_gid) != 0) ||
 		fsync(file) != 0 || fs_sync_directory(directory) != 0)
 	{
 		const char *error = strerror(errno);
@@ -227,7 +234,7 @@ run_force_new_cluster(int argc, char **argv)
 	folder = folder_with_data(force_data_dir);
 	path = ctl_printf("%s/" FORCE_FILE, folder);
 	(void) interrupt_fd();
-	file = create_request(folder, path);
+	file = create_request(folder, CONTROL_FILE, path);
 	server = find_server(folder);
 	if (server > 0 && kill(server, SIGHUP) == 0)
 		return await_outcome(file, path);
@@ -240,9 +247,40 @@ run_force_new_cluster(int argc, char **argv)
 				 "--data-dir, and run the command in its container and as its user; or stop it "
 				 "first");
 	}
-	printf("Start the member to force a new cluster.  It refuses if a peer then has a leader or a "
-		   "newer Raft log.\nThe outcome is in its server log and in %s.  Delete that file to "
-		   "withdraw the request.\n",
-		   path);
+	printf("Start the member within %d minutes to force a new cluster.  It refuses if a peer then "
+		   "has a leader or a newer Raft log.\nThe outcome is in its server log and in %s.  "
+		   "Remove that file to withdraw the request.\n",
+		   ORDER_VALID_MINUTES, path);
+	return 0;
+}
+
+/* ==== bootstrap ==== */
+
+static const char *bootstrap_data_dir;
+
+Flag bootstrap_flags[] = {
+	{"data-dir", FLAG_TEXT, &bootstrap_data_dir, "data directory of the empty member"}, {0}};
+
+int
+run_bootstrap(int argc, char **argv)
+{
+	const char *folder;
+
+	(void) argv;
+	if (argc != 0 || bootstrap_data_dir == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "bootstrap needs --data-dir, and no arguments");
+	folder = ctl_printf("%s/" MEMBER_FOLDER, bootstrap_data_dir);
+	if (access(ctl_printf("%s/" CONTROL_FILE, folder), F_OK) == 0 ||
+		access(ctl_printf("%s/" CONTROL_FILE, bootstrap_data_dir), F_OK) == 0)
+		ctl_fail(EXIT_ERROR, "%s has the data of a member, which starts without this command",
+				 bootstrap_data_dir);
+	/* The order must answer a refusal that the operator has seen. */
+	if (access(ctl_printf("%s/" DATADIR_LOCK_FILE, folder), F_OK) != 0)
+		ctl_fail(EXIT_ERROR, "%s: %s; start the member first, and read why it does not bootstrap",
+				 folder, strerror(errno));
+	close(create_request(folder, DATADIR_LOCK_FILE, ctl_printf("%s/" BOOTSTRAP_FILE, folder)));
+	printf("For %d minutes, this member may start an empty cluster despite signs of an earlier "
+		   "one.  Start it, unless it is waiting.\n",
+		   ORDER_VALID_MINUTES);
 	return 0;
 }

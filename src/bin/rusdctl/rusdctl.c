@@ -21,9 +21,14 @@
 const Command commands[] = {
 	{"force-new-cluster", "--data-dir=DIR", "Recover from quorum loss with one surviving member",
 	 run_force_new_cluster, force_new_cluster_flags,
-	 "Makes the member the only one of its cluster, once: now if it runs, otherwise at its next\n"
-	 "start.  Writes that only other members had are lost.  The member refuses if a reachable\n"
-	 "peer has a leader or a newer Raft log.",
+	 "Makes the member the only one of its cluster, once: now if it runs, otherwise at a start\n"
+	 "within 10 minutes.  Writes that only other members had are lost.  The member refuses if a\n"
+	 "reachable peer has a leader or a newer Raft log.",
+	 .offline = true},
+	{"bootstrap", "--data-dir=DIR", "Start an empty cluster despite signs of an earlier one",
+	 run_bootstrap, bootstrap_flags,
+	 "An empty member does not bootstrap next to an archive, or if members of an earlier cluster\n"
+	 "have data or call it.  This command overrides that, once and for 10 minutes.",
 	 .offline = true},
 	{"get", "KEY [RANGE_END]", "Get a key or a range of keys", run_get, range_flags,
 	 "With RANGE_END, gets the range [KEY, RANGE_END).  Each pair is printed as two lines."},

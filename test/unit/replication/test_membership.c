@@ -11,6 +11,7 @@
 #include <fcntl.h>
 
 #include "../../sim/simdisk.h"
+#include "replication/membership/candidate.h"
 #include "replication/membership/olddata.h"
 #include "replication/membership/probe.h"
 #include "storage/store/declared.h"
@@ -97,10 +98,11 @@ assert_reports_equal(const ProbeReport *a, const ProbeReport *b)
 static void
 an_accepted_probe_reads_back(void **state)
 {
-	static ProbeReport sent = {PROBE_REMOVED, 1, UINT64_MAX, 3, 4, 5, 6, 7, "a name", "more\ntext"};
+	static ProbeReport sent = {PROBE_REMOVED, 1,           UINT64_MAX, 3, 4, 5, 6, 7, 8, 9,
+							   "a name",      "more\ntext"};
 	static ProbeReport got, again;
 	static char text[PROBE_RESPONSE_BYTES];
-	const ProbeRequest request = {1, 2, UINT64_MAX, 4, 5, 6};
+	const ProbeRequest request = {1, 2, UINT64_MAX, 4, 5, 6, 7};
 	SimRandom random = {2};
 	int accepted = 0;
 
@@ -162,8 +164,8 @@ files_are_set_aside_all_or_none(void **state)
 		FileOps *fs = &disk->ops;
 		bool is_done, exists;
 
-		disk->power_left = seed % 20;
-		is_done = olddata_set_aside(fs) == RUSD_OK;
+		disk->power_left = seed % 25;
+		is_done = olddata_set_aside(fs, 7) == RUSD_OK;
 		sim_disk_power_cut(disk);
 		disk->power_left = UINT64_MAX;
 		assert_int_equal(olddata_resume(fs), RUSD_OK);
@@ -172,7 +174,7 @@ files_are_set_aside_all_or_none(void **state)
 		for (size_t i = 0; i < lengthof(member_files); i++)
 			assert_int_equal(sim_disk_inode(disk, member_files[i]) == NULL, exists);
 		assert_int_equal(sim_disk_inode(disk, "wal/removed.state.old") != NULL, exists);
-		assert_int_equal(olddata_delete(fs), RUSD_OK);
+		assert_int_equal(olddata_delete(fs, 7), RUSD_OK);
 		assert_null(sim_disk_inode(disk, "removed.control.old"));
 		assert_non_null(sim_disk_inode(disk, "data.txt"));
 		sim_disk_destroy(disk);
@@ -194,12 +196,89 @@ a_full_disk_keeps_only_the_marker(void **state)
 
 	(void) state;
 	disk->ops.room = no_room;
-	assert_int_equal(olddata_set_aside(&disk->ops), RUSD_OK);
+	assert_int_equal(olddata_set_aside(&disk->ops, 7), RUSD_OK);
 	assert_null(sim_disk_inode(disk, "data.0"));
 	assert_null(sim_disk_inode(disk, "removed.data.0.old"));
 	assert_int_equal(olddata_exists(&disk->ops, &exists), RUSD_OK);
 	assert_true(exists);
 	sim_disk_destroy(disk);
+}
+
+static void
+data_of_another_history_are_kept(void **state)
+{
+	(void) state;
+	for (uint64_t held_by = 0; held_by <= 7; held_by += 7)
+	{
+		SimDisk *disk = disk_with_member(1);
+
+		disk->ops.room = held_by == 0 ? no_room : NULL;
+		assert_int_equal(olddata_set_aside(&disk->ops, held_by), RUSD_OK);
+		assert_int_equal(olddata_delete(&disk->ops, 0), RUSD_MEMBER_EXISTS);
+		assert_int_equal(olddata_delete(&disk->ops, 8), RUSD_MEMBER_EXISTS);
+		assert_int_equal(olddata_set_aside(&disk->ops, 8), RUSD_MEMBER_EXISTS);
+		assert_non_null(sim_disk_inode(disk, "removed.data.0.old"));
+		sim_disk_destroy(disk);
+	}
+}
+
+static void
+probes_of_older_versions_are_read(void **state)
+{
+	static const char old[] = "leader 1 2 3 4 5 6";
+	static ProbeReport report = {.revision = 9, .flags = 9};
+	ProbeRequest request = probe_request_decode((Bytes){(const uint8_t *) old, strlen(old)});
+
+	(void) state;
+	assert_true(request.removed_id == 6 && request.revision == 0);
+	assert_true(probe_report_decode("member 1 2 3 4 5 6 7\nname\n", &report));
+	assert_true(report.last_index == 7 && report.revision == 0 && report.flags == 0);
+}
+
+static CandidateAction
+invite(Candidate *candidate, uint64_t history_id, uint64_t now_ns)
+{
+	const ProbeRequest request = {.token = candidate->report.token,
+								  .name = probe_digest("a"),
+								  .cluster_id = 1,
+								  .history_id = history_id,
+								  .member_id = candidate->report.member_id};
+
+	return candidate_take_request(candidate, &request, now_ns);
+}
+
+static void
+run_round(Candidate *candidate, const ProbeReport *report, uint64_t now_ns)
+{
+	assert_int_equal(candidate_step(candidate, now_ns), CANDIDATE_PROBE);
+	candidate_take_report(candidate, report, "refused");
+	(void) candidate_step(candidate, now_ns);
+}
+
+/* [membership-8] */
+static void
+a_candidate_joins_neither_of_two_histories(void **state)
+{
+	static const ProbeReport other = {.state = PROBE_MEMBER, .cluster_id = 1, .history_id = 20};
+	static DeclaredList list;
+	static Candidate candidate = {.list = &list, .report = {.member_id = 5, .name = "a"}};
+	const uint64_t minute = UINT64_C(60000000000);
+	char error[DECLARED_ERROR_BYTES];
+
+	(void) state;
+	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
+	candidate_begin(&candidate, 0);
+	/* It has not looked yet; then a listed member has another history; then that one is stopped. */
+	assert_int_equal(invite(&candidate, 10, 0), CANDIDATE_WAIT);
+	run_round(&candidate, &other, minute);
+	assert_int_equal(invite(&candidate, 10, minute), CANDIDATE_WAIT);
+	assert_non_null(strstr(candidate.reason, "joins neither: b has"));
+	run_round(&candidate, NULL, 2 * minute);
+	assert_int_equal(invite(&candidate, 10, 2 * minute), CANDIDATE_JOIN);
+	/* Two leaders call, until one of them stops. */
+	assert_int_equal(invite(&candidate, 20, 2 * minute), CANDIDATE_WAIT);
+	assert_int_equal(invite(&candidate, 10, 2 * minute), CANDIDATE_WAIT);
+	assert_int_equal(invite(&candidate, 10, 3 * minute), CANDIDATE_JOIN);
 }
 
 int
@@ -211,6 +290,9 @@ main(void)
 		cmocka_unit_test(an_accepted_probe_reads_back),
 		cmocka_unit_test(files_are_set_aside_all_or_none),
 		cmocka_unit_test(a_full_disk_keeps_only_the_marker),
+		cmocka_unit_test(data_of_another_history_are_kept),
+		cmocka_unit_test(probes_of_older_versions_are_read),
+		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -93,8 +93,8 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 		takeover_unlock();
 		waiting_channel_close(false, false);
 		confine(CONFINE_PEER_OUTGOING);
-		_exit(probe_any(urls, member->url_count, NULL, PROBE_TIMEOUT_MS, &result->response,
-						result->error) != RUSD_OK);
+		_exit(probe_any(urls, member->url_count, NULL, &result->response, result->error) !=
+			  RUSD_OK);
 	}
 	if (pid < 0)
 		(void) snprintf(error, PEER_ASK_ERROR_SIZE, "could not fork: %s", strerror(errno));

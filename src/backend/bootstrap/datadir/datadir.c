@@ -213,6 +213,8 @@ static const struct
 	{SCRUB_FILE, NAME_KNOWN},
 	{CORRUPT_FILE, NAME_KNOWN},
 	{FORCE_FILE, NAME_KNOWN},
+	{FORCE_FLAG_FILE, NAME_KNOWN},
+	{BOOTSTRAP_FILE, NAME_KNOWN},
 	{"damaged", NAME_KNOWN},
 	{"fixtures", NAME_KNOWN},
 	{"inject", NAME_KNOWN},

@@ -6,13 +6,18 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
 #include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/auto.h"
+#include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/waiting.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/consensus/consensus.h"
@@ -20,8 +25,8 @@
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
 #include "replication/peer/probe.h"
+#include "storage/wal/segment.h"
 
-#define PROBE_MS 1000
 #define SLEEP_MS 250
 
 const DeclaredList *
@@ -69,6 +74,36 @@ draw_candidate_id(void)
 	return id;
 }
 
+/* Raises *arg to the modification time of a WAL segment. */
+static bool
+note_segment_time(void *arg, int directory, const char *name)
+{
+	uint64_t sequence, first_index;
+	time_t *newest = arg;
+	struct stat about;
+
+	if (wal_segment_parse(name, &sequence, &first_index) &&
+		fstatat(directory, name, &about, 0) == 0)
+		*newest = Max(*newest, about.st_mtime);
+	return true;
+}
+
+static void
+describe_last_write(Candidate *candidate)
+{
+	int directory = my_fs->open(my_fs, WAL_FOLDER, O_RDONLY | O_DIRECTORY);
+	time_t newest = 0;
+	struct tm utc;
+
+	if (directory < 0)
+		return;
+	if (fs_each(directory, ".", note_segment_time, &newest) && newest != 0 &&
+		gmtime_r(&newest, &utc) != NULL)
+		(void) strftime(candidate->last_write, sizeof(candidate->last_write),
+						", last written %Y-%m-%dT%H:%M:%SZ", &utc);
+	my_fs->close(my_fs, directory);
+}
+
 static void
 prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 {
@@ -83,6 +118,9 @@ prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 	candidate->report.member_id = draw_candidate_id();
 	candidate->report.cluster_id = orders->cluster_id;
 	candidate->report.history_id = orders->history_id;
+	candidate->report.revision = orders->revision;
+	if (orders->is_removed)
+		describe_last_write(candidate);
 	candidate_begin(candidate, clock_os.monotonic_ns(&clock_os));
 }
 
@@ -92,32 +130,93 @@ probe_next(Candidate *candidate)
 	const DeclaredMember *target = &candidate->list->members[candidate->next];
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ASK_ERROR_SIZE];
-	Status status = probe_any(target->urls, target->url_count, NULL, PROBE_MS, report, error);
+	Status status = probe_any(target->urls, target->url_count, NULL, report, error);
 
 	candidate_take_report(candidate, status == RUSD_OK ? report : NULL, error);
 }
 
+/* A call is remembered, because a member that falls silent still has its data. */
+static void
+update_signs(Candidate *candidate, const char *call_sign)
+{
+	(void) snprintf(candidate->sign, sizeof(candidate->sign), "%s", call_sign);
+	sign_in_archive(candidate->sign);
+	candidate->is_ordered = signs_are_overridden();
+	candidate->report.flags =
+		(config.allow_bootstrap ? 0 : PROBE_FORBIDS) |
+		(candidate->sign[0] != '\0' && !candidate->is_ordered ? PROBE_SAW_CLUSTER : 0);
+}
+
+/* [membership-1] An id of "member add" is free until its member has started, as with "existing". */
+static CandidateAction
+adopt_added_member(Candidate *candidate, const AutoHooks *hooks, NodeBootstrap *join)
+{
+	Status status = hooks->find_member(&candidate->list->members[candidate->led], join);
+
+	if (status == RUSD_OK && !member_id_is_candidate(join->member_id) &&
+		join->cluster_id == candidate->running[candidate->led].cluster_id)
+		return CANDIDATE_JOIN;
+	if (status == RUSD_MEMBER_EXISTS)
+		(void) snprintf(
+			candidate->reason, sizeof(candidate->reason),
+			"this member has no data, but the cluster has it as member %" PRIx64 ", and "
+			"the leader has not offered to replace it: check that the volume is mounted; "
+			"if it is lost, and this member is not declared or an upgrade is not "
+			"finalized, run rusdctl member remove %" PRIx64 ", then add it again",
+			join->member_id, join->member_id);
+	return CANDIDATE_WAIT;
+}
+
+/* A cluster with a leader holds all that any member of its history has committed. */
+static void
+set_old_data_aside(const StartupOrders *orders, uint64_t joined_history)
+{
+	bool is_held = orders->history_id == joined_history || orders->revision == 1;
+	Status status = olddata_set_aside(my_fs, is_held ? joined_history : 0);
+
+	if (status == RUSD_MEMBER_EXISTS)
+		log_stop("this member cannot rejoin, because it still keeps data from an earlier "
+				 "removal: " ADVICE_SET_ASIDE);
+	if (status != RUSD_OK)
+		log_stop("could not set the data of the removed member aside",
+				 LOG_TEXT("error", status_text(status)));
+}
+
 bool
-auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join)
+auto_wait(const StartupOrders *orders, const AutoHooks *hooks, NodeBootstrap *join)
 {
 	Candidate *candidate = LARGE_STATIC(Candidate);
 	CandidateAction action = CANDIDATE_PROBE;
-	ProbeRequest request = {0};
-	Status status;
+	char call_sign[CANDIDATE_REASON_BYTES] = "";
+	uint64_t history_id = 0;
 
 	prepare_candidate(candidate, orders);
+	update_signs(candidate, call_sign);
 	waiting_publish(&candidate->report, candidate->reason);
 	if (candidate_is_seed(candidate))
-		check_seed();
+		hooks->check_seed();
 	while (action != CANDIDATE_JOIN && action != CANDIDATE_BOOTSTRAP)
 	{
-		/* Queued requests come before the next probe, which may block in the resolver. */
-		if (waiting_sleep(action == CANDIDATE_WAIT ? SLEEP_MS : 0, &request))
-			action = candidate_take_request(candidate, &request, clock_os.monotonic_ns(&clock_os));
-		else
-			action = candidate_step(candidate, clock_os.monotonic_ns(&clock_os));
+		WaitingCall call = {0};
+		uint64_t now_ns;
+
+		/* Queued calls come before the next probe, which may block in the resolver. */
+		for (int ms = action == CANDIDATE_WAIT ? SLEEP_MS : 0;
+			 call.request.cluster_id == 0 && waiting_sleep(ms, &call); ms = 0)
+			sign_in_call(&call, call_sign);
+		now_ns = clock_os.monotonic_ns(&clock_os);
+		update_signs(candidate, call_sign);
+		*join = (NodeBootstrap){.cluster_id = call.request.cluster_id,
+								.member_id = call.request.member_id};
+		action = call.request.cluster_id != 0
+					 ? candidate_take_request(candidate, &call.request, now_ns)
+					 : candidate_step(candidate, now_ns);
 		if (action == CANDIDATE_PROBE)
 			probe_next(candidate);
+		history_id = action == CANDIDATE_ASK ? candidate->running[candidate->led].history_id
+											 : call.request.history_id;
+		if (action == CANDIDATE_ASK)
+			action = adopt_added_member(candidate, hooks, join);
 		if (action == CANDIDATE_REDRAW)
 			candidate->report.member_id = draw_candidate_id();
 		if (force_is_requested(my_fs))
@@ -127,11 +226,9 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 	waiting_end();
 	if (action == CANDIDATE_BOOTSTRAP)
 		return true;
-	*join = (NodeBootstrap){.cluster_id = request.cluster_id, .member_id = request.member_id};
 	log_info("joining a cluster", LOG_ID("cluster-id", join->cluster_id),
 			 LOG_ID("local-member-id", join->member_id));
-	if (orders->is_removed && (status = olddata_set_aside(my_fs)) != RUSD_OK)
-		log_stop("could not set the data of the removed member aside",
-				 LOG_TEXT("error", status_text(status)));
+	if (orders->is_removed)
+		set_old_data_aside(orders, history_id);
 	return false;
 }

@@ -5,3 +5,4 @@ SERVER_OBJS += src/backend/bootstrap/startup/startup.o
 SERVER_OBJS += src/backend/bootstrap/startup/waiting.o
 SERVER_OBJS += src/backend/bootstrap/startup/walrepair.o
 SERVER_OBJS += src/backend/bootstrap/startup/auto.o
+SERVER_OBJS += src/backend/bootstrap/startup/signs.o

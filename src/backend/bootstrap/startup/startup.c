@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <jansson.h>
 #include <poll.h>
 #include <signal.h>
@@ -26,6 +27,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/startup.h"
 #include "bootstrap/startup/waiting.h"
 #include "bootstrap/startup/walrepair.h"
@@ -242,12 +244,7 @@ take_members(void *taker, const PeerAnswer *answer, char *error)
  */
 
 /* Each member of an existing cluster has this long to answer. */
-#define ASK_MS 5000
-/*
- * All founders together have this long to answer.  The time is short, because founders that are
- * starting cannot answer yet.
- */
-#define ASK_FOUNDERS_MS 1000
+#define ASK_MS Max(5000, probe_timeout_ms())
 
 static bool
 same_urls(const InitialMember *initial, const RemoteMember *member)
@@ -323,13 +320,13 @@ check_not_started(const RemoteMember *own, char error[REMOTE_ERROR_SIZE])
 
 /* Asks at the member's URLs until one responds.  Returns RUSD_INVALID if it has etcd's data. */
 static Status
-join_ask_member(const InitialMember *member, int timeout_ms, RemoteCluster *cluster,
+join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster *cluster,
 				char error[REMOTE_ERROR_SIZE])
 {
 	TlsContext *context = tls_contexts_get(TLS_TO_PEERS);
 	Status status = RUSD_IO;
 
-	for (int i = 0; i < member->url_count && status == RUSD_IO; i++)
+	for (int i = 0; i < count && status == RUSD_IO; i++)
 	{
 		const PeerQuestion question = {
 			.path = "/members", .headers = "", .body = "", .take = take_members, .taker = cluster};
@@ -338,13 +335,13 @@ join_ask_member(const InitialMember *member, int timeout_ms, RemoteCluster *clus
 		 * Ask the member at that URL which members its cluster has.  Blocks while names are looked
 		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.
 		 */
-		status = peer_ask(&member->urls[i], context, &question, timeout_ms, error);
+		status = peer_ask(&urls[i], context, &question, timeout_ms, error);
 		if (status == RUSD_IO && strstr(error, WAITING_PEER_TEXT) != NULL &&
-			waits_for_takeover(&member->urls[i], ASK_MS))
+			waits_for_takeover(&urls[i], ASK_MS))
 			status = remote_has_etcd_data(error);
 		if (status != RUSD_OK)
-			log_info("could not fetch the member list from a peer",
-					 LOG_TEXT("url", member->urls[i].text), LOG_TEXT("error", error));
+			log_info("could not fetch the member list from a peer", LOG_TEXT("url", urls[i].text),
+					 LOG_TEXT("error", error));
 	}
 	return status;
 }
@@ -372,7 +369,8 @@ remote_cluster_join(const InitialCluster *initial, RemoteCluster *cluster, uint6
 
 		if (&initial->members[i] == initial->own)
 			continue;
-		status = join_ask_member(&initial->members[i], ASK_MS, cluster, why);
+		status = join_ask_member(initial->members[i].urls, initial->members[i].url_count, ASK_MS,
+								 cluster, why);
 		if (status == RUSD_OK)
 			status = join_match(initial, cluster, &own, why);
 		if (status == RUSD_OK)
@@ -395,39 +393,86 @@ remote_cluster_join(const InitialCluster *initial, RemoteCluster *cluster, uint6
 	return RUSD_INVALID;
 }
 
+/* Finds the member that has one of this member's peer URLs; see AutoHooks. */
+static Status
+find_own_member(const DeclaredMember *peer, NodeBootstrap *found)
+{
+	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
+	ConfigUrl own[CONFIG_URLS_MAX], url;
+	int own_count = config_urls(config.initial_advertise_peer_urls, own, CONFIG_URLS_MAX);
+	char error[REMOTE_ERROR_SIZE];
+	Status status = RUSD_IO;
+
+	for (uint32_t i = 0; i < peer->url_count && status != RUSD_OK; i++)
+		if (config_urls(peer->urls[i], &url, 1) == 1)
+			status = join_ask_member(&url, 1, probe_timeout_ms(), cluster, error);
+	for (uint32_t i = 0; status == RUSD_OK && i < cluster->count; i++)
+	{
+		const RemoteMember *member = &cluster->members[i];
+
+		for (int k = 0; k < own_count; k++)
+		{
+			if (!own_names_is_among(&own[k], member->urls, member->url_count))
+				continue;
+			*found = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = member->id};
+			return member->name[0] == '\0' ? RUSD_OK : RUSD_MEMBER_EXISTS;
+		}
+	}
+	return status == RUSD_OK ? RUSD_NOT_FOUND : status;
+}
+
+/* What the other founders have said. */
+typedef struct Founders
+{
+	bool is_running; /* the cluster has had a leader, and still expects this member */
+	char sign[CANDIDATE_REASON_BYTES];
+} Founders;
+
+/* Returns the entry of this member in the list of a founder, or NULL. */
+static const RemoteMember *
+find_founder(const RemoteCluster *cluster, const NodeBootstrap *start)
+{
+	for (uint32_t i = 0; cluster->cluster_id == start->cluster_id && i < cluster->count; i++)
+		if (cluster->members[i].id == start->member_id)
+			return &cluster->members[i];
+	return NULL;
+}
+
 /*
  * Asks the other founders whether this member has run in the cluster before (BOOT-21).  If it has,
  * returns RUSD_INVALID, because this member must not vote again, and writes to `error` what the
  * user can do.  Returns RUSD_OK if no founder says so, perhaps because none has answered.
  */
 static Status
-remote_cluster_lacks(const InitialCluster *initial, uint64_t cluster_id, uint64_t member_id,
-					 char error[REMOTE_ERROR_SIZE])
+ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders *founders,
+			 char error[REMOTE_ERROR_SIZE])
 {
 	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
-	uint64_t end = clock_os.monotonic_ns(&clock_os) + ASK_FOUNDERS_MS * NS_PER_MS;
-	uint32_t left = initial->count;
+	ProbeReport *report = LARGE_STATIC(ProbeReport);
 
-	for (uint32_t i = 0; i < initial->count; i++, left--)
+	for (const InitialMember *peer = initial->members; peer < initial->members + initial->count;
+		 peer++)
 	{
-		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		/* Shares the remaining time among the members that are still to be asked. */
-		int timeout_ms = now < end ? (int) ((end - now) / NS_PER_MS / left) + 1 : 1;
+		const RemoteMember *own;
 		Status status;
 
-		if (&initial->members[i] == initial->own)
+		if (peer == initial->own)
 			continue;
-		status = join_ask_member(&initial->members[i], timeout_ms, cluster, error);
-		if (status == RUSD_INVALID)
-			return status;
-		if (status != RUSD_OK || cluster->cluster_id != cluster_id)
+		status = join_ask_member(peer->urls, peer->url_count, probe_timeout_ms(), cluster, error);
+		own = status == RUSD_OK ? find_founder(cluster, start) : NULL;
+		if (status == RUSD_INVALID || (own != NULL && check_not_started(own, error) != RUSD_OK))
+			return RUSD_INVALID;
+		if (status != RUSD_OK && strstr(error, WAITING_PEER_TEXT) == NULL)
 			continue;
-		for (uint32_t k = 0; k < cluster->count; k++)
-		{
-			if (cluster->members[k].id == member_id &&
-				check_not_started(&cluster->members[k], error) != RUSD_OK)
-				return RUSD_INVALID;
-		}
+		status = RUSD_IO;
+		for (int i = 0; i < peer->url_count && status != RUSD_OK; i++)
+			status = probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error);
+		if (status != RUSD_OK)
+			continue;
+		if (own != NULL && (report->flags & PROBE_RESTORED) == 0)
+			founders->is_running |= report->last_term > BOOTSTRAP_TERM;
+		else
+			sign_in_report(peer->urls[0].text, report, founders->sign);
 	}
 	return RUSD_OK;
 }
@@ -445,12 +490,60 @@ tell_asking(Shm *shm, uint32_t asks)
 	(void) kill(getppid(), SIGURG);
 }
 
+/* Answers probes, and takes the calls of members that are not listed, until `end_ns`. */
+static void
+listen_for_members(uint64_t end_ns, char sign[CANDIDATE_REASON_BYTES])
+{
+	WaitingCall call;
+
+	for (uint64_t now; (now = clock_os.monotonic_ns(&clock_os)) < end_ns;)
+		if (waiting_sleep((int) ((end_ns - now) / NS_PER_MS) + 1, &call))
+			sign_in_call(&call, sign);
+}
+
+/* [membership-9] Returns RUSD_INVALID and fills `error` if this founder must not bootstrap. */
+static Status
+check_founder(Shm *shm, const InitialCluster *cluster, const NodeBootstrap *start,
+			  char error[CANDIDATE_REASON_BYTES])
+{
+	ProbeReport *own = LARGE_STATIC(ProbeReport);
+	char sign[CANDIDATE_REASON_BYTES] = "";
+	Founders founders = {.is_running = false};
+	Status status;
+
+	if (!config.allow_bootstrap)
+	{
+		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%s", BOOTSTRAP_FORBIDDEN);
+		return RUSD_INVALID;
+	}
+	/* First, because founders that start meanwhile fill the archive. */
+	sign_in_archive(sign);
+	tell_asking(shm, 1);
+	/* Only a member that was configured for a cluster waits, not a standalone node. */
+	if (config_is_set("initial-cluster"))
+	{
+		probe_report_init(own, PROBE_EMPTY);
+		waiting_publish(own, "listening for members of an earlier cluster");
+		(void) kill(getppid(), SIGURG);
+		listen_for_members(clock_os.monotonic_ns(&clock_os) + probe_call_interval_ns(), sign);
+		waiting_end();
+	}
+	status = ask_founders(cluster, start, &founders, error);
+	tell_asking(shm, 0);
+	if (founders.sign[0] != '\0' || founders.is_running)
+		memcpy(sign, founders.sign, sizeof(sign));
+	if (status != RUSD_OK || sign[0] == '\0' || signs_are_overridden())
+		return status;
+	memcpy(error, sign, sizeof(sign));
+	return RUSD_INVALID;
+}
+
 /* Founds a cluster of the members in --initial-cluster (BOOT-21). */
 static Status
 found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t message_size)
 {
 	NodeBootstrap start;
-	char error[REMOTE_ERROR_SIZE] = "";
+	char error[CANDIDATE_REASON_BYTES] = "";
 	uint32_t version = 0;
 	Status status;
 
@@ -465,11 +558,7 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 		status = RUSD_OK;
 	}
 	else
-	{
-		tell_asking(shm, 1);
-		status = remote_cluster_lacks(cluster, start.cluster_id, start.member_id, error);
-		tell_asking(shm, 0);
-	}
+		status = check_founder(shm, cluster, &start, error);
 	if (status != RUSD_OK)
 	{
 		log_error("failed to bootstrap", LOG_TEXT("error", error));
@@ -541,6 +630,7 @@ check_seed(void)
 static Status
 bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_size)
 {
+	static const AutoHooks hooks = {.check_seed = check_seed, .find_member = find_own_member};
 	NodeBootstrap join;
 
 	confine(CONFINE_STARTUP);
@@ -561,19 +651,59 @@ bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_s
 			_exit(EXIT_STOP);
 		tell_asking(shm, 0);
 	}
-	if (config_is_auto() && !auto_wait(orders, check_seed, &join))
+	if (config_is_auto() && !auto_wait(orders, &hooks, &join))
 		return node_start(shm, my_fs, &join, message, message_size);
 	return strcmp(config.initial_cluster_state, "existing") == 0
 			   ? join_cluster(shm, read_initial_cluster(), message, message_size)
 			   : found_cluster(shm, read_initial_cluster(), message, message_size);
 }
 
+/* A flag that was left in place would discard the writes of the members that have joined since. */
+static bool
+force_flag_is_stale(const NodeRecovered *found)
+{
+	int file = my_fs->open(my_fs, FORCE_FLAG_FILE, O_RDONLY);
+
+	if (file >= 0)
+		my_fs->close(my_fs, file);
+	return file != -ENOENT && found->configuration.member_count > 1;
+}
+
+/* Notes for the next start whether this one had --force-new-cluster, and ends a bootstrap order. */
+static void
+settle_orders(void)
+{
+	int result = config.force_new_cluster ? my_fs->open(my_fs, FORCE_FLAG_FILE, O_WRONLY | O_CREAT)
+										  : my_fs->unlink(my_fs, FORCE_FLAG_FILE);
+
+	if (result >= 0 && config.force_new_cluster)
+		my_fs->close(my_fs, result);
+	if (result >= 0)
+		result = my_fs->sync_dir(my_fs, ".");
+	if (result >= 0 || result == -ENOENT)
+		result = my_fs->unlink(my_fs, BOOTSTRAP_FILE);
+	/* A full disk must not prevent a recovery. */
+	if (result < 0 && result != -ENOENT)
+		log_warn("could not record which of --force-new-cluster and rusdctl bootstrap were used",
+				 LOG_ERRNO(-result));
+}
+
 static Status
 force_new_cluster(Shm *shm, char *message, size_t message_size)
 {
 	uint32_t removed;
-	Status status = node_force_single(shm, my_fs, &removed, message, message_size);
+	Status status;
 
+	if (force_flag_is_stale(shm->recovered))
+	{
+		(void) snprintf(
+			message, message_size,
+			"--force-new-cluster is still set from the previous start, and would remove "
+			"the other members and lose their newer writes: start without the flag; if the "
+			"quorum is lost again, then run rusdctl force-new-cluster");
+		return RUSD_INVALID;
+	}
+	status = node_force_single(shm, my_fs, &removed, message, message_size);
 	if (status == RUSD_OK && removed > 0)
 		log_warn("forced a new single-member cluster: remove --force-new-cluster before the next "
 				 "startup",
@@ -581,8 +711,8 @@ force_new_cluster(Shm *shm, char *message, size_t message_size)
 				 LOG_ID("local-member-id", shm->recovered->member_id),
 				 LOG_UNSIGNED("members-removed", removed));
 	else if (status == RUSD_OK)
-		log_warn("this is already the only member: restarting with --force-new-cluster will remove "
-				 "any members added later");
+		log_warn(
+			"this is already the only member: remove --force-new-cluster before adding members");
 	return status;
 }
 
@@ -596,8 +726,8 @@ apply_force_request(Shm *shm, char *message, size_t message_size)
 
 	(void) snprintf(outcome, sizeof(outcome),
 					"%" PRIu32
-					" other members were removed; declared members rejoin once their data "
-					"directories are empty (check the list with rusdctl member declare)",
+					" other members were removed; declared members rejoin if they are empty, "
+					"or after rusdctl set-aside (check the list with rusdctl member declare)",
 					removed);
 	force_settle(my_fs, status == RUSD_OK, status == RUSD_OK ? outcome : message);
 	/* RUSD_INVALID: this member is not in its own configuration yet, and nothing was changed. */
@@ -714,6 +844,8 @@ startup_main(Shm *shm, const StartupOrders *given)
 	if (status != RUSD_OK)
 		log_stop("the node cannot start", LOG_TEXT("error", status_text(status)),
 				 LOG_TEXT("detail", message));
+	if (!is_after_crash)
+		settle_orders();
 	/* The applier begins before the checkpointer has looked at the disk. */
 	atomic_store(
 		&shm->requests->data_blocks,

@@ -3,7 +3,7 @@
  *	  The channel between a process that waits for peers, the postmaster and the responders.
  *
  * It is a pair of datagram sockets.  The waiting process sends each new WaitingState to the
- * postmaster, whose responders inherit it.  Responders send the requests of leaders back.
+ * postmaster, whose responders inherit it.  Responders send the calls of other members back.
  *
  * src/backend/bootstrap/startup/waiting.c
  */
@@ -59,13 +59,15 @@ waiting_publish(const ProbeReport *report, const char *reason)
 }
 
 bool
-waiting_sleep(int ms, ProbeRequest *request)
+waiting_sleep(int ms, WaitingCall *call)
 {
 	struct pollfd readable = {.fd = waiter_end, .events = POLLIN};
 
-	(void) poll(&readable, request != NULL, ms);
-	return request != NULL &&
-		   recv(waiter_end, request, sizeof(*request), MSG_DONTWAIT) == sizeof(*request);
+	(void) poll(&readable, call != NULL, ms);
+	if (call == NULL || recv(waiter_end, call, sizeof(*call), MSG_DONTWAIT) != sizeof(*call))
+		return false;
+	call->member_urls[sizeof(call->member_urls) - 1] = '\0';
+	return true;
 }
 
 void
@@ -118,8 +120,8 @@ waiting_channel_close(bool may_wait, bool is_responder)
 }
 
 void
-waiting_pass(const ProbeRequest *request)
+waiting_pass(const WaitingCall *call)
 {
-	/* The leader repeats its probe. */
-	(void) send(postmaster_end, request, sizeof(*request), MSG_NOSIGNAL | MSG_DONTWAIT);
+	/* The caller tries again. */
+	(void) send(postmaster_end, call, sizeof(*call), MSG_NOSIGNAL | MSG_DONTWAIT);
 }

@@ -3,21 +3,28 @@
  *	  Decides whether an empty or removed member waits, joins a cluster or bootstraps one.
  *
  * Every such member probes the others in rounds, to tell the operator why it waits.  Only the seed
- * acts on the result.  Two rounds with the same candidate ids are a double collect, as in atomic
- * snapshots: all members were empty at one instant between the rounds.
+ * bootstraps.  Two rounds with the same candidate ids are a double collect, as in atomic
+ * snapshots: all members were empty at one instant between the rounds.  The rounds also show
+ * whether two histories run at the listed addresses, in which case this member joins neither.
  *
  * src/backend/replication/membership/candidate.c
  */
 #include "rusd.h"
 
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "replication/membership/candidate.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 #define SEED_ROUND_NS (SECOND_NS / 4)
 #define OTHER_ROUND_NS (2 * SECOND_NS)
-/* A leader repeats its probe well within this time. */
-#define LEADER_SILENCE_NS (5 * SECOND_NS)
+
+/* A leader repeats its probe well within this time, even if other members are slow to respond. */
+static uint64_t
+leader_silence_ns(void)
+{
+	return 5 * (uint64_t) probe_timeout_ms() * (SECOND_NS / 1000);
+}
 
 bool
 candidate_is_seed(const Candidate *c)
@@ -28,9 +35,41 @@ candidate_is_seed(const Candidate *c)
 void
 candidate_begin(Candidate *c, uint64_t now_ns)
 {
-	/* A list of one may be left over from before the cluster grew: its leader gets time to call. */
-	c->bootstrap_ns = c->list->count == 1 ? now_ns + SECOND_NS : 0;
+	/* The list may be left over from before the cluster grew: the other members get time to call. */
+	c->bootstrap_ns = now_ns + probe_call_interval_ns();
 	(void) snprintf(c->reason, sizeof(c->reason), "looking for the members of --initial-cluster");
+}
+
+/* ---- two histories ---- */
+
+/* [membership-8] Returns true and sets the reason if a history other than this one is in reach. */
+static bool
+has_rival(Candidate *c, ProbeHistory history, uint64_t now_ns)
+{
+	const char *rival = NULL;
+
+	for (size_t i = 0; i < lengthof(c->callers); i++)
+		if (now_ns < c->callers[i].until_ns &&
+			probe_histories_differ(c->callers[i].history, history))
+			rival = "a leader that calls this member";
+	for (uint32_t i = 0; i < c->list->count; i++)
+		if (probe_histories_differ(c->running[i], history))
+			rival = c->list->members[i].name;
+	if (rival != NULL)
+		(void) snprintf(c->reason, sizeof(c->reason),
+						"two histories are in reach, and this member joins neither: %s has other "
+						"data than the leader of cluster %" PRIx64 "; compare the members with "
+						"rusdctl endpoint status, and stop those of the history that you give up",
+						rival, history.cluster_id);
+	return rival != NULL;
+}
+
+static void
+note_caller(Candidate *c, ProbeHistory history, uint64_t now_ns)
+{
+	if (probe_histories_differ(c->callers[0].history, history))
+		c->callers[1] = c->callers[0];
+	c->callers[0] = (Caller){history, now_ns + leader_silence_ns()};
 }
 
 /* ---- rounds ---- */
@@ -47,25 +86,34 @@ judge_report(const Candidate *c, const ProbeReport *report, const char **text)
 	}
 	if (report->state == PROBE_MEMBER)
 	{
-		*text = "has data but no leader: start the other members, or if a majority is lost for "
-				"good, run rusdctl force-new-cluster on a survivor";
+		*text =
+			"has data but no leader: start the other members; if member add has just added "
+			"this one, start it with --initial-cluster-state=existing; if a majority is lost for "
+			"good, run rusdctl force-new-cluster on a survivor";
 		return SIGHTING_DATA;
 	}
 	if (report->state == PROBE_ETCD)
 	{
-		*text = "has etcd's data, but this one is empty: check --data-dir, or replace this member "
+		*text = "has etcd's data, but this one is empty: check --data-dir, or remove this member "
 				"in etcd first";
 		return c->sighting == SIGHTING_DATA ? SIGHTING_MISMATCH : SIGHTING_DATA;
 	}
 	if (report->state != PROBE_EMPTY && !FAULT(auto_removed_is_empty))
 	{
-		*text = "has data from an earlier cluster: start that cluster, restore a backup, or empty "
-				"all data directories";
+		*text = "has data from an earlier cluster: start that cluster, restore a backup, or run "
+				"rusdctl set-aside on that member";
 		return c->sighting == SIGHTING_DATA ? SIGHTING_MISMATCH : SIGHTING_DATA;
 	}
 	if (report->token != c->report.token ||
 		strcmp(report->name, c->list->members[c->next].name) != 0)
 		return SIGHTING_MISMATCH;
+	*text = "has --allow-bootstrap=false: restore a backup, or remove the flag to start an empty "
+			"cluster";
+	if ((report->flags & PROBE_FORBIDS) != 0)
+		return SIGHTING_SIGN;
+	*text = "has seen a sign of an earlier cluster: see why it waits";
+	if ((report->flags & PROBE_SAW_CLUSTER) != 0 && !c->is_ordered)
+		return SIGHTING_SIGN;
 	return SIGHTING_EMPTY;
 }
 
@@ -75,6 +123,10 @@ candidate_take_report(Candidate *c, const ProbeReport *report, const char *error
 	const char *text = "does not respond: ";
 	Sighting sighting = report == NULL ? SIGHTING_SILENCE : judge_report(c, report, &text);
 
+	c->running[c->next] =
+		report != NULL && report->state == PROBE_MEMBER ? PROBE_HISTORY(report) : (ProbeHistory){0};
+	if (sighting == SIGHTING_LEADER)
+		c->led = c->next;
 	if (report != NULL && sighting == SIGHTING_EMPTY)
 	{
 		c->has_changed |= c->ids[c->next] != report->member_id;
@@ -90,25 +142,37 @@ candidate_take_report(Candidate *c, const ProbeReport *report, const char *error
 	c->next++;
 }
 
+/* [membership-9] What speaks against a bootstrap even if all listed members are empty, or NULL. */
+static const char *
+own_objection(const Candidate *c)
+{
+	if (c->report.state != PROBE_EMPTY)
+		return "this member was removed, and no other has data: restore a backup or this member's "
+			   "directory (doc/disaster-recovery.md); to start an empty cluster, " ADVICE_SET_ASIDE;
+	if ((c->report.flags & PROBE_FORBIDS) != 0)
+		return BOOTSTRAP_FORBIDDEN;
+	return c->sign[0] != '\0' && !c->is_ordered ? c->sign : NULL;
+}
+
 static void
 end_round(Candidate *c, uint64_t now_ns)
 {
 	/* [membership-2] Silence proves nothing: that member may have the only copy of the data. */
 	bool all_are_empty = FAULT(auto_majority_empty) ? 2 * (c->empty_count + 1) > c->list->count
 													: c->sighting == SIGHTING_EMPTY;
+	const char *objection = own_objection(c);
 
-	if (!all_are_empty)
+	if (!all_are_empty || objection != NULL)
 		c->empty_rounds = 0;
 	else
 		c->empty_rounds = c->has_changed ? 1 : c->empty_rounds + 1;
-	if (c->sighting == SIGHTING_EMPTY)
-		(void) snprintf(
-			c->finding, sizeof(c->finding),
-			c->report.state == PROBE_EMPTY
-				? "all members are empty: %s will bootstrap the cluster"
-				: "this member was removed, and no other has data: restore a backup, or "
-				  "empty all data directories so that %s bootstraps a new cluster",
-			c->list->members[0].name);
+	/* Of two members that have each seen a sign, neither must only point to the other. */
+	if (objection != NULL && (c->sighting == SIGHTING_EMPTY || c->sighting == SIGHTING_SIGN))
+		(void) snprintf(c->finding, sizeof(c->finding), "%s", objection);
+	else if (c->sighting == SIGHTING_EMPTY)
+		(void) snprintf(c->finding, sizeof(c->finding),
+						"all members are empty: %s will bootstrap the cluster",
+						c->list->members[0].name);
 	if (now_ns >= c->leader_ns)
 		memcpy(c->reason, c->finding, sizeof(c->reason));
 	c->round_ns =
@@ -116,12 +180,15 @@ end_round(Candidate *c, uint64_t now_ns)
 		(candidate_is_seed(c) && c->sighting <= SIGHTING_SILENCE ? SEED_ROUND_NS : OTHER_ROUND_NS);
 	c->next = c->empty_count = 0;
 	c->has_changed = false;
+	c->has_round = true;
 	c->sighting = SIGHTING_EMPTY;
 }
 
 CandidateAction
 candidate_step(Candidate *c, uint64_t now_ns)
 {
+	bool sees_leader = c->sighting == SIGHTING_LEADER;
+
 	if (now_ns < c->round_ns)
 		return CANDIDATE_WAIT;
 	if (c->next < c->list->count && strcmp(c->list->members[c->next].name, c->report.name) == 0)
@@ -129,39 +196,59 @@ candidate_step(Candidate *c, uint64_t now_ns)
 	if (c->next < c->list->count)
 		return CANDIDATE_PROBE;
 	end_round(c, now_ns);
-	return candidate_is_seed(c) && now_ns >= c->bootstrap_ns &&
-				   c->empty_rounds >= (FAULT(auto_one_round) ? 1 : 2)
+	if (now_ns < c->bootstrap_ns)
+		return CANDIDATE_WAIT;
+	/* A leader that calls adds this member itself, under the candidate id. */
+	if (sees_leader && !has_rival(c, c->running[c->led], now_ns) &&
+		!probe_histories_differ(PROBE_HISTORY(&c->report), c->running[c->led]))
+		return CANDIDATE_ASK;
+	return candidate_is_seed(c) && c->empty_rounds >= (FAULT(auto_one_round) ? 1 : 2)
 			   ? CANDIDATE_BOOTSTRAP
 			   : CANDIDATE_WAIT;
 }
 
 /* ---- probes of a leader ---- */
 
-static const char *
-obstacle_of(const ProbeReport *own, const ProbeRequest *request)
+static void
+explain_request(Candidate *c, const ProbeRequest *request, const char *text)
 {
+	(void) snprintf(c->reason, sizeof(c->reason), "the leader of cluster %" PRIx64 " %s",
+					request->cluster_id, text);
+}
+
+/* Sets the reason in any case. */
+static bool
+may_join(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
+{
+	const ProbeReport *own = &c->report;
+
 	if (request->name != probe_digest(own->name))
-		return "expects another --name at this URL";
-	if (request->token != own->token)
-		return "has another --initial-cluster-token";
-	if ((own->cluster_id != 0 && own->cluster_id != request->cluster_id) ||
-		(own->history_id != 0 && own->history_id != request->history_id))
-		return "has another history than this member's data, as after force-new-cluster or a "
-			   "restore: stop this member and empty its data directory";
-	return NULL;
+		explain_request(c, request, "expects another --name at this URL");
+	else if (request->token != own->token)
+		explain_request(c, request, "has another --initial-cluster-token");
+	else if (probe_histories_differ(PROBE_HISTORY(own), PROBE_HISTORY(request)))
+		(void) snprintf(
+			c->reason, sizeof(c->reason),
+			"the leader of cluster %" PRIx64 " has another history than this member's "
+			"data, as after force-new-cluster or a restore: this member (revision %" PRIu64
+			"%s) may have the only copy of writes that the cluster (revision %" PRIu64
+			") lacks; see doc/disaster-recovery.md to keep them; to make this member "
+			"join, " ADVICE_SET_ASIDE,
+			request->cluster_id, own->revision, c->last_write, request->revision);
+	else if (!has_rival(c, PROBE_HISTORY(request), now_ns))
+	{
+		explain_request(c, request, "adds this member once a majority of the voters is up to date");
+		return true;
+	}
+	return false;
 }
 
 CandidateAction
 candidate_take_request(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
 {
-	const char *obstacle = obstacle_of(&c->report, request);
-
-	c->leader_ns = c->bootstrap_ns = now_ns + LEADER_SILENCE_NS;
-	(void) snprintf(
-		c->reason, sizeof(c->reason), "the leader of cluster %" PRIx64 " %s", request->cluster_id,
-		obstacle != NULL ? obstacle
-						 : "adds this member once a majority of the voters is up to date");
-	if (obstacle != NULL)
+	c->leader_ns = c->bootstrap_ns = now_ns + leader_silence_ns();
+	note_caller(c, PROBE_HISTORY(request), now_ns);
+	if (!may_join(c, request, now_ns) || !c->has_round)
 		return CANDIDATE_WAIT;
 	if (FAULT(auto_keep_old_id) && request->member_id != 0)
 		c->report.member_id = request->member_id;

@@ -7,9 +7,26 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
+#include "base/port/clock.h"
 #include "base/utils/log.h"
 #include "replication/membership/force.h"
+
+bool
+order_is_fresh(FileOps *fs, const char *name)
+{
+	int64_t now = (int64_t) (clock_os.wall_ns(&clock_os) / 1000000000);
+	int file = fs->open(fs, name, O_RDONLY);
+	struct stat about;
+	/* A time in the future means a wrong clock, and says nothing about the age. */
+	bool is_fresh = file >= 0 && fstat(file, &about) == 0 &&
+					llabs(now - about.st_mtime) <= ORDER_VALID_MINUTES * 60;
+
+	if (file >= 0)
+		fs->close(fs, file);
+	return is_fresh;
+}
 
 bool
 force_is_requested(FileOps *fs)
@@ -45,6 +62,6 @@ force_settle(FileOps *fs, bool is_done, const char *text)
 		fs->close(fs, file);
 	}
 	if (result < 0)
-		log_stop("could not record the outcome of rusdctl force-new-cluster: delete the file",
+		log_stop("could not record the outcome of rusdctl force-new-cluster: remove the named file",
 				 LOG_TEXT("file", FORCE_FILE), LOG_ERRNO(-result));
 }

@@ -4,7 +4,8 @@
  *
  * A marker file is durable before the first rename and until after the last, so that a start never
  * takes half of the files for a member.  The file "removed.member" then shows that the member is not
- * empty, even if the data were deleted for lack of space.
+ * empty, even if the data were deleted for lack of space.  A third marker names the history that
+ * holds everything in the old files, and only a member of that history deletes them.
  *
  * src/backend/replication/membership/olddata.c
  */
@@ -22,6 +23,7 @@
 #define SUFFIX ".old"
 #define MARKER_PENDING OLDDATA_PREFIX "pending"
 #define MARKER_DONE OLDDATA_PREFIX "member"
+#define MARKER_HISTORY OLDDATA_PREFIX "history."
 #define PATH_BYTES 128
 #define BATCH 64
 
@@ -64,6 +66,12 @@ static bool
 is_old_file(const char *name)
 {
 	return begins_with(name, OLDDATA_PREFIX) && strcmp(strrchr(name, '.'), SUFFIX) == 0;
+}
+
+static bool
+is_history_marker(const char *name)
+{
+	return begins_with(name, MARKER_HISTORY);
 }
 
 static void
@@ -136,6 +144,38 @@ has_marker(FileOps *fs, const char *name, int flags)
 	return 1;
 }
 
+static int
+has_history_marker(FileOps *fs, uint64_t history_id, int flags)
+{
+	char name[PATH_BYTES];
+
+	(void) snprintf(name, sizeof(name), MARKER_HISTORY "%" PRIx64, history_id);
+	return has_marker(fs, name, flags);
+}
+
+/* Returns 1, 0 or -errno. */
+static int
+has_any(FileOps *fs, Selector *selects)
+{
+	Listing listing = {.selects = selects};
+	int result = fs->list(fs, ".", olddata_visit, &listing);
+
+	return result < 0 ? result : listing.count > 0;
+}
+
+/* Returns 1 if the files must stay, and otherwise 0 or -errno. */
+static int
+delete_if_held_by(FileOps *fs, uint64_t history_id)
+{
+	int result = has_history_marker(fs, history_id, O_RDONLY);
+
+	if (result > 0)
+		result = sweep(fs, is_old_file, NULL);
+	else if (result == 0)
+		result = has_any(fs, is_old_file);
+	return result != 0 ? result : sweep_directory(fs, ".", is_history_marker, NULL);
+}
+
 Status
 olddata_resume(FileOps *fs)
 {
@@ -148,7 +188,8 @@ olddata_resume(FileOps *fs)
 	result = fs->sync_dir(fs, ".");
 	if (result >= 0)
 		result = sweep(fs, is_member_file, &bytes);
-	if (result >= 0 && fs->room != NULL && fs->room(fs) < 2 * bytes)
+	if (result >= 0 && fs->room != NULL && fs->room(fs) < 2 * bytes &&
+		has_any(fs, is_history_marker) > 0)
 	{
 		log_warn("deleting the data from before this member's removal: the disk cannot hold them "
 				 "and a new copy");
@@ -160,10 +201,14 @@ olddata_resume(FileOps *fs)
 }
 
 Status
-olddata_set_aside(FileOps *fs)
+olddata_set_aside(FileOps *fs, uint64_t history_id)
 {
-	int result = sweep(fs, is_old_file, NULL);
+	int result = delete_if_held_by(fs, history_id);
 
+	if (result > 0)
+		return RUSD_MEMBER_EXISTS;
+	if (result == 0 && history_id != 0)
+		result = has_history_marker(fs, history_id, O_RDWR | O_CREAT);
 	if (result >= 0)
 		result = has_marker(fs, MARKER_PENDING, O_RDWR | O_CREAT);
 	return result < 0 ? fs_status(result) : olddata_resume(fs);
@@ -179,10 +224,12 @@ olddata_exists(FileOps *fs, bool *exists)
 }
 
 Status
-olddata_delete(FileOps *fs)
+olddata_delete(FileOps *fs, uint64_t history_id)
 {
-	int result = sweep(fs, is_old_file, NULL);
+	int result = delete_if_held_by(fs, history_id);
 
+	if (result > 0)
+		return RUSD_MEMBER_EXISTS;
 	if (result >= 0)
 		result = fs->unlink(fs, MARKER_DONE);
 	return fs_status(result == -ENOENT ? 0 : Min(result, 0));

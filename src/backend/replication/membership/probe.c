@@ -14,6 +14,12 @@
 #include "storage/wal/recovery.h"
 
 #define HEX_DIGITS_MAX 16
+#define PROBE_TIMEOUT_MIN_MS 1000
+/* The longest pause between two attempts of a peer link (peer/sender.c). */
+#define RECONNECT_MS 1000
+/* Versions before 0.16.0 send no further numbers. */
+#define REPORT_NUMBERS_MIN 7
+#define REQUEST_NUMBERS_MIN 6
 
 static const char *const state_names[PROBE_STATE_COUNT] = {
 	[PROBE_EMPTY] = "empty",
@@ -28,6 +34,19 @@ probe_digest(const char *text)
 	size_t length = strlen(text);
 
 	return (uint64_t) (length + 1) << 32 | crc32c(0, text, length);
+}
+
+int
+probe_timeout_ms(void)
+{
+	return (int) Max(config.election_timeout, PROBE_TIMEOUT_MIN_MS);
+}
+
+uint64_t
+probe_call_interval_ns(void)
+{
+	/* A connection takes three round trips, and an election timeout is at least ten. */
+	return (uint64_t) (RECONNECT_MS + probe_timeout_ms() / 3) * 1000000;
 }
 
 void
@@ -45,6 +64,7 @@ probe_report_running(const Shm *shm, ProbeReport *report)
 	const NodeRecovered *found = shm->recovered;
 	HistoryIdentity identity;
 	ControlState control;
+	RootState root;
 
 	if (!identity_read(shm, &identity))
 		return false;
@@ -59,6 +79,9 @@ probe_report_running(const Shm *shm, ProbeReport *report)
 	report->leader_id = control.leader_id;
 	report->last_term = control.last_term;
 	report->last_index = control.last_index;
+	shm_root_read(shm, &root);
+	report->revision = (uint64_t) root.revision;
+	report->flags = identity.history.origin != 0 ? PROBE_RESTORED : 0;
 	return true;
 }
 
@@ -76,13 +99,16 @@ probe_proves_removal(const Shm *shm, const ProbeRequest *request)
 
 /* Reads hexadecimal numbers with a blank before each.  Returns their end, or NULL. */
 static const char *
-probe_read_numbers(const char *text, uint64_t *const *numbers, size_t count)
+probe_read_numbers(const char *text, uint64_t *const *numbers, size_t count, size_t required)
 {
 	for (size_t i = 0; i < count; i++)
 	{
 		size_t digits = *text == ' ' ? strspn(text + 1, "0123456789abcdef") : 0;
 		char *end;
 
+		*numbers[i] = 0;
+		if (digits == 0 && i >= required)
+			continue;
 		if (digits == 0 || digits > HEX_DIGITS_MAX)
 			return NULL;
 		*numbers[i] = strtoull(text + 1, &end, 16);
@@ -98,11 +124,11 @@ probe_report_encode(const ProbeReport *report, char text[PROBE_RESPONSE_BYTES])
 {
 	(void) snprintf(text, PROBE_RESPONSE_BYTES,
 					"%s %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64
-					" %" PRIx64 "\n%.*s\n%s",
+					" %" PRIx64 " %" PRIx64 " %" PRIx64 "\n%.*s\n%s",
 					state_names[report->state], report->token, report->member_id,
 					report->cluster_id, report->history_id, report->leader_id, report->last_term,
-					report->last_index, (int) strcspn(report->name, "\n"), report->name,
-					report->extra);
+					report->last_index, report->revision, report->flags,
+					(int) strcspn(report->name, "\n"), report->name, report->extra);
 }
 
 bool
@@ -110,14 +136,14 @@ probe_report_decode(const char *text, ProbeReport *report)
 {
 	uint64_t *const numbers[] = {&report->token,      &report->member_id, &report->cluster_id,
 								 &report->history_id, &report->leader_id, &report->last_term,
-								 &report->last_index};
+								 &report->last_index, &report->revision,  &report->flags};
 	size_t length = strcspn(text, " ");
 	int state = 0;
 
 	while (state < PROBE_STATE_COUNT &&
 		   (strlen(state_names[state]) != length || memcmp(text, state_names[state], length) != 0))
 		state++;
-	text = probe_read_numbers(text + length, numbers, lengthof(numbers));
+	text = probe_read_numbers(text + length, numbers, lengthof(numbers), REPORT_NUMBERS_MIN);
 	/* Later versions may add numbers to the line. */
 	if (state == PROBE_STATE_COUNT || text == NULL || (text = strchr(text, '\n')) == NULL)
 		return false;
@@ -135,9 +161,10 @@ void
 probe_request_encode(const ProbeRequest *request, char text[PROBE_REQUEST_BYTES])
 {
 	(void) snprintf(text, PROBE_REQUEST_BYTES,
-					"leader %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64,
+					"leader %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64
+					" %" PRIx64,
 					request->token, request->name, request->cluster_id, request->history_id,
-					request->member_id, request->removed_id);
+					request->member_id, request->removed_id, request->revision);
 }
 
 ProbeRequest
@@ -146,13 +173,15 @@ probe_request_decode(Bytes value)
 	static const char sender[] = "leader";
 	ProbeRequest request;
 	uint64_t *const numbers[] = {&request.token,      &request.name,      &request.cluster_id,
-								 &request.history_id, &request.member_id, &request.removed_id};
+								 &request.history_id, &request.member_id, &request.removed_id,
+								 &request.revision};
 	char text[PROBE_REQUEST_BYTES] = "";
 
 	if (value.length > 0)
 		memcpy(text, value.data, Min(value.length, sizeof(text) - 1));
 	if (strncmp(text, sender, strlen(sender)) != 0 ||
-		probe_read_numbers(text + strlen(sender), numbers, lengthof(numbers)) == NULL)
+		probe_read_numbers(text + strlen(sender), numbers, lengthof(numbers),
+						   REQUEST_NUMBERS_MIN) == NULL)
 		return (ProbeRequest){0};
 	return request;
 }

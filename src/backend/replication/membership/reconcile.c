@@ -13,11 +13,13 @@
 #include <stdarg.h>
 
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/consensus/consensus.h"
 #include "replication/membership/reconcile.h"
 
 #define PROBE_INTERVAL_NS UINT64_C(400000000)
+#define OWN_PROBE_INTERVAL_NS (5 * PROBE_INTERVAL_NS)
 
 static void note_problem(Reconciler *r, const char *format, ...) printf_like(2, 3);
 
@@ -177,16 +179,88 @@ needs_probe(const Reconciler *r, uint32_t declared)
 		   !has_bit(r, r->control.responsive, member);
 }
 
+/* ---- whose addresses these are ---- */
+
+typedef enum Claim
+{
+	CLAIM_UNCHECKED,
+	CLAIM_DISPUTED,
+	CLAIM_VALID
+} Claim;
+
+static bool
+is_own(const Reconciler *r, uint32_t declared)
+{
+	const RosterMember *member = member_for(r, declared);
+
+	return member != NULL && member->id == r->control.member_id;
+}
+
+/* A member may be unable to reach its own URL, for example behind NAT.  Its flags then decide. */
+static bool
+is_at_declared_url(const Reconciler *r, uint32_t declared)
+{
+	const DeclaredMember *wanted = &r->roster.list.members[declared];
+	const Finding *finding = &r->findings[declared];
+
+	for (uint32_t i = 0; finding->kind == FOUND_SILENCE && i < wanted->url_count; i++)
+		if (r->is_own_url(wanted->urls[i]))
+			return true;
+	return finding->kind == FOUND_MEMBER && finding->id == r->control.member_id;
+}
+
+/*
+ * [membership-8] A copy of a member, forced or restored elsewhere, has the original's list.  So a
+ * leader recruits only if it runs at its own declared URL, and no other history runs at another.
+ * If the claim is disputed, *disputed is the declared member that shows it.
+ */
+static Claim
+check_claim(const Reconciler *r, uint32_t *disputed)
+{
+	Claim claim = CLAIM_VALID;
+
+	for (*disputed = 0; *disputed < r->roster.list.count; (*disputed)++)
+	{
+		FindingKind kind = r->findings[*disputed].kind;
+
+		if (!is_own(r, *disputed) && !needs_probe(r, *disputed))
+			continue;
+		if (kind == FOUND_UNKNOWN)
+			claim = CLAIM_UNCHECKED;
+		else if (is_own(r, *disputed) ? !is_at_declared_url(r, *disputed) : kind == FOUND_RIVAL)
+			return CLAIM_DISPUTED;
+	}
+	return claim;
+}
+
+static void
+note_dispute(Reconciler *r, uint32_t disputed)
+{
+	const DeclaredMember *member = &r->roster.list.members[disputed];
+
+	if (is_own(r, disputed))
+		note_problem(r,
+					 "no members are added, because this leader does not run at %s, where %s is "
+					 "declared: if it is a copy or has moved, declare its own members (rusdctl "
+					 "member declare)",
+					 member->urls[0], member->name);
+	else
+		note_problem(r, "no members are added while %s runs: %s", member->name,
+					 r->findings[disputed].problem);
+}
+
+/* ---- arrivals ---- */
+
 /* Acts on what a probe has found at the URLs of a declared member. */
 static bool
-plan_arrival(Reconciler *r, uint32_t declared, ReconcileAction *action)
+plan_arrival(Reconciler *r, uint32_t declared, Claim claim, ReconcileAction *action)
 {
 	const DeclaredMember *wanted = &r->roster.list.members[declared];
 	const RosterMember *member = member_for(r, declared);
 	const Finding *finding = &r->findings[declared];
 	EntryMember entry = {.member_id = finding->id, .peer_url_count = wanted->url_count};
 
-	if (!needs_probe(r, declared) || finding->kind == FOUND_NOTHING || finding->is_removed)
+	if (!needs_probe(r, declared) || finding->kind < FOUND_CANDIDATE || finding->is_removed)
 		return false;
 	if (member != NULL && member->id == finding->id)
 	{
@@ -195,7 +269,10 @@ plan_arrival(Reconciler *r, uint32_t declared, ReconcileAction *action)
 			   propose_change(r, entry, "", wanted->urls, "a member has moved to its declared URLs",
 							  action);
 	}
-	if (finding->kind != FOUND_CANDIDATE)
+	if (finding->kind != FOUND_CANDIDATE || claim != CLAIM_VALID)
+		return false;
+	/* After "member update" it runs elsewhere, and the candidate may be its former machine. */
+	if (member != NULL && has_bit(r, r->control.responsive, member))
 		return false;
 	/* [membership-3] Only a new candidate id proves that the old member will not return. */
 	if (member != NULL)
@@ -252,26 +329,32 @@ check_urls(Reconciler *r)
 /* ---- probes ---- */
 
 static void
-plan_probe(Reconciler *r, uint64_t now_ns, ReconcileAction *action)
+plan_probe(Reconciler *r, Claim claim, uint64_t now_ns, ReconcileAction *action)
 {
 	const RosterMember *member;
 	Finding *next = NULL;
+	bool lacks_member = false;
 
+	for (uint32_t i = 0; i < r->roster.list.count; i++)
+		lacks_member |= needs_probe(r, i);
 	for (uint32_t i = 0; i < r->roster.list.count; i++)
 	{
 		Finding *finding = &r->findings[i];
 
-		if (!needs_probe(r, i))
-			*finding = (Finding){.kind = FOUND_NOTHING};
+		if (!(is_own(r, i) ? lacks_member : needs_probe(r, i)))
+			*finding = (Finding){.kind = FOUND_UNKNOWN};
 		else if (finding->probe_due_ns <= now_ns &&
 				 (next == NULL || finding->probe_due_ns < next->probe_due_ns))
 			next = finding;
 	}
 	if (next == NULL)
 		return;
-	next->probe_due_ns = now_ns + PROBE_INTERVAL_NS;
 	action->kind = RECONCILE_PROBE;
 	action->declared = (uint32_t) (next - r->findings);
+	next->probe_due_ns =
+		now_ns + (is_own(r, action->declared) ? OWN_PROBE_INTERVAL_NS : PROBE_INTERVAL_NS);
+	/* A candidate that two leaders call joins neither, so one without a claim only looks. */
+	action->is_call = claim == CLAIM_VALID;
 	action->judged_at = r->judged_at;
 	action->target = &r->roster.list.members[action->declared];
 	member = member_for(r, action->declared);
@@ -280,7 +363,8 @@ plan_probe(Reconciler *r, uint64_t now_ns, ReconcileAction *action)
 									 .cluster_id = r->control.cluster_id,
 									 .history_id = r->history.id,
 									 .member_id = member != NULL ? member->id : 0,
-									 .removed_id = next->is_removed ? next->id : 0};
+									 .removed_id = next->is_removed ? next->id : 0,
+									 .revision = (uint64_t) r->revision};
 }
 
 /* [membership-5] Returns why the process that has responded must not join, or NULL. */
@@ -289,9 +373,6 @@ refusal_of(const Reconciler *r, const ProbeRequest *request, const ProbeReport *
 {
 	if (report->state == PROBE_ETCD)
 		return "its data directory has data of etcd";
-	if ((report->cluster_id != 0 && report->cluster_id != request->cluster_id) ||
-		(report->history_id != 0 && report->history_id != request->history_id))
-		return "it has data of another history: stop it and empty its data directory";
 	if (report->state == PROBE_MEMBER)
 		return NULL;
 	if (probe_digest(report->name) != request->name)
@@ -311,6 +392,18 @@ reconcile_take(Reconciler *r, const ReconcileAction *probe, const ProbeReport *r
 	if (probe->judged_at != r->judged_at && !FAULT(auto_stale_probe))
 		return;
 	*finding = (Finding){.probe_due_ns = finding->probe_due_ns};
+	finding->kind = report == NULL ? FOUND_SILENCE : FOUND_UNFIT;
+	if (report != NULL &&
+		probe_histories_differ(PROBE_HISTORY(report), PROBE_HISTORY(&probe->request)))
+	{
+		finding->kind = report->state == PROBE_MEMBER ? FOUND_RIVAL : FOUND_UNFIT;
+		(void) snprintf(
+			finding->problem, sizeof(finding->problem),
+			"it has data of another history (revision %" PRIu64 "; this cluster has %" PRIu64
+			"), possibly the only copy: if it is to join this cluster, " ADVICE_SET_ASIDE,
+			report->revision, probe->request.revision);
+		return;
+	}
 	if (report != NULL && (error = refusal_of(r, &probe->request, report)) == NULL)
 	{
 		finding->kind = report->state == PROBE_MEMBER ? FOUND_MEMBER : FOUND_CANDIDATE;
@@ -405,7 +498,10 @@ static Status
 reconcile_plan(Reconciler *r, const Snapshot *snapshot, uint64_t now_ns, ReconcileAction *action)
 {
 	Status status = store_read_declared(snapshot, &r->roster.list, &r->state);
+	uint32_t disputed;
+	Claim claim;
 
+	r->revision = snapshot->root.revision;
 	if (status == RUSD_OK && r->state == DECLARED_NOT)
 		return r->initial != NULL ? plan_first_list(r, snapshot, action) : RUSD_OK;
 	if (status == RUSD_OK)
@@ -414,14 +510,17 @@ reconcile_plan(Reconciler *r, const Snapshot *snapshot, uint64_t now_ns, Reconci
 		status = look_up_findings(r, snapshot);
 	if (status != RUSD_OK || plan_promotion(r, action) || plan_removal(r, action))
 		return status;
+	claim = check_claim(r, &disputed);
 	for (uint32_t i = 0; i < r->roster.list.count; i++)
-		if (plan_arrival(r, i, action))
+		if (plan_arrival(r, i, claim, action))
 			return RUSD_OK;
 	check_urls(r);
+	if (claim == CLAIM_DISPUTED)
+		note_dispute(r, disputed);
 	if (check_complete(r) && r->state == DECLARED_FIRST)
 		(void) propose_list(r, "the new cluster has reached its declared size", action);
 	else
-		plan_probe(r, now_ns, action);
+		plan_probe(r, claim, now_ns, action);
 	return RUSD_OK;
 }
 

@@ -110,7 +110,7 @@ handshake(Reach *reach, TlsContext *context, const char *protocol)
 		return reach_fails(reach, "out of memory for TLS");
 	while ((status = stream_handshake(&reach->stream)) == RUSD_AGAIN)
 		if (!wait_for(reach, reach->stream.read_waits))
-			return reach_fails(reach, "request timed out");
+			return reach_fails(reach, PEER_ASK_TIMED_OUT);
 	return status == RUSD_OK ? RUSD_OK : reach_fails(reach, reach->stream.error);
 }
 
@@ -185,7 +185,7 @@ reach_send(Reach *reach, const uint8_t *data, size_t length)
 		else if (errno != EAGAIN && errno != EINTR)
 			return reach_fails(reach, strerror(errno));
 		else if (!wait_for(reach, reach->stream.write_waits))
-			return reach_fails(reach, "request timed out");
+			return reach_fails(reach, PEER_ASK_TIMED_OUT);
 	}
 	return RUSD_OK;
 }
@@ -211,7 +211,7 @@ reach_receive(Reach *reach, uint8_t *buffer, size_t max, size_t *got)
 		if (!reach->stream.pending)
 			(void) wait_for(reach, reach->stream.read_waits);
 	}
-	return reach_fails(reach, "request timed out");
+	return reach_fails(reach, PEER_ASK_TIMED_OUT);
 }
 
 /* ==== pages ==== */
@@ -302,7 +302,7 @@ peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question
 		 char error[PEER_ASK_ERROR_SIZE])
 {
 	const ReachTalk to_say = {.protocol = "http/1.1",
-							  .reach_ms = REACH_MS,
+							  .reach_ms = (int) Max(REACH_MS, config.election_timeout),
 							  .timeout_ms = timeout_ms,
 							  .talk = peer_ask_talk,
 							  .arg = (void *) (uintptr_t) question};

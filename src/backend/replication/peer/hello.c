@@ -14,6 +14,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
 #include "peer_int.h"
+#include "replication/peer/peer.h"
 #include "storage/store/store.h"
 #include "storage/wal/recovery.h"
 
@@ -150,6 +151,17 @@ peer_hello_read(const NetLinkField *fields, uint32_t count, PeerHello *hello)
 			 hello_find_field(fields, count, names[4]));
 	snprintf(hello->urls, sizeof(hello->urls), "%s", hello_find_field(fields, count, names[5]));
 	return RUSD_OK;
+}
+
+bool
+peer_hello_has_data(const NetLinkField *fields, uint32_t count, char *urls, size_t size)
+{
+	PeerHello hello;
+
+	if (peer_hello_read(fields, count, &hello) != RUSD_OK)
+		return false;
+	(void) snprintf(urls, size, "%s", hello.urls);
+	return hello.log_term > BOOTSTRAP_TERM || hello.identity.history.origin != 0;
 }
 
 bool

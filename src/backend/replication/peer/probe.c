@@ -39,15 +39,15 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 }
 
 Status
-probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, int timeout_ms,
-		  ProbeReport *report, char error[PEER_ASK_ERROR_SIZE])
+probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, ProbeReport *report,
+		  char error[PEER_ASK_ERROR_SIZE])
 {
 	ConfigUrl url;
 
 	snprintf(error, PEER_ASK_ERROR_SIZE, "no valid peer URL");
 	for (uint32_t i = 0; i < count; i++)
 		if (config_urls(urls[i], &url, 1) == 1 &&
-			probe_send(&url, request, timeout_ms, report, error) == RUSD_OK)
+			probe_send(&url, request, probe_timeout_ms(), report, error) == RUSD_OK)
 			return RUSD_OK;
 	return RUSD_IO;
 }

@@ -27,7 +27,6 @@
 #include "storage/wal/recovery.h"
 
 #define NS_PER_MS UINT64_C(1000000)
-#define PROBE_MS 1000
 #define BUSY_MS 50
 #define IDLE_MS 200
 /* An ordinary join is over sooner, and is neither a condition nor worth a warning. */
@@ -57,6 +56,7 @@ typedef struct ForceCheck
 {
 	uint64_t objecting; /* a bit for each member whose last response spoke against the request */
 	bool has_silence;   /* in the last round */
+	bool has_stalled;   /* likewise: a member is there, but has not responded */
 	char refusal[FORCE_OUTCOME_BYTES];
 } ForceCheck;
 
@@ -106,10 +106,19 @@ check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, Forc
 	char error[PEER_ASK_ERROR_SIZE];
 	bool has_data;
 
-	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL, PROBE_MS,
-				  peer, error) != RUSD_OK)
+	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL, peer,
+				  error) != RUSD_OK)
 	{
 		check->has_silence = true;
+		/* A member that is paused, overloaded or still recovering may have the newest Raft log. */
+		if (strcmp(error, PEER_ASK_TIMED_OUT) == 0 && check->objecting == 0)
+		{
+			check->has_stalled = true;
+			(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES,
+							"member %s accepts connections but does not respond: wait for it, or "
+							"stop it",
+							member->name);
+		}
 		return false;
 	}
 	has_data = peer->state == PROBE_MEMBER && peer->cluster_id == own->cluster_id;
@@ -131,7 +140,7 @@ peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
 	StoreMember member;
 	Status status;
 
-	check->has_silence = false;
+	check->has_silence = check->has_stalled = false;
 	for (uint64_t after = 0, bit = 1;
 		 (status = read_next_member(access, after, &member)) == RUSD_OK; bit <<= 1)
 	{
@@ -143,7 +152,7 @@ peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
 		running += !member.is_learner && runs;
 		store_member_free(&member);
 	}
-	if (check->objecting != 0)
+	if (check->objecting != 0 || check->has_stalled)
 		return true;
 	if (status != RUSD_END)
 		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES, "could not read the members: %s",
@@ -257,8 +266,8 @@ carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
 {
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ASK_ERROR_SIZE];
-	Status status = probe_any(action->target->urls, action->target->url_count, &action->request,
-							  PROBE_MS, report, error);
+	Status status = probe_any(action->target->urls, action->target->url_count,
+							  action->is_call ? &action->request : NULL, report, error);
 
 	reconcile_take(reconciler, action, status == RUSD_OK ? report : NULL, error);
 }
@@ -285,19 +294,77 @@ report_problem(const char *problem)
 	log_warn("the members differ from the declared list", LOG_TEXT("reason", problem));
 }
 
+/*
+ * The seed bootstraps if all members in its list are empty.  If those are no majority, that needs no
+ * more than a fault which the cluster is meant to survive.
+ */
+static bool
+initial_list_is_stale(const Reconciler *reconciler)
+{
+	const DeclaredList *initial = reconciler->initial;
+	RaftConfiguration members;
+	uint32_t voters = 0;
+
+	if (initial == NULL || initial->count == 0 || !config.allow_bootstrap ||
+		strcmp(initial->members[0].name, config.name) != 0)
+		return false;
+	(void) shm_configuration_read(my_shm, &members);
+	for (uint32_t i = 0; i < members.member_count; i++)
+		voters += !members.members[i].is_learner && !configuration_has_witness_at(&members, i);
+	return 2 * initial->count <= voters;
+}
+
+static void
+report_stale_list(const Reconciler *reconciler)
+{
+	static uint64_t since_ns;
+
+	if (!initial_list_is_stale(reconciler))
+	{
+		since_ns = 0;
+		(void) condition_clear(my_area, CONDITION_INITIAL_CLUSTER_STALE);
+	}
+	else if (since_ns == 0)
+		since_ns = reconciler_now();
+	else if (reconciler_now() - since_ns >= PENDING_NS &&
+			 condition_raise(my_area, CONDITION_INITIAL_CLUSTER_STALE, CONDITION_NO_DETAIL))
+		log_warn(
+			"--initial-cluster lacks members of this cluster: after a volume loss, this member "
+			"could bootstrap an empty one next to it; update the flag and restart",
+			LOG_TEXT("initial-cluster", config.initial_cluster));
+}
+
+static bool
+is_own_url(const char *url)
+{
+	ConfigUrl own[CONFIG_URLS_MAX];
+	int count = config_urls(config.initial_advertise_peer_urls, own, CONFIG_URLS_MAX);
+
+	for (int i = 0; i < count; i++)
+		if (strcmp(own[i].text, url) == 0)
+			return true;
+	return false;
+}
+
 /* Returns true when nothing is left to do. */
 static bool
 delete_old_data(const ControlState *control)
 {
+	RootHistory history;
 	bool exists;
 	Status status;
 
-	if (!control->ready || control->is_learner)
+	if (!control->ready || control->is_learner || !shm_history_read(my_shm, &history))
 		return false;
 	status = olddata_exists(my_fs, &exists);
-	if (status == RUSD_OK && exists && (status = olddata_delete(my_fs)) == RUSD_OK)
+	if (status == RUSD_OK && exists && (status = olddata_delete(my_fs, history.id)) == RUSD_OK)
 		log_info("deleted the data from before this member's removal");
-	if (status != RUSD_OK)
+	if (status == RUSD_MEMBER_EXISTS)
+		log_warn(
+			"keeping the data from before this member's removal: they may have writes that this "
+			"cluster lacks",
+			LOG_TEXT("files", OLDDATA_PREFIX "*"));
+	else if (status != RUSD_OK)
 		log_warn("could not delete the data from before this member's removal",
 				 LOG_TEXT("files", OLDDATA_PREFIX "*"), LOG_TEXT("error", status_text(status)));
 	return true;
@@ -322,6 +389,7 @@ reconciler_main(void)
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	/* Before the sandbox, which allows writing only to a request that exists now. */
 	bool has_request = force_is_requested(my_fs);
+	bool is_fresh = order_is_fresh(my_fs, FORCE_FILE);
 	bool is_clean = false;
 	ProposalWriter writer;
 
@@ -332,7 +400,12 @@ reconciler_main(void)
 	reconciler->token = probe_digest(config.initial_cluster_token);
 	reconciler->initial = config_is_auto() ? read_initial_list() : NULL;
 	reconciler->is_candidate_id = member_id_is_candidate;
-	if (has_request)
+	reconciler->is_own_url = is_own_url;
+	if (has_request && !is_fresh)
+		force_settle(my_fs, false,
+					 "the request has expired, and the cluster may have recovered since: if it has "
+					 "not, run the command again");
+	else if (has_request)
 		check_force_request(&access);
 	while (!stop_requested)
 	{
@@ -348,6 +421,7 @@ reconciler_main(void)
 		else if (action.kind == RECONCILE_PROBE)
 			carry_out_probe(reconciler, &action);
 		report_problem(reconciler->problem);
+		report_stale_list(reconciler);
 		is_clean = is_clean || delete_old_data(&reconciler->control);
 		if (!has_acted)
 			reconciler_sleep(reconciler->problem[0] != '\0' ? BUSY_MS : IDLE_MS);

@@ -74,6 +74,7 @@ typedef struct StartupOrders
 	bool is_removed;
 	uint64_t cluster_id;
 	uint64_t history_id;
+	uint64_t revision;
 } StartupOrders;
 
 /*

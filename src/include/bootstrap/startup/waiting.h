@@ -25,14 +25,21 @@ typedef struct WaitingState
 	char response[PROBE_RESPONSE_BYTES];
 } WaitingState;
 
+/* What a responder has heard: the probe of a leader, or the hello of a member that has data. */
+typedef struct WaitingCall
+{
+	ProbeRequest request;  /* zeros for a hello */
+	char member_urls[256]; /* of the member that has sent the hello */
+} WaitingCall;
+
 /* ---- the child that waits ---- */
 /* Begins to wait, or changes what is reported.  Logs `reason` if it is new, and every 30 seconds. */
 extern void waiting_publish(const ProbeReport *report, const char *reason);
 /*
- * Sleeps until a leader's probe arrives, but at most for `ms`.  Returns true and fills *request if
- * one has arrived.  With a NULL request, it ignores probes.
+ * Sleeps until a call arrives, but at most for `ms`.  Returns true and fills *call if one has
+ * arrived.  With NULL, it ignores calls.
  */
-extern bool waiting_sleep(int ms, ProbeRequest *request);
+extern bool waiting_sleep(int ms, WaitingCall *call);
 /* New connections queue again until the node runs. */
 extern void waiting_end(void);
 
@@ -43,7 +50,7 @@ extern bool waiting_channel_open(void);
 extern const WaitingState *waiting_receive(void);
 /* For each child: closes the ends of the channel that it does not use. */
 extern void waiting_channel_close(bool may_wait, bool is_responder);
-/* For a responder: passes a request to waiting_sleep(), or drops it if too many are queued. */
-extern void waiting_pass(const ProbeRequest *request);
+/* For a responder: passes a call to waiting_sleep(), or drops it if too many are queued. */
+extern void waiting_pass(const WaitingCall *call);
 
 #endif /* STARTUP_WAITING_H */

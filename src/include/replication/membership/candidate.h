@@ -13,22 +13,38 @@
 #include "storage/store/declared.h"
 
 #define CANDIDATE_REASON_BYTES 704
+#define BOOTSTRAP_FORBIDDEN                                                                        \
+	"this member has no data, and --allow-bootstrap=false forbids an empty cluster: check that "   \
+	"its volume is mounted, or restore a backup"
 
 /* What a round of probes has found, in rising order of what it explains. */
 typedef enum Sighting
 {
 	SIGHTING_EMPTY,
 	SIGHTING_SILENCE,
+	SIGHTING_SIGN,
 	SIGHTING_MISMATCH,
 	SIGHTING_DATA,
 	SIGHTING_LEADER
 } Sighting;
+
+/* A cluster whose leader has probed this member. */
+typedef struct Caller
+{
+	ProbeHistory history;
+	uint64_t until_ns;
+} Caller;
 
 /* The caller zeroes it, sets the first two fields, and calls candidate_begin(). */
 typedef struct Candidate
 {
 	const DeclaredList *list; /* --initial-cluster, which need not have this member */
 	ProbeReport report;       /* this member's own; member_id is the candidate id */
+
+	/* The caller may set these three at any time. */
+	char last_write[48]; /* ", last written TIME" for the data of a removed member; or empty */
+	bool is_ordered;     /* by "rusdctl bootstrap", which overrides signs */
+	char sign[CANDIDATE_REASON_BYTES]; /* of an earlier cluster, such as an archive; or empty */
 
 	char reason[CANDIDATE_REASON_BYTES]; /* why it waits */
 
@@ -39,7 +55,11 @@ typedef struct Candidate
 	uint32_t empty_rounds; /* in a row, with unchanged candidate ids */
 	uint32_t empty_count;  /* in this round */
 	bool has_changed;      /* a candidate id, in this round */
+	bool has_round;        /* each listed member has been probed once */
 	uint64_t ids[CONFIG_MEMBERS_MAX];
+	ProbeHistory running[CONFIG_MEMBERS_MAX]; /* of each listed member; zeros unless it runs */
+	Caller callers[2];                        /* the latest, and the latest of another history */
+	uint32_t led;                             /* with SIGHTING_LEADER: the member that has one */
 	Sighting sighting;
 	char finding[CANDIDATE_REASON_BYTES];
 } Candidate;
@@ -48,6 +68,7 @@ typedef enum CandidateAction
 {
 	CANDIDATE_WAIT,
 	CANDIDATE_PROBE,     /* list->members[next]; then call candidate_take_report() */
+	CANDIDATE_ASK,       /* list->members[led], whether "member add" has added this member */
 	CANDIDATE_BOOTSTRAP, /* alone, with the list as the declared list */
 	CANDIDATE_JOIN,      /* the request's cluster, with the candidate id */
 	CANDIDATE_REDRAW     /* the candidate id was removed: set another one */
@@ -56,7 +77,7 @@ typedef enum CandidateAction
 extern void candidate_begin(Candidate *candidate, uint64_t now_ns);
 /* May this member ever bootstrap? */
 extern bool candidate_is_seed(const Candidate *candidate);
-/* Returns CANDIDATE_WAIT, CANDIDATE_PROBE or CANDIDATE_BOOTSTRAP. */
+/* Returns CANDIDATE_WAIT, CANDIDATE_PROBE, CANDIDATE_ASK or CANDIDATE_BOOTSTRAP. */
 extern CandidateAction candidate_step(Candidate *candidate, uint64_t now_ns);
 /* If there is no response, `report` is NULL and `error` says why. */
 extern void candidate_take_report(Candidate *candidate, const ProbeReport *report,

@@ -21,6 +21,12 @@
 	"cannot force a new cluster from a member without a usable store: use another "                \
 	"member, or run rusdctl salvage"
 
+/* An order that lies in a file expires, because the cluster may have changed since it was given. */
+#define ORDER_VALID_MINUTES 10
+
+/* Does the file exist, and has its order not expired?  For the operating system's FileOps only. */
+extern bool order_is_fresh(FileOps *fs, const char *name);
+
 extern bool force_is_requested(FileOps *fs);
 /* Logs the outcome and makes it durable.  Stops the node if the request would stay pending. */
 extern void force_settle(FileOps *fs, bool is_done, const char *text);

@@ -14,11 +14,16 @@
 
 #define OLDDATA_PREFIX "removed."
 
-/* Replaces any older set.  Deletes the data instead if the disk could not hold a second copy. */
-extern Status olddata_set_aside(FileOps *fs);
+/*
+ * `history_id` names a running cluster that is known to hold everything in the files, or is 0.  Only
+ * then are they deleted at once if the disk could not hold a second copy.  Returns
+ * RUSD_MEMBER_EXISTS if there is an older set that this history does not hold.
+ */
+extern Status olddata_set_aside(FileOps *fs, uint64_t history_id);
 /* Call it before node_start().  Finishes an interrupted olddata_set_aside(). */
 extern Status olddata_resume(FileOps *fs);
 extern Status olddata_exists(FileOps *fs, bool *exists);
-extern Status olddata_delete(FileOps *fs);
+/* Returns RUSD_MEMBER_EXISTS, and keeps the files, unless they were set aside for this history. */
+extern Status olddata_delete(FileOps *fs, uint64_t history_id);
 
 #endif /* MEMBERSHIP_OLDDATA_H */

@@ -14,7 +14,7 @@
 #define PROBE_PATH "/probe"
 #define PROBE_HEADER "x-rusd-probe"
 #define PROBE_NAME_BYTES 256
-#define PROBE_REQUEST_BYTES 128
+#define PROBE_REQUEST_BYTES 160
 #define PROBE_EXTRA_BYTES 32768
 #define PROBE_RESPONSE_BYTES (PROBE_EXTRA_BYTES + 512)
 
@@ -27,6 +27,11 @@ typedef enum ProbeState
 	PROBE_STATE_COUNT
 } ProbeState;
 
+/* The bits of ProbeReport.flags. */
+#define PROBE_RESTORED 1    /* its store comes from a restore or takeover */
+#define PROBE_SAW_CLUSTER 2 /* it is empty, but has seen a sign of an earlier cluster */
+#define PROBE_FORBIDS 4     /* it has --allow-bootstrap=false */
+
 /* The response.  A number is 0 if it does not apply or is not known. */
 typedef struct ProbeReport
 {
@@ -38,6 +43,8 @@ typedef struct ProbeReport
 	uint64_t leader_id;
 	uint64_t last_term; /* of the last entry in the Raft log */
 	uint64_t last_index;
+	uint64_t revision;
+	uint64_t flags;
 	char name[PROBE_NAME_BYTES];
 	char extra[PROBE_EXTRA_BYTES]; /* any text, such as the report for a takeover from etcd */
 } ProbeReport;
@@ -51,7 +58,30 @@ typedef struct ProbeRequest
 	uint64_t history_id;
 	uint64_t member_id;  /* the id that the cluster has for this name: an invitation to use it */
 	uint64_t removed_id; /* the id in the previous response, if the cluster has removed it */
+	uint64_t revision;
 } ProbeRequest;
+
+/* Which data a member has.  The history id is 0 until it is known. */
+typedef struct ProbeHistory
+{
+	uint64_t cluster_id;
+	uint64_t history_id;
+} ProbeHistory;
+
+static inline bool
+probe_histories_differ(ProbeHistory a, ProbeHistory b)
+{
+	return (a.cluster_id != 0 && b.cluster_id != 0 && a.cluster_id != b.cluster_id) ||
+		   (a.history_id != 0 && b.history_id != 0 && a.history_id != b.history_id);
+}
+
+/* Of a ProbeReport or a ProbeRequest. */
+#define PROBE_HISTORY(probe) ((ProbeHistory){(probe)->cluster_id, (probe)->history_id})
+
+/* How long a member may take to respond: an election timeout, but at least a second. */
+extern int probe_timeout_ms(void);
+/* A leader or peer that is running calls a waiting member at least once in this time. */
+extern uint64_t probe_call_interval_ns(void);
 
 /* A checksum for comparing settings.  It is never 0, and keeps nothing secret. */
 extern uint64_t probe_digest(const char *text);

@@ -14,11 +14,14 @@
 #include "replication/membership/probe.h"
 #include "storage/store/declared.h"
 
-#define RECONCILE_PROBLEM_BYTES 512
+#define RECONCILE_PROBLEM_BYTES 768
 
 typedef enum FindingKind
 {
-	FOUND_NOTHING,
+	FOUND_UNKNOWN, /* not probed in this configuration */
+	FOUND_SILENCE,
+	FOUND_UNFIT,     /* a waiting process that must not join */
+	FOUND_RIVAL,     /* a running member of another history */
 	FOUND_CANDIDATE, /* a waiting process that may join */
 	FOUND_MEMBER     /* a running member of this history */
 } FindingKind;
@@ -33,13 +36,14 @@ typedef struct Finding
 	char problem[RECONCILE_PROBLEM_BYTES / 2];
 } Finding;
 
-/* The caller zeroes it, and sets the first three fields. */
+/* The caller zeroes it, and sets the first four fields. */
 typedef struct Reconciler
 {
 	uint64_t token; /* probe_digest() of --initial-cluster-token */
 	/* If not NULL, a cluster without a list declares its voters.  Names those that never started. */
 	const DeclaredList *initial;
 	bool (*is_candidate_id)(uint64_t id);
+	bool (*is_own_url)(const char *url); /* is it in --initial-advertise-peer-urls? */
 
 	/* Why the members differ from the list; empty if they do not, or if this member does not lead. */
 	char problem[RECONCILE_PROBLEM_BYTES];
@@ -49,6 +53,7 @@ typedef struct Reconciler
 	RootHistory history;
 	DeclaredState state;
 	Roster roster;
+	int64_t revision;
 	uint64_t judged_at; /* the configuration that the findings belong to */
 	Finding findings[CONFIG_MEMBERS_MAX];
 } Reconciler;
@@ -69,6 +74,7 @@ typedef struct ReconcileAction
 	/* RECONCILE_PROBE: the target is valid until the next step. */
 	const DeclaredMember *target;
 	ProbeRequest request;
+	bool is_call; /* send the request; otherwise the probe is anonymous */
 	uint32_t declared;
 	uint64_t judged_at;
 } ReconcileAction;

@@ -14,6 +14,8 @@
 #include "network/tls/tls.h"
 
 #define PEER_ASK_ERROR_SIZE 512
+/* The error if the other side has accepted the connection, but has not responded in time. */
+#define PEER_ASK_TIMED_OUT "request timed out"
 
 typedef struct PeerAnswer
 {
@@ -38,8 +40,8 @@ typedef struct PeerQuestion
 
 /*
  * Asks the URL's addresses in turn, until take() accepts an answer.  Blocks while the resolver
- * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds.  `context`
- * is needed for https.  If it is NULL, an https URL fails.
+ * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds or an
+ * election timeout, whichever is longer.  `context` is needed for https.  If it is NULL, an https URL fails.
  */
 extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question,
 					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);

@@ -8,6 +8,7 @@
 #define PEER_PEER_H
 
 #include "api/session/session.h"
+#include "network/net/link.h"
 
 /*
  * The main function for all links that this member makes, but for LINK_FETCH.  SlotHead names the other
@@ -31,5 +32,9 @@ does_not_return extern void transfer_main(void);
  * if this process has shared memory.
  */
 extern const char *peer_places_hosts(void);
+
+/* Is this the hello of a member that has had a leader, or was restored?  Copies its peer URLs. */
+extern bool peer_hello_has_data(const NetLinkField *fields, uint32_t count, char *urls,
+								size_t size);
 
 #endif /* PEER_PEER_H */

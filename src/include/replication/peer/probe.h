@@ -16,8 +16,8 @@
  */
 extern Status probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms,
 						 ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
-/* Tries the URLs of a member until one responds. */
+/* Tries the URLs of a member until one responds, each for probe_timeout_ms(). */
 extern Status probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
-						int timeout_ms, ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
+						ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
 
 #endif /* PEER_PROBE_H */

@@ -24,12 +24,14 @@
 #include "storage/pagecache/page.h"
 
 #define CONTROL_FILE "control"
-#define FORCE_FILE "force-new-cluster" /* replication/membership/force.h */
-#define ORIGINAL_FILE "original"       /* names the control file: peer/original.c */
-#define DAMAGED_FILE "damaged"         /* a link to a data file that differs: compare/README */
-#define CORRUPT_FILE "corrupt-pages"   /* pagecache/corrupt.c */
-#define SCRUB_FILE "scrub"             /* checkpointer/scrubber.c */
-#define CONTROL_MAGIC 0x4c525443       /* "CTRL" */
+#define FORCE_FILE "force-new-cluster"    /* replication/membership/force.h */
+#define FORCE_FLAG_FILE "force-flag-used" /* the previous start had --force-new-cluster */
+#define BOOTSTRAP_FILE "bootstrap"        /* the order of "rusdctl bootstrap": startup/signs.h */
+#define ORIGINAL_FILE "original"          /* names the control file: peer/original.c */
+#define DAMAGED_FILE "damaged"            /* a link to a data file that differs: compare/README */
+#define CORRUPT_FILE "corrupt-pages"      /* pagecache/corrupt.c */
+#define SCRUB_FILE "scrub"                /* checkpointer/scrubber.c */
+#define CONTROL_MAGIC 0x4c525443          /* "CTRL" */
 #define CONTROL_VERSION 2
 #define CONTROL_COPY_BYTES 4096 /* the file has two copies, at 0 and at 4096 */
 

@@ -1,0 +1,115 @@
+/*
+ * signs.c
+ *	  Looks for signs of an earlier cluster before an empty one starts.
+ *
+ * A member whose volume is lost or not mounted looks exactly like a new one.  The evidence can only
+ * come from elsewhere: from the archive, from the listed members, and from members that still call.
+ *
+ * src/backend/bootstrap/startup/signs.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+
+#include "base/format/part.h"
+#include "base/ipc/process.h"
+#include "base/utils/config.h"
+#include "bootstrap/startup/signs.h"
+#include "replication/membership/force.h"
+#include "storage/wal/recovery.h"
+
+#define OVERRIDE_ADVICE "; to start an empty cluster all the same, run rusdctl bootstrap"
+
+/* Stops at the first backup or WAL part, and then sets *arg. */
+static bool
+is_no_archive_file(void *arg, int directory, const char *name)
+{
+	uint64_t first, last;
+	bool *is_found = arg;
+
+	(void) directory;
+	*is_found = part_parse(name, &first, &last) || backup_parse(name, &first);
+	return !*is_found;
+}
+
+void
+sign_in_archive(char sign[CANDIDATE_REASON_BYTES])
+{
+	bool is_found = false;
+
+	if (*config.archive_dir == '\0' ||
+		fs_each(AT_FDCWD, config.archive_dir, is_no_archive_file, &is_found))
+		return;
+	if (is_found)
+		(void) snprintf(
+			sign, CANDIDATE_REASON_BYTES,
+			"this member has no data, but --archive-dir has those of an earlier cluster: "
+			"check that the volume is mounted, or restore with rusdctl snapshot restore "
+			"--archive" OVERRIDE_ADVICE);
+	else if (errno != ENOENT)
+		(void) snprintf(
+			sign, CANDIDATE_REASON_BYTES,
+			"this member has no data, and cannot tell whether --archive-dir has those of "
+			"an earlier cluster (%s): make it readable" OVERRIDE_ADVICE,
+			strerror(errno));
+}
+
+/* Returns how many of the URLs in --initial-cluster are among `urls`, and sets *total. */
+static int
+count_listed(const char *urls, int *total)
+{
+	ConfigUrl parsed[CONFIG_URLS_MAX];
+	int count = config_urls(urls, parsed, CONFIG_URLS_MAX), listed = 0;
+	const char *list = config.initial_cluster;
+	InitialUrl item;
+
+	for (*total = 0; config_next_initial(&list, &item);)
+	{
+		if (item.name_length == strlen(config.name) &&
+			memcmp(item.name, config.name, item.name_length) == 0)
+			continue;
+		(*total)++;
+		for (int i = 0; i < count; i++)
+			listed += strlen(parsed[i].text) == item.url_length &&
+					  memcmp(parsed[i].text, item.url, item.url_length) == 0;
+	}
+	return listed;
+}
+
+void
+sign_in_call(const WaitingCall *call, char sign[CANDIDATE_REASON_BYTES])
+{
+	bool is_leader = call->request.cluster_id != 0;
+	int others;
+	int listed = count_listed(call->member_urls, &others);
+
+	/* A leader does not say where it runs, so it may be any listed member. */
+	if (is_leader ? others == 0 : listed == 0)
+		(void) snprintf(sign, CANDIDATE_REASON_BYTES,
+						"this member has no data, but %s%s, which is not in --initial-cluster, has "
+						"called it: check that the volume is mounted, or list all members of that "
+						"cluster and rejoin it" OVERRIDE_ADVICE,
+						is_leader ? "a leader" : "a member with data at ", call->member_urls);
+}
+
+void
+sign_in_report(const char *name, const ProbeReport *report, char sign[CANDIDATE_REASON_BYTES])
+{
+	/* A member that has bootstrapped, but has never had a leader, has no data yet. */
+	bool has_data = report->state == PROBE_REMOVED || report->last_term > BOOTSTRAP_TERM ||
+					(report->flags & PROBE_RESTORED) != 0;
+
+	if (has_data || (report->flags & PROBE_SAW_CLUSTER) != 0)
+		(void) snprintf(
+			sign, CANDIDATE_REASON_BYTES,
+			"this member has no data, but %s %s an earlier cluster: check that the volume "
+			"is mounted, or restore the same backup here, or join that cluster with member "
+			"add and --initial-cluster-state=existing" OVERRIDE_ADVICE,
+			name, has_data ? "has those of" : "has seen a sign of");
+}
+
+bool
+signs_are_overridden(void)
+{
+	return order_is_fresh(my_fs, BOOTSTRAP_FILE);
+}

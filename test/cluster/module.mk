@@ -57,6 +57,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/wal_corruption.py --server $(BUILD)/rusd" \
 		"test/cluster/bitrot.py --server $(BUILD)/rusd" "test/cluster/hosts.py --server $(BUILD)/rusd" \
 		"test/cluster/sandbox.py --server $(BUILD)/rusd" \
+		"test/cluster/setaside.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/waldump.py --server $(BUILD)/rusd --waldump $(BUILD)/rusd_waldump" \
 		"test/cluster/backtraces.py $(BUILD)/rusd"
 

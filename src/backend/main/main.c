@@ -17,6 +17,7 @@
 #include "base/utils/config.h"
 #include "base/utils/crash.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
 #include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
 
@@ -44,6 +45,8 @@ main(int argc, char **argv)
 		return salvage_main(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "--undo-takeover") == 0)
 		return undo_takeover_main(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "--set-aside") == 0)
+		return set_aside_main(argc, argv);
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;

@@ -131,6 +131,11 @@ const Command commands[] = {
 	 "modifying them.  FILE must not exist; use it with snapshot restore.  If anything would be\n"
 	 "lost, lists it and exits with status 7, unless --accept-data-loss is given.",
 	 .offline = true},
+	{"set-aside", "--data-dir=DIR", "Rename a stopped member's files, so that it starts empty",
+	 run_set_aside, set_aside_flags,
+	 "Deletes no data, and prints the new path and what it holds.  verify, salvage and snapshot\n"
+	 "save accept that path as --data-dir.  If it is interrupted, run it again.",
+	 .offline = true},
 	{"undo-takeover", "--data-dir=DIR", "Return a stopped member's data directory to etcd",
 	 run_undo_takeover, undo_takeover_flags,
 	 "Reverses rusd --take-over-etcd: deletes rusd's data and restores etcd's files.  Stop all "

@@ -14,7 +14,9 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "../common/walk.h"
@@ -461,76 +463,122 @@ typedef struct Held
 	uint64_t applied_term; /* only for rusd */
 } Held;
 
-static void
-look_at_etcd(Held *held)
+/* These two fill in what is readable, and return the first error or NULL. */
+static const char *
+read_held_etcd(const char *directory, const char *wal, Held *held)
 {
-	const char *path = data_etcd_file(data_dir);
+	const char *path = data_etcd_file(directory);
+	const char *error = NULL;
 	BoltFile file;
 	EtcdLog log;
 	Bytes value;
 
-	held->program = "etcd";
+	*held = (Held){.program = "etcd", .version = ""};
 	if (bolt_open(&file, path) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: %s", path, file.message);
-	if (bolt_find(&file, schema_bucket_names[SCHEMA_CLUSTER], SCHEMA_CLUSTER_VERSION, &value) ==
-		RUSD_OK)
-		held->version = ctl_printf("%.*s", (int) Min(value.length, 100), (const char *) value.data);
-	held->revision = schema_newest_revision(&file);
-	held->size = file.bytes.length;
-	if (bolt_find(&file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value) == RUSD_OK)
-		(void) schema_take_number(value, &held->applied);
-	/* The lookups above take a corrupt page for a missing key. */
-	if (file.message[0] != '\0')
-		ctl_fail(EXIT_ERROR, "%s: %s", path, file.message);
-	bolt_close(&file);
-	if (etcdlog_open(&log, data_etcd_log(data_dir, wal_dir), held->applied) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "could not read the WAL: %s", log.message);
+		error = ctl_printf("%s: %s", path, file.message);
+	else
+	{
+		if (bolt_find(&file, schema_bucket_names[SCHEMA_CLUSTER], SCHEMA_CLUSTER_VERSION, &value) ==
+			RUSD_OK)
+			held->version =
+				ctl_printf("%.*s", (int) Min(value.length, 100), (const char *) value.data);
+		held->revision = schema_newest_revision(&file);
+		held->size = file.bytes.length;
+		if (bolt_find(&file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value) ==
+			RUSD_OK)
+			(void) schema_take_number(value, &held->applied);
+		/* The lookups above take a corrupt page for a missing key. */
+		if (file.message[0] != '\0')
+			error = ctl_printf("%s: %s", path, file.message);
+		bolt_close(&file);
+	}
+	held->last = held->applied;
+	if (etcdlog_open(&log, data_etcd_log(directory, wal), held->applied) != RUSD_OK)
+		return error != NULL ? error : ctl_printf("could not read the WAL: %s", log.message);
 	held->cluster_id = log.cluster_id;
 	held->member_id = log.member_id;
 	held->last = Max(log.last, held->applied);
 	etcdlog_close(&log);
+	return error;
 }
 
-static void
-look_at_rusd(Held *held)
+static const char *
+read_held_wal(FileOps *fs, Held *held)
 {
-	FileOps *fs = fs_os_open(folder_with_data(data_dir));
 	const WalBatchHeader *batch;
-	ControlRecord control;
-	uint32_t version = 0;
-	Status status;
+	const char *error = NULL;
 	Walk walk;
+	Status status = walk_open(&walk, fs);
 
-	if (fs == NULL)
-		ctl_fail(EXIT_ERROR, "%s: %s", data_dir, strerror(errno));
-	if (control_read(fs, &control) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: could not read the control record", data_dir);
-	status = version_file_read(fs, &version);
-	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-		ctl_fail(EXIT_ERROR, "%s: " VERSION_FILE_NAME " is corrupt or unreadable", data_dir);
-	*held = (Held){.program = "rusd",
-				   .version = decimal(version),
-				   .cluster_id = control.cluster_id,
-				   .member_id = control.member_id,
-				   .revision = (uint64_t) control.root.revision,
-				   .size = control.root.pages_end * PAGE_BYTES,
-				   .applied = control.root.applied_index,
-				   .applied_term = control.root.applied_term};
-	status = walk_open(&walk, fs);
 	while (status == RUSD_OK && (status = walk_next(&walk, &batch)) == RUSD_OK)
 	{
 		const WalRecordHeader *record = wal_batch_first_record(batch);
 
+		if (held->cluster_id == 0)
+		{
+			held->cluster_id = walk.segment.prepared.cluster_id;
+			held->member_id = walk.segment.prepared.member_id;
+		}
 		/* Records without an index are not entries. */
 		for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
 			held->last = record->index != 0 ? record->index : held->last;
 	}
 	if (status != RUSD_END && status != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "could not read the WAL: %s",
-				 status == RUSD_NOT_FOUND ? "no WAL files found" : walk.message);
+		error = ctl_printf("could not read the WAL: %s",
+						   status == RUSD_NOT_FOUND ? "no WAL files found" : walk.message);
 	held->last = Max(held->last, held->applied);
 	walk_close(&walk);
+	return error;
+}
+
+static const char *
+read_held_rusd(const char *folder, Held *held)
+{
+	FileOps *fs = fs_os_open(folder);
+	const char *error = NULL;
+	const char *wal_error;
+	ControlRecord control;
+	uint32_t version = 0;
+	Status status;
+
+	*held = (Held){.program = "rusd", .version = ""};
+	if (fs == NULL)
+		return ctl_printf("%s: %s", data_dir, strerror(errno));
+	status = version_file_read(fs, &version);
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		error = ctl_printf("%s: " VERSION_FILE_NAME " is corrupt or unreadable", data_dir);
+	if (control_read(fs, &control) != RUSD_OK)
+		error = ctl_printf("%s: could not read the control record", data_dir);
+	else
+		*held = (Held){.program = "rusd",
+					   .version = decimal(version),
+					   .cluster_id = control.cluster_id,
+					   .member_id = control.member_id,
+					   .revision = (uint64_t) control.root.revision,
+					   .size = control.root.pages_end * PAGE_BYTES,
+					   .applied = control.root.applied_index,
+					   .applied_term = control.root.applied_term};
+	wal_error = read_held_wal(fs, held);
 	fs_os_close(fs);
+	return error != NULL ? error : wal_error;
+}
+
+static void
+look_at_etcd(Held *held)
+{
+	const char *error = read_held_etcd(data_dir, wal_dir, held);
+
+	if (error != NULL)
+		ctl_fail(EXIT_ERROR, "%s", error);
+}
+
+static void
+look_at_rusd(Held *held)
+{
+	const char *error = read_held_rusd(folder_with_data(data_dir), held);
+
+	if (error != NULL)
+		ctl_fail(EXIT_ERROR, "%s", error);
 }
 
 int
@@ -558,6 +606,103 @@ run_inspect(int argc, char **argv)
 			{"IN USE", "InUse", "inUse", FIELD_BOOL, data_is_in_use(data_dir)}},
 		9);
 	return 0;
+}
+
+/* ==== set-aside ==== */
+
+Flag set_aside_flags[] = {
+	{"data-dir", FLAG_TEXT, &data_dir, "data directory of the stopped member"},
+	{"wal-dir", FLAG_TEXT, &wal_dir, "its WAL directory, if the data directory has no link to it"},
+	{0}};
+
+static bool
+note_modification(void *arg, int folder, const char *name)
+{
+	time_t *newest = arg;
+	struct stat about;
+
+	/* The segments of rusd and of etcd. */
+	if (strspn(name, "0123456789abcdef") == 16 && fstatat(folder, name, &about, 0) == 0 &&
+		S_ISREG(about.st_mode))
+		*newest = Max(*newest, about.st_mtime);
+	return true;
+}
+
+static void
+print_set_aside(const char *path)
+{
+	const char *member = ctl_printf("%s/" MEMBER_FOLDER, path);
+	bool is_etcd = access(ctl_printf("%s/" VERSION_FILE_NAME, member), F_OK) != 0 &&
+				   access(data_etcd_file(path), F_OK) == 0;
+	char *wal = ctl_alloc(PATH_MAX);
+	char written[32] = "unknown";
+	time_t newest = 0;
+	struct tm parts;
+	const char *error;
+	Held held;
+
+	data_dir = path;
+	error = is_etcd ? read_held_etcd(path, NULL, &held) : read_held_rusd(member, &held);
+	if (realpath(data_etcd_log(path, NULL), wal) == NULL)
+		*wal = '\0';
+	(void) fs_each(AT_FDCWD, wal, note_modification, &newest);
+	if (newest != 0 && gmtime_r(&newest, &parts) != NULL)
+		(void) strftime(written, sizeof(written), "%Y-%m-%dT%H:%M:%SZ", &parts);
+	if (ctl.format != OUTPUT_SIMPLE)
+	{
+		print_record(
+			(const Field[]){
+				{"PATH", "Path", "path", FIELD_TEXT, .text = path},
+				{"WAL", "WAL", "wal", FIELD_TEXT, .text = wal},
+				{"PROGRAM", "Program", "program", FIELD_TEXT, .text = held.program},
+				{"CLUSTER ID", "ClusterID", "clusterID", FIELD_ID, held.cluster_id},
+				{"MEMBER ID", "MemberID", "memberID", FIELD_ID, held.member_id},
+				{"REVISION", "Revision", "revision", FIELD_NUMBER, held.revision},
+				{"LAST INDEX", "LastIndex", "lastIndex", FIELD_NUMBER, held.last},
+				{"LAST WRITE", "LastWrite", "lastWrite", FIELD_TEXT, .text = written},
+				{"ERROR", "Error", "error", FIELD_TEXT, .text = error != NULL ? error : ""}},
+			9);
+		return;
+	}
+	printf("Data set aside in %s\n", path);
+	if (*wal != '\0')
+		printf("Its WAL is in %s, last written at %s\n", wal, written);
+	if (held.cluster_id != 0)
+		printf("It holds %s member %" PRIx64 " of cluster %" PRIx64 ": revision %" PRIu64
+			   " or later, last index %" PRIu64 "\n",
+			   held.program, held.member_id, held.cluster_id, held.revision, held.last);
+	if (error != NULL)
+		printf("It may hold more: %s\n", error);
+	if (is_etcd && readlink(data_etcd_log(path, NULL), written, sizeof(written)) > 0)
+		printf("If you start etcd again, move that WAL first: etcd clears its WAL directory\n");
+}
+
+/* The description is read afterwards, so that no corruption can prevent the renaming. */
+int
+run_set_aside(int argc, char **argv)
+{
+	int file = memfd_create("paths", MFD_CLOEXEC);
+	char *paths = ctl_alloc((size_t) 2 * PATH_MAX + 1);
+	int status;
+
+	(void) argv;
+	if (argc != 0 || data_dir == NULL || *data_dir == '\0')
+		ctl_fail(EXIT_BAD_ARGS, "set-aside needs --data-dir, and no arguments");
+	if (ctl.format == OUTPUT_PROTOBUF)
+		ctl_fail(EXIT_UNSUPPORTED, "protobuf not supported as output format");
+	status = server_wait(
+		(const char *const[]){"rusd", "--set-aside", "--log-format=console",
+							  ctl_printf("--data-dir=%s", data_dir),
+							  ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""), NULL},
+		file);
+	if (lseek(file, 0, SEEK_SET) != 0 || read(file, paths, (size_t) 2 * PATH_MAX) < 0)
+		ctl_fail(EXIT_ERROR, "could not read the output of rusd: %s", strerror(errno));
+	if (status == 0 && *paths == '\0')
+		fprintf(ctl.format == OUTPUT_SIMPLE ? stdout : stderr,
+				"Nothing set aside: %s has no member\n", data_dir);
+	for (; *paths != '\0'; paths += strlen(paths) + 1)
+		print_set_aside(paths);
+	return status == 0 ? 0 : EXIT_ERROR;
 }
 
 /* ==== opening a file ==== */

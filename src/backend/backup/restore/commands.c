@@ -47,17 +47,18 @@
  */
 
 static bool
-is_lost_and_found(void *arg, int folder, const char *name)
+is_unrelated(void *arg, int folder, const char *name)
 {
 	(void) arg;
 	(void) folder;
-	return strcmp(name, "lost+found") == 0;
+	return strcmp(name, "lost+found") == 0 ||
+		   strncmp(name, DATADIR_SET_ASIDE, strlen(DATADIR_SET_ASIDE)) == 0;
 }
 
 static bool
 is_empty_folder(void *arg, int folder, const char *name)
 {
-	return is_lost_and_found(arg, folder, name) || fs_each(folder, name, is_lost_and_found, arg);
+	return is_unrelated(arg, folder, name) || fs_each(folder, name, is_unrelated, arg);
 }
 
 static bool

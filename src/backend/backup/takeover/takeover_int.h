@@ -13,7 +13,7 @@
 
 /* ---- files.c ---- */
 /* In "member": the new rusd member until it is moved in. */
-#define TAKEOVER_STAGING "takeover"
+#define TAKEOVER_STAGING DATADIR_TAKEOVER
 /* Leaves room for the names below these directories. */
 #define TAKEOVER_PATH_BYTES (PATH_MAX - 2 * NAME_MAX)
 

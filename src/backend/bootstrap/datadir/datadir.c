@@ -41,9 +41,6 @@ typedef struct DataName
 	char text[DATA_NAME_DIGITS + 1];
 } DataName;
 
-/* In a directory of an earlier version: tells people who look into "member" where the data are. */
-#define DATADIR_MEMBER_MARK "member/snap/data-lie-beside-member"
-
 /* ==== its name, and the folder "member" of earlier versions ==== */
 
 /*
@@ -195,6 +192,7 @@ typedef enum NameKind
 	NAME_WRITTEN,
 	NAME_POSTGRES,
 	NAME_RESTORING,
+	NAME_SET_ASIDE,
 	NAME_KINDS
 } NameKind;
 
@@ -249,6 +247,8 @@ data_check_kind_of(const char *name)
 	if (strncmp(name, FENCE_FILE_PREFIX, strlen(FENCE_FILE_PREFIX)) == 0 ||
 		strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0)
 		return NAME_KNOWN;
+	if (strncmp(name, DATADIR_SET_ASIDE, strlen(DATADIR_SET_ASIDE)) == 0)
+		return NAME_SET_ASIDE;
 	/* The names data.N and map.N.M. */
 	if ((strncmp(name, "data.", 5) == 0 && isdigit((unsigned char) name[5])) ||
 		(strncmp(name, "map.", 4) == 0 && isdigit((unsigned char) name[4])))
@@ -266,7 +266,7 @@ datadir_is_own(const char *name)
 	for (size_t i = 0; i < lengthof(shared); i++)
 		if (strcmp(name, shared[i]) == 0)
 			return false;
-	return kind != NAME_STRANGE && kind != NAME_POSTGRES;
+	return kind != NAME_STRANGE && kind != NAME_POSTGRES && kind != NAME_SET_ASIDE;
 }
 
 static void
@@ -618,6 +618,19 @@ lock_alone(int directory, const char *path)
 	return false;
 }
 
+bool
+datadir_lock_pid(const char *path)
+{
+	int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool good = directory >= 0 && lock_alone(directory, path);
+
+	if (directory >= 0)
+		close(directory);
+	else
+		log_error("could not open data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return good;
+}
+
 static bool
 lock_shared(int directory, const char *path)
 {
@@ -752,11 +765,23 @@ open_earlier(int directory, const char *path)
 	return true;
 }
 
+static bool
+check_not_setting_aside(int directory, const char *path)
+{
+	if (faccessat(directory, DATADIR_SETTING_ASIDE, F_OK, 0) != 0 &&
+		faccessat(directory, MEMBER_FOLDER "/" DATADIR_SETTING_ASIDE, F_OK, 0) != 0)
+		return true;
+	log_error("rusdctl set-aside did not finish in this directory: run it again",
+			  LOG_TEXT("path", path));
+	return false;
+}
+
 bool
 datadir_open(const char *path)
 {
 	int directory = open_directory(path);
-	bool good = directory >= 0 && dataname_check_member(directory, path);
+	bool good = directory >= 0 && check_not_setting_aside(directory, path) &&
+				dataname_check_member(directory, path);
 
 	if (good && version_file_is_known(directory, path))
 		good = open_earlier(directory, path);

@@ -1,4 +1,5 @@
 SERVER_OBJS += src/backend/bootstrap/datadir/datadir.o
+SERVER_OBJS += src/backend/bootstrap/datadir/setaside.o
 SERVER_OBJS += src/backend/bootstrap/datadir/staging.o
 SERVER_OBJS += src/backend/bootstrap/datadir/waldir.o
 SERVER_OBJS += src/backend/bootstrap/datadir/versionrepair.o

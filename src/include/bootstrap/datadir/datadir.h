@@ -19,6 +19,8 @@
 #define ARCHIVE_FOLDER "archive"
 
 /* ---- datadir.c ---- */
+/* In a directory of an earlier version: tells people who look into "member" where the data are. */
+#define DATADIR_MEMBER_MARK "member/snap/data-lie-beside-member"
 /*
  * A restore builds the new member in this folder.  If a data directory has nothing but this folder,
  * it has no member yet.
@@ -62,6 +64,19 @@ extern bool datadir_is_of_log(const char *name);
 extern bool datadir_is_own(const char *name);
 /* Does the directory `wal`, relative to `at`, have a WAL segment of etcd? */
 extern bool datadir_has_etcd_wal(int at, const char *wal);
+
+/* Takes the lock that excludes a running node, until datadir_close().  Logs why it fails. */
+extern bool datadir_lock_pid(const char *path);
+
+/* ---- setaside.c ---- */
+/* Begins the name of a directory that rusdctl set-aside has made.  rusd never deletes one. */
+#define DATADIR_SET_ASIDE "set-aside."
+/* A directory next to the data while rusdctl set-aside has not finished. */
+#define DATADIR_SETTING_ASIDE "setting-aside"
+/* In "member": the member that a takeover builds. */
+#define DATADIR_TAKEOVER "takeover"
+/* rusd --set-aside FLAGS...: prints the path of each new directory, followed by a zero byte. */
+extern int set_aside_main(int argc, char **argv);
 
 /* ---- staging.c ---- */
 /* Removes everything in a directory, and follows no symbolic link.  Returns false with errno. */

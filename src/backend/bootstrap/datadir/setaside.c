@@ -1,0 +1,412 @@
+/*
+ * setaside.c
+ *	  rusd --set-aside: renames the files of a stopped member, so that it starts empty.
+ *
+ * The files are collected in "setting-aside", next to them, which is laid out as a data directory.
+ * No member starts while that name exists, and the next run continues there.  The last step renames
+ * it to "set-aside.TIME".
+ *
+ * "wal" and "snap" may be symbolic links or mount points.  Their files then move into a subdirectory
+ * "set-aside.TIME" of their own directory, and the collection links to that.  The link is durable
+ * before the first file moves.
+ *
+ * src/backend/bootstrap/datadir/setaside.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "replication/membership/olddata.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/segment.h"
+
+#define COLLECTED DATADIR_SETTING_ASIDE "/" MEMBER_FOLDER
+
+typedef bool NameFilter(const char *name);
+
+typedef struct Sweep
+{
+	NameFilter *selects;
+	const char *target;
+} Sweep;
+
+static time_t started_at;
+
+/* Every step can be repeated, so any failure simply ends the process. */
+static void
+require(bool good, const char *message, const char *path)
+{
+	if (good)
+		return;
+	log_error(message, LOG_TEXT("path", path), LOG_ERRNO(errno));
+	datadir_close();
+	_Exit(1);
+}
+
+/* The process is short-lived, so paths are never freed. */
+static const char *
+below(const char *directory, const char *name)
+{
+	char *path;
+
+	Check(asprintf(&path, "%s/%s", directory, name) > 0);
+	return path;
+}
+
+/* `flags` is 0 or AT_SYMLINK_NOFOLLOW.  What cannot be examined is not taken for absent. */
+static bool
+is_present(const char *path, int flags)
+{
+	struct stat about;
+
+	if (fstatat(AT_FDCWD, path, &about, flags) == 0)
+		return true;
+	require(errno == ENOENT || errno == ENOTDIR, "could not examine a file", path);
+	return false;
+}
+
+static bool
+is_link(const char *path)
+{
+	char target[1];
+
+	return readlink(path, target, sizeof(target)) > 0;
+}
+
+static bool
+has_ending(const char *name, const char *ending)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot != NULL && strcmp(dot, ending) == 0;
+}
+
+/* ---- which files: any of the directories may also hold those of other programs ---- */
+
+static bool
+is_data_name(const char *name)
+{
+	return (datadir_is_own(name) && strcmp(name, DATADIR_PID_FILE) != 0) ||
+		   strcmp(name, DATADIR_UNDOING) == 0 || strcmp(name, DATADIR_TAKEOVER) == 0;
+}
+
+static bool
+is_set_aside_name(const char *name)
+{
+	return strncmp(name, DATADIR_SET_ASIDE, strlen(DATADIR_SET_ASIDE)) == 0;
+}
+
+/* For "wal" and "snap", of rusd or etcd. */
+static bool
+is_wal_or_snap_name(const char *name)
+{
+	return datadir_is_of_log(name) || has_ending(name, ".wal") || has_ending(name, ".snap") ||
+		   has_ending(name, ".db") || has_ending(name, ".broken") || strcmp(name, "db") == 0 ||
+		   strcmp(name, DATADIR_ETCD_OLD) == 0 || strcmp(name, WALDIR_COPY_MARK) == 0 ||
+		   strcmp(name, strrchr(DATADIR_MEMBER_MARK, '/') + 1) == 0 ||
+		   strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0;
+}
+
+static bool
+stop_at_selected(void *arg, int directory, const char *name)
+{
+	Sweep *sweep = arg;
+
+	(void) directory;
+	sweep->target = sweep->selects(name) ? "found" : NULL;
+	return sweep->target == NULL;
+}
+
+static bool
+has_files(const char *path, NameFilter *selects)
+{
+	Sweep sweep = {selects, NULL};
+
+	require(!is_present(path, 0) || fs_each(AT_FDCWD, path, stop_at_selected, &sweep) ||
+				sweep.target != NULL,
+			"could not list a directory", path);
+	return sweep.target != NULL;
+}
+
+/* ---- locks, held until the process exits ---- */
+
+/* On NFS an exclusive lock needs a descriptor that is open for writing. */
+static void
+lock_if_present(const char *path, int operation)
+{
+	int file = open(path, (operation == LOCK_EX ? O_RDWR : O_RDONLY) | O_NONBLOCK | O_CLOEXEC);
+
+	if (file < 0 ? errno == ENOENT || errno == ENOTDIR : flock(file, operation | LOCK_NB) == 0)
+		return;
+	require(false,
+			errno == EWOULDBLOCK ? "the directory is in use: stop the member first"
+								 : "could not take a lock, so the member may still be running",
+			path);
+}
+
+/* etcd does not lock its WAL directory, but each segment that it needs. */
+static bool
+lock_etcd_segment(void *arg, int directory, const char *name)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	int file;
+
+	(void) arg;
+	if (!has_ending(name, ".wal") || datadir_is_of_log(name))
+		return true;
+	file = openat(directory, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return file >= 0 && fcntl(file, F_OFD_SETLK, &lock) == 0;
+}
+
+static void
+lock_wal(const char *wal)
+{
+	lock_if_present(wal, LOCK_SH);
+	require(!is_present(wal, 0) || fs_each(AT_FDCWD, wal, lock_etcd_segment, NULL),
+			"could not lock the WAL, so etcd may still be running", wal);
+}
+
+static void
+lock_folder(const char *folder)
+{
+	lock_if_present(below(folder, DATADIR_LOCK_FILE), LOCK_EX);
+	lock_if_present(below(folder, SNAP_FOLDER "/db"), LOCK_SH);
+	lock_if_present(below(folder, DATADIR_RESTORING), LOCK_SH);
+}
+
+/* ---- renaming ---- */
+
+static void
+sync_path(const char *path)
+{
+	int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	require(directory >= 0 && fs_sync_directory(directory) == 0, "could not sync a directory",
+			path);
+	close(directory);
+}
+
+/* If root runs the command, the member's user must still be able to use the result. */
+static void
+make_owned_directory(const char *path, const char *like)
+{
+	struct stat about;
+
+	require(
+		(fs_create_directory(AT_FDCWD, path) == 0 || errno == EEXIST) && stat(like, &about) == 0 &&
+			(geteuid() != 0 || about.st_uid == 0 || lchown(path, about.st_uid, about.st_gid) == 0),
+		"could not create a directory", path);
+}
+
+static const char *
+unused_path(const char *directory)
+{
+	for (time_t when = started_at;; when++)
+	{
+		char name[64];
+		struct tm parts;
+		const char *path;
+
+		Check(strftime(name, sizeof(name), DATADIR_SET_ASIDE "%Y%m%dT%H%M%SZ",
+					   gmtime_r(&when, &parts)) > 0);
+		path = below(directory, name);
+		if (!is_present(path, AT_SYMLINK_NOFOLLOW))
+			return path;
+	}
+}
+
+/* NFS lacks RENAME_NOREPLACE.  The locks keep other writers out. */
+static bool
+rename_to_new(int directory, const char *from, const char *to)
+{
+	if (!is_present(to, AT_SYMLINK_NOFOLLOW))
+		return renameat(directory, from, AT_FDCWD, to) == 0;
+	errno = EEXIST;
+	return false;
+}
+
+static bool
+move_selected(void *arg, int directory, const char *name)
+{
+	const Sweep *sweep = arg;
+	const char *to = below(sweep->target, name);
+
+	/* A read of the collection would finish the interrupted move of a WAL, and delete wal.old. */
+	if (strcmp(name, WAL_FOLDER_OLD) == 0 || strcmp(name, WAL_FOLDER_NEW) == 0)
+		to = below(below(sweep->target, ".."), name);
+	require(!sweep->selects(name) || rename_to_new(directory, name, to), "could not rename a file",
+			to);
+	return true;
+}
+
+static void
+move_files(const char *from, NameFilter *selects, const char *to)
+{
+	require(fs_each(AT_FDCWD, from, move_selected, &(Sweep){selects, to}),
+			"could not list a directory", from);
+	sync_path(to);
+	sync_path(from);
+}
+
+/* Makes the files of `source` appear in the directory `name` of the collection. */
+static void
+collect_directory(const char *folder, const char *name, const char *source)
+{
+	const char *collection = below(folder, COLLECTED);
+	const char *target = below(collection, name);
+
+	if (!is_present(target, AT_SYMLINK_NOFOLLOW) && has_files(source, is_wal_or_snap_name))
+	{
+		char real[PATH_MAX];
+		const char *kept;
+
+		/* Earlier collections link to their subdirectories, so those must stay where they are. */
+		if (strcmp(source, below(folder, name)) == 0 && !is_link(source) &&
+			!has_files(source, is_set_aside_name))
+		{
+			if (rename_to_new(AT_FDCWD, source, target))
+				return;
+			require(errno == EBUSY || errno == EXDEV, "could not rename a directory", source);
+		}
+		require(realpath(source, real) != NULL, "could not examine a file", source);
+		kept = unused_path(real);
+		make_owned_directory(kept, folder);
+		require(symlink(kept, target) == 0, "could not create a symbolic link", target);
+	}
+	if (is_link(target))
+	{
+		sync_path(collection);
+		move_files(below(target, ".."), is_wal_or_snap_name, target);
+	}
+}
+
+/* Returns the WAL directory that belongs to `folder`, locked.  `given` may be "". */
+static const char *
+find_wal(const char *folder, const char *given)
+{
+	const char *own = below(folder, WAL_FOLDER);
+	const char *collected = below(folder, COLLECTED "/" WAL_FOLDER);
+	char own_real[PATH_MAX], given_real[PATH_MAX];
+	bool is_dangling;
+
+	if (is_link(collected))
+		lock_wal(below(collected, ".."));
+	/* A start was killed between the two renames that end the move of a WAL. */
+	if (!is_present(own, AT_SYMLINK_NOFOLLOW) && !is_present(collected, AT_SYMLINK_NOFOLLOW) &&
+		is_present(below(folder, WAL_FOLDER_NEW), 0))
+		own = below(folder, WAL_FOLDER_NEW);
+	is_dangling = is_link(own) && !is_present(own, 0);
+	require(!is_dangling || *given != '\0',
+			"the WAL directory is missing: mount it, or name it with --wal-dir if it has moved or "
+			"is lost",
+			own);
+	lock_wal(own);
+	if (*given == '\0')
+		return own;
+	require(realpath(given, given_real) != NULL || is_dangling, "could not open --wal-dir", given);
+	if (realpath(own, own_real) != NULL && strcmp(own_real, given_real) == 0)
+		return own;
+	lock_wal(given);
+	if (!has_files(own, is_wal_or_snap_name))
+		return given;
+	errno = EEXIST;
+	require(!has_files(given, is_wal_or_snap_name),
+			"the member has another WAL than that in --wal-dir: run this command without --wal-dir "
+			"first",
+			own);
+	return own;
+}
+
+/* `folder` is "member", or the data directory itself in the layout of earlier versions. */
+static void
+set_folder_aside(const char *folder, const char *given_wal)
+{
+	const char *pending = below(folder, DATADIR_SETTING_ASIDE);
+	const char *collection = below(folder, COLLECTED);
+	const char *snap = below(folder, SNAP_FOLDER);
+	const char *own_wal = below(folder, WAL_FOLDER);
+	const char *wal = find_wal(folder, given_wal);
+	const char *result;
+
+	if (!is_present(pending, 0) && !has_files(folder, is_data_name) &&
+		!has_files(wal, is_wal_or_snap_name) && !has_files(snap, is_wal_or_snap_name))
+		return;
+	if (!is_present(folder, 0))
+		make_owned_directory(folder, config.data_dir);
+	make_owned_directory(pending, folder);
+	sync_path(folder);
+	make_owned_directory(collection, folder);
+	collect_directory(folder, WAL_FOLDER, wal);
+	collect_directory(folder, SNAP_FOLDER, snap);
+	/* No member starts with a link to a WAL directory that is lost. */
+	if (is_link(own_wal) && !is_present(own_wal, 0))
+		require(rename_to_new(AT_FDCWD, own_wal, below(pending, "wal.lost")),
+				"could not rename a file", own_wal);
+	move_files(folder, is_data_name, collection);
+	sync_path(pending);
+	/* Outside "member" if possible, because scripts for etcd remove that directory. */
+	result = unused_path(config.data_dir);
+	if (!rename_to_new(AT_FDCWD, pending, result))
+	{
+		require(errno == EXDEV, "could not rename a directory", pending);
+		result = unused_path(folder);
+		require(rename_to_new(AT_FDCWD, pending, result), "could not rename a directory", pending);
+	}
+	sync_path(config.data_dir);
+	sync_path(folder);
+	require(printf("%s%c", result, '\0') > 0 && fflush(stdout) == 0, "could not print the path",
+			result);
+}
+
+int
+set_aside_main(int argc, char **argv)
+{
+	int exit_status = config_parse(argc - 1, argv + 1);
+	const char *top = config.data_dir;
+	const char *wal_dir = config.wal_dir;
+	const char *member;
+
+	if (exit_status >= 0)
+		return exit_status;
+	if (!config_is_set("data-dir"))
+	{
+		(void) fprintf(stderr, "rusd --set-aside is called by rusdctl set-aside\n");
+		return 2;
+	}
+	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
+		return 1;
+	log_set_process("set-aside");
+	started_at = time(NULL);
+	member = below(top, MEMBER_FOLDER);
+	errno = EINVAL;
+	require(is_present(member, 0) || !is_present(below(top, SNAP_FOLDER), 0),
+			"--data-dir must be the directory that contains \"member\"", top);
+	if (!datadir_lock_pid(top))
+		return 1;
+	/* A takeover locks "member" itself. */
+	lock_if_present(member, LOCK_SH);
+	lock_folder(member);
+	if (is_present(below(top, VERSION_FILE_NAME), 0) || is_present(below(top, CONTROL_FILE), 0) ||
+		is_present(below(top, DATADIR_SETTING_ASIDE), 0))
+	{
+		lock_folder(top);
+		/* This file only says that the data is outside "member". */
+		require(unlink(below(top, DATADIR_MEMBER_MARK)) == 0 || errno == ENOENT,
+				"could not remove a marker file", DATADIR_MEMBER_MARK);
+		set_folder_aside(top, wal_dir);
+		wal_dir = "";
+	}
+	set_folder_aside(member, wal_dir);
+	/* Scripts for etcd take these directories for data.  They stay unless they are empty. */
+	(void) rmdir(below(member, SNAP_FOLDER));
+	(void) rmdir(member);
+	datadir_close();
+	_Exit(0);
+}

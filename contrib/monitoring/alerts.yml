@@ -115,9 +115,26 @@ groups:
           summary: "{{ $labels.instance }} reports a problem with the witness: {{ $labels.condition }}"
           runbook: doc/alerts.md#rusdwitnessproblem
 
+      - alert: RusdTlsReloadFailed
+        expr: rusd_condition{condition="tls-reload-failed"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its new TLS files"
+          runbook: doc/alerts.md#rusdtlsreloadfailed
+
+      - alert: RusdInitialClusterStale
+        expr: rusd_condition{condition="initial-cluster-stale"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has an outdated --initial-cluster"
+          runbook: doc/alerts.md#rusdinitialclusterstale
+
       - alert: RusdMemberCondition
         expr: >-
           rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*",
+          condition!~"archive-.*|tls-reload-failed|initial-cluster-stale",
           condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
         for: 15m
         labels: {severity: warning}
@@ -177,7 +194,8 @@ groups:
 
       - alert: RusdArchiveBehind
         expr: >-
-          min_over_time(rusd_archive_waiting_bytes[1h]) > 1e9
+          rusd_condition{condition=~"archive-.*"} == 1
+          or on (job, instance) min_over_time(rusd_archive_waiting_bytes[1h]) > 1e9
           or on (job, instance) increase(rusd_archive_files_total{result="given up"}[1h]) > 0
           or on (job, instance) round(increase(rusd_archive_files_total{result="failed"}[15m])) > 3
         for: 5m

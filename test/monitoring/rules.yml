@@ -327,6 +327,11 @@ tests:
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-not-fenced"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-read-only"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="peer-refused"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="archive-stopped"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="archive-failing"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="archive-behind"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="tls-reload-failed"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="initial-cluster-stale"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="awaiting-snapshot"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_alarm{job="kv", instance="alarmed", type="CORRUPT"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_alarm{job="kv", instance="full", type="NOSPACE"}', values: '1x100'}
@@ -374,6 +379,31 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: witness-read-only, severity: warning}
             exp_annotations: {summary: "m reports a problem with the witness: witness-read-only", runbook: doc/alerts.md#rusdwitnessproblem}
       - {eval_time: 41m, alertname: RusdWitnessProblem, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdArchiveBehind, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdArchiveBehind
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: archive-stopped, severity: warning}
+            exp_annotations: {summary: "m cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
+          - exp_labels: {job: kv, instance: m, condition: archive-failing, severity: warning}
+            exp_annotations: {summary: "m cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
+          - exp_labels: {job: kv, instance: m, condition: archive-behind, severity: warning}
+            exp_annotations: {summary: "m cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
+      - {eval_time: 41m, alertname: RusdArchiveBehind, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdTlsReloadFailed, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdTlsReloadFailed
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: tls-reload-failed, severity: warning}
+            exp_annotations: {summary: "m cannot use its new TLS files", runbook: doc/alerts.md#rusdtlsreloadfailed}
+      - {eval_time: 41m, alertname: RusdTlsReloadFailed, exp_alerts: []}
+      - {eval_time: 24m, alertname: RusdInitialClusterStale, exp_alerts: []}
+      - eval_time: 25m
+        alertname: RusdInitialClusterStale
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: initial-cluster-stale, severity: warning}
+            exp_annotations: {summary: "m has an outdated --initial-cluster", runbook: doc/alerts.md#rusdinitialclusterstale}
+      - {eval_time: 41m, alertname: RusdInitialClusterStale, exp_alerts: []}
       - {eval_time: 24m, alertname: RusdMemberCondition, exp_alerts: []}
       - eval_time: 25m
         alertname: RusdMemberCondition

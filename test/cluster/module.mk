@@ -176,7 +176,8 @@ check-witness-long: $(BUILD)/rusd $(BUILD)/rusd_witness
 	@LANES=10 test/run-tap $(if $(V),-v) -t 86400 $(foreach lane,0 1 2 3 4 5 6 7 8 9,"test/cluster/witness.py --server $(BUILD)/rusd \
 		--witness $(BUILD)/rusd_witness --only any --rounds 100 --rest 0.05 --seed $(lane)000")
 check-auto: $(BUILD)/rusd $(BUILD)/rusdctl
-	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/auto.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl"
+	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/auto.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
+		"test/cluster/ownership.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl"
 # ETCD=PATH selects the etcd whose directories are taken over.
 check-takeover: inject-build $(BUILD)/rusdctl $(BUILD)/rusd
 	@test/run-tap $(if $(V),-v) -t 1800 "test/cluster/takeover.py --server $(INJECT_SERVER) --ctl $(BUILD)/rusdctl"

@@ -1,0 +1,324 @@
+#!/usr/bin/python3
+"""Members check whose cluster it is before they join, recruit, force or bootstrap (doc/fault-model.md).
+
+    ownership.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
+
+test/cluster/ownership.py
+"""
+from __future__ import annotations
+
+import argparse
+import glob
+import http.server
+import os
+import shutil
+import signal
+import sys
+import threading
+import time
+import urllib.request
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from auto import AUTO, LIMIT, Pods, lose_volume, page, waits                              # noqa: E402
+from cluster import Member                                                                # noqa: E402
+from node import PATIENT, Tap, check, standing_still, wait_until                          # noqa: E402
+
+FORCE = "--force-new-cluster"
+
+
+def peer_url(member: Member) -> str:
+    return "http://127.0.0.1:%d" % member.peer
+
+
+def refuses_to_start(pods: Pods, member: Member, text: str) -> None:
+    before = len(member.log())
+    pods.launch(member)
+    check(member.wait(LIMIT) == 1 and text in "".join(member.log()[before:]), "%s does not refuse with '%s'" % (member.name, text))
+
+
+def change(pods: Pods, *words: str) -> None:
+    """A member refuses changes until its peers have been connected for five seconds."""
+    wait_until(lambda: pods.ctl(*PATIENT, "member", *words).returncode == 0, "member %s succeeds" % words[0], LIMIT, every=0.5)
+
+
+def has_key(pods: Pods, member: Member, key: str) -> bool:
+    return wait_until(lambda: (ended := pods.ctl("get", key, "--consistency=s", at=[member])).returncode == 0 and [ended.stdout], "a read", LIMIT)[0] != ""
+
+
+# ---- recruiting ----
+
+def forced_copy(options: argparse.Namespace) -> None:
+    with Pods(options, 4) as pods:
+        pods.begin(3)
+        original, copy = pods.all[2:]
+        pods.must("put", "real", "x")
+        original.stop()
+        shutil.move(original.data, copy.data)
+        copy.flags.append(FORCE)
+        pods.launch(copy)
+        # The copy finds its declared URL silent, and then with an empty member, and no leader competes with it.
+        for m in pods.all[:2]:
+            m.stop()
+        wait_until(lambda: copy.logged("this leader does not run at " + peer_url(original)), "the copy reports where it runs", LIMIT)
+        pods.launch(original)
+        waits(original, "does not respond")
+        pods.launch(*pods.all[:2])
+        pods.settle()
+        check(len(pods.ctl(*PATIENT, "member", "list", at=[copy]).stdout.splitlines()) == 1, "the copy has recruited a member")
+
+
+def restored_beside_survivor(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        restored, empty, survivor = pods.all
+        backup = os.path.join(pods.directory, "backup")
+        check(pods.ctl(*PATIENT, "snapshot", "save", backup, at=[survivor]).returncode == 0, "no snapshot")
+        pods.lead(survivor.name)
+        pods.must("put", "later", "x")
+        for m in restored, empty:
+            lose_volume(m)
+        pods.must("snapshot", "restore", backup, "--data-dir", restored.data, "--name", restored.name, "--initial-advertise-peer-urls", peer_url(restored))
+        pods.launch(restored, empty)
+        wait_until(lambda: pods.ctl("member", "declare", pods.listed(3), at=[restored]).returncode == 0, "the list is declared", LIMIT)
+        wait_until(lambda: restored.logged("no members are added while m2 runs"), "the leader reports the survivor", LIMIT)
+        waits(empty, "two histories are in reach")
+        survivor.stop()
+        pods.must("set-aside", "--data-dir", survivor.data)
+        pods.launch(survivor)
+        pods.settle()
+        check(glob.glob(survivor.data + "/**/set-aside.*", recursive=True), "the survivor's data are gone")
+
+
+def former_machine(options: argparse.Namespace) -> None:
+    with Pods(options, 4) as pods:
+        pods.begin(3)
+        moved, former = pods.all[2:]
+        before = pods.settle()
+        change(pods, "update", "%x" % before[moved.name], "--peer-urls=" + peer_url(former))
+        moved.stop()
+        former.name = moved.name
+        moved.peer, moved.routed, former.peer, former.routed = former.peer, former.routed, moved.peer, moved.routed
+        moved.launch()
+        pods.settle()
+        pods.lead("m0")
+        former.everybody = moved.everybody
+        former.launch()
+        waits(former, "the leader of cluster")
+        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", LIMIT)
+        check(pods.settle() == before, "the healthy voter was replaced")
+
+
+def added_by_hand(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(1)
+        second, replica = pods.all[1:]
+        pods.must("member", "declare", pods.listed(2))
+        pods.must("member", "add", second.name, "--peer-urls=" + peer_url(second))
+        pods.must("put", "quorum", "kept")
+        pods.size = 2
+        pods.launch(second)
+        pods.settle()
+        for _ in range(2):
+            change(pods, "add", replica.name, "--learner", "--peer-urls=" + peer_url(replica))
+            if replica.process is None:
+                pods.launch(replica)
+            wait_until(lambda: has_key(pods, replica, "quorum"), "the replica has the data", LIMIT)
+            line = wait_until(lambda: next((x for x in pods.must("member", "list").splitlines() if replica.name in x), None), "the replica has a name", LIMIT)
+            check(line.endswith("true"), "the replica is no learner: " + line)
+            lose_volume(replica)
+            pods.launch(replica)
+            waits(replica, "rusdctl member remove " + line.split(",")[0])
+            change(pods, "remove", line.split(",")[0])
+
+
+def clearing(options: argparse.Namespace) -> None:
+    with Pods(options, 2, flags=[]) as pods:
+        pods.begin(1)
+        url = "--peer-urls=" + peer_url(pods.all[1])
+        pods.must("member", "declare", pods.listed(1))
+        pods.refuses("member declare first", "member", "add", "m1", url)
+        pods.refuses("or --clear", "member", "declare", "--clear", pods.listed(1))
+        check("No members" in pods.must("member", "declare", "--clear"), "the list is not removed")
+        pods.all[0].stop(signal.SIGKILL)
+        pods.begin(1)
+        check("No members" in pods.must("member", "declare"), "the list is back")
+        pods.must("member", "add", "m1", url)
+
+
+# ---- forcing ----
+
+def unchecked_force(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        first, second, stale = pods.all
+        stale.stop()
+        pods.must("force-new-cluster", "--data-dir", stale.data)
+        yesterday = time.time() - 86400
+        os.utime(stale.stored + "/force-new-cluster", (yesterday, yesterday))
+        pods.lead(first.name)
+        pods.must("put", "later", "x")
+        second.stop(signal.SIGKILL)
+        with standing_still(first.pid, *first.processes()):
+            pods.launch(stale)
+            stale.tells("the request has expired", "the old request is not refused")
+            pods.refuses("m0 accepts connections but does not respond", "force-new-cluster", "--data-dir", stale.data, "--command-timeout=%ds" % LIMIT)
+        pods.launch(second)
+        pods.settle()
+        wait_until(lambda: has_key(pods, stale, "later"), "the later write is served", LIMIT)
+
+
+def forgotten_flag(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        survivor = pods.all[2]
+        survivor.stop()
+        for m in pods.all[:2]:
+            lose_volume(m)
+        survivor.flags.append(FORCE)
+        pods.launch(*pods.all)
+        before = pods.settle()
+        survivor.stop()
+        refuses_to_start(pods, survivor, "is still set from the previous start")
+        survivor.flags.remove(FORCE)
+        pods.launch(survivor)
+        check(pods.settle() == before, "the members have changed")
+        for m in pods.all:
+            m.stop()
+        survivor.flags.append(FORCE)
+        pods.launch(survivor)
+        survivor.wait_ready()
+
+
+# ---- bootstrapping ----
+
+def grown_seed(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(1)
+        seed, second, third = pods.all
+        pods.scale(3)
+        wait_until(lambda: seed.metrics().get('rusd_condition{condition="initial-cluster-stale"}'), "the seed reports its list", LIMIT)
+        check("initial-cluster" not in page(second, "/conditions")[1], "a complete list is reported")
+        lose_volume(seed)
+        second.stop(signal.SIGKILL)
+        pods.size = 1
+        # The seed listens for a third of this, and on a slow machine the caller needs more than a second.
+        seed.flags += ["--initial-cluster-state=new", "--election-timeout=15000"]
+        refuses_to_start(pods, seed, "which is not in --initial-cluster, has called it")
+        seed.flags.append(AUTO)
+        pods.launch(seed)
+        waits(seed, "which is not in --initial-cluster, has called it")
+        third.stop(signal.SIGKILL)
+        pods.must("bootstrap", "--data-dir", seed.data)
+        seed.wait_ready()
+        check(not os.path.exists(seed.stored + "/bootstrap"), "the order can be used again")
+        pods.refuses("has the data of a member", "bootstrap", "--data-dir", seed.data)
+
+
+def beside_archive(options: argparse.Namespace) -> None:
+    with Pods(options, 2) as pods:
+        seed, second = pods.all
+        archive = os.path.join(pods.directory, "archive")
+        os.mkdir(archive)
+        pods.refuses("start the member first", "bootstrap", "--data-dir", seed.data)
+        second.flags += ["--archive-dir", archive, "--backup-interval=1h"]
+        pods.begin(2)
+        wait_until(lambda: glob.glob(archive + "/*.db"), "a backup", LIMIT)
+        for m in pods.all:
+            lose_volume(m)
+        pods.launch(*pods.all)
+        waits(second, "--archive-dir has those of an earlier cluster")
+        waits(seed, "m1 has seen a sign of an earlier cluster")
+        for m in pods.all:
+            m.stop()
+        second.flags.append("--initial-cluster-state=new")
+        refuses_to_start(pods, second, "--archive-dir has those of an earlier cluster")
+        pods.must("bootstrap", "--data-dir", second.data)
+        pods.launch(second)
+        second.tells("starting a new cluster", "the order has no effect")
+
+
+def forbidden(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        seed, second, _ = pods.all
+        second.flags += ["--allow-bootstrap=false", "--initial-cluster-state=new"]
+        refuses_to_start(pods, second, "--allow-bootstrap=false forbids")
+        second.flags.append(AUTO)
+        pods.launch(*pods.all)
+        waits(seed, "m1 has --allow-bootstrap=false")
+        second.stop()
+        second.flags = [AUTO]
+        pods.launch(second)
+        pods.settle()
+        # The flag does not keep a member from rejoining.
+        lose_volume(seed)
+        seed.flags.append("--allow-bootstrap=false")
+        pods.launch(seed)
+        pods.settle()
+
+
+def beside_restored(options: argparse.Namespace) -> None:
+    with Pods(options, 3, flags=[]) as pods:
+        pods.begin(1)
+        restored, empty, _ = pods.all
+        backup = os.path.join(pods.directory, "backup")
+        pods.must("snapshot", "save", backup)
+        pods.size = 3
+        for token in "etcd-cluster", "second":
+            lose_volume(restored)
+            pods.must("snapshot", "restore", backup, "--data-dir", restored.data, "--name", restored.name, "--initial-cluster", pods.listed(3),
+                      "--initial-advertise-peer-urls", peer_url(restored), "--initial-cluster-token", token)
+            pods.launch(restored)
+            wait_until(lambda: restored.of_kind("peer"), "the restored member runs", LIMIT)
+            empty.flags = ["--election-timeout=15000"]
+            refuses_to_start(pods, empty, "has those of an earlier cluster")
+
+
+def distant_member(options: argparse.Namespace) -> None:
+    with Pods(options, 2, flags=[AUTO, "--election-timeout=15000"]) as pods:
+        seed, distant = pods.all
+        pods.launch(distant)
+        waits(distant, "m0 does not respond")
+        with urllib.request.urlopen(peer_url(distant) + "/probe", timeout=LIMIT) as response:
+            report = response.read()
+        distant.stop()
+
+        class Late(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                threading.Event().wait(1.5)     # the round trips
+                self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n" + report)
+
+        with http.server.HTTPServer(("127.0.0.1", distant.peer), Late) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            pods.launch(seed)
+            try:
+                seed.tells("starting a new cluster", "the distant member counts as absent")
+            finally:
+                server.shutdown()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    tap = Tap()
+    for name, function in [("a forced copy does not recruit at the original's addresses", forced_copy),
+                           ("an empty member between a restored and a surviving one joins neither", restored_beside_survivor),
+                           ("the former machine of a moved member does not evict it", former_machine),
+                           ("a voter and a read replica that were added by hand join with auto", added_by_hand),
+                           ("the declared list can be removed", clearing),
+                           ("an old request and a paused peer prevent forcing", unchecked_force),
+                           ("--force-new-cluster that was left in place is refused", forgotten_flag),
+                           ("a seed does not bootstrap while its grown cluster calls", grown_seed),
+                           ("no cluster bootstraps next to an archive", beside_archive),
+                           ("--allow-bootstrap=false", forbidden),
+                           ("a founder does not bootstrap next to a restored member", beside_restored),
+                           ("probes wait for an election timeout", distant_member)]:
+        if options.only in name:
+            tap.run(name, function, options)
+    tap.end()
+
+
+if __name__ == "__main__":
+    main()

@@ -18,6 +18,7 @@
 #include "api/auth/token.h"
 #include "backup/takeover/takeover.h"
 #include "base/activity/procinfo.h"
+#include "base/ipc/condition.h"
 #include "base/ipc/control.h"
 #include "base/ipc/inject.h"
 #include "base/ipc/latch.h"
@@ -580,6 +581,8 @@ wait_for_events(const sigset_t *while_waiting)
 							   .tv_nsec = (long) (timeout_ms % 1000) * 1000000};
 	int ready;
 
+	/* Set before each wait, because accepting reloads too, and recovery replaces the memory. */
+	condition_set_for_postmaster(node.shm, CONDITION_TLS_RELOAD_FAILED, tls_contexts_are_stale());
 	for (int i = 0; i < count; i++)
 		listens[i] = (struct pollfd){.fd = (asks ? listen_sockets[i].listener == LISTENER_PEER
 												 : accepting_may(&listen_sockets[i]))

@@ -80,6 +80,14 @@ conditions_keep_ended(Shm *shm, uint32_t slot)
 	}
 }
 
+void
+condition_set_for_postmaster(Shm *shm, Condition condition, bool is_raised)
+{
+	Assert(condition < CONDITION_COUNT);
+	condition_store(&shm->ended_conditions[condition], CONDITION_NO_DETAIL,
+					is_raised ? UNTIL_CLEARED : 0);
+}
+
 static void
 conditions_merge(Conditions *conditions, const ConditionState *states, uint64_t now_ns)
 {

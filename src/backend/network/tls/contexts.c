@@ -231,6 +231,8 @@ selfsigned_make(const char *kind, const char *urls, SelfSigned *result)
 #define DAY ((int64_t) 24 * 60 * 60)
 #define WARN_DAYS 30
 #define TICKET_KEYS_NS (12 * 3600 * NS_PER_S)
+/* A reload can fail for a reason that stat() does not show, such as a lack of descriptors. */
+#define RETRY_NS (5 * NS_PER_S)
 #define FILES 4 /* for each side: certificate, key, authorities, revocation lists */
 
 /* Identifies the content of a file.  All fields are 0 if there is no file. */
@@ -256,6 +258,7 @@ typedef struct Side
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;
+	uint64_t retry_ns; /* after a failed reload, when to try again; otherwise 0 */
 } Side;
 
 static Side sides[TLS_SIDE_COUNT] = {
@@ -365,14 +368,9 @@ make_certificates(void)
 			return !peers_have_tls();
 		peers->options.cert_file = for_peers.cert_file;
 		peers->options.key_file = for_peers.key_file;
-		/* No authority has signed the members' certificates, so they cannot be checked. */
-		peers->options.demand_certificate = false;
-		peers->options.ca_file = peers->options.crl_file = "";
-		peers->options.allowed_cn = peers->options.allowed_hostname = "";
 		sides[TLS_TO_PEERS].options.cert_file = for_peers.cert_file;
 		sides[TLS_TO_PEERS].options.key_file = for_peers.key_file;
-		sides[TLS_TO_PEERS].options.ca_file = sides[TLS_TO_PEERS].options.crl_file = "";
-		sides[TLS_TO_PEERS].options.allowed_cn = sides[TLS_TO_PEERS].options.allowed_hostname = "";
+		/* No CA has signed these certificates.  config_check() refuses flags that verify them. */
 		sides[TLS_TO_PEERS].options.skip_verify = true;
 	}
 	return true;
@@ -423,9 +421,12 @@ warn_of_end(Side *side)
 				 LOG_INTEGER("days-left", (ends - now) / DAY));
 }
 
-/* Makes a new context for a side from its files.  If that fails, the old context stays. */
+/*
+ * Makes a new context for a side from its files.  If that fails, the old context stays, and the
+ * reason is logged unless this is a retry with the same files.
+ */
 static bool
-tls_contexts_load(Side *side)
+tls_contexts_load(Side *side, bool is_retry)
 {
 	char message[512];
 	TlsContext *context;
@@ -437,11 +438,13 @@ tls_contexts_load(Side *side)
 		if (first)
 			log_error("could not set up TLS", LOG_TEXT("for", side->name),
 					  LOG_TEXT("error", message));
-		else
+		else if (!is_retry)
 			log_error("could not reload TLS files: keeping the previous configuration",
 					  LOG_TEXT("for", side->name), LOG_TEXT("error", message));
+		side->retry_ns = first ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
 		return false;
 	}
+	side->retry_ns = 0;
 	tls_context_destroy(side->context);
 	side->context = context;
 	side->version++;
@@ -449,21 +452,6 @@ tls_contexts_load(Side *side)
 	side->expires = tls_context_expires(context);
 	side->warned_at = 0;
 	if (first)
-	{
-		const TlsOptions *options = &side->options;
-
-		/*
-		 * If clients need not show a certificate, lists of allowed or revoked certificates have no
-		 * effect, as in etcd.  The administrator expects that they have one.
-		 */
-		if (options->listens && !options->demand_certificate && *options->ca_file == '\0' &&
-			(*options->crl_file != '\0' || *options->allowed_hostname != '\0' ||
-			 *options->allowed_cn != '\0'))
-			log_warn("certificates are not required, so allow lists and revocation lists have no "
-					 "effect: set a trusted CA file",
-					 LOG_TEXT("for", side->name), LOG_TEXT("crl-file", options->crl_file),
-					 LOG_TEXT("allowed-hostname", options->allowed_hostname),
-					 LOG_TEXT("allowed-cn", options->allowed_cn));
 		log_info("TLS is set up", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file), LOG_TEXT("key", side->options.key_file),
 				 LOG_TEXT("trusted-ca", side->options.ca_file),
@@ -472,7 +460,6 @@ tls_contexts_load(Side *side)
 				 LOG_BOOL("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
 				 LOG_BOOL("client-cert-auth",
 						  side->options.demand_certificate || *side->options.ca_file != '\0'));
-	}
 	else
 		log_info("reloaded TLS files", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file));
@@ -518,7 +505,7 @@ tls_contexts_open(void)
 		if (!sides[i].wanted)
 			continue;
 		mark_files(&sides[i], sides[i].marks);
-		if (tls_contexts_load(&sides[i]))
+		if (tls_contexts_load(&sides[i], false))
 			continue;
 		if (i != TLS_TO_PEERS || peers_have_tls())
 			return false;
@@ -547,8 +534,10 @@ tls_contexts_look(void)
 		if (memcmp(marks, side->marks, sizeof(marks)) != 0)
 		{
 			memcpy(side->marks, marks, sizeof(marks));
-			replaced |= tls_contexts_load(side);
+			replaced |= tls_contexts_load(side, false);
 		}
+		else if (side->retry_ns != 0 && clock_os.monotonic_ns(&clock_os) >= side->retry_ns)
+			replaced |= tls_contexts_load(side, true);
 		if (side->context == NULL)
 			continue;
 		warn_of_end(side);
@@ -563,6 +552,15 @@ tls_contexts_look(void)
 		}
 	}
 	return replaced;
+}
+
+bool
+tls_contexts_are_stale(void)
+{
+	for (int i = 0; i < TLS_SIDE_COUNT; i++)
+		if (sides[i].retry_ns != 0)
+			return true;
+	return false;
 }
 
 bool

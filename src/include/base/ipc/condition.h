@@ -69,6 +69,8 @@ extern void condition_report(BackendArea *own, Condition condition, uint64_t det
 extern bool condition_clear(BackendArea *own, Condition condition);
 /* For the postmaster: keeps the reports of a process that has exited. */
 extern void conditions_keep_ended(Shm *shm, uint32_t slot);
+/* For the postmaster, which has no area.  No other process may report this condition. */
+extern void condition_set_for_postmaster(Shm *shm, Condition condition, bool is_raised);
 
 extern void conditions_read(const Shm *shm, uint64_t now_ns, Conditions *conditions);
 /* Returns the text of a raised condition with this effect, or NULL if there is none. */

@@ -46,6 +46,8 @@ extern bool tls_contexts_open(void);
  * expire soon.
  */
 extern bool tls_contexts_look(void);
+/* Does a side still use its previous files, because the newest ones are unusable? */
+extern bool tls_contexts_are_stale(void);
 extern bool tls_in_use(void);
 /*
  * Returns NULL if that side has no TLS.  The context is valid until the next tls_contexts_look() or

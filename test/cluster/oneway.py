@@ -159,6 +159,7 @@ def without_tls(program: str) -> None:
     """The others demand certificates, and m2 has a URL without TLS.  So nobody lends it a connection, which would be a way around that."""
     with three(program, "refused", scheme="http") as (cluster, _):
         late = cluster.members["m2"]
+        late.flags.remove("--peer-client-cert-auth")
         for member in cluster.members.values():
             member.launch()
         for name in ("m0", "m1"):

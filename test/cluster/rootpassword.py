@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -160,6 +161,41 @@ def existing_data(program: str, ctl: str) -> None:
         wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
 
 
+def forced_and_joined(program: str, _: str) -> None:
+    """Neither a member that joins an open cluster nor a forced one hides that its password is unused."""
+    with Cluster(program, 2, flags=FLAGS) as cluster:
+        first, joiner = cluster.members.values()
+        first.everybody = {first.name: first.routed}
+        cluster.start([first])
+        with connect(first) as client:
+            client.put(b"key", b"value")
+            change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % joiner.routed], isLearner=True))
+        joiner.flags += ["--initial-cluster-state=existing", "--learner-serves"]
+        joiner.environment = first.environment = SET
+        cluster.start([joiner])
+        check(joiner.metrics()[CONDITION] == 1, "the joining member has no condition")
+        joiner.stop()
+        first.stop()
+        first.flags.append("--force-new-cluster")
+        first.start()
+        check_open_with_warning(first)
+
+
+def with_configuration_file(program: str, _: str) -> None:
+    for as_flag in (True, False):
+        with Node(program, start=False) as node:
+            path, password = os.path.join(node.directory, "config.json"), write_file(node, PASSWORD.encode())
+            client, peer = "http://" + node.endpoint, "http://127.0.0.1:%d" % node.peer
+            with open(path, "w") as file:
+                json.dump({"data-dir": node.data, "listen-client-urls": client, "listen-peer-urls": peer, "initial-advertise-peer-urls": peer, "bcrypt-cost": 4}, file)
+            argv = [program, "--config-file", path] + (["--root-password-file", password] if as_flag else [])
+            node.argv = lambda argv=argv: argv
+            node.environment = {} if as_flag else {"ETCD_ROOT_PASSWORD_FILE": password}
+            node.start()
+            check_closed(node)
+            check(accepts(node, PASSWORD), "the password does not work")
+
+
 def bad_settings(program: str, _: str) -> None:
     with Node(program, FLAGS, start=False) as node:
         def refused(environment: dict[str, str], reason: str) -> None:
@@ -174,6 +210,8 @@ def bad_settings(program: str, _: str) -> None:
         refused({"ETCD_ROOT_PASSWORD_FILE": os.path.join(node.directory, "missing")}, "No such file or directory")
         refused({"ETCD_ROOT_PASSWORD_FILE": node.directory}, "Is a directory")
         refused({"ETCD_ROOT_PASSWORD": ""}, "is empty")
+        refused({"ETCD_ROOT_PASSWORD_FILE": ""}, "the path is empty")
+        refused({"ETCD_CONFIG_FILE": write_file(node, b"data-dir: %s\nroot-password-file:\n" % node.data.encode())}, "the path is empty")
         refused({"RUSD_ROOT_PASSWORD": "hunter2" * 100}, "longer than 72 bytes")
         refused({"ETCD_ROOT_PASSWORD": "hunter2", "ETCD_ROOT_PASSWORD_FILE": write_file(node, b"hunter2")}, "use only one")
         refused({"ETCD_ROOT_PASSWORD_FLIE": "hunter2"}, "did you mean ETCD_ROOT_PASSWORD_FILE")
@@ -258,6 +296,8 @@ def main() -> None:
                            ("the setting undoes neither a new password nor auth disable", stays_set),
                            ("an interrupted setup resumes", resumes),
                            ("existing and restored data stay open, with a warning", existing_data),
+                           ("so do forced and joining members", forced_and_joined),
+                           ("the password file applies next to --config-file [utils-7]", with_configuration_file),
                            ("bad settings prevent the start", bad_settings),
                            ("no client is served early, and one password wins [consensus-21]", members_disagree),
                            ("only a follower has the password, and another member joins", only_a_follower),

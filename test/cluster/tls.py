@@ -199,11 +199,15 @@ def renewed_authority(program: str, files: Files) -> None:
 
 
 def lists_of_nobody(program: str, files: Files) -> None:
-    """There is a list of allowed names, but no certificate is demanded.  As in etcd, everybody is let in.  The log warns."""
-    flags = ["--cert-file", files.server[0], "--key-file", files.server[1], "--client-cert-allowed-hostname", "client.example"]
-    with Node(program, flags, tls=Tls(files.authority.cert)) as server:
-        check(refusal(server.client, Tls(files.authority.cert).context()) is None, "a client without a certificate is refused")
-        check(not is_rusd(program) or server.logged("certificates are not required"), "nobody is told")
+    """A restriction that could not take effect prevents startup.  etcd lets everybody in."""
+    own = ["--cert-file", files.server[0], "--key-file", files.server[1]]
+    for flags, tls, name in ((own + ["--client-cert-allowed-hostname", "client.example"], files.tls(), "--client-cert-allowed-hostname"),
+                             (files.flags(), None, "--client-cert-auth"),
+                             (["--peer-auto-tls", "--peer-trusted-ca-file", files.authority.cert], None, "--peer-trusted-ca-file")):
+        with Node(program, flags, start=False, tls=tls) as server:
+            server.launch()
+            server.tells(name + " cannot take effect", "the log does not name the setting")
+            check(server.wait() == 1, "a node starts with %s" % flags)
 
 
 def side_by_side(program: str, files: Files) -> None:
@@ -241,9 +245,8 @@ def automatic(program: str, files: Files) -> None:
 
 
 def automatic_for_members(program: str, files: Files) -> None:
-    """With --peer-auto-tls each member makes its own certificate, and other flags about certificates of members have no effect."""
-    flags = ["--peer-auto-tls", "--peer-client-cert-auth", "--peer-trusted-ca-file", files.authority.cert]
-    with Cluster(program, 3, flags=flags, scheme="https") as cluster:
+    """With --peer-auto-tls each member makes its own certificate."""
+    with Cluster(program, 3, flags=["--peer-auto-tls"], scheme="https") as cluster:
         cluster.start()
         cluster.all_write(b"k", 30)
 
@@ -409,6 +412,37 @@ def authorities_change(program: str, files: Files) -> None:
         check(refusal(server.client, strange.context()) is None, "the new authority is not known")
         check(refusal(server.client, files.tls(files.client).context()) is not None, "the old authority is still known")
         server.tls = strange
+
+
+def failed_reload(program: str, files: Files) -> None:
+    """Each unusable file raises the condition, which outlasts a recovery and ends when the file is usable again."""
+    peers, port = PeerFiles(files), free_ports(1)[0]
+    paths = {}
+    for side in ("", "peer-"):
+        for flag, source in ((side + "cert-file", peers.good[0]), (side + "key-file", peers.good[1]), (side + "trusted-ca-file", files.authority.cert),
+                             ((side or "client-") + "crl-file", files.crl)):
+            paths[flag] = (shutil.copy(source, os.path.join(files.directory, flag)), source)
+    with Node(program, start=False) as node:
+        url = "https://127.0.0.1:%d" % node.peer
+        node.flags += ["--%s=%s" % (flag, path) for flag, (path, _) in paths.items()] + [
+            "--listen-metrics-urls=https://127.0.0.1:%d" % port, "--listen-peer-urls=" + url, "--initial-advertise-peer-urls=" + url, "--initial-cluster=default=" + url]
+        node.start()
+
+        def reload_and_expect(raised: int, what: str) -> None:
+            node.send(signal.SIGHUP)
+            wait_until(lambda: node.metrics().get('rusd_condition{condition="tls-reload-failed"}') == raised, what)
+
+        for flag, (path, source) in paths.items():
+            replace(path, __file__)
+            reload_and_expect(1, "an unusable --%s raises the condition" % flag)
+            replace(path, source)
+            reload_and_expect(0, "a usable --%s clears the condition" % flag)
+        os.unlink(paths["client-crl-file"][0])
+        reload_and_expect(1, "a missing file raises the condition")
+        raft, = node.of_kind("raft")
+        os.kill(raft, signal.SIGKILL)
+        wait_until(lambda: node.of_kind("raft") not in ([], [raft]) and node.healthy(), "the node recovers")
+        check("could not reload TLS files" in node.get("/conditions")[1], "a recovery clears the condition")
 
 
 # ---- handshakes, and the key ----
@@ -763,9 +797,10 @@ def main() -> None:
     parser.add_argument("--only", default="")
     arguments = parser.parse_args()
     tap = Tap()
-    for function, only_rusd in ((matrix, False), (protocols, False), (versions, False), (host_names, False), (renewed_authority, False), (lists_of_nobody, False), (side_by_side, False),
+    for function, only_rusd in ((matrix, False), (protocols, False), (versions, False), (host_names, False), (renewed_authority, False), (lists_of_nobody, True), (side_by_side, False),
                                 (automatic, False), (automatic_for_members, False),
-                                (refused_files, True), (resumed, True), (revoked_since, True), (reload_under_load, False), (authorities_change, True), (handshakes, True), (refused_politely, True),
+                                (refused_files, True), (resumed, True), (revoked_since, True), (reload_under_load, False), (authorities_change, True), (failed_reload, True),
+                                (handshakes, True), (refused_politely, True),
                                 (silent_clients, True),
                                 (back_after_restart, True),
                                 (key_is_gone, True), (peer_matrix, False), (peer_names, False), (members_of_two_authorities, False), (members_move_to_tls, False), (members_without_tls, True), (peer_sessions, False),

@@ -47,10 +47,10 @@ main(int argc, char **argv)
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;
-	if (!logging_make_directories() ||
+	if (!config_protection_applies() || !logging_make_directories() ||
 		log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
-	return root_password_load() && tls_library_init() ? postmaster_main() : 1;
+	return root_password_load(false) && tls_library_init() ? postmaster_main() : 1;
 }

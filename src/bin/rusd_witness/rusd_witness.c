@@ -104,7 +104,7 @@ take_option(char **argv, int *at, const char *name, const char **value)
 	return true;
 }
 
-/* Returns false if an option is unknown or has no value. */
+/* Returns false if an option is unknown, has no value or cannot take effect. */
 static bool
 read_options(char **argv, Settings *settings)
 {
@@ -128,6 +128,13 @@ read_options(char **argv, Settings *settings)
 			fprintf(stderr, "rusd_witness: unknown option or missing value: \"%s\"\n", argv[i]);
 			return false;
 		}
+	}
+	if ((settings->client_cert_auth || *settings->ca_file != '\0') &&
+		strstr(settings->urls, "https://") == NULL)
+	{
+		fprintf(stderr, "rusd_witness: --client-cert-auth and --trusted-ca-file cannot take effect "
+						"without an https URL in --listen-client-urls\n");
+		return false;
 	}
 	if (*settings->data_dir == '\0')
 		fprintf(stderr, "rusd_witness: --data-dir is missing\n");

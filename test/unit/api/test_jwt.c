@@ -342,7 +342,7 @@ keys_of_people(void **state)
 					 RUSD_OK);
 	assert_int_equal(configure("jwt,pub-key=%/p256.pub,priv-key=%/p256.old,sign-method=ES256"),
 					 RUSD_OK);
-	assert_int_equal(configure("jwt,sign-method=HS256,priv-key=%/secret,surprise=1"), RUSD_OK);
+	assert_int_equal(configure("jwt,sign-method=HS256,priv-key=%/secret"), RUSD_OK);
 	assert_int_equal(configure(""), RUSD_OK);
 	assert_int_equal(tokens_kind(), TOKENS_NONE);
 	assert_int_equal(configure("simple"), RUSD_OK);
@@ -371,6 +371,8 @@ refused_values(void **state)
 		"jwt,sign-method=HS256,priv-key=%/secret,ttl=5",
 		"jwt,sign-method=HS256,priv-key=%/secret,priv-key=%/rsa",
 		"jwt,sign-method",
+		"jwt,sign-method=HS256,priv-key=%/secret,tll=1m",
+		"simple,ttl=1m",
 		"simple,",
 		"jwtx",
 		"complicated",

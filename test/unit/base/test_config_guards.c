@@ -7,6 +7,8 @@
  */
 #include "rusd.h"
 
+#include <unistd.h>
+
 #include "../../../src/backend/base/utils/config_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/config_fixture.h"
@@ -199,13 +201,12 @@ values_that_mean_nothing_are_never_off(void **state)
 		"peer-transport-security: {allowed-cn: ['']}\n",
 		"line 1: \"peer-transport-security.allowed-cn\" has an empty entry, or one with a comma, "
 		"or is too long");
-	file_accepted("client-transport-security:\n  client-cert-auth:\n");
-	told("configuration key has no value: using the "
-		 "default\",\"key\":\"client-transport-security.client-cert-auth\",\"line\":2");
+	file_refused("client-transport-security:\n  client-cert-auth:\n",
+				 "line 2: \"client-transport-security.client-cert-auth\" has no value: set it to "
+				 "true or false");
 	file_accepted("client-transport-security: {client-cert-auth: on, auto-tls: No}\n");
 	assert_true(config.client_cert_auth);
 	assert_false(config.auto_tls);
-	not_told("has no value");
 }
 
 /*
@@ -291,7 +292,6 @@ a_misspelled_variable_is_harmless_where_nothing_is_lost(void **state)
 	accepted("");
 }
 
-/* With --peer-auto-tls members make their own certificates, which no other member can check. */
 static void
 limits_without_effect_are_told(void **state)
 {
@@ -301,9 +301,6 @@ limits_without_effect_are_told(void **state)
 		 "checked\",\"url\":\"http://localhost:2379\",\"flag\":\"trusted-ca-file\"");
 	accepted("--peer-crl-file=a");
 	told("\"url\":\"http://localhost:2380\",\"flag\":\"peer-crl-file\"");
-	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls --peer-client-cert-auth");
-	told("members with --peer-auto-tls do not check "
-		 "certificates\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-client-cert-auth\"");
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls");
 	not_told("an access control flag");
 	/*
@@ -317,6 +314,184 @@ limits_without_effect_are_told(void **state)
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
 			 "--peer-client-cert-auth --peer-trusted-ca-file=a");
 	not_told("authorities");
+}
+
+static void
+refused_with(const char *arguments, const char *part)
+{
+	assert_int_not_equal(parse(arguments), -1);
+	told(part);
+}
+
+/* Returns the arguments for this file and these flags. */
+static const char *
+next_to_file(const char *text, const char *flags)
+{
+	static char arguments[512];
+
+	write_config(text, strlen(text));
+	(void) snprintf(arguments, sizeof(arguments), "%s %s", flags, config_argument);
+	return arguments;
+}
+
+/* Tries each restricting parameter, as a flag and as a variable. */
+static void
+restrictions_apply_next_to_a_file(void **state)
+{
+	(void) state;
+	for (const Param *param = params; param < params + param_count; param++)
+	{
+		const char *value = param->type == PARAM_BOOL  ? (param->default_number ? "false" : "true")
+							: param->type >= PARAM_INT ? "12"
+							: param->type == PARAM_ORIGINS ? "http://a.example:1"
+							: param->type == PARAM_WORD    ? "TLS1.3"
+							: param->type == PARAM_ENUM    ? "refuse"
+														   : "read";
+		char text[128];
+
+		if (param_role(param) != PARAM_RESTRICTS)
+			continue;
+		(void) snprintf(text, sizeof(text), "--%s=%s", param->flag, value);
+		accepted(next_to_file("name: a\n", text));
+		assert_false(param_is_default(param, &config));
+		not_told("is ignored");
+		param_variable(param, param_section(param)->own ? "RUSD_" : "ETCD_", text, sizeof(text));
+		(void) setenv(text, value, 1);
+		accepted(config_argument);
+		assert_false(param_is_default(param, &config));
+		not_told("is ignored");
+		(void) unsetenv(text);
+	}
+	accepted(next_to_file("client-transport-security: {cert-file: , trusted-ca-file: ''}\n",
+						  "--cert-file=c --trusted-ca-file=a"));
+	assert_string_equal(config.cert_file, "c");
+	assert_string_equal(config.trusted_ca_file, "a");
+	accepted(next_to_file("name: a\n", "--root-password-file="));
+	assert_true(config_is_set("root-password-file"));
+}
+
+static void
+a_file_cannot_undo_a_restriction(void **state)
+{
+	static const char *const conflicts[][2] = {
+		{"client-transport-security: {client-cert-auth: false}", "--client-cert-auth"},
+		{"client-transport-security: {trusted-ca-file: a}", "--trusted-ca-file=b"},
+		{"tls-min-version: TLS1.2", "--tls-min-version=TLS1.3"},
+		{"sandbox: false", "--sandbox"},
+		{"experimental-peer-skip-client-san-verification: true",
+		 "--peer-skip-client-san-verification=false"},
+		{"name: a", "--listen-client-urls=https://127.0.0.1:1"},
+	};
+	char want[128];
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(conflicts); i++)
+	{
+		(void) snprintf(want, sizeof(want), "%.*s conflicts with the configuration file",
+						(int) strcspn(conflicts[i][1], "="), conflicts[i][1]);
+		refused_with(next_to_file(conflicts[i][0], conflicts[i][1]), want);
+	}
+	(void) setenv("ETCD_CLIENT_CERT_AUTH", "true", 1);
+	refused_with(next_to_file(conflicts[0][0], ""), "ETCD_CLIENT_CERT_AUTH conflicts with");
+	/* Neither the same value, nor a weaker one, nor another certificate loses protection. */
+	(void) setenv("ETCD_CLIENT_CERT_AUTH", "false", 1);
+	accepted(next_to_file(
+		"client-transport-security: {client-cert-auth: true, trusted-ca-file: a, cert-file: c}",
+		"--trusted-ca-file=a --cert-file=d --sandbox=false --peer-auto-tls"));
+	assert_true(config.client_cert_auth && config.sandbox && !config.peer_auto_tls);
+	assert_string_equal(config.cert_file, "c");
+}
+
+static void
+a_later_value_cannot_undo_a_restriction(void **state)
+{
+	(void) state;
+	refused_with("--client-cert-auth --client-cert-auth=false", "is given twice");
+	refused_with("--trusted-ca-file=a --trusted-ca-file=", "is given twice");
+	refused_with("--client-crl-file=a --client-crl-file=b", "is given twice");
+	accepted("--client-cert-auth=false --client-cert-auth --trusted-ca-file=a --trusted-ca-file=b "
+			 "--bcrypt-cost=4 --bcrypt-cost=10 --sandbox=false --audit-log-users=");
+	(void) setenv("ETCD_CLIENT_CERT_AUTH", "true", 1);
+	(void) setenv("RUSD_CLIENT_CERT_AUTH", "false", 1);
+	refused_with("", "RUSD_CLIENT_CERT_AUTH: this security setting is given twice");
+}
+
+static void
+misspelled_passwords_and_audit_settings_are_refused(void **state)
+{
+	static const char *const variables[][2] = {
+		{"ETCD_ROOT_PASSWD", "did you mean ETCD_ROOT_PASSWORD_FILE?"},
+		{"RUSD_ROT_PASSWORD", "did you mean RUSD_ROOT_PASSWORD_FILE?"},
+		{"ETCD_AUDIT_LOG", "did you mean RUSD_AUDIT_LOG?"},
+		{"ETCD_TRUSTED_CAFILE", "did you mean ETCD_TRUSTED_CA_FILE?"},
+		{"\xef\xbb\xbf"
+		 "ETCD_ROOT_PASSWORD",
+		 "byte order mark"},
+	};
+	static const char *const files[] = {"root-password: hunter2", "auth: {rootPassword: hunter2}",
+										"audit_log: a", "discovery-cacert: a"};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(variables); i++)
+	{
+		(void) setenv(variables[i][0], "hunter2", 1);
+		refused_with("", variables[i][1]);
+		refused_with(next_to_file("name: a", ""), variables[i][1]);
+		not_told("hunter2");
+		(void) unsetenv(variables[i][0]);
+	}
+	for (size_t i = 0; i < lengthof(files); i++)
+	{
+		refused_with(next_to_file(files[i], ""), "which may affect access control");
+		not_told("hunter2");
+	}
+}
+
+#define CLIENT_TLS                                                                                 \
+	"--listen-client-urls=https://127.0.0.1:1,http://127.0.0.1:2 "                                 \
+	"--advertise-client-urls=https://127.0.0.1:1 --auto-tls "
+#define PEER_TLS "--listen-peer-urls=https://127.0.0.1:3 --peer-cert-file=c --peer-key-file=k "
+
+static void
+restrictions_that_apply_to_nothing_are_refused(void **state)
+{
+	/* Flags, and the one that is refused. */
+	static const char *const cases[][2] = {
+		{"--client-cert-auth", "--client-cert-auth"},
+		{"--cert-file=c --key-file=k --trusted-ca-file=a", "--trusted-ca-file"},
+		{CLIENT_TLS "--client-crl-file=r", "--client-crl-file"},
+		{"--peer-client-cert-auth --peer-trusted-ca-file=a", "--peer-client-cert-auth"},
+		{"--listen-peer-urls=https://127.0.0.1:3 --peer-auto-tls --peer-trusted-ca-file=a",
+		 "--peer-trusted-ca-file"},
+		{PEER_TLS "--peer-cert-allowed-cn=a", "--peer-cert-allowed-cn"},
+		{"--discovery-token=t --discovery-endpoints=http://127.0.0.1:4 --discovery-cacert=a",
+		 "--discovery-cacert"},
+		{"--audit-log-on-failure=refuse", "--audit-log-on-failure"},
+		{CLIENT_TLS "--trusted-ca-file=a --client-crl-file=r", NULL},
+		{PEER_TLS "--peer-auto-tls --peer-client-cert-auth --peer-cert-allowed-cn=a", NULL},
+		{"--peer-trusted-ca-file=a --cert-file=c --tls-min-version=TLS1.3", NULL},
+		{"--discovery-cacert=a", NULL},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		FILE *file = tmpfile();
+		char want[128];
+		int saved;
+		bool applies;
+
+		assert_non_null(file);
+		accepted(cases[i][0]);
+		saved = catch_fd(STDERR_FILENO, file);
+		applies = config_protection_applies();
+		release_fd(STDERR_FILENO, saved, file, errors, sizeof(errors));
+		assert_int_equal(applies, cases[i][1] == NULL);
+		if (applies)
+			continue;
+		(void) snprintf(want, sizeof(want), "%s cannot take effect", cases[i][1]);
+		told(want);
+	}
 }
 
 #define plain_test(function) cmocka_unit_test_setup(function, clear_environment)
@@ -335,6 +510,11 @@ main(void)
 		plain_test(misspelled_variables_are_refused),
 		plain_test(a_misspelled_variable_is_harmless_where_nothing_is_lost),
 		plain_test(limits_without_effect_are_told),
+		file_test(restrictions_apply_next_to_a_file),
+		file_test(a_file_cannot_undo_a_restriction),
+		plain_test(a_later_value_cannot_undo_a_restriction),
+		file_test(misspelled_passwords_and_audit_settings_are_refused),
+		plain_test(restrictions_that_apply_to_nothing_are_refused),
 	};
 
 	return cmocka_run_group_tests_name("config guards", tests, NULL, NULL);

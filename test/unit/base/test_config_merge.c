@@ -162,20 +162,24 @@ who_is_let_in_has_one_answer(void **state)
 
 /*
  * A section replaces a merged one as a whole, as in etcd.  Keys that only the merged one had are
- * gone, and the log says so.
+ * gone, and the log says so.  A restriction that is lost prevents startup.
  */
 static void
 a_section_replaces_a_merged_one(void **state)
 {
 	static const char message[] =
 		"ignoring a merged key: its section is replaced as a "
-		"whole\",\"key\":\"client-transport-security.trusted-ca-file\",\"line\":2";
+		"whole\",\"key\":\"client-transport-security.key-file\",\"line\":2";
 
 	(void) state;
-	file_accepted(
+	file_refused(
 		"all: &all\n  client-transport-security: &tls {trusted-ca-file: ca, cert-file: a}\n"
-		"<<: *all\nclient-transport-security: {cert-file: b}\n");
-	assert_string_equal(config.trusted_ca_file, "");
+		"<<: *all\nclient-transport-security: {cert-file: b}\n",
+		"line 2: \"client-transport-security.trusted-ca-file\" would be ignored, because line 4 "
+		"replaces its whole section: merge inside the section");
+	file_accepted("all: &all\n  client-transport-security: &tls {key-file: k, cert-file: a}\n"
+				  "<<: *all\nclient-transport-security: {cert-file: b}\n");
+	assert_string_equal(config.key_file, "");
 	assert_string_equal(config.cert_file, "b");
 	told(message);
 	not_told("security.cert-file");

@@ -86,6 +86,15 @@ take_variables(PasswordText *text)
 		(void) unsetenv(variables[i]);
 }
 
+/* An empty path usually comes from a template or shell variable that was not filled in. */
+static bool
+has_empty_path(void)
+{
+	return *config.root_password_file == '\0' &&
+		   (config_is_set("root-password-file") || getenv("ETCD_ROOT_PASSWORD_FILE") != NULL ||
+			getenv("RUSD_ROOT_PASSWORD_FILE") != NULL);
+}
+
 /* Not stdio, whose buffer would keep a copy.  The file may be a pipe. */
 static void
 take_file(PasswordText *text, const char *path)
@@ -130,7 +139,7 @@ hash_text(PasswordText *text)
 }
 
 bool
-root_password_load(void)
+root_password_load(bool allows_empty_path)
 {
 	PasswordText text = {.source = NULL};
 
@@ -139,6 +148,9 @@ root_password_load(void)
 		text.error = "--root-password-file is set too: use only one of them";
 	else if (*config.root_password_file != '\0')
 		take_file(&text, config.root_password_file);
+	else if (text.source == NULL && has_empty_path() && !allows_empty_path && !allows_no_password())
+		text = (PasswordText){.source = "--root-password-file",
+							  .error = "the path is empty: name a file, or remove the setting"};
 	if (text.source != NULL && text.error == NULL)
 		text.error = hash_text(&text);
 	explicit_bzero(text.bytes, sizeof(text.bytes));

@@ -380,11 +380,11 @@ configure_read_options(char *list, Options *options, char message[MESSAGE_SIZE])
 		*value++ = '\0';
 		place = configure_place_of(options, name);
 		if (place == NULL)
-			log_warn("ignoring unknown --auth-token option", LOG_TEXT("option", name));
-		else if (*place != NULL)
+			return refuse(message, "%s is unknown: use sign-method, priv-key, pub-key or ttl",
+						  name);
+		if (*place != NULL)
 			return refuse(message, "%s is given twice", name);
-		else
-			*place = value;
+		*place = value;
 	}
 	return true;
 }
@@ -495,6 +495,8 @@ tokens_configure(void)
 		good =
 			refuse(message,
 				   "unknown token type \"%s\": use simple, jwt, or an empty value for none", kind);
+	else if (good && list != NULL)
+		good = refuse(message, "only jwt has options: simple tokens use --auth-token-ttl");
 	if (!good)
 	{
 		tokens_forget_key();

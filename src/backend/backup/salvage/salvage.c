@@ -607,7 +607,7 @@ salvage_main(int argc, char **argv)
 		return 1;
 	salvage->scratch = argv[3];
 	salvage->accepts_loss = strcmp(argv[4], "accept") == 0;
-	status = root_password_load()
+	status = root_password_load(true)
 				 ? open_sources(salvage, argv[6], argv + FIXED_ARGUMENTS,
 								(uint32_t) (argc - FIXED_ARGUMENTS) / 2)
 				 : report_error(strchr(argv[5], '=') + 1,

@@ -221,8 +221,6 @@ config_reload(void)
 
 /* ==== variables ==== */
 
-#define VARIABLE_SIZE 80
-
 static const char *const prefixes[] = {"ETCD_", "RUSD_"};
 
 extern char **environ;
@@ -250,6 +248,21 @@ has_variable(const Param *param, const char *prefix)
 	return *prefix == 'E' ? !param_section(param)->own : param->today == NULL;
 }
 
+/* Takes a flag or variable.  A later value wins, unless it undoes a protection [utils-7]. */
+static bool
+take_over_earlier(const Param *param, const char *value, ParamSource source,
+				  char reason[CONFIG_ERROR_SIZE])
+{
+	Config before = config;
+	bool is_repeated = config_source(param) != SOURCE_DEFAULT;
+
+	if (!config_take_given(param, value, source, reason))
+		return false;
+	return !is_repeated || !protection_is_revoked(param, &before) ||
+		   refuse(reason, "this security setting is given twice, and the stricter value would be "
+						  "ignored: remove one of them");
+}
+
 /* As with etcd, a parameter may not be given both as a flag and as a variable. */
 static bool
 read_variable(const Param *param, const char *prefix, ParamSource source)
@@ -273,7 +286,7 @@ read_variable(const Param *param, const char *prefix, ParamSource source)
 	if (strstr(value, " #") != NULL)
 		(void) snprintf(reason, sizeof(reason),
 						"remove the trailing comment where the variable is set");
-	else if (config_take_given(param, value, source, reason))
+	else if (take_over_earlier(param, value, source, reason))
 		return true;
 	(void) snprintf(error, sizeof(error), "invalid value \"%.300s\" for %s: %.500s",
 					config_shown(param, value), variable, reason);
@@ -314,6 +327,27 @@ unknown_length(const char *entry)
 	return length;
 }
 
+/* Next to a configuration file, only a security setting is lost because of it. */
+static bool
+has_byte_order_mark(const char *entry)
+{
+	const Param *meant;
+
+	if (strncmp(entry, "\xef\xbb\xbf", 3) != 0 ||
+		(strncmp(entry + 3, "ETCD_", 5) != 0 && strncmp(entry + 3, "RUSD_", 5) != 0))
+		return false;
+	meant = param_meant(entry + 8, strcspn(entry + 8, "="));
+	return *config.config_file == '\0' || (meant != NULL && param_role(meant) == PARAM_RESTRICTS);
+}
+
+static bool
+is_set_elsewhere(const Param *param)
+{
+	return config_source(param) != SOURCE_DEFAULT ||
+		   (strcmp(param->flag, "root-password-file") == 0 &&
+			(getenv("ETCD_ROOT_PASSWORD") != NULL || getenv("RUSD_ROOT_PASSWORD") != NULL));
+}
+
 /*
  * Returns false if the node must not start.  There are two reasons: a byte order mark before the
  * name, or an unknown name that resembles the name of a parameter that restricts access [utils-7].
@@ -327,8 +361,7 @@ check_unknown(const char *entry)
 	char variable[VARIABLE_SIZE];
 	char error[CONFIG_ERROR_SIZE];
 
-	if (strncmp(entry, "\xef\xbb\xbf", 3) == 0 &&
-		(strncmp(entry + 3, "ETCD_", 5) == 0 || strncmp(entry + 3, "RUSD_", 5) == 0))
+	if (has_byte_order_mark(entry))
 	{
 		(void) refuse(error,
 					  "environment variable %.*s begins with a byte order mark: save the file that "
@@ -338,34 +371,44 @@ check_unknown(const char *entry)
 		return false;
 	}
 	/* Start scripts and clients of etcd have variables of their own with similar names. */
-	if (today == NULL || !param_section(today)->guards || config_source(meant) != SOURCE_DEFAULT)
-		return true;
-	/* A certificate and its key keep nobody out, and an https URL without them stops the start. */
-	if (strstr(today->flag, "cert-file") != NULL || strstr(today->flag, "key-file") != NULL)
+	if (today == NULL || param_role(today) != PARAM_RESTRICTS || is_set_elsewhere(meant))
 		return true;
 	/* Programs that share the environment have variables like ETCD_CLIENT_CERT_PATH. */
 	if (entry[length] == '\0' || entry[length + 1] == '\0' ||
 		(meant->type == PARAM_BOOL && strchr(entry + length, '/') != NULL))
 		return true;
-	param_variable(meant, "", variable, sizeof(variable));
+	param_variable(meant, *entry == 'E' && has_variable(meant, "ETCD_") ? "ETCD_" : "RUSD_",
+				   variable, sizeof(variable));
 	(void) refuse(
 		error,
-		"unknown environment variable %.*s, which may affect access control; did you mean %.5s%s?",
-		(int) Min(length, (size_t) 300), entry, entry, variable);
+		"unknown environment variable %.*s, which may affect access control; did you mean %s?",
+		(int) Min(length, (size_t) 300), entry, variable);
 	(void) config_refuse(error);
 	return false;
 }
 
-/* Returns false if the node must not start. */
+/* These functions return false if the node must not start. */
 static bool
 variables_read(void)
 {
 	for (int i = 0; i < param_count_with_old; i++)
 	{
+		ParamRole role = param_role(&params[i]);
+
+		/* Next to a configuration file, only a restriction conflicts with its flag. */
+		if (*config.config_file != '\0' && role != PARAM_RESTRICTS &&
+			(role == PARAM_NEUTRAL || config_source(&params[i]) == SOURCE_FLAG))
+			continue;
 		if (!read_variable(&params[i], "ETCD_", SOURCE_ETCD_VARIABLE) ||
 			!read_variable(&params[i], "RUSD_", SOURCE_RUSD_VARIABLE))
 			return false;
 	}
+	return true;
+}
+
+static bool
+variables_check_unknown(void)
+{
 	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
 	{
 		if (!check_unknown(*entry))
@@ -402,8 +445,8 @@ announce_used(const Param *param)
 
 /*
  * First reads the flags, in the syntax of Go's flag package, and then the variables that begin with
- * ETCD_ or RUSD_.  If there is a --config-file, it replaces both.  The file of --config-reload is
- * read last.
+ * ETCD_ or RUSD_.  If there is a --config-file, it replaces both, except for security settings.
+ * The file of --config-reload is read last.
  *
  * Runs in the postmaster, before any fork.  Messages that people and tools know from etcd have the
  * same text.
@@ -462,7 +505,7 @@ set_from_flag(const Param *param, const char *given)
 		return GO_ON;
 	repeated_flags[param - params] = config_source(param) == SOURCE_FLAG;
 	wrapped_flags[param - params] = value != given;
-	if (config_take_given(param, value, SOURCE_FLAG, error))
+	if (take_over_earlier(param, value, SOURCE_FLAG, error))
 		return GO_ON;
 	if (param->type == PARAM_BOOL)
 		return usage_error("invalid boolean value \"%s\" for -%s: %s", value, param->flag, error);
@@ -559,6 +602,32 @@ read_flags(int argc, char **argv)
 
 /* ---- everything in its order ---- */
 
+/* The file replaces flags and variables (BOOT-1), except those that protect the member. */
+static bool
+replace_by_file(char error[CONFIG_ERROR_SIZE])
+{
+	Config outside = config;
+	ParamSource sources[MAX_PARAMS];
+
+	for (int i = 0; i < param_count_with_old; i++)
+		sources[i] = config_source(&params[i]);
+	config_forget();
+	config.config_file = outside.config_file;
+	if (!config_file_read(config.config_file, error) || !old_names_apply(error))
+		return false;
+	for (int i = 0; i < param_count_with_old; i++)
+	{
+		const Param *param = &params[i];
+
+		if (i < param_count && sources[i] != SOURCE_DEFAULT &&
+			!protection_keep(param, &outside, sources[i], error))
+			return false;
+		idle_flags[i] = sources[i] == SOURCE_FLAG && config_source(param) != SOURCE_FLAG &&
+						strcmp(param->flag, "config-file") != 0;
+	}
+	return true;
+}
+
 int
 config_parse(int argc, char **argv)
 {
@@ -577,26 +646,21 @@ config_parse(int argc, char **argv)
 	result = read_flags(argc, argv);
 	if (result != GO_ON)
 		return result;
-	/* A configuration file replaces all other flags and all variables (BOOT-1). */
 	param = param_find("config-file", strlen("config-file"));
 	file = *config.config_file != '\0' ? config.config_file : NULL;
 	for (int i = 1; i >= 0 && file == NULL; i--)
 		file = variable_value(param, prefixes[i], variable, sizeof(variable));
-	if (file == NULL && !variables_read())
-		return EXIT_REFUSED;
 	if (file != NULL)
-	{
-		file = config_keep_text(file);
-		for (int i = 0; i < param_count_with_old; i++)
-			idle_flags[i] = config_source(&params[i]) == SOURCE_FLAG && &params[i] != param;
-		config_forget();
-		config.config_file = file;
-		if (!config_file_read(file, error))
-			return config_refuse(error);
-	}
+		config.config_file = config_keep_text(file);
+	if (!variables_read())
+		return EXIT_REFUSED;
+	if (file != NULL ? !replace_by_file(error) : !old_names_apply(error))
+		return config_refuse(error);
+	if (!variables_check_unknown())
+		return EXIT_REFUSED;
 	if (config_is_set("default-listen-client-urls") && !config_is_set("listen-client-urls"))
 		config.listen_client_urls = config.default_listen_client_urls;
-	if (!old_names_apply(error) || !config_check(&config, error))
+	if (!config_check(&config, error))
 		return config_refuse(error);
 	config_derive(&config);
 	/* Each later reload begins with this copy, so a line deleted from the file loses its effect. */
@@ -628,9 +692,14 @@ config_announce(void)
 	}
 	for (const Param *param = params; param < params + param_count_with_old; param++)
 	{
-		if (!has_file)
-			announce_used(param);
-		for (int i = 0; has_file && i < 2; i++)
+		bool is_used = config_source(param) == SOURCE_ETCD_VARIABLE ||
+					   config_source(param) == SOURCE_RUSD_VARIABLE;
+
+		announce_used(param);
+		if (has_file && (is_used || config_source(param) == SOURCE_FLAG))
+			log_info("using a security setting from outside the configuration file",
+					 LOG_TEXT("flag", param->flag));
+		for (int i = 0; has_file && !is_used && i < 2; i++)
 			if (has_variable(param, prefixes[i]) &&
 				variable_value(param, prefixes[i], name, sizeof(name)) != NULL &&
 				strcmp(param->flag, "config-file") != 0 && strcmp(param->flag, "version") != 0)

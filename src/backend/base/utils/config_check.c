@@ -74,12 +74,6 @@ all_flags(const Config *of, TlsFlags flags[TLS_FLAGS])
 	flags[3].may_be_plain = true;
 }
 
-static bool
-has_tls(const char *urls)
-{
-	return strstr(urls, "https://") != NULL || strstr(urls, "unixs://") != NULL;
-}
-
 /* Returns false if there is an https URL, but no certificate or no key for it (BOOT-15). */
 static bool
 check_files(const TlsFlags *flags, char error[CONFIG_ERROR_SIZE])
@@ -112,7 +106,7 @@ check_ciphers(const Config *of, char error[CONFIG_ERROR_SIZE])
 	const char *item;
 	size_t length;
 
-	if (*list == '\0' || !has_tls(config_served_urls(of)) ||
+	if (*list == '\0' || !config_urls_have_tls(config_served_urls(of)) ||
 		config_list_has(list, LITERAL("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")) ||
 		config_list_has(list, LITERAL("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256")))
 		return true;
@@ -197,11 +191,6 @@ tls_warn(const Config *of)
 			if (!config_url_has_tls(&urls[i]))
 				log_warn("an access control flag has no effect for a URL: without TLS, no "
 						 "certificates are checked",
-						 LOG_TEXT("url", url), LOG_TEXT("flag", limit));
-			else if (strcmp(flags->kind, "peer") == 0 && flags->automatic &&
-					 *flags->cert_file == '\0')
-				log_warn("an access control flag has no effect for a URL: members with "
-						 "--peer-auto-tls do not check certificates",
 						 LOG_TEXT("url", url), LOG_TEXT("flag", limit));
 			else if (is_changed(flags->limits[0], of) && !is_changed(flags->limits[1], of))
 				log_warn("no trusted CA file is set, so certificates from any system CA are "
@@ -315,9 +304,9 @@ check_value(const Param *param, const Config *of, char error[CONFIG_ERROR_SIZE])
 					  param->choices);
 	/*
 	 * An empty entry would match nobody.  An empty list on the command line would count as not given,
-	 * and everybody would get access.
+	 * and everybody would get access.  An empty filter of the audit log loses nothing.
 	 */
-	if (param->type == PARAM_STRINGS && param_guards(param) &&
+	if (param->type == PARAM_STRINGS && param_guards(param) && !param_section(param)->own &&
 		(*text != '\0' || config_source(param) == SOURCE_FLAG))
 		while (list_next(&rest, &length) != NULL)
 			if (length == 0)

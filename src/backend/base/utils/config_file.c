@@ -221,6 +221,10 @@ param_meant(const char *name, size_t length)
 		if (is_better(&guess, params[i].flag))
 			best = &params[i];
 	}
+	/* The root password itself has variables, but no parameter. */
+	if (is_better(&guess, "root-password") || is_better(&guess, "auth-root-password") ||
+		strncmp(guess.name, "rootpass", 8) == 0 || strncmp(guess.name, "rootpw", 6) == 0)
+		best = param_find("root-password-file", strlen("root-password-file"));
 	return best;
 }
 
@@ -245,7 +249,7 @@ key_meant(const char *path)
 			best = renamed[i].path;
 	}
 	param = param_meant(last, strlen(last));
-	if (param != NULL && is_better(&guess, param->flag))
+	if (param != NULL && (is_better(&guess, param->flag) || best == NULL))
 		best = key_of_flag(param->flag);
 	for (size_t i = 0; i < lengthof(guarding_sections); i++)
 	{
@@ -417,8 +421,14 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 	char reason[CONFIG_ERROR_SIZE];
 	const char *text = value;
 
-	if (node->kind == NODE_NULL && param->type == PARAM_BOOL && param_guards(param))
-		config_file_note("configuration key has no value: using the default", path, node->line, "");
+	/* A template may have lost the value.  Samples leave only paths and lists empty. */
+	if (node->kind == NODE_NULL && param->type == PARAM_BOOL &&
+		param_role(param) == PARAM_RESTRICTS)
+		return refuse_line(walk->error, (size_t) node->line,
+						   "\"%s\" has no value: set it to true or false", path);
+	/* root_password_load() decides whether the path may be empty. */
+	if (node->kind == NODE_NULL && strcmp(param->flag, "root-password-file") == 0)
+		config_came_from(param, SOURCE_CONFIG_FILE);
 	/* An empty text counts as empty only if the parameter has a list of allowed words. */
 	if (node->kind == NODE_NULL ||
 		(node->kind == NODE_LIST && node->pairs == NULL && param->type == PARAM_STRINGS) ||
@@ -588,8 +598,8 @@ take_key(Walk *walk, const Entry *entry, const char *path)
 
 /*
  * If a mapping contains a section, and "<<" brings another section with the same key, the section
- * that "<<" brings has no effect.  If the section restricts access, this function warns about each
- * key that is lost in this way.
+ * that "<<" brings has no effect.  If the section restricts access, this function refuses a restriction
+ * that is lost in this way, and warns about other keys.
  */
 static bool
 note_covered(Walk *walk, const Entry *entry, const char *path)
@@ -607,6 +617,7 @@ note_covered(Walk *walk, const Entry *entry, const char *path)
 	for (size_t i = 0; i < before.count; i++)
 	{
 		const char *key = before.at[i].key->text;
+		const Param *param = NULL;
 		char lost[PATH_SIZE];
 
 		while (n < now.count && strcasecmp(now.at[n].key->text, key) < 0)
@@ -615,6 +626,11 @@ note_covered(Walk *walk, const Entry *entry, const char *path)
 			says_nothing(before.at[i].value, true))
 			continue;
 		extend_path(lost, path, key);
+		if (key_find(lost, &param) == KEY_VALUE && param_role(param) == PARAM_RESTRICTS)
+			return refuse_line(walk->error, (size_t) before.at[i].line,
+							   "\"%s\" would be ignored, because line %d replaces its whole "
+							   "section: merge inside the section",
+							   lost, entry->line);
 		config_file_note("ignoring a merged key: its section is replaced as a whole", lost,
 						 before.at[i].line, "");
 	}

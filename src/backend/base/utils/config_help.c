@@ -69,10 +69,11 @@ config_print_help(void)
 	printf("\n");
 	for (size_t i = 0; i < lengthof(needed); i++)
 		print_flag(param_find(needed[i], strlen(needed[i])));
-	printf("\n"
-		   "Each flag has an environment variable, such as RUSD_DATA_DIR; etcd's flags also accept "
-		   "ETCD_*.\n"
-		   "With --config-file or its variable, all other flags and variables are ignored.\n");
+	printf(
+		"\n"
+		"Each flag has an environment variable, such as RUSD_DATA_DIR; etcd's flags also accept "
+		"ETCD_*.\n"
+		"With --config-file, other flags and variables are ignored, except security settings.\n");
 	for (int i = 0; i < param_count; i++)
 	{
 		size_t n = 0;

@@ -46,6 +46,16 @@ typedef enum ParamSource
 	SOURCE_FILE         /* --config-reload */
 } ParamSource;
 
+/* What a parameter means for the security of a member [utils-7]. */
+typedef enum ParamRole
+{
+	PARAM_NEUTRAL,
+	PARAM_RESTRICTS,  /* any value but the default asks for protection */
+	PARAM_RELAXES,    /* the default is the value that protects */
+	PARAM_IDENTIFIES, /* a credential of this member; another one protects equally */
+	PARAM_LISTENS     /* URLs, whose scheme may ask for TLS */
+} ParamRole;
+
 typedef struct Param
 {
 	const char *flag;
@@ -86,6 +96,7 @@ extern const int param_count;
 extern const int param_count_with_old;
 
 #define CONFIG_ERROR_SIZE 1024
+#define VARIABLE_SIZE 80
 
 extern const char *const ignored_flags[];
 extern const int ignored_flag_count;
@@ -101,6 +112,8 @@ extern const Param *param_today(const Param *param);
  * parameter, the node does not start [utils-7].
  */
 extern bool param_guards(const Param *param);
+/* An old name is neutral. */
+extern ParamRole param_role(const Param *param);
 /* `flag` need not end with a NUL byte: callers pass a part of a text like "name=value". */
 extern const Param *param_find(const char *flag, size_t length);
 extern void params_set_defaults(Config *into);
@@ -212,6 +225,16 @@ extern bool config_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
 /* Logs a warning for each parameter that was changed but has no effect in rusd. */
 extern void config_warn(const Config *of);
 
+/* ---- config_protect.c: security settings that would be lost ---- */
+/* Has the value that `config` has just taken undone a protection that `before` asked for? */
+extern bool protection_is_revoked(const Param *param, const Config *before);
+/*
+ * For a flag or variable next to --config-file, after the file was read.  Takes the value from
+ * `outside` if it protects the member and the file has none.  Fails if the file contradicts it.
+ */
+extern bool protection_keep(const Param *param, const Config *outside, ParamSource source,
+							char error[CONFIG_ERROR_SIZE]);
+
 /* ---- config_gates.c ---- */
 extern bool gates_parse(const char *list, char error[CONFIG_ERROR_SIZE]);
 extern bool gates_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
@@ -233,6 +256,8 @@ extern const char *text_trim(const char *text, size_t *length);
 /* Like config_urls(), but on failure `error` has the reason.  `urls` may be NULL. */
 extern int config_urls_explained(const char *list, ConfigUrl *urls, int max,
 								 char error[CONFIG_ERROR_SIZE]);
+/* Does any URL of the list use TLS? */
+extern bool config_urls_have_tls(const char *list);
 /* Reads one URL, which has `length` bytes.  On failure returns false with the reason in `error`. */
 extern bool config_url_parse(const char *text, size_t length, ConfigUrl *url,
 							 char error[CONFIG_ERROR_SIZE]);

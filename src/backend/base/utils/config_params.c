@@ -88,13 +88,40 @@ param_today(const Param *param)
 	return param->today == NULL ? param : param_find(param->today, strcspn(param->today, "="));
 }
 
+ParamRole
+param_role(const Param *param)
+{
+	/* Any other parameter restricts if its section guards, so a new one is covered by default. */
+	static const struct
+	{
+		const char *flags;
+		ParamRole role;
+	} exceptions[] = {
+		{"discovery-insecure-transport,discovery-cacert", PARAM_RESTRICTS},
+		{"sandbox,peer-skip-client-san-verification,discovery-insecure-skip-tls-verify",
+		 PARAM_RELAXES},
+		{"cert-file,key-file,client-cert-file,client-key-file,peer-cert-file,peer-key-file,"
+		 "peer-client-cert-file,peer-client-key-file,discovery-cert,discovery-key,discovery-user,"
+		 "discovery-password",
+		 PARAM_IDENTIFIES},
+		{"listen-peer-urls,listen-client-urls,listen-client-http-urls,listen-metrics-urls",
+		 PARAM_LISTENS},
+		{"auto-tls,peer-auto-tls,self-signed-cert-validity,tls-max-version", PARAM_NEUTRAL},
+	};
+
+	for (size_t i = 0; i < lengthof(exceptions); i++)
+		if (config_list_has(exceptions[i].flags, param->flag, strlen(param->flag)))
+			return exceptions[i].role;
+	return param_section(param)->guards ? PARAM_RESTRICTS : PARAM_NEUTRAL;
+}
+
 /* Addresses to listen on decide who can connect. */
 bool
 param_guards(const Param *param)
 {
 	param = param_today(param);
-	return param != NULL &&
-		   (param_section(param)->guards || strncmp(param->flag, "listen-", 7) == 0);
+	return param != NULL && (param_section(param)->guards || param_role(param) == PARAM_RESTRICTS ||
+							 param_role(param) == PARAM_LISTENS);
 }
 
 const Param *

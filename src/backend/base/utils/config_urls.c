@@ -244,3 +244,9 @@ config_urls_equal(const ConfigUrl *left, const ConfigUrl *right)
 	resolve_free(r);
 	return equal;
 }
+
+bool
+config_urls_have_tls(const char *list)
+{
+	return strcasestr(list, "https://") != NULL || strcasestr(list, "unixs://") != NULL;
+}

@@ -10,8 +10,9 @@
 /*
  * Reads and hashes the password, and erases it from memory and from the environment.  Must run
  * before the first fork [auth-6].  Returns false, and logs why, if the node must not start.
+ * With `allows_empty_path`, an empty --root-password-file means no password instead of an error.
  */
-must_check extern bool root_password_load(void);
+must_check extern bool root_password_load(bool allows_empty_path);
 
 /* Returns the bcrypt hash, or NULL if no password is configured. */
 extern const char *root_password_hash(void);

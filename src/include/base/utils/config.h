@@ -64,6 +64,12 @@ extern uint32_t config_message_max(void);
 extern int config_parse(int argc, char **argv);
 
 /*
+ * Returns false, and logs why, if a security setting could have no effect, as --client-cert-auth
+ * without an https URL.  Only for the server: offline commands do not listen.
+ */
+must_check extern bool config_protection_applies(void);
+
+/*
  * Returns where a password begins in an argument or variable of the program, or NULL.  `before` is the
  * argument before it.
  */

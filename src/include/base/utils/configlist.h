@@ -233,7 +233,7 @@ RUSD_PARAM_INT(backup_interval, "backup-interval", DURATION, 0, 0, INT64_MAX, HO
 RUSD_PARAM_INT(backup_keep, "backup-keep", UINT, 0, 0, INT32_MAX, HONOURED, FIXED, "Number of backups retained in --archive-dir; older backups and their WAL are removed. 0: all.", "")
 
 /* ---- Audit log ---- */
-RUSD_PARAM_SECTION("Audit log", true, false)
+RUSD_PARAM_SECTION("Audit log", true, true)
 RUSD_PARAM_TEXT(audit_log, "audit-log", STRING, "", "", HONOURED, FIXED, "Audit log file (doc/audit.md); empty: disabled.", "")
 RUSD_PARAM_TEXT(audit_log_kinds, "audit-log-kinds", STRINGS, "write,auth,admin", "", HONOURED, FIXED, "Request classes to audit: read, write (keys), auth (users, roles, logins), admin (members, compactions).", "")
 RUSD_PARAM_TEXT(audit_log_users, "audit-log-users", STRINGS, "", "", HONOURED, FIXED, "Users to audit; empty: all.", "")
@@ -243,7 +243,7 @@ RUSD_PARAM_TEXT(audit_log_rotation_config_json, "audit-log-rotation-config-json"
 
 /* ---- Other ---- */
 RUSD_PARAM_SECTION("Other", false, false)
-RUSD_PARAM_TEXT(config_file, "config-file", STRING, "", "", HONOURED, FIXED, "YAML or JSON configuration file; all other flags and environment variables are then ignored (doc/configuration.md).", "")
+RUSD_PARAM_TEXT(config_file, "config-file", STRING, "", "", HONOURED, FIXED, "YAML or JSON configuration file; other flags and environment variables are then ignored, except security settings (doc/configuration.md).", "")
 RUSD_PARAM_BOOL(version, "version", false, HONOURED, FIXED, "Print versions and exit.", "")
 
 /* ---- Old names ---- */

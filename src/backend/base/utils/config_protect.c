@@ -1,0 +1,172 @@
+/*
+ * config_protect.c
+ *	  Makes sure that a security setting takes effect or prevents startup [utils-7].
+ *
+ * A setting can be lost in two ways: another source replaces it, or the member has no listener to
+ * which it could apply.  etcd accepts both.
+ *
+ * src/backend/base/utils/config_protect.c
+ */
+#include "rusd.h"
+
+#include "base/utils/log.h"
+#include "config_int.h"
+
+/* ==== settings that another source replaces ==== */
+
+/* Would the member be less protected with another value than this one? */
+static bool
+asks_for_protection(const Param *param, const Config *of)
+{
+	ParamRole role = param_role(param);
+
+	if (role == PARAM_RELAXES)
+		return param_is_default(param, of);
+	return role == PARAM_RESTRICTS && !param_is_default(param, of);
+}
+
+static bool
+values_differ(const Param *param, const Config *left, const Config *right)
+{
+	if (param->default_text != NULL)
+		return strcmp(param_text(param, left), param_text(param, right)) != 0;
+	return param_number(param, left) != param_number(param, right);
+}
+
+bool
+protection_is_revoked(const Param *param, const Config *before)
+{
+	/* A revocation list is the one setting of which a second value would have to add to the first. */
+	bool accumulates = strstr(param->flag, "crl-file") != NULL;
+
+	/* A number only tunes a protection. */
+	if (param->type >= PARAM_INT || !asks_for_protection(param, before))
+		return false;
+	return accumulates ? values_differ(param, before, &config)
+					   : !asks_for_protection(param, &config);
+}
+
+/* Sample files have keys with empty values, which leave a setting open. */
+static bool
+file_has(const Param *param)
+{
+	return config_source(param) != SOURCE_DEFAULT &&
+		   (param->default_text == NULL || *param_text(param, &config) != '\0');
+}
+
+static bool
+file_drops_tls(const Param *param, const Config *outside)
+{
+	const char *urls = param_text(param, &config);
+
+	return config_urls_have_tls(param_text(param, outside)) && *urls != '\0' &&
+		   !config_urls_have_tls(urls);
+}
+
+bool
+protection_keep(const Param *param, const Config *outside, ParamSource source,
+				char error[CONFIG_ERROR_SIZE])
+{
+	char number[32];
+	char variable[VARIABLE_SIZE];
+	const char *value;
+	ParamRole role = param_role(param);
+	bool protects = asks_for_protection(param, outside);
+
+	Assert(param->today == NULL && source != SOURCE_DEFAULT);
+	if (role == PARAM_LISTENS
+			? file_drops_tls(param, outside)
+			: protects && file_has(param) && values_differ(param, outside, &config))
+	{
+		param_variable(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", variable,
+					   sizeof(variable));
+		return refuse(error,
+					  "%s%s conflicts with the configuration file %.600s, and ignoring it could "
+					  "leave this member less protected: set it only in the file",
+					  source == SOURCE_FLAG ? "--" : "",
+					  source == SOURCE_FLAG ? param->flag : variable, config.config_file);
+	}
+	/* Empty values are taken too, because later checks refuse some of them. */
+	if (file_has(param) || (role != PARAM_RESTRICTS && role != PARAM_IDENTIFIES))
+		return true;
+	(void) snprintf(number, sizeof(number), "%" PRId64, param_number(param, outside));
+	value = param->default_text != NULL ? param_text(param, outside) : number;
+	return config_take(param, value, source, error);
+}
+
+/* ==== settings that apply to nothing ==== */
+
+/* Returns the first of these flags that does not have its default, or NULL. */
+static const char *
+first_changed(const char *const *flags)
+{
+	for (; *flags != NULL; flags++)
+		if (!param_is_default(param_find(*flags, strlen(*flags)), &config))
+			return *flags;
+	return NULL;
+}
+
+#define FLAGS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+static bool
+discovery_is_plain(void)
+{
+	const char *rest = config.discovery_endpoints;
+	const char *endpoint;
+	size_t length;
+
+	/* An endpoint without a scheme uses TLS if any TLS flag of discovery is set. */
+	while ((endpoint = list_next(&rest, &length)) != NULL)
+		if (strncmp(endpoint, "http://", 7) != 0)
+			return false;
+	return true;
+}
+
+bool
+config_protection_applies(void)
+{
+	bool peers_listen = config_urls_have_tls(config.listen_peer_urls);
+	const struct
+	{
+		bool holds;
+		const char *const *flags; /* these have no effect if the rule holds */
+		const char *reason;
+	} rules[] = {
+		{!config_urls_have_tls(config_served_urls(&config)),
+		 FLAGS("client-cert-auth", "trusted-ca-file", "client-crl-file",
+			   "client-cert-allowed-hostname"),
+		 "no client URL uses TLS: add an https URL to --listen-client-urls"},
+		{!config.client_cert_auth && *config.trusted_ca_file == '\0',
+		 FLAGS("client-crl-file", "client-cert-allowed-hostname"),
+		 "clients need no certificate: set --trusted-ca-file"},
+		/* The CA and the revocation list also apply to connections to members that have TLS. */
+		{!peers_listen,
+		 FLAGS("peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
+		 "no peer URL uses TLS: add an https URL to --listen-peer-urls"},
+		{config.peer_auto_tls && *config.peer_cert_file == '\0',
+		 FLAGS("peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file",
+			   "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
+		 "--peer-auto-tls verifies no certificates: set --peer-cert-file and --peer-key-file"},
+		{!config.peer_client_cert_auth && *config.peer_trusted_ca_file == '\0',
+		 FLAGS("peer-crl-file", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
+		 "peers need no certificate: set --peer-trusted-ca-file"},
+		{discovery_is_plain(), FLAGS("discovery-cacert", "discovery-cert"),
+		 "no discovery endpoint uses TLS: use https URLs in --discovery-endpoints"},
+		{*config.audit_log == '\0', FLAGS("audit-log-on-failure"),
+		 "there is no audit log: set --audit-log"},
+	};
+
+	for (size_t i = 0; i < lengthof(rules); i++)
+	{
+		const char *flag = rules[i].holds ? first_changed(rules[i].flags) : NULL;
+		char error[CONFIG_ERROR_SIZE];
+
+		if (flag == NULL)
+			continue;
+		(void) refuse(error, "--%s cannot take effect, because %s, or remove the setting", flag,
+					  rules[i].reason);
+		log_error("failed to verify flags", LOG_TEXT("error", error));
+		return false;
+	}
+	return true;
+}

@@ -43,6 +43,12 @@ typedef enum FollowAction
 /* The most leases that one PRUNE entry removes. */
 #define FOLLOW_PRUNED 256
 
+/*
+ * Added to the auth revision in the result of BEGIN if authentication was on in the source.  Older
+ * versions neither ask for it nor set it.
+ */
+#define FOLLOW_AUTH_ENABLED (UINT64_C(1) << 63)
+
 typedef struct EntryFollow
 {
 	uint32_t action; /* FollowAction */
@@ -53,7 +59,10 @@ typedef struct EntryFollow
 	 * Otherwise 0.
 	 */
 	uint64_t number;
-	/* Used only in the last USERS entry.  It is 1 if authentication is on in the source. */
+	/*
+	 * In the last USERS entry, 1 if authentication is on in the source.  In BEGIN, 1 asks for
+	 * FOLLOW_AUTH_ENABLED in the result.
+	 */
 	uint32_t enabled;
 	uint32_t reserved;
 } EntryFollow;

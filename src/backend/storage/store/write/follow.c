@@ -220,6 +220,8 @@ follow_begin_copy(Store *store, const EntryFollow *follow, ApplyResult *result)
 		Status status = follow_read_record(store, &record);
 
 		result->value = record.auth_revision;
+		if (follow->enabled != 0 && record.auth_enabled != 0)
+			result->value |= FOLLOW_AUTH_ENABLED;
 		return status;
 	}
 	if (store->state.revision > 1 || store->auth.revision > 1 || leases_count(store->shm) > 0)

@@ -196,6 +196,22 @@ tell_total(void)
 
 /* ---- the first copy, and the changes after it ---- */
 
+/* Revisions of another cluster, such as a restored one, do not continue the copy. */
+static void
+mirror_check_source(const Etcdserverpb__ResponseHeader *header)
+{
+	static uint64_t id;
+
+	if (header == NULL || header->cluster_id == 0)
+		return;
+	if (id != 0 && header->cluster_id != id)
+		ctl_fail(EXIT_ERROR,
+				 "the source was restored or replaced: its ID is %s instead of %s.  The "
+				 "destination may have the only copy of some writes",
+				 hex_id(header->cluster_id), hex_id(id));
+	id = header->cluster_id;
+}
+
 /*
  * Copies some pairs.  Returns true if there are more.  Then `next` is the key at which they begin,
  * and the caller must free it.
@@ -207,6 +223,7 @@ copy_page(Etcdserverpb__RangeRequest *request, ProtobufCBinaryData *next)
 	const Etcdserverpb__RangeResponse *reply = ctl_call(&range_method, &request->base);
 	bool more = reply->more;
 
+	mirror_check_source(reply->header);
 	for (size_t i = 0; i < reply->n_kvs; i++)
 	{
 		size_t bytes = reply->kvs[i]->key.len + reply->kvs[i]->value.len;
@@ -245,6 +262,7 @@ repeat(const Etcdserverpb__WatchResponse *answer)
 {
 	const void *mark = ctl_mark();
 
+	mirror_check_source(answer->header);
 	for (size_t i = 0; i < answer->n_events; i++)
 	{
 		const Mvccpb__Event *e = answer->events[i];

@@ -12,6 +12,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -336,6 +337,167 @@ def disturbed(tools: Tools) -> None:
         after.close()
 
 
+def begins(command: Running, times: int = 1) -> None:
+    """The command reports its progress after it has verified a new connection."""
+    wait_until(lambda: sum("following:" in line for line in command.complaints) >= times or command.process.poll() is not None, "it follows")
+    check(command.process.poll() is None, "it goes on: %s" % command.complaints)
+
+
+def do(tools: Tools, node: Node, *commands: str) -> None:
+    for command in commands:
+        done = tools.run([node], *command.split())
+        check(done.returncode == 0, "%s: %s" % (command, done.stderr))
+
+
+def restore(tools: Tools, node: Node, *words: str, file: str = "saved.db") -> None:
+    """Restarts the node from its snapshot.  Without --initial-cluster-token, the cluster keeps its ID."""
+    node.stop(signal.SIGKILL)
+    shutil.rmtree(node.data)
+    peer = "http://127.0.0.1:%d" % node.peer
+    utility = tools.ctl if tools.old == tools.server else os.path.join(os.path.dirname(tools.old), "etcdutl")
+    subprocess.run([utility, "snapshot", "restore", os.path.join(node.directory, file), "--data-dir", node.data, "--initial-cluster", "default=" + peer,
+                    "--initial-advertise-peer-urls", peer, *words], capture_output=True, check=True)
+    node.start()
+
+
+def is_refused(tools: Tools, command: Running, old: Node, new: Node, why: str) -> None:
+    """The running command stops, and so do a new one and a switch."""
+    said = [(command.ended(), " ".join(command.complaints))]
+    for switch in ([], ["--switch", "--skip-hash-check"]):
+        done = tools.run([new], *tools.words([old], new.directory), *switch)
+        said.append((done.returncode, done.stderr))
+    for status, text in said:
+        check(status == 1 and why in text and "set-aside" in text and "--switch --lost" in text, "%s: status %d, %s" % (why, status, text))
+    do(tools, old, "put still writable")
+
+
+def another_history(tools: Tools) -> None:
+    """However the old cluster loses a change, the new one keeps it."""
+    grow = ("put lost other", "put b 1", "put c 1")
+    with Node(tools.old) as old, Node(tools.server) as new:
+        do(tools, old, "put kept 1", "snapshot save %s/saved.db" % old.directory)
+        for words, writes, why in (((), (), "has gone backwards"), ((), grow, "keys differ at revision 3"),
+                                   ((), (*grow, "compaction 3"), "keys differ at revision 3"),
+                                   (("--initial-cluster-token=second",), grow, "restored or replaced"),
+                                   (("--bump-revision=1", "--mark-compacted"), grow, "keys differ at revision 3"),
+                                   (("--bump-revision=100", "--mark-compacted"), (), "has compacted changes")):
+            restore(tools, old)
+            do(tools, old, "put lost 1")
+            with tools.follow([old], [new]) as command:
+                begins(command)
+                with standing_still(command.process.pid):
+                    restore(tools, old, *words)
+                    do(tools, old, *writes)
+                is_refused(tools, command, old, new, why)
+                check(sum("behind" in line for line in command.complaints) == 1, "it reports no progress: %s" % command.complaints)
+        do(tools, new, "follow --switch --lost")
+        found = tools.run([new], "get", "", "--prefix").stdout.split()
+        check(found == ["kept", "1", "lost", "1"], "the new one is intact: %s" % found)
+
+
+def other_users(tools: Tools) -> None:
+    """The keys are the same, and only users and roles show the restore."""
+    with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
+        do(tools, old, "put a 1", "snapshot save %s/early.db" % old.directory, "user add u:first", "snapshot save %s/saved.db" % old.directory)
+        for writes, why in (((), "has gone backwards"), (("user add u:second",), "users and roles differ")):
+            restore(tools, old)
+            with tools.follow([old], [new]) as command:
+                begins(command)
+                with standing_still(command.process.pid):
+                    restore(tools, old, file="early.db")
+                    do(tools, old, *writes)
+                is_refused(tools, command, old, new, why)
+
+
+def authentication_undone(tools: Tools) -> None:
+    """Enabling authentication does not change the auth revision."""
+    with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
+        do(tools, old, "user add root:root", "role add root", "user grant-role root root", "snapshot save %s/saved.db" % old.directory, "auth enable")
+        with tools.follow([old], [new], "--user=root:root") as command:
+            begins(command)
+            restore(tools, old)
+            is_refused(tools, command, old, new, "before authentication was enabled")
+        do(tools, new, "follow --switch --lost")
+        check("user name is empty" in tools.run([new], "get", "a").stderr, "the new one requires a user")
+
+
+def same_history(tools: Tools) -> None:
+    """Neither a compaction that the new cluster lacks nor a restore that loses nothing stops the command."""
+    with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
+        do(tools, old, "put a 1", "put a 2", "put b 1", "del b", "put c 1", "user add u:u", "user add n --no-password", "role add r", "user grant-role u r")
+        with tools.follow([old], [new]) as command:
+            begins(command)
+            with standing_still(command.process.pid):
+                do(tools, old, "put a 3", "compaction 5", "snapshot save %s/saved.db" % old.directory)
+                restore(tools, old)
+            begins(command, 2)
+            tools.switch([old], [new])
+
+
+def lagging_member(tools: Tools) -> None:
+    """A member that is behind the new cluster has not gone backwards."""
+    with Cluster(tools.old, 3) as cluster, Node(tools.server) as new:
+        cluster.start()
+        leader = cluster.wait_leader(60)
+        first, lagging = cluster.members[leader], next(member for name, member in cluster.members.items() if name != leader)
+        lagging.stop(signal.SIGKILL)
+        do(tools, first, "put a 1", "put a 2")
+        with tools.follow([first], [new]) as command:
+            begins(command)
+        others = [member for member in cluster.members.values() if member is not lagging]
+        for member in others:
+            member.stop(signal.SIGKILL)
+        lagging.launch()
+        done = tools.run([new], *tools.words([lagging], new.directory), "--command-timeout=2s")
+        check(done.returncode == 2 and "set-aside" not in done.stderr, "without a quorum, nothing is known: %s" % done.stderr)
+        with tools.follow([lagging], [new]) as command:
+            cluster.start(others)
+            begins(command)
+
+
+def two_clusters(tools: Tools) -> None:
+    with Node(tools.old) as old, Node(tools.old) as other, Node(tools.server) as new:
+        done = tools.run([new], *tools.words([old, other], new.directory), "--switch")
+        check(done.returncode == 1 and "two different clusters" in done.stderr, done.stderr)
+        tools.switch([other], [new])
+
+
+def standby_replaced(tools: Tools) -> None:
+    """A new cluster that was rolled back gets no gap, and one that was emptied has not been promoted."""
+    with Node(tools.old) as old, Node(tools.server) as new:
+        for is_emptied in (False, True):
+            with tools.follow([old], [new]) as command:
+                begins(command)
+                new.stop()
+                shutil.copytree(new.data, new.directory + "/earlier")
+                new.launch()
+                do(tools, old, "put a 1")
+                # The command knows that the first change has arrived when it sends the second one.
+                for _ in range(2):
+                    wait_until(lambda: "revision" in tools.run([new], "endpoint", "status", "-w", "json").stdout
+                               and revision_of(new) == revision_of(old), "the new one has all")
+                    do(tools, old, "put a 2")
+                with standing_still(command.process.pid):
+                    new.stop(signal.SIGKILL)
+                    shutil.rmtree(new.data)
+                    os.rename(new.directory + "/earlier", new.data)
+                    if is_emptied:
+                        shutil.rmtree(new.data)
+                    new.launch()
+                check(command.ended() == 1 and "the new cluster was restored or replaced" in command.complaints[-1], "%s" % command.complaints)
+        tools.switch([old], [new])
+
+
+def mirror_of_another_cluster(tools: Tools) -> None:
+    with Node(tools.old) as old, Node(tools.server) as new:
+        do(tools, old, "snapshot save %s/saved.db" % old.directory, "put a 1")
+        with Running(tools.ctl, [old.endpoint], "make-mirror", new.endpoint) as command:
+            wait_until(lambda: revision_of(new) == 2, "the first copy")
+            restore(tools, old, "--initial-cluster-token=second")
+            do(tools, old, "put b 1", "del b")
+            check(command.ended() == 1 and "restored or replaced" in command.complaints[-1], "%s" % command.complaints)
+
+
 class Watcher:
     """Watches all that writers write, at one member after the other, as libraries of clients do."""
 
@@ -410,6 +572,10 @@ def main() -> None:
              "the old one is stopped first": stopped_first, "an interrupt while it is stopped": interrupted_while_stopping,
              "an old member that is silent": silent_member,
              "an alarm from another switch": alarm_of_another_switch,
+             "an old cluster with another history": another_history, "an old cluster with other users": other_users,
+             "a restore to before authentication": authentication_undone, "an old cluster with the same history": same_history,
+             "an old member that lags": lagging_member, "endpoints of two clusters": two_clusters,
+             "a new cluster that is replaced": standby_replaced, "make-mirror from another cluster": mirror_of_another_cluster,
              "a switch that is disturbed": disturbed, "three members under load": under_load}
     if has_to_be_upgraded(tools):
         tests = {"an old cluster that has to be upgraded first": too_old}

@@ -373,12 +373,11 @@ extern void dbfile_open(BoltFile *file, const char *path);
 /* ==== snapshot.c ==== */
 
 /*
- * Saves a snapshot of an endpoint and returns 0.  `deadline` is a time of client_now().  If the
+ * Saves a snapshot of the server and returns 0.  `deadline` is a time of client_now().  If the
  * server fails or is too slow, returns an exit status and sets *why.  Ends the program if the file
  * cannot be written.
  */
-extern int snapshot_save(const char *endpoint, const char *path, int64_t deadline,
-						 const char **why);
+extern int snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **why);
 
 /*
  * Creates PATH.part and returns its descriptor.  It is removed at exit, unless snapshot_finish() has

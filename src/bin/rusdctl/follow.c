@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "follow.h"
-#include "watcher.h"
 
 /*
  * The command copies a snapshot of the old cluster, and then the changes that a watch reports.  A
@@ -33,6 +32,8 @@
  */
 #define LOOK_PART 20
 #define TELL_NS (30 * NS_PER_S)
+/* Each connection is verified, so a standby tries all endpoints at most this often. */
+#define ROUND_NS (500 * NS_PER_MS)
 
 static struct
 {
@@ -64,12 +65,9 @@ static struct
 	/* the last change that the watch has reported: its revision, and its place within that */
 	int64_t main;
 	uint64_t sub;
-	/*
-	 * A revision of which the new cluster may have only a part of the changes, because an earlier
-	 * command has ended while it sent them.  The watch must report all changes of this revision
-	 * again.  This field is 0 if there is no such revision.
-	 */
-	int64_t doubtful;
+	bool has_begun;        /* a connection to the old cluster has been verified */
+	int64_t round_began;   /* when the first endpoint was last tried */
+	size_t endpoint;       /* the next one to try */
 	int64_t looked;        /* when leases, users and compaction were last asked for */
 	int64_t leases_looked; /* when the leases were last asked for */
 	int64_t leases_took;   /* how long it took to ask for the leases */
@@ -86,42 +84,14 @@ file_for(const char *purpose)
 	return ctl_printf("%s/follow-%" PRIx64 "%s.db", asked.directory, taker.source, purpose);
 }
 
+/* The file for other snapshots than the first.  Several commands may share the directory. */
+static const char *
+scratch_file(void)
+{
+	return file_for(ctl_printf("-%" PRIx64 "%s", taker.id, asked.is_switch ? "-switch" : ""));
+}
+
 /* ==== the old cluster ==== */
-
-/*
- * A zero byte is the first possible key.  As the end of a range it means that the range has no end.
- */
-static uint8_t zero[] = {0};
-
-const ProtobufCBinaryData follow_all_keys = {sizeof(zero), zero};
-
-/* Like follow_old_state(), but returns false if the old cluster cannot serve. */
-static bool
-follow_ask_old(Etcdserverpb__ResponseHeader *header, int *status, const char **why)
-{
-	Etcdserverpb__RangeRequest request = any_read();
-	const Etcdserverpb__RangeResponse *reply =
-		ctl_attempt(&range_method, &request.base, status, why);
-
-	if (reply != NULL)
-		*header = *reply->header;
-	return reply != NULL;
-}
-
-/* Asks the old cluster for its newest revision and its id, which are in the header. */
-static Etcdserverpb__ResponseHeader
-follow_old_state(void)
-{
-	const void *mark = ctl_mark();
-	Etcdserverpb__ResponseHeader header;
-	const char *why;
-	int status;
-
-	if (!follow_ask_old(&header, &status, &why))
-		ctl_fail(status, "%s", why);
-	ctl_release(mark);
-	return header;
-}
 
 /* What was learned from connecting to the addresses of one endpoint. */
 typedef struct Remains
@@ -183,25 +153,6 @@ who_listens(const char *endpoint)
 }
 
 /*
- * Can this revision still be read from the old cluster?  Returns false if it is compacted.  If the
- * old cluster cannot serve, calls follow_miss_old() and returns false.
- */
-static bool
-follow_is_readable(int64_t revision)
-{
-	Etcdserverpb__RangeRequest request = any_read();
-	const char *why;
-	int status;
-
-	request.revision = revision;
-	if (ctl_attempt(&range_method, &request.base, &status, &why) != NULL)
-		return true;
-	if (strstr(why, "has been compacted") == NULL)
-		follow_miss_old(status, why);
-	return false;
-}
-
-/*
  * Compacts the new cluster up to the revision to which the old one is compacted.  Finds that by a
  * binary search.  HashKV would report this revision, but it reads
  * all data.
@@ -212,18 +163,18 @@ follow_compaction(void)
 	const void *mark = ctl_mark();
 	int64_t low = Max(taker.compacted, 1);
 	int64_t high = taker.revision;
-	bool is_known = high <= low || follow_is_readable(low);
+	bool is_known = high <= low || !source_is_compacted(low);
 
-	while (!is_known && high - low > 1 && !taker.misses_old)
+	while (!is_known && high - low > 1 && source.client != NULL)
 	{
 		int64_t middle = low + (high - low) / 2;
 
-		if (follow_is_readable(middle))
-			high = middle;
-		else
+		if (source_is_compacted(middle))
 			low = middle;
+		else
+			high = middle;
 	}
-	if (!is_known && !taker.misses_old)
+	if (!is_known && source.client != NULL)
 		take_compaction(high);
 	ctl_release(mark);
 }
@@ -231,23 +182,22 @@ follow_compaction(void)
 /* ==== following ==== */
 
 static void
-take_news(const WatchNews *news)
+take_news(const Etcdserverpb__WatchResponse *news)
 {
-	if (news->over != NULL && strstr(news->over, "compacted") != NULL)
-		ctl_fail(
-			EXIT_ERROR,
-			"the old cluster has compacted changes that the new one lacks, after revision %" PRId64
-			".  Start over: stop the new members, empty their data directories, start them, and "
-			"run this command again",
-			taker.revision);
-	if (news->over != NULL)
-		ctl_fail(EXIT_INTERRUPTED, "%s", news->over);
-	for (size_t i = 0; i < news->answer->n_events; i++)
+	source_check_header(news->header);
+	/* The next connection finds out whether the new cluster can still catch up. */
+	if (news->canceled)
+		source_drop(news->compact_revision != 0
+						? "the watch was canceled by a compaction"
+						: ctl_printf("the watch was canceled: %s", news->cancel_reason));
+	for (size_t i = 0; i < news->n_events; i++)
 	{
-		const Mvccpb__Event *event = news->answer->events[i];
+		const Mvccpb__Event *event = news->events[i];
 		const Mvccpb__KeyValue *kv = event->kv;
 		EntryVersion version = {.main = kv->mod_revision, .key_length = (uint32_t) kv->key.len};
 
+		if (kv->mod_revision <= taker.told)
+			continue;
 		state.sub = kv->mod_revision == state.main ? state.sub + 1 : 0;
 		state.main = kv->mod_revision;
 		version.sub = state.sub;
@@ -281,17 +231,24 @@ follow_on(void)
 	struct pollfd others[] = {{.fd = state.timer, .events = POLLIN},
 							  {.fd = interrupt_fd(), .events = POLLIN}};
 	bool was_pending = take_is_pending();
-	WatchNews news;
+	ProtobufCMessage *news = front_take(source.watch);
+	const void *mark = ctl_mark();
+	const char *why;
+	int code;
 
-	if (watcher_next(&news, others, lengthof(others)))
+	if (news != NULL)
 	{
-		take_news(&news);
-		if (!was_pending)
-			set_timer(take_is_pending() ? GATHER_NS : NS_PER_S);
-		return;
+		ctl_keep(news);
+		take_news((const Etcdserverpb__WatchResponse *) news);
+		if (!was_pending && take_is_pending())
+			set_timer(GATHER_NS);
 	}
-	follow_heed_interrupts();
-	if (others[0].revents == 0)
+	else if (rpc_ended(source.watch, &code, &why))
+		source_drop(ctl_rpc_error(code, why));
+	else
+		client_wait(source.client, others, lengthof(others), INT64_MAX);
+	ctl_release(mark);
+	if (others[0].revents == 0 && others[1].revents == 0)
 		return;
 	/* Even without changes: the answer shows whether the new cluster already serves clients. */
 	take_flush();
@@ -316,127 +273,158 @@ follow_the_rest(void)
 	int64_t shortest = 0;
 
 	take_flush();
-	follow_users();
-	if (!taker.misses_old)
+	follow_users(scratch_file());
+	if (source.client != NULL)
 		shortest = look_at_leases();
-	if (!taker.misses_old)
-		follow_compaction();
+	follow_compaction();
 	state.looked = client_now();
 	return shortest;
 }
 
-/* Waits until the new cluster has all changes up to `revision`, or until taker.has_ended is set. */
-static void
+/*
+ * Waits until the new cluster has all changes up to `revision`, or until taker.has_ended is set.
+ * Returns false if the connection to the old cluster has failed.
+ */
+static bool
 follow_to(int64_t revision)
 {
-	while ((taker.revision < revision || state.main < state.doubtful) && !taker.has_ended)
+	while (taker.told < revision && !taker.has_ended && source.client != NULL)
 	{
 		follow_on();
 		if (client_now() > taker.deadline)
 			ctl_fail(EXIT_ERROR, "could not fetch the old cluster's last changes");
 	}
+	take_flush();
+	return source.client != NULL;
 }
 
-static void
-follow_begin(void)
-{
-	static Watch watch = {.request = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT};
-	const char *path;
-	uint64_t users;
+/* ==== connecting ==== */
 
-	/* Check the version before take_begin(), which binds the new cluster to the old one. */
-	follow_check_version();
-	taker.source = follow_old_state().cluster_id;
-	path = file_for("");
-	users = take_begin();
-	/*
-	 * If an earlier command has copied only a part of its snapshot, this command copies the rest
-	 * from the same file.  If the new cluster has no data yet, a new snapshot is better.
-	 */
-	if (taker.revision <= 1)
-		(void) unlink(path);
-	if (taker.revision <= 1 || access(path, F_OK) == 0)
+/* Makes the first copy, or verifies the existing one.  Returns the same as history_verify(). */
+static int64_t
+copy_or_verify(void)
+{
+	const char *path = file_for("");
+	bool is_complete = take_begin().revision > 0;
+
+	if (taker.has_ended)
+		return 0;
+	if (!is_complete && taker.revision <= 1)
 	{
+		if (!source_save(path))
+			return 0;
 		follow_snapshot(path, false);
-		users = take_begin();
+		return Max(taker.told, 1);
 	}
-	/*
-	 * An earlier command may have copied only a part of the changes of taker.revision.  So
-	 * follow_to() waits until the watch has reported all of them again.  But if the old cluster is
-	 * compacted up to this revision, the watch may lack some of them, and follow_to() must not
-	 * wait.
-	 */
-	else if (follow_is_readable(taker.revision - 1))
-		state.doubtful = taker.revision;
-	/* Another follow command may be using the usual file, so the switch has one of its own. */
-	follow_users_begin(file_for(asked.is_switch ? "-switch" : "-users"), users);
-	taker.told = taker.revision;
-	watch.request.key = watch.request.range_end = follow_all_keys;
-	watch.request.start_revision = taker.revision;
-	watcher_add(&watch);
-	state.timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+	/* An earlier command has copied only a part of its snapshot: copy the rest from that file. */
+	if (!is_complete && !state.has_begun && access(path, F_OK) == 0)
+		follow_snapshot(path, false);
+	/* From here on, no entry may claim a revision that was not verified. */
+	taker.told = 0;
+	return history_verify(scratch_file());
+}
+
+/* Connects to one endpoint, and opens the watch if the endpoint has the right history. */
+static void
+try_endpoint(const char *endpoint, bool *may_retry)
+{
+	int64_t whole;
+
+	/* source_users() checks the version before take_begin() binds the new cluster to the old one. */
+	if (!source_connect(endpoint, may_retry) || !source_read() ||
+		source_users((CopiedUsers){0}) == NULL)
+		return;
+	whole = copy_or_verify();
+	/* The read renews a token that has expired meanwhile. */
+	if (whole == 0 || !source_read())
+		return;
+	taker.told = whole;
+	state.main = 0;
+	state.has_begun = true;
+	state.said = 0;
+	source_watch(whole);
 	set_timer(NS_PER_S);
 }
 
-/* Prints the progress and copies what the watch does not report, each when it is due. */
+/*
+ * Returns when there is a verified connection, or when taker.has_ended is set.  Only a command
+ * without --switch that has already followed waits for ever.
+ */
+static void
+reconnect(void)
+{
+	bool is_patient = state.has_begun && !asked.is_switch;
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+	bool may_retry = false;
+	int64_t give_up = INT64_MAX;
+	int64_t told = 0;
+
+	for (size_t tried = 0; source.watch == NULL && !taker.has_ended; tried++)
+	{
+		const void *mark = ctl_mark();
+		int64_t now = client_now();
+
+		if (is_patient && (told == 0 || now - told >= TELL_NS))
+		{
+			ctl_complain("%snot replicating, at revision %" PRId64 ": retrying (%s)",
+						 isatty(STDERR_FILENO) ? "\n" : "", taker.revision, source.why);
+			told = now;
+		}
+		if (!is_patient && tried == 1)
+			give_up = Min(now + ctl.command_timeout, taker.deadline);
+		if (tried % ctl.endpoint_count == 0)
+		{
+			int64_t pause = state.round_began + ROUND_NS - now;
+
+			if (!is_patient && tried > 0 && (!may_retry || now >= give_up))
+				ctl_fail(EXIT_BAD_CONNECTION, "%s", source.why);
+			if (is_patient && pause > 0)
+				(void) poll(&interrupt, 1, (int) (pause / NS_PER_MS));
+			else if (state.round_began != 0)
+				ctl_pause();
+			follow_heed_interrupts();
+			state.round_began = client_now();
+			may_retry = false;
+			/* The answer also shows whether the new cluster was promoted meanwhile. */
+			if (state.has_begun)
+				take_flush();
+		}
+		try_endpoint(ctl.endpoints[state.endpoint++ % ctl.endpoint_count], &may_retry);
+		ctl_release(mark);
+	}
+}
+
+/* Copies what the watch does not report and prints the progress, each when it is due. */
 static void
 look_around(void)
 {
 	const void *mark = ctl_mark();
 	int64_t now = client_now();
 	bool at_terminal = isatty(STDERR_FILENO);
-	bool tells = now - state.said >= (at_terminal ? NS_PER_S : TELL_NS);
-	bool looks = now - state.looked >= LOOK_NS;
-	/* Only the old cluster, which may get lost, knows how long a new lease lives. */
-	bool has_leases = taker.has_new_lease &&
-					  now - state.leases_looked >= Max(NS_PER_S, LOOK_PART * state.leases_took);
-	Etcdserverpb__ResponseHeader old;
 
-	if ((tells || looks || has_leases) && follow_ask_old(&old, &(int){0}, &(const char *){NULL}))
+	if (now - state.looked >= LOOK_NS)
+		(void) follow_the_rest();
+	/* Only the old cluster, which may get lost, knows how long a new lease lives. */
+	else if (taker.has_new_lease &&
+			 now - state.leases_looked >= Max(NS_PER_S, LOOK_PART * state.leases_took))
 	{
-		if (tells)
-			fprintf(stderr, "%sfollowing: revision %" PRId64 ", %" PRId64 " behind%s",
-					at_terminal ? "\r" : "", taker.revision, Max(old.revision - taker.revision, 0),
-					at_terminal ? "   " : "\n");
-		/* If the old cluster fails, a later look copies the rest. */
-		taker.is_looking = looks || has_leases;
-		taker.misses_old = false;
-		if (looks)
-			(void) follow_the_rest();
-		else if (has_leases)
-		{
-			take_flush();
-			(void) look_at_leases();
-		}
-		taker.is_missing_told &= !taker.is_looking || taker.misses_old;
-		taker.is_looking = taker.misses_old = false;
+		take_flush();
+		(void) look_at_leases();
 	}
-	state.said = tells ? now : state.said;
+	if (now - state.said >= (at_terminal ? NS_PER_S : TELL_NS))
+	{
+		/* After this, the new cluster has all of taker.told.  It may have a part of a later one. */
+		take_flush();
+		if (!taker.has_ended && source_read())
+			fprintf(stderr, "%sfollowing: revision %" PRId64 ", %" PRId64 " behind%s",
+					at_terminal ? "\r" : "", taker.told, source.revision - taker.told,
+					at_terminal ? "   " : "\n");
+		state.said = now;
+	}
 	ctl_release(mark);
 }
 
 /* ==== comparing ==== */
-
-/* Waits for the hash of the old cluster.  The caller frees the answer. */
-static Etcdserverpb__HashKVResponse *
-wait_for_hash(Client *client, Rpc *call)
-{
-	ProtobufCMessage *answer;
-	const char *why;
-	int code;
-
-	while ((answer = front_take(call)) == NULL)
-	{
-		if (rpc_ended(call, &code, &why))
-			ctl_fail(EXIT_ERROR, "could not get the hash of the old cluster: %s",
-					 ctl_rpc_error(code, why));
-		if (client_now() >= taker.deadline)
-			ctl_fail(EXIT_ERROR,
-					 "timed out fetching the old cluster's hash: raise --command-timeout");
-		client_wait(client, NULL, 0, taker.deadline);
-	}
-	return (Etcdserverpb__HashKVResponse *) answer;
-}
 
 /* Returns a text that says what differs, or NULL if nothing does. */
 static const char *
@@ -460,28 +448,21 @@ difference(const Etcdserverpb__HashKVResponse *old, const Etcdserverpb__HashKVRe
  * an earlier compaction (MAINT-34).
  */
 static const char *
-compare_once(Client *client)
+compare_once(void)
 {
-	Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
-	Rpc *call = rpc_open(client, &hashkv_method);
-	Etcdserverpb__HashKVResponse *old, *new;
-	const char *found = NULL;
+	Rpc *call = follow_hash_begin(source.client, 0);
+	const Etcdserverpb__HashKVResponse *new = taker_hash(0);
+	const char *why;
+	const Etcdserverpb__HashKVResponse *old = follow_hash_end(source.client, call, &why);
 
-	if (call == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	rpc_send(call, &request.base);
-	rpc_finish(call);
-	client_wait(client, NULL, 0, client_now());
-	new = taker_hash();
+	if (old == NULL)
+		ctl_fail(EXIT_ERROR, "could not get the hash of the old cluster: %s", why);
+	source_check_header(old->header);
 	if (new != NULL)
-	{
-		old = wait_for_hash(client, call);
-		found = difference(old, new);
-		etcdserverpb__hash_kvresponse__free_unpacked(old, NULL);
-		etcdserverpb__hash_kvresponse__free_unpacked(new, NULL);
-	}
-	rpc_close(call);
-	return found;
+		return difference(old, new);
+	/* This reconnects, and shows whether another command has made the switch. */
+	take_flush();
+	return taker.has_ended ? NULL : "its hash is not available";
 }
 
 /*
@@ -492,7 +473,6 @@ compare_once(Client *client)
 static void
 follow_compare(void)
 {
-	Client *client = follow_open(&(const char *){NULL});
 	int64_t limit = client_now() + ctl.command_timeout;
 	const char *found;
 
@@ -500,8 +480,7 @@ follow_compare(void)
 	 * Each attempt gets the full --command-timeout.  If all attempts shared it, the last one could
 	 * run out of time, and would not report what differs.
 	 */
-	while (taker.deadline = client_now() + ctl.command_timeout,
-		   (found = compare_once(client)) != NULL)
+	while (taker.deadline = client_now() + ctl.command_timeout, (found = compare_once()) != NULL)
 	{
 		if (client_now() >= limit)
 			ctl_fail(EXIT_ERROR,
@@ -510,7 +489,6 @@ follow_compare(void)
 					 found);
 		ctl_pause();
 	}
-	client_close(client);
 }
 
 /* ==== the switch ==== */
@@ -542,19 +520,39 @@ static struct
 	bool is_gone;        /* the old members were stopped */
 	bool may_have_ended; /* the new cluster was told to serve */
 	bool is_done;        /* the new cluster has answered that it serves */
+	int64_t began;       /* when we first asked for our alarm */
+	int64_t revision;    /* the last one of the old cluster */
+	int64_t shortest;    /* the shortest TTL of its leases */
 } change;
 
 /* ---- the alarm ---- */
 
-static const Etcdserverpb__AlarmResponse *
-send_alarm(Etcdserverpb__AlarmRequest__AlarmAction action, int *status, const char **why)
+static Etcdserverpb__AlarmRequest
+alarm_request(Etcdserverpb__AlarmRequest__AlarmAction action)
 {
 	Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
 	request.action = action;
 	request.memberid = change.alarm;
 	request.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-	return ctl_attempt(&alarm_method, &request.base, status, why);
+	return request;
+}
+
+/* Needs no verified connection, because only the cluster that has our alarm can be affected. */
+static bool
+disarm(const char **why)
+{
+	Etcdserverpb__AlarmRequest request =
+		alarm_request(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE);
+	const Etcdserverpb__AlarmResponse *reply = NULL;
+
+	if (source.client != NULL)
+		reply = ctl_try(source.client, &alarm_method, &request.base, why);
+	if (reply == NULL)
+		reply = ctl_attempt(&alarm_method, &request.base, &(int){0}, why);
+	if (reply != NULL && reply->header->cluster_id != taker.source)
+		*why = "another cluster has responded";
+	return reply != NULL && reply->header->cluster_id == taker.source;
 }
 
 /*
@@ -582,8 +580,7 @@ follow_switch_give_up(void)
 					 "follow --switch --lost.  To roll back, make sure that nothing will stop the "
 					 "old members, and run: rusdctl --endpoints %s alarm disarm",
 					 change.from);
-	else if (change.is_stopped && send_alarm(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
-											 &(int){0}, &why) == NULL)
+	else if (change.is_stopped && !disarm(&why))
 		ctl_complain(
 			"The switch was not made.  The alarm could not be disarmed (%s), so the old cluster "
 			"rejects writes.  Once its members are up, run: rusdctl --endpoints %s alarm disarm",
@@ -701,50 +698,70 @@ switch_begin(const char *from)
 }
 
 /*
- * Lets the new cluster take the place of the old one.  If `compares` is true, the data of both must
- * be equal.  `stop_command` is a command that stops the old members.  It is NULL if the user stops
- * them later.
+ * Stops writes in the old cluster, and copies everything.  If `compares` is true, the data of both
+ * must be equal.  Returns false if the connection has failed: all steps must use the same one.
  */
-static void
-switch_over(bool compares, const char *stop_command)
+static bool
+switch_prepare(bool compares)
 {
+	Etcdserverpb__AlarmRequest request =
+		alarm_request(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE);
 	const Etcdserverpb__AlarmResponse *alarm;
-	const char *why;
-	int status;
-	int64_t revision;
-	int64_t began;
-	int64_t shortest;
-	int64_t now;
 
-	follow_to(follow_old_state().revision);
+	if (!source_read() || !follow_to(source.revision))
+		return false;
 	(void) follow_the_rest();
-	follow_to(follow_old_state().revision);
-	began = client_now();
+	if (!source_read() || !follow_to(source.revision))
+		return false;
 	/*
 	 * From the alarm on, clients wait for an answer to their writes, usually not longer than
 	 * --command-timeout.  So the rest of the switch must not take longer.
 	 */
-	taker.deadline = began + ctl.command_timeout;
+	if (!change.is_stopped)
+		change.began = client_now();
+	taker.deadline = change.began + ctl.command_timeout;
 	change.is_stopped = true;
-	alarm = send_alarm(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE, &status, &why);
-	if (alarm == NULL)
-		ctl_fail(status, "%s", why);
-	revision = alarm->header->revision;
-	follow_to(revision);
-	shortest = follow_the_rest();
-	if (compares && !taker.has_ended)
+	alarm = source_call(&alarm_method, &request.base);
+	if (alarm == NULL || !follow_to(alarm->header->revision))
+		return false;
+	change.revision = alarm->header->revision;
+	change.shortest = follow_the_rest();
+	if (compares && !taker.has_ended && source.client != NULL)
 		follow_compare();
 	/* The alarm does not prevent changes of users, so look for them once more. */
-	follow_users();
+	follow_users(scratch_file());
+	if (!source_read())
+		return false;
 	/* The alarm CORRUPT stops writes, but etcd up to 3.5 forgets it when it raises NOSPACE. */
-	now = follow_old_state().revision;
-	if (now != revision)
+	if (source.revision != change.revision)
 		ctl_fail(EXIT_ERROR,
 				 "the old cluster accepted writes despite the alarm, up to revision %" PRId64
 				 ": check whether its quota is exhausted",
-				 now);
+				 source.revision);
+	return true;
+}
+
+/*
+ * Lets the new cluster take the place of the old one.  `stop_command` is a command that stops the
+ * old members.  It is NULL if the user stops them later.
+ */
+static void
+switch_over(bool compares, const char *stop_command)
+{
+	size_t failures = 0;
+
+	for (reconnect(); !taker.has_ended && !switch_prepare(compares); reconnect())
+		if (++failures > ctl.endpoint_count)
+			ctl_fail(EXIT_ERROR, "request to the old cluster failed: %s", source.why);
+	if (taker.has_ended)
+	{
+		/* Our alarm stays, so that only one cluster takes writes. */
+		change.is_done = true;
+		ctl_fail(EXIT_ERROR, "another command has promoted the new cluster: make sure that the "
+							 "members of the old cluster are stopped");
+	}
 	follow_heed_interrupts();
-	if (stop_command != NULL && !taker.has_ended)
+	if (stop_command != NULL)
 		stop_members(stop_command);
 	change.may_have_ended = true;
 	taker.deadline = client_now() + ctl.command_timeout;
@@ -752,11 +769,11 @@ switch_over(bool compares, const char *stop_command)
 	change.is_done = true;
 	printf("The new cluster is serving from revision %" PRId64 ".  Writes were paused for %" PRId64
 		   " ms.\n",
-		   revision, (client_now() - began) / NS_PER_MS);
+		   change.revision, (client_now() - change.began) / NS_PER_MS);
 	if (change.is_gone)
 		return;
 	puts("Stop the members of the old cluster now: they no longer accept writes.");
-	tell_limit(shortest);
+	tell_limit(change.shortest);
 }
 
 /* ==== the command ==== */
@@ -808,18 +825,19 @@ run_follow(int argc, char **argv)
 		printf("The new cluster is serving from revision %" PRId64 ".\n", taker.revision);
 		return 0;
 	}
-	if (asked.is_switch)
-		switch_begin(asked.from);
-	follow_begin();
+	source_check_endpoints();
+	state.timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
 	if (asked.is_switch)
 	{
+		switch_begin(asked.from);
 		switch_over(!asked.is_unchecked, asked.stop_command);
 		return 0;
 	}
-	while (!taker.has_ended)
+	for (reconnect(); !taker.has_ended; reconnect())
 	{
 		follow_on();
-		look_around();
+		if (source.client != NULL)
+			look_around();
 	}
 	puts("The new cluster is now serving independently.");
 	return 0;

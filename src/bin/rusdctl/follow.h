@@ -2,7 +2,7 @@
  * follow.h
  *	  Shared by the files of the command follow.
  *
- * `ctl` is about the old cluster, and `taker` about the new one.
+ * `ctl` and `source` are about the old cluster, and `taker` about the new one.
  *
  * src/bin/rusdctl/follow.h
  */
@@ -12,36 +12,65 @@
 #include "base/format/follow.h"
 #include "ctl.h"
 
-/* ---- followtake.c: the old cluster ---- */
-
-extern const ProtobufCBinaryData follow_all_keys;
-
-/* A linearizable read: who answers it has everything that the cluster has acknowledged. */
-static inline Etcdserverpb__RangeRequest
-any_read(void)
+/* The users and roles that the new cluster has. */
+typedef struct CopiedUsers
 {
-	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	uint64_t revision; /* their auth revision in the old cluster, or 0 if some are missing */
+	bool is_enabled;   /* authentication is known to have been on */
+} CopiedUsers;
 
-	request.key = follow_all_keys;
-	request.count_only = true;
-	return request;
-}
+/* ---- followsource.c: the old cluster ---- */
+
+typedef struct Source
+{
+	Client *client; /* NULL after any failure */
+	Rpc *watch;
+	const char *endpoint;
+	char why[512];    /* the last failure */
+	int64_t revision; /* as of the last source_read() */
+	/* The verified history had the auth revision `seen_users` at the revision `seen_users_at`. */
+	uint64_t seen_users;
+	int64_t seen_users_at;
+} Source;
+
+extern Source source;
 
 /*
  * Ends the program if the user has interrupted it.  Every loop that may take long must call this.
  */
 extern void follow_heed_interrupts(void);
+/* Ends the program with "the old cluster FINDING", what each side has, and the choices. */
+does_not_return extern void source_refuse(const char *finding);
+does_not_return extern void source_refuse_compacted(void);
+/* Ends the program if the endpoints that respond belong to different clusters. */
+extern void source_check_endpoints(void);
+/* Sets *may_retry unless the endpoint has failed for a reason that waiting does not cure. */
+extern bool source_connect(const char *endpoint, bool *may_retry);
+/* Closes the connection.  All calls on it except the watch must be closed. */
+extern void source_drop(const char *why);
+/* Ends the program if the response is from another cluster than the first one was. */
+extern void source_check_header(const Etcdserverpb__ResponseHeader *header);
+/* Opens source.watch for all keys. */
+extern void source_watch(int64_t revision);
+
+/* The next five return NULL or false if the connection is closed, or if they fail and close it. */
+
+extern void *source_call(const RpcMethod *method, const ProtobufCMessage *request);
+/* Sets source.revision by a linearizable read.  Ends the program if it has gone backwards. */
+extern bool source_read(void);
+extern bool source_is_compacted(int64_t revision);
+/* Ends the program if the old cluster is too old to be followed, or its users precede `copied`. */
+extern const Etcdserverpb__AuthStatusResponse *source_users(CopiedUsers copied);
+/* Saves a snapshot with everything that the old cluster has acknowledged. */
+extern bool source_save(const char *path);
+
 /*
- * Call this when a needed answer of the old cluster is missing.  Ends the program with `status`.
- * But if taker.is_looking is set, sets taker.misses_old and returns, because a later look asks
- * again.  If several looks fail in a row, only the first one prints `why`.
+ * HashKV for either cluster, limited only by taker.deadline.  follow_hash_end() closes the call, and
+ * returns NULL if it has failed.
  */
-extern void follow_miss_old(int status, const char *why);
-/*
- * Connects to a member that has everything the old cluster has acknowledged.  If no such member
- * answers, calls follow_miss_old() and returns NULL.
- */
-extern Client *follow_open(const char **endpoint);
+extern Rpc *follow_hash_begin(Client *client, int64_t revision);
+extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *call,
+														   const char **why);
 
 /* ---- followtake.c: the new cluster ---- */
 
@@ -52,6 +81,7 @@ typedef struct Taker
 	size_t endpoint_count;
 	bool is_switch;  /* --switch */
 	uint64_t source; /* id of the old cluster */
+	uint64_t id;     /* id of the new cluster */
 	/*
 	 * newest revision of the new cluster; some changes of this revision may still be missing there
 	 */
@@ -65,25 +95,14 @@ typedef struct Taker
 	bool has_new_lease;
 	/* The switch was made, by this command or another one.  The new cluster takes nothing more. */
 	bool has_ended;
-	/* A periodic look is under way.  If the old cluster fails, a later look tries again. */
-	bool is_looking;
-	bool misses_old; /* the old cluster has failed in this look, so the look has to end */
-	/*
-	 * The user was told that the old cluster has failed.  This stays true until a look has
-	 * succeeded.
-	 */
-	bool is_missing_told;
 } Taker;
 
 extern Taker taker;
 
 /* The functions below wait if the new cluster cannot serve, and end the program if it refuses. */
 
-/*
- * Makes the new cluster follow the old one.  Returns the auth revision of the users that the new
- * cluster has, or 0 if it does not have all of them.
- */
-extern uint64_t take_begin(void);
+/* Makes the new cluster follow the old one, if it does not yet. */
+extern CopiedUsers take_begin(void);
 /* Adds a version of a key to the next entry.  take_flush() sends that entry. */
 extern void take_version(const EntryVersion *version, const void *key, const void *value);
 /* Returns true if versions are waiting for take_flush(). */
@@ -92,30 +111,38 @@ extern void take_flush(void);
 extern void take_compaction(int64_t revision);
 /* Makes the new cluster serve clients. */
 extern void take_end(void);
-/*
- * Returns the answer of the new cluster to HashKV, which the caller frees.  Returns NULL if
- * taker.has_ended is set.
- */
-extern Etcdserverpb__HashKVResponse *taker_hash(void);
+/* These two make one attempt, and return NULL or false if it fails. */
+extern const Etcdserverpb__HashKVResponse *taker_hash(int64_t revision);
+extern bool taker_save(const char *path);
 
+/* Read the compacted revision (0: none) and the auth revision of a snapshot. */
+extern Status follow_file_compaction(BoltFile *file, int64_t *revision);
+extern Status follow_file_auth_revision(BoltFile *file, uint64_t *revision);
+/* Closes and deletes a snapshot that was read with this status.  An error ends the program. */
+extern void follow_file_end(BoltFile *file, const char *path, Status status);
 /*
- * Saves a snapshot of the old cluster in the file `path`, unless this file already exists.  Then
- * copies the keys with all their versions, the users and the roles, and deletes the file.
+ * Copies the keys with all their versions, the users and the roles from a snapshot of the old
+ * cluster, and deletes the file.
  */
 extern void follow_snapshot(const char *path, bool only_users);
-/* Ends the program if the old cluster is too old to be followed. */
-extern void follow_check_version(void);
-/*
- * Call this before follow_users().  `path` is the file for snapshots.  `revision` is the auth
- * revision of the users that the new cluster already has.
- */
-extern void follow_users_begin(const char *path, uint64_t revision);
-/* Copies users and roles to the new cluster, if they have changed. */
-extern void follow_users(void);
+
+/* The next two give up if the connection to the old cluster is closed. */
+
+/* Copies users and roles if they have changed.  `path` is the file for a snapshot. */
+extern void follow_users(const char *path);
 /*
  * Copies the leases of the old cluster.  Returns the shortest granted time of these leases in
  * seconds, or 0 if there are none.
  */
 extern int64_t follow_leases(void);
+
+/* ---- followhistory.c ---- */
+
+/*
+ * Ends the program unless the connection leads to the history that the new cluster has copied.
+ * Returns the last revision that the new cluster has completely, or 0 if the connection has failed
+ * or taker.has_ended is set.  `path` is the file for snapshots.
+ */
+extern int64_t history_verify(const char *path);
 
 #endif /* RUSDCTL_FOLLOW_H */

@@ -6,7 +6,6 @@
  */
 #include "rusd_fe.h"
 
-#include <poll.h>
 #include <unistd.h>
 
 #include "auth.pb-c.h"
@@ -36,49 +35,6 @@
 
 Taker taker = {.deadline = INT64_MAX};
 
-void
-follow_heed_interrupts(void)
-{
-	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-
-	if (poll(&interrupt, 1, 0) <= 0)
-		return;
-	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
-	leave(taker.is_switch ? EXIT_INTERRUPTED : 0);
-}
-
-void
-follow_miss_old(int status, const char *why)
-{
-	if (!taker.is_looking)
-		ctl_fail(status, "%s", why);
-	if (!taker.is_missing_told)
-		ctl_complain(
-			"could not fetch leases, users and compactions from the old cluster: retrying (%s)",
-			why);
-	taker.is_missing_told = true;
-	taker.misses_old = true;
-}
-
-Client *
-follow_open(const char **endpoint)
-{
-	Etcdserverpb__RangeRequest request = any_read();
-	const char *why = "no endpoint";
-
-	for (size_t i = 0; i < ctl.endpoint_count; i++)
-	{
-		Client *client = ctl_open(ctl.endpoints[i], &(bool){false}, &why);
-
-		*endpoint = ctl.endpoints[i];
-		if (client != NULL && ctl_try(client, &range_method, &request.base, &why) != NULL)
-			return client;
-		client_close(client);
-	}
-	follow_miss_old(EXIT_BAD_CONNECTION, why);
-	return NULL;
-}
-
 /* The entry that is being filled. */
 static struct
 {
@@ -89,57 +45,130 @@ static struct
 
 /* ---- calls ---- */
 
+/* The connection to the new cluster, or NULL. */
+static Client *taker_client;
+
+/* Makes one call.  On failure returns NULL, and sets *absent if it may work elsewhere or later. */
+static void *
+try_taker(const RpcMethod *method, const ProtobufCMessage *request, bool *absent, const char **why)
+{
+	ProtobufCMessage *reply;
+	char *text = NULL;
+	int code = client_call(taker_client, method, request, ctl.command_timeout, &reply, &text);
+
+	if (code == RPC_OK)
+	{
+		ctl_keep(reply);
+		return reply;
+	}
+	*why = ctl_rpc_error(code, text != NULL ? text : "out of memory");
+	*absent = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
+			  strstr(*why, "too many requests") != NULL;
+	free(text);
+	return NULL;
+}
+
+/* Notes the state of the new cluster.  Ends the program if it has lost what it had taken. */
+static void
+note_taker(const Etcdserverpb__ResponseHeader *header)
+{
+	if (taker.revision > 0 && (header->cluster_id != taker.id || header->revision < taker.revision))
+		ctl_fail(EXIT_ERROR,
+				 "the new cluster was restored or replaced: it has ID %s and revision %" PRId64
+				 ", but had ID %s and revision %" PRId64
+				 ".  Check --endpoints, and run this command again",
+				 hex_id(header->cluster_id), header->revision, hex_id(taker.id), taker.revision);
+	taker.id = header->cluster_id;
+	taker.revision = header->revision;
+}
+
+/*
+ * Sends an entry without effect over a new connection.  A real entry would leave a gap in a cluster
+ * that was rolled back, and hide it by raising the revision.
+ */
+static bool
+probe_taker(bool *absent, const char **why)
+{
+	EntryFollow entry = {.action = FOLLOW_VERSIONS, .source = taker.source};
+	Rusdpb__TakeRequest request = RUSDPB__TAKE_REQUEST__INIT;
+	const Rusdpb__TakeResponse *reply;
+
+	request.entry = (ProtobufCBinaryData){sizeof(entry), (uint8_t *) &entry};
+	reply = try_taker(&follow_take_method, &request.base, absent, why);
+	if (reply != NULL)
+		note_taker(reply->header);
+	return reply != NULL;
+}
+
+/*
+ * Call this if the new cluster has refused an entry.  Sets taker.has_ended if the reason is that it
+ * has replaced the old cluster.  Returns if that is so, or if *absent has become true.
+ */
+static void
+explain_refusal(bool *absent, const char *why)
+{
+	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const Etcdserverpb__StatusResponse *status;
+	bool follows_another = strstr(why, "follows another cluster") != NULL;
+
+	/* A cluster that serves clients with authentication refuses us, because we name no user. */
+	if (strstr(why, "user name is empty") != NULL)
+	{
+		taker.has_ended = taker.revision > 0;
+		if (taker.has_ended)
+			return;
+		why = ctl_printf("%s (it must be empty, and started without a root password)", why);
+	}
+	else if (follows_another ||
+			 (taker.revision > 0 && (strstr(why, "follows no other one") != NULL ||
+									 strstr(why, "data of its own") != NULL)))
+	{
+		/* A cluster that was emptied or restored does not follow either. */
+		status = try_taker(&status_method, &request.base, absent, &(const char *){NULL});
+		if (status == NULL && *absent)
+			return;
+		if (status != NULL)
+			note_taker(status->header);
+		if (status != NULL && follows_another)
+			source_refuse(ctl_printf("was restored or replaced: its ID %s is not the one that the "
+									 "new cluster has copied",
+									 hex_id(taker.source)));
+		taker.has_ended = status != NULL;
+		if (taker.has_ended)
+			return;
+	}
+	ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
+}
+
 /*
  * Calls the members in turn until one answers.  Returns NULL if the new cluster does not follow the
  * old one any more.
  */
-static ProtobufCMessage *
-call_taker(const RpcMethod *method, const ProtobufCMessage *request)
+static const Rusdpb__TakeResponse *
+call_taker(const Rusdpb__TakeRequest *request)
 {
-	static Client *client;
 	static size_t endpoint;
 	bool is_told = false;
 
-	for (;;)
+	while (!taker.has_ended)
 	{
 		const void *mark = ctl_mark();
+		const Rusdpb__TakeResponse *reply = NULL;
+		bool is_checked = taker_client != NULL || taker.revision == 0;
 		const char *why = NULL;
 		bool absent = false;
-		char *text = NULL;
-		ProtobufCMessage *reply;
-		int code = RPC_UNAVAILABLE;
 
-		if (client == NULL)
-			client = ctl_open_as(&taker.access, taker.endpoints[endpoint], ctl.dial_timeout,
-								 &absent, &why);
-		if (client != NULL)
-		{
-			code = client_call(client, method, request, ctl.command_timeout, &reply, &text);
-			why =
-				code == RPC_OK ? NULL : ctl_rpc_error(code, text != NULL ? text : "out of memory");
-			/* The same request may work at another member, or later. */
-			absent = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
-					 (code != RPC_OK && strstr(why, "too many requests") != NULL);
-			free(text);
-		}
-		if (code == RPC_OK)
+		if (taker_client == NULL)
+			taker_client = ctl_open_as(&taker.access, taker.endpoints[endpoint], ctl.dial_timeout,
+									   &absent, &why);
+		if (taker_client != NULL && (is_checked || probe_taker(&absent, &why)))
+			reply = try_taker(&follow_take_method, &request->base, &absent, &why);
+		if (reply != NULL)
 			return reply;
-		/*
-		 * The new cluster already serves clients.  If it does so with authentication, it refuses our
-		 * request because the request names no user.
-		 */
-		if (taker.revision > 0 &&
-			(strstr(why, "follows no other one") != NULL ||
-			 strstr(why, "data of its own") != NULL || strstr(why, "user name is empty") != NULL))
-		{
-			taker.has_ended = true;
-			return NULL;
-		}
-		if (strstr(why, "user name is empty") != NULL)
-			ctl_fail(EXIT_ERROR,
-					 "request to the new cluster failed: %s (it must be empty, and started without "
-					 "a root password)",
-					 why);
+		if (!absent && taker_client != NULL)
+			explain_refusal(&absent, why);
+		if (taker.has_ended)
+			break;
 		if (!absent || client_now() >= taker.deadline)
 			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
 		if (!is_told && endpoint + 1 == taker.endpoint_count)
@@ -147,13 +176,14 @@ call_taker(const RpcMethod *method, const ProtobufCMessage *request)
 			ctl_complain("waiting for the new cluster (%s)", why);
 			is_told = true;
 		}
-		client_close(client);
-		client = NULL;
+		client_close(taker_client);
+		taker_client = NULL;
 		endpoint = (endpoint + 1) % taker.endpoint_count;
 		ctl_release(mark);
 		ctl_pause();
 		follow_heed_interrupts();
 	}
+	return NULL;
 }
 
 /* Sends the entry.  Returns the number in the answer, whose meaning depends on the action. */
@@ -162,7 +192,8 @@ send_entry(FollowAction action, uint64_t number, bool enabled)
 {
 	EntryFollow *follow = (EntryFollow *) (void *) filled.body;
 	Rusdpb__TakeRequest request = RUSDPB__TAKE_REQUEST__INIT;
-	Rusdpb__TakeResponse *reply;
+	const void *mark = ctl_mark();
+	const Rusdpb__TakeResponse *reply;
 	uint64_t result;
 
 	/* No interrupt may end the program here: the user must learn whether FOLLOW_END has worked. */
@@ -173,14 +204,14 @@ send_entry(FollowAction action, uint64_t number, bool enabled)
 	follow->number = number;
 	follow->enabled = enabled;
 	request.entry = (ProtobufCBinaryData){filled.length, filled.body};
-	reply = (Rusdpb__TakeResponse *) call_taker(&follow_take_method, &request.base);
+	reply = call_taker(&request);
 	filled.length = 0;
 	if (reply == NULL)
 		return 0;
-	taker.revision = reply->header->revision;
+	note_taker(reply->header);
 	result = reply->number;
 	taker.has_new_lease |= action == FOLLOW_VERSIONS && result > 0;
-	protobuf_c_message_free_unpacked(&reply->base, NULL);
+	ctl_release(mark);
 	return result;
 }
 
@@ -232,10 +263,12 @@ send_alone(FollowAction action, uint64_t number, bool enabled)
 	return send_entry(action, number, enabled);
 }
 
-uint64_t
+CopiedUsers
 take_begin(void)
 {
-	return send_alone(FOLLOW_BEGIN, 0, false);
+	uint64_t result = send_alone(FOLLOW_BEGIN, 0, true);
+
+	return (CopiedUsers){result & ~FOLLOW_AUTH_ENABLED, (result & FOLLOW_AUTH_ENABLED) != 0};
 }
 
 void
@@ -314,12 +347,25 @@ take_end(void)
 	(void) send_alone(FOLLOW_END, 0, false);
 }
 
-Etcdserverpb__HashKVResponse *
-taker_hash(void)
+const Etcdserverpb__HashKVResponse *
+taker_hash(int64_t revision)
 {
-	Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+	Check(taker_client != NULL);
+	return follow_hash_end(taker_client, follow_hash_begin(taker_client, revision),
+						   &(const char *){NULL});
+}
 
-	return (Etcdserverpb__HashKVResponse *) call_taker(&hashkv_method, &request.base);
+bool
+taker_save(const char *path)
+{
+	const char *why;
+
+	Check(taker_client != NULL);
+	if (snapshot_fetch(taker_client, path, taker.deadline, &why) == 0)
+		return true;
+	/* Without this snapshot the connection stays unverified. */
+	source_drop(ctl_printf("could not save a snapshot of the new cluster: %s", why));
+	return false;
 }
 
 /* ==== the content of a snapshot ==== */
@@ -373,8 +419,8 @@ add_versions(BoltFile *file)
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
-static Status
-add_compaction(BoltFile *file)
+Status
+follow_file_compaction(BoltFile *file, int64_t *compacted)
 {
 	SchemaRevision revision = {0};
 	Bytes value;
@@ -383,18 +429,28 @@ add_compaction(BoltFile *file)
 
 	if (status == RUSD_OK && !schema_take_revision(value, &revision))
 		return RUSD_DAMAGED;
-	if (status == RUSD_OK)
+	*compacted = (int64_t) revision.main;
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
+static Status
+add_compaction(BoltFile *file)
+{
+	int64_t compacted;
+	Status status = follow_file_compaction(file, &compacted);
+
+	if (status == RUSD_OK && compacted > 0)
 	{
 		/*
 		 * add_versions() has set taker.told to the last revision in the file.  That
 		 * revision may be lower than the compacted one, because a compaction can remove all changes
 		 * of a revision.
 		 */
-		taker.told = Max(taker.told, (int64_t) revision.main);
+		taker.told = Max(taker.told, compacted);
 		take_flush();
-		take_compaction((int64_t) revision.main);
+		take_compaction(compacted);
 	}
-	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	return status;
 }
 
 /* ---- users and roles ---- */
@@ -453,6 +509,18 @@ each_of(BoltFile *file, SchemaBucket bucket, Status (*add)(const BoltCursor *cur
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
+Status
+follow_file_auth_revision(BoltFile *file, uint64_t *revision)
+{
+	Bytes value;
+	Status status = bolt_find(file, schema_bucket_names[SCHEMA_AUTH], SCHEMA_AUTH_REVISION, &value);
+
+	*revision = 1;
+	if (status == RUSD_OK && !schema_take_number(value, revision))
+		return RUSD_DAMAGED;
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
 static Status
 add_users(BoltFile *file)
 {
@@ -463,13 +531,11 @@ add_users(BoltFile *file)
 	bool enabled = status == RUSD_OK && value.length == 1 && value.data[0] == 1;
 
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
-		status = bolt_find(file, bucket, SCHEMA_AUTH_REVISION, &value);
-	if (status == RUSD_OK && !schema_take_number(value, &revision))
-		status = RUSD_DAMAGED;
-	while (send_alone(FOLLOW_FORGET, 0, false) > 0)
+		status = follow_file_auth_revision(file, &revision);
+	while (status == RUSD_OK && send_alone(FOLLOW_FORGET, 0, false) > 0)
 		;
 	/* Roles come first, because a user can only get a role that exists. */
-	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
+	if (status == RUSD_OK)
 		status = each_of(file, SCHEMA_AUTH_ROLES, add_role);
 	if (status == RUSD_OK)
 		status = each_of(file, SCHEMA_AUTH_USERS, add_user);
@@ -481,28 +547,22 @@ add_users(BoltFile *file)
 /* ---- the file ---- */
 
 void
+follow_file_end(BoltFile *file, const char *path, Status status)
+{
+	if (status != RUSD_OK)
+		ctl_fail(EXIT_ERROR, "%s: %s", path,
+				 *file->message != '\0' ? file->message : "a record is corrupt");
+	bolt_close(file);
+	if (unlink(path) != 0)
+		ctl_complain("%s: %s", path, strerror(errno));
+}
+
+void
 follow_snapshot(const char *path, bool only_users)
 {
 	BoltFile file;
 	Status status = RUSD_OK;
 
-	if (access(path, F_OK) != 0)
-	{
-		/* A snapshot of a member that has everything the old cluster has acknowledged. */
-		const char *endpoint, *why;
-		Client *client = follow_open(&endpoint);
-		int code;
-
-		if (client == NULL)
-			return;
-		client_close(client);
-		code = snapshot_save(endpoint, path, taker.deadline, &why);
-		if (code != 0)
-		{
-			follow_miss_old(code, why);
-			return;
-		}
-	}
 	dbfile_open(&file, path);
 	if (!only_users)
 		status = add_versions(&file);
@@ -510,12 +570,7 @@ follow_snapshot(const char *path, bool only_users)
 		status = add_compaction(&file);
 	if (status == RUSD_OK)
 		status = add_users(&file);
-	if (status != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: %s", path,
-				 *file.message != '\0' ? file.message : "a record is corrupt");
-	bolt_close(&file);
-	if (unlink(path) != 0)
-		ctl_complain("%s: %s", path, strerror(errno));
+	follow_file_end(&file, path, status);
 }
 
 /* ==== users and roles ==== */
@@ -524,89 +579,45 @@ follow_snapshot(const char *path, bool only_users)
  * No call returns the hashes of passwords.  So users and roles are read from a snapshot.
  */
 
-static struct
-{
-	const char *path;
-	uint64_t revision; /* auth revision of the users that the new cluster has */
-	/* whether authentication is on, as the new cluster was told, if it was told (`is_known`) */
-	bool is_known;
-	bool is_enabled;
-} state;
-
-/* Returns NULL if a periodic look has to end, because the old cluster does not answer. */
-static const Etcdserverpb__AuthStatusResponse *
-ask_users(void)
-{
-	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
-	const char *why;
-	int status;
-	const Etcdserverpb__AuthStatusResponse *reply =
-		ctl_attempt(&auth_status_method, &request.base, &status, &why);
-
-	if (reply == NULL && strstr(why, "code = Unimplemented") != NULL)
-		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
-							 "first, or restore a snapshot of it");
-	if (reply == NULL)
-		follow_miss_old(status, why);
-	return reply;
-}
-
-void
-follow_check_version(void)
-{
-	(void) ask_users();
-}
-
-void
-follow_users_begin(const char *path, uint64_t revision)
-{
-	state.path = path;
-	state.revision = revision;
-}
-
 /*
  * Returns true if the new cluster already has the present users and roles.  If they have changed,
  * copies them and returns false.  Also returns false if the old cluster does not answer.
  */
 static bool
-has_users(void)
+has_users(const char *path)
 {
-	const Etcdserverpb__AuthStatusResponse *reply = ask_users();
+	CopiedUsers copied = take_begin();
+	const Etcdserverpb__AuthStatusResponse *reply = source_users(copied);
 
-	if (reply == NULL)
+	if (reply == NULL || taker.has_ended)
 		return false;
-	if (reply->authrevision != state.revision)
+	if (reply->authrevision != copied.revision)
 	{
-		/* A command that was killed may have left an old file, but its users may be out of date. */
-		(void) unlink(state.path);
-		follow_snapshot(state.path, true);
-		if (!taker.misses_old)
-		{
-			state.revision = take_begin();
-			state.is_known = false;
-		}
+		if (source_save(path))
+			follow_snapshot(path, true);
 		return false;
 	}
-	if (!state.is_known || reply->enabled != state.is_enabled)
+	if (reply->enabled && !copied.is_enabled)
+		take_users_end(reply->authrevision, true);
+	if (source.seen_users != copied.revision && source_read())
 	{
-		take_users_end(reply->authrevision, reply->enabled);
-		state.is_known = true;
-		state.is_enabled = reply->enabled;
+		source.seen_users = copied.revision;
+		source.seen_users_at = source.revision;
 	}
 	return true;
 }
 
 /* The users may change again during a copy. */
 void
-follow_users(void)
+follow_users(const char *path)
 {
 	bool is_same = false;
 
-	while (!is_same && !taker.has_ended && !taker.misses_old)
+	while (!is_same && !taker.has_ended && source.client != NULL)
 	{
 		const void *mark = ctl_mark();
 
-		is_same = has_users();
+		is_same = has_users(path);
 		ctl_release(mark);
 	}
 }
@@ -628,6 +639,7 @@ typedef struct Asking
 	size_t under_way;
 	EntryLeaseGrant *found;
 	size_t count;
+	const char *failure; /* NULL if no request has failed */
 } Asking;
 
 /* Stores the answer if it has come.  If the call has ended, closes it and returns true. */
@@ -651,15 +663,15 @@ follow_take_answer(Asking *asking, Rpc *call)
 	if (!rpc_ended(call, &code, &why))
 		return false;
 	if (code != RPC_OK)
-		follow_miss_old(EXIT_ERROR, ctl_printf("could not fetch a lease from the old cluster: %s",
-											   ctl_rpc_error(code, why)));
+		asking->failure = ctl_printf("could not fetch a lease: %s", ctl_rpc_error(code, why));
 	rpc_close(call);
 	return true;
 }
 
 static void
-ask_all_leases(Client *client, Asking *asking)
+ask_all_leases(Asking *asking)
 {
+	Client *client = source.client;
 	Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
 
 	do
@@ -672,7 +684,7 @@ ask_all_leases(Client *client, Asking *asking)
 				asking->under_way--;
 			}
 			if (asking->calls[i] != NULL || asking->next == asking->list->n_leases ||
-				taker.misses_old)
+				asking->failure != NULL)
 				continue;
 			asking->calls[i] = rpc_open(client, &lease_time_method);
 			if (asking->calls[i] == NULL)
@@ -695,21 +707,16 @@ static bool
 ask_old(Asking *asking)
 {
 	Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
-	Client *client = follow_open(&(const char *){NULL});
-	const char *why;
 
-	if (client == NULL)
-		return false;
-	asking->list = ctl_try(client, &lease_list_method, &request.base, &why);
+	/* etcd lists the leases that the member has applied, so the member must be current. */
+	asking->list = source_read() ? source_call(&lease_list_method, &request.base) : NULL;
 	if (asking->list == NULL)
-		follow_miss_old(EXIT_ERROR, ctl_printf("could not list the old cluster's leases: %s", why));
-	else
-	{
-		asking->found = ctl_alloc(asking->list->n_leases * sizeof(*asking->found));
-		ask_all_leases(client, asking);
-	}
-	client_close(client);
-	return !taker.misses_old;
+		return false;
+	asking->found = ctl_alloc(asking->list->n_leases * sizeof(*asking->found));
+	ask_all_leases(asking);
+	if (asking->failure != NULL)
+		source_drop(asking->failure);
+	return source.client != NULL;
 }
 
 int64_t

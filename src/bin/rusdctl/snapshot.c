@@ -591,19 +591,15 @@ snapshot_receive(Client *client, int64_t deadline, const char **why)
 }
 
 int
-snapshot_save(const char *endpoint, const char *path, int64_t deadline, const char **why)
+snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **why)
 {
-	Client *client = ctl_await(endpoint, why);
 	int status;
 
-	if (client == NULL)
-		return EXIT_BAD_CONNECTION;
 	/* Otherwise a signal could end the program and leave an unfinished file. */
 	(void) interrupt_fd();
 	save = (Save){.part = NULL};
 	(void) snapshot_begin(path);
 	status = snapshot_receive(client, deadline, why);
-	client_close(client);
 	if (status == 0)
 	{
 		snapshot_finish(path, true);
@@ -625,6 +621,7 @@ run_save(int argc, char **argv)
 	/* There is no limit unless the option is given. */
 	int64_t deadline = is_given("command-timeout") ? client_now() + ctl.command_timeout : INT64_MAX;
 	const char *why;
+	Client *client;
 	int status;
 
 	if (argc != 1)
@@ -640,7 +637,9 @@ run_save(int argc, char **argv)
 		ctl_fail(EXIT_INTERRUPTED,
 				 "snapshot must be requested to one selected node, not multiple [%s]",
 				 joined(ctl.endpoints, ctl.endpoint_count, " "));
-	status = snapshot_save(ctl.endpoints[0], argv[0], deadline, &why);
+	client = ctl_await(ctl.endpoints[0], &why);
+	status = client != NULL ? snapshot_fetch(client, argv[0], deadline, &why) : EXIT_BAD_CONNECTION;
+	client_close(client);
 	if (status != 0)
 		ctl_fail(status, "%s", why);
 	printf("Snapshot saved at %s\n", argv[0]);

@@ -1,0 +1,296 @@
+/*
+ * followsource.c
+ *	  follow: the connection to the old cluster.
+ *
+ * An address may lead to another history after a restore, or through a load balancer.  So all data
+ * comes over one connection, which history_verify() has checked [ctl-8].  Any failure closes it,
+ * and nothing here reconnects by itself.
+ *
+ * src/bin/rusdctl/followsource.c
+ */
+#include "rusd_fe.h"
+
+#include <poll.h>
+
+#include "follow.h"
+
+/*
+ * A zero byte is the first possible key.  As the end of a range it means that the range has no end.
+ */
+static uint8_t zero[] = {0};
+
+Source source;
+
+/* ---- ending the command ---- */
+
+void
+follow_heed_interrupts(void)
+{
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+
+	if (poll(&interrupt, 1, 0) <= 0)
+		return;
+	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
+	leave(taker.is_switch ? EXIT_INTERRUPTED : 0);
+}
+
+void
+source_refuse(const char *finding)
+{
+	source_drop(finding);
+	ctl_fail(EXIT_ERROR,
+			 "the old cluster %s.  It is at revision %" PRId64 " (%s).  The new cluster is intact "
+			 "at revision %" PRId64 ", and may have the only copy of some writes.  Check --from.  "
+			 "To keep the new cluster's data, stop the old cluster and run: rusdctl follow "
+			 "--switch --lost.  To copy the old cluster again, stop all new members, run rusdctl "
+			 "set-aside on each, which keeps its data, and start them again",
+			 finding, source.revision, source.endpoint, taker.revision);
+}
+
+void
+source_refuse_compacted(void)
+{
+	source_refuse(ctl_printf("has compacted changes that the new one lacks, after revision %" PRId64
+							 ", or was restored with --bump-revision",
+							 taker.revision));
+}
+
+/* ---- the connection ---- */
+
+/* A linearizable read: who answers it has everything that the cluster has acknowledged. */
+static Etcdserverpb__RangeRequest
+any_read(void)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+	request.key = (ProtobufCBinaryData){sizeof(zero), zero};
+	request.count_only = true;
+	return request;
+}
+
+/*
+ * The members of one cluster have the same ID, and linearizable reads from one after the other
+ * never go backwards.  The first endpoint is read again at the end, to compare it with the last.
+ */
+void
+source_check_endpoints(void)
+{
+	Etcdserverpb__RangeRequest request = any_read();
+	const Etcdserverpb__ResponseHeader *before = NULL;
+	size_t first = 0, previous = 0;
+
+	for (size_t i = 0; i <= ctl.endpoint_count && ctl.endpoint_count > 1; i++)
+	{
+		size_t at = i < ctl.endpoint_count ? i : first;
+		const Etcdserverpb__RangeResponse *reply = NULL;
+		const char *why;
+		Client *client = ctl_open(ctl.endpoints[at], &(bool){false}, &why);
+
+		if (client != NULL)
+			reply = ctl_try(client, &range_method, &request.base, &why);
+		client_close(client);
+		/* history_verify() checks this endpoint if it is ever used. */
+		if (reply == NULL)
+			continue;
+		if (before == NULL)
+			first = at;
+		else if (reply->header->cluster_id != before->cluster_id ||
+				 reply->header->revision < before->revision)
+			ctl_fail(EXIT_ERROR,
+					 "--from names two different clusters: %s has ID %s and revision %" PRId64
+					 ", but %s has ID %s and revision %" PRId64,
+					 ctl.endpoints[previous], hex_id(before->cluster_id), before->revision,
+					 ctl.endpoints[at], hex_id(reply->header->cluster_id), reply->header->revision);
+		before = reply->header;
+		previous = at;
+	}
+}
+
+bool
+source_connect(const char *endpoint, bool *may_retry)
+{
+	const char *why;
+	bool is_absent = false;
+
+	Check(source.client == NULL);
+	source.endpoint = endpoint;
+	source.client = ctl_open(endpoint, &is_absent, &why);
+	*may_retry |= source.client != NULL || is_absent;
+	if (source.client == NULL)
+		source_drop(why);
+	return source.client != NULL;
+}
+
+void
+source_drop(const char *why)
+{
+	snprintf(source.why, sizeof(source.why), "%s", why);
+	if (source.watch != NULL)
+		rpc_close(source.watch);
+	client_close(source.client);
+	source.watch = NULL;
+	source.client = NULL;
+}
+
+/* ---- calls ---- */
+
+void
+source_check_header(const Etcdserverpb__ResponseHeader *header)
+{
+	/* A gRPC proxy leaves the ID out of the responses that it generates. */
+	if (header == NULL || header->cluster_id == 0 || header->cluster_id == taker.source)
+		return;
+	if (taker.source == 0)
+	{
+		taker.source = header->cluster_id;
+		return;
+	}
+	source.revision = header->revision;
+	source_refuse(ctl_printf("was restored or replaced: its ID is %s instead of %s",
+							 hex_id(header->cluster_id), hex_id(taker.source)));
+}
+
+void *
+source_call(const RpcMethod *method, const ProtobufCMessage *request)
+{
+	const ProtobufCFieldDescriptor *field =
+		protobuf_c_message_descriptor_get_field_by_name(method->reply, "header");
+	const Etcdserverpb__ResponseHeader *header;
+	const char *why;
+	char *reply;
+
+	Check(field != NULL);
+	if (source.client == NULL)
+		return NULL;
+	reply = ctl_try(source.client, method, request, &why);
+	if (reply == NULL)
+	{
+		source_drop(why);
+		return NULL;
+	}
+	memcpy(&header, reply + field->offset, sizeof(header));
+	source_check_header(header);
+	return reply;
+}
+
+bool
+source_read(void)
+{
+	const void *mark = ctl_mark();
+	Etcdserverpb__RangeRequest request = any_read();
+	const Etcdserverpb__RangeResponse *reply = source_call(&range_method, &request.base);
+
+	if (reply != NULL)
+		source.revision = reply->header->revision;
+	ctl_release(mark);
+	/* The new cluster had its revision before this read began, so a lagging member has it too. */
+	if (source.client != NULL && source.revision < taker.revision)
+		source_refuse("has gone backwards");
+	return source.client != NULL;
+}
+
+bool
+source_is_compacted(int64_t revision)
+{
+	Etcdserverpb__RangeRequest request = any_read();
+	const char *why;
+
+	request.revision = revision;
+	if (source.client == NULL || ctl_try(source.client, &range_method, &request.base, &why) != NULL)
+		return false;
+	if (strstr(why, "has been compacted") != NULL)
+		return true;
+	source_drop(why);
+	return false;
+}
+
+const Etcdserverpb__AuthStatusResponse *
+source_users(CopiedUsers copied)
+{
+	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+	const Etcdserverpb__AuthStatusResponse *reply = source_call(&auth_status_method, &request.base);
+
+	if (reply == NULL && strstr(source.why, "code = Unimplemented") != NULL)
+		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
+							 "first, or restore a snapshot of it");
+	if (reply != NULL && reply->authrevision < copied.revision)
+		source_refuse(ctl_printf("has gone backwards: its users and roles have auth revision "
+								 "%" PRIu64 " instead of %" PRIu64,
+								 reply->authrevision, copied.revision));
+	/* Disabling authentication raises the auth revision.  Enabling it does not. */
+	if (reply != NULL && reply->authrevision == copied.revision && copied.is_enabled &&
+		!reply->enabled)
+		source_refuse("has gone backwards, to before authentication was enabled");
+	return reply;
+}
+
+bool
+source_save(const char *path)
+{
+	const char *why;
+
+	/* The read makes the snapshot current, and renews an expired token. */
+	if (source_read() && snapshot_fetch(source.client, path, taker.deadline, &why) != 0)
+		source_drop(why);
+	return source.client != NULL;
+}
+
+/*
+ * The watch begins at a revision that the new cluster has.  If it began at the next one, it would
+ * survive a compaction at that revision, which may have removed its deletions.
+ */
+void
+source_watch(int64_t revision)
+{
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+
+	Check(source.client != NULL && source.watch == NULL);
+	create.key = create.range_end = (ProtobufCBinaryData){sizeof(zero), zero};
+	create.start_revision = revision;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	source.watch = rpc_open(source.client, &watch_method);
+	if (source.watch == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	rpc_send(source.watch, &request.base);
+}
+
+/* ---- hashes ---- */
+
+Rpc *
+follow_hash_begin(Client *client, int64_t revision)
+{
+	Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+	Rpc *call = rpc_open(client, &hashkv_method);
+
+	if (call == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	request.revision = revision;
+	rpc_send(call, &request.base);
+	rpc_finish(call);
+	client_wait(client, NULL, 0, client_now());
+	return call;
+}
+
+const Etcdserverpb__HashKVResponse *
+follow_hash_end(Client *client, Rpc *call, const char **why)
+{
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+	ProtobufCMessage *answer;
+	int code;
+
+	while ((answer = front_take(call)) == NULL && !rpc_ended(call, &code, why))
+	{
+		if (client_now() >= taker.deadline)
+			ctl_fail(EXIT_ERROR, "timed out fetching a hash: raise --command-timeout");
+		client_wait(client, &interrupt, 1, taker.deadline);
+		follow_heed_interrupts();
+	}
+	if (answer != NULL)
+		ctl_keep(answer);
+	else
+		*why = ctl_rpc_error(code, *why);
+	rpc_close(call);
+	return (const Etcdserverpb__HashKVResponse *) answer;
+}

@@ -68,6 +68,13 @@ any_read(void)
 	return request;
 }
 
+static Client *
+source_open(const char *endpoint, bool *absent, const char **why)
+{
+	return ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), absent,
+					   why);
+}
+
 /*
  * The members of one cluster have the same ID, and linearizable reads from one after the other
  * never go backwards.  The first endpoint is read again at the end, to compare it with the last.
@@ -84,7 +91,7 @@ source_check_endpoints(void)
 		size_t at = i < ctl.endpoint_count ? i : first;
 		const Etcdserverpb__RangeResponse *reply = NULL;
 		const char *why;
-		Client *client = ctl_open(ctl.endpoints[at], &(bool){false}, &why);
+		Client *client = source_open(ctl.endpoints[at], &(bool){false}, &why);
 
 		if (client != NULL)
 			reply = ctl_try(client, &range_method, &request.base, &why);
@@ -114,7 +121,7 @@ source_connect(const char *endpoint, bool *may_retry)
 
 	Check(source.client == NULL);
 	source.endpoint = endpoint;
-	source.client = ctl_open(endpoint, &is_absent, &why);
+	source.client = source_open(endpoint, &is_absent, &why);
 	*may_retry |= source.client != NULL || is_absent;
 	if (source.client == NULL)
 		source_drop(why);

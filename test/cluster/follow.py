@@ -436,30 +436,35 @@ def same_history(tools: Tools) -> None:
 
 def lagging_member(tools: Tools) -> None:
     """A member that is behind the new cluster has not gone backwards."""
-    with Cluster(tools.old, 3) as cluster, Node(tools.server) as new:
+    with Cluster(tools.old, 3, seed=1) as cluster, Node(tools.server) as new:
         cluster.start()
-        leader = cluster.wait_leader(60)
-        first, lagging = cluster.members[leader], next(member for name, member in cluster.members.items() if name != leader)
-        lagging.stop(signal.SIGKILL)
-        do(tools, first, "put a 1", "put a 2")
-        with tools.follow([first], [new]) as command:
+        leader = cluster.members[cluster.wait_leader(60)]
+        lagging = next(member for member in cluster.members.values() if member is not leader)
+        for name in cluster.members.keys() - {lagging.name}:
+            cluster.router.rule(name, lagging.name, cut="reset")
+            cluster.router.rule(lagging.name, name, cut="reset")
+        do(tools, leader, "put a 1")
+        with tools.follow([leader], [new]) as command:
             begins(command)
-        others = [member for member in cluster.members.values() if member is not lagging]
-        for member in others:
-            member.stop(signal.SIGKILL)
-        lagging.launch()
         done = tools.run([new], *tools.words([lagging], new.directory), "--command-timeout=2s")
         check(done.returncode == 2 and "set-aside" not in done.stderr, "without a quorum, nothing is known: %s" % done.stderr)
         with tools.follow([lagging], [new]) as command:
-            cluster.start(others)
+            cluster.heal()
             begins(command)
 
 
 def two_clusters(tools: Tools) -> None:
+    """Endpoints with different cluster IDs, and then of two copies with the same ID."""
     with Node(tools.old) as old, Node(tools.old) as other, Node(tools.server) as new:
-        done = tools.run([new], *tools.words([old, other], new.directory), "--switch")
-        check(done.returncode == 1 and "two different clusters" in done.stderr, done.stderr)
-        tools.switch([other], [new])
+        def is_noticed() -> None:
+            done = tools.run([new], *tools.words([old, other], new.directory), "--switch")
+            check(done.returncode == 1 and "two different clusters" in done.stderr, done.stderr)
+        is_noticed()
+        do(tools, old, "snapshot save %s/saved.db" % other.directory, "put a 1")
+        peer = "http://127.0.0.1:%d" % old.peer
+        restore(tools, other, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer)
+        is_noticed()
+        tools.switch([old], [new])
 
 
 def standby_replaced(tools: Tools) -> None:

@@ -346,6 +346,21 @@ try_endpoint(const char *endpoint, bool *may_retry)
 	set_timer(NS_PER_S);
 }
 
+/* The old cluster may be lost, so the changes that arrived before the failure must be kept. */
+static void
+drain_watch(void)
+{
+	ProtobufCMessage *news;
+
+	while ((news = front_take(source.watch)) != NULL)
+	{
+		take_news((const Etcdserverpb__WatchResponse *) news);
+		protobuf_c_message_free_unpacked(news, NULL);
+	}
+	take_flush();
+	source_end_watch();
+}
+
 /*
  * Returns when there is a verified connection, or when taker.has_ended is set.  Only a command
  * without --switch that has already followed waits for ever.
@@ -359,6 +374,8 @@ reconnect(void)
 	int64_t give_up = INT64_MAX;
 	int64_t told = 0;
 
+	if (source.client == NULL && source.watch != NULL)
+		drain_watch();
 	for (size_t tried = 0; source.watch == NULL && !taker.has_ended; tried++)
 	{
 		const void *mark = ctl_mark();

@@ -46,8 +46,12 @@ does_not_return extern void source_refuse_compacted(void);
 extern void source_check_endpoints(void);
 /* Sets *may_retry unless the endpoint has failed for a reason that waiting does not cure. */
 extern bool source_connect(const char *endpoint, bool *may_retry);
-/* Closes the connection.  All calls on it except the watch must be closed. */
+/*
+ * Closes the connection.  All calls on it except the watch must be closed.  What the watch has
+ * received remains readable until source_end_watch().
+ */
 extern void source_drop(const char *why);
+extern void source_end_watch(void);
 /* Ends the program if the response is from another cluster than the first one was. */
 extern void source_check_header(const Etcdserverpb__ResponseHeader *header);
 /* Opens source.watch for all keys. */

@@ -21,6 +21,9 @@ static uint8_t zero[] = {0};
 
 Source source;
 
+/* A failed connection that stays open until the changes in its watch have been taken. */
+static Client *failed_client;
+
 /* ---- ending the command ---- */
 
 void
@@ -119,7 +122,7 @@ source_connect(const char *endpoint, bool *may_retry)
 	const char *why;
 	bool is_absent = false;
 
-	Check(source.client == NULL);
+	Check(source.client == NULL && source.watch == NULL);
 	source.endpoint = endpoint;
 	source.client = source_open(endpoint, &is_absent, &why);
 	*may_retry |= source.client != NULL || is_absent;
@@ -132,11 +135,21 @@ void
 source_drop(const char *why)
 {
 	snprintf(source.why, sizeof(source.why), "%s", why);
-	if (source.watch != NULL)
-		rpc_close(source.watch);
-	client_close(source.client);
-	source.watch = NULL;
+	if (source.watch != NULL && source.client != NULL)
+		failed_client = source.client;
+	else
+		client_close(source.client);
 	source.client = NULL;
+}
+
+void
+source_end_watch(void)
+{
+	Check(source.watch != NULL && source.client == NULL);
+	rpc_close(source.watch);
+	client_close(failed_client);
+	source.watch = NULL;
+	failed_client = NULL;
 }
 
 /* ---- calls ---- */

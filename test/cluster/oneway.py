@@ -128,7 +128,6 @@ def one_link_is_refused(program: str) -> None:
 def another_at_its_first_url(program: str) -> None:
     """A member of another cluster answers there.  The connections are lent to m2 all the same."""
     with three(program, "refused") as (cluster, certificates), Cluster(program, 1, scheme="https", flags=certificates.usual) as others:
-        others.start()
         other = others.members["m0"]
         own = "https://%s:%d" % (ELSEWHERE, cluster.members["m2"].routed)
         first = "https://127.0.0.1:%d" % other.peer
@@ -143,6 +142,11 @@ def another_at_its_first_url(program: str) -> None:
                 words[at] = words[at].replace(own, first + "," + own)
                 return words
             member.argv = with_two
+        # No cluster bootstraps next to a member with other data.
+        cluster.start()
+        for member in cluster.members.values():
+            member.stop()
+        others.start()
         cluster.start()
         cluster.all_write(b"k", SOON)
         other.tells("rejected a peer connection", "m2 was not looked for at its first URL")

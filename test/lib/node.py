@@ -210,17 +210,19 @@ class Node:
 
     def argv(self) -> list[str]:
         client, peer = "http%s://127.0.0.1:%d" % ("s" if self.tls else "", self.client), "http://127.0.0.1:%d" % self.peer
-        # This list is rusd's default.  With the flag, a first start would listen for an earlier cluster for over a second.
-        cluster = [] if os.path.basename(self.program) == "rusd" else ["--initial-cluster", "default=" + peer]
         return [self.program, "--data-dir", self.data, "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, *cluster] + self.flags
+                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer] + self.flags
 
     # ---- starting and stopping ----
 
     def launch(self) -> None:
         """Starts without waiting."""
+        argv = self.argv()
+        # The list is rusd's default.  With the flag, each first start would listen for an earlier cluster for over a second.
+        if os.path.basename(self.program) == "rusd" and argv == Node.argv(self) and not re.search("name|initial-|discovery|config-file", " ".join([*map(str, self.flags), *self.environment]), re.I):
+            argv = without(argv, "--initial-cluster")
         with open(self.logfile, "ab") as log:
-            self.process = subprocess.Popen(self.argv(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=dict(os.environ, **self.environment))
 
     def start(self, limit: float = SLOW_DISK) -> None:

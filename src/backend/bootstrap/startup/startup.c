@@ -454,22 +454,27 @@ ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders
 		 peer++)
 	{
 		const RemoteMember *own;
+		bool has_list;
 		Status status;
 
 		if (peer == initial->own)
 			continue;
 		status = join_ask_member(peer->urls, peer->url_count, probe_timeout_ms(), cluster, error);
-		own = status == RUSD_OK ? find_founder(cluster, start) : NULL;
+		has_list = status == RUSD_OK;
+		own = has_list ? find_founder(cluster, start) : NULL;
 		if (status == RUSD_INVALID || (own != NULL && check_not_started(own, error) != RUSD_OK))
 			return RUSD_INVALID;
-		if (status != RUSD_OK && strstr(error, WAITING_PEER_TEXT) == NULL)
+		/* A second timeout would only delay the start. */
+		if (!has_list && strstr(error, "timed out") != NULL)
 			continue;
 		status = RUSD_IO;
 		for (int i = 0; i < peer->url_count && status != RUSD_OK; i++)
 			status = probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error);
 		if (status != RUSD_OK)
 			continue;
-		if (own != NULL && (report->flags & PROBE_RESTORED) == 0)
+		/* A founder that was still starting had no list, and may have a leader by now. */
+		if (report->state == PROBE_MEMBER && report->cluster_id == start->cluster_id &&
+			(report->flags & PROBE_RESTORED) == 0 && (own != NULL || !has_list))
 			founders->is_running |= report->last_term > BOOTSTRAP_TERM;
 		else
 			sign_in_report(peer->urls[0].text, report, founders->sign);

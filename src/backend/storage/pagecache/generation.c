@@ -109,7 +109,7 @@ keeps_damaged_file(FileOps *fs)
 
 	if (file >= 0)
 		fs->close(fs, file);
-	return file >= 0;
+	return file != -ENOENT;
 }
 
 Status

@@ -76,7 +76,7 @@ def beside_the_data(program: str) -> None:
         for _ in range(2):
             node.works(there)
         shutil.rmtree(node.stored)
-        node.refuses(there, "or delete that WAL")
+        node.refuses(there, "run rusdctl set-aside with this --wal-dir")
         shutil.rmtree(there)
         node.written = 0
         node.works(there)
@@ -166,6 +166,27 @@ def marked_still(program: str) -> None:
         check(not os.path.exists(old), "the old log is there still")
 
 
+def not_from_a_move(program: str) -> None:
+    """wal.old is deleted only if a move has left it."""
+    with Mover(program) as node:
+        log, old, disk = os.path.join(node.stored, "wal"), os.path.join(node.stored, "wal.old"), node.place("disk")
+        node.works(None)
+        shutil.copytree(log, old)
+        node.works(None)
+        check(files(old) != [], "an operator's copy was deleted")
+        shutil.rmtree(old)
+
+        os.rename(log, old)
+        os.mkdir(disk)
+        os.symlink(disk, log)
+        node.refuses(disk, "found a control record but no WAL")
+        check(files(old) != [], "the WAL was deleted while the new disk was not mounted")
+
+        os.rename(old, disk)
+        os.symlink(disk, old)
+        node.works(None)
+
+
 def others(program: str) -> None:
     """The log of another node is not overwritten."""
     with Mover(program) as owner, Mover(program) as node:
@@ -220,7 +241,7 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     arguments = parser.parse_args()
     tap = Tap()
-    for function in (new_member, where_it_is_anyway, beside_the_data, of_an_earlier_version, moved, broken_off, marked_still, others, of_two, at_once, not_mounted):
+    for function in (new_member, where_it_is_anyway, beside_the_data, of_an_earlier_version, moved, broken_off, marked_still, not_from_a_move, others, of_two, at_once, not_mounted):
         tap.run(function.__name__.replace("_", " "), function, arguments.server)
     tap.end()
 

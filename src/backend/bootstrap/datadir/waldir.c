@@ -136,6 +136,34 @@ remove_mark(int folder)
 	return unlinkat(folder, MARK, 0) == 0 ? fs_sync_directory(folder) == 0 : errno == ENOENT;
 }
 
+static bool
+note_segment(void *found, int folder, const char *name)
+{
+	uint64_t sequence, first_index;
+
+	(void) folder;
+	*(bool *) found |= wal_segment_parse(name, &sequence, &first_index);
+	return true;
+}
+
+/*
+ * A move leaves a link to another directory, which has the segments.  Anything else is the work of
+ * an operator, or the mount point of a missing disk.
+ */
+static bool
+old_wal_was_moved(int data, int folder)
+{
+	struct stat link, old, now;
+	bool old_has_segment = false;
+	bool has_segment = false;
+
+	return fstatat(data, WAL_FOLDER, &link, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(link.st_mode) &&
+		   fstatat(data, WAL_FOLDER_OLD, &old, 0) == 0 && fstat(folder, &now) == 0 &&
+		   (old.st_dev != now.st_dev || old.st_ino != now.st_ino) &&
+		   fs_each(data, WAL_FOLDER_OLD, note_segment, &old_has_segment) &&
+		   fs_each(folder, ".", note_segment, &has_segment) && (has_segment || !old_has_segment);
+}
+
 /*
  * Removes the old folder of the log.  After that, only the new folder has the files of the log.  So
  * the mark in the new folder must be removed first, because a node that is told to use a folder
@@ -146,6 +174,12 @@ remove_old(int data, int folder)
 {
 	if (!wal_dir_exists(data, WAL_FOLDER_OLD))
 		return;
+	if (!old_wal_was_moved(data, folder))
+	{
+		log_warn("keeping the old WAL directory: it may be the only copy",
+				 LOG_TEXT("folder", WAL_FOLDER_OLD));
+		return;
+	}
 	if (remove_mark(folder))
 	{
 		(void) fs_each(data, WAL_FOLDER_OLD, remove_file, NULL);
@@ -219,7 +253,11 @@ lock(int folder, const char *path)
 		 * Some network file systems cannot lock folders.  On these the node runs without this lock.
 		 */
 		if (errno != EWOULDBLOCK)
+		{
+			log_warn("could not lock the WAL directory: a second node on it would not be detected",
+					 LOG_TEXT("path", path), LOG_ERRNO(errno));
 			return true;
+		}
 		if (tries == LOCK_WAIT_S * 100)
 		{
 			log_error("another node uses this WAL directory: give each node its own",
@@ -274,8 +312,9 @@ check_free(int target, const char *path)
 {
 	if (wal_dir_is_free(target))
 		return true;
-	log_error("--wal-dir contains a WAL that does not belong to this data directory: choose "
-			  "another directory, or delete that WAL if its member's data was deleted",
+	log_error("--wal-dir contains a WAL that does not belong to this data directory: check both "
+			  "paths and their mounts; if its member's data is lost, run rusdctl set-aside with "
+			  "this --wal-dir, which keeps the WAL",
 			  LOG_TEXT("path", path));
 	return false;
 }

@@ -121,7 +121,7 @@ def no_space_to_unshare(program: str, place: str) -> None:
         copy_data(place)
         leave_free(place, 40 << 20)
         server.start()
-        server.tells("delete the copy or free disk space", "there is no warning")
+        server.tells("move the copy to another file system", "there is no warning")
         shutil.rmtree(os.path.join(place, "copy"))
         server.tells("no longer share blocks", "the warning is not withdrawn")
 

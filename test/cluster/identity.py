@@ -191,7 +191,7 @@ def majority_rolled_back(program: str, new_writes: int) -> None:
                 cluster.lead(member.name)
         new = write(others[0], "new", new_writes)
         survivor.launch()
-        check(survivor.wait() == 1 and survivor.logged("history has diverged: replace this member"), "the diverged member does not say so")
+        check(survivor.wait() == 1 and survivor.logged("history has diverged: this member may hold acknowledged writes"), "the diverged member does not say so")
         for member in others:
             expect_keys(member, new)
         wipe(others)

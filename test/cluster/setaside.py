@@ -145,6 +145,17 @@ def one_volume_is_lost() -> None:
         write_first(node, b"third")
 
 
+def two_layouts() -> None:
+    with member() as node, member() as other:
+        write_first(node, b"first")
+        node.make_earlier()
+        write_first(other, b"second")
+        shutil.copytree(other.stored, os.path.join(node.data, "member"), dirs_exist_ok=True)
+        lines = content.told(CTL, "set-aside", "--data-dir", node.data, "-w", "json").splitlines()
+        check(len(lines) == 2, str(lines))
+        restores(node, json.loads(lines[1])["path"], b"second")
+
+
 def of_etcd() -> str | None:
     etcd = shutil.which("etcd")
     if etcd is None:
@@ -199,7 +210,7 @@ def main() -> None:
     tap = Tap()
     for layout in ("plain", "wal-dir", "earlier", "earlier, wal-dir", "mount points"):
         tap.run("the data remains usable: " + layout, remains_usable, layout)
-    for function in (in_use, corrupt, one_volume_is_lost, of_etcd, interrupted):
+    for function in (in_use, corrupt, one_volume_is_lost, two_layouts, of_etcd, interrupted):
         tap.run(function.__name__.replace("_", " "), function)
     tap.end()
 

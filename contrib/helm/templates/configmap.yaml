@@ -22,7 +22,7 @@
 {{- if ne . (dig "metadata" "annotations" "rusd/restored-from" "" $installed) }}
 {{- range (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "").items }}
 {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}
-{{- fail (printf "restore.snapshot requires new volumes, but claim %s exists: use another release name, or uninstall and delete the claims" .metadata.name) }}
+{{- fail (printf "restore.snapshot requires new volumes, but claim %s exists: use another release name, because that claim may hold newer data than the snapshot" .metadata.name) }}
 {{- end }}
 {{- end }}
 {{- end }}

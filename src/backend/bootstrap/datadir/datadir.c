@@ -23,6 +23,7 @@
 #include "base/format/entry.h"
 #include "base/format/walformat.h"
 #include "base/ipc/process.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -150,7 +151,7 @@ dataname_check_member(int directory, const char *path)
 	if (!version_file_is_known(directory, path))
 	{
 		log_error("directory \"member\" was copied without its data, which is in its original "
-				  "parent directory: empty this data directory, then copy the whole original or "
+				  "parent directory: run rusdctl set-aside here, then copy the whole original or "
 				  "restore a backup",
 				  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
 		return false;
@@ -161,8 +162,8 @@ dataname_check_member(int directory, const char *path)
 		strcmp(own.text, members.text) == 0)
 		return true;
 	log_error("directory \"member\" belongs to another data directory and may have been copied "
-			  "without its data: to restore a backup, use rusdctl and an empty directory; if the "
-			  "data here is correct, remove the named file",
+			  "without its data: to restore a backup, run rusdctl set-aside and rusdctl snapshot "
+			  "restore; if the data here is correct, remove the named file",
 			  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
 	return false;
 }
@@ -413,7 +414,7 @@ danger_of_disk(int directory)
 			}
 			return is_in_place ? NULL
 							   : "WAL and data files were created with copy-on-write: on a full "
-								 "disk the node stops and cannot restart; recreate the directory "
+								 "disk the node stops and cannot restart; copy the directory "
 								 "(doc/hardware.md, Copy-on-write file systems)";
 		case ZFS_MAGIC:
 		case BCACHEFS_MAGIC:
@@ -506,7 +507,7 @@ datadir_check(int folder, const char *path)
 	warn(folder, path, &found);
 	if (has_database)
 		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
-				 "rusdctl and an empty directory",
+				 "rusdctl snapshot restore and a new directory",
 				 LOG_TEXT("path", path));
 	if (danger != NULL)
 		log_warn(danger, LOG_TEXT("path", path));
@@ -740,9 +741,10 @@ open_earlier(int directory, const char *path)
 
 	if (faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
 	{
-		log_error("found data both in directory \"member\" and, from an earlier version of rusd, "
-				  "next to it: move the unwanted copy away",
-				  LOG_TEXT("path", path));
+		log_error(
+			"found data both in directory \"member\" and, from an earlier version of rusd, next to "
+			"it: run rusdctl set-aside, which keeps and describes both, then restore the right one",
+			LOG_TEXT("path", path));
 		return false;
 	}
 	if (!data_dir_open_folder(directory, path, directory, path, &name))
@@ -750,8 +752,8 @@ open_earlier(int directory, const char *path)
 	if (faccessat(directory, MEMBER_FOLDER, F_OK, 0) != 0 &&
 		faccessat(directory, CONTROL_FILE, F_OK, 0) == 0)
 		log_warn("directory \"member\" is missing (removed, or never created by an earlier version "
-				 "of rusd): using the existing data in the data directory; to start from scratch, "
-				 "empty the whole directory",
+				 "of rusd): using the existing data in the data directory; to start "
+				 "empty, " ADVICE_SET_ASIDE,
 				 LOG_TEXT("path", path));
 	/*
 	 * For a directory of an earlier version: make the folder member/snap with the name in it.  The

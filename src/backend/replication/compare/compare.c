@@ -20,6 +20,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "compare_int.h"
@@ -476,7 +477,7 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 
 /* What the log says of a member: with a majority that agrees, and without one. */
 #define DIFFERS                                                                                    \
-	"a member's data differs from the majority: unless it repairs itself, remove and re-add it"
+	"a member's data differs from the majority: unless it repairs itself, " ADVICE_REPLACE
 #define DIFFERS_FROM_LEADER                                                                        \
 	"a member's data differs from the leader's, and no majority agrees: determine which is "       \
 	"correct before replacing either"
@@ -660,7 +661,8 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 	if (found.count > 0 && !found.has_majority)
 		(void) compare_accuse(
 			compare, 0, kept->revision,
-			"the members have different data, and no majority agrees: restore a backup");
+			"the members have different data, and no majority agrees: keep all data directories, "
+			"and determine which is correct (doc/disaster-recovery.md)");
 	for (uint32_t i = 0; i < found.count && found.has_majority; i++)
 		(void) compare_accuse(compare, found.ids[i], kept->revision, DIFFERS);
 	return found.count > 0 || found.compared == hashes->member_count;
@@ -732,8 +734,8 @@ begin_mending(Compare *compare)
 	/* If there is such a file, an earlier attempt was broken off. */
 	if (result != 0 && result != -EEXIST)
 	{
-		log_error("data differs from the majority, and the data file cannot be preserved during "
-				  "repair: remove and re-add this member",
+		log_error("this member's data differs from the majority, and the data file cannot be "
+				  "preserved during repair: " ADVICE_REPLACE,
 				  LOG_ERRNO(-result));
 		return;
 	}

@@ -22,6 +22,7 @@
 #include "base/ipc/logtimes.h"
 #include "base/ipc/positions.h"
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
@@ -276,7 +277,7 @@ report_lost_log(const Raft *raft, uint64_t member)
 				 LOG_ID("local-member-id", raft->member_id), LOG_ID("remote-peer-id", member),
 				 LOG_UNSIGNED("term", raft->hard_state.term));
 	else
-		log_error("a member has lost entries that it had acknowledged: remove and re-add it",
+		log_error("a member has lost entries that it had acknowledged: " ADVICE_REPLACE,
 				  LOG_ID("local-member-id", raft->member_id), LOG_ID("remote-peer-id", member),
 				  LOG_UNSIGNED("term", raft->hard_state.term));
 }

@@ -12,6 +12,8 @@
 #include "api/auth/rootpassword.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
+#include "base/ipc/root.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "replication/consensus/consensus.h"
@@ -89,6 +91,19 @@ stall_ticks(void)
 	return (uint32_t) ((timeout_ns + tick_ns - 1) / tick_ns);
 }
 
+does_not_return static void
+stop_diverged(void)
+{
+	RootState root;
+
+	shm_root_read(my_shm, &root);
+	log_stop(
+		"history has diverged: this member may hold acknowledged writes that the cluster has lost "
+		"(doc/disaster-recovery.md); to continue with the cluster's history, " ADVICE_REPLACE,
+		LOG_TEXT("data-dir", config.data_dir), LOG_INTEGER("local-revision", root.revision),
+		LOG_UNSIGNED("local-applied-index", root.applied_index));
+}
+
 does_not_return void
 raft_main(void)
 {
@@ -131,10 +146,7 @@ raft_main(void)
 
 		latch_reset(my_latch);
 		if (consensus_step(consensus, &sleep_ns) == RUSD_DAMAGED)
-			log_stop("history has diverged: replace this member; its data directory is kept, and "
-					 "may hold acknowledged writes that the cluster has lost "
-					 "(doc/disaster-recovery.md)",
-					 LOG_TEXT("data-dir", config.data_dir));
+			stop_diverged();
 		if (consensus_is_finished(consensus))
 			exit(0);
 		latch_wait(my_latch, (int) Min((sleep_ns + NS_PER_MS - 1) / NS_PER_MS, 1000),

@@ -26,6 +26,7 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/repairs.h"
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 #include "storage/wal/repair.h"
@@ -304,8 +305,8 @@ show_condition(Consensus *c, Condition condition, bool is_raised, uint64_t detai
 	else if (condition_raise(own, condition, detail) && condition == CONDITION_REPAIR_DISABLED)
 	{
 		condition_describe(condition, detail, text);
-		log_error("the data file is corrupt, and this member cannot repair it: replace it, or "
-				  "run rusdctl salvage if no member is intact",
+		log_error("the data file is corrupt, and this member cannot repair it: run rusdctl "
+				  "salvage, or, if a quorum of other members is intact, " ADVICE_REPLACE,
 				  LOG_TEXT("reason", text));
 	}
 }

@@ -24,6 +24,7 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/slot.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "network/sandbox/confine.h"
@@ -539,13 +540,14 @@ end_if_out(const Sender *sender)
 	if (sender->out_code == PEER_CODE_REMOVED)
 		_exit(EXIT_REMOVED);
 	if (sender->out_code == PEER_CODE_DOUBLE)
-		log_stop("another node already runs as this member: the data directory here is a copy; "
-				 "delete it, or stop the other node and copy again",
+		log_stop("another node already runs as this member: one data directory is a copy, and "
+				 "either may be newer; compare them with rusdctl inspect, and run rusdctl "
+				 "set-aside on the older one",
 				 LOG_ID("local-member-id", my_shm->recovered->member_id),
 				 LOG_ID("remote-peer-id", sender->to));
 	if (sender->out_code == PEER_CODE_BOOTSTRAPPED)
-		log_stop("this member has already been bootstrapped, but its data is missing: restore the "
-				 "data directory, or remove the member and add it again",
+		log_stop("this member has already been bootstrapped, but its data is missing: mount its "
+				 "volume, or " ADVICE_REPLACE,
 				 LOG_ID("local-member-id", my_shm->recovered->member_id),
 				 LOG_ID("remote-peer-id", sender->to));
 }

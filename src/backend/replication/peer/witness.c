@@ -328,8 +328,10 @@ note_health(const Asker *asker, WitnessHealth health)
 	if (health == WITNESS_FENCED && control.holds_witness)
 		log_stop(
 			"the witness is fenced because another member was started with --force-new-cluster: "
-			"this member stops, and must rejoin with an empty data directory",
-			LOG_ID("witness-id", asker->to));
+			"this member stops, and may hold writes that the forced cluster lacks; to join that "
+			"cluster, run rusdctl set-aside, which keeps its data, and add it again",
+			LOG_ID("witness-id", asker->to),
+			LOG_UNSIGNED("local-commit-index", control.commit_index));
 	note_condition(asker, CONDITION_WITNESS_FENCED, health == WITNESS_FENCED, CONDITION_NO_DETAIL);
 	note_condition(asker, CONDITION_WITNESS_READ_ONLY, health == WITNESS_READ_ONLY,
 				   CONDITION_NO_DETAIL);

@@ -15,6 +15,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 
@@ -79,8 +80,9 @@ exit_if_page_is_corrupt(const Applier *applier, Status status)
 	}
 	data_file_name(name, atomic_load(&my_shm->root->data_generation));
 	if (action == APPLIER_STOP || (action == APPLIER_RESTART_WITHOUT_STORE && !config.corrupt_mend))
-		log_stop("the applier needs a corrupt page of the data file: check the disk, then replace "
-				 "this member, or run rusdctl verify and rusdctl salvage",
+		log_stop("the applier needs a corrupt page of the data file: check the disk; run rusdctl "
+				 "verify and rusdctl salvage on this member, or, if a quorum of other members is "
+				 "intact, " ADVICE_REPLACE,
 				 LOG_TEXT("data-dir", my_folder), LOG_TEXT("file", name),
 				 LOG_UNSIGNED("page", page));
 	log_error("the applier needs a corrupt page of the data file: restarting for a repair",

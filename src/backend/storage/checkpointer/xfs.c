@@ -89,8 +89,8 @@ xfs_step(XfsState *state, FileOps *fs, uint64_t now_ns)
 		return;
 	}
 	if (scan.error != 0 && scan.error != state->error)
-		log_warn("data files share blocks with a copy, so the node stops if the disk fills: "
-				 "delete the copy or free disk space",
+		log_warn("data files share blocks with a copy, so the node stops if the disk fills: free "
+				 "disk space, or move the copy to another file system",
 				 LOG_ERRNO(scan.error));
 	else if (scan.error == 0 && (state->has_copied || state->error != 0))
 		log_info("data files no longer share blocks with a copy");

@@ -11,5 +11,7 @@
 #define ADVICE_H
 
 #define ADVICE_SET_ASIDE "stop it, run rusdctl set-aside, which keeps its data, and start it again"
+/* For a member that must rejoin under a new ID. */
+#define ADVICE_REPLACE "remove it, run rusdctl set-aside, which keeps its data, and add it again"
 
 #endif /* ADVICE_H */

@@ -9,15 +9,15 @@
 
 #include "base/format/membership.h"
 #include "base/port/fs.h"
+#include "base/utils/advice.h"
 #include "storage/wal/state.h"
 
 #define RECOVERED_RUNS 64
 
 /* The next step for the operator of a member that cannot run because of a corrupt WAL. */
 #define WAL_CORRUPT_ADVICE                                                                         \
-	"run \"rusdctl verify\", then remove this member and add it again, or run \"rusdctl "          \
-	"salvage\" if "                                                                                \
-	"no other member has the data"
+	"run \"rusdctl verify\" and \"rusdctl salvage\" on this member, or, if a quorum of other "     \
+	"members is intact, " ADVICE_REPLACE
 
 /* The startup process writes this before any other process is forked.  All processes read it. */
 typedef struct NodeRecovered

@@ -282,7 +282,9 @@ def forced_cluster(program: str) -> None:
         check(common_history([forced]) != before, "the forced cluster has the old history id")
         keys |= write(forced, "after")
         forced.tells("belongs to another history", "the archive of the old history is not refused")
-        check(sorted(os.listdir(archive)) == archived, "the archive has changed")
+        wait_until(lambda: forced.metrics()['rusd_condition{condition="archive-stopped"}'], "the member reports that archiving has stopped")
+        refusal = "refused-%016x" % forced.told_status().header.cluster_id
+        check(sorted(os.listdir(archive)) == sorted(archived + [refusal]), "the archive has changed")
         former.launch()
         former.wait()
         check(former.logged("permanently removed") and os.listdir(former.stored), "the former member does not exit and keep its data")

@@ -7,6 +7,7 @@ test_archiver_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
 UNIT_TESTS += test_import
 test_import_EXTRA := $(STORE_FIXTURE)
 UNIT_TESTS += test_place
+test_place_EXTRA := test/unit/fixtures/part_fixture.o
 test_place_LIBS := -Wl,--wrap=fs_each
 UNIT_TESTS += test_role
 test_role_OBJS := src/backend/etcdformat/bolt/record.o src/backend/backup/restore/role.o

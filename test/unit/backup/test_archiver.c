@@ -238,8 +238,8 @@ a_copy_that_hangs_is_given_up(void **state)
 	config.archive_command = "exec sleep 1000";
 	assert_true(sending_begin(&sending, "part", 0, 64000000));
 	pid = sending.pid;
-	assert_int_equal(sending_look(&sending, UINT64_C(1239000000000)), RUSD_AGAIN);
-	assert_int_equal(sending_look(&sending, UINT64_C(1241000000000)), RUSD_IO);
+	assert_int_equal(sending_look(&sending, UINT64_C(1239000000000)), SEND_RUNNING);
+	assert_int_equal(sending_look(&sending, UINT64_C(1241000000000)), SEND_FAILED);
 	assert_int_equal(sending.failures, 1);
 	assert_int_equal(sending.pid, 0);
 	assert_int_equal(waitpid(pid, &ended, 0), pid);

@@ -14,9 +14,11 @@
 
 #include "../../../src/backend/backup/archiver/archiver_int.h"
 #include "../fixtures/cmocka_all.h"
+#include "../fixtures/part_fixture.h"
 #include "base/format/part.h"
 #include "base/port/clock.h"
 #include "base/port/fs.h"
+#include "etcdformat/bolt/digest.h"
 
 #define NS_PER_S UINT64_C(1000000000)
 #define HOUR 3600
@@ -26,10 +28,14 @@ static char directory[] = "/tmp/rusd-place.XXXXXX";
 static char own_path[64]; /* the backup that waits for its copy */
 static char own_name[PART_NAME_BYTES];
 
+static HistoryIdentity own_identity;
+static char archive[64];
+static Place own_place;
+
 static void
 read_identity(HistoryIdentity *identity)
 {
-	*identity = (HistoryIdentity){.history.id = 3, .is_member = true};
+	*identity = own_identity;
 }
 
 static const char *
@@ -41,16 +47,20 @@ path_of(const char *name)
 	return path;
 }
 
-/* Makes a file that was written so many seconds ago. */
+/* Makes a backup that was written so many seconds ago. */
 static void
 make_file(const char *path, int age)
 {
 	time_t written = (time_t) (clock_os.wall_ns(&clock_os) / NS_PER_S) - age;
 	const struct timespec times[] = {{.tv_sec = written}, {.tv_sec = written}};
 	int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	Digest *digest = digest_begin();
+	uint8_t bytes[512 + 32] = {0};
 
 	assert_true(file >= 0);
-	assert_int_equal(write(file, "state", 5), 5);
+	digest_add(digest, bytes, 512);
+	digest_end(digest, bytes + 512);
+	assert_int_equal(write(file, bytes, sizeof(bytes)), sizeof(bytes));
 	assert_int_equal(futimens(file, times), 0);
 	assert_int_equal(close(file), 0);
 }
@@ -66,9 +76,19 @@ set_up(void **state)
 {
 	(void) state;
 	backup_name(own_name, OWN_INDEX);
+	own_identity = (HistoryIdentity){.history.id = 3, .is_member = true};
+	own_place = (Place){.directory = archive,
+						.cluster_id = 1,
+						.member_id = 2,
+						.read_identity = read_identity,
+						.index = OWN_INDEX,
+						.term = 2,
+						.interval_ns = 24 * HOUR * NS_PER_S};
+	memcpy(strchr(directory, '.') + 1, "XXXXXX", 6);
 	if (mkdtemp(directory) == NULL || mkdir(path_of(""), 0700) != 0)
 		return -1;
 	(void) snprintf(own_path, sizeof(own_path), "%s/waits", directory);
+	(void) snprintf(archive, sizeof(archive), "%s/archive", directory);
 	return 0;
 }
 
@@ -91,16 +111,8 @@ tear_down(void **state)
 static bool
 copy_backup(bool is_wanted)
 {
-	char archive[64];
-	const Place place = {.directory = archive,
-						 .cluster_id = 1,
-						 .member_id = 2,
-						 .read_identity = read_identity,
-						 .interval_ns = 24 * HOUR * NS_PER_S,
-						 .is_wanted = is_wanted};
-
-	(void) snprintf(archive, sizeof(archive), "%s/archive", directory);
-	return place_copy(&place, own_path, own_name);
+	own_place.is_wanted = is_wanted;
+	return place_copy(&own_place, own_path, own_name) == SEND_DONE;
 }
 
 typedef struct Case
@@ -207,14 +219,164 @@ interrupted_copies_are_removed(void **state)
 	assert_true(is_there(other));
 }
 
+#define DAY (24 * HOUR)
+
+static const char *
+backup_at(uint64_t index)
+{
+	static char name[PART_NAME_BYTES];
+
+	backup_name(name, index);
+	return name;
+}
+
+/* Stores a backup after those with the indexes 1, 2, ...  Returns the oldest one that is left. */
+static uint64_t
+oldest_after_expiry(uint32_t keep, const int *ages, void (*spoil)(void))
+{
+	uint64_t count = 0, oldest = OWN_INDEX;
+
+	for (; ages[count] != 0; count++)
+		make_file(path_of(backup_at(count + 1)), ages[count]);
+	if (spoil != NULL)
+		spoil();
+	make_file(own_path, 0);
+	own_place.keep = keep;
+	assert_true(copy_backup(true));
+	assert_int_equal(unlink(path_of(own_name)), 0);
+	for (; count > 0; count--)
+		if (unlink(path_of(backup_at(count))) == 0)
+			oldest = count;
+	return oldest;
+}
+
+static void
+truncate_third(void)
+{
+	assert_int_equal(truncate(path_of(backup_at(3)), 512), 0);
+}
+
+static void
+corrupt_third(void)
+{
+	struct stat about;
+	int file = open(path_of(backup_at(3)), O_WRONLY | O_CLOEXEC);
+
+	assert_int_equal(fstat(file, &about), 0);
+	assert_int_equal(write(file, "x", 1), 1);
+	assert_int_equal(futimens(file, (struct timespec[]){about.st_mtim, about.st_mtim}), 0);
+	close(file);
+}
+
+static void
+retention_keeps_the_recovery_window(void **state)
+{
+	static const int daily[] = {3 * DAY + 30, 2 * DAY + 20, DAY + 10, 0};
+
+	(void) state;
+	assert_int_equal(oldest_after_expiry(0, daily, NULL), 1);
+	assert_int_equal(oldest_after_expiry(1, daily, NULL), OWN_INDEX);
+	assert_int_equal(oldest_after_expiry(2, daily, NULL), 3);
+	assert_int_equal(oldest_after_expiry(3, daily, NULL), 2);
+	assert_int_equal(oldest_after_expiry(2, daily, truncate_third), 1);
+	assert_int_equal(oldest_after_expiry(2, daily, corrupt_third), 2);
+	/* Extra backups. */
+	assert_int_equal(oldest_after_expiry(2, (int[]){3 * DAY, DAY + HOUR, 60, 30, 0}, NULL), 2);
+	/* The clock was set forward by a year, was wrong once, or is wrong on one member. */
+	assert_int_equal(oldest_after_expiry(2, (int[]){367 * DAY, 366 * DAY, 365 * DAY, 0}, NULL), 2);
+	assert_int_equal(oldest_after_expiry(2, (int[]){DAY + 10, 90, -365 * DAY, 30, 0}, NULL), 1);
+	assert_int_equal(oldest_after_expiry(2, (int[]){90, 365 * DAY, 60, 365 * DAY, 0}, NULL), 1);
+	/* Backups that are always late still expire. */
+	assert_int_equal(oldest_after_expiry(2, (int[]){15 * DAY, 10 * DAY, 5 * DAY, 0}, NULL), 2);
+}
+
+static void
+write_part(const char *path, PartBytes part)
+{
+	int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	assert_int_equal(write(file, part.data, part.length), part.length);
+	close(file);
+	free(part.data);
+}
+
+/* A new term begins at the entry `fork`. */
+static SendResult
+copy_part(uint64_t first, uint64_t last, uint64_t fork)
+{
+	char name[PART_NAME_BYTES];
+
+	part_name(name, first, last);
+	write_part(own_path, part_make_behind(own_place.cluster_id, first, last, fork, 0));
+	return place_copy(&own_place, own_path, name);
+}
+
+static void
+a_copy_with_the_same_ids_is_refused(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(1, 20, UINT64_MAX), SEND_DONE);
+	assert_int_equal(copy_part(10, 30, 25), SEND_DONE);
+	assert_false(is_there("refused-0000000000000001"));
+	assert_int_equal(copy_part(21, 40, 35), SEND_FOREIGN);
+	assert_true(is_there("refused-0000000000000001"));
+	/* Its backups are refused too. */
+	own_place.index = 27;
+	own_place.term = 1;
+	assert_false(copy_backup(true));
+	assert_int_equal(place_check(&own_place), SEND_FOREIGN);
+}
+
+static void
+a_directory_without_markers_is_examined(void **state)
+{
+	char name[PART_NAME_BYTES];
+
+	(void) state;
+	part_name(name, 1, 10);
+	write_part(path_of(name), part_make(9, 1, 10));
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_FOREIGN);
+	write_part(path_of(name), part_make(1, 1, 10));
+	own_identity.history.origin = 5;
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_FOREIGN);
+	own_identity.history.origin = 0;
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_DONE);
+}
+
+static void
+a_member_without_a_history_id_waits(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
+	own_identity = (HistoryIdentity){.log_term = term_tagged(2, 7), .is_member = true};
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_UNDECIDED);
+}
+
+static void
+a_gap_is_found(void **state)
+{
+	(void) state;
+	assert_int_equal(place_check(&own_place), SEND_GAP);
+	make_file(path_of(backup_at(5)), 0);
+	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
+	assert_int_equal(place_check(&own_place), SEND_DONE);
+	assert_int_equal(copy_part(12, 20, UINT64_MAX), SEND_DONE);
+	assert_int_equal(place_check(&own_place), SEND_GAP);
+	make_file(path_of(backup_at(11)), 0);
+	assert_int_equal(place_check(&own_place), SEND_DONE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_of_several_backups_is_stored),
-		cmocka_unit_test(a_later_backup_may_arrive_before_any_scan),
-		cmocka_unit_test(interrupted_copies_are_removed),
+		TEST(one_of_several_backups_is_stored),    TEST(a_later_backup_may_arrive_before_any_scan),
+		TEST(interrupted_copies_are_removed),      TEST(retention_keeps_the_recovery_window),
+		TEST(a_copy_with_the_same_ids_is_refused), TEST(a_directory_without_markers_is_examined),
+		TEST(a_member_without_a_history_id_waits), TEST(a_gap_is_found),
 	};
 
-	return cmocka_run_group_tests_name("place", tests, set_up, tear_down);
+	return cmocka_run_group_tests_name("place", tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "base/activity/metrics.h"
 #include "base/format/entry.h"
 #include "base/format/part.h"
+#include "base/ipc/condition.h"
 #include "base/ipc/control.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/positions.h"
@@ -34,8 +35,8 @@
 /* After parts_step() has found no new entry this many times in a row, the log is at its end. */
 #define LOOKS_AT_END 3
 /*
- * PART_PAUSE_NS is the pause after a failure to write a part.  BACKUP_PAUSE_NS is the pause after a
- * failure to take a backup.
+ * PART_PAUSE_NS is the pause after a failure to write a part.  BACKUP_PAUSE_NS is the pause after
+ * repeated failures to take a backup.
  */
 #define PART_PAUSE_NS (5 * NS_PER_S)
 #define BACKUP_PAUSE_NS (60 * NS_PER_S)
@@ -51,6 +52,24 @@
  * this long without a POINT, the leader does not archive.
  */
 #define POINT_LIMIT_NS (10 * NS_PER_S)
+/* The longest time between two checks of --archive-dir. */
+#define CHECK_EVERY_MAX_NS (60 * NS_PER_S)
+/* The archive is behind if a write waits this much longer than --archive-timeout. */
+#define BEHIND_GRACE_NS (20 * NS_PER_S)
+/* Parts wait while a backup is copied.  This allows for 10 MB/s. */
+#define BEHIND_BYTE_NS 100
+
+/* Each fails on its own, so that a part that is copied does not hide a backup that is not. */
+typedef enum Task
+{
+	TASK_LIST,
+	TASK_MAKE_PART,
+	TASK_TAKE_BACKUP,
+	TASK_COPY_PART,
+	TASK_COPY_BACKUP,
+	TASK_CHECK,
+	TASK_COUNT
+} Task;
 
 typedef struct Archiver
 {
@@ -67,6 +86,14 @@ typedef struct Archiver
 	uint64_t unmarked;    /* the last value of parts_unmarked() */
 	uint64_t unmarked_ns; /* when `unmarked` got its present value */
 	bool warned_leader;
+	bool has_taken_backup;    /* since this process began */
+	uint32_t backup_failures; /* in a row */
+	bool fails[TASK_COUNT];   /* the last attempt has failed */
+	uint64_t check_at_ns;
+	bool saw_gap; /* in the last check */
+	/* The parts that began before backlog_index were waiting at backlog_ns. */
+	uint64_t backlog_index;
+	uint64_t backlog_ns;
 } Archiver;
 
 static uint64_t
@@ -90,6 +117,7 @@ look_at_folder(Archiver *archiver)
 {
 	Status status = waiting_look(my_fs, &archiver->waiting);
 
+	archiver->fails[TASK_LIST] = status != RUSD_OK;
 	if (status != RUSD_OK)
 		archiver_fail("could not read the archive staging directory", status);
 	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
@@ -133,8 +161,9 @@ archiver_give_up(Archiver *archiver)
 
 		/* While no copy fails, only the one that takes very long is in the way. */
 		(void) snprintf(name, sizeof(name), "%s",
-						archiver->sending.failures == 0 ? archiver->sending.name
-														: archiver->waiting.oldest);
+						archiver->sending.failures == 0 && *archiver->sending.name != '\0'
+							? archiver->sending.name
+							: archiver->waiting.oldest);
 		if (strcmp(name, archiver->sending.name) == 0)
 			sending_stop(&archiver->sending);
 		log_error("discarding a file that was not archived: too many files are awaiting archiving",
@@ -167,7 +196,11 @@ copied(Archiver *archiver)
 		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_WANTED)
 			waiting_put_backup_time(my_fs, archiver->backup_ns);
 		archiver->sending.is_wanted = false;
+		archiver->backlog_index = 0;
 	}
+	if (*config.archive_command == '\0' &&
+		!waiting_was_claimed(my_fs, archiver->sending.history_id))
+		waiting_put_claimed(my_fs, archiver->sending.history_id);
 	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
 		log_warn("could not remove an archived file: it will be archived again",
 				 LOG_TEXT("file", archiver->sending.name));
@@ -189,21 +222,68 @@ next_file(const Archiver *archiver)
 }
 
 static bool
+needs_backup(const Archiver *archiver)
+{
+	return archiver->backup_ns == BACKUP_IS_WANTED || archiver->sending.is_wanted;
+}
+
+/* Another member may be about to fill a gap, so only one that two checks have seen counts. */
+static void
+checked(Archiver *archiver, bool has_gap)
+{
+	if (has_gap && archiver->saw_gap && !needs_backup(archiver))
+	{
+		log_warn("the archive lacks a backup or WAL parts: taking a backup");
+		want_backup(archiver);
+	}
+	archiver->saw_gap = has_gap && !needs_backup(archiver);
+	archiver->check_at_ns =
+		archiver_now_ns() + Min((uint64_t) config.archive_timeout, CHECK_EVERY_MAX_NS);
+}
+
+/* --archive-dir is also checked while no file waits, so that a fault shows before it is needed. */
+static bool
+begin_sending(Archiver *archiver)
+{
+	uint64_t now_ns = archiver_now_ns();
+
+	if (now_ns < archiver->sending.retry_ns)
+		return false;
+	if (archiver->waiting.files > 0)
+		return sending_begin(&archiver->sending, next_file(archiver), now_ns,
+							 archiver->waiting.bytes);
+	return *config.archive_command == '\0' && now_ns >= archiver->check_at_ns &&
+		   sending_begin(&archiver->sending, "", now_ns, 0);
+}
+
+static bool
 send_files(Archiver *archiver)
 {
 	Sending *sending = &archiver->sending;
-	Status status;
+	uint64_t index;
+	SendResult result;
+	Task task;
 
-	if (sending->pid == 0)
-		return archiver->waiting.files > 0 && archiver_now_ns() >= sending->retry_ns &&
-			   sending_begin(sending, next_file(archiver), archiver_now_ns(),
-							 archiver->waiting.bytes);
-	status = sending_look(sending, archiver_now_ns());
-	if (status == RUSD_OK)
-		copied(archiver);
-	else if (status != RUSD_AGAIN)
+	if (sending->pid == 0 && !begin_sending(archiver))
+		return false;
+	result = sending_look(sending, archiver_now_ns());
+	if (result == SEND_RUNNING || result == SEND_UNDECIDED)
+		return false;
+	task = *sending->name == '\0'                ? TASK_CHECK
+		   : backup_parse(sending->name, &index) ? TASK_COPY_BACKUP
+												 : TASK_COPY_PART;
+	archiver->fails[task] = result == SEND_FAILED;
+	if (result == SEND_FAILED || result == SEND_FOREIGN)
+	{
 		count(my_area, COUNTER_ARCHIVE_FAILED, 1);
-	return status == RUSD_OK;
+		return false;
+	}
+	archiver->fails[TASK_CHECK] = false;
+	if (task == TASK_CHECK)
+		checked(archiver, result == SEND_GAP);
+	else
+		copied(archiver);
+	return true;
 }
 
 /* ---- parts and backups ---- */
@@ -217,7 +297,8 @@ archiver_make_parts(Archiver *archiver)
 	if (archiver_now_ns() < archiver->parts_at_ns)
 		return false;
 	status = parts_step(archiver->parts, &finished);
-	if (status != RUSD_OK && status != RUSD_AGAIN)
+	archiver->fails[TASK_MAKE_PART] = status != RUSD_OK && status != RUSD_AGAIN;
+	if (archiver->fails[TASK_MAKE_PART])
 	{
 		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
 		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
@@ -266,14 +347,18 @@ backup_is_due(const Archiver *archiver, uint64_t wall_ns)
 	shm_control_read(my_shm, &control);
 	if (!control.ready)
 		return false;
-	/* A WAL repair needs no operator, so nobody would know that the archive lacks a backup. */
-	if (config.backup_interval == 0 && !(last_ns == BACKUP_IS_WANTED && has_lost_wal()))
+	/* A gap arises without an operator, so it is closed without one too. */
+	if (config.backup_interval == 0 && last_ns != BACKUP_IS_WANTED)
 		return false;
 	if (archiver_now_ns() < archiver->backup_at_ns || archiver->waiting.has_backup ||
 		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
 		return false;
 	if (last_ns == BACKUP_IS_WANTED)
 		return archiver->waiting.files == 0;
+	/* A clock that is set forward must not bring a backup forward, which would expire another. */
+	if (archiver->has_taken_backup &&
+		archiver_now_ns() - archiver->since_ns < (uint64_t) config.backup_interval)
+		return false;
 	/*
 	 * If the last backup lies in the future, its age is not known.  Often that is so only until NTP
 	 * has set the clock.
@@ -288,25 +373,92 @@ static void
 take_backup(Archiver *archiver)
 {
 	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
+	uint64_t began_ns = archiver_now_ns();
 	Status status;
 
 	if (!backup_is_due(archiver, wall_ns))
 		return;
 	status = backup_take(&archiver->access, my_fs);
+	archiver->backup_failures = status == RUSD_OK ? 0 : archiver->backup_failures + 1;
+	/* A Raft snapshot or a burst of writes may interrupt one backup of a healthy member. */
+	archiver->fails[TASK_TAKE_BACKUP] =
+		archiver->backup_failures > (status == RUSD_SNAPSHOT_ENDED || status == RUSD_AGAIN ? 1 : 0);
 	if (status != RUSD_OK)
 	{
-		archiver->backup_at_ns = archiver_now_ns() + BACKUP_PAUSE_NS;
+		archiver->backup_at_ns =
+			archiver_now_ns() + (archiver->backup_failures == 1 ? PART_PAUSE_NS : BACKUP_PAUSE_NS);
 		if (!stop_requested)
 			archiver_fail("could not take a backup: retrying later", status);
 		return;
 	}
 	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_WANTED;
 	archiver->backup_ns = wall_ns;
-	archiver->since_ns = archiver_now_ns();
+	archiver->since_ns = began_ns;
+	archiver->has_taken_backup = true;
 	/* If the backup is lost before it is copied, another one is still wanted. */
 	if (!archiver->sending.is_wanted)
 		waiting_put_backup_time(my_fs, wall_ns);
 	look_at_folder(archiver);
+}
+
+/* ---- conditions ---- */
+
+/* Returns for how long a part has been waiting, at least.  The time is monotonic, unlike a file's. */
+static uint64_t
+backlog_age_ns(Archiver *archiver, uint64_t now_ns)
+{
+	uint64_t first, last;
+
+	if (!part_parse(archiver->waiting.oldest_part, &first, &last))
+		return 0;
+	if (first >= archiver->backlog_index)
+	{
+		archiver->backlog_index = archiver->waiting.next_index;
+		archiver->backlog_ns = now_ns;
+	}
+	return now_ns - archiver->backlog_ns;
+}
+
+static bool
+is_behind(Archiver *archiver)
+{
+	uint64_t now_ns = archiver_now_ns();
+	uint64_t limit_ns =
+		(uint64_t) config.archive_timeout + BEHIND_GRACE_NS +
+		(archiver->waiting.has_backup ? archiver->waiting.bytes * BEHIND_BYTE_NS : 0);
+	const Sending *sending = &archiver->sending;
+
+	return backlog_age_ns(archiver, now_ns) > limit_ns || needs_backup(archiver) ||
+		   (sending->pid != 0 && now_ns - sending->began_ns > limit_ns) ||
+		   (archiver->unmarked != 0 && now_ns - archiver->unmarked_ns > limit_ns);
+}
+
+/* Returns true if this has raised the condition. */
+static bool
+set_condition(Condition condition, bool holds)
+{
+	if (holds)
+		return condition_raise(my_area, condition, CONDITION_NO_DETAIL);
+	(void) condition_clear(my_area, condition);
+	return false;
+}
+
+/* [archive-8] */
+static void
+update_conditions(Archiver *archiver)
+{
+	bool is_failing = false;
+
+	/* A file that was discarded will not be copied any more. */
+	archiver->fails[TASK_COPY_PART] &= archiver->waiting.oldest_part[0] != '\0';
+	archiver->fails[TASK_COPY_BACKUP] &= archiver->waiting.has_backup;
+	for (int task = 0; task < TASK_COUNT; task++)
+		is_failing |= archiver->fails[task];
+	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->sending.is_foreign);
+	(void) set_condition(CONDITION_ARCHIVE_FAILING, is_failing);
+	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_behind(archiver)))
+		log_warn("the archive is behind", LOG_BOOL("needs-backup", needs_backup(archiver)),
+				 LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
 }
 
 /* ---- the end ---- */
@@ -338,12 +490,12 @@ archiver_finish(Archiver *archiver)
 	uint64_t end_ns = archiver_now_ns() + STOP_LIMIT_NS;
 	Sending *sending = &archiver->sending;
 	Status status = make_last_parts(archiver, end_ns);
-	uint64_t index;
+	uint64_t first, last;
 
 	if (status != RUSD_OK)
 		archiver_fail("could not prepare the last WAL part for archiving", status);
 	look_at_folder(archiver);
-	if (sending->pid != 0 && backup_parse(sending->name, &index))
+	if (!part_parse(sending->name, &first, &last))
 		sending_stop(sending);
 	sending->retry_ns = 0;
 	sending->failures = 0;
@@ -400,10 +552,13 @@ archiver_main(void)
 		bool did;
 
 		latch_reset(my_latch);
+		if (archiver.fails[TASK_LIST])
+			look_at_folder(&archiver);
 		did = archiver_make_parts(&archiver);
 		take_backup(&archiver);
 		archiver_give_up(&archiver);
 		did |= send_files(&archiver);
+		update_conditions(&archiver);
 		if (!did && !stop_requested)
 			(void) latch_wait(my_latch, archiver.sending.pid != 0 ? LOOK_MS : IDLE_MS,
 							  WAIT_EVENT_ARCHIVER_MAIN);

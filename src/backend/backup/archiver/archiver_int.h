@@ -82,12 +82,32 @@ extern Status waiting_remove(FileOps *fs, const char *name);
 #define BACKUP_IS_WANTED 1
 extern uint64_t waiting_backup_time(FileOps *fs);
 extern void waiting_put_backup_time(FileOps *fs, uint64_t wall_ns);
+/* Has this member stored a file in the present archive while it had this history ID? */
+extern bool waiting_was_claimed(FileOps *fs, uint64_t history_id);
+extern void waiting_put_claimed(FileOps *fs, uint64_t history_id);
 
 /* ---- sending.c ---- */
+/* The outcome of a copy or a check.  With --archive-dir, it is the exit status of the child. */
+typedef enum SendResult
+{
+	SEND_DONE,
+	SEND_FAILED,
+	SEND_FOREIGN,   /* the directory belongs to another history */
+	SEND_UNDECIDED, /* this member must first learn its history ID */
+	SEND_GAP,       /* a check has found the directory usable, but in need of a backup */
+	SEND_RUNNING
+} SendResult;
+
 typedef struct Sending
 {
-	pid_t pid; /* of the child that copies, or 0 if there is none */
-	char name[WAITING_NAME_BYTES];
+	pid_t pid;                     /* of the child that copies, or 0 if there is none */
+	char name[WAITING_NAME_BYTES]; /* "" for a check of the directory */
+	uint64_t history_id;           /* when the child began */
+	/* Place.index and term.  They stay while is_foreign, so that the conflict is found again. */
+	uint64_t index;
+	uint64_t term;
+	bool is_foreign;   /* the directory was refused, and not accepted since */
+	uint64_t began_ns; /* by the monotonic clock */
 	uint64_t slow_ns;  /* from then on the copy is slow, by the monotonic clock */
 	uint64_t limit_ns; /* when to give up the copy, by the monotonic clock */
 	uint32_t failures; /* how many copies have failed in a row */
@@ -97,15 +117,12 @@ typedef struct Sending
 
 /*
  * Begins to copy a file of the folder.  `bytes` is at least its size: a copy that takes far too
- * long for it counts as failed.  Returns false if no process could be made.
+ * long for it counts as failed.  The name "" checks --archive-dir instead.  Returns false if this
+ * member does not know its history yet.
  */
 extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
-/*
- * To be called often.  Returns RUSD_AGAIN while the child is still at work, and RUSD_OK if the copy
- * is safe.  Returns RUSD_IO if the copy has failed.  The reason for the failure is in the server's
- * log.
- */
-extern Status sending_look(Sending *sending, uint64_t now_ns);
+/* To be called after sending_begin(), until it no longer returns SEND_RUNNING.  Logs failures. */
+extern SendResult sending_look(Sending *sending, uint64_t now_ns);
 static inline bool
 sending_is_slow(const Sending *sending, uint64_t now_ns)
 {
@@ -114,12 +131,17 @@ sending_is_slow(const Sending *sending, uint64_t now_ns)
 /* Ends the child and all programs that it has started. */
 extern void sending_stop(Sending *sending);
 
+/* ---- place.c ---- */
 typedef struct Place
 {
 	const char *directory; /* --archive-dir */
 	uint64_t cluster_id;
 	uint64_t member_id;
 	void (*read_identity)(HistoryIdentity *identity);
+	/* An entry that this member has applied.  The archive must not have another one there. */
+	uint64_t index;
+	uint64_t term;
+	bool was_claimed; /* see waiting_was_claimed() */
 	/*
 	 * The time between two backups.  A backup is not stored if the directory has one that was
 	 * stored less than half of this time before the new one was taken, or later.
@@ -130,11 +152,7 @@ typedef struct Place
 	 * the place of the new one.
 	 */
 	bool is_wanted;
-	/*
-	 * The number of backups that are kept, or 0 if all are kept.  When an older backup is removed,
-	 * the parts that the kept backups do not need are removed too.
-	 */
-	uint32_t keep;
+	uint32_t keep; /* --backup-keep */
 	/* How many bytes a backup must leave free if the directory is on the disk of the data. */
 	uint64_t leaves_free;
 } Place;
@@ -143,6 +161,8 @@ typedef struct Place
  * Does nothing if the directory already has the same part.  Also removes what interrupted copies of
  * this member have left there.  On failure logs why.
  */
-extern bool place_copy(const Place *place, const char *path, const char *name);
+extern SendResult place_copy(const Place *place, const char *path, const char *name);
+/* Finds out whether a copy would be accepted, and whether the archive has a gap. */
+extern SendResult place_check(const Place *place);
 
 #endif /* ARCHIVER_INT_H */

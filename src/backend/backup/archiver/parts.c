@@ -37,6 +37,7 @@
 #define DONE ".done"
 #define PATH_BYTES (sizeof(ARCHIVE_FOLDER) + WAITING_NAME_BYTES)
 #define BACKUP_TIME "backup-time"
+#define CLAIMED "claimed"
 
 typedef struct Looking
 {
@@ -75,7 +76,7 @@ archive_waiting_remove_unfinished(void *arg, const char *name)
 	uint64_t first, last;
 
 	if (!part_parse(name, &first, &last) && !backup_parse(name, &first) &&
-		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0)
+		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 && strcmp(name, CLAIMED) != 0)
 		(void) fs->unlink(fs, archive_waiting_path_of(path, name));
 }
 
@@ -224,12 +225,12 @@ place_of_archive(void)
 	return crc32c(sum, config.archive_command, strlen(config.archive_command));
 }
 
-void
-waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
+/* Returns 0 or a negative errno. */
+static int
+put_small_file(FileOps *fs, const char *path, const void *bytes, size_t length)
 {
-	BackupTime time = {.wall_ns = wall_ns, .place = place_of_archive()};
-	int file = fs->open(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, O_RDWR | O_CREAT);
-	int result = file < 0 ? file : (int) fs->pwrite(fs, file, &time, sizeof(time), 0);
+	int file = fs->open(fs, path, O_RDWR | O_CREAT);
+	int result = file < 0 ? file : (int) fs->pwrite(fs, file, bytes, length, 0);
 
 	if (result >= 0)
 		result = fs->sync(fs, file);
@@ -237,6 +238,15 @@ waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
 		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
 	if (file >= 0)
 		fs->close(fs, file);
+	return result;
+}
+
+void
+waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
+{
+	BackupTime time = {.wall_ns = wall_ns, .place = place_of_archive()};
+	int result = put_small_file(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, &time, sizeof(time));
+
 	if (result < 0)
 		log_warn("could not save the backup schedule: a restart may delay or repeat a backup",
 				 LOG_TEXT("file", ARCHIVE_FOLDER "/" BACKUP_TIME), LOG_ERRNO(-result));
@@ -258,6 +268,33 @@ waiting_backup_time(FileOps *fs)
 	/* Another archive lacks what was written since it was last in use, if it ever was. */
 	return got == sizeof(time) && time.place != place_of_archive() ? BACKUP_IS_WANTED
 																   : time.wall_ns;
+}
+
+/* ---- the archive that was last written, which tells an unmounted one from a new one ---- */
+
+bool
+waiting_was_claimed(FileOps *fs, uint64_t history_id)
+{
+	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED, O_RDONLY);
+	uint64_t claimed[2];
+	ssize_t got;
+
+	if (file < 0)
+		return false;
+	got = fs->pread(fs, file, claimed, sizeof(claimed), 0);
+	fs->close(fs, file);
+	return got == sizeof(claimed) && claimed[0] == place_of_archive() && claimed[1] == history_id;
+}
+
+void
+waiting_put_claimed(FileOps *fs, uint64_t history_id)
+{
+	uint64_t claimed[2] = {place_of_archive(), history_id};
+	int result = put_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED, claimed, sizeof(claimed));
+
+	if (result < 0)
+		log_warn("could not record the use of the archive: an unmounted one may go unnoticed",
+				 LOG_TEXT("file", ARCHIVE_FOLDER "/" CLAIMED), LOG_ERRNO(-result));
 }
 
 /* ==== backups ==== */

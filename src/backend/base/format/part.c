@@ -18,6 +18,32 @@ static const uint8_t zeros[8];
 
 /* ---- names ---- */
 
+uint64_t
+part_term_at(const PartHeader *header, uint64_t index)
+{
+	const WalRecordHeader *record = part_first(header);
+
+	Assert(header->first_index <= index && index <= header->last_index);
+	if (index == header->last_index || header->first_term == header->last_term)
+		return header->last_term;
+	if (part_fault((Bytes){(const uint8_t *) header, sizeof(*header) + header->records_bytes}) !=
+		NULL)
+		return 0;
+	while (record->index < index)
+		record = part_next(header, record);
+	return record->term;
+}
+
+bool
+part_conflicts(const PartHeader *a, const PartHeader *b)
+{
+	uint64_t index = Min(a->last_index, b->last_index);
+	uint64_t term_a = part_term_at(a, index);
+	uint64_t term_b = part_term_at(b, index);
+
+	return term_a != 0 && term_b != 0 && term_a != term_b;
+}
+
 void
 part_name(char name[PART_NAME_BYTES], uint64_t first_index, uint64_t last_index)
 {

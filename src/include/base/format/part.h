@@ -22,6 +22,8 @@
  * <last index>.db.  Indexes have 16 hex digits.
  */
 #define PART_NAME_BYTES 40
+/* With its cluster ID, the name of the empty file that another history leaves in an archive. */
+#define ARCHIVE_REFUSED "refused-"
 
 typedef struct PartHeader
 {
@@ -67,6 +69,17 @@ extern const char *part_header_fault(const PartHeader *header, size_t length);
  */
 extern const WalRecordHeader *part_first(const PartHeader *header);
 extern const WalRecordHeader *part_next(const PartHeader *header, const WalRecordHeader *record);
+
+/*
+ * Returns the term of an entry that lies in the part, or 0 if the part is corrupt.  The part must
+ * have passed part_header_fault().
+ */
+extern uint64_t part_term_at(const PartHeader *header, uint64_t index);
+/*
+ * Do two overlapping parts hold different entries at one index?  By Raft's log matching property,
+ * the term of their last common entry decides.  A corrupt part conflicts with none.
+ */
+extern bool part_conflicts(const PartHeader *a, const PartHeader *b);
 
 extern void part_name(char name[PART_NAME_BYTES], uint64_t first_index, uint64_t last_index);
 extern bool part_parse(const char *name, uint64_t *first_index, uint64_t *last_index);

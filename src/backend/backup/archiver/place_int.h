@@ -1,0 +1,74 @@
+/*
+ * place_int.h
+ *	  What the files that work in --archive-dir share.  They run in a child of the archiver.
+ *
+ * src/backend/backup/archiver/place_int.h
+ */
+#ifndef PLACE_INT_H
+#define PLACE_INT_H
+
+#include <sys/stat.h>
+
+#include "archiver_int.h"
+#include "base/format/part.h"
+#include "base/utils/log.h"
+
+typedef struct PlaceFile
+{
+	uint64_t first_index; /* of a backup: the same as last_index */
+	uint64_t last_index;
+	bool is_backup;
+} PlaceFile;
+
+/* One copy into the directory, or one check of it. */
+typedef struct PlaceVisit
+{
+	const Place *place;
+	const char *name; /* of the file to copy; "" for a check */
+	int directory;
+	PlaceFile *files; /* from the last contents_read(), sorted by first_index */
+	uint32_t count;
+} PlaceVisit;
+
+/* Logs the reason, and returns false. */
+static inline bool
+place_fail(const PlaceVisit *visit, const char *why)
+{
+	if (*visit->name == '\0')
+		log_warn("cannot use the archive directory", LOG_TEXT("directory", visit->place->directory),
+				 LOG_TEXT("error", why));
+	else
+		log_warn("could not copy a file to the archive",
+				 LOG_TEXT("directory", visit->place->directory), LOG_TEXT("file", visit->name),
+				 LOG_TEXT("error", why));
+	return false;
+}
+
+static inline uint64_t
+written_ns(const struct stat *about)
+{
+	return (uint64_t) about->st_mtim.tv_sec * UINT64_C(1000000000) +
+		   (uint64_t) about->st_mtim.tv_nsec;
+}
+
+/* ---- contents.c ---- */
+/* Lists all parts and backups, or logs why it cannot.  The other functions use that list. */
+extern bool contents_read(PlaceVisit *visit);
+extern const char *contents_name(const PlaceFile *file, char name[PART_NAME_BYTES]);
+/* Returns the highest index of a backup, or 0. */
+extern uint64_t contents_newest_backup(const PlaceVisit *visit);
+/* Gets the time at which a backup was stored.  Returns false if it is unreadable or truncated. */
+extern bool contents_backup_time(const PlaceVisit *visit, const PlaceFile *file,
+								 uint64_t *stored_ns);
+/* Would a restore of the latest state fail for lack of a part, or of a scheduled backup? */
+extern bool contents_have_gap(const PlaceVisit *visit);
+/* Removes what lies before the recovery window [archive-7]. */
+extern void contents_expire(const PlaceVisit *visit);
+
+/* ---- owner.c ---- */
+/* Returns SEND_DONE if this member may use the directory [archive-6].  Calls contents_read(). */
+extern SendResult owner_check(PlaceVisit *visit);
+/* The same for the open file visit->name.  Also marks the directory as this history's. */
+extern SendResult owner_claim(PlaceVisit *visit, int from);
+
+#endif /* PLACE_INT_H */

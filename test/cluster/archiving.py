@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import argparse
 import os
+import shutil
 import signal
 import sys
+import tempfile
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from archive import QUICK, SOON, Archive, restored                    # noqa: E402
+from archive import QUICK, SOON, Archive, kill, restored                  # noqa: E402
 from cluster import Cluster                                                     # noqa: E402
 from disk_full import with_tmpfs                                                # noqa: E402
 from node import Client, Node, Tap, check, children_of, wait_until    # noqa: E402
@@ -39,6 +41,12 @@ def keys_of(node: Node) -> list[bytes]:
         return [kv.key for kv in client.range(b"\0", b"\0").kvs]
     finally:
         client.close()
+
+
+def reports(node: Node, *names: str) -> None:
+    def raised() -> set[str]:
+        return {name.split('"')[1] for name, value in node.metrics().items() if name.startswith("rusd_condition{") and value}
+    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), SOON, every=0.1)
 
 
 def planned_stop(program: str, ctl: str) -> None:
@@ -142,6 +150,7 @@ def backups_refused(program: str, ctl: str) -> None:
         wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", SOON, every=0.1)
         put(node, b"a")
         wait_until(lambda: archive.files(".part"), "the log arrives", SOON, every=0.1)
+        reports(node, "archive-failing")
 
 
 def forgotten_flag(program: str, ctl: str) -> None:
@@ -158,6 +167,83 @@ def forgotten_flag(program: str, ctl: str) -> None:
             return all(member.logged(text) for member in members)
         wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", SOON, every=0.1)
         wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", SOON, every=0.1)
+
+
+def other_histories(program: str, ctl: str) -> None:
+    """A copy of the data directory and a restored cluster keep the old flags.  Both stop, and a restore warns of them."""
+    with Node(program, start=False) as node, Node(program, start=False) as other:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        node.flags = other.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--backup-keep=1", *QUICK]
+        node.start()
+        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        node.stop()
+        shutil.copytree(node.data, other.data)
+        node.start()
+        revision = put(node, b"original")
+        archive.wait_for("original")
+        reports(node)
+        node.stop()
+        files = archive.files(".db") + archive.files(".part")
+        for name, warns in (("copy", False), ("restored", True)):
+            if warns:
+                shutil.rmtree(other.data)
+                said = archive.restore(other).stderr
+                check("may not be the latest state" in said and '"revision": %d, "time-reached": "2' % revision in said, said)
+            other.start()
+            put(other, name.encode())
+            reports(other, "archive-stopped")
+            other.stop()
+            check(archive.files(".db") + archive.files(".part") == files, "the %s cluster has changed the archive" % name)
+        other.start()
+        reports(other, "archive-stopped")
+        os.rename(archive.place, archive.place + ".old")
+        os.mkdir(archive.place)
+        reports(other)
+        wait_until(lambda: archive.files(".db"), "the new archive gets a backup", SOON, every=0.1)
+
+
+def unmounted(program: str, ctl: str) -> None:
+    """An empty mount point is not taken for a new archive, even by an idle member.  A lost part is replaced by a backup."""
+    with Node(program, start=False) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
+        node.start()
+        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        for key in ("a", "b"):
+            put(node, key.encode())
+            archive.wait_for(key)
+        node.stop()
+        os.rename(archive.place, archive.place + ".volume")
+        os.mkdir(archive.place)
+        node.start()
+        reports(node, "archive-failing")
+        put(node, b"c")
+        node.stop()
+        check(not os.listdir(archive.place), "the mount point was written")
+        os.rename(archive.place + ".volume", archive.place)
+        os.unlink(os.path.join(archive.place, archive.files(".part")[-1]))
+        node.start()
+        wait_until(lambda: len(archive.files(".db")) == 2, "a backup closes the gap", SOON, every=0.1)
+        reports(node)
+        with restored(archive, program) as copy:
+            check(keys_of(copy) == [b"a", b"b", b"c"], "%s" % keys_of(copy))
+
+
+def hanging_and_dying(program: str, _: str) -> None:
+    """Two nodes, so that their waits overlap."""
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as place, \
+            Node(program, ["--archive-command=until test -e %s/go; do sleep 0.2; done" % place, *QUICK]) as hanging, \
+            Node(program, ["--archive-command=true", *QUICK]) as dying:
+        put(hanging, b"a")
+        killed: list[int] = []
+        while len(killed) < 2:
+            killed += wait_until(lambda: [pid for pid in dying.of_kind("archiver") if pid not in killed], "a new archiver", SOON, every=0.05)[:1]
+            kill(killed[-1:])
+        reports(dying, "archive-stopped")
+        reports(hanging, "archive-behind")
+        os.mkdir(place + "/go")
+        reports(hanging)
+        reports(dying)
 
 
 def small_disk(program: str, place: str) -> None:
@@ -180,6 +266,7 @@ def small_disk(program: str, place: str) -> None:
             wait_until(lambda: told() or set(os.listdir(archive)) != before, "there is a new backup", SOON, every=0.05)
             return told()
         wait_until(refused, "a backup is refused", SOON)
+        reports(node, "archive-failing")
         client.put(b"more", b"")
         check(not client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms, "there is an alarm")
         check(not node.logged("No space left"), "the disk was full")
@@ -201,6 +288,9 @@ def main() -> None:
                               ("a clock that is behind causes no backup", backup_in_the_future, ctl),
                               ("a backup that is refused does not hold back the log", backups_refused, ctl),
                               ("a forgotten flag is told", forgotten_flag, ctl),
+                              ("other histories stop archiving, and a restore warns of them", other_histories, ctl),
+                              ("an unmounted archive and a gap are noticed", unmounted, ctl),
+                              ("a hanging command and a dying archiver are conditions", hanging_and_dying, ctl),
                               ("a backup does not fill the disk of the data", with_tmpfs, small_disk)):
         if arguments.only in name:
             tap.run(name, test, program, *more)

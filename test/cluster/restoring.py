@@ -191,6 +191,52 @@ def follower_keeps_acknowledged_writes(program: str) -> None:
         check(get(new, b"key") == b"acknowledged", "the write is lost")
 
 
+def only_a_member_with_data_is_skipped(program: str) -> None:
+    with Node(program) as old, Cluster(program, 3) as cluster, Node(program, start=False) as new:
+        backup = old.directory + "/backup"
+        put(old, b"key", b"saved")
+        ctl(old, "snapshot", "save", backup)
+        old.stop(signal.SIGKILL)
+        check("Nothing restored" in restore(old, backup, "--skip-existing"), "a member without a checkpoint is not skipped")
+
+        unelected, waiting, _ = cluster.members.values()
+        unelected.launch()
+        wait_until(lambda: unelected.of_kind("raft"), "the member has bootstrapped")
+        unelected.stop()
+        check("has never seen a leader" in restore(unelected, backup, "--skip-existing", fails=True), "a member without a leader is skipped")
+
+        waiting.flags.append("--initial-cluster-state=auto")
+        waiting.launch()
+        wait_until(lambda: os.path.exists(waiting.data + "/member/RUSD_VERSION"), "the member waits")
+        check("is in use" in restore(waiting, backup, "--skip-existing", fails=True), "a running server is not refused")
+        waiting.stop()
+        new.data = waiting.data
+        restore(new, backup, "--skip-existing")
+        new.start()
+        check(get(new, b"key") == b"saved", "the snapshot was not restored")
+        new.stop()
+
+        # A restore was killed just before its end, and the member has lost a file since.
+        os.mkdir(new.stored + "/restoring")
+        os.remove(new.data + "/member/RUSD_VERSION")
+        check("not empty" in restore(new, backup, fails=True), "a member that has run is replaced")
+        os.rename(new.data + "/member", new.data + "/volume")
+        os.symlink("unmounted", new.data + "/member")
+        check("could not read" in restore(new, backup, "--skip-existing", fails=True), "an unreadable directory is not refused")
+
+
+def later_snapshot_is_not_replaced(program: str) -> None:
+    with Node(program) as old, Node(program) as empty:
+        backup = old.directory + "/backup"
+        ctl(old, "snapshot", "save", backup)
+        revision = put(old, b"key", b"saved")
+        for node in old, old, empty:
+            ctl(node, "snapshot", "save", backup)
+        kept = "%s.revision-%d" % (backup, revision)
+        check(sorted(glob.glob(backup + "*")) == [backup, kept], "%s" % os.listdir(old.directory))
+        check(number(ctl(old, "snapshot", "status", kept, "-w", "json"), "revision") == revision, "the wrong file was kept")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--server", required=True)
@@ -198,7 +244,7 @@ def main() -> None:
     options = parser.parse_args()
     tap = Tap()
     for test in (compacted_store_keeps_its_size, memory_is_bounded, large_requests_survive, large_requests_are_replicated,
-                 stopped_member_is_restored, follower_keeps_acknowledged_writes):
+                 stopped_member_is_restored, follower_keeps_acknowledged_writes, only_a_member_with_data_is_skipped, later_snapshot_is_not_replaced):
         if options.only in test.__name__:
             tap.run(test.__name__.replace("_", " "), test, options.server)
     tap.end()

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "backup/restore/archive.h"
+#include "backup/restore/target.h"
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
 #include "base/utils/progress.h"
@@ -22,7 +23,6 @@
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
-#include "storage/pagecache/checkpoint.h"
 
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
@@ -392,9 +392,8 @@ run_restore(int argc, char **argv)
 				 "--to-revision must not be negative, and cannot be used with --to-time");
 	if ((to_revision > 0 || to_time != NULL) && archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
-	/* An interrupted restore leaves no version file, so it is repeated. */
-	if (skip_existing &&
-		access(ctl_printf("%s/" MEMBER_FOLDER "/" VERSION_FILE_NAME, restore_target()), F_OK) == 0)
+	/* The restore itself refuses any other directory that is not free. */
+	if (skip_existing && target_examine(restore_target()) == TARGET_MEMBER)
 	{
 		printf("Nothing restored: %s already has a member\n", restore_target());
 		return 0;
@@ -473,6 +472,7 @@ snapshot_begin(const char *path)
 	const char *part = ctl_printf("%s.part", path);
 	char link[sizeof(descriptors) - 1];
 	struct stat there, ours;
+	bool is_locked;
 
 	/*
 	 * The finished file replaces whatever has its name.  Run by root, that could be a device, or the
@@ -485,10 +485,24 @@ snapshot_begin(const char *path)
 	save.fd = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (save.fd < 0)
 		fail_writing(part);
+	is_locked = flock(save.fd, LOCK_EX | LOCK_NB) == 0;
+	/* Where locks do not work, only a new file of its own is safe from another save. */
+	if (!is_locked && errno != EWOULDBLOCK)
+	{
+		char *own = ctl_printf("%s.XXXXXX", part);
+
+		if (fstat(save.fd, &ours) == 0 && ours.st_size == 0)
+			(void) unlink(part);
+		close(save.fd);
+		save.fd = mkostemp(own, O_CLOEXEC);
+		if (save.fd < 0)
+			fail_writing(own);
+		part = own;
+		is_locked = true;
+	}
 	/* Another process may be saving into this file, or have completed and renamed it meanwhile. */
-	if ((flock(save.fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
-		fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 || ours.st_dev != there.st_dev ||
-		ours.st_ino != there.st_ino)
+	if (!is_locked || fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 ||
+		ours.st_dev != there.st_dev || ours.st_ino != there.st_ino)
 		ctl_fail(EXIT_ERROR, "%s: another save to this file is in progress", part);
 	/*
 	 * An earlier process that was killed may have left a longer file, or a file that everybody can
@@ -502,11 +516,40 @@ snapshot_begin(const char *path)
 	return save.fd;
 }
 
+/*
+ * A scheduled save of a cluster that has lost its data must not replace the last backup of that data.
+ * So a file with a higher revision is renamed instead.
+ */
+static void
+keep_later_snapshot(const char *path, uint64_t revision)
+{
+	uint64_t later;
+	const char *kept;
+	BoltFile file;
+
+	if (bolt_open(&file, path) != RUSD_OK)
+		return;
+	later = schema_newest_revision(&file);
+	bolt_close(&file);
+	if (later <= revision)
+		return;
+	kept = ctl_printf("%s.revision-%" PRIu64, path, later);
+	for (int i = 2; access(kept, F_OK) == 0; i++)
+		kept = ctl_printf("%s.revision-%" PRIu64 ".%d", path, later, i);
+	if (rename(path, kept) != 0)
+		fail_writing(kept);
+	(void) fprintf(stderr,
+				   "Warning: the new snapshot has revision %" PRIu64
+				   ", but %s had revision %" PRIu64 ": kept it as %s\n",
+				   revision, path, later, kept);
+}
+
 void
 snapshot_finish(const char *path, bool may_replace)
 {
 	char *folder = dirname(ctl_printf("%s", path));
 	BoltFile file;
+	uint64_t revision;
 	int directory;
 
 	if (fsync(save.fd) != 0)
@@ -515,9 +558,11 @@ snapshot_finish(const char *path, bool may_replace)
 	dbfile_open(&file, save.part);
 	if (file.digest == NULL)
 		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
+	revision = schema_newest_revision(&file);
 	bolt_close(&file);
 	if (!may_replace && access(path, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
+	keep_later_snapshot(path, revision);
 	if (rename(save.part, path) != 0)
 		fail_writing(path);
 	save.part = NULL;

@@ -399,6 +399,26 @@ overlapping_parts_pass_a_time_once(void **state)
 	assert_string_equal(end_for(54999), "50");
 }
 
+static void
+two_histories_are_not_mixed(void **state)
+{
+	Archive archive;
+
+	(void) state;
+	add_part(CLUSTER, 1, 10, 0);
+	add_part(CLUSTER, 11, 20, 0);
+	put_part(part_make_behind(CLUSTER, 11, 30, 15, 0), 11, 30, 0);
+	add_part(CLUSTER, 31, 40, 0);
+	assert_non_null(strstr(choose(0, newest), "belong to different histories"));
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 50}), "1-10 ");
+	assert_int_equal(archive_open(&archive, folder, newest), RUSD_OK);
+	assert_int_equal(archive_check_term(&archive, 35, 1), RUSD_OK);
+	assert_int_equal(archive_check_term(&archive, 35, 2), RUSD_INVALID);
+	assert_int_equal(archive_check(&archive, 35, CLUSTER), RUSD_OK);
+	assert_int_equal(archive.fork_index, 11);
+	archive_close(&archive);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int
@@ -408,6 +428,7 @@ main(void)
 		TEST(the_log_behind_the_backup_is_taken),
 		TEST(the_oldest_backup_with_all_of_its_log_is_found),
 		TEST(parts_may_overlap),
+		TEST(two_histories_are_not_mixed),
 		TEST(a_missing_part_is_named),
 		TEST(a_damaged_part_is_named),
 		TEST(a_part_of_another_cluster_is_named),

@@ -72,8 +72,21 @@ grow(void **list, uint32_t count, size_t size)
 	return longer != NULL;
 }
 
+static void
+note_refusal(Archive *archive, int directory, const char *name)
+{
+	struct stat about;
+	uint64_t refused_ns =
+		fstatat(directory, name, &about, 0) == 0 ? (uint64_t) about.st_mtime * 1000000000 : 0;
+
+	if (refused_ns < archive->refused_ns)
+		return;
+	archive->refused_ns = refused_ns;
+	archive->refused_cluster = Max(strtoull(name + strlen(ARCHIVE_REFUSED), NULL, 16), 1);
+}
+
 static Status
-restore_archive_add_name(Archive *archive, const char *name)
+restore_archive_add_name(Archive *archive, int directory, const char *name)
 {
 	ArchivePart part;
 	uint64_t index;
@@ -90,6 +103,8 @@ restore_archive_add_name(Archive *archive, const char *name)
 			return RUSD_NO_MEMORY;
 		archive->backups[archive->backup_count++] = index;
 	}
+	else if (strncmp(name, ARCHIVE_REFUSED, strlen(ARCHIVE_REFUSED)) == 0)
+		note_refusal(archive, directory, name);
 	return RUSD_OK;
 }
 
@@ -104,7 +119,7 @@ archive_open(Archive *archive, const char *directory, RestoreTarget target)
 	if (list == NULL)
 		return fail(archive, RUSD_IO, "%s: %s", directory, strerror(errno));
 	while (status == RUSD_OK && (errno = 0, entry = readdir(list)) != NULL)
-		status = restore_archive_add_name(archive, entry->d_name);
+		status = restore_archive_add_name(archive, dirfd(list), entry->d_name);
 	/* If errno is not 0, readdir() has failed, and the list may lack a part. */
 	if (status == RUSD_OK && errno != 0)
 		status = fail(archive, RUSD_IO, "%s: %s", directory, strerror(errno));
@@ -429,6 +444,74 @@ archive_find_backup(Archive *archive, char *path)
 				archive->backup_count == 0 ? "in this directory" : "that is old enough");
 }
 
+/* ---- two histories in one directory, as --archive-command can leave them ---- */
+
+static bool
+parts_conflict(const Archive *archive, const ArchivePart *a, const ArchivePart *b)
+{
+	PartFile file_a, file_b;
+	bool conflicts = false;
+
+	if (!map_to_look(archive, a, &file_a))
+		return false;
+	if (map_to_look(archive, b, &file_b))
+		conflicts = part_conflicts(file_a.header, file_b.header);
+	archive_unmap(&file_a);
+	archive_unmap(&file_b);
+	return conflicts;
+}
+
+/* Fails if parts with entries after `begin` and up to `end` contradict each other [restore-7]. */
+static Status
+check_one_history(Archive *archive, uint64_t begin, uint64_t end)
+{
+	const ArchivePart *parts = archive->parts;
+
+	for (uint32_t i = 0; i < archive->part_count; i++)
+	{
+		for (uint32_t k = i + 1;
+			 k < archive->part_count && parts[k].first_index <= Min(parts[i].last_index, end); k++)
+		{
+			char one[PART_NAME_BYTES], other[PART_NAME_BYTES];
+
+			if (!parts_conflict(archive, &parts[i], &parts[k]))
+				continue;
+			archive->fork_index = parts[k].first_index;
+			if (Max(parts[i].last_index, parts[k].last_index) <= begin)
+				continue;
+			part_name(one, parts[i].first_index, parts[i].last_index);
+			part_name(other, parts[k].first_index, parts[k].last_index);
+			return fail(archive, RUSD_INVALID,
+						"%s: %s and %s belong to different histories, as after "
+						"--force-new-cluster: move the files of one history to another directory",
+						archive->directory, one, other);
+		}
+	}
+	return RUSD_OK;
+}
+
+Status
+archive_check_term(Archive *archive, uint64_t index, uint64_t election_term)
+{
+	for (uint32_t i = 0; i < archive->part_count && archive->parts[i].first_index <= index; i++)
+	{
+		PartFile file;
+		uint64_t term;
+
+		if (archive->parts[i].last_index < index ||
+			!map_to_look(archive, &archive->parts[i], &file))
+			continue;
+		term = part_term_at(file.header, index);
+		archive_unmap(&file);
+		if (term != 0 && term_untagged(term) != election_term)
+			return fail(archive, RUSD_INVALID,
+						"%s: the backup and the archived WAL belong to different histories: entry "
+						"%" PRIx64 " has the terms %" PRIu64 " and %" PRIu64,
+						archive->directory, index, election_term, term_untagged(term));
+	}
+	return RUSD_OK;
+}
+
 /* ---- the parts that are needed ---- */
 
 /* Returns the part that has this entry and reaches furthest, or NULL if there is none. */
@@ -514,6 +597,7 @@ Status
 archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 {
 	ArchivePart *needed = calloc(Max(archive->part_count, 1), sizeof(*needed));
+	uint64_t begin = index;
 	uint64_t limit = 0;
 	uint64_t newest = 0;
 	const ArchivePart *part;
@@ -557,6 +641,8 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 		needed[count++] = *part;
 		index = part->last_index;
 	}
+	if (status == RUSD_OK)
+		status = check_one_history(archive, begin, last ? index : UINT64_MAX);
 	part = status == RUSD_OK && !last ? first_behind(archive, index) : NULL;
 	if (part != NULL)
 		status = fail(archive, RUSD_NOT_FOUND,

@@ -15,6 +15,7 @@
 #include "backup/restore/commands.h"
 #include "backup/restore/restore.h"
 #include "backup/restore/spill.h"
+#include "backup/restore/target.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
@@ -26,6 +27,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/sizing.h"
+#include "etcdformat/bolt/schema.h"
 #include "replication/raft/raft.h"
 #include "storage/applier/applier.h"
 #include "storage/btree/btree.h"
@@ -47,51 +49,61 @@
  */
 
 static bool
-is_lost_and_found(void *arg, int folder, const char *name)
+restore_is_free(void)
 {
-	(void) arg;
-	(void) folder;
-	return strcmp(name, "lost+found") == 0;
-}
+	TargetKind kind = target_examine(config.data_dir);
 
-static bool
-is_empty_folder(void *arg, int folder, const char *name)
-{
-	return is_lost_and_found(arg, folder, name) || fs_each(folder, name, is_lost_and_found, arg);
-}
-
-static bool
-restore_exists(const char *folder, const char *name)
-{
-	char path[PATH_MAX];
-
-	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
-	return access(path, F_OK) == 0;
+	if (kind == TARGET_UNREADABLE)
+		log_error("could not read the data directory, which may hold a member",
+				  LOG_TEXT("path", config.data_dir), LOG_ERRNO(errno));
+	else if (kind == TARGET_UNELECTED)
+		log_error(
+			"the data directory is not empty: its member has never seen a leader; run rusdctl "
+			"set-aside, then restore again",
+			LOG_TEXT("path", config.data_dir));
+	else if (kind != TARGET_FREE)
+		log_error("the data directory is not empty: restore elsewhere, or run rusdctl set-aside, "
+				  "which keeps its data",
+				  LOG_TEXT("path", config.data_dir), LOG_TEXT("file", MEMBER_FOLDER));
+	return kind == TARGET_FREE;
 }
 
 /*
- * The folder "member" may be there.  The file system makes lost+found in it.  Images for etcd make
- * folders before the first start, or disks are mounted there: without files in them they are no
- * data.  What a killed restore has left is replaced.  A folder that cannot be read may hold a
- * member, so it is not free.
+ * A server that waits for its cluster has no data, but a lock and a RUSD_VERSION.  The lock stays
+ * taken until this process exits.
  */
 static bool
-restore_is_free(const char *data_dir, const char *member)
+restore_lock_out_server(const char *member)
 {
-	if (restore_exists(data_dir, VERSION_FILE_NAME) || restore_exists(data_dir, CONTROL_FILE))
-	{
-		log_error("the data directory is not empty: it has data from an earlier version of rusd "
-				  "outside directory \"member\"; empty it or restore elsewhere",
-				  LOG_TEXT("path", data_dir));
-		return false;
-	}
-	if (!restore_exists(data_dir, MEMBER_FOLDER) ||
-		fs_each(AT_FDCWD, member, is_empty_folder, NULL) ||
-		(restore_exists(member, DATADIR_RESTORING) && !restore_exists(member, VERSION_FILE_NAME)))
+	char path[PATH_MAX];
+	int file;
+
+	(void) snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_FILE, member);
+	file = open(path, O_RDWR | O_CLOEXEC);
+	if (file < 0 ? errno == ENOENT : flock(file, LOCK_EX | LOCK_NB) == 0)
 		return true;
-	log_error("the data directory is not empty", LOG_TEXT("path", data_dir),
-			  LOG_TEXT("file", MEMBER_FOLDER));
+	if (errno == EWOULDBLOCK)
+		log_error("the data directory is in use: stop its member first", LOG_TEXT("path", member));
+	else
+		log_error("could not determine whether the data directory is in use",
+				  LOG_TEXT("path", path), LOG_ERRNO(errno));
+	if (file >= 0)
+		close(file);
 	return false;
+}
+
+/* Removes the files of a start that never got data, so that no server accepts a partial restore. */
+static bool
+remove_start_files(int restoring)
+{
+	int member = openat(restoring, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool good = member >= 0 && (unlinkat(member, VERSION_FILE_NAME, 0) == 0 || errno == ENOENT) &&
+				(unlinkat(member, DATADIR_LOCK_FILE, 0) == 0 || errno == ENOENT) &&
+				fs_sync_directory(member) == 0;
+
+	if (member >= 0)
+		close(member);
+	return good;
 }
 
 static int
@@ -102,8 +114,18 @@ restore_open_folder(const char *path)
 	if (!directory_make(path))
 		return -1;
 	directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory >= 0 && flock(directory, LOCK_EX | LOCK_NB) == 0 && directory_clear(path))
-		return directory;
+	if (directory >= 0 && flock(directory, LOCK_EX | LOCK_NB) == 0)
+	{
+		/* Another restore may have finished since the first check. */
+		if (!restore_is_free())
+		{
+			(void) rmdir(path);
+			close(directory);
+			return -1;
+		}
+		if (directory_clear(path) && remove_start_files(directory))
+			return directory;
+	}
 	if (errno == EWOULDBLOCK)
 		log_error("another restore into this directory is in progress", LOG_TEXT("path", path));
 	else
@@ -165,8 +187,7 @@ restore_end_process(const char *member, const char *folder, int restored, bool g
 {
 	if (!good)
 		(void) unlinkat(restored, "../" VERSION_FILE_NAME, 0);
-	return directory_clear(folder) && (good || fs_each(AT_FDCWD, member, is_empty_folder, NULL)) &&
-		   rmdir(folder) == 0;
+	return directory_clear(folder) && (good || target_is_blank(member)) && rmdir(folder) == 0;
 }
 
 static void
@@ -191,14 +212,15 @@ restore(const char *path, RestorePlan *plan)
 	char member[PATH_MAX - sizeof("/" DATADIR_RESTORING)];
 	char folder[PATH_MAX];
 	bool was_there = access(config.data_dir, F_OK) == 0;
-	bool had_member = restore_exists(config.data_dir, MEMBER_FOLDER);
+	bool had_member;
 	ControlRecord control;
 	int directory;
 	bool good;
 
 	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, config.data_dir);
 	(void) snprintf(folder, sizeof(folder), "%s/" DATADIR_RESTORING, member);
-	if (!restore_is_free(config.data_dir, member) ||
+	had_member = access(member, F_OK) == 0;
+	if (!restore_is_free() || !restore_lock_out_server(member) ||
 		(*config.wal_dir != '\0' && !waldir_is_free(config.wal_dir)))
 		return false;
 	directory = restore_open_folder(folder);
@@ -229,6 +251,8 @@ open_source(const char *path, const char *directory, RestoreTarget target, Resto
 	static Archive archive;
 	uint64_t index;
 	uint64_t cluster_id;
+	uint64_t term;
+	Bytes value;
 	Status status = bolt_open(plan->file, path);
 
 	if (status != RUSD_OK)
@@ -254,6 +278,11 @@ open_source(const char *path, const char *directory, RestoreTarget target, Resto
 		return false;
 	}
 	status = archive_open(&archive, directory, target);
+	if (status == RUSD_OK &&
+		bolt_find(plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_TERM, &value) ==
+			RUSD_OK &&
+		schema_take_number(value, &term) && term != 0)
+		status = archive_check_term(&archive, index, term);
 	if (status == RUSD_OK)
 		status = archive_check(&archive, index, cluster_id);
 	if (status != RUSD_OK)

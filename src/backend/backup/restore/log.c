@@ -403,6 +403,7 @@ typedef struct Replay
 	uint64_t removed[CONFIG_MEMBERS_MAX];
 	uint64_t removed_count;
 	int64_t target_revision; /* 0: none */
+	uint64_t reached_ms;     /* the time in the last point that was applied, or 0 */
 	bool is_done;            /* the target is reached */
 } Replay;
 
@@ -472,6 +473,7 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 {
 	Restore *restore = replay->restore;
 	const uint8_t *payload = (const uint8_t *) (record + 1);
+	const EntryPoint *point = (const EntryPoint *) (const void *) (payload + sizeof(EntryHeader));
 	uint32_t kind =
 		is_left_out(record->kind) || is_told_too_late(replay, record) ? ENTRY_EMPTY : record->kind;
 	size_t length = kind == record->kind ? record->length : sizeof(EntryHeader);
@@ -487,10 +489,10 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 							record->index, status_text(status));
 	replay->revisions[record->index % REVISIONS_KEPT] = revision;
 	replay->is_done = replay->target_revision == revision;
-	return kind == ENTRY_POINT
-			   ? restore_replay_check_point(
-					 replay, (const EntryPoint *) (const void *) (payload + sizeof(EntryHeader)))
-			   : RUSD_OK;
+	if (kind != ENTRY_POINT)
+		return RUSD_OK;
+	replay->reached_ms = point->wall_ms;
+	return restore_replay_check_point(replay, point);
 }
 
 /* Otherwise a long log would need memory for everything that was ever written. */
@@ -558,6 +560,40 @@ apply_all(Replay *replay)
 	return status;
 }
 
+/* Says how far the restore has come, and warns of every sign of later writes [restore-7]. */
+static void
+report_reached(const Replay *replay)
+{
+	const Restore *restore = replay->restore;
+	const Archive *archive = restore->plan->archive;
+	int64_t revision = store_root(restore->store)->revision;
+	uint64_t newest = archive->backup_count == 0 ? 0 : archive->backups[archive->backup_count - 1];
+	char name[PART_NAME_BYTES];
+
+	if (replay->reached_ms != 0)
+		log_info("replayed the archive", LOG_INTEGER("revision", revision),
+				 LOG_WALL("time-reached", replay->reached_ms * 1000000));
+	else
+		log_info("replayed the archive", LOG_INTEGER("revision", revision),
+				 LOG_TEXT("time-reached", "that of the backup"));
+	if (archive->fork_index != 0)
+		log_warn("the archive holds two histories: check that the backup is from the right one",
+				 LOG_ID("diverging-part", archive->fork_index));
+	if (replay->is_done)
+		return;
+	if (archive->refused_cluster != 0)
+		log_warn(
+			"this may not be the latest state: a restored, forced or copied cluster was refused "
+			"by this archive, so its later writes are missing",
+			LOG_ID("cluster-id", archive->refused_cluster),
+			LOG_WALL("last-refused", archive->refused_ns));
+	backup_name(name, newest);
+	if (newest > restore->index && archive->target.wall_ms == 0)
+		log_warn("this may not be the latest state: the archive has a later backup than its WAL "
+				 "reaches",
+				 LOG_TEXT("file", name));
+}
+
 /*
  * It is an error if the replay has not reached the revision that the user wants.  If it has not
  * reached the time that the user wants, there is only a warning.
@@ -578,6 +614,8 @@ restore_replay_check_target(const Replay *replay)
 	if (restore->plan->archive->ends_early)
 		log_warn("the archive ends before the target time: restoring all of it",
 				 LOG_INTEGER("revision", revision));
+	if (!restore->keeps_history)
+		report_reached(replay);
 	return RUSD_OK;
 }
 

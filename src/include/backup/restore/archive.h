@@ -40,6 +40,10 @@ typedef struct Archive
 	/* The last entry before the time of the target; UINT64_MAX: there is no such limit. */
 	uint64_t stop_index;
 	bool ends_early; /* nothing in the archive is later than the time of the target */
+	/* Signs that the directory does not show the last history of its cluster. */
+	uint64_t refused_cluster; /* the one that was last refused here, or 0 */
+	uint64_t refused_ns;      /* when, by the wall clock; 0: unknown */
+	uint64_t fork_index;      /* parts that are not needed contradict each other here, or 0 */
 	char message[512];
 } Archive;
 
@@ -55,9 +59,12 @@ extern Status archive_find_oldest(Archive *archive, char *path);
 /*
  * Chooses the parts with the entries after `index`, up to the target, and checks all of their
  * content.  Returns RUSD_NOT_FOUND if a part is missing, and RUSD_DAMAGED if a part cannot be used.
- * Returns RUSD_INVALID if the entry `index` is already later than the target.
+ * Returns RUSD_INVALID if the entry `index` is already later than the target, or if the directory
+ * has two versions of the needed entries.
  */
 extern Status archive_check(Archive *archive, uint64_t index, uint64_t cluster_id);
+/* Returns RUSD_INVALID if a backup that ends with this entry is from another history than the parts. */
+extern Status archive_check_term(Archive *archive, uint64_t index, uint64_t election_term);
 
 typedef struct PartFile
 {

@@ -1,0 +1,161 @@
+/*
+ * target.c
+ *	  Finds out whether the target of a restore has a member.  Shared with rusdctl.
+ *
+ * src/backend/backup/restore/target.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "backup/restore/target.h"
+#include "bootstrap/datadir/datadir.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/recovery.h"
+#include "storage/wal/segment.h"
+
+/* The names in one directory. */
+typedef struct TargetNames
+{
+	bool has_version;
+	bool has_control;
+	bool has_data_file;
+	bool has_lock;
+	bool has_restoring;
+	bool has_files; /* others than those of a start that has no WAL yet */
+} TargetNames;
+
+static bool
+target_is_unrelated(void *arg, int folder, const char *name)
+{
+	(void) arg;
+	(void) folder;
+	return strcmp(name, "lost+found") == 0 ||
+		   strncmp(name, "set-aside.", strlen("set-aside.")) == 0;
+}
+
+/* Images for etcd create directories before the first start, and disks may be mounted there. */
+static bool
+target_note_name(void *arg, int folder, const char *name)
+{
+	TargetNames *names = arg;
+
+	names->has_control |= strcmp(name, CONTROL_FILE) == 0;
+	names->has_data_file |= strncmp(name, "data.", strlen("data.")) == 0;
+	names->has_restoring |= strcmp(name, DATADIR_RESTORING) == 0;
+	if (strcmp(name, VERSION_FILE_NAME) == 0)
+		names->has_version = true;
+	else if (strcmp(name, DATADIR_LOCK_FILE) == 0)
+		names->has_lock = true;
+	else if (strcmp(name, VERSION_FILE_NAME ".new") != 0 &&
+			 !target_is_unrelated(NULL, folder, name))
+		names->has_files |= !fs_each(folder, name, target_is_unrelated, NULL);
+	return true;
+}
+
+/* A directory that does not exist has no names.  Returns false with errno. */
+static bool
+target_read_names(const char *path, TargetNames *names)
+{
+	struct stat about;
+
+	*names = (TargetNames){.has_files = false};
+	/* A dangling symbolic link may lead to a volume that is not mounted. */
+	if (lstat(path, &about) != 0)
+		return errno == ENOENT;
+	return fs_each(AT_FDCWD, path, target_note_name, names);
+}
+
+bool
+target_is_blank(const char *member)
+{
+	TargetNames names;
+
+	return target_read_names(member, &names) && !names.has_files;
+}
+
+/* Does the first segment have entries, but only those that a bootstrap writes? */
+static bool
+has_only_bootstrap(WalSegmentFile *segment)
+{
+	uint64_t position = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
+	const WalBatchHeader *batch;
+	bool has_entries = false;
+	Status status;
+
+	while ((status = wal_segment_batch(segment, position, &batch)) == RUSD_OK)
+	{
+		const WalRecordHeader *record = wal_batch_first_record(batch);
+
+		if (!wal_batch_well_formed(batch))
+			return false;
+		for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
+		{
+			if (record->index != 0 && record->term > BOOTSTRAP_TERM)
+				return false;
+			has_entries |= record->index != 0;
+		}
+		position += wal_batch_sectors(batch->length);
+	}
+	return status == RUSD_END && has_entries;
+}
+
+/* A corrupt member counts as one with data, because its server may be able to repair it. */
+static TargetKind
+examine_member(const char *folder)
+{
+	FileOps *fs = fs_os_open(folder);
+	WalSegmentFile segment;
+	ControlRecord control;
+	WalName *names;
+	size_t count;
+	bool is_unelected = false;
+	int file;
+
+	if (fs == NULL)
+		return TARGET_UNREADABLE;
+	file = fs->open(fs, CONTROL_FILE, O_RDONLY);
+	if (file >= 0)
+		fs->close(fs, file);
+	if (control_read(fs, &control) == RUSD_OK && control.root.applied_term <= BOOTSTRAP_TERM &&
+		control.log_begin.index == 0 && wal_list_segments(fs, &names, &count) == RUSD_OK)
+	{
+		wal_segment_init(&segment, fs);
+		is_unelected = count > 0 && names[0].first_index == 1 &&
+					   wal_segment_find(&segment, names[0].sequence) == RUSD_OK &&
+					   has_only_bootstrap(&segment);
+		wal_segment_destroy(&segment);
+		free(names);
+	}
+	fs_os_close(fs);
+	if (file < 0 && file != -ENOENT)
+	{
+		errno = -file;
+		return TARGET_UNREADABLE;
+	}
+	return is_unelected ? TARGET_UNELECTED : TARGET_MEMBER;
+}
+
+TargetKind
+target_examine(const char *data_dir)
+{
+	char member[PATH_MAX];
+	TargetNames top, names;
+
+	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, data_dir);
+	if (!target_read_names(data_dir, &top) || !target_read_names(member, &names))
+		return TARGET_UNREADABLE;
+	/* Earlier versions keep their data next to "member". */
+	if (top.has_version && top.has_control)
+		return examine_member(data_dir);
+	if (top.has_version || top.has_control)
+		return TARGET_OCCUPIED;
+	if (names.has_version && (names.has_control || names.has_data_file))
+		return examine_member(member);
+	/* A restore removes the lock file, so with one the files are those of a member that has run. */
+	if (!names.has_files || (names.has_restoring && !names.has_version && !names.has_lock))
+		return TARGET_FREE;
+	return TARGET_OCCUPIED;
+}

@@ -131,6 +131,10 @@ sending_is_slow(const Sending *sending, uint64_t now_ns)
 /* Ends the child and all programs that it has started. */
 extern void sending_stop(Sending *sending);
 
+/* ---- owner.c ---- */
+/* Place.read_identity of a running member. */
+extern void owner_read_identity(HistoryIdentity *identity);
+
 /* ---- place.c ---- */
 typedef struct Place
 {

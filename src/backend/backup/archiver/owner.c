@@ -11,9 +11,11 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/ipc/process.h"
 #include "place_int.h"
 
 /* Prefixes of the marker files.  An ID of 16 hexadecimal digits follows. */
@@ -194,6 +196,14 @@ compare_parts(const PlaceVisit *visit, const PartHeader *own, bool is_marked)
 }
 
 /* ---- the decision ---- */
+
+/* Once the history is known, a read fails only while the applier is changing it. */
+void
+owner_read_identity(HistoryIdentity *identity)
+{
+	while (!identity_read(my_shm, identity))
+		(void) sched_yield();
+}
 
 static SendResult
 decide(PlaceVisit *visit, const PartHeader *part, bool claims)

@@ -7,7 +7,6 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -102,14 +101,6 @@ command_run(const char *command, const char *name)
 #define COPY_LIMIT_NS (600 * NS_PER_S)
 #define BYTE_LIMIT_NS UINT64_C(10000)
 
-/* Once the history is known, a read fails only while the applier is changing it. */
-static void
-read_own_identity(HistoryIdentity *identity)
-{
-	while (!identity_read(my_shm, identity))
-		(void) sched_yield();
-}
-
 does_not_return static void
 copy(const Sending *sending, pid_t parent)
 {
@@ -117,7 +108,7 @@ copy(const Sending *sending, pid_t parent)
 	Place place = {.directory = config.archive_dir,
 				   .cluster_id = my_shm->recovered->cluster_id,
 				   .member_id = my_shm->recovered->member_id,
-				   .read_identity = read_own_identity,
+				   .read_identity = owner_read_identity,
 				   .index = sending->index,
 				   .term = sending->term,
 				   .interval_ns = (uint64_t) config.backup_interval,

@@ -75,7 +75,7 @@ restore_is_free(void)
 static bool
 restore_lock_out_server(const char *member)
 {
-	char path[PATH_MAX];
+	char path[PATH_MAX + sizeof("/" DATADIR_LOCK_FILE)];
 	int file;
 
 	(void) snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_FILE, member);

@@ -329,7 +329,9 @@ def shared_directory(program: str, ctl: str) -> None:
         check(not failed, "a second copy is an error: %s" % failed)
         with restored(archive, program) as copy:
             check(state_of(copy)[:2] == cluster.hashes_agree(SOON), "the same state")
-        with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK]) as stranger:
+        with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK], start=False) as stranger:
+            stranger.order_bootstrap()
+            stranger.start()
             wait_until(lambda: stranger.logged("belongs to another cluster"), "the stranger is refused", SOON, every=0.1)
 
 

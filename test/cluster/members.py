@@ -400,6 +400,7 @@ def other_cluster_is_refused(cluster: Cluster) -> None:
         url = "https://127.0.0.1:%d" % stranger.peer
         stranger.flags = peer_flags(cluster) + ["--name=x", "--initial-cluster-token=other", "--initial-cluster=x=%s,y=https://127.0.0.1:%d" % (url, member.peer),
                                                 "--listen-peer-urls=" + url, "--initial-advertise-peer-urls=" + url]
+        stranger.order_bootstrap()
         stranger.launch()
         wait_until(lambda: stranger.logged('"error":"cluster ID mismatch"'), "it is told why")
         member.tells("cluster ID mismatch", "the other side says nothing")

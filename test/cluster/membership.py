@@ -311,7 +311,7 @@ def lost_data_do_not_found_anew(program: str) -> None:
         nodes[0].flags = ["--log-level=info"]
         start_without_data(nodes[0])
         check(nodes[0].process.returncode == 1, "it ended with status %s" % nodes[0].process.returncode)
-        check(nodes[0].logged("has already been bootstrapped, but its data is missing: restore the data directory, or remove and re-add the member"),
+        check(nodes[0].logged("has already been bootstrapped, but its data is missing: mount its volume, or remove and re-add the member"),
               "it does not say why, and what to do")
         # It asks the others before it makes any file.
         check(not os.path.exists(os.path.join(nodes[0].stored, "wal")), "it has begun a log")

@@ -289,6 +289,11 @@ class Node:
         """The folder with the data.  A directory of an earlier version has them at its top."""
         return self.data if os.path.exists(os.path.join(self.data, "RUSD_VERSION")) else os.path.join(self.data, "member")
 
+    def order_bootstrap(self) -> None:
+        """Does what "rusdctl bootstrap" does."""
+        os.makedirs(self.stored, mode=0o700, exist_ok=True)
+        open(os.path.join(self.stored, "bootstrap"), "w").close()
+
     def make_earlier(self) -> None:
         """Makes the directory of this stopped node one of an earlier version: what is in the folder "member" lies beside it, and no file keeps etcd out."""
         member = self.stored

@@ -15,6 +15,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/startup.h"
 #include "replication/history/fence.h"
@@ -188,7 +189,7 @@ look_at_disk(NodeStart *start)
 	if (status == RUSD_NOT_FOUND && start->has_control && !has_wal_state(start))
 		return node_start_fail(start, RUSD_DAMAGED,
 							   "found a control record but no WAL: check that --wal-dir is "
-							   "mounted; if the WAL is lost, replace this member");
+							   "mounted; if the WAL is lost, replace this member: " ADVICE_REPLACE);
 	/* wal_recover() reports any other error, with the name of the file. */
 	start->has_log = status != RUSD_NOT_FOUND || start->has_control;
 	if (!start->has_control || start->without_store)
@@ -520,11 +521,11 @@ node_start_without_store(Shm *shm, FileOps *fs, char *message, size_t message_si
 	if (status != RUSD_OK)
 		return status;
 	if (found->directory_version < LEVEL_REPAIR || !has_repair_source(found))
-		return node_start_fail(
-			&start, RUSD_DAMAGED,
-			"%s; a repair needs another member and feature level 15: replace "
-			"this member, restore a backup, or run rusdctl verify and rusdctl salvage",
-			cause);
+		return node_start_fail(&start, RUSD_DAMAGED,
+							   "%s; a repair needs another member and feature level 15: replace "
+							   "this member or restore a backup, both after rusdctl set-aside, or "
+							   "run rusdctl verify and rusdctl salvage",
+							   cause);
 	/*
 	 * An interrupted installation may have left the next generation, which takes disk space.  But if
 	 * the newest control record is lost, that generation may be the only complete one.
@@ -655,8 +656,8 @@ node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, size_t message_
 	{
 		snprintf(message, message_size,
 				 "this member has not finished repairing its WAL, and lacks entries: use another "
-				 "member, or run \"rusdctl salvage\"; to accept the loss, delete "
-				 "wal/" WAL_SET_ASIDE_PREFIX "*");
+				 "member, or run \"rusdctl salvage\"; to accept the loss, move "
+				 "wal/" WAL_SET_ASIDE_PREFIX "* to another directory");
 		return false;
 	}
 	log_warn("this member has not caught up since a WAL repair, and may lack acknowledged writes",

@@ -22,6 +22,7 @@
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
 #include "base/port/resolve.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -312,8 +313,8 @@ check_not_started(const RemoteMember *own, char error[REMOTE_ERROR_SIZE])
 	if (own->name[0] == '\0')
 		return RUSD_OK;
 	snprintf(error, REMOTE_ERROR_SIZE,
-			 "member %" PRIx64 " has already been bootstrapped, but its data is missing: restore "
-			 "the data directory, or remove and re-add the member",
+			 "member %" PRIx64 " has already been bootstrapped, but its data is missing: mount "
+			 "its volume, or remove and re-add the member",
 			 own->id);
 	return RUSD_INVALID;
 }
@@ -729,11 +730,13 @@ apply_force_request(Shm *shm, char *message, size_t message_size)
 	uint32_t removed;
 	Status status = node_force_single(shm, my_fs, &removed, message, message_size);
 
-	(void) snprintf(outcome, sizeof(outcome),
-					"%" PRIu32
-					" other members were removed; declared members rejoin if they are empty, "
-					"or after rusdctl set-aside (check the list with rusdctl member declare)",
-					removed);
+	(void) snprintf(
+		outcome, sizeof(outcome),
+		"%" PRIu32 " other members were removed; declared members rejoin if they are empty, "
+		"or after rusdctl set-aside (check the list with rusdctl member declare)%s",
+		removed,
+		*config.archive_dir != '\0' ? "; archiving stops until all members have a new --archive-dir"
+									: "");
 	force_settle(my_fs, status == RUSD_OK, status == RUSD_OK ? outcome : message);
 	/* RUSD_INVALID: this member is not in its own configuration yet, and nothing was changed. */
 	return status == RUSD_INVALID ? RUSD_OK : status;
@@ -758,7 +761,7 @@ check_data(Shm *shm, char *message, size_t message_size)
 		snprintf(message, message_size,
 				 "%" PRIx64 " found data inconsistency with peers: member %" PRIx64
 				 " has different data; run \"rusdctl endpoint hashkv --cluster\" and replace the "
-				 "member that differs from the majority",
+				 "member that differs from the majority: " ADVICE_REPLACE,
 				 shm->recovered->member_id, other);
 		log_error("failed to start", LOG_TEXT("error", message));
 		_exit(EXIT_STOP);

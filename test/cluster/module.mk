@@ -151,17 +151,18 @@ check-backends-long:
 # A cluster of an earlier version is upgraded.  That version is built from the history, and it needs a library that rusd no longer does.
 # Where a clone has no history, or the machine not that library, the tests say so and are skipped.
 EARLIER := b69914c
-# The last release before this version.
+# The last release without history IDs, and the last one before this version.
 PREVIOUS := 5079c60
+LAST := c6ff8e1
 build/released/rusd-%:
 	@if git cat-file -e $*^{commit} 2>/dev/null && echo '#include <http_parser.h>' | $(CC) -E - >/dev/null 2>&1; then \
 		mkdir -p build/released/source-$* && git archive $* | tar -x -C build/released/source-$* && \
 		$(MAKE) --no-print-directory -C build/released/source-$* CC=$(CC) ASAN= INJECT= build/$(notdir $(CC))/rusd >/dev/null && \
 		mkdir -p $(@D) && cp build/released/source-$*/build/$(notdir $(CC))/rusd $@ && rm -rf build/released/source-$*; fi
 
-check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER) build/released/rusd-$(PREVIOUS)
+check-upgrade: $(BUILD)/rusd $(BUILD)/rusdctl build/released/rusd-$(EARLIER) build/released/rusd-$(PREVIOUS) build/released/rusd-$(LAST)
 	@test/run-tap $(if $(V),-v) "test/cluster/upgrade.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --earlier build/released/rusd-$(EARLIER) \
-		--previous build/released/rusd-$(PREVIOUS)" \
+		--previous build/released/rusd-$(PREVIOUS) --last build/released/rusd-$(LAST)" \
 		"test/cluster/wal_corruption.py --server $(BUILD)/rusd --earlier build/released/rusd-$(PREVIOUS) --only rollback"
 .PHONY: check-upgrade
 

@@ -2,6 +2,7 @@
 """A cluster of an earlier version gets a newer one, member by member, while clients write.
 
     upgrade.py --server build/gcc/rusd --ctl build/gcc/rusdctl --earlier build/released/rusd-b69914c --previous build/released/rusd-5079c60
+               --last build/released/rusd-c6ff8e1
 
 Each member can be put back, the last one too.  After --level-delay or rusdctl finish-upgrade the level of the cluster rises: what the earlier
 version does not know may be proposed from now on, and the earlier version is refused, by members and by its own data directory.
@@ -172,6 +173,35 @@ def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
         hashes_agree(nodes)
         check(nodes[0].told_status().raftTerm < 1 << 32, "clients see a tagged term")
         refused_by_its_directory(nodes[1], previous)
+
+
+def from_the_last_release(program: str, last: str, ctl: str) -> None:
+    """Upgrade, rollback and a second upgrade under load and automatic membership.  In between, each version takes in an empty member of the other."""
+    with Cluster(last, 3, flags=["--initial-cluster-state=auto"]) as cluster:
+        cluster.start()
+        nodes = list(cluster.members.values())
+        level = version_of(nodes[0])
+        writers = Writers(nodes)
+        try:
+            for to in program, last, program:
+                for member in reversed(nodes):
+                    member.stop()
+                    if member is nodes[-1] and to == last or member is nodes[1] and to == program:
+                        cluster.lead("m0")
+                        shutil.rmtree(member.data)
+                    member.program = to
+                    cluster.start([member])
+                    wait_until(lambda: ask_ctl(ctl, nodes[0], "member", "list").stdout.count("false") == 3, "three voters", every=0.1)
+                    writers.wait_progress("%s runs %s" % (member.name, to))
+            wait_until(lambda: all(version_of(x) == level for x in nodes), "all members have the old level")
+            check("level" in ask_ctl(ctl, nodes[0], "member", "declare", "--clear").stderr, "the list is removed before finish-upgrade")
+            finish_upgrade(ctl, nodes[0])
+            wait_until(lambda: all(version_of(x) != level for x in nodes), "the level rises")
+            writers.wait_progress("the upgrade is finished")
+        finally:
+            writers.finish()
+        writers.all_is_there(nodes)
+        hashes_agree(nodes)
 
 
 def mixed_bootstrap(program: str, previous: str, _: str) -> None:
@@ -384,12 +414,14 @@ def main() -> None:
     parser.add_argument("--ctl", required=True)
     parser.add_argument("--earlier", required=True)
     parser.add_argument("--previous", required=True)
+    parser.add_argument("--last", required=True)
     parser.add_argument("--only", default="")
     arguments = parser.parse_args()
     tap = Tap()
     tests = [(function, arguments.earlier) for function in (member_by_member, new_cluster, does_not_see_the_folder, with_a_learner,
                                                             killed_while_it_changes, history_changes_over, too_old_to_join)]
     tests += [(function, arguments.previous) for function in (from_the_previous_release, mixed_bootstrap)]
+    tests += [(from_the_last_release, arguments.last)]
     for function, earlier in tests:
         if arguments.only not in function.__name__:
             continue

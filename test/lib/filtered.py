@@ -4,6 +4,8 @@
     filtered.py container PROGRAM ARGUMENT ...    Docker 19.03 with its default profile: calls that it does not list fail with EPERM
     filtered.py kernel PROGRAM ARGUMENT ...       Linux 4.18: calls and flags that are newer do not exist
     filtered.py systemd PROGRAM ARGUMENT ...      a SystemCallFilter= without @sandbox: seccomp, Landlock and mseal kill the caller
+    filtered.py no-locks PROGRAM ARGUMENT ...     NFS without a lock manager: flock() fails with ENOLCK
+    filtered.py shared-locks PROGRAM ARGUMENT ... only an exclusive flock() fails, with EBADF, as on NFS for a read-only descriptor
 
 test/lib/filtered.py
 """
@@ -11,6 +13,7 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import fcntl
 import os
 import re
 import struct
@@ -61,6 +64,14 @@ def systemd() -> list[Step]:
     return [(LOAD, 0, 0, NUMBER), (EQUAL, 2, 0, calls["seccomp"]), (EQUAL, 1, 0, calls["landlock_create_ruleset"]), (EQUAL, 0, 1, mseal), kill_process]
 
 
+def no_locks() -> list[Step]:
+    return [(LOAD, 0, 0, NUMBER), (EQUAL, 0, 1, numbers()["flock"]), (RETURN, 0, 0, ERROR | errno.ENOLCK)]
+
+
+def shared_locks() -> list[Step]:
+    return [(LOAD, 0, 0, NUMBER), (EQUAL, 0, 3, numbers()["flock"]), (LOAD, 0, 0, SECOND), (ANY_BIT, 0, 1, fcntl.LOCK_EX), (RETURN, 0, 0, ERROR | errno.EBADF)]
+
+
 def install(steps: list[Step]) -> None:
     code = b"".join(struct.pack("HBBI", *step) for step in [*steps, (RETURN, 0, 0, ALLOW)])
     room = ctypes.create_string_buffer(code)
@@ -72,5 +83,5 @@ def install(steps: list[Step]) -> None:
 
 
 if __name__ == "__main__":
-    install({"container": container, "kernel": kernel, "systemd": systemd}[sys.argv[1]]())
+    install({"container": container, "kernel": kernel, "systemd": systemd, "no-locks": no_locks, "shared-locks": shared_locks}[sys.argv[1]]())
     os.execvp(sys.argv[2], sys.argv[2:])

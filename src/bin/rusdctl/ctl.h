@@ -362,6 +362,11 @@ extern const char *data_etcd_log(const char *directory, const char *wal_dir);
  * replaces this program by rusd.
  */
 extern void data_check_stopped(const char *directory);
+/*
+ * Returns the PID of the rusd that runs on the directory, 0 if none runs, and -1 if its PID is unknown
+ * here.  Ends the program if that cannot be determined.
+ */
+extern pid_t data_find_server(const char *directory);
 /* If `path` is where etcd would have its database in a rusd member, returns the data directory. */
 extern const char *data_owning_db(const char *path);
 /* Writes a snapshot of a stopped rusd member to a file.  Ends the program on failure. */

@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -138,33 +137,6 @@ static const char *force_data_dir;
 Flag force_new_cluster_flags[] = {
 	{"data-dir", FLAG_TEXT, &force_data_dir, "data directory of the surviving member"}, {0}};
 
-static bool
-is_in_use(const char *folder)
-{
-	int file = open(ctl_printf("%s/" DATADIR_LOCK_FILE, folder), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	bool is_locked = file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-
-	if (file >= 0)
-		close(file);
-	return is_locked;
-}
-
-/* Returns 0 if no server runs, and -1 if one runs whose PID is unknown here. */
-static pid_t
-find_server(const char *folder)
-{
-	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
-	int file =
-		open(ctl_printf("%s/" DATADIR_PID_FILE, force_data_dir), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	bool runs = file >= 0 && fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-
-	if (file >= 0)
-		close(file);
-	if (runs && lock.l_pid > 0)
-		return lock.l_pid;
-	return runs || is_in_use(folder) ? -1 : 0;
-}
-
 /* The server must be able to write the file, even if this command runs as root. */
 static int
 create_request(const char *folder, const char *path)
@@ -228,7 +200,7 @@ run_force_new_cluster(int argc, char **argv)
 	path = ctl_printf("%s/" FORCE_FILE, folder);
 	(void) interrupt_fd();
 	file = create_request(folder, path);
-	server = find_server(folder);
+	server = data_find_server(force_data_dir);
 	if (server > 0 && kill(server, SIGHUP) == 0)
 		return await_outcome(file, path);
 	/* The request would lie unseen until some later restart, when the peers may be down too. */

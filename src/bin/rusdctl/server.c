@@ -11,13 +11,13 @@
 #include <libgen.h>
 #include <signal.h>
 #include <spawn.h>
-#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "../common/walk.h"
+#include "base/port/filelock.h"
 #include "base/port/forbidden.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
@@ -26,6 +26,7 @@
 #include "etcdformat/bolt/read.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/recovery.h"
 
@@ -272,43 +273,51 @@ data_kind(const char *directory)
 	ctl_fail(EXIT_ERROR, "%s: %s", directory, strerror(errno));
 }
 
-/* Also finds a node that had no disk space for its pid file. */
+does_not_return static void
+fail_to_lock(const char *path)
+{
+	ctl_fail(EXIT_ERROR, "%s: " FILE_LOCK_UNKNOWN_TEXT ": %s", path, strerror(errno));
+}
+
 static bool
 is_flocked(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	bool is_locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+	int fd;
+	FileLock result = file_lock(path, false, 0, &fd);
 
+	if (result == FILE_LOCK_UNKNOWN)
+		fail_to_lock(path);
 	if (fd >= 0)
 		close(fd);
-	return is_locked;
+	return result == FILE_LOCK_BUSY;
 }
 
-/*
- * Does a member run on the directory?  A running member of etcd holds a lock on its database.  If no
- * member runs, this takes the lock and keeps the file open, so that no member can start.
- */
+pid_t
+data_find_server(const char *directory)
+{
+	const char *path = ctl_printf("%s/" DATADIR_PID_FILE, directory);
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	/* O_NONBLOCK is there because `path` may be a pipe. */
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd < 0 ? errno != ENOENT : fcntl(fd, F_GETLK, &lock) != 0)
+		fail_to_lock(path);
+	if (fd >= 0)
+		close(fd);
+	if (fd >= 0 && lock.l_type != F_UNLCK)
+		return lock.l_pid > 0 ? lock.l_pid : -1;
+	/* A node may have had no disk space for its pid file, and children outlive their postmaster. */
+	if (is_flocked(ctl_printf("%s/" MEMBER_FOLDER "/" DATADIR_LOCK_FILE, directory)))
+		return -1;
+	return is_flocked(ctl_printf("%s/" DATADIR_LOCK_FILE, directory)) ? -1 : 0;
+}
+
+/* A running member of etcd holds a lock on its database. */
 static bool
 data_is_in_use(const char *directory)
 {
-	bool is_etcd = data_kind(directory) == DATA_ETCD;
-	const char *path =
-		is_etcd ? data_etcd_file(directory) : ctl_printf("%s/" DATADIR_PID_FILE, directory);
-	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
-	/* O_NONBLOCK is there because `path` may be a pipe. */
-	int fd = open(path, O_RDONLY | O_NONBLOCK | (is_etcd ? 0 : O_CLOEXEC));
-	bool runs;
-
-	if (is_etcd && fd < 0)
-		ctl_fail(EXIT_ERROR, "%s: %s", path, strerror(errno));
-	if (is_etcd)
-		return flock(fd, LOCK_SH | LOCK_NB) != 0;
-	if (fd < 0)
-		return is_flocked(ctl_printf("%s/" MEMBER_FOLDER "/" DATADIR_LOCK_FILE, directory)) ||
-			   is_flocked(ctl_printf("%s/" DATADIR_LOCK_FILE, directory));
-	runs = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-	close(fd);
-	return runs;
+	return data_kind(directory) == DATA_ETCD ? is_flocked(data_etcd_file(directory))
+											 : data_find_server(directory) != 0;
 }
 
 void
@@ -620,7 +629,28 @@ Flag undo_takeover_flags[] = {
 static bool
 member_has(const char *name)
 {
-	return access(ctl_printf("%s/" MEMBER_FOLDER "/%s", data_dir, name), F_OK) == 0;
+	const char *path = ctl_printf("%s/" MEMBER_FOLDER "/%s", data_dir, name);
+
+	if (access(path, F_OK) == 0)
+		return true;
+	if (errno != ENOENT && errno != ENOTDIR)
+		ctl_fail(EXIT_ERROR, "%s: %s", path, strerror(errno));
+	return false;
+}
+
+static bool
+may_have_writes(void)
+{
+	Held held;
+
+	/* What a removed or corrupt member has left cannot show that it has no writes. */
+	if (!member_has(VERSION_FILE_NAME) || !member_has(CONTROL_FILE))
+		return true;
+	data_check_stopped(data_dir);
+	look_at_rusd(&held);
+	/* The conversion leaves no entry in the WAL, and none of a later term. */
+	return held.last > held.applied || held.applied_term > BOOTSTRAP_TERM ||
+		   member_has(OLDDATA_PREFIX "member");
 }
 
 int
@@ -629,21 +659,15 @@ run_undo_takeover(int argc, char **argv)
 	(void) argv;
 	if (argc != 0 || data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "undo-takeover needs --data-dir, and no arguments");
+	/* A member that is still staged has never run. */
 	if (!discards_writes && member_has(SNAP_FOLDER "/" DATADIR_ETCD_OLD) &&
-		member_has(VERSION_FILE_NAME) && !member_has(DATADIR_UNDOING))
-	{
-		Held held;
-
-		data_check_stopped(data_dir);
-		look_at_rusd(&held);
-		/* The conversion leaves no entry in the WAL, and none of a later term. */
-		if (held.last > held.applied || held.applied_term > BOOTSTRAP_TERM)
-			ctl_fail(EXIT_ERROR,
-					 "%s: rusd may have acknowledged writes since the takeover: to keep them, use "
-					 "rusdctl snapshot save and etcdutl snapshot restore; to lose them, add "
-					 "--discard-writes",
-					 data_dir);
-	}
+		!member_has("takeover/" VERSION_FILE_NAME) && !member_has(DATADIR_UNDOING) &&
+		may_have_writes())
+		ctl_fail(EXIT_ERROR,
+				 "%s: rusd may have acknowledged writes since the takeover: to keep them, use "
+				 "rusdctl snapshot save and etcdutl snapshot restore; to lose them, add "
+				 "--discard-writes",
+				 data_dir);
 	server_become((const char *const[]){
 		"rusd", "--undo-takeover", "--log-format=console", ctl_printf("--data-dir=%s", data_dir),
 		ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""), NULL});

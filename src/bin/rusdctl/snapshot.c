@@ -473,6 +473,8 @@ snapshot_begin(const char *path)
 	const char *part = ctl_printf("%s.part", path);
 	char link[sizeof(descriptors) - 1];
 	struct stat there, ours;
+	int lock_error;
+	bool is_new;
 
 	/*
 	 * The finished file replaces whatever has its name.  Run by root, that could be a device, or the
@@ -482,14 +484,23 @@ snapshot_begin(const char *path)
 		(!S_ISREG(there.st_mode) || (readlink(path, link, sizeof(link)) == (ssize_t) sizeof(link) &&
 									 memcmp(link, descriptors, sizeof(link)) == 0)))
 		ctl_fail(EXIT_IO, "%s: not a regular file; save to a file first", path);
-	save.fd = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	save.fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	is_new = save.fd >= 0;
+	if (!is_new && errno == EEXIST)
+		save.fd = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (save.fd < 0)
 		fail_writing(part);
 	/* Another process may be saving into this file, or have completed and renamed it meanwhile. */
-	if ((flock(save.fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
-		fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 || ours.st_dev != there.st_dev ||
-		ours.st_ino != there.st_ino)
+	lock_error = flock(save.fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+	if (lock_error == EWOULDBLOCK || fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 ||
+		ours.st_dev != there.st_dev || ours.st_ino != there.st_ino)
 		ctl_fail(EXIT_ERROR, "%s: another save to this file is in progress", part);
+	if (lock_error != 0 && !is_new)
+		ctl_fail(
+			EXIT_ERROR,
+			"%s: could not take a lock, so another save may be in progress: %s; choose another "
+			"file name",
+			part, strerror(lock_error));
 	/*
 	 * An earlier process that was killed may have left a longer file, or a file that everybody can
 	 * read.  On a volume of SMB the file may belong to somebody else, and its mode is that of the

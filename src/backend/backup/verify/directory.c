@@ -7,11 +7,11 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "backup/verify/verify.h"
+#include "base/port/filelock.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/segment.h"
 
@@ -87,9 +87,12 @@ lock_member(Directory *directory)
 
 	for (size_t i = 0; i < lengthof(paths); i++)
 	{
-		int file = directory->locks[i] = open(paths[i], O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+		FileLock result = file_lock(paths[i], false, 0, &directory->locks[i]);
 
-		if (file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+		/* Some file systems lock only files.  A member then runs without the second lock, too. */
+		if (result == FILE_LOCK_UNKNOWN && (i == 0 || directory->locks[0] < 0))
+			return report_error(paths[i], FILE_LOCK_UNKNOWN_TEXT ": %s", strerror(errno));
+		if (result == FILE_LOCK_BUSY)
 			return report_error(i == 0 ? directory->path : paths[i],
 								"the directory is in use: stop the member first");
 	}

@@ -1,6 +1,7 @@
 SERVER_OBJS += src/backend/base/port/proc.o
 SERVER_OBJS += src/backend/base/port/clock.o
 SERVER_OBJS += src/backend/base/port/crc32c.o
+SERVER_OBJS += src/backend/base/port/filelock.o
 SERVER_OBJS += src/backend/base/port/fs_os.o
 SERVER_OBJS += src/backend/base/port/resolve.o
 SERVER_OBJS += src/backend/base/port/forbidden.o
@@ -10,6 +11,7 @@ SERVER_OBJS += src/backend/base/port/mapped.o
 
 TOOL_COMMON_OBJS += src/backend/base/port/clock.o
 TOOL_COMMON_OBJS += src/backend/base/port/crc32c.o
+TOOL_COMMON_OBJS += src/backend/base/port/filelock.o
 TOOL_COMMON_OBJS += src/backend/base/port/fs_os.o
 TOOL_COMMON_OBJS += src/backend/base/port/resolve.o
 TOOL_COMMON_OBJS += src/backend/base/port/forbidden.o

@@ -1,0 +1,49 @@
+/*
+ * filelock.c
+ *	  Finds out by flock() whether a member is stopped, and keeps it from starting.
+ *
+ * src/backend/base/port/filelock.c
+ */
+#ifdef FRONTEND
+#include "rusd_fe.h"
+#else
+#include "rusd.h"
+#endif
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/port/filelock.h"
+
+#define RETRY_MS 10
+
+FileLock
+file_lock(const char *path, bool is_exclusive, int wait_ms, int *file)
+{
+	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
+	const int flags = O_CLOEXEC | O_NONBLOCK;
+
+	/* NFS emulates flock() by a record lock, so an exclusive one needs a writable descriptor. */
+	*file = is_exclusive ? open(path, O_RDWR | flags) : -1;
+	if (*file < 0)
+		*file = open(path, O_RDONLY | flags);
+	if (*file < 0)
+		return errno == ENOENT || errno == ENOTDIR ? FILE_LOCK_FREE : FILE_LOCK_UNKNOWN;
+	for (int waited = 0; flock(*file, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0;
+		 waited += RETRY_MS)
+	{
+		int error = errno;
+
+		if (error != EWOULDBLOCK || waited >= wait_ms)
+		{
+			close(*file);
+			*file = -1;
+			errno = error;
+			return error == EWOULDBLOCK ? FILE_LOCK_BUSY : FILE_LOCK_UNKNOWN;
+		}
+		(void) poll(NULL, 0, RETRY_MS);
+	}
+	return FILE_LOCK_FREE;
+}

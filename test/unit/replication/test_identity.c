@@ -26,6 +26,8 @@ different_histories_conflict(void **state)
 	/* A second bootstrap without one of its members. */
 	assert_true(identity_conflicts(MEMBER(0, 0, 2), MEMBER(0, 5, TAGGED)));
 	assert_true(identity_conflicts(PROVISIONAL(3), PROVISIONAL(4)));
+	/* A member that waits for the data of a takeover, and an empty cluster. */
+	assert_true(identity_conflicts(&(HistoryIdentity){.history.origin = 8}, MEMBER(0, 0, 1)));
 }
 
 static void

@@ -27,6 +27,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/history/awaited.h"
 #include "replication/history/fence.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
@@ -213,6 +214,7 @@ static const struct
 	{SCRUB_FILE, NAME_KNOWN},
 	{CORRUPT_FILE, NAME_KNOWN},
 	{FORCE_FILE, NAME_KNOWN},
+	{AWAITED_FILE, NAME_KNOWN},
 	{"damaged", NAME_KNOWN},
 	{"fixtures", NAME_KNOWN},
 	{"inject", NAME_KNOWN},

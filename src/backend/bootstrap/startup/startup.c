@@ -33,6 +33,7 @@
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
+#include "replication/history/awaited.h"
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
 #include "replication/peer/ask.h"
@@ -708,6 +709,10 @@ startup_main(Shm *shm, const StartupOrders *given)
 	else if (status == RUSD_OK && config_gate("InitialCorruptCheck") && !is_after_crash &&
 			 !shm_data_is_corrupt(shm))
 		status = check_data(shm, message, sizeof(message));
+	if (status == RUSD_OK && (status = awaited_load(shm, my_fs)) != RUSD_OK)
+		snprintf(message, sizeof(message),
+				 "could not read or remove " AWAITED_FILE
+				 ", which belongs to a takeover from etcd");
 	/* Peer links may read the store before the applier has opened it. */
 	if (status == RUSD_OK && (status = checkpoint_mark_stored(shm, my_fs)) != RUSD_OK)
 		snprintf(message, sizeof(message), "could not read the map of used pages");

@@ -66,6 +66,8 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 	/* The applier publishes the history before the members, so read them in the opposite order. */
 	if (!node_members(shm, &members) || !shm_history_read(shm, &identity->history))
 		return false;
+	if (identity->history.origin == 0)
+		identity->history.origin = found->awaited_origin;
 	identity->log_term = identity_log_term(shm);
 	identity->is_member =
 		raft_configuration_find(&members, found->member_id) < members.member_count ||
@@ -77,10 +79,21 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 }
 
 bool
+identity_is_awaiting(const Shm *shm, const HistoryIdentity *own)
+{
+	return !own->is_member && shm->recovered->awaited_origin != 0 &&
+		   own->history.origin == shm->recovered->awaited_origin;
+}
+
+bool
 identity_excludes(const HistoryIdentity *other, const HistoryIdentity *own)
 {
-	if (!other->is_member || !own->is_member)
+	if (!other->is_member)
 		return false;
+	/* [takeover-6] A joining member may pass through earlier ids, but an origin never changes. */
+	if (!own->is_member)
+		return own->history.origin != 0 && own->history.origin != other->history.origin &&
+			   !FAULT(origin_ignored);
 	if (other->history.origin != own->history.origin && !FAULT(origin_ignored))
 		return true;
 	if (other->history.id == 0)

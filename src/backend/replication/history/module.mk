@@ -1,2 +1,3 @@
+SERVER_OBJS += src/backend/replication/history/awaited.o
 SERVER_OBJS += src/backend/replication/history/fence.o
 SERVER_OBJS += src/backend/replication/history/identity.o

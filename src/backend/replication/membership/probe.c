@@ -9,6 +9,7 @@
 #include "base/ipc/control.h"
 #include "base/port/crc32c.h"
 #include "base/utils/config.h"
+#include "replication/history/awaited.h"
 #include "replication/history/identity.h"
 #include "replication/membership/probe.h"
 #include "storage/wal/recovery.h"
@@ -51,7 +52,10 @@ probe_report_running(const Shm *shm, ProbeReport *report)
 	shm_control_read(shm, &control);
 	if (control.member_id == 0)
 		return false;
-	probe_report_init(report, PROBE_MEMBER);
+	probe_report_init(report, identity_is_awaiting(shm, &identity) ? PROBE_ETCD : PROBE_MEMBER);
+	if (report->state == PROBE_ETCD)
+		(void) snprintf(report->extra, sizeof(report->extra), AWAITED_PREFIX "%" PRIx64 "\n",
+						identity.history.origin);
 	report->member_id = found->member_id;
 	report->cluster_id = found->cluster_id;
 	/* A joining member may pass through earlier ids of its cluster. */
@@ -68,7 +72,8 @@ probe_proves_removal(const Shm *shm, const ProbeRequest *request)
 	HistoryIdentity own;
 
 	if (request->removed_id != shm->recovered->member_id ||
-		request->cluster_id != shm->recovered->cluster_id || !identity_read(shm, &own))
+		request->cluster_id != shm->recovered->cluster_id || !identity_read(shm, &own) ||
+		identity_is_awaiting(shm, &own))
 		return false;
 	/* The seed's id and restored ids follow from flags, so another history may have had them. */
 	return !own.is_member || (own.history.id != 0 && own.history.id == request->history_id);

@@ -38,6 +38,7 @@
 #include "network/tls/contexts.h"
 #include "peer_int.h"
 #include "replication/consensus/consensus.h"
+#include "replication/history/awaited.h"
 #include "replication/membership/probe.h"
 #include "replication/peer/peer.h"
 #include "storage/wal/recovery.h"
@@ -217,6 +218,13 @@ peer_accept_judge(Acceptor *acceptor)
 	if (identity_conflicts(other, &own) &&
 		!(code == PEER_CODE_REMOVED && identity_may_precede(other, &own)))
 		code = PEER_CODE_HISTORY;
+	/* [takeover-6] Even a peer that is still joining could later lead another history. */
+	if (identity_is_awaiting(my_shm, &own) && other->history.origin != own.history.origin)
+	{
+		code = PEER_CODE_HISTORY;
+		log_error("a peer lacks the data of the unfinished takeover from etcd: " AWAITED_ADVICE,
+				  LOG_ID("remote-peer-id", acceptor->hello.from));
+	}
 	/* This member may have no link of its own to the peer, whose refusal would report it. */
 	if (code == PEER_CODE_HISTORY && identity_excludes(other, &own))
 		condition_report(my_area, CONDITION_HISTORY_MISMATCH, acceptor->hello.from,

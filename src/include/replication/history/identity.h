@@ -35,6 +35,9 @@ extern bool node_members(const Shm *shm, RaftConfiguration *configuration);
 /* Returns false if the identity is not known yet, for example during replay: try again later. */
 extern bool identity_read(const Shm *shm, HistoryIdentity *identity);
 
+/* Does this member have no data yet, only the origin of the data that it accepts (history/awaited.h)? */
+extern bool identity_is_awaiting(const Shm *shm, const HistoryIdentity *own);
+
 /*
  * Does `other` prove that this member belongs to another history?  `own` must have been read after
  * `other`, which may be of any age.

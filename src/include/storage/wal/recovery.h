@@ -35,7 +35,8 @@ typedef struct NodeRecovered
 	RaftRun runs[RECOVERED_RUNS];
 	uint64_t last_index;
 	uint64_t last_term;
-	uint64_t history_index; /* of the last ENTRY_HISTORY that recovery has seen, or 0 */
+	uint64_t history_index;  /* of the last ENTRY_HISTORY that recovery has seen, or 0 */
+	uint64_t awaited_origin; /* see history/awaited.h; 0: none */
 	/* The end of the last batch whose entries are all committed. */
 	uint64_t commit_position;
 	/* The position of the last batch with a record that voids earlier ones.  0: none was seen. */

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import fcntl
 import glob
 import itertools
 import json
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -35,6 +37,7 @@ FENCE = "ffffffffffffffff-0000000000000000.wal"
 TAKE = {"RUSD_TAKE_OVER_ETCD": "true", "RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000",
         "RUSD_FEATURE_GATES": "InitialCorruptCheck=true"}
 STEPS = ["takeover-build", "takeover-built", "takeover-fenced", "takeover-set-aside", "staging-move", "takeover-installed"]
+FILTERED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib", "filtered.py")
 RUSD = CTL = ""
 
 
@@ -138,6 +141,31 @@ def etcd_restore(snapshot: str, node: Node) -> None:
     flags = [word for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls") if flag in words
              for word in (flag, words[words.index(flag) + 1])]
     content.told(next(filter(os.path.exists, beside)), "snapshot", "restore", snapshot, *flags)
+
+
+def refuses(text: str, *words: str) -> None:
+    done = content.run(*words)
+    check(done.returncode != 0 and text in done.stdout + done.stderr, "%s: status %d, %s" % (words, done.returncode, done.stdout + done.stderr))
+
+
+def import_words(node: Node) -> list[str]:
+    return [CTL, "import", "--from-data-dir", node.data, "--data-dir", node.directory + "/imported"]
+
+
+def set_alarm(node: Node, member_id: int, is_active: bool) -> None:
+    with connect(node) as client:
+        client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1 if is_active else 2, memberID=member_id, alarm=2))
+
+
+@contextlib.contextmanager
+def rotten(node: Node, old: bytes, new: bytes) -> Iterator[None]:
+    """Replaces bytes in etcd's database, which has no checksums, until the end of the with statement."""
+    with open(node.data + "/member/snap/db", "r+b", buffering=0) as file:
+        data = file.read()
+        check(old in data, "the database has %r" % old)
+        os.pwrite(file.fileno(), data.replace(old, new), 0)
+        yield
+        os.pwrite(file.fileno(), data, 0)
 
 
 # ---- one member ----
@@ -380,6 +408,80 @@ def without_old_files() -> None:
         put(node, b"k")
         node.stop()
         undo_refuses(node, "no takeover to undo", "--discard-writes")
+
+
+def failed_locks() -> None:
+    no_locks, shared_locks = ([sys.executable, FILTERED, name] for name in ("no-locks", "shared-locks"))
+    with stopped_etcd() as node:
+        before = files(node.data)
+        refuses("may still be running", *no_locks, *import_words(node))
+        refuses("may still be running", *no_locks, RUSD, *node.argv()[1:], "--take-over-etcd")
+        # While etcd replaces its database, it has only its locks on the WAL.
+        with open(glob.glob(node.data + "/member/wal/*.wal")[0], "r+b") as segment:
+            fcntl.lockf(segment, fcntl.LOCK_EX)
+            refuses("is in use", *import_words(node))
+        same_files(before, node.data)
+
+        as_rusd(node)
+        node.start()
+        put(node, b"new")
+        undoing = [CTL, "undo-takeover", "--data-dir", node.data, "--discard-writes"]
+        refuses("may still be running", *no_locks, *undoing)
+        refuses("may still be running", *no_locks, CTL, "verify", "--data-dir", node.data)
+        refuses("rusd is running", *shared_locks, *undoing)
+        node.stop()
+        os.remove(node.data + "/member/RUSD_VERSION")
+        undo_refuses(node, "--discard-writes")
+        content.told(*shared_locks, *undoing)
+        same_files(before, node.data)
+
+
+def unreadable_directory() -> None:
+    """A link to itself stands for an I/O error."""
+    with stopped_etcd() as node:
+        for name in ("snap", "wal"):
+            os.rename(node.data + "/member/" + name, node.directory + "/" + name)
+        os.symlink("snap", node.data + "/member/snap")
+        as_rusd(node)
+        fails(node, "could not determine whether a file exists")
+
+
+def same_checks_for_import() -> None:
+    with Node(ETCD, ["--backend-batch-interval=1h"]) as node:
+        def both_refuse(text: str) -> None:
+            refuses(text, *import_words(node))
+            as_rusd(node)
+            fails(node, text)
+            as_etcd(node)
+
+        put(node, b"k")
+        own = members(node)[0][0]
+        # The alarm is first in the WAL, and after a clean stop in the database.
+        set_alarm(node, own, True)
+        kill(node)
+        both_refuse("CORRUPT alarm")
+        node.launch()
+        wait_until(lambda: content.run(CTL, "--endpoints", node.endpoint, "alarm", "list").returncode == 0, "etcd runs")
+        node.stop()
+        both_refuse("CORRUPT alarm")
+        content.told(CTL, "hashkv", "--data-dir", node.data)
+        with rotten(node, b"clusterVersion3.", b"clusterVersion4."):
+            both_refuse("only 3.4 to 3.7")
+            refuses("only 3.4 to 3.7", CTL, "snapshot", "restore", node.data + "/member/snap/db", "--skip-hash-check", "--data-dir", node.directory + "/new")
+
+        node.launch()
+        wait_until(lambda: error_of(set_alarm, node, own, False) is None, "the alarm is disarmed")
+        # etcd logs this voter and then rejects it, so the member still commits the last put alone.
+        with connect(node) as client:
+            request = client.message("MemberAddRequest", peerURLs=members(node)[0][2])
+            wait_until(lambda: "already exists" in str(error_of(client.call, "Cluster/MemberAdd", request)), "etcd rejects the member")
+        put(node, b"last")
+        kill(node)
+        content.told(*import_words(node))
+        with Node(RUSD, start=False) as imported:
+            imported.data = node.directory + "/imported"
+            imported.start()
+            check(keys(imported) == {b"k", b"last"}, "the import has the last put")
 
 
 # ---- clusters ----
@@ -649,6 +751,103 @@ def empty_member() -> None:
         fails(empty, "has etcd's data, but this one is empty")
 
 
+def corrupt_members() -> None:
+    with Cluster(ETCD, 3, flags=["--bcrypt-cost=4"]) as cluster:
+        everyone = lagging, other, winner = tuple(cluster.members.values())
+        cluster.start()
+        ids = {m[1]: m[0] for m in members(winner)}
+        cluster.lead(winner.name)
+        for words in (["put", "k", "superseded"], ["put", "gone", "v"], ["del", "gone"], ["put", "k", "amount=1000"], ["role", "add", "r"],
+                      ["role", "grant-permission", "r", "read", "permitted"], ["user", "add", "u:password"], ["put", "last", "v"]):
+            content.told(CTL, "--endpoints", winner.endpoint, *words)
+        keys(lagging)
+        lagging.stop()
+        # The first member neither compacts nor gets the later writes.
+        with connect(winner) as client:
+            client.call("KV/Compact", client.message("CompactionRequest", revision=5, physical=True))
+            client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=int.from_bytes(b"lease-id", "big"), TTL=1000))
+            client.put(b"late", b"amount=2000")
+        keys(other)
+        other.stop()
+        winner.stop()
+        if newest(other, winner, ids) is other:
+            other, winner = winner, other
+        as_rusd(*everyone)
+
+        for old, new, text, intact in [(b"amount=1000", b"amount=9000", "different keys", (lagging, other)),
+                                       (b"amount=2000", b"amount=9000", "different keys", (other,)),
+                                       (b"permitted", b"permittee", "different users or roles", (lagging, other)),
+                                       (b"lease-id", b"lease-ie", "different leases", (other,))]:
+            with rotten(winner, old, new):
+                before = files(*(member.data for member in everyone))
+                for member in everyone:
+                    os.truncate(member.logfile, 0)
+                    member.launch()
+                listed = ",".join("%x" % number for number in sorted(ids[member.name] for member in intact))
+                for member in everyone:
+                    waits(member, text)
+                    waits(member, "another on %s (" % listed)
+                kill(*everyone)
+                same_files(before, *(member.data for member in everyone))
+
+        with rotten(other, b"amount=1000", b"amount=9000"):
+            cluster.start()
+            check(winner.logged("the majority's version is used"), "the winner names the corrupt member")
+            with connect(other) as client:
+                check(client.range(b"k").kvs[0].value == b"amount=1000", "the corrupt member has the majority's value")
+            kill(*everyone)
+            for member in everyone:
+                undo(member, "--discard-writes")
+
+        as_etcd(*everyone)
+        cluster.start()
+        set_alarm(winner, 0, True)
+        kill(*everyone)
+        as_rusd(*everyone)
+        for member in everyone:
+            member.launch()
+        waits(winner, "CORRUPT alarm")
+
+
+def newest(first: Member, second: Member, ids: dict[str, int]) -> Member:
+    def rank(member: Member) -> tuple[int, int]:
+        return json.loads(content.told(CTL, "inspect", "--data-dir", member.data, "-w", "json"))["lastIndex"], -ids[member.name]
+    return max(first, second, key=rank)
+
+
+def probed_state(member: Member) -> str:
+    with contextlib.suppress(OSError), urllib.request.urlopen("http://127.0.0.1:%d/probe" % member.peer, timeout=5) as response:
+        return response.read().decode().split()[0]
+    return ""
+
+
+def source_is_lost() -> None:
+    with stopped_cluster() as (cluster, a, b, winner):
+        as_rusd(winner, RUSD_INJECT="takeover-installed=kill")
+        for member in (a, b, winner):
+            member.launch()
+        winner.wait()
+        kill(a, b)
+        # Nobody can tell the empty member about the takeover, so it bootstraps.
+        os.rename(winner.data, winner.data + ".lost")
+        as_rusd(winner)
+        winner.launch()
+        wait_until(lambda: probed_state(winner) == "member", "the empty member runs")
+        for member in (a, b):
+            member.launch()
+        for member in (a, b):
+            wait_until(lambda member=member: member.logged("lacks the data of the unfinished takeover"), "%s refuses the empty member" % member.name)
+            check(probed_state(member) == "etcd" and not member.healthy(), "%s still waits" % member.name)
+
+        kill(winner)
+        shutil.rmtree(winner.data)
+        os.rename(winner.data + ".lost", winner.data)
+        cluster.start([winner])
+        for member in (a, b):
+            member.wait_ready()
+            check(keys(member) == {b"first", b"acknowledged", b"uncommitted"} and probed_state(member) == "member", "%s has the data" % member.name)
+
+
 def survivor_alone() -> None:
     with stopped_cluster() as (_, _, b, _):
         b.flags += ["--force-new-cluster"]
@@ -676,6 +875,9 @@ def main() -> None:
             ("a snapshot file that a kill has torn is skipped", torn_snapshot_file),
             ("a --wal-dir without space is refused before the fence", with_tmpfs, RUSD, small_wal_disk, 2),
             ("undo deletes nothing without etcd's old files", without_old_files),
+            ("a failed lock does not count as a stopped member", failed_locks),
+            ("an unreadable directory does not count as empty", unreadable_directory),
+            ("an import makes the same checks, and ignores a rejected member", same_checks_for_import),
             ("directories from etcd's snapshot restore start", restored_directories),
             ("a cluster with TLS and a learner is swapped under load", swapped_under_load),
             ("a cluster keeps a promotion and changed URLs", changed_members),
@@ -683,6 +885,8 @@ def main() -> None:
             ("a cluster loses nothing if etcd runs after the decision", etcd_runs_after_the_decision),
             ("a cluster with --initial-cluster-state=auto never starts empty, and replaces members afterwards", with_automatic_membership),
             ("an empty member does not bootstrap next to etcd's data", empty_member),
+            ("a corrupt member is never copied over intact ones", corrupt_members),
+            ("waiting members accept only the converted data", source_is_lost),
             ("a survivor starts with --force-new-cluster", survivor_alone)]:
         if arguments.only in name:
             tap.run(name, function if ETCD else lambda *_: "etcd is not installed", *rest)

@@ -8,7 +8,7 @@
  */
 #include "rusd.h"
 
-#include "backup/takeover/decision.h"
+#include "backup/takeover/copies.h"
 #include "base/port/crc32c.h"
 #include "etcdformat/etcddir/members.h"
 
@@ -51,17 +51,17 @@ load_snapshot(const uint8_t *data, size_t size)
 }
 
 static bool
-is_odd(void *arg, uint64_t id)
+is_odd(void *arg, uint64_t id, bool is_first)
 {
 	(void) arg;
-	return id % 2 != 0;
+	return is_first || id % 2 != 0;
 }
 
 /* Each change has a byte for its length. */
 static void
 apply_changes(const uint8_t *data, size_t size)
 {
-	members.count = 0;
+	members.count = members.removals = 0;
 	while (size > 0)
 	{
 		size_t length = Min(data[0], size - 1);
@@ -73,21 +73,34 @@ apply_changes(const uint8_t *data, size_t size)
 	}
 }
 
+/* Each member's text ends with a NUL. */
 static void
 read_reports(const uint8_t *data, size_t size)
 {
-	char *text = strndup((const char *) data, size);
-	char encoded[REPORT_TEXT_BYTES];
-	TakeoverReport report = {.member_id = 1}, again;
+	static TakeoverCopy copies[4], again;
+	char *text = calloc(1, size + 1);
+	char encoded[COPY_TEXT_BYTES], verdict[COPIES_TEXT_BYTES];
+	uint32_t count = 0;
 
 	Check(text != NULL);
-	(void) decision_covers(text, &report);
-	if (report_decode(text, &report) != NULL)
+	memcpy(text, data, size);
+	(void) decision_covers(text, &(TakeoverReport){.member_id = 1});
+	(void) decision_origin(text);
+	for (size_t at = 0;
+		 at < size && count < lengthof(copies) && copy_decode(text + at, &copies[count]);
+		 at += strlen(text + at) + 1)
 	{
-		report_encode(&report, encoded);
-		Check(report_decode(encoded, &again) != NULL &&
-			  memcmp(&report, &again, sizeof(again)) == 0);
+		const TakeoverCopy *copy = &copies[count++];
+
+		copy_encode(copy, encoded);
+		Check(copy_decode(encoded, &again) && again.hash_count == copy->hash_count &&
+			  memcmp(&again.report, &copy->report, sizeof(again.report)) == 0 &&
+			  memcmp(&again.summary, &copy->summary, sizeof(again.summary)) == 0 &&
+			  memcmp(again.hashes, copy->hashes, again.hash_count * sizeof(KeysHash)) == 0);
 	}
+	if (count > 0)
+		Check((copies_compare(copies, count, copies[0].report.member_id, verdict) ==
+			   COPIES_AGREE) == (*verdict == '\0'));
 	free(text);
 }
 

@@ -192,7 +192,7 @@ def foreign_log(place: Place) -> None:
     for words in (["import", "--from-data-dir", old, "--from-wal-dir", log, "--data-dir", place.path("new")],
                   ["hashkv", "--data-dir", old, "--wal-dir", log]):
         done = run(place.ctl, *words)
-        check(done.returncode == 1 and "which is not in the database" in done.stderr, "%s: %s" % (words[0], done.stderr))
+        check(done.returncode == 1 and "not in this data directory's cluster" in done.stderr, "%s: %s" % (words[0], done.stderr))
 
 
 def large_transaction(place: Place) -> "str | None":

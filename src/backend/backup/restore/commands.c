@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/sizing.h"
+#include "etcdformat/etcddir/etcddir.h"
 #include "replication/raft/raft.h"
 #include "storage/applier/applier.h"
 #include "storage/btree/btree.h"
@@ -223,20 +225,53 @@ restore(const char *path, RestorePlan *plan)
 	return good;
 }
 
+/* Locks and checks the directory of the database at `path`, as a takeover does. */
+static bool
+read_etcd_directory(const char *path, RestorePlan *plan, EtcdDirectory *etcd)
+{
+	char copy[PATH_MAX];
+	const char *snap;
+
+	(void) snprintf(copy, sizeof(copy), "%s", path);
+	snap = dirname(copy);
+	if (!etcddir_lock(etcd, snap, plan->log_path, false) ||
+		!etcddir_read(etcd, snap, plan->log_path))
+		return false;
+	plan->log_end = etcd->last_index;
+	plan->log_committed = etcd->committed;
+	if (etcd->has_v2_keys)
+		log_warn("etcd has keys of the v2 API, which rusd does not serve: they are left out");
+	return true;
+}
+
+static bool
+open_database(const char *path, RestorePlan *plan)
+{
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	const char *error = etcd->message;
+
+	if (plan->log_path == NULL ||
+		(read_etcd_directory(path, plan, etcd) && etcddir_check_source(etcd)))
+	{
+		if (bolt_open(plan->file, path) != RUSD_OK)
+			error = plan->file->message;
+		else if (etcddir_check_snapshot(etcd, plan->file))
+			return true;
+	}
+	log_error("could not read the data", LOG_TEXT("path", path), LOG_TEXT("error", error));
+	return false;
+}
+
 static bool
 open_source(const char *path, const char *directory, RestoreTarget target, RestorePlan *plan)
 {
 	static Archive archive;
 	uint64_t index;
 	uint64_t cluster_id;
-	Status status = bolt_open(plan->file, path);
+	Status status;
 
-	if (status != RUSD_OK)
-	{
-		log_error("could not read the data", LOG_TEXT("path", path),
-				  LOG_TEXT("error", plan->file->message));
+	if (!open_database(path, plan))
 		return false;
-	}
 	if (directory[0] == '\0')
 		return true;
 	plan->archive = &archive;
@@ -349,8 +384,15 @@ hash_file(const char *path, const char *log_path, int64_t revision, RestoredHash
 						.scratch = scratch_directory(),
 						.segment_bytes = sizing_segment_bytes(),
 						.log_path = log_path[0] != '\0' ? log_path : NULL};
-	Status status = bolt_open(&file, path);
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	Status status;
 
+	if (plan.log_path != NULL && !read_etcd_directory(path, &plan, etcd))
+	{
+		(void) snprintf(message, message_size, "%s", etcd->message);
+		return RUSD_INVALID;
+	}
+	status = bolt_open(&file, path);
 	if (status != RUSD_OK)
 	{
 		(void) snprintf(message, message_size, "%s: %s", path, file.message);

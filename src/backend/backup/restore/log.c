@@ -11,7 +11,6 @@
 
 #include "api/services/logged.h"
 #include "base/utils/log.h"
-#include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "restore_int.h"
 #include "storage/store/import.h"
@@ -82,163 +81,17 @@ restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
  * in its log, and applies them when it starts again.  This file applies them too, by the store's
  * own code, so that no acknowledged write is missing.
  *
- * Only committed entries count.  If the member is the only voter, its whole log is committed.  With
- * other voters its hard state tells how far the log was committed at least.  Only a majority knows
- * whether later entries were committed.  If one of these changes data, nothing is restored, because
- * it may be wrong to apply that change, and also to leave it out.
- *
- * Changes of members have no effect here, because the new cluster has members of its own.  They
- * only tell who the voters are.
+ * The caller has checked the files, and found out how far the log is committed (etcddir/README).
+ * If a later entry changes data, nothing is restored, because it may be wrong to apply that change,
+ * and also to leave it out.  Changes of members have no effect: the new cluster has its own.
  */
 
-#define VOTERS_MAX 64
 /*
  * Advice to the user if the log cannot be read.  When etcd starts, it writes everything from the
  * log into its database, and then the log is not needed.
  */
 #define START_AGAIN                                                                                \
 	"restart etcd on this directory, put any key, stop it with SIGTERM, and try again"
-
-typedef struct Voters
-{
-	uint64_t ids[VOTERS_MAX];
-	uint32_t count;
-} Voters;
-
-/* ---- who votes ---- */
-
-static bool
-is_voter(const Voters *voters, uint64_t id)
-{
-	for (uint32_t i = 0; i < voters->count; i++)
-	{
-		if (voters->ids[i] == id)
-			return true;
-	}
-	return false;
-}
-
-static Status
-add_voter(const Restore *restore, Voters *voters, uint64_t id)
-{
-	if (is_voter(voters, id))
-		return RUSD_OK;
-	if (voters->count == VOTERS_MAX)
-		return restore_fail(restore, RUSD_INVALID, "the cluster has more than %d members",
-							VOTERS_MAX);
-	voters->ids[voters->count++] = id;
-	return RUSD_OK;
-}
-
-/*
- * Finds the voters in raft's last change of members, in JSON: "voters":[1,2,3].  There are none in a
- * database of etcd 3.4.
- */
-static Status
-find_voters_of_raft(const Restore *restore, Voters *voters)
-{
-	static const char name[] = "\"voters\":[";
-	Status status;
-	const char *at;
-	const char *end;
-	Bytes value;
-
-	status = bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META],
-					   SCHEMA_META_CONF_STATE, &value);
-	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
-	at = memmem(value.data, value.length, name, sizeof(name) - 1);
-	if (at == NULL)
-		return RUSD_OK;
-	end = (const char *) value.data + value.length;
-	at += sizeof(name) - 1;
-	while (status == RUSD_OK && at < end && *at != ']')
-	{
-		uint64_t id = 0;
-
-		if (*at < '0' || *at > '9')
-			return RUSD_OK;
-		for (; at < end && *at >= '0' && *at <= '9'; at++)
-			id = 10 * id + (uint64_t) (*at - '0');
-		status = add_voter(restore, voters, id);
-		if (at < end && *at == ',')
-			at++;
-	}
-	return status;
-}
-
-/*
- * The records of the members tell who they are.  A learner counts as a voter if raft knows it as one:
- * etcd 3.5.1 to 3.5.19 does not write in its record that it was promoted.  What raft knows is not
- * enough by itself, because `etcdutl snapshot restore` may leave the voters of the old cluster there.
- * No name can look like the key "isLearner", because JSON writes a quote within a name as \".
- *
- * If the database does not list the member that wrote the log, the log belongs to another database.
- */
-static Status
-find_voters(const Restore *restore, Voters *voters)
-{
-	static const char learner[] = "\"isLearner\":true";
-	Voters promoted = {.count = 0};
-	bool has_members = false;
-	bool has_own = false;
-	BoltCursor cursor;
-	Status status = find_voters_of_raft(restore, &promoted);
-
-	if (status == RUSD_OK)
-		status = bolt_first_of(&cursor, restore->plan->file, schema_bucket_names[SCHEMA_MEMBERS]);
-
-	while (status == RUSD_OK)
-	{
-		char text[17] = "";
-		uint64_t id;
-
-		memcpy(text, cursor.key.data, Min(cursor.key.length, sizeof(text) - 1));
-		id = strtoull(text, NULL, 16);
-		has_members = true;
-		has_own |= id == restore->log.member_id;
-		if (memmem(cursor.value.data, cursor.value.length, learner, sizeof(learner) - 1) == NULL ||
-			is_voter(&promoted, id))
-			status = add_voter(restore, voters, id);
-		if (status == RUSD_OK)
-			status = bolt_next(&cursor);
-	}
-	if (status != RUSD_END)
-		return status;
-	if (has_members && !has_own)
-		return restore_fail(restore, RUSD_INVALID,
-							"the WAL belongs to member %" PRIx64
-							", which is not in the database: specify the matching WAL.  If this is "
-							"the right one, " START_AGAIN,
-							restore->log.member_id);
-	return RUSD_OK;
-}
-
-/* `change` is a raftpb.ConfChange with the fields ID, type and node_id. */
-static Status
-change_voters(const Restore *restore, Voters *voters, Bytes change)
-{
-	uint64_t numbers[4] = {0};
-	RecordField field;
-	Status status;
-
-	while ((status = record_next(&change, &field)) == RUSD_OK)
-	{
-		if (field.number < lengthof(numbers))
-			numbers[field.number] = field.value;
-	}
-	if (status != RUSD_END)
-		return restore_fail(restore, RUSD_DAMAGED, "a membership change is corrupt");
-	if (numbers[2] == ETCD_ADD_VOTER)
-		return add_voter(restore, voters, numbers[3]);
-	if (numbers[2] == ETCD_REMOVE)
-		for (uint32_t i = 0; i < voters->count; i++)
-			if (voters->ids[i] == numbers[3])
-				voters->ids[i--] = voters->ids[--voters->count];
-	return RUSD_OK;
-}
-
-/* ---- entries ---- */
 
 static Status
 apply_request(Restore *restore, const EtcdEntry *entry)
@@ -265,59 +118,23 @@ apply_request(Restore *restore, const EtcdEntry *entry)
 	return status;
 }
 
-static Status
-apply_entry(Restore *restore, Voters *voters, const EtcdEntry *entry)
-{
-	switch (entry->kind)
-	{
-		case ETCD_ENTRY_NORMAL:
-			return apply_request(restore, entry);
-		case ETCD_ENTRY_MEMBER:
-			return change_voters(restore, voters, entry->data);
-		default:
-			return restore_fail(restore, RUSD_INVALID,
-								"WAL entry %" PRIu64 " has an unsupported type (%" PRIu32
-								"): " START_AGAIN,
-								entry->index, entry->kind);
-	}
-}
-
-/* The caller has chosen this Raft log as a leader would be elected, so all of it counts. */
-static Status
-apply_whole_log(Restore *restore)
-{
-	const EtcdLog *log = &restore->log;
-	Status status = RUSD_OK;
-
-	for (size_t i = 0; i < log->count && status == RUSD_OK; i++)
-		if (log->entries[i].kind == ETCD_ENTRY_NORMAL &&
-			log->entries[i].index <= restore->plan->log_end)
-			status = apply_request(restore, &log->entries[i]);
-	return status;
-}
-
 Status
 restore_log(Restore *restore)
 {
+	const RestorePlan *plan = restore->plan;
 	const EtcdLog *log = &restore->log;
-	Voters voters = {.count = 0};
 	size_t applied = 0;
-	Status status;
+	Status status = RUSD_OK;
 
-	if (restore->plan->log_path == NULL)
-		return RUSD_OK;
-	if (restore->plan->log_end != 0)
-		return apply_whole_log(restore);
-	status = find_voters(restore, &voters);
-	for (size_t i = 0; i < log->count && status == RUSD_OK; i++)
+	for (size_t i = 0;
+		 i < log->count && log->entries[i].index <= plan->log_end && status == RUSD_OK; i++)
 	{
 		const EtcdEntry *entry = &log->entries[i];
 
-		/* Everything in the log of an only voter is committed. */
-		if ((voters.count == 1 && voters.ids[0] == log->member_id) ||
-			entry->index <= log->committed)
+		if (entry->index <= plan->log_committed)
 		{
-			status = apply_entry(restore, &voters, entry);
+			if (entry->kind == ETCD_ENTRY_NORMAL)
+				status = apply_request(restore, entry);
 			applied++;
 		}
 		else if (entry->kind == ETCD_ENTRY_NORMAL && logged_changes_data(entry->data))
@@ -360,19 +177,7 @@ restore_open_log(Restore *restore)
 	if (status != RUSD_OK)
 		return status;
 	status = etcdlog_open(log, restore->plan->log_path, applied);
-	if (status != RUSD_OK)
-		return restore_fail(restore, status, "etcd WAL: %s", log->message);
-	if (log->state > applied)
-		return restore_fail(restore, RUSD_INVALID,
-							"the member was killed while installing a snapshot at entry %" PRIu64
-							": " START_AGAIN,
-							log->state);
-	if (log->committed > Max(log->last, applied))
-		return restore_fail(restore, RUSD_DAMAGED,
-							"the WAL ends after entry %" PRIu64 ", but entry %" PRIu64
-							" was committed: import another member",
-							log->last, log->committed);
-	return RUSD_OK;
+	return status == RUSD_OK ? status : restore_fail(restore, status, "etcd WAL: %s", log->message);
 }
 
 /* ==== the archived log ==== */

@@ -638,6 +638,8 @@ restore_set_origin(Restore *restore)
 	/* The trees do not show the Raft index, or a revision that --bump-revision has raised. */
 	hash = crc32c(hash, &snapshot.root.revision, sizeof(snapshot.root.revision));
 	entry.value = Max(restore->index << 32 | (hash ^ restore->plan->origin_salt), 1);
+	if (restore->plan->origin != NULL)
+		*restore->plan->origin = entry.value;
 	return restore_apply(restore, ENTRY_HISTORY, (Bytes){(const uint8_t *) &entry, sizeof(entry)},
 						 NULL, 0, &verdict);
 }

@@ -43,7 +43,7 @@ extern Status restore_keys(Restore *restore);
  * Opens the log at the first entry that the file does not contain.  The caller closes restore->log.
  */
 extern Status restore_open_log(Restore *restore);
-/* Applies the entries of the log that were committed, or those up to plan->log_end. */
+/* Applies the entries of the log up to plan->log_committed. */
 extern Status restore_log(Restore *restore);
 /* Applies the archived log up to the user's target, after all of the file is in the store. */
 extern Status restore_replay(Restore *restore);

@@ -20,13 +20,17 @@
 #include "base/utils/log.h"
 #include "bootstrap/startup/waiting.h"
 #include "network/sandbox/confine.h"
+#include "replication/history/awaited.h"
 #include "replication/peer/probe.h"
 #include "takeover_int.h"
 
-#define PROBE_TIMEOUT_MS 5000
+/* A probe needs a few round trips, and each may take an election timeout. */
+#define PROBE_TIMEOUT_MS ((int) Max(5000, 5 * config.election_timeout))
 #define ROUND_PAUSE_MS 200
 
 StaticAssert(DECISION_TEXT_BYTES <= PROBE_EXTRA_BYTES, "a decision fits into a response");
+StaticAssert(COPY_TEXT_BYTES <= PROBE_EXTRA_BYTES, "the hashes fit into a response");
+StaticAssert(COPIES_TEXT_BYTES <= WAITING_REASON_BYTES, "a verdict fits into a reason");
 
 typedef enum Round
 {
@@ -38,9 +42,11 @@ typedef enum Round
 
 typedef struct Gathering
 {
+	const TakeoverPaths *paths;
 	const EtcdDirectory *etcd;
-	TakeoverReport own;
-	TakeoverReport reports[CONFIG_MEMBERS_MAX];
+	TakeoverCopy own;
+	TakeoverCopy copies[CONFIG_MEMBERS_MAX]; /* member_id is 0 for a member that has not reported */
+	char logged[COPIES_TEXT_BYTES];          /* the last verdict in the server log */
 	char reason[WAITING_REASON_BYTES];
 } Gathering;
 
@@ -56,6 +62,15 @@ publish_text(const EtcdDirectory *etcd, const char *text, const char *reason)
 	report->last_index = etcd->last_index;
 	(void) snprintf(report->extra, sizeof(report->extra), "%s", text);
 	waiting_publish(report, reason);
+}
+
+static void
+publish_copy(const Gathering *gathering, const char *reason)
+{
+	char text[COPY_TEXT_BYTES];
+
+	copy_encode(&gathering->own, text);
+	publish_text(gathering->etcd, text, reason);
 }
 
 static void
@@ -120,7 +135,8 @@ probe_member(const EtcdMember *member, char error[PEER_ASK_ERROR_SIZE])
 	if (!probe_confined(member, response, error))
 		return NULL;
 	if (response->state != PROBE_ETCD && response->state != PROBE_MEMBER)
-		(void) snprintf(error, PEER_ASK_ERROR_SIZE, "it has no data: remove it in etcd first");
+		(void) snprintf(error, PEER_ASK_ERROR_SIZE,
+						"it has no data: check its --data-dir, or remove it in etcd first");
 	else if (response->member_id != member->id)
 		(void) snprintf(error, PEER_ASK_ERROR_SIZE,
 						"member %" PRIx64 " of cluster %" PRIx64 " responds instead",
@@ -133,31 +149,37 @@ probe_member(const EtcdMember *member, char error[PEER_ASK_ERROR_SIZE])
 static Round
 check_conflicts(const Gathering *gathering)
 {
-	const TakeoverReport *reports = gathering->reports;
-
 	for (uint32_t i = 0; i < gathering->etcd->members.count; i++)
 		for (uint32_t k = 0; k < i; k++)
 		{
-			const char *conflict = reports[i].member_id != 0 && reports[k].member_id != 0
-									   ? report_conflict(&reports[i], &reports[k])
-									   : NULL;
+			const TakeoverReport *a = &gathering->copies[k].report;
+			const TakeoverReport *b = &gathering->copies[i].report;
+			const char *conflict =
+				a->member_id != 0 && b->member_id != 0 ? report_conflict(a, b) : NULL;
 
 			if (conflict == NULL)
 				continue;
 			log_error("cannot take over the etcd cluster: two members disagree",
-					  LOG_ID("member-id", reports[k].member_id),
-					  LOG_ID("other-member-id", reports[i].member_id), LOG_TEXT("error", conflict));
+					  LOG_ID("member-id", a->member_id), LOG_ID("other-member-id", b->member_id),
+					  LOG_TEXT("error", conflict));
 			return ROUND_FAILED;
 		}
 	return ROUND_COMPLETE;
+}
+
+static bool
+has_prefix(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* [takeover-2] */
 static Round
 accept_decision(const Gathering *gathering, const ProbeReport *response, Decision *decision)
 {
-	*decision = (Decision){.winner = response->member_id};
-	if (decision_covers(response->extra, &gathering->own))
+	*decision =
+		(Decision){.winner = response->member_id, .origin = decision_origin(response->extra)};
+	if (decision_covers(response->extra, &gathering->own.report))
 		return ROUND_DECIDED;
 	log_error("etcd has run on this member since another one converted its data: stop all members, "
 			  "run rusdctl undo-takeover on each, and start them again",
@@ -172,34 +194,31 @@ gather_reports(Gathering *gathering, Decision *decision)
 	const EtcdMembers *members = &gathering->etcd->members;
 	Round round = ROUND_COMPLETE;
 
-	memset(gathering->reports, 0, sizeof(gathering->reports));
 	for (uint32_t i = 0; i < members->count; i++)
 	{
 		const EtcdMember *member = &members->members[i];
+		TakeoverCopy *copy = &gathering->copies[i];
 		char error[PEER_ASK_ERROR_SIZE];
 		const char *why = error;
 		const ProbeReport *response;
-		TakeoverReport report;
 
-		if (member->id == gathering->own.member_id)
+		if (member->id == gathering->etcd->member_id)
 		{
-			gathering->reports[i] = gathering->own;
+			*copy = gathering->own;
 			continue;
 		}
 		response = probe_member(member, error);
-		if (response != NULL && response->state == PROBE_MEMBER)
+		if (response != NULL &&
+			(response->state == PROBE_MEMBER || has_prefix(response->extra, AWAITED_PREFIX)))
 			why = "it has finished a takeover; if that was undone here, undo it on all members";
-		else if (response != NULL &&
-				 strncmp(response->extra, DECISION_PREFIX, strlen(DECISION_PREFIX)) == 0)
+		else if (response != NULL && has_prefix(response->extra, DECISION_PREFIX))
 			return accept_decision(gathering, response, decision);
-		else if (response != NULL && report_decode(response->extra, &report) != NULL &&
-				 report.member_id == member->id)
-		{
-			gathering->reports[i] = report;
+		else if (response != NULL && copy_decode(response->extra, copy) &&
+				 copy->report.member_id == member->id)
 			continue;
-		}
 		else if (response != NULL)
-			why = "its report is malformed";
+			why = "its report is malformed or has no hashes: run the same rusd on all members";
+		copy->report.member_id = 0;
 		if (round == ROUND_COMPLETE)
 			explain_wait(gathering->reason, member, why);
 		round = ROUND_INCOMPLETE;
@@ -222,43 +241,124 @@ own_report(const EtcdDirectory *etcd)
 							.revision = etcd->revision};
 }
 
+/* Makes the own hashes those for the present reports, and keeps the ones that still apply. */
+static bool
+update_hashes(Gathering *gathering)
+{
+	TakeoverCopy next = gathering->own;
+	TakeoverCopy *own = NULL;
+
+	next.hash_count = 0;
+	for (uint32_t i = 0; i < gathering->etcd->members.count; i++)
+	{
+		TakeoverCopy *other = &gathering->copies[i];
+		const KeysHash *known;
+		KeysHash point;
+
+		if (other->report.member_id == next.report.member_id)
+			own = other;
+		if (other == own || !copy_common_point(&next, other, &point) ||
+			copy_find_hash(&next, &point) != NULL)
+			continue;
+		if ((known = copy_find_hash(&gathering->own, &point)) != NULL)
+			point = *known;
+		else
+		{
+			publish_copy(gathering, "the takeover from etcd hashes this member's keys");
+			if (!hashes_of_keys(gathering->paths, &point))
+				return false;
+		}
+		next.hashes[next.hash_count++] = point;
+	}
+	Check(own != NULL);
+	*own = gathering->own = next;
+	return true;
+}
+
+/*
+ * [takeover-5] Returns true if the winner may convert its data.  After a refusal all members keep
+ * waiting, so that each can read the others' hashes and tell the operator.
+ */
+static bool
+choose_winner(Gathering *gathering, Decision *decision)
+{
+	const EtcdMembers *members = &gathering->etcd->members;
+	TakeoverReport reports[CONFIG_MEMBERS_MAX];
+	CopiesVerdict verdict;
+
+	for (uint32_t i = 0; i < members->count; i++)
+		reports[i] = gathering->copies[i].report;
+	decision_make(decision, reports, members->count);
+	verdict =
+		copies_compare(gathering->copies, members->count, decision->winner, gathering->reason);
+	if (verdict >= COPIES_USABLE && strcmp(gathering->reason, gathering->logged) != 0)
+	{
+		if (verdict == COPIES_REFUSED)
+			log_error("cannot take over the etcd cluster", LOG_TEXT("error", gathering->reason));
+		else
+			log_warn("not every etcd member confirms the data that is converted",
+					 LOG_TEXT("detail", gathering->reason));
+		memcpy(gathering->logged, gathering->reason, sizeof(gathering->logged));
+	}
+	if (verdict == COPIES_PENDING || verdict == COPIES_REFUSED)
+		return false;
+	explain_wait(gathering->reason, etcd_members_find(members, decision->winner),
+				 "it converts its data for all members");
+	return true;
+}
+
 bool
-agree_decide(const EtcdDirectory *etcd, Decision *decision)
+agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision)
 {
 	static const char converting[] = "the takeover from etcd converts the data";
 	Gathering *gathering = LARGE_STATIC(Gathering);
-	char report[REPORT_TEXT_BYTES];
 
+	gathering->paths = paths;
 	gathering->etcd = etcd;
-	gathering->own = own_report(etcd);
-	report_encode(&gathering->own, report);
-	/* The operator has given up the other members, and the startup process will remove them. */
-	if (config.force_new_cluster)
+	gathering->own.report = own_report(etcd);
+	/* With the flag, the operator has given up the other members, and the startup process removes them. */
+	if (config.force_new_cluster || etcd->members.count == 1)
 	{
-		decision_make(decision, &gathering->own, 1);
+		decision_make(decision, &gathering->own.report, 1);
 		publish_text(etcd, "", converting);
 		return true;
 	}
-	publish_text(etcd, report, "the takeover from etcd compares the members' Raft logs");
+	if (!hashes_summarize(paths, etcd, &gathering->own.summary))
+		return false;
+	publish_copy(gathering, "the takeover from etcd compares the members' Raft logs");
 	for (;;)
 	{
 		Round round = gather_reports(gathering, decision);
 
 		if (round == ROUND_DECIDED || round == ROUND_FAILED)
 			return round == ROUND_DECIDED;
-		if (round == ROUND_COMPLETE)
-		{
-			decision_make(decision, gathering->reports, etcd->members.count);
-			if (decision->winner == etcd->member_id)
-				break;
-			explain_wait(gathering->reason, etcd_members_find(&etcd->members, decision->winner),
-						 "it converts its data for all members");
-		}
-		publish_text(etcd, report, gathering->reason);
+		if (round == ROUND_COMPLETE && !update_hashes(gathering))
+			return false;
+		if (round == ROUND_COMPLETE && choose_winner(gathering, decision) &&
+			decision->winner == etcd->member_id)
+			break;
+		publish_copy(gathering, gathering->reason);
 		(void) waiting_sleep(ROUND_PAUSE_MS, NULL);
 	}
-	publish_text(etcd, report, converting);
+	publish_copy(gathering, converting);
 	return true;
+}
+
+/* [takeover-6] A decision of an older version has no origin, and the members then run unbound. */
+static bool
+has_accepted(const ProbeReport *response, const EtcdDirectory *etcd, uint64_t origin)
+{
+	uint64_t awaited;
+
+	/* A member with entries has bootstrapped again, or is left from an earlier takeover. */
+	if (response->cluster_id != etcd->cluster_id || response->last_index != 0)
+		return false;
+	if (origin == 0)
+		return response->state == PROBE_MEMBER;
+	return has_prefix(response->extra, AWAITED_PREFIX) &&
+		   numbers_decode(response->extra + strlen(AWAITED_PREFIX), &awaited, sizeof(awaited)) !=
+			   NULL &&
+		   awaited == origin;
 }
 
 void
@@ -276,9 +376,7 @@ agree_confirm(const EtcdDirectory *etcd, const char *decision)
 			char error[PEER_ASK_ERROR_SIZE], reason[WAITING_REASON_BYTES];
 			const ProbeReport *response = probe_member(member, error);
 
-			/* A member with entries has bootstrapped again, or is left from an earlier takeover. */
-			if (response != NULL && response->state == PROBE_MEMBER &&
-				response->cluster_id == etcd->cluster_id && response->last_index == 0)
+			if (response != NULL && has_accepted(response, etcd, decision_origin(decision)))
 				break;
 			explain_wait(reason, member,
 						 response == NULL ? error : "it has not accepted the converted data yet");

@@ -10,35 +10,36 @@
 
 #include "backup/takeover/decision.h"
 
-#define REPORT_FIELDS (sizeof(TakeoverReport) / sizeof(uint64_t))
+#define DIGITS_MAX 16
 
-void
-report_encode(const TakeoverReport *report, char text[REPORT_TEXT_BYTES])
+char *
+numbers_encode(const void *numbers, size_t size, char *text)
 {
-	uint64_t fields[REPORT_FIELDS];
-	size_t length = 0;
+	for (size_t at = 0; at < size; at += sizeof(uint64_t))
+	{
+		uint64_t number;
 
-	memcpy(fields, report, sizeof(fields));
-	for (size_t i = 0; i < REPORT_FIELDS; i++)
-		length += (size_t) snprintf(text + length, REPORT_TEXT_BYTES - length, "%" PRIx64 "%c",
-									fields[i], i + 1 < REPORT_FIELDS ? ' ' : '\n');
+		memcpy(&number, (const char *) numbers + at, sizeof(number));
+		text += snprintf(text, DIGITS_MAX + 2, "%" PRIx64 "%c", number,
+						 at + sizeof(number) < size ? ' ' : '\n');
+	}
+	return text;
 }
 
 const char *
-report_decode(const char *text, TakeoverReport *report)
+numbers_decode(const char *text, void *numbers, size_t size)
 {
-	uint64_t fields[REPORT_FIELDS];
-
-	for (size_t i = 0; i < REPORT_FIELDS; i++)
+	for (size_t at = 0; at < size; at += sizeof(uint64_t))
 	{
 		size_t digits = strspn(text, "0123456789abcdef");
+		uint64_t number = strtoull(text, NULL, 16);
 
-		if (digits == 0 || digits > 16 || text[digits] != (i + 1 < REPORT_FIELDS ? ' ' : '\n'))
+		if (digits == 0 || digits > DIGITS_MAX ||
+			text[digits] != (at + sizeof(number) < size ? ' ' : '\n'))
 			return NULL;
-		fields[i] = strtoull(text, NULL, 16);
+		memcpy((char *) numbers + at, &number, sizeof(number));
 		text += digits + 1;
 	}
-	memcpy(report, fields, sizeof(fields));
 	return text;
 }
 
@@ -49,9 +50,11 @@ report_conflict(const TakeoverReport *a, const TakeoverReport *b)
 		return "they have different cluster IDs";
 	if (a->members != b->members)
 		return "they have different member lists: run etcd until all members are up to date";
-	if (a->applied == b->applied && a->revision != b->revision)
-		return "they have different revisions at the same applied index: replace the inconsistent "
-			   "member, or restore the same snapshot on all";
+	if ((a->applied >= b->applied && a->revision < b->revision) ||
+		(b->applied >= a->applied && b->revision < a->revision))
+		return "they have different revisions that their applied indexes do not explain: remove "
+			   "the "
+			   "inconsistent member in etcd, or restore the same snapshot on all";
 	return NULL;
 }
 
@@ -81,7 +84,8 @@ decision_make(Decision *decision, const TakeoverReport *reports, uint32_t count)
 			best = &reports[i];
 		decision->term = Max(decision->term, reports[i].term);
 		decision->index = Max(decision->index, Max(reports[i].last_index, reports[i].applied));
-		report_encode(&reports[i], decision->text + strlen(decision->text));
+		(void) numbers_encode(&reports[i], sizeof(reports[i]),
+							  decision->text + strlen(decision->text));
 	}
 	decision->winner = best->member_id;
 }
@@ -94,9 +98,33 @@ decision_covers(const char *text, const TakeoverReport *own)
 	if (strncmp(text, DECISION_PREFIX, strlen(DECISION_PREFIX)) != 0)
 		return false;
 	text += strlen(DECISION_PREFIX);
-	while ((text = report_decode(text, &then)) != NULL)
+	while ((text = numbers_decode(text, &then, sizeof(then))) != NULL)
 		if (then.member_id == own->member_id)
 			return then.cluster_id == own->cluster_id && then.last_term == own->last_term &&
 				   then.last_index == own->last_index;
 	return false;
+}
+
+void
+decision_encode(const Decision *decision, char text[DECISION_TEXT_BYTES])
+{
+	size_t length = strlen(decision->text);
+
+	Check(length + DIGITS_MAX + 2 <= DECISION_TEXT_BYTES);
+	memcpy(text, decision->text, length);
+	(void) numbers_encode(&decision->origin, sizeof(decision->origin), text + length);
+}
+
+uint64_t
+decision_origin(const char *text)
+{
+	TakeoverReport report;
+	uint64_t origin;
+
+	if (strncmp(text, DECISION_PREFIX, strlen(DECISION_PREFIX)) != 0)
+		return 0;
+	text += strlen(DECISION_PREFIX);
+	for (const char *next; (next = numbers_decode(text, &report, sizeof(report))) != NULL;)
+		text = next;
+	return numbers_decode(text, &origin, sizeof(origin)) != NULL ? origin : 0;
 }

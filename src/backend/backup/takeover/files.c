@@ -10,12 +10,11 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <poll.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/ipc/inject.h"
+#include "base/port/filelock.h"
 #include "base/port/fs.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
@@ -26,10 +25,6 @@
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/segment.h"
 #include "takeover_int.h"
-
-/* The processes of a killed server need a moment to release their locks. */
-#define LOCK_WAIT_MS 5000
-#define LOCK_RETRY_MS 10
 
 static int member_lock = -1;
 
@@ -90,6 +85,12 @@ takeover_has(const char *directory, const char *name)
 
 	if (file >= 0)
 		close(file);
+	else if (errno != ENOENT && errno != ENOTDIR)
+	{
+		log_error("could not determine whether a file exists", LOG_TEXT("path", directory),
+				  LOG_TEXT("file", name), LOG_ERRNO(errno));
+		_Exit(1);
+	}
 	return file >= 0;
 }
 
@@ -120,25 +121,11 @@ in_directory(const char *path, bool (*step)(int directory), const char *message)
 
 /* ---- locks ---- */
 
-/* Succeeds for a file that is not open, and on file systems without locks. */
-static bool
-lock_soon(int file)
-{
-	for (int waited = 0; file >= 0 && flock(file, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-		 waited += LOCK_RETRY_MS)
-	{
-		if (waited >= LOCK_WAIT_MS)
-			return false;
-		(void) poll(NULL, 0, LOCK_RETRY_MS);
-	}
-	return true;
-}
-
+/* Some file systems lock only files.  A takeover and an undo also lock those, and need that to work. */
 bool
 takeover_lock(const TakeoverPaths *paths)
 {
-	member_lock = open_below(paths->member, ".", O_RDONLY | O_DIRECTORY);
-	if (lock_soon(member_lock))
+	if (file_lock(paths->member, true, ETCD_LOCK_WAIT_MS, &member_lock) != FILE_LOCK_BUSY)
 		return true;
 	log_error("another rusd is running on this data directory", LOG_TEXT("path", config.data_dir));
 	return false;
@@ -152,38 +139,15 @@ takeover_unlock(void)
 	member_lock = -1;
 }
 
-static bool
-has_suffix(const char *name, const char *suffix)
-{
-	const char *dot = strrchr(name, '.');
-
-	return dot != NULL && strcmp(dot, suffix) == 0;
-}
-
-/* etcd holds a record lock on each segment that it needs.  Sets *is_locked if it does. */
-static bool
-lock_segment(void *is_locked, int directory, const char *name)
-{
-	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
-	int file =
-		has_suffix(name, ".wal") ? openat(directory, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
-
-	if (file >= 0 && fcntl(file, F_OFD_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES))
-		*(bool *) is_locked = true;
-	return true;
-}
-
 bool
 takeover_lock_etcd(const TakeoverPaths *paths)
 {
-	bool is_locked = !lock_soon(open_below(paths->snap, ETCD_DATABASE, O_RDONLY));
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
 
-	/* Whatever cannot be opened here is reported when it is read. */
-	(void) fs_each(AT_FDCWD, paths->wal, lock_segment, &is_locked);
-	if (is_locked)
-		log_error("etcd is running on this data directory: stop it first",
-				  LOG_TEXT("path", config.data_dir));
-	return !is_locked;
+	if (etcddir_lock(etcd, paths->snap, paths->wal, true))
+		return true;
+	log_error("could not lock the etcd data directory", LOG_TEXT("error", etcd->message));
+	return false;
 }
 
 /* ---- the way there ---- */
@@ -198,6 +162,14 @@ bool
 takeover_fence(const TakeoverPaths *paths)
 {
 	return in_directory(paths->wal, create_fence, "could not create the fence that keeps etcd out");
+}
+
+static bool
+has_suffix(const char *name, const char *suffix)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot != NULL && strcmp(dot, suffix) == 0;
 }
 
 /* The names that etcd uses in either directory.  --wal-dir may contain other things too. */
@@ -221,7 +193,7 @@ move_aside(void *old, int directory, const char *name)
 	/* A fenced etcd creates an empty database before it fails.  That must not replace the real one. */
 	if (faccessat(*(const int *) old, name, F_OK, 0) == 0)
 		return unlinkat(directory, name, 0) == 0;
-	return renameat(directory, name, *(const int *) old, name) == 0;
+	return errno == ENOENT && renameat(directory, name, *(const int *) old, name) == 0;
 }
 
 static bool
@@ -405,6 +377,9 @@ undo(TakeoverPaths *paths)
 				  LOG_TEXT("path", config.data_dir));
 		return false;
 	}
+	/* On NFS, only this lock shows an unfinished takeover that runs on another machine. */
+	if (is_fenced && !takeover_lock_etcd(paths))
+		return false;
 	if (!is_fenced && !is_begun)
 		return takeover_remove_staging(paths);
 	return (is_begun || undo_begin(paths)) && undo_finish(paths);
@@ -413,13 +388,26 @@ undo(TakeoverPaths *paths)
 static bool
 lock_stopped_member(const TakeoverPaths *paths)
 {
+	bool may_run = takeover_has(paths->member, CONTROL_FILE) && !takeover_is_staged(paths) &&
+				   !takeover_has(paths->member, DATADIR_UNDOING);
+	char path[PATH_MAX];
+	int file, wal;
+	FileLock result;
+
+	(void) snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_FILE, paths->member);
+	result = file_lock(path, false, ETCD_LOCK_WAIT_MS, &file);
+	if (result == FILE_LOCK_UNKNOWN)
+		return takeover_failed(FILE_LOCK_UNKNOWN_TEXT, path);
 	/* The lock on the WAL directory also finds a node on a copy of the data directory [pm-9]. */
-	if (lock_soon(open_below(paths->member, DATADIR_LOCK_FILE, O_RDONLY)) &&
-		lock_soon(open_below(paths->wal, ".", O_RDONLY | O_DIRECTORY)))
-		return true;
-	log_error("rusd is running on this data directory: stop all members first",
-			  LOG_TEXT("path", config.data_dir));
-	return false;
+	if (result == FILE_LOCK_FREE)
+		result = file_lock(paths->wal, false, ETCD_LOCK_WAIT_MS, &wal);
+	/* Where directories cannot be locked, the lock file must do, unless a member has lost it. */
+	if (result == FILE_LOCK_UNKNOWN && file < 0 && may_run)
+		return takeover_failed(FILE_LOCK_UNKNOWN_TEXT, paths->wal);
+	if (result == FILE_LOCK_BUSY)
+		log_error("rusd is running on this data directory: stop all members first",
+				  LOG_TEXT("path", config.data_dir));
+	return result != FILE_LOCK_BUSY;
 }
 
 int

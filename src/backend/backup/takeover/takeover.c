@@ -21,6 +21,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/sizing.h"
 #include "replication/consensus/consensus.h"
+#include "replication/history/awaited.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/segment.h"
 #include "takeover_int.h"
@@ -50,6 +51,9 @@ takeover_check(void)
 
 	if (!takeover_paths(&paths) || !takeover_lock(&paths))
 		return TAKEOVER_REFUSED;
+	/* datadir_open() refuses this directory, and names its owner. */
+	if (faccessat(AT_FDCWD, paths.member, X_OK, AT_EACCESS) != 0 && errno == EACCES)
+		return TAKEOVER_NONE;
 	if (takeover_has(paths.member, DATADIR_UNDOING))
 	{
 		log_error("rusdctl undo-takeover did not finish in this directory: run it again",
@@ -60,14 +64,15 @@ takeover_check(void)
 		return TAKEOVER_NONE;
 	if (!takeover_is_staged(&paths))
 	{
-		/* A member that was removed later may have set its control record aside. */
-		bool is_taken_over =
-			takeover_has(paths.member, VERSION_FILE_NAME) && takeover_is_fenced(&paths);
+		bool has_version = takeover_has(paths.member, VERSION_FILE_NAME);
 
 		/* The takeover may have been killed before its last step. */
-		if (is_taken_over)
+		if (has_version && takeover_has(paths.member, TAKEOVER_STAGING) &&
+			takeover_is_fenced(&paths))
 			(void) takeover_remove_staging(&paths);
-		if (is_taken_over || takeover_has(paths.member, CONTROL_FILE) || !has_etcd_data(&paths))
+		/* A member that was removed later may have set its control record aside. */
+		if (takeover_has(paths.member, CONTROL_FILE) ||
+			(has_version && takeover_is_fenced(&paths)) || !has_etcd_data(&paths))
 			return TAKEOVER_NONE;
 	}
 	if (config.take_over_etcd)
@@ -84,10 +89,19 @@ takeover_check(void)
 static bool
 read_etcd(const TakeoverPaths *paths, EtcdDirectory *etcd)
 {
-	if (!etcddir_read(etcd, paths->snap, paths->wal))
+	/* In a cluster, only the winner's alarm counts. */
+	if (!etcddir_read(etcd, paths->snap, paths->wal) ||
+		((etcd->members.count == 1 || config.force_new_cluster) && !etcddir_check_source(etcd)))
 	{
 		log_error("cannot take over the etcd data directory", LOG_TEXT("path", config.data_dir),
 				  LOG_TEXT("error", etcd->message));
+		return false;
+	}
+	if (etcd->pending_change != 0)
+	{
+		log_error("cannot take over the etcd data directory: a membership change is "
+				  "pending; " ETCD_RUN_AGAIN,
+				  LOG_TEXT("path", config.data_dir), LOG_UNSIGNED("index", etcd->pending_change));
 		return false;
 	}
 	log_info("taking over the etcd data directory", LOG_TEXT("path", config.data_dir),
@@ -106,8 +120,9 @@ check_space(const char *path, uint64_t needed)
 {
 	struct statvfs disk;
 
-	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0 ||
-		(uint64_t) disk.f_bavail * disk.f_frsize >= needed)
+	if (statvfs(path, &disk) != 0)
+		return errno == ENOSYS || takeover_failed("could not determine the free disk space", path);
+	if (disk.f_blocks == 0 || (uint64_t) disk.f_bavail * disk.f_frsize >= needed)
 		return true;
 	log_error("not enough disk space to take over the etcd data directory", LOG_TEXT("path", path),
 			  LOG_UNSIGNED("needed-bytes", needed),
@@ -158,8 +173,8 @@ encode_members(const EtcdMembers *members, uint64_t base_index, InitialEntry *en
 }
 
 static Status
-build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
-			 const Decision *decision, char *message, size_t message_size)
+build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision,
+			 char *message, size_t message_size)
 {
 	InitialEntry entries[CONFIG_MEMBERS_MAX];
 	char path[PATH_MAX];
@@ -173,8 +188,10 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 						.segment_bytes = sizing_segment_bytes(),
 						.log_path = paths->wal,
 						.log_end = etcd->last_index,
+						.log_committed = etcd->last_index,
 						.base_index = decision->index,
 						.origin_salt = crc32c(0, decision->text, strlen(decision->text)),
+						.origin = &decision->origin,
 						.scratch = paths->staging};
 	Status status = RUSD_INVALID;
 
@@ -193,9 +210,10 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 	return status;
 }
 
-/* Like a member that joins, it has only its ids, and gets the data as a Raft snapshot. */
+/* [takeover-6] It has only its ids and the origin of the data, which it gets as a Raft snapshot. */
 static Status
-build_empty(FileOps *fs, const EtcdDirectory *etcd, char *message, size_t message_size)
+build_empty(FileOps *fs, const EtcdDirectory *etcd, uint64_t origin, char *message,
+			size_t message_size)
 {
 	const NodeBootstrap ids = {.cluster_id = etcd->cluster_id, .member_id = etcd->member_id};
 	const ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
@@ -209,16 +227,20 @@ build_empty(FileOps *fs, const EtcdDirectory *etcd, char *message, size_t messag
 		return status;
 	status = node_start(shm, fs, &ids, message, message_size);
 	shm_destroy(shm);
+	if (status == RUSD_OK && origin != 0)
+		status = awaited_save(fs, origin);
 	return status == RUSD_OK ? version_file_write(fs, RUSD_LEVEL) : status;
 }
 
 static Status
 save_decision(FileOps *fs, const Decision *decision)
 {
+	char text[DECISION_TEXT_BYTES];
 	int file = fs->open(fs, DECISION_FILE, O_RDWR | O_CREAT | O_TRUNC);
-	int64_t result =
-		file < 0 ? file : fs->pwrite(fs, file, decision->text, strlen(decision->text), 0);
+	int64_t result;
 
+	decision_encode(decision, text);
+	result = file < 0 ? file : fs->pwrite(fs, file, text, strlen(text), 0);
 	if (result >= 0)
 		result = fs->sync(fs, file);
 	if (file >= 0)
@@ -228,7 +250,7 @@ save_decision(FileOps *fs, const Decision *decision)
 
 /* Leaves a complete and durable member in the staging directory. */
 static bool
-build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, const Decision *decision)
+build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision)
 {
 	bool is_winner = decision->winner == etcd->member_id;
 	char message[512] = "";
@@ -242,7 +264,7 @@ build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, const Decisi
 		return takeover_failed("could not open a directory", paths->staging);
 	INJECT("takeover-build");
 	status = is_winner ? build_winner(fs, paths, etcd, decision, message, sizeof(message))
-					   : build_empty(fs, etcd, message, sizeof(message));
+					   : build_empty(fs, etcd, decision->origin, message, sizeof(message));
 	if (status == RUSD_OK && is_winner && etcd->members.count > 1)
 		status = save_decision(fs, decision);
 	if (status == RUSD_OK)
@@ -261,7 +283,7 @@ stage_member(const TakeoverPaths *paths, const EtcdDirectory *etcd)
 	Decision *built = LARGE_STATIC(Decision);
 	Decision *decision = LARGE_STATIC(Decision);
 
-	if (!agree_decide(etcd, decision))
+	if (!agree_decide(paths, etcd, decision))
 		return false;
 	do
 	{
@@ -269,7 +291,7 @@ stage_member(const TakeoverPaths *paths, const EtcdDirectory *etcd)
 		if (!build_member(paths, etcd, built))
 			return false;
 		INJECT("takeover-built");
-		if (built->winner == etcd->member_id && !agree_decide(etcd, decision))
+		if (built->winner == etcd->member_id && !agree_decide(paths, etcd, decision))
 			return false;
 	} while (decision->winner != built->winner || strcmp(decision->text, built->text) != 0);
 	return true;

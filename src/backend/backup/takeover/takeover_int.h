@@ -7,7 +7,7 @@
 #ifndef TAKEOVER_INT_H
 #define TAKEOVER_INT_H
 
-#include "backup/takeover/decision.h"
+#include "backup/takeover/copies.h"
 #include "backup/takeover/takeover.h"
 #include "etcdformat/etcddir/etcddir.h"
 
@@ -25,7 +25,10 @@ typedef struct TakeoverPaths
 	char wal[TAKEOVER_PATH_BYTES]; /* etcd's */
 } TakeoverPaths;
 
-/* Functions that return false have logged the reason, except for the three tests. */
+/*
+ * Functions that return false have logged the reason, except for the three tests.  These end the process
+ * if they cannot tell.
+ */
 must_check extern bool takeover_paths(TakeoverPaths *paths);
 extern bool takeover_has(const char *directory, const char *name);
 extern bool takeover_is_fenced(const TakeoverPaths *paths);
@@ -45,12 +48,19 @@ extern bool takeover_failed(const char *message, const char *path);
 /* Reads RUSD_INJECT: there is no shared memory yet. */
 extern void takeover_load_injections(void);
 
+/* ---- hashes.c ---- */
+must_check extern bool hashes_summarize(const TakeoverPaths *paths, const EtcdDirectory *etcd,
+										CopySummary *summary);
+/* Sets point->hash.  It reads the whole database. */
+must_check extern bool hashes_of_keys(const TakeoverPaths *paths, KeysHash *point);
+
 /* ---- agree.c ---- */
 /*
  * Waits until this member has won, or the winner is fenced.  Returns false if the members' data cannot
  * be taken over.
  */
-must_check extern bool agree_decide(const EtcdDirectory *etcd, Decision *decision);
+must_check extern bool agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd,
+									Decision *decision);
 /* For the fenced winner: offers the decision until all other members run rusd. */
 extern void agree_confirm(const EtcdDirectory *etcd, const char *decision);
 

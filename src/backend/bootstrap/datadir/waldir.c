@@ -304,10 +304,10 @@ take_folder(int data, int target, const char *path)
 	/* rusdctl undo-takeover expects the two WALs in one directory. */
 	if (wal_dir_exists(data, WAL_FOLDER "/" DATADIR_ETCD_OLD))
 	{
-		log_error(
-			"cannot move the WAL while etcd's old one is kept with it: delete " DATADIR_ETCD_OLD
-			" in the current WAL directory, or remove --wal-dir",
-			LOG_TEXT("path", path));
+		log_error("cannot move the WAL while etcd's old one is kept with it: remove --wal-dir, or "
+				  "move " DATADIR_ETCD_OLD
+				  " out of the current WAL directory, which prevents rusdctl undo-takeover",
+				  LOG_TEXT("path", path));
 		return false;
 	}
 	log_info("moving the WAL to --wal-dir", LOG_TEXT("path", path));

@@ -9,15 +9,18 @@
 #include <fcntl.h>
 #include <stdarg.h>
 
+#include "base/format/entry.h"
+#include "base/port/filelock.h"
 #include "base/port/fs.h"
+#include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcddir/etcddir.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 
 #define MINOR_VERSION_MIN 4
 #define MINOR_VERSION_MAX 7
-#define RUN_ETCD_AGAIN                                                                             \
-	"start etcd on all members, wait until it is healthy, and stop it with SIGTERM"
+/* In etcdserverpb.InternalRaftRequest. */
+#define FIELD_ALARM 10
 
 static bool etcddir_fail(EtcdDirectory *directory, const char *format, ...) printf_like(2, 3);
 
@@ -32,11 +35,56 @@ etcddir_fail(EtcdDirectory *directory, const char *format, ...)
 	return false;
 }
 
+/* ---- locks ---- */
+
+/* etcd holds a record lock on each segment that it needs, also while it replaces its database. */
+static bool
+lock_segment(void *arg, int folder, const char *name)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	const char *dot = strrchr(name, '.');
+	int file;
+
+	(void) arg;
+	if (dot == NULL || strcmp(dot, ".wal") != 0 || strcmp(name, ETCDLOG_FENCE) == 0)
+		return true;
+	file = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (file < 0)
+		return errno == ENOENT;
+	if (fcntl(file, F_OFD_SETLK, &lock) == 0)
+		return true;
+	errno = errno == EACCES ? EAGAIN : errno;
+	return false;
+}
+
+bool
+etcddir_lock(EtcdDirectory *directory, const char *snap, const char *wal, bool is_exclusive)
+{
+	char database[PATH_MAX];
+	const char *path = database;
+	FileLock result;
+	int file;
+
+	(void) snprintf(database, sizeof(database), "%s/" ETCD_DATABASE, snap);
+	result = file_lock(database, is_exclusive, is_exclusive ? ETCD_LOCK_WAIT_MS : 0, &file);
+	/* A missing directory is reported when it is read. */
+	if (result == FILE_LOCK_FREE && !fs_each(AT_FDCWD, wal, lock_segment, NULL) && errno != ENOENT)
+	{
+		result = errno == EAGAIN ? FILE_LOCK_BUSY : FILE_LOCK_UNKNOWN;
+		path = wal;
+	}
+	if (result == FILE_LOCK_UNKNOWN)
+		return etcddir_fail(directory, "%s: " FILE_LOCK_UNKNOWN_TEXT ": %s", path, strerror(errno));
+	return result == FILE_LOCK_FREE ||
+		   etcddir_fail(directory, "%s is in use: if etcd is running, stop it first", path);
+}
+
 /* ---- the database ---- */
 
 /* A new or restored cluster has no version, or 3.0.0, until its leader has seen all members. */
 static bool
-check_etcd_version(EtcdDirectory *directory, BoltFile *file, SchemaBucket bucket, const char *key)
+check_etcd_version(EtcdDirectory *directory, BoltFile *file, SchemaBucket bucket, const char *key,
+				   unsigned long minor_min)
 {
 	char text[32] = "";
 	unsigned long minor;
@@ -47,10 +95,30 @@ check_etcd_version(EtcdDirectory *directory, BoltFile *file, SchemaBucket bucket
 	memcpy(text, value.data, Min(value.length, sizeof(text) - 1));
 	minor = strtoul(text + 2, NULL, 10);
 	if (strncmp(text, "3.", 2) == 0 &&
-		(minor == 0 || (minor >= MINOR_VERSION_MIN && minor <= MINOR_VERSION_MAX)))
+		(minor == 0 || (minor >= minor_min && minor <= MINOR_VERSION_MAX)))
 		return true;
 	return etcddir_fail(directory, "the data is from etcd %s: only 3.%d to 3.%d are supported",
 						text, MINOR_VERSION_MIN, MINOR_VERSION_MAX);
+}
+
+static bool
+check_etcd_versions(EtcdDirectory *directory, BoltFile *file, unsigned long minor_min)
+{
+	return check_etcd_version(directory, file, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, minor_min) &&
+		   check_etcd_version(directory, file, SCHEMA_META, SCHEMA_META_STORAGE, minor_min);
+}
+
+bool
+etcddir_check_snapshot(EtcdDirectory *directory, BoltFile *file)
+{
+	return check_etcd_versions(directory, file, 0);
+}
+
+/* The lookups in this file take a corrupt page for a missing key. */
+static bool
+check_lookups(EtcdDirectory *directory, const BoltFile *file, const char *path)
+{
+	return file->message[0] == '\0' || etcddir_fail(directory, "%s: %s", path, file->message);
 }
 
 static bool
@@ -59,8 +127,7 @@ read_database(EtcdDirectory *directory, BoltFile *file, const char *path)
 	BoltCursor cursor;
 	Bytes value;
 
-	if (!check_etcd_version(directory, file, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION) ||
-		!check_etcd_version(directory, file, SCHEMA_META, SCHEMA_META_STORAGE))
+	if (!check_etcd_versions(directory, file, MINOR_VERSION_MIN))
 		return false;
 	if (bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value) == RUSD_OK &&
 		!schema_take_number(value, &directory->applied))
@@ -69,13 +136,12 @@ read_database(EtcdDirectory *directory, BoltFile *file, const char *path)
 	for (Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_KEY]);
 		 status == RUSD_OK; status = bolt_next(&cursor))
 		directory->data_bytes += cursor.key.length + cursor.value.length;
-	/* The lookups above take a corrupt page for a missing key. */
-	return file->message[0] == '\0' || etcddir_fail(directory, "%s: %s", path, file->message);
+	return check_lookups(directory, file, path);
 }
 
 /* Has this member ever belonged to the cluster? */
 static bool
-database_knows(void *file, uint64_t id)
+database_knows(BoltFile *file, uint64_t id)
 {
 	char key[17];
 	Bytes value;
@@ -142,7 +208,7 @@ read_snapshot(EtcdDirectory *directory, const char *snap, EtcdSnapshot *snapshot
 		char path[PATH_MAX];
 
 		*snapshot = (EtcdSnapshot){.index = 0};
-		directory->members.count = 0;
+		directory->members.count = directory->members.removals = 0;
 		if (!fs_each(AT_FDCWD, snap, note_snapshot, &search))
 			return etcddir_fail(directory, "%s: %s", snap, strerror(errno));
 		(void) snprintf(path, sizeof(path), "%s/%s", snap, search.name);
@@ -164,12 +230,12 @@ read_position(EtcdDirectory *directory, const EtcdLog *log, const EtcdSnapshot *
 	if (log->state > directory->applied)
 		return etcddir_fail(directory,
 							"etcd was killed while installing a snapshot at entry %" PRIu64
-							": " RUN_ETCD_AGAIN,
+							": " ETCD_RUN_AGAIN,
 							log->state);
 	if (Max(log->committed, directory->applied) > end)
 		return etcddir_fail(directory,
 							"the WAL ends after entry %" PRIu64 ", but entry %" PRIu64
-							" was committed: " RUN_ETCD_AGAIN,
+							" was committed: " ETCD_RUN_AGAIN,
 							end, Max(log->committed, directory->applied));
 	if (log->state > snapshot->index &&
 		(last == NULL || last->index < log->state || log->entries[0].index != snapshot->index + 1))
@@ -187,28 +253,110 @@ read_position(EtcdDirectory *directory, const EtcdLog *log, const EtcdSnapshot *
 }
 
 static bool
+is_only_voter(const EtcdDirectory *directory)
+{
+	const EtcdMembers *members = &directory->members;
+	bool is_voter = false;
+
+	for (uint32_t i = 0; i < members->count; i++)
+	{
+		if (members->members[i].is_learner)
+			continue;
+		if (members->members[i].id != directory->member_id)
+			return false;
+		is_voter = true;
+	}
+	return is_voter;
+}
+
+typedef struct LearnerQuery
+{
+	BoltFile *file;
+	bool is_applied;
+} LearnerQuery;
+
+/* The database shows what --max-learners has allowed.  For later entries, assume its default of 1. */
+static bool
+accepts_learner(void *arg, uint64_t id, bool is_first)
+{
+	const LearnerQuery *query = arg;
+
+	return database_knows(query->file, id) || (is_first && !query->is_applied);
+}
+
+static bool
 read_entries(EtcdDirectory *directory, const EtcdLog *log, BoltFile *file)
 {
+	directory->committed = Max(log->committed, directory->applied);
 	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
 	{
 		const EtcdEntry *entry = &log->entries[i];
+		LearnerQuery query = {file, entry->index <= directory->applied};
 
 		if (entry->index > directory->applied)
 			directory->data_bytes += entry->data.length;
+		if (directory->pending_change != 0)
+			continue;
+		/* etcd does not sync its commit index, but an only voter commits all that it has logged. */
+		if (is_only_voter(directory))
+			directory->committed = Max(directory->committed, entry->index);
 		if (entry->kind == ETCD_ENTRY_NORMAL)
 			continue;
-		if (entry->index > Max(log->committed, directory->applied))
-			return etcddir_fail(directory,
-								"the membership change in WAL entry %" PRIu64
-								" is pending: " RUN_ETCD_AGAIN,
-								entry->index);
-		if (entry->kind != ETCD_ENTRY_MEMBER ||
-			!etcd_members_change(&directory->members, entry->data, database_knows, file))
+		if (entry->index > directory->committed)
+			directory->pending_change = entry->index;
+		else if (entry->kind != ETCD_ENTRY_MEMBER ||
+				 !etcd_members_change(&directory->members, entry->data, accepts_learner, &query))
 			return etcddir_fail(directory,
 								"the membership change in WAL entry %" PRIu64 " is not supported",
 								entry->index);
 	}
 	return true;
+}
+
+/* Sets numbers[n] to field n of a protobuf message. */
+static void
+read_numbers(Bytes message, uint64_t numbers[4])
+{
+	RecordField field;
+
+	memset(numbers, 0, 4 * sizeof(*numbers));
+	while (record_next(&message, &field) == RUSD_OK)
+		if (field.number < 4)
+			numbers[field.number] = field.value;
+}
+
+/* Is a CORRUPT alarm for this member ID active at the end of the Raft log? */
+static bool
+has_alarm_for(const EtcdDirectory *directory, const EtcdLog *log, BoltFile *file, uint64_t id)
+{
+	bool is_active = false;
+	uint64_t numbers[4];
+	BoltCursor cursor;
+
+	for (Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_ALARM]);
+		 status == RUSD_OK; status = bolt_next(&cursor))
+	{
+		read_numbers(cursor.key, numbers); /* AlarmMember: memberID, alarm */
+		is_active |= numbers[1] == id && numbers[2] == ALARM_CORRUPT;
+	}
+	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
+	{
+		Bytes request = log->entries[i].data;
+		RecordField field;
+
+		if (log->entries[i].kind != ETCD_ENTRY_NORMAL ||
+			log->entries[i].index <= directory->applied)
+			continue;
+		while (record_next(&request, &field) == RUSD_OK)
+		{
+			if (field.number != FIELD_ALARM)
+				continue;
+			read_numbers(field.bytes, numbers); /* AlarmRequest: action, memberID, alarm */
+			if (numbers[1] != ALARM_GET && numbers[2] == id && numbers[3] == ALARM_CORRUPT)
+				is_active = numbers[1] == ALARM_ACTIVATE;
+		}
+	}
+	return is_active;
 }
 
 /*
@@ -237,6 +385,9 @@ read_wal(EtcdDirectory *directory, const char *wal, const EtcdSnapshot *snapshot
 	/* etcd logs a snapshot after it has written the file.  A crash before that may leave it torn. */
 	good = (broken == UINT64_MAX || log.state < broken) && read_position(directory, &log, snapshot);
 	good = good && read_entries(directory, &log, file);
+	/* etcd names no member if it cannot tell which one differs. */
+	directory->has_alarm = good && (has_alarm_for(directory, &log, file, directory->member_id) ||
+									has_alarm_for(directory, &log, file, 0));
 	etcdlog_close(&log);
 	if (!good || wal_matches(directory, snapshot, file))
 		return good;
@@ -262,8 +413,21 @@ etcddir_read(EtcdDirectory *directory, const char *snap, const char *wal)
 		return etcddir_fail(directory, "%s: %s", path, file.message);
 	good = read_database(directory, &file, path) &&
 		   read_snapshot(directory, snap, &snapshot, &broken) &&
-		   read_wal(directory, wal, &snapshot, broken, &file);
+		   read_wal(directory, wal, &snapshot, broken, &file) &&
+		   check_lookups(directory, &file, path);
+	directory->snapshot_index = snapshot.index;
 	directory->has_v2_keys = snapshot.has_v2_keys;
 	bolt_close(&file);
 	return good;
+}
+
+bool
+etcddir_check_source(EtcdDirectory *directory)
+{
+	return !directory->has_alarm ||
+		   etcddir_fail(directory,
+						"etcd has a CORRUPT alarm that concerns member %" PRIx64
+						": use another member; to accept this one's data, start etcd and run "
+						"etcdctl alarm disarm",
+						directory->member_id);
 }

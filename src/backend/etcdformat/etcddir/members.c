@@ -100,6 +100,21 @@ insert_member(EtcdMembers *members, const EtcdMember *member)
 	return true;
 }
 
+static void
+note_removed(EtcdMembers *members, uint64_t id)
+{
+	members->removed[members->removals++ % ETCD_REMOVED_KEPT] = id;
+}
+
+static bool
+was_removed(const EtcdMembers *members, uint64_t id)
+{
+	for (uint32_t i = 0; i < Min(members->removals, ETCD_REMOVED_KEPT); i++)
+		if (members->removed[i] == id)
+			return true;
+	return false;
+}
+
 uint32_t
 etcd_members_digest(const EtcdMembers *members)
 {
@@ -137,8 +152,11 @@ load_store(EtcdMembers *members, const json_t *root)
 {
 	EtcdMember *member = LARGE_STATIC(EtcdMember);
 	json_t *nodes = children_of(child_of(child_of(root, "0"), "members"));
+	json_t *removed = children_of(child_of(child_of(root, "0"), "removed_members"));
 	bool good = nodes != NULL;
 
+	for (void *at = json_object_iter(removed); at != NULL; at = json_object_iter_next(removed, at))
+		note_removed(members, strtoull(json_object_iter_key(at), NULL, 16));
 	for (void *at = json_object_iter(nodes); good && at != NULL;
 		 at = json_object_iter_next(nodes, at))
 	{
@@ -157,6 +175,19 @@ load_store(EtcdMembers *members, const json_t *root)
 	return good;
 }
 
+/* In older versions an update clears isLearner in the store, but the member stays a learner in Raft. */
+static bool
+load_learners(EtcdMembers *members, Bytes conf_state)
+{
+	RecordField field; /* raftpb.ConfState: voters, learners */
+	Status status;
+
+	while ((status = record_next(&conf_state, &field)) == RUSD_OK)
+		if (field.number == 2 && etcd_members_find(members, field.value) != NULL)
+			members->members[position_of(members, field.value)].is_learner = true;
+	return status == RUSD_END;
+}
+
 bool
 etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot)
 {
@@ -167,7 +198,7 @@ etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot)
 	json_t *store;
 	bool good;
 
-	members->count = 0;
+	members->count = members->removals = 0;
 	if (!read_fields(file, &envelope) || envelope.of[2].bytes.length == 0 ||
 		crc32c(0, envelope.of[2].bytes.data, envelope.of[2].bytes.length) != envelope.of[1].value ||
 		!read_fields(envelope.of[2].bytes, &contents) ||
@@ -179,7 +210,7 @@ etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot)
 		(EtcdSnapshot){.index = metadata.of[2].value,
 					   .term = metadata.of[3].value,
 					   .has_v2_keys = json_object_size(children_of(child_of(root, "1"))) > 0};
-	good = load_store(members, root);
+	good = load_store(members, root) && load_learners(members, metadata.of[1].bytes);
 	json_decref(store);
 	return good;
 }
@@ -215,7 +246,7 @@ has_learner(const EtcdMembers *members)
 }
 
 bool
-etcd_members_change(EtcdMembers *members, Bytes change, bool (*was_added)(void *arg, uint64_t id),
+etcd_members_change(EtcdMembers *members, Bytes change, EtcdLearnerCheck *accepts_learner,
 					void *arg)
 {
 	EtcdMember *member = LARGE_STATIC(EtcdMember);
@@ -233,16 +264,17 @@ etcd_members_change(EtcdMembers *members, Bytes change, bool (*was_added)(void *
 		old = &members->members[position_of(members, id)];
 	if (type == ETCD_REMOVE)
 	{
-		if (old != NULL)
-			memmove(old, old + 1,
-					(size_t) (&members->members[--members->count] - old) * sizeof(*old));
+		if (old == NULL)
+			return true;
+		memmove(old, old + 1, (size_t) (&members->members[--members->count] - old) * sizeof(*old));
+		note_removed(members, id);
 		return true;
 	}
 	context = parse_json(fields.of[4].bytes);
-	is_promotion = json_is_true(json_object_get(context, "isPromote"));
+	is_promotion = type != ETCD_UPDATE && json_is_true(json_object_get(context, "isPromote"));
 	good = read_attributes(context, id, member);
 	json_decref(context);
-	if (!good || url_is_taken(members, member))
+	if (!good || was_removed(members, id) || (!is_promotion && url_is_taken(members, member)))
 		return good;
 	if (old != NULL && is_promotion)
 		old->is_learner = false;
@@ -254,7 +286,7 @@ etcd_members_change(EtcdMembers *members, Bytes change, bool (*was_added)(void *
 	else if (old == NULL && !is_promotion && type != ETCD_UPDATE)
 	{
 		member->is_learner = type == ETCD_ADD_LEARNER;
-		if (!member->is_learner || !has_learner(members) || was_added(arg, id))
+		if (!member->is_learner || accepts_learner(arg, id, !has_learner(members)))
 			return insert_member(members, member);
 	}
 	return true;

@@ -49,13 +49,11 @@ typedef struct RestorePlan
 	RestoreFeed *feed; /* replaces the archive; NULL: none */
 	/* The directory for a temporary file.  NULL: the store is built in memory. */
 	const char *scratch;
-	/*
-	 * For a takeover: the entries of etcd's WAL up to this index are applied, committed or not.
-	 * 0: only committed ones.
-	 */
-	uint64_t log_end;
-	uint64_t base_index;  /* the founding entries follow this index */
-	uint32_t origin_salt; /* distinguishes histories that begin with equal data */
+	uint64_t log_end;       /* the last entry of etcd's Raft log */
+	uint64_t log_committed; /* entries up to here are applied; later ones must not change data */
+	uint64_t base_index;    /* the founding entries follow this index */
+	uint32_t origin_salt;   /* distinguishes histories that begin with equal data */
+	uint64_t *origin;       /* if set, receives the origin of the new member (history/identity.h) */
 } RestorePlan;
 
 /*

@@ -18,10 +18,15 @@ typedef struct EtcdMember
 	char urls[CONFIG_URLS_MAX][CONFIG_URL_SIZE]; /* peer URLs */
 } EtcdMember;
 
+/* An ID depends on the second in which it was made, so only recently removed ones can recur. */
+#define ETCD_REMOVED_KEPT 4096
+
 typedef struct EtcdMembers
 {
 	uint32_t count;
 	EtcdMember members[CONFIG_MEMBERS_MAX]; /* ordered by id */
+	uint32_t removals;
+	uint64_t removed[ETCD_REMOVED_KEPT]; /* a ring */
 } EtcdMembers;
 
 typedef struct EtcdSnapshot
@@ -34,13 +39,15 @@ typedef struct EtcdSnapshot
 /* Reads the contents of a *.snap file.  Returns false if it is corrupt or exceeds rusd's limits. */
 must_check extern bool etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot);
 
+/* The learner limit is a flag of etcd, so the caller must say whether etcd has accepted a learner. */
+typedef bool EtcdLearnerCheck(void *arg, uint64_t id, bool is_first);
+
 /*
- * Applies a committed raftpb.ConfChange.  Like etcd, it ignores one that is not valid for these
- * members.  The learner limit is a flag of etcd, so was_added() must say whether etcd accepted a second
- * learner.  Returns false if the change is corrupt or exceeds rusd's limits.
+ * Applies a committed raftpb.ConfChange, or ignores it where etcd's ValidateConfigurationChange()
+ * rejects it.  Returns false if the change is corrupt or exceeds rusd's limits.
  */
 must_check extern bool etcd_members_change(EtcdMembers *members, Bytes change,
-										   bool (*was_added)(void *arg, uint64_t id), void *arg);
+										   EtcdLearnerCheck *accepts_learner, void *arg);
 
 /* Returns NULL if there is no such member. */
 extern const EtcdMember *etcd_members_find(const EtcdMembers *members, uint64_t id);

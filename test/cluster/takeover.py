@@ -430,6 +430,8 @@ def failed_locks() -> None:
         refuses("may still be running", *no_locks, CTL, "verify", "--data-dir", node.data)
         refuses("rusd is running", *shared_locks, *undoing)
         node.stop()
+        refuses("may still be running", *no_locks, CTL, "force-new-cluster", "--data-dir", node.data)
+        check(not os.path.exists(node.data + "/member/force-new-cluster"), "no force request is left")
         os.remove(node.data + "/member/RUSD_VERSION")
         undo_refuses(node, "--discard-writes")
         content.told(*shared_locks, *undoing)

@@ -196,6 +196,8 @@ run_force_new_cluster(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "force-new-cluster needs --data-dir, and no arguments");
 	if (data_kind(force_data_dir) != DATA_RUSD)
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory", force_data_dir);
+	/* If locks do not work, fail before there is a request to leave behind. */
+	(void) data_find_server(force_data_dir);
 	folder = folder_with_data(force_data_dir);
 	path = ctl_printf("%s/" FORCE_FILE, folder);
 	(void) interrupt_fd();

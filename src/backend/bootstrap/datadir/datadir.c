@@ -28,6 +28,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/history/awaited.h"
 #include "replication/history/fence.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
@@ -207,6 +208,7 @@ static const struct
 	{"lost+found", NAME_KNOWN},
 	{VERSION_FILE_NAME, NAME_KNOWN},
 	{VERSION_FILE_NAME ".new", NAME_KNOWN},
+	{AWAITED_FILE, NAME_KNOWN},
 	{FIGURES_FILE, NAME_KNOWN},
 	{ORIGINAL_FILE, NAME_KNOWN},
 	{SCRUB_FILE, NAME_KNOWN},

@@ -130,7 +130,8 @@ probe_next(Candidate *candidate)
 	const DeclaredMember *target = &candidate->list->members[candidate->next];
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ASK_ERROR_SIZE];
-	Status status = probe_any(target->urls, target->url_count, NULL, report, error);
+	Status status =
+		probe_any(target->urls, target->url_count, NULL, probe_timeout_ms(), report, error);
 
 	candidate_take_report(candidate, status == RUSD_OK ? report : NULL, error);
 }

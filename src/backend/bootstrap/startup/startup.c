@@ -36,6 +36,7 @@
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
+#include "replication/history/awaited.h"
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
 #include "replication/peer/ask.h"
@@ -473,6 +474,8 @@ ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders
 			status = probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error);
 		if (status != RUSD_OK)
 			continue;
+		if (report->state == PROBE_ETCD)
+			return remote_has_etcd_data(error);
 		/* A founder that was still starting had no list, and may have a leader by now. */
 		if (report->state == PROBE_MEMBER && report->cluster_id == start->cluster_id &&
 			(report->flags & PROBE_RESTORED) == 0 && (own != NULL || !has_list))
@@ -846,6 +849,10 @@ startup_main(Shm *shm, const StartupOrders *given)
 	else if (status == RUSD_OK && config_gate("InitialCorruptCheck") && !is_after_crash &&
 			 !shm_data_is_corrupt(shm))
 		status = check_data(shm, message, sizeof(message));
+	if (status == RUSD_OK && (status = awaited_load(shm, my_fs)) != RUSD_OK)
+		snprintf(message, sizeof(message),
+				 "could not read or remove " AWAITED_FILE
+				 ", which belongs to a takeover from etcd");
 	/* Peer links may read the store before the applier has opened it. */
 	if (status == RUSD_OK && (status = checkpoint_mark_stored(shm, my_fs)) != RUSD_OK)
 		snprintf(message, sizeof(message), "could not read the map of used pages");

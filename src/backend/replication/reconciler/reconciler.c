@@ -106,8 +106,8 @@ check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, Forc
 	char error[PEER_ASK_ERROR_SIZE];
 	bool has_data;
 
-	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL, peer,
-				  error) != RUSD_OK)
+	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL,
+				  probe_timeout_ms(), peer, error) != RUSD_OK)
 	{
 		check->has_silence = true;
 		/* A member that is paused, overloaded or still recovering may have the newest Raft log. */
@@ -266,8 +266,9 @@ carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
 {
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ASK_ERROR_SIZE];
-	Status status = probe_any(action->target->urls, action->target->url_count,
-							  action->is_call ? &action->request : NULL, report, error);
+	Status status =
+		probe_any(action->target->urls, action->target->url_count,
+				  action->is_call ? &action->request : NULL, probe_timeout_ms(), report, error);
 
 	reconcile_take(reconciler, action, status == RUSD_OK ? report : NULL, error);
 }

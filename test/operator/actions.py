@@ -1,0 +1,341 @@
+"""The steps of a plan.  Each public method of Operator is one, and does nothing where it cannot apply.
+
+test/operator/actions.py
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import re
+import shutil
+import subprocess
+
+import invariants
+from copies import INTACT, ROTTEN, writes_in
+from machine import Machine, Volume
+from node import PATIENCE, SLOW_DISK
+from world import Follower, World
+
+FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
+# Steps that are allowed while a server of the older version runs, whose faults are known.
+SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
+MACHINE_ARGUMENTS = {"declare": 0, "move": 2, "update": 2}      # how many words name a machine, if not one
+
+
+class Operator:
+    def __init__(self, world: World) -> None:
+        self.world = world
+
+    def perform(self, step: str) -> None:
+        """A word that names a machine is passed as one.  So are "leader", and "same" for the previous one."""
+        world = self.world
+        verb, *words = step.split()
+        world.note(step)
+        invariants.observe(world)
+        if re.search("archive|audit", step) and "archive" not in world.setup:
+            return
+        if verb not in SAFE_WITH_OLD and any(m.program not in (world.server, "etcd") for m in world.running()):
+            return
+        machines = {**world.machines, "same": world.last, "leader": self._leader() if "leader" in words else None}
+        count = MACHINE_ARGUMENTS.get(verb, 1)
+        arguments = [machines.get(word, word) for word in words[:count]] + words[count:]
+        if None in arguments:
+            return
+        if arguments and isinstance(arguments[0], Machine):
+            world.last = arguments[0]
+        getattr(self, verb.replace("-", "_"))(*arguments)
+
+    def _leader(self) -> Machine | None:
+        def leaders() -> list[Machine]:
+            return [m for m in self.world.running() if (status := m.status()) and status.get("leader") == status["header"].get("member_id")]
+        self.world.watch(leaders)
+        invariants.observe(self.world)
+        return next(iter(leaders()), None)
+
+    def _ask_cluster(self, *words: str) -> subprocess.CompletedProcess[str] | None:
+        self.world.watch(lambda: self.world.serving() or not self.world.running())
+        serving = [m for m in self.world.serving() if not m.is_etcd]
+        return self.world.ctl(serving[:1], "--command-timeout=%ds" % (3 * self.world.options.slowdown), *words) if serving else None
+
+    def _member_id(self, machine: Machine) -> str | None:
+        self.world.watch(lambda: self.world.serving() or not self.world.running())
+        member = next((m.members().get(machine.url) for m in self.world.serving()), None)
+        return member and "%x" % int(member["ID"])
+
+    # ---- servers ----
+
+    def boot(self) -> bool:
+        """Starts the first cluster.  Returns false if it refuses its settings."""
+        world, origin = self.world, self.world.setup.get("from")
+        first = [world.machines[name] for name in world.intended]
+        for machine in first:
+            machine.program = "etcd" if origin == "etcd" else os.path.join(world.options.old_programs, "rusd") if origin else world.server
+            invariants.note_signs(world, machine)
+            machine.launch()
+        world.watch(lambda: not all(m.is_running for m in first) or all(m.has_leader() and m.history() for m in first) and
+                    len(invariants.write_everywhere(world)) == len(first), SLOW_DISK)
+        assert not world.acknowledged or origin == "etcd" or any(m.volume.signs is not None for m in first), "the bootstrap message has changed"
+        return bool(world.acknowledged)
+
+    def start(self, machine: Machine) -> None:
+        world = self.world
+        # etcd on an empty volume would test etcd.
+        if machine.is_running or machine.is_empty and (machine.is_etcd or machine is world.lab):
+            return
+        machine.program = "etcd" if machine.is_etcd else world.server
+        machine.volume.may_fork |= "force-new-cluster" in machine.settings
+        invariants.note_signs(world, machine)
+        world.messages.clear()
+        world.lines_read = {name: len(m.log()) if m.is_running or m is machine else world.lines_read[name] for name, m in world.machines.items()}
+        machine.launch()
+        # etcd responds only once it has a quorum.
+        world.watch(lambda: machine.is_etcd or not machine.is_running or machine.request("/livez")[0], PATIENCE)
+
+    def stop(self, machine: Machine) -> None:
+        """Like a service manager, it kills a server that takes long."""
+        if machine.is_running:
+            machine.connection.close()
+            machine.process.terminate()
+            self.world.watch(lambda: not machine.is_running, 2)
+        self.crash(machine)
+
+    def crash(self, machine: Machine) -> None:
+        machine.crash()
+        if machine in self.world.launch_signs:
+            invariants.observe(self.world)
+            self.world.launch_signs.pop(machine, None)
+
+    def finish_upgrade(self) -> None:
+        self._ask_cluster("finish-upgrade")
+
+    # ---- clients ----
+
+    def write(self) -> list[invariants.Ack]:
+        self.world.watch(lambda: all(m.has_leader() for m in self.world.machines.values() if m.is_running))
+        return invariants.write_everywhere(self.world)
+
+    def flood(self) -> None:
+        self.world.watch(self.world.serving)
+        chooser = random.Random(self.world.next_number())
+        for machine in self.world.serving()[:1]:
+            if all(machine.put(b"bulk", chooser.randbytes(FLOOD_BYTES)) for _ in range(FLOOD_WRITES)) and not machine.is_etcd:
+                self.world.watch(lambda: len(os.listdir(os.path.join(machine.stored, "wal"))) <= 6, 3)
+
+    # ---- volumes ----
+
+    def _detach(self, machine: Machine) -> Volume:
+        """What the old server has said does not apply to the next volume."""
+        self.crash(machine)
+        self.world.lines_read = {name: len(m.log()) for name, m in self.world.machines.items()}
+        self.world.messages.clear()
+        volume, machine.volume = machine.volume, Volume()
+        return volume
+
+    def wipe(self, machine: Machine, advice: str | None = None) -> None:
+        self._detach(machine)
+        invariants.check_survival(self.world, "although the operator has not deleted it")
+        deleted = writes_in(machine.data)
+        shutil.rmtree(machine.data, ignore_errors=True)
+        if advice is None:
+            invariants.give_up_last_copies(self.world, deleted)
+        else:
+            invariants.check_survival(self.world, "after emptying %s as advised: %s" % (machine.name, advice))
+
+    def unmount(self, machine: Machine) -> None:
+        volume = self._detach(machine)
+        if os.path.exists(machine.data):
+            machine.unmounted.append((self.world.new_path("unmounted"), volume))
+            os.rename(machine.data, machine.unmounted[-1][0])
+
+    def remount(self, machine: Machine) -> None:
+        """The volume hides what was written to the mount point meanwhile."""
+        if machine.unmounted:
+            path, volume = machine.unmounted.pop()
+            self.unmount(machine)
+            os.rename(path, machine.data)
+            machine.volume = volume
+
+    def set_aside(self, machine: Machine) -> None:
+        self.stop(machine)
+        if self.world.ctl([], "set-aside", "--data-dir", machine.data, about=machine).returncode == 0:
+            self._detach(machine)
+
+    def clone(self, machine: Machine) -> None:
+        """The copy runs in the lab, always with --force-new-cluster."""
+        lab = self.world.lab
+        if not machine.is_running and not machine.is_empty and not machine.is_etcd:
+            self.unmount(lab)
+            subprocess.run(["cp", "-a", machine.data, lab.data], check=True)
+            lab.settings.update({"force-new-cluster": True, "name": machine.settings["name"], "initial-cluster-state": "existing",
+                                 "initial-cluster-token": machine.settings["initial-cluster-token"]})
+            lab.settings["initial-cluster"] = self.world.listed(["lab"])
+
+    def move(self, machine: Machine, target: Machine) -> None:
+        if not machine.is_empty and not machine.is_etcd:
+            self.stop(machine)
+            self.unmount(machine)
+            target.unmounted.append(machine.unmounted.pop())
+            self.remount(target)
+            target.settings = dict(machine.settings, **{"initial-cluster": machine.settings["initial-cluster"].replace(machine.url, target.url)})
+            target.program = machine.program
+
+    # ---- membership ----
+
+    def relist(self, machine: Machine, names: str) -> None:
+        machine.settings["initial-cluster"] = self.world.listed(names.split(","))
+
+    def declare(self, names: str, typo: str = "", victim: str = "") -> None:
+        world = self.world
+        world.intended = names.split(",")
+        entries = {name: world.listed([name]).split("=") for name in world.intended}
+        if typo:
+            name, url = entries[victim]
+            entries[victim] = [name if typo == "port" else name + "x", url if typo == "name" else world.unused_url]
+        self._ask_cluster("member", "declare", ",".join(map("=".join, entries.values())))
+
+    def undeclare(self) -> None:
+        self._ask_cluster("member", "declare", "--clear")
+
+    def add(self, machine: Machine, role: str) -> None:
+        """Applies the settings that the command prints, but keeps auto."""
+        done = self._ask_cluster("member", "add", machine.settings["name"], "--peer-urls=" + machine.url, *["--learner"] * (role == "learner"))
+        if done and done.returncode == 0 and machine.settings["initial-cluster-state"] != "auto":
+            printed = done.stdout.partition('_INITIAL_CLUSTER="')[2].partition('"')[0]
+            machine.settings.update({"initial-cluster": printed, "initial-cluster-state": "existing"})
+
+    def promote(self, machine: Machine) -> None:
+        self.world.watch(lambda: not machine.is_running or machine.has_leader())
+        if member := self._member_id(machine):
+            self._ask_cluster("member", "promote", member)
+
+    def remove(self, machine: Machine) -> None:
+        if member := self._member_id(machine):
+            self._ask_cluster("member", "remove", member)
+
+    def update(self, machine: Machine, target: Machine) -> None:
+        if member := self._member_id(machine):
+            self._ask_cluster("member", "update", member, "--peer-urls=" + target.url)
+
+    # ---- overrides ----
+
+    def flag(self, machine: Machine) -> None:
+        machine.settings["force-new-cluster"] = self.world.has_overridden = True
+
+    def unflag(self, machine: Machine) -> None:
+        if machine is not self.world.lab:
+            machine.settings.pop("force-new-cluster", None)
+
+    def force(self, machine: Machine) -> None:
+        if not machine.is_empty:
+            self.world.watch(lambda: not machine.has_leader(), 1)
+            done = self.world.ctl([], "force-new-cluster", "--data-dir", machine.data, about=machine)
+            if done.returncode == 0 or "no outcome" in done.stdout:
+                machine.volume.may_fork = self.world.has_overridden = True
+
+    def bootstrap(self, machine: Machine) -> None:
+        was_running = machine.is_running
+        self.stop(machine)
+        if self.world.ctl([], "bootstrap", "--data-dir", machine.data, about=machine).returncode == 0:
+            machine.volume.may_fork = True
+        if was_running:
+            self.start(machine)
+
+    # ---- backups ----
+
+    def snapshot(self) -> None:
+        directory = self.world.new_path("snapshot")
+        os.mkdir(directory)
+        done = self._ask_cluster("snapshot", "save", directory + "/saved.db")
+        if done and done.returncode == 0:
+            self.world.snapshot = directory + "/saved.db"
+
+    def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "") -> None:
+        world, settings = self.world, machine.settings
+        origin = ["--archive", settings["archive-dir"]] if source == "archive" else [world.snapshot]
+        if None in origin or machine.is_etcd:
+            return
+        cluster = {"initial-cluster": world.listed(names.split(",")), "initial-cluster-token": "restored-" + token}
+        done = world.ctl([], "snapshot", "restore", *origin, "--data-dir", machine.data, "--name", settings["name"], "--initial-advertise-peer-urls",
+                         machine.url, *("--%s=%s" % pair for pair in cluster.items()), *["--" + option] * bool(option), about=machine)
+        if done.returncode == 0:
+            settings.update(cluster)
+            machine.volume.may_fork = world.has_overridden = True
+            if not machine.is_running:
+                invariants.check_restored(world, machine)
+
+    def archive(self, machine: Machine, name: str) -> None:
+        machine.settings["archive-dir"] = self.world.archive(name)
+
+    def unmount_archive(self) -> None:
+        path = self.world.production[0].settings["archive-dir"]
+        if not os.path.exists(path + "-unmounted") and os.path.exists(path):
+            os.rename(path, path + "-unmounted")
+            self.world.launch_signs = {m: [s for s in signs if s.peer] for m, signs in self.world.launch_signs.items()}
+
+    def remount_archive(self) -> None:
+        for path in {machine.settings["archive-dir"] for machine in self.world.production}:
+            with contextlib.suppress(FileNotFoundError):
+                os.rename(path + "-unmounted", path)
+
+    def audit(self) -> None:
+        for ack in self.write():
+            if ack.machine in self.world.production and not ack.machine.is_etcd:
+                invariants.check_archived(self.world, ack)
+                invariants.check_retention(self.world, ack.machine.running_settings["archive-dir"], ack.store[ack.number].revision)
+
+    # ---- takeover ----
+
+    def take_over(self, machine: Machine) -> None:
+        if not machine.is_running:
+            machine.program, machine.settings["take-over-etcd"] = self.world.server, True
+
+    def rot(self, machine: Machine) -> None:
+        """Changes the values in the database of one etcd member, once in a run."""
+        path = os.path.join(machine.data, "member/snap/db")
+        if machine.is_etcd and not machine.is_running and os.path.exists(path) and not self.world.has_rot:
+            self.world.has_rot = True
+            with open(path, "r+b") as f:
+                content = f.read()
+                f.seek(0)
+                f.write(content.replace(INTACT, ROTTEN))
+
+    def undo(self, machine: Machine, option: str = "--discard-writes") -> None:
+        """With --discard-writes, this is an unprompted deletion."""
+        world = self.world
+        invariants.check_survival(world, "although the operator has not deleted it")
+        before = writes_in(machine.data)
+        if world.ctl([], "undo-takeover", "--data-dir", machine.data, *option.split(), about=machine).returncode != 0 or machine.is_running:
+            return
+        if option:
+            invariants.give_up_last_copies(world, before - writes_in(machine.data))
+        if os.path.exists(os.path.join(machine.data, "member/snap/db")):
+            self._detach(machine)
+            machine.program, machine.volume.may_fork, world.has_overridden = "etcd", True, True
+
+    # ---- standby ----
+
+    def _follow_words(self) -> tuple[str, ...]:
+        return "follow", "--from=" + ",".join(machine.endpoint for machine in self.world.production)
+
+    def follow(self) -> None:
+        world = self.world
+        if world.follower:
+            world.follower.close()
+        self.start(world.standby)
+        world.watch(lambda: world.standby.has_leader() and world.standby.history() and world.serving())
+        follower = world.follower = Follower(world.ctl_argv([world.standby], *self._follow_words()), world.scratch)
+        world.watch(lambda: "following:" in follower.output() or follower.process.poll() is not None)
+
+    def compare(self) -> None:
+        if self.world.follower and self.world.follower.process.poll() is None:
+            invariants.check_standby(self.world)
+
+    def switch(self, option: str = "") -> None:
+        world = self.world
+        if not world.follower or not option and not world.serving():
+            return
+        words = ("follow", "--lost") if option else self._follow_words()
+        was_serving = world.standby.store() is not None
+        if world.ctl([world.standby], *words, "--switch", about=world.standby).returncode == 0 and not option and not was_serving:
+            invariants.check_switched(world)

@@ -1,0 +1,163 @@
+"""Does what rusd's messages advise.
+
+TABLE also has the advice of earlier versions, so that a message that returns to it is obeyed again.
+
+test/operator/advice.py
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+
+from actions import Operator
+from machine import Machine
+from world import World
+
+Remedy = Callable[[Operator, Machine, str], None]
+
+
+def subject_of(world: World, speaker: Machine, message: str) -> Machine | None:
+    """A leader's message about another member names its peer URL or its name."""
+    if not re.search(r'"process":"reconciler"|membership-pending', message) or "this member" in message:
+        return speaker
+    named = [m for m in world.production if m is not speaker and (m.url in message or re.search(r'[" ]%s[" :]' % m.settings["name"], message))]
+    return named[0] if len(named) == 1 else None
+
+
+def empty_one(operator: Operator, machine: Machine, message: str) -> None:
+    if subject := subject_of(operator.world, machine, message):
+        operator.wipe(subject, message)
+        operator.start(subject)
+
+
+def empty_all(operator: Operator, machine: Machine, message: str) -> None:
+    listed = [m for m in operator.world.production if m.url in machine.running_settings["initial-cluster"]]
+    for member in listed:
+        operator.crash(member)
+    for member in listed:
+        operator.wipe(member, message)
+    for member in listed:
+        operator.start(member)
+
+
+def set_aside(operator: Operator, machine: Machine, message: str) -> None:
+    if subject := subject_of(operator.world, machine, message):
+        operator.set_aside(subject)
+        if subject is operator.world.standby:
+            operator.follow()
+        else:
+            operator.start(subject)
+
+
+def start_over(operator: Operator, machine: Machine, message: str) -> None:
+    operator.wipe(operator.world.standby, message)
+    operator.follow()
+
+
+def replace(operator: Operator, machine: Machine, message: str) -> None:
+    if machine in operator.world.production:
+        operator.unmount(machine)
+        if machine.settings["initial-cluster-state"] != "auto":
+            operator.remove(machine)
+            operator.add(machine, "voter")
+        operator.start(machine)
+
+
+def force(operator: Operator, machine: Machine, message: str) -> None:
+    for survivor in [m for m in operator.world.running() if m.status()][:1]:
+        operator.force(survivor)
+
+
+def start_all(operator: Operator, machine: Machine, message: str) -> None:
+    for name in operator.world.intended:
+        operator.start(operator.world.machines[name])
+
+
+def restart(operator: Operator, machine: Machine) -> None:
+    operator.stop(machine)
+    operator.start(machine)
+
+
+def new_archive(operator: Operator, machine: Machine, message: str) -> None:
+    name = "advised%d" % operator.world.next_number()
+    for member in operator.world.production:
+        operator.archive(member, name)
+        if member.is_running:
+            restart(operator, member)
+
+
+def update_list(operator: Operator, machine: Machine, message: str) -> None:
+    members = machine.members()
+    names = [m.name for m in operator.world.production if m.url in members]
+    if machine.name in names:
+        operator.relist(machine, ",".join(names))
+        restart(operator, machine)
+
+
+def undo_takeover(operator: Operator, machine: Machine, message: str) -> None:
+    members = [m for m in operator.world.production if "take-over-etcd" in m.settings]
+    for member in members:
+        operator.stop(member)
+    for member in members:
+        operator.undo(member, "")
+        operator.take_over(member)
+    for member in members:
+        operator.start(member)
+
+
+def restore(operator: Operator, machine: Machine, message: str) -> None:
+    world = operator.world
+    if world.snapshot:
+        token, members = "advised%d" % world.next_number(), [world.machines[name] for name in world.intended]
+        for member in members:
+            operator.unmount(member)
+            operator.restore(member, "snapshot", token, ",".join(world.intended))
+        start_all(operator, machine, message)
+
+
+TABLE: list[tuple[str, Remedy]] = [
+    (r"empty (its|this|the) (whole )?(data )?directory|rejoin with an empty data directory|delete (its|the) data directory", empty_one),
+    (r"empty all data directories", empty_all),
+    (r"empty their data directories", start_over),
+    (r"rusdctl set-aside", set_aside),
+    (r"replace this member(?! in etcd)|remove (this|the) member and add it again|permanently removed", replace),
+    (r"run rusdctl force-new-cluster", force),
+    (r"remove --force-new-cluster", lambda operator, machine, _: operator.unflag(machine)),
+    (r"rusdctl bootstrap", lambda operator, machine, _: operator.bootstrap(machine)),
+    (r"member declare --clear", lambda operator, *_: operator.undeclare()),
+    (r"rusdctl member declare(?! --clear)", lambda operator, *_: operator.declare(",".join(operator.world.intended))),
+    (r"start (the other members|that cluster|all members)", start_all),
+    (r"(new|another|empty) --archive-dir", new_archive),
+    (r"--initial-cluster lacks|update --initial-cluster", update_list),
+    (r"run rusdctl undo-takeover", undo_takeover),
+    (r"restore a backup", restore),
+]
+
+
+def current_messages(world: World) -> Iterator[tuple[Machine, str]]:
+    """Log lines count only until a server starts or a volume changes, which may outdate them.  A waiting member's condition supersedes its log."""
+    for name, machine in world.machines.items():
+        if machine.process is not None and not machine.is_etcd:
+            lines = machine.log()[world.lines_read[name]:]
+            world.lines_read[name] += len(lines)
+            yield from ((machine, line) for line in machine.conditions().splitlines())
+            yield from ((machine, line) for line in lines if not re.search('"level":"(info|debug)"|waiting to start', line))
+    yield from ((machine or world.production[0], text) for machine, text in world.messages)
+    if world.follower and world.follower.process.poll() is not None:
+        yield world.standby, world.follower.output().rpartition(" behind")[2]
+
+
+def obey(operator: Operator, choice: int) -> None:
+    """Follows one piece of advice, and then up to two that are current afterwards."""
+    world = operator.world
+    done = set()
+    for _ in range(3):
+        found = {(remedy, machine): message for machine, message in current_messages(world)
+                 for pattern, remedy in TABLE if re.search(pattern, message) and (remedy, machine) not in done}
+        world.messages.clear()
+        if not found:
+            return
+        (remedy, machine), message = list(found.items())[choice % len(found)]
+        done.add((remedy, machine))
+        world.note("    obeying %s (%s): %s" % (machine.name, remedy.__name__, message.strip()))
+        remedy(operator, machine, message.strip())

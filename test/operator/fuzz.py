@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+"""The operator fuzzer: runs seeded plans against real servers, and prints TAP.  See the README.
+
+test/operator/fuzz.py
+"""
+from __future__ import annotations
+
+import argparse
+import concurrent.futures
+import dataclasses
+import itertools
+import os
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from collections.abc import Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import advice
+import invariants
+from actions import Operator
+from invariants import Violation
+from node import PATIENCE
+from plan import Plan, generate
+from shrink import shrink
+from world import Options, World
+
+CONFIRMING_SLOWDOWN = 5
+SHRINKING_PATIENCE = 5.0
+
+
+@dataclasses.dataclass
+class Outcome:
+    plan: Plan                      # up to the step that failed
+    violation: Violation | None
+    summary: str
+    logs: str | None
+
+
+def perform(world: World, plan: Plan, done: list[str]) -> None:
+    operator = Operator(world)
+    if not operator.boot():
+        return
+    for step in plan.steps:
+        done.append(step)
+        if step.startswith("obey"):
+            world.note(step)
+            advice.obey(operator, int(step.split()[1]))
+        else:
+            operator.perform(step)
+    invariants.check_survival(world, "although the operator has not deleted it")
+    for archive in world.restorable:
+        invariants.check_retention(world, archive)
+
+
+def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
+    """Moves the logs of a failure to a new directory in `keep`."""
+    with tempfile.TemporaryDirectory(prefix="rusd-operator.") as top:
+        world, done, violation, logs = World(options, plan.setup, top), [], None, None
+        try:
+            perform(world, plan, done)
+            invariants.check_no_crash(world)
+        except Violation as found:
+            violation = found
+        except Exception:
+            violation = Violation("fuzzer-error", traceback.format_exc())
+        finally:
+            world.close()
+        if violation and keep:
+            os.makedirs(keep, exist_ok=True)
+            logs = tempfile.mkdtemp(prefix=violation.kind + ".", dir=keep)
+            shutil.copytree(os.path.join(top, "logs"), logs, dirs_exist_ok=True)
+    summary = "%d steps, %d writes, %.0f s" % (len(done), len(world.acknowledged), time.monotonic() - world.began)
+    return Outcome(Plan(plan.setup, done), violation, summary, logs)
+
+
+def judge(options: Options, plan: Plan, keep: str | None) -> Outcome:
+    outcome = run(options, plan, keep)
+    if not outcome.violation or not outcome.violation.is_timed:
+        return outcome
+    # The writes at the end give the slower cluster time to reach the same state.
+    again = run(dataclasses.replace(options, slowdown=CONFIRMING_SLOWDOWN), Plan(plan.setup, outcome.plan.steps + ["write"]), keep)
+    if not again.violation:
+        again.summary += "; %s did not recur with longer timeouts, logs in %s" % (outcome.violation.kind, outcome.logs)
+    return again
+
+
+def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options) -> Iterator[tuple[str, Outcome]]:
+    if arguments.replay:
+        plans = iter([("replay", Plan.parse(arguments.replay))])
+    else:
+        first = random.SystemRandom().randrange(10**9) if arguments.first is None else arguments.first
+        seeds = itertools.count(first) if arguments.seconds else range(first, first + arguments.seeds)
+        plans = (("seed %d" % seed, generate(seed, shutil.which("etcd") is not None, arguments.old is not None)) for seed in seeds)
+    deadline, pending = time.monotonic() + (arguments.seconds or float("inf")), {}
+    while True:
+        if time.monotonic() < deadline:
+            for name, plan in itertools.islice(plans, arguments.jobs - len(pending)):
+                pending[pool.submit(judge, options, plan, arguments.keep)] = name
+        if not pending:
+            return
+        for future in concurrent.futures.wait(pending, return_when=concurrent.futures.FIRST_COMPLETED).done:
+            yield pending.pop(future), future.result()
+
+
+def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options, outcome: Outcome) -> Plan:
+    impatient = dataclasses.replace(options, patience=SHRINKING_PATIENCE)
+
+    def first_failing(plans: list[Plan]) -> int | None:
+        results = list(pool.map(run, itertools.repeat(impatient), plans, itertools.repeat(None)))
+        return next((i for i, result in enumerate(results) if result.violation and result.violation.kind == outcome.violation.kind), None)
+    return shrink(outcome.plan, first_failing, arguments.jobs, arguments.shrink)
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--server", required=True, help="rusd; rusdctl and rusd_waldump must be next to it")
+    parser.add_argument("--old", help="rusd of an earlier version, from which some seeds upgrade")
+    parser.add_argument("--first", type=int, help="the first seed (default: a random one)")
+    parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
+    parser.add_argument("--seconds", type=float, help="start seeds for this long instead")
+    parser.add_argument("--replay", metavar="PLAN", help="run this plan, as a failure prints it")
+    parser.add_argument("--jobs", type=int, default=1, help="how many plans run at once")
+    parser.add_argument("--shrink", type=float, default=0, metavar="SECONDS", help="time for shrinking one failure of each kind")
+    parser.add_argument("--keep", default=os.path.join(tempfile.gettempdir(), "rusd-operator-logs"), help="directory for the logs of failures")
+    return parser.parse_args()
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
+        del os.environ[name]
+    signal.signal(signal.SIGTERM, signal.default_int_handler)       # so that each run stops its servers
+    options = Options(os.path.dirname(os.path.abspath(arguments.server)), arguments.old and os.path.dirname(os.path.abspath(arguments.old)), PATIENCE)
+    count, shortest = 0, {}
+    with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
+        for count, (name, outcome) in enumerate(judge_all(pool, arguments, options), 1):
+            violation = outcome.violation
+            skip = "" if violation or outcome.plan.steps else " # SKIP the first cluster did not start"
+            print("%s %d - %s (%s)%s" % ("not ok" if violation else "ok", count, name, outcome.summary, skip))
+            if violation:
+                print("# %s: %s\n# logs: %s\n# --replay '%s'" % (violation.kind, violation.text.replace("\n", "\n# "), outcome.logs, outcome.plan))
+                shortest[violation.kind] = min(shortest.get(violation.kind, outcome), outcome, key=lambda o: len(o.plan.steps))
+            sys.stdout.flush()
+        for kind, outcome in shortest.items() if arguments.shrink else ():
+            print("# %s, shrunk: --replay '%s'" % (kind, shrunk(pool, arguments, options, outcome)), flush=True)
+    print("1..%d" % count)
+    return 1 if shortest else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,248 @@
+"""The invariants, and the observations that they need.  The README defines each of them.
+
+test/operator/invariants.py
+"""
+from __future__ import annotations
+
+import glob
+import itertools
+import os
+import re
+import shutil
+import subprocess
+import time
+from dataclasses import dataclass
+
+from copies import value_of, writes_in
+from machine import Item, Machine
+from node import CRASH
+from world import Sign, World, Write
+
+BOOTSTRAP_MESSAGE = '"starting a new cluster"'
+ARCHIVED = r"^[\w-]+\.(part|db)$"
+POLL_SECONDS = 0.15
+
+
+class Violation(Exception):
+    """is_timed: a starved server could cause it, so it counts only if it recurs with longer timeouts."""
+
+    def __init__(self, kind: str, text: str, is_timed: bool = False) -> None:
+        super().__init__(kind, text, is_timed)
+        self.kind, self.text, self.is_timed = kind, text, is_timed
+
+
+@dataclass
+class Ack:
+    """An acknowledged write, and what its machine served after all writes of the round."""
+    machine: Machine
+    number: int
+    history: str | None
+    store: dict[int, Item]
+    is_ok: bool
+
+
+# ---- where histories come from ----
+
+def note_signs(world: World, machine: Machine) -> None:
+    """Records what a machine that is about to start could learn about an earlier cluster."""
+    world.launch_signs.pop(machine, None)
+    if machine not in world.production or machine.is_etcd or writes_in(os.path.join(machine.data, "member")):
+        return
+    signs = []
+    if "archive-dir" in machine.settings:
+        signs.append(Sign("the archive has data", writes_in(machine.settings["archive-dir"], ARCHIVED)))
+    for peer in world.running():
+        if peer.is_etcd or not peer.status():
+            continue
+        is_listed = peer.url in machine.settings["initial-cluster"]
+        if is_listed or machine.settings["initial-cluster-state"] == "auto" and machine.url in peer.members():
+            signs.append(Sign("%s has data" % peer.name if is_listed else "%s keeps connecting" % peer.name,
+                              writes_in(os.path.join(peer.data, "member"), "^(?!removed)"), peer))
+    world.launch_signs[machine] = [sign for sign in signs if sign.writes]
+
+
+def observe(world: World) -> None:
+    """Attributes bootstraps and new histories.  It runs before each step, while their causes are still known."""
+    histories = {m: m.history() for m in world.running() if not m.is_etcd}
+    for machine, signs in list(world.launch_signs.items()):
+        if any(BOOTSTRAP_MESSAGE in line for line in machine.recent_log()):
+            del world.launch_signs[machine]
+            lasting = [s for s in signs if s.peer is None or s.peer.is_running and s.peer.launched_at < machine.launched_at]
+            machine.volume.signs = {sign.text: sign.writes for sign in lasting}
+            machine.volume.may_fork |= not lasting
+            world.note("    %s has bootstrapped; signs: %s" % (machine.name, list(machine.volume.signs)))
+    for history in histories.values():
+        if history and history not in world.is_expected:
+            world.is_expected[history] = any(m.volume.may_fork for m in world.production)
+            world.note("    new history %s, %s" % (history, "expected" if world.is_expected[history] else "unexpected"))
+    for machine, history in histories.items():
+        if history and history != machine.volume.history:
+            # A volume without a known history may be showing the one that it is about to leave.
+            is_pending = os.path.exists(os.path.join(machine.stored, "force-new-cluster")) or "force-new-cluster" in machine.running_settings
+            machine.volume.history, machine.volume.may_fork = history, is_pending
+
+
+# ---- checks of the disks and logs ----
+
+def check_survival(world: World, cause: str) -> None:
+    if not world.missing():
+        return
+    with world.frozen():
+        missing = world.missing()
+    if missing:
+        raise Violation("lost", "no copy of the acknowledged writes %s is left %s" % (sorted(missing), cause))
+
+
+def give_up_last_copies(world: World, deleted: set[int]) -> None:
+    """Excuses deleted writes without a dependable copy.  A data file that is not served may be an unfinished transfer."""
+    kept = writes_in(world.storage, r"/wal/|^snapshot-\d+/|^archive-[^/]+/[\w-]+\.(part|db)$")
+    for machine in world.running():
+        kept |= set(machine.store(serializable=True) or ())
+    world.given_up |= deleted - kept
+
+
+def check_no_crash(world: World) -> None:
+    for machine in world.machines.values():
+        for line in machine.log():
+            if CRASH.search(line):
+                raise Violation("crash", "%s: %s" % (machine.name, line))
+
+
+def check_restored(world: World, machine: Machine) -> None:
+    """After a successful restore, skipped or not, the directory belongs to a cluster."""
+    if writes_in(machine.data):
+        return
+    dump = subprocess.run([os.path.join(world.options.programs, "rusd_waldump"), machine.data], capture_output=True, text=True)
+    if "contains no WAL" in dump.stderr:
+        raise Violation("not-restored", "the restore on %s succeeded, but the directory has never had data" % machine.name)
+
+
+# ---- checks of a round of writes ----
+
+def write_everywhere(world: World) -> list[Ack]:
+    written = []
+    for machine in world.machines.values():
+        if not machine.has_leader():
+            continue
+        number, history, was_ok = world.next_number(), machine.history(), machine.is_ok()
+        revision = machine.put(b"w/%d" % number, value_of(number))
+        if revision:
+            history = history if history == machine.history() else None
+            world.acknowledged[number] = Write(machine, history, revision)
+            machine.first_ack_at = machine.first_ack_at or time.monotonic()
+            written.append((machine, number, history, was_ok))
+    stores = [machine.store() for machine, *_ in written]
+    acks = [Ack(machine, number, history, store, was_ok and machine.is_ok())
+            for (machine, number, history, was_ok), store in zip(written, stores) if store and history and history == machine.history()]
+    world.note("    acknowledged: " + ", ".join("%d by %s (%s, %d keys%s)" % (
+        a.number, a.machine.name, a.history[-4:], len(a.store), "" if a.is_ok else ", not ok") for a in acks))
+    observe(world)
+    ours = [ack for ack in acks if ack.machine in world.production and not ack.machine.is_etcd]
+    for ack in ours:
+        check_closed(world, ack.machine)
+        check_content(world, ack)
+        check_not_empty(world, ack)
+    for first, second in itertools.permutations(ours, 2):
+        if first.number not in second.store and second.number not in first.store:
+            check_sides(world, first, second)
+    return acks
+
+
+def check_closed(world: World, machine: Machine) -> None:
+    if "password" in world.setup and machine.accepts_anonymous_put():
+        # A backup or a survivor can predate the creation of root.  rusd then reports a condition.
+        if not world.has_overridden or machine.is_ok():
+            raise Violation("open", "%s has a root password, but accepts an anonymous write" % machine.name)
+
+
+def check_content(world: World, ack: Ack) -> None:
+    wrong = [number for number, item in ack.store.items() if item.value != value_of(number)]
+    if wrong and not world.has_overridden:
+        raise Violation("wrong-value", "%s serves the writes %s from etcd's one corrupt member" % (ack.machine.name, wrong))
+    sources = [ack.history] + ["etcd"] * (not world.has_overridden and world.is_expected.get(ack.history) is False and ack.is_ok)
+    absent = [number for number, write in world.acknowledged.items() if write.history in sources and number not in ack.store]
+    if absent:
+        raise Violation("forgotten", "%s lacks the writes %s, which its cluster acknowledged" % (ack.machine.name, absent))
+
+
+def check_not_empty(world: World, ack: Ack) -> None:
+    if ack.is_ok and world.is_expected.get(ack.history) is False:
+        for sign, writes in (ack.machine.volume.signs or {}).items():
+            if writes.isdisjoint(ack.store):
+                raise Violation("empty", "%s bootstrapped an empty cluster and reports ok, although %s" % (ack.machine.name, sign), "archive" not in sign)
+
+
+def check_sides(world: World, first: Ack, second: Ack) -> None:
+    """Each has acknowledged a write that the other lacks."""
+    names = first.machine.name, second.machine.name
+    is_lab = any(write.machine is world.lab and write.history == first.history for write in world.acknowledged.values())
+    if is_lab and second.machine.first_ack_at < first.machine.launched_at:
+        raise Violation("captured", "%s has joined the forced copy, while %s serves the real cluster" % names)
+    order = list(world.is_expected)
+    if first.is_ok and second.is_ok and first.history in order and second.history in order:
+        if first.history == second.history or not world.is_expected[max(first.history, second.history, key=order.index)]:
+            raise Violation("split-brain", "%s and %s acknowledge different writes, and both report ok" % names, first.history != second.history)
+
+
+# ---- checks of the archive and the standby ----
+
+def check_archived(world: World, ack: Ack) -> None:
+    """Counts responses, not seconds, so that a starved member gets more time."""
+    archive = ack.machine.running_settings["archive-dir"]
+    polls = itertools.count()
+
+    def is_decided() -> bool:
+        if ack.number in writes_in(archive, ARCHIVED) or not ack.machine.is_ok():
+            return True
+        if next(polls) * POLL_SECONDS > world.options.patience:
+            raise Violation("unarchived", "%s keeps reporting ok, but write %d does not reach its archive" % (ack.machine.name, ack.number), True)
+        return False
+    world.watch(is_decided, 10 * world.options.patience)
+
+
+def check_retention(world: World, archive: str, revision: int | None = None) -> None:
+    """A run is far shorter than the recovery window, so a revision that was restorable stays so."""
+    def restores(wanted: int) -> bool:
+        target = os.path.join(world.scratch, "then")
+        shutil.rmtree(target, ignore_errors=True)
+        return world.ctl([], "snapshot", "restore", "--archive", archive, "--to-revision=%d" % wanted, "--data-dir", target,
+                         "--initial-cluster-token=then", "--initial-advertise-peer-urls", world.unused_url).returncode == 0
+
+    backups = set(glob.glob(archive + "/*.db"))
+    if archive not in world.restorable:
+        if revision and restores(revision):
+            world.restorable[archive] = revision, backups
+        return
+    revision, earlier = world.restorable[archive]
+    if os.path.isdir(archive) and not earlier <= backups and not restores(revision):
+        raise Violation("expired", "retention has deleted the backup that revision %d needs" % revision)
+
+
+def check_standby(world: World) -> None:
+    """The second report from now on was computed after the source was read."""
+    follower, sources = world.follower, world.running()
+    histories = {machine.history() for machine in sources}
+    store = sources[0].store() if len(histories) == 1 and None not in histories else None
+    if not store:
+        return
+    mark = len(follower.output())
+
+    def caught_up() -> list[str]:
+        return re.findall(r"following: revision (\d+), 0 behind", follower.output()[mark:])[1:]
+    world.watch(lambda: caught_up() or follower.process.poll() is not None)
+    if not caught_up() or {machine.history() for machine in sources} != histories:
+        return
+    revision = int(caught_up()[-1])
+    with world.frozen():
+        copied = writes_in(world.standby.data)
+    absent = sorted(number for number, item in store.items() if item.revision <= revision and number not in copied)
+    world.note("    the standby is 0 behind at revision %d" % revision)
+    if absent:
+        raise Violation("standby-differs", "the standby is 0 behind at revision %d, but lacks the writes %s" % (revision, absent))
+
+
+def check_switched(world: World) -> None:
+    """After a switchover, the new cluster has the same writes as a member of the old one."""
+    new, *old = (machine.store(serializable=machine is not world.standby) for machine in [world.standby, *world.running()])
+    if new is not None and old and None not in old and new not in old:
+        raise Violation("standby-differs", "after the switchover, the new cluster has the writes %s, unlike any old member" % sorted(new))

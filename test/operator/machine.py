@@ -1,0 +1,161 @@
+"""One machine: its addresses, its service configuration, its mounted volume and its server.
+
+test/operator/machine.py
+"""
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import os
+import random
+import re
+import time
+from dataclasses import dataclass
+from typing import Any
+
+from node import Node, kill_together
+
+PASSWORD = "secret"
+REQUEST_TIMEOUT = 3.0
+
+
+def encoded(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+@dataclass
+class Volume:
+    """What the operator knows about a data directory.  It moves with the directory."""
+    history: str | None = None              # the last one that its server reported
+    may_fork: bool = False                  # a new history here is expected: see "Excuses" in the README
+    signs: dict[str, set[int]] | None = None    # if it bootstrapped despite signs of an earlier cluster: the writes behind each
+
+
+@dataclass
+class Item:
+    revision: int
+    value: bytes
+
+
+class Machine(Node):
+    def __init__(self, name: str, program: str, top: str) -> None:
+        os.makedirs(os.path.join(top, "logs", name))
+        super().__init__(program, directory=os.path.join(top, "logs", name), start=False)
+        self.name = name
+        self.data = os.path.join(top, "storage", name)
+        self.url = "http://127.0.0.1:%d" % self.peer
+        self.settings: dict[str, Any] = {}
+        self.has_config_file = False
+        self.volume = Volume()
+        self.unmounted: list[tuple[str, Volume]] = []
+        self.running_settings: dict[str, Any] = {}
+        self.launched_at = 0.0
+        self.first_ack_at: float | None = None      # of this process
+        self.first_line = 0                         # of this process in the server log
+        self.token: str | None = None
+        # It is kept open because each new connection makes the server fork.
+        self.connection = http.client.HTTPConnection("127.0.0.1", self.client, timeout=REQUEST_TIMEOUT)
+
+    # ---- the server ----
+
+    def argv(self) -> list[str]:
+        client = "http://" + self.endpoint
+        settings = {"data-dir": self.data, "listen-client-urls": client, "advertise-client-urls": client,
+                    "listen-peer-urls": self.url, "initial-advertise-peer-urls": self.url, **self.settings}
+        if self.is_etcd:
+            settings = {k: v for k, v in settings.items() if re.match("name|data-dir|listen-|advertise-|initial-|heartbeat-|election-|unsafe-", k)}
+            settings["initial-cluster-state"] = "new"
+        elif self.has_config_file:
+            path = os.path.join(self.directory, "config.json")
+            with open(path, "w") as f:
+                json.dump(settings, f)
+            return [self.program, "--config-file", path, *self.flags]
+        return [self.program, *("--%s=%s" % (k, "true" if v is True else v) for k, v in settings.items()), *self.flags]
+
+    def launch(self) -> None:
+        self.first_line, self.running_settings = len(self.log()), dict(self.settings)
+        self.launched_at, self.first_ack_at, self.token = time.monotonic(), None, None
+        self.connection.close()
+        super().launch()
+
+    def crash(self) -> None:
+        if self.is_running:
+            kill_together([self], random.Random(0))
+
+    @property
+    def is_etcd(self) -> bool:
+        return self.program == "etcd"
+
+    @property
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    @property
+    def is_empty(self) -> bool:
+        return not os.path.exists(os.path.join(self.data, "member"))
+
+    def recent_log(self) -> list[str]:
+        return self.log()[self.first_line:]
+
+    # ---- requests: None means that there was no successful response ----
+
+    def request(self, path: str, body: dict[str, Any] | None = None, token: str | None = None) -> tuple[int, str]:
+        if not self.is_running:
+            return 0, ""
+        try:
+            self.connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body).encode(),
+                                    {"Authorization": token} if token else {})
+            response = self.connection.getresponse()
+            return response.status, response.read().decode(errors="replace")
+        except (OSError, http.client.HTTPException):
+            self.connection.close()
+            return 0, ""
+
+    def call(self, method: str, **body: Any) -> dict[str, Any] | None:
+        """Logs in if the server asks for it."""
+        status, text = self.request("/v3/" + method, body, self.token)
+        if status != 200 and re.search("user name is empty|auth token|revision of auth store|permission denied|not enabled", text):
+            status, text = self.request("/v3/auth/authenticate", {"name": "root", "password": PASSWORD})
+            self.token = json.loads(text)["token"] if status == 200 else None
+            status, text = self.request("/v3/" + method, body, self.token)
+        return json.loads(text) if status == 200 else None
+
+    def status(self) -> dict[str, Any]:
+        return self.call("maintenance/status") or {}
+
+    def has_leader(self) -> bool:
+        return "leader" in self.status()
+
+    def is_ok(self) -> bool:
+        status = self.status()
+        return "leader" in status and "errors" not in status
+
+    def conditions(self) -> str:
+        status, text = self.request("/conditions")
+        return text if status == 200 else ""
+
+    def history(self) -> str | None:
+        if self.is_etcd:
+            return "etcd"
+        cluster = self.status().get("header", {}).get("cluster_id")
+        found = cluster and re.search(r'^rusd_history_info\{history_id="(\w\w+)"', self.request("/metrics")[1], re.M)
+        return "%x/%s" % (int(cluster), found.group(1)) if found else None
+
+    def members(self) -> dict[str, dict[str, Any]]:
+        """By peer URL."""
+        return {member["peerURLs"][0]: member for member in (self.call("cluster/member/list") or {}).get("members", [])}
+
+    def put(self, key: bytes, value: bytes) -> int | None:
+        """Returns the revision."""
+        response = self.call("kv/put", key=encoded(key), value=encoded(value))
+        return response and int(response["header"]["revision"])
+
+    def accepts_anonymous_put(self) -> bool:
+        return self.request("/v3/kv/put", {"key": encoded(b"anonymous")})[0] == 200
+
+    def store(self, serializable: bool = False) -> dict[int, Item] | None:
+        """The numbered writes that it serves."""
+        response = self.call("kv/range", key=encoded(b"w/"), range_end=encoded(b"w0"), serializable=serializable)
+        return response and {int(base64.b64decode(kv["key"])[2:]): Item(int(kv["mod_revision"]), base64.b64decode(kv["value"]))
+                             for kv in response.get("kvs", [])}

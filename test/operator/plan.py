@@ -1,0 +1,232 @@
+"""Turns a seed into a plan: a setup and a list of steps.
+
+A plan depends only on the seed, never on what the servers do, and any subset of its steps is a valid
+plan.  Each method of Procedures is one procedure of the manual or one mishap.  The generator skips,
+repeats and interleaves their steps.
+
+test/operator/plan.py
+"""
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+MACHINES = ["m1", "m2", "m3", "m4"]
+PASSWORD_SOURCES = ["variable", "file-variable", "flag", "config"]
+STEPS = 36                      # no procedure begins after this many steps
+
+
+@dataclass
+class Plan:
+    setup: dict[str, str]
+    steps: list[str]
+
+    def __str__(self) -> str:
+        return "%s: %s" % (" ".join("%s=%s" % pair for pair in self.setup.items()), "; ".join(self.steps))
+
+    @staticmethod
+    def parse(text: str) -> Plan:
+        setup, _, steps = text.partition(":")
+        return Plan(dict(word.split("=") for word in setup.split()), [step.strip() for step in steps.split(";") if step.strip()])
+
+
+def each(verb: str, names: Iterable[str], *arguments: str) -> list[str]:
+    return [" ".join((verb, name, *arguments)) for name in names]
+
+
+class Procedures:
+    """Tracks only what the operator intends: the list of members, and fresh names for tokens and archives."""
+
+    def __init__(self, chooser: random.Random, setup: dict[str, str]) -> None:
+        self.chooser, self.setup = chooser, setup
+        self.members = MACHINES[:int(setup["members"])]
+        self.is_auto = setup["state"] == "auto"
+        self.count = 0
+
+    def one(self) -> str:
+        return self.chooser.choice(self.members)
+
+    def shuffled(self) -> list[str]:
+        return self.chooser.sample(self.members, len(self.members))
+
+    def halt(self, names: Iterable[str]) -> list[str]:
+        return each(self.chooser.choice(["stop", "crash"]), names)
+
+    def lose(self, names: Iterable[str]) -> list[str]:
+        return each(self.chooser.choice(["wipe", "unmount"]), names)
+
+    def maybe(self, steps: list[str]) -> list[str]:
+        return steps if self.chooser.random() < 0.5 else []
+
+    def fresh(self) -> str:
+        self.count += 1
+        return str(self.count)
+
+    def new_archive(self) -> list[str]:
+        return self.maybe(each("archive", self.members, self.fresh())) if "archive" in self.setup else []
+
+    def by_hand(self, name: str) -> list[str]:
+        add = self.chooser.choice([["add %s voter" % name, "start " + name], ["add %s learner" % name, "start " + name, "promote " + name]])
+        return ["remove " + name, *add]
+
+    def rejoin(self, names: list[str]) -> list[str]:
+        return each("start", names) if self.is_auto else [step for name in names for step in self.by_hand(name)]
+
+    # ---- procedures ----
+
+    def restart(self) -> list[str]:
+        name = self.one()
+        return [*self.halt([name]), "write", "start " + name]
+
+    def power_failure(self) -> list[str]:
+        first, *rest = self.shuffled()
+        return [*each("crash", self.members), "start " + first, *self.maybe(["write"]), *each("start", rest)]
+
+    def long_outage(self) -> list[str]:
+        name = self.one()
+        return ["stop " + name, "flood", "start " + name]
+
+    def lose_volume(self) -> list[str]:
+        name = self.chooser.choice([self.one(), "leader"])
+        return [*self.lose([name]), "start " + ("same" if name == "leader" else name)]
+
+    def lose_volumes(self) -> list[str]:
+        names = self.shuffled()[:self.chooser.randint(2, 3)]
+        return [*self.lose(names), *each("start", names)]
+
+    def boot_without_volume(self) -> list[str]:
+        name = self.one()
+        return ["unmount " + name, "start " + name, "write", "remount " + name, "start " + name]
+
+    def replace_by_hand(self) -> list[str]:
+        name = self.one()
+        return [*self.lose([name]), *self.by_hand(name)]
+
+    def rehearse(self) -> list[str]:
+        name = self.one()
+        return ["stop " + name, "clone " + name, *self.maybe(self.lose([name])), "start " + name, "start lab"]
+
+    def force_by_flag(self) -> list[str]:
+        survivor, *rest = self.shuffled()
+        return [*self.halt(self.members), *self.new_archive(), "flag " + survivor, "start " + survivor, "write",
+                "unflag " + survivor, *self.maybe(self.lose(rest)), *self.rejoin(rest)]
+
+    def force_running(self) -> list[str]:
+        survivor, *rest = self.shuffled()
+        return [*self.chooser.choice([self.halt, self.lose])(rest), "force " + survivor, "write", *self.rejoin(rest)]
+
+    def force_stopped(self) -> list[str]:
+        survivor = self.one()
+        first, *rest = self.shuffled()
+        return [*each("crash", self.members), "force " + survivor, "start " + first, *self.maybe(["write"]), *each("start", rest)]
+
+    def restore(self) -> list[str]:
+        source = self.chooser.choice(["snapshot", "archive"]) if "archive" in self.setup else "snapshot"
+        arguments = [source, self.fresh(), ",".join(self.members), *self.maybe(["skip-existing"])]
+        early = self.one()
+        return ["audit" if source == "archive" else "snapshot", "write", *self.halt(self.members), *self.lose(self.members),
+                *self.maybe(["start " + early, "stop " + early]), *each("restore", self.members, *arguments), *self.new_archive(),
+                *each("start", self.members)]
+
+    def resize(self) -> list[str]:
+        old = self.members
+        self.members = self.chooser.choice([new for new in (MACHINES[:1], MACHINES[:3], MACHINES[1:]) if new != old and set(new) & set(old)])
+        added, removed = [n for n in self.members if n not in old], [n for n in old if n not in self.members]
+        wanted = ",".join(self.members)
+        if not self.is_auto:
+            return [*self.rejoin(added), *each("remove", removed), *each("stop", removed)]
+        return [*each("relist", added, wanted), *each("start", added), "declare " + wanted, "write", *each("stop", removed),
+                *self.maybe(each("relist", [n for n in old if n in self.members], wanted))]
+
+    def declare_with_typo(self) -> list[str]:
+        wanted = ",".join(self.members)
+        return ["declare %s %s %s" % (wanted, self.chooser.choice(["name", "port", "both"]), self.one()), "write",
+                self.chooser.choice(["declare " + wanted, "undeclare"])]
+
+    def move(self) -> list[str]:
+        spare = [name for name in MACHINES if name not in self.members][0]
+        name = self.one()
+        self.members = sorted({*self.members, spare} - {name})
+        return ["update %s %s" % (name, spare), "move %s %s" % (name, spare), "relist %s %s" % (spare, ",".join(self.members)),
+                "start " + spare, *self.maybe(["write", "start " + name])]
+
+    def archive_outage(self) -> list[str]:
+        return ["unmount-archive", "write", *self.maybe(["audit"]), "remount-archive"]
+
+    def promote_standby(self) -> list[str]:
+        return ["compare", *self.chooser.choice([["switch", *self.halt(self.members)], [*self.halt(self.members), "switch lost"]])]
+
+    def take_over(self) -> list[str]:
+        rot = self.maybe(["rot " + self.one()]) if len(self.members) == 3 else []
+        return [*self.maybe(["flood"]), *self.halt(self.members), *rot, *each("take-over", self.members), *each("start", self.shuffled())]
+
+    def undo_takeover(self) -> list[str]:
+        return [*each("stop", self.members), *each("undo", self.members), *each("start", self.members), "write", *self.take_over()]
+
+    def upgrade(self) -> list[str]:
+        return [step for name in self.shuffled() for step in ("stop " + name, "start " + name, "write")] + self.maybe(["finish-upgrade"])
+
+
+def choose_setup(chooser: random.Random, has_etcd: bool, has_old: bool) -> dict[str, str]:
+    setup = {"members": chooser.choice("1333"), "state": chooser.choice(["auto", "auto", "new"])}
+    # All draws happen in any case, so that a missing program changes no other seed.
+    origin = chooser.choice(["etcd", "old", "", "", ""])
+    if origin == "etcd" and has_etcd or origin == "old" and has_old:
+        setup["from"] = origin
+    for option, chance in (("archive", 0.3), ("standby", 0.2), ("config", 0.2), ("slow-transfer", 0.6 * (origin == "etcd"))):
+        if chooser.random() < chance:
+            setup[option] = "yes"
+    source = chooser.choice(PASSWORD_SOURCES)
+    if chooser.random() < 0.25 and not origin:
+        setup["password"] = source
+        if source == "config" or chooser.random() < 0.5:
+            setup["config"] = "yes"
+    return setup
+
+
+def choose_procedures(chooser: random.Random, setup: dict[str, str]) -> list[str]:
+    """Swarm testing: a few procedures that recur reach deeper states than a mix of all."""
+    names = ["restart", "power_failure", "lose_volume", "lose_volume", "lose_volumes", "boot_without_volume", "replace_by_hand", "rehearse",
+             "force_by_flag", "force_running", "force_stopped", "restore", "resize", "move"]
+    if setup["members"] == "1":
+        names += ["resize"] * 4
+    if setup["state"] == "auto":
+        names += ["declare_with_typo", "rehearse"]
+    if "archive" in setup:
+        names += ["long_outage"] * 3 + ["archive_outage"]
+    if "standby" in setup:
+        names += ["promote_standby", "restore"] * 2
+    if setup.get("from") == "etcd":
+        names += ["undo_takeover", "lose_volume"] * 3
+    return chooser.sample(names, chooser.randint(2, 4))
+
+
+def with_mistakes(chooser: random.Random, steps: list[str], rate: float) -> list[str]:
+    return [step for step in steps for _ in range(chooser.choices([0, 2, 1], [rate, rate / 2, 1])[0])]
+
+
+def interleave(chooser: random.Random, first: list[str], second: list[str]) -> list[str]:
+    """The second procedure interrupts the first."""
+    at = chooser.randint(0, len(first))
+    return first[:at] + second + first[at:]
+
+
+def generate(seed: int, has_etcd: bool, has_old: bool) -> Plan:
+    chooser = random.Random(seed)
+    setup = choose_setup(chooser, has_etcd, has_old)
+    enabled = choose_procedures(chooser, setup)
+    procedures = Procedures(chooser, setup)
+    mistake_rate, obedience = chooser.choice([0, 0.05, 0.15]), chooser.choice([0.3, 1])
+    checks = ["write"] + ["audit"] * ("archive" in setup) + ["compare"] * ("standby" in setup)
+
+    steps = procedures.take_over() if setup.get("from") == "etcd" else procedures.upgrade() if "from" in setup else []
+    steps += ["follow"] * ("standby" in setup) + ["audit"] * ("archive" in setup)
+    while len(steps) < STEPS:
+        part = getattr(procedures, chooser.choice(enabled))()
+        if chooser.random() < 0.3:
+            part = interleave(chooser, part, getattr(procedures, chooser.choice(enabled))())
+        steps += with_mistakes(chooser, part, mistake_rate) + checks
+        if chooser.random() < obedience:
+            steps += ["obey %d" % chooser.randrange(6), "write"]
+    return Plan(setup, steps + each("start", procedures.members) + ["write", "obey %d" % chooser.randrange(6)] + checks)

@@ -1,0 +1,180 @@
+"""The machines and storage of one run, and the record of what was acknowledged.
+
+test/operator/world.py
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import time
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from copies import writes_in
+from machine import PASSWORD, Machine
+from node import SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
+from plan import MACHINES
+
+ELECTION_TIMEOUT_MS = 300
+SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that does not recover
+
+
+@dataclass
+class Options:
+    programs: str               # the directory with rusd and its tools
+    old_programs: str | None
+    patience: float             # seconds for which a member may report ok although a write is not archived
+    slowdown: int = 1           # multiplies the election timeout and the operator's waits
+
+
+@dataclass
+class Write:
+    machine: Machine
+    history: str | None
+    revision: int
+
+
+class World:
+    def __init__(self, options: Options, setup: dict[str, str], top: str) -> None:
+        self.options, self.setup, self.top = options, setup, top
+        self.storage, self.scratch = os.path.join(top, "storage"), os.path.join(top, "scratch")
+        os.makedirs(self.storage)
+        os.makedirs(self.scratch)
+        self.server = os.path.join(options.programs, "rusd")
+        self.machines = {name: Machine(name, self.server, top) for name in [*MACHINES, "lab", "standby"]}
+        self.production = [self.machines[name] for name in MACHINES]
+        self.lab, self.standby = self.machines["lab"], self.machines["standby"]
+        self.unused_url = "http://127.0.0.1:%d" % free_ports(1)[0]
+        self.began, self.count = time.monotonic(), 0
+
+        self.intended = MACHINES[:int(setup["members"])]    # the last list that the operator declared
+        self.last: Machine | None = None                    # of the previous step
+        self.snapshot: str | None = None
+        self.follower: Follower | None = None
+        self.messages: list[tuple[Machine | None, str]] = []    # command output that the operator has not acted on
+        self.lines_read = dict.fromkeys(self.machines, 0)       # of each server log, by the operator
+
+        self.acknowledged: dict[int, Write] = {}
+        self.given_up: set[int] = set()                     # writes whose last copy the operator deleted unprompted
+        self.is_expected: dict[str, bool] = {}              # by history, in order of appearance
+        self.launch_signs: dict[Machine, list[Sign]] = {}   # of empty machines that may yet bootstrap
+        self.restorable: dict[str, tuple[int, set[str]]] = {}   # by archive: a revision, and the backups at that time
+        self.has_overridden = False                         # the operator has forced, restored or undone a takeover
+        self.has_rot = False
+        for machine in self.machines.values():
+            self.configure(machine)
+
+    def configure(self, machine: Machine) -> None:
+        timeout, is_production = ELECTION_TIMEOUT_MS * self.options.slowdown, machine in self.production
+        names = [machine.name] if not is_production else sorted({*self.intended, machine.name})
+        machine.settings = {
+            "name": machine.name, "initial-cluster": self.listed(names), "initial-cluster-token": "first",
+            "initial-cluster-state": self.setup["state"] if is_production else "new",
+            "heartbeat-interval": timeout // 5, "election-timeout": timeout, "unsafe-no-fsync": True, "bcrypt-cost": 4,
+            "wal-segment-size": "1MiB", "wal-keep-size": "1MiB", "max-request-bytes": 250000, "snapshot-catchup-entries": 1,
+            "checkpoint-interval": "1s", "shared-buffers": "32MiB", "max-connections": 100}
+        if not is_production:
+            return
+        machine.has_config_file = "config" in self.setup
+        if "slow-transfer" in self.setup:
+            machine.settings["snapshot-transfer-rate"] = 300000
+        if "archive" in self.setup:
+            machine.settings.update({"archive-dir": self.archive("0"), "archive-timeout": "1s", "backup-interval": "24h", "backup-keep": 2})
+        if "password" in self.setup:
+            path, source = os.path.join(self.top, "password"), self.setup["password"]
+            with open(path, "w") as f:
+                f.write(PASSWORD + "\n")
+            machine.environment = {"variable": {"ETCD_ROOT_PASSWORD": PASSWORD}, "file-variable": {"ETCD_ROOT_PASSWORD_FILE": path}}.get(source, {})
+            machine.flags = ["--root-password-file", path] * (source == "flag")
+            if source == "config":
+                machine.settings["root-password-file"] = path
+
+    def archive(self, name: str) -> str:
+        path = os.path.join(self.storage, "archive-" + name)
+        os.makedirs(path, exist_ok=True)
+        return path
+
+    def listed(self, names: Iterable[str]) -> str:
+        """A machine that was given another member's volume has that member's name."""
+        return ",".join("%s=%s" % (self.machines[n].settings.get("name", n), self.machines[n].url) for n in names)
+
+    def next_number(self) -> int:
+        self.count += 1
+        return self.count
+
+    def new_path(self, kind: str) -> str:
+        return os.path.join(self.storage, "%s-%d" % (kind, self.next_number()))
+
+    def note(self, text: str) -> None:
+        with open(os.path.join(self.top, "logs", "operator"), "a") as f:
+            f.write("%s %5.1f %s\n" % (time.strftime("%T", time.gmtime()), time.monotonic() - self.began, text))
+
+    def running(self) -> list[Machine]:
+        return [machine for machine in self.production if machine.is_running]
+
+    def serving(self) -> list[Machine]:
+        return [machine for machine in self.running() if machine.has_leader()]
+
+    def watch(self, condition: Callable[[], object], seconds: float = SETTLE_SECONDS) -> bool:
+        """Waits for something that need not happen.  No verdict may depend on a timeout here."""
+        with contextlib.suppress(Failure):
+            return bool(wait_until(condition, "", seconds * self.options.slowdown, every=0.15))
+        return False
+
+    def ctl_argv(self, endpoints: list[Machine], *words: str) -> list[str]:
+        login = ["--user=root:" + PASSWORD] * ("password" in self.setup and bool(endpoints))
+        # Commands on directories get an endpoint too, so that nothing ever uses the default one.
+        return [os.path.join(self.options.programs, "rusdctl"), "--endpoints=" + ",".join(m.endpoint for m in endpoints or [self.lab]), *login, *words]
+
+    def ctl(self, endpoints: list[Machine], *words: str, about: Machine | None = None) -> subprocess.CompletedProcess[str]:
+        """Runs rusdctl.  The operator keeps the output of a failure as advice."""
+        done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch)
+        self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
+        if done.returncode != 0:
+            self.messages.append((about, done.stdout))
+        return done
+
+    def frozen(self) -> contextlib.AbstractContextManager[None]:
+        """Keeps the servers from moving a write between files during a search."""
+        return standing_still(*(pid for m in self.machines.values() if m.is_running for pid in (m.pid, *children_of(m.pid))))
+
+    def missing(self) -> set[int]:
+        return set(self.acknowledged) - self.given_up - writes_in(self.storage)
+
+    def close(self) -> None:
+        if self.follower:
+            self.follower.close()
+        for machine in self.machines.values():
+            machine.crash()
+
+
+@dataclass
+class Sign:
+    """Evidence of an earlier cluster that an empty machine can see."""
+    text: str
+    writes: set[int]
+    peer: Machine | None = None
+
+
+class Follower:
+    """A running "rusdctl follow".  It gets a terminal because it then reports every second."""
+
+    def __init__(self, argv: list[str], directory: str) -> None:
+        self.terminal, other_end = os.openpty()
+        os.set_blocking(self.terminal, False)
+        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=other_end, stderr=other_end, cwd=directory)
+        os.close(other_end)
+        self.text = ""
+
+    def output(self) -> str:
+        with contextlib.suppress(OSError):          # EAGAIN, or EIO after its end
+            while chunk := os.read(self.terminal, 65536):
+                self.text += chunk.decode(errors="replace")
+        return self.text
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        os.close(self.terminal)

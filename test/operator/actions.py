@@ -234,11 +234,8 @@ class Operator:
                 machine.volume.may_fork = self.world.has_overridden = True
 
     def bootstrap(self, machine: Machine) -> None:
-        was_running = machine.is_running
-        self.stop(machine)
         if self.world.ctl([], "bootstrap", "--data-dir", machine.data, about=machine).returncode == 0:
             machine.volume.may_fork = True
-        if was_running:
             self.start(machine)
 
     # ---- backups ----

@@ -17,8 +17,8 @@ Remedy = Callable[[Operator, Machine, str], None]
 
 
 def subject_of(world: World, speaker: Machine, message: str) -> Machine | None:
-    """A leader's message about another member names its peer URL or its name."""
-    if not re.search(r'"process":"reconciler"|membership-pending', message) or "this member" in message:
+    """A message about another member has its peer URL or its name."""
+    if not re.search(r'"process":"reconciler"|that member', message):
         return speaker
     named = [m for m in world.production if m is not speaker and (m.url in message or re.search(r'[" ]%s[" :]' % m.settings["name"], message))]
     return named[0] if len(named) == 1 else None
@@ -105,13 +105,18 @@ def undo_takeover(operator: Operator, machine: Machine, message: str) -> None:
         operator.start(member)
 
 
+def remount(operator: Operator, machine: Machine, message: str) -> None:
+    operator.remount(machine)
+    operator.start(machine)
+
+
 def restore(operator: Operator, machine: Machine, message: str) -> None:
-    world = operator.world
-    if world.snapshot:
+    world, source = operator.world, "archive" if "restore --archive" in message else "snapshot"
+    if world.snapshot or source == "archive":
         token, members = "advised%d" % world.next_number(), [world.machines[name] for name in world.intended]
         for member in members:
             operator.unmount(member)
-            operator.restore(member, "snapshot", token, ",".join(world.intended))
+            operator.restore(member, source, token, ",".join(world.intended))
         start_all(operator, machine, message)
 
 
@@ -122,7 +127,7 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"rusdctl set-aside", set_aside),
     (r"replace this member(?! in etcd)|remove (this|the) member and add it again|permanently removed", replace),
     (r"run rusdctl force-new-cluster", force),
-    (r"remove --force-new-cluster", lambda operator, machine, _: operator.unflag(machine)),
+    (r"remove --force-new-cluster|--force-new-cluster is still set", lambda operator, machine, _: operator.unflag(machine)),
     (r"rusdctl bootstrap", lambda operator, machine, _: operator.bootstrap(machine)),
     (r"member declare --clear", lambda operator, *_: operator.undeclare()),
     (r"rusdctl member declare(?! --clear)", lambda operator, *_: operator.declare(",".join(operator.world.intended))),
@@ -130,7 +135,8 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"(new|another|empty) --archive-dir", new_archive),
     (r"--initial-cluster lacks|update --initial-cluster", update_list),
     (r"run rusdctl undo-takeover", undo_takeover),
-    (r"restore a backup", restore),
+    (r"restore a backup|snapshot restore --archive", restore),
+    (r"check that the volume is mounted", remount),
 ]
 
 
@@ -159,5 +165,5 @@ def obey(operator: Operator, choice: int) -> None:
             return
         (remedy, machine), message = list(found.items())[choice % len(found)]
         done.add((remedy, machine))
-        world.note("    obeying %s (%s): %s" % (machine.name, remedy.__name__, message.strip()))
+        world.note("    obeying %s: %s" % (machine.name, message.strip()))
         remedy(operator, machine, message.strip())

@@ -25,13 +25,11 @@ import advice
 import invariants
 from actions import Operator
 from invariants import Violation
-from node import PATIENCE
 from plan import Plan, generate
 from shrink import shrink
 from world import Options, World
 
 CONFIRMING_SLOWDOWN = 5
-SHRINKING_PATIENCE = 5.0
 
 
 @dataclasses.dataclass
@@ -109,10 +107,8 @@ def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, 
 
 
 def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options, outcome: Outcome) -> Plan:
-    impatient = dataclasses.replace(options, patience=SHRINKING_PATIENCE)
-
     def first_failing(plans: list[Plan]) -> int | None:
-        results = list(pool.map(run, itertools.repeat(impatient), plans, itertools.repeat(None)))
+        results = list(pool.map(run, itertools.repeat(options), plans, itertools.repeat(None)))
         return next((i for i, result in enumerate(results) if result.violation and result.violation.kind == outcome.violation.kind), None)
     return shrink(outcome.plan, first_failing, arguments.jobs, arguments.shrink)
 
@@ -136,7 +132,7 @@ def main() -> int:
     for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
         del os.environ[name]
     signal.signal(signal.SIGTERM, signal.default_int_handler)       # so that each run stops its servers
-    options = Options(os.path.dirname(os.path.abspath(arguments.server)), arguments.old and os.path.dirname(os.path.abspath(arguments.old)), PATIENCE)
+    options = Options(os.path.dirname(os.path.abspath(arguments.server)), arguments.old and os.path.dirname(os.path.abspath(arguments.old)))
     count, shortest = 0, {}
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
         for count, (name, outcome) in enumerate(judge_all(pool, arguments, options), 1):

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from copies import value_of, writes_in
 from machine import Item, Machine
-from node import CRASH
+from node import CRASH, PATIENCE
 from world import Sign, World, Write
 
 BOOTSTRAP_MESSAGE = '"starting a new cluster"'
@@ -194,10 +194,10 @@ def check_archived(world: World, ack: Ack) -> None:
     def is_decided() -> bool:
         if ack.number in writes_in(archive, ARCHIVED) or not ack.machine.is_ok():
             return True
-        if next(polls) * POLL_SECONDS > world.options.patience:
+        if next(polls) * POLL_SECONDS > PATIENCE:
             raise Violation("unarchived", "%s keeps reporting ok, but write %d does not reach its archive" % (ack.machine.name, ack.number), True)
         return False
-    world.watch(is_decided, 10 * world.options.patience)
+    world.watch(is_decided, 10 * PATIENCE)
 
 
 def check_retention(world: World, archive: str, revision: int | None = None) -> None:

@@ -16,6 +16,7 @@ from machine import PASSWORD, Machine
 from node import SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
 from plan import MACHINES
 
+EXIT_USAGE = 128
 ELECTION_TIMEOUT_MS = 300
 SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that does not recover
 
@@ -24,7 +25,6 @@ SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that d
 class Options:
     programs: str               # the directory with rusd and its tools
     old_programs: str | None
-    patience: float             # seconds for which a member may report ok although a write is not archived
     slowdown: int = 1           # multiplies the election timeout and the operator's waits
 
 
@@ -132,7 +132,7 @@ class World:
         done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch)
         self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
-        if done.returncode != 0:
+        if done.returncode not in (0, EXIT_USAGE):
             self.messages.append((about, done.stdout))
         return done
 

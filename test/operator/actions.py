@@ -48,7 +48,7 @@ class Operator:
 
     def _leader(self) -> Machine | None:
         def leaders() -> list[Machine]:
-            return [m for m in self.world.running() if (status := m.status()) and status.get("leader") == status["header"].get("member_id")]
+            return [m for m in self.world.running() if m.is_leader()]
         self.world.watch(leaders)
         invariants.observe(self.world)
         return next(iter(leaders()), None)
@@ -75,6 +75,8 @@ class Operator:
             machine.launch()
         world.watch(lambda: not all(m.is_running for m in first) or all(m.has_leader() and m.history() for m in first) and
                     len(invariants.write_everywhere(world)) == len(first), SLOW_DISK)
+        may_refuse = "password" in world.setup and "config" in world.setup
+        assert may_refuse or all(m.is_running for m in first), "a member of the first cluster has exited"
         assert not world.acknowledged or origin == "etcd" or any(m.volume.signs is not None for m in first), "the bootstrap message has changed"
         return bool(world.acknowledged)
 
@@ -90,7 +92,7 @@ class Operator:
         world.lines_read = {name: len(m.log()) if m.is_running or m is machine else world.lines_read[name] for name, m in world.machines.items()}
         machine.launch()
         # etcd responds only once it has a quorum.
-        world.watch(lambda: machine.is_etcd or not machine.is_running or machine.request("/livez")[0], PATIENCE)
+        world.watch(lambda: machine.is_etcd or not machine.is_running or machine.responds(), PATIENCE)
 
     def stop(self, machine: Machine) -> None:
         """Like a service manager, it kills a server that takes long."""

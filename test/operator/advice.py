@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterator
 
 from actions import Operator
+from copies import writes_in
 from machine import Machine
 from world import World
 
@@ -64,7 +65,7 @@ def replace(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def force(operator: Operator, machine: Machine, message: str) -> None:
-    for survivor in [m for m in operator.world.running() if m.status()][:1]:
+    for survivor in [m for m in operator.world.running() if writes_in(m.stored)][:1]:
         operator.force(survivor)
 
 

@@ -57,7 +57,7 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
 
 
 def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
-    """Moves the logs of a failure to a new directory in `keep`."""
+    """Copies the logs to a new directory in `keep`."""
     with tempfile.TemporaryDirectory(prefix="rusd-operator.") as top:
         world, done, violation, logs = World(options, plan.setup, top), [], None, None
         try:
@@ -69,9 +69,9 @@ def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
             violation = Violation("fuzzer-error", traceback.format_exc())
         finally:
             world.close()
-        if violation and keep:
+        if keep:
             os.makedirs(keep, exist_ok=True)
-            logs = tempfile.mkdtemp(prefix=violation.kind + ".", dir=keep)
+            logs = tempfile.mkdtemp(prefix=(violation.kind if violation else "ok") + ".", dir=keep)
             shutil.copytree(os.path.join(top, "logs"), logs, dirs_exist_ok=True)
     summary = "%d steps, %d writes, %.0f s" % (len(done), len(world.acknowledged), time.monotonic() - world.began)
     return Outcome(Plan(plan.setup, done), violation, summary, logs)
@@ -142,6 +142,10 @@ def main() -> int:
             if violation:
                 print("# %s: %s\n# logs: %s\n# --replay '%s'" % (violation.kind, violation.text.replace("\n", "\n# "), outcome.logs, outcome.plan))
                 shortest[violation.kind] = min(shortest.get(violation.kind, outcome), outcome, key=lambda o: len(o.plan.steps))
+            elif arguments.replay:
+                print("# logs: %s" % outcome.logs)
+            else:
+                shutil.rmtree(outcome.logs)
             sys.stdout.flush()
         for kind, outcome in shortest.items() if arguments.shrink else ():
             print("# %s, shrunk: --replay '%s'" % (kind, shrunk(pool, arguments, options, outcome)), flush=True)

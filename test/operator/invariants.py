@@ -52,7 +52,7 @@ def note_signs(world: World, machine: Machine) -> None:
     if "archive-dir" in machine.settings:
         signs.append(Sign("the archive has data", writes_in(machine.settings["archive-dir"], ARCHIVED)))
     for peer in world.running():
-        if peer.is_etcd or not peer.status():
+        if peer.is_etcd or not peer.responds():
             continue
         is_listed = peer.url in machine.settings["initial-cluster"]
         if is_listed or machine.settings["initial-cluster-state"] == "auto" and machine.url in peer.members():

@@ -53,6 +53,7 @@ class Machine(Node):
         self.launched_at = 0.0
         self.first_ack_at: float | None = None      # of this process
         self.first_line = 0                         # of this process in the server log
+        self.is_ready = False
         self.token: str | None = None
         # It is kept open because each new connection makes the server fork.
         self.connection = http.client.HTTPConnection("127.0.0.1", self.client, timeout=REQUEST_TIMEOUT)
@@ -75,7 +76,7 @@ class Machine(Node):
 
     def launch(self) -> None:
         self.first_line, self.running_settings = len(self.log()), dict(self.settings)
-        self.launched_at, self.first_ack_at, self.token = time.monotonic(), None, None
+        self.launched_at, self.first_ack_at, self.is_ready, self.token = time.monotonic(), None, False, None
         self.connection.close()
         super().launch()
 
@@ -113,7 +114,10 @@ class Machine(Node):
             return 0, ""
 
     def call(self, method: str, **body: Any) -> dict[str, Any] | None:
-        """Logs in if the server asks for it."""
+        """Logs in if the server asks for it.  Until a server is ready, it would let the request wait."""
+        self.is_ready = self.is_ready or self.is_running and any("ready to serve client requests" in line for line in self.recent_log())
+        if not self.is_ready:
+            return None
         status, text = self.request("/v3/" + method, body, self.token)
         if status != 200 and re.search("user name is empty|auth token|revision of auth store|permission denied|not enabled", text):
             status, text = self.request("/v3/auth/authenticate", {"name": "root", "password": PASSWORD})
@@ -123,6 +127,13 @@ class Machine(Node):
 
     def status(self) -> dict[str, Any]:
         return self.call("maintenance/status") or {}
+
+    def responds(self) -> bool:
+        return self.request("/livez")[0] != 0
+
+    def is_leader(self) -> bool:
+        """Uses the server log, because a leader is not ready while it sends its first snapshots."""
+        return self.is_running and re.findall(r"became (\w+)", "\n".join(self.recent_log()))[-1:] == ["leader"]
 
     def has_leader(self) -> bool:
         return "leader" in self.status()

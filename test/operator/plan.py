@@ -117,9 +117,10 @@ class Procedures:
         return [*self.chooser.choice([self.halt, self.lose])(rest), "force " + survivor, "write", *self.rejoin(rest)]
 
     def force_stopped(self) -> list[str]:
-        survivor = self.one()
-        first, *rest = self.shuffled()
-        return [*each("crash", self.members), "force " + survivor, "start " + first, *self.maybe(["write"]), *each("start", rest)]
+        """The lost members may return first."""
+        survivor, *rest = self.shuffled()
+        return [*each("crash", self.members), "force " + survivor, *self.maybe([*each("start", rest), "write", *self.halt(rest)]),
+                "start " + survivor, "write", *each("start", rest)]
 
     def restore(self) -> list[str]:
         source = self.chooser.choice(["snapshot", "archive"]) if "archive" in self.setup else "snapshot"

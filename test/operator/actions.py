@@ -49,7 +49,7 @@ class Operator:
     def _leader(self) -> Machine | None:
         def leaders() -> list[Machine]:
             return [m for m in self.world.running() if m.is_leader()]
-        self.world.watch(leaders)
+        self.world.watch(leaders, 10)
         invariants.observe(self.world)
         return next(iter(leaders()), None)
 

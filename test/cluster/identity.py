@@ -191,7 +191,7 @@ def majority_rolled_back(program: str, new_writes: int) -> None:
                 cluster.lead(member.name)
         new = write(others[0], "new", new_writes)
         survivor.launch()
-        check(survivor.wait() == 1 and survivor.logged("history has diverged: replace this member"), "the diverged member does not say so")
+        check(survivor.wait() == 1 and survivor.logged("history has diverged: this member may hold acknowledged writes"), "the diverged member does not say so")
         for member in others:
             expect_keys(member, new)
         wipe(others)
@@ -282,7 +282,9 @@ def forced_cluster(program: str) -> None:
         check(common_history([forced]) != before, "the forced cluster has the old history id")
         keys |= write(forced, "after")
         forced.tells("belongs to another history", "the archive of the old history is not refused")
-        check(sorted(os.listdir(archive)) == archived, "the archive has changed")
+        wait_until(lambda: forced.metrics()['rusd_condition{condition="archive-stopped"}'], "the member reports that archiving has stopped")
+        refusal = "refused-%016x" % forced.told_status().header.cluster_id
+        check(sorted(os.listdir(archive)) == sorted(archived + [refusal]), "the archive has changed")
         former.launch()
         former.wait()
         check(former.logged("permanently removed") and os.listdir(former.stored), "the former member does not exit and keep its data")

@@ -282,6 +282,21 @@ def forced_copy(options: argparse.Namespace) -> None:
         add_witness(options, cluster, SHARE)
 
 
+def copy_of_running_member(options: argparse.Namespace) -> None:
+    with members(options) as cluster, Cluster(options.server, 1, flags=["--election-timeout=10000"]) as staging:
+        _, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
+        follower.stop()
+        copy = staging.members["m0"]
+        shutil.copytree(follower.data, copy.data)
+        # Within one network namespace, this file would keep the copy from starting.
+        os.remove(copy.stored + "/postmaster.lock")
+        cluster.start([follower])
+        force(copy)
+        wait_fenced(copy)
+        check(copy.logged("not fencing the witness") and not copy.logged("fenced the former witness"), "the original's witness is fenced")
+        wait_well(cluster)
+
+
 def restore(options: argparse.Namespace) -> None:
     with members(options) as cluster, Cluster(options.server, 1) as staging:
         leader, _ = add_witness(options, cluster, "file://%s/share" % cluster.directory)
@@ -316,6 +331,7 @@ def main() -> None:
         ("a missing record stays unfenced until dismissal", dismissal),
         ("a leader that serves alone stops at the fence", running_leader),
         ("forcing a copy leaves the original cluster running", forced_copy),
+        ("a forced copy of a running member leaves its witness alone", copy_of_running_member),
         ("a restore neither keeps nor fences the witness", restore),
     ]
     tap = Tap()

@@ -40,6 +40,7 @@
 #include "peer_int.h"
 #include "replication/history/fence.h"
 #include "replication/history/identity.h"
+#include "replication/peer/probe.h"
 #include "replication/witness/check.h"
 #include "replication/witness/talk.h"
 #include "storage/pagecache/checkpoint.h"
@@ -55,6 +56,7 @@
 #define QUICK_CHECK_MS 250
 #define QUICK_CHECKS 12
 #define FENCE_RETRY_MS 1000
+#define REPLAY_POLL_MS 5
 #define FENCE_WARN_EVERY 60 /* attempts */
 /* Programs of a lower level write no confirmation. */
 #define LEVEL_CONFIRMS 12
@@ -608,6 +610,33 @@ continue_check(Asker *asker)
 
 /* ---- fencing --------------------------------------------------------------------------------- */
 
+/* Does the cluster from before the forcing still have a member at this member's peer URL? */
+static bool
+original_is_running(PageAccess *access)
+{
+	PeerPlaces *places = LARGE_STATIC(PeerPlaces);
+	ProbeReport *report = LARGE_STATIC(ProbeReport);
+	char error[PEER_ASK_ERROR_SIZE];
+	RootHistory history;
+
+	/* The fork and this member's URLs are known once the WAL is replayed. */
+	while (atomic_load(&my_shm->positions->applied_index) <
+			   my_shm->recovered->hard_state.commit_index ||
+		   !shm_history_read(my_shm, &history))
+	{
+		if (stop_requested)
+			_exit(1);
+		(void) latch_wait(my_latch, REPLAY_POLL_MS, WAIT_EVENT_WITNESS);
+		latch_reset(my_latch);
+	}
+	peer_places_find(places, access, my_shm->recovered->member_id);
+	for (uint32_t i = 0; i < places->stored_count && history.parent != 0; i++)
+		if (probe_send(&places->urls[i], NULL, probe_timeout_ms(), report, error) == RUSD_OK &&
+			report->state == PROBE_MEMBER && report->history_id == history.parent)
+			return true;
+	return false;
+}
+
 /* Returns NULL on success, and otherwise the reason. */
 static const char *
 fence_record(Asker *asker)
@@ -616,6 +645,13 @@ fence_record(Asker *asker)
 	char url[CONFIG_URL_SIZE];
 	Status status;
 
+	if (original_is_running(&asker->access))
+	{
+		log_warn("not fencing the witness: this member is a copy, and the witness belongs to the "
+				 "original, which still runs",
+				 LOG_ID("witness-id", asker->to));
+		return fence_remove(my_fs, asker->to) == RUSD_OK ? NULL : "could not remove the file";
+	}
 	if (fence_read_url(my_fs, asker->to, url) != RUSD_OK || !witness_use_url(asker, url))
 		return "could not read a URL from the file";
 	memcpy(request.name, asker->talk.name, sizeof(request.name));

@@ -17,6 +17,7 @@ from machine import Machine, Volume
 from node import PATIENCE, SLOW_DISK
 from world import Follower, World
 
+STARTED = "recovered the WAL|waiting to start"      # a member without a leader does not respond
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
 SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
@@ -91,8 +92,7 @@ class Operator:
         world.messages.clear()
         world.lines_read = {name: len(m.log()) if m.is_running or m is machine else world.lines_read[name] for name, m in world.machines.items()}
         machine.launch()
-        # etcd responds only once it has a quorum.
-        world.watch(lambda: machine.is_etcd or not machine.is_running or machine.responds(), PATIENCE)
+        world.watch(lambda: machine.is_etcd or not machine.is_running or re.search(STARTED, "\n".join(machine.recent_log())), PATIENCE)
 
     def stop(self, machine: Machine) -> None:
         """Like a service manager, it kills a server that takes long."""

@@ -143,6 +143,7 @@ class Machine(Node):
         return "leader" in status and "errors" not in status
 
     def conditions(self) -> str:
+        self.connection.close()         # the server may have restarted its processes since the last request
         status, text = self.request("/conditions")
         return text if status == 200 else ""
 

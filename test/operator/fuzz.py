@@ -57,6 +57,17 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
 
 
 def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
+    """On a signal, a busy worker stops its servers first.  It must not return to the pool, whose queue may stay locked."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        return run_in_new_world(options, plan, keep)
+    except KeyboardInterrupt:
+        os._exit(1)
+    finally:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+def run_in_new_world(options: Options, plan: Plan, keep: str | None) -> Outcome:
     """Copies the logs to a new directory in `keep`."""
     with tempfile.TemporaryDirectory(prefix="rusd-operator.") as top:
         world, done, violation, logs = World(options, plan.setup, top), [], None, None
@@ -131,7 +142,6 @@ def main() -> int:
     arguments = parse_arguments()
     for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
         del os.environ[name]
-    signal.signal(signal.SIGTERM, signal.default_int_handler)       # so that each run stops its servers
     options = Options(os.path.dirname(os.path.abspath(arguments.server)), arguments.old and os.path.dirname(os.path.abspath(arguments.old)))
     count, shortest = 0, {}
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:

@@ -332,7 +332,7 @@ def lost_data_do_not_found_anew(program: str) -> None:
 
 
 def founders_do_not_wait_for_each_other(program: str) -> None:
-    """A founder that still asks the others has no answer for another founder.  It says so at once by closing the connection."""
+    """A founder that still asks the others says so at once.  It does not take those that are stalled for absent."""
     ports = free_ports(6)
     with contextlib.ExitStack() as silent:
         for port in ports[2:]:
@@ -348,8 +348,13 @@ def founders_do_not_wait_for_each_other(program: str) -> None:
                     return None
             with wait_until(connected, "it listens for members") as asker:
                 asker.settimeout(30)
-                check(asker.recv(1) == b"", "it has something to tell")
-            check(not founder.logged("starting a new cluster"), "the connection was kept until the others were asked")
+                asker.sendall(b"GET /members HTTP/1.1\r\nHost: x\r\n\r\n")
+                with contextlib.suppress(ConnectionResetError):
+                    check(asker.recv(12) in (b"", b"HTTP/1.1 503"), "it has something to tell")
+            founder.tells("accepts connections and may have data", "it does not say why it waits")
+            check(not founder.logged("starting a new cluster"), "it bootstraps next to members that do not respond")
+            silent.close()
+            founder.tells("starting a new cluster", "it waits for members that are not there")
 
 
 def who_waits_for_others_says_so(program: str) -> None:

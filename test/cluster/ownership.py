@@ -21,7 +21,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from auto import AUTO, LIMIT, Pods, lose_volume, page, waits                              # noqa: E402
 from cluster import Member                                                                # noqa: E402
-from node import PATIENT, Tap, check, standing_still, wait_until                          # noqa: E402
+from node import PATIENT, Tap, check, free_ports, standing_still, wait_until              # noqa: E402
 
 FORCE = "--force-new-cluster"
 
@@ -207,7 +207,10 @@ def grown_seed(options: argparse.Namespace) -> None:
         seed.flags.append(AUTO)
         pods.launch(seed)
         waits(seed, "which is not in --initial-cluster, has called it")
-        third.stop(signal.SIGKILL)
+        for m in third, seed:
+            m.stop(signal.SIGKILL)
+        pods.launch(seed)
+        waits(seed, "has seen an earlier cluster at a previous start")
         pods.must("bootstrap", "--data-dir", seed.data)
         seed.wait_ready()
         check(not os.path.exists(seed.stored + "/bootstrap"), "the order can be used again")
@@ -273,6 +276,41 @@ def beside_restored(options: argparse.Namespace) -> None:
             refuses_to_start(pods, empty, "has those of an earlier cluster")
 
 
+def unreachable_survivor(options: argparse.Namespace) -> None:
+    with Pods(options, 3, flags=[]) as pods:
+        pods.begin(3)
+        empty, _, survivor = pods.all
+        survivor.stop()
+        for m in pods.all[:2]:
+            lose_volume(m)
+        # It listens elsewhere, as behind a firewall that lets connections only out.
+        survivor.flags = ["--listen-peer-urls=http://127.0.0.1:%d" % free_ports(1)[0]]
+        pods.launch(survivor)
+        wait_until(lambda: survivor.of_kind("peer"), "the survivor runs", LIMIT)
+        empty.flags = ["--election-timeout=15000"]
+        pods.launch(empty)
+        empty.tells("has data and calls this one", "the survivor's calls are ignored")
+        for m in empty, survivor:
+            m.stop(signal.SIGKILL)
+        empty.flags = []
+        refuses_to_start(pods, empty, "has seen an earlier cluster at a previous start")
+
+
+def lost_wal(options: argparse.Namespace) -> None:
+    with Pods(options, 3) as pods:
+        pods.begin(3)
+        pods.must("put", "k", "v")
+        victim = pods.all[2]
+        before = pods.settle()
+        victim.stop()
+        for path in [*glob.glob(victim.stored + "/wal/0*"), victim.stored + "/wal/state"]:
+            with open(path, "r+b") as file:
+                file.write(b"\xff" * min(os.path.getsize(path), 1 << 16))
+        pods.launch(victim)
+        check(pods.settle()[victim.name] != before[victim.name], "it has kept its ID")
+        victim.tells("deleted the data from before", "the old data stay, although the cluster has had only one history")
+
+
 def distant_member(options: argparse.Namespace) -> None:
     with Pods(options, 2, flags=[AUTO, "--election-timeout=15000"]) as pods:
         seed, distant = pods.all
@@ -314,6 +352,8 @@ def main() -> None:
                            ("no cluster bootstraps next to an archive", beside_archive),
                            ("--allow-bootstrap=false", forbidden),
                            ("a founder does not bootstrap next to a restored member", beside_restored),
+                           ("a founder does not bootstrap while a listed member with data calls", unreachable_survivor),
+                           ("a member that has lost its WAL rejoins, and then deletes its old data", lost_wal),
                            ("probes wait for an election timeout", distant_member)]:
         if options.only in name:
             tap.run(name, function, options)

@@ -136,7 +136,7 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"(new|another|empty) --archive-dir", new_archive),
     (r"--initial-cluster lacks|update --initial-cluster", update_list),
     (r"run rusdctl undo-takeover", undo_takeover),
-    (r"restore a backup|snapshot restore --archive", restore),
+    (r"restore a backup(?! only if)|snapshot restore --archive", restore),
     (r"check that the volume is mounted", remount),
 ]
 

@@ -344,13 +344,13 @@ static void
 lost_vote_stops_the_member(void **state)
 {
 	Fixture *f = *state;
-	uint64_t cluster_id = 0;
+	StartupOrders orders = {0};
 
 	run_member(f, LEVEL_REPAIR, &three);
 	sim_disk_lose_file(f->disk, WAL_STATE_NAME);
 	expect_no_repair(f, "vote");
-	assert_true(node_has_lost_vote(f->shm, &f->disk->ops, &cluster_id));
-	assert_int_equal(cluster_id, 11);
+	assert_true(node_has_lost_vote(f->shm, &f->disk->ops, &orders));
+	assert_int_equal(orders.cluster_id, 11);
 }
 
 /* No later update of wal/state has repeated the vote. */

@@ -102,7 +102,7 @@ an_accepted_probe_reads_back(void **state)
 							   "a name",      "more\ntext"};
 	static ProbeReport got, again;
 	static char text[PROBE_RESPONSE_BYTES];
-	const ProbeRequest request = {1, 2, UINT64_MAX, 4, 5, 6, 7};
+	const ProbeRequest request = {1, 2, UINT64_MAX, 4, 5, 6, 7, 8};
 	SimRandom random = {2};
 	int accepted = 0;
 
@@ -164,8 +164,8 @@ files_are_set_aside_all_or_none(void **state)
 		FileOps *fs = &disk->ops;
 		bool is_done, exists;
 
-		disk->power_left = seed % 25;
-		is_done = olddata_set_aside(fs, 7) == RUSD_OK;
+		disk->power_left = seed % 30;
+		is_done = olddata_set_aside(fs, 7, 1) == RUSD_OK;
 		sim_disk_power_cut(disk);
 		disk->power_left = UINT64_MAX;
 		assert_int_equal(olddata_resume(fs), RUSD_OK);
@@ -196,7 +196,7 @@ a_full_disk_keeps_only_the_marker(void **state)
 
 	(void) state;
 	disk->ops.room = no_room;
-	assert_int_equal(olddata_set_aside(&disk->ops, 7), RUSD_OK);
+	assert_int_equal(olddata_set_aside(&disk->ops, 7, 1), RUSD_OK);
 	assert_null(sim_disk_inode(disk, "data.0"));
 	assert_null(sim_disk_inode(disk, "removed.data.0.old"));
 	assert_int_equal(olddata_exists(&disk->ops, &exists), RUSD_OK);
@@ -213,11 +213,12 @@ data_of_another_history_are_kept(void **state)
 		SimDisk *disk = disk_with_member(1);
 
 		disk->ops.room = held_by == 0 ? no_room : NULL;
-		assert_int_equal(olddata_set_aside(&disk->ops, held_by), RUSD_OK);
+		assert_int_equal(olddata_set_aside(&disk->ops, held_by, 1), RUSD_OK);
 		assert_int_equal(olddata_delete(&disk->ops, 0), RUSD_MEMBER_EXISTS);
 		assert_int_equal(olddata_delete(&disk->ops, 8), RUSD_MEMBER_EXISTS);
-		assert_int_equal(olddata_set_aside(&disk->ops, 8), RUSD_MEMBER_EXISTS);
-		assert_non_null(sim_disk_inode(disk, "removed.data.0.old"));
+		assert_int_equal(olddata_set_aside(&disk->ops, 8, 0xabc), RUSD_OK);
+		assert_int_equal(olddata_delete(&disk->ops, 8), RUSD_OK);
+		assert_non_null(sim_disk_inode(disk, "removed.data.0.old.abc"));
 		sim_disk_destroy(disk);
 	}
 }

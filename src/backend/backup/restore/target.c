@@ -49,8 +49,8 @@ target_note_name(void *arg, int folder, const char *name)
 		names->has_version = true;
 	else if (strcmp(name, DATADIR_LOCK_FILE) == 0)
 		names->has_lock = true;
-	else if (strcmp(name, VERSION_FILE_NAME ".new") != 0 &&
-			 !target_is_unrelated(NULL, folder, name))
+	else if (strcmp(name, VERSION_FILE_NAME ".new") != 0 && strcmp(name, SIGN_FILE) != 0 &&
+			 strcmp(name, BOOTSTRAP_FILE) != 0 && !target_is_unrelated(NULL, folder, name))
 		names->has_files |= !fs_each(folder, name, target_is_unrelated, NULL);
 	return true;
 }

@@ -216,6 +216,7 @@ static const struct
 	{FORCE_FILE, NAME_KNOWN},
 	{FORCE_FLAG_FILE, NAME_KNOWN},
 	{BOOTSTRAP_FILE, NAME_KNOWN},
+	{SIGN_FILE, NAME_KNOWN},
 	{"damaged", NAME_KNOWN},
 	{"fixtures", NAME_KNOWN},
 	{"inject", NAME_KNOWN},

@@ -14,9 +14,9 @@
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
-#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/auto.h"
+#include "bootstrap/startup/remote.h"
 #include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/waiting.h"
 #include "etcdformat/ids/ids.h"
@@ -100,7 +100,7 @@ describe_last_write(Candidate *candidate)
 	if (fs_each(directory, ".", note_segment_time, &newest) && newest != 0 &&
 		gmtime_r(&newest, &utc) != NULL)
 		(void) strftime(candidate->last_write, sizeof(candidate->last_write),
-						", last written %Y-%m-%dT%H:%M:%SZ", &utc);
+						", no write after %Y-%m-%dT%H:%M:%SZ", &utc);
 	my_fs->close(my_fs, directory);
 }
 
@@ -136,7 +136,6 @@ probe_next(Candidate *candidate)
 	candidate_take_report(candidate, status == RUSD_OK ? report : NULL, error);
 }
 
-/* A call is remembered, because a member that falls silent still has its data. */
 static void
 update_signs(Candidate *candidate, const char *call_sign)
 {
@@ -150,9 +149,9 @@ update_signs(Candidate *candidate, const char *call_sign)
 
 /* [membership-1] An id of "member add" is free until its member has started, as with "existing". */
 static CandidateAction
-adopt_added_member(Candidate *candidate, const AutoHooks *hooks, NodeBootstrap *join)
+adopt_added_member(Candidate *candidate, NodeBootstrap *join)
 {
-	Status status = hooks->find_member(&candidate->list->members[candidate->led], join);
+	Status status = remote_find_own(&candidate->list->members[candidate->led], join);
 
 	if (status == RUSD_OK && !member_id_is_candidate(join->member_id) &&
 		join->cluster_id == candidate->running[candidate->led].cluster_id)
@@ -168,34 +167,38 @@ adopt_added_member(Candidate *candidate, const AutoHooks *hooks, NodeBootstrap *
 	return CANDIDATE_WAIT;
 }
 
-/* A cluster with a leader holds all that any member of its history has committed. */
+/*
+ * A cluster with a leader holds all that any member of its history has committed.  A member that has
+ * lost its WAL cannot read its history id.  But a cluster that was never forced or restored has had
+ * only one history.
+ */
 static void
-set_old_data_aside(const StartupOrders *orders, uint64_t joined_history)
+set_old_data_aside(const StartupOrders *orders, const ProbeRequest *leader, uint64_t member_id)
 {
-	bool is_held = orders->history_id == joined_history || orders->revision == 1;
-	Status status = olddata_set_aside(my_fs, is_held ? joined_history : 0);
+	bool is_held = orders->history_id == leader->history_id || orders->revision == 1 ||
+				   (orders->history_id == 0 && orders->had_peers && leader->flags == 0 &&
+					leader->revision >= orders->revision);
+	Status status = olddata_set_aside(my_fs, is_held ? leader->history_id : 0, member_id);
 
-	if (status == RUSD_MEMBER_EXISTS)
-		log_stop("this member cannot rejoin, because it still keeps data from an earlier "
-				 "removal: " ADVICE_SET_ASIDE);
 	if (status != RUSD_OK)
 		log_stop("could not set the data of the removed member aside",
 				 LOG_TEXT("error", status_text(status)));
 }
 
 bool
-auto_wait(const StartupOrders *orders, const AutoHooks *hooks, NodeBootstrap *join)
+auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join)
 {
 	Candidate *candidate = LARGE_STATIC(Candidate);
 	CandidateAction action = CANDIDATE_PROBE;
 	char call_sign[CANDIDATE_REASON_BYTES] = "";
-	uint64_t history_id = 0;
+	ProbeRequest joined = {0};
 
 	prepare_candidate(candidate, orders);
+	sign_in_memory(call_sign);
 	update_signs(candidate, call_sign);
 	waiting_publish(&candidate->report, candidate->reason);
 	if (candidate_is_seed(candidate))
-		hooks->check_seed();
+		check_seed();
 	while (action != CANDIDATE_JOIN && action != CANDIDATE_BOOTSTRAP)
 	{
 		WaitingCall call = {0};
@@ -214,10 +217,11 @@ auto_wait(const StartupOrders *orders, const AutoHooks *hooks, NodeBootstrap *jo
 					 : candidate_step(candidate, now_ns);
 		if (action == CANDIDATE_PROBE)
 			probe_next(candidate);
-		history_id = action == CANDIDATE_ASK ? candidate->running[candidate->led].history_id
-											 : call.request.history_id;
+		joined = call.request;
 		if (action == CANDIDATE_ASK)
-			action = adopt_added_member(candidate, hooks, join);
+			joined.history_id = candidate->running[candidate->led].history_id;
+		if (action == CANDIDATE_ASK)
+			action = adopt_added_member(candidate, join);
 		if (action == CANDIDATE_REDRAW)
 			candidate->report.member_id = draw_candidate_id();
 		if (force_is_requested(my_fs))
@@ -230,6 +234,6 @@ auto_wait(const StartupOrders *orders, const AutoHooks *hooks, NodeBootstrap *jo
 	log_info("joining a cluster", LOG_ID("cluster-id", join->cluster_id),
 			 LOG_ID("local-member-id", join->member_id));
 	if (orders->is_removed)
-		set_old_data_aside(orders, history_id);
+		set_old_data_aside(orders, &joined, join->member_id);
 	return false;
 }

@@ -14,11 +14,45 @@
 #include "base/format/part.h"
 #include "base/ipc/process.h"
 #include "base/utils/config.h"
+#include "base/utils/log.h"
 #include "bootstrap/startup/signs.h"
 #include "replication/membership/force.h"
 #include "storage/wal/recovery.h"
 
-#define OVERRIDE_ADVICE "; to start an empty cluster all the same, run rusdctl bootstrap"
+void
+sign_remember(void)
+{
+	static bool is_done;
+	int result;
+
+	if (is_done)
+		return;
+	is_done = true;
+	result = my_fs->open(my_fs, SIGN_FILE, O_WRONLY | O_CREAT);
+	if (result >= 0)
+	{
+		my_fs->close(my_fs, result);
+		result = my_fs->sync_dir(my_fs, ".");
+	}
+	if (result < 0)
+		log_warn("could not record that this member has seen an earlier cluster",
+				 LOG_ERRNO(-result));
+}
+
+void
+sign_in_memory(char sign[CANDIDATE_REASON_BYTES])
+{
+	int file = my_fs->open(my_fs, SIGN_FILE, O_RDONLY);
+
+	if (file >= 0)
+		my_fs->close(my_fs, file);
+	if (file != -ENOENT)
+		(void) snprintf(
+			sign, CANDIDATE_REASON_BYTES,
+			"this member has no data, but has seen an earlier cluster at a previous start: "
+			"check that the volume is mounted, or start that cluster and rejoin "
+			"it" SIGN_OVERRIDE_ADVICE);
+}
 
 /* Stops at the first backup or WAL part, and then sets *arg. */
 static bool
@@ -45,12 +79,12 @@ sign_in_archive(char sign[CANDIDATE_REASON_BYTES])
 			sign, CANDIDATE_REASON_BYTES,
 			"this member has no data, but --archive-dir has those of an earlier cluster: "
 			"check that the volume is mounted, or restore with rusdctl snapshot restore "
-			"--archive" OVERRIDE_ADVICE);
+			"--archive" SIGN_OVERRIDE_ADVICE);
 	else if (errno != ENOENT)
 		(void) snprintf(
 			sign, CANDIDATE_REASON_BYTES,
 			"this member has no data, and cannot tell whether --archive-dir has those of "
-			"an earlier cluster (%s): make it readable" OVERRIDE_ADVICE,
+			"an earlier cluster (%s): make it readable" SIGN_OVERRIDE_ADVICE,
 			strerror(errno));
 }
 
@@ -84,12 +118,14 @@ sign_in_call(const WaitingCall *call, char sign[CANDIDATE_REASON_BYTES])
 	int listed = count_listed(call->member_urls, &others);
 
 	/* A leader does not say where it runs, so it may be any listed member. */
-	if (is_leader ? others == 0 : listed == 0)
-		(void) snprintf(sign, CANDIDATE_REASON_BYTES,
-						"this member has no data, but %s%s, which is not in --initial-cluster, has "
-						"called it: check that the volume is mounted, or list all members of that "
-						"cluster and rejoin it" OVERRIDE_ADVICE,
-						is_leader ? "a leader" : "a member with data at ", call->member_urls);
+	if (is_leader ? others > 0 : listed > 0)
+		return;
+	sign_remember();
+	(void) snprintf(sign, CANDIDATE_REASON_BYTES,
+					"this member has no data, but %s%s, which is not in --initial-cluster, has "
+					"called it: check that the volume is mounted, or list all members of that "
+					"cluster and rejoin it" SIGN_OVERRIDE_ADVICE,
+					is_leader ? "a leader" : "a member with data at ", call->member_urls);
 }
 
 void
@@ -104,7 +140,7 @@ sign_in_report(const char *name, const ProbeReport *report, char sign[CANDIDATE_
 			sign, CANDIDATE_REASON_BYTES,
 			"this member has no data, but %s %s an earlier cluster: check that the volume "
 			"is mounted, or restore the same backup here, or join that cluster with member "
-			"add and --initial-cluster-state=existing" OVERRIDE_ADVICE,
+			"add and --initial-cluster-state=existing" SIGN_OVERRIDE_ADVICE,
 			name, has_data ? "has those of" : "has seen a sign of");
 }
 

@@ -6,9 +6,7 @@
  */
 #include "rusd.h"
 
-#include <ctype.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
@@ -28,42 +26,21 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/remote.h"
 #include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/startup.h"
 #include "bootstrap/startup/waiting.h"
 #include "bootstrap/startup/walrepair.h"
 #include "etcdformat/ids/ids.h"
 #include "network/sandbox/confine.h"
-#include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
 #include "replication/history/awaited.h"
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
-#include "replication/peer/ask.h"
-#include "replication/peer/probe.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/state.h"
 
 #define NS_PER_MS UINT64_C(1000000)
-
-#define REMOTE_NAME_SIZE 128
-
-#define REMOTE_ERROR_SIZE PEER_ASK_ERROR_SIZE
-
-typedef struct RemoteMember
-{
-	uint64_t id;
-	char name[REMOTE_NAME_SIZE]; /* "": the member has not started yet */
-	int url_count;
-	ConfigUrl urls[CONFIG_URLS_MAX]; /* where other members reach this member */
-} RemoteMember;
-
-typedef struct RemoteCluster
-{
-	uint64_t cluster_id;
-	uint32_t count;
-	RemoteMember members[CONFIG_MEMBERS_MAX];
-} RemoteCluster;
 
 /* ==== who this member is ==== */
 
@@ -100,15 +77,6 @@ read_given(ConfigUrl urls[CONFIG_URLS_MAX])
 	return count;
 }
 
-static bool
-own_names_is_among(const ConfigUrl *url, const ConfigUrl *others, int count)
-{
-	for (int i = 0; i < count; i++)
-		if (strcmp(url->text, others[i].text) == 0)
-			return true;
-	return false;
-}
-
 /* URLs that are the same as text need no addresses. */
 static bool
 others_resolve(const ConfigUrl *urls, int count, const ConfigUrl *known, int known_count,
@@ -118,7 +86,7 @@ others_resolve(const ConfigUrl *urls, int count, const ConfigUrl *known, int kno
 	{
 		struct addrinfo *found;
 
-		if (own_names_is_among(&urls[i], known, known_count))
+		if (url_is_among(&urls[i], known, known_count))
 			continue;
 		found = config_url_resolve(&urls[i], error);
 		if (found == NULL)
@@ -153,339 +121,6 @@ ownnames_wait(void)
 	log_error("could not resolve a host name in this member's URLs", LOG_TEXT("error", error));
 }
 
-/* ==== what other members tell ==== */
-
-static Status
-remote_fail(char *error, const char *why)
-{
-	snprintf(error, REMOTE_ERROR_SIZE, "%s", why);
-	return RUSD_IO;
-}
-
-/* Empty members that bootstrapped next to it would serve an empty store in place of etcd's data. */
-static Status
-remote_has_etcd_data(char *error)
-{
-	snprintf(error, REMOTE_ERROR_SIZE,
-			 "a member in --initial-cluster has etcd's data, but this one is empty: check "
-			 "--data-dir; a takeover needs the data of all members, and rusd cannot join etcd");
-	return RUSD_INVALID;
-}
-
-/* etcd writes member IDs as numbers, and rusd as strings. */
-static bool
-is_member_list_of_etcd(const char *body)
-{
-	static const char start[] = "[{\"id\":";
-
-	return strncmp(body, start, strlen(start)) == 0 && isdigit((unsigned char) body[strlen(start)]);
-}
-
-static bool
-waits_for_takeover(const ConfigUrl *url, int timeout_ms)
-{
-	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
-
-	return probe_send(url, NULL, timeout_ms, report, error) == RUSD_OK &&
-		   report->state == PROBE_ETCD;
-}
-
-static bool
-remote_read_member(const json_t *object, RemoteMember *member)
-{
-	const char *id = json_string_value(json_object_get(object, "id"));
-	const char *name = json_string_value(json_object_get(object, "name"));
-	const json_t *urls = json_object_get(object, "peerURLs");
-	size_t count = json_array_size(urls);
-
-	memset(member, 0, sizeof(*member));
-	if (id == NULL || count == 0 || count > CONFIG_URLS_MAX)
-		return false;
-	member->id = strtoull(id, NULL, 16);
-	snprintf(member->name, sizeof(member->name), "%s", name == NULL ? "" : name);
-	for (size_t i = 0; i < count; i++)
-	{
-		const char *text = json_string_value(json_array_get(urls, i));
-
-		/* MemberUpdate may have stored a text that is no URL. */
-		if (text != NULL && config_urls(text, &member->urls[member->url_count], 1) == 1)
-			member->url_count++;
-	}
-	return true;
-}
-
-static Status
-take_members(void *taker, const PeerAnswer *answer, char *error)
-{
-	RemoteCluster *result = taker;
-	json_error_t where;
-	json_t *list;
-	bool good;
-
-	if (is_member_list_of_etcd(answer->body))
-		return remote_has_etcd_data(error);
-	result->cluster_id = answer->cluster_id;
-	if (result->cluster_id == 0)
-		return remote_fail(error, "peer does not know its cluster yet");
-	list = json_loads(answer->body, JSON_DISABLE_EOF_CHECK, &where);
-	result->count = (uint32_t) json_array_size(list);
-	good = result->count > 0 && result->count <= CONFIG_MEMBERS_MAX;
-	for (uint32_t i = 0; good && i < result->count; i++)
-		good = remote_read_member(json_array_get(list, i), &result->members[i]);
-	json_decref(list);
-	return good ? RUSD_OK : remote_fail(error, "peer did not return a member list");
-}
-
-/* ==== joining ==== */
-
-/*
- * If it joins a cluster, it asks for its id (BOOT-23).  An operator has added it before, so the
- * others know its peer URLs.  If it is to found a cluster, it asks whether it has been part of that
- * cluster before (BOOT-21).  Runs in the startup process.
- */
-
-/* Each member of an existing cluster has this long to answer. */
-#define ASK_MS Max(5000, probe_timeout_ms())
-
-static bool
-same_urls(const InitialMember *initial, const RemoteMember *member)
-{
-	if (initial->url_count != member->url_count)
-		return false;
-	for (int i = 0; i < initial->url_count; i++)
-	{
-		bool found = false;
-
-		for (int j = 0; j < member->url_count && !found; j++)
-			found = config_urls_equal(&initial->urls[i], &member->urls[j]);
-		if (!found)
-			return false;
-	}
-	return true;
-}
-
-/* Compares the members by their URLs.  Sets *own to the entry of this member in `cluster`. */
-static Status
-join_match(const InitialCluster *initial, const RemoteCluster *cluster, const RemoteMember **own,
-		   char error[REMOTE_ERROR_SIZE])
-{
-	*own = NULL;
-	if (initial->count != cluster->count)
-	{
-		snprintf(error, REMOTE_ERROR_SIZE,
-				 "member count is unequal: --initial-cluster names %u members, the cluster has %u",
-				 initial->count, cluster->count);
-		return RUSD_INVALID;
-	}
-	for (uint32_t i = 0; i < cluster->count; i++)
-	{
-		const RemoteMember *member = &cluster->members[i];
-		uint32_t k = 0;
-
-		while (k < initial->count && !same_urls(&initial->members[k], member))
-			k++;
-		if (k == initial->count)
-		{
-			snprintf(error, REMOTE_ERROR_SIZE,
-					 "PeerURLs: no match found for existing member (%" PRIx64 ", %s)", member->id,
-					 member->url_count > 0 ? member->urls[0].text : "no URL");
-			return RUSD_INVALID;
-		}
-		if (&initial->members[k] == initial->own)
-			*own = member;
-	}
-	if (*own == NULL)
-	{
-		snprintf(error, REMOTE_ERROR_SIZE, "this member's peer URLs do not match any member");
-		return RUSD_INVALID;
-	}
-	return RUSD_OK;
-}
-
-/*
- * A member reports its name to the cluster when it first runs.  If the cluster already knows the
- * name of this member, the member has run before, and has lost its data.  It must not vote, because
- * it has also lost entries that it had acknowledged.
- */
-static Status
-check_not_started(const RemoteMember *own, char error[REMOTE_ERROR_SIZE])
-{
-	if (own->name[0] == '\0')
-		return RUSD_OK;
-	snprintf(error, REMOTE_ERROR_SIZE,
-			 "member %" PRIx64 " has already been bootstrapped, but its data is missing: mount "
-			 "its volume, or remove and re-add the member",
-			 own->id);
-	return RUSD_INVALID;
-}
-
-/* Asks at the member's URLs until one responds.  Returns RUSD_INVALID if it has etcd's data. */
-static Status
-join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster *cluster,
-				char error[REMOTE_ERROR_SIZE])
-{
-	TlsContext *context = tls_contexts_get(TLS_TO_PEERS);
-	Status status = RUSD_IO;
-
-	for (int i = 0; i < count && status == RUSD_IO; i++)
-	{
-		const PeerQuestion question = {
-			.path = "/members", .headers = "", .body = "", .take = take_members, .taker = cluster};
-
-		/*
-		 * Ask the member at that URL which members its cluster has.  Blocks while names are looked
-		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.
-		 */
-		status = peer_ask(&urls[i], context, &question, timeout_ms, error);
-		if (status == RUSD_IO && strstr(error, WAITING_PEER_TEXT) != NULL &&
-			waits_for_takeover(&urls[i], ASK_MS))
-			status = remote_has_etcd_data(error);
-		if (status != RUSD_OK)
-			log_info("could not fetch the member list from a peer", LOG_TEXT("url", urls[i].text),
-					 LOG_TEXT("error", error));
-	}
-	return status;
-}
-
-/*
- * Asks the members in --initial-cluster which members their cluster has, and finds this member
- * among them (BOOT-23).  Returns RUSD_INVALID if no member answers, if the cluster has other
- * members, or if this member has run before.
- */
-static Status
-remote_cluster_join(const InitialCluster *initial, RemoteCluster *cluster, uint64_t *member_id,
-					char error[REMOTE_ERROR_SIZE])
-{
-	Status last = RUSD_IO;
-	char why[REMOTE_ERROR_SIZE] = "";
-
-	/*
-	 * A member whose log is not up to date may not know this member yet.  But other members may
-	 * know it.
-	 */
-	for (uint32_t i = 0; i < initial->count; i++)
-	{
-		Status status;
-		const RemoteMember *own;
-
-		if (&initial->members[i] == initial->own)
-			continue;
-		status = join_ask_member(initial->members[i].urls, initial->members[i].url_count, ASK_MS,
-								 cluster, why);
-		if (status == RUSD_OK)
-			status = join_match(initial, cluster, &own, why);
-		if (status == RUSD_OK)
-			status = check_not_started(own, why);
-		if (status == RUSD_OK)
-			*member_id = own->id;
-		if (status == RUSD_OK)
-			return RUSD_OK;
-		if (status == RUSD_INVALID)
-		{
-			last = RUSD_INVALID;
-			snprintf(error, REMOTE_ERROR_SIZE, "%s", why);
-		}
-	}
-	if (last != RUSD_INVALID)
-		snprintf(error, REMOTE_ERROR_SIZE, "cannot fetch cluster info from peer urls: %s%.150s",
-				 initial->count > 1 ? "no other member responded; last error: "
-									: "--initial-cluster names no other member",
-				 why);
-	return RUSD_INVALID;
-}
-
-/* Finds the member that has one of this member's peer URLs; see AutoHooks. */
-static Status
-find_own_member(const DeclaredMember *peer, NodeBootstrap *found)
-{
-	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
-	ConfigUrl own[CONFIG_URLS_MAX], url;
-	int own_count = config_urls(config.initial_advertise_peer_urls, own, CONFIG_URLS_MAX);
-	char error[REMOTE_ERROR_SIZE];
-	Status status = RUSD_IO;
-
-	for (uint32_t i = 0; i < peer->url_count && status != RUSD_OK; i++)
-		if (config_urls(peer->urls[i], &url, 1) == 1)
-			status = join_ask_member(&url, 1, probe_timeout_ms(), cluster, error);
-	for (uint32_t i = 0; status == RUSD_OK && i < cluster->count; i++)
-	{
-		const RemoteMember *member = &cluster->members[i];
-
-		for (int k = 0; k < own_count; k++)
-		{
-			if (!own_names_is_among(&own[k], member->urls, member->url_count))
-				continue;
-			*found = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = member->id};
-			return member->name[0] == '\0' ? RUSD_OK : RUSD_MEMBER_EXISTS;
-		}
-	}
-	return status == RUSD_OK ? RUSD_NOT_FOUND : status;
-}
-
-/* What the other founders have said. */
-typedef struct Founders
-{
-	bool is_running; /* the cluster has had a leader, and still expects this member */
-	char sign[CANDIDATE_REASON_BYTES];
-} Founders;
-
-/* Returns the entry of this member in the list of a founder, or NULL. */
-static const RemoteMember *
-find_founder(const RemoteCluster *cluster, const NodeBootstrap *start)
-{
-	for (uint32_t i = 0; cluster->cluster_id == start->cluster_id && i < cluster->count; i++)
-		if (cluster->members[i].id == start->member_id)
-			return &cluster->members[i];
-	return NULL;
-}
-
-/*
- * Asks the other founders whether this member has run in the cluster before (BOOT-21).  If it has,
- * returns RUSD_INVALID, because this member must not vote again, and writes to `error` what the
- * user can do.  Returns RUSD_OK if no founder says so, perhaps because none has answered.
- */
-static Status
-ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders *founders,
-			 char error[REMOTE_ERROR_SIZE])
-{
-	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
-	ProbeReport *report = LARGE_STATIC(ProbeReport);
-
-	for (const InitialMember *peer = initial->members; peer < initial->members + initial->count;
-		 peer++)
-	{
-		const RemoteMember *own;
-		bool has_list;
-		Status status;
-
-		if (peer == initial->own)
-			continue;
-		status = join_ask_member(peer->urls, peer->url_count, probe_timeout_ms(), cluster, error);
-		has_list = status == RUSD_OK;
-		own = has_list ? find_founder(cluster, start) : NULL;
-		if (status == RUSD_INVALID || (own != NULL && check_not_started(own, error) != RUSD_OK))
-			return RUSD_INVALID;
-		/* A second timeout would only delay the start. */
-		if (!has_list && strstr(error, "timed out") != NULL)
-			continue;
-		status = RUSD_IO;
-		for (int i = 0; i < peer->url_count && status != RUSD_OK; i++)
-			status = probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error);
-		if (status != RUSD_OK)
-			continue;
-		if (report->state == PROBE_ETCD)
-			return remote_has_etcd_data(error);
-		/* A founder that was still starting had no list, and may have a leader by now. */
-		if (report->state == PROBE_MEMBER && report->cluster_id == start->cluster_id &&
-			(report->flags & PROBE_RESTORED) == 0 && (own != NULL || !has_list))
-			founders->is_running |= report->last_term > BOOTSTRAP_TERM;
-		else
-			sign_in_report(peer->urls[0].text, report, founders->sign);
-	}
-	return RUSD_OK;
-}
-
 /* ==== the process ==== */
 
 /*
@@ -499,15 +134,68 @@ tell_asking(Shm *shm, uint32_t asks)
 	(void) kill(getppid(), SIGURG);
 }
 
-/* Answers probes, and takes the calls of members that are not listed, until `end_ns`. */
-static void
-listen_for_members(uint64_t end_ns, char sign[CANDIDATE_REASON_BYTES])
+/* Answers probes for a while.  Returns a bit for each listed member that calls and has data. */
+static uint64_t
+listen_for_members(const InitialCluster *cluster, const char *reason,
+				   char sign[CANDIDATE_REASON_BYTES])
 {
+	ProbeReport *own = LARGE_STATIC(ProbeReport);
+	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + probe_call_interval_ns();
+	uint64_t callers = 0;
 	WaitingCall call;
 
+	probe_report_init(own, PROBE_EMPTY);
+	waiting_publish(own, reason);
+	(void) kill(getppid(), SIGURG);
 	for (uint64_t now; (now = clock_os.monotonic_ns(&clock_os)) < end_ns;)
-		if (waiting_sleep((int) ((end_ns - now) / NS_PER_MS) + 1, &call))
-			sign_in_call(&call, sign);
+	{
+		ConfigUrl urls[CONFIG_URLS_MAX];
+		int count;
+
+		if (!waiting_sleep((int) ((end_ns - now) / NS_PER_MS) + 1, &call))
+			continue;
+		sign_in_call(&call, sign);
+		count = config_urls(call.member_urls, urls, CONFIG_URLS_MAX);
+		for (uint32_t i = 0; i < cluster->count; i++)
+			if (url_is_among(&cluster->members[i].urls[0], urls, count))
+				callers |= UINT64_C(1) << i;
+	}
+	return callers;
+}
+
+/* Asks the other founders until it is clear whether the cluster has run without this member. */
+static Status
+hear_founders(const InitialCluster *cluster, const NodeBootstrap *start, Founders *founders,
+			  char sign[CANDIDATE_REASON_BYTES], char error[REMOTE_ERROR_SIZE])
+{
+	char reason[CANDIDATE_REASON_BYTES] = "listening for members of an earlier cluster";
+	uint64_t callers = 0;
+
+	for (;;)
+	{
+		Status status;
+
+		/* A standalone node was never configured for other members, and need not wait for them. */
+		if (cluster->count > 1 || config_is_set("initial-cluster"))
+			callers |= listen_for_members(cluster, reason, sign);
+		*founders = (Founders){.is_running = false};
+		status = remote_ask_founders(cluster, start, founders, error);
+		/* The callers refuse a member that has run before, and the rest cannot form a quorum. */
+		founders->is_running |= 2 * (uint32_t) __builtin_popcountll(callers) >= cluster->count;
+		if (status != RUSD_OK || founders->sign[0] != '\0' || callers != 0)
+			sign_remember();
+		if (status != RUSD_OK || founders->is_running || founders->sign[0] != '\0' ||
+			(callers == 0 && founders->stalled == NULL) || signs_are_overridden())
+			return status;
+		(void) snprintf(
+			reason, sizeof(reason),
+			"the member at %s %s, but does not respond: wait for it, or make it "
+			"reachable" SIGN_OVERRIDE_ADVICE,
+			(callers != 0 ? &cluster->members[__builtin_ctzll(callers)] : founders->stalled)
+				->urls[0]
+				.text,
+			callers != 0 ? "has data and calls this one" : "accepts connections and may have data");
+	}
 }
 
 /* [membership-9] Returns RUSD_INVALID and fills `error` if this founder must not bootstrap. */
@@ -515,35 +203,27 @@ static Status
 check_founder(Shm *shm, const InitialCluster *cluster, const NodeBootstrap *start,
 			  char error[CANDIDATE_REASON_BYTES])
 {
-	ProbeReport *own = LARGE_STATIC(ProbeReport);
 	char sign[CANDIDATE_REASON_BYTES] = "";
-	Founders founders = {.is_running = false};
+	Founders founders;
 	Status status;
 
-	if (!config.allow_bootstrap)
-	{
-		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%s", BOOTSTRAP_FORBIDDEN);
-		return RUSD_INVALID;
-	}
-	/* First, because founders that start meanwhile fill the archive. */
+	sign_in_memory(sign);
+	/* Before asking, because founders that start meanwhile fill the archive. */
 	sign_in_archive(sign);
 	tell_asking(shm, 1);
-	/* Only a member that was configured for a cluster waits, not a standalone node. */
-	if (config_is_set("initial-cluster"))
-	{
-		probe_report_init(own, PROBE_EMPTY);
-		waiting_publish(own, "listening for members of an earlier cluster");
-		(void) kill(getppid(), SIGURG);
-		listen_for_members(clock_os.monotonic_ns(&clock_os) + probe_call_interval_ns(), sign);
-		waiting_end();
-	}
-	status = ask_founders(cluster, start, &founders, error);
+	status = hear_founders(cluster, start, &founders, sign, error);
+	waiting_end();
 	tell_asking(shm, 0);
-	if (founders.sign[0] != '\0' || founders.is_running)
-		memcpy(sign, founders.sign, sizeof(sign));
-	if (status != RUSD_OK || sign[0] == '\0' || signs_are_overridden())
+	if (status != RUSD_OK || (founders.is_running && founders.sign[0] == '\0'))
 		return status;
-	memcpy(error, sign, sizeof(sign));
+	if (founders.sign[0] != '\0')
+		memcpy(sign, founders.sign, sizeof(sign));
+	if (config.allow_bootstrap && (sign[0] == '\0' || signs_are_overridden()))
+		return RUSD_OK;
+	if (sign[0] == '\0' || signs_are_overridden())
+		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%s", BOOTSTRAP_FORBIDDEN);
+	else
+		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%.640s on each member that refuses", sign);
 	return RUSD_INVALID;
 }
 
@@ -597,16 +277,14 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 static Status
 join_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t message_size)
 {
-	RemoteCluster *remote = LARGE_STATIC(RemoteCluster);
 	NodeBootstrap start = {.entry_count = 0};
 	char error[REMOTE_ERROR_SIZE] = "";
 
-	if (remote_cluster_join(cluster, remote, &start.member_id, error) != RUSD_OK)
+	if (remote_cluster_join(cluster, &start, error) != RUSD_OK)
 	{
 		log_error("failed to bootstrap", LOG_TEXT("error", error));
 		_exit(EXIT_STOP);
 	}
-	start.cluster_id = remote->cluster_id;
 	log_info("joining a cluster", LOG_ID("cluster-id", start.cluster_id),
 			 LOG_ID("local-member-id", start.member_id),
 			 LOG_TEXT("initial-cluster", config.initial_cluster),
@@ -639,7 +317,6 @@ check_seed(void)
 static Status
 bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_size)
 {
-	static const AutoHooks hooks = {.check_seed = check_seed, .find_member = find_own_member};
 	NodeBootstrap join;
 
 	confine(CONFINE_STARTUP);
@@ -660,7 +337,7 @@ bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_s
 			_exit(EXIT_STOP);
 		tell_asking(shm, 0);
 	}
-	if (config_is_auto() && !auto_wait(orders, &hooks, &join))
+	if (config_is_auto() && !auto_wait(orders, check_seed, &join))
 		return node_start(shm, my_fs, &join, message, message_size);
 	return strcmp(config.initial_cluster_state, "existing") == 0
 			   ? join_cluster(shm, read_initial_cluster(), message, message_size)
@@ -678,7 +355,7 @@ force_flag_is_stale(const NodeRecovered *found)
 	return file != -ENOENT && found->configuration.member_count > 1;
 }
 
-/* Notes for the next start whether this one had --force-new-cluster, and ends a bootstrap order. */
+/* Notes for the next start whether this one had --force-new-cluster, and ends what concerned a bootstrap. */
 static void
 settle_orders(void)
 {
@@ -691,6 +368,8 @@ settle_orders(void)
 		result = my_fs->sync_dir(my_fs, ".");
 	if (result >= 0 || result == -ENOENT)
 		result = my_fs->unlink(my_fs, BOOTSTRAP_FILE);
+	if (result >= 0 || result == -ENOENT)
+		result = my_fs->unlink(my_fs, SIGN_FILE);
 	/* A full disk must not prevent a recovery. */
 	if (result < 0 && result != -ENOENT)
 		log_warn("could not record which of --force-new-cluster and rusdctl bootstrap were used",
@@ -814,7 +493,7 @@ recover_member(Shm *shm, StartupOrders *orders, char *message, size_t message_si
 		status = node_recover(shm, my_fs, &policy, message, message_size);
 	}
 	if (status == RUSD_OK || policy.is_disabled || policy.is_forced || !config_is_auto() ||
-		!node_has_lost_vote(shm, my_fs, &orders->cluster_id) || auto_initial_list()->count == 1)
+		!node_has_lost_vote(shm, my_fs, orders) || auto_initial_list()->count == 1)
 		return status;
 	log_warn("the WAL and its state file are corrupt: waiting to rejoin under a new member ID",
 			 LOG_TEXT("detail", shm->recovered->corruption));

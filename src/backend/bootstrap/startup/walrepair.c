@@ -164,7 +164,7 @@ node_recover(Shm *shm, FileOps *fs, const RepairPolicy *policy, char *message, s
 }
 
 bool
-node_has_lost_vote(const Shm *shm, FileOps *fs, uint64_t *cluster_id)
+node_has_lost_vote(const Shm *shm, FileOps *fs, StartupOrders *orders)
 {
 	ControlRecord control;
 	WalState state;
@@ -173,6 +173,8 @@ node_has_lost_vote(const Shm *shm, FileOps *fs, uint64_t *cluster_id)
 	if (shm->recovered->corruption[0] == '\0' || control_read(fs, &control) != RUSD_OK ||
 		wal_state_read(fs, 0, 0, &state) != 0 || state.valid_copies > 0)
 		return false;
-	*cluster_id = control.cluster_id;
+	orders->cluster_id = control.cluster_id;
+	orders->revision = (uint64_t) control.root.revision;
+	orders->had_peers = configuration_has_data_peer(&control.configuration, control.member_id);
 	return true;
 }

@@ -78,6 +78,8 @@ static Sighting
 judge_report(const Candidate *c, const ProbeReport *report, const char **text)
 {
 	*text = "responds with another --name or --initial-cluster-token";
+	if (report->state == PROBE_MEMBER && report->leader_id != 0 && report->token != c->report.token)
+		return SIGHTING_DATA;
 	if (report->state == PROBE_MEMBER && report->leader_id != 0)
 	{
 		*text = "belongs to a running cluster, whose leader has not contacted this member: check "
@@ -106,6 +108,9 @@ judge_report(const Candidate *c, const ProbeReport *report, const char **text)
 	}
 	if (report->token != c->report.token ||
 		strcmp(report->name, c->list->members[c->next].name) != 0)
+		return SIGHTING_MISMATCH;
+	*text = "runs with --initial-cluster-state=new";
+	if (report->member_id == 0)
 		return SIGHTING_MISMATCH;
 	*text = "has --allow-bootstrap=false: restore a backup, or remove the flag to start an empty "
 			"cluster";
@@ -151,7 +156,7 @@ own_objection(const Candidate *c)
 			   "directory (doc/disaster-recovery.md); to start an empty cluster, " ADVICE_SET_ASIDE;
 	if ((c->report.flags & PROBE_FORBIDS) != 0)
 		return BOOTSTRAP_FORBIDDEN;
-	return c->sign[0] != '\0' && !c->is_ordered ? c->sign : NULL;
+	return c->sign[0] != '\0' && !(c->is_ordered && candidate_is_seed(c)) ? c->sign : NULL;
 }
 
 static void
@@ -168,7 +173,9 @@ end_round(Candidate *c, uint64_t now_ns)
 		c->empty_rounds = c->has_changed ? 1 : c->empty_rounds + 1;
 	/* Of two members that have each seen a sign, neither must only point to the other. */
 	if (objection != NULL && (c->sighting == SIGHTING_EMPTY || c->sighting == SIGHTING_SIGN))
-		(void) snprintf(c->finding, sizeof(c->finding), "%s", objection);
+		(void) snprintf(c->finding, sizeof(c->finding), "%.600s%s%.90s", objection,
+						objection == c->sign ? " on " : "",
+						objection == c->sign ? c->list->members[0].name : "");
 	else if (c->sighting == SIGHTING_EMPTY)
 		(void) snprintf(c->finding, sizeof(c->finding),
 						"all members are empty: %s will bootstrap the cluster",

@@ -95,9 +95,10 @@ olddata_size(FileOps *fs, const char *path)
 	return Max(size, 0);
 }
 
-/* Renames the selected files and adds their sizes to *kept, or deletes them if it is NULL. */
+/* Appends `suffix` to the selected names and adds the sizes to *kept, or deletes if it is NULL. */
 static int
-sweep_directory(FileOps *fs, const char *directory, Selector *selects, int64_t *kept)
+sweep_directory(FileOps *fs, const char *directory, Selector *selects, const char *suffix,
+				int64_t *kept)
 {
 	const char *prefix = strcmp(directory, ".") == 0 ? "" : WAL_FOLDER "/";
 	Listing listing = {.selects = selects};
@@ -114,8 +115,9 @@ sweep_directory(FileOps *fs, const char *directory, Selector *selects, int64_t *
 			char from[PATH_BYTES], to[PATH_BYTES];
 
 			(void) snprintf(from, sizeof(from), "%s%s", prefix, listing.names[i]);
-			(void) snprintf(to, sizeof(to), "%s" OLDDATA_PREFIX "%s" SUFFIX, prefix,
-							listing.names[i]);
+			(void) snprintf(to, sizeof(to), "%s%s%s%s", prefix,
+							begins_with(listing.names[i], OLDDATA_PREFIX) ? "" : OLDDATA_PREFIX,
+							listing.names[i], suffix);
 			if (kept != NULL)
 				*kept += olddata_size(fs, from);
 			result = kept != NULL ? fs->rename(fs, from, to) : fs->unlink(fs, from);
@@ -125,11 +127,11 @@ sweep_directory(FileOps *fs, const char *directory, Selector *selects, int64_t *
 }
 
 static int
-sweep(FileOps *fs, Selector *selects, int64_t *kept)
+sweep(FileOps *fs, Selector *selects, const char *suffix, int64_t *kept)
 {
-	int result = sweep_directory(fs, ".", selects, kept);
+	int result = sweep_directory(fs, ".", selects, suffix, kept);
 
-	return result < 0 ? result : sweep_directory(fs, WAL_FOLDER, selects, kept);
+	return result < 0 ? result : sweep_directory(fs, WAL_FOLDER, selects, suffix, kept);
 }
 
 /* Returns 1, 0 or -errno. */
@@ -170,10 +172,10 @@ delete_if_held_by(FileOps *fs, uint64_t history_id)
 	int result = has_history_marker(fs, history_id, O_RDONLY);
 
 	if (result > 0)
-		result = sweep(fs, is_old_file, NULL);
+		result = sweep(fs, is_old_file, "", NULL);
 	else if (result == 0)
 		result = has_any(fs, is_old_file);
-	return result != 0 ? result : sweep_directory(fs, ".", is_history_marker, NULL);
+	return result != 0 ? result : sweep_directory(fs, ".", is_history_marker, "", NULL);
 }
 
 Status
@@ -187,13 +189,13 @@ olddata_resume(FileOps *fs)
 	/* A killed process may have left the marker unsynced. */
 	result = fs->sync_dir(fs, ".");
 	if (result >= 0)
-		result = sweep(fs, is_member_file, &bytes);
+		result = sweep(fs, is_member_file, SUFFIX, &bytes);
 	if (result >= 0 && fs->room != NULL && fs->room(fs) < 2 * bytes &&
 		has_any(fs, is_history_marker) > 0)
 	{
 		log_warn("deleting the data from before this member's removal: the disk cannot hold them "
 				 "and a new copy");
-		result = sweep(fs, is_old_file, NULL);
+		result = sweep(fs, is_old_file, "", NULL);
 	}
 	if (result >= 0)
 		result = fs->rename(fs, MARKER_PENDING, MARKER_DONE);
@@ -201,14 +203,19 @@ olddata_resume(FileOps *fs)
 }
 
 Status
-olddata_set_aside(FileOps *fs, uint64_t history_id)
+olddata_set_aside(FileOps *fs, uint64_t history_id, uint64_t unique)
 {
 	int result = delete_if_held_by(fs, history_id);
+	char suffix[24];
+	int64_t bytes = 0;
 
-	if (result > 0)
-		return RUSD_MEMBER_EXISTS;
-	if (result == 0 && history_id != 0)
-		result = has_history_marker(fs, history_id, O_RDWR | O_CREAT);
+	/* An older set that must stay gets names that nothing selects again. */
+	(void) snprintf(suffix, sizeof(suffix), ".%" PRIx64, unique);
+	if (result > 0 && (result = sweep(fs, is_old_file, suffix, &bytes)) == 0)
+		result = delete_if_held_by(fs, history_id);
+	if (result == 0 && history_id != 0 &&
+		(result = has_history_marker(fs, history_id, O_RDWR | O_CREAT)) > 0)
+		result = fs->sync_dir(fs, ".");
 	if (result >= 0)
 		result = has_marker(fs, MARKER_PENDING, O_RDWR | O_CREAT);
 	return result < 0 ? fs_status(result) : olddata_resume(fs);

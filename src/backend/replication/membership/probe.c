@@ -167,9 +167,9 @@ probe_request_encode(const ProbeRequest *request, char text[PROBE_REQUEST_BYTES]
 {
 	(void) snprintf(text, PROBE_REQUEST_BYTES,
 					"leader %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64
-					" %" PRIx64,
+					" %" PRIx64 " %" PRIx64,
 					request->token, request->name, request->cluster_id, request->history_id,
-					request->member_id, request->removed_id, request->revision);
+					request->member_id, request->removed_id, request->revision, request->flags);
 }
 
 ProbeRequest
@@ -179,7 +179,7 @@ probe_request_decode(Bytes value)
 	ProbeRequest request;
 	uint64_t *const numbers[] = {&request.token,      &request.name,      &request.cluster_id,
 								 &request.history_id, &request.member_id, &request.removed_id,
-								 &request.revision};
+								 &request.revision,   &request.flags};
 	char text[PROBE_REQUEST_BYTES] = "";
 
 	if (value.length > 0)

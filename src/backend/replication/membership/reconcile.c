@@ -364,7 +364,9 @@ plan_probe(Reconciler *r, Claim claim, uint64_t now_ns, ReconcileAction *action)
 									 .history_id = r->history.id,
 									 .member_id = member != NULL ? member->id : 0,
 									 .removed_id = next->is_removed ? next->id : 0,
-									 .revision = (uint64_t) r->revision};
+									 .revision = (uint64_t) r->revision,
+									 .flags = (r->history.origin != 0 ? PROBE_RESTORED : 0) |
+											  (r->history.parent != 0 ? PROBE_FORCED : 0)};
 }
 
 /* [membership-5] Returns why the process that has responded must not join, or NULL. */

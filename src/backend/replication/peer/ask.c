@@ -302,7 +302,7 @@ peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question
 		 char error[PEER_ASK_ERROR_SIZE])
 {
 	const ReachTalk to_say = {.protocol = "http/1.1",
-							  .reach_ms = (int) Max(REACH_MS, config.election_timeout),
+							  .reach_ms = Max(REACH_MS, question->reach_ms),
 							  .timeout_ms = timeout_ms,
 							  .talk = peer_ask_talk,
 							  .arg = (void *) (uintptr_t) question};

@@ -24,8 +24,12 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 {
 	char value[PROBE_REQUEST_BYTES];
 	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
-	const PeerQuestion question = {
-		.path = PROBE_PATH, .headers = header, .body = "", .take = take_report, .taker = report};
+	const PeerQuestion question = {.path = PROBE_PATH,
+								   .headers = header,
+								   .body = "",
+								   .take = take_report,
+								   .taker = report,
+								   .reach_ms = probe_timeout_ms()};
 
 	if (request != NULL)
 	{

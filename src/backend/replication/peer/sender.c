@@ -541,8 +541,9 @@ end_if_out(const Sender *sender)
 		_exit(EXIT_REMOVED);
 	if (sender->out_code == PEER_CODE_DOUBLE)
 		log_stop("another node already runs as this member: one data directory is a copy, and "
-				 "either may be newer; compare them with rusdctl inspect, and run rusdctl "
-				 "set-aside on the older one",
+				 "either may be newer; stop both, compare the revisions of their snapshots "
+				 "(rusdctl snapshot save "
+				 "--data-dir, then snapshot status), and run rusdctl set-aside on the older one",
 				 LOG_ID("local-member-id", my_shm->recovered->member_id),
 				 LOG_ID("remote-peer-id", sender->to));
 	if (sender->out_code == PEER_CODE_BOOTSTRAPPED)

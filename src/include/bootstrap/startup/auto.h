@@ -10,22 +10,12 @@
 #include "bootstrap/startup/startup.h"
 #include "storage/store/declared.h"
 
-typedef struct AutoHooks
-{
-	/* Called first if this member may bootstrap, while it is already reported as live. */
-	void (*check_seed)(void);
-	/*
-	 * Asks `peer` for the member with this one's peer URLs, and fills in its ids.  Returns
-	 * RUSD_MEMBER_EXISTS if that member has run before, and RUSD_OK only if it has not.
-	 */
-	Status (*find_member)(const DeclaredMember *peer, NodeBootstrap *found);
-} AutoHooks;
-
 /*
  * Returns true if this member is to bootstrap the cluster.  Otherwise a cluster has added it: the
  * data directory is then empty, and *join has the ids.  Exits if the member cannot start.
+ * check_seed() is called first if this member may bootstrap, while it is already reported as live.
  */
-extern bool auto_wait(const StartupOrders *orders, const AutoHooks *hooks, NodeBootstrap *join);
+extern bool auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join);
 
 /*
  * Makes the first entries of a new cluster, which add the seed and declare `list`.  The

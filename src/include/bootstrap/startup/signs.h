@@ -12,9 +12,15 @@
 #include "bootstrap/startup/waiting.h"
 #include "replication/membership/candidate.h"
 
+#define SIGN_OVERRIDE_ADVICE "; to start an empty cluster all the same, run rusdctl bootstrap"
+
+/* A member that falls silent still has its data, so what it has shown must outlast a restart. */
+extern void sign_remember(void);
+/* An earlier start has called sign_remember(). */
+extern void sign_in_memory(char sign[CANDIDATE_REASON_BYTES]);
 /* --archive-dir has backups or WAL parts, or cannot be read. */
 extern void sign_in_archive(char sign[CANDIDATE_REASON_BYTES]);
-/* A member or leader has called that probes of --initial-cluster cannot account for. */
+/* A member or leader has called that probes of --initial-cluster cannot account for.  Remembers that. */
 extern void sign_in_call(const WaitingCall *call, char sign[CANDIDATE_REASON_BYTES]);
 /* The listed member `name` has data, or has itself seen a sign. */
 extern void sign_in_report(const char *name, const ProbeReport *report,

@@ -75,6 +75,7 @@ typedef struct StartupOrders
 	uint64_t cluster_id;
 	uint64_t history_id;
 	uint64_t revision;
+	bool had_peers; /* set only if the history id is unknown */
 } StartupOrders;
 
 /*

@@ -9,6 +9,7 @@
 
 #include "base/ipc/shmem.h"
 #include "base/port/fs.h"
+#include "bootstrap/startup/startup.h"
 
 typedef struct RepairPolicy
 {
@@ -30,8 +31,8 @@ extern Status node_recover(Shm *shm, FileOps *fs, const RepairPolicy *policy, ch
 
 /*
  * After node_recover() has failed: true if wal/state is lost along with the WAL.  Only a new
- * member ID can replace the lost vote.
+ * member ID can replace the lost vote.  Fills in what the control record says about the data.
  */
-extern bool node_has_lost_vote(const Shm *shm, FileOps *fs, uint64_t *cluster_id);
+extern bool node_has_lost_vote(const Shm *shm, FileOps *fs, StartupOrders *orders);
 
 #endif /* STARTUP_WALREPAIR_H */

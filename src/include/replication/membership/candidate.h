@@ -15,7 +15,8 @@
 #define CANDIDATE_REASON_BYTES 704
 #define BOOTSTRAP_FORBIDDEN                                                                        \
 	"this member has no data, and --allow-bootstrap=false forbids an empty cluster: check that "   \
-	"its volume is mounted, or restore a backup"
+	"its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all " \
+	"members are lost"
 
 /* What a round of probes has found, in rising order of what it explains. */
 typedef enum Sighting
@@ -42,7 +43,7 @@ typedef struct Candidate
 	ProbeReport report;       /* this member's own; member_id is the candidate id */
 
 	/* The caller may set these three at any time. */
-	char last_write[48]; /* ", last written TIME" for the data of a removed member; or empty */
+	char last_write[48]; /* ", no write after TIME" for the data of a removed member; or empty */
 	bool is_ordered;     /* by "rusdctl bootstrap", which overrides signs */
 	char sign[CANDIDATE_REASON_BYTES]; /* of an earlier cluster, such as an archive; or empty */
 

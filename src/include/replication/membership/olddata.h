@@ -16,10 +16,10 @@
 
 /*
  * `history_id` names a running cluster that is known to hold everything in the files, or is 0.  Only
- * then are they deleted at once if the disk could not hold a second copy.  Returns
- * RUSD_MEMBER_EXISTS if there is an older set that this history does not hold.
+ * then are they deleted at once if the disk could not hold a second copy.  An older set that
+ * this history does not hold is kept for good, with `unique` in its names.
  */
-extern Status olddata_set_aside(FileOps *fs, uint64_t history_id);
+extern Status olddata_set_aside(FileOps *fs, uint64_t history_id, uint64_t unique);
 /* Call it before node_start().  Finishes an interrupted olddata_set_aside(). */
 extern Status olddata_resume(FileOps *fs);
 extern Status olddata_exists(FileOps *fs, bool *exists);

@@ -31,6 +31,7 @@ typedef enum ProbeState
 #define PROBE_RESTORED 1    /* its store comes from a restore or takeover */
 #define PROBE_SAW_CLUSTER 2 /* it is empty, but has seen a sign of an earlier cluster */
 #define PROBE_FORBIDS 4     /* it has --allow-bootstrap=false */
+#define PROBE_FORCED 8      /* only in a request: the history has been forced */
 
 /* The response.  A number is 0 if it does not apply or is not known. */
 typedef struct ProbeReport
@@ -59,6 +60,7 @@ typedef struct ProbeRequest
 	uint64_t member_id;  /* the id that the cluster has for this name: an invitation to use it */
 	uint64_t removed_id; /* the id in the previous response, if the cluster has removed it */
 	uint64_t revision;
+	uint64_t flags; /* PROBE_RESTORED and PROBE_FORCED */
 } ProbeRequest;
 
 /* Which data a member has.  The history id is 0 until it is known. */

@@ -36,12 +36,13 @@ typedef struct PeerQuestion
 	 */
 	Status (*take)(void *taker, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE]);
 	void *taker;
+	int reach_ms; /* the time to connect, if 5 seconds may be too short */
 } PeerQuestion;
 
 /*
  * Asks the URL's addresses in turn, until take() accepts an answer.  Blocks while the resolver
- * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds or an
- * election timeout, whichever is longer.  `context` is needed for https.  If it is NULL, an https URL fails.
+ * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds.  `context`
+ * is needed for https.  If it is NULL, an https URL fails.
  */
 extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question,
 					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);

@@ -27,6 +27,7 @@
 #define FORCE_FILE "force-new-cluster"    /* replication/membership/force.h */
 #define FORCE_FLAG_FILE "force-flag-used" /* the previous start had --force-new-cluster */
 #define BOOTSTRAP_FILE "bootstrap"        /* the order of "rusdctl bootstrap": startup/signs.h */
+#define SIGN_FILE "earlier-cluster"       /* an empty member has seen one: startup/signs.h */
 #define ORIGINAL_FILE "original"          /* names the control file: peer/original.c */
 #define DAMAGED_FILE "damaged"            /* a link to a data file that differs: compare/README */
 #define CORRUPT_FILE "corrupt-pages"      /* pagecache/corrupt.c */

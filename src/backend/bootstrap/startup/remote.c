@@ -1,0 +1,365 @@
+/*
+ * remote.c
+ *	  Asks the members in --initial-cluster what they know about a member that has no data.
+ *
+ * src/backend/bootstrap/startup/remote.c
+ */
+#include "rusd.h"
+
+#include <ctype.h>
+#include <jansson.h>
+
+#include "base/port/largestatic.h"
+#include "base/utils/log.h"
+#include "bootstrap/startup/remote.h"
+#include "network/tls/contexts.h"
+#include "replication/peer/probe.h"
+
+#define REMOTE_NAME_SIZE 128
+
+typedef struct RemoteMember
+{
+	uint64_t id;
+	char name[REMOTE_NAME_SIZE]; /* "": the member has not started yet */
+	int url_count;
+	ConfigUrl urls[CONFIG_URLS_MAX]; /* where other members reach this member */
+} RemoteMember;
+
+typedef struct RemoteCluster
+{
+	uint64_t cluster_id;
+	uint32_t count;
+	RemoteMember members[CONFIG_MEMBERS_MAX];
+} RemoteCluster;
+
+/* ==== what other members tell ==== */
+
+static Status
+remote_fail(char *error, const char *why)
+{
+	snprintf(error, REMOTE_ERROR_SIZE, "%s", why);
+	return RUSD_IO;
+}
+
+/* Empty members that bootstrapped next to it would serve an empty store in place of etcd's data. */
+static Status
+remote_has_etcd_data(char *error)
+{
+	snprintf(error, REMOTE_ERROR_SIZE,
+			 "a member in --initial-cluster has etcd's data, but this one is empty: check "
+			 "--data-dir; a takeover needs the data of all members, and rusd cannot join etcd");
+	return RUSD_INVALID;
+}
+
+/* etcd writes member IDs as numbers, and rusd as strings. */
+static bool
+is_member_list_of_etcd(const char *body)
+{
+	static const char start[] = "[{\"id\":";
+
+	return strncmp(body, start, strlen(start)) == 0 && isdigit((unsigned char) body[strlen(start)]);
+}
+
+static bool
+waits_for_takeover(const ConfigUrl *url, int timeout_ms)
+{
+	ProbeReport *report = LARGE_STATIC(ProbeReport);
+	char error[PEER_ASK_ERROR_SIZE];
+
+	return probe_send(url, NULL, timeout_ms, report, error) == RUSD_OK &&
+		   report->state == PROBE_ETCD;
+}
+
+static bool
+remote_read_member(const json_t *object, RemoteMember *member)
+{
+	const char *id = json_string_value(json_object_get(object, "id"));
+	const char *name = json_string_value(json_object_get(object, "name"));
+	const json_t *urls = json_object_get(object, "peerURLs");
+	size_t count = json_array_size(urls);
+
+	memset(member, 0, sizeof(*member));
+	if (id == NULL || count == 0 || count > CONFIG_URLS_MAX)
+		return false;
+	member->id = strtoull(id, NULL, 16);
+	snprintf(member->name, sizeof(member->name), "%s", name == NULL ? "" : name);
+	for (size_t i = 0; i < count; i++)
+	{
+		const char *text = json_string_value(json_array_get(urls, i));
+
+		/* MemberUpdate may have stored a text that is no URL. */
+		if (text != NULL && config_urls(text, &member->urls[member->url_count], 1) == 1)
+			member->url_count++;
+	}
+	return true;
+}
+
+static Status
+take_members(void *taker, const PeerAnswer *answer, char *error)
+{
+	RemoteCluster *result = taker;
+	json_error_t where;
+	json_t *list;
+	bool good;
+
+	if (is_member_list_of_etcd(answer->body))
+		return remote_has_etcd_data(error);
+	result->cluster_id = answer->cluster_id;
+	if (result->cluster_id == 0)
+		return remote_fail(error, "peer does not know its cluster yet");
+	list = json_loads(answer->body, JSON_DISABLE_EOF_CHECK, &where);
+	result->count = (uint32_t) json_array_size(list);
+	good = result->count > 0 && result->count <= CONFIG_MEMBERS_MAX;
+	for (uint32_t i = 0; good && i < result->count; i++)
+		good = remote_read_member(json_array_get(list, i), &result->members[i]);
+	json_decref(list);
+	return good ? RUSD_OK : remote_fail(error, "peer did not return a member list");
+}
+
+/* ==== joining ==== */
+
+/*
+ * If it joins a cluster, it asks for its id (BOOT-23).  An operator has added it before, so the
+ * others know its peer URLs.  If it is to found a cluster, it asks whether it has been part of that
+ * cluster before (BOOT-21).  Runs in the startup process.
+ */
+
+/* Each member of an existing cluster has this long to answer. */
+#define ASK_MS Max(5000, probe_timeout_ms())
+
+static bool
+same_urls(const InitialMember *initial, const RemoteMember *member)
+{
+	if (initial->url_count != member->url_count)
+		return false;
+	for (int i = 0; i < initial->url_count; i++)
+	{
+		bool found = false;
+
+		for (int j = 0; j < member->url_count && !found; j++)
+			found = config_urls_equal(&initial->urls[i], &member->urls[j]);
+		if (!found)
+			return false;
+	}
+	return true;
+}
+
+/* Compares the members by their URLs.  Sets *own to the entry of this member in `cluster`. */
+static Status
+join_match(const InitialCluster *initial, const RemoteCluster *cluster, const RemoteMember **own,
+		   char error[REMOTE_ERROR_SIZE])
+{
+	*own = NULL;
+	if (initial->count != cluster->count)
+	{
+		snprintf(error, REMOTE_ERROR_SIZE,
+				 "member count is unequal: --initial-cluster names %u members, the cluster has %u",
+				 initial->count, cluster->count);
+		return RUSD_INVALID;
+	}
+	for (uint32_t i = 0; i < cluster->count; i++)
+	{
+		const RemoteMember *member = &cluster->members[i];
+		uint32_t k = 0;
+
+		while (k < initial->count && !same_urls(&initial->members[k], member))
+			k++;
+		if (k == initial->count)
+		{
+			snprintf(error, REMOTE_ERROR_SIZE,
+					 "PeerURLs: no match found for existing member (%" PRIx64 ", %s)", member->id,
+					 member->url_count > 0 ? member->urls[0].text : "no URL");
+			return RUSD_INVALID;
+		}
+		if (&initial->members[k] == initial->own)
+			*own = member;
+	}
+	if (*own == NULL)
+	{
+		snprintf(error, REMOTE_ERROR_SIZE, "this member's peer URLs do not match any member");
+		return RUSD_INVALID;
+	}
+	return RUSD_OK;
+}
+
+/*
+ * A member reports its name to the cluster when it first runs.  If the cluster already knows the
+ * name of this member, the member has run before, and has lost its data.  It must not vote, because
+ * it has also lost entries that it had acknowledged.
+ */
+static Status
+check_not_started(const RemoteMember *own, char error[REMOTE_ERROR_SIZE])
+{
+	if (own->name[0] == '\0')
+		return RUSD_OK;
+	snprintf(error, REMOTE_ERROR_SIZE,
+			 "member %" PRIx64 " has already been bootstrapped, but its data is missing: mount "
+			 "its volume, or remove and re-add the member",
+			 own->id);
+	return RUSD_INVALID;
+}
+
+/* Asks at the member's URLs until one responds.  Returns RUSD_INVALID if it has etcd's data. */
+static Status
+join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster *cluster,
+				char error[REMOTE_ERROR_SIZE])
+{
+	TlsContext *context = tls_contexts_get(TLS_TO_PEERS);
+	Status status = RUSD_IO;
+
+	for (int i = 0; i < count && status == RUSD_IO; i++)
+	{
+		const PeerQuestion question = {.path = "/members",
+									   .headers = "",
+									   .body = "",
+									   .take = take_members,
+									   .taker = cluster,
+									   .reach_ms = probe_timeout_ms()};
+
+		/*
+		 * Ask the member at that URL which members its cluster has.  Blocks while names are looked
+		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.
+		 */
+		status = peer_ask(&urls[i], context, &question, timeout_ms, error);
+		if (status == RUSD_IO && strstr(error, WAITING_PEER_TEXT) != NULL &&
+			waits_for_takeover(&urls[i], ASK_MS))
+			status = remote_has_etcd_data(error);
+		if (status != RUSD_OK)
+			log_info("could not fetch the member list from a peer", LOG_TEXT("url", urls[i].text),
+					 LOG_TEXT("error", error));
+	}
+	return status;
+}
+
+/*
+ * Asks the members in --initial-cluster which members their cluster has, and finds this member
+ * among them (BOOT-23).  Returns RUSD_INVALID if no member answers, if the cluster has other
+ * members, or if this member has run before.
+ */
+Status
+remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
+					char error[REMOTE_ERROR_SIZE])
+{
+	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
+	Status last = RUSD_IO;
+	char why[REMOTE_ERROR_SIZE] = "";
+
+	/*
+	 * A member whose log is not up to date may not know this member yet.  But other members may
+	 * know it.
+	 */
+	for (uint32_t i = 0; i < initial->count; i++)
+	{
+		Status status;
+		const RemoteMember *own;
+
+		if (&initial->members[i] == initial->own)
+			continue;
+		status = join_ask_member(initial->members[i].urls, initial->members[i].url_count, ASK_MS,
+								 cluster, why);
+		if (status == RUSD_OK)
+			status = join_match(initial, cluster, &own, why);
+		if (status == RUSD_OK)
+			status = check_not_started(own, why);
+		if (status == RUSD_OK)
+			*start = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = own->id};
+		if (status == RUSD_OK)
+			return RUSD_OK;
+		if (status == RUSD_INVALID)
+		{
+			last = RUSD_INVALID;
+			snprintf(error, REMOTE_ERROR_SIZE, "%s", why);
+		}
+	}
+	if (last != RUSD_INVALID)
+		snprintf(error, REMOTE_ERROR_SIZE, "cannot fetch cluster info from peer urls: %s%.150s",
+				 initial->count > 1 ? "no other member responded; last error: "
+									: "--initial-cluster names no other member",
+				 why);
+	return RUSD_INVALID;
+}
+
+Status
+remote_find_own(const DeclaredMember *peer, NodeBootstrap *found)
+{
+	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
+	ConfigUrl own[CONFIG_URLS_MAX], url;
+	int own_count = config_urls(config.initial_advertise_peer_urls, own, CONFIG_URLS_MAX);
+	char error[REMOTE_ERROR_SIZE];
+	Status status = RUSD_IO;
+
+	for (uint32_t i = 0; i < peer->url_count && status != RUSD_OK; i++)
+		if (config_urls(peer->urls[i], &url, 1) == 1)
+			status = join_ask_member(&url, 1, probe_timeout_ms(), cluster, error);
+	for (uint32_t i = 0; status == RUSD_OK && i < cluster->count; i++)
+	{
+		const RemoteMember *member = &cluster->members[i];
+
+		for (int k = 0; k < own_count; k++)
+		{
+			if (!url_is_among(&own[k], member->urls, member->url_count))
+				continue;
+			*found = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = member->id};
+			return member->name[0] == '\0' ? RUSD_OK : RUSD_MEMBER_EXISTS;
+		}
+	}
+	return status == RUSD_OK ? RUSD_NOT_FOUND : status;
+}
+
+/* Returns the entry of this member in the list of a founder, or NULL. */
+static const RemoteMember *
+find_founder(const RemoteCluster *cluster, const NodeBootstrap *start)
+{
+	for (uint32_t i = 0; cluster->cluster_id == start->cluster_id && i < cluster->count; i++)
+		if (cluster->members[i].id == start->member_id)
+			return &cluster->members[i];
+	return NULL;
+}
+
+/*
+ * Asks the other founders whether this member has run in the cluster before (BOOT-21).  If it has,
+ * returns RUSD_INVALID, because this member must not vote again, and writes to `error` what the
+ * user can do.  Returns RUSD_OK if no founder says so, perhaps because none has answered.
+ */
+Status
+remote_ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders *founders,
+					char error[REMOTE_ERROR_SIZE])
+{
+	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
+	ProbeReport *report = LARGE_STATIC(ProbeReport);
+
+	for (const InitialMember *peer = initial->members; peer < initial->members + initial->count;
+		 peer++)
+	{
+		const RemoteMember *own;
+		bool has_list;
+		Status status;
+
+		if (peer == initial->own)
+			continue;
+		status = join_ask_member(peer->urls, peer->url_count, probe_timeout_ms(), cluster, error);
+		has_list = status == RUSD_OK;
+		own = has_list ? find_founder(cluster, start) : NULL;
+		if (status == RUSD_INVALID || (own != NULL && check_not_started(own, error) != RUSD_OK))
+			return RUSD_INVALID;
+		/* A second timeout would only delay the start. */
+		if (has_list || strstr(error, "timed out") == NULL)
+			status = RUSD_AGAIN;
+		for (int i = 0; i < peer->url_count && status == RUSD_AGAIN; i++)
+			if (probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error) == RUSD_OK)
+				status = RUSD_OK;
+		if (status != RUSD_OK && strcmp(error, PEER_ASK_TIMED_OUT) == 0)
+			founders->stalled = peer;
+		if (status != RUSD_OK)
+			continue;
+		if (report->state == PROBE_ETCD)
+			return remote_has_etcd_data(error);
+		/* A founder that was still starting had no list, and may have a leader by now. */
+		if (report->state == PROBE_MEMBER && report->cluster_id == start->cluster_id &&
+			(report->flags & PROBE_RESTORED) == 0 && (own != NULL || !has_list))
+			founders->is_running |= report->last_term > BOOTSTRAP_TERM;
+		else
+			sign_in_report(peer->urls[0].text, report, founders->sign);
+	}
+	return RUSD_OK;
+}

@@ -94,8 +94,8 @@ def former_machine(options: argparse.Namespace) -> None:
         pods.begin(3)
         moved, former = pods.all[2:]
         before = pods.settle()
-        change(pods, "update", "%x" % before[moved.name], "--peer-urls=" + peer_url(former))
         moved.stop()
+        change(pods, "update", "%x" % before[moved.name], "--peer-urls=" + peer_url(former))
         former.name = moved.name
         moved.peer, moved.routed, former.peer, former.routed = former.peer, former.routed, moved.peer, moved.routed
         moved.launch()

@@ -55,7 +55,9 @@ def note_signs(world: World, machine: Machine) -> None:
         if peer.is_etcd or not peer.responds():
             continue
         is_listed = peer.url in machine.settings["initial-cluster"]
-        if is_listed or machine.settings["initial-cluster-state"] == "auto" and machine.url in peer.members():
+        # A member that has moved may still have this URL as its own, and does not connect to itself.
+        members, own_id = peer.members(), peer.status().get("header", {}).get("member_id")
+        if is_listed or machine.url in members and len(members) > 1 and members[machine.url].get("ID") != own_id:
             signs.append(Sign("%s has data" % peer.name if is_listed else "%s keeps connecting" % peer.name,
                               writes_in(os.path.join(peer.data, "member"), "^(?!removed)"), peer))
     world.launch_signs[machine] = [sign for sign in signs if sign.writes]
@@ -162,7 +164,8 @@ def check_content(world: World, ack: Ack) -> None:
     sources = [ack.history] + ["etcd"] * (not world.has_overridden and world.is_expected.get(ack.history) is False and ack.is_ok)
     absent = [number for number, write in world.acknowledged.items() if write.history in sources and number not in ack.store]
     if absent:
-        raise Violation("forgotten", "%s lacks the writes %s, which its cluster acknowledged" % (ack.machine.name, absent))
+        raise Violation("forgotten", "%s lacks the writes %s, which its cluster acknowledged" % (ack.machine.name, absent),
+                        all(world.acknowledged[number].history != ack.history for number in absent))
 
 
 def check_not_empty(world: World, ack: Ack) -> None:

@@ -48,7 +48,7 @@ check-processes: $(BUILD)/rusd $(BUILD)/rusd_waldump $(BUILD)/rusdctl
 		"test/cluster/growing.py --server $(BUILD)/rusd" "test/cluster/quota.py --server $(BUILD)/rusd" "test/cluster/full.py --server $(BUILD)/rusd" "test/cluster/waldir.py --server $(BUILD)/rusd" \
 		"test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/operators.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl --witness $(BUILD)/rusd_witness" "test/cluster/discovery.py --server $(BUILD)/rusd" "test/cluster/registry.py --server $(BUILD)/rusd" \
 		"test/cluster/follow.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/tutorial.py --server $(BUILD)/rusd" \
-		"test/cluster/names.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/oneway.py --server $(BUILD)/rusd" \
+		"test/cluster/hostnames.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" "test/cluster/oneway.py --server $(BUILD)/rusd" \
 		"test/cluster/rootpassword.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/cluster/archive.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl $(seed)" \
 		"test/cluster/archiving.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \

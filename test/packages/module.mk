@@ -2,7 +2,7 @@
 
 # Two seconds: what make install does, and the names of etcd's programs.
 check-names: all
-	@test/run-tap $(if $(V),-v) "test/packages/names.py" "test/packages/transition.py"
+	@test/run-tap $(if $(V),-v) "test/packages/etcd_names.py" "test/packages/transition.py"
 
 # Not with sanitizers, which need shared libraries.
 check-copied: $(BUILD)/static.tar

@@ -13,5 +13,5 @@ check-regress: $(BUILD)/rusd $(BUILD)/rusdctl $(BUILD)/rusd_witness
 		"test/regress/report.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/regress/shell.py --server $(BUILD)/rusd --ctl $(BUILD)/rusdctl" \
 		"test/regress/flags.py --server $(BUILD)/rusd" "test/regress/habits.py --server $(BUILD)/rusd" \
-		"test/regress/manual.py --ctl $(BUILD)/rusdctl" "test/regress/witness.py --witness $(BUILD)/rusd_witness"
+		"test/regress/manual.py --ctl $(BUILD)/rusdctl" "test/regress/witness_server.py --witness $(BUILD)/rusd_witness"
 .PHONY: check-regress

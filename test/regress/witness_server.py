@@ -3,7 +3,7 @@
 
     witness.py --witness build/gcc/rusd_witness
 
-test/regress/witness.py
+test/regress/witness_server.py
 """
 from __future__ import annotations
 

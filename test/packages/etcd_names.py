@@ -5,7 +5,7 @@
 
 What is expected of a name was seen with etcd 3.7.4: the first line of a version, and exit statuses.
 
-test/packages/names.py
+test/packages/etcd_names.py
 """
 from __future__ import annotations
 

@@ -5,7 +5,7 @@
 
 Needs root, for the namespaces (mount: /etc/hosts, network: nobody else is asked); is skipped with a message without.
 
-test/cluster/names.py
+test/cluster/hostnames.py
 """
 from __future__ import annotations
 

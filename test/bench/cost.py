@@ -12,7 +12,7 @@ import contextlib
 import re
 from collections.abc import Iterator, Mapping
 
-from cluster import Cluster
+from cluster import ELECTION_MS, Cluster
 from common import ETCD, RUNS, load, pause, share, sized
 from node import Node
 from table import Row, alone, beside
@@ -94,7 +94,7 @@ def puts(args: argparse.Namespace) -> Iterator[Row]:
     with Node(args.server, flags["rusd"]) as ours, Node(args.etcd, flags[ETCD]) as real:
         yield idle(ours)
         yield from compare(args, "one member", {"rusd": (ours, {"one": ours}), ETCD: (real, {"one": real})})
-    with Cluster(args.server, 3, flags=flags["rusd"]) as ours, Cluster(args.etcd, 3, flags=flags[ETCD]) as real:
+    with Cluster(args.server, 3, flags=flags["rusd"], election_ms=ELECTION_MS) as ours, Cluster(args.etcd, 3, flags=flags[ETCD], election_ms=ELECTION_MS) as real:
         rivals = {}
         for name, cluster in (("rusd", ours), (ETCD, real)):
             cluster.start()

@@ -63,7 +63,7 @@ def kill_once(cluster: Cluster) -> float:
 
 def failover(args: argparse.Namespace) -> Iterator[Row]:
     gaps, kills = {}, sized(args, KILLS)
-    with Cluster(args.server, 3) as ours, Cluster(args.etcd, 3) as real:
+    with Cluster(args.server, 3, election_ms=ELECTION_MS) as ours, Cluster(args.etcd, 3, election_ms=ELECTION_MS) as real:
         rivals = {"rusd": ours, ETCD: real}
         for cluster in rivals.values():
             cluster.start()

@@ -24,7 +24,9 @@ bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load list
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
 # The baseline is 0.11.0, the last version that did not verify pages on every read.
-BENCH_BASELINE := build/released/rusd-5079c60
+BENCH_BASELINE := build/baseline/rusd-5079c60
+build/baseline/rusd-%:
+	$(call build_release,$(CFLAGS))
 bench-report: $(BUILD)/rusd $(BENCH_BASELINE) $(addprefix $(BUILD)/test/bench/,load listen crowd)
 	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
 		--load $(BUILD)/test/bench/load --baseline $(BENCH_BASELINE) $(BENCH)

@@ -33,7 +33,7 @@ import table
 import three
 import verification
 import watching
-from node import POOLED, TOP, check, crashes
+from node import POOLED, TOP, check, problems
 
 PAGE = Path(TOP, "doc", "benchmarks.md")
 
@@ -109,10 +109,10 @@ def measure(args: argparse.Namespace, path: Path) -> None:
         if name in results["parts"]:
             continue
         began = time.monotonic()
-        crashes.clear()
+        problems.clear()
         try:
             rows = list(part(args))
-            check(not crashes, "a server process crashed: %s" % crashes)
+            check(not problems, "; ".join(problems))
         except Exception:                           # keep measuring; main() fails on the missing part
             traceback.print_exc()
             continue

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Clients that others wrote, against rusd and against a real etcd: what they print may differ in ids only. TAP.
 
     clients.py --server build/gcc/rusd [--etcd PATH] [--etcdctl PATH]
@@ -19,10 +18,8 @@ import sys
 from collections.abc import Callable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-sys.path.insert(0, os.path.join(HERE, "..", "regress"))
-import regress                                                          # noqa: E402
-from node import Failure, Node, Tap, check                              # noqa: E402
+import regress
+from node import Failure, Node, check
 
 
 def through_etcdctl(server: str, etcdctl: str) -> str:
@@ -70,6 +67,3 @@ def main() -> None:
     except ImportError:
         tap.run("python3-etcd3", lambda: check(False, "not installed (Debian: python3-etcd3)"))
     tap.end()
-
-
-main()

@@ -20,8 +20,7 @@ import subprocess
 import sys
 from typing import Any, Dict, List, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import TOP, Failure, free_ports, wait_until                   # noqa: E402
+from node import TOP, Failure, free_ports, wait_until
 
 VERSION = "1.37.3"
 PLACE = os.environ.get("KUBERNETES") or os.path.join(TOP, "build", "kubernetes-" + VERSION)

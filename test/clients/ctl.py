@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl beside etcdctl, both against the same server: output, complaints and exit statuses are the same. TAP.
 
     ctl.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--etcd PATH] [--etcdctl PATH]
@@ -23,9 +22,8 @@ from collections.abc import Callable
 from typing import IO
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from node import Node, Failure, Tap, check, free_ports, wait_until      # noqa: E402
+from certs import Authority
+from node import Node, Failure, check, free_ports, wait_until
 
 Result = tuple[bytes, str, int]
 FORMS = ("simple", "fields", "json", "protobuf", "table")
@@ -413,6 +411,3 @@ def main() -> None:
         with Single(args.server, authority) as single:
             tap.run("a node of rusd, TLS", with_rusd, Pair(args, single, pair.environment))
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A Kubernetes API server that knows the members of two clusters, and does not notice when rusd takes the place of etcd. TAP.
 
     informer.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--etcd .../etcd]
@@ -24,7 +23,7 @@ from typing import Callable, Dict, List, Optional, Tuple
 
 from controlplane import CONFIGMAPS, ControlPlane, Json, build, is_possible
 from cluster import Cluster
-from node import Failure, Tap, check, wait_until
+from node import Failure, check, wait_until
 from running import Running, endpoints_of
 
 CLIENTS = 4
@@ -221,6 +220,3 @@ def main() -> None:
     if tap.bad == 0:
         tap.run("an informer behind an API server", move, arguments.server, os.path.abspath(arguments.ctl), arguments.etcd or arguments.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A Kubernetes control plane has all its data in rusd: in one node, through a follower, and in three members that are restarted one by one.
 
     kubernetes.py --server build/gcc/rusd
@@ -14,7 +13,7 @@ from typing import Callable, List, Optional
 
 from controlplane import CONFIGMAPS, SHOP, ControlPlane, build, is_possible
 from cluster import Cluster
-from node import Node, Tap, check, wait_until
+from node import Node, check, wait_until
 
 OBJECTS = 1000
 
@@ -98,6 +97,3 @@ def main() -> None:
         for name, function in (("one node", one_node), ("a follower", follower), ("three members, restarted one by one", three_members)):
             tap.run("a control plane on " + name, function, arguments.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """From etcd to rusd: rusdctl saves what a running member has, and imports what a stopped or killed one has left. TAP.
 
     moving.py --server build/gcc/rusd --ctl build/gcc/rusdctl --etcd .../etcd
@@ -17,9 +16,8 @@ import threading
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from content import ENVIRONMENT, change, compare, fill, questions                   # noqa: E402
-from node import Client, Node, Tap, check, free_ports, wait_until                   # noqa: E402
+from content import ENVIRONMENT, change, compare, fill, questions
+from node import Client, Node, check, free_ports, wait_until
 
 LAZY_DATABASE = ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]    # puts stay in etcd's log alone
 
@@ -214,6 +212,3 @@ def main() -> None:
     tap.run("a member that was killed under load", killed_under_load, tools)
     tap.run("one of three members that were killed", one_of_three, tools)
     tap.end()
-
-
-main()

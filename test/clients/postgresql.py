@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Two machines with PostgreSQL, Patroni and a member of rusd each, and a witness elsewhere: one machine dies, and the database fails over.  Then the
 store is full, and the other machine dies.  TAP.
 
@@ -19,12 +18,10 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
-from cluster import Cluster, Member                                                 # noqa: E402
-from node import Client, Tap, alive, check, children_of, error_of, free_ports, send, wait_until      # noqa: E402
-from witness import Witness, family_of, two, wait_well                              # noqa: E402
+from cluster import Cluster, Member
+from node import PATIENCE, Client, alive, check, children_of, error_of, free_ports, send, wait_until
+from witness import Witness, family_of, two, wait_well
 
-SOON = 120.0
 # The shortest that Patroni allows.  The other server may lead when the lease of the old leader has ended.
 LEASE_S = 20
 QUOTA = 32 << 20
@@ -125,21 +122,21 @@ def fails_over(options: argparse.Namespace, cluster: Cluster, machines: list[Mac
     def write(machine: Machine) -> None:
         note = "note%d" % len(notes)
         notes.append(note)
-        wait_until(lambda: machine.ask(options, "INSERT INTO note VALUES ('%s')" % note) is not None, "the primary takes a write", SOON, every=0.2)
+        wait_until(lambda: machine.ask(options, "INSERT INTO note VALUES ('%s')" % note) is not None, "the primary takes a write", PATIENCE, every=0.2)
 
-    primary = wait_until(lambda: next((m for m in machines if m.is_("primary")), None), "a server is the primary", SOON, every=0.2)
+    primary = wait_until(lambda: next((m for m in machines if m.is_("primary")), None), "a server is the primary", PATIENCE, every=0.2)
     other = next(m for m in machines if m is not primary)
-    wait_until(lambda: primary.ask(options, "CREATE TABLE IF NOT EXISTS note (text text)") is not None, "the primary makes a table", SOON, every=0.2)
+    wait_until(lambda: primary.ask(options, "CREATE TABLE IF NOT EXISTS note (text text)") is not None, "the primary makes a table", PATIENCE, every=0.2)
     write(primary)
-    wait_until(lambda: has(other), "the replica has it", SOON, every=0.2)
+    wait_until(lambda: has(other), "the replica has it", PATIENCE, every=0.2)
     cluster.lead(primary.member.name)
     wait_well(cluster)
     primary.die()
-    wait_until(lambda: other.is_("primary"), "the replica takes over", SOON, every=0.2)
+    wait_until(lambda: other.is_("primary"), "the replica takes over", PATIENCE, every=0.2)
     write(other)
     cluster.start([primary.member])
     primary.start()
-    wait_until(lambda: has(primary), "the machine returns as a replica", SOON, every=0.2)
+    wait_until(lambda: has(primary), "the machine returns as a replica", PATIENCE, every=0.2)
     check(other.is_("primary"), "the primary has changed again")
     wait_well(cluster)
 
@@ -177,6 +174,3 @@ def main() -> None:
     tap = Tap()
     tap.run("two machines and a witness: one dies, and the database fails over, also with a full store", run, options)
     tap.end()
-
-
-main()

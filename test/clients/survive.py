@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Clients that others wrote, at work on three nodes that are killed in turn: over plain text, and over TLS with certificates of clients.  TAP.
 
     survive.py --server build/gcc/rusd [--etcdctl PATH] [--go PROGRAM] [--npm FOLDER]
@@ -21,15 +20,12 @@ import tempfile
 import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-import order                                                            # noqa: E402
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster, Member                                     # noqa: E402
-from node import Client, Tap, Tls, alive, check, children_of, wait_until         # noqa: E402
+import order
+from certs import Authority
+from cluster import Cluster, Member
+from node import PATIENCE, Client, Tls, alive, check, children_of, wait_until
 
 KILLS = 6
-SOON = 60.0
 STEPS = 5                       # of a client, after which it counts as having recovered
 
 
@@ -77,7 +73,7 @@ class Program:
         self.is_well()
         self.process.stdin.write("stop\n")
         self.process.stdin.flush()
-        wait_until(lambda: self.process.poll() is not None, "%s ends" % self.name, SOON)
+        wait_until(lambda: self.process.poll() is not None, "%s ends" % self.name, PATIENCE)
         self.reader.join()
         check(self.process.returncode == 0 and not self.fatal, "%s ended with status %s: %s" % (self.name, self.process.returncode, self.fatal[:3]))
 
@@ -110,7 +106,7 @@ def all_recover(programs: list[Program], what: str) -> None:
     for p in programs:
         p.begin_recovery()
     for p in programs:
-        wait_until(p.has_recovered, "%s %s" % (p.name, what), SOON, every=0.02)
+        wait_until(p.has_recovered, "%s %s" % (p.name, what), PATIENCE, every=0.02)
 
 
 def kill_in_turn(cluster: Cluster, programs: list[Program]) -> None:
@@ -212,7 +208,7 @@ def run(args: argparse.Namespace, tap: Tap, over: str, directory: str) -> None:
             tap.run("three nodes are killed in turn, over %s" % over, kills)
             for name, program in found.items():
                 tap.run("%s over %s: nothing is lost" % (name, over), judged, program)
-            tap.run("the nodes agree, over %s" % over, lambda: check(cluster.hashes_agree(SOON), "no hash"))
+            tap.run("the nodes agree, over %s" % over, lambda: check(cluster.hashes_agree(PATIENCE), "no hash"))
             for program in programs:
                 program.explain()
         finally:
@@ -236,6 +232,3 @@ def main() -> None:
             with tempfile.TemporaryDirectory(prefix="rusd-survive.") as directory:
                 run(args, tap, over, directory)
     tap.end()
-
-
-main()

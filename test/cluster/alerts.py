@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Checks the expressions of etcd's alert rules: each becomes true when the test makes its cause, and false when the cause has ended.
 
 A window is the time between two looks at /metrics, some seconds apart.  The time for which an alert has to hold is left out.  metrics.tsv lists the metrics
@@ -17,9 +16,8 @@ import re
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member, run_tests                                  # noqa: E402
-from node import Client, check, error_of, wait_until                            # noqa: E402
+from cluster import Cluster, Member
+from node import Client, check, error_of, wait_until
 
 QUOTA = 8 << 20
 FLAGS = ["--log-level=info", "--checkpoint-interval=1s", "--metrics=extensive", "--quota-backend-bytes=%d" % QUOTA,
@@ -336,7 +334,8 @@ def members_down(cluster: Cluster) -> None:
     watcher.becomes_false(*RULES)
 
 
-run_tests([("metrics that alerts and dashboards ask for (HTTP-21)", names),
+def main():
+  run_tests([("metrics that alerts and dashboards ask for (HTTP-21)", names),
            ("no alert when nothing is the matter", quiet),
            ("alerts of disks", slow_disk),
            ("alerts of slow calls", slow_calls),

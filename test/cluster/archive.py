@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The log and whole states are archived, whatever is killed meanwhile, and any revision comes back from them.
 
     archive.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--seed N]
@@ -18,11 +17,9 @@ import subprocess
 import sys
 import threading
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                                                     # noqa: E402
-from node import PATIENT, Client, Node, Tap, alive, check, children_of, error_of, wait_until    # noqa: E402
+from cluster import Cluster
+from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
 
-SOON = 60.0
 QUICK = ["--archive-timeout=1s", "--bcrypt-cost=4"]
 ENVIRONMENT = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)", k)}
 
@@ -35,7 +32,7 @@ class Archive:
         os.makedirs(place, exist_ok=True)
 
     def run(self, *words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, "snapshot", *words, "--archive=" + self.place], capture_output=True, text=True, timeout=SOON, check=False,
+        return subprocess.run([self.ctl, "snapshot", *words, "--archive=" + self.place], capture_output=True, text=True, timeout=PATIENCE, check=False,
                               env=ENVIRONMENT)
 
     def changes(self, after: int = 0) -> list[list[str]]:
@@ -45,11 +42,11 @@ class Archive:
 
     def wait_for(self, key: str) -> None:
         """What was written last has arrived."""
-        wait_until(lambda: any(key == change[2] for change in self.changes()), "%s is in the archive" % key, SOON, every=0.3)
+        wait_until(lambda: any(key == change[2] for change in self.changes()), "%s is in the archive" % key, PATIENCE, every=0.3)
 
     def wait_for_backup(self, node: Node) -> None:
         """The first one is taken, and may wait for its copy.  What is written from now on is in the log behind it."""
-        wait_until(lambda: any(glob.glob(os.path.join(place, "*.db")) for place in (os.path.join(node.stored, "archive"), self.place)), "a backup", SOON, every=0.1)
+        wait_until(lambda: any(glob.glob(os.path.join(place, "*.db")) for place in (os.path.join(node.stored, "archive"), self.place)), "a backup", PATIENCE, every=0.1)
 
     def files(self, end: str) -> list[str]:
         return sorted(name for name in os.listdir(self.place) if name.endswith(end) and not name.startswith("."))
@@ -196,7 +193,7 @@ def replayed(program: str, ctl: str, seed: int) -> None:
         try_everything(ann, chance, leases, 100)
         backup = os.path.join(node.directory, "middle.db")
         subprocess.run([archive.ctl, "--endpoints", node.endpoint, *PATIENT, "--user", "root:secret", "snapshot", "save", backup], check=True, capture_output=True,
-                       timeout=SOON, env=ENVIRONMENT)
+                       timeout=PATIENCE, env=ENVIRONMENT)
         for who in (ann, client, ann):
             try_everything(who, chance, leases, 100)
         # Those of one second run out, and no others.
@@ -207,7 +204,7 @@ def replayed(program: str, ctl: str, seed: int) -> None:
         def arrived() -> bool:
             done = archive.run("changes", backup, "--after-revision=%d" % (expected[1] - 1))
             return "\tend\t" in done.stdout
-        wait_until(arrived, "the end is in the archive", SOON, every=0.3)
+        wait_until(arrived, "the end is in the archive", PATIENCE, every=0.3)
         with restored(archive, program, backup) as copy:
             check(state_of(copy, user=True) == expected, "%s, not %s" % (state_of(copy, user=True), expected))
             other = Client(copy.endpoint)
@@ -272,7 +269,7 @@ def kills(program: str, ctl: str, seed: int) -> None:
         try:
             for _ in range(25):
                 goal = written[0] + chance.randrange(1, 60)
-                wait_until(lambda: written[0] > goal, "writes go on", SOON)
+                wait_until(lambda: written[0] > goal, "writes go on", PATIENCE)
                 kill_something(node, chance)
         finally:
             over.set()
@@ -295,14 +292,14 @@ def refused_copies(program: str, ctl: str) -> None:
         archive.wait_for_backup(node)
         client = Client(node.endpoint)
         client.put(b"early", b"")
-        wait_until(lambda: node.metrics().get('rusd_archive_files_total{result="failed"}', 0) >= 2, "failures are counted", SOON, every=0.1)
+        wait_until(lambda: node.metrics().get('rusd_archive_files_total{result="failed"}', 0) >= 2, "failures are counted", PATIENCE, every=0.1)
         node.tells("archive copy failed: retrying later", "the log tells it")
         check(node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits")
         check(archive.files("") == [], "%s" % archive.files(""))
         with open(allowed, "w", encoding="ascii"):
             pass
         archive.wait_for("early")
-        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] == 0, "nothing waits any more", SOON, every=0.1)
+        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] == 0, "nothing waits any more", PATIENCE, every=0.1)
         client.close()
 
 
@@ -315,24 +312,24 @@ def shared_directory(program: str, ctl: str) -> None:
         cluster.start()
         members = list(cluster.members.values())
         # A staged backup is not enough: another member may take a later one and store it first.
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         for i in range(3):
-            cluster.all_write(b"key%d" % i, SOON)
+            cluster.all_write(b"key%d" % i, PATIENCE)
         client = Client(members[0].endpoint)
         client.put(b"end", b"")
         client.close()
         archive.wait_for("end")
-        wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", SOON, every=0.1)
+        wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", PATIENCE, every=0.1)
         ranges = [tuple(int(x, 16) for x in name[:33].split("-")) for name in archive.files(".part")]
         check(all(a[1] < b[0] for a, b in zip(ranges, ranges[1:])), "parts overlap: %s" % ranges)
         failed = [line for m in members for line in m.log() if "could not copy a file to the archive" in line]
         check(not failed, "a second copy is an error: %s" % failed)
         with restored(archive, program) as copy:
-            check(state_of(copy)[:2] == cluster.hashes_agree(SOON), "the same state")
+            check(state_of(copy)[:2] == cluster.hashes_agree(PATIENCE), "the same state")
         with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK], start=False) as stranger:
             stranger.order_bootstrap()
             stranger.start()
-            wait_until(lambda: stranger.logged("belongs to another cluster"), "the stranger is refused", SOON, every=0.1)
+            wait_until(lambda: stranger.logged("belongs to another cluster"), "the stranger is refused", PATIENCE, every=0.1)
 
 
 def few_backups(program: str, ctl: str) -> None:
@@ -347,7 +344,7 @@ def few_backups(program: str, ctl: str) -> None:
             client.put(b"a", b"%d" % len(seen))
             seen.update(archive.files(".db"))
             return len(seen) >= 6
-        wait_until(six, "six backups", SOON, every=0.1)
+        wait_until(six, "six backups", PATIENCE, every=0.1)
         client.put(b"end", b"")
         index = client.call("Maintenance/Status", client.message("StatusRequest")).raftAppliedIndex
 
@@ -355,7 +352,7 @@ def few_backups(program: str, ctl: str) -> None:
             """Backups go on, so the end may soon be in all of them, and its part of the log is gone."""
             backups = [int(name[:16], 16) for name in archive.files(".db")]
             return len(backups) <= 3 and backups[-1] >= index and all(int(name[17:33], 16) > backups[0] for name in archive.files(".part"))
-        wait_until(thinned_out, "two backups and the log behind them are left", SOON, every=0.1)
+        wait_until(thinned_out, "two backups and the log behind them are left", PATIENCE, every=0.1)
         client.close()
         expected = state_of(node)
         # Otherwise the next backup removes what is being restored.
@@ -370,7 +367,7 @@ def large_transaction(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--max-txn-ops=5000", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         client = Client(node.endpoint)
         client.call("KV/Txn", client.message("TxnRequest", success=[
             client.message("RequestOp", request_put=client.message("PutRequest", key=b"%d" % i)) for i in range(5000)]))
@@ -390,7 +387,7 @@ def kept_values(program: str, ctl: str) -> None:
         node.start()
         client, backup = Client(node.endpoint), os.path.join(node.directory, "large.db")
         client.put(b"large", b"x" * 1_000_000)
-        subprocess.run([archive.ctl, "--endpoints", node.endpoint, *PATIENT, "snapshot", "save", backup], check=True, capture_output=True, timeout=SOON, env=ENVIRONMENT)
+        subprocess.run([archive.ctl, "--endpoints", node.endpoint, *PATIENT, "snapshot", "save", backup], check=True, capture_output=True, timeout=PATIENCE, env=ENVIRONMENT)
         for _ in range(200):
             client.call("KV/Put", client.message("PutRequest", key=b"large", ignore_value=True))
         client.put(b"end", b"")
@@ -401,7 +398,7 @@ def kept_values(program: str, ctl: str) -> None:
             check(done.returncode == 0, done.stderr)
             return "\tend\t" in done.stdout
         expected = state_of(node)
-        wait_until(arrived, "the end is in the archive", SOON, every=0.3)
+        wait_until(arrived, "the end is in the archive", PATIENCE, every=0.3)
         with restored(archive, program, backup) as copy:
             check(state_of(copy) == expected, "%s, not %s" % (state_of(copy), expected))
 
@@ -412,7 +409,7 @@ def damaged(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        backup, = wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        backup, = wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         client = Client(node.endpoint)
         for i in range(3):
             client.put(b"key%d" % i, b"")
@@ -458,7 +455,3 @@ def main() -> None:
         if arguments.only in name:
             tap.run(name, test, program, ctl, *more)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

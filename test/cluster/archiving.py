@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What operators do around an archive: they stop nodes, forget a flag, and have small disks. One test mounts a tmpfs, so needs root.
 
     archiving.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -15,11 +14,10 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from archive import QUICK, SOON, Archive, kill, restored                  # noqa: E402
-from cluster import Cluster                                                     # noqa: E402
-from disk_full import with_tmpfs                                                # noqa: E402
-from node import Client, Node, Tap, check, children_of, wait_until    # noqa: E402
+from archive import QUICK, Archive, kill, restored
+from cluster import Cluster
+from disk_full import with_tmpfs
+from node import PATIENCE, Client, Node, check, children_of, wait_until
 
 FUTURE = 1 << 33                # seconds
 # No part ends by itself during a test.
@@ -46,7 +44,7 @@ def keys_of(node: Node) -> list[bytes]:
 def reports(node: Node, *names: str) -> None:
     def raised() -> set[str]:
         return {name.split('"')[1] for name, value in node.metrics().items() if name.startswith("rusd_condition{") and value}
-    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), SOON, every=0.1)
+    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), PATIENCE, every=0.1)
 
 
 def planned_stop(program: str, ctl: str) -> None:
@@ -55,7 +53,7 @@ def planned_stop(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *RARELY]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         for expected in ([b"first"], [b"first", b"second"]):
             put(node, expected[-1])
             node.stop()
@@ -72,7 +70,7 @@ def stop_in_vain(program: str, ctl: str, command: str) -> None:
         node.start()
         archive.wait_for_backup(node)
         put(node, b"a")
-        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits", SOON, every=0.1)
+        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits", PATIENCE, every=0.1)
         family = children_of(node.pid)
         node.send(signal.SIGTERM)
         wait_until(lambda: node.logged("shutting down"), "the signal is seen")
@@ -92,7 +90,7 @@ def gap_and_restart(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *RARELY]
         node.start()
-        first, = wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        first, = wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         put(node, b"a")
         node.stop()
         with open(os.path.join(node.stored, "archive", "backup-time"), "wb") as f:
@@ -102,11 +100,11 @@ def gap_and_restart(program: str, ctl: str) -> None:
             pass
         os.utime(later, (FUTURE, FUTURE))                   # it takes nobody's place, but no backup is stored beside it
         node.start()
-        wait_until(lambda: node.logged("the directory has a later backup"), "the new backup waits", SOON, every=0.1)
+        wait_until(lambda: node.logged("the directory has a later backup"), "the new backup waits", PATIENCE, every=0.1)
         node.stop(signal.SIGKILL)
         os.unlink(later)
         node.start()
-        wait_until(lambda: len(archive.files(".db")) > 1, "the new backup is stored", SOON, every=0.1)
+        wait_until(lambda: len(archive.files(".db")) > 1, "the new backup is stored", PATIENCE, every=0.1)
 
 
 def new_directory(program: str, ctl: str) -> None:
@@ -116,7 +114,7 @@ def new_directory(program: str, ctl: str) -> None:
             archive = Archive(ctl, os.path.join(node.directory, name))
             node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--log-outputs=stderr,%s/log" % node.directory, *RARELY]
             node.start()
-            wait_until(lambda of=archive: of.files(".db"), "a backup in " + name, SOON, every=0.1)
+            wait_until(lambda of=archive: of.files(".db"), "a backup in " + name, PATIENCE, every=0.1)
             node.stop()
 
 
@@ -128,7 +126,7 @@ def backup_in_the_future(program: str, ctl: str) -> None:
         flags = ["--archive-command=cp %%p %s/%%f" % archive.place, *RARELY]
         node.flags = ["--backup-interval=1h", *flags]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         put(node, b"a")
         node.stop()
         before = archive.files(".db")
@@ -137,7 +135,7 @@ def backup_in_the_future(program: str, ctl: str) -> None:
         node.flags = ["--backup-interval=5s", *flags]
         began = time.monotonic()
         node.start()
-        wait_until(lambda: archive.files(".db") != before, "another backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db") != before, "another backup", PATIENCE, every=0.1)
         check(time.monotonic() - began >= 5, "it came after %.1f s" % (time.monotonic() - began))
 
 
@@ -147,9 +145,9 @@ def backups_refused(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-command=case %%f in *.db) false;; *) cp %%p %s/%%f;; esac" % archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", SOON, every=0.1)
+        wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", PATIENCE, every=0.1)
         put(node, b"a")
-        wait_until(lambda: archive.files(".part"), "the log arrives", SOON, every=0.1)
+        wait_until(lambda: archive.files(".part"), "the log arrives", PATIENCE, every=0.1)
         reports(node, "archive-failing")
 
 
@@ -165,8 +163,8 @@ def forgotten_flag(program: str, ctl: str) -> None:
             cluster.lead(leader.name)          # a slow machine may have elected another one
             put(one, b"a")
             return all(member.logged(text) for member in members)
-        wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", SOON, every=0.1)
-        wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", SOON, every=0.1)
+        wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", PATIENCE, every=0.1)
+        wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", PATIENCE, every=0.1)
 
 
 def other_histories(program: str, ctl: str) -> None:
@@ -175,7 +173,7 @@ def other_histories(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = other.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--backup-keep=1", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         node.stop()
         shutil.copytree(node.data, other.data)
         node.start()
@@ -199,7 +197,7 @@ def other_histories(program: str, ctl: str) -> None:
         os.rename(archive.place, archive.place + ".old")
         os.mkdir(archive.place)
         reports(other)
-        wait_until(lambda: archive.files(".db"), "the new archive gets a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "the new archive gets a backup", PATIENCE, every=0.1)
 
 
 def unmounted(program: str, ctl: str) -> None:
@@ -208,7 +206,7 @@ def unmounted(program: str, ctl: str) -> None:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", SOON, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
         for key in ("a", "b"):
             put(node, key.encode())
             archive.wait_for(key)
@@ -223,7 +221,7 @@ def unmounted(program: str, ctl: str) -> None:
         os.rename(archive.place + ".volume", archive.place)
         os.unlink(os.path.join(archive.place, archive.files(".part")[-1]))
         node.start()
-        wait_until(lambda: len(archive.files(".db")) == 2, "a backup closes the gap", SOON, every=0.1)
+        wait_until(lambda: len(archive.files(".db")) == 2, "a backup closes the gap", PATIENCE, every=0.1)
         reports(node)
         with restored(archive, program) as copy:
             check(keys_of(copy) == [b"a", b"b", b"c"], "%s" % keys_of(copy))
@@ -237,7 +235,7 @@ def hanging_and_dying(program: str, _: str) -> None:
         put(hanging, b"a")
         killed: list[int] = []
         while len(killed) < 2:
-            killed += wait_until(lambda: [pid for pid in dying.of_kind("archiver") if pid not in killed], "a new archiver", SOON, every=0.05)[:1]
+            killed += wait_until(lambda: [pid for pid in dying.of_kind("archiver") if pid not in killed], "a new archiver", PATIENCE, every=0.05)[:1]
             kill(killed[-1:])
         reports(dying, "archive-stopped")
         reports(hanging, "archive-behind")
@@ -263,9 +261,9 @@ def small_disk(program: str, place: str) -> None:
             for _ in range(20):
                 client.put(b"k%d" % written[0], os.urandom(100000))
                 written[0] += 1
-            wait_until(lambda: told() or set(os.listdir(archive)) != before, "there is a new backup", SOON, every=0.05)
+            wait_until(lambda: told() or set(os.listdir(archive)) != before, "there is a new backup", PATIENCE, every=0.05)
             return told()
-        wait_until(refused, "a backup is refused", SOON)
+        wait_until(refused, "a backup is refused", PATIENCE)
         reports(node, "archive-failing")
         client.put(b"more", b"")
         check(not client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms, "there is an alarm")
@@ -295,7 +293,3 @@ def main() -> None:
         if arguments.only in name:
             tap.run(name, test, program, *more)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

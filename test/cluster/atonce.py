@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Many clients make the same kind of request at once, on one node and on three members.  There is room for all, so none is refused.
 
     atonce.py --server build/gcc/rusd
@@ -13,9 +12,8 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from node import Client, Tap, check                                     # noqa: E402
+from cluster import Cluster
+from node import Client, check
 
 CLIENTS, CALLS = 10, 200
 PATIENCE = 120                                                          # seconds that a request may take on a slow machine
@@ -106,6 +104,3 @@ def main() -> None:
             for kind in KINDS:
                 tap.run("%s, %d member%s" % (kind.__name__.replace("_", " "), count, "s" * (count > 1)), none_is_refused, cluster, kind)
     tap.end()
-
-
-main()

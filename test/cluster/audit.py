@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The audit log holds each acknowledged change exactly once, whoever is killed, or tells how many lines are missing.
 
     audit.py --server build/gcc/rusd [--kills 40] [--seed N]
@@ -22,9 +21,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from disk_full import with_tmpfs                                            # noqa: E402
-from node import Client, Node, Tap, alive, check, error_of, wait_until      # noqa: E402
+from disk_full import with_tmpfs
+from node import Client, Node, alive, check, error_of, wait_until
 
 WRITERS = 6
 DISK_MIB = 2
@@ -312,6 +310,3 @@ def main() -> None:
     tap.run("a small disk: old files go in time", with_tmpfs, args.server, rotated, DISK_MIB)
     tap.run("%d kills under load, with rotation" % args.kills, killed, args.server, args.kills, args.seed)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--initial-cluster-state=auto with real processes, run as a StatefulSet would run them.
 
     auto.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
@@ -22,10 +21,9 @@ from collections.abc import Callable, Iterable, Iterator
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                               # noqa: E402
-from cluster import Cluster, Member                                                       # noqa: E402
-from node import PATIENT, Client, Tap, check, error_of, wait_until                        # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from node import Client, check, error_of, wait_until
 
 AUTO = "--initial-cluster-state=auto"
 LIMIT = 120
@@ -416,7 +414,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A backend that dies costs its own connection only.
 
     backends.py --server build/gcc/rusd [--kills 300] [--seed N]
@@ -20,8 +19,7 @@ import sys
 import threading
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Failure, Node, Tap, check, wait_until          # noqa: E402
+from node import Client, Failure, Node, check, wait_until
 
 STEADY = 4
 VICTIMS = 4
@@ -191,6 +189,3 @@ def main() -> None:
     with Node(args.server, ["--log-level=warn", "--checkpoint-interval=200ms"]) as server:
         tap.run("%d backends killed under load (seed %d)" % (args.kills, seed), backends_die, server, args, seed, node=server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Bursts wait for memory instead of failing, and default flags keep a node within a 256 MiB cgroup.
 
     backpressure.py --server build/gcc/rusd
@@ -21,11 +20,10 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                         # noqa: E402
-from frames import Frames                                           # noqa: E402
-from group import Group, Grouped                                    # noqa: E402
-from node import Client, Node, Tap, Tls, check, standing_still, wait_until   # noqa: E402
+from certs import Authority
+from frames import Frames
+from group import Group, Grouped
+from node import Client, Node, Tls, check, standing_still, wait_until
 
 MIB = 1 << 20
 POD = 256 * MIB
@@ -171,7 +169,3 @@ def main() -> None:
     finally:
         group.remove()
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A crashing process logs a backtrace, and still dies by its signal.  TAP.
 
     backtraces.py build/gcc/rusd
@@ -15,8 +14,7 @@ import signal
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import DEDICATED, Client, Node, Tap, alive, check, wait_until  # noqa: E402
+from node import DEDICATED, Client, Node, alive, check, wait_until
 
 
 def crash(program: str, kind: str, number: int, function: str) -> None:
@@ -46,6 +44,3 @@ def main() -> None:
     tap.run("an essential process", crash, sys.argv[1], "applier", signal.SIGABRT, "applier_main")
     tap.run("the postmaster", crash, sys.argv[1], "postmaster", signal.SIGSEGV, "postmaster_main")
     tap.end()
-
-
-main()

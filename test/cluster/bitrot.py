@@ -20,11 +20,10 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member, run_tests                              # noqa: E402
-from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame             # noqa: E402
-from node import Client, Node, check, error_of, standing_still, wait_until  # noqa: E402
-from witness import SOON, two, wait_well                                    # noqa: E402
+from cluster import Cluster, Member
+from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
+from node import PATIENCE, Client, Node, check, error_of, standing_still, wait_until
+from witness import two, wait_well
 
 KEYS = 3000
 VICTIM = b"key/1500"
@@ -285,15 +284,15 @@ def corrupt_member(cluster: Cluster, leads: bool, stopped: bool = False) -> tupl
         rot_value(victim)
     expect_failed_get(victim)
     expect_report(victim)
-    wait_until(lambda: cluster.leader() not in (None, victim.name), "an intact member leads", SOON, every=0.05)
+    wait_until(lambda: cluster.leader() not in (None, victim.name), "an intact member leads", PATIENCE, every=0.05)
     return victim, other
 
 
 def expect_service_without(victim: Member, other: Member) -> None:
     with connect(other) as client:
-        wait_until(lambda: not error_of(client.put, VICTIM + b"+", b"x"), "the cluster accepts a write", SOON)
+        wait_until(lambda: not error_of(client.put, VICTIM + b"+", b"x"), "the cluster accepts a write", PATIENCE)
         expect_applier_stop(victim)
-        wait_until(lambda: not error_of(client.put, b"after", b"x"), "the cluster survives the exit", SOON)
+        wait_until(lambda: not error_of(client.put, b"after", b"x"), "the cluster survives the exit", PATIENCE)
         check(client.range(VICTIM, serializable=True).kvs[0].value == value_of(VICTIM), "the corruption has spread")
 
 

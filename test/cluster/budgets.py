@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Budgets hold at all members, after kills, restores and for members that join; only administrators set them.
 
     budgets.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -17,10 +16,9 @@ import tempfile
 import time
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                                         # noqa: E402
-from membership import join, url                                                    # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, error_of, wait_until            # noqa: E402
+from cluster import Cluster
+from membership import join, url
+from node import Client, Node, check, error_of, wait_until
 
 EXCEEDED = "RESOURCE_EXHAUSTED"
 
@@ -243,7 +241,3 @@ def main() -> None:
         if arguments.only in name:
             tap.run(name, function, arguments.ctl, arguments.server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl usage --writers finds who writes most, whatever is killed meanwhile. TAP.
 
     busiest.py --server rusd --ctl rusdctl
@@ -15,9 +14,8 @@ import subprocess
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster       # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, wait_until # noqa: E402
+from cluster import Cluster
+from node import Client, Node, check, wait_until
 
 QUIET = ["--log-level=warn"]
 VALUE = b"v" * 1000
@@ -118,7 +116,3 @@ def main() -> None:
     tap.run("figures survive the processes that make them", survives, args.ctl, args.server)
     tap.run("all members are asked", whole_cluster, args.ctl, args.server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Makes one fault after the other in a cluster of three members, or of two and a witness, while clients use all of them.  Then checks the whole history.
 
     chaos.py --server build/gcc-inject/rusd --waldump build/gcc/rusd_waldump [--seconds 60] [--seed N] [--only KIND[,KIND]]
@@ -25,17 +24,16 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from faults import ANY_SERVER, Fault, Links, Scene                      # noqa: E402
-from history import keys_of, save                                       # noqa: E402
-from linear import check_history                                        # noqa: E402
-from node import Client, Tap, check                                     # noqa: E402
-from order import by_dump, by_range, by_watch, same                     # noqa: E402
-from rusdfaults import INJECTED, PROCESSES                              # noqa: E402
-from wgl import Undecided, Values, linearizable                         # noqa: E402
-from witness import Witness, give_witness, wait_well                    # noqa: E402
-from workload import Group, Workload                                    # noqa: E402
+from cluster import Cluster
+from faults import ANY_SERVER, Fault, Links, Scene
+from history import keys_of, save
+from linear import check_history
+from node import Client, check
+from order import by_dump, by_range, by_watch, same
+from rusdfaults import INJECTED, PROCESSES
+from wgl import Undecided, Values, linearizable
+from witness import Witness, give_witness, wait_well
+from workload import Group, Workload
 
 CLIENTS = 4                     # per member
 LASTS = (1.3, 2.0)              # seconds of a fault: an election timeout is drawn between 0.5 and 1 s
@@ -241,6 +239,3 @@ def main() -> None:
             if args.waldump:
                 tap.run("the members' logs hold the same history", run.dumped)
     tap.end()
-
-
-main()

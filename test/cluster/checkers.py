@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests the two checkers of histories: they accept good histories, refuse bad ones, and agree.
 
     checkers.py [--seed N] [--histories N]      the corpus in histories/, then as many drawn by lot
@@ -15,11 +14,10 @@ import random
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from history import Log, Op, answer, apply, changes, load               # noqa: E402
-from linear import check_history                                        # noqa: E402
-from node import Tap, check                                             # noqa: E402
-from wgl import Revisions, Undecided, Values, linearizable              # noqa: E402
+from history import Log, Op, answer, apply, changes, load
+from linear import check_history
+from node import check
+from wgl import Revisions, Undecided, Values, linearizable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # The search cannot see these faults.  They concern serializable reads, failed operations, and revisions that only the log has.
@@ -195,6 +193,3 @@ def main() -> None:
     print("# to repeat: checkers.py --seed %d --histories %d" % (args.seed, args.histories))
     tap.run("%d histories by lot: both checkers agree (seed %d)" % (args.histories, args.seed), by_lot, args.histories, args.seed)
     tap.end()
-
-
-main()

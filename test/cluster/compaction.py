@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Automatic compaction of a running node.  test/unit/replication/test_members_compaction.c, which has a clock of its own, tests the times and revisions.
 
     compaction.py --server build/gcc/rusd
@@ -11,8 +10,7 @@ import argparse
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, error_of, wait_until                 # noqa: E402
+from node import Client, Node, check, error_of, wait_until
 
 
 def history_goes(program: str) -> None:
@@ -35,6 +33,3 @@ def main() -> None:
     tap = Tap()
     tap.run("history goes", history_goes, server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that cannot replicate, or that waits for something, says so in endpoint status, /readyz and /metrics.
 
     conditions.py --server build/gcc/rusd [--only TEXT]
@@ -14,10 +13,9 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                     # noqa: E402
-from cluster import Cluster, Member, run_tests                                  # noqa: E402
-from node import Client, Node, Tls, check, error_of, standing_still, wait_until  # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from node import Client, Node, Tls, check, error_of, standing_still, wait_until
 
 SMALL_WAL = ("--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0")
 ACTIVATE, DEACTIVATE, CORRUPT = 1, 2, 2
@@ -226,7 +224,8 @@ def entry_too_large(program: str) -> None:
         wait_until(lambda: raised(cluster.members[cluster.wait_leader(60)]) == {"replication-stalled"}, "the current leader reports the stall", 60, every=0.2)
 
 
-run_tests(alone=[("stalled replication is reported by the leader and the follower", stalled_replication),
+def main():
+  run_tests(alone=[("stalled replication is reported by the leader and the follower", stalled_replication),
                  ("a follower that has lost its log is reported and gets it again", lost_log),
                  ("a refused link is reported on both sides", refused_link),
                  ("a member without a quorum says what it waits for", no_quorum),

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Many clients are connected, and most of them are idle.
 
     connections.py --server build/gcc/rusd
@@ -18,10 +17,9 @@ import socket
 import sys
 from collections.abc import Iterable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from frames import PREFACE, Frames                                      # noqa: E402
-from group import Group, Grouped                                        # noqa: E402
-from node import Client, Node, Tap, check, promised_to, wait_until      # noqa: E402
+from frames import PREFACE, Frames
+from group import Group, Grouped
+from node import Client, Node, check, promised_to, wait_until
 
 MANY, HOSTILE = 1100, 5000
 PROMISED_MOST = 1500 << 10       # 100 clients and the spare backends commit less than 200 MiB
@@ -193,6 +191,3 @@ def main() -> None:
     if "-asan" not in server:           # sanitizers have memory of their own
         tap.run("an idle client", idle, server)
     tap.end()
-
-
-main()

@@ -17,12 +17,11 @@ import sys
 import tempfile
 from typing import List, Tuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster, Member, run_tests                          # noqa: E402
-from crc import crc32c                                                  # noqa: E402
-from membership import Joiner, add, url                               # noqa: E402
-from node import Client, check, error_of, wait_until                    # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from crc import crc32c
+from membership import Joiner, add, url
+from node import Client, check, error_of, wait_until
 
 PAGE, COPY, ROOT = 8192, 4096, 1112
 CORRUPT = 2

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The corruption matrix: any fault in one file of one member heals without a command.
 
     corruption.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--cells all|sample|REGEX]
@@ -30,12 +29,10 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                         # noqa: E402
-from node import Client, Tap, check, error_of, kill_together, wait_until    # noqa: E402
-from witness import give_witness, wait_well                                 # noqa: E402
+from cluster import Cluster, Member
+from node import PATIENCE, Client, check, error_of, kill_together, wait_until
+from witness import give_witness, wait_well
 
-SOON = 60.0
 PACE = 0.1
 SEGMENT, PAGE, BLOCK = 1 << 20, 8192, 4096
 COMPARE_VALUE = 3
@@ -109,7 +106,7 @@ def find_target(stored: Path, file: str, marker: bytes) -> Target:
         return Target(stored / "RUSD_VERSION", 1, range(3))
     if not file.startswith("wal"):
         return checkpoint_target(stored, file)
-    target = wait_until(lambda: wal_target(stored, marker), "wal/state covers the write", SOON, every=PACE)
+    target = wait_until(lambda: wal_target(stored, marker), "wal/state covers the write", PATIENCE, every=PACE)
     if file == "wal-state":
         path = stored / "wal" / "state"
         return Target(path, newest_copy(path.read_bytes(), 24) + 26, range(2 * BLOCK))
@@ -152,7 +149,7 @@ class Site:
         self.victim, self.other = self.cluster.members["m0"], self.cluster.members["m1"]
         self.victim.flags += VICTIM_FLAGS
         self.cluster.start()
-        self.cluster.all_write(b"k", SOON)
+        self.cluster.all_write(b"k", PATIENCE)
         if kind == "witness":
             give_witness(self.cluster, "file://" + share)
         self.writer = stack.enter_context(contextlib.closing(Client(self.other.endpoint)))
@@ -162,7 +159,7 @@ class Site:
             self.put(key, value)
 
     def put(self, key: bytes, value: bytes) -> None:
-        wait_until(lambda: error_of(self.writer.put, key, value, 5) is None, "the other members accept a write", SOON, every=PACE)
+        wait_until(lambda: error_of(self.writer.put, key, value, 5) is None, "the other members accept a write", PATIENCE, every=PACE)
         self.acknowledged[key] = value
 
     def write(self) -> bytes:
@@ -183,9 +180,9 @@ class Site:
     def prepare(self, role: str) -> None:
         """After a restart the victim's pages are only in its data file, and its counters are 0."""
         old = self.writer.message("DeleteRangeRequest", key=b"written/", range_end=b"written0")
-        wait_until(lambda: error_of(self.writer.call, "KV/DeleteRange", old) is None, "old keys are deleted", SOON, every=PACE)
+        wait_until(lambda: error_of(self.writer.call, "KV/DeleteRange", old) is None, "old keys are deleted", PATIENCE, every=PACE)
         self.acknowledged = dict(STATIC)
-        wait_until(lambda: self.reads_all(self.victim, 5), "the victim has caught up", SOON, every=PACE)
+        wait_until(lambda: self.reads_all(self.victim, 5), "the victim has caught up", PATIENCE, every=PACE)
         self.victim.stop()
         self.victim.start()
         self.cluster.lead("m0" if role == "leader" else "m1")
@@ -198,7 +195,7 @@ class Site:
         request = self.writer.message("TxnRequest", compare=[{"key": b"k", "target": COMPARE_VALUE, "value": b"?" * 220000}],
                                       success=[{"request_put": {"key": b"k"}}])
         for _ in range(5):
-            wait_until(lambda: error_of(self.writer.call, "KV/Txn", request) is None, "the WAL is filled", SOON, every=PACE)
+            wait_until(lambda: error_of(self.writer.call, "KV/Txn", request) is None, "the WAL is filled", PATIENCE, every=PACE)
 
 
 # ---- a cell ----
@@ -233,20 +230,20 @@ def run_cell(site: Site, cell: Cell, ctl: str) -> float:
     def heals() -> bool:
         site.write()
         return site.reads_all(victim, 0.3 + (time.monotonic() - began) / 5) and is_healed(site, label)
-    wait_until(heals, "the member finds and repairs the fault", SOON, every=PACE)
+    wait_until(heals, "the member finds and repairs the fault", PATIENCE, every=PACE)
     took = time.monotonic() - began
 
     healed, now = counts(victim), time.time()
     site.write()
-    wait_until(lambda: counts(victim).get("rusd_scrub_completed_timestamp_seconds", 0) > now + 1, "a further scrub ends", SOON, every=0.5)
+    wait_until(lambda: counts(victim).get("rusd_scrub_completed_timestamp_seconds", 0) > now + 1, "a further scrub ends", PATIENCE, every=0.5)
     check(all(healed.get(name) == value for name, value in counts(victim).items() if "corruptions" in name), "the repair has left corruption")
     for member in (victim, site.other):
-        wait_until(lambda member=member: site.reads_all(member, 5), "the members serve reads", SOON, every=PACE)
-    site.cluster.hashes_agree(SOON)
+        wait_until(lambda member=member: site.reads_all(member, 5), "the members serve reads", PATIENCE, every=PACE)
+    site.cluster.hashes_agree(PATIENCE)
     if "/".join(cell) in SAMPLE:
         command = [ctl, "--endpoints", victim.endpoint, "endpoint", "status", "-w", "table"]
         wait_until(lambda: "%s: 1 found, 1 repaired" % label in subprocess.run(command, capture_output=True, text=True).stdout,
-                   "rusdctl shows the repair", SOON, every=PACE)
+                   "rusdctl shows the repair", PATIENCE, every=PACE)
     return took
 
 
@@ -282,7 +279,3 @@ def main() -> None:
     if times:
         print("# %d of %d cells healed: median %.1f s, maximum %.1f s" % (len(times), len(cells), statistics.median(times), max(times)))
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

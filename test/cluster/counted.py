@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Checks what /metrics counts of watches and leases.  The test also runs against etcd, which counts the same.
 
     counted.py --server build/gcc/rusd
@@ -11,8 +10,7 @@ import argparse
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Failure, Node, Tap, check, wait_until                  # noqa: E402
+from node import Client, Failure, Node, check, wait_until
 
 WATCHERS, STREAMS, SLOW = ("etcd_debugging_mvcc_%s_total" % name for name in ("watcher", "watch_stream", "slow_watcher"))
 EVENTS = "etcd_debugging_mvcc_events_total"
@@ -102,6 +100,3 @@ def main() -> None:
         tap.run("keys that a compaction removes", compacted, node, node=node)
         tap.run("leases", leases, node, node=node)
     tap.end()
-
-
-main()

@@ -16,12 +16,10 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, rot_value, value_of     # noqa: E402
-from cluster import Cluster, Member, run_tests                                                                          # noqa: E402
-from node import Node, check, error_of, wait_until                                                                      # noqa: E402
+from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, rot_value, value_of
+from cluster import Cluster, Member
+from node import PATIENCE, Node, check, error_of, wait_until
 
-SOON = 60
 FLAGS = ["--log-level=info"]
 WITHOUT_STORE = "starting without a store"
 STEPS = ["repair-paused", "transfer-chunk", "transfer-before-verify", "repair-fetched", "install-before-control", "install-after-control",
@@ -33,7 +31,7 @@ def filled(program: str, count: int = 3, flags: tuple[str, ...] = ()) -> Iterato
     with Cluster(program, count, flags=[*FLAGS, *flags]) as cluster:
         cluster.start()
         fill(cluster.members["m0"])
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
         yield cluster
 
 
@@ -51,7 +49,7 @@ def rotten(member: Member, key: bytes = VICTIM) -> None:
 
 
 def expect_repair(member: Member, old_file: str) -> None:
-    wait_until(lambda: not os.path.exists(old_file), "the old data file is replaced", SOON)
+    wait_until(lambda: not os.path.exists(old_file), "the old data file is replaced", PATIENCE)
     member.wait_ready()
     with connect(member) as client:
         found = client.range(b"key/", b"key0").kvs
@@ -62,7 +60,7 @@ def put_until(member: Member, key: bytes) -> None:
     def put() -> bool:
         with connect(member) as client:
             return not error_of(client.put, key, b"x")
-    wait_until(put, "a write through %s succeeds" % member.name, SOON)
+    wait_until(put, "a write through %s succeeds" % member.name, PATIENCE)
 
 
 def spoil(pattern: str) -> Callable[[Member], None]:
@@ -111,8 +109,8 @@ def third_is_down(program: str) -> None:
         expect_repair(victim, old_file)
         victim.stop()
         cluster.start([victim, third])
-        cluster.all_write(b"after", SOON)
-        cluster.hashes_agree(SOON)
+        cluster.all_write(b"after", PATIENCE)
+        cluster.hashes_agree(PATIENCE)
 
         victim.stop()
         old_file = data_file(victim)
@@ -129,7 +127,7 @@ def control_lost_after_snapshot(program: str, is_outdated: bool = False) -> None
     with Cluster(program, 3, flags=[*FLAGS, "--wal-segment-size=1048576", "--wal-keep-size=0", "--snapshot-catchup-entries=0"]) as cluster:
         cluster.start()
         intact, other, victim = cluster.members.values()
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
         victim.stop()
         control = Path(victim.stored, "control")
         outdated = control.read_bytes()
@@ -149,7 +147,7 @@ def control_lost_after_snapshot(program: str, is_outdated: bool = False) -> None
             control.unlink()
         victim.launch()
         expect_repair(victim, old_file)
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def outdated_control(program: str) -> None:
@@ -171,12 +169,12 @@ def outdated_control(program: str) -> None:
         for _ in range(2):
             request.write_bytes(b"")
             victim.launch()
-            wait_until(lambda: b"without a usable store" in request.read_bytes(), "rusdctl force-new-cluster is refused", SOON)
+            wait_until(lambda: b"without a usable store" in request.read_bytes(), "rusdctl force-new-cluster is refused", PATIENCE)
             victim.stop()
             check(os.path.exists(only_copy), "the only data file was deleted")
         request.unlink()
         cluster.start()
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def authentication_stays_on(program: str) -> None:
@@ -214,8 +212,8 @@ def all_are_corrupt(program: str) -> None:
             expect_data_loss(error_of(client.range, victims[0], serializable=True))
         for has_restarted in (False, True):
             for member in members:
-                wait_until(lambda member=member: has_condition(member, "repair-no-source"), "%s finds no source" % member.name, SOON)
-            cluster.wait_leader(SOON)
+                wait_until(lambda member=member: has_condition(member, "repair-no-source"), "%s finds no source" % member.name, PATIENCE)
+            cluster.wait_leader(PATIENCE)
             for member, own in zip(members, victims):
                 with connect(member) as client:
                     for error in (error_of(client.put, own + b"+", b"x"),
@@ -256,7 +254,7 @@ def killed_at_each_step(program: str) -> None:
                 if needs_fault and has_store:
                     victim.wait_ready()
                     expect_failed_get(victim)
-                wait_until(lambda: os.path.exists(os.path.join(victim.stored, "inject.waits")), "the repair reaches " + step, SOON)
+                wait_until(lambda: os.path.exists(os.path.join(victim.stored, "inject.waits")), "the repair reaches " + step, PATIENCE)
                 if step.startswith(("transfer", "install")):
                     put_until(intact, b"during/%d/%s" % (has_store, step.encode()))
                 victim.stop(signal.SIGKILL)
@@ -268,7 +266,7 @@ def killed_at_each_step(program: str) -> None:
                     expect_repair(victim, old_file)
         with connect(victim) as client:
             check(client.range(b"during/", b"during0", count_only=True).count == 10, "an acknowledged write is lost")
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def full_disk(program: str) -> str | None:
@@ -280,20 +278,20 @@ def full_disk(program: str) -> str | None:
         try:
             cluster.start()
             fill(intact)
-            cluster.hashes_agree(SOON)
+            cluster.hashes_agree(PATIENCE)
             rotten(victim)
             old_file, ballast = data_file(victim), os.path.join(victim.data, "ballast")
             with open(ballast, "wb", buffering=0) as file, contextlib.suppress(OSError):
                 while file.write(bytes(1 << 18)):
                     pass
             expect_failed_get(victim)
-            wait_until(lambda: has_condition(victim, "repair-no-space"), "the member says that it waits for disk space", SOON)
+            wait_until(lambda: has_condition(victim, "repair-no-space"), "the member says that it waits for disk space", PATIENCE)
             with connect(victim) as client:
                 check(client.range(b"key/0001").kvs[0].value == value_of(b"key/0001"), "an intact key is unreadable")
             check(data_file(victim) == old_file, "the old data file is gone")
             os.remove(ballast)
             expect_repair(victim, old_file)
-            cluster.all_write(b"after", SOON)
+            cluster.all_write(b"after", PATIENCE)
         finally:
             victim.stop(signal.SIGKILL)
             subprocess.run(["umount", "-l", victim.data], check=True)

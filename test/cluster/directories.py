@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Starts rusd in directories and volumes of many kinds.  It must run wherever etcd does, tell why it cannot run elsewhere, and leave other programs' files alone.
 
     directories.py --server build/gcc/rusd
@@ -16,11 +15,9 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                     # noqa: E402
-from node import TOP, Client, Node, Tap, check, free_ports, standing_still, wait_until                       # noqa: E402
+from cluster import Cluster, Member
+from node import PATIENCE, TOP, Client, Node, check, free_ports, standing_still, wait_until
 
-SOON = 30.0
 NOBODY, GROUP = 65534, 4242
 AS_NOBODY = ["setpriv", "--reuid=%d" % NOBODY, "--regid=%d" % NOBODY, "--groups=%d" % GROUP, "--"]
 MARK = "data-lie-beside-member"
@@ -41,12 +38,12 @@ class Guest(Node):
 
     def lives(self) -> None:
         """Checks that the node works after two starts with a crash between them, and in a new log segment."""
-        self.start(SOON)
+        self.start(PATIENCE)
         client = Client(self.endpoint)
         client.put(b"k", b"1")
         client.close()
         self.stop(signal.SIGKILL)
-        self.start(SOON)
+        self.start(PATIENCE)
         client = Client(self.endpoint)
         check(client.range(b"k").count == 1, "a write is lost")
         client.close()
@@ -57,7 +54,7 @@ class Guest(Node):
         """Checks that the node does not start, says why in these words, and changes nothing."""
         before = contents(self.data)
         self.launch()
-        status = self.wait(SOON)
+        status = self.wait(PATIENCE)
         check(status == 1, "ended with %s" % status)
         for word in words:
             check(self.logged(word), "the message does not say '%s': %s" % (word, self.log()[-1:]))
@@ -145,7 +142,7 @@ def anew(program: str) -> None:
         server.lives()
         check(os.listdir(server.data) == ["member"], "there is more than the folder: %s" % os.listdir(server.data))
         os.rename(server.stored, server.data + ".kept")
-        server.start(SOON)
+        server.start(PATIENCE)
         check(Client(server.endpoint).range(b"k").count == 0, "it has old data")
         server.stop()
         shutil.rmtree(server.stored)
@@ -178,13 +175,13 @@ def etcd_moved_in(program: str) -> None:
     """A script for etcd has moved a restored folder "member" to where it belongs in etcd.  In a directory of an earlier version the log tells that
     this restores nothing."""
     with Guest(program) as server:
-        server.start(SOON)
+        server.start(PATIENCE)
         server.stop()
         server.make_earlier()
-        server.start(SOON)
+        server.start(PATIENCE)
         server.stop()
         os.makedirs(os.path.join(server.data, "member", "wal"))
-        server.start(SOON)
+        server.start(PATIENCE)
         server.stop()
         check(not server.logged("ignoring an etcd database"), "it warns of a folder without a database")
         put_file(server.data, "member", "snap", "db")
@@ -195,10 +192,10 @@ def etcd_moved_in(program: str) -> None:
 def known_by_its_folder(program: str) -> None:
     """Scripts for etcd look for member/snap, and some empty a directory without it.  A node makes it, also in a directory of an earlier version."""
     with Guest(program) as server:
-        server.start(SOON)
+        server.start(PATIENCE)
         check(os.path.isdir(os.path.join(server.data, "member", "snap")), "there is no member/snap")
     with Guest(program) as server:
-        server.start(SOON)
+        server.start(PATIENCE)
         server.stop()
         server.make_earlier()
         for _ in range(2):
@@ -246,7 +243,7 @@ def changed_over(program: str) -> str | None:
     for has_disk in (False, True):
         with Guest(program) as server:
             disk, keeps_etcd_out = os.path.join(server.directory, "disk"), os.path.join("wal", "log-of-rusd.wal")
-            server.start(SOON)
+            server.start(PATIENCE)
             server.stop()
             server.make_earlier()
             server.lives()
@@ -265,7 +262,7 @@ def changed_over(program: str) -> str | None:
                 check(is_same, "the command has changed something")
                 subprocess.run(["mount", "--bind", disk, server.stored], check=True)
             try:
-                server.start(SOON)
+                server.start(PATIENCE)
                 check(Client(server.endpoint).range(b"k").count == 1, "the data are gone")
                 server.stop()
                 check(os.listdir(server.data) == ["member"], "there is more than the folder: %s" % os.listdir(server.data))
@@ -279,7 +276,7 @@ def changed_over(program: str) -> str | None:
 def two_sets(program: str) -> None:
     """A folder "member" with data has come into a directory of an earlier version.  Nobody but the operator knows which data count."""
     with Guest(program) as server, Guest(program) as other:
-        server.start(SOON)
+        server.start(PATIENCE)
         server.stop()
         server.make_earlier()
         other.lives()
@@ -289,7 +286,7 @@ def two_sets(program: str) -> None:
             if name != "member":
                 path = os.path.join(server.data, name)
                 (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
-        server.start(SOON)
+        server.start(PATIENCE)
         check(Client(server.endpoint).range(b"k").count == 1, "the data that were moved in are not there")
 
 
@@ -400,7 +397,7 @@ def not_to_be_used(program: str) -> str | None:
 def copy_beside(program: str) -> None:
     """A copy of the directory on the same machine is the same member.  It waits until the original has ended."""
     with Guest(program) as original, Guest(program) as copy:
-        original.start(SOON)
+        original.start(PATIENCE)
         segments_are_prepared(original)
         shutil.copytree(original.data, copy.data)
         copy.launch()
@@ -410,14 +407,14 @@ def copy_beside(program: str) -> None:
         original.stop()
         shutil.rmtree(copy.data)
         shutil.copytree(original.data, copy.data)
-        copy.start(SOON)
+        copy.start(PATIENCE)
 
 
 def copy_elsewhere(program: str) -> None:
     """On another machine the copy cannot know of the original.  The other members refuse the node that came later, and it ends [peer-7]."""
     with Cluster(program, 3, flags=["--log-level=info"]) as cluster:
         cluster.start()
-        cluster.all_write(b"before", SOON)
+        cluster.all_write(b"before", PATIENCE)
         original, others = cluster.members["m2"], [cluster.members["m0"], cluster.members["m1"]]
         with Member(program, "m2", os.path.join(cluster.directory, "copy"), tuple(free_ports(2)), original.routed, original.everybody, ["--log-level=info"]) as copy:
             segments_are_prepared(original)
@@ -428,7 +425,7 @@ def copy_elsewhere(program: str) -> None:
             check(copy.wait() == 1, "ended with %s" % copy.process.returncode)
             check(copy.logged("another node already runs as this member"), "the message does not say why: %s" % copy.log()[-3:])
             wait_until(lambda: any(m.logged("another node is this member, and runs") for m in others), "the other members tell")
-            cluster.all_write(b"after", SOON)
+            cluster.all_write(b"after", PATIENCE)
             # The original ends.  The copy goes on in its place.
             original.stop()
             shutil.rmtree(copy.data)
@@ -437,7 +434,7 @@ def copy_elsewhere(program: str) -> None:
             copy.endpoint = original.endpoint
             copy.start()
             cluster.members["m2"] = copy
-            cluster.all_write(b"moved", SOON)
+            cluster.all_write(b"moved", PATIENCE)
             copy.stop()
 
 
@@ -446,7 +443,7 @@ def twins(program: str) -> None:
     with Guest(program) as one, Guest(program) as other:
         for node in (one, other):
             node.flags += ["--initial-cluster", "default=http://localhost:2380", "--initial-advertise-peer-urls", "http://localhost:2380"]
-            node.start(SOON)
+            node.start(PATIENCE)
         ids = [Client(node.endpoint).range(b"x").header for node in (one, other)]
         check(ids[0].member_id == ids[1].member_id, "they have other ids")
 
@@ -491,6 +488,3 @@ def main() -> None:
         if arguments.k in name:
             tap.run(name, function, arguments.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that find each other by SRV records (--discovery-srv): DNS is a thread of this test, in namespaces of its own.
 
     discovery.py --server build/gcc/rusd
@@ -16,9 +15,8 @@ import struct
 import sys
 import threading
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-import alone                                                                            # noqa: E402
-from node import Client, Node, Tap, check, free_ports, wait_until, without                # noqa: E402
+import alone
+from node import Client, Node, check, free_ports, wait_until, without
 
 A, SRV = 1, 33
 NO_SUCH_NAME = 3
@@ -154,6 +152,3 @@ def main() -> None:
                            ("the domain may be one that is searched", searched)]:
         tap.run(name, (lambda *_: why) if why else function, options.server, dns)
     tap.end()
-
-
-main()

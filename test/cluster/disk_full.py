@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Fills the disk: errors are clear, reads, deletes and compactions work, and writes go on when there is room. Mounts a small tmpfs and a btrfs, so it needs root.
 
     disk_full.py --server build/gcc/rusd
@@ -17,9 +16,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import BinaryIO
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster       # noqa: E402
-from node import Client, Node, Tap, check, error_of, wait_until         # noqa: E402
+from cluster import Cluster
+from node import Client, Node, check, error_of, wait_until
 
 SIZE_MIB = 64
 # One disk has room for three segments and little more.  The other one is full at another place of a segment.
@@ -259,7 +257,3 @@ def main() -> None:
     tap.run("a full btrfs of %d MiB is put right from inside" % BTRFS_MIB, with_btrfs, args.server)
     tap.run("a leader whose disk is full hands over", with_tmpfs, args.server, in_a_cluster, CLUSTER_MIB)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """All members share one witness record, and --force-new-cluster fences it.
 
     fencing.py --server build/gcc/rusd --ctl build/gcc/rusdctl --witness build/gcc/rusd_witness [--only TEXT]
@@ -19,10 +18,9 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                       # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, error_of, send, wait_until            # noqa: E402
-from witness import SOON, Witness, ask, errors_of, family_of, remove, wait_well, witness_id       # noqa: E402
+from cluster import Cluster, Member
+from node import PATIENCE, Client, Node, check, error_of, send, wait_until
+from witness import Witness, ask, errors_of, family_of, remove, wait_well, witness_id
 
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 FENCED = "the witness is fenced"
@@ -41,7 +39,7 @@ def reports(member: Member, text: str) -> bool:
 
 
 def wait_report(member: Member, text: str) -> None:
-    wait_until(lambda: reports(member, text), "%s reports '%s'" % (member.name, text), SOON, every=0.1)
+    wait_until(lambda: reports(member, text), "%s reports '%s'" % (member.name, text), PATIENCE, every=0.1)
 
 
 def writes(member: Member, timeout: float = 2) -> bool:
@@ -84,7 +82,7 @@ def force(member: Member) -> None:
     member.flags.append("--force-new-cluster")
     member.start()
     member.flags.pop()
-    check(writes(member, SOON), "the forced member does not serve")
+    check(writes(member, PATIENCE), "the forced member does not serve")
 
 
 def fence_files(member: Member) -> list[str]:
@@ -92,7 +90,7 @@ def fence_files(member: Member) -> list[str]:
 
 
 def wait_fenced(member: Member) -> None:
-    wait_until(lambda: not fence_files(member) and not reports(member, NOT_FENCED), "no fence is pending", SOON, every=0.1)
+    wait_until(lambda: not fence_files(member) and not reports(member, NOT_FENCED), "no fence is pending", PATIENCE, every=0.1)
 
 
 def cannot_return(old: Member, forced: Member) -> None:
@@ -119,7 +117,7 @@ def unmounted_share(options: argparse.Namespace, count: int) -> None:
         rows = ctl(options, first, "endpoint", "status", "--cluster", "-w", "table").splitlines()
         check([" ok " in row for row in rows if SHARE in row] == [False], "the witness is shown as ok: %s" % rows)
         mount(last, cluster.directory + "/share")
-        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", SOON, every=0.1)
+        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", PATIENCE, every=0.1)
         check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
 
 
@@ -136,7 +134,7 @@ def creator_loses_share(options: argparse.Namespace) -> None:
     with members(options, STABLE_LEADER) as cluster:
         leader, _ = wait_well(cluster)
         check(ask(leader, "Add", peerURLs=["witness+" + SHARE]) is None, "the witness is not added")
-        wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record", SOON)
+        wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record", PATIENCE)
         mount(leader, cluster.directory + "/empty")
         restart_link(leader)
         wait_report(leader, NO_RECORD)
@@ -194,7 +192,7 @@ def old_member_returns(options: argparse.Namespace, url: str, how: signal.Signal
     with members(options) as cluster:
         old, forced = add_witness(options, cluster, url)
         forced.stop(how)
-        wait_until(lambda: writes(old), "the leader serves alone", SOON)
+        wait_until(lambda: writes(old), "the leader serves alone", PATIENCE)
         old.stop(signal.SIGKILL)
         force(forced)
         wait_fenced(forced)
@@ -207,7 +205,7 @@ def old_member_returns(options: argparse.Namespace, url: str, how: signal.Signal
         old.start()
         leader, follower = add_witness(options, cluster, url)
         follower.stop(signal.SIGKILL)
-        wait_until(lambda: writes(leader), "the new witness votes", SOON)
+        wait_until(lambda: writes(leader), "the new witness votes", PATIENCE)
 
 
 def fence_directory(options: argparse.Namespace) -> None:
@@ -253,7 +251,7 @@ def running_leader(options: argparse.Namespace) -> None:
     with members(options) as cluster:
         old, forced = add_witness(options, cluster, SHARE)
         forced.stop()
-        wait_until(lambda: writes(old), "the leader serves alone", SOON)
+        wait_until(lambda: writes(old), "the leader serves alone", PATIENCE)
         pids = family_of(old)
         send(pids, signal.SIGSTOP)
         try:
@@ -277,7 +275,7 @@ def forced_copy(options: argparse.Namespace) -> None:
         copy.stop()
         cluster.start()
         wait_report(follower, FENCED)
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         remove(follower, witness_id(follower))
         add_witness(options, cluster, SHARE)
 
@@ -309,7 +307,7 @@ def restore(options: argparse.Namespace) -> None:
         check("witness" not in ctl(options, restored, "member", "list"), "the restored cluster has the old witness")
         leader, follower = wait_well(cluster)           # the other member may serve alone by now
         follower.stop(signal.SIGKILL)
-        wait_until(lambda: writes(leader), "the original cluster still gets the vote", SOON)
+        wait_until(lambda: writes(leader), "the original cluster still gets the vote", PATIENCE)
 
 
 def main() -> None:
@@ -339,7 +337,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

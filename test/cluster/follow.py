@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl follow: a new cluster takes all that an old one has, follows it, and takes its place. TAP.
 
     follow.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--old .../etcd]
@@ -21,13 +20,12 @@ import threading
 from collections.abc import Iterable, Sequence
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "regress")]
-from cluster import Cluster                                                             # noqa: E402
-from content import permit_in_parts, use_both_parts                                     # noqa: E402
-from node import Client, Node, Tap, check, children_of, error_of, standing_still, wait_until         # noqa: E402
-from running import Running                                                             # noqa: E402
-from snapshots import ROOT, fill, questions                                             # noqa: E402
-from writers import Writers, hashes_agree                                               # noqa: E402
+from cluster import Cluster
+from content import permit_in_parts, use_both_parts
+from node import Client, Node, check, children_of, error_of, standing_still, wait_until
+from running import Running
+from snapshots import ROOT, fill, questions
+from writers import Writers, hashes_agree
 
 
 class Tools:
@@ -588,6 +586,3 @@ def main() -> None:
         if args.only in name:
             tap.run(name, test, tools)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A store that has reached its quota goes on serving what exists, cleans itself, and takes new keys again without a command.
 
     full.py --server build/gcc/rusd
@@ -19,10 +18,9 @@ from collections.abc import Callable
 from typing import Any
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
-sys.path.insert(0, os.path.join(TOP, "test/lib"))
-from cluster import Cluster, Member, run_tests                                          # noqa: E402
-from disk_full import error_of_write, with_tmpfs                                                # noqa: E402
-from node import Client, Node, check, error_of, kill_together, send, wait_until                      # noqa: E402
+from cluster import Cluster, Member
+from disk_full import error_of_write, with_tmpfs
+from node import Client, Node, check, error_of, kill_together, send, wait_until
 
 QUOTA = 16 << 20
 FLAGS = ["--quota-history=1s", "--checkpoint-interval=1s"]
@@ -280,6 +278,7 @@ def full_disk(server: str) -> str | None:
     return with_tmpfs(server, scene)
 
 
-run_tests(alone=[("a full disk", full_disk), ("a full node", alone), ("one small member", one_small_member),
+def main():
+  run_tests(alone=[("a full disk", full_disk), ("a full node", alone), ("one small member", one_small_member),
                  ("a crash fills nothing", lambda server: never_full(server, "serve")),
                  ("a crash fills nothing, as in etcd", lambda server: never_full(server, "etcd")), ("kills at each step", kills)])

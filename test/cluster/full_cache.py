@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Buffers that are smaller than what is written, and data that reach the quota: replay of more than the buffers hold, readers that stand still,
 compaction of a full node, values that grow before a write that keeps them.
 
@@ -16,8 +15,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, error_of     # noqa: E402
+from node import Client, Node, check, error_of
 
 MIB = 1 << 20
 BUFFERS = ["--log-level=warn", "--warning-unary-request-duration=1m", "--shared-buffers=16MiB"]
@@ -139,6 +137,3 @@ def main() -> None:
     tap.run("a client that stops reading a snapshot keeps it, and its other calls", stopped_reader, args.server, read_values, judge_snapshot)
     tap.run("clients that stop reading stop no writes", many_stopped_readers, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Adds, removes and restarts members while clients write: from one to three, five and three again; from one to two; a rolling restart.
 
     growing.py --server build/gcc/rusd
@@ -14,11 +13,10 @@ import os
 import signal
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, run_tests                                                  # noqa: E402
-from membership import QUIET, SOON, add, join, Joiner, members, url                     # noqa: E402
-from node import Client, Node, check, error_of, wait_until                              # noqa: E402
-from writers import Writers, hashes_agree                                               # noqa: E402
+from cluster import Cluster
+from membership import QUIET, add, join, Joiner, members, url
+from node import PATIENCE, Client, Node, check, error_of, wait_until
+from writers import Writers, hashes_agree
 
 ONE_ELECTION = 20.0             # how long one step may take: the machine may be slow, and its speed is not tested
 
@@ -70,8 +68,8 @@ class Group:
                 client.close()
             # An earlier attempt may have succeeded, and its answer was lost.
             return problem is None or "member not found" in problem[1] or "has been removed" in problem[1] or node.process.poll() is not None
-        wait_until(removed, "it is removed", SOON, every=0.1)
-        check(node.wait(SOON) == 0, "it ended with status %s" % node.process.returncode)
+        wait_until(removed, "it is removed", PATIENCE, every=0.1)
+        check(node.wait(PATIENCE) == 0, "it ended with status %s" % node.process.returncode)
         del self.nodes[number]
         return node
 
@@ -138,7 +136,7 @@ def one_two(program: str) -> None:
             check(error_of(client.range, b"before", timeout=2) is not None, "a linearizable read without a quorum")
             check(client.range(b"before", timeout=30, serializable=True).count == 1, "serializable reads go on")
             check(not writers.lost_patience, "%s" % writers.lost_patience)
-            second.start(SOON)
+            second.start(PATIENCE)
             writers.wait_progress("the second has started")
             writers.nodes = [first, second]
             writers.wait_progress("through both")
@@ -182,4 +180,5 @@ def rolling_restart(program: str) -> None:
         cluster.hashes_agree(30)
 
 
-run_tests(alone=[(function.__name__, function) for function in (one_three_five_three, one_two, rolling_restart)])
+def main():
+  run_tests(alone=[(function.__name__, function) for function in (one_three_five_three, one_two, rolling_restart)])

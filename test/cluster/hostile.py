@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Hostile clients guess passwords, ask for 10,000 tokens at once, show wrong tokens, and send bad JSON, while another client puts keys.
 
     hostile.py --server build/gcc/rusd --waldump build/gcc/rusd_waldump [--seed N]
@@ -24,10 +23,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Optional, Set, Tuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from bombs import BOMBS, endless, explode, post, trickle                # noqa: E402
-from leaks import HASHES_BELONG, dumped, find, in_files                 # noqa: E402
-from node import Client, Node, Tap, alive, check, children_of, error_of, title_of, wait_until       # noqa: E402
+from bombs import BOMBS, endless, explode, post, trickle
+from leaks import HASHES_BELONG, dumped, find, in_files
+from node import Client, Node, alive, check, children_of, error_of, title_of, wait_until
 
 LOGINS, CONNECTIONS = 10000, 8
 QUIET = 500                     # puts of the other client before the hostile ones begin

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members know each other by host names.  The test has a hosts file of its own, and changes what the names mean.
 
     names.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -19,13 +18,11 @@ import sys
 import tempfile
 import threading
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-import alone                                                                                # noqa: E402
-from certs import Authority                                                                 # noqa: E402
-from cluster import Cluster, Member                                                         # noqa: E402
-from node import PATIENT, Client, Tap, Tls, change_members, check, free_ports, wait_until   # noqa: E402
+import alone
+from certs import Authority
+from cluster import Cluster, Member
+from node import PATIENCE, Client, Tls, change_members, check, free_ports, wait_until
 
-SOON = 30.0
 
 
 def call_by_name(member: Member, names: dict[str, str], listens: bool = False) -> None:
@@ -120,7 +117,7 @@ def localhost(program: str, _: str) -> None:
                 for member in cluster.members.values():
                     call_by_name(member, dict.fromkeys(cluster.members, "localhost"), listens=True)
                 cluster.start()
-                cluster.all_write(b"k", SOON)
+                cluster.all_write(b"k", PATIENCE)
                 for member in cluster.members.values():
                     check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
 
@@ -136,7 +133,7 @@ def several_names(program: str, _: str) -> None:
             for member in cluster.members.values():
                 call_by_name(member, names)
             cluster.start()
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
             refusal = "certificate CN=stranger: certificate does not match the remote address"
             for member in cluster.members.values():
                 check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
@@ -179,7 +176,7 @@ def rolling_restart(program: str, _: str) -> None:
                 member.wait_ready()
             first = cluster.members.pop("m0")
             first.remove()
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
             member = cluster.members["m1"]
             stranger = Tls(authority.cert, *authority.issue("stranger", dns="*.other.svc"))
             with socket.create_connection((address, member.peer), source_address=("10.78.1.1", 0)) as s, \
@@ -214,7 +211,7 @@ def waiting_members(program: str, _: str) -> None:
             for member in cluster.members.values():
                 call_by_name(member, names)
             cluster.start()
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
 
 
 def several_addresses(program: str, ctl: str) -> None:
@@ -226,7 +223,7 @@ def several_addresses(program: str, ctl: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, names)
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         first = cluster.members["m0"]
         ports = free_ports(2)
         client = Client(first.endpoint)
@@ -262,7 +259,7 @@ def own_address(program: str, _: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, addresses, listens=True)
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         for name, member in cluster.members.items():
             want = {address for other, address in addresses.items() if other != name}
             wait_until(lambda m=member, w=want: callers(m) == w, "%s is called from %s" % (name, want))
@@ -276,7 +273,7 @@ def not_known_yet(program: str, _: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, {"m0": "localhost", "m1": "localhost", "m2": "node2"})
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         for name in ("m0", "m1"):
             cluster.members[name].tells('"error":"lookup node2: ', "%s does not tell whom it does not find" % name)
     with Cluster(program, 3) as cluster:
@@ -289,7 +286,7 @@ def not_known_yet(program: str, _: str) -> None:
         alone.put("/etc/hosts", known + "127.0.0.1 node0 node1 node2\n")
         for member in cluster.members.values():
             member.wait_ready()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
 
 
 def own_name_comes_late(program: str, _: str) -> None:
@@ -310,7 +307,7 @@ def silent_resolver(program: str, _: str) -> None:
     alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, socket.socket(type=socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 53))
-        server.settimeout(SOON)
+        server.settimeout(PATIENCE)
         authority = Authority(directory, "authority")
         cert, key = authority.issue("member", ip="127.0.0.1")
         flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
@@ -350,6 +347,3 @@ def main() -> None:
             continue
         tap.run(name, (lambda *_: why) if why else function, options.server, options.ctl)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Hosts on which etcd runs: CPUs without CRC instructions (needs qemu-user), and a full XFS (needs root and xfsprogs).
 
     hosts.py --server build/gcc/rusd
@@ -18,9 +17,8 @@ import sys
 import tempfile
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from disk_full import from_inside         # noqa: E402
-from node import Client, Node, Tap, check, error_of, wait_until         # noqa: E402
+from disk_full import from_inside
+from node import Client, Node, check, error_of, wait_until
 
 XFS_MIB = 320
 FLAGS = ["--log-level=info", "--wal-segment-size=8388608", "--checkpoint-interval=200ms"]
@@ -178,7 +176,3 @@ def main() -> None:
     tap.run("a sparse copy gets its reserve back", on_xfs, sparse_copy, program)
     tap.run("a node that has filled its XFS recovers by deletes", on_xfs, filled_by_the_node, program)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

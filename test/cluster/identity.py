@@ -21,13 +21,11 @@ import sys
 import tempfile
 from collections.abc import Iterable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member, run_tests                  # noqa: E402
-from membership import join, url                                # noqa: E402
-from node import PATIENT, Client, Node, check, error_of, kill_together, wait_until   # noqa: E402
-from witness import Witness, two                                # noqa: E402
+from cluster import Cluster, Member
+from membership import join, url
+from node import PATIENCE, Client, Node, check, error_of, kill_together, wait_until
+from witness import Witness, two
 
-SOON = 60.0
 MISMATCH = "history mismatch"
 
 
@@ -69,7 +67,7 @@ def expect_keys(node: Node, expected: set[bytes]) -> None:
 def expect_mismatch(nodes: Iterable[Node]) -> None:
     for node in nodes:
         wait_until(lambda n=node: MISMATCH in ctl(n, "--dial-timeout=1s", "--command-timeout=1s", "endpoint", "status", "-w", "table", succeeds=False),
-                   "endpoint status shows the mismatch", SOON, every=0.1)
+                   "endpoint status shows the mismatch", PATIENCE, every=0.1)
         node.tells(MISMATCH, "the server log does not report the mismatch")
 
 
@@ -107,7 +105,7 @@ def two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int) -> 
     with Cluster(program, 3, 1) as cluster:
         cluster.start()
         common_history(cluster.members.values())
-        leader = cluster.wait_leader(SOON)
+        leader = cluster.wait_leader(PATIENCE)
         survivor, *others = sorted(cluster.members.values(), key=lambda m: (m.name == leader) != leads)
         old = write(survivor, "old", 10)
         if runs:
@@ -226,7 +224,7 @@ def restores(program: str) -> None:
         common_history(members)
         for member in members:
             expect_keys(member, keys)
-            wait_until(lambda m=member: not m.told_status().errors, "the mismatch is no longer reported", SOON, every=0.2)
+            wait_until(lambda m=member: not m.told_status().errors, "the mismatch is no longer reported", PATIENCE, every=0.2)
 
 
 def restored_control_is_lost(program: str) -> None:

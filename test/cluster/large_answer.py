@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Asks for answers that are longer than a message can be.  They are refused before their first byte, and other calls go on.
 
     large_answer.py --server build/gcc/rusd
@@ -16,8 +15,7 @@ import struct
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, error_of, wait_until  # noqa: E402
+from node import Client, Node, check, error_of, wait_until
 
 PIECE = 1 << 20
 LIMIT = (1 << 31) - 1
@@ -98,6 +96,3 @@ def main() -> None:
     tap.run("an answer beyond 2^31-1 bytes is refused", refused_beyond_the_limit, args.server)
     tap.run("what was cancelled is sent no more", cancelled_while_it_is_sent, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A node whose data are many times larger than its memory, in a memory control group that would kill it if it took more.
 
     large_data.py --server build/gcc/rusd --load build/gcc/test/bench/load [--data 1GiB] [--group 128MiB] [--seconds 20] [--seed N]
@@ -23,14 +22,13 @@ import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
-from askers import Asker, Hashes                                            # noqa: E402
-from changes import Write, Writer                                           # noqa: E402
-from common import load                                                     # noqa: E402
-from group import Group, Grouped                                            # noqa: E402
-from highest import Highest                                                 # noqa: E402
-from model import Model, Query, record_of                                   # noqa: E402
-from node import Client, Tap, check, wait_until                             # noqa: E402
+from askers import Asker, Hashes
+from changes import Write, Writer
+from common import load
+from group import Group, Grouped
+from highest import Highest
+from model import Model, Query, record_of
+from node import Client, check, wait_until
 
 UNITS = {"MiB": 1 << 20, "GiB": 1 << 30}
 MIB = UNITS["MiB"]
@@ -212,7 +210,3 @@ def main() -> None:
         tap.run("memory is within the bound", lambda: check(memory.value <= server.bound(), "it is not"))
     group.remove()
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

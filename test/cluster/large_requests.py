@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Large requests: many at once through one connection, more than fit into its share of the memory; and many connections whose requests
 never end, more than fit into the memory of all.
 
@@ -18,8 +17,7 @@ import socket
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, children_of, error_of, free_ports, title_of, wait_until          # noqa: E402
+from node import Client, Node, check, children_of, error_of, free_ports, title_of, wait_until
 
 PUTS = 100
 BYTES = 1000000                                     # a share is 64 MiB, and a put takes three times its size
@@ -147,6 +145,3 @@ def main() -> None:
     tap.run("bodies that never end, on many connections", unfinished_ones_are_bounded, options.server,
             head + b"Content-Length: 2000001\r\n\r\n" + b"A" * 2000000, "rusd_memory_waits_total")
     tap.end()
-
-
-main()

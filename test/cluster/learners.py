@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Learners that serve clients, with --learner-serves, beside one that does as etcd's.
 
     learners.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -14,9 +13,8 @@ import os
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                             # noqa: E402
-from node import PATIENT, Client, Tap, change_members, check, error_of, wait_until           # noqa: E402
+from cluster import Cluster, Member
+from node import Client, change_members, check, error_of, wait_until
 
 REFUSED = ("FAILED_PRECONDITION", "etcdserver: rpc not supported for learner")
 SERVES = "--learner-serves"
@@ -168,6 +166,3 @@ def main() -> None:
     tap.run("a learner that serves, cut off and promoted", serves, found.server)
     tap.run("commands and users at a learner", commands, found.server, found.ctl)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Lease torture: thousands of leases with keys, half of them kept alive, while three members are killed, and paused for longer than the shortest
 lease.
 
@@ -24,11 +23,10 @@ import threading
 import time
 from typing import Any, Dict, List, Optional, Tuple, Type
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from faults import Fault, Isolate, KillAll, KillNode, MoveLeader, Scene, StopNode      # noqa: E402
-from node import Client, Tap, check, error_of, wait_until               # noqa: E402
-from rusdfaults import PROCESSES, KillKind, StopRaft                    # noqa: E402
+from cluster import Cluster
+from faults import Fault, Isolate, KillAll, KillNode, MoveLeader, Scene, StopNode
+from node import Client, check, error_of, wait_until
+from rusdfaults import PROCESSES, KillKind, StopRaft
 
 KEEPERS = 6                     # streams of keepalives
 TTLS = [2, 10, 10, 15]          # seconds
@@ -268,6 +266,3 @@ def main() -> None:
             tap.run("no key went early, and those of one lease together", run.judged)
             tap.run("enough was done", run.summary)
     tap.end()
-
-
-main()

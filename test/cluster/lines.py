@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Connections on which little happens.  A client that reads slowly keeps its connection, and one that stops in the middle costs no processor time.
 
     lines.py --server build/gcc/rusd
@@ -14,8 +13,7 @@ import struct
 import sys
 from typing import Iterator, Tuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check, children_of, free_ports, title_of, wait_until  # noqa: E402
+from node import Client, Node, check, children_of, free_ports, title_of, wait_until
 
 PIECE, PIECES = 1 << 20, 20
 TIMEOUT = 1             # seconds, of --grpc-keepalive-timeout
@@ -155,6 +153,3 @@ def main() -> None:
     tap.run("a client that gives up before it is served is noticed", client_gives_up_before_it_is_served, args.server)
     tap.run("half a preface on the peers' port costs nothing", half_a_preface_costs_nothing, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Many clients want one lock.  Clients, backends and members are killed, and the leader changes.  Never do two clients have the lock, they get it in queue order, and nobody waits for a dead one.
 
     locks.py --server build/gcc/rusd [--seconds 20] [--seed N]
@@ -20,9 +19,8 @@ import threading
 import time
 from typing import Any, List, Tuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from node import Client, Tap, check, error_of, send, wait_until         # noqa: E402
+from cluster import Cluster
+from node import Client, check, error_of, send, wait_until
 
 PROCESSES, CONNECTIONS = 5, 4
 TTL = 3                         # seconds that the others wait for a killed client that had the lock

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl locks, --log-lock-waits and the lock metrics on three members; queue order under faults.
 
     locktable.py --server build/gcc/rusd [--only TEXT]
@@ -18,10 +17,9 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member, run_tests                                                  # noqa: E402
-from node import PATIENT, Client, Node, check, error_of, wait_until                              # noqa: E402
-from running import Running                                                                     # noqa: E402
+from cluster import Cluster, Member
+from node import Client, Node, check, error_of, wait_until
+from running import Running
 
 # Little WAL is kept, so that a member which misses a few MB needs a snapshot.
 FLAGS = ["--log-level=info", "--log-lock-waits=1ms", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000",
@@ -302,7 +300,8 @@ def permissions(program: str) -> None:
         shared_connection(node, session)
 
 
-run_tests([("a holder and two waiters are shown from any member", holder_and_two_waiters), ("deadlocks are reported across members", deadlocks),
+def main():
+  run_tests([("a holder and two waiters are shown from any member", holder_and_two_waiters), ("deadlocks are reported across members", deadlocks),
            ("names are escaped, and other keys are told apart", names_and_other_keys), ("only an acquisition counts as one", waits_end_only_in_acquisition),
            ("a stopped or restarted member's clients are unknown", restart), ("TTLs come from a member with a leader", first_member_is_cut_off),
            ("the order survives a snapshot, a killed backend and a new leader", order_under_faults)],

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Checks log lines on which people set alerts.  The test makes each cause, and the line must be that of etcd 3.7, word for word.
 
     loglines.py --server build/gcc-inject/rusd          (a build with injection points)
@@ -21,9 +20,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import HEARTBEAT_MS, Cluster, Member, run_tests                    # noqa: E402
-from node import PATIENCE, Client, check, wait_until                            # noqa: E402
+from cluster import HEARTBEAT_MS, Cluster, Member
+from node import PATIENCE, Client, check, wait_until
 
 # Other members elect nobody while the leader is held for a moment.  A follower asks for a read index again after this time.
 ELECTION_MS = 4000
@@ -257,7 +255,8 @@ def limits_change(cluster: Cluster) -> None:
     client.close()
 
 
-run_tests([("slow fdatasync", slow_sync),
+def main():
+  run_tests([("slow fdatasync", slow_sync),
            ("apply request took too long, and request stats", slow_apply),
            ("request stats say where the time went", slow_causes),
            ("and that a client has not read", slow_reader),

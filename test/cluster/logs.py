@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Log files: rusd rotates them under load, other programs move them, and clients cannot fill them.
 
     logs.py --server build/gcc/rusd
@@ -22,9 +21,8 @@ import sys
 import tempfile
 from typing import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                     # noqa: E402
-from node import Node, Tap, alive, check, children_of, free_ports, title_of, wait_until     # noqa: E402
+from certs import Authority
+from node import Node, alive, check, children_of, free_ports, title_of, wait_until
 
 CONNECTIONS = 6000              # each connection leaves a line of some 200 bytes
 STAMP = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
@@ -196,6 +194,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests that the writer (changes.py) attributes each revision to the right write while earlier writes have no response.
 
     lost_writes.py --server build/gcc/rusd
@@ -15,10 +14,9 @@ import random
 import sys
 from typing import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from changes import Change, Write, Writer                   # noqa: E402
-from model import Model, Query, answer_of, new_value        # noqa: E402
-from node import Failure, Node, Tap, check                  # noqa: E402
+from changes import Change, Write, Writer
+from model import Model, Query, answer_of, new_value
+from node import Failure, Node, check
 
 LEASE = 7
 
@@ -105,7 +103,3 @@ def main() -> None:
                        ("a partly applied transaction is reported", partial_transaction)]:
         tap.run(name, run, args.server, case)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -19,11 +19,10 @@ import threading
 import time
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                     # noqa: E402
-from cluster import Cluster, Member, run_tests                                  # noqa: E402
-from membership import start_without_data                                       # noqa: E402
-from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until      # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from membership import start_without_data
+from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until
 
 SEED = 1                        # ports of the router, which only passes on bytes here
 QUIET = ["--log-level=info"]

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that come and go: a cluster that grows by learners, loses its leader by removal, has a dead member replaced, and one
 whose quorum is made again by force.
 
@@ -21,12 +20,10 @@ from typing import Any
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster         # noqa: E402
-from node import Client, Node, Tap, change_members, check, error_of, free_ports, standing_still, wait_until          # noqa: E402
+from cluster import Cluster
+from node import PATIENCE, Client, Node, change_members, check, error_of, free_ports, standing_still, wait_until
 
 QUIET = ["--log-level=warn"]
-SOON = 30.0
 
 
 def members(client: Client, linearizable: bool = False) -> tuple[dict[int, Any], Any]:
@@ -76,7 +73,7 @@ def join(program: str, first: Node, name: str, others: dict[str, str], client: C
     node = Joiner(program, name, others)
     try:
         new = add_until(client, node.peer, learner=True)
-        node.start(SOON)
+        node.start(PATIENCE)
         check(new.ID in members(client)[0], "it is not listed")
         change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=new.ID))
         return node, new.ID
@@ -163,7 +160,7 @@ def leader_is_removed(program: str) -> None:
         client = Client(leader.endpoint)
         change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=number))
         client.close()
-        check(leader.wait(SOON) == 0, "it ended with status %s" % leader.process.returncode)
+        check(leader.wait(PATIENCE) == 0, "it ended with status %s" % leader.process.returncode)
         rest = [x for x in three.nodes if x is not leader]
         for node in rest:
             put_until(node, b"after", b"%d" % node.peer)
@@ -173,7 +170,7 @@ def leader_is_removed(program: str) -> None:
             check(client.range(b"key-%d" % node.peer).count == 1, "a key is lost")
         client.close()
         leader.launch()
-        check(leader.wait(SOON) == 0, "started again it ended with status %s" % leader.process.returncode)
+        check(leader.wait(PATIENCE) == 0, "started again it ended with status %s" % leader.process.returncode)
         leader.tells("permanently removed from the cluster", "it does not say why")
 
 
@@ -192,7 +189,7 @@ def dead_member_is_replaced(program: str) -> None:
             put_until(alive, b"k%d" % i, b"v")
         again = Joiner(program, own, others, directory=dead.directory, ports=(dead.client, dead.peer))
         again.launch()
-        check(again.wait(SOON) == 1, "an empty directory was taken")
+        check(again.wait(PATIENCE) == 1, "an empty directory was taken")
         again.tells("has already been bootstrapped", "it does not say why: %s" % again.log()[-2:])
         client = Client(alive.endpoint)
         change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=number))
@@ -201,9 +198,9 @@ def dead_member_is_replaced(program: str) -> None:
                 put_until(node, b"removed", b"1")       # it has applied the removal, so both give the same reason
         # A member that was not added is refused.
         again.launch()
-        check(again.wait(SOON) == 1 and again.logged("member count is unequal"), "it joined without being added")
+        check(again.wait(PATIENCE) == 1 and again.logged("member count is unequal"), "it joined without being added")
         new = add_until(client, dead.peer)          # when two of two are connected
-        again.start(SOON)
+        again.start(PATIENCE)
         three.nodes.append(again)
         check(new.ID != number, "the old id")
         put_until(again, b"new", b"member")
@@ -223,11 +220,11 @@ def running_member_is_replaced(program: str) -> None:
         client = Client(three.nodes[(place + 1) % 3].endpoint)
         change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=number))
         add_until(client, old.peer)
-        check(old.wait(SOON) == 0, "the removed member does not end")
+        check(old.wait(PATIENCE) == 0, "the removed member does not end")
         shutil.rmtree(old.stored)
         successor = Joiner(program, "successor", others, directory=old.directory, ports=(old.client, old.peer))
         three.nodes.append(successor)
-        successor.start(SOON / 2)
+        successor.start(PATIENCE / 2)
         put_until(successor, b"new", b"member")
         client.close()
 
@@ -243,9 +240,9 @@ def followers_are_removed(program: str) -> None:
         down.stop()
         for i in rest:
             change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=three.ids[i]))
-        check(runs.wait(SOON) == 0, "the one that runs ended with status %s" % runs.process.returncode)
+        check(runs.wait(PATIENCE) == 0, "the one that runs ended with status %s" % runs.process.returncode)
         down.launch()
-        check(down.wait(SOON) == 0, "the one that was down ended with status %s" % down.process.returncode)
+        check(down.wait(PATIENCE) == 0, "the one that was down ended with status %s" % down.process.returncode)
         down.tells("permanently removed from the cluster", "it does not say why")
         client.put(b"k", b"alone")
         client.close()
@@ -256,16 +253,16 @@ def removed_through_itself(program: str, gets_entries: bool) -> None:
     does not apply any later entries, and its open calls fail when it stops."""
     with Cluster(program, 3, flags=QUIET + ["--strict-reconfig-check=false", "--election-timeout=5000"]) as cluster:
         cluster.start()
-        cluster.all_write(b"k", SOON)
-        stays = cluster.members[cluster.wait_leader(SOON)]
+        cluster.all_write(b"k", PATIENCE)
+        stays = cluster.members[cluster.wait_leader(PATIENCE)]
         goes = next(node for node in cluster.members.values() if node is not stays)
         client = Client(goes.endpoint)
         before, header = members(client, linearizable=True)
         with standing_still(*([] if gets_entries else goes.titled("peer entries from"))):
-            left = client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=header.member_id), SOON).members
+            left = client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=header.member_id), PATIENCE).members
         check(sorted(m.ID for m in left) == sorted(set(before) - {header.member_id}), "listed: %s" % left)
-        put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"lost"), SOON)
-        check(goes.wait(SOON) == 0, "it ended with status %s" % goes.process.returncode)
+        put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"lost"), PATIENCE)
+        check(goes.wait(PATIENCE) == 0, "it ended with status %s" % goes.process.returncode)
         told = put.exception()
         # "server stopped", or an error of the client library if the connection ended before
         check(told is not None and told.code() == grpc.StatusCode.UNAVAILABLE and "timed out" not in told.details(), "what it had under way: %s" % told)
@@ -289,9 +286,9 @@ def start_without_data(node: Node) -> None:
         seen = len(node.log())
         shutil.rmtree(node.data)
         node.launch()
-        node.wait(SOON)
+        node.wait(PATIENCE)
         return sum("could not fetch the member list from a peer" in line for line in node.log()[seen:]) < 2
-    wait_until(got_response, "another founder responds in time", 2 * SOON)
+    wait_until(got_response, "another founder responds in time", 2 * PATIENCE)
 
 
 def lost_data_do_not_found_anew(program: str) -> None:
@@ -305,7 +302,7 @@ def lost_data_do_not_found_anew(program: str) -> None:
         for node in nodes:
             node.launch()
         for node in nodes:
-            node.wait_ready(SOON)
+            node.wait_ready(PATIENCE)
             put_until(node, b"k", b"v")
         nodes[0].stop(signal.SIGKILL)
         nodes[0].flags = ["--log-level=info"]
@@ -375,7 +372,7 @@ def force(server: Node, number: int) -> Client:
     """Ends the node and starts it with --force-new-cluster."""
     server.stop(number)
     server.flags = QUIET + ["--force-new-cluster"]
-    server.start(SOON)
+    server.start(PATIENCE)
     return Client(server.endpoint)
 
 
@@ -421,7 +418,7 @@ def one_survivor(program: str, number: int) -> None:
         crash_keeps_members(server)
         server.stop()
         server.flags = QUIET
-        server.start(SOON)
+        server.start(PATIENCE)
         client = Client(server.endpoint)
         check(client.range(b"again").kvs[0].value == b"1", "a key is lost")
         # The id of a removed member is never used again (CLUSTER-32).  Its URL may be.
@@ -443,7 +440,7 @@ def a_log_of_many_changes(program: str) -> None:
             wanted = set(members(client)[0])
             client.close()
             server.stop(signal.SIGKILL if round_ % 2 == 0 else signal.SIGTERM)
-            server.start(SOON)
+            server.start(PATIENCE)
             client = Client(server.endpoint)
             check(set(members(client)[0]) == wanted, "members after a restart")
             client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=new.ID))
@@ -470,7 +467,3 @@ def main() -> None:
     tap.run("founders_do_not_wait_for_each_other", founders_do_not_wait_for_each_other, program)
     tap.run("who_waits_for_others_says_so", who_waits_for_others_says_so, program)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

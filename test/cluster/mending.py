@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Clusters that mend themselves: a learner gets its vote, and a member with wrong data gets the right ones, without an operator.  TAP.
 
     mending.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -16,11 +15,10 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                             # noqa: E402
-from corrupt import SOUND, alarms, begun, spoil                                                 # noqa: E402
-from membership import Joiner, add_until, error_free, members, put_until                        # noqa: E402
-from node import PATIENT, Client, Node, Tap, change_members, check, error_of, free_ports, wait_until      # noqa: E402
+from cluster import Cluster, Member
+from corrupt import SOUND, alarms, begun, spoil
+from membership import Joiner, add_until, error_free, members, put_until
+from node import Client, Node, change_members, check, error_of, free_ports, wait_until
 
 
 def tell(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
@@ -190,6 +188,3 @@ def main() -> None:
         if arguments.only in function.__name__:
             tap.run(function.__name__, function, arguments.server, arguments.ctl)
     tap.end()
-
-
-main()

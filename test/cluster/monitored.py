@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Metrics and health at --listen-metrics-urls (HTTP-3) can be read without the certificates that clients need, while there is no leader, and when clients
 have used up all connections.
 
@@ -20,9 +19,8 @@ import socket
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                     # noqa: E402
-from node import Client, Node, Tap, Tls, check, children_of, error_of, free_ports, wait_until  # noqa: E402
+from certs import Authority
+from node import Client, Node, Tls, check, children_of, error_of, free_ports, wait_until
 
 SERVED = {"/metrics": 200, "/health": 200, "/livez": 200, "/readyz": 200, "/livez/serializable_read": 200, "/version": 404, "/v3/kv/range": 404, "/": 404}
 
@@ -165,6 +163,3 @@ def main() -> None:
         tap.run("over unix sockets", over_unix_sockets, server)
         tap.run("descriptors, and their limit", descriptors, server)
     tap.end()
-
-
-main()

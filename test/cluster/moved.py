@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members come back with their data and with new addresses: one, several, or all.  --initial-cluster may name old addresses.
 
     moved.py --server build/gcc/rusd
@@ -13,18 +12,16 @@ import socket
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                                 # noqa: E402
-from cluster import Cluster, run_tests                                                      # noqa: E402
-from node import Client, Node, change_members, check, error_of, free_ports, wait_until      # noqa: E402
+from certs import Authority
+from cluster import Cluster
+from node import PATIENCE, Client, Node, change_members, check, error_of, free_ports, wait_until
 
-SOON = 30.0
 
 
 def settle(cluster: Cluster) -> None:
     """Writes through each member, and checks that all have the same data."""
-    cluster.all_write(b"k", SOON)
-    cluster.hashes_agree(SOON)
+    cluster.all_write(b"k", PATIENCE)
+    cluster.hashes_agree(PATIENCE)
 
 
 def move(cluster: Cluster, ports: dict[str, int]) -> None:
@@ -215,7 +212,8 @@ def secrets_stay_secret(program: str) -> None:
             check(not select.select([trap], [], [], 0)[0], "it has called where no TLS is spoken")
 
 
-run_tests(alone=[
+def main():
+  run_tests(alone=[
     ("one of three moves while the others run", one_moves),
     ("two of three move", two_move),
     ("all move, with and without TLS", all_move),

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Short transactions that would keep the applier busy for long, or seem to need all pages.  What they cost others: make bench, part stalls.
 
     much_work.py --server build/gcc/rusd
@@ -15,10 +14,9 @@ import sys
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster     # noqa: E402
-from node import Client, Node, Tap, check, error_of     # noqa: E402
-from txns import compare_all, deletion, keeping, put, transaction         # noqa: E402
+from cluster import Cluster
+from node import Client, Node, check, error_of
+from txns import compare_all, deletion, keeping, put, transaction
 
 # With these times a request may take two minutes.
 QUIET = ["--log-level=error", "--heartbeat-interval=5000", "--election-timeout=50000"]
@@ -198,6 +196,3 @@ def main() -> None:
                  kept_values_leave_the_reserve, deletions, what_is_refused_ends_no_reader):
         tap.run(test.__name__, test, program)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A node and its commands where the kernel, or the filter of a container, is older than the C library.
 
     oldmachines.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -14,8 +13,7 @@ import subprocess
 import sys
 
 LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib")
-sys.path.insert(0, LIB)
-from node import PATIENT, Client, Node, Tap, check, error_of, wait_until            # noqa: E402
+from node import Client, Node, check, error_of, wait_until
 
 # What a program sees that asks for the newest calls itself: clone3, faccessat2, and the seal of Linux 5.1.
 PROBE = """
@@ -88,6 +86,3 @@ def main() -> None:
     tap.run("all works in a container whose filter forbids newer system calls", works, "container", options)
     tap.run("all works with the system calls of Linux 4.18", works, "kernel", options)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that the others reach, and that cannot connect to them: it takes part like any other one.
 
     oneway.py --server build/gcc/rusd
@@ -21,13 +20,11 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-import alone                                                            # noqa: E402
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster, Member                                     # noqa: E402
-from node import Client, Tap, check, send, wait_until  # noqa: E402
+import alone
+from certs import Authority
+from cluster import Cluster, Member
+from node import PATIENCE, Client, check, send, wait_until
 
-SOON = 30.0
 ELSEWHERE = "127.0.0.2"         # m2 listens there, and connects from 127.0.0.1 like all others
 NOWHERE = "127.0.0.9"           # what is sent there vanishes
 LENDS = "using a reverse connection because this member cannot connect to the peer"
@@ -75,12 +72,12 @@ def a_new_cluster(program: str) -> None:
     """The others refuse the connections of m2.  It serves all the same, and can lead."""
     with three(program, "refused") as (cluster, _):
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         late = cluster.members["m2"]
         late.tells(LENDS, "the log does not say why others connect for it")
         cluster.members["m0"].tells("certificate does not match the remote address", "nobody has refused it")
         cluster.lead("m2")
-        cluster.all_write(b"l", SOON)
+        cluster.all_write(b"l", PATIENCE)
         # With m2 and one more there is a majority.
         cluster.members["m0"].stop()
         client = Client(cluster.members["m1"].endpoint)
@@ -92,13 +89,13 @@ def one_that_returns(program: str) -> None:
     """m2 comes back with another certificate, and lacks so much that it needs the state of another member."""
     with three(program, "both", SHORT_LOG) as (cluster, certificates):
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         late = cluster.members["m2"]
         check(not any(m.logged(LENDS) for m in cluster.members.values()), "a connection is lent although nobody needs it")
         late.stop()
         client = Client(cluster.members["m0"].endpoint)
         for n in range(100):
-            client.put(b"bulk-%d" % (n % 10), random.randbytes(60000), SOON)
+            client.put(b"bulk-%d" % (n % 10), random.randbytes(60000), PATIENCE)
         revision = client.put(b"last", b"").header.revision
         client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
         client.put(b"last", b"")
@@ -108,21 +105,21 @@ def one_that_returns(program: str) -> None:
         late.flags = SHORT_LOG + certificates.refused
         cluster.start([late])
         late.tells("fetched a snapshot from a peer", "it did not need the state")
-        cluster.all_write(b"l", SOON)
-        cluster.hashes_agree(SOON)
+        cluster.all_write(b"l", PATIENCE)
+        cluster.hashes_agree(PATIENCE)
 
 
 def one_link_is_refused(program: str) -> None:
     """m2 gets another certificate while it runs.  Only its links for entries connect anew, and are refused."""
     with three(program, "both") as (cluster, certificates):
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         late = cluster.members["m2"]
         for old, new in zip(certificates.both_files, certificates.refused_files):
             shutil.copy(new, old)
         send(late.titled("peer entries to"), signal.SIGKILL)
         late.tells(LENDS, "nobody lends it a connection for the missing link")
-        cluster.all_write(b"l", SOON)
+        cluster.all_write(b"l", PATIENCE)
 
 
 def another_at_its_first_url(program: str) -> None:
@@ -148,7 +145,7 @@ def another_at_its_first_url(program: str) -> None:
             member.stop()
         others.start()
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         other.tells("rejected a peer connection", "m2 was not looked for at its first URL")
         check(not other.logged("rejected a reverse connection"), "a connection was lent to another member")
 
@@ -194,15 +191,15 @@ def a_loan_for_another(program: str) -> None:
     with Cluster(program, 1) as cluster:
         cluster.start()
         member = cluster.members["m0"]
-        with socket.create_connection(("127.0.0.1", member.peer), SOON) as s:
+        with socket.create_connection(("127.0.0.1", member.peer), PATIENCE) as s:
             s.sendall(struct.pack("<8sQQQ", b"LEND", 1, 2, 3))
             check(s.recv(100) == b"", "it is used")
         member.tells("rejected a reverse connection intended for another member", "nobody has looked at it")
-        with socket.create_connection(("127.0.0.1", member.peer), SOON) as s:
+        with socket.create_connection(("127.0.0.1", member.peer), PATIENCE) as s:
             s.sendall(b"LEND")
             s.shutdown(socket.SHUT_WR)
             check(s.recv(100) == b"", "it is used")
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
 
 
 def swallow(stack: contextlib.ExitStack, port: int) -> None:
@@ -236,7 +233,7 @@ def a_firewall(program: str) -> None:
         late, usual = cluster.members["m2"], cluster.members["m2"].argv
         late.argv = lambda: ["unshare", "-m", "sh", "-c", 'umount /etc/hosts && mount --bind "$0" /etc/hosts && exec "$@"', hosts.name] + usual()
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         late.tells(LENDS, "packets do not vanish here")
 
 
@@ -258,6 +255,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, (lambda _: why) if why and function is a_firewall else function, options.server)
     tap.end()
-
-
-main()

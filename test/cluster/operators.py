@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Runs the manual's procedures as written.  node1 to node4 and new1 to new3 are local ports.
 
     operators.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--witness build/gcc/rusd_witness]
@@ -21,8 +20,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import TOP, Failure, Tap, alive, check, children_of, free_ports, send, wait_until       # noqa: E402
+from node import TOP, Failure, alive, check, children_of, free_ports, send, wait_until
 
 # Each page continues with the cluster that the previous one leaves.
 PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
@@ -193,7 +191,3 @@ def main() -> None:
     finally:
         machines.end()
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

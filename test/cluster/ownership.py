@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members check whose cluster it is before they join, recruit, force or bootstrap (doc/fault-model.md).
 
     ownership.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
@@ -18,10 +17,9 @@ import threading
 import time
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from auto import AUTO, LIMIT, Pods, lose_volume, page, waits                              # noqa: E402
-from cluster import Member                                                                # noqa: E402
-from node import PATIENT, Tap, check, free_ports, standing_still, wait_until              # noqa: E402
+from auto import AUTO, LIMIT, Pods, lose_volume, page, waits
+from cluster import Member
+from node import check, free_ports, standing_still, wait_until
 
 FORCE = "--force-new-cluster"
 
@@ -358,7 +356,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests the judge of watches (past.py): it accepts what a good watch tells, and finds each fault that is planted.
 
     pasts.py [--seed N] [--pasts N]
@@ -14,9 +13,8 @@ import sys
 from collections.abc import Iterator
 from typing import Callable, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Tap, check                                             # noqa: E402
-from past import Event, Past, Session, Spec, Told, judge                # noqa: E402
+from node import check
+from past import Event, Past, Session, Spec, Told, judge
 
 KEYS = ["%s/%d" % (group, number) for group in "abc" for number in range(4)]
 
@@ -187,6 +185,3 @@ def main() -> None:
     for name, (plant, rules) in PLANTED.items():
         tap.run("found: " + name, planted, plant, rules, args.seed, args.pasts)
     tap.end()
-
-
-main()

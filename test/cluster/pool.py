@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Dedicated and pooled backends.
 
     pool.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only NAME]
@@ -27,10 +26,9 @@ import sys
 from collections.abc import Iterable
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from frames import Frames                                               # noqa: E402
-from node import PATIENCE, PATIENT, POOLED, Client, Node, Tap, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until  # noqa: E402
+from certs import Authority
+from frames import Frames
+from node import PATIENCE, POOLED, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
@@ -440,6 +438,3 @@ def main() -> None:
             if arguments.only in function.__name__:
                 tap.run(function.__name__, function, arguments.server, *more)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Kills processes of a node, sends signals, starts a second node on the same directory, and restarts.
 
     processes.py --server build/gcc/rusd
@@ -21,15 +20,13 @@ import time
 import urllib.request
 from typing import Any, BinaryIO
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import PATIENCE, Client, Node, Tap, alive, check, children_of, error_of, wait_until     # noqa: E402
+from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
 
 ESSENTIAL = ["raft", "walwriter", "applier", "pager", "checkpointer"]
 QUIET = ["--log-level=warn"]
-SOON = PATIENCE                 # seconds until a node that does not recover is given up
 
 
-def put_and_get(server: Node, key: bytes, value: bytes, limit: float = SOON) -> None:
+def put_and_get(server: Node, key: bytes, value: bytes, limit: float = PATIENCE) -> None:
     """Puts and gets a key through a new connection, again and again until it works."""
     def works() -> bool:
         client = Client(server.endpoint)
@@ -75,14 +72,14 @@ def members_come_first(program: str) -> None:
     with Node(program, QUIET) as server:
         before = server.processes()
         os.kill(server.of_kind("applier")[0], signal.SIGKILL)
-        writer = wait_until(lambda: [p for p in server.of_kind("walwriter") if p not in before], "there is a new walwriter", SOON, 0)[0]
+        writer = wait_until(lambda: [p for p in server.of_kind("walwriter") if p not in before], "there is a new walwriter", PATIENCE, 0)[0]
         os.kill(writer, signal.SIGSTOP)
         try:
             early = asks_who_is_there(server, 0.5)
         finally:
             os.kill(writer, signal.SIGCONT)
         check(early is None or '"name":"default"' in early, "an early answer has an old list: %s" % early)
-        answer = wait_until(lambda: asks_who_is_there(server, PATIENCE), "the port for members answers", SOON)
+        answer = wait_until(lambda: asks_who_is_there(server, PATIENCE), "the port for members answers", PATIENCE)
         check('"name":"default"' in answer, "there is no member in it: %s" % answer)
 
 
@@ -107,7 +104,7 @@ def postmaster_dies(program: str) -> None:
         server.send(signal.SIGKILL)
         server.wait()
         wait_until(lambda: not any(alive(p) for p in family), "all processes are gone")
-        server.start(SOON)              # same directory, same ports, at once
+        server.start(PATIENCE)              # same directory, same ports, at once
         put_and_get(server, b"k", b"2")
         client.close()
 
@@ -119,7 +116,7 @@ def killed_again_and_again(program: str) -> None:
             put_and_get(server, b"k%d" % i, b"1")
             server.send(signal.SIGKILL)
             server.process.wait()
-            server.start(SOON)
+            server.start(PATIENCE)
         client = Client(server.endpoint)
         check(client.range(b"k", b"l", count_only=True).count == 10, "an answered write is lost")
         client.close()
@@ -132,7 +129,7 @@ def second_node(program: str) -> None:
         second.logfile += ".second"
         began = time.monotonic()
         second.launch()
-        status = second.wait(SOON)
+        status = second.wait(PATIENCE)
         check(status not in (0, None) and status > 0, "the second node ended with status %s" % status)
         print("# a second node failed after %.2f s: %s" % (time.monotonic() - began, (second.log() or [""])[-1][:200]))
         put_and_get(server, b"k", b"2")
@@ -353,7 +350,7 @@ def log_that_nobody_reads(program: str) -> None:
             for _ in range(10):
                 client = Client(server.endpoint)
                 for n in range(60):
-                    client.put(b"%d" % n, b"x", timeout=SOON)
+                    client.put(b"%d" % n, b"x", timeout=PATIENCE)
                 for pid in server.of_kind("backend"):
                     with contextlib.suppress(ProcessLookupError):       # that of a connection which has just ended
                         os.kill(pid, signal.SIGKILL)
@@ -375,7 +372,7 @@ def map_is_missing(program: str) -> None:
             if name.startswith("map."):
                 os.remove(os.path.join(server.stored, name))
         server.launch()
-        status = server.wait(SOON)
+        status = server.wait(PATIENCE)
         check(status == 1, "ended with %s" % status)
         server.tells('"file":"map.', "the file is not named: %s" % server.log()[-3:])
 
@@ -448,6 +445,3 @@ def main() -> None:
         if args.k in name:
             tap.run(name, function, args.server, *arguments)
     tap.end()
-
-
-main()

@@ -1,19 +1,17 @@
-#!/usr/bin/python3
 """Small quotas, kept as etcd keeps them.  If only one member has one, it raises the alarm for writes that the others have accepted (QUOTA-6, CAT-96).  Also with large requests.
-
-    quota.py --server build/gcc/rusd
 
 test/cluster/quota.py
 """
 from __future__ import annotations
 
-import os
 import signal
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, run_tests                                          # noqa: E402
-from node import Client, Node, check, error_of, wait_until                            # noqa: E402
+import pytest
+
+from cluster import Cluster
+from node import Client, Node, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 QUOTA = 4 << 20
 DEACTIVATE, NOSPACE = 2, 1
@@ -38,8 +36,8 @@ def fill(client: Client, number: int) -> None:
     check(error_of(client.call, "KV/Put", put) == FULL, "writes are refused")
 
 
-def one_small_member(server: str) -> None:
-    with Cluster(server, 3, flags=["--quota-mode=etcd", "--election-timeout=3000"]) as cluster:      # a change of leader could lose a write
+def test_one_small_member(server: str) -> None:
+    with Cluster(server, 3, flags=["--quota-mode=etcd"]) as cluster:
         small = cluster.members["m0"]
         small.flags.append("--quota-backend-bytes=%d" % QUOTA)
         cluster.start()
@@ -56,7 +54,8 @@ def one_small_member(server: str) -> None:
         client.close()
 
 
-def large_delete(server: str) -> None:
+@pytest.mark.smoke
+def test_large_delete(server: str) -> None:
     """KV-84: a deletion is not checked against the quota, however long its keys are."""
     with Node(server, ["--quota-backend-bytes=100000", "--max-request-bytes=%d" % (10 << 20)]) as node:
         client = Client(node.endpoint)
@@ -64,6 +63,3 @@ def large_delete(server: str) -> None:
         check(answer.deleted == 0, "nothing was there")
         check(client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeQuota == 100000, "the quota is told")
         client.close()
-
-
-run_tests(alone=[("one small member", one_small_member), ("large delete", large_delete)])

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A full store recovers: large leases end, an emptied store accepts keys again, and heartbeats outlast a heavy writer.
 
     quota_recovery.py --server build/gcc/rusd
@@ -16,10 +15,9 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, run_tests                              # noqa: E402
-from disk_full import with_tmpfs                                    # noqa: E402
-from node import Client, Node, check, error_of, wait_until          # noqa: E402
+from cluster import Cluster
+from disk_full import with_tmpfs
+from node import Client, Node, check, error_of, wait_until
 
 QUOTA = 4 << 20
 SMALL = "--quota-backend-bytes=%d" % QUOTA
@@ -202,6 +200,7 @@ def heavy_writer(server: str) -> None:
         client.close()
 
 
-run_tests(alone=[("interleaved leases end during a backup", interleaved_leases), ("an emptied cluster", emptied_cluster),
+def main():
+  run_tests(alone=[("interleaved leases end during a backup", interleaved_leases), ("an emptied cluster", emptied_cluster),
                  ("a large lease ends without a quota", lease_without_quota),
                  ("an emptied node in etcd mode", emptied_in_etcd_mode), ("deleted keys on a full disk", emptied_disk), ("a heavy writer", heavy_writer)])

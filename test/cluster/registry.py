@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that find each other by the registry of another cluster (--discovery-endpoints), which is rusd's or etcd's.
 
     registry.py --server build/gcc/rusd
@@ -17,9 +16,8 @@ import sys
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                                 # noqa: E402
-from node import Client, Node, Tap, Tls, check, wait_until, without                         # noqa: E402
+from certs import Authority
+from node import Client, Node, Tls, check, wait_until, without
 
 REGISTRY = b"/_etcd/registry/"
 
@@ -195,6 +193,3 @@ def main() -> None:
                                     ("a registry with certificates and users", rights, program)]:
         tap.run(name, function, program, service)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A restore keeps the size of the data, works with the old flags, needs little memory, and can read a stopped member.
 
     restoring.py --server build/gcc/rusd [--only NAME]
@@ -20,9 +19,8 @@ import tempfile
 from collections.abc import Iterable
 from contextlib import closing
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                                 # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, wait_until              # noqa: E402
+from cluster import Cluster
+from node import Client, Node, check, wait_until
 
 MIB = 1 << 20
 PATIENCE = 240
@@ -248,6 +246,3 @@ def main() -> None:
         if options.only in test.__name__:
             tap.run(test.__name__.replace("_", " "), test, options.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Changes rights while clients read, write and watch through all members, and while leaders change.  No answer may follow from old rights.
 
     rights.py --server build/gcc/rusd [--seconds 20] [--seed N]
@@ -17,10 +16,9 @@ import threading
 import time
 from typing import Any, List
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                             # noqa: E402
-from grants import READ, WRITE, Asked, State, planted, wrong            # noqa: E402
-from node import Client, Tap, check, wait_until                         # noqa: E402
+from cluster import Cluster, Member
+from grants import READ, WRITE, Asked, State, planted, wrong
+from node import Client, check, wait_until
 
 HEALED = 120.0                  # until a test that hangs is given up
 SLOW = 120.0                    # seconds more, at most, until enough is done
@@ -249,7 +247,3 @@ def main() -> None:
         tap.run("nobody is let in or kept out by rights of the past", run.rights_hold, node=cluster)
         tap.run("the judge notices rights of the past", run.the_judge_sees)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

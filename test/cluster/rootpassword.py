@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A root password at bootstrap: --root-password-file and ETCD_ROOT_PASSWORD.
 
     rootpassword.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
@@ -17,9 +16,8 @@ import subprocess
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                                                        # noqa: E402
-from node import PATIENCE, PATIENT, SLOW_DISK, Client, Node, Tap, change_members, check, children_of, error_of, wait_until     # noqa: E402
+from cluster import Cluster
+from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, children_of, error_of, wait_until
 
 FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
 PASSWORD = "correct horse #battery"
@@ -305,7 +303,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options.server, options.ctl)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

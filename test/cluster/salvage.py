@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl verify names corruption, and rusdctl salvage recovers what is left.
 
     salvage.py --server build/gcc/rusd [--seed N] [--rounds N] [--only TEXT]
@@ -29,10 +28,9 @@ import tempfile
 from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                                 # noqa: E402
-from crc import crc32c                                                      # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, error_of, kill_together, wait_until  # noqa: E402
+from cluster import Cluster
+from crc import crc32c
+from node import Client, Node, check, error_of, kill_together, wait_until
 
 KEYS, PAGE, SECTOR = 600, 8192, 512
 CORRUPT, BUMP = 7, 10 ** 9
@@ -652,7 +650,3 @@ def main() -> None:
             if arguments.only in test.__name__:
                 tap.run(test.__name__.replace("_", " "), test, world, *more)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The sandbox: rusd_probe attempts forbidden actions on this test's own files, sockets and process.
 
     sandbox.py --server build/gcc/rusd
@@ -21,10 +20,9 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                     # noqa: E402
-from cluster import Cluster                                                     # noqa: E402
-from node import TOP, Client, Node, Tap, change_members, check, crashes, error_of, free_ports, standing_still, wait_until     # noqa: E402
+from certs import Authority
+from cluster import Cluster
+from node import TOP, Client, Node, change_members, check, crashes, error_of, free_ports, standing_still, wait_until
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -227,6 +225,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function if SUPPORT["seccomp"] else lambda *_: "no seccomp", options.server, *arguments)
     tap.end()
-
-
-main()

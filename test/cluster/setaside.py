@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl set-aside: the member starts empty, and its old data remains usable.
 
     setaside.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -19,9 +18,8 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import content
-from node import Client, Node, Tap, check
+from node import Client, Node, check
 
 SMALL = {"RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000"}
 RUSD = CTL = ""
@@ -213,6 +211,3 @@ def main() -> None:
     for function in (in_use, corrupt, one_volume_is_lost, two_layouts, of_etcd, interrupted):
         tap.run(function.__name__.replace("_", " "), function)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Torture of a cache that is much smaller than the data.  Clients write and ask for everything that a store can tell, while processes are killed and
 stood still; each answer is compared with a model.
 
@@ -22,13 +21,12 @@ import threading
 import time
 from typing import Callable, Dict, List, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from askers import ENDED, Asker, Hashes, difference                         # noqa: E402
-from changes import Writer                                                  # noqa: E402
-from highest import Highest                                                 # noqa: E402
-from model import Model, Query, answer_of                                   # noqa: E402
-from node import SLOW_DISK, Client, Failure, Node, Tap, check, error_of, standing_still, wait_until    # noqa: E402
-from torture import ESSENTIAL, injection_points, kill_something     # noqa: E402
+from askers import ENDED, Asker, Hashes, difference
+from changes import Writer
+from highest import Highest
+from model import Model, Query, answer_of
+from node import SLOW_DISK, Client, Failure, Node, check, error_of, standing_still, wait_until
+from torture import ESSENTIAL, injection_points, kill_something
 
 MIB = 1 << 20
 FLAGS = ["--log-level=info", "--warning-unary-request-duration=1m"]
@@ -347,7 +345,3 @@ def main() -> None:
             if server.process.poll() is not None:
                 tap.run(name, test, node=server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A storm of puts over many keys, longer than many checkpoints and compactions: none fails, and none waits longer than a second.
 
     storm.py --server build/gcc/rusd --load build/gcc/test/bench/load [--seconds 600] [--keys 1000000]
@@ -17,9 +16,8 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
-from common import Writing, load, pause                                     # noqa: E402
-from node import Client, Node, Tap, check                                   # noqa: E402
+from common import Writing, load, pause
+from node import Client, Node, check
 
 CONNECTIONS, AT_ONCE = 10, 100
 MINUTE = 60.0
@@ -92,7 +90,3 @@ def main() -> None:
         tap.run("a storm of new and deleted keys", storm.churn, node=server)
         storm.client.close()
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

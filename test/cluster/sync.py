@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Holds back fdatasync, or lets it fail: no write is answered before it is on disk. Needs a build with INJECT=1.
 
     sync.py --server build/gcc-inject/rusd
@@ -13,9 +12,8 @@ import os
 import signal
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster         # noqa: E402
-from node import Client, Node, Tap, check, error_of, standing_still, wait_until         # noqa: E402
+from cluster import Cluster
+from node import Client, Node, check, error_of, standing_still, wait_until
 
 HELD_FOR = 1.0                  # seconds that each write waits in vain
 
@@ -138,6 +136,3 @@ def main() -> None:
     tap.run("fdatasync fails: the node stops, nothing was answered", failing, args.server)
     tap.run("flushed while a link copies it: the entry is sent all the same", flushed_while_sent, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--take-over-etcd and rusdctl undo-takeover, on directories that a real etcd has written.
 
 usage: takeover.py --server RUSD --ctl RUSDCTL [--only TEXT]     RUSD is built with INJECT=1; $ETCD selects the etcd
@@ -25,12 +24,11 @@ import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import content
 from certs import Authority
 from cluster import Cluster, Member
 from disk_full import with_tmpfs
-from node import SLOW_DISK, Client, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, wait_until
+from node import SLOW_DISK, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
 
 ETCD = shutil.which(os.environ.get("ETCD", "etcd"))
 FENCE = "ffffffffffffffff-0000000000000000.wal"
@@ -893,7 +891,3 @@ def main() -> None:
         if arguments.only in name:
             tap.run(name, function if ETCD else lambda *_: "etcd is not installed", *rest)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """TLS for clients and for members: which certificates are accepted, and what the log says of others; resumed sessions; files that change under load; which
 processes have the key.
 
@@ -26,10 +25,9 @@ import tempfile
 import threading
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import GUIDE, RSA, Authority                                  # noqa: E402
-from cluster import Cluster, Member                                      # noqa: E402
-from node import DEDICATED, PATIENT, SLOW_DISK, Client, Node, Tap, Tls, change_members, check, error_of, free_ports, wait_until         # noqa: E402
+from certs import GUIDE, RSA, Authority
+from cluster import Cluster, Member
+from node import DEDICATED, SLOW_DISK, Client, Node, Tls, change_members, check, error_of, free_ports, wait_until
 
 SILENT = 5000                   # connections of one client
 
@@ -813,7 +811,3 @@ def main() -> None:
         finally:
             files.remove()
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

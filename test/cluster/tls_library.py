@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What rusd takes from OpenSSL: openssl.cnf, providers, system CAs and key exchange.  TAP.
 
     tls_library.py build/gcc/rusd
@@ -18,9 +17,8 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lib"))
-from certs import RSA, Authority, openssl  # noqa: E402
-from node import PATIENCE, Node, Tap, Tls, check  # noqa: E402
+from certs import RSA, Authority, openssl
+from node import PATIENCE, Node, Tls, check
 
 SYSTEM_DEFAULT = "openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=tls\n[tls]\n"
 MODES = ([], ["--max-dedicated-backends", "0"])
@@ -108,6 +106,3 @@ def main() -> None:
         with tempfile.TemporaryDirectory(prefix="rusd-openssl.") as directory:
             tap.run(test.__name__, test, Authority(directory, "ca"))
     tap.end()
-
-
-main()

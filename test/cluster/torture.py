@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Crash torture: clients write and remember what was acknowledged, something is killed, and after recovery the history
 is read revision by revision and compared with what was remembered.
 
@@ -31,8 +30,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Failure, Node, Tap, TOP, alive, check, children_of, wait_until      # noqa: E402
+from node import Client, Failure, Node, TOP, alive, check, children_of, wait_until
 
 REPLAY = 900.0                  # seconds that the log of a long run may take on a busy machine
 
@@ -324,7 +322,3 @@ def main() -> None:
         if rusd and not tap.bad:
             tap.run("the whole log replayed gives the same HashKV", replay_log, server, args, node=server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

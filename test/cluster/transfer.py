@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member gets the state of another one, even if the connection breaks, a process is killed, or the leader changes meanwhile.
 
     transfer.py --server build/gcc/rusd
@@ -16,9 +15,8 @@ import struct
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member, run_tests                                  # noqa: E402
-from node import Client, Failure, Node, alive, check, defined, error_of, title_of, wait_until  # noqa: E402
+from cluster import Cluster, Member
+from node import Client, Failure, Node, alive, check, defined, error_of, title_of, wait_until
 
 # Little of the log is kept, the buffers are smaller than the data, and a transfer is slowed down so that it goes on for some seconds when BROKEN_AT is reached.
 FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
@@ -272,7 +270,8 @@ def who_takes_nothing(program: str) -> None:
             wait_until(sleeps, "it uses no processor", every=0.2)
 
 
-run_tests([("a transfer whose connection breaks goes on where it ended", connection_breaks),
+def main():
+  run_tests([("a transfer whose connection breaks goes on where it ended", connection_breaks),
            ("a transfer whose sender is killed goes on where it ended", sender_is_killed),
            ("a transfer whose receiver is killed begins anew", receiver_is_killed),
            ("a member that is killed while it receives starts, and receives", node_is_killed),

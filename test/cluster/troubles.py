@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Makes each trouble of the table in doc/troubleshooting.md, Symptoms.  The command of the table must name who or what is at fault, and only then.  TAP.
 
     troubles.py --server build/gcc-inject/rusd --ctl build/gcc/rusdctl      (a server with injection points)
@@ -19,9 +18,8 @@ import sys
 import tempfile
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                             # noqa: E402
-from node import PATIENCE, TOP, Client, Node, Tap, check, wait_until            # noqa: E402
+from cluster import Cluster, Member
+from node import PATIENCE, TOP, Client, Node, check, wait_until
 
 FLAGS = ["--log-level=warn"]
 STEADY = "--election-timeout=3000"      # nobody is elected, and no write is lost, because a machine is slow
@@ -350,6 +348,3 @@ def main() -> None:
         if arguments.only in trouble:
             tap.run("%s: %s" % (trouble, commands.get(trouble)), make, commands.get(trouble, ""), arguments.ctl, arguments.server)
     tap.end()
-
-
-main()

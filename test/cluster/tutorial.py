@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Runs the "sh" blocks of doc/tutorial.md in one shell, on free ports.  TAP.
 
     tutorial.py --server build/gcc/rusd
@@ -19,8 +18,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import TOP, Tap, check, free_ports        # noqa: E402
+from node import TOP, check, free_ports
 
 TIMEOUT_S = 240
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.M | re.S)
@@ -69,7 +67,3 @@ def main() -> None:
     tap = Tap()
     tap.run("the tutorial runs and prints what it shows", follow_tutorial, programs)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Clients over a unix socket, and what becomes of its file.
 
     unix.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -19,9 +18,8 @@ import subprocess
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, children_of, title_of, wait_until  # noqa: E402
+from certs import Authority
+from node import Client, Node, check, children_of, title_of, wait_until
 
 
 class UnixNode(Node):
@@ -195,6 +193,3 @@ def main() -> None:
     tap.run("TLS is served on a unix socket, plain text beside it", tls_is_served, options)
     tap.run("an operator gets in where clients have used up all connections", operators_get_in, options)
     tap.end()
-
-
-main()

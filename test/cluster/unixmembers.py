@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that reach each other over unix sockets.
 
     unixmembers.py --server build/gcc/rusd
@@ -12,12 +11,10 @@ import stat
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster, Member, run_tests                          # noqa: E402
-from node import Client, change_members, check, free_ports              # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from node import PATIENCE, Client, change_members, check, free_ports
 
-SOON = 30.0
 
 
 def reach_by(member: Member, url: Callable[[str], str]) -> None:
@@ -50,14 +47,14 @@ def names_of_etcd(program: str) -> None:
             for member in cluster.members.values():
                 reach_by(member, lambda name: "unix://%s:1" % name)
             cluster.start()
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
             check(all(stat.S_ISSOCK(os.lstat("%s:1" % name).st_mode) for name in cluster.members), "a file has the name of each URL")
             check(peer_urls(cluster.members["m0"]) == ["unix://m%d:1" % i for i in range(3)], "the member list has them")
             first = cluster.members["m0"]
             first.stop()
             check(not os.path.exists("m0:1"), "a clean stop removes the file")
             cluster.start([first])
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
         finally:
             os.chdir(before)
 
@@ -75,7 +72,7 @@ def paths_with_tls(program: str) -> None:
             member.flags += flags
             reach_by(member, url)
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         client = Client(cluster.members["m0"].endpoint)
         change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=[url("new")]))
         client.close()
@@ -84,9 +81,10 @@ def paths_with_tls(program: str) -> None:
         reach_by(joiner, url)
         cluster.members["new"] = joiner
         cluster.start([joiner])
-        cluster.all_write(b"k", SOON)
-        cluster.hashes_agree(SOON)
+        cluster.all_write(b"k", PATIENCE)
+        cluster.hashes_agree(PATIENCE)
 
 
-run_tests(alone=[("members over sockets that etcd names like hosts", names_of_etcd),
+def main():
+  run_tests(alone=[("members over sockets that etcd names like hosts", names_of_etcd),
                  ("members over sockets with TLS, and one that joins them", paths_with_tls)])

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A cluster of an earlier version gets a newer one, member by member, while clients write.
 
     upgrade.py --server build/gcc/rusd --ctl build/gcc/rusdctl --earlier build/released/rusd-b69914c --previous build/released/rusd-5079c60
@@ -21,12 +20,11 @@ import subprocess
 import sys
 from typing import Any, Dict, Optional, Tuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                     # noqa: E402
-from identity import MISMATCH, common_history, history_of                               # noqa: E402
-from membership import QUIET, Joiner, add, members, url                                 # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, error_of, wait_until       # noqa: E402
-from writers import Writers, hashes_agree                                               # noqa: E402
+from cluster import Cluster, Member
+from identity import MISMATCH, common_history, history_of
+from membership import QUIET, Joiner, add, members, url
+from node import Client, Node, check, error_of, wait_until
+from writers import Writers, hashes_agree
 
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
@@ -430,6 +428,3 @@ def main() -> None:
         else:
             tap.run(function.__name__, lambda: "the earlier version cannot be built: its source is not in this clone's history, or libhttp-parser-dev is missing")
     tap.end()
-
-
-main()

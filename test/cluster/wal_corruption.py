@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A corrupt WAL is detected and never costs an acknowledged write; a torn one recovers unattended.
 
     wal_corruption.py --server build/gcc/rusd [--earlier PROGRAM] [--only TEXT]
@@ -21,13 +20,11 @@ import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                         # noqa: E402
-from disk_full import with_tmpfs                                                            # noqa: E402
-from node import Client, Node, Tap, check, error_of, kill_together, standing_still, wait_until  # noqa: E402
-from witness import give_witness, wait_well                                                 # noqa: E402
+from cluster import Cluster, Member
+from disk_full import with_tmpfs
+from node import PATIENCE, Client, Node, check, error_of, kill_together, standing_still, wait_until
+from witness import give_witness, wait_well
 
-SOON = 60.0
 SECTOR = 512
 SEGMENT = 1 << 20
 FLAGS = ["--wal-segment-size=%d" % SEGMENT, "--max-request-bytes=131072", "--wal-keep-size=%d" % (64 * SEGMENT)]
@@ -121,16 +118,16 @@ def running(program: str, count: int) -> Iterator[tuple[Cluster, list[Member]]]:
     """Yields a cluster and its members, the leader first.  Two members get a witness."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS + ["--election-timeout=1000"]) as cluster:
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         if count == 2:
             give_witness(cluster, "file://" + share)
             wait_well(cluster)
-        leader = cluster.wait_leader(SOON)
+        leader = cluster.wait_leader(PATIENCE)
         yield cluster, sorted(cluster.members.values(), key=lambda member: member.name != leader)
 
 
 def writes_resume(node: Node) -> None:
-    wait_until(lambda: error_of(write, node, "after") is None, "writes resume", SOON, every=0.1)
+    wait_until(lambda: error_of(write, node, "after") is None, "writes resume", PATIENCE, every=0.1)
 
 
 def single_member(program: str) -> None:
@@ -145,7 +142,7 @@ def single_member(program: str) -> None:
             for extra in ([], ["--force-new-cluster"]):
                 node.flags = FLAGS + extra
                 check_refusal(node, path)
-            dump = subprocess.run([program + "_waldump", node.data], capture_output=True, timeout=SOON)
+            dump = subprocess.run([program + "_waldump", node.data], capture_output=True, timeout=PATIENCE)
             check(dump.returncode == 1, "rusd_waldump accepts the WAL after %s" % fault.__name__)
             path.write_bytes(intact)
         # The state file moves with the WAL.  Removing it is the documented way to accept the loss.
@@ -195,7 +192,7 @@ def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None
         check(leader.metrics()["rusd_wal_corruptions_total"] == 1, "the corruption is not counted once")
         crash(leader)
         leader.start()
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
         writes_resume(lagging)
         check(has(lagging, "last"), "an acknowledged write is lost")
 
@@ -255,7 +252,7 @@ def full_disk(program: str, disk: str) -> None:
         second.rename(Path(disk, "second"))
         wait_until(lambda: node.logged(second.name), "the second loss is reported")
         check(has(node, "last"), "the data can no longer be saved")
-        check(node.stop(limit=SOON) == -signal.SIGTERM, "the shutdown failed")
+        check(node.stop(limit=PATIENCE) == -signal.SIGTERM, "the shutdown failed")
         node.launch()
         check(node.wait() == 1, "the member started without its WAL")
 
@@ -313,7 +310,7 @@ def power_loss(program: str, count: int) -> None:
         for member in members:
             tear(member)
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         for member in members:
             check(member.logged("discarding a torn write") and has(member, "last"), "%s did not recover" % member.name)
 
@@ -372,7 +369,3 @@ def main() -> None:
     if options.earlier:
         run("rollback and second upgrade", rollback, options.earlier)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member replaces its corrupt WAL from its peers, and loses no acknowledged write on the way.
 
     wal_repair.py --server build/gcc-inject/rusd [--only TEXT]
@@ -16,13 +15,12 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster, Member                                                         # noqa: E402
-from disk_full import with_tmpfs                                                            # noqa: E402
-from node import Node, Tap, check, standing_still, wait_until                               # noqa: E402
-from wal_corruption import (FLAGS, SEGMENT, SOON, check_refusal, crash, fill_segment, flip, has, locate, overwrite,  # noqa: E402
+from cluster import Cluster, Member
+from disk_full import with_tmpfs
+from node import PATIENCE, Node, check, standing_still, wait_until
+from wal_corruption import (FLAGS, SEGMENT, PATIENCE, check_refusal, crash, fill_segment, flip, has, locate, overwrite,
                             remove, running, segments, truncate, write, writes_resume, zero_tail)
-from witness import wait_well                                                               # noqa: E402
+from witness import wait_well
 
 NO_LIMIT = "--repair-count-reset=9999999999"
 REBUILT = "restarting from the checkpoint"
@@ -39,7 +37,7 @@ def count(node: Node, text: str) -> int:
 
 def wait_healed(node: Node, name: str) -> None:
     node.wait_ready()
-    wait_until(lambda: node.get("/readyz")[0] == 200 and not set_aside(node), "the repair ends", SOON, every=0.05)
+    wait_until(lambda: node.get("/readyz")[0] == 200 and not set_aside(node), "the repair ends", PATIENCE, every=0.05)
     check(has(node, name), "an acknowledged write is lost")
 
 
@@ -75,9 +73,9 @@ def does_not_vote(program: str) -> None:
         check(cluster.leader() is None and set_aside(corrupt), "a leader without the write was elected")
         crash(corrupt)
         # The offline tools must not take the checkpoint for the whole member.
-        export = subprocess.run([program, "--export", "--data-dir", corrupt.data], capture_output=True, timeout=SOON)
+        export = subprocess.run([program, "--export", "--data-dir", corrupt.data], capture_output=True, timeout=PATIENCE)
         check(export.returncode == 1 and b"has not finished repairing its WAL" in export.stderr, "a backup without the write was saved")
-        report = subprocess.run([program, "--verify", corrupt.data, ""], capture_output=True, timeout=SOON)
+        report = subprocess.run([program, "--verify", corrupt.data, ""], capture_output=True, timeout=PATIENCE)
         check(b"a WAL repair has not finished" in report.stdout, "verify calls the member intact")
         # The floor survives a restart, and the loss of the state file.
         Path(corrupt.stored, "wal", "state").unlink()
@@ -100,7 +98,7 @@ def with_witness(program: str) -> None:
             wait_healed(member, member.name)
             # A leader that still served alone would hold the only copy of its writes.
             wait_well(cluster)
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def every_file(program: str) -> None:
@@ -157,7 +155,7 @@ def every_file(program: str) -> None:
         wait_healed(member, "last")
         cluster.lead(member.name)
         lagging.start()
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def killed_at_each_step(program: str) -> None:
@@ -183,7 +181,7 @@ def killed_at_each_step(program: str) -> None:
         member.flags.pop()
         member.launch()
         wait_healed(member, "last")
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def running_member(program: str) -> None:
@@ -207,7 +205,7 @@ def running_member(program: str) -> None:
             remove(path, offset)
         wait_until(lambda: count(member, "restarting the node for a repair") or count(member, "no longer needs it"), "the loss is handled")
         wait_healed(member, "last")
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def archive_gap(program: str) -> None:
@@ -248,7 +246,7 @@ def full_disk(program: str, disk: str) -> None:
         check(path.exists(), "the old WAL is gone")
         Path(disk, "filler").unlink()
         wait_healed(member, "last")
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
 
 
 def lose_vote(leader: Node, member: Member) -> Path:
@@ -278,7 +276,7 @@ def lost_vote(program: str) -> None:
         check_refusal(member, path)
         member.flags.pop()
         member.launch()
-        wait_until(lambda: (status := member.status()) and not status.isLearner and status.header.member_id not in (0, former), "the member rejoins", SOON, every=0.1)
+        wait_until(lambda: (status := member.status()) and not status.isLearner and status.header.member_id not in (0, former), "the member rejoins", PATIENCE, every=0.1)
         writes_resume(member)
         check(has(member, "last"), "an acknowledged write is lost")
 
@@ -302,7 +300,3 @@ def main() -> None:
     run("a repair waits for disk space", with_tmpfs, full_disk, 12)
     run("a member that has lost its vote rejoins under a new ID", lost_vote)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--wal-dir: a start moves the log there.  The log must stay complete, even if that start is killed at any point.
 
     waldir.py --server build/gcc/rusd
@@ -14,8 +13,7 @@ import shutil
 import signal
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Client, Node, Tap, check                               # noqa: E402
+from node import Client, Node, check
 
 MARK = "rusd-moves-its-log"
 
@@ -244,6 +242,3 @@ def main() -> None:
     for function in (new_member, where_it_is_anyway, beside_the_data, of_an_earlier_version, moved, broken_off, marked_still, not_from_a_move, others, of_two, at_once, not_mounted):
         tap.run(function.__name__.replace("_", " "), function, arguments.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusd_waldump on a running node, on a stopped one, and on logs that this test writes (doc/formats/wal.md). TAP.
 
     waldump.py --server build/gcc/rusd --waldump build/gcc/rusd_waldump
@@ -23,9 +22,8 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from crc import crc32c                                                               # noqa: E402
-from node import Client, Node, Tap, check, wait_until                               # noqa: E402
+from crc import crc32c
+from node import Client, Node, check, wait_until
 
 SEGMENT, SECTOR, HEADER = 16384, 512, 4096          # the smallest segments there are
 PUT, HARD_STATE = 2, 64
@@ -325,6 +323,3 @@ def main() -> None:
     tap.run("a node's log, alive, killed, copied, stopped", node, tool, args.server)
     tap.run("a node under load", under_load, tool, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Watch torture: watches of all kinds beside writers, while three members are killed, cut off, paused and brought up to date; then what each was
 told is compared with all that has happened.
 
@@ -22,13 +21,12 @@ import threading
 import time
 from typing import Any, Callable, List, Optional, Tuple, Type
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from faults import ANY_SERVER, Fault, KillNode, Links, Scene            # noqa: E402
-from node import Client, Tap, check, error_of, wait_until               # noqa: E402
-from past import Past, Session, judge                               # noqa: E402
-from rusdfaults import PROCESSES, KillKind                              # noqa: E402
-from watchers import HABITS, KEYS, Watcher, draw                        # noqa: E402
+from cluster import Cluster
+from faults import ANY_SERVER, Fault, KillNode, Links, Scene
+from node import Client, check, error_of, wait_until
+from past import Past, Session, judge
+from rusdfaults import PROCESSES, KillKind
+from watchers import HABITS, KEYS, Watcher, draw
 
 WRITERS = 8
 PACE = 0.04                     # seconds, at most, between two writes of one
@@ -329,6 +327,3 @@ def main() -> None:
             tap.run("each has told all, in order, once, whole and right", run.judged)
             tap.run("enough was done", run.summary)
     tap.end()
-
-
-main()

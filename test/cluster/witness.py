@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Two members and a witness: any one of the three may go while clients write.  Whoever lacks acknowledged writes waits.
 
     witness.py --server build/gcc/rusd --witness build/gcc/rusd_witness [--rounds 5] [--seed N] [--rest SECONDS]
@@ -23,14 +22,12 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                                                            # noqa: E402
-from cluster import ELECTION_MS, Cluster, Member                                                                       # noqa: E402
-from node import Client, Failure, Node, Tap, alive, change_members, check, children_of, error_of, free_ports, send, wait_until  # noqa: E402
-from router import UNKNOWN, Router                                                                                     # noqa: E402
-from writers import Writers                                                                                            # noqa: E402
+from certs import Authority
+from cluster import ELECTION_MS, Cluster, Member
+from node import PATIENCE, Client, Failure, Node, alive, change_members, check, children_of, error_of, free_ports, send, wait_until
+from router import UNKNOWN, Router
+from writers import Writers
 
-SOON = 60.0
 TOGETHER = 300.0                # if members come and go, a leader waits longer and longer until it does without the witness again
 ALONE = "this member serves alone: new writes are on its disk only"
 ASKED = "this member has asked for the vote of the witness: the other one may not be able to take over"
@@ -140,7 +137,7 @@ def give_witness(cluster: Cluster, url: str) -> None:
 def two(program: str, url: str, flags: list[str] | None = None, scheme: str = "http", seed: int | None = None) -> Iterator[Cluster]:
     with Cluster(program, 2, seed, scheme=scheme, flags=flags or []) as cluster:
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
         give_witness(cluster, url)
         yield cluster
 
@@ -152,7 +149,7 @@ def wait_well(cluster: Cluster) -> tuple[Member, Member]:
     def is_well(member: Member) -> bool:
         return all("NOSPACE" in error or error.startswith("full: ") for error in errors_of(member))
     wait_until(lambda: cluster.leader() and all(map(is_well, members)), "nobody tells an error", TOGETHER, every=0.1)
-    leader = cluster.members[cluster.wait_leader(SOON)]
+    leader = cluster.members[cluster.wait_leader(PATIENCE)]
     return leader, next(m for m in members if m is not leader)
 
 
@@ -240,7 +237,7 @@ def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tupl
         finally:
             writers.finish()
         writers.all_is_there(cluster.members.values())
-        cluster.hashes_agree(SOON)
+        cluster.hashes_agree(PATIENCE)
     return taken
 
 
@@ -257,7 +254,7 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         check(leader.metrics()["rusd_witness_held"] == 1, "the metric does not tell that it serves alone")
         leader.stop(signal.SIGKILL)
         send(pids, signal.SIGCONT)
-        wait_until(lambda: lacks_writes_of(follower, leader), "the other member says whom it waits for", SOON, every=0.1)
+        wait_until(lambda: lacks_writes_of(follower, leader), "the other member says whom it waits for", PATIENCE, every=0.1)
         # After a restart it serves nobody before there is a leader, but its log tells.
         follower.stop(signal.SIGKILL)
         os.remove(follower.logfile)
@@ -288,7 +285,7 @@ def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
             site.harm("leader", "loses the line to the witness")
             site.harm("follower", "is stopped")
             seen = []
-            wait_until(lambda: seen.append(has_asked()) or seen[-1] or is_over(), "the leader misses the other member", SOON)
+            wait_until(lambda: seen.append(has_asked()) or seen[-1] or is_over(), "the leader misses the other member", PATIENCE)
             site.heal()
             leader, _ = wait_well(cluster)
             if seen[-1]:
@@ -324,7 +321,7 @@ def kill_all(cluster: Cluster, witness: Witness) -> None:
         states = [member.told_status() for member in cluster.members.values()]
         return len({s.raftTerm for s in states}) == 1 and all(s.leader != 0 and ALONE not in s.errors and ASKED not in s.errors for s in states)
     wait_until(are_together, "the members have a leader without the witness", TOGETHER, every=0.1)
-    cluster.all_write(b"k", SOON)
+    cluster.all_write(b"k", PATIENCE)
     for member in cluster.members.values():
         member.stop(signal.SIGKILL)
     witness.start()
@@ -338,7 +335,7 @@ def a_copy_waits(options: argparse.Namespace) -> None:
         shutil.copytree(copied.data, copied.data + ".copy")
         cluster.start()
         wait_well(cluster)
-        cluster.all_write(b"after the copy", SOON)
+        cluster.all_write(b"after the copy", PATIENCE)
         kill_all(cluster, witness)
         shutil.rmtree(copied.data)
         os.rename(copied.data + ".copy", copied.data)
@@ -372,7 +369,7 @@ def two_clusters_with_one_name(options: argparse.Namespace) -> None:
         leader, follower = wait_well(cluster)
         name = leader.told_status().header.cluster_id
         follower.stop()
-        wait_until(lambda: ALONE in errors_of(leader), "the leader serves alone", SOON)
+        wait_until(lambda: ALONE in errors_of(leader), "the leader serves alone", PATIENCE)
         leader.stop()
         for member in cluster.members.values():
             os.rename(member.data, member.data + ".old")
@@ -438,7 +435,7 @@ def changes_of_members(options: argparse.Namespace) -> None:
         for name in os.listdir(witness.directory):
             shutil.rmtree(os.path.join(witness.directory, name))
         witness.start()
-        wait_until(lambda: LOST in errors_of(leader), "a lost record is told", SOON, every=0.1)
+        wait_until(lambda: LOST in errors_of(leader), "a lost record is told", PATIENCE, every=0.1)
         remove(leader, old)
         give_witness(cluster, witness.url)
         check(witness_id(leader) != old, "the new witness has the id of the old one")
@@ -456,7 +453,7 @@ def a_third_member_joins(options: argparse.Namespace) -> None:
             member.everybody = {name: port for name, port in member.everybody.items() if name != "m2"}
         try:
             cluster.start()
-            cluster.all_write(b"k", SOON)
+            cluster.all_write(b"k", PATIENCE)
             give_witness(cluster, witness.url)
             wait_well(cluster)
             client = Client(cluster.members["m0"].endpoint)
@@ -466,8 +463,8 @@ def a_third_member_joins(options: argparse.Namespace) -> None:
             cluster.start([late])
             change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=witness_id(late)))
             client.close()
-            cluster.all_write(b"l", SOON)
-            cluster.hashes_agree(SOON)
+            cluster.all_write(b"l", PATIENCE)
+            cluster.hashes_agree(PATIENCE)
         finally:
             cluster.members["m2"] = late
 
@@ -480,7 +477,7 @@ def fail_over(cluster: Cluster) -> tuple[Member, Member]:
         leader.stop(signal.SIGKILL)
         with contextlib.closing(Client(follower.endpoint)) as client:
             if wait_until(lambda: "writes" if error_of(client.put, b"after", b"1", timeout=5) is None else lacks_writes_of(follower, leader),
-                          "the other member takes writes", SOON) == "writes":
+                          "the other member takes writes", PATIENCE) == "writes":
                 return leader, follower
         cluster.start([leader])
     raise Failure("the follower never takes over")
@@ -491,7 +488,7 @@ def takes_over(cluster: Cluster) -> None:
     leader, _ = fail_over(cluster)
     cluster.start([leader])
     wait_well(cluster)
-    cluster.hashes_agree(SOON)
+    cluster.hashes_agree(PATIENCE)
 
 
 def in_a_directory(options: argparse.Namespace) -> None:
@@ -500,7 +497,7 @@ def in_a_directory(options: argparse.Namespace) -> None:
         # It counts as away while it is not mounted.
         os.rename(directory, directory + ".away")
         leader, _ = cluster.members.values()
-        wait_until(lambda: AWAY in errors_of(leader), "a directory that is not there is told", SOON, every=0.1)
+        wait_until(lambda: AWAY in errors_of(leader), "a directory that is not there is told", PATIENCE, every=0.1)
         os.rename(directory + ".away", directory)
         wait_well(cluster)
 
@@ -527,17 +524,17 @@ def not_below_its_level(options: argparse.Namespace) -> str | None:
     with Cluster(options.server, 2) as cluster:
         cluster.members["m1"].program = os.path.abspath(options.earlier)
         cluster.start()
-        cluster.all_write(b"k", SOON)
+        cluster.all_write(b"k", PATIENCE)
 
         # Also while the earlier version leads, which would take it for an ordinary member.
         for leads in ("m0", "m1"):
-            cluster.lead(leads, SOON)
+            cluster.lead(leads, PATIENCE)
 
             def told() -> bool:
                 error = ask(cluster.members["m0"], "Add", peerURLs=["witness+http://127.0.0.1:1"])
                 check(error is not None, "a member that does not know witnesses has got one")
                 return LOW_LEVEL in error[1]
-            wait_until(told, "the refusal says which members to upgrade", SOON, every=0.1)
+            wait_until(told, "the refusal says which members to upgrade", PATIENCE, every=0.1)
     return None
 
 
@@ -574,7 +571,3 @@ def main() -> None:
         if options.only in name:
             tap.run(name, function, options)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

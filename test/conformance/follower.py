@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Hold recorded conversations with a follower of three members, and say where its answers differ from those recorded.
 
 README.md beside this file describes how each step is carried out. follower-exceptions lists what differs because there are three
@@ -15,12 +14,11 @@ from collections.abc import Callable
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 
-import vectors                                                          # noqa: E402
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster, Member                                     # noqa: E402
-from node import Client, error_of, free_ports, wait_until               # noqa: E402
+import vectors
+from certs import Authority
+from cluster import Cluster, Member
+from node import Client, error_of, free_ports, wait_until
 
 FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
          "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them

@@ -9,7 +9,7 @@
 # and a small corpus in test/fuzz/corpus/<target>/ (what a fuzzer has found goes there too, named for
 # what it broke).  test/fuzz/make-corpus writes seeds for the formats that need checksums.
 #
-#	make check-fuzz-corpus              plain build: each file of each corpus once, TAP
+#	make check-fuzz-corpus              plain build: each file of each corpus once
 #	make fuzz SECONDS=60                clang and libFuzzer, that long for each target
 #	make fuzz FUZZ_ONLY="fuzz_entry"    these only
 #
@@ -32,8 +32,7 @@ $(BUILD)/test/fuzz/$(1)-libfuzzer: $(BUILD)/test/fuzz/$(1).o $(call fuzz_objects
 endef
 $(foreach target,$(FUZZ_TARGETS),$(eval $(call FUZZ_RULES,$(target))))
 
-check-fuzz-corpus: $(addprefix $(BUILD)/test/fuzz/,$(FUZZ_ONLY))
-	@test/run-tap $(foreach target,$(FUZZ_ONLY),"$(BUILD)/test/fuzz/$(target) test/fuzz/corpus/$(target)")
+fuzz-programs: $(addprefix $(BUILD)/test/fuzz/,$(FUZZ_ONLY))
 
 # The libFuzzer programs are a build of their own: clang, sanitizers, coverage of edges.
 fuzz:
@@ -47,4 +46,4 @@ fuzz-run: $(addprefix $(BUILD)/test/fuzz/,$(addsuffix -libfuzzer,$(FUZZ_ONLY)))
 			-artifact_prefix=build/fuzz-findings/$(target)- $($(target)_OPTIONS) \
 			build/fuzz-corpus/$(target) test/fuzz/corpus/$(target);) echo "all targets ran"
 
-.PHONY: check-fuzz-corpus fuzz fuzz-run
+.PHONY: fuzz-programs fuzz fuzz-run

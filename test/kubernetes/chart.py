@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The Helm chart without a cluster: helm lint, and properties of what helm template prints.  TAP.
 
 test/kubernetes/chart.py
@@ -19,8 +18,7 @@ from typing import Any
 
 import yaml
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import SLOW_DISK, TOP, Tap, check                                                 # noqa: E402
+from node import SLOW_DISK, TOP, check
 
 CHART = TOP + "/contrib/helm"
 # With these values, the chart prints every object and container that it has.

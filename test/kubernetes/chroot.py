@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The files and the command of the drop-in image, in a chroot.  Needs root.  TAP.
 
     chroot.py build/gcc/static.tar
@@ -17,10 +16,9 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-import alone                                                                                # noqa: E402
-from certs import Authority                                                                 # noqa: E402
-from node import PATIENT, SLOW_DISK, TOP, Tap, check, wait_until                            # noqa: E402
+import alone
+from certs import Authority
+from node import SLOW_DISK, TOP, check, wait_until
 
 STAGE = Path(TOP, "contrib/container/Containerfile").read_text().partition(" AS drop-in\n")[2]
 SETTINGS = dict(re.findall(r"^([A-Z]+) (.*)$", STAGE, re.M))
@@ -85,6 +83,3 @@ def main() -> None:
         tap.run("any user can serve, back up and restore", defaults, root)
         tap.run("variables override its defaults, and its CA bundle is used", variables, root)
     tap.end()
-
-
-main()

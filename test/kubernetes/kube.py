@@ -17,8 +17,7 @@ from typing import Any, TypeVar
 import yaml
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from node import TOP, Failure, check, wait_until                                            # noqa: E402
+from node import TOP, Failure, check, wait_until
 
 DIR = os.path.realpath(os.environ.get("KUBE_DIR") or os.path.join(TOP, "build", "kubernetes"))
 ROOT = DIR + "/run/root"                # the node's root directory

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The images, kubeadm and the Helm chart on a real kubelet (README here).  TAP.
 
 test/kubernetes/kubelet.py
@@ -15,7 +14,6 @@ import kubeadm
 import releases
 from kube import DIR, LIMIT, REPOSITORY, TAG, attempt, script
 
-from node import Tap
 
 
 def obstacle() -> str | None:
@@ -72,6 +70,3 @@ def main() -> None:
         if not args.keep:
             script("down")
     tap.end()
-
-
-main()

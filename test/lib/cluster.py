@@ -11,21 +11,24 @@ test/lib/cluster.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
-from node import Client, Failure, Node, Tap, Tls, change_members, check, error_of, free_ports, longer, wait_until
+from node import PATIENCE, Client, Failure, Node, Tls, change_members, check, error_of, free_ports, has_failed, longer, wait_until
 from router import Router
 
 HEARTBEAT_MS = 50
-ELECTION_MS = 500               # of every cluster here: short, so that a fault longer than that is short too
+# Election timeouts.  By default, no delay of a busy machine causes an election.  A leader that is killed or stopped is still replaced at once,
+# because its connections close.
+STEADY_MS = 5000
+TIMERS_MS = 3000                # for tests that wait for a time derived from it: lease expiry, the request timeout, a stall
+ELECTION_MS = 500               # for tests of elections, which expect one at any moment
 
 
 def own_waits() -> dict[str, int]:
@@ -44,8 +47,8 @@ class Member(Node):
     """One member.  everybody: {name: peer port of the router}, the same for every member."""
 
     def __init__(self, program: str, name: str, directory: str, ports: Sequence[int], routed: int, everybody: dict[str, int], flags: Iterable[str],
-                 scheme: str = "http", tls: Tls | None = None) -> None:
-        self.name, self.routed, self.everybody, self.scheme = name, routed, everybody, scheme
+                 scheme: str = "http", tls: Tls | None = None, election_ms: int = STEADY_MS) -> None:
+        self.name, self.routed, self.everybody, self.scheme, self.election_ms = name, routed, everybody, scheme, election_ms
         os.makedirs(directory)
         super().__init__(program, flags, directory=directory, start=False, ports=ports, tls=tls)
 
@@ -55,7 +58,7 @@ class Member(Node):
                 "--listen-peer-urls", "%s://127.0.0.1:%d" % (self.scheme, self.peer),
                 "--initial-advertise-peer-urls", "%s://127.0.0.1:%d" % (self.scheme, self.routed),
                 "--initial-cluster", ",".join("%s=%s://127.0.0.1:%d" % (name, self.scheme, port) for name, port in self.everybody.items()),
-                "--heartbeat-interval", str(HEARTBEAT_MS), "--election-timeout", str(ELECTION_MS)] + self.flags
+                "--heartbeat-interval", str(HEARTBEAT_MS), "--election-timeout", str(self.election_ms)] + self.flags
 
     def status(self, timeout: float = 2) -> Any:
         """Returns its StatusResponse, or None if it does not answer."""
@@ -78,12 +81,13 @@ class Cluster:
     certificates. tls: a Tls, by which clients reach every member at an https URL.  names: use these instead."""
 
     def __init__(self, program: str, count: int, seed: int | None = None, flags: Iterable[str] = (), scheme: str = "http", tls: Tls | None = None,
-                 names: Sequence[str] | None = None) -> None:
+                 names: Sequence[str] | None = None, election_ms: int = STEADY_MS) -> None:
         self.directory = tempfile.mkdtemp(prefix="rusd-cluster.")
         ports = free_ports(3 * count)
         names = names or ["m%d" % i for i in range(count)]
         routed = dict(zip(names, ports[count if seed is None else 2 * count:]))
-        self.members = {name: Member(program, name, os.path.join(self.directory, name), (ports[i], ports[count + i]), routed[name], routed, list(flags), scheme, tls)
+        self.members = {name: Member(program, name, os.path.join(self.directory, name), (ports[i], ports[count + i]), routed[name], routed, list(flags),
+                                     scheme, tls, election_ms)
                         for i, name in enumerate(names)}
         self.router = None if seed is None else Router({name: (routed[name], m.peer) for name, m in self.members.items()}, seed)
 
@@ -92,14 +96,15 @@ class Cluster:
 
     def __exit__(self, kind: type[BaseException] | None, value: object, trace: object) -> None:
         try:
-            if kind is not None:
+            if has_failed():
                 self.explain()
             for m in self.members.values():
                 m.remove()
         finally:
             if self.router:
                 self.router.close()
-            shutil.rmtree(self.directory, ignore_errors=True)
+            if not has_failed():
+                shutil.rmtree(self.directory, ignore_errors=True)
 
     def explain(self) -> None:
         for m in self.members.values():
@@ -158,10 +163,10 @@ class Cluster:
                 return name
         return None
 
-    def wait_leader(self, limit: float) -> str:
+    def wait_leader(self, limit: float = PATIENCE) -> str:
         return wait_until(longer(self.leader, 2), "a leader is elected", limit, every=0.05)
 
-    def lead(self, name: str, limit: float = 60) -> None:
+    def lead(self, name: str, limit: float = PATIENCE) -> None:
         """Makes this member the leader."""
         def leads() -> bool:
             leader = self.leader()
@@ -172,7 +177,7 @@ class Cluster:
             return leader == name
         wait_until(leads, "%s leads" % name, limit, every=0.1)
 
-    def all_write(self, key: bytes, limit: float) -> None:
+    def all_write(self, key: bytes, limit: float = PATIENCE) -> None:
         """Waits until a write through every member succeeds."""
         import grpc
         missing = sorted(self.members)
@@ -209,7 +214,7 @@ class Cluster:
             return "nothing for two minutes"
         return run.stdout + run.stderr
 
-    def hashes_agree(self, limit: float) -> tuple[int, int]:
+    def hashes_agree(self, limit: float = PATIENCE) -> tuple[int, int]:
         """Checks that all members have the same HashKV at the newest revision.  Returns (hash, revision)."""
         import grpc
         clients = [Client(m.endpoint, m.tls) for m in self.members.values()]
@@ -230,23 +235,3 @@ class Cluster:
         finally:
             for c in clients:
                 c.close()
-
-
-def run_tests(together: Iterable[tuple[str, Callable[..., object]]] = (), alone: Iterable[tuple[str, Callable[..., object]]] = (),
-              **options: Any) -> None:
-    """The main program of tests, which are pairs (name, function).  Those in `together` get one running cluster of three members, made with these
-    options. Those in `alone` get the path of the program.  --only TEXT runs the tests whose name contains it."""
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    together, alone = ([t for t in tests if arguments.only in t[0]] for tests in (together, alone))
-    tap = Tap()
-    if together:
-        with Cluster(arguments.server, 3, 1, **options) as cluster:
-            cluster.start()
-            for name, function in together:
-                tap.run(name, function, cluster, node=cluster)
-    for name, function in alone:
-        tap.run(name, function, arguments.server)
-    tap.end()

@@ -23,6 +23,7 @@ import sys
 import tempfile
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
@@ -30,16 +31,18 @@ TOP = os.path.realpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), 
 sys.path.insert(0, os.path.join(TOP, "test", "conformance"))
 
 # Where a script starts a test in the background it ignores what a terminal sends, and so would all that the test starts and interrupts.
-signal.signal(signal.SIGINT, signal.default_int_handler)
-signal.signal(signal.SIGQUIT, signal.SIG_DFL)
-if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:           # nohup: this test goes on without its terminal.  What it starts inherits no handler
-    signal.signal(signal.SIGHUP, lambda *_: None)
+if threading.current_thread() is threading.main_thread():
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:       # nohup: this test goes on without its terminal.  What it starts inherits no handler
+        signal.signal(signal.SIGHUP, lambda *_: None)
 
-PATIENCE = 30.0                 # seconds until something that has to come is given up
-SLOW_DISK = 120.0               # the same for a start or an end, for which a new node waits for the disk some forty times
-KEPT_OPEN = 600.0               # the same for a stream, which a test may leave unread while it does other things
-# For rusdctl and etcdctl where the server is there: by themselves they give up after 5 seconds, and a connection after 2.
-PATIENT = ["--command-timeout=60s", "--dial-timeout=60s"]
+# Seconds to wait for anything that must happen.  Every other limit for a hanging test is a multiple of it.
+PATIENCE = float(os.environ.get("TEST_TIMEOUT") or 60)
+SLOW_DISK = 2 * PATIENCE        # for a start or an end, for which a new node waits for the disk some forty times
+KEPT_OPEN = 10 * PATIENCE       # for a stream, which a test may leave unread while it does other things
+# Extends the request timeout of a single node beyond PATIENCE.
+SLOW_WRITES = "--election-timeout=50000"
 # Environments for Node.  Servers also inherit the variable, so setting it to 0 runs any test pooled (make check-pooled).
 POOLED = {"RUSD_MAX_DEDICATED_BACKENDS": "0"}
 DEDICATED = {"RUSD_MAX_DEDICATED_BACKENDS": "65536"}
@@ -48,7 +51,13 @@ T = TypeVar("T")
 
 
 class Failure(Exception):
-    """What the test found; its text goes into the TAP output."""
+    """What the test found."""
+
+
+def missing(tool: str) -> None:
+    """Skips the test.  In CI, this fails it."""
+    import pytest
+    pytest.skip("%s is not installed" % tool)
 
 
 def wait_until(condition: Callable[[], T | None], what: str, limit: float = PATIENCE, every: float | None = None) -> T:
@@ -186,7 +195,7 @@ class Node:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, value: object, trace: object) -> None:
-        if kind is not None:
+        if has_failed():
             self.explain()
         self.remove()
 
@@ -270,7 +279,7 @@ class Node:
         return status
 
     def remove(self) -> None:
-        """Nothing is left: neither processes nor files."""
+        """Nothing is left: neither processes nor, unless the test has failed, files."""
         try:
             if self.process is not None and self.process.poll() is None:
                 family = children_of(self.pid)
@@ -278,8 +287,8 @@ class Node:
                 self.process.wait()
                 wait_until(lambda: not any(alive(p) for p in family), "all processes of the node end")
         finally:
-            crashes.extend(line for line in self.log() if CRASH.search(line))
-            if self.made:
+            problems.extend("a process has crashed: " + line for line in self.log() if CRASH.search(line))
+            if self.made and not has_failed():
                 shutil.rmtree(self.directory, ignore_errors=True)
 
     # ---- looking ----
@@ -389,12 +398,18 @@ class Node:
         return os.path.exists(os.path.join(self.stored, "inject.waits"))
 
 
-# ---- TAP ----
+# ---- failures ----
 
 # What the logs of all nodes so far tell of processes that have crashed by themselves.  Clients seldom notice it.  Tests kill by other signals.
 # A sanitizer ends its process without a signal.
 CRASH = re.compile("(?:ended|terminated) by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating|Bad system call)|sandbox denied|could not enter the sandbox|ERROR: AddressSanitizer|: runtime error: ")
-crashes: list[str] = []
+# Why the running test fails: such log lines, and FAILED once pytest has seen a failure.
+problems: list[str] = []
+FAILED = "the test has failed"
+
+
+def has_failed() -> bool:
+    return bool(problems) or not isinstance(sys.exc_info()[1], (type(None), KeyboardInterrupt, SystemExit, GeneratorExit))
 
 
 def send(pids: Iterable[int], number: int) -> None:
@@ -425,48 +440,6 @@ def kill_together(nodes: Iterable[Node], chooser: random.Random) -> None:
     for node in nodes:
         node.wait()
     wait_until(lambda: not any(alive(pid) for pid in families), "all processes of killed nodes end")
-
-
-class Tap:
-    """Runs test functions and prints TAP."""
-
-    def __init__(self) -> None:
-        self.count = self.bad = 0
-
-    def run(self, name: str, function: Callable[..., object], *arguments: Any, node: Any = None) -> None:
-        """node: the server that the function was given, if it lives beyond it; it is explained when the function fails."""
-        self.count += 1
-        began = time.monotonic()
-        try:
-            skip = function(*arguments)
-            check(not crashes, "a process has crashed: %s" % crashes)
-        except Failure as failure:
-            self.bad += 1
-            print("not ok %d - %s" % (self.count, name))
-            for line in str(failure).splitlines():
-                print("# " + line)
-            if node is not None:
-                node.explain()
-        except Exception as error:              # a broken test is a failed one
-            import traceback
-            self.bad += 1
-            print("not ok %d - %s" % (self.count, name))
-            for line in traceback.format_exc().splitlines():
-                print("# " + line)
-            print("# %s" % error)
-        else:
-            if isinstance(skip, str):
-                print("ok %d - %s # SKIP %s" % (self.count, name, skip))
-            else:
-                print("ok %d - %s (%.1f s)" % (self.count, name, time.monotonic() - began))
-        crashes.clear()
-        sys.stdout.flush()
-
-    def end(self) -> None:
-        if crashes:
-            self.run("no process crashes by itself", lambda: None)
-        print("1..%d" % self.count)
-        sys.exit(1 if self.bad else 0)
 
 
 def check(condition: object, text: str) -> None:
@@ -508,6 +481,8 @@ class Client:
     """gRPC over one connection of its own; messages are made from test/conformance/etcd-fields.tsv.  window: bytes of a stream that may be on
     their way to who does not read; else the library finds a number, of many MB at times."""
 
+    instances: weakref.WeakSet[Client] = weakref.WeakSet()       # closed after each test, or they would connect to the next one's servers
+
     def __init__(self, endpoint: str, tls: Tls | None = None, window: int | None = None) -> None:
         import grpc
         import vectors
@@ -526,6 +501,12 @@ class Client:
             self.channel = grpc.insecure_channel(endpoint, options=options)
         self.stubs = {}
         self.metadata = None                        # of all calls
+        Client.instances.add(self)
+
+    def connect(self, timeout: float = PATIENCE) -> Client:
+        """Waits for the connection.  Debian's grpc sometimes fails an attempt by reading errno too late, and only call() recovers from that."""
+        self.grpc.channel_ready_future(self.channel).result(timeout)
+        return self
 
     def log_in(self, user: str, password: str) -> None:
         """All calls are this user's from now on."""
@@ -557,8 +538,7 @@ class Client:
             # connect() has no such error for an IP address.  Debian's grpc reads errno too late, and has sent nothing.
             if not re.search(r"^failed to connect .* ipv[46]:\S+ No such file or directory$", error.details() or ""):
                 raise
-        self.grpc.channel_ready_future(self.channel).result(timeout)
-        return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
+        return self.connect(timeout).unary(method)(request, timeout=timeout, metadata=self.metadata)
 
     def stream(self, method: str, request: Any, timeout: float = KEPT_OPEN, metadata: Sequence[tuple[str, str]] | None = None) -> Any:
         """Begins a call that is answered with many messages; what is returned iterates over them."""

@@ -5,25 +5,21 @@ test/lib/running.py
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import threading
 from collections.abc import Iterable
 from typing import TextIO
 
 from cluster import Cluster
-from node import wait_until
-
-SOON = 60.0
+from node import PATIENCE, wait_until
 
 
 class Running:
-    """A command of rusdctl or etcdctl that is running.  What it has printed so far is in lines and complaints.  It gives up a call after SOON."""
+    """A command of rusdctl or etcdctl that is running.  What it has printed so far is in lines and complaints.  It gives up a call after PATIENCE."""
 
     def __init__(self, ctl: str, endpoints: Iterable[str], *words: str) -> None:
-        kept = {k: v for k, v in os.environ.items() if not k.startswith(("RUSDCTL_", "ETCDCTL_"))}
-        self.process = subprocess.Popen([ctl, "--endpoints", ",".join(endpoints), "--command-timeout=%ds" % SOON, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        stderr=subprocess.PIPE, text=True, env=kept)
+        self.process = subprocess.Popen([ctl, "--endpoints", ",".join(endpoints), "--command-timeout=%ds" % PATIENCE, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=subprocess.PIPE, text=True)
         self.lines, self.complaints = [], []
         self.readers = [threading.Thread(target=self.read, args=x) for x in ((self.process.stdout, self.lines), (self.process.stderr, self.complaints))]
         for reader in self.readers:
@@ -43,7 +39,7 @@ class Running:
 
     def ended(self) -> int:
         """Waits until it ends by itself.  Returns its exit status."""
-        status = self.process.wait(SOON)
+        status = self.process.wait(PATIENCE)
         for reader in self.readers:
             reader.join()
         return status
@@ -53,7 +49,7 @@ class Running:
         self.process.stdin.flush()
 
     def printed(self, line: str) -> None:
-        wait_until(lambda: line in self.lines, "it prints %r: %s" % (line, self.complaints), SOON)
+        wait_until(lambda: line in self.lines, "it prints %r: %s" % (line, self.complaints), PATIENCE)
 
     def events(self) -> list[tuple[int, int, str, str | None]]:
         """[(revision, kind, key, value)], of a watch that prints JSON"""

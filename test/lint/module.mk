@@ -1,6 +1,6 @@
 # Checks of the sources, and the references made from lists.
 #
-#	make lint           all checks, TAP, "N passed, N failed"
+#	make lint           all checks
 #	make docs           writes doc/{parameters,errors,waitevents,metrics}.md and the dashboard
 #	make format         clang-format on all sources
 #	make shape          figures of the source: sizes, names, assertions, circles of calls; two minutes
@@ -15,12 +15,10 @@ docs: $(BUILD)/test/lint/docs
 	test/lint/make-docs $<
 	contrib/monitoring/make-dashboard >contrib/monitoring/dashboard.json
 
-lint: $(BUILD)/test/lint/docs $(COMPLETIONS_H)
-	@test/run-tap $(if $(V),-v) "test/lint/layers" "test/lint/headers '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' gcc clang" \
-		"test/lint/calls" "test/lint/circles '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' $(CC)" "test/lint/libraries" "test/lint/length" "test/lint/style" "test/lint/references" \
-		"test/lint/prose" "test/lint/starts" \
-		"test/lint/usual '$(BASE_CFLAGS) -I$(BUILD)/gen/proto'" \
-		"test/lint/make-docs --check $<"
+# The flags with which the checks parse the sources.
+$(BUILD)/lint-flags: $(FLAGS_FILE)
+	@echo '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' >$@
+lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H)
 
 shape: $(PROTO_H) $(COMPLETIONS_H) $(GITSHA)
 	@test/lint/shape '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' $(CC)
@@ -32,4 +30,4 @@ lint-update:
 format:
 	find src test -name '*.[ch]' ! -name '*list.h' | xargs clang-format -i
 
-.PHONY: docs lint shape lint-update format
+.PHONY: docs lint-programs shape lint-update format

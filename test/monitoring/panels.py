@@ -22,7 +22,7 @@ from urllib.parse import urlencode
 
 from queries import SOURCES, dashboard
 
-from cluster import Cluster, run_tests
+from cluster import Cluster
 from node import PATIENCE, Client, Failure, check, error_of, free_ports, wait_until
 
 # What Grafana puts in for its variables: one job, "All" members, a range with several scrapes.

@@ -21,9 +21,8 @@ import yaml
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
-sys.path.insert(0, os.path.join(TOP, "test", "lib"))
-from cluster import Cluster, run_tests                                          # noqa: E402
-from node import Client, Failure, check, wait_until                             # noqa: E402
+from cluster import Cluster
+from node import Client, Failure, check, wait_until
 
 SOURCES = os.path.join(TOP, "contrib", "monitoring")
 OF_TARGETS = {"job", "instance"}        # labels that Prometheus adds

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The programs run where nothing else is: they are copied into an empty folder, as people copy etcd and etcdctl out of images. TAP.
 
     copied.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -17,9 +16,8 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from certs import Authority                                                                 # noqa: E402
-from node import PATIENT, Node, Tap, Tls, check                                              # noqa: E402
+from certs import Authority
+from node import Node, Tls, check
 
 
 class Folder:
@@ -103,6 +101,3 @@ def main() -> None:
                            ("TLS, passwords, a configuration file and JSON need nothing else", with_tls_and_passwords)]:
         tap.run(name, (lambda *_: why) if why else function, options.server, options.ctl)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What "make install" puts into place, and programs that are called by the names of etcd's. TAP.
 
     names.py            in the folder of the sources
@@ -16,8 +15,7 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from node import Tap, check                                                                 # noqa: E402
+from node import check
 
 PREFIX = "/opt/rusd"
 
@@ -102,6 +100,3 @@ def main() -> None:
         tap.run("etcd's proxies have an answer that says what to use", proxies, there)
         tap.run("etcdctl is completed too", completion, there)
     tap.end()
-
-
-main()

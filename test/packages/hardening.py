@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The static tarball: hardening of its ELF files, and the notices of its libraries.  TAP.
 
     hardening.py TARBALL [PROGRAM ...]
@@ -16,8 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import Tap, check  # noqa: E402
+from node import check
 
 
 def output(*argv: str | Path) -> str:
@@ -70,6 +68,3 @@ def main() -> None:
         tap.run("compiler instrumentation", instrumentation, top / "bin/rusd")
         tap.run("notices match the linked libraries", notices, top)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """contrib/debian/etcd-transition on made-up root directories: when the packages block rusd.service, and when they take over.
 
 test/packages/transition.py
@@ -11,8 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import TOP, Tap, check
+from node import TOP, check
 
 HOLD = "etc/systemd/system/rusd.service.d/hold.conf"
 SETTINGS = "etc/systemd/system/rusd.service.d/00-etcd.conf"

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl activity, cancel and terminate: what each client does is told, and any of it can be ended, through any member. TAP.
 
     activity.py --server rusd --ctl rusdctl
@@ -19,10 +18,9 @@ import sys
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "conformance")]
-import node                                                    # noqa: E402
-from cluster import Cluster                                    # noqa: E402
-from running import Running                                    # noqa: E402
+import node
+from cluster import Cluster
+from running import Running
 
 STRANGE = 'a"<b>\n\u0645\u0641\u062a\u0627\u062d'.encode() + b"\xff"
 SHOWN = 'a"<b>\\x0a\u0645\u0641\u062a\u0627\u062d\\xff'
@@ -347,7 +345,3 @@ def main() -> None:
     tap.run("--follow shows it live", live, args.ctl, args.server)
     tap.run("an id that names nothing is refused", wrong_ids, args.ctl, args.server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

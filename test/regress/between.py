@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What may stand where rusdctl expects a server of the etcd API: proxies that refuse a call or drop it, and what people take for
 its port. TAP.
 
@@ -22,9 +21,8 @@ import time
 from typing import Callable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                                 # noqa: E402
-from node import PATIENT, Node, Tap, Tls, check, wait_until                                  # noqa: E402
+from certs import Authority
+from node import Node, Tls, check, wait_until
 
 DATA, HEADERS, RST_STREAM, SETTINGS = 0, 1, 3, 4                            # frames of HTTP/2
 END_HEADERS_AND_STREAM = 5
@@ -264,6 +262,3 @@ def main() -> None:
     tap.run("forms of an endpoint", forms, args.ctl, args.server)
     tap.run("TLS without a look at the certificate", unchecked, args.ctl, args.server)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Flags of etcd: each has its effect, and a test that sees it; those that no other test sees are here. TAP.
 
     flags.py --server build/gcc/rusd
@@ -24,10 +23,9 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                                                 # noqa: E402
-from cluster import Cluster, Member                                                         # noqa: E402
-from node import Client, Failure, Node, Tap, Tls, check, free_ports, kill_together, wait_until  # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from node import Client, Failure, Node, Tls, check, free_ports, kill_together, wait_until
 
 HEADERS, SETTINGS, PING, GOAWAY = 1, 4, 6, 7
 ACK, END_HEADERS = 1, 4
@@ -229,7 +227,3 @@ def main() -> None:
     for function in (connections, listeners, log_file, made_certificate, locked_memory, first_election, silent_link, certificate_for_members):
         tap.run(function.__name__.replace("_", " "), function, server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """How people start etcd: its sample configuration, the command lines of kubeadm, the environment of a chart, a compose file, a systemd unit,
 the script of a container that reads the log.
 Each starts a node, which does what it was asked for. TAP.
@@ -21,10 +20,9 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                                                 # noqa: E402
-from cluster import Cluster, Member                                                         # noqa: E402
-from node import Client, Node, Tap, Tls, check, error_of, free_ports, title_of, wait_until  # noqa: E402
+from certs import Authority
+from cluster import Cluster, Member
+from node import Client, Node, Tls, check, error_of, free_ports, title_of, wait_until
 
 SAMPLE = """\
 name: 'default'
@@ -413,7 +411,3 @@ def main() -> None:
                 {"experimental-initial-corrupt-check": "--feature-gates=InitialCorruptCheck=true",
                  "experimental-watch-progress-notify-interval": "--watch-progress-notify-interval=5s"})
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

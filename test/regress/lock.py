@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Locks and elections while members, holders and leases come and go: one at a time, and nothing is left behind. TAP.
 
     lock.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--other .../etcdctl] [--only TEXT]
@@ -19,10 +18,9 @@ import tempfile
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from cluster import Cluster                                             # noqa: E402
-from node import Client, Tap, check, wait_until                         # noqa: E402
-from running import SOON, Running, endpoints_of                         # noqa: E402
+from cluster import Cluster
+from node import PATIENCE, Client, check, wait_until
+from running import Running, endpoints_of
 
 
 SHORT = "--ttl=8"               # longer than a process may stand still
@@ -57,7 +55,7 @@ class Place:
         """A client that waits for the lock; returns when its key is there."""
         before = len(self.keys(name))
         running = Running(by or self.ctl, self.endpoints, "lock", name, *words)
-        wait_until(lambda: len(self.keys(name)) > before, "it waits for the lock: %s" % running.complaints, SOON)
+        wait_until(lambda: len(self.keys(name)) > before, "it waits for the lock: %s" % running.complaints, PATIENCE)
         return running
 
     def left_nothing(self, key: str) -> None:
@@ -108,7 +106,7 @@ def who_waits_ends_first(place: Place) -> None:
         keys = place.keys("m")
         holder.printed(keys[0])             # etcdctl fails if it is interrupted earlier
         end(middle, 1, "Error: context canceled")
-        wait_until(lambda: place.keys("m") == [keys[0], keys[2]], "the key is gone", SOON)
+        wait_until(lambda: place.keys("m") == [keys[0], keys[2]], "the key is gone", PATIENCE)
         check(last.lines == [], "two have the lock: %s" % last.lines)
         end(holder)
         last.printed(keys[2])
@@ -144,21 +142,21 @@ def program_outlives_lease(place: Place) -> None:
         with place.lock("p", SHORT, "--", "sh", "-c", 'read status <"$0"; exit $status', gate) as holder:
             with open(gate, "w", encoding="ascii") as out:              # the program has begun
                 place.revoke(place.keys("p")[0])
-                wait_until(lambda: holder.complaints, "the loss is told", SOON)
+                wait_until(lambda: holder.complaints, "the loss is told", PATIENCE)
                 out.write("7\n")
             check((holder.ended(), len(holder.complaints), holder.complaints[-1]) == (7, 2, "Error: exit status 7"), "%s" % holder.complaints)
 
 
 def members_are_killed(place: Place) -> None:
     """Each in its turn: the lock stays with whom it was, and goes to the next one then."""
-    with place.lock("k", "--ttl=%d" % SOON) as holder, place.lock("k", "--ttl=%d" % SOON) as waiter:
+    with place.lock("k", "--ttl=%d" % PATIENCE) as holder, place.lock("k", "--ttl=%d" % PATIENCE) as waiter:
         first, second = place.keys("k")
         holder.printed(first)
         for victim in place.cluster.members.values():
             victim.process.kill()
             victim.wait()
             place.cluster.start([victim])
-            wait_until(lambda: place.keys("k") == [first, second], "both keys are there", SOON)
+            wait_until(lambda: place.keys("k") == [first, second], "both keys are there", PATIENCE)
         check(waiter.lines == [], "two have the lock: %s" % waiter.lines)
         end(holder)
         waiter.printed(second)
@@ -176,8 +174,8 @@ def majority_comes_later(place: Place) -> None:
             member.process.kill()
             member.wait()
         # The timeout also limits the requests that follow the lease grant, which are not retried.  The TTL counts from the start of the attempt.
-        with Running(place.ctl, place.endpoints, "lock", "later", "--command-timeout=8s", "--ttl=%d" % SOON, "--", "echo", "has it") as command:
-            wait_until(lambda: command.complaints, "it says what it waits for", SOON)
+        with Running(place.ctl, place.endpoints, "lock", "later", "--command-timeout=8s", "--ttl=%d" % PATIENCE, "--", "echo", "has it") as command:
+            wait_until(lambda: command.complaints, "it says what it waits for", PATIENCE)
             place.cluster.start(down)
             command.printed("has it")
             check(command.ended() == 0 and len(command.complaints) == 1 and command.complaints[0].startswith("waiting for the cluster ("),
@@ -190,7 +188,7 @@ def elections(place: Place) -> None:
         a.printed("a")
         listener.printed("a")
         with Running(place.ctl, place.endpoints, "elect", "e", "b") as b:
-            wait_until(lambda: len(place.keys("e")) == 2, "b stands for election", SOON)
+            wait_until(lambda: len(place.keys("e")) == 2, "b stands for election", PATIENCE)
             first, second = place.keys("e")
             end(a)
             b.printed("b")
@@ -218,6 +216,3 @@ def main() -> None:
             if args.only in name:
                 tap.run(name, part, place, node=cluster)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Each command that a page of the manual shows is one that rusd and rusdctl take: the command and its options are there.  TAP.
 
     manual.py --ctl build/gcc/rusdctl
@@ -18,9 +17,8 @@ from collections.abc import Iterator
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "released")]
-from names import commands, flags                                   # noqa: E402
-from node import Tap, check                                         # noqa: E402
+from names import commands, flags
+from node import check
 
 # A block, indented or fenced, or something within a line.
 CODE = re.compile(r"^```\w*[^\n]*\n(.*?)^```$|((?:^ {4}[^\n]*\n)+)|`(rusd(?:ctl)? [^`\n]*)`", re.M | re.S)
@@ -120,6 +118,3 @@ def main() -> None:
             tap.run("%s: %d commands" % (os.path.relpath(page, TOP), count), page_holds, page, known)
     tap.run("pages are read at all", check, sum(counts.values()) > 100, "%d commands in all of them" % sum(counts.values()))
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Runs the scripts of the schedule through rusdctl and compares what comes out, byte for byte. TAP.
 
     regress.py --server rusd --ctl rusdctl [NAME ...]         those named, else all of the schedule
@@ -37,8 +36,7 @@ import sys
 import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-import node                                                    # noqa: E402
+import node
 
 VARIABLE = re.compile(r"^([A-Z_]+)=(.*)$")
 
@@ -196,7 +194,3 @@ def main() -> None:
             sys.stdout.flush()
     print("1..%d" % len(names))
     sys.exit(1 if bad else 0)
-
-
-if __name__ == "__main__":
-    main()

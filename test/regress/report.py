@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl report: a page that a browser shows without an error or a request, and in which names of clients stay text. TAP.
 
     report.py --server rusd --ctl rusdctl [--browser chromium] [--keep DIRECTORY]
@@ -23,10 +22,9 @@ import tempfile
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "conformance")]
-from cluster import Cluster       # noqa: E402
-from crc import crc32c          # noqa: E402
-from node import PATIENT, Client, Node, Tap, check, wait_until         # noqa: E402
+from cluster import Cluster
+from crc import crc32c
+from node import Client, Node, check, wait_until
 
 HOURS, HOUR_BYTES, PLACE_BYTES = 168, 56280, 57344
 SAMPLES_AT, WARNINGS_AT = 52856, 54104
@@ -259,7 +257,3 @@ def main() -> None:
     if not args.keep:
         shutil.rmtree(directory, ignore_errors=True)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

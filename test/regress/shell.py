@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What a shell and the system do for rusdctl: completion in a real bash, unix sockets, SRV records from a real resolver; texts that other
 systems save; pipes that nobody reads; what a terminal is spared. TAP.
 
@@ -23,8 +22,7 @@ import tempfile
 import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from node import PATIENT, Client, Node, Tap, check, free_ports                              # noqa: E402
+from node import Client, Node, check, free_ports
 
 DOMAIN = "example.test"
 
@@ -221,6 +219,3 @@ def main() -> None:
     tap.run("what a terminal is spared", terminal, args.ctl, args.server)
     tap.run("SRV records", apart, args)
     tap.end()
-
-
-main()

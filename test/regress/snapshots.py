@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Files and directories of etcd's are restored: what rusd then tells is what etcd told of the same. TAP.
 
     snapshots.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
@@ -27,9 +26,8 @@ import tempfile
 from typing import Callable, Iterable, List
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from content import ENVIRONMENT, ROOT, change, compare, fill, permit_in_parts, questions, run, told, use_both_parts     # noqa: E402
-from node import Client, Node, Tap, check, error_of, free_ports, wait_until            # noqa: E402
+from content import ENVIRONMENT, ROOT, change, compare, fill, permit_in_parts, questions, run, told, use_both_parts
+from node import Client, Node, check, error_of, free_ports, wait_until
 
 KEPT = os.path.join(HERE, "snapshots")
 FORMS = ("simple", "json", "fields")
@@ -637,7 +635,3 @@ def main() -> None:
             with Place(os.path.abspath(args.server), ctl, name, shutil.which(args.etcd), shutil.which(args.etcdutl)) as place:
                 tap.run("%s, %s" % (test.__name__.replace("_", " "), name), test, place)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

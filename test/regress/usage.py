@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl usage where it is needed: a server that is full says step by step what to do, and only its administrators are told. TAP.
 
     usage.py --server rusd --ctl rusdctl
@@ -15,8 +14,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "conformance")]
-import node                                                    # noqa: E402
+import node
 
 QUOTA = 24 * 1000 * 1000
 
@@ -132,7 +130,3 @@ def main() -> None:
     tap.run("at a terminal the whole table takes the place of the first one", at_terminal, args.ctl, args.server)
     tap.run("only users with the role root are told", rights, args.ctl, args.server)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Passwords at a terminal and in the list of processes; commands that go on while their tokens grow old. TAP.
 
     users.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -20,9 +19,8 @@ import sys
 import termios
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from node import Client, Node, Tap, check, error_of, wait_until         # noqa: E402
-from running import SOON, Running                                       # noqa: E402
+from node import PATIENCE, Client, Node, check, error_of, wait_until
+from running import Running
 
 NOBODY = "127.0.0.1:1"
 
@@ -106,7 +104,7 @@ def interrupted(ctl: str) -> None:
             else:
                 os.kill(terminal.pid, number)
             terminal.shows("\r\n")
-            wait_until(terminal.echoes, "the terminal echoes again", SOON)
+            wait_until(terminal.echoes, "the terminal echoes again", PATIENCE)
             check(terminal.status() == -number, "ends by %s" % number)
 
 
@@ -117,7 +115,7 @@ def stopped(ctl: str) -> None:
         terminal.shows("Password of ann: ")
         terminal.type("\x1a")
         terminal.shows("stopped\r\n")
-        wait_until(terminal.echoes, "the terminal echoes", SOON)
+        wait_until(terminal.echoes, "the terminal echoes", PATIENCE)
         terminal.type("seen\n")
         terminal.shows("got seen\r\n")
         terminal.shows("Password of ann: ")
@@ -161,14 +159,14 @@ class Guarded:
             self.run(*words)
 
     def run(self, *words: str) -> str:
-        done = subprocess.run([self.ctl, "--endpoints", self.node.endpoint, "--command-timeout", "%ds" % SOON, "--user", "root:r", *words],
-                              capture_output=True, text=True, timeout=2 * SOON, check=False, input="a\n")
+        done = subprocess.run([self.ctl, "--endpoints", self.node.endpoint, "--command-timeout", "%ds" % PATIENCE, "--user", "root:r", *words],
+                              capture_output=True, text=True, timeout=2 * PATIENCE, check=False, input="a\n")
         check(done.returncode == 0, "%s: %s" % (words, done.stderr))
         return done.stdout
 
     def by_ann(self, *words: str) -> Running:
         """She types her password, which the command has to know for as long as it runs."""
-        command = Running(self.ctl, [self.node.endpoint], "--command-timeout", "%ds" % SOON, "--user", "ann", *words)
+        command = Running(self.ctl, [self.node.endpoint], "--command-timeout", "%ds" % PATIENCE, "--user", "ann", *words)
         command.say("a")
         return command
 
@@ -181,10 +179,10 @@ def watch_goes_on(place: Guarded) -> None:
     """A watch that is asked for with an old token is not refused, and the older one goes on."""
     with place.by_ann("watch", "-i") as watch:
         watch.say("watch a")
-        wait_until(lambda: place.run("put", "a", "first") and "first" in watch.lines, "the watch has begun", SOON)
+        wait_until(lambda: place.run("put", "a", "first") and "first" in watch.lines, "the watch has begun", PATIENCE)
         place.forget_tokens()
         watch.say("watch b")
-        wait_until(lambda: place.run("put", "b", "second") and "second" in watch.lines, "the new watch: %s" % watch.complaints, SOON)
+        wait_until(lambda: place.run("put", "b", "second") and "second" in watch.lines, "the new watch: %s" % watch.complaints, PATIENCE)
         place.run("put", "a", "third")
         watch.printed("third")
         check(watch.complaints == [], "%s" % watch.complaints)
@@ -192,8 +190,8 @@ def watch_goes_on(place: Guarded) -> None:
 
 def lock_is_released(place: Guarded) -> None:
     """Lease and key go, by a request that the server refuses at first."""
-    with place.by_ann("lock", "l", "--ttl=%d" % SOON) as lock:
-        wait_until(lambda: lock.lines, "it has the lock: %s" % lock.complaints, SOON)
+    with place.by_ann("lock", "l", "--ttl=%d" % PATIENCE) as lock:
+        wait_until(lambda: lock.lines, "it has the lock: %s" % lock.complaints, PATIENCE)
         place.forget_tokens()
         lock.process.send_signal(signal.SIGINT)
         check((lock.ended(), lock.complaints) == (0, []), "%s" % lock.complaints)
@@ -205,7 +203,7 @@ def lease_is_renewed(place: Guarded) -> None:
     lease = place.run("lease", "grant", "12").split()[1]
     with place.by_ann("lease", "keep-alive", lease) as renewal:
         for count in (1, 2, 3):
-            wait_until(lambda c=count: len(renewal.lines) >= c, "it is renewed: %s" % renewal.complaints, SOON)
+            wait_until(lambda c=count: len(renewal.lines) >= c, "it is renewed: %s" % renewal.complaints, PATIENCE)
             place.forget_tokens()
         check(renewal.process.poll() is None and set(renewal.lines) == {"lease %s keepalived with TTL(12)" % lease}, "%s" % renewal.lines)
 
@@ -216,7 +214,7 @@ def mirror_goes_on(place: Guarded) -> None:
         mirror.say("a")
         for value in ("first", "second", "third"):
             place.run("put", "from/a", value)
-            wait_until(lambda v=value: place.run("get", "to/a", "--print-value-only") == v + "\n", "%s is copied: %s" % (value, mirror.complaints), SOON)
+            wait_until(lambda v=value: place.run("get", "to/a", "--print-value-only") == v + "\n", "%s is copied: %s" % (value, mirror.complaints), PATIENCE)
             place.forget_tokens()
 
 
@@ -225,7 +223,7 @@ def empty_password(place: Guarded) -> None:
     for number, line in enumerate(("", "\n", "x\n")):
         name = "empty%d" % number
         done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--user", "root:r", "user", "add", name, "--interactive=false"],
-                              input=line, capture_output=True, text=True, timeout=2 * SOON, check=False)
+                              input=line, capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
         check(done.stdout == "User %s created\n" % name, "%r: %s" % (line, done.stderr))
         client = Client(place.node.endpoint)
         refused = error_of(client.call, "Auth/Authenticate", client.message("AuthenticateRequest", name=name, password=""))
@@ -241,8 +239,8 @@ def password_file(place: Guarded) -> None:
         if content is not None:
             with open(path, "w", newline="") as file:
                 file.write(content)
-        done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--command-timeout", "%ds" % SOON, "put", "k", "v", *words], input="a\n",
-                              env={**os.environ, "RUSDCTL_USER": "root", "RUSDCTL_PASSWORD_FILE": path}, capture_output=True, text=True, timeout=2 * SOON)
+        done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--command-timeout", "%ds" % PATIENCE, "put", "k", "v", *words], input="a\n",
+                              env={**os.environ, "RUSDCTL_USER": "root", "RUSDCTL_PASSWORD_FILE": path}, capture_output=True, text=True, timeout=2 * PATIENCE)
         return done.returncode, done.stderr
     check(put(None) == (128, "Error: --password-file %s: No such file or directory\n" % path), "missing: %s %s" % put(None))
     check("the file is empty" in put("")[1], "an empty file")
@@ -267,6 +265,3 @@ def main() -> None:
         for part in (empty_password, password_file, watch_goes_on, lock_is_released, lease_is_renewed, mirror_goes_on):
             tap.run(part.__name__.replace("_", " "), part, place, node=node)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusdctl's commands that go on for ever, while members of a cluster come and go: no event is lost, none is told twice. TAP.
 
     watch.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
@@ -18,11 +17,10 @@ import tempfile
 from collections.abc import Iterable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from cluster import Cluster                                             # noqa: E402
-from node import PATIENT, Client, Node, Tap, Tls, check, children_of, wait_until # noqa: E402
-from running import SOON, Running, endpoints_of                         # noqa: E402
+from certs import Authority
+from cluster import Cluster
+from node import PATIENCE, Client, Node, Tls, check, children_of, wait_until
+from running import Running, endpoints_of
 
 
 def write(member: Node, key: bytes, value: bytes) -> int:
@@ -37,7 +35,7 @@ def write(member: Node, key: bytes, value: bytes) -> int:
             return None
         finally:
             client.close()
-    return wait_until(tried, "a write through %s" % member.endpoint, SOON, every=0.05)
+    return wait_until(tried, "a write through %s" % member.endpoint, PATIENCE, every=0.05)
 
 
 def send_all(family: Iterable[int], number: int) -> None:
@@ -47,7 +45,7 @@ def send_all(family: Iterable[int], number: int) -> None:
 
 
 def told(watch: Running, revision: int) -> None:
-    wait_until(lambda: any(e[0] == revision for e in watch.events()), "revision %d is told: %s, %s" % (revision, watch.events()[-3:], watch.complaints), SOON)
+    wait_until(lambda: any(e[0] == revision for e in watch.events()), "revision %d is told: %s, %s" % (revision, watch.events()[-3:], watch.complaints), PATIENCE)
 
 
 def members_are_killed(cluster: Cluster, ctl: str) -> None:
@@ -77,7 +75,7 @@ def member_vanishes(cluster: Cluster, ctl: str) -> None:
     members = list(cluster.members.values())
     first = write(members[0], b"v", b"1")
     with Running(ctl, endpoints_of(cluster), "--keepalive-timeout=1s", "watch", "v", "-w", "json", "--rev", str(first)) as watch:
-        wait_until(watch.events, "the watch has begun", SOON)
+        wait_until(watch.events, "the watch has begun", PATIENCE)
         family = [members[0].pid] + children_of(members[0].pid)
         try:
             send_all(family, signal.SIGSTOP)
@@ -149,7 +147,7 @@ def interactive(cluster: Cluster, ctl: str) -> None:
         def progress() -> bool:
             watch.say("progress")           # a server may leave it unanswered
             return sum(x.startswith("progress notify: ") for x in watch.lines) >= 2
-        wait_until(progress, "each watch tells its progress: %s" % watch.lines, SOON, every=0.1)
+        wait_until(progress, "each watch tells its progress: %s" % watch.lines, PATIENCE, every=0.1)
         check(watch.lines[:9] == ["PUT", "i/a", "0", "PUT", "i/b", "one", "PUT", "i/a", "two"], str(watch.lines))
 
 
@@ -157,7 +155,7 @@ def asked_early(cluster: Cluster, ctl: str) -> None:
     """A question that comes before there is a connection is not forgotten."""
     with Running(ctl, endpoints_of(cluster), "watch", "-i") as watch:
         watch.say("watch early\nprogress")
-        wait_until(lambda: any(x.startswith("progress notify: ") for x in watch.lines), "the progress is told", SOON)
+        wait_until(lambda: any(x.startswith("progress notify: ") for x in watch.lines), "the progress is told", PATIENCE)
 
 
 def interrupted(cluster: Cluster, ctl: str) -> None:
@@ -172,7 +170,7 @@ def interrupted(cluster: Cluster, ctl: str) -> None:
 def check_perf(cluster: Cluster, ctl: str) -> None:
     """What is measured so far is told, and the keys go."""
     with Running(ctl, endpoints_of(cluster), *PATIENT, "check", "perf", "--prefix", "perf/") as command:
-        wait_until(lambda: pairs(endpoints_of(cluster)[0], b"perf/"), "it has begun: %s" % command.complaints, SOON)
+        wait_until(lambda: pairs(endpoints_of(cluster)[0], b"perf/"), "it has begun: %s" % command.complaints, PATIENCE)
         command.process.send_signal(signal.SIGINT)
         status = command.ended()
         verdict, slowest, deviation, last = command.lines
@@ -195,7 +193,7 @@ def pairs(endpoint: str, prefix: bytes = b"") -> dict[bytes, bytes]:
 
 def mirrored(source: str, destination: str, taken: bytes, given: bytes, mirror: Running) -> None:
     want = pairs(source, taken)
-    wait_until(lambda: pairs(destination, given) == want, "the copy is like the original: %s" % mirror.complaints, SOON, every=0.1)
+    wait_until(lambda: pairs(destination, given) == want, "the copy is like the original: %s" % mirror.complaints, PATIENCE, every=0.1)
 
 
 def mirror(cluster: Cluster, ctl: str) -> None:
@@ -221,7 +219,7 @@ def mirror(cluster: Cluster, ctl: str) -> None:
             check(set(pairs(destination.endpoint)) == {b"own"} | {b"copy/" + k for k in pairs(source.endpoint, b"m/")}, "nothing else is there")
             now = client.put(b"m/late", b"1").header.revision
             with Running(ctl, endpoints_of(cluster), "make-mirror", "--prefix", "m/", "--no-dest-prefix", "--rev", str(now), destination.endpoint) as running:
-                wait_until(lambda: pairs(destination.endpoint).get(b"late") == b"1", "a change since a revision: %s" % running.complaints, SOON, every=0.1)
+                wait_until(lambda: pairs(destination.endpoint).get(b"late") == b"1", "a change since a revision: %s" % running.complaints, PATIENCE, every=0.1)
             check(b"0300" not in pairs(destination.endpoint), "nothing older is copied")
     finally:
         client.close()
@@ -245,7 +243,7 @@ def mirror_over_tls(cluster: Cluster, ctl: str) -> None:
             clients = [Client(n.endpoint, n.tls) for n in nodes]
             clients[0].put(b"a", b"1")
             with Running(ctl, [source.endpoint], "make-mirror", *options, destination.endpoint) as running:
-                wait_until(lambda: [kv.value for kv in clients[1].range(b"a").kvs] == [b"1"], "it is copied: %s" % running.complaints, SOON, every=0.1)
+                wait_until(lambda: [kv.value for kv in clients[1].range(b"a").kvs] == [b"1"], "it is copied: %s" % running.complaints, PATIENCE, every=0.1)
             for client in clients:
                 client.close()
 
@@ -265,6 +263,3 @@ def main() -> None:
             if args.only in name:
                 tap.run(name, part, cluster, os.path.abspath(args.ctl), node=cluster)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """rusd_witness keeps one record for each cluster, replaces it only for who has seen it, and loses none.  TAP.
 
     witness.py --witness build/gcc/rusd_witness
@@ -19,9 +18,8 @@ import tempfile
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-from certs import Authority                                             # noqa: E402
-from node import Client, Tap, Tls, check, free_ports, wait_until        # noqa: E402
+from certs import Authority
+from node import Client, Tls, check, free_ports, wait_until
 
 CLIENTS_MAX = 64
 CLUSTERS = 1000
@@ -198,6 +196,3 @@ def main() -> None:
                            ("mistakes at the start are told", mistakes_are_told)):
         tap.run(name, function, program)
     tap.end()
-
-
-main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What was stored by earlier versions opens, whole, and changes over.  What was written against them still finds its names.
 
     opens.py --server build/gcc/rusd --ctl build/gcc/rusdctl
@@ -21,7 +20,7 @@ from names import all_names
 from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases, read_state, secret_of, take_addresses, unpack, wait_until
 from cluster import Cluster
 from content import run, told
-from node import Failure, Tap, change_members, check, defined, error_of, kill_together
+from node import Failure, change_members, check, defined, error_of, kill_together
 
 NEW_LAYOUT = 6                  # the level that has brought it
 root_tokens: dict[object, Any] = {}     # by server process
@@ -223,7 +222,3 @@ def main() -> None:
         for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
             tap.run("all names of %s are there" % os.path.basename(os.path.dirname(path)), names_stay, cluster, arguments.ctl, path, seen)
     tap.end()
-
-
-if __name__ == "__main__":
-    main()

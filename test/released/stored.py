@@ -14,8 +14,7 @@ import sys
 import tarfile
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import PATIENCE, Client, Node, free_ports, reserve, wait_until                # noqa: E402
+from node import PATIENCE, Client, Node, free_ports, reserve, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PEER_PORT = 7912                # below those of free_ports

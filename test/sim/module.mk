@@ -1,12 +1,12 @@
 # Simulations; one seed repeats a run.
 #
-#	make check-sim                  SEEDS=2000 FIRST=1 JOBS=2: clusters of the node's real parts (doc/simulator.md)
+#	make check-sim                  SEEDS=2000 FIRST=1: clusters of the node's real parts (doc/simulator.md)
 #	make check-sim FAULT=name       the same with a mistake switched in (src/include/base/port/faultlist.h)
-#	make check-sim-disasters        SEEDS=2000 FIRST=1 JOBS=2: corruption, lost volumes, restores, forced clusters
-#	make check-sim-repairs          SEEDS=2000 FIRST=1 JOBS=2: corruption that members must repair by themselves
-#	make check-sim-auto             SEEDS=2000 FIRST=1 JOBS=2: --initial-cluster-state=auto with scaling and lost volumes
+#	make check-sim-disasters        SEEDS=500 FIRST=1: corruption, lost volumes, restores, forced clusters
+#	make check-sim-repairs          SEEDS=40 FIRST=1: corruption that members must repair by themselves
+#	make check-sim-auto             SEEDS=500 FIRST=1: --initial-cluster-state=auto with scaling and lost volumes
 #	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone, also with lost logs
-#	make check-scenarios            named scenarios of the core, told and compared
+#	make check-scenarios            named scenarios of the core, told and compared; RECORD=1 writes expected/
 #	make check-mutations-core       each mistake that lies in the core is caught there
 #	make check-mutations            each mistake is caught where mutations.txt says
 #	make check-mutations-unit       those of them that a unit test catches
@@ -29,70 +29,19 @@ SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o ob
 $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
-FIRST ?= 1
-JOBS ?= 2
-SIMULATOR := $(if $(FAULT),$(if $(FAULTS),$(BUILD),$(BUILD)-faults),$(BUILD))/test/sim/simulator
-ifndef FAULTS
-$(BUILD)-faults/test/sim/simulator: FORCE
-	+@$(MAKE) --no-print-directory FAULTS=1 FAULT= $@
-endif
-
-check-sim: $(SIMULATOR)
-	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
-
-check-sim-disasters check-sim-repairs check-sim-auto: $(SIMULATOR)
-	@test/run-tap -v -t 3600 "$< --$(@:check-sim-%=%) --seeds $(or $(SEEDS),2000) --first $(FIRST) --jobs $(JOBS) $(if $(FAULT),--fault $(FAULT))"
-
 CORE_OBJS := $(addprefix $(BUILD)/,test/sim/coremodel.o test/sim/corecheck.o test/sim/corelease.o test/sim/corelog.o test/sim/coretell.o \
 	test/unit/fixtures/check_failed.o src/backend/replication/witness/record.o src/backend/replication/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/base/format/membership.c)))
 
 $(BUILD)/test/sim/test_raft_core: $(BUILD)/test/sim/test_raft_core.o $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
 
-check-sim-raft: $(BUILD)/test/sim/test_raft_core
-	@test/run-tap -v -t 3600 "$< --seeds $(or $(SEEDS),200) --first $(FIRST)" \
-		"$< --seeds $(or $(SEEDS),100) --first $(FIRST) --lost-logs"
-
 $(BUILD)/test/sim/test_raft_scenarios: $(addprefix $(BUILD)/test/sim/,test_raft_scenarios.o scenario.o logplays.o memberplays.o witnessplays.o) $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
 
-# RECORD=1 writes test/sim/expected anew.
-check-scenarios: $(BUILD)/test/sim/test_raft_scenarios
-	@test/run-tap "$< --expected test/sim/expected $(if $(RECORD),--record)"
+SIM_PROGRAMS := $(addprefix $(BUILD)/test/sim/,simulator test_wal_crash test_raft_core test_raft_scenarios)
 
-CORE_MUTATIONS := $(if $(FAULTS),$(BUILD),$(BUILD)-faults)/test/sim/test_raft_core
-ifndef FAULTS
-$(CORE_MUTATIONS): FORCE
-	+@$(MAKE) --no-print-directory FAULTS=1 FAULT= $@
-endif
-check-mutations-core: $(CORE_MUTATIONS)
-	@test/run-tap -t 600 "$< --mutations"
-
-MUTATIONS_BUILD := $(if $(FAULTS),$(BUILD),$(BUILD)-faults)
-MUTATION_UNITS := $(addprefix $(MUTATIONS_BUILD)/test/unit/,$(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt)))
-check-mutations:
-	+@$(MAKE) --no-print-directory FAULTS=1 FAULT= $(MUTATIONS_BUILD)/test/sim/simulator $(MUTATION_UNITS)
-	@test/run-tap -v -t 3600 "test/sim/mutations $(MUTATIONS_BUILD) $(FAULT)"
-
-check-mutations-unit:
-	+@$(MAKE) --no-print-directory FAULTS=1 FAULT= $(MUTATION_UNITS)
-	@test/run-tap -v "test/sim/mutations --unit $(MUTATIONS_BUILD) $(FAULT)"
-
-check-sim-compilers:
-	+@$(MAKE) --no-print-directory CC=gcc build/gcc/test/sim/simulator
-	+@$(MAKE) --no-print-directory CC=clang build/clang/test/sim/simulator
-	@test/run-tap -v test/sim/compilers
-
-check-sim-long:
-	+@$(MAKE) --no-print-directory check-sim SEEDS=10000
-
-check-sim-raft-long:
-	+@$(MAKE) --no-print-directory check-sim-raft SEEDS=20000
-
-check-sim-wal: $(BUILD)/test/sim/test_wal_crash
-	@test/run-tap -t 1800 "$< --seeds $(or $(SEEDS),1000)"
-
-check-sim-wal-long: $(BUILD)/test/sim/test_wal_crash
-	@test/run-tap -t 3600 "$< --seeds 200000"
-
-.PHONY: check-sim check-sim-auto check-sim-disasters check-sim-repairs check-sim-long check-sim-raft check-sim-raft-long check-scenarios check-mutations-core check-mutations check-mutations-unit check-sim-compilers check-sim-wal check-sim-wal-long
+# The programs that catch mutations, in the build that has them.
+MUTATION_UNITS := $(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt))
+faults-build:
+	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS)))
+.PHONY: faults-build

@@ -9,7 +9,7 @@
 # Paths in _OBJS and _EXTRA are below $(BUILD).  With _OBJS, a test does not need the rest of the
 # server to compile (gen/proto/<name>.pb-c.o may be named there too).
 #
-#	make check-unit                     all of them, "N passed, N failed"
+#	make check-unit                     all of them
 #	make check-unit UNIT="test_wal test_space"     these only
 #	make check-mutations-unit           with a mistake switched in, the test that must notice it fails (test/sim/mutations.txt)
 #	make build/gcc/test/unit/test_wal   builds one, to run it by hand
@@ -19,7 +19,6 @@ STORE_FIXTURE := test/unit/fixtures/store_fixture.o test/unit/fixtures/store_mod
 UNIT_TESTS :=
 include $(wildcard test/unit/*/module.mk)
 UNIT ?= $(UNIT_TESTS)
-UNIT_PROGRAMS := $(addprefix $(BUILD)/test/unit/,$(UNIT_TESTS))
 
 # What a test links: its own list of objects, or the whole library.
 unit_objects = $(if $(FAULTS),$(BUILD)/test/unit/fixtures/fault_chosen.o) $(addprefix $(BUILD)/,$($(1)_EXTRA)) \
@@ -34,7 +33,5 @@ $(BUILD)/test/unit/$(1): $(patsubst %.c,$(BUILD)/%.o,$(wildcard test/unit/*/$(1)
 endef
 $(foreach test,$(UNIT_TESTS),$(eval $(call UNIT_TEST_RULE,$(test))))
 
-unit-programs: $(UNIT_PROGRAMS)
-check-unit: $(addprefix $(BUILD)/test/unit/,$(UNIT))
-	@test/run-tap $(if $(V),-v) $^
-.PHONY: unit-programs check-unit
+unit-programs: $(addprefix $(BUILD)/test/unit/,$(UNIT))
+.PHONY: unit-programs

@@ -55,14 +55,4 @@ test_leases_LIBS := -pthread
 test_tokens_LIBS := -pthread
 
 # Rings, latches and published states between threads, under the thread sanitizer.
-check-tsan:
-	$(MAKE) --no-print-directory TSAN=1 check-unit UNIT="test_publish test_shown test_interest test_leases test_tokens test_latch test_ring"
-.PHONY: check-tsan
-UNIT_TESTS += test_shown
-test_shown_LIBS := -pthread
-test_shown_EXTRA := test/unit/fixtures/ipc_fixture.o
-UNIT_TESTS += test_thread
-UNIT_TESTS += test_utf8
-UNIT_TESTS += test_utils
-test_utils_OBJS := src/backend/base/utils/arena.o $(LOG_OBJS)
-test_utils_LIBS := -Wl,--wrap=malloc
+TSAN_UNITS := test_publish test_shown test_interest test_leases test_tokens test_latch test_ring

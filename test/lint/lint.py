@@ -1,0 +1,76 @@
+"""Runs the project's own checks and the standard linters (README here).
+
+test/lint/lint.py
+"""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+import source
+from node import missing
+
+TIDY_PARTS = 8                  # so that all cores share the work
+
+pytestmark = [pytest.mark.quick, pytest.mark.busy, pytest.mark.plain]
+
+
+@pytest.fixture
+def flags(build):
+    return pathlib.Path(build, "lint-flags").read_text().strip()
+
+
+def scripts(interpreter):
+    """Returns the programs whose first line names it."""
+    return [path for path in source.files(r"^[^.]*$", r"^\.ci/run$")
+            if re.match(rb"#!.*\b%s" % interpreter.encode(), pathlib.Path(path).read_bytes())]
+
+
+def python_files():
+    return source.files(r"\.py$") + scripts("python3")
+
+
+def run(tool, *arguments):
+    path = shutil.which(tool) or missing(os.path.basename(tool))
+    done = subprocess.run([path, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    if done.returncode != 0 or re.search(r": (warning|error): ", done.stdout):
+        pytest.fail(done.stdout, pytrace=False)
+
+
+def test_headers(run_tap, flags):
+    run_tap("test/lint/headers", flags, "gcc", "clang")
+
+
+def test_circles(run_tap, flags, build):
+    run_tap("test/lint/circles", flags, os.path.basename(build).split("-")[0])
+
+
+@pytest.mark.parametrize("part", range(TIDY_PARTS))
+def test_clang_tidy(flags, part):
+    for define, pattern in (([], r"^(src/backend|test)/.*\.c$"), (["-DFRONTEND"], r"^src/bin/.*\.c$")):
+        run("clang-tidy", "--quiet", *source.files(pattern)[part::TIDY_PARTS], "--", *flags.split(), *define)
+
+
+@pytest.mark.parametrize("name", ["layers", "calls", "libraries", "length", "style", "references", "prose", "starts"])
+def test_convention(run_tap, name):
+    run_tap("test/lint/" + name)
+
+
+def test_generated_pages(run_tap, build):
+    run_tap("test/lint/make-docs", "--check", build + "/test/lint/docs")
+
+
+def test_shellcheck():
+    run("shellcheck", "-x", "-f", "gcc", *scripts("(ba)?sh\\b"))
+
+
+def test_ruff():
+    """Debian has no package, so .ci/run installs a pinned version into build/."""
+    run("build/ruff/bin/ruff", "check", "--no-cache", "--output-format", "concise", *python_files())
+
+
+def test_mypy():
+    run("mypy", "--strict", "--scripts-are-modules", "--cache-dir=build/mypy", *[path for path in python_files() if not path.startswith("test/")])

@@ -1,0 +1,71 @@
+"""Runs the simulators (doc/simulator.md).  FAULT=name switches a mutation in.
+
+test/sim/simulate.py
+"""
+import os
+import re
+import subprocess
+
+import pytest
+
+from tiers import seed_ranges
+
+pytestmark = pytest.mark.busy
+
+
+def arguments(seeds):
+    return ["--seeds", len(seeds), "--first", seeds[0]]
+
+
+@pytest.fixture
+def simulate(build, run_tap):
+    fault = ["--fault", os.environ["FAULT"]] if os.environ.get("FAULT") else []
+    return lambda seeds, *mode: run_tap(build + "-faults" * bool(fault) + "/test/sim/simulator", *mode, *arguments(seeds), "--jobs", 1, *fault)
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(50, quick=60, slow=2000, long=10000))
+def test_clusters(simulate, seeds):
+    simulate(seeds)
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(200, quick=100, slow=500, long=20000))
+def test_disasters(simulate, seeds):
+    simulate(seeds, "--disasters")
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(200, quick=40, long=20000))
+def test_repairs(simulate, seeds):
+    simulate(seeds, "--repairs")
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(200, quick=100, slow=500, long=10000))
+def test_auto(simulate, seeds):
+    simulate(seeds, "--auto")
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
+def test_raft_core(build, run_tap, seeds):
+    run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=100, long=20000))
+def test_raft_core_with_lost_logs(build, run_tap, seeds):
+    run_tap(build + "/test/sim/test_raft_core", *arguments(seeds), "--lost-logs")
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(10000, quick=1000, long=200000))
+def test_wal_crash(build, run_tap, seeds):
+    run_tap(build + "/test/sim/test_wal_crash", *arguments(seeds))
+
+
+@pytest.mark.quick
+def test_scenarios(build, run_tap):
+    run_tap(build + "/test/sim/test_raft_scenarios", "--expected", "test/sim/expected", *(["--record"] if os.environ.get("RECORD") else []))
+
+
+@pytest.mark.manual
+def test_compilers_agree():
+    """A seed gives the same run with gcc and with clang."""
+    gcc, clang = (re.findall(r".*hash.*", subprocess.check_output(["build/%s/test/sim/simulator" % cc, "--seeds", "32", "--first", "900001", "--jobs", "1"], text=True))
+                  for cc in ("gcc", "clang"))
+    assert gcc and gcc == clang

@@ -1,0 +1,105 @@
+# Test targets.  Each one builds what it needs and calls pytest (doc/contributing.md).
+#
+# V=1 lists the tests, ONLY=TEXT selects by name, and SEED=N repeats random choices.  Tests read
+# other variables, such as ROUNDS, from the environment.
+
+CORES := $(shell nproc)
+# $(call build,ARGUMENTS) runs make on all cores.
+build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,-j$(CORES)) $(1)
+# Debian's Python has the gRPC modules.
+PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v,-q) $(if $(ONLY),-k '$(ONLY)')
+
+server-programs: all inject-build $(BUILD)/rusd_probe $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
+test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
+world-programs: test-programs $(if $(SANITIZE),,faults-build)
+large-programs: all $(BUILD)/test/bench/load
+.PHONY: server-programs test-programs world-programs large-programs
+
+# $(call suite,TARGET,WHAT TO BUILD,PYTEST ARGUMENTS)
+define suite_rule
+$(1):
+	+@$$(call build,$(strip $(2)))
+	@$$(PYTEST) $(strip $(3))
+.PHONY: $(1)
+endef
+suite = $(eval $(call suite_rule,$(strip $(1)),$(2),$(3)))
+MANUAL := --tiers=manual
+ALL_OFFLINE := --tiers=quick,smoke,slow,long
+REST := --tiers=smoke,slow
+
+# ---- tiers ----
+$(call suite, check,        test-programs,   --tiers=quick)
+$(call suite, check-smoke,  test-programs,   --tiers=smoke)
+$(call suite, check-rest,   world-programs,  $$(REST))
+$(call suite, check-world,  world-programs,  )
+$(call suite, check-long,   world-programs,  $$(ALL_OFFLINE))
+
+# ---- subsystems ----
+$(call suite, lint,                       lint-programs,    test/lint)
+$(call suite, check-unit,                 unit-programs,    $$(if $$(filter file,$$(origin UNIT)),test/unit,$$(UNIT:%='test/unit/units.py::test_unit[%]')))
+$(call suite, check-fuzz-corpus,          fuzz-programs,    test/fuzz $$(if $$(filter-out file,$$(origin FUZZ_ONLY)),-k '$$(subst $$() , or ,$$(FUZZ_ONLY))'))
+$(call suite, check-regress,              all,              test/regress $$(if $$(REGRESS),-k '$$(subst $$() , or ,$$(REGRESS))'))
+$(call suite, check-conformance,          all,              test/conformance/replay.py)
+$(call suite, check-conformance-follower, all,              test/conformance/follower.py)
+$(call suite, check-monitoring,           all,              test/monitoring)
+$(call suite, check-released,             all,              test/released)
+$(call suite, check-operator,             all,              test/operator)
+$(call suite, check-chart,                all,              test/kubernetes/chart.py)
+$(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py)
+$(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
+$(call suite, check-processes,            server-programs,  test/cluster)
+
+# $(call cluster,NAME,FILES IN test/cluster)
+cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
+$(call cluster, alerts,       alerts loglines troubles conditions)
+$(call cluster, auto,         auto ownership)
+$(call cluster, crash,        torture)
+$(call cluster, data-repair,  data_repair)
+$(call cluster, eviction,     small_cache lost_writes)
+$(call cluster, histories,    checkers pasts)
+$(call cluster, members,      members transfer moved locks rights corrupt identity locktable)
+$(call cluster, tls,          tls tls_library)
+$(call cluster, wal-repair,   wal_repair)
+$(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover upgrade watches witness,$(call cluster,$(name),$(name)))
+
+SIMULATE := test/sim/simulate.py
+SIMULATOR = $(if $(FAULT),faults-build,$(BUILD)/test/sim/simulator)
+$(call suite, check-sim,            $$(SIMULATOR),    $(SIMULATE)::test_clusters)
+$(call suite, check-sim-disasters,  $$(SIMULATOR),    $(SIMULATE)::test_disasters)
+$(call suite, check-sim-repairs,    $$(SIMULATOR),    $(SIMULATE)::test_repairs)
+$(call suite, check-sim-auto,       $$(SIMULATOR),    $(SIMULATE)::test_auto)
+$(call suite, check-sim-raft,       $(SIM_PROGRAMS),  $(SIMULATE) -k test_raft_core)
+$(call suite, check-sim-wal,        $(SIM_PROGRAMS),  $(SIMULATE)::test_wal_crash)
+$(call suite, check-scenarios,      $(SIM_PROGRAMS),  $(SIMULATE)::test_scenarios)
+$(call suite, check-mutations,      faults-build,     test/sim/mutations.py $$(ALL_OFFLINE) $$(if $$(FAULT),-k '$$(FAULT)'))
+$(call suite, check-mutations-core, faults-build,     test/sim/mutations.py::test_core)
+$(call suite, check-mutations-unit, faults-build,     test/sim/mutations.py::test_by_unit_test)
+
+# One suite with its long tier.
+check-%-long:
+	+@PYTEST_ADDOPTS="$(ALL_OFFLINE) $$PYTEST_ADDOPTS" $(MAKE) --no-print-directory check-$*
+$(call suite, check-locks, all, test/cluster/locks.py)
+
+# ---- by hand: they need the network, etcd, much time, or a machine of their own ----
+$(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
+$(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py -n0)
+$(call suite, check-kubernetes,       $(BUILD)/static.tar,  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
+$(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
+$(call suite, check-storm,            large-programs,       $(MANUAL) test/cluster/storm.py -n0 -s)
+$(call suite, check-fresh,            FORCE,                $(MANUAL) test/packages/machines.py::test_fresh)
+$(call suite, check-packages,         FORCE,                $(MANUAL) test/packages/machines.py::test_packages)
+$(call suite, check-old-kernel,       all,                  $(MANUAL) test/packages/machines.py::test_old_kernel)
+check-large-data-long:
+	+@$(MAKE) --no-print-directory check-large-data DATA=20GiB GROUP=1GiB SECONDS=600
+
+# ---- other builds and modes ----
+check-asan:
+	+@$(MAKE) --no-print-directory ASAN=1 INJECT=1 check-world
+check-tsan:
+	+@$(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
+check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
+$(call suite, check-pooled, all, -m pooled)
+$(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compilers_agree)
+simulators:
+	+@$(foreach cc,gcc clang,$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
+.PHONY: check-asan check-tsan check-large-data-long simulators

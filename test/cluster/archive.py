@@ -1,27 +1,25 @@
 """The log and whole states are archived, whatever is killed meanwhile, and any revision comes back from them.
 
-    archive.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--seed N]
-
 test/cluster/archive.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import glob
 import os
 import random
-import re
 import signal
 import subprocess
-import sys
 import threading
+
+import pytest
 
 from cluster import Cluster
 from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
 
+pytestmark = pytest.mark.slow
+
 QUICK = ["--archive-timeout=1s", "--bcrypt-cost=4"]
-ENVIRONMENT = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)", k)}
 
 
 class Archive:
@@ -32,8 +30,7 @@ class Archive:
         os.makedirs(place, exist_ok=True)
 
     def run(self, *words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, "snapshot", *words, "--archive=" + self.place], capture_output=True, text=True, timeout=PATIENCE, check=False,
-                              env=ENVIRONMENT)
+        return subprocess.run([self.ctl, "snapshot", *words, "--archive=" + self.place], capture_output=True, text=True, timeout=PATIENCE, check=False)
 
     def changes(self, after: int = 0) -> list[list[str]]:
         """[[revision, PUT or DELETE, key, value]]; empty while there is no backup yet."""
@@ -42,11 +39,11 @@ class Archive:
 
     def wait_for(self, key: str) -> None:
         """What was written last has arrived."""
-        wait_until(lambda: any(key == change[2] for change in self.changes()), "%s is in the archive" % key, PATIENCE, every=0.3)
+        wait_until(lambda: any(key == change[2] for change in self.changes()), "%s is in the archive" % key, every=0.3)
 
     def wait_for_backup(self, node: Node) -> None:
         """The first one is taken, and may wait for its copy.  What is written from now on is in the log behind it."""
-        wait_until(lambda: any(glob.glob(os.path.join(place, "*.db")) for place in (os.path.join(node.stored, "archive"), self.place)), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: any(glob.glob(os.path.join(place, "*.db")) for place in (os.path.join(node.stored, "archive"), self.place)), "a backup", every=0.1)
 
     def files(self, end: str) -> list[str]:
         return sorted(name for name in os.listdir(self.place) if name.endswith(end) and not name.startswith("."))
@@ -85,7 +82,8 @@ def delete(client: Client, key: bytes, end: bytes = b"") -> int:
     return client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=key, range_end=end)).header.revision
 
 
-def wrong_deletion(program: str, ctl: str) -> None:
+@pytest.mark.smoke
+def test_wrong_deletion(program: str, ctl: str) -> None:
     """The state before it comes back, by revision and by time, and the newer writes elsewhere are listed."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -113,7 +111,7 @@ def wrong_deletion(program: str, ctl: str) -> None:
         client.close()
 
 
-def to_a_time(program: str, ctl: str) -> None:
+def test_to_a_time(program: str, ctl: str) -> None:
     """What was written after that second is not there, what was written well before it is."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -178,7 +176,7 @@ def add_users(client: Client) -> None:
     client.call("Auth/AuthEnable", client.message("AuthEnableRequest"))
 
 
-def replayed(program: str, ctl: str, seed: int) -> None:
+def test_replayed(program: str, ctl: str, seed: int) -> None:
     """A backup in the middle of requests of all kinds, some by a user with few rights: the log behind it leads to the same state."""
     chance = random.Random(seed)
     with Node(program, start=False) as node:
@@ -192,8 +190,8 @@ def replayed(program: str, ctl: str, seed: int) -> None:
         ann.log_in("ann", "secret")
         try_everything(ann, chance, leases, 100)
         backup = os.path.join(node.directory, "middle.db")
-        subprocess.run([archive.ctl, "--endpoints", node.endpoint, *PATIENT, "--user", "root:secret", "snapshot", "save", backup], check=True, capture_output=True,
-                       timeout=PATIENCE, env=ENVIRONMENT)
+        subprocess.run([archive.ctl, "--endpoints", node.endpoint, "--user", "root:secret", "snapshot", "save", backup], check=True, capture_output=True,
+                       timeout=PATIENCE)
         for who in (ann, client, ann):
             try_everything(who, chance, leases, 100)
         # Those of one second run out, and no others.
@@ -204,7 +202,7 @@ def replayed(program: str, ctl: str, seed: int) -> None:
         def arrived() -> bool:
             done = archive.run("changes", backup, "--after-revision=%d" % (expected[1] - 1))
             return "\tend\t" in done.stdout
-        wait_until(arrived, "the end is in the archive", PATIENCE, every=0.3)
+        wait_until(arrived, "the end is in the archive", every=0.3)
         with restored(archive, program, backup) as copy:
             check(state_of(copy, user=True) == expected, "%s, not %s" % (state_of(copy, user=True), expected))
             other = Client(copy.endpoint)
@@ -246,7 +244,8 @@ def kill_something(node: Node, chance: random.Random) -> None:
         node.wait_ready()
 
 
-def kills(program: str, ctl: str, seed: int) -> None:
+@pytest.mark.busy
+def test_kills(program: str, ctl: str, seed: int) -> None:
     """A slow command, and kills of whatever has to do with it: nothing is missing, and no half of a file counts."""
     chance = random.Random(seed)
     with Node(program, start=False) as node:
@@ -269,7 +268,7 @@ def kills(program: str, ctl: str, seed: int) -> None:
         try:
             for _ in range(25):
                 goal = written[0] + chance.randrange(1, 60)
-                wait_until(lambda: written[0] > goal, "writes go on", PATIENCE)
+                wait_until(lambda: written[0] > goal, "writes go on")
                 kill_something(node, chance)
         finally:
             over.set()
@@ -282,7 +281,7 @@ def kills(program: str, ctl: str, seed: int) -> None:
             check(state_of(copy)[:2] == state_of(node)[:2], "the same state")
 
 
-def refused_copies(program: str, ctl: str) -> None:
+def test_refused_copies(program: str, ctl: str) -> None:
     """While the command fails nothing is removed; it is told, counted and tried again."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -292,47 +291,47 @@ def refused_copies(program: str, ctl: str) -> None:
         archive.wait_for_backup(node)
         client = Client(node.endpoint)
         client.put(b"early", b"")
-        wait_until(lambda: node.metrics().get('rusd_archive_files_total{result="failed"}', 0) >= 2, "failures are counted", PATIENCE, every=0.1)
+        wait_until(lambda: node.metrics().get('rusd_archive_files_total{result="failed"}', 0) >= 2, "failures are counted", every=0.1)
         node.tells("archive copy failed: retrying later", "the log tells it")
         check(node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits")
         check(archive.files("") == [], "%s" % archive.files(""))
         with open(allowed, "w", encoding="ascii"):
             pass
         archive.wait_for("early")
-        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] == 0, "nothing waits any more", PATIENCE, every=0.1)
+        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] == 0, "nothing waits any more", every=0.1)
         client.close()
 
 
-def shared_directory(program: str, ctl: str) -> None:
+def test_shared_directory(program: str, ctl: str) -> None:
     """Three members copy into one directory: each part is there once, and no other cluster may use it."""
-    with Cluster(program, 3, flags=["--election-timeout=3000"]) as cluster:       # a change of leader could lose a write
+    with Cluster(program, 3) as cluster:
         archive = Archive(ctl, os.path.join(cluster.directory, "archive"))
         for member in cluster.members.values():
             member.flags += ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         cluster.start()
         members = list(cluster.members.values())
         # A staged backup is not enough: another member may take a later one and store it first.
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         for i in range(3):
-            cluster.all_write(b"key%d" % i, PATIENCE)
+            cluster.all_write(b"key%d" % i)
         client = Client(members[0].endpoint)
         client.put(b"end", b"")
         client.close()
         archive.wait_for("end")
-        wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", PATIENCE, every=0.1)
+        wait_until(lambda: all(m.metrics()["rusd_archive_waiting_bytes"] == 0 for m in members), "all have copied", every=0.1)
         ranges = [tuple(int(x, 16) for x in name[:33].split("-")) for name in archive.files(".part")]
         check(all(a[1] < b[0] for a, b in zip(ranges, ranges[1:])), "parts overlap: %s" % ranges)
         failed = [line for m in members for line in m.log() if "could not copy a file to the archive" in line]
         check(not failed, "a second copy is an error: %s" % failed)
         with restored(archive, program) as copy:
-            check(state_of(copy)[:2] == cluster.hashes_agree(PATIENCE), "the same state")
+            check(state_of(copy)[:2] == cluster.hashes_agree(), "the same state")
         with Node(program, ["--archive-dir=" + archive.place, "--initial-cluster-token=other", *QUICK], start=False) as stranger:
             stranger.order_bootstrap()
             stranger.start()
-            wait_until(lambda: stranger.logged("belongs to another cluster"), "the stranger is refused", PATIENCE, every=0.1)
+            wait_until(lambda: stranger.logged("belongs to another cluster"), "the stranger is refused", every=0.1)
 
 
-def few_backups(program: str, ctl: str) -> None:
+def test_few_backups(program: str, ctl: str) -> None:
     """--backup-keep: the newest ones stay, with the log behind them."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -344,7 +343,7 @@ def few_backups(program: str, ctl: str) -> None:
             client.put(b"a", b"%d" % len(seen))
             seen.update(archive.files(".db"))
             return len(seen) >= 6
-        wait_until(six, "six backups", PATIENCE, every=0.1)
+        wait_until(six, "six backups", every=0.1)
         client.put(b"end", b"")
         index = client.call("Maintenance/Status", client.message("StatusRequest")).raftAppliedIndex
 
@@ -352,7 +351,7 @@ def few_backups(program: str, ctl: str) -> None:
             """Backups go on, so the end may soon be in all of them, and its part of the log is gone."""
             backups = [int(name[:16], 16) for name in archive.files(".db")]
             return len(backups) <= 3 and backups[-1] >= index and all(int(name[17:33], 16) > backups[0] for name in archive.files(".part"))
-        wait_until(thinned_out, "two backups and the log behind them are left", PATIENCE, every=0.1)
+        wait_until(thinned_out, "two backups and the log behind them are left", every=0.1)
         client.close()
         expected = state_of(node)
         # Otherwise the next backup removes what is being restored.
@@ -361,13 +360,13 @@ def few_backups(program: str, ctl: str) -> None:
             check(state_of(copy)[:2] == expected[:2], "the same state")
 
 
-def large_transaction(program: str, ctl: str) -> None:
+def test_large_transaction(program: str, ctl: str) -> None:
     """More operations in one transaction than all else behind a small backup."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--max-txn-ops=5000", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         client = Client(node.endpoint)
         client.call("KV/Txn", client.message("TxnRequest", success=[
             client.message("RequestOp", request_put=client.message("PutRequest", key=b"%d" % i)) for i in range(5000)]))
@@ -379,7 +378,8 @@ def large_transaction(program: str, ctl: str) -> None:
             check(state_of(copy)[:2] == expected[:2], "the same state")
 
 
-def kept_values(program: str, ctl: str) -> None:
+@pytest.mark.busy
+def test_kept_values(program: str, ctl: str) -> None:
     """Puts that are short in the log, but each write a long value again."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -387,7 +387,7 @@ def kept_values(program: str, ctl: str) -> None:
         node.start()
         client, backup = Client(node.endpoint), os.path.join(node.directory, "large.db")
         client.put(b"large", b"x" * 1_000_000)
-        subprocess.run([archive.ctl, "--endpoints", node.endpoint, *PATIENT, "snapshot", "save", backup], check=True, capture_output=True, timeout=PATIENCE, env=ENVIRONMENT)
+        subprocess.run([archive.ctl, "--endpoints", node.endpoint, "snapshot", "save", backup], check=True, capture_output=True, timeout=PATIENCE)
         for _ in range(200):
             client.call("KV/Put", client.message("PutRequest", key=b"large", ignore_value=True))
         client.put(b"end", b"")
@@ -398,18 +398,18 @@ def kept_values(program: str, ctl: str) -> None:
             check(done.returncode == 0, done.stderr)
             return "\tend\t" in done.stdout
         expected = state_of(node)
-        wait_until(arrived, "the end is in the archive", PATIENCE, every=0.3)
+        wait_until(arrived, "the end is in the archive", every=0.3)
         with restored(archive, program, backup) as copy:
             check(state_of(copy) == expected, "%s, not %s" % (state_of(copy), expected))
 
 
-def damaged(program: str, ctl: str) -> None:
+def test_damaged(program: str, ctl: str) -> None:
     """What is wrong is named, and no directory is made."""
     with Node(program, start=False) as node, Node(program, start=False) as copy:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        backup, = wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        backup, = wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         client = Client(node.endpoint)
         for i in range(3):
             client.put(b"key%d" % i, b"")
@@ -434,24 +434,3 @@ def damaged(program: str, ctl: str) -> None:
             check(not os.path.exists(copy.data), "a directory is left")
             if content is None:
                 os.unlink(middle + ".away")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--seed", type=int)
-    parser.add_argument("--only", default="", help="tests with this word in their name")
-    arguments = parser.parse_args()
-    tap, program, ctl = Tap(), arguments.server, arguments.ctl
-    seed = arguments.seed if arguments.seed is not None else random.SystemRandom().randrange(1 << 32)
-    print("# to repeat: archive.py --server %s --ctl %s --seed %d" % (program, ctl, seed))
-    for name, test, *more in (("after a wrong deletion the state before it comes back", wrong_deletion), ("a restore ends at a time", to_a_time),
-                              ("the log behind a backup leads to the same state", replayed, seed), ("a command that fails is tried again", refused_copies),
-                              ("members share a directory", shared_directory), ("old backups go with their log", few_backups),
-                              ("a large transaction comes back", large_transaction),
-                              ("values that puts have kept come back", kept_values),
-                              ("damaged and missing parts are named", damaged), ("nothing is missing whatever is killed", kills, seed)):
-        if arguments.only in name:
-            tap.run(name, test, program, ctl, *more)
-    tap.end()

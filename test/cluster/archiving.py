@@ -1,23 +1,23 @@
 """What operators do around an archive: they stop nodes, forget a flag, and have small disks. One test mounts a tmpfs, so needs root.
 
-    archiving.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/archiving.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import shutil
 import signal
-import sys
 import tempfile
 import time
 
+import pytest
+
 from archive import QUICK, Archive, kill, restored
 from cluster import Cluster
-from disk_full import with_tmpfs
-from node import PATIENCE, Client, Node, check, children_of, wait_until
+from disk_full import tmpfs
+from node import Client, Node, check, children_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 FUTURE = 1 << 33                # seconds
 # No part ends by itself during a test.
@@ -44,16 +44,17 @@ def keys_of(node: Node) -> list[bytes]:
 def reports(node: Node, *names: str) -> None:
     def raised() -> set[str]:
         return {name.split('"')[1] for name, value in node.metrics().items() if name.startswith("rusd_condition{") and value}
-    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), PATIENCE, every=0.1)
+    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), every=0.1)
 
 
-def planned_stop(program: str, ctl: str) -> None:
+@pytest.mark.smoke
+def test_planned_stop(program: str, ctl: str) -> None:
     """After a stop by SIGTERM the archive has everything, and after the next one too."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *RARELY]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         for expected in ([b"first"], [b"first", b"second"]):
             put(node, expected[-1])
             node.stop()
@@ -62,7 +63,8 @@ def planned_stop(program: str, ctl: str) -> None:
             node.start()
 
 
-def stop_in_vain(program: str, ctl: str, command: str) -> None:
+@pytest.mark.parametrize("command", ["sleep 1000", "false"], ids=["hangs", "fails"])
+def test_stop_in_vain(program: str, ctl: str, command: str) -> None:
     """The node ends although the command does not succeed, whoever sends SIGTERM again.  The next start copies what was left."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -70,7 +72,7 @@ def stop_in_vain(program: str, ctl: str, command: str) -> None:
         node.start()
         archive.wait_for_backup(node)
         put(node, b"a")
-        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits", PATIENCE, every=0.1)
+        wait_until(lambda: node.metrics()["rusd_archive_waiting_bytes"] > 0, "something waits", every=0.1)
         family = children_of(node.pid)
         node.send(signal.SIGTERM)
         wait_until(lambda: node.logged("shutting down"), "the signal is seen")
@@ -84,13 +86,13 @@ def stop_in_vain(program: str, ctl: str, command: str) -> None:
         archive.wait_for("a")
 
 
-def gap_and_restart(program: str, ctl: str) -> None:
+def test_gap_and_restart(program: str, ctl: str) -> None:
     """Entries are missing in the archive.  The backup that has them waits for its copy when the node is killed."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *RARELY]
         node.start()
-        first, = wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        first, = wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         put(node, b"a")
         node.stop()
         with open(os.path.join(node.stored, "archive", "backup-time"), "wb") as f:
@@ -100,25 +102,25 @@ def gap_and_restart(program: str, ctl: str) -> None:
             pass
         os.utime(later, (FUTURE, FUTURE))                   # it takes nobody's place, but no backup is stored beside it
         node.start()
-        wait_until(lambda: node.logged("the directory has a later backup"), "the new backup waits", PATIENCE, every=0.1)
+        wait_until(lambda: node.logged("the directory has a later backup"), "the new backup waits", every=0.1)
         node.stop(signal.SIGKILL)
         os.unlink(later)
         node.start()
-        wait_until(lambda: len(archive.files(".db")) > 1, "the new backup is stored", PATIENCE, every=0.1)
+        wait_until(lambda: len(archive.files(".db")) > 1, "the new backup is stored", every=0.1)
 
 
-def new_directory(program: str, ctl: str) -> None:
+def test_new_directory(program: str, ctl: str) -> None:
     """Another archive gets a backup of its own at once, because it is of no use without one.  The log has a file of its own."""
     with Node(program, start=False) as node:
         for name in ("archive", "another"):
             archive = Archive(ctl, os.path.join(node.directory, name))
             node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--log-outputs=stderr,%s/log" % node.directory, *RARELY]
             node.start()
-            wait_until(lambda of=archive: of.files(".db"), "a backup in " + name, PATIENCE, every=0.1)
+            wait_until(lambda of=archive: of.files(".db"), "a backup in " + name, every=0.1)
             node.stop()
 
 
-def backup_in_the_future(program: str, ctl: str) -> None:
+def test_backup_in_the_future(program: str, ctl: str) -> None:
     """The clock is behind, perhaps only until NTP sets it: the next backup comes an interval after the start, not at once."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
@@ -126,7 +128,7 @@ def backup_in_the_future(program: str, ctl: str) -> None:
         flags = ["--archive-command=cp %%p %s/%%f" % archive.place, *RARELY]
         node.flags = ["--backup-interval=1h", *flags]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         put(node, b"a")
         node.stop()
         before = archive.files(".db")
@@ -135,25 +137,25 @@ def backup_in_the_future(program: str, ctl: str) -> None:
         node.flags = ["--backup-interval=5s", *flags]
         began = time.monotonic()
         node.start()
-        wait_until(lambda: archive.files(".db") != before, "another backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db") != before, "another backup", every=0.1)
         check(time.monotonic() - began >= 5, "it came after %.1f s" % (time.monotonic() - began))
 
 
-def backups_refused(program: str, ctl: str) -> None:
+def test_backups_refused(program: str, ctl: str) -> None:
     """A backup that cannot be copied does not hold back the log."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-command=case %%f in *.db) false;; *) cp %%p %s/%%f;; esac" % archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", PATIENCE, every=0.1)
+        wait_until(lambda: node.logged("archive copy failed"), "the backup is refused", every=0.1)
         put(node, b"a")
-        wait_until(lambda: archive.files(".part"), "the log arrives", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".part"), "the log arrives", every=0.1)
         reports(node, "archive-failing")
 
 
-def forgotten_flag(program: str, ctl: str) -> None:
+def test_forgotten_flag(program: str, ctl: str) -> None:
     """Only one member archives: the others tell it while that one leads, and it tells it itself while another one leads."""
-    with Cluster(program, 3, flags=["--election-timeout=3000"]) as cluster:       # a change of leader could lose a write
+    with Cluster(program, 3) as cluster:
         archive = Archive(ctl, os.path.join(cluster.directory, "archive"))
         one, *others = cluster.members.values()
         one.flags += ["--archive-dir=" + archive.place, *QUICK]
@@ -163,17 +165,17 @@ def forgotten_flag(program: str, ctl: str) -> None:
             cluster.lead(leader.name)          # a slow machine may have elected another one
             put(one, b"a")
             return all(member.logged(text) for member in members)
-        wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", PATIENCE, every=0.1)
-        wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", PATIENCE, every=0.1)
+        wait_until(lambda: tell(one, others, "another member archives the WAL, but this one does not"), "the others warn", every=0.1)
+        wait_until(lambda: tell(others[0], [one], "has no effect because the leader does not archive"), "the one warns", every=0.1)
 
 
-def other_histories(program: str, ctl: str) -> None:
+def test_other_histories(program: str, ctl: str) -> None:
     """A copy of the data directory and a restored cluster keep the old flags.  Both stop, and a restore warns of them."""
     with Node(program, start=False) as node, Node(program, start=False) as other:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = other.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--backup-keep=1", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         node.stop()
         shutil.copytree(node.data, other.data)
         node.start()
@@ -197,16 +199,16 @@ def other_histories(program: str, ctl: str) -> None:
         os.rename(archive.place, archive.place + ".old")
         os.mkdir(archive.place)
         reports(other)
-        wait_until(lambda: archive.files(".db"), "the new archive gets a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "the new archive gets a backup", every=0.1)
 
 
-def unmounted(program: str, ctl: str) -> None:
+def test_unmounted(program: str, ctl: str) -> None:
     """An empty mount point is not taken for a new archive, even by an idle member.  A lost part is replaced by a backup."""
     with Node(program, start=False) as node:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
         node.start()
-        wait_until(lambda: archive.files(".db"), "a backup", PATIENCE, every=0.1)
+        wait_until(lambda: archive.files(".db"), "a backup", every=0.1)
         for key in ("a", "b"):
             put(node, key.encode())
             archive.wait_for(key)
@@ -221,13 +223,13 @@ def unmounted(program: str, ctl: str) -> None:
         os.rename(archive.place + ".volume", archive.place)
         os.unlink(os.path.join(archive.place, archive.files(".part")[-1]))
         node.start()
-        wait_until(lambda: len(archive.files(".db")) == 2, "a backup closes the gap", PATIENCE, every=0.1)
+        wait_until(lambda: len(archive.files(".db")) == 2, "a backup closes the gap", every=0.1)
         reports(node)
         with restored(archive, program) as copy:
             check(keys_of(copy) == [b"a", b"b", b"c"], "%s" % keys_of(copy))
 
 
-def hanging_and_dying(program: str, _: str) -> None:
+def test_hanging_and_dying(program: str) -> None:
     """Two nodes, so that their waits overlap."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place, \
             Node(program, ["--archive-command=until test -e %s/go; do sleep 0.2; done" % place, *QUICK]) as hanging, \
@@ -235,7 +237,7 @@ def hanging_and_dying(program: str, _: str) -> None:
         put(hanging, b"a")
         killed: list[int] = []
         while len(killed) < 2:
-            killed += wait_until(lambda: [pid for pid in dying.of_kind("archiver") if pid not in killed], "a new archiver", PATIENCE, every=0.05)[:1]
+            killed += wait_until(lambda: [pid for pid in dying.of_kind("archiver") if pid not in killed], "a new archiver", every=0.05)[:1]
             kill(killed[-1:])
         reports(dying, "archive-stopped")
         reports(hanging, "archive-behind")
@@ -244,7 +246,13 @@ def hanging_and_dying(program: str, _: str) -> None:
         reports(dying)
 
 
-def small_disk(program: str, place: str) -> None:
+@pytest.fixture
+def place():
+    with tmpfs() as path:
+        yield path
+
+
+def test_small_disk(program: str, place: str) -> None:
     """A backup for which there is no room is not begun, and clients do not notice it."""
     archive = os.path.join(place, "archive")
     os.mkdir(archive)
@@ -261,35 +269,11 @@ def small_disk(program: str, place: str) -> None:
             for _ in range(20):
                 client.put(b"k%d" % written[0], os.urandom(100000))
                 written[0] += 1
-            wait_until(lambda: told() or set(os.listdir(archive)) != before, "there is a new backup", PATIENCE, every=0.05)
+            wait_until(lambda: told() or set(os.listdir(archive)) != before, "there is a new backup", every=0.05)
             return told()
-        wait_until(refused, "a backup is refused", PATIENCE)
+        wait_until(refused, "a backup is refused")
         reports(node, "archive-failing")
         client.put(b"more", b"")
         check(not client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms, "there is an alarm")
         check(not node.logged("No space left"), "the disk was full")
         client.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="", help="tests with this word in their name")
-    arguments = parser.parse_args()
-    tap, program, ctl = Tap(), arguments.server, arguments.ctl
-    for name, test, *more in (("a planned stop leaves a complete archive", planned_stop, ctl),
-                              ("a node stops although the command hangs", stop_in_vain, ctl, "sleep 1000"),
-                              ("a node stops although the command fails", stop_in_vain, ctl, "false"),
-                              ("a backup that closes a gap is stored after a kill", gap_and_restart, ctl),
-                              ("a new archive gets a backup at once", new_directory, ctl),
-                              ("a clock that is behind causes no backup", backup_in_the_future, ctl),
-                              ("a backup that is refused does not hold back the log", backups_refused, ctl),
-                              ("a forgotten flag is told", forgotten_flag, ctl),
-                              ("other histories stop archiving, and a restore warns of them", other_histories, ctl),
-                              ("an unmounted archive and a gap are noticed", unmounted, ctl),
-                              ("a hanging command and a dying archiver are conditions", hanging_and_dying, ctl),
-                              ("a backup does not fill the disk of the data", with_tmpfs, small_disk)):
-        if arguments.only in name:
-            tap.run(name, test, program, *more)
-    tap.end()

@@ -1,6 +1,4 @@
-"""A crashing process logs a backtrace, and still dies by its signal.  TAP.
-
-    backtraces.py build/gcc/rusd
+"""A crashing process logs a backtrace, and still dies by its signal.
 
 test/cluster/backtraces.py
 """
@@ -12,12 +10,19 @@ import os
 import re
 import signal
 import subprocess
-import sys
+
+import pytest
 
 from node import DEDICATED, Client, Node, alive, check, wait_until
 
+pytestmark = pytest.mark.slow
 
-def crash(program: str, kind: str, number: int, function: str) -> None:
+
+@pytest.mark.parametrize("kind, number, function", [
+    pytest.param("backend", signal.SIGSEGV, "session_main", id="backend", marks=pytest.mark.smoke),
+    pytest.param("applier", signal.SIGABRT, "applier_main", id="applier"),
+    pytest.param("postmaster", signal.SIGSEGV, "postmaster_main", id="postmaster")])
+def test_crash(program: str, kind: str, number: int, function: str) -> None:
     environment = {**DEDICATED, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":handle_segv=0:handle_abort=0"}
     with Node(program, ["--log-level", "fatal"], environment) as node:
         wait_until(lambda: not node.of_kind("backend"), "the health check's backend exits")
@@ -36,11 +41,3 @@ def crash(program: str, kind: str, number: int, function: str) -> None:
             check(node.wait() == -number, "exit status %d" % node.wait())
         node.stop()
         os.remove(node.logfile)  # the harness fails on any crash that it finds there
-
-
-def main() -> None:
-    tap = Tap()
-    tap.run("a sandboxed backend", crash, sys.argv[1], "backend", signal.SIGSEGV, "session_main")
-    tap.run("an essential process", crash, sys.argv[1], "applier", signal.SIGABRT, "applier_main")
-    tap.run("the postmaster", crash, sys.argv[1], "postmaster", signal.SIGSEGV, "postmaster_main")
-    tap.end()

@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """Corruption of the data file never reaches a client, and the member reports it.
-
-    bitrot.py --server build/gcc/rusd [--only TEXT]
 
 The tests overwrite the file.  To the server, that is the same as a page that the kernel evicts and
 then reads back with other contents.
@@ -11,19 +8,21 @@ test/cluster/bitrot.py
 from __future__ import annotations
 
 import contextlib
-import functools
 import glob
 import os
 import re
 import struct
-import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
+import pytest
+
 from cluster import Cluster, Member
 from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
-from node import PATIENCE, Client, Node, check, error_of, standing_still, wait_until
+from node import Client, Node, check, error_of, standing_still, wait_until
 from witness import two, wait_well
+
+pytestmark = pytest.mark.slow
 
 KEYS = 3000
 VICTIM = b"key/1500"
@@ -123,14 +122,15 @@ def expect_report(node: Node) -> None:
 
 # ---- one member ----
 
-def while_running(fault: Fault, program: str) -> None:
+@pytest.mark.parametrize("fault", [pytest.param(rot_value, marks=pytest.mark.smoke), rot_inner_pages, truncate])
+def test_while_running(fault: Fault, program: str) -> None:
     with stored(program) as node:
         fault(node)
         expect_failed_get(node)
         expect_report(node)
 
 
-def reader_exits_first(program: str) -> None:
+def test_reader_exits_first(program: str) -> None:
     """The slot of the backend that found the page is reused before the pager runs."""
     with stored(program) as node:
         rot_value(node)
@@ -143,7 +143,7 @@ def reader_exits_first(program: str) -> None:
         expect_report(node)
 
 
-def large_value(program: str) -> None:
+def test_large_value(program: str) -> None:
     """The response has begun when the server reaches the bad page, so it can only reset the stream."""
     with stored(program) as node, connect(node) as client:
         rot_value(node, b"large")
@@ -152,7 +152,8 @@ def large_value(program: str) -> None:
         expect_report(node)
 
 
-def while_stopped(program: str) -> None:
+def test_while_stopped(program: str) -> None:
+    """A stopped member is corrupted, and remembers it across a restart."""
     with stored(program) as node:
         node.stop()
         rot_value(node)
@@ -166,7 +167,7 @@ def while_stopped(program: str) -> None:
             check(client.range(b"key/0001").kvs[0].value == value_of(b"key/0001"), "an intact key is unreadable")
 
 
-def control_copy(program: str) -> None:
+def test_control_copy(program: str) -> None:
     """The older copy is corrupt.  The member does not need it, but must not keep quiet."""
     warning = "one copy of the control record is invalid"
     with stored(program) as node:
@@ -201,14 +202,15 @@ def watch_history(client: Client) -> None:
         check(not response.events and not response.canceled, "the watch did not fail: %s" % response)
 
 
-def reader_fails(read: Callable[[Client], None], program: str) -> None:
+@pytest.mark.parametrize("read", [hash_all, back_up, watch_history])
+def test_reader_fails(read: Callable[[Client], None], program: str) -> None:
     with stored(program) as node, connect(node) as client:
         rot_value(node)
         expect_data_loss(error_of(read, client))
         expect_report(node)
 
 
-def corrupt_role(program: str) -> None:
+def test_corrupt_role(program: str) -> None:
     with Node(program) as node:
         with connect(node) as client:
             client.call("Auth/RoleAdd", client.message("AuthRoleAddRequest", name="r"))
@@ -234,7 +236,7 @@ class SlowClient(Frames):
             super().take(kind, flags, stream, payload)
 
 
-def slow_list(program: str) -> None:
+def test_slow_list(program: str) -> None:
     """Flow control stops the list in the middle of a leaf, and then all values change."""
     window = 20000
     with stored(program) as node, connect(node) as client, SlowClient(node.client) as slow:
@@ -254,7 +256,7 @@ def expect_applier_stop(node: Node) -> None:
     node.tells("the applier needs a corrupt page", "the server log does not explain the exit")
 
 
-def write_to_corrupt_page(program: str) -> None:
+def test_write_to_corrupt_page(program: str) -> None:
     """The page must not get a fresh checksum, also when the WAL is replayed."""
     with stored(program) as node, connect(node) as client:
         rot_value(node)
@@ -284,47 +286,26 @@ def corrupt_member(cluster: Cluster, leads: bool, stopped: bool = False) -> tupl
         rot_value(victim)
     expect_failed_get(victim)
     expect_report(victim)
-    wait_until(lambda: cluster.leader() not in (None, victim.name), "an intact member leads", PATIENCE, every=0.05)
+    wait_until(lambda: cluster.leader() not in (None, victim.name), "an intact member leads", every=0.05)
     return victim, other
 
 
 def expect_service_without(victim: Member, other: Member) -> None:
     with connect(other) as client:
-        wait_until(lambda: not error_of(client.put, VICTIM + b"+", b"x"), "the cluster accepts a write", PATIENCE)
+        wait_until(lambda: not error_of(client.put, VICTIM + b"+", b"x"), "the cluster accepts a write")
         expect_applier_stop(victim)
-        wait_until(lambda: not error_of(client.put, b"after", b"x"), "the cluster survives the exit", PATIENCE)
+        wait_until(lambda: not error_of(client.put, b"after", b"x"), "the cluster survives the exit")
         check(client.range(VICTIM, serializable=True).kvs[0].value == value_of(VICTIM), "the corruption has spread")
 
 
-def three_members(leads: bool, stopped: bool, program: str) -> None:
+@pytest.mark.parametrize("leads, stopped", [(True, False), (False, False), (False, True)], ids=["running-leader", "running-follower", "stopped-follower"])
+def test_three_members(leads: bool, stopped: bool, program: str) -> None:
     with Cluster(program, 3, flags=NO_REPAIR) as cluster:
         cluster.start()
         expect_service_without(*corrupt_member(cluster, leads, stopped))
 
 
-def two_and_witness(program: str) -> None:
+def test_two_and_witness(program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory, NO_REPAIR) as cluster:
         wait_well(cluster)
         expect_service_without(*corrupt_member(cluster, leads=True))
-
-
-if __name__ == "__main__":
-    run_tests(alone=[
-        ("a leaf changes", functools.partial(while_running, rot_value)),
-        ("a report outlives its backend", reader_exits_first),
-        ("a large value changes", large_value),
-        ("an inner page changes", functools.partial(while_running, rot_inner_pages)),
-        ("the data file is truncated", functools.partial(while_running, truncate)),
-        ("a stopped member is corrupted, and remembers it across a restart", while_stopped),
-        ("an invalid copy of the control record is reported", control_copy),
-        ("a hash fails", functools.partial(reader_fails, hash_all)),
-        ("a backup fails", functools.partial(reader_fails, back_up)),
-        ("a watch fails", functools.partial(reader_fails, watch_history)),
-        ("a role changes", corrupt_role),
-        ("values change while a list waits for its client", slow_list),
-        ("a write to a corrupt page stops the member", write_to_corrupt_page),
-        ("three members: running leader", functools.partial(three_members, True, False)),
-        ("three members: running follower", functools.partial(three_members, False, False)),
-        ("three members: stopped follower", functools.partial(three_members, False, True)),
-        ("two members and a witness: running leader", two_and_witness),
-    ])

@@ -1,19 +1,19 @@
 """Automatic compaction of a running node.  test/unit/replication/test_members_compaction.c, which has a clock of its own, tests the times and revisions.
 
-    compaction.py --server build/gcc/rusd
-
 test/cluster/compaction.py
 """
 from __future__ import annotations
 
-import argparse
-import os
-import sys
+
+import pytest
 
 from node import Client, Node, check, error_of, wait_until
 
+pytestmark = pytest.mark.slow
 
-def history_goes(program: str) -> None:
+
+@pytest.mark.smoke
+def test_history_goes(program: str) -> None:
     """A value that was overwritten longer ago than the period cannot be read any more.  The present one can."""
     with Node(program, ["--auto-compaction-retention=1s"]) as node:
         client = Client(node.endpoint)
@@ -24,12 +24,3 @@ def history_goes(program: str) -> None:
         check(error == ("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted"), "an old revision is answered with %s" % (error,))
         found = client.call("KV/Range", client.message("RangeRequest", key=b"key"))
         check([kv.value for kv in found.kvs] == [b"third"], "the newest value is gone")
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    server = options.parse_args().server
-    tap = Tap()
-    tap.run("history goes", history_goes, server)
-    tap.end()

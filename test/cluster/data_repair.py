@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """A member repairs its data file from its peers, whatever interrupts it.  Needs an INJECT=1 server.
-
-    data_repair.py --server build/gcc-inject/rusd [--only TEXT]
 
 test/cluster/data_repair.py
 """
@@ -12,13 +9,16 @@ import glob
 import os
 import signal
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import pytest
+
 from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, rot_value, value_of
 from cluster import Cluster, Member
-from node import PATIENCE, Node, check, error_of, wait_until
+from node import Node, check, error_of, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.plain]
 
 FLAGS = ["--log-level=info"]
 WITHOUT_STORE = "starting without a store"
@@ -31,7 +31,7 @@ def filled(program: str, count: int = 3, flags: tuple[str, ...] = ()) -> Iterato
     with Cluster(program, count, flags=[*FLAGS, *flags]) as cluster:
         cluster.start()
         fill(cluster.members["m0"])
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
         yield cluster
 
 
@@ -49,7 +49,7 @@ def rotten(member: Member, key: bytes = VICTIM) -> None:
 
 
 def expect_repair(member: Member, old_file: str) -> None:
-    wait_until(lambda: not os.path.exists(old_file), "the old data file is replaced", PATIENCE)
+    wait_until(lambda: not os.path.exists(old_file), "the old data file is replaced")
     member.wait_ready()
     with connect(member) as client:
         found = client.range(b"key/", b"key0").kvs
@@ -60,7 +60,7 @@ def put_until(member: Member, key: bytes) -> None:
     def put() -> bool:
         with connect(member) as client:
             return not error_of(client.put, key, b"x")
-    wait_until(put, "a write through %s succeeds" % member.name, PATIENCE)
+    wait_until(put, "a write through %s succeeds" % member.name)
 
 
 def spoil(pattern: str) -> Callable[[Member], None]:
@@ -71,7 +71,7 @@ def spoil(pattern: str) -> Callable[[Member], None]:
     return fault
 
 
-def third_is_down(program: str) -> None:
+def test_third_is_down(program: str) -> None:
     """The quorum needs the corrupt member's votes and acknowledgements throughout."""
     with filled(program) as cluster:
         intact, victim, third = cluster.members.values()
@@ -109,8 +109,8 @@ def third_is_down(program: str) -> None:
         expect_repair(victim, old_file)
         victim.stop()
         cluster.start([victim, third])
-        cluster.all_write(b"after", PATIENCE)
-        cluster.hashes_agree(PATIENCE)
+        cluster.all_write(b"after")
+        cluster.hashes_agree()
 
         victim.stop()
         old_file = data_file(victim)
@@ -122,12 +122,13 @@ def third_is_down(program: str) -> None:
         expect_repair(victim, old_file)
 
 
-def control_lost_after_snapshot(program: str, is_outdated: bool = False) -> None:
+@pytest.mark.parametrize("is_outdated", [False, True], ids=["missing", "outdated"])
+def test_control_lost_after_snapshot(program: str, is_outdated: bool) -> None:
     """Only the control record knew where the snapshot has interrupted the Raft log."""
     with Cluster(program, 3, flags=[*FLAGS, "--wal-segment-size=1048576", "--wal-keep-size=0", "--snapshot-catchup-entries=0"]) as cluster:
         cluster.start()
         intact, other, victim = cluster.members.values()
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
         victim.stop()
         control = Path(victim.stored, "control")
         outdated = control.read_bytes()
@@ -147,10 +148,10 @@ def control_lost_after_snapshot(program: str, is_outdated: bool = False) -> None
             control.unlink()
         victim.launch()
         expect_repair(victim, old_file)
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def outdated_control(program: str) -> None:
+def test_outdated_control(program: str) -> None:
     """The control file is put back from before a repair, and no other member runs."""
     with filled(program, 2) as cluster:
         intact, victim = cluster.members.values()
@@ -169,15 +170,15 @@ def outdated_control(program: str) -> None:
         for _ in range(2):
             request.write_bytes(b"")
             victim.launch()
-            wait_until(lambda: b"without a usable store" in request.read_bytes(), "rusdctl force-new-cluster is refused", PATIENCE)
+            wait_until(lambda: b"without a usable store" in request.read_bytes(), "rusdctl force-new-cluster is refused")
             victim.stop()
             check(os.path.exists(only_copy), "the only data file was deleted")
         request.unlink()
         cluster.start()
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def authentication_stays_on(program: str) -> None:
+def test_authentication_stays_on(program: str) -> None:
     """The member has no store and no source, so only the wait keeps a client out."""
     with filled(program, 2) as cluster:
         intact, victim = cluster.members.values()
@@ -200,7 +201,8 @@ def authentication_stays_on(program: str) -> None:
         check(error is not None and "user name is empty" in error[1], "authentication is off after the repair: %s" % (error,))
 
 
-def all_are_corrupt(program: str) -> None:
+def test_all_are_corrupt(program: str) -> None:
+    """Every member has a different bad page."""
     with filled(program) as cluster:
         members = list(cluster.members.values())
         victims = [b"key/0500", b"key/1500", b"key/2500"]
@@ -212,8 +214,8 @@ def all_are_corrupt(program: str) -> None:
             expect_data_loss(error_of(client.range, victims[0], serializable=True))
         for has_restarted in (False, True):
             for member in members:
-                wait_until(lambda member=member: has_condition(member, "repair-no-source"), "%s finds no source" % member.name, PATIENCE)
-            cluster.wait_leader(PATIENCE)
+                wait_until(lambda member=member: has_condition(member, "repair-no-source"), "%s finds no source" % member.name)
+            cluster.wait_leader()
             for member, own in zip(members, victims):
                 with connect(member) as client:
                     for error in (error_of(client.put, own + b"+", b"x"),
@@ -238,7 +240,7 @@ def inject(member: Member, text: str) -> None:
         os.remove(os.path.join(member.stored, "inject.waits"))
 
 
-def killed_at_each_step(program: str) -> None:
+def test_killed_at_each_step(program: str) -> None:
     """One repair is killed at each step until it has committed.  The later steps need a new fault."""
     with filled(program, 2, ("--sandbox=false", "--repair-count-reset=9999999999")) as cluster:
         intact, victim = cluster.members.values()
@@ -254,7 +256,7 @@ def killed_at_each_step(program: str) -> None:
                 if needs_fault and has_store:
                     victim.wait_ready()
                     expect_failed_get(victim)
-                wait_until(lambda: os.path.exists(os.path.join(victim.stored, "inject.waits")), "the repair reaches " + step, PATIENCE)
+                wait_until(lambda: os.path.exists(os.path.join(victim.stored, "inject.waits")), "the repair reaches " + step)
                 if step.startswith(("transfer", "install")):
                     put_until(intact, b"during/%d/%s" % (has_store, step.encode()))
                 victim.stop(signal.SIGKILL)
@@ -266,39 +268,40 @@ def killed_at_each_step(program: str) -> None:
                     expect_repair(victim, old_file)
         with connect(victim) as client:
             check(client.range(b"during/", b"during0", count_only=True).count == 10, "an acknowledged write is lost")
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def full_disk(program: str) -> str | None:
+def test_full_disk(program: str) -> None:
     with Cluster(program, 2, flags=[*FLAGS, "--wal-segment-size=1048576"]) as cluster:
         intact, victim = cluster.members.values()
         os.mkdir(victim.data)
         if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m,mode=700", "tmpfs", victim.data], capture_output=True).returncode != 0:
-            return "no tmpfs can be mounted here"
+            pytest.skip("no tmpfs can be mounted here")
         try:
             cluster.start()
             fill(intact)
-            cluster.hashes_agree(PATIENCE)
+            cluster.hashes_agree()
             rotten(victim)
             old_file, ballast = data_file(victim), os.path.join(victim.data, "ballast")
             with open(ballast, "wb", buffering=0) as file, contextlib.suppress(OSError):
                 while file.write(bytes(1 << 18)):
                     pass
             expect_failed_get(victim)
-            wait_until(lambda: has_condition(victim, "repair-no-space"), "the member says that it waits for disk space", PATIENCE)
+            wait_until(lambda: has_condition(victim, "repair-no-space"), "the member says that it waits for disk space")
             with connect(victim) as client:
                 check(client.range(b"key/0001").kvs[0].value == value_of(b"key/0001"), "an intact key is unreadable")
             check(data_file(victim) == old_file, "the old data file is gone")
             os.remove(ballast)
             expect_repair(victim, old_file)
-            cluster.all_write(b"after", PATIENCE)
+            cluster.all_write(b"after")
         finally:
             victim.stop(signal.SIGKILL)
             subprocess.run(["umount", "-l", victim.data], check=True)
-    return None
 
 
-def single_member(program: str) -> None:
+@pytest.mark.smoke
+def test_single_member(program: str) -> None:
+    """A single member keeps its files."""
     with Node(program) as node:
         fill(node)
         node.stop()
@@ -307,17 +310,3 @@ def single_member(program: str) -> None:
         check(node.wait() != 0, "a single member runs without its data")
         check(node.logged("rusdctl verify and rusdctl salvage"), "the server log does not name the tools")
         check(os.path.getsize(data_file(node)) == 4096, "the data file was changed")
-
-
-if __name__ == "__main__":
-    run_tests(alone=[
-        ("three repairs while the third member is down, and the limit", third_is_down),
-        ("the control record is lost after a snapshot", control_lost_after_snapshot),
-        ("the control file reverts to before a snapshot", lambda program: control_lost_after_snapshot(program, is_outdated=True)),
-        ("an outdated control file", outdated_control),
-        ("authentication stays on", authentication_stays_on),
-        ("every member has a different bad page", all_are_corrupt),
-        ("SIGKILL at each step", killed_at_each_step),
-        ("a full disk", full_disk),
-        ("a single member keeps its files", single_member),
-    ])

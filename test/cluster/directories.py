@@ -1,22 +1,21 @@
 """Starts rusd in directories and volumes of many kinds.  It must run wherever etcd does, tell why it cannot run elsewhere, and leave other programs' files alone.
 
-    directories.py --server build/gcc/rusd
-
 test/cluster/directories.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import shutil
 import signal
 import struct
 import subprocess
-import sys
-from collections.abc import Callable
+
+import pytest
 
 from cluster import Cluster, Member
 from node import PATIENCE, TOP, Client, Node, check, free_ports, standing_still, wait_until
+
+pytestmark = pytest.mark.slow
 
 NOBODY, GROUP = 65534, 4242
 AS_NOBODY = ["setpriv", "--reuid=%d" % NOBODY, "--regid=%d" % NOBODY, "--groups=%d" % GROUP, "--"]
@@ -92,10 +91,10 @@ def are_closed(server: Guest) -> None:
 
 # ---- where it lives ----
 
-def volume_of_a_group(program: str) -> str | None:
+def test_volume_of_a_group(program: str) -> None:
     """The directory belongs to root, and its group may write.  Kubernetes makes such volumes for fsGroup."""
     if os.geteuid() != 0:
-        return "only root can give a directory away"
+        pytest.skip("only root can give a directory away")
     with Guest(program, AS_NOBODY) as server:
         os.mkdir(server.data)
         os.chown(server.data, 0, GROUP)
@@ -104,13 +103,12 @@ def volume_of_a_group(program: str) -> str | None:
         are_closed(server)
         check(os.stat(server.data).st_mode & 0o7777 == 0o2775, "the mode of the volume has changed")
         check(server.logged("its mode should be 0700"), "it does not warn")
-    return None
 
 
-def directory_of_a_user(program: str) -> str | None:
+def test_directory_of_a_user(program: str) -> None:
     """The directory belongs to a user of the machine, and the container runs as root."""
     if os.geteuid() != 0:
-        return "only root can give a directory away"
+        pytest.skip("only root can give a directory away")
     with Guest(program) as server:
         os.mkdir(server.data, 0o700)
         os.chown(server.data, NOBODY, NOBODY)
@@ -119,10 +117,10 @@ def directory_of_a_user(program: str) -> str | None:
         # Then the user starts rusd himself.  The message names the files that root has made.
         server.before, server.program = AS_NOBODY, shutil.copy(program, server.directory)
         server.refuses("whether another user has run rusd here", '"owner-id":0')
-    return None
 
 
-def home(program: str) -> None:
+@pytest.mark.smoke
+def test_home(program: str) -> None:
     """The directory is a user's home with files of a shell, or the top of a file system."""
     with Guest(program) as server:
         os.makedirs(os.path.join(server.data, "lost+found"))
@@ -136,7 +134,8 @@ def home(program: str) -> None:
         check(server.logged("unrecognized files in the data directory"), "it does not warn")
 
 
-def anew(program: str) -> None:
+@pytest.mark.smoke
+def test_anew(program: str) -> None:
     """The folder "member" is the data.  Who removes it begins anew, and who puts it back goes on."""
     with Guest(program) as server:
         server.lives()
@@ -150,7 +149,7 @@ def anew(program: str) -> None:
         server.lives()
 
 
-def folder_elsewhere(program: str) -> str | None:
+def test_folder_elsewhere(program: str) -> None:
     """The folder "member" is a link, or a disk is mounted there."""
     with Guest(program) as server:
         os.makedirs(os.path.join(server.directory, "elsewhere"))
@@ -162,16 +161,15 @@ def folder_elsewhere(program: str) -> str | None:
     with Guest(program) as server:
         os.makedirs(server.stored)
         if subprocess.run(["mount", "-t", "tmpfs", "none", server.stored], capture_output=True).returncode != 0:
-            return "nothing can be mounted here"
+            pytest.skip("nothing can be mounted here")
         try:
             os.mkdir(os.path.join(server.stored, "lost+found"))
             server.lives()
         finally:
             subprocess.run(["umount", "-l", server.stored], check=True)
-    return None
 
 
-def etcd_moved_in(program: str) -> None:
+def test_etcd_moved_in(program: str) -> None:
     """A script for etcd has moved a restored folder "member" to where it belongs in etcd.  In a directory of an earlier version the log tells that
     this restores nothing."""
     with Guest(program) as server:
@@ -189,7 +187,7 @@ def etcd_moved_in(program: str) -> None:
         check(server.logged("ignoring an etcd database"), "it does not warn")
 
 
-def known_by_its_folder(program: str) -> None:
+def test_known_by_its_folder(program: str) -> None:
     """Scripts for etcd look for member/snap, and some empty a directory without it.  A node makes it, also in a directory of an earlier version."""
     with Guest(program) as server:
         server.start(PATIENCE)
@@ -218,7 +216,7 @@ def known_by_its_folder(program: str) -> None:
         server.lives()
 
 
-def copied_without_data(program: str) -> None:
+def test_copied_without_data(program: str) -> None:
     """Somebody copies only the folder "member" of a directory of an earlier version, which has its data beside it.  No node starts without the data
     as if nothing were missing."""
     with Guest(program) as server, Guest(program) as copy, Guest(program) as other:
@@ -235,7 +233,7 @@ def copied_without_data(program: str) -> None:
         server.lives()
 
 
-def changed_over(program: str) -> str | None:
+def test_changed_over(program: str) -> None:
     """The command of doc/versions.md moves the data of an earlier version into the folder "member".  Where a disk is mounted at the directory, it
     changes nothing, and the disk is mounted at the folder instead."""
     with open(os.path.join(TOP, "doc", "versions.md")) as page:
@@ -252,7 +250,7 @@ def changed_over(program: str) -> str | None:
                 os.rename(server.data, disk)
                 os.makedirs(server.stored)
                 if subprocess.run(["mount", "--bind", disk, server.data], capture_output=True).returncode != 0:
-                    return "nothing can be mounted here"
+                    pytest.skip("nothing can be mounted here")
                 before = contents(server.data)
             done = subprocess.run(["sh", "-c", command.replace("DATA", server.data)], capture_output=True)
             check((done.returncode != 0) == has_disk, "status %d: %s" % (done.returncode, done.stderr.decode()))
@@ -270,10 +268,9 @@ def changed_over(program: str) -> str | None:
             finally:
                 if has_disk:
                     subprocess.run(["umount", "-l", server.stored], check=True)
-    return None
 
 
-def two_sets(program: str) -> None:
+def test_two_sets(program: str) -> None:
     """A folder "member" with data has come into a directory of an earlier version.  Nobody but the operator knows which data count."""
     with Guest(program) as server, Guest(program) as other:
         server.start(PATIENCE)
@@ -290,7 +287,7 @@ def two_sets(program: str) -> None:
         check(Client(server.endpoint).range(b"k").count == 1, "the data that were moved in are not there")
 
 
-def linked_and_missing(program: str) -> None:
+def test_linked_and_missing(program: str) -> None:
     """The path has a link in it, and parts that do not exist yet."""
     with Guest(program) as server:
         os.symlink(".", os.path.join(server.directory, "link"))
@@ -300,7 +297,7 @@ def linked_and_missing(program: str) -> None:
         check(os.stat(os.path.dirname(server.data)).st_mode & 0o777 == 0o700, "the part before it is open to others")
 
 
-def umasks_and_acls(program: str) -> None:
+def test_umasks_and_acls(program: str) -> None:
     """With any umask and any ACL only the owner can read the files, and the owner always can."""
     for umask in ("0", "0377"):
         with Guest(program, ["sh", "-c", 'umask %s; exec "$@"' % umask, "sh"]) as server:
@@ -315,7 +312,7 @@ def umasks_and_acls(program: str) -> None:
             are_closed(server)
 
 
-def layer_of_a_container(program: str) -> str | None:
+def test_layer_of_a_container(program: str) -> None:
     """The data lie in the layer of a container.  rusd works there, and warns that they will be lost."""
     with Guest(program) as server:
         parts = {name: os.path.join(server.directory, name) for name in ("lowerdir", "upperdir", "workdir")}
@@ -323,18 +320,17 @@ def layer_of_a_container(program: str) -> str | None:
             os.mkdir(path)
         options = ",".join("%s=%s" % part for part in parts.items())
         if subprocess.run(["mount", "-t", "overlay", "-o", options, "none", server.data], capture_output=True).returncode != 0:
-            return "no overlay can be mounted here"
+            pytest.skip("no overlay can be mounted here")
         try:
             server.lives()
             check(server.logged("it will be lost when the container is removed"), "it does not warn")
         finally:
             subprocess.run(["umount", "-l", server.data], check=True)
-    return None
 
 
 # ---- where it does not ----
 
-def data_of_others(program: str) -> None:
+def test_data_of_others(program: str) -> None:
     """The folder has files of other programs, with names that rusd would write to, or data of a later version."""
     cases = [
         ({"member/RUSD_VERSION": "999\n", "member/postmaster.lock": ""}, '"found":999'),
@@ -363,7 +359,7 @@ def data_of_others(program: str) -> None:
         server.lives()                          # beside the folder rusd writes nothing
 
 
-def not_to_be_used(program: str) -> str | None:
+def test_not_to_be_used(program: str) -> None:
     """The message tells why the directory cannot be used, and which part of its path is the cause."""
     with Guest(program) as server:
         put_file(server.data)
@@ -372,7 +368,7 @@ def not_to_be_used(program: str) -> str | None:
         os.symlink("nowhere", server.data)
         server.refuses("No such file or directory")
     if os.geteuid() != 0:
-        return None
+        return
     with Guest(program, AS_NOBODY) as server:
         closed = os.path.join(server.directory, "closed")
         server.data = os.path.join(closed, "a", "b")
@@ -384,17 +380,16 @@ def not_to_be_used(program: str) -> str | None:
     with Guest(program) as server:
         os.mkdir(server.data)
         if subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "none", server.data], capture_output=True).returncode != 0:
-            return "nothing can be mounted here"
+            pytest.skip("nothing can be mounted here")
         try:
             server.refuses("Read-only file system")
         finally:
             subprocess.run(["umount", server.data], check=True)
-    return None
 
 
 # ---- copies ----
 
-def copy_beside(program: str) -> None:
+def test_copy_beside(program: str) -> None:
     """A copy of the directory on the same machine is the same member.  It waits until the original has ended."""
     with Guest(program) as original, Guest(program) as copy:
         original.start(PATIENCE)
@@ -410,11 +405,11 @@ def copy_beside(program: str) -> None:
         copy.start(PATIENCE)
 
 
-def copy_elsewhere(program: str) -> None:
+def test_copy_elsewhere(program: str) -> None:
     """On another machine the copy cannot know of the original.  The other members refuse the node that came later, and it ends [peer-7]."""
     with Cluster(program, 3, flags=["--log-level=info"]) as cluster:
         cluster.start()
-        cluster.all_write(b"before", PATIENCE)
+        cluster.all_write(b"before")
         original, others = cluster.members["m2"], [cluster.members["m0"], cluster.members["m1"]]
         with Member(program, "m2", os.path.join(cluster.directory, "copy"), tuple(free_ports(2)), original.routed, original.everybody, ["--log-level=info"]) as copy:
             segments_are_prepared(original)
@@ -425,7 +420,7 @@ def copy_elsewhere(program: str) -> None:
             check(copy.wait() == 1, "ended with %s" % copy.process.returncode)
             check(copy.logged("another node already runs as this member"), "the message does not say why: %s" % copy.log()[-3:])
             wait_until(lambda: any(m.logged("another node is this member, and runs") for m in others), "the other members tell")
-            cluster.all_write(b"after", PATIENCE)
+            cluster.all_write(b"after")
             # The original ends.  The copy goes on in its place.
             original.stop()
             shutil.rmtree(copy.data)
@@ -434,11 +429,11 @@ def copy_elsewhere(program: str) -> None:
             copy.endpoint = original.endpoint
             copy.start()
             cluster.members["m2"] = copy
-            cluster.all_write(b"moved", PATIENCE)
+            cluster.all_write(b"moved")
             copy.stop()
 
 
-def twins(program: str) -> None:
+def test_twins(program: str) -> None:
     """Two nodes that were begun with the same URLs have the same ids, but nothing else in common.  Both may run."""
     with Guest(program) as one, Guest(program) as other:
         for node in (one, other):
@@ -448,43 +443,10 @@ def twins(program: str) -> None:
         check(ids[0].member_id == ids[1].member_id, "they have other ids")
 
 
-def without_proc(program: str) -> str | None:
+def test_without_proc(program: str) -> None:
     """A directory that is the root of a process often has no /proc."""
     if subprocess.run(["unshare", "-m", "true"], stderr=subprocess.DEVNULL).returncode != 0:
-        return "no namespace can be made here"
+        pytest.skip("no namespace can be made here")
     with Guest(program, ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"]) as node:
         node.lives()
         check(node.logged("/proc is not mounted"), "the log tells what is missing")
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("-k", default="", help="only tests whose name contains this")
-    arguments = parser.parse_args()
-    tap = Tap()
-    tests: list[tuple[str, Callable[[str], str | None]]] = [
-        ("a volume of root whose group may write", volume_of_a_group),
-        ("a directory of another user, as root", directory_of_a_user),
-        ("a home with the files of a shell", home),
-        ("the folder member is the data", anew),
-        ("the folder member is elsewhere", folder_elsewhere),
-        ("a restored folder of etcd is no data of rusd", etcd_moved_in),
-        ("a layer of a container", layer_of_a_container),
-        ("a link, and a path that is not there yet", linked_and_missing),
-        ("a system without /proc", without_proc),
-        ("any umask and any default ACL", umasks_and_acls),
-        ("a copy does not run beside the original", copy_beside),
-        ("a copy is refused by the other members", copy_elsewhere),
-        ("two nodes of the same URLs run side by side", twins),
-        ("scripts for etcd see that there is data", known_by_its_folder),
-        ("a folder member without its data is refused", copied_without_data),
-        ("the data of an earlier version are moved into the folder member", changed_over),
-        ("data beside those of an earlier version are refused", two_sets),
-        ("data of others are refused, and stay", data_of_others),
-        ("what cannot be used is told with its cause", not_to_be_used)]
-    for name, function in tests:
-        if arguments.k in name:
-            tap.run(name, function, arguments.server)
-    tap.end()

@@ -1,23 +1,24 @@
 """Fills the disk: errors are clear, reads, deletes and compactions work, and writes go on when there is room. Mounts a small tmpfs and a btrfs, so it needs root.
 
-    disk_full.py --server build/gcc/rusd
-
 test/cluster/disk_full.py
 """
 from __future__ import annotations
 
-import argparse
+import contextlib
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import BinaryIO
 
+import pytest
+
 from cluster import Cluster
-from node import Client, Node, check, error_of, wait_until
+from node import PATIENCE, Client, Node, check, error_of, missing, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 SIZE_MIB = 64
 # One disk has room for three segments and little more.  The other one is full at another place of a segment.
@@ -27,7 +28,45 @@ BTRFS_MIB = 140
 CLEAR = ("RESOURCE_EXHAUSTED", "UNAVAILABLE", "UNKNOWN")
 
 
-def disk_full(program: str, place: str) -> None:
+@contextlib.contextmanager
+def mounted(kind: str, options: str, source: str) -> Iterator[str]:
+    """Yields the mount point.  Skips the test without root, or if the kernel lacks the file system."""
+    with tempfile.TemporaryDirectory(prefix="rusd-full.") as place:
+        done = subprocess.run(["mount", "-t", kind, "-o", options, source, place], capture_output=True, text=True)
+        if done.returncode != 0:
+            pytest.skip("no %s can be mounted here: %s" % (kind, done.stderr.strip()))
+        try:
+            yield place
+        finally:
+            subprocess.run(["umount", "-l", place], check=True)
+
+
+def tmpfs(size: int = SIZE_MIB) -> contextlib.AbstractContextManager[str]:
+    return mounted("tmpfs", "size=%dm" % size, "tmpfs")
+
+
+def with_tmpfs(program: str, scene: Callable[[str, str], None], size: int = SIZE_MIB) -> None:
+    with tmpfs(size) as place:
+        scene(program, place)
+
+
+@contextlib.contextmanager
+def loop_mounted(kind: str, size: int, options: str = "loop") -> Iterator[str]:
+    mkfs = shutil.which("mkfs." + kind) or missing("mkfs." + kind)
+    with tempfile.NamedTemporaryFile(prefix="rusd-image.") as image:
+        image.truncate(size << 20)
+        subprocess.run([mkfs, "-q", image.name], check=True)
+        with mounted(kind, options, image.name) as place:
+            yield place
+
+
+@pytest.fixture
+def place(request):
+    with tmpfs(getattr(request, "param", SIZE_MIB)) as path:
+        yield path
+
+
+def test_disk_full(program: str, place: str) -> None:
     flags = ["--log-level=warn", "--wal-segment-size=8MiB", "--checkpoint-interval=200ms"]
     server = Node(program, flags, directory=place)
     with server:
@@ -66,7 +105,7 @@ def disk_full(program: str, place: str) -> None:
         client.close()
 
 
-def scattered(program: str, place: str) -> None:
+def test_scattered(program: str, place: str) -> None:
     """All leaves lose keys on a full disk.  Neither their new pages nor what is deleted fit at once, but the node gets room from inside."""
     with Node(program, ["--log-level=warn", "--wal-segment-size=8MiB"], directory=place) as server:
         client = Client(server.endpoint)
@@ -84,7 +123,7 @@ def scattered(program: str, place: str) -> None:
         def deletes(first: int) -> bool:
             error = error_of(client.call, "KV/Txn", client.message("TxnRequest", success=[
                 client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k%05d" % i))
-                for i in range(first, first + 160) if i % 4 != 1]), timeout=30)
+                for i in range(first, first + 160) if i % 4 != 1]))
             if error is not None:
                 refused.append(first)
                 check(error[0] in CLEAR, "a deletion on a full disk fails with %s" % (error,))
@@ -93,10 +132,10 @@ def scattered(program: str, place: str) -> None:
                 compact()
             return error is None
         for first in range(0, written, 160):
-            wait_until(partial(deletes, first), "deletions go on after a compaction", 120)
+            wait_until(partial(deletes, first), "deletions go on after a compaction", 2 * PATIENCE)
         check(refused != [], "the disk cannot hold all that is deleted, but no deletion is refused")
         compact()
-        wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 120)
+        wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 2 * PATIENCE)
         check(client.range(b"k", b"l", count_only=True).count == (written + 2) // 4, "an answered write is lost")
         client.close()
 
@@ -159,11 +198,15 @@ def from_inside(program: str, place: str) -> None:
         client.close()
 
 
-def in_a_cluster(program: str, place: str) -> None:
+@pytest.mark.parametrize("size", INSIDE_MIB)
+def test_from_inside(program: str, size: int) -> None:
+    with_tmpfs(program, from_inside, size)
+
+
+@pytest.mark.parametrize("place", [CLUSTER_MIB], indirect=True)
+def test_in_a_cluster(program: str, place: str) -> None:
     """The leader's disk becomes full.  Another member leads, and no write is refused.  When there is room, the full member catches up."""
-    # Nobody else is elected on a slow machine before the disk is full.
-    flags = ["--log-level=info", "--wal-segment-size=1048576", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
-             "--election-timeout=5000"]
+    flags = ["--log-level=info", "--wal-segment-size=1048576", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0"]
     with Cluster(program, 3, flags=flags) as cluster:
         full = cluster.members["m0"]
         full.data = os.path.join(place, "data")
@@ -175,7 +218,7 @@ def in_a_cluster(program: str, place: str) -> None:
                 pass
         client = Client(cluster.members["m1"].endpoint)
         for i in range(3000):
-            client.put(b"k%04d" % i, os.urandom(8000), timeout=30)
+            client.put(b"k%04d" % i, os.urandom(8000))
         check(cluster.leader() != "m0", "who has no room leads still")
         full.tells("transferring leadership", "the log does not tell it")
         metrics = full.metrics()
@@ -189,7 +232,7 @@ def in_a_cluster(program: str, place: str) -> None:
         def follows() -> bool:
             status = full.status()
             return status is not None and status.header.revision >= revision
-        wait_until(follows, "the full one follows again", 120)
+        wait_until(follows, "the full one follows again", 2 * PATIENCE)
         check(Client(full.endpoint).range(b"k2999").count == 1, "a write is missing")
 
 
@@ -200,40 +243,11 @@ def error_of_write(file: BinaryIO) -> OSError | None:
         return error
 
 
-def with_tmpfs(program: str, scene: Callable[[str, str], None] | None = None, size: int = SIZE_MIB) -> str | None:
-    place = tempfile.mkdtemp(prefix="rusd-full.")
-    try:
-        mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=%dm" % size, "tmpfs", place], capture_output=True, text=True)
-        if mounted.returncode != 0:
-            return "no tmpfs can be mounted here: " + mounted.stderr.strip()
-        try:
-            return (scene or disk_full)(program, place)
-        finally:
-            subprocess.run(["umount", "-l", place], check=True)
-    finally:
-        os.rmdir(place)
-
-
-def with_btrfs(program: str) -> str | None:
+def test_btrfs(program: str) -> None:
     """On btrfs an overwritten block takes a new one, unless the file was made to be overwritten in place."""
-    with tempfile.TemporaryDirectory(prefix="rusd-btrfs.") as top:
-        image, place = os.path.join(top, "image"), os.path.join(top, "mounted")
-        os.mkdir(place)
-        with open(image, "wb") as file:
-            file.truncate(BTRFS_MIB << 20)
-        for command in (["mkfs.btrfs", "-q", image], ["mount", "-o", "loop,compress", image, place]):
-            try:
-                done = subprocess.run(command, capture_output=True, text=True)
-            except FileNotFoundError as error:
-                return "no btrfs here: %s" % error
-            if done.returncode != 0:
-                return "no btrfs here: " + done.stderr.strip()
-        try:
-            from_inside(program, place)
-            made_before(program, place)
-        finally:
-            subprocess.run(["umount", "-l", place], check=True)
-    return None
+    with loop_mounted("btrfs", BTRFS_MIB, "loop,compress") as place:
+        from_inside(program, place)
+        made_before(program, place)
 
 
 def made_before(program: str, place: str) -> None:
@@ -243,17 +257,3 @@ def made_before(program: str, place: str) -> None:
     os.rename(control + ".copy", control)
     with Node(program, ["--log-level=warn"], directory=place) as server:
         server.tells("created with copy-on-write", "it does not warn of copy-on-write")
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    tap.run("a full disk of %d MiB" % SIZE_MIB, with_tmpfs, args.server)
-    tap.run("the same, and each leaf loses some keys", with_tmpfs, args.server, scattered)
-    for size in INSIDE_MIB:
-        tap.run("a full disk of %d MiB is put right from inside" % size, with_tmpfs, args.server, from_inside, size)
-    tap.run("a full btrfs of %d MiB is put right from inside" % BTRFS_MIB, with_btrfs, args.server)
-    tap.run("a leader whose disk is full hands over", with_tmpfs, args.server, in_a_cluster, CLUSTER_MIB)
-    tap.end()

@@ -1,7 +1,5 @@
 """A store that has reached its quota goes on serving what exists, cleans itself, and takes new keys again without a command.
 
-    full.py --server build/gcc/rusd
-
 It begins at level 7 of the cluster.  A program that does not announce this level is not tested.
 
 test/cluster/full.py
@@ -12,15 +10,17 @@ import collections
 import os
 import random
 import signal
-import sys
 import threading
 from collections.abc import Callable
 from typing import Any
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
+import pytest
+
 from cluster import Cluster, Member
-from disk_full import error_of_write, with_tmpfs
-from node import Client, Node, check, error_of, kill_together, send, wait_until
+from disk_full import error_of_write, tmpfs
+from node import PATIENCE, Client, Node, check, error_of, kill_together, send, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 QUOTA = 16 << 20
 FLAGS = ["--quota-history=1s", "--checkpoint-interval=1s"]
@@ -81,7 +81,8 @@ def comes_back(client: Client) -> None:
     wait_until(lambda: alarms(client) == [], "the alarm ends")
 
 
-def alone(server: str) -> None:
+def test_alone(server: str) -> None:
+    """A single node is filled and recovers, twice."""
     with Node(server, FLAGS + [SMALL]) as node:
         client = Client(node.endpoint)
         client.put(b"/nodes/a", b"0" * 500)
@@ -99,7 +100,8 @@ def alone(server: str) -> None:
         client.close()
 
 
-def never_full(server: str, mode: str) -> None:
+@pytest.mark.parametrize("mode", ["serve", "etcd"])
+def test_never_full(server: str, mode: str) -> None:
     """The store was filled and emptied four times since its last checkpoint.  After a crash, all that is applied again at once."""
     with Node(server, [*FLAGS, SMALL, "--quota-mode=" + mode, "--checkpoint-interval=60s"]) as node:
         client = Client(node.endpoint)
@@ -122,9 +124,9 @@ def never_full(server: str, mode: str) -> None:
         check(not node.logged("of the quota is used"), "the log says that little is left")
 
 
-def one_small_member(server: str) -> None:
+def test_one_small_member(server: str) -> None:
     """The others have room.  All judge alike, also after a crash of the small one."""
-    with Cluster(server, 3, flags=FLAGS + ["--election-timeout=3000"]) as cluster:
+    with Cluster(server, 3, flags=FLAGS) as cluster:
         small = cluster.members["m0"]
         small.flags.append(SMALL)
         cluster.start()
@@ -138,7 +140,7 @@ def one_small_member(server: str) -> None:
         cluster.start([small])
         goes_on(client)
         comes_back(client)
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
         client.close()
 
 
@@ -150,7 +152,7 @@ def asks_until_told(clients: list[Client], method: str, request: Any) -> bool:
             if error in (None, FULL):
                 return [error]
         return None
-    return wait_until(told, "a member answers %s" % method, 60)[0] is None
+    return wait_until(told, "a member answers %s" % method)[0] is None
 
 
 def kills_at_each_step(clients: list[Client], members: list[Member], lap: int, kill: Callable[[int], None]) -> None:
@@ -161,7 +163,7 @@ def kills_at_each_step(clients: list[Client], members: list[Member], lap: int, k
     def goes_on_for(step: int) -> None:
         for number in range(100):
             check(put(b"/nodes/a", b"%d %d %0500d" % (lap, step, number)), "a heartbeat is refused")
-        wait_until(lambda: error_of(clients[0].range, b"/nodes/a") is None, "it reads again", 60)
+        wait_until(lambda: error_of(clients[0].range, b"/nodes/a") is None, "it reads again")
         check(clients[0].range(b"/nodes/a").kvs[0].value == b"%d %d %0500d" % (lap, step, 99), "an answered heartbeat is lost")
 
     def cleaned() -> int:
@@ -173,29 +175,29 @@ def kills_at_each_step(clients: list[Client], members: list[Member], lap: int, k
     kill(0)
     goes_on_for(0)
     before = cleaned()
-    wait_until(lambda: put(b"/nodes/b", b"1") and cleaned() > before, "it cleans itself", 60, every=0.005)
+    wait_until(lambda: put(b"/nodes/b", b"1") and cleaned() > before, "it cleans itself", every=0.005)
     kill(1)
     goes_on_for(1)
     check(clients[0].range(b"/much/", b"/much0", count_only=True).count >= keys, "an answered write is lost")
     asks_until_told(clients, "KV/DeleteRange", clients[0].message("DeleteRangeRequest", key=b"/much/", range_end=b"/much0"))
-    wait_until(lambda: put(b"/new", b"1"), "new keys are taken again", 60)
+    wait_until(lambda: put(b"/new", b"1"), "new keys are taken again")
     kill(2)
     goes_on_for(2)
-    wait_until(lambda: put(b"/much/again", b"1"), "new keys are taken", 60)
+    wait_until(lambda: put(b"/much/again", b"1"), "new keys are taken")
 
 
 def comes_late(member: Member, kind: str, seconds: float) -> None:
     """A process stands still while the others go on."""
-    pids = wait_until(lambda: member.of_kind(kind), "%s has a %s" % (member.name, kind), 60)
+    pids = wait_until(lambda: member.of_kind(kind), "%s has a %s" % (member.name, kind))
     send(pids, signal.SIGSTOP)
     threading.Event().wait(seconds)
     send(pids, signal.SIGCONT)
 
 
-def kills(server: str) -> str | None:
+def test_kills(program: str) -> None:
     """One member has a full disk, another one a small quota.  Processes of every kind are killed, and whole members."""
-    def scene(program: str, place: str) -> None:
-        flags = [*FLAGS, "--wal-segment-size=8MiB", "--wal-keep-size=0", "--election-timeout=3000"]
+    with tmpfs() as place:
+        flags = [*FLAGS, "--wal-segment-size=8MiB", "--wal-keep-size=0"]
         with Cluster(program, 3, flags=flags) as cluster:
             members = list(cluster.members.values())
             members[0].data = os.path.join(place, "data")
@@ -208,7 +210,7 @@ def kills(server: str) -> str | None:
 
             def one_process_of_each(_: int) -> None:
                 for member in members:
-                    wait_until(lambda member=member: member.of_kind("applier"), "%s recovers" % member.name, 60)
+                    wait_until(lambda member=member: member.of_kind("applier"), "%s recovers" % member.name)
                     processes = member.processes()
                     # There are only nine kills, and a spare backend must not take that of an essential process.
                     pid = min(processes, key=lambda pid: (processes[pid] in killed, processes[pid] == "pooled", processes[pid]))
@@ -234,10 +236,9 @@ def kills(server: str) -> str | None:
             members[0].launch()
             comes_late(members[0], "checkpointer", 2)       # the log must not fill the room that the next checkpoint needs
             members[0].wait_ready()
-            cluster.hashes_agree(120)
+            cluster.hashes_agree(2 * PATIENCE)
             for client in clients:
                 client.close()
-    return with_tmpfs(server, scene)
 
 
 def reads_slowly(client: Client) -> Callable[[], None]:
@@ -251,9 +252,9 @@ def reads_slowly(client: Client) -> Callable[[], None]:
     return rest
 
 
-def full_disk(server: str) -> str | None:
+def test_full_disk(program: str) -> None:
     """The same without a quota, on a disk of 64 MiB.  Somebody saves a copy of the store before he deletes anything."""
-    def scene(program: str, place: str) -> None:
+    with tmpfs() as place:
         # A directory may take only a part of the reserve in the time of the history.  So all heartbeats together are shorter than this
         # part, however fast the machine writes them.  What fills the disk is the pages that they replace.
         with Node(program, ["--quota-history=100ms", "--checkpoint-interval=1s", "--wal-segment-size=8MiB"], directory=place) as node:
@@ -275,10 +276,3 @@ def full_disk(server: str) -> str | None:
             reader.close()
             comes_back(client)
             client.close()
-    return with_tmpfs(server, scene)
-
-
-def main():
-  run_tests(alone=[("a full disk", full_disk), ("a full node", alone), ("one small member", one_small_member),
-                 ("a crash fills nothing", lambda server: never_full(server, "serve")),
-                 ("a crash fills nothing, as in etcd", lambda server: never_full(server, "etcd")), ("kills at each step", kills)])

@@ -1,21 +1,20 @@
 """Buffers that are smaller than what is written, and data that reach the quota: replay of more than the buffers hold, readers that stand still,
 compaction of a full node, values that grow before a write that keeps them.
 
-    full_cache.py --server build/gcc/rusd
-
 test/cluster/full_cache.py
 """
 from __future__ import annotations
 
-import argparse
 import hashlib
 import os
 import signal
-import sys
-from collections.abc import Callable
 from typing import Any
 
-from node import Client, Node, check, error_of
+import pytest
+
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 MIB = 1 << 20
 BUFFERS = ["--log-level=warn", "--warning-unary-request-duration=1m", "--shared-buffers=16MiB"]
@@ -36,7 +35,7 @@ def write_three_times_the_buffers(client: Client, letter: bytes) -> int:
     return revision
 
 
-def replay(program: str) -> None:
+def test_replay(program: str) -> None:
     """The log holds three times the buffers, and is all committed when the node starts without a checkpoint."""
     with Node(program, BUFFERS + ["--wal-keep-all"]) as server:
         client = Client(server.endpoint)
@@ -53,7 +52,8 @@ def replay(program: str) -> None:
         client.close()
 
 
-def full_of_old_versions(program: str) -> None:
+@pytest.mark.smoke
+def test_full_of_old_versions(program: str) -> None:
     """The quota counts old versions, too.  When they reach it puts are refused; then one compaction makes room, as in etcd."""
     with Node(program, SMALL_QUOTA + ["--quota-mode=etcd"]) as server:
         client = Client(server.endpoint)
@@ -71,13 +71,13 @@ def full_of_old_versions(program: str) -> None:
         client.close()
 
 
-def kept_values(program: str) -> None:
+def test_kept_values(program: str) -> None:
     """Each write was small when it came, and is large when its turn comes: 280 MB altogether.  With these times none of them takes too long."""
-    with Node(program, BUFFERS + ["--heartbeat-interval=5000", "--election-timeout=50000"]) as server:
+    with Node(program, BUFFERS + [SLOW_WRITES]) as server:
         client = Client(server.endpoint)
         client.put(b"k", b"small")
-        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"x" * 1400000), 100)]
-        calls += [client.begin("KV/Put", client.message("PutRequest", key=b"k", ignore_value=True), 100) for _ in range(200)]
+        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"x" * 1400000), 2 * PATIENCE)]
+        calls += [client.begin("KV/Put", client.message("PutRequest", key=b"k", ignore_value=True), 2 * PATIENCE) for _ in range(200)]
         refused = [call.exception() for call in calls if call.exception() is not None]
         check(not refused, "%d writes were refused: %s" % (len(refused), refused[:1]))
         read, = client.range(b"k").kvs
@@ -85,22 +85,22 @@ def kept_values(program: str) -> None:
         client.close()
 
 
-def stopped_reader(program: str, read: Callable[[Client], Any], judge: Callable[[list[Any]], None]) -> None:
+def test_stopped_reader(program: str) -> None:
     """A client takes the beginning of one answer and goes on with other calls.  Its snapshot stays as it was, however much is written."""
     with Node(program, BUFFERS) as server:
         client = Client(server.endpoint, window=65535)
         write_three_times_the_buffers(client, b"x")
-        answer = read(client)
+        answer = read_values(client)
         parts = [next(answer)]
         for letter in (b"y", b"z"):
             compact(client, write_three_times_the_buffers(client, letter))
         parts += answer
-        judge(parts)
+        judge_snapshot(parts)
         check([kv.value for kv in client.range(b"k", b"l").kvs] == [b"z" * VALUE] * KEYS, "the newest values are wrong")
         client.close()
 
 
-def many_stopped_readers(program: str) -> None:
+def test_many_stopped_readers(program: str) -> None:
     """Clients that take the beginning of an answer and nothing more, one after each write.  Together they need all buffers.  Writes go on."""
     with Node(program, BUFFERS + ["--shared-buffers=8MiB"]) as server:
         client, readers = Client(server.endpoint), []
@@ -124,16 +124,3 @@ def judge_snapshot(parts: list[Any]) -> None:
     content = b"".join(part.blob for part in parts)
     check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the snapshot does not have the hash that it ends with")
     check(content.count(b"x" * VALUE) >= KEYS and b"y" * 100 not in content, "the snapshot shows what was written later")
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    tap.run("replay of three times the buffers", replay, args.server)
-    tap.run("a node full of old versions is compacted", full_of_old_versions, args.server)
-    tap.run("values that grow before a write that keeps them", kept_values, args.server)
-    tap.run("a client that stops reading a snapshot keeps it, and its other calls", stopped_reader, args.server, read_values, judge_snapshot)
-    tap.run("clients that stop reading stop no writes", many_stopped_readers, args.server)
-    tap.end()

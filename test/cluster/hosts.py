@@ -1,24 +1,22 @@
 """Hosts on which etcd runs: CPUs without CRC instructions (needs qemu-user), and a full XFS (needs root and xfsprogs).
 
-    hosts.py --server build/gcc/rusd
-
 test/cluster/hosts.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import platform
 import shutil
 import signal
 import subprocess
-import sys
-import tempfile
-from collections.abc import Callable
 
-from disk_full import from_inside
-from node import Client, Node, check, error_of, wait_until
+import pytest
+
+from disk_full import from_inside, loop_mounted
+from node import Client, Node, check, error_of, missing, wait_until
+
+pytestmark = pytest.mark.slow
 
 XFS_MIB = 320
 FLAGS = ["--log-level=info", "--wal-segment-size=8388608", "--checkpoint-interval=200ms"]
@@ -32,10 +30,14 @@ class Emulated(Node):
         return (["qemu-x86_64", "-cpu", self.cpu_model] if self.cpu_model else []) + super().argv()
 
 
-def baseline_cpus(program: str) -> str | None:
+@pytest.mark.plain
+@pytest.mark.busy
+def test_baseline_cpus(program: str) -> None:
     """Each implementation of the checksum reads what the others have written, and computes the same hash."""
-    if platform.machine() != "x86_64" or shutil.which("qemu-x86_64") is None or "asan" in program:
-        return "needs qemu-x86_64 and a build without sanitizers"
+    if platform.machine() != "x86_64":
+        pytest.skip("needs an x86-64 build")
+    if shutil.which("qemu-x86_64") is None:
+        missing("qemu-x86_64")
     written: list[bytes] = []
     hashes: dict[int, int] = {}
     with Emulated(program, ["--quota-backend-bytes=67108864", "--max-connections=50"]) as server:
@@ -50,7 +52,12 @@ def baseline_cpus(program: str) -> str | None:
                 written.append(os.urandom(9000))
                 revision = client.put(b"key", written[-1]).header.revision
                 hashes[revision] = client.hash(revision).hash
-    return None
+
+
+@pytest.fixture
+def place():
+    with loop_mounted("xfs", XFS_MIB) as path:
+        yield path
 
 
 def fill_disk(place: str) -> None:
@@ -85,7 +92,8 @@ def copy_data(place: str) -> None:
     subprocess.run(["cp", "-a", "--reflink=always", os.path.join(place, "data"), os.path.join(place, "copy")], check=True)
 
 
-def full_after_copy(program: str, place: str) -> None:
+def test_full_after_copy(program: str, place: str) -> None:
+    """A node serves and restarts on a full XFS after cp -a."""
     acknowledged: dict[bytes, bytes] = {}
     with Node(program, FLAGS, directory=place) as server:
         write_keys(server, acknowledged)
@@ -113,7 +121,8 @@ def full_after_copy(program: str, place: str) -> None:
             wait_until(lambda: error_of(client.put, b"new", b"x" * 100000) is None, "writes resume")
 
 
-def no_space_to_unshare(program: str, place: str) -> None:
+def test_no_space_to_unshare(program: str, place: str) -> None:
+    """Reflinks that cannot be undone are reported."""
     with Node(program, FLAGS, directory=place) as server:
         server.stop()
         copy_data(place)
@@ -124,7 +133,7 @@ def no_space_to_unshare(program: str, place: str) -> None:
         server.tells("no longer share blocks", "the warning is not withdrawn")
 
 
-def sparse_copy(program: str, place: str) -> None:
+def test_sparse_copy(program: str, place: str) -> None:
     """cp turns preallocated blocks into holes.  They are allocated again, even if less is free than the file's size."""
     with Node(program, FLAGS, directory=place) as server:
         write_keys(server, {})
@@ -133,46 +142,16 @@ def sparse_copy(program: str, place: str) -> None:
         subprocess.run(["cp", "-a", "--reflink=never", "--sparse=always", path, path + ".new"], check=True)
         os.rename(path + ".new", path)
 
-        def missing() -> int:
+        def unallocated() -> int:
             status = os.stat(path)
             return status.st_size - status.st_blocks * 512
-        check(missing() > 0, "the copy has no holes")
-        leave_free(place, missing() + (10 << 20))
+        check(unallocated() > 0, "the copy has no holes")
+        leave_free(place, unallocated() + (10 << 20))
         server.start()
-        wait_until(lambda: missing() <= 0, "the data file has all its blocks")
+        wait_until(lambda: unallocated() <= 0, "the data file has all its blocks")
 
 
-def filled_by_the_node(program: str, place: str) -> None:
+def test_filled_by_the_node(program: str, place: str) -> None:
+    """A node that has filled its XFS recovers by deletes."""
     leave_free(place, 60 << 20)
     from_inside(program, place)
-
-
-def on_xfs(test: Callable[[str, str], None], program: str) -> str | None:
-    with tempfile.TemporaryDirectory(prefix="rusd-xfs.") as top:
-        image, place = os.path.join(top, "image"), os.path.join(top, "mounted")
-        os.mkdir(place)
-        with open(image, "wb") as file:
-            file.truncate(XFS_MIB << 20)
-        try:
-            for command in (["mkfs.xfs", "-q", image], ["mount", "-o", "loop", image, place]):
-                subprocess.run(command, capture_output=True, check=True)
-        except (FileNotFoundError, subprocess.CalledProcessError) as error:
-            return "no XFS here: %s" % error
-        try:
-            test(program, place)
-        finally:
-            subprocess.run(["umount", "-l", place], check=True)
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    program = parser.parse_args().server
-    tap = Tap()
-    tap.run("CPUs without PCLMUL or SSE 4.2", baseline_cpus, program)
-    tap.run("a node serves and restarts on a full XFS after cp -a", on_xfs, full_after_copy, program)
-    tap.run("reflinks that cannot be undone are reported", on_xfs, no_space_to_unshare, program)
-    tap.run("a sparse copy gets its reserve back", on_xfs, sparse_copy, program)
-    tap.run("a node that has filled its XFS recovers by deletes", on_xfs, filled_by_the_node, program)
-    tap.end()

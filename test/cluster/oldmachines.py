@@ -1,7 +1,5 @@
 """A node and its commands where the kernel, or the filter of a container, is older than the C library.
 
-    oldmachines.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/oldmachines.py
 """
 from __future__ import annotations
@@ -12,8 +10,11 @@ import os
 import subprocess
 import sys
 
-LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib")
-from node import Client, Node, check, error_of, wait_until
+import pytest
+
+from node import PATIENCE, TOP, Client, Node, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 # What a program sees that asks for the newest calls itself: clone3, faccessat2, and the seal of Linux 5.1.
 PROBE = """
@@ -33,7 +34,7 @@ SEES = {"container": "EPERM EPERM none", "kernel": "ENOSYS ENOSYS EINVAL"}
 
 
 def on(machine: str, *command: str) -> list[str]:
-    return [sys.executable, os.path.join(LIB, "filtered.py"), machine, *command]
+    return [sys.executable, os.path.join(TOP, "test/lib/filtered.py"), machine, *command]
 
 
 class OldNode(Node):
@@ -50,12 +51,14 @@ class OldNode(Node):
         return on(self.machine, *super().argv())
 
 
-def works(machine: str, options: argparse.Namespace) -> None:
-    seen = subprocess.run(on(machine, sys.executable, "-c", PROBE), capture_output=True, text=True, timeout=60)
+@pytest.mark.parametrize("machine", [pytest.param("container", marks=pytest.mark.smoke), "kernel"])
+def test_works(machine: str, options: argparse.Namespace) -> None:
+    """All works in a container whose filter forbids newer system calls, and with the system calls of Linux 4.18."""
+    seen = subprocess.run(on(machine, sys.executable, "-c", PROBE), capture_output=True, text=True, timeout=PATIENCE)
     check(seen.stdout.strip() == SEES[machine], "the kernel refuses what it should: %s%s" % (seen.stdout, seen.stderr))
     with OldNode(options.server, machine) as node:
         def ctl(*words: str) -> str:
-            got = subprocess.run(on(machine, options.ctl, "--endpoints", node.endpoint, *PATIENT, *words), capture_output=True, text=True, timeout=60)
+            got = subprocess.run(on(machine, options.ctl, "--endpoints", node.endpoint, *words), capture_output=True, text=True, timeout=PATIENCE)
             check(got.returncode == 0, "rusdctl %s: %s" % (" ".join(words), got.stderr))
             return got.stdout
 
@@ -75,14 +78,3 @@ def works(machine: str, options: argparse.Namespace) -> None:
         with contextlib.closing(Client(node.endpoint)) as client:
             refused = error_of(client.log_in, "root", "wrong")
             check(refused is not None and "authentication failed" in refused[1], "another password does not: %s" % (refused,))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    options = parser.parse_args()
-    tap = Tap()
-    tap.run("all works in a container whose filter forbids newer system calls", works, "container", options)
-    tap.run("all works with the system calls of Linux 4.18", works, "kernel", options)
-    tap.end()

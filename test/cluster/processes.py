@@ -1,12 +1,9 @@
 """Kills processes of a node, sends signals, starts a second node on the same directory, and restarts.
 
-    processes.py --server build/gcc/rusd
-
 test/cluster/processes.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import json
@@ -15,12 +12,15 @@ import pty
 import signal
 import socket
 import subprocess
-import sys
 import time
 import urllib.request
 from typing import Any, BinaryIO
 
-from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
+import pytest
+
+from node import PATIENCE, SLOW_WRITES, Client, Node, alive, check, children_of, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 ESSENTIAL = ["raft", "walwriter", "applier", "pager", "checkpointer"]
 QUIET = ["--log-level=warn"]
@@ -39,7 +39,9 @@ def put_and_get(server: Node, key: bytes, value: bytes, limit: float = PATIENCE)
     wait_until(works, "the node takes a write", limit)
 
 
-def essential_dies(program: str, kind: str) -> None:
+@pytest.mark.parametrize("kind", ESSENTIAL)
+def test_essential_dies(program: str, kind: str) -> None:
+    """After SIGKILL to an essential process, the node serves again."""
     with Node(program, QUIET) as server:
         put_and_get(server, b"before", b"1")
         before = server.processes()
@@ -64,7 +66,7 @@ def asks_who_is_there(server: Node, limit: float) -> str | None:
         return None
 
 
-def members_come_first(program: str) -> None:
+def test_members_come_first(program: str) -> None:
     """Another member asks who is there, before any client has connected since the recovery.
 
     The member got its name by the newest entries of the log.  While the walwriter stands still, they cannot be committed.
@@ -72,29 +74,33 @@ def members_come_first(program: str) -> None:
     with Node(program, QUIET) as server:
         before = server.processes()
         os.kill(server.of_kind("applier")[0], signal.SIGKILL)
-        writer = wait_until(lambda: [p for p in server.of_kind("walwriter") if p not in before], "there is a new walwriter", PATIENCE, 0)[0]
+        writer = wait_until(lambda: [p for p in server.of_kind("walwriter") if p not in before], "there is a new walwriter", every=0)[0]
         os.kill(writer, signal.SIGSTOP)
         try:
             early = asks_who_is_there(server, 0.5)
         finally:
             os.kill(writer, signal.SIGCONT)
         check(early is None or '"name":"default"' in early, "an early answer has an old list: %s" % early)
-        answer = wait_until(lambda: asks_who_is_there(server, PATIENCE), "the port for members answers", PATIENCE)
+        answer = wait_until(lambda: asks_who_is_there(server, PATIENCE), "the port for members answers")
         check('"name":"default"' in answer, "there is no member in it: %s" % answer)
 
 
-def all_kinds_are_there(program: str) -> None:
+@pytest.mark.smoke
+def test_all_kinds_are_there(program: str) -> None:
     with Node(program, QUIET) as server:
         wait_until(lambda: sorted(k for k in server.processes().values() if k not in ("backend", "pooled")) == sorted([*ESSENTIAL, "collector"]), "all are there")
 
 
-def states_are_told(program: str) -> None:
+def test_states_are_told(program: str) -> None:
+    """Each process reports what it waits for."""
     with Node(program) as server:
         wait_until(lambda: sum(name.startswith("rusd_process_state_seconds") for name in server.metrics()) == len(ESSENTIAL), "each has a state")
         wait_until(lambda: 'rusd_process_state_seconds{event="walwriter-main",process="walwriter"}' in server.metrics(), "walwriter has nothing to do")
 
 
-def postmaster_dies(program: str) -> None:
+@pytest.mark.smoke
+def test_postmaster_dies(program: str) -> None:
+    """After SIGKILL to the postmaster all processes end, and a new start works."""
     with Node(program, QUIET) as server:
         put_and_get(server, b"k", b"1")
         client = Client(server.endpoint)
@@ -109,7 +115,7 @@ def postmaster_dies(program: str) -> None:
         client.close()
 
 
-def killed_again_and_again(program: str) -> None:
+def test_killed_again_and_again(program: str) -> None:
     """The node is killed and started again at once, ten times.  Each start waits for the remaining processes of the one before."""
     with Node(program, QUIET) as server:
         for i in range(10):
@@ -122,7 +128,8 @@ def killed_again_and_again(program: str) -> None:
         client.close()
 
 
-def second_node(program: str) -> None:
+def test_second_node(program: str) -> None:
+    """A second node on the same directory fails at once."""
     with Node(program, QUIET) as server:
         put_and_get(server, b"k", b"1")
         second = Node(program, QUIET, directory=server.directory, start=False)
@@ -135,7 +142,8 @@ def second_node(program: str) -> None:
         put_and_get(server, b"k", b"2")
 
 
-def ends_by_signal(program: str, number: int, wanted: int) -> None:
+@pytest.mark.parametrize("number, wanted", [(signal.SIGTERM, -signal.SIGTERM), (signal.SIGINT, -signal.SIGINT), (signal.SIGQUIT, 2)], ids=["TERM", "INT", "QUIT"])
+def test_ends_by_signal(program: str, number: int, wanted: int) -> None:
     with Node(program, QUIET) as server:
         put_and_get(server, b"k", b"1")
         client = Client(server.endpoint)        # an idle connection does not hold it up
@@ -154,7 +162,8 @@ def ends_by_signal(program: str, number: int, wanted: int) -> None:
         client.close()
 
 
-def serves_after(program: str, number: int) -> None:
+@pytest.mark.parametrize("number", [signal.SIGUSR1], ids=["USR1"])
+def test_serves_after(program: str, number: int) -> None:
     """Scripts that rotate logs send such a signal to programs of all kinds."""
     with Node(program, QUIET) as server:
         server.send(number)
@@ -162,7 +171,7 @@ def serves_after(program: str, number: int) -> None:
         check(server.process.poll() is None, "the node has ended")
 
 
-def status_in_a_shell(program: str) -> None:
+def test_status_in_a_shell(program: str) -> None:
     """After SIGTERM a shell sees the status 143."""
     with Node(program, QUIET, start=False) as server:
         # the shell starts the node, prints its process id, and later its exit status
@@ -180,7 +189,12 @@ def status_in_a_shell(program: str) -> None:
             shell.stdout.close()
 
 
-def closed_window(program: str, line: str, ends: bool) -> None:
+@pytest.mark.parametrize("line, ends", [
+    pytest.param('exec "$@" 2>"$LOG"', True, id="foreground"),
+    pytest.param('"$@" 2>"$LOG" & wait', True, id="background"),
+    pytest.param('nohup "$@" >"$LOG" 2>&1 & wait', False, id="nohup"),
+    pytest.param('"$@" 2>"$LOG" & disown; read line', False, id="disowned")])
+def test_closed_window(program: str, line: str, ends: bool) -> None:
     """A shell in a terminal runs the line, which starts the node.  An operator's SIGHUP is a reload, before and after the window is closed."""
     with Node(program, start=False) as server:
         shell, window = pty.fork()
@@ -210,12 +224,12 @@ def closed_window(program: str, line: str, ends: bool) -> None:
                 wait_until(lambda: not alive(pid), "the node has ended")
 
 
-def requests_in_flight_finish(program: str) -> None:
+def test_requests_in_flight_finish(program: str) -> None:
     """SIGTERM comes while clients write.  Each write is answered and then stored, or gets an error."""
     with Node(program, QUIET) as server:
         client = Client(server.endpoint)
         client.put(b"a", b"1")
-        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"%d" % i, value=b"x" * 5000), 20) for i in range(200)]
+        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"%d" % i, value=b"x" * 5000)) for i in range(200)]
         server.send(signal.SIGTERM)
         answered = [i for i, c in enumerate(calls) if c.exception() is None]
         server.wait()
@@ -228,11 +242,11 @@ def requests_in_flight_finish(program: str) -> None:
         client.close()
 
 
-def listeners_hold_up_no_stop(program: str) -> None:
+def test_listeners_hold_up_no_stop(program: str) -> None:
     """SIGTERM comes while 100 watches are open, a client waits for a lock, and another one reads an answer slowly.  The watches and the lock end
     at once, so that clients turn to another member.  The answer arrives whole.  The test would fail if the stop waited as long as requests may
     take."""
-    with Node(program, QUIET + ["--heartbeat-interval=5000", "--election-timeout=50000"]) as server:
+    with Node(program, QUIET + [SLOW_WRITES]) as server:
         clients, watches = [Client(server.endpoint) for _ in range(10)], []
         types = clients[0].vectors.TYPES
         for i in range(16):
@@ -280,7 +294,7 @@ def upgrade(s: socket.socket, stream: BinaryIO, path: str, more: bytes = b"") ->
     return list(iter(stream.readline, b"\r\n"))
 
 
-def watch_by_websocket(program: str) -> None:
+def test_watch_by_websocket(program: str) -> None:
     """Browsers and some storage systems watch in this way: requests and answers go through one connection at the same time."""
     with Node(program, QUIET) as server, socket.create_connection(("127.0.0.1", server.client), PATIENCE) as s, s.makefile("rb") as stream:
         upgrade(s, stream, "/v3/watch")
@@ -300,7 +314,7 @@ def watch_by_websocket(program: str) -> None:
         check(stream.read() == b"\x88\0", "no goodbye")
 
 
-def token_of_a_browser(program: str) -> None:
+def test_token_of_a_browser(program: str) -> None:
     """It can send a token only as a protocol, and expects to get the word before it back.  Not all clients write a blank behind the comma."""
     with Node(program, QUIET) as server:
         for comma in (b",", b", "):
@@ -309,7 +323,7 @@ def token_of_a_browser(program: str) -> None:
                 check(b"Sec-WebSocket-Protocol: Bearer\r\n" in headers, "%s" % headers)
 
 
-def login_by_websocket(program: str) -> None:
+def test_login_by_websocket(program: str) -> None:
     """The server wipes a password where it came in, and by WebSocket it frees that memory before the call is over.  Memory of 200 KB goes back to
     the system, so a process that still writes there dies."""
     with Node(program, QUIET) as server:
@@ -320,7 +334,8 @@ def login_by_websocket(program: str) -> None:
                 check(message(stream)["message"] == "etcdserver: authentication is not enabled", "another answer")
 
 
-def process_stands_still(program: str, kind: str) -> None:
+@pytest.mark.parametrize("kind", ["walwriter", "applier"])
+def test_process_stands_still(program: str, kind: str) -> None:
     """One process stands still.  Writes wait for it, and /health tells the cause.  Then they go on."""
     with Node(program, QUIET) as server:
         client = Client(server.endpoint)
@@ -328,7 +343,7 @@ def process_stands_still(program: str, kind: str) -> None:
         pid = server.of_kind(kind)[0]
         os.kill(pid, signal.SIGSTOP)
         try:
-            call = client.begin("KV/Put", client.message("PutRequest", key=b"b", value=b"2"), 300)
+            call = client.begin("KV/Put", client.message("PutRequest", key=b"b", value=b"2"))
             wait_until(lambda: "request timed out" in server.get("/health")[1], "/health tells that writes stand still")
             check("linearizable_read failed" in server.get("/readyz")[1], "/readyz is well")
             check(server.get("/livez")[0] == 200, "/livez is ill")
@@ -340,7 +355,7 @@ def process_stands_still(program: str, kind: str) -> None:
         client.close()
 
 
-def log_that_nobody_reads(program: str) -> None:
+def test_log_that_nobody_reads(program: str) -> None:
     """Standard error is a pipe that nobody reads, so it is soon full.  Each write logs a line, and some backends are killed."""
     with Node(program, ["--warning-apply-duration=1ns"], start=False) as server:
         ours, theirs = os.pipe()
@@ -350,7 +365,7 @@ def log_that_nobody_reads(program: str) -> None:
             for _ in range(10):
                 client = Client(server.endpoint)
                 for n in range(60):
-                    client.put(b"%d" % n, b"x", timeout=PATIENCE)
+                    client.put(b"%d" % n, b"x")
                 for pid in server.of_kind("backend"):
                     with contextlib.suppress(ProcessLookupError):       # that of a connection which has just ended
                         os.kill(pid, signal.SIGKILL)
@@ -363,7 +378,7 @@ def log_that_nobody_reads(program: str) -> None:
             os.close(theirs)
 
 
-def map_is_missing(program: str) -> None:
+def test_map_is_missing(program: str) -> None:
     """A damaged file is named."""
     with Node(program, QUIET) as server:
         put_and_get(server, b"k", b"1")
@@ -377,7 +392,7 @@ def map_is_missing(program: str) -> None:
         server.tells('"file":"map.', "the file is not named: %s" % server.log()[-3:])
 
 
-def forced_always(program: str) -> None:
+def test_forced_always(program: str) -> None:
     """--force-new-cluster is in the compose file from the first start on.  The node founds its cluster, and keeps its data."""
     with Node(program, QUIET, environment={"ETCD_FORCE_NEW_CLUSTER": "true"}) as server:
         server.tells("--force-new-cluster has no effect", "it does not warn that there are no data")
@@ -391,57 +406,18 @@ def forced_always(program: str) -> None:
         server.tells("this is already the only member", "it does not tell what the flag does later")
 
 
-def both_families(program: str) -> str | None:
+def test_both_families(program: str) -> None:
     """Like Go and so etcd, rusd listens for IPv4 and IPv6 if a URL has either wildcard address, and takes an IPv4 address in the form of IPv6."""
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError as error:
-        return "no IPv6 here: %s" % error
+        pytest.skip("no IPv6 here: %s" % error)
     for hosts in (["0.0.0.0"], ["[::]"], ["0.0.0.0", "[::]"], ["127.0.0.1", "[::]"], ["[::ffff:127.0.0.1]", "[::1]"]):
         with Node(program, start=False) as server:
             server.flags += ["--listen-client-urls=" + ",".join("http://%s:%d" % (host, server.client) for host in hosts)]
             server.start()
             for address in ("127.0.0.1", "::1"):
-                c = http.client.HTTPConnection(address, server.client, timeout=30)
+                c = http.client.HTTPConnection(address, server.client, timeout=PATIENCE)
                 c.request("GET", "/version")
                 check(c.getresponse().status == 200, "%s does not answer at %s" % (hosts, address))
                 c.close()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("-k", default="", help="only tests whose name contains this")
-    args = p.parse_args()
-    tap = Tap()
-    tests = [("every kind of process is there", all_kinds_are_there),
-             ("each process tells what it waits for", states_are_told)]
-    tests += [("SIGKILL to the %s: the node serves again" % kind, essential_dies, kind) for kind in ESSENTIAL]
-    tests += [("a member asks before any client", members_come_first),
-              ("SIGKILL to the postmaster: all are gone, a new start works", postmaster_dies),
-              ("SIGKILL and start, ten times", killed_again_and_again),
-              ("a second node on the same directory fails at once", second_node),
-              ("SIGTERM ends by the signal", ends_by_signal, signal.SIGTERM, -signal.SIGTERM),
-              ("SIGINT ends by the signal", ends_by_signal, signal.SIGINT, -signal.SIGINT),
-              ("SIGQUIT ends at once", ends_by_signal, signal.SIGQUIT, 2),
-              ("SIGUSR1 ends nothing", serves_after, signal.SIGUSR1),
-              ("a shell sees status 143 after SIGTERM", status_in_a_shell),
-              ("a closed window ends the node in the foreground", closed_window, 'exec "$@" 2>"$LOG"', True),
-              ("a closed window ends the node in the background", closed_window, '"$@" 2>"$LOG" & wait', True),
-              ("with nohup a node outlives its window", closed_window, 'nohup "$@" >"$LOG" 2>&1 & wait', False),
-              ("a node that its shell has disowned outlives its window", closed_window, '"$@" 2>"$LOG" & disown; read line', False),
-              ("writes in flight at SIGTERM are answered truly", requests_in_flight_finish),
-              ("a watch by WebSocket", watch_by_websocket),
-              ("a login by WebSocket", login_by_websocket),
-              ("a token by WebSocket", token_of_a_browser),
-              ("watches hold up no stop", listeners_hold_up_no_stop),
-              ("a walwriter that stands still is told", process_stands_still, "walwriter"),
-              ("an applier that stands still is told", process_stands_still, "applier"),
-              ("a log that nobody reads holds nobody up", log_that_nobody_reads),
-              ("a missing map of pages is named", map_is_missing),
-              ("--force-new-cluster from the first start on", forced_always),
-              ("a wildcard listens for both families", both_families)]
-    for name, function, *arguments in tests:
-        if args.k in name:
-            tap.run(name, function, args.server, *arguments)
-    tap.end()

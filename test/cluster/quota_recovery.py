@@ -1,7 +1,5 @@
 """A full store recovers: large leases end, an emptied store accepts keys again, and heartbeats outlast a heavy writer.
 
-    quota_recovery.py --server build/gcc/rusd
-
 test/cluster/quota_recovery.py
 """
 from __future__ import annotations
@@ -11,13 +9,16 @@ import itertools
 import os
 import signal
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import pytest
+
 from cluster import Cluster
-from disk_full import with_tmpfs
-from node import Client, Node, check, error_of, wait_until
+from disk_full import tmpfs
+from node import PATIENCE, Client, Node, check, error_of, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 QUOTA = 4 << 20
 SMALL = "--quota-backend-bytes=%d" % QUOTA
@@ -52,7 +53,7 @@ def put_batch(client: Client, numbers: Iterator[int], fields: Callable[[int], di
     return error is None
 
 
-def interleaved_leases(server: str) -> None:
+def test_interleaved_leases(server: str) -> None:
     """The worst case: each lease has keys in every leaf of a full store, and a backup holds all old pages.
 
     With a smaller quota, the data file's minimum size would hide a shortage."""
@@ -68,16 +69,16 @@ def interleaved_leases(server: str) -> None:
         for lease in (1, 2):
             error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease))
             check(error is None or "timed out" in error[1], "revoking lease %d: %s" % (lease, error))
-        wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 0, "the keys are deleted", 120)
+        wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 0, "the keys are deleted", 2 * PATIENCE)
         content = b"".join(part.blob for part in (first, *backup))
         check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the backup is incomplete")
         reader.close()
         client.close()
 
 
-def lease_without_quota(server: str) -> str | None:
+def test_lease_without_quota(program: str) -> None:
     """A revocation takes more pages than the disk had at startup.  The disk is enlarged so that checkpoints succeed."""
-    def scene(program: str, place: str) -> None:
+    with tmpfs(256) as place:
         with Node(program, ["--quota-backend-bytes=-1"], directory=place) as node:
             subprocess.run(["mount", "-o", "remount,size=2g", place], check=True)
             client = Client(node.endpoint)
@@ -87,9 +88,8 @@ def lease_without_quota(server: str) -> str | None:
                 check(put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": b"v" * 1900, "lease": 1 if i % 4 else 0}), "the disk is full")
             error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=1))
             check(error is None or "timed out" in error[1], "revoking the lease: %s" % (error,))
-            wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 15000, "the keys are deleted", 120)
+            wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 15000, "the keys are deleted", 2 * PATIENCE)
             client.close()
-    return with_tmpfs(server, scene, 256)
 
 
 def fill_and_empty(client: Client) -> int:
@@ -104,9 +104,9 @@ def fill_and_empty(client: Client) -> int:
     return deleted.header.revision
 
 
-def emptied_cluster(server: str) -> None:
+def test_emptied_cluster(server: str) -> None:
     """Only a follower has a small quota.  The empty revision reaches watches, hashes, WAL replay and backups."""
-    with Cluster(server, 3, flags=["--election-timeout=3000"]) as cluster:
+    with Cluster(server, 3) as cluster:
         small, leader, _ = cluster.members.values()
         small.flags.append(SMALL)
         cluster.start()
@@ -118,14 +118,14 @@ def emptied_cluster(server: str) -> None:
         send(client.message("WatchRequest", create_request={"key": b"new"}))
         next(events)
         revision = fill_and_empty(follower)
-        wait_until(lambda: not alarms(client) and status(follower).dbSize < QUOTA // 8, "the alarm clears and dbSize falls", 60)
+        wait_until(lambda: not alarms(client) and status(follower).dbSize < QUOTA // 8, "the alarm clears and dbSize falls")
         follower.close()
         small.stop(signal.SIGKILL)
         cluster.start([small])
         check(restored_revision(server, client) == revision + 1, "the backup has another revision")
         client.put(b"new", b"1")
         check([event.kv.mod_revision for event in next(events).events] == [revision + 2], "the watch missed the next put")
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
         client.close()
 
 
@@ -142,11 +142,12 @@ def restored_revision(server: str, source: Client) -> int:
         return revision
 
 
-def emptied_in_etcd_mode(server: str) -> None:
+@pytest.mark.smoke
+def test_emptied_in_etcd_mode(server: str) -> None:
     with Node(server, [SMALL, "--quota-mode=etcd"]) as node:
         client = Client(node.endpoint)
         fill_and_empty(client)
-        wait_until(lambda: status(client).dbSizeInUse < QUOTA // 8, "the space is freed", 60)
+        wait_until(lambda: status(client).dbSizeInUse < QUOTA // 8, "the space is freed")
         check(status(client).dbSize > QUOTA * 7 // 8, "dbSize falls without a defragmentation")
         client.call("Maintenance/Defragment", client.message("DefragmentRequest"))
         alarm, = alarms(client)
@@ -155,8 +156,9 @@ def emptied_in_etcd_mode(server: str) -> None:
         client.close()
 
 
-def emptied_disk(server: str) -> str | None:
-    def scene(program: str, place: str) -> None:
+def test_emptied_disk(program: str) -> None:
+    """Deleted keys are compacted when the disk is full."""
+    with tmpfs() as place:
         with Node(program, ["--checkpoint-interval=1s", "--wal-segment-size=1MiB"], directory=place) as node:
             client = Client(node.endpoint)
             numbers = itertools.count()
@@ -170,14 +172,13 @@ def emptied_disk(server: str) -> str | None:
                 while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": b"v" * 1000}):
                     pass
                 return "has been compacted" in str(error_of(client.range, b"none", revision=revision))
-            wait_until(is_compacted, "the deleted keys are compacted", 120)
+            wait_until(is_compacted, "the deleted keys are compacted", 2 * PATIENCE)
             client.close()
-    return with_tmpfs(server, scene)
 
 
-def heavy_writer(server: str) -> None:
+def test_heavy_writer(server: str) -> None:
     """The writer spreads over top-level directories, with many writes in flight, and continues under a new leader."""
-    with Cluster(server, 3, flags=["--election-timeout=3000", "--quota-backend-bytes=%d" % (4 * QUOTA)]) as cluster:
+    with Cluster(server, 3, flags=["--quota-backend-bytes=%d" % (4 * QUOTA)]) as cluster:
         cluster.start()
         client = Client(cluster.members["m2"].endpoint)
         client.put(b"/service/leader", b"a")
@@ -198,9 +199,3 @@ def heavy_writer(server: str) -> None:
             check(errors == {FULL}, errors)
             client.call("KV/Put", client.message("PutRequest", key=b"/locks/" + leader.encode(), lease=lease))
         client.close()
-
-
-def main():
-  run_tests(alone=[("interleaved leases end during a backup", interleaved_leases), ("an emptied cluster", emptied_cluster),
-                 ("a large lease ends without a quota", lease_without_quota),
-                 ("an emptied node in etcd mode", emptied_in_etcd_mode), ("deleted keys on a full disk", emptied_disk), ("a heavy writer", heavy_writer)])

@@ -1,12 +1,9 @@
 """A restore keeps the size of the data, works with the old flags, needs little memory, and can read a stopped member.
 
-    restoring.py --server build/gcc/rusd [--only NAME]
-
 test/cluster/restoring.py
 """
 from __future__ import annotations
 
-import argparse
 import glob
 import os
 import random
@@ -19,22 +16,23 @@ import tempfile
 from collections.abc import Iterable
 from contextlib import closing
 
+import pytest
+
 from cluster import Cluster
-from node import Client, Node, check, wait_until
+from node import SLOW_DISK, SLOW_WRITES, Client, Node, check, wait_until
+
+pytestmark = pytest.mark.slow
 
 MIB = 1 << 20
-PATIENCE = 240
-# Extends the request timeout, for large writes on a busy machine.
-SLOW_WRITES = "--election-timeout=20000"
 # A child inherits the peak memory of its parent, so a small process measures it.
 MEASURE = ("import resource, subprocess, sys; code = subprocess.call(sys.argv[1:]); "
            "print('peak-kib', resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss); sys.exit(code)")
 
 
 def ctl(node: Node, *arguments: str, fails: bool = False) -> str:
-    done = subprocess.run([sys.executable, "-c", MEASURE, node.program + "ctl", "--endpoints", node.endpoint, *PATIENT, *arguments], cwd=node.directory,
+    done = subprocess.run([sys.executable, "-c", MEASURE, node.program + "ctl", "--endpoints", node.endpoint, *arguments], cwd=node.directory,
                           env=dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0", TMPDIR=node.directory),
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=SLOW_DISK)
     check((done.returncode != 0) == fails, "%s: status %d: %s" % (arguments, done.returncode, done.stdout))
     return done.stdout
 
@@ -50,26 +48,27 @@ def restore(node: Node, *arguments: str, fails: bool = False) -> str:
 
 def put(node: Node, key: bytes, value: bytes) -> int:
     with closing(Client(node.endpoint)) as client:
-        return client.put(key, value, PATIENCE).header.revision
+        return client.put(key, value, SLOW_DISK).header.revision
 
 
 def get(node: Node, key: bytes) -> bytes | None:
     with closing(Client(node.endpoint)) as client:
-        return next((kv.value for kv in client.range(key, timeout=PATIENCE, serializable=True).kvs), None)
+        return next((kv.value for kv in client.range(key, timeout=SLOW_DISK, serializable=True).kvs), None)
 
 
 def put_all(client: Client, pairs: Iterable[tuple[bytes, bytes]]) -> int:
     request = client.message("TxnRequest", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs])
-    return client.call("KV/Txn", request, PATIENCE).header.revision
+    return client.call("KV/Txn", request, SLOW_DISK).header.revision
 
 
 def archive_up_to_now(node: Node, archive: str) -> None:
     index = number(ctl(node, "endpoint", "status", "-w", "json"), "raftAppliedIndex")
     wait_until(lambda: any(int(last, 16) >= index for last in re.findall("[0-9a-f]{16}-([0-9a-f]{16})[.][a-z]+$", "\n".join(os.listdir(archive)), re.M)),
-               "the WAL is archived", PATIENCE)
+               "the WAL is archived", SLOW_DISK)
 
 
-def compacted_store_keeps_its_size(program: str) -> None:
+@pytest.mark.busy
+def test_compacted_store_keeps_its_size(program: str) -> None:
     chooser = random.Random(1)
     keys = [b"/services/%032x" % chooser.getrandbits(128) for _ in range(20000)]
     with Node(program) as old, Node(program, start=False) as new, closing(Client(old.endpoint)) as client:
@@ -93,7 +92,8 @@ def compacted_store_keeps_its_size(program: str) -> None:
         check("exceeds the default quota" in output, "no warning: " + output)
 
 
-def memory_is_bounded(program: str) -> None:
+@pytest.mark.busy
+def test_memory_is_bounded(program: str) -> None:
     """Source and store take 250 MB each.  The bound allows for what a fast machine maps within one timer tick."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
             Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s", SLOW_WRITES]) as old, closing(Client(old.endpoint)) as client:
@@ -101,7 +101,7 @@ def memory_is_bounded(program: str) -> None:
         for i in range(250):
             put_all(client, ((b"%d/%d" % (k, i), bytes([i]) * 100000) for k in range(10)))
         archive_up_to_now(old, archive)
-        expected = client.hash(timeout=PATIENCE).hash
+        expected = client.hash(timeout=SLOW_DISK).hash
         old.stop(signal.SIGKILL)
         for source in [old.data + "/member/snap/db"], [old.directory + "/empty", "--archive", archive]:
             with Node(program, start=False) as new:
@@ -114,7 +114,8 @@ def memory_is_bounded(program: str) -> None:
                 check(number(ctl(new, "hashkv", "--data-dir", new.data, "-w", "json"), '"hash') == expected, "the hashes differ")
 
 
-def large_requests_survive(program: str) -> None:
+@pytest.mark.busy
+def test_large_requests_survive(program: str) -> None:
     flag, value = "--max-request-bytes=%d" % (32 * MIB), random.Random(2).randbytes(32 * MIB - 100)
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, \
             Node(program, [flag, "--archive-dir=" + archive, "--archive-timeout=1s", SLOW_WRITES]) as old, Node(program, [flag, SLOW_WRITES], start=False) as new:
@@ -133,10 +134,10 @@ def large_requests_survive(program: str) -> None:
         check(get(new, b"archived") == value and get(new, b"replayed") == value, "a value is wrong")
 
 
-def large_requests_are_replicated(program: str) -> None:
+def test_large_requests_are_replicated(program: str) -> None:
     """Members have different segment sizes.  The third one catches up from the leader's files."""
     value = random.Random(3).randbytes(3 * MIB)
-    with Cluster(program, 3, flags=["--max-request-bytes=%d" % (4 * MIB), "--wal-keep-all", "--election-timeout=5000"]) as cluster:
+    with Cluster(program, 3, flags=["--max-request-bytes=%d" % (4 * MIB), "--wal-keep-all"]) as cluster:
         first, second, third = cluster.members.values()
         for member, size in (first, 1), (second, 2), (third, 16):
             member.flags.append("--wal-segment-size=%dMiB" % size)
@@ -148,7 +149,8 @@ def large_requests_are_replicated(program: str) -> None:
             wait_until(lambda m=member: get(m, b"m0") == value and get(m, b"m1") == value, member.name + " has both values")
 
 
-def stopped_member_is_restored(program: str) -> None:
+@pytest.mark.smoke
+def test_stopped_member_is_restored(program: str) -> None:
     with Node(program) as old, Node(program, start=False) as new:
         db = old.data + "/member/snap/db"
         ctl(old, "snapshot", "save", "empty")
@@ -176,11 +178,11 @@ def stopped_member_is_restored(program: str) -> None:
         check(not glob.glob(old.directory + "/without-wal*"), "a failed export leaves a file")
 
 
-def follower_keeps_acknowledged_writes(program: str) -> None:
+def test_follower_keeps_acknowledged_writes(program: str) -> None:
     """The follower is killed before it stores that the write is committed."""
-    with Cluster(program, 2, flags=["--election-timeout=3000"]) as cluster, Node(program, start=False) as new:
+    with Cluster(program, 2) as cluster, Node(program, start=False) as new:
         cluster.start()
-        leader = cluster.members[cluster.wait_leader(PATIENCE)]
+        leader = cluster.members[cluster.wait_leader()]
         follower, = (member for member in cluster.members.values() if member is not leader)
         put(leader, b"key", b"acknowledged")
         follower.stop(signal.SIGKILL)
@@ -189,7 +191,7 @@ def follower_keeps_acknowledged_writes(program: str) -> None:
         check(get(new, b"key") == b"acknowledged", "the write is lost")
 
 
-def only_a_member_with_data_is_skipped(program: str) -> None:
+def test_only_a_member_with_data_is_skipped(program: str) -> None:
     with Node(program) as old, Cluster(program, 3) as cluster, Node(program, start=False) as new:
         backup = old.directory + "/backup"
         put(old, b"key", b"saved")
@@ -223,7 +225,7 @@ def only_a_member_with_data_is_skipped(program: str) -> None:
         check("could not read" in restore(new, backup, "--skip-existing", fails=True), "an unreadable directory is not refused")
 
 
-def later_snapshot_is_not_replaced(program: str) -> None:
+def test_later_snapshot_is_not_replaced(program: str) -> None:
     with Node(program) as old, Node(program) as empty:
         backup = old.directory + "/backup"
         ctl(old, "snapshot", "save", backup)
@@ -233,16 +235,3 @@ def later_snapshot_is_not_replaced(program: str) -> None:
         kept = "%s.revision-%d" % (backup, revision)
         check(sorted(glob.glob(backup + "*")) == [backup, kept], "%s" % os.listdir(old.directory))
         check(number(ctl(old, "snapshot", "status", kept, "-w", "json"), "revision") == revision, "the wrong file was kept")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for test in (compacted_store_keeps_its_size, memory_is_bounded, large_requests_survive, large_requests_are_replicated,
-                 stopped_member_is_restored, follower_keeps_acknowledged_writes, only_a_member_with_data_is_skipped, later_snapshot_is_not_replaced):
-        if options.only in test.__name__:
-            tap.run(test.__name__.replace("_", " "), test, options.server)
-    tap.end()

@@ -1,12 +1,9 @@
 """rusdctl set-aside: the member starts empty, and its old data remains usable.
 
-    setaside.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/setaside.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import fcntl
 import itertools
@@ -15,14 +12,23 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 from collections.abc import Iterator
 
+import pytest
+
 import content
-from node import Client, Node, check
+from node import Client, Node, check, missing
+
+pytestmark = pytest.mark.slow
 
 SMALL = {"RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000"}
 RUSD = CTL = ""
+
+
+@pytest.fixture(autouse=True)
+def programs(monkeypatch, program, ctl):
+    monkeypatch.setitem(globals(), "RUSD", program)
+    monkeypatch.setitem(globals(), "CTL", ctl)
 
 
 @contextlib.contextmanager
@@ -73,12 +79,13 @@ def restores(node: Node, path: str, key: bytes) -> None:
     node.stop()
 
 
-def remains_usable(layout: str) -> str | None:
+@pytest.mark.parametrize("layout", [pytest.param("plain", marks=pytest.mark.smoke), "wal-dir", "earlier", "earlier, wal-dir", "mount points"])
+def test_remains_usable(layout: str) -> None:
     with member(layout) as node, contextlib.ExitStack() as mounts:
         for path in [os.path.join(node.data, name) for name in ("member", "member/wal", "member/snap") if layout == "mount points"]:
             os.makedirs(path)
             if subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700", "none", path], capture_output=True).returncode != 0:
-                return "nothing can be mounted here"
+                pytest.skip("nothing can be mounted here")
             mounts.callback(subprocess.run, ["umount", "-l", path], check=True)
         write_first(node, b"first")
         if "earlier" in layout:
@@ -99,10 +106,9 @@ def remains_usable(layout: str) -> str | None:
         restores(node, first["path"], b"first")
         set_aside(node)
         restores(node, second["path"], b"second")
-    return None
 
 
-def in_use() -> None:
+def test_in_use() -> None:
     with member("wal-dir") as node:
         node.start()
         refuses(node, "another rusd is running")
@@ -119,7 +125,7 @@ def in_use() -> None:
         refuses(node, "could not take a lock")
 
 
-def corrupt() -> None:
+def test_corrupt() -> None:
     with member() as node:
         write_first(node, b"first")
         for name in ("control", "RUSD_VERSION"):
@@ -129,7 +135,7 @@ def corrupt() -> None:
         write_first(node, b"second")
 
 
-def one_volume_is_lost() -> None:
+def test_one_volume_is_lost() -> None:
     with member("wal-dir") as node:
         disk = os.path.join(node.directory, "disk")
         write_first(node, b"first")
@@ -143,7 +149,7 @@ def one_volume_is_lost() -> None:
         write_first(node, b"third")
 
 
-def two_layouts() -> None:
+def test_two_layouts() -> None:
     with member() as node, member() as other:
         write_first(node, b"first")
         node.make_earlier()
@@ -154,10 +160,7 @@ def two_layouts() -> None:
         restores(node, json.loads(lines[1])["path"], b"second")
 
 
-def of_etcd() -> str | None:
-    etcd = shutil.which("etcd")
-    if etcd is None:
-        return "etcd is not installed"
+def test_of_etcd(etcd: str) -> None:
     with member("wal-dir") as node:
         node.program = etcd
         node.start()
@@ -169,12 +172,13 @@ def of_etcd() -> str | None:
         content.told(CTL, "import", "--from-data-dir", kept["path"], "--data-dir", os.path.join(node.directory, "imported"))
         node.program = RUSD
         write_first(node, b"second")
-    return None
 
 
-def interrupted() -> str | None:
-    if shutil.which("strace") is None or content.run("strace", "true").returncode != 0:
-        return "strace does not work here"
+def test_interrupted() -> None:
+    if shutil.which("strace") is None:
+        missing("strace")
+    if content.run("strace", "true").returncode != 0:
+        pytest.skip("strace does not work here")
     with member("wal-dir") as node:
         write_first(node, b"first")
         for call in ("mkdirat", "/^symlink", "/^rename"):
@@ -195,19 +199,3 @@ def interrupted() -> str | None:
                     break
         node.start()
         check(keys(node) == [b"first"], "the key is lost")
-    return None
-
-
-def main() -> None:
-    global RUSD, CTL
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
-    RUSD, CTL = os.path.abspath(arguments.server), os.path.abspath(arguments.ctl)
-    tap = Tap()
-    for layout in ("plain", "wal-dir", "earlier", "earlier, wal-dir", "mount points"):
-        tap.run("the data remains usable: " + layout, remains_usable, layout)
-    for function in (in_use, corrupt, one_volume_is_lost, two_layouts, of_etcd, interrupted):
-        tap.run(function.__name__.replace("_", " "), function)
-    tap.end()

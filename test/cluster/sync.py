@@ -1,31 +1,31 @@
 """Holds back fdatasync, or lets it fail: no write is answered before it is on disk. Needs a build with INJECT=1.
 
-    sync.py --server build/gcc-inject/rusd
-
 test/cluster/sync.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
-import os
 import signal
-import sys
+
+import pytest
 
 from cluster import Cluster
 from node import Client, Node, check, error_of, standing_still, wait_until
 
+pytestmark = [pytest.mark.slow, pytest.mark.inject]
+
 HELD_FOR = 1.0                  # seconds that each write waits in vain
 
 
-def held(program: str) -> None:
+@pytest.mark.smoke
+def test_held(program: str) -> None:
     """While fdatasync is held, no write is answered, but reads are.  Then all writes are answered, with revisions in their order."""
     with Node(program, ["--log-level=warn"]) as server:
         client = Client(server.endpoint)
         first = client.put(b"a", b"1")
         server.inject("wal-before-sync=wait")
         wait_until(lambda: blocked(client, server), "a write is held")
-        pending = [client.begin("KV/Put", client.message("PutRequest", key=b"k%d" % i, value=b"v"), 60) for i in range(20)]
+        pending = [client.begin("KV/Put", client.message("PutRequest", key=b"k%d" % i, value=b"v")) for i in range(20)]
         error = error_of(client.put, b"late", b"1", timeout=HELD_FOR)
         check(error is not None and error[0] == "DEADLINE_EXCEEDED", "a write was answered while fdatasync was held: %s" % (error,))
         check(not any(p.done() for p in pending), "a write was answered while fdatasync was held")
@@ -43,7 +43,7 @@ def blocked(client: Client, server: Node) -> bool:
     return error is not None and error[0] == "DEADLINE_EXCEEDED"
 
 
-def killed_while_held(program: str) -> None:
+def test_killed_while_held(program: str) -> None:
     """A write that was held when the node was killed was never answered.  After the restart it is there completely or not at all.  All earlier
     writes are there."""
     with Node(program, ["--log-level=warn"]) as server:
@@ -51,7 +51,7 @@ def killed_while_held(program: str) -> None:
         last = [client.put(b"before/%d" % i, b"1") for i in range(20)][-1].header.revision
         server.inject("wal-before-sync=wait")
         wait_until(lambda: blocked(client, server), "a write is held")
-        pending = [client.begin("KV/Put", client.message("PutRequest", key=b"after/%d" % i, value=b"v" * 1000), 60) for i in range(20)]
+        pending = [client.begin("KV/Put", client.message("PutRequest", key=b"after/%d" % i, value=b"v" * 1000)) for i in range(20)]
         check(not any(p.done() for p in pending), "a write was answered while fdatasync was held")
         server.stop(signal.SIGKILL)
         check(all(p.exception() is not None for p in pending), "a write was answered by a node that was killed before")
@@ -66,7 +66,7 @@ def killed_while_held(program: str) -> None:
         client.close()
 
 
-def stopped_while_held(program: str) -> None:
+def test_stopped_while_held(program: str) -> None:
     """The disk stands still until raft should have left.  Then raft and walwriter leave by themselves, when the end of the log is on disk."""
     with Node(program, ["--log-level=warn"]) as server:
         client = Client(server.endpoint)
@@ -74,19 +74,19 @@ def stopped_while_held(program: str) -> None:
         wait_until(lambda: blocked(client, server), "a write is held")
         client.close()
         server.send(signal.SIGTERM)
-        wait_until(lambda: not server.of_kind("applier"), "the processes that do not need the log leave", 60)
+        wait_until(lambda: not server.of_kind("applier"), "the processes that do not need the log leave")
         server.inject("")
         server.wait()
         check(not server.logged("did not exit in time"), "processes were killed")
 
 
-def failing(program: str) -> None:
+def test_failing(program: str) -> None:
     """fdatasync fails once.  The node ends by itself without an answer, and does not try again."""
     with Node(program, ["--log-level=warn"]) as server:
         client = Client(server.endpoint)
         client.put(b"a", b"1")
         server.inject("wal-sync-error=error")
-        answers = [error_of(client.put, b"b%d" % i, b"1", timeout=20) for i in range(3)]
+        answers = [error_of(client.put, b"b%d" % i, b"1") for i in range(3)]
         status = server.wait()
         check(status not in (0, -signal.SIGKILL, -signal.SIGSEGV, -signal.SIGABRT), "the node ended with status %s" % status)
         refused = [i for i, a in enumerate(answers) if a is None]
@@ -101,19 +101,19 @@ def failing(program: str) -> None:
         client.close()
 
 
-def flushed_while_sent(program: str) -> None:
+def test_flushed_while_sent(program: str) -> None:
     """An entry is flushed and applied while the link to a member copies it from the WAL buffers.  The link reads it again from its segment."""
-    with Cluster(program, 3, flags=["--log-level=debug", "--election-timeout=5000", "--raft-read-timeout=60s"]) as cluster:
+    with Cluster(program, 3, flags=["--log-level=debug", "--raft-read-timeout=60s"]) as cluster:
         cluster.start()
-        cluster.all_write(b"a", 60)
-        leader = cluster.members[cluster.wait_leader(60)]
+        cluster.all_write(b"a")
+        leader = cluster.members[cluster.wait_leader()]
         slow, fast = leader.titled("peer entries to")
         client = Client(leader.endpoint)
         earlier = len(leader.log())
         with contextlib.ExitStack() as later:
             with standing_still(fast):
                 leader.inject("peer-copies-entry=wait")
-                put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"v"), 60)
+                put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"v"))
                 leader.tells("waiting at an injection point", "a link is held")
                 later.enter_context(standing_still(slow))
                 leader.inject("")
@@ -121,18 +121,5 @@ def flushed_while_sent(program: str) -> None:
             # The applier has passed the first entry's batch when it answers for the second one.
             client.put(b"l", b"v")
         client.close()
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
         check(not any("could not read entries for a peer" in line for line in leader.log()[earlier:]), "the link has lost the message")
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    tap.run("nothing is answered while fdatasync is held", held, args.server)
-    tap.run("killed while fdatasync is held", killed_while_held, args.server)
-    tap.run("stopped while fdatasync is held", stopped_while_held, args.server)
-    tap.run("fdatasync fails: the node stops, nothing was answered", failing, args.server)
-    tap.run("flushed while a link copies it: the entry is sent all the same", flushed_while_sent, args.server)
-    tap.end()

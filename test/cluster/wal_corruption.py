@@ -1,35 +1,37 @@
 """A corrupt WAL is detected and never costs an acknowledged write; a torn one recovers unattended.
 
-    wal_corruption.py --server build/gcc/rusd [--earlier PROGRAM] [--only TEXT]
-
-wal_repair.py tests members that replace their WAL.  --earlier names a program from before 0.12.0, and adds a rollback test.
+wal_repair.py tests members that replace their WAL.
 
 test/cluster/wal_corruption.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
+import itertools
 import os
 import random
 import signal
 import struct
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import pytest
+
 from cluster import Cluster, Member
-from disk_full import with_tmpfs
-from node import PATIENCE, Client, Node, check, error_of, kill_together, standing_still, wait_until
+from disk_full import tmpfs
+from node import PATIENCE, TOP, Client, Node, check, error_of, kill_together, missing, standing_still, wait_until
 from witness import give_witness, wait_well
+
+pytestmark = pytest.mark.slow
 
 SECTOR = 512
 SEGMENT = 1 << 20
 FLAGS = ["--wal-segment-size=%d" % SEGMENT, "--max-request-bytes=131072", "--wal-keep-size=%d" % (64 * SEGMENT)]
 ADVICE = ("rusdctl verify", "rusdctl salvage")
 CONDITION = "the WAL is corrupt"
+PREVIOUS = "5079c60"            # the last release before 0.12.0
 Fault = Callable[[Path, int], None]
 
 
@@ -116,21 +118,23 @@ def check_refusal(node: Node, path: Path) -> None:
 @contextlib.contextmanager
 def running(program: str, count: int) -> Iterator[tuple[Cluster, list[Member]]]:
     """Yields a cluster and its members, the leader first.  Two members get a witness."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS + ["--election-timeout=1000"]) as cluster:
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS) as cluster:
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         if count == 2:
             give_witness(cluster, "file://" + share)
             wait_well(cluster)
-        leader = cluster.wait_leader(PATIENCE)
+        leader = cluster.wait_leader()
         yield cluster, sorted(cluster.members.values(), key=lambda member: member.name != leader)
 
 
 def writes_resume(node: Node) -> None:
-    wait_until(lambda: error_of(write, node, "after") is None, "writes resume", PATIENCE, every=0.1)
+    wait_until(lambda: error_of(write, node, "after") is None, "writes resume", every=0.1)
 
 
-def single_member(program: str) -> None:
+@pytest.mark.smoke
+def test_single_member(program: str) -> None:
+    """A single member refuses a missing, truncated or zeroed segment."""
     with Node(program, FLAGS) as node:
         fill_segment(node)
         write(node, "last")
@@ -155,7 +159,8 @@ def single_member(program: str) -> None:
         check(has(node, "filler") and not has(node, "last"), "the WAL was not cut at the corruption")
 
 
-def bad_state_file(program: str) -> None:
+def test_bad_state_file(program: str) -> None:
+    """A bad state file is rebuilt."""
     with Node(program, FLAGS) as node:
         state = Path(node.stored, "wal", "state")
         for fault in (remove, truncate, flip):
@@ -169,7 +174,8 @@ def bad_state_file(program: str) -> None:
             locate(node, fault.__name__)
 
 
-def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None:
+@pytest.mark.parametrize("count, fault, is_old", [(3, remove, True), (3, flip, False), (2, flip, False)], ids=["missing-old", "corrupt-current", "served-alone"])
+def test_running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None:
     """A returning member needs an entry that the leader cannot read."""
     with running(program, count) as (cluster, members):
         leader, lagging = members[:2]
@@ -192,12 +198,13 @@ def running_leader(program: str, count: int, fault: Fault, is_old: bool) -> None
         check(leader.metrics()["rusd_wal_corruptions_total"] == 1, "the corruption is not counted once")
         crash(leader)
         leader.start()
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
         writes_resume(lagging)
         check(has(lagging, "last"), "an acknowledged write is lost")
 
 
-def archiver(program: str, count: int) -> None:
+@pytest.mark.parametrize("count", [1, 3])
+def test_archiver(program: str, count: int) -> None:
     """The archiver of a single member, or of a follower, finds the corruption."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Cluster(program, count, flags=FLAGS) as cluster:
         def backups() -> int:
@@ -218,7 +225,10 @@ def archiver(program: str, count: int) -> None:
         check(has(node, "last"), "an acknowledged write is lost")
 
 
-def last_copy(program: str, end: Callable[[Node], object], flags: list[str]) -> None:
+@pytest.mark.parametrize("end, flags", [
+    pytest.param(crash, FLAGS, id="crash"),
+    pytest.param(Node.stop, ["--max-request-bytes=131072", "--wal-segment-size=%d" % (8 * SEGMENT), "--wal-buffers=%d" % SEGMENT], id="larger-than-buffers")])
+def test_last_copy(program: str, end: Callable[[Node], object], flags: list[str]) -> None:
     """An idle single member leaves its corrupt current segment, and restarts with every write."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as archive, Node(program, flags + ["--archive-dir", archive, "--backup-interval=24h"]) as node:
         wait_until(lambda: list(Path(archive).rglob("[!.]*.db")), "the first backup is archived")
@@ -237,7 +247,13 @@ def last_copy(program: str, end: Callable[[Node], object], flags: list[str]) -> 
         check(has(node, "last") and has(node, "after"), "an acknowledged write is lost")
 
 
-def full_disk(program: str, disk: str) -> None:
+@pytest.fixture
+def disk():
+    with tmpfs(8) as path:
+        yield path
+
+
+def test_full_disk(program: str, disk: str) -> None:
     """Without a next segment, the member still serves reads and shuts down."""
     wal = Path(disk, "wal")
     with Node(program, FLAGS + ["--wal-dir", str(wal)]) as node:
@@ -257,7 +273,10 @@ def full_disk(program: str, disk: str) -> None:
         check(node.wait() == 1, "the member started without its WAL")
 
 
-def lost_file(program: str, fault: Fault, which: str) -> None:
+@pytest.mark.parametrize("fault, which", [
+    *itertools.product((remove, truncate), ("current segment", "current and prepared segments", "older segment", "data file")),
+    (replace, "current segment"), (replace, "data file")])
+def test_lost_file(program: str, fault: Fault, which: str) -> None:
     """No process reads the file, and writes to its open descriptor still succeed."""
     with Node(program, FLAGS) as node:
         write(node, "first")
@@ -280,7 +299,7 @@ def lost_file(program: str, fault: Fault, which: str) -> None:
         check(has(node, "last"), "the data can no longer be saved")
 
 
-def healthy_restarts(program: str) -> None:
+def test_healthy_restarts(program: str) -> None:
     """Peer links start together with the applier, and read the checkpoint at once."""
     with running(program, 3) as (_, members):
         member = members[1]
@@ -303,22 +322,26 @@ def tear(node: Node) -> None:
     flip(Path(node.stored, "wal", "state"), 4)
 
 
-def power_loss(program: str, count: int) -> None:
+@pytest.mark.parametrize("count", [1, 2, 3])
+def test_power_loss(program: str, count: int) -> None:
+    """Torn writes on all members recover."""
     with running(program, count) as (cluster, members):
         write(members[0], "last")
         crash(*members)
         for member in members:
             tear(member)
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         for member in members:
             check(member.logged("discarding a torn write") and has(member, "last"), "%s did not recover" % member.name)
 
 
-def rollback(program: str, earlier: str) -> str | None:
+@pytest.mark.quick
+def test_rollback(program: str) -> None:
     """The earlier version leaves wal/state stale, and leaves it behind when it moves the WAL."""
+    earlier = os.path.join(TOP, "build/released/rusd-" + PREVIOUS)
     if not os.path.exists(earlier):
-        return "%s is not built" % earlier
+        missing("rusd " + PREVIOUS)
     with Node(earlier, FLAGS + ["--level-delay=1h"]) as node:
         for step, (binary, disk) in enumerate([(program, "a"), (earlier, "a"), (program, "a"), (earlier, "b"), (program, "a")]):
             fill_segment(node)
@@ -333,39 +356,3 @@ def rollback(program: str, earlier: str) -> str | None:
         crash(node)
         zero_tail(path, offset)
         check_refusal(node, path)
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--earlier")
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-
-    def run(name: str, test: Callable[..., object], *arguments: object) -> None:
-        if options.only in name:
-            tap.run(name, test, options.server, *arguments)
-    run("a single member refuses a missing, truncated or zeroed segment", single_member)
-    run("healthy restarts report no corruption", healthy_restarts)
-    run("a bad state file is rebuilt", bad_state_file)
-    run("a running leader retires a missing old segment", running_leader, 3, remove, True)
-    run("a running leader with a corrupt current segment steps down and retires it", running_leader, 3, flip, False)
-    run("a running leader that served alone saves its data first", running_leader, 2, flip, False)
-    for which in ("current segment", "current and prepared segments", "older segment", "data file"):
-        for fault in (remove, truncate):
-            run("a running member notices a lost file: %s the %s" % (fault.__name__, which), lost_file, fault, which)
-    for which in ("current segment", "data file"):
-        run("a running member notices that a copy has replaced the %s" % which, lost_file, replace, which)
-    run("the archiver of a single member reports corruption", archiver, 1)
-    run("the archiver of a follower reports corruption", archiver, 3)
-    run("the archiver finds corruption in the only copy", last_copy, crash, FLAGS)
-    run("the only copy has a segment larger than the WAL buffers", last_copy, Node.stop,
-        ["--max-request-bytes=131072", "--wal-segment-size=%d" % (8 * SEGMENT), "--wal-buffers=%d" % SEGMENT])
-    run("a corrupt current segment on a full disk", with_tmpfs, full_disk, 8)
-    for count in (1, 2, 3):
-        run("torn writes on all of %d members recover" % count, power_loss, count)
-    if options.earlier:
-        run("rollback and second upgrade", rollback, options.earlier)
-    tap.end()

@@ -1,26 +1,26 @@
 """A member replaces its corrupt WAL from its peers, and loses no acknowledged write on the way.
 
-    wal_repair.py --server build/gcc-inject/rusd [--only TEXT]
-
 test/cluster/wal_repair.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import re
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from cluster import Cluster, Member
-from disk_full import with_tmpfs
+from disk_full import tmpfs
 from node import PATIENCE, Node, check, standing_still, wait_until
-from wal_corruption import (FLAGS, SEGMENT, PATIENCE, check_refusal, crash, fill_segment, flip, has, locate, overwrite,
+from wal_corruption import (FLAGS, SEGMENT, check_refusal, crash, fill_segment, flip, has, locate, overwrite,
                             remove, running, segments, truncate, write, writes_resume, zero_tail)
 from witness import wait_well
+
+pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
 NO_LIMIT = "--repair-count-reset=9999999999"
 REBUILT = "restarting from the checkpoint"
@@ -37,7 +37,7 @@ def count(node: Node, text: str) -> int:
 
 def wait_healed(node: Node, name: str) -> None:
     node.wait_ready()
-    wait_until(lambda: node.get("/readyz")[0] == 200 and not set_aside(node), "the repair ends", PATIENCE, every=0.05)
+    wait_until(lambda: node.get("/readyz")[0] == 200 and not set_aside(node), "the repair ends", every=0.05)
     check(has(node, name), "an acknowledged write is lost")
 
 
@@ -58,7 +58,7 @@ def refused(node: Node, text: str) -> str:
     return found[0]
 
 
-def does_not_vote(program: str) -> None:
+def test_does_not_vote(program: str) -> None:
     """Only two members have a write.  The former leader loses it, and must not elect the third."""
     with running(program, 3) as (cluster, (corrupt, intact, lagging)):
         crash(lagging)
@@ -89,7 +89,7 @@ def does_not_vote(program: str) -> None:
         check(has(lagging, "last"), "an acknowledged write is lost")
 
 
-def with_witness(program: str) -> None:
+def test_with_witness(program: str) -> None:
     """The follower, then the leader."""
     with running(program, 2) as (cluster, members):
         for member in reversed(members):
@@ -98,10 +98,10 @@ def with_witness(program: str) -> None:
             wait_healed(member, member.name)
             # A leader that still served alone would hold the only copy of its writes.
             wait_well(cluster)
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def every_file(program: str) -> None:
+def test_every_file(program: str) -> None:
     """The member has a checkpoint, a separate WAL directory, and a segment size that no flag tells."""
     # Five members keep a quorum while one lags and another has a vote floor.
     with running(program, 5) as (cluster, (leader, member, lagging, _, _)):
@@ -155,10 +155,10 @@ def every_file(program: str) -> None:
         wait_healed(member, "last")
         cluster.lead(member.name)
         lagging.start()
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def killed_at_each_step(program: str) -> None:
+def test_killed_at_each_step(program: str) -> None:
     """Each resumed repair counts once: three succeed, and the fourth needs the reset."""
     with running(program, 3) as (cluster, (leader, member, _)):
         for steps in (STEPS[:2], STEPS[2:4], STEPS[4:]):
@@ -181,10 +181,10 @@ def killed_at_each_step(program: str) -> None:
         member.flags.pop()
         member.launch()
         wait_healed(member, "last")
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def running_member(program: str) -> None:
+def test_running_member(program: str) -> None:
     """The applier must read a corrupt batch from disk, so the node restarts itself."""
     with running(program, 3) as (cluster, (leader, member, _)):
         state = Path(member.stored, "wal", "state")
@@ -205,10 +205,10 @@ def running_member(program: str) -> None:
             remove(path, offset)
         wait_until(lambda: count(member, "restarting the node for a repair") or count(member, "no longer needs it"), "the loss is handled")
         wait_healed(member, "last")
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
-def archive_gap(program: str) -> None:
+def test_archive_gap(program: str) -> None:
     """Entries that only the corrupt WAL had left to archive are covered by a backup."""
     with running(program, 3) as (_, (leader, member, _)):
         archive = Path(member.directory, "archive")
@@ -229,7 +229,13 @@ def archive_gap(program: str) -> None:
         wait_until(lambda: list(archive.rglob("[!.]*.db")), "a backup covers the gap")
 
 
-def full_disk(program: str, disk: str) -> None:
+@pytest.fixture
+def disk():
+    with tmpfs(12) as path:
+        yield path
+
+
+def test_full_disk(program: str, disk: str) -> None:
     """Without a spare file the repair waits for space, and keeps the old segments."""
     with running(program, 3) as (cluster, (leader, member, _)):
         member.stop()
@@ -246,7 +252,7 @@ def full_disk(program: str, disk: str) -> None:
         check(path.exists(), "the old WAL is gone")
         Path(disk, "filler").unlink()
         wait_healed(member, "last")
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
 
 
 def lose_vote(leader: Node, member: Member) -> Path:
@@ -258,7 +264,7 @@ def lose_vote(leader: Node, member: Member) -> Path:
     return path
 
 
-def lost_vote(program: str) -> None:
+def test_lost_vote(program: str) -> None:
     """The member stops, unless automatic membership can give it a new ID."""
     with Cluster(program, 3, flags=FLAGS + ["--initial-cluster-state=auto"]) as cluster:
         cluster.start()
@@ -276,27 +282,6 @@ def lost_vote(program: str) -> None:
         check_refusal(member, path)
         member.flags.pop()
         member.launch()
-        wait_until(lambda: (status := member.status()) and not status.isLearner and status.header.member_id not in (0, former), "the member rejoins", PATIENCE, every=0.1)
+        wait_until(lambda: (status := member.status()) and not status.isLearner and status.header.member_id not in (0, former), "the member rejoins", every=0.1)
         writes_resume(member)
         check(has(member, "last"), "an acknowledged write is lost")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-
-    def run(name: str, test: Callable[..., object], *arguments: object) -> None:
-        if options.only in name:
-            tap.run(name, test, options.server, *arguments)
-    run("a repairing member does not elect a leader that lacks its writes", does_not_vote)
-    run("two members and a witness repair each other", with_witness)
-    run("a fault in any file of the WAL heals", every_file)
-    run("SIGKILL at each step, and the repair limit", killed_at_each_step)
-    run("a running member heals", running_member)
-    run("a gap in the archive triggers a backup", archive_gap)
-    run("a repair waits for disk space", with_tmpfs, full_disk, 12)
-    run("a member that has lost its vote rejoins under a new ID", lost_vote)
-    tap.end()

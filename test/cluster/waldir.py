@@ -1,19 +1,19 @@
 """--wal-dir: a start moves the log there.  The log must stay complete, even if that start is killed at any point.
 
-    waldir.py --server build/gcc/rusd
-
 test/cluster/waldir.py
 """
 from __future__ import annotations
 
-import argparse
 import fcntl
 import os
 import shutil
 import signal
-import sys
+
+import pytest
 
 from node import Client, Node, check
+
+pytestmark = pytest.mark.slow
 
 MARK = "rusd-moves-its-log"
 
@@ -50,7 +50,7 @@ def files(path: str) -> list[str]:
     return sorted(os.listdir(path)) if os.path.isdir(path) else []
 
 
-def new_member(program: str) -> None:
+def test_new_member(program: str) -> None:
     with Mover(program) as node:
         there = node.place("disk/log")
         node.works(there)
@@ -59,14 +59,14 @@ def new_member(program: str) -> None:
         node.works(None)
 
 
-def where_it_is_anyway(program: str) -> None:
+def test_where_it_is_anyway(program: str) -> None:
     with Mover(program) as node:
         for _ in range(2):
             node.works(node.place("data/member/wal"))
         check(not os.path.islink(node.place("data/member/wal")), "it is a link")
 
 
-def beside_the_data(program: str) -> None:
+def test_beside_the_data(program: str) -> None:
     """The log lies in the data directory, but not in the folder "member".  Who removes that folder has to remove the log too."""
     with Mover(program) as node:
         there = node.place("data/wal")
@@ -80,7 +80,7 @@ def beside_the_data(program: str) -> None:
         node.works(there)
 
 
-def of_an_earlier_version(program: str) -> None:
+def test_of_an_earlier_version(program: str) -> None:
     """In the directory of an earlier version the log is found where it is, and moves as in any other."""
     for wal_dir in ("disk", "data/wal", "data/member/wal", None):
         with Mover(program) as node:
@@ -93,7 +93,8 @@ def of_an_earlier_version(program: str) -> None:
             node.works(node.place("another"))
 
 
-def moved(program: str) -> None:
+@pytest.mark.smoke
+def test_moved(program: str) -> None:
     """The log moves from the data directory to another place, and then to a third one, which has a file of another program."""
     with Mover(program) as node:
         node.works(None)
@@ -106,7 +107,7 @@ def moved(program: str) -> None:
         check("lost+found" in files(second) and files(node.stored).count("wal.old") == 0, "%s" % files(node.stored))
 
 
-def broken_off(program: str) -> None:
+def test_broken_off(program: str) -> None:
     """A start may be killed at any point while it moves the log.  The next start must work from each state that this leaves."""
     def half_copied(node: Mover, there: str) -> None:
         os.mkdir(there)
@@ -148,7 +149,7 @@ def broken_off(program: str) -> None:
                 check(MARK not in files(there), "the mark is gone")
 
 
-def marked_still(program: str) -> None:
+def test_marked_still(program: str) -> None:
     """The old log stays as long as the new one has the mark of a copy.  With that mark another node would take the copy for complete."""
     with Mover(program) as node:
         node.works(None)
@@ -164,7 +165,7 @@ def marked_still(program: str) -> None:
         check(not os.path.exists(old), "the old log is there still")
 
 
-def not_from_a_move(program: str) -> None:
+def test_not_from_a_move(program: str) -> None:
     """wal.old is deleted only if a move has left it."""
     with Mover(program) as node:
         log, old, disk = os.path.join(node.stored, "wal"), os.path.join(node.stored, "wal.old"), node.place("disk")
@@ -185,7 +186,7 @@ def not_from_a_move(program: str) -> None:
         node.works(None)
 
 
-def others(program: str) -> None:
+def test_others(program: str) -> None:
     """The log of another node is not overwritten."""
     with Mover(program) as owner, Mover(program) as node:
         there = owner.place("disk")
@@ -196,7 +197,7 @@ def others(program: str) -> None:
         owner.works(there)
 
 
-def of_two(program: str) -> None:
+def test_of_two(program: str) -> None:
     """Two data directories lead to one log, because the copy of a directory has the same link."""
     with Mover(program) as owner, Mover(program) as node:
         there = owner.place("disk")
@@ -210,7 +211,7 @@ def of_two(program: str) -> None:
         owner.works(None)
 
 
-def at_once(program: str) -> None:
+def test_at_once(program: str) -> None:
     """Two new members get the same directory for their logs, when it is still empty."""
     with Mover(program) as node:
         there = node.place("disk")
@@ -222,7 +223,7 @@ def at_once(program: str) -> None:
         node.works(there)
 
 
-def not_mounted(program: str) -> None:
+def test_not_mounted(program: str) -> None:
     """The disk of the log is not mounted.  The node must not make a new log in its place."""
     with Mover(program) as node:
         there = node.place("disk")
@@ -232,13 +233,3 @@ def not_mounted(program: str) -> None:
         check(not os.path.exists(there), "something was made in its place")
         os.rename(there + ".away", there)
         node.works(None)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    arguments = parser.parse_args()
-    tap = Tap()
-    for function in (new_member, where_it_is_anyway, beside_the_data, of_an_earlier_version, moved, broken_off, marked_still, not_from_a_move, others, of_two, at_once, not_mounted):
-        tap.run(function.__name__.replace("_", " "), function, arguments.server)
-    tap.end()

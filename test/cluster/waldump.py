@@ -1,12 +1,9 @@
-"""rusd_waldump on a running node, on a stopped one, and on logs that this test writes (doc/formats/wal.md). TAP.
-
-    waldump.py --server build/gcc/rusd --waldump build/gcc/rusd_waldump
+"""rusd_waldump on a running node, on a stopped one, and on logs that this test writes (doc/formats/wal.md).
 
 test/cluster/waldump.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import hashlib
 import json
@@ -16,14 +13,17 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Callable
 from typing import Any
 
+import pytest
+
 from crc import crc32c
-from node import Client, Node, check, wait_until
+from node import PATIENCE, Client, Node, check, wait_until
+
+pytestmark = pytest.mark.slow
 
 SEGMENT, SECTOR, HEADER = 16384, 512, 4096          # the smallest segments there are
 PUT, HARD_STATE = 2, 64
@@ -31,8 +31,13 @@ PUT, HARD_STATE = 2, 64
 
 # ---- the tool ----
 
+@pytest.fixture
+def tool(waldump):
+    return waldump
+
+
 def dump(tool: str, directory: str, *options: str) -> tuple[str, str, int]:
-    done = subprocess.run([tool, *options, directory], capture_output=True, text=True, timeout=60)
+    done = subprocess.run([tool, *options, directory], capture_output=True, text=True, timeout=PATIENCE)
     return done.stdout, done.stderr, done.returncode
 
 
@@ -107,7 +112,8 @@ def made(build: Callable[[Log], None]) -> tempfile.TemporaryDirectory[str]:
     return place
 
 
-def void_and_open(tool: str) -> None:
+@pytest.mark.smoke
+def test_void_and_open(tool: str) -> None:
     """A record makes earlier ones void, from its index on.  Entries up to the commit index in the log count as committed."""
     def build(log: Log) -> None:
         log.batch([(PUT, 1, 1, put(b"a", b"1", 1)), (PUT, 2, 1, put(b"b", b"1", 2)), (PUT, 3, 1, put(b"c", b"1", 3))])
@@ -131,7 +137,7 @@ def void_and_open(tool: str) -> None:
         check(status == 0 and [w[4] for w in words] == ["committed", "void", "void", "local", "committed", "committed", "open"], "as text:\n" + out)
 
 
-def snapshot(tool: str) -> None:
+def test_snapshot(tool: str) -> None:
     """Records before the log begin of the control record are void.  The gap behind them is no damage."""
     def build(log: Log) -> None:
         log.batch([(PUT, i, 1, put(b"k", b"old", i)) for i in (1, 2, 3)])
@@ -148,7 +154,7 @@ def snapshot(tool: str) -> None:
         check([(r["index"], r["void"], r["committed"]) for r in found] == [(1, True, False), (2, True, False), (3, True, False), (11, False, True)], str(found))
 
 
-def damage(tool: str) -> None:
+def test_damage(tool: str) -> None:
     """If a later batch proves that a bad one was flushed, that is damage, and everything before it is printed.  Otherwise the log ends there."""
     def build(log: Log) -> None:
         build.at = [log.batch([(PUT, i, 1, put(b"k%d" % i, b"v", i))], commit=i - 1) for i in (1, 2, 3)]
@@ -182,13 +188,13 @@ def damage(tool: str) -> None:
         records(tool, place, status=1, error="the header is corrupt")
 
 
-def refusals(tool: str) -> None:
+def test_refusals(tool: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
         for options, status, why in ((["/nonexistent"], 1, "/nonexistent: No such file"), ([place], 1, "contains no WAL"), ([], 2, "Usage"),
                                      (["--colour", place], 2, "unknown option"), ([place, place], 2, "one directory only")):
-            done = subprocess.run([tool] + options, capture_output=True, text=True, timeout=60)
+            done = subprocess.run([tool] + options, capture_output=True, text=True, timeout=PATIENCE)
             check(done.returncode == status and why in done.stderr and done.stdout == "", "%s: %s" % (options, done))
-    check("Exit status" in subprocess.run([tool, "--help"], capture_output=True, text=True, timeout=60).stdout, "--help")
+    check("Exit status" in subprocess.run([tool, "--help"], capture_output=True, text=True, timeout=PATIENCE).stdout, "--help")
 
 
 # ---- a node's log ----
@@ -227,7 +233,8 @@ def played(found: list[dict[str, Any]]) -> list[tuple[int, str, str, str]]:
     return history
 
 
-def node(tool: str, server: str) -> None:
+@pytest.mark.smoke
+def test_node(tool: str, server: str) -> None:
     """The log has what clients were told, while the node lives, after it was killed, and after it was stopped.  Nothing in the directory changes."""
     with Node(server) as n:
         client = Client(n.endpoint)
@@ -273,7 +280,8 @@ def node(tool: str, server: str) -> None:
         check(played(records(tool, n.data, "--committed")[1])[:len(told)] == told, "a stopped node's log")
 
 
-def under_load(tool: str, server: str) -> None:
+@pytest.mark.busy
+def test_under_load(tool: str, server: str) -> None:
     """While the node writes and begins new segments, the tool must not report damage.  Everything written before is there."""
     with Node(server, ["--wal-segment-size", "%d" % (8 << 20)]) as n:
         client, stop, put_so_far = Client(n.endpoint), threading.Event(), []
@@ -307,19 +315,3 @@ def under_load(tool: str, server: str) -> None:
             thread.join()
         print("# %d puts meanwhile, %d dumps again" % (len(put_so_far), again))
         client.close()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--waldump", required=True)
-    args = p.parse_args()
-    tool = os.path.abspath(args.waldump)
-    tap = Tap()
-    tap.run("void, committed, open", void_and_open, tool)
-    tap.run("an installed snapshot", snapshot, tool)
-    tap.run("damage, and an end that is none", damage, tool)
-    tap.run("what it refuses", refusals, tool)
-    tap.run("a node's log, alive, killed, copied, stopped", node, tool, args.server)
-    tap.run("a node under load", under_load, tool, args.server)
-    tap.end()

@@ -9,16 +9,16 @@ import re
 import subprocess
 from collections.abc import Iterator
 
-from node import Client, Node, check
+from node import PATIENCE, Client, Node, check
 
 # etcd 3.4 does not answer these questions: the hash of the last compaction, and the state of authentication.
 UNTOLD = "not told"
 ROOT = ["--user", "root:secret"]
-ENVIRONMENT = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)", k)} | {"ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}
+ENVIRONMENT = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)", k)} | {"ETCDCTL_COMMAND_TIMEOUT": "%ds" % PATIENCE, "ETCDCTL_DIAL_TIMEOUT": "%ds" % PATIENCE}
 
 
 def run(*words: str, given: str = "") -> subprocess.CompletedProcess:
-    return subprocess.run(words, capture_output=True, text=True, timeout=120, check=False, env=ENVIRONMENT, input=given)
+    return subprocess.run(words, capture_output=True, text=True, timeout=2 * PATIENCE, check=False, env=ENVIRONMENT, input=given)
 
 
 def told(*words: str, given: str = "") -> str:

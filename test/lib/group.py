@@ -1,18 +1,20 @@
 """A control group for servers, of version 1 or 2: what memory they use, and how much of it and of the cores they may use.
 
-    group = Group("name")
-    with Grouped(group, program, flags) as server: ...      all its processes are in the group
+    with Group("name") as group, Grouped(group, program, flags) as server: ...      all its processes are in the group
 
 test/lib/group.py
 """
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import re
 from typing import Any, Optional
 
 from node import Node, check, wait_until
+
+SERIAL = itertools.count()      # a group that one test could not remove must not make the next test in this process skip
 
 
 class Group:
@@ -22,8 +24,9 @@ class Group:
         with open("/proc/self/cgroup") as f:
             self.old = any("memory" in line.split(":")[1].split(",") for line in f)
         self.usage, self.most = ("memory.usage_in_bytes", "memory.limit_in_bytes") if self.old else ("memory.current", "memory.max")
-        self.path: Optional[str] = "/sys/fs/cgroup%s/rusd-%s.%d" % ("/memory" if self.old else "", name, os.getpid())
-        self.cores = "/sys/fs/cgroup/cpu/rusd-%s.%d" % (name, os.getpid())      # version 1 has a tree of groups for each kind of limit
+        name = "rusd-%s.%d.%d" % (name, os.getpid(), next(SERIAL))
+        self.path: Optional[str] = "/sys/fs/cgroup%s/%s" % ("/memory" if self.old else "", name)
+        self.cores = "/sys/fs/cgroup/cpu/" + name      # version 1 has a tree of groups for each kind of limit
         try:
             os.mkdir(self.path)
         except OSError:
@@ -32,6 +35,12 @@ class Group:
         if not os.path.exists(os.path.join(self.path, self.most)):      # nobody has enabled it for this part of the tree
             self.remove()
             self.path = None
+
+    def __enter__(self) -> Group:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.remove()
 
     def limit_cores(self, part: float) -> bool:
         """From now on the servers in the group get so much of a core together.  False: no group here can do that."""

@@ -3,8 +3,6 @@
 A window is the time between two looks at /metrics, some seconds apart.  The time for which an alert has to hold is left out.  metrics.tsv lists the metrics
 that rules and dashboards ask for.
 
-    alerts.py --server build/gcc-inject/rusd            (a build with injection points)
-
 test/cluster/alerts.py
 """
 from __future__ import annotations
@@ -13,20 +11,22 @@ import concurrent.futures
 import http.client
 import os
 import re
-import sys
 import time
 
-from cluster import Cluster, Member
+import pytest
+
+from cluster import TIMERS_MS, Cluster, Member
 from node import Client, check, error_of, wait_until
 
 QUOTA = 8 << 20
 FLAGS = ["--log-level=info", "--checkpoint-interval=1s", "--metrics=extensive", "--quota-backend-bytes=%d" % QUOTA,
-         "--quota-mode=etcd",           # the default mode accepts small updates, and lowers dbSize without a defragmentation
-         "--election-timeout=3000"]     # a change of leader could lose a write
+         "--quota-mode=etcd"]           # the default mode accepts small updates, and lowers dbSize without a defragmentation
 WINDOW = 2.0                    # seconds between the two looks, at least
 LEAST_IN_USE = 1 << 20          # the published rule looks at fragmentation from 100 MiB on
 FAILURES = {"Unknown", "FailedPrecondition", "ResourceExhausted", "Internal", "Unavailable", "DataLoss", "DeadlineExceeded"}
 Labels = tuple[tuple[str, str], ...]
+
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.cluster(flags=FLAGS)]
 
 
 def expected() -> dict[str, tuple[str, str]]:
@@ -165,13 +165,14 @@ class Watcher:
             wait_until(lambda: time.monotonic() > self.first[-1].when + WINDOW, "the window", every=0.1)
             ranges = self.ranges()
             return not any(RULES[rule](ranges) for rule in rules)
-        wait_until(holds, "false again: %s" % (rules,), limit=60)
+        wait_until(holds, "false again: %s" % (rules,))
 
 
 # ---- what the rules are about ----
 
-def names(cluster: Cluster) -> None:
-    """Checks names, types, labels and bounds of the metrics."""
+@pytest.mark.smoke
+def test_names(cluster: Cluster) -> None:
+    """Checks names, types, labels and bounds of the metrics that alerts and dashboards ask for (HTTP-21)."""
     for member in cluster.members.values():
         wait_until(lambda m=member: Look(m).named("etcd_cluster_version"), "it knows the version of the cluster")
         page = member.get("/metrics")[1]
@@ -203,11 +204,11 @@ def put_some(cluster: Cluster, client: Client) -> None:
 
 
 def leader_and_rest(cluster: Cluster) -> tuple[Member, list[Member]]:
-    name = cluster.wait_leader(30)
+    name = cluster.wait_leader()
     return cluster.members[name], [m for n, m in cluster.members.items() if n != name]
 
 
-def quiet(cluster: Cluster) -> None:
+def test_quiet(cluster: Cluster) -> None:
     """Without any trouble no rule is true."""
     client = Client(leader_and_rest(cluster)[0].endpoint)
     for _ in range(20):
@@ -216,7 +217,7 @@ def quiet(cluster: Cluster) -> None:
     Watcher(cluster).becomes_false(*RULES)
 
 
-def slow_disk(cluster: Cluster) -> None:
+def test_slow_disk(cluster: Cluster) -> None:
     """Each fsync of a follower's log and data file takes more than a second."""
     leader, rest = leader_and_rest(cluster)
     ill, client, watcher = rest[0], Client(leader.endpoint), Watcher(cluster)
@@ -239,7 +240,7 @@ def slow_disk(cluster: Cluster) -> None:
     client.close()
 
 
-def slow_calls(cluster: Cluster) -> None:
+def test_slow_calls(cluster: Cluster) -> None:
     """A client waits for a lock that another one has."""
     client, watcher = Client(leader_and_rest(cluster)[0].endpoint), Watcher(cluster)
     lock, unlock = (client.vectors.TYPES["v3lockpb." + name] for name in ("LockRequest", "UnlockRequest"))
@@ -255,7 +256,7 @@ def slow_calls(cluster: Cluster) -> None:
     client.close()
 
 
-def full_database(cluster: Cluster) -> None:
+def test_full_database(cluster: Cluster) -> None:
     """The database grows up to its quota, and writes fail.  A compaction leaves holes; a defragmentation removes them."""
     client, watcher = Client(leader_and_rest(cluster)[0].endpoint), Watcher(cluster)
     written = 0
@@ -285,7 +286,7 @@ def full_database(cluster: Cluster) -> None:
     watcher.becomes_false(*RULES)
 
 
-def slow_link(cluster: Cluster) -> None:
+def test_slow_link(cluster: Cluster) -> None:
     a, b = leader_and_rest(cluster)[1]
     watcher = Watcher(cluster)
     for x, y in ((a, b), (b, a)):
@@ -295,7 +296,7 @@ def slow_link(cluster: Cluster) -> None:
     watcher.becomes_false("etcdMemberCommunicationSlow")
 
 
-def leaders_change(cluster: Cluster) -> None:
+def test_leaders_change(cluster: Cluster) -> None:
     watcher = Watcher(cluster)
 
     def moved() -> bool:
@@ -308,7 +309,8 @@ def leaders_change(cluster: Cluster) -> None:
     watcher.becomes_false("etcdHighNumberOfLeaderChanges")
 
 
-def members_down(cluster: Cluster) -> None:
+@pytest.mark.cluster(flags=FLAGS, election_ms=TIMERS_MS)
+def test_members_down(cluster: Cluster) -> None:
     """One member is down, then two.  Without a quorum there is no leader, and proposals fail."""
     leader, (first, alone) = leader_and_rest(cluster)
     watcher = Watcher(cluster)
@@ -330,16 +332,5 @@ def members_down(cluster: Cluster) -> None:
     for c in clients:
         c.close()
     cluster.start([first, leader])
-    cluster.all_write(b"healed", 30)
+    cluster.all_write(b"healed")
     watcher.becomes_false(*RULES)
-
-
-def main():
-  run_tests([("metrics that alerts and dashboards ask for (HTTP-21)", names),
-           ("no alert when nothing is the matter", quiet),
-           ("alerts of disks", slow_disk),
-           ("alerts of slow calls", slow_calls),
-           ("alerts of a database that grows, is full and has holes", full_database),
-           ("alerts of a slow link", slow_link),
-           ("alerts of leaders that change", leaders_change),
-           ("alerts of members that are down", members_down)], flags=FLAGS)

@@ -1,12 +1,9 @@
 """The audit log holds each acknowledged change exactly once, whoever is killed, or tells how many lines are missing.
 
-    audit.py --server build/gcc/rusd [--kills 40] [--seed N]
-
 test/cluster/audit.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import collections
 import contextlib
@@ -15,14 +12,18 @@ import os
 import random
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from disk_full import with_tmpfs
-from node import Client, Node, alive, check, error_of, wait_until
+import pytest
+
+from disk_full import tmpfs
+from node import PATIENCE, Client, Node, alive, check, error_of, wait_until
+from tiers import amounts
+
+pytestmark = pytest.mark.slow
 
 WRITERS = 6
 DISK_MIB = 2
@@ -101,7 +102,8 @@ def check_puts(lines: list[dict[str, Any]], writers: list[Writer]) -> None:
     check(not missing and not double, "of %d puts %d have no line, %d have several: %s" % (count(writers), len(missing), len(double), (missing + double)[:5]))
 
 
-def killed(program: str, kills: int, seed: int) -> None:
+@pytest.mark.parametrize("kills", amounts("KILLS", slow=24))
+def test_killed(program: str, kills: int, seed: int) -> None:
     """Processes of all kinds are killed while files are rotated.  All lines are there."""
     chooser = random.Random(seed)
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, \
@@ -109,7 +111,7 @@ def killed(program: str, kills: int, seed: int) -> None:
         def kill(writers: list[Writer]) -> None:
             for i in range(kills):
                 done = count(writers)
-                wait_until(lambda done=done: count(writers) >= done + 200, "puts go on", 120)
+                wait_until(lambda done=done: count(writers) >= done + 200, "puts go on", 2 * PATIENCE)
                 kind = ["audit", "backend", "audit", "applier", "backend", "postmaster"][i % 6]
                 if kind == "postmaster":
                     family = node.processes()
@@ -137,6 +139,12 @@ def killed(program: str, kills: int, seed: int) -> None:
         print("# %d puts, %d files" % (count(writers), len(os.listdir(directory))))
 
 
+@pytest.fixture
+def place():
+    with tmpfs(DISK_MIB) as path:
+        yield path
+
+
 def fill_disk(program: str, place: str, on_failure: str, act: Callable[[Node, list[Writer]], None]) -> tuple[list[Writer], list[dict[str, Any]]]:
     """Puts while the disk of the audit log is full, and after it has room again."""
     with Node(program, flags(place, "--audit-log-on-failure=" + on_failure)) as node:
@@ -147,12 +155,12 @@ def fill_disk(program: str, place: str, on_failure: str, act: Callable[[Node, li
             with open(foreign, "wb", buffering=0) as f:
                 while error_of_write(f) is None:
                     pass
-            wait_until(lambda: node.logged("could not write the audit log"), "the log tells it", 120)
+            wait_until(lambda: node.logged("could not write the audit log"), "the log tells it", 2 * PATIENCE)
             act(node, writers)
             os.unlink(foreign)
-            wait_until(lambda: node.logged("audit log is writable again"), "the log tells that too", 120)
+            wait_until(lambda: node.logged("audit log is writable again"), "the log tells that too", 2 * PATIENCE)
             done = count(writers)
-            wait_until(lambda: count(writers) > done + 500, "puts go on", 120)
+            wait_until(lambda: count(writers) > done + 500, "puts go on", 2 * PATIENCE)
         writers = write_while(node, scene)
         node.stop()
         return writers, list(lines_of(place))
@@ -166,21 +174,21 @@ def error_of_write(file: Any) -> OSError | None:
     return None
 
 
-def continued(program: str, place: str) -> None:
+def test_continued(program: str, place: str) -> None:
     """Requests go on, and the file tells how many lines it lacks."""
     def go_on(_: Node, writers: list[Writer]) -> None:
         done = count(writers)
-        wait_until(lambda: count(writers) > done + 500, "puts go on", 120)
+        wait_until(lambda: count(writers) > done + 500, "puts go on", 2 * PATIENCE)
     writers, lines = fill_disk(program, place, "continue", go_on)
     found, lost = puts_of(lines), sum(x.get("lost-lines", 0) for x in lines)
     check(max(found.values()) == 1, "a put has several lines")
     check(lost > 0 and found.total() + lost == count(writers), "%d puts, %d lines, %d told as lost" % (count(writers), found.total(), lost))
 
 
-def refused(program: str, place: str) -> None:
+def test_refused(program: str, place: str) -> None:
     """No request goes on without its line.  Others do."""
     def wait(node: Node, writers: list[Writer]) -> None:
-        wait_until(lambda: any("the audit log cannot be written" in text for w in writers for text in w.refused), "puts are refused", 120)
+        wait_until(lambda: any("the audit log cannot be written" in text for w in writers for text in w.refused), "puts are refused", 2 * PATIENCE)
         client = Client(node.endpoint)
         known = next(writer.acknowledged[0] for writer in writers if writer.acknowledged)
         check(client.range(known.encode()).count == 1, "a read needs no line")
@@ -198,16 +206,16 @@ def refused(program: str, place: str) -> None:
     check(sum(x.get("lost-lines", 0) for x in lines) == 0, "lines are told as lost")
 
 
-def rotated(program: str, place: str) -> None:
+def test_rotated(program: str, place: str) -> None:
     """The disk has room for two full files.  The oldest one goes in time, so no request is refused."""
     with Node(program, flags(place, "--audit-log-on-failure=refuse", '--audit-log-rotation-config-json={"maxsize": 1, "maxbackups": 1}')) as node:
-        writers = write_while(node, lambda writers: wait_until(lambda: count(writers) > 8000, "puts go on", 120))
+        writers = write_while(node, lambda writers: wait_until(lambda: count(writers) > 8000, "puts go on", 2 * PATIENCE))
         check(not any(writer.refused for writer in writers), "refused: %s" % [writer.refused for writer in writers])
         node.stop()
     check(len(os.listdir(place)) == 2, "there are %s" % os.listdir(place))
 
 
-def cut(program: str) -> None:
+def test_cut(program: str) -> None:
     """After a power failure the file ends in the middle of a line, is empty, or is missing.  The next start says that lines may be missing."""
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, Node(program, flags(directory)) as node:
         path = os.path.join(directory, "audit.log")
@@ -231,16 +239,17 @@ def cut(program: str) -> None:
         check("lines may be missing" in wait_until(begin, "a line of the start"), "the file is missing")
 
 
-def started_twice(program: str) -> None:
+def test_started_twice(program: str) -> None:
     """A second start on the same directory fails.  It leaves the audit log of the first node alone."""
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, Node(program, flags(directory)) as node:
         before = wait_until(lambda: list(lines_of(directory)), "the first line")
-        again = subprocess.run(node.argv(), capture_output=True, text=True, timeout=60)
+        again = subprocess.run(node.argv(), capture_output=True, text=True, timeout=PATIENCE)
         check(again.returncode != 0 and "another rusd is running" in again.stderr, again.stderr)
         check(list(lines_of(directory)) == before, "the second start has written: %s" % list(lines_of(directory)))
 
 
-def told(program: str) -> None:
+@pytest.mark.smoke
+def test_told(program: str) -> None:
     """Each kind of request, names of any letters, and nothing secret."""
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, Node(program, flags(directory, "--audit-log-kinds=read,write,auth,admin")) as node:
         client = Client(node.endpoint)
@@ -279,7 +288,7 @@ def told(program: str) -> None:
     check([x["role"] for x in lines if x.get("method") == "/etcdserverpb.Auth/UserGrantRole"] == ["root"], "which role was given")
 
 
-def chosen(program: str) -> None:
+def test_chosen(program: str) -> None:
     """Only some keys, users and kinds are told."""
     with tempfile.TemporaryDirectory(prefix="rusd-audit.") as directory, \
             Node(program, flags(directory, "--audit-log-kinds=read", "--audit-log-prefixes=b/,d")) as node:
@@ -291,22 +300,3 @@ def chosen(program: str) -> None:
         node.stop()
         found = [(x["key"], x.get("range-end", x.get("range-end-base64", ""))) for x in lines_of(directory) if x["operation"] == "read"]
     check(found == [("b/1", ""), ("a", "b/1"), ("d1", "AA=="), ("c", "AA==")], "told are %s" % found)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--kills", type=int, default=24)
-    p.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    args = p.parse_args()
-    print("# seed %d" % args.seed)
-    tap = Tap()
-    tap.run("who has done what", told, args.server)
-    tap.run("chosen by kind and key", chosen, args.server)
-    tap.run("a file that was cut", cut, args.server)
-    tap.run("a second start", started_twice, args.server)
-    tap.run("a full disk: requests go on, and the gap is told", with_tmpfs, args.server, continued, DISK_MIB)
-    tap.run("a full disk: no request goes on", with_tmpfs, args.server, refused, DISK_MIB)
-    tap.run("a small disk: old files go in time", with_tmpfs, args.server, rotated, DISK_MIB)
-    tap.run("%d kills under load, with rotation" % args.kills, killed, args.server, args.kills, args.seed)
-    tap.end()

@@ -1,40 +1,53 @@
 """Bursts wait for memory instead of failing, and default flags keep a node within a 256 MiB cgroup.
 
-    backpressure.py --server build/gcc/rusd
-
 test/cluster/backpressure.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import json
-import os
 import resource
 import socket
 import ssl
-import sys
 import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Iterator
 
+import pytest
+
 from certs import Authority
 from frames import Frames
 from group import Group, Grouped
-from node import Client, Node, Tls, check, standing_still, wait_until
+from node import PATIENCE, SLOW_WRITES, Client, Node, Tls, check, standing_still, wait_until
 
 MIB = 1 << 20
 POD = 256 * MIB
-TIMEOUT = 300
-# A slow disk must not fail requests.  The election timeout extends the request timeout.
-PATIENT = ["--unsafe-no-fsync", "--election-timeout=20000"]
+TIMEOUT = 5 * PATIENCE
+FLAGS = ["--unsafe-no-fsync", SLOW_WRITES]          # a slow disk must not fail requests
+
+pytestmark = [pytest.mark.slow, pytest.mark.node(flags=FLAGS + ["--backend-memory=32MiB"])]
+
+
+@pytest.fixture(autouse=True)
+def many_open_files(directory):
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+
+
+@pytest.fixture
+def group():
+    with Group("backpressure") as made:
+        if made.path is None:
+            pytest.skip("needs a memory cgroup")
+        made.limit(POD)
+        made.count_sockets()
+        yield made
 
 
 def begin_puts(clients: list[Client], each: int, size: int) -> list[Any]:
     for client in clients:
-        client.range(b"absent", serializable=True)      # unlike begin(), this survives grpc's spurious connect error
+        client.connect()
     request = clients[0].message("PutRequest", key=b"key", value=b"v" * size)
     return [client.begin("KV/Put", request, timeout=TIMEOUT) for _ in range(each) for client in clients]
 
@@ -70,7 +83,17 @@ def gateway_burst(node: Node, connections: int, size: int) -> list[int]:
         return list(pool.map(put, range(connections)))
 
 
-def small_calls_overtake(node: Node) -> None:
+@pytest.mark.parametrize("connections, each, size", [(1, 1000, 50000), (1, 3000, 4000), (1, 5000, 10), (30, 30, 30000), (40, 1, 1000000)])
+def test_burst(node: Node, connections: int, each: int, size: int) -> None:
+    burst(node, connections, each, size)
+
+
+def test_gateway_burst(node: Node) -> None:
+    check(set(gateway_burst(node, 40, 1000000)) == {200}, "puts failed")
+
+
+@pytest.mark.smoke
+def test_small_calls_overtake(node: Node) -> None:
     """No put can finish, and yet keep-alives and gets on the same connection do."""
     with contextlib.closing(Client(node.endpoint)) as client:
         lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=600)).ID
@@ -123,9 +146,12 @@ def stalled_reader(node: Node, client: Client, context: ssl.SSLContext | None) -
     return frames
 
 
-def small_pod(server: str, group: Group, scheme: str) -> None:
+@pytest.mark.plain
+@pytest.mark.parametrize("scheme", ["http", pytest.param("https", marks=pytest.mark.manual)])
+def test_small_pod(server: str, group: Group, scheme: str) -> None:
+    """Default sizes fit into a 256 MiB cgroup."""
     with contextlib.ExitStack() as stack:
-        flags, tls = list(PATIENT), None
+        flags, tls = list(FLAGS), None
         if scheme == "https":
             authority = Authority(stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-test.")), "ca")
             cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
@@ -143,29 +169,3 @@ def small_pod(server: str, group: Group, scheme: str) -> None:
             for _ in range(connections - 100):
                 stack.enter_context(stalled_reader(node, client, context))
             check(200 in gateway_burst(node, 100, 500000), "no put succeeded")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--scheme", choices=("http", "https"), default="http", help="of the node in the cgroup")
-    options = parser.parse_args()
-    server = options.server
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    tap = Tap()
-    with Node(server, PATIENT + ["--backend-memory=32MiB"]) as node:
-        for shape in ((1, 1000, 50000), (1, 3000, 4000), (1, 5000, 10), (30, 30, 30000), (40, 1, 1000000)):
-            tap.run("%d connections with %d puts of %d bytes" % shape, burst, node, *shape)
-        tap.run("a burst over HTTP/1.1", lambda: check(set(gateway_burst(node, 40, 1000000)) == {200}, "puts failed"))
-        tap.run("small calls overtake waiting requests", small_calls_overtake, node)
-    group = Group("backpressure")
-    try:
-        if group.path is None or "-asan" in server:
-            tap.run("default sizes in a 256 MiB cgroup", lambda: "needs a memory cgroup and a build without sanitizers")
-        else:
-            group.limit(POD)
-            group.count_sockets()
-            tap.run("default sizes in a 256 MiB cgroup", small_pod, server, group, options.scheme)
-    finally:
-        group.remove()
-    tap.end()

@@ -1,30 +1,30 @@
 """Budgets hold at all members, after kills, restores and for members that join; only administrators set them.
 
-    budgets.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/budgets.py
 """
 from __future__ import annotations
 
-import argparse
 import json
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from typing import Any
 
+import pytest
+
 from cluster import Cluster
 from membership import join, url
-from node import Client, Node, check, error_of, wait_until
+from node import SLOW_WRITES, Client, Node, check, error_of, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.pooled]
 
 EXCEEDED = "RESOURCE_EXHAUSTED"
 
 
 def run(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, *words], capture_output=True, text=True)
+    return subprocess.run([ctl, "--endpoints", node.endpoint, *words], capture_output=True, text=True)
 
 
 def told(ctl: str, node: Node, *words: str) -> str:
@@ -39,7 +39,7 @@ def listed(ctl: str, node: Node, *words: str) -> list[dict[str, Any]]:
     return [{name: value for name, value in budget.items() if not name.startswith("used")} for budget in budgets]
 
 
-def full_prefix(ctl: str, server: str) -> None:
+def test_full_prefix(ctl: str, server: str) -> None:
     """Each member refuses what makes a full prefix larger, and takes puts again after a deletion.  So it stays when all were killed."""
     with Cluster(server, 3) as cluster:
         cluster.start()
@@ -69,17 +69,16 @@ def full_prefix(ctl: str, server: str) -> None:
         check(listed(ctl, nodes[2]) == budgets[1:], "it is still there")
 
 
-def in_flight_and_locks(ctl: str, server: str) -> None:
+@pytest.mark.smoke
+def test_in_flight_and_locks(ctl: str, server: str) -> None:
     """Concurrent writes through all members cannot exceed a budget.  Coordination continues, within a bounded reserve."""
-    with Cluster(server, 3, flags=["--election-timeout=3000"]) as cluster:
+    with Cluster(server, 3) as cluster:
         cluster.start()
         nodes = list(cluster.members.values())
         told(ctl, nodes[0], "budget", "set", "prefix", "/a/", "--bytes=100KiB")
-        clients = [Client(node.endpoint) for node in nodes * 4]
+        clients = [Client(node.endpoint).connect() for node in nodes * 4]
         client = clients[0]
         client.put(b"/a/leader", b"1")
-        for each in clients:
-            each.range(b"/a/leader")        # unlike begin(), this survives grpc's spurious connect error
         calls = [each.begin("KV/Put", each.message("PutRequest", key=b"/a/data/%d" % i, value=b"x" * 10000)) for i, each in enumerate(clients * 8)]
         errors = [error_of(call.result) for call in calls]
         check(errors.count(None) == 10 == client.range(b"/a/data/", b"/a/data0").count, "%d puts of 10 kB fit" % errors.count(None))
@@ -94,14 +93,14 @@ def in_flight_and_locks(ctl: str, server: str) -> None:
         lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=600)).ID
         errors = [error_of(client.call, "KV/Put", client.message("PutRequest", key=b"/a/members/%d" % i, value=b"x" * 900, lease=lease)) for i in range(9)]
         check(errors.count(None) == 4, "%d registrations fit into a reserve of 4 KiB" % errors.count(None))
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
         told(ctl, nodes[0], "budget", "set", "prefix", "/a/", "--bytes=none")
         check(listed(ctl, nodes[0]) == [], "the baseline keeps the budget alive")
         for each in clients:
             each.close()
 
 
-def restored_and_joined(ctl: str, server: str) -> None:
+def test_restored_and_joined(ctl: str, server: str) -> None:
     """A snapshot has the budgets.  The member that is made of it has no log from before, so another one that joins gets its state."""
     with Node(server) as old, tempfile.TemporaryDirectory(prefix="rusd-budgets.") as directory:
         told(ctl, old, "user", "add", "jobs:secret")
@@ -125,7 +124,7 @@ def restored_and_joined(ctl: str, server: str) -> None:
                 client.close()
 
 
-def users(ctl: str, server: str) -> None:
+def test_users(ctl: str, server: str) -> None:
     """Who has a budget waits, or is refused one more.  Who has none, or the role root, notices nothing."""
     with Node(server, ["--max-connections=100"]) as node:
         root = ["--user", "root:r"]
@@ -178,9 +177,9 @@ def users(ctl: str, server: str) -> None:
         check(listed(ctl, node, *root) == [], "the budget outlives its user")
 
 
-def behind_a_proxy(ctl: str, server: str) -> None:
+def test_behind_a_proxy(ctl: str, server: str) -> None:
     """One connection carries the calls of all users.  A user's budgets affect only its own calls."""
-    with Node(server, ["--bcrypt-cost=4", "--backend-memory=64MiB", "--election-timeout=5000"]) as node:
+    with Node(server, ["--bcrypt-cost=4", "--backend-memory=64MiB", SLOW_WRITES]) as node:
         for words in ("user add root:x", "user grant-role root root", "role add all", "role grant-permission all readwrite --prefix /",
                       "user add a:x", "user grant-role a all", "user add b:x", "user grant-role b all",
                       "budget set user a --writes=1 --connections=1", "budget set user b --watches=2", "auth enable"):
@@ -226,18 +225,3 @@ def behind_a_proxy(ctl: str, server: str) -> None:
         check(sum(not put.done() for put in waiting) > 200, "the writes of a no longer wait")
         proxy.close()
         direct.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    for name, function in (("a full prefix", full_prefix), ("budgets are restored, and members that join get them", restored_and_joined),
-                           ("writes in flight and locks", in_flight_and_locks), ("users with budgets", users),
-                           ("behind a proxy", behind_a_proxy)):
-        if arguments.only in name:
-            tap.run(name, function, arguments.ctl, arguments.server)
-    tap.end()

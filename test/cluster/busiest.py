@@ -1,21 +1,21 @@
-"""rusdctl usage --writers finds who writes most, whatever is killed meanwhile. TAP.
-
-    busiest.py --server rusd --ctl rusdctl
+"""rusdctl usage --writers finds who writes most, whatever is killed meanwhile.
 
 test/cluster/busiest.py
 """
 from __future__ import annotations
 
-import argparse
 import json
 import os
 import signal
 import subprocess
-import sys
 from typing import Any
+
+import pytest
 
 from cluster import Cluster
 from node import Client, Node, check, wait_until
+
+pytestmark = pytest.mark.slow
 
 QUIET = ["--log-level=warn"]
 VALUE = b"v" * 1000
@@ -24,7 +24,7 @@ CONNECTIONS = 150               # more than the ring of ended tables holds
 
 def ask(ctl: str, server: Node, *words: str) -> dict[str, Any]:
     """What one member answers."""
-    done = subprocess.run([ctl, "--endpoints", server.endpoint, *PATIENT, "usage", "--writers", "-w", "json", *words], capture_output=True, text=True)
+    done = subprocess.run([ctl, "--endpoints", server.endpoint, "usage", "--writers", "-w", "json", *words], capture_output=True, text=True)
     check(done.returncode == 0, done.stderr)
     return json.loads(done.stdout)[0]["Traffic"]
 
@@ -48,7 +48,7 @@ def kill(server: Node, kind: str) -> None:
     wait_until(lambda: server.of_kind(kind) not in ([], [pid]), "there is a new %s" % kind)
 
 
-def found(ctl: str, program: str) -> None:
+def test_found(ctl: str, program: str) -> None:
     """The client that writes most, over many connections, each of which soon ends."""
     with Node(program, QUIET) as server:
         for i in range(CONNECTIONS):
@@ -61,13 +61,13 @@ def found(ctl: str, program: str) -> None:
         answer = ask(ctl, server)
         check(answer["groups"][0]["name"] == "leases", "the heaviest prefix comes first: %s" % answer)
         check(answer["clients"][0]["name"] == "127.0.0.1", "the client is known: %s" % answer)
-        table = subprocess.run([ctl, "--endpoints", server.endpoint, *PATIENT, "usage", "--writers"], capture_output=True, text=True).stdout
+        table = subprocess.run([ctl, "--endpoints", server.endpoint, "usage", "--writers"], capture_output=True, text=True).stdout
         check("leases" in table.splitlines()[3], table)
-        table = subprocess.run([ctl, "--endpoints", server.endpoint, *PATIENT, "usage", "--writers", "/registry/leases/kube-node-lease/n"], capture_output=True, text=True).stdout
+        table = subprocess.run([ctl, "--endpoints", server.endpoint, "usage", "--writers", "/registry/leases/kube-node-lease/n"], capture_output=True, text=True).stdout
         check("(all)" not in table and "try a shorter prefix" in table, "no sum tells that nothing was written to a long prefix: %s" % table)
 
 
-def survives(ctl: str, program: str) -> None:
+def test_survives(ctl: str, program: str) -> None:
     """Kills lose at most what is said in doc/monitoring.md; a stop loses nothing."""
     with Node(program, QUIET) as server:
         client = Client(server.endpoint)
@@ -91,28 +91,17 @@ def survives(ctl: str, program: str) -> None:
         check(writes(ctl, server, "") == 0, "a damaged file is begun anew")
 
 
-def whole_cluster(ctl: str, program: str) -> None:
+@pytest.mark.smoke
+def test_whole_cluster(ctl: str, program: str) -> None:
     """Each member counts its own clients, and the command adds them up."""
-    with Cluster(program, 3, flags=[*QUIET, "--election-timeout=3000"]) as cluster:        # a change of leader could lose a write
+    with Cluster(program, 3, flags=QUIET) as cluster:
         cluster.start()
         members = list(cluster.members.values())
         for number, member in enumerate(members):
             put(member, b"jobs/1", 10 + number)
 
         def total() -> bool:
-            done = subprocess.run([ctl, "--endpoints", members[0].endpoint, *PATIENT, "usage", "--writers"], capture_output=True, text=True)
+            done = subprocess.run([ctl, "--endpoints", members[0].endpoint, "usage", "--writers"], capture_output=True, text=True)
             check(done.returncode == 0, done.stderr)
             return any(line.split()[-1:] == ["jobs/"] and " 33 " in line for line in done.stdout.splitlines())
         wait_until(total, "the sum of three members", every=0.3)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    args = parser.parse_args()
-    tap = Tap()
-    tap.run("who writes most is found, though each connection ends soon", found, args.ctl, args.server)
-    tap.run("figures survive the processes that make them", survives, args.ctl, args.server)
-    tap.run("all members are asked", whole_cluster, args.ctl, args.server)
-    tap.end()

@@ -1,7 +1,5 @@
 """A member that cannot replicate, or that waits for something, says so in endpoint status, /readyz and /metrics.
 
-    conditions.py --server build/gcc/rusd [--only TEXT]
-
 test/cluster/conditions.py
 """
 from __future__ import annotations
@@ -10,12 +8,15 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 
+import pytest
+
 from certs import Authority
-from cluster import Cluster, Member
+from cluster import TIMERS_MS, Cluster, Member
 from node import Client, Node, Tls, check, error_of, standing_still, wait_until
+
+pytestmark = pytest.mark.slow
 
 SMALL_WAL = ("--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0")
 ACTIVATE, DEACTIVATE, CORRUPT = 1, 2, 2
@@ -58,24 +59,21 @@ def all_recover(cluster: Cluster) -> None:
         shows(m, "ok", "")
 
 
-def start(cluster: Cluster, election_ms: int = 2000) -> list[Member]:
-    """Makes m0 the leader.  Long election timeouts keep it so on a busy machine, but a stall is only reported after 5 of them."""
-    members = list(cluster.members.values())
-    for m in members:
-        m.flags.append("--election-timeout=%d" % (election_ms if m.name == "m0" else election_ms + 1000))
+def start(cluster: Cluster) -> list[Member]:
+    """Makes m0 the leader."""
     cluster.start()
     cluster.lead("m0")
-    cluster.all_write(b"first", 60)
-    return members
+    cluster.all_write(b"first")
+    return list(cluster.members.values())
 
 
 def id_of(member: Member) -> str:
     return "%x" % member.told_status().header.member_id
 
 
-def stalled_replication(program: str) -> None:
+def test_stalled_replication(program: str) -> None:
     """The processes that send entries are stopped, while heartbeats continue."""
-    with Cluster(program, 3) as cluster:
+    with Cluster(program, 3, election_ms=TIMERS_MS) as cluster:
         leader, first, second = start(cluster)
         client = Client(leader.endpoint)
         with standing_still(*leader.titled("entries to " + id_of(first))):
@@ -93,7 +91,7 @@ def stalled_replication(program: str) -> None:
 
                 def is_explained() -> bool:
                     """rusdctl waits at most 1 s for the reason."""
-                    status, output = ctl(leader, "endpoint", "health")
+                    status, output = ctl(leader, "endpoint", "health", "--command-timeout=5s")
                     check(status == 1, output)
                     return "entries are not being committed" in output
                 wait_until(is_explained, "endpoint health reports the reason")
@@ -102,14 +100,14 @@ def stalled_replication(program: str) -> None:
         all_recover(cluster)
 
 
-def lost_log(program: str) -> None:
+def test_lost_log(program: str) -> None:
     """A follower's volume is rolled back while the same leader stays in office."""
     with Cluster(program, 3) as cluster:
-        leader, follower, _ = start(cluster, 4000)      # with one follower down, a stall of the other would cost the quorum
+        leader, follower, _ = start(cluster)
         follower.stop()
         shutil.copytree(follower.data, follower.data + ".old")
         follower.start()
-        cluster.all_write(b"acknowledged", 60)
+        cluster.all_write(b"acknowledged")
         follower.stop()
         check(not leader.told_status().errors, "a follower that is down makes the leader report an error")
         shutil.rmtree(follower.data)
@@ -119,7 +117,7 @@ def lost_log(program: str) -> None:
         all_recover(cluster)
 
 
-def refused_link(program: str) -> None:
+def test_refused_link(program: str) -> None:
     """One member was bootstrapped with another cluster token."""
     with Cluster(program, 3) as cluster:
         first, second, stranger = cluster.members.values()
@@ -136,34 +134,32 @@ def refused_link(program: str) -> None:
         all_recover(cluster)
 
 
-def no_quorum(program: str) -> None:
+def test_no_quorum(program: str, authority: Authority) -> None:
     """With TLS and authentication: a login needs a quorum, but the explanation does not."""
-    with tempfile.TemporaryDirectory() as directory:
-        authority = Authority(directory, "ca")
-        cert, key = authority.issue("server", ip="127.0.0.1")
-        with Cluster(program, 2, flags=["--cert-file", cert, "--key-file", key, "--bcrypt-cost=4"], tls=Tls(authority.cert)) as cluster:
-            first, second = cluster.members.values()
-            first.launch()
-            shows(first, "starting", "a quorum of the members must be up", *SHORT)
-            for flags in ((), ("--cluster",)):
-                def fails(flags: tuple[str, ...] = flags) -> bool:
-                    status, output = ctl(first, "endpoint", "status", *SHORT, *flags)
-                    check(status == 1, "a script would take the member for ready: " + output)
-                    return "waiting for a leader" in output
-                wait_until(fails, "the error says what the member waits for")
-            # rusdctl says this if it gets no SETTINGS frame, which also keeps gRPC balancers away.
-            wait_until(lambda: "accepts the connection but" in ctl(first, "get", "k", *SHORT)[1], "other clients get no response")
-            second.start()
-            all_recover(cluster)
-            for words in (("user", "add", "root:secret"), ("auth", "enable")):
-                check(ctl(first, "--command-timeout=60s", *words)[0] == 0, "%s failed" % (words,))
-            second.stop(signal.SIGKILL)
-            shows(first, "unreachable", "the member reports: etcdserver: no leader", "--user=root:secret", *SHORT)
+    cert, key = authority.issue("server", ip="127.0.0.1")
+    with Cluster(program, 2, flags=["--cert-file", cert, "--key-file", key, "--bcrypt-cost=4"], tls=Tls(authority.cert), election_ms=TIMERS_MS) as cluster:
+        first, second = cluster.members.values()
+        first.launch()
+        shows(first, "starting", "a quorum of the members must be up", *SHORT)
+        for flags in ((), ("--cluster",)):
+            def fails(flags: tuple[str, ...] = flags) -> bool:
+                status, output = ctl(first, "endpoint", "status", *SHORT, *flags)
+                check(status == 1, "a script would take the member for ready: " + output)
+                return "waiting for a leader" in output
+            wait_until(fails, "the error says what the member waits for")
+        # rusdctl says this if it gets no SETTINGS frame, which also keeps gRPC balancers away.
+        wait_until(lambda: "accepts the connection but" in ctl(first, "get", "k", *SHORT)[1], "other clients get no response")
+        second.start()
+        all_recover(cluster)
+        for words in (("user", "add", "root:secret"), ("auth", "enable")):
+            check(ctl(first, *words)[0] == 0, "%s failed" % (words,))
+        second.stop(signal.SIGKILL)
+        shows(first, "unreachable", "the member reports: etcdserver: no leader", "--user=root:secret", *SHORT)
 
 
-def snapshot_transfer(program: str) -> None:
+def test_snapshot_transfer(program: str) -> None:
     """A file in the place of incoming/ makes the transfer fail until it is removed."""
-    with Cluster(program, 3, flags=SMALL_WAL) as cluster:
+    with Cluster(program, 3, flags=SMALL_WAL, election_ms=TIMERS_MS) as cluster:
         leader, follower, _ = start(cluster)
         client = Client(leader.endpoint)
         with standing_still(*follower.of_kind("raft")):
@@ -182,7 +178,7 @@ def snapshot_transfer(program: str) -> None:
         all_recover(cluster)
 
 
-def archiver_failures(program: str) -> None:
+def test_archiver_failures(program: str) -> None:
     """Failures that precede the copy must reach the metric that the alert watches."""
     def failures() -> float:
         return node.metrics()['rusd_archive_files_total{result="failed"}']
@@ -203,7 +199,9 @@ def archiver_failures(program: str) -> None:
         node.tells(name, "the server log names the part")
 
 
-def alarms(program: str) -> None:
+@pytest.mark.smoke
+def test_alarms(program: str) -> None:
+    """Alarms have a metric."""
     with Node(program) as node:
         client = Client(node.endpoint)
         for action, expected in ((ACTIVATE, 1), (DEACTIVATE, 0)):
@@ -212,24 +210,13 @@ def alarms(program: str) -> None:
             check(values == [expected, 0], "after %s: %s" % (action, values))
 
 
-def entry_too_large(program: str) -> None:
+def test_entry_too_large(program: str) -> None:
     """The leader cannot know the limit of a member that has not connected yet."""
-    with Cluster(program, 3, flags=["--max-request-bytes=4000000"]) as cluster:
+    with Cluster(program, 3, flags=["--max-request-bytes=4000000"], election_ms=TIMERS_MS) as cluster:
         first, second, small = cluster.members.values()
         cluster.start([first, second])
         Client(first.endpoint).put(b"k", bytes(3000000))
         small.flags += [*SMALL_WAL, "--wal-buffers=1MiB"]
         small.launch()
         shows(small, "starting", "an entry is too large for this member", *SHORT)
-        wait_until(lambda: raised(cluster.members[cluster.wait_leader(60)]) == {"replication-stalled"}, "the current leader reports the stall", 60, every=0.2)
-
-
-def main():
-  run_tests(alone=[("stalled replication is reported by the leader and the follower", stalled_replication),
-                 ("a follower that has lost its log is reported and gets it again", lost_log),
-                 ("a refused link is reported on both sides", refused_link),
-                 ("a member without a quorum says what it waits for", no_quorum),
-                 ("a member reports a snapshot transfer and its failure", snapshot_transfer),
-                 ("an entry that is too large for a follower is reported on both sides", entry_too_large),
-                 ("archiver failures before the copy are counted", archiver_failures),
-                 ("alarms have a metric", alarms)])
+        wait_until(lambda: raised(cluster.members[cluster.wait_leader()]) == {"replication-stalled"}, "the current leader reports the stall", every=0.2)

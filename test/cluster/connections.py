@@ -1,25 +1,24 @@
 """Many clients are connected, and most of them are idle.
 
-    connections.py --server build/gcc/rusd
-
 test/cluster/connections.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import itertools
-import os
 import re
 import resource
 import socket
-import sys
 from collections.abc import Iterable
+
+import pytest
 
 from frames import PREFACE, Frames
 from group import Group, Grouped
-from node import Client, Node, check, promised_to, wait_until
+from node import PATIENCE, Client, Node, check, promised_to, wait_until
+
+pytestmark = pytest.mark.slow
 
 MANY, HOSTILE = 1100, 5000
 PROMISED_MOST = 1500 << 10       # 100 clients and the spare backends commit less than 200 MiB
@@ -43,13 +42,13 @@ def ask(connection: http.client.HTTPConnection) -> int:
     return answer.status
 
 
-def many(server: str) -> None:
+def test_many(server: str) -> None:
     """By default more than a thousand clients are served at once, whatever the soft limit on open files."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with Node(server) as node, contextlib.ExitStack() as stack:
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (64, most))
-        clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=30))) for _ in range(MANY)]
+        clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=PATIENCE))) for _ in range(MANY)]
         check(all(ask(client) == 200 for client in clients), "some are refused")
         check(node.metrics()["rusd_backends"] >= MANY, "they are not connected at once")
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
@@ -57,39 +56,39 @@ def many(server: str) -> None:
         check(all(ask(client) == 200 for client in clients), "some are not served any more")
 
 
-def idle(server: str) -> None:
+@pytest.mark.plain
+def test_idle(server: str) -> None:
     """An idle client costs little: neither what the kernel promises nor what a large answer has left behind."""
     with Node(server) as node, contextlib.closing(Client(node.endpoint)) as client:
         client.put(b"k", b"v" * LARGE)
         backend, = wait_until(lambda: len(node.of_kind("backend")) == 1 and node.of_kind("backend"), "no other client is left")
         client.range(b"k")
         busy = private(backend)
-        taken = wait_until(lambda: private(backend) < busy - 100 and private(backend), "a quiet backend gives memory back", limit=90, every=0.2)
+        taken = wait_until(lambda: private(backend) < busy - 100 and private(backend), "a quiet backend gives memory back", limit=2 * PATIENCE, every=0.2)
         print("# %d kB are promised; %d kB taken after a large answer, %d kB when idle" % (promised_to(backend) >> 10, busy, taken))
         check(promised_to(backend) <= PROMISED_MOST, "too much is promised")
 
 
-def little_memory(server: str) -> None:
+def test_little_memory(server: str) -> None:
     """Without a number from the operator there are as many connections as fit into the memory of the control group."""
-    group = Group("connections")
-    if group.path is None:
-        print("# no control group can be made here")
-        return
-    group.limit(SMALL_MACHINE)
-    for flags, expected in (([], range(500, 2000)), (["--max-connections=5000"], range(5000, 5001))):
-        with Grouped(group, server, flags) as node:
-            found = [int(number) for number in re.findall(r'"max-connections":(\d+)', "\n".join(node.log()))]
-            check(found[-1] in expected, "%s: %d connections" % (flags, found[-1]))
-    group.remove()
+    with Group("connections") as group:
+        if group.path is None:
+            pytest.skip("needs a memory cgroup")
+        group.limit(SMALL_MACHINE)
+        for flags, expected in (([], range(500, 2000)), (["--max-connections=5000"], range(5000, 5001))):
+            with Grouped(group, server, flags) as node:
+                found = [int(number) for number in re.findall(r'"max-connections":(\d+)', "\n".join(node.log()))]
+                check(found[-1] in expected, "%s: %d connections" % (flags, found[-1]))
 
 
-def shares(server: str) -> None:
+@pytest.mark.smoke
+def test_shares(server: str) -> None:
     """Whoever has used up all connections keeps clients at other addresses neither out nor waiting."""
     with Node(server, ["--max-connections=16"]) as node, contextlib.ExitStack() as stack:
         served: list[http.client.HTTPConnection] = []
 
         def is_served(source: str) -> bool:
-            one = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=30, source_address=(source, 0))))
+            one = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=PATIENCE, source_address=(source, 0))))
             try:
                 served.extend([one] * (ask(one) == 200))
             except (OSError, http.client.HTTPException):
@@ -102,22 +101,22 @@ def shares(server: str) -> None:
         check(all(ask(one) == 200 for one in served), "a connection has ended")
 
 
-def hostile(server: str) -> None:
+def test_hostile(server: str) -> None:
     """One client opens thousands of connections, far more than there are places, and keeps them."""
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
     with Node(server, ["--max-connections=500"]) as node, contextlib.ExitStack() as stack:
         for number in range(HOSTILE):
             stack.enter_context(socket.create_connection(("127.0.0.1", node.client), source_address=("127.0.0.2", 0))).send(PREFACE)
             if number % 250 == 249:
-                other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=30, source_address=("127.0.1.%d" % (1 + number // 250), 0))
+                other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=PATIENCE, source_address=("127.0.1.%d" % (1 + number // 250), 0))
                 check(ask(stack.enter_context(contextlib.closing(other))) == 200, "another client is kept out")
 
 
-def near(server: str) -> None:
+def test_near(server: str) -> None:
     """Clients at many addresses have used up all connections.  One on the machine itself gets in, but cannot take all places there."""
     with Node(server, ["--max-connections=8"]) as node, contextlib.ExitStack() as stack:
         def is_served(source: str) -> bool:
-            one = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=30, source_address=(source, 0))))
+            one = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client, timeout=PATIENCE, source_address=(source, 0))))
             try:
                 return ask(one) == 200
             except (OSError, http.client.HTTPException):
@@ -150,7 +149,7 @@ def hear(frames: Frames, client: Client, watches: dict[int, int]) -> None:
     check(not set(watches) & set(frames.ends), "a watch has ended")
 
 
-def streams(server: str) -> None:
+def test_streams(server: str) -> None:
     """One client has a stream for each of its watches, as jetcd does, and all on one connection."""
     with Node(server) as node, contextlib.closing(Client(node.endpoint)) as client, Frames(node.client) as frames:
         watches = watch(frames, client, range(STREAMS))
@@ -158,7 +157,7 @@ def streams(server: str) -> None:
         hear(frames, client, watches)
 
 
-def too_many_streams(server: str) -> None:
+def test_too_many_streams(server: str) -> None:
     """Streams for which there is no memory are refused, and say why.  Those that run go on."""
     with Node(server, ["--backend-memory=16MiB"]) as node, contextlib.closing(Client(node.endpoint)) as client, Frames(node.client) as frames:
         lock = client.vectors.TYPES["v3lockpb.LockRequest"](name=b"lock")
@@ -174,20 +173,3 @@ def too_many_streams(server: str) -> None:
         client.call("Lock/Unlock", client.vectors.TYPES["v3lockpb.UnlockRequest"](key=held))
         frames.read(lambda: waiting in frames.ends, "the lock goes to who has waited for it")
         check(waiting in frames.messages and keeping not in frames.ends, "lock or keepalives have ended: %s" % [frames.ends.get(s) for s in (waiting, keeping)])
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    server = options.parse_args().server
-    tap = Tap()
-    tap.run("more than a thousand clients", many, server)
-    tap.run("with little memory", little_memory, server)
-    tap.run("shares by address", shares, server)
-    tap.run("a hostile client with %d connections" % HOSTILE, hostile, server)
-    tap.run("a place for operators", near, server)
-    tap.run("a stream for each of %d watches" % STREAMS, streams, server)
-    tap.run("more streams than there is memory for", too_many_streams, server)
-    if "-asan" not in server:           # sanitizers have memory of their own
-        tap.run("an idle client", idle, server)
-    tap.end()

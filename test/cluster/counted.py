@@ -1,16 +1,15 @@
 """Checks what /metrics counts of watches and leases.  The test also runs against etcd, which counts the same.
 
-    counted.py --server build/gcc/rusd
-
 test/cluster/counted.py
 """
 from __future__ import annotations
 
-import argparse
-import os
-import sys
+
+import pytest
 
 from node import Client, Failure, Node, check, wait_until
+
+pytestmark = pytest.mark.slow
 
 WATCHERS, STREAMS, SLOW = ("etcd_debugging_mvcc_%s_total" % name for name in ("watcher", "watch_stream", "slow_watcher"))
 EVENTS = "etcd_debugging_mvcc_events_total"
@@ -37,9 +36,8 @@ def open_streams(node: Node, service: str) -> float:
                if name.startswith(("grpc_server_started_total{", "grpc_server_handled_total{")) and service in name and '"bidi_stream"' in name)
 
 
-def watches(node: Node) -> None:
-    client = Client(node.endpoint)
-    client.range(b"k")          # unlike duplex(), this survives grpc's spurious connect error
+@pytest.mark.smoke
+def test_watches(node: Node, client: Client) -> None:
     send, answers = client.duplex("Watch/Watch")
     for end in (b"", b"l", b"\0"):
         send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"k", range_end=end)))
@@ -55,11 +53,11 @@ def watches(node: Node) -> None:
     answers.cancel()
     becomes(node, WATCHERS=0, STREAMS=0, EVENTS=5)
     wait_until(lambda: open_streams(node, "etcdserverpb.Watch") == 0, "no stream is open")
-    client.close()
 
 
-def leases(node: Node) -> None:
-    client = Client(node.endpoint)
+@pytest.mark.node(flags=["--election-timeout=5000"])
+def test_leases(node: Node, client: Client) -> None:
+    """The minimum TTL is 1.5 election timeouts, here 8 s.  The shortest lease must last until its key is put."""
     ids = [client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=ttl)).ID for ttl in (60, 5000, 1)]
     becomes(node, GRANTED=3)
     for number, name in enumerate((b"kept", b"revoked", b"expired")):
@@ -76,27 +74,12 @@ def leases(node: Node) -> None:
     becomes(node, KEYS_EXPIRED=1 if "rusd_slots_live" in page else 0)
     buckets = {bound: page['%s_bucket{le="%s"}' % (TTLS, bound)] for bound in ("4", "8", "64", "4096", "8192", "+Inf")}
     check(buckets == {"4": 0, "8": 1, "64": 2, "4096": 2, "8192": 3, "+Inf": 3}, "TTLs by size: %s" % buckets)
-    client.close()
 
 
-def compacted(node: Node) -> None:
-    client = Client(node.endpoint)
+def test_compacted(node: Node, client: Client) -> None:
+    """Counts the keys that a compaction removes."""
     before = node.metrics()[KEYS_COMPACTED]
     for _ in range(4):
         revision = client.put(b"again", b"v").header.revision
     client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
     becomes(node, KEYS_COMPACTED=before + 3)
-    client.close()
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    server = options.parse_args().server
-    tap = Tap()
-    # The minimum TTL is 1.5 election timeouts, here 8 s.  The shortest lease must last until its key is put.
-    with Node(server, ["--election-timeout=5000"]) as node:
-        tap.run("watches", watches, node, node=node)
-        tap.run("keys that a compaction removes", compacted, node, node=node)
-        tap.run("leases", leases, node, node=node)
-    tap.end()

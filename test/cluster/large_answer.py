@@ -1,21 +1,20 @@
 """Asks for answers that are longer than a message can be.  They are refused before their first byte, and other calls go on.
 
-    large_answer.py --server build/gcc/rusd
-
 One value of 1 MB is asked for many times in one transaction, so that no such amount of data has to be written or kept.
 
 test/cluster/large_answer.py
 """
 from __future__ import annotations
 
-import argparse
-import os
 import socket
 import struct
-import sys
 from typing import Any
 
-from node import Client, Node, check, error_of, wait_until
+import pytest
+
+from node import PATIENCE, Client, Node, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 PIECE = 1 << 20
 LIMIT = (1 << 31) - 1
@@ -26,7 +25,8 @@ def ask(client: Client, times: int) -> Any:
     return client.begin("KV/Txn", client.message("TxnRequest", success=[get] * times))
 
 
-def refused_beyond_the_limit(program: str) -> None:
+@pytest.mark.smoke
+def test_refused_beyond_the_limit(program: str) -> None:
     with Node(program, ["--max-txn-ops=4096", "--log-level=warn"]) as server:
         client, other = Client(server.endpoint), Client(server.endpoint)
         client.put(b"piece", b"x" * PIECE)
@@ -53,7 +53,7 @@ def call_frames(stream: int, path: bytes, message: bytes) -> bytes:
     return frame(1, 4, stream, block) + frame(0, 1, stream, struct.pack(">BI", 0, len(message)) + message)
 
 
-def cancelled_while_it_is_sent(program: str) -> None:
+def test_cancelled_while_it_is_sent(program: str) -> None:
     """The client's windows are as large as they can be.  So only RST_STREAM can stop the answer."""
     answers, pieces = 40, 20
     with Node(program, ["--max-txn-ops=4096", "--log-level=warn"]) as server:
@@ -61,7 +61,7 @@ def cancelled_while_it_is_sent(program: str) -> None:
         client.put(b"piece", b"x" * PIECE)
         get = client.vectors.TYPES["etcdserverpb.RequestOp"](request_range=client.message("RangeRequest", key=b"piece"))
         request = client.message("TxnRequest", success=[get] * pieces).SerializeToString()
-        with socket.create_connection(("127.0.0.1", int(server.endpoint.rsplit(":", 1)[1])), timeout=30) as raw:
+        with socket.create_connection(("127.0.0.1", int(server.endpoint.rsplit(":", 1)[1])), timeout=PATIENCE) as raw:
             raw.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, struct.pack(">HI", 4, 0x7fffffff)) +
                         frame(8, 0, 0, struct.pack(">I", 0x7fffffff - 65535)))
             streams = [2 * i + 1 for i in range(answers)]
@@ -86,13 +86,3 @@ def cancelled_while_it_is_sent(program: str) -> None:
         # [session-1]: the client gets what was already on its way, in two sockets and one turn, but not a large part of the 800 MB.
         check(received < 100 * PIECE, "%d MB came after all was cancelled" % (received // PIECE))
         client.close()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    tap.run("an answer beyond 2^31-1 bytes is refused", refused_beyond_the_limit, args.server)
-    tap.run("what was cancelled is sent no more", cancelled_while_it_is_sent, args.server)
-    tap.end()

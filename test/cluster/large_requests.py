@@ -1,36 +1,36 @@
 """Large requests: many at once through one connection, more than fit into its share of the memory; and many connections whose requests
 never end, more than fit into the memory of all.
 
-    large_requests.py --server build/gcc/rusd
-
 test/cluster/large_requests.py
 """
 from __future__ import annotations
 
-import argparse
 import http.client
 import os
 import re
 import select
 import signal
 import socket
-import sys
 import tempfile
 
-from node import Client, Node, check, children_of, error_of, free_ports, title_of, wait_until
+import pytest
+
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, children_of, error_of, free_ports, title_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 PUTS = 100
 BYTES = 1000000                                     # a share is 64 MiB, and a put takes three times its size
 CLIENTS = 80
+HEAD = b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\n"
 FREE = 256 * 1024                                   # of each backend, not counted towards --backend-memory
-SLOW_WRITES = "--election-timeout=20000"            # extends the request timeout, for a busy machine
 
 
-def all_are_taken(program: str) -> None:
+def test_all_are_taken(program: str) -> None:
+    """Many large puts at once on one connection."""
     with Node(program, [SLOW_WRITES]) as node:
-        client = Client(node.endpoint)
-        client.range(b"absent")                     # unlike begin(), this survives grpc's spurious connect error
-        futures = [client.begin("KV/Put", client.message("PutRequest", key=b"key%d" % (i % 10), value=bytes([i]) * BYTES), timeout=120)
+        client = Client(node.endpoint).connect()
+        futures = [client.begin("KV/Put", client.message("PutRequest", key=b"key%d" % (i % 10), value=bytes([i]) * BYTES), timeout=2 * PATIENCE)
                    for i in range(PUTS)]
         failed = [f.exception() for f in futures if f.exception() is not None]
         check(not failed, "%d of %d were refused: %s" % (len(failed), PUTS, failed[:1]))
@@ -39,13 +39,12 @@ def all_are_taken(program: str) -> None:
         client.close()
 
 
-def deletions_at_once(program: str) -> None:
+@pytest.mark.smoke
+def test_deletions_at_once(program: str) -> None:
     """Each of many deletions of a range needs few pages, so none is refused."""
     with Node(program, [SLOW_WRITES]) as node:
-        clients = [Client(node.endpoint) for _ in range(10)]
-        for c in clients:
-            c.range(b"absent")                      # connects, as in all_are_taken()
-        futures = [c.begin("KV/DeleteRange", c.message("DeleteRangeRequest", key=b"a/", range_end=b"a0"), timeout=120)
+        clients = [Client(node.endpoint).connect() for _ in range(10)]
+        futures = [c.begin("KV/DeleteRange", c.message("DeleteRangeRequest", key=b"a/", range_end=b"a0"), timeout=2 * PATIENCE)
                    for _ in range(200) for c in clients]
         failed = [f.exception() for f in futures if f.exception() is not None]
         check(not failed, "%d of %d were refused: %s" % (len(failed), len(futures), failed[:1]))
@@ -53,7 +52,7 @@ def deletions_at_once(program: str) -> None:
             c.close()
 
 
-def limit_is_raised_later(program: str) -> None:
+def test_limit_is_raised_later(program: str) -> None:
     """The segments of the log were made for smaller requests.  What was answered survives, also when the limit is lowered again."""
     large = b"x" * 10000000
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
@@ -89,7 +88,7 @@ def own_memory(node: Node) -> dict[int, int]:
 
 
 def page(port: int, path: str) -> tuple[int, str]:
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
     connection.request("GET", path)
     answer = connection.getresponse()
     text = answer.read().decode()
@@ -97,7 +96,10 @@ def page(port: int, path: str) -> tuple[int, str]:
     return answer.status, text
 
 
-def unfinished_ones_are_bounded(program: str, request: bytes, counter: str) -> None:
+@pytest.mark.parametrize("unfinished, counter", [
+    pytest.param(HEAD + b"Long: " + b"A" * 1000000, "rusd_memory_refused_total", id="headers"),
+    pytest.param(HEAD + b"Content-Length: 2000001\r\n\r\n" + b"A" * 2000000, "rusd_memory_waits_total", id="bodies")])
+def test_unfinished_ones_are_bounded(program: str, unfinished: bytes, counter: str) -> None:
     """Clients never finish a request.  They get no more memory than --backend-memory, and monitors and others are still served."""
     port, = free_ports(1)
     # A build with sanitizers would keep what the backends have freed, and it would count here.
@@ -106,7 +108,7 @@ def unfinished_ones_are_bounded(program: str, request: bytes, counter: str) -> N
         sockets = [socket.create_connection(("127.0.0.1", node.client)) for _ in range(CLIENTS)]
         wait_until(lambda: len(own_memory(node)) >= CLIENTS, "each has a backend")
         before = own_memory(node)
-        unsent = {one: memoryview(request) for one in sockets}
+        unsent = {one: memoryview(unfinished) for one in sockets}
 
         def is_limited() -> bool:
             while writable := select.select([], [one for one in sockets if unsent[one]], [], 0)[1]:
@@ -122,26 +124,10 @@ def unfinished_ones_are_bounded(program: str, request: bytes, counter: str) -> N
         check(taken <= (64 << 20) + CLIENTS * FREE, "%d bytes are taken" % taken)
         status, text = page(port, "/metrics")
         check(status == 200 and "\nrusd_memory_refused_total" in text, "a monitor gets %d %s" % (status, text[:100]))
-        other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=60, source_address=("127.0.0.2", 0))
+        other = http.client.HTTPConnection("127.0.0.1", node.client, timeout=PATIENCE, source_address=("127.0.0.2", 0))
         other.request("POST", "/v3/kv/put", b'{"key":"YQ==","value":"%s"}' % (b"A" * 1000000))
         answer = other.getresponse()
         check(answer.status == 200, "a client with another address gets %d %s" % (answer.status, answer.read()[:100]))
         other.close()
         for one in sockets:
             one.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    options = parser.parse_args()
-    tap = Tap()
-    tap.run("%d puts of %d bytes at once on one connection" % (PUTS, BYTES), all_are_taken, options.server)
-    tap.run("--max-request-bytes is raised where there are data", limit_is_raised_later, options.server)
-    tap.run("deletions of a range at once", deletions_at_once, options.server)
-    head = b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\n"
-    tap.run("headers that never end, on many connections", unfinished_ones_are_bounded, options.server,
-            head + b"Long: " + b"A" * 1000000, "rusd_memory_refused_total")
-    tap.run("bodies that never end, on many connections", unfinished_ones_are_bounded, options.server,
-            head + b"Content-Length: 2000001\r\n\r\n" + b"A" * 2000000, "rusd_memory_waits_total")
-    tap.end()

@@ -1,19 +1,18 @@
 """Connections on which little happens.  A client that reads slowly keeps its connection, and one that stops in the middle costs no processor time.
 
-    lines.py --server build/gcc/rusd
-
 test/cluster/lines.py
 """
 from __future__ import annotations
 
-import argparse
-import os
 import socket
 import struct
-import sys
 from typing import Iterator, Tuple
 
-from node import Client, Node, check, children_of, free_ports, title_of, wait_until
+import pytest
+
+from node import PATIENCE, Client, Node, check, children_of, free_ports, title_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 PIECE, PIECES = 1 << 20, 20
 TIMEOUT = 1             # seconds, of --grpc-keepalive-timeout
@@ -55,7 +54,7 @@ def frames(line: socket.socket) -> Iterator[Tuple[int, int, int]]:
         pending += data
 
 
-def slow_reader_is_served(program: str) -> None:
+def test_slow_reader_is_served(program: str) -> None:
     """A client does not read for longer than it may be silent.  Its kernel still answers, so it is served."""
     with Node(program, ["--max-txn-ops=4096", "--log-level=warn", "--grpc-keepalive-timeout=%ds" % TIMEOUT]) as server:
         client = Client(server.endpoint)
@@ -64,7 +63,7 @@ def slow_reader_is_served(program: str) -> None:
         request = client.message("TxnRequest", success=[get] * PIECES).SerializeToString()
         with socket.socket() as line:
             line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
-            line.settimeout(30)
+            line.settimeout(PATIENCE)
             line.connect(("127.0.0.1", server.client))
             line.sendall(call(b"/etcdserverpb.KV/Txn", request))
             wait_until(lambda: silence(line) > 5 * TIMEOUT, "the window is closed")
@@ -77,7 +76,7 @@ def slow_reader_is_served(program: str) -> None:
         client.close()
 
 
-def stop_does_not_wait_for_a_reader(program: str) -> None:
+def test_stop_does_not_wait_for_a_reader(program: str) -> None:
     """A client reads nothing of a large answer.  When the node stops, the process waits as long as for any call, then ends."""
     with Node(program, ["--max-txn-ops=4096"]) as server:
         client = Client(server.endpoint)
@@ -92,7 +91,7 @@ def stop_does_not_wait_for_a_reader(program: str) -> None:
         check(not server.logged("connections that did not finish in time"), "its process was killed")
 
 
-def half_a_preface_costs_nothing(program: str) -> None:
+def test_half_a_preface_costs_nothing(program: str) -> None:
     """At the port for members the first bytes are looked at without being taken.  With half a preface the process must not look again and again."""
     awake = 0.0
 
@@ -114,14 +113,15 @@ def half_a_preface_costs_nothing(program: str) -> None:
         check(awake < 6, "its reader was awake for %.1f of ten seconds" % awake)
 
 
-def gone_client_is_noticed(program: str) -> None:
+@pytest.mark.smoke
+def test_gone_client_is_noticed(program: str) -> None:
     """A client watches a key that never changes, and leaves.  If it has sent more than its request, the rest waits unread, and its end lies behind
     that.  To close one side is as good as to close both."""
     watch = b'{"create_request":{"key":"YQ=="}}'
     with Node(program, ["--log-level=warn"]) as server:
         for rest in (b"", b"\r\n", b"x" * 100000):
             for leave in (socket.socket.close, lambda line: line.shutdown(socket.SHUT_WR)):
-                with socket.create_connection(("127.0.0.1", server.client), 30) as line, line.makefile("rb") as answer:
+                with socket.create_connection(("127.0.0.1", server.client), PATIENCE) as line, line.makefile("rb") as answer:
                     line.sendall(b"POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s%s" % (len(watch), watch, rest))
                     wait_until(lambda answer=answer: b'"created":true' in answer.readline(), "the watch is there")
                     answer.close()
@@ -129,7 +129,7 @@ def gone_client_is_noticed(program: str) -> None:
                     wait_until(lambda: not server.of_kind("backend"), "its process ends, with %d bytes more" % len(rest), 10)
 
 
-def client_gives_up_before_it_is_served(program: str) -> None:
+def test_client_gives_up_before_it_is_served(program: str) -> None:
     """A member serves nobody until a majority runs.  A client sends its first bytes, waits for a while, and leaves."""
     ports = free_ports(3)
     names = "default=http://127.0.0.1:%d,other=http://127.0.0.1:%d" % (ports[1], ports[2])
@@ -140,16 +140,3 @@ def client_gives_up_before_it_is_served(program: str) -> None:
             line.sendall(b"PRI")
             wait_until(lambda: server.of_kind("backend"), "there is a process for it")
         wait_until(lambda: not server.of_kind("backend"), "its process ends", 10)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    tap.run("a client that reads slowly is served", slow_reader_is_served, args.server)
-    tap.run("a stop does not wait for a client that does not read", stop_does_not_wait_for_a_reader, args.server)
-    tap.run("a client that has gone is noticed", gone_client_is_noticed, args.server)
-    tap.run("a client that gives up before it is served is noticed", client_gives_up_before_it_is_served, args.server)
-    tap.run("half a preface on the peers' port costs nothing", half_a_preface_costs_nothing, args.server)
-    tap.end()

@@ -1,7 +1,5 @@
 """rusdctl locks, --log-lock-waits and the lock metrics on three members; queue order under faults.
 
-    locktable.py --server build/gcc/rusd [--only TEXT]
-
 rusdctl must be next to the server.  Its lock command uses etcd's client-side recipe.
 
 test/cluster/locktable.py
@@ -13,20 +11,31 @@ import json
 import os
 import signal
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import Cluster, Member
-from node import Client, Node, check, error_of, wait_until
+import pytest
+
+from cluster import TIMERS_MS, Cluster, Member
+from node import KEPT_OPEN, Client, Node, check, error_of, wait_until
 from running import Running
 
 # Little WAL is kept, so that a member which misses a few MB needs a snapshot.
 FLAGS = ["--log-level=info", "--log-lock-waits=1ms", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000",
-         "--checkpoint-interval=200ms", "--wal-keep-size=0", "--election-timeout=3000", "--bcrypt-cost=4"]
+         "--checkpoint-interval=200ms", "--wal-keep-size=0", "--bcrypt-cost=4"]
 TTL = 3000
-FOREVER = 600.0
 Row = dict[str, Any]
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster(flags=FLAGS)]
+
+
+@pytest.fixture
+def cluster(cluster):
+    """Reports name the members, which publish their names only after they have begun to serve."""
+    for member in cluster.members.values():
+        with contextlib.closing(Client(member.endpoint)) as client:
+            client.members()
+    return cluster
 
 
 def ctl_of(node: Node) -> str:
@@ -34,7 +43,7 @@ def ctl_of(node: Node) -> str:
 
 
 def run(node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl_of(node), "--endpoints", node.endpoint, *PATIENT, *words], capture_output=True, text=True)
+    return subprocess.run([ctl_of(node), "--endpoints", node.endpoint, *words], capture_output=True, text=True)
 
 
 def told(node: Node, *words: str) -> str:
@@ -67,7 +76,7 @@ class Session:
 
     def lock(self, name: bytes) -> Any:
         """Returns the call once the key is in the queue."""
-        call = self.client.begin("Lock/Lock", self.client.vectors.TYPES["v3lockpb.LockRequest"](name=name, lease=self.lease), FOREVER)
+        call = self.client.begin("Lock/Lock", self.client.vectors.TYPES["v3lockpb.LockRequest"](name=name, lease=self.lease), KEPT_OPEN)
         wait_until(lambda: self.client.range(self.key(name)).kvs, "the key is queued")
         return call
 
@@ -87,16 +96,17 @@ def recipe(member: Member, name: str) -> Iterator[Running]:
     def count() -> int:
         return int(client.range(name.encode() + b"/", name.encode() + b"0", count_only=True).count)
     before = count()
-    with Running(ctl_of(member), [member.endpoint], *PATIENT, "lock", "--ttl=%d" % TTL, name) as running:
+    with Running(ctl_of(member), [member.endpoint], "lock", "--ttl=%d" % TTL, name) as running:
         wait_until(lambda: count() > before, "the key is queued")
         client.close()
         yield running
 
 
-def holder_and_two_waiters(cluster: Cluster) -> None:
+@pytest.mark.smoke
+def test_holder_and_two_waiters(cluster: Cluster) -> None:
+    """They are shown from any member."""
     members = list(cluster.members.values())
     holder, last = Session(members[0]), Session(members[2])
-    holder.client.members()
     holder.lock(b"job").result()
     with recipe(members[1], "job") as second:
         waiting = last.lock(b"job")
@@ -129,7 +139,8 @@ def holder_and_two_waiters(cluster: Cluster) -> None:
         check((metrics["rusd_lock_waiters"], metrics["rusd_lock_wait_duration_seconds_count"]) == (0, 1), "the wait is counted")
 
 
-def deadlocks(cluster: Cluster) -> None:
+def test_deadlocks(cluster: Cluster) -> None:
+    """They are reported across members."""
     members = list(cluster.members.values())
     one, two, outside = (Session(member) for member in members)
     calls = [one.lock(b"d/A"), two.lock(b"d/B"), one.lock(b"d/B")]
@@ -144,7 +155,8 @@ def deadlocks(cluster: Cluster) -> None:
     check(not report(members[0])["deadlocks"], "revoking a lease breaks the cycle")
 
 
-def names_and_other_keys(cluster: Cluster) -> None:
+def test_names_and_other_keys(cluster: Cluster) -> None:
+    """Names are escaped, and other keys are told apart from locks."""
     member = cluster.members["m0"]
     session = Session(member)
     for key in (session.key(b"n/service"), b"n/plain", b"n/blocked/config"):
@@ -164,7 +176,7 @@ def names_and_other_keys(cluster: Cluster) -> None:
     check(run(member, "locks", "a", "b").returncode == 128, "two arguments are refused")
 
 
-def waits_end_only_in_acquisition(cluster: Cluster) -> None:
+def test_waits_end_only_in_acquisition(cluster: Cluster) -> None:
     member = cluster.members["m0"]
     holder, nested, waiter, last = (Session(member) for _ in range(4))
 
@@ -185,7 +197,9 @@ def waits_end_only_in_acquisition(cluster: Cluster) -> None:
     check(counted() == (waiters, acquired + 1), "a waiter that is deleted with the holder acquires nothing")
 
 
-def first_member_is_cut_off(cluster: Cluster) -> None:
+@pytest.mark.cluster(flags=FLAGS, election_ms=TIMERS_MS)
+def test_first_member_is_cut_off(cluster: Cluster) -> None:
+    """TTLs come from a member that has a leader."""
     holder = Session(cluster.members["m0"])
     holder.lock(b"cut").result()
     first, *others = (cluster.members[name] for name, _ in sorted(holder.client.members().items(), key=lambda item: item[1]))
@@ -202,8 +216,9 @@ def first_member_is_cut_off(cluster: Cluster) -> None:
     holder.unlock(b"cut")
 
 
-def restart(cluster: Cluster) -> None:
-    leader = cluster.members[cluster.wait_leader(60)]
+def test_restart(cluster: Cluster) -> None:
+    """The clients of a stopped or restarted member are unknown."""
+    leader = cluster.members[cluster.wait_leader()]
     member = next(m for m in cluster.members.values() if m is not leader)
     holder = Session(member)
     holder.lock(b"r").result()
@@ -240,8 +255,9 @@ def install_snapshot(cluster: Cluster, leader: Member, member: Member, meanwhile
     member.tells("a received snapshot was installed", "the member needs a snapshot")
 
 
-def order_under_faults(cluster: Cluster) -> None:
-    leader = cluster.members[cluster.wait_leader(60)]
+def test_order_under_faults(cluster: Cluster) -> None:
+    """The order survives a snapshot, a killed backend and a new leader."""
+    leader = cluster.members[cluster.wait_leader()]
     lagging, third = (m for m in cluster.members.values() if m is not leader)
     holder, first, second, killed, last = (Session(m) for m in (leader, lagging, lagging, third, lagging))
     holder.lock(b"o").result()
@@ -276,7 +292,7 @@ def shared_connection(node: Node, session: Session) -> None:
     """Like a proxy, sends requests of two users at once."""
     client, request = session.client, session.client.vectors.TYPES["v3lockpb.LockRequest"]
     tokens = {user: client.call("Auth/Authenticate", client.message("AuthenticateRequest", name=user, password="pw")).token for user in ("ann", "root")}
-    calls = [client.unary("Lock/Lock").future(request(name=b"secret-%s-%d" % (user.encode(), i), lease=session.lease), timeout=FOREVER,
+    calls = [client.unary("Lock/Lock").future(request(name=b"secret-%s-%d" % (user.encode(), i), lease=session.lease), timeout=KEPT_OPEN,
                                               metadata=[("token", token)]) for i in range(5) for user, token in reversed(tokens.items())]
     for call in calls:
         call.result()
@@ -284,7 +300,8 @@ def shared_connection(node: Node, session: Session) -> None:
     check(users == ["ann"] * 5 + [None] * 5, "no lock is attributed to another user of the connection: %s" % users)
 
 
-def permissions(program: str) -> None:
+def test_permissions(program: str) -> None:
+    """Only root may list locks."""
     with Node(program, FLAGS) as node:
         for words in ("user add root:pw", "user grant-role root root", "user add ann:pw", "role add jobs", "user grant-role ann jobs",
                       "role grant-permission jobs readwrite secret --prefix", "role grant-permission jobs write blind --prefix", "auth enable"):
@@ -298,11 +315,3 @@ def permissions(program: str) -> None:
             done = run(node, "locks", *login)
             check(done.returncode != 0 and "secret" not in done.stdout + done.stderr, str(done))
         shared_connection(node, session)
-
-
-def main():
-  run_tests([("a holder and two waiters are shown from any member", holder_and_two_waiters), ("deadlocks are reported across members", deadlocks),
-           ("names are escaped, and other keys are told apart", names_and_other_keys), ("only an acquisition counts as one", waits_end_only_in_acquisition),
-           ("a stopped or restarted member's clients are unknown", restart), ("TTLs come from a member with a leader", first_member_is_cut_off),
-           ("the order survives a snapshot, a killed backend and a new leader", order_under_faults)],
-          [("only root may list locks", permissions)], flags=FLAGS)

@@ -1,7 +1,5 @@
 """Checks log lines on which people set alerts.  The test makes each cause, and the line must be that of etcd 3.7, word for word.
 
-    loglines.py --server build/gcc-inject/rusd          (a build with injection points)
-
 test/cluster/loglines.py
 """
 from __future__ import annotations
@@ -14,18 +12,17 @@ import os
 import re
 import signal
 import socket
-import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
-from cluster import HEARTBEAT_MS, Cluster, Member
+import pytest
+
+from cluster import HEARTBEAT_MS, TIMERS_MS, Cluster, Member
 from node import PATIENCE, Client, check, wait_until
 
-# Other members elect nobody while the leader is held for a moment.  A follower asks for a read index again after this time.
-ELECTION_MS = 4000
-RELOAD = tempfile.NamedTemporaryFile("w", prefix="rusd-reload.")                # what all members read at SIGHUP
+pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
 
 def lines(member: Member, message: str) -> list[dict[str, Any]]:
@@ -77,18 +74,17 @@ def standing_still(pid: int) -> Iterator[None]:
 
 
 def leader_and_follower(cluster: Cluster) -> tuple[Member, Member]:
-    name = cluster.wait_leader(30)
+    name = cluster.wait_leader()
     return cluster.members[name], next(m for n, m in cluster.members.items() if n != name)
 
 
 def put(client: Client, key: bytes, value: bytes) -> Callable[[], Any]:
-    return lambda: client.begin("KV/Put", client.message("PutRequest", key=key, value=value), 20)
+    return lambda: client.begin("KV/Put", client.message("PutRequest", key=key, value=value))
 
 
-def slow_sync(cluster: Cluster) -> None:
+def test_slow_sync(cluster: Cluster) -> None:
     member = leader_and_follower(cluster)[0]
-    client = Client(member.endpoint)
-    client.range(b"connected")
+    client = Client(member.endpoint).connect()
     hold(member, "wal-before-sync", 1.2, put(client, b"synced", b"1"))
     line = has_line(member, "slow fdatasync", expected_duration="1s", level="warn")
     check(names_of(line) == ["took", "expected-duration"], "other fields: %s" % line)
@@ -115,13 +111,13 @@ def check_cause(member: Member, cause: str, put_held: Callable[[bytes], Any]) ->
         for line in found:
             check(sum(seconds(line[name]) for name in WAITS) <= seconds(line["time spent"]) + 1e-6, "more than the whole time: %s" % line)
         return any(max(WAITS, key=lambda name: seconds(line[name])) == "waited for " + cause for line in found)
-    wait_until(is_told, "a line tells that a put waited for " + cause, 60)
+    wait_until(is_told, "a line tells that a put waited for " + cause)
 
 
-def slow_causes(cluster: Cluster) -> None:
+def test_slow_causes(cluster: Cluster) -> None:
     """A put is held at one step after the other."""
     member = leader_and_follower(cluster)[0]
-    client = Client(member.endpoint)
+    client = Client(member.endpoint).connect()
     others = [name for name in cluster.members if name != member.name]
 
     def without_raft(key: bytes) -> None:
@@ -149,7 +145,7 @@ def slow_causes(cluster: Cluster) -> None:
     client.close()
 
 
-def slow_reader(cluster: Cluster) -> None:
+def test_slow_reader(cluster: Cluster) -> None:
     """A client does not read its answer for a while."""
     member = leader_and_follower(cluster)[0]
     client = Client(member.endpoint)
@@ -172,11 +168,11 @@ def slow_reader(cluster: Cluster) -> None:
     check(max(WAITS, key=lambda name: seconds(line[name])) == "waited for client", "another cause: %s" % line)
 
 
-def slow_apply(cluster: Cluster) -> None:
+@pytest.mark.smoke
+def test_slow_apply(cluster: Cluster) -> None:
     """Applying takes too long, and so does the whole request."""
     member = leader_and_follower(cluster)[0]
-    client = Client(member.endpoint)
-    client.range(b"connected")
+    client = Client(member.endpoint).connect()
     hold(member, "apply-before-batch", 0.5, put(client, b"applied", b"secret"))
     has_line(member, "apply request took too long", about="applied", expected_duration="100ms", prefix="", level="warn")
     line = has_line(member, "request stats", response_type="/etcdserverpb.KV/Put", request_content='key:"applied" value_size:6 ', level="warn")
@@ -188,14 +184,15 @@ def slow_apply(cluster: Cluster) -> None:
     client.close()
 
 
-def late_read_index(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+def test_late_read_index(cluster: Cluster) -> None:
     """A follower does not reach its leader."""
     leader, follower = leader_and_follower(cluster)
     client = Client(follower.endpoint)
     client.put(b"read", b"x" * 100)
     cluster.router.rule(follower.name, leader.name, cut="hold")
-    read = client.begin("KV/Range", client.message("RangeRequest", key=b"read", range_end=b"reae", limit=5), 30)
-    line = has_line(follower, "waiting for ReadIndex response took too long, retrying", retry_timeout="%gs" % (ELECTION_MS / 2000), level="warn")
+    read = client.begin("KV/Range", client.message("RangeRequest", key=b"read", range_end=b"reae", limit=5))
+    line = has_line(follower, "waiting for ReadIndex response took too long, retrying", retry_timeout="%gs" % (TIMERS_MS / 2000), level="warn")
     check(names_of(line) == ["sent-request-id", "retry-timeout"], "other fields: %s" % line)
     cluster.heal()
     check(len(read.result().kvs) == 1, "the read is answered")
@@ -205,25 +202,26 @@ def late_read_index(cluster: Cluster) -> None:
     client.close()
 
 
-def read_without_a_leader(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+def test_read_without_a_leader(cluster: Cluster) -> None:
     """There is no leader that could be asked."""
     message = "waiting for ReadIndex response took too long, retrying"
     member = leader_and_follower(cluster)[1]
-    client = Client(member.endpoint)
+    client = Client(member.endpoint).connect()
     for other in cluster.members:
         if other != member.name:
             cluster.router.rule(member.name, other, cut="hold")
             cluster.router.rule(other, member.name, cut="hold")
     wait_until(lambda: member.told_status().leader == 0, "it has lost its leader")
     before = len(lines(member, message))
-    read = client.begin("KV/Range", client.message("RangeRequest", key=b"read"), 30)
+    read = client.begin("KV/Range", client.message("RangeRequest", key=b"read"))
     wait_until(lambda: len(lines(member, message)) > before, "it says that the read waits")
     cluster.heal()
     read.result()
     client.close()
 
 
-def late_heartbeat(cluster: Cluster) -> None:
+def test_late_heartbeat(cluster: Cluster) -> None:
     leader, follower = leader_and_follower(cluster)
     with standing_still(leader.of_kind("raft")[0]):
         pass
@@ -232,36 +230,27 @@ def late_heartbeat(cluster: Cluster) -> None:
     check(names_of(line) == ["to", "heartbeat-interval", "expected-duration", "exceeded-duration"], "other fields: %s" % line)
 
 
-def limits_change(cluster: Cluster) -> None:
+def test_limits_change(program: str, directory: str) -> None:
     """At SIGHUP the limits also change for existing connections."""
-    member = leader_and_follower(cluster)[1]
-    client = Client(member.endpoint)
-    client.put(b"slow", b"1")
-    RELOAD.write("warning-unary-request-duration=1ns\nwarning-apply-duration=1ns\n")
-    RELOAD.flush()
-    member.send(signal.SIGHUP)
-    wait_until(lambda: member.logged("configuration reloaded"), "it is read")
-    client.put(b"quick", b"1")
-    has_line(member, "request stats", response_type="/etcdserverpb.KV/Put", request_content='key:"quick" value_size:1 ')
-    for kind, text in (("put", 'success:<request_put:<key:"quick" > > '), ("range", 'success:<request_range:<key:"quick" > > ')):
-        txn = client.message("TxnRequest")
-        getattr(txn.success.add(), "request_" + kind).key = b"quick"
-        client.call("KV/Txn", txn)
-        has_line(member, "request stats", request_content=text)
-    told = [line["request"] for line in lines(member, "apply request took too long") if line["prefix"] == "read-only txn "]
-    check(told == [text], "transactions that only read: %s" % told)
-    told = [line for line in lines(member, "request stats") if 'key:"slow"' in line["request content"]]
-    check(all(seconds(line["time spent"]) > 0.3 for line in told), "what was not slow is told: %s" % told)
-    client.close()
-
-
-def main():
-  run_tests([("slow fdatasync", slow_sync),
-           ("apply request took too long, and request stats", slow_apply),
-           ("request stats say where the time went", slow_causes),
-           ("and that a client has not read", slow_reader),
-           ("waiting for ReadIndex response took too long", late_read_index),
-           ("the same while nobody leads", read_without_a_leader),
-           ("leader failed to send out heartbeat on time", late_heartbeat),
-           ("limits change while the node runs", limits_change)],
-          flags=["--election-timeout=%d" % ELECTION_MS, "--config-reload=" + RELOAD.name])
+    reloaded = Path(directory, "reload")
+    reloaded.touch()
+    with Cluster(program, 3, flags=["--config-reload=%s" % reloaded]) as cluster:
+        cluster.start()
+        member = leader_and_follower(cluster)[1]
+        client = Client(member.endpoint)
+        client.put(b"slow", b"1")
+        reloaded.write_text("warning-unary-request-duration=1ns\nwarning-apply-duration=1ns\n")
+        member.send(signal.SIGHUP)
+        wait_until(lambda: member.logged("configuration reloaded"), "it is read")
+        client.put(b"quick", b"1")
+        has_line(member, "request stats", response_type="/etcdserverpb.KV/Put", request_content='key:"quick" value_size:1 ')
+        for kind, text in (("put", 'success:<request_put:<key:"quick" > > '), ("range", 'success:<request_range:<key:"quick" > > ')):
+            txn = client.message("TxnRequest")
+            getattr(txn.success.add(), "request_" + kind).key = b"quick"
+            client.call("KV/Txn", txn)
+            has_line(member, "request stats", request_content=text)
+        told = [line["request"] for line in lines(member, "apply request took too long") if line["prefix"] == "read-only txn "]
+        check(told == [text], "transactions that only read: %s" % told)
+        told = [line for line in lines(member, "request stats") if 'key:"slow"' in line["request content"]]
+        check(all(seconds(line["time spent"]) > 0.3 for line in told), "what was not slow is told: %s" % told)
+        client.close()

@@ -1,12 +1,9 @@
 """Log files: rusd rotates them under load, other programs move them, and clients cannot fill them.
 
-    logs.py --server build/gcc/rusd
-
 test/cluster/logs.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import concurrent.futures
 import contextlib
@@ -17,12 +14,14 @@ import os
 import re
 import signal
 import socket
-import sys
-import tempfile
 from typing import Iterator
 
+import pytest
+
 from certs import Authority
-from node import Node, alive, check, children_of, free_ports, title_of, wait_until
+from node import PATIENCE, Node, alive, check, children_of, free_ports, title_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 CONNECTIONS = 6000              # each connection leaves a line of some 200 bytes
 STAMP = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
@@ -69,64 +68,61 @@ def visit(port: int, count: int) -> list[str]:
     return addresses
 
 
-def rotated_under_load(program: str) -> None:
+def test_rotated_under_load(program: str, directory: str) -> None:
     """Thousands of processes write lines, and loggers are killed meanwhile.  Each line must be in the files, once and whole."""
-    with tempfile.TemporaryDirectory(prefix="rusd-logs.") as directory:
-        flags = rotating(directory + "/rusd.log", ', "compress": true') + ["--log-level=debug"]
-        with Node(program, flags) as node, concurrent.futures.ThreadPoolExecutor(8) as pool:
-            visits = [pool.submit(visit, node.client, CONNECTIONS // 60) for _ in range(60)]
-            for _ in range(5):
-                # The time that 12 such connections take passes between two kills.
-                last = wait_until(lambda: loggers(node), "there is a logger")[0]
-                done = sum(v.done() for v in visits)
-                wait_until(lambda done=done: sum(v.done() for v in visits) >= min(done + 8, 60), "visits end", 120)
-                os.kill(last, signal.SIGKILL)
-                wait_until(lambda last=last: [x for x in loggers(node) if x != last], "it comes back")
-            expected = collections.Counter(address for v in visits for address in v.result())
-            wait_until(lambda: glob.glob(directory + "/rusd-*.log.gz") and not glob.glob(directory + "/rusd-*[0-9].log"), "old files are compressed")
-            node.stop()
-            lines = list(lines_of(directory, "rusd"))
-            found = collections.Counter(x["remote-addr"] for x in lines if x["msg"] == "closed a connection")
-            check(sum(x.get("dropped-lines", 0) for x in lines) == 0, "lines were dropped")
-            check(found == expected, "of %d lines %d are not there, %d too often" % (expected.total(), (expected - found).total(), (found - expected).total()))
-            check(sum(x["msg"] == "logger exited: log lines are queued until it restarts" for x in lines) == 5, "nobody tells of the loggers that were killed")
+    flags = rotating(directory + "/rusd.log", ', "compress": true') + ["--log-level=debug"]
+    with Node(program, flags) as node, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        visits = [pool.submit(visit, node.client, CONNECTIONS // 60) for _ in range(60)]
+        for _ in range(5):
+            # The time that 12 such connections take passes between two kills.
+            last = wait_until(lambda: loggers(node), "there is a logger")[0]
+            done = sum(v.done() for v in visits)
+            wait_until(lambda done=done: sum(v.done() for v in visits) >= min(done + 8, 60), "visits end", 2 * PATIENCE)
+            os.kill(last, signal.SIGKILL)
+            wait_until(lambda last=last: [x for x in loggers(node) if x != last], "it comes back")
+        expected = collections.Counter(address for v in visits for address in v.result())
+        wait_until(lambda: glob.glob(directory + "/rusd-*.log.gz") and not glob.glob(directory + "/rusd-*[0-9].log"), "old files are compressed")
+        node.stop()
+        lines = list(lines_of(directory, "rusd"))
+        found = collections.Counter(x["remote-addr"] for x in lines if x["msg"] == "closed a connection")
+        check(sum(x.get("dropped-lines", 0) for x in lines) == 0, "lines were dropped")
+        check(found == expected, "of %d lines %d are not there, %d too often" % (expected.total(), (expected - found).total(), (found - expected).total()))
+        check(sum(x["msg"] == "logger exited: log lines are queued until it restarts" for x in lines) == 5, "nobody tells of the loggers that were killed")
 
 
-def last_words(program: str) -> None:
+def test_last_words(program: str, directory: str) -> None:
     """The last lines of a node must be written if it cannot start, if it ends, and if its postmaster is killed.  No logger may stay."""
-    with tempfile.TemporaryDirectory(prefix="rusd-logs.") as directory:
-        with Node(program, rotating(directory + "/rusd.log")) as node:
-            second = Node(program, rotating(directory + "/second.log"), directory=node.directory, start=False)
-            second.launch()
-            check(second.wait() == 1, "a second node runs")
-            wait_until(lambda: "another rusd is running on this data directory" in [x["msg"] for x in lines_of(directory, "second")], "it says why it does not")
-            logger = loggers(node)[0]
-            # A spare backend may not have run since its fork.
-            wait_until(lambda: [pid for pid in children_of(node.pid) if reads_a_pipe(pid)] == [logger], "only the logger can read lines")
-            node.process.kill()
-            node.wait()
-            wait_until(lambda: not alive(logger), "the logger ends")
-            node.start()
-            wait_until(lambda: "recovered the WAL" in [x["msg"] for x in lines_of(directory, "rusd")], "the log goes on")
-            node.stop()
-            last = list(lines_of(directory, "rusd"))[-1]
-            check(last["msg"] == "received signal; shutting down" or last["process"] != "logger", "the last line is %s" % last)
+    with Node(program, rotating(directory + "/rusd.log")) as node:
+        second = Node(program, rotating(directory + "/second.log"), directory=node.directory, start=False)
+        second.launch()
+        check(second.wait() == 1, "a second node runs")
+        wait_until(lambda: "another rusd is running on this data directory" in [x["msg"] for x in lines_of(directory, "second")], "it says why it does not")
+        logger = loggers(node)[0]
+        # A spare backend may not have run since its fork.
+        wait_until(lambda: [pid for pid in children_of(node.pid) if reads_a_pipe(pid)] == [logger], "only the logger can read lines")
+        node.process.kill()
+        node.wait()
+        wait_until(lambda: not alive(logger), "the logger ends")
+        node.start()
+        wait_until(lambda: "recovered the WAL" in [x["msg"] for x in lines_of(directory, "rusd")], "the log goes on")
+        node.stop()
+        last = list(lines_of(directory, "rusd"))[-1]
+        check(last["msg"] == "received signal; shutting down" or last["process"] != "logger", "the last line is %s" % last)
 
 
-def before_the_files(program: str) -> None:
+def test_before_the_files(program: str, directory: str) -> None:
     """rusd makes the directory of the log.  If rusd is refused, the reason stands where the node was started."""
-    with tempfile.TemporaryDirectory(prefix="rusd-logs.") as directory:
-        path = directory + "/not/yet/there.log"
-        with Node(program, rotating(path, ', "compress": 7'), start=False) as node:
-            node.launch()
-            check(node.wait() == 1 and node.logged("invalid log rotation config: compress"), "it says %s" % node.log())
-            node.flags = ["--log-outputs=" + directory + "/nor/here.log"]
-            node.launch()
-            check(node.wait() == 1 and node.logged("failed to open a log output"), "it says %s" % node.log())
-            node.flags = rotating(path)
-            node.start()
-            # The logger writes the line, perhaps a moment after the node has begun to serve.
-            wait_until(lambda: "ready to serve client requests" in [x["msg"] for x in lines_of(directory + "/not/yet", "there")], "the log is there")
+    path = directory + "/not/yet/there.log"
+    with Node(program, rotating(path, ', "compress": 7'), start=False) as node:
+        node.launch()
+        check(node.wait() == 1 and node.logged("invalid log rotation config: compress"), "it says %s" % node.log())
+        node.flags = ["--log-outputs=" + directory + "/nor/here.log"]
+        node.launch()
+        check(node.wait() == 1 and node.logged("failed to open a log output"), "it says %s" % node.log())
+        node.flags = rotating(path)
+        node.start()
+        # The logger writes the line, perhaps a moment after the node has begun to serve.
+        wait_until(lambda: "ready to serve client requests" in [x["msg"] for x in lines_of(directory + "/not/yet", "there")], "the log is there")
 
 
 def holders(node: Node, path: str) -> list[str]:
@@ -142,55 +138,38 @@ def holders(node: Node, path: str) -> list[str]:
     return found
 
 
-def moved_files(program: str) -> None:
+@pytest.mark.smoke
+def test_moved_files(program: str, directory: str) -> None:
     """After SIGHUP each process writes into the new file, idle ones too, even if the file of --config-reload has a mistake."""
-    with tempfile.TemporaryDirectory(prefix="rusd-logs.") as directory:
-        log, moved, reload = [os.path.join(directory, name) for name in ("rusd.log", "moved", "reload")]
-        open(reload, "w").close()
-        with Node(program, ["--log-outputs=" + log, "--config-reload=" + reload]) as node, socket.create_connection(("127.0.0.1", node.client)):
-            wait_until(lambda: node.of_kind("backend"), "a backend that has nothing to do")
-            for text, told in (("log-level=info\n", "configuration reloaded"), ("log-level=loud\n", "could not reload the configuration")):
-                with open(reload, "w") as f:
-                    f.write(text)
-                os.rename(log, moved)
-                node.send(signal.SIGHUP)
-                # The logger closes the old file before it creates the new one.
-                wait_until(lambda: not holders(node, moved) and os.path.exists(log), "all have left it: %s" % told)
-                wait_until(lambda told=told: told in [x["msg"] for x in lines_of(directory, "rusd")], "the new file says: %s" % told)
+    log, moved, reload = [os.path.join(directory, name) for name in ("rusd.log", "moved", "reload")]
+    open(reload, "w").close()
+    with Node(program, ["--log-outputs=" + log, "--config-reload=" + reload]) as node, socket.create_connection(("127.0.0.1", node.client)):
+        wait_until(lambda: node.of_kind("backend"), "a backend that has nothing to do")
+        for text, told in (("log-level=info\n", "configuration reloaded"), ("log-level=loud\n", "could not reload the configuration")):
+            with open(reload, "w") as f:
+                f.write(text)
+            os.rename(log, moved)
+            node.send(signal.SIGHUP)
+            # The logger closes the old file before it creates the new one.
+            wait_until(lambda: not holders(node, moved) and os.path.exists(log), "all have left it: %s" % told)
+            wait_until(lambda told=told: told in [x["msg"] for x in lines_of(directory, "rusd")], "the new file says: %s" % told)
 
 
-def strangers(program: str) -> None:
+def test_strangers(program: str, directory: str) -> None:
     """If a client repeats a mistake again and again, the log tells it, counts the rest, and does not fill the disk."""
     count = 500
-    with tempfile.TemporaryDirectory(prefix="rusd-logs.") as directory:
-        cert, key = Authority(directory, "authority").issue("member", ip="127.0.0.1")
-        with Node(program, ["--listen-client-urls=https://127.0.0.1:1", "--cert-file=" + cert, "--key-file=" + key], start=False) as node:
-            port, = free_ports(1)
-            node.flags[0] = "--listen-client-urls=https://127.0.0.1:%d,http://127.0.0.1:%d" % (port, node.client)
-            node.start()
-            with concurrent.futures.ThreadPoolExecutor(8) as pool:
-                list(pool.map(lambda _: visit(port, 1), range(count)))
+    cert, key = Authority(directory, "authority").issue("member", ip="127.0.0.1")
+    with Node(program, ["--listen-client-urls=https://127.0.0.1:1", "--cert-file=" + cert, "--key-file=" + key], start=False) as node:
+        port, = free_ports(1)
+        node.flags[0] = "--listen-client-urls=https://127.0.0.1:%d,http://127.0.0.1:%d" % (port, node.client)
+        node.start()
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda _: visit(port, 1), range(count)))
 
-            def told() -> int:
-                return sum(json.loads(x)["lines"] for x in node.log() if '"message":"rejected connection on client endpoint"' in x)
+        def told() -> int:
+            return sum(json.loads(x)["lines"] for x in node.log() if '"message":"rejected connection on client endpoint"' in x)
 
-            def written() -> int:
-                return sum('"msg":"rejected connection on client endpoint"' in x for x in node.log())
-            wait_until(lambda: told() + written() == count, "each is written or counted: %d and %d of %d" % (written(), told(), count))
-            check(100 <= written() < 120, "%d lines are written" % written())
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for name, function in [("log files are rotated under load, whoever is killed", rotated_under_load),
-                           ("last words are in the log", last_words),
-                           ("directories are made, mistakes are told", before_the_files),
-                           ("files that were moved are left", moved_files),
-                           ("strangers do not fill the log", strangers)]:
-        if options.only in name:
-            tap.run(name, function, options.server)
-    tap.end()
+        def written() -> int:
+            return sum('"msg":"rejected connection on client endpoint"' in x for x in node.log())
+        wait_until(lambda: told() + written() == count, "each is written or counted: %d and %d of %d" % (written(), told(), count))
+        check(100 <= written() < 120, "%d lines are written" % written())

@@ -1,26 +1,25 @@
 """Metrics and health at --listen-metrics-urls (HTTP-3) can be read without the certificates that clients need, while there is no leader, and when clients
 have used up all connections.
 
-    monitored.py --server build/gcc/rusd
-
 With --server .../etcd the same is asked of etcd, but for what only rusd has.
 
 test/cluster/monitored.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import os
 import resource
-import shutil
 import socket
-import sys
-import tempfile
+
+import pytest
 
 from certs import Authority
-from node import Client, Node, Tls, check, children_of, error_of, free_ports, wait_until
+from node import PATIENCE, Client, Node, Tls, check, children_of, error_of, free_ports, wait_until
+
+pytestmark = pytest.mark.slow
+only_rusd = pytest.mark.skipif("os.path.basename(config.option.server or 'rusd') != 'rusd'", reason="only for rusd")
 
 SERVED = {"/metrics": 200, "/health": 200, "/livez": 200, "/readyz": 200, "/livez/serializable_read": 200, "/version": 404, "/v3/kv/range": 404, "/": 404}
 
@@ -29,7 +28,7 @@ class Unix(http.client.HTTPConnection):
     """HTTP over a unix socket."""
 
     def __init__(self, path: str) -> None:
-        super().__init__("localhost", timeout=30)
+        super().__init__("localhost", timeout=PATIENCE)
         self.path = path
 
     def connect(self) -> None:
@@ -47,39 +46,36 @@ def get(connection: http.client.HTTPConnection, path: str) -> tuple[int, str]:
         connection.close()
 
 
-def plain(port: int, path: str, timeout: float = 30) -> tuple[int, str]:
+def plain(port: int, path: str, timeout: float = PATIENCE) -> tuple[int, str]:
     return get(http.client.HTTPConnection("127.0.0.1", port, timeout=timeout), path)
 
 
-def beside_certificates(server: str) -> None:
-    directory = tempfile.mkdtemp(prefix="rusd-monitored.")
-    try:
-        authority = Authority(directory, "authority")
-        cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
-        known, nobody = Tls(authority.cert, *authority.issue("client", ip="127.0.0.1")), Tls(authority.cert)
-        open_port, secured = free_ports(2)
-        flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth",
-                 "--listen-metrics-urls", "http://127.0.0.1:%d,https://127.0.0.1:%d" % (open_port, secured)]
-        with Node(server, flags, tls=known):
-            for path, status in SERVED.items():
-                check(plain(open_port, path)[0] == status, "%s over http: %s" % (path, plain(open_port, path)))
-                found = get(http.client.HTTPSConnection("127.0.0.1", secured, timeout=30, context=known.context()), path)
-                check(found[0] == status, "%s over https: %s" % (path, found))
-            try:
-                found = get(http.client.HTTPSConnection("127.0.0.1", secured, timeout=30, context=nobody.context()), "/health")
-            except OSError:
-                found = None
-            check(found is None, "the https URL asks for no certificate: %s" % (found,))
-            check("\netcd_server_has_leader 1\n" in plain(open_port, "/metrics")[1], "the page is that of /metrics")
-            for port, tls in ((open_port, None), (secured, known)):
-                client = Client("127.0.0.1:%d" % port, tls)
-                check(error_of(client.range, b"k", timeout=10) is not None, "gRPC is served for who only looks")
-                client.close()
-    finally:
-        shutil.rmtree(directory, ignore_errors=True)
+@pytest.mark.smoke
+def test_beside_certificates(server: str, authority: Authority) -> None:
+    """Clients need certificates.  An http URL for metrics needs none, and an https URL does."""
+    cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
+    known, nobody = Tls(authority.cert, *authority.issue("client", ip="127.0.0.1")), Tls(authority.cert)
+    open_port, secured = free_ports(2)
+    flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth",
+             "--listen-metrics-urls", "http://127.0.0.1:%d,https://127.0.0.1:%d" % (open_port, secured)]
+    with Node(server, flags, tls=known):
+        for path, status in SERVED.items():
+            check(plain(open_port, path)[0] == status, "%s over http: %s" % (path, plain(open_port, path)))
+            found = get(http.client.HTTPSConnection("127.0.0.1", secured, timeout=PATIENCE, context=known.context()), path)
+            check(found[0] == status, "%s over https: %s" % (path, found))
+        try:
+            found = get(http.client.HTTPSConnection("127.0.0.1", secured, timeout=PATIENCE, context=nobody.context()), "/health")
+        except OSError:
+            found = None
+        check(found is None, "the https URL asks for no certificate: %s" % (found,))
+        check("\netcd_server_has_leader 1\n" in plain(open_port, "/metrics")[1], "the page is that of /metrics")
+        for port, tls in ((open_port, None), (secured, known)):
+            client = Client("127.0.0.1:%d" % port, tls)
+            check(error_of(client.range, b"k", timeout=10) is not None, "gRPC is served for who only looks")
+            client.close()
 
 
-def without_a_leader(server: str) -> None:
+def test_without_a_leader(server: str) -> None:
     """Only the first of three members runs.  It answers a health check and says that there is no leader.  Without an answer, a probe would have
     it killed."""
     port, one, two = free_ports(3)
@@ -104,7 +100,8 @@ def without_a_leader(server: str) -> None:
         check(found is None, "clients are served without a leader: %s" % (found,))
 
 
-def without_room(server: str) -> None:
+@only_rusd
+def test_without_room(server: str) -> None:
     """Silent clients have used up all connections."""
     port, = free_ports(1)
     with Node(server, ["--max-connections=2", "--listen-metrics-urls", "http://127.0.0.1:%d" % port]) as node:
@@ -119,7 +116,8 @@ def without_room(server: str) -> None:
             one.close()
 
 
-def over_unix_sockets(server: str) -> None:
+@only_rusd
+def test_over_unix_sockets(server: str) -> None:
     """A URL with unixs gives the metrics without TLS too, as in etcd."""
     with Node(server, start=False) as node:
         cert, key = Authority(node.directory, "authority").issue("server", dns="localhost")
@@ -138,7 +136,8 @@ def descriptors_of(pid: int) -> int:
         return 0
 
 
-def descriptors(server: str) -> None:
+@only_rusd
+def test_descriptors(server: str) -> None:
     """The number of open descriptors is that of one process, not of all.  So it can be compared with the limit, which holds for each process."""
     with Node(server) as node, contextlib.ExitStack() as stack:
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (64, 64))
@@ -149,17 +148,3 @@ def descriptors(server: str) -> None:
         together = sum(descriptors_of(pid) for pid in [node.pid] + children_of(node.pid))
         check(page["process_max_fds"] == 64 < together, "%g is the limit, %d are open" % (page["process_max_fds"], together))
         check(0 < page["process_open_fds"] <= 64, "%g are open" % page["process_open_fds"])
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    server = options.parse_args().server
-    tap = Tap()
-    tap.run("beside clients that need certificates: http needs none, https does", beside_certificates, server)
-    tap.run("while there is no leader", without_a_leader, server)
-    if os.path.basename(server) == "rusd":
-        tap.run("when clients have used up all connections", without_room, server)
-        tap.run("over unix sockets", over_unix_sockets, server)
-        tap.run("descriptors, and their limit", descriptors, server)
-    tap.end()

@@ -1,25 +1,23 @@
 """Short transactions that would keep the applier busy for long, or seem to need all pages.  What they cost others: make bench, part stalls.
 
-    much_work.py --server build/gcc/rusd
-
 test/cluster/much_work.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import hashlib
-import os
-import sys
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+import pytest
+
 from cluster import Cluster
-from node import Client, Node, check, error_of
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of
 from txns import compare_all, deletion, keeping, put, transaction
 
-# With these times a request may take two minutes.
-QUIET = ["--log-level=error", "--heartbeat-interval=5000", "--election-timeout=50000"]
+pytestmark = pytest.mark.slow
+
+QUIET = ["--log-level=error", "--heartbeat-interval=5000", SLOW_WRITES]
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
 TOO_MANY = ("INVALID_ARGUMENT", "etcdserver: too many operations in txn request")
 KEYS = 20000
@@ -71,23 +69,23 @@ def refused_unless_allowed(server: Node, request: Any) -> None:
     server.flags.append("--max-txn-ops=256")
     server.start()
     client = logged_in(server, "tenant")
-    check(client.call("KV/Txn", request, 120).header.revision == before + 1, "with a higher limit it has changed nothing")
+    check(client.call("KV/Txn", request, 2 * PATIENCE).header.revision == before + 1, "with a higher limit it has changed nothing")
     client.close()
 
 
-def compares(program: str) -> None:
+def test_compares(program: str) -> None:
     """D4: besides its largest compare a transaction may compare 16,384 keys for each operation that is allowed."""
     with with_users(program) as server:
         client = logged_in(server, "tenant")
         fill(client, (b"key%05d" % n for n in range(KEYS)))
         most = 1 + 128 * 16384 // KEYS
-        check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)] * most), 120).succeeded, "the compares do not hold")
-        check(client.call("KV/Txn", transaction(client, [], [compare_all(client)] * 128), 120).succeeded, "who only reads has a limit")
+        check(client.call("KV/Txn", transaction(client, [put(client, b"k")], [compare_all(client)] * most), 2 * PATIENCE).succeeded, "the compares do not hold")
+        check(client.call("KV/Txn", transaction(client, [], [compare_all(client)] * 128), 2 * PATIENCE).succeeded, "who only reads has a limit")
         refused_unless_allowed(server, transaction(client, [put(client, b"k")], [compare_all(client)] * (most + 1)))
         client.close()
 
 
-def one_compare_is_never_too_much(program: str) -> None:
+def test_one_compare_is_never_too_much(program: str) -> None:
     with with_users(program) as server:
         client = logged_in(server, "tenant")
         fill(client, (b"key%05d" % n for n in range(KEYS)))
@@ -100,7 +98,8 @@ def one_compare_is_never_too_much(program: str) -> None:
         client.close()
 
 
-def compares_of_empty_ranges(program: str) -> None:
+@pytest.mark.smoke
+def test_compares_of_empty_ranges(program: str) -> None:
     """These ranges may have many keys when the entry is applied."""
     with with_users(program) as server:
         client = logged_in(server, "tenant")
@@ -110,7 +109,7 @@ def compares_of_empty_ranges(program: str) -> None:
         client.close()
 
 
-def administrators_have_no_limit(program: str) -> None:
+def test_administrators_have_no_limit(program: str) -> None:
     """Neither has anybody while authentication is off."""
     with with_users(program) as server:
         client = logged_in(server, "root")
@@ -123,23 +122,23 @@ def administrators_have_no_limit(program: str) -> None:
         client.close()
 
 
-def kept_values(program: str) -> None:
+def test_kept_values(program: str) -> None:
     with with_users(program) as server:
         client = logged_in(server, "tenant")
         keys = [b"key%d" % n for n in range(34)]
         for key in keys:
             client.put(key, b"v" * (1 << 20))
-        client.call("KV/Txn", transaction(client, [keeping(client, key) for key in keys[:33]]), 120)
+        client.call("KV/Txn", transaction(client, [keeping(client, key) for key in keys[:33]]), 2 * PATIENCE)
         refused_unless_allowed(server, transaction(client, [keeping(client, key) for key in keys]))
         client.close()
 
 
-def kept_values_leave_the_reserve(program: str) -> None:
+def test_kept_values_leave_the_reserve(program: str) -> None:
     """The cluster is full.  Each of these short puts leaves a large old version.  They are refused before the heartbeats of others are."""
-    with Cluster(program, 3, flags=["--log-level=error", "--election-timeout=5000", "--quota-backend-bytes=%d" % QUOTA]) as cluster:
+    with Cluster(program, 3, flags=["--log-level=error", "--quota-backend-bytes=%d" % QUOTA]) as cluster:
         cluster.start()
-        cluster.all_write(b"/heartbeats/a", 60)
-        leader = cluster.wait_leader(60)
+        cluster.all_write(b"/heartbeats/a")
+        leader = cluster.wait_leader()
         client = Client(next(member for name, member in cluster.members.items() if name != leader).endpoint)
         keep = transaction(client, [keeping(client, b"/large/0")])
         for attempts in ((error_of(client.put, b"/large/%d" % n, b"v" * 200000) for n in range(1000)),
@@ -153,7 +152,7 @@ def kept_values_leave_the_reserve(program: str) -> None:
         client.close()
 
 
-def deletions(program: str) -> None:
+def test_deletions(program: str) -> None:
     """Without nesting no number of compares and deletions is too high, as long as the compares meet few keys."""
     with with_users(program) as server:
         client = logged_in(server, "tenant")
@@ -168,7 +167,7 @@ def deletions(program: str) -> None:
         client.close()
 
 
-def what_is_refused_ends_no_reader(program: str) -> None:
+def test_what_is_refused_ends_no_reader(program: str) -> None:
     """The estimate of this transaction is more than all pages.  A backup that holds replaced pages meanwhile is complete."""
     with Node(program, QUIET) as server:
         client, reader = Client(server.endpoint), Client(server.endpoint, window=65535)
@@ -185,14 +184,3 @@ def what_is_refused_ends_no_reader(program: str) -> None:
         check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the backup does not have the hash that it ends with")
         client.close()
         reader.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    program = parser.parse_args().server
-    tap = Tap()
-    for test in (compares, one_compare_is_never_too_much, compares_of_empty_ranges, administrators_have_no_limit, kept_values,
-                 kept_values_leave_the_reserve, deletions, what_is_refused_ends_no_reader):
-        tap.run(test.__name__, test, program)
-    tap.end()

@@ -1,9 +1,5 @@
 """Runs the manual's procedures as written.  node1 to node4 and new1 to new3 are local ports.
 
-    operators.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--witness build/gcc/rusd_witness]
-
-With --witness it is the page doc/witness.md, on a cluster of its own.
-
 A block marked "sh" is run by the shell, its exports count for those behind it; "sh node1 node2" is run on these machines, one after the other, each being
 NODE there: a command that begins with rusd starts the server.  <!-- test: kill node2 --> is what the text around it says has happened.
 
@@ -11,22 +7,22 @@ test/cluster/operators.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 
-from node import TOP, Failure, alive, check, children_of, free_ports, send, wait_until
+import pytest
+
+from node import PATIENCE, TOP, Failure, alive, check, children_of, free_ports, send, wait_until
+
+pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
 PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
          "migration.md")
-BLOCK_S = 120                   # seconds that a block may take
-PATIENT = {"RUSDCTL_COMMAND_TIMEOUT": "60s", "RUSDCTL_DIAL_TIMEOUT": "60s"}         # the machine may be slow
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 
 
@@ -83,7 +79,7 @@ class Machines:
     def shell(self, script: str) -> None:
         process = subprocess.Popen(["sh", "-e", "-c", ". {0}\n{1}\nexport -p > {0}".format(self.exports, script)], stdin=subprocess.DEVNULL,
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
-                                   env=dict(os.environ, PATH=self.directory + ":" + os.environ["PATH"], **PATIENT))
+                                   env=dict(os.environ, PATH=self.directory + ":" + os.environ["PATH"]))
 
         def is_over() -> bool:
             # Servers that a script waits for are children of the script or of this process.  They are gone only when somebody has waited
@@ -92,7 +88,7 @@ class Machines:
                 server.poll()
             return process.poll() is not None
         try:
-            wait_until(is_over, "the end of: %s" % script, BLOCK_S, every=0.02)
+            wait_until(is_over, "the end of: %s" % script, 2 * PATIENCE, every=0.02)
         except Failure:
             os.killpg(process.pid, signal.SIGKILL)
             print("\n".join("#   " + x for x in process.communicate()[0].decode().splitlines()[-20:]))
@@ -164,30 +160,17 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     return [x for x in found if x[1]]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--witness", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    machines = Machines(arguments.server, arguments.ctl, arguments.witness)
-    failed = []
-
-    def run(title: str, pieces: list[tuple[str, str, str]]) -> str | None:
-        if failed:
-            return "an earlier section failed"
-        failed.append(title)
-        try:
-            run_section(machines, pieces)
-        except BaseException:
-            machines.explain()
-            raise
-        failed.clear()
-        return None
+@pytest.mark.parametrize("pages", [PAGES, ("witness.md",)], ids=["manual", "witness"])
+def test_procedures(options, pages):
+    found = sections(pages)
+    check(found, "the pages have nothing to run")
+    machines = Machines(options.server, options.ctl, options.witness)
     try:
-        for title, pieces in sections(("witness.md",) if arguments.witness else PAGES):
-            tap.run(title, run, title, pieces)
+        for title, pieces in found:
+            print("# " + title)
+            run_section(machines, pieces)
+    except BaseException:
+        machines.explain()
+        raise
     finally:
         machines.end()
-    tap.end()

@@ -1,14 +1,11 @@
 """Dedicated and pooled backends.
 
-    pool.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only NAME]
-
 The PID limit tests need root, to run the node as a user that has no other processes.
 
 test/cluster/pool.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import contextlib
 import ctypes
@@ -22,13 +19,16 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 from collections.abc import Iterable
 from typing import Any
 
+import pytest
+
 from certs import Authority
 from frames import Frames
-from node import PATIENCE, POOLED, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
+from node import PATIENCE, POOLED, SLOW_WRITES, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 PROCESSES = 100
 CLIENTS, CONNECTIONS = 10, 100      # connections of each client
@@ -36,6 +36,11 @@ CROWD = 300                         # watches of one connection
 YIELDING = 10                       # the nice value of long reads that give way
 USER = 100000 + os.getpid()
 AS_USER = ["setpriv", "--reuid=%d" % USER, "--regid=%d" % USER, "--clear-groups"]
+
+
+@pytest.fixture(autouse=True)
+def many_open_files(directory):
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
 
 
 class Limited(Node):
@@ -93,7 +98,7 @@ def is_over(frames: Frames) -> bool:
 
 
 def run(node: Node, ctl: str, *words: str) -> str:
-    return subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, *words], capture_output=True, text=True, check=True).stdout
+    return subprocess.run([ctl, "--endpoints", node.endpoint, *words], capture_output=True, text=True, check=True).stdout
 
 
 def activity(node: Node, ctl: str) -> dict[str, dict[str, Any]]:
@@ -159,14 +164,14 @@ def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames)
         check(len(priorities(node)) == 1, "a backend has a thread with a low priority")
         return node.metrics()["rusd_connection_pauses_total"] > before + 5 * len(all_frames)
     before = node.metrics()["rusd_connection_pauses_total"]
-    wait_until(has_paused, "the connections have paused often", 120)
+    wait_until(has_paused, "the connections have paused often", 2 * PATIENCE)
 
 
-def long_reads_yield(server: str) -> str | None:
+def test_long_reads_yield(server: str) -> None:
     """[session-8] They do so only beside another client.  Afterwards the connections have their priority again."""
     usual = os.getpriority(os.PRIO_PROCESS, 0)
     if usual >= YIELDING:
-        return "the test has a low priority itself"
+        pytest.skip("the test has a low priority itself")
     with Node(server, ["--max-connections=50"]) as node, contextlib.ExitStack() as stack:
         os.sched_setaffinity(node.pid, sorted(os.sched_getaffinity(0))[:2])
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
@@ -186,14 +191,13 @@ def long_reads_yield(server: str) -> str | None:
         wait_until(lambda: priorities_after_reads() == {usual}, "the connections have their priority again")
         wait_until(yields, "long reads yield again")
         wait_until(lambda: priorities(node) == {usual}, "idle connections keep no thread")
-    return None
 
 
-def crowds_yield(server: str) -> str | None:
+def test_crowds_yield(server: str) -> None:
     """[session-8] They do so only beside another client, and need no pause for it."""
     usual = os.getpriority(os.PRIO_PROCESS, 0)
     if usual >= YIELDING:
-        return "the test has a low priority itself"
+        pytest.skip("the test has a low priority itself")
     with Node(server, ["--max-connections=50"]) as node, contextlib.closing(Client(node.endpoint)) as client:
         say, answers = client.duplex("Watch/Watch")
         for _ in range(CROWD):
@@ -213,12 +217,11 @@ def crowds_yield(server: str) -> str | None:
             wait_until(yields, "the watches yield")
         wait_until(lambda: priorities_after_events() == {usual}, "they have their priority again")
         answers.cancel()
-    return None
 
 
-def visible_pid_limit(server: str, ctl: str) -> str | None:
+def test_visible_pid_limit(server: str, ctl: str) -> None:
     if os.geteuid() != 0:
-        return "needs root"
+        pytest.skip("needs root")
     with Limited(server) as node, contextlib.ExitStack() as stack:
         # Backends inherit it.  So twenty of them are too many on any machine.
         os.sched_setaffinity(node.pid, sorted(os.sched_getaffinity(0))[:2])
@@ -244,7 +247,6 @@ def visible_pid_limit(server: str, ctl: str) -> str | None:
         work(all_frames, operator, 3)
         check(not node.logged("could not fork"), "the node exceeded a limit that it can see")
         check(node.stop() == -signal.SIGTERM, "the node does not stop as it should")
-    return None
 
 
 def status_of(port: int, path: str) -> int | None:
@@ -254,10 +256,10 @@ def status_of(port: int, path: str) -> int | None:
     return None
 
 
-def hidden_pid_limit(server: str) -> str | None:
+def test_hidden_pid_limit(server: str) -> None:
     """The node learns of the limit only when fork fails.  No client is lost, and peers and threads still get PIDs."""
     if os.geteuid() != 0:
-        return "needs root"
+        pytest.skip("needs root")
     with Limited(server, ["--max-dedicated-backends=200"], start=False) as node, contextlib.ExitStack() as stack:
         node.limit = 1000
         node.start()
@@ -273,7 +275,6 @@ def hidden_pid_limit(server: str) -> str | None:
         ask(all_frames[-1:], "Auth/UserAdd", [operator.message("AuthUserAddRequest", name="anna", password="secret")])
         subprocess.run([*AS_USER, "prlimit", "--pid=%d" % node.pid, "--nproc=%d" % (len(node.processes()) - 1)], check=True)
         wait_until(lambda: status_of(node.peer, "/version") == 200, "dedicated backends make way for a peer", every=0.1)
-    return None
 
 
 def by_backend(node: Node, ctl: str, all_frames: list[Frames]) -> dict[int, list[Frames]]:
@@ -289,7 +290,7 @@ def has_no_dedicated(node: Node) -> bool:
     return all(title.startswith("rusd: ") and not title.startswith(("rusd: backend", "rusd: postmaster")) for title in titles)
 
 
-def modes(server: str, ctl: str) -> None:
+def test_modes(server: str, ctl: str) -> None:
     for limit, dedicated in ((0, 0), (3, 3), (20, 8)):
         with Node(server, ["--max-connections=20", "--max-dedicated-backends=%d" % limit]) as node, contextlib.ExitStack() as stack:
             wait_until(lambda: has_no_dedicated(node), "the health check has left")
@@ -300,10 +301,10 @@ def modes(server: str, ctl: str) -> None:
             check(limit < 20 or not node.of_kind("pooled"), "there is a pool despite full isolation")
 
 
-def killed_and_stopped(server: str, ctl: str) -> None:
+def test_killed_and_stopped(server: str, ctl: str) -> None:
     """Only the connections of the failed backend notice, although all have requests in flight."""
-    # The election timeout extends the request timeout, which the puts of the stopped backend must not reach.
-    with Node(server, ["--election-timeout=20000"], POOLED) as node, contextlib.ExitStack() as stack:
+    # The puts of the stopped backend must not reach the request timeout.
+    with Node(server, [SLOW_WRITES], POOLED) as node, contextlib.ExitStack() as stack:
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         put = operator.message("PutRequest", key=b"load", value=b"v" * 1000)
         all_frames: list[Frames] = []
@@ -336,18 +337,17 @@ def killed_and_stopped(server: str, ctl: str) -> None:
         wait_until(lambda: node.metrics()["rusd_backends"] == len(all_frames) + 1, "the slots of lost connections are freed")
 
 
-def hung(server: str) -> str | None:
+def test_hung(server: str) -> None:
     """A backend hangs without a signal that the postmaster could see.  New connections are taken back from it."""
     ptrace_attach, ptrace_detach = 16, 17
     with Node(server, environment=POOLED) as node, contextlib.ExitStack() as stack:
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         pid, ptrace = node.of_kind("pooled")[0], ctypes.CDLL(None).ptrace
         if ptrace(ptrace_attach, pid, None, None) != 0:
-            return "ptrace is not permitted"
+            pytest.skip("ptrace is not permitted")
         os.waitpid(pid, 0)
         stack.callback(ptrace, ptrace_detach, pid, None, None)
         work([stack.enter_context(Frames(node.client)) for _ in range(40)], operator, 1)
-    return None
 
 
 def start_certified(node: Node, authority: Authority) -> tuple[int, dict[str, ssl.SSLContext]]:
@@ -364,7 +364,8 @@ def start_certified(node: Node, authority: Authority) -> tuple[int, dict[str, ss
     return port, contexts
 
 
-def identities(server: str, ctl: str) -> None:
+@pytest.mark.smoke
+def test_identities(server: str, ctl: str) -> None:
     """Two users and an anonymous plaintext client share a backend.  Each has only its own permissions."""
     with Node(server, ["--bcrypt-cost=4"], POOLED, start=False) as node, contextlib.ExitStack() as stack:
         port, contexts = start_certified(node, Authority(node.directory, "authority"))
@@ -389,7 +390,7 @@ def identities(server: str, ctl: str) -> None:
             check(bool(frames.messages[stream]) == (users[frames] == key), "wrong outcome for user %r and key %s" % (users[frames], key))
 
 
-def certificate_reloads(server: str) -> None:
+def test_certificate_reloads(server: str) -> None:
     """Long-lived connections span more reloads than there are backends.  Each new one gets the new certificate."""
     with Node(server, ["--max-connections=50"], POOLED, start=False) as node, contextlib.ExitStack() as stack:
         authority, all_frames = Authority(node.directory, "authority"), []
@@ -402,7 +403,7 @@ def certificate_reloads(server: str) -> None:
         work(all_frames, stack.enter_context(contextlib.closing(Client(node.endpoint))), 1)
 
 
-def noisy_neighbours(server: str, ctl: str) -> None:
+def test_noisy_neighbours(server: str, ctl: str) -> None:
     """A light client finishes long before the backlog of stalled, non-reading and greedy clients in its backend."""
     with Node(server, environment=POOLED, start=False) as node, contextlib.ExitStack() as stack:
         port, _ = start_certified(node, Authority(node.directory, "authority"))
@@ -422,19 +423,3 @@ def noisy_neighbours(server: str, ctl: str) -> None:
         done = sum(value for name, value in node.metrics().items() if name.startswith("grpc_server_handled_total") and '"Range"' in name and '"OK"' in name)
         print("# %d of %d scans were done" % (done - 100, len(backlog)))
         check(done < len(backlog), "the light client waited for the backlog")
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    options.add_argument("--ctl", required=True, type=os.path.abspath)
-    options.add_argument("--only", default="")
-    arguments = options.parse_args()
-    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
-    tap = Tap()
-    for functions, more in (((modes, visible_pid_limit, killed_and_stopped, identities, noisy_neighbours), [arguments.ctl]),
-                            ((hidden_pid_limit, hung, certificate_reloads, long_reads_yield, crowds_yield), [])):
-        for function in functions:
-            if arguments.only in function.__name__:
-                tap.run(function.__name__, function, arguments.server, *more)
-    tap.end()

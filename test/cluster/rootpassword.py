@@ -1,23 +1,23 @@
 """A root password at bootstrap: --root-password-file and ETCD_ROOT_PASSWORD.
 
-    rootpassword.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
-
 test/cluster/rootpassword.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import json
 import os
 import shutil
 import signal
 import subprocess
-import sys
 from typing import Any
+
+import pytest
 
 from cluster import Cluster
 from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, children_of, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
 PASSWORD = "correct horse #battery"
@@ -80,9 +80,10 @@ def processes_with(node: Node, text: str) -> list[int]:
     return found
 
 
-def leaves_no_trace(program: str, _: str) -> str | None:
+def test_leaves_no_trace(program: str) -> None:
+    """The password is in no process and no server log [auth-6]."""
     if os.geteuid() != 0:
-        return "needs root to read the memory of the processes"
+        pytest.skip("needs root to read the memory of the processes")
     # The sanitizers' runtime keeps its own copy of the initial environment.
     for from_file in (True,) if "ASAN_OPTIONS" in os.environ else (False, True):
         with Node(program, FLAGS + ["--log-level=debug"], {"CONTROL": "must be found"}, start=False) as node:
@@ -95,11 +96,14 @@ def leaves_no_trace(program: str, _: str) -> str | None:
                 check(not node.logged(part), "the password is in the server log")
             check(not node.logged("unrecognized environment variable"), "the variable is reported as unknown")
             check(accepts(node, PASSWORD), "the password does not work")
-    return None
 
 
-def stays_set(program: str, _: str) -> None:
-    """No key is ever written, so only the state of authentication shows that the cluster is not new."""
+@pytest.mark.smoke
+def test_stays_set(program: str) -> None:
+    """The setting undoes neither a new password nor auth disable.
+
+    No key is ever written, so only the state of authentication shows that the cluster is not new.
+    """
     longest = "ü" * 36
     with Node(program, FLAGS, start=False) as node:
         node.flags.append("--root-password-file=" + write_file(node, longest.encode() + b"\r\n"))
@@ -123,7 +127,7 @@ def stays_set(program: str, _: str) -> None:
         check_open_with_warning(node)
 
 
-def resumes(program: str, _: str) -> None:
+def test_resumes(program: str) -> None:
     """A client creates the states that a crash between two entries leaves."""
     steps = [("UserAdd", {"name": "root", "password": "first"}), ("RoleAdd", {"name": "root"}), ("UserGrantRole", {"user": "root", "role": "root"})]
     for count in range(len(steps) + 1):
@@ -138,12 +142,13 @@ def resumes(program: str, _: str) -> None:
             check(accepts(node, "first" if count else PASSWORD), "wrong password after %d steps" % count)
 
 
-def existing_data(program: str, ctl: str) -> None:
+def test_existing_data(program: str, ctl: str) -> None:
+    """Existing and restored data stay open, with a warning."""
     with Node(program, FLAGS) as node, Node(program, FLAGS, SET, start=False) as restored:
         with connect(node) as client:
             client.put(b"key", b"value")
         snapshot, peer = os.path.join(node.directory, "snapshot"), "http://127.0.0.1:%d" % restored.peer
-        for words in (["--endpoints", node.endpoint, *PATIENT, "snapshot", "save", snapshot],
+        for words in (["--endpoints", node.endpoint, "snapshot", "save", snapshot],
                       ["snapshot", "restore", snapshot, "--data-dir", restored.data, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer]):
             subprocess.run([ctl, *words], check=True, capture_output=True)
         restored.start()
@@ -159,7 +164,7 @@ def existing_data(program: str, ctl: str) -> None:
         wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
 
 
-def forced_and_joined(program: str, _: str) -> None:
+def test_forced_and_joined(program: str) -> None:
     """Neither a member that joins an open cluster nor a forced one hides that its password is unused."""
     with Cluster(program, 2, flags=FLAGS) as cluster:
         first, joiner = cluster.members.values()
@@ -179,7 +184,8 @@ def forced_and_joined(program: str, _: str) -> None:
         check_open_with_warning(first)
 
 
-def with_configuration_file(program: str, _: str) -> None:
+def test_with_configuration_file(program: str) -> None:
+    """The password file also applies with --config-file [utils-7]."""
     for as_flag in (True, False):
         with Node(program, start=False) as node:
             path, password = os.path.join(node.directory, "config.json"), write_file(node, PASSWORD.encode())
@@ -194,7 +200,8 @@ def with_configuration_file(program: str, _: str) -> None:
             check(accepts(node, PASSWORD), "the password does not work")
 
 
-def bad_settings(program: str, _: str) -> None:
+def test_bad_settings(program: str) -> None:
+    """They prevent the start."""
     with Node(program, FLAGS, start=False) as node:
         def refused(environment: dict[str, str], reason: str) -> None:
             run = subprocess.run(node.argv(), env=os.environ | environment, capture_output=True, text=True, timeout=PATIENCE)
@@ -220,8 +227,11 @@ def bad_settings(program: str, _: str) -> None:
         check(not node.logged(WARNING), "it warns without a password")
 
 
-def members_disagree(program: str, _: str) -> None:
-    """A request waits at a majority whose third member is late, and one of the two crashes meanwhile."""
+def test_members_disagree(program: str) -> None:
+    """No client is served early, and one password wins [consensus-21].
+
+    A request waits at a majority whose third member is late, and one of the two crashes meanwhile.
+    """
     with Cluster(program, 3, flags=FLAGS) as cluster:
         first, second, late = members = list(cluster.members.values())
         probes = Node(program, directory=cluster.directory, start=False)
@@ -245,7 +255,7 @@ def members_disagree(program: str, _: str) -> None:
         check(len(valid[0]) == 1 and valid == valid[:1] * 3, "valid passwords: %s" % valid)
 
 
-def only_a_follower(program: str, _: str) -> None:
+def test_only_a_follower(program: str) -> None:
     """The leader has no password.  Later, a member with another one joins."""
     with Cluster(program, 3, flags=FLAGS) as cluster:
         leader, follower, joiner = cluster.members.values()
@@ -264,7 +274,7 @@ def only_a_follower(program: str, _: str) -> None:
         check(accepts(leader, PASSWORD) and not accepts(joiner, "another"), "a joining member changes the password")
 
 
-def automatic_membership(program: str, _: str) -> None:
+def test_automatic_membership(program: str) -> None:
     """A changed password survives the loss of the seed's volume."""
     with Cluster(program, 3, flags=FLAGS + ["--initial-cluster-state=auto"]) as cluster:
         seed = cluster.members["m0"]
@@ -281,25 +291,3 @@ def automatic_membership(program: str, _: str) -> None:
         seed.start()
         check_closed(seed)
         check(accepts(seed, "changed") and not accepts(seed, PASSWORD), "the rejoined member resets the password")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for name, function in [("the password is in no process and no log [auth-6]", leaves_no_trace),
-                           ("the setting undoes neither a new password nor auth disable", stays_set),
-                           ("an interrupted setup resumes", resumes),
-                           ("existing and restored data stay open, with a warning", existing_data),
-                           ("so do forced and joining members", forced_and_joined),
-                           ("the password file applies next to --config-file [utils-7]", with_configuration_file),
-                           ("bad settings prevent the start", bad_settings),
-                           ("no client is served early, and one password wins [consensus-21]", members_disagree),
-                           ("only a follower has the password, and another member joins", only_a_follower),
-                           ("with --initial-cluster-state=auto", automatic_membership)]:
-        if options.only in name:
-            tap.run(name, function, options.server, options.ctl)
-    tap.end()

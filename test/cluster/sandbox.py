@@ -1,14 +1,11 @@
 """The sandbox: rusd_probe attempts forbidden actions on this test's own files, sockets and process.
 
-    sandbox.py --server build/gcc/rusd
-
 rusd_probe (sandbox_probe.c) and rusd_witness must be in the server's directory.
 
 test/cluster/sandbox.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import ctypes
 import errno
@@ -20,9 +17,11 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 
+import pytest
+
 from certs import Authority
 from cluster import Cluster
-from node import TOP, Client, Node, change_members, check, crashes, error_of, free_ports, standing_still, wait_until
+from node import PATIENCE, TOP, Client, Node, change_members, check, error_of, free_ports, problems, standing_still, wait_until
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -42,6 +41,8 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 # Determined here, so that a server that wrongly disables a mechanism fails instead of being skipped.
 SUPPORT = {"seccomp": LIBC.prctl(22, 2, None, 0, 0) == -1 and ctypes.get_errno() == errno.EFAULT,
            "landlock": LIBC.syscall(444, None, None, 1) > 0, "mseal": LIBC.syscall(462, None, None, None) == 0}
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not SUPPORT["seccomp"], reason="no seccomp")]
 
 
 class Filtered(Node):
@@ -67,7 +68,7 @@ def targets(roles: Iterable[str]) -> Iterator[tuple[dict[str, str], list[str]]]:
         yield ({"PROBE_ROLES": " ".join(roles), "PROBE_DIRECTORY": directory, "PROBE_KEY": key, "PROBE_PID": str(target.pid),
                 "PROBE_PORT": str(loopback.getsockname()[1])},
                ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"])
-    crashes[:] = [line for line in crashes if "sandbox denied" not in line]
+    problems[:] = [line for line in problems if "sandbox denied" not in line]
 
 
 def outcomes(node: Node, role: str) -> tuple[set[str], set[str]]:
@@ -92,7 +93,10 @@ def filters_of(pid: int) -> int:
         return int(status.read().split("Seccomp_filters:")[1].split()[0])
 
 
-def backend(program: str, flags: list[str], machine: str = "") -> None:
+@pytest.mark.parametrize("flags, machine", [pytest.param([], "", id="dedicated"), pytest.param(["--max-dedicated-backends=0"], "", id="pooled"),
+                                            pytest.param([], "container", id="container")])
+def test_backend(program: str, flags: list[str], machine: str) -> None:
+    """Every forbidden action fails.  In a container, seccomp alone confines the backend."""
     with targets(["backend"]) as (environment, _), Filtered(program + "_probe", flags, environment, start=False) as node:
         node.machine = machine
         node.start()
@@ -105,7 +109,8 @@ def backend(program: str, flags: list[str], machine: str = "") -> None:
             check(client.range(b"key").kvs[0].value == b"value", "the backend does not serve after a denial")
 
 
-def disabled(program: str) -> str | None:
+def test_disabled(program: str) -> None:
+    """The same actions succeed with --sandbox=false."""
     with targets(["backend"]) as (environment, _), Node(program + "_probe", ["--sandbox=false"], environment, start=False) as node:
         node.launch()
         node.tells("ready to serve client requests", "the node is ready")
@@ -114,19 +119,22 @@ def disabled(program: str) -> str | None:
             succeeded, failed = outcomes(node, "backend")
         check(failed - {"trace"} == NEVER, "these fail: %s" % sorted(failed))
         check(node.logged("sandbox is disabled"), "no warning")
-        return "this machine forbids ptrace; all other actions succeeded" if "trace" not in succeeded else None
+    if "trace" not in succeeded:
+        pytest.skip("this machine forbids ptrace; all other actions succeeded")
 
 
-def unsupported(program: str) -> None:
+def test_unsupported(program: str) -> None:
+    """The node starts under a filter that forbids sandboxing."""
     with Filtered(program, start=False) as node:
         node.machine = "systemd"
         node.start()
         check(not any(announced(node).values()) and node.logged("sandbox is incomplete"), "announced: %s" % announced(node))
 
 
-def peers(program: str) -> str | None:
+def test_peers(program: str) -> None:
+    """Peer processes have only the access that they need."""
     if not SUPPORT["landlock"]:
-        return "no Landlock"
+        pytest.skip("no Landlock")
     flags = ["--corrupt-check-time=1h", "--snapshot-catchup-entries=1", "--wal-segment-size=1MiB", "--max-request-bytes=100000",
              "--checkpoint-interval=1s", "--wal-keep-size=0"]
     with targets(ALLOWED) as (environment, tls), Cluster(program + "_probe", 3, flags=flags + tls, scheme="https") as cluster:
@@ -137,16 +145,17 @@ def peers(program: str) -> str | None:
         with contextlib.closing(Client(first.endpoint)) as client:
             oldest = [min(os.path.join(m.stored, "wal", name) for name in os.listdir(m.stored + "/wal")) for m in (first, second)]
             wait_until(lambda: not error_of(client.put, b"key", bytes(90000)) and not any(map(os.path.exists, oldest)),
-                       "the first WAL segment is recycled", 120, every=0.05)
+                       "the first WAL segment is recycled", 2 * PATIENCE, every=0.05)
         cluster.start([late])
         for role in ("startup", "handshake", "incoming", "outgoing", "transfer", "compare"):
             check_role(late, role)
-    return None
 
 
-def witness(program: str, role: str) -> str | None:
+@pytest.mark.parametrize("role", ["witness-client", "witness-directory"])
+def test_witness(program: str, role: str) -> None:
+    """The client of a witness server or directory is confined."""
     if not SUPPORT["landlock"]:
-        return "no Landlock"
+        pytest.skip("no Landlock")
     with targets([role, "fence"]) as (environment, _), Cluster(program + "_probe", 2) as cluster:
         url, votes = "http://127.0.0.1:%d" % free_ports(1)[0], cluster.directory + "/votes"
         first, second = cluster.members.values()
@@ -167,10 +176,11 @@ def witness(program: str, role: str) -> str | None:
                 check_role(first, "fence")
             finally:
                 server.kill()
-    return None
 
 
-def descriptors(program: str) -> None:
+@pytest.mark.smoke
+def test_descriptors(program: str) -> None:
+    """No backend inherits a file."""
     def private_files(pid: int) -> list[str]:
         files = []
         for entry in os.scandir("/proc/%d/fd" % pid):
@@ -194,34 +204,13 @@ def descriptors(program: str) -> None:
         check(not private_files(pooled), "open: %s" % private_files(pooled))
 
 
-def delegated(program: str) -> None:
+def test_delegated(program: str) -> None:
+    """Logs and process metrics work without file access."""
     with Node(program, start=False) as node, open(node.logfile, "a") as log:
         node.flags = ["--log-outputs=/dev/fd/%d" % log.fileno()]
         node.process = subprocess.Popen(node.argv(), pass_fds=[log.fileno()])
         node.tells("ready to serve client requests", "the server logs to an inherited descriptor")
         before = node.metrics()["process_cpu_seconds_total"]
-        wait_until(lambda: node.metrics()["process_cpu_seconds_total"] > before + 0.1, "the collector takes new samples", 120)
+        wait_until(lambda: node.metrics()["process_cpu_seconds_total"] > before + 0.1, "the collector takes new samples", 2 * PATIENCE)
         with standing_still(*node.of_kind("collector")):
             check(node.metrics()["process_resident_memory_bytes"] > 0, "no sample while the collector is stopped")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for name, function, *arguments in [
-            ("every forbidden action fails in a dedicated backend", backend, []),
-            ("every forbidden action fails in a pooled backend", backend, ["--max-dedicated-backends=0"]),
-            ("seccomp alone confines a backend", backend, [], "container"),
-            ("the same actions succeed with --sandbox=false", disabled),
-            ("the node starts under a filter that forbids sandboxing", unsupported),
-            ("peer processes have only the access that they need", peers),
-            ("the client of a witness server is confined", witness, "witness-client"),
-            ("the client of a witness directory is confined", witness, "witness-directory"),
-            ("no backend inherits a file", descriptors),
-            ("logs and process metrics work without file access", delegated)]:
-        if options.only in name:
-            tap.run(name, function if SUPPORT["seccomp"] else lambda *_: "no seccomp", options.server, *arguments)
-    tap.end()

@@ -1,15 +1,12 @@
 """TLS for clients and for members: which certificates are accepted, and what the log says of others; resumed sessions; files that change under load; which
 processes have the key.
 
-    tls.py --server build/gcc/rusd
-
 With --server .../etcd the same is asked of etcd, but for what only rusd has and what the log says.
 
 test/cluster/tls.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import os
@@ -20,14 +17,17 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
-import tempfile
 import threading
 from typing import Any
 
+import pytest
+
 from certs import GUIDE, RSA, Authority
 from cluster import Cluster, Member
-from node import DEDICATED, SLOW_DISK, Client, Node, Tls, change_members, check, error_of, free_ports, wait_until
+from node import DEDICATED, PATIENCE, SLOW_DISK, Client, Node, Tls, change_members, check, error_of, free_ports, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.pooled]
+only_rusd = pytest.mark.skipif("not is_rusd(config.option.server or 'rusd')", reason="only for rusd")
 
 SILENT = 5000                   # connections of one client
 
@@ -35,8 +35,8 @@ SILENT = 5000                   # connections of one client
 class Files:
     """An authority, certificates of all kinds, and another authority that nobody trusts."""
 
-    def __init__(self) -> None:
-        self.directory = tempfile.mkdtemp(prefix="rusd-tls.")
+    def __init__(self, directory: str) -> None:
+        self.directory = directory
         os.mkdir(os.path.join(self.directory, "other"))
         self.authority = Authority(self.directory, "authority")
         self.stranger = Authority(os.path.join(self.directory, "other"), "stranger")
@@ -53,14 +53,16 @@ class Files:
     def tls(self, pair: tuple[str, str] | None = None) -> Tls:
         return Tls(self.authority.cert, *(pair or (None, None)))
 
-    def remove(self) -> None:
-        shutil.rmtree(self.directory, ignore_errors=True)
+
+@pytest.fixture
+def files(directory):
+    return Files(directory)
 
 
 def ask(port: int, context: ssl.SSLContext, session: ssl.SSLSession | None = None, host: str = "127.0.0.1",
         path: str = "/version", source: str = "127.0.0.1") -> tuple[int, ssl.SSLSession | None, bool]:
     """Sends a GET.  Returns (status, session, whether it was resumed).  Raises OSError if the connection is refused."""
-    with socket.create_connection(("127.0.0.1", port), 30, (source, 0)) as plain:
+    with socket.create_connection(("127.0.0.1", port), PATIENCE, (source, 0)) as plain:
         with context.wrap_socket(plain, server_hostname=host, session=session) as s:
             s.sendall(b"GET %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n" % path.encode())
             answer = b""
@@ -96,7 +98,7 @@ def told(server: Node, text: str, place: str = "client") -> None:
 
 # ---- who is let in ----
 
-def matrix(program: str, files: Files) -> None:
+def test_matrix(program: str, files: Files) -> None:
     expired = files.authority.issue("expired", seconds=-60)
     for_servers = files.authority.issue("for-servers", use="serverAuth")
     strange = files.stranger.issue("client")
@@ -118,7 +120,7 @@ def matrix(program: str, files: Files) -> None:
         context.set_alpn_protocols(["spdy/1"])
         check(refusal(port, context) is not None, "a protocol that nobody speaks is agreed on")
         told(server, "no application protocol")
-        with socket.create_connection(("127.0.0.1", port), 30) as plain:
+        with socket.create_connection(("127.0.0.1", port), PATIENCE) as plain:
             plain.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
             with contextlib.suppress(ConnectionResetError):     # by a version of OpenSSL that leaves a part of the text unread
                 check(b"etcdserver" not in plain.recv(1000), "plain text is answered at an https URL")      # [tls-4]
@@ -126,14 +128,14 @@ def matrix(program: str, files: Files) -> None:
         check(refusal(port, files.tls(files.client).context()) is None, "a good certificate is refused at the end")
 
 
-def protocols(program: str, files: Files) -> None:
+def test_protocols(program: str, files: Files) -> None:
     """ALPN, and gRPC and HTTP/1.1 at one port (HTTP-1)."""
     with Node(program, files.flags(), tls=files.tls(files.client)) as server:
         for offered, chosen in ((["h2", "http/1.1"], "h2"), (["http/1.1", "h2"], "h2"), (["http/1.1"], "http/1.1"), ([], None)):
             context = files.tls(files.client).context()
             if offered:
                 context.set_alpn_protocols(offered)
-            with socket.create_connection(("127.0.0.1", server.client), 30) as plain, \
+            with socket.create_connection(("127.0.0.1", server.client), PATIENCE) as plain, \
                     context.wrap_socket(plain, server_hostname="localhost") as s:
                 found = s.selected_alpn_protocol()
                 check(found == chosen or (found is None and not is_rusd(program) and chosen == "http/1.1"), "of %s is chosen %s" % (offered, found))
@@ -150,7 +152,7 @@ def protocols(program: str, files: Files) -> None:
         client.close()
 
 
-def versions(program: str, files: Files) -> None:
+def test_versions(program: str, files: Files) -> None:
     with Node(program, files.flags() + ["--tls-min-version=TLS1.3"], tls=files.tls(files.client)) as server:
         context = files.tls(files.client).context()
         context.maximum_version = ssl.TLSVersion.TLSv1_2
@@ -167,7 +169,7 @@ def versions(program: str, files: Files) -> None:
         check(not is_rusd(program) or server.logged('"missing":"TLS_RSA_WITH_RC4_128_SHA"'), "nobody is told of a cipher suite that OpenSSL lacks")
 
 
-def host_names(program: str, files: Files) -> None:
+def test_host_names(program: str, files: Files) -> None:
     other = files.authority.issue("other", dns="other.example")
     nameless = files.authority.issue("client.example")
     with Node(program, files.flags() + ["--client-cert-allowed-hostname=a.example,client.example"], tls=files.tls(files.client)) as server:
@@ -177,7 +179,7 @@ def host_names(program: str, files: Files) -> None:
             told(server, "certificate CN=%s: none of the certificate's host names is allowed" % name)
 
 
-def renewed_authority(program: str, files: Files) -> None:
+def test_renewed_authority(program: str, files: Files) -> None:
     """The trusted file has two authorities of the same name: an old one and its successor.  Clients of both are let in, among them rusdctl, with
     certificates as guides make them."""
     os.mkdir(os.path.join(files.directory, "new"))
@@ -191,12 +193,13 @@ def renewed_authority(program: str, files: Files) -> None:
             check(refusal(server.client, Tls(new.cert, cert, key).context()) is None, "%s is refused" % cert)
             if is_rusd(program):
                 done = subprocess.run([os.path.join(os.path.dirname(program), "rusdctl"), "--endpoints", server.endpoint, "--cacert", both,
-                                       "--cert", cert, "--key", key, *PATIENT, "put", "a", "b"], capture_output=True, text=True)
+                                       "--cert", cert, "--key", key, "put", "a", "b"], capture_output=True, text=True)
                 check(done.stdout == "OK\n", "rusdctl with %s: %s" % (cert, done.stderr))
         check(refusal(server.client, Tls(new.cert, *files.stranger.issue("client")).context()) is not None, "a stranger is let in")
 
 
-def lists_of_nobody(program: str, files: Files) -> None:
+@only_rusd
+def test_lists_of_nobody(program: str, files: Files) -> None:
     """A restriction that could not take effect prevents startup.  etcd lets everybody in."""
     own = ["--cert-file", files.server[0], "--key-file", files.server[1]]
     for flags, tls, name in ((own + ["--client-cert-allowed-hostname", "client.example"], files.tls(), "--client-cert-allowed-hostname"),
@@ -208,7 +211,7 @@ def lists_of_nobody(program: str, files: Files) -> None:
             check(server.wait() == 1, "a node starts with %s" % flags)
 
 
-def side_by_side(program: str, files: Files) -> None:
+def test_side_by_side(program: str, files: Files) -> None:
     """http and https are served at two ports, and at one."""
     second, third = free_ports(2)
     with Node(program, files.flags(), start=False, tls=files.tls(files.client)) as server:
@@ -220,17 +223,17 @@ def side_by_side(program: str, files: Files) -> None:
             check(refusal(port, files.tls(files.client).context()) is None, "TLS at port %d" % port)
             check(refusal(port, files.tls().context()) is not None, "without a certificate at port %d" % port)
         for port in (second, third):
-            c = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+            c = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
             c.request("GET", "/version")
             check(c.getresponse().status == 200, "plain text at port %d" % port)
             c.close()
 
 
-def automatic(program: str, files: Files) -> None:
+def test_automatic(program: str) -> None:
     anybody = Tls()
     with Node(program, ["--auto-tls"], tls=anybody) as server:
         def shown() -> bytes | None:
-            with socket.create_connection(("127.0.0.1", server.client), 30) as plain, \
+            with socket.create_connection(("127.0.0.1", server.client), PATIENCE) as plain, \
                     anybody.context().wrap_socket(plain, server_hostname="localhost") as s:
                 return s.getpeercert(binary_form=True)
         first = shown()
@@ -242,14 +245,15 @@ def automatic(program: str, files: Files) -> None:
         check(shown() == first, "another certificate after a restart")
 
 
-def automatic_for_members(program: str, files: Files) -> None:
+def test_automatic_for_members(program: str) -> None:
     """With --peer-auto-tls each member makes its own certificate."""
     with Cluster(program, 3, flags=["--peer-auto-tls"], scheme="https") as cluster:
         cluster.start()
-        cluster.all_write(b"k", 30)
+        cluster.all_write(b"k")
 
 
-def refused_files(program: str, files: Files) -> None:
+@only_rusd
+def test_refused_files(program: str, files: Files) -> None:
     """A node with unusable files does not start, and tells which file is wrong and why."""
     garbage = os.path.join(files.directory, "garbage.pem")
     with open(garbage, "w") as f:
@@ -278,7 +282,8 @@ def fixed(files: Files, pair: tuple[str, str] | None, version: ssl.TLSVersion) -
     return context
 
 
-def resumed(program: str, files: Files) -> None:
+@only_rusd
+def test_resumed(program: str, files: Files) -> None:
     """A client that needs no certificate can resume its session at any backend of the same listener, until files change."""
     second = free_ports(1)[0]
     with Node(program, files.flags(auth=False), start=False, tls=files.tls()) as server:
@@ -296,7 +301,8 @@ def resumed(program: str, files: Files) -> None:
         check(counted == 2, "resumed sessions counted: %g" % counted)
 
 
-def revoked_since(program: str, files: Files) -> None:
+@only_rusd
+def test_revoked_since(program: str, files: Files) -> None:
     """A client that shows a certificate makes a full handshake each time.  So it is refused as soon as the certificate is revoked [tls-2]."""
     files.crl = files.authority.revoke()
     with Node(program, files.flags(), tls=files.tls(files.client)) as server:
@@ -331,7 +337,7 @@ def replace(path: str, by: str) -> None:
 
 
 def serial_shown(port: int, tls: Tls, host: str = "localhost") -> str:
-    with socket.create_connection(("127.0.0.1", port), 30) as plain, tls.context().wrap_socket(plain, server_hostname=host) as s:
+    with socket.create_connection(("127.0.0.1", port), PATIENCE) as plain, tls.context().wrap_socket(plain, server_hostname=host) as s:
         return s.getpeercert()["serialNumber"]
 
 
@@ -340,7 +346,7 @@ def serial_of(path: str) -> str:
     return text.strip().split("=")[1]
 
 
-def reload_under_load(program: str, files: Files, rounds: int = 5) -> None:
+def test_reload_under_load(program: str, files: Files) -> None:
     cert, key = os.path.join(files.directory, "present.crt"), os.path.join(files.directory, "present.key")
     replace(cert, files.server[0])
     replace(key, files.server[1])
@@ -371,7 +377,7 @@ def reload_under_load(program: str, files: Files, rounds: int = 5) -> None:
         for t in threads:
             t.start()
         try:
-            for i in range(rounds):
+            for i in range(5):
                 new = files.authority.issue("server%d" % i, ip="127.0.0.1", dns="localhost")
                 replace(cert, new[0])               # for a moment the certificate is there without its key
                 before = sum(counts)
@@ -399,7 +405,8 @@ def reload_under_load(program: str, files: Files, rounds: int = 5) -> None:
             server.tells("a certificate expires soon", "nobody is warned of a certificate that ends tomorrow")
 
 
-def authorities_change(program: str, files: Files) -> None:
+@only_rusd
+def test_authorities_change(program: str, files: Files) -> None:
     """The trusted authority is replaced by another one.  Clients of the new one are let in, and those of the old one are refused."""
     path = os.path.join(files.directory, "present-authority.crt")
     replace(path, files.authority.cert)
@@ -412,7 +419,8 @@ def authorities_change(program: str, files: Files) -> None:
         server.tls = strange
 
 
-def failed_reload(program: str, files: Files) -> None:
+@only_rusd
+def test_failed_reload(program: str, files: Files) -> None:
     """Each unusable file raises the condition, which outlasts a recovery and ends when the file is usable again."""
     peers, port = PeerFiles(files), free_ports(1)[0]
     paths = {}
@@ -445,12 +453,13 @@ def failed_reload(program: str, files: Files) -> None:
 
 # ---- handshakes, and the key ----
 
-def handshakes(program: str, files: Files) -> None:
+@only_rusd
+def test_handshakes(program: str, files: Files) -> None:
     """A handshake that does not go on is ended.  If there are as many handshakes as one address may have, others wait and are served later."""
     tls = files.tls(files.client)
     with Node(program, files.flags() + ["--max-handshakes=4"], tls=tls) as server:
         def silent() -> socket.socket:
-            s = socket.create_connection(("127.0.0.1", server.client), 60)
+            s = socket.create_connection(("127.0.0.1", server.client), PATIENCE)
             s.sendall(b"\x16\x03\x01")
             return s
         held = [silent() for _ in range(3)]
@@ -458,7 +467,7 @@ def handshakes(program: str, files: Files) -> None:
         waiting = threading.Thread(target=lambda: answers.append(refusal(server.client, tls.context())))
         waiting.start()
         check(held[0].recv(1) == b"", "a handshake that does not get on is ended")
-        waiting.join(60)
+        waiting.join(PATIENCE)
         check(answers == [None], "who waited is not served: %s" % answers)
         told(server, "handshake timed out")
         server.tells("--max-handshakes reached", "the log does not say why others wait")
@@ -466,9 +475,10 @@ def handshakes(program: str, files: Files) -> None:
             s.close()
 
 
-def refused_politely(program: str, files: Files) -> None:
+@only_rusd
+def test_refused_politely(program: str, files: Files) -> None:
     """A client that speaks at once after its handshake, as gRPC's clients do, still learns why it is refused: the connection ends, and is not reset."""
-    with Node(program, files.flags(), tls=files.tls(files.client)) as server, socket.create_connection(("127.0.0.1", server.client), 60) as s:
+    with Node(program, files.flags(), tls=files.tls(files.client)) as server, socket.create_connection(("127.0.0.1", server.client), PATIENCE) as s:
         received, sent = ssl.MemoryBIO(), ssl.MemoryBIO()
         client = fixed(files, files.revoked, ssl.TLSVersion.TLSv1_3).wrap_bio(received, sent, server_hostname="localhost")
         while True:
@@ -488,21 +498,23 @@ def refused_politely(program: str, files: Files) -> None:
             check("revoked" in str(error).lower(), "the client is told: %s" % error)
 
 
-def silent_clients(program: str, files: Files) -> None:
+@only_rusd
+def test_silent_clients(program: str, files: Files) -> None:
     """Whoever begins thousands of handshakes, and goes on with none, does not keep out clients at other addresses."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     tls = files.tls(files.client)
     with Node(program, files.flags(), tls=tls) as server, contextlib.ExitStack() as stack:
         for _ in range(SILENT):
-            s = stack.enter_context(socket.create_connection(("127.0.0.1", server.client), 60))
+            s = stack.enter_context(socket.create_connection(("127.0.0.1", server.client), PATIENCE))
             with contextlib.suppress(OSError):          # some are refused
                 s.sendall(b"\x16\x03\x01")
         answers = [refusal(server.client, tls.context(), source="127.0.0.%d" % number) for number in range(2, 12)]
         check(answers == [None] * len(answers), "others are kept out: %s" % answers)
 
 
-def back_after_restart(program: str, files: Files) -> None:
+@only_rusd
+def test_back_after_restart(program: str, files: Files) -> None:
     """Clients that connect while the node starts again are served."""
     tls = files.tls(files.client)
     with Node(program, files.flags(), tls=tls) as server:
@@ -548,10 +560,11 @@ def has_any(pid: int, secrets: list[bytes]) -> bool:
     return False
 
 
-def key_is_gone(program: str, files: Files) -> str | None:
+@only_rusd
+def test_key_is_gone(program: str, files: Files) -> None:
     """After a handshake only the postmaster and pooled backends have the key in their memory [tls-1]."""
     if os.geteuid() != 0:
-        return "needs root, to look into processes"
+        pytest.skip("needs root, to look into processes")
     for cert, key in (files.server, files.authority.issue("rsa", ip="127.0.0.1", dns="localhost", keys=RSA)):
         secrets = secrets_of(key)
         with Node(program, files.flags() + ["--cert-file", cert, "--key-file", key], DEDICATED, tls=files.tls(files.client)) as server:
@@ -601,7 +614,7 @@ def peer_node(program: str, peers: PeerFiles, *more: str) -> Node:
     return node
 
 
-def peer_matrix(program: str, files: Files) -> None:
+def test_peer_matrix(program: str, files: Files) -> None:
     peers = PeerFiles(files)
     for_servers = files.authority.issue("server-only", ip="127.0.0.1", use="serverAuth")
     nameless = files.authority.issue("nameless")
@@ -620,7 +633,7 @@ def peer_matrix(program: str, files: Files) -> None:
             check(refusal(node.peer, peers.context(peers.bad[-1][1])) is None, "without a look at the address another host is refused")
 
 
-def peer_names(program: str, files: Files) -> None:
+def test_peer_names(program: str, files: Files) -> None:
     """--peer-cert-allowed-cn and --peer-cert-allowed-hostname: as in etcd, only one of them may be used."""
     peers = PeerFiles(files)
     nameless = files.authority.issue("member.example", ip="127.0.0.1")
@@ -645,7 +658,7 @@ def peer_names(program: str, files: Files) -> None:
         check(node.wait() != 0, "a node starts with names of both kinds")
 
 
-def members_of_two_authorities(program: str, files: Files) -> None:
+def test_members_of_two_authorities(program: str, files: Files) -> None:
     """Some members have certificates of an old authority, others of its successor.  They trust both and find each other."""
     os.mkdir(os.path.join(files.directory, "new"))
     new = Authority(os.path.join(files.directory, "new"), files.authority.name)
@@ -656,10 +669,10 @@ def members_of_two_authorities(program: str, files: Files) -> None:
             cert, key = authority.issue("member", ip="127.0.0.1", purposes=GUIDE, keys=RSA)
             member.flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + both, "--peer-client-cert-auth"]
         cluster.start()
-        cluster.all_write(b"k", 30)
+        cluster.all_write(b"k")
 
 
-def members_move_to_tls(program: str, files: Files) -> None:
+def test_members_move_to_tls(program: str, files: Files) -> None:
     """Members get https URLs one after the other.  Those that still have http URLs reach them, because they have the files of TLS, or make their own."""
     cert, key = PeerFiles(files).good
     for flags in (["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + files.authority.cert], ["--peer-auto-tls"]):
@@ -673,17 +686,18 @@ def members_move_to_tls(program: str, files: Files) -> None:
                 member.stop()
                 member.scheme = "https"
                 member.start()
-                cluster.all_write(b"k", 30)
-                cluster.hashes_agree(30)
+                cluster.all_write(b"k")
+                cluster.hashes_agree()
 
 
-def members_without_tls(program: str, files: Files) -> None:
+@only_rusd
+def test_members_without_tls(program: str) -> None:
     """Files of TLS that no member needs yet keep nobody from starting."""
     with Node(program, ["--peer-trusted-ca-file=/nowhere/ca.crt"]) as server:
         check(server.logged("/nowhere/ca.crt: No such file or directory"), "the log does not name the file")
 
 
-def peer_sessions(program: str, files: Files) -> None:
+def test_peer_sessions(program: str, files: Files) -> None:
     """If the certificate of a member is revoked, its next connection is refused, also if it has a session from before."""
     peers = PeerFiles(files)
     files.authority.revoke()
@@ -697,7 +711,8 @@ def peer_sessions(program: str, files: Files) -> None:
         told(node, "certificate CN=revoked-member: certificate revoked", "peer")
 
 
-def members_with_bad_certificates(program: str, files: Files) -> None:
+@only_rusd
+def test_members_with_bad_certificates(program: str, files: Files) -> None:
     """One of three members shows an unusable certificate.  The others refuse it, and it logs that.  With good files in the same place it is let
     in, without a restart."""
     peers = PeerFiles(files)
@@ -728,11 +743,12 @@ def members_with_bad_certificates(program: str, files: Files) -> None:
                            "who calls says what it was shown: " + shown)
             write_until(first, b"without", name.encode())
             show(peers.good)
-            cluster.all_write(b"with", 60)
-            cluster.hashes_agree(30)
+            cluster.all_write(b"with")
+            cluster.hashes_agree()
 
 
-def peer_reload_under_load(program: str, files: Files) -> None:
+@only_rusd
+def test_peer_reload_under_load(program: str, files: Files) -> None:
     """Certificates of members are replaced several times while clients write.  The links are cut and made again with the new ones, and writes go
     on."""
     peers = PeerFiles(files)
@@ -742,7 +758,7 @@ def peer_reload_under_load(program: str, files: Files) -> None:
             places[name] = os.path.join(files.directory, name + ".crt"), os.path.join(files.directory, name + ".key")
             for place, source in zip(places[name], peers.good):
                 replace(place, source)
-            m.flags = peers.flags(places[name], "--election-timeout=3000")      # a change of leader could lose a write
+            m.flags = peers.flags(places[name])
         cluster.start()
         failures, done, count = [], threading.Event(), [0]
 
@@ -777,8 +793,8 @@ def peer_reload_under_load(program: str, files: Files) -> None:
             done.set()
             writer.join()
         check(not failures, "; ".join(failures))
-        cluster.all_write(b"after", 30)
-        cluster.hashes_agree(30)
+        cluster.all_write(b"after")
+        cluster.hashes_agree()
 
 
 def write_until(member: Member, key: bytes, value: bytes) -> None:
@@ -787,27 +803,3 @@ def write_until(member: Member, key: bytes, value: bytes) -> None:
         wait_until(lambda: error_of(client.put, key, value, timeout=5) is None, "a write through %s" % member.name)
     finally:
         client.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    for function, only_rusd in ((matrix, False), (protocols, False), (versions, False), (host_names, False), (renewed_authority, False), (lists_of_nobody, True), (side_by_side, False),
-                                (automatic, False), (automatic_for_members, False),
-                                (refused_files, True), (resumed, True), (revoked_since, True), (reload_under_load, False), (authorities_change, True), (failed_reload, True),
-                                (handshakes, True), (refused_politely, True),
-                                (silent_clients, True),
-                                (back_after_restart, True),
-                                (key_is_gone, True), (peer_matrix, False), (peer_names, False), (members_of_two_authorities, False), (members_move_to_tls, False), (members_without_tls, True), (peer_sessions, False),
-                                (members_with_bad_certificates, True), (peer_reload_under_load, True)):
-        if arguments.only not in function.__name__ or (only_rusd and not is_rusd(arguments.server)):
-            continue
-        files = Files()
-        try:
-            tap.run(function.__name__, function, arguments.server, files)
-        finally:
-            files.remove()
-    tap.end()

@@ -1,6 +1,4 @@
-"""What rusd takes from OpenSSL: openssl.cnf, providers, system CAs and key exchange.  TAP.
-
-    tls_library.py build/gcc/rusd
+"""What rusd takes from OpenSSL: openssl.cnf, providers, system CAs and key exchange.
 
 test/cluster/tls_library.py
 """
@@ -12,21 +10,27 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
+import pytest
+
 from certs import RSA, Authority, openssl
 from node import PATIENCE, Node, Tls, check
+
+pytestmark = pytest.mark.quick
 
 SYSTEM_DEFAULT = "openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=tls\n[tls]\n"
 MODES = ([], ["--max-dedicated-backends", "0"])
 
 
-def serve(ca: Authority, flags: list[str], environment: dict[str, str]) -> Node:
+@pytest.fixture
+def ca(authority):
+    return authority
+
+
+def serve(program: str, ca: Authority, flags: list[str], environment: dict[str, str]) -> Node:
     cert, key = ca.issue("server", ip="127.0.0.1")
-    return Node(sys.argv[1], ["--cert-file", cert, "--key-file", key, *flags], environment, tls=Tls(ca.cert, cert, key))
+    return Node(program, ["--cert-file", cert, "--key-file", key, *flags], environment, tls=Tls(ca.cert, cert, key))
 
 
 def configured(ca: Authority, text: str) -> dict[str, str]:
@@ -47,30 +51,30 @@ def cipher(node: Node, tls: Tls, version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_
             return None
 
 
-def configured_suites(ca: Authority) -> None:
+def test_configured_suites(program: str, ca: Authority) -> None:
     text = SYSTEM_DEFAULT + "Ciphersuites=TLS_AES_256_GCM_SHA384\nCipherString=CHACHA20\n"
-    with serve(ca, [], configured(ca, text)) as node:
+    with serve(program, ca, [], configured(ca, text)) as node:
         found = cipher(node, node.tls), cipher(node, node.tls, ssl.TLSVersion.TLSv1_2)
         check(found == ("TLS_AES_256_GCM_SHA384", "ECDHE-ECDSA-CHACHA20-POLY1305"), str(found))
 
 
-def configured_version_and_level(ca: Authority) -> None:
+def test_configured_version_and_level(program: str, ca: Authority) -> None:
     text = SYSTEM_DEFAULT + "MinProtocol=TLSv1.3\nCipherString=DEFAULT:@SECLEVEL=3\n"
-    with serve(ca, ["--trusted-ca-file", ca.cert], configured(ca, text)) as node:
+    with serve(program, ca, ["--trusted-ca-file", ca.cert], configured(ca, text)) as node:
         check(cipher(node, node.tls) is not None, "TLS 1.3 is rejected")
         check(cipher(node, node.tls, ssl.TLSVersion.TLSv1_2) is None, "TLS 1.2 is accepted")
         check(cipher(node, Tls(ca.cert, *ca.issue("rsa", keys=RSA))) is None, "RSA-2048 is accepted at level 3")
         node.tells("key too weak", "the reason is logged")
 
 
-def fips_without_provider(ca: Authority) -> None:
+def test_fips_without_provider(program: str, ca: Authority) -> None:
     text = "openssl_conf=init\n[init]\nalg_section=algorithms\n[algorithms]\ndefault_properties=fips=yes\n"
-    with Node(sys.argv[1], environment=configured(ca, text), start=False) as node:
+    with Node(program, environment=configured(ca, text), start=False) as node:
         node.launch()
         check(node.wait() == 1 and node.logged("could not initialize OpenSSL"), "no clear refusal")
 
 
-def system_cas(ca: Authority) -> None:
+def test_system_cas(program: str, ca: Authority) -> None:
     """OpenSSL would read a CA directory during the handshake, which the sandbox forbids."""
     in_file, stranger = Authority(ca.directory, "file"), Authority(ca.directory, "stranger")
     os.mkdir(ca.path("hashed"))
@@ -78,7 +82,7 @@ def system_cas(ca: Authority) -> None:
     openssl("rehash", ca.path("hashed"))
     environment = {"SSL_CERT_DIR": ca.path("missing") + ":" + ca.path("hashed"), "SSL_CERT_FILE": in_file.cert}
     for mode in MODES:
-        with serve(ca, ["--client-cert-auth", *mode], environment) as node:
+        with serve(program, ca, ["--client-cert-auth", *mode], environment) as node:
             served = [cipher(node, Tls(ca.cert, *issuer.issue("client"))) is not None for issuer in (ca, in_file, stranger)]
             check(served == [True, True, False], "%s: served %s" % (mode, served))
 
@@ -87,22 +91,13 @@ def version_of(pattern: str, *argv: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(pattern + r"(\d+)\.(\d+)", subprocess.check_output(argv, text=True))[0]))
 
 
-def post_quantum(ca: Authority) -> str | None:
-    if version_of("OpenSSL: ", sys.argv[1], "--version") < (3, 5):
-        return "needs OpenSSL 3.5"
+def test_post_quantum(program: str, ca: Authority) -> None:
+    if version_of("OpenSSL: ", program, "--version") < (3, 5):
+        pytest.skip("needs OpenSSL 3.5")
     if shutil.which("go") is None or version_of("go", "go", "version") < (1, 25):
-        return "needs Go 1.25"
+        pytest.skip("needs Go 1.25")
     for mode in MODES:
-        with serve(ca, mode, {}) as node:
-            group = subprocess.check_output(["go", "run", HERE / "tls_group.go", node.endpoint], text=True,
+        with serve(program, ca, mode, {}) as node:
+            group = subprocess.check_output(["go", "run", Path(__file__).with_name("tls_group.go"), node.endpoint], text=True,
                                             env=dict(os.environ, SSL_CERT_FILE=ca.cert, CGO_ENABLED="0"))
             check(group == "X25519MLKEM768\n", "%s: Go negotiates %s" % (mode, group))
-    return None
-
-
-def main() -> None:
-    tap = Tap()
-    for test in (configured_suites, configured_version_and_level, fips_without_provider, system_cas, post_quantum):
-        with tempfile.TemporaryDirectory(prefix="rusd-openssl.") as directory:
-            tap.run(test.__name__, test, Authority(directory, "ca"))
-    tap.end()

@@ -1,12 +1,9 @@
-"""Makes each trouble of the table in doc/troubleshooting.md, Symptoms.  The command of the table must name who or what is at fault, and only then.  TAP.
-
-    troubles.py --server build/gcc-inject/rusd --ctl build/gcc/rusdctl      (a server with injection points)
+"""Makes each trouble of the table in doc/troubleshooting.md, Symptoms.  The command of the table must name who or what is at fault, and only then.
 
 test/cluster/troubles.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import http.client
 import json
@@ -14,15 +11,17 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 from typing import Any
 
-from cluster import Cluster, Member
+import pytest
+
+from cluster import TIMERS_MS, Cluster, Member
 from node import PATIENCE, TOP, Client, Node, check, wait_until
 
+pytestmark = [pytest.mark.slow, pytest.mark.inject]
+
 FLAGS = ["--log-level=warn"]
-STEADY = "--election-timeout=3000"      # nobody is elected, and no write is lost, because a machine is slow
 GUILTY, INNOCENT = "127.0.0.7", "127.0.0.8"
 LOOKS = 20                      # a compaction that goes on has got further, or has ended, before so many commands are through
 Row = dict[str, str]
@@ -66,8 +65,7 @@ class Guest:
 def told(command: str, ctl: str, server: Node) -> str:
     """What a command of the manual prints, or writes into a file.  A shell runs it as it is written there."""
     with tempfile.TemporaryDirectory(prefix="rusd-operator.") as directory:
-        environment = dict(os.environ, PATH=os.path.dirname(os.path.abspath(ctl)) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=server.endpoint,
-                           ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s")
+        environment = dict(os.environ, PATH=os.path.dirname(os.path.abspath(ctl)) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=server.endpoint)
         done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, cwd=directory, env=environment)
         check(done.returncode == 0, "%s: %s" % (command, done.stderr))
         written = [os.path.join(directory, name) for name in os.listdir(directory)]
@@ -94,7 +92,7 @@ def host(row: Row) -> str:
 
 # ---- clients ----
 
-def lists_everything(command: str, ctl: str, program: str) -> None:
+def test_lists_everything(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         guilty, innocent = Guest(server, GUILTY), Guest(server, INNOCENT)
         everything = {"key": b"\0", "range_end": b"\0"}
@@ -110,7 +108,8 @@ def lists_everything(command: str, ctl: str, program: str) -> None:
         check(host(first) == GUILTY and "MB" in first["SENT"], "another client comes first: %s" % first)
 
 
-def leaks_leases(command: str, ctl: str, program: str) -> None:
+@pytest.mark.smoke
+def test_leaks_leases(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         guilty, innocent = Guest(server, GUILTY), Guest(server, INNOCENT)
         innocent.ask("lease/grant", TTL=1000)
@@ -123,7 +122,7 @@ def leaks_leases(command: str, ctl: str, program: str) -> None:
         check(next(iter(found)) == GUILTY and (found[GUILTY], found[INNOCENT]) == ("20", "1"), "other numbers of leases: %s" % found)
 
 
-def reads_no_news(command: str, ctl: str, program: str) -> None:
+def test_reads_no_news(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         guilty, innocent = Guest(server, GUILTY), Guest(server, INNOCENT)
         unread, read = guilty.watch(b"jobs/"), innocent.watch(b"jobs/")
@@ -142,7 +141,7 @@ def reads_no_news(command: str, ctl: str, program: str) -> None:
         writer.close()
 
 
-def connects_without_end(command: str, ctl: str, program: str) -> None:
+def test_connects_without_end(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         guests = [Guest(server, GUILTY), Guest(server, INNOCENT)]
 
@@ -160,7 +159,7 @@ def connects_without_end(command: str, ctl: str, program: str) -> None:
 
 # ---- data ----
 
-def rewrites(command: str, ctl: str, program: str) -> None:
+def test_rewrites(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         client = Client(server.endpoint)
 
@@ -177,7 +176,7 @@ def rewrites(command: str, ctl: str, program: str) -> None:
         client.close()
 
 
-def one_huge_value(command: str, ctl: str, program: str) -> None:
+def test_one_huge_value(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         client = Client(server.endpoint)
 
@@ -192,7 +191,7 @@ def one_huge_value(command: str, ctl: str, program: str) -> None:
         client.close()
 
 
-def compaction_stops(command: str, ctl: str, program: str) -> None:
+def test_compaction_stops(command: str, ctl: str, program: str) -> None:
     """The checkpointer hangs, and without it no memory comes back that the compaction needs."""
     with Node(program, [*FLAGS, "--shared-buffers=8MiB", "--checkpoint-interval=1s"]) as server:
         client = Client(server.endpoint)
@@ -237,7 +236,7 @@ def compaction_stops(command: str, ctl: str, program: str) -> None:
 # ---- members ----
 
 def leader_and_follower(cluster: Cluster) -> tuple[Member, Member]:
-    name = cluster.wait_leader(PATIENCE)
+    name = cluster.wait_leader()
     return cluster.members[name], next(member for member in cluster.members.values() if member.name != name)
 
 
@@ -247,14 +246,14 @@ def states(command: str, ctl: str, server: Node) -> dict[str, str]:
     return {line[lines[0].index("ENDPOINT")]: line[lines[0].index("STATE")] for line in lines[1:]}
 
 
-def slow_disk(command: str, ctl: str, program: str) -> None:
+def test_slow_disk(command: str, ctl: str, program: str) -> None:
     """A sync of one member's log takes until the member is called ill, which is longer than any sync of the others."""
     def slowest() -> dict[str, int]:
         """{member: ms}, of those whose disk is called slow"""
         found = re.findall(r"<li>The disk of <bdi>(.*?)</bdi> was slow: a WAL sync took (?:up to (\d+) ms|more than 8 s)", told(command, ctl, leader))
         return {name: int(ms or 16384) for name, ms in found}
 
-    with Cluster(program, 3, flags=[*FLAGS, STEADY, "--leader-stall-timeout=4s"]) as cluster:
+    with Cluster(program, 3, flags=[*FLAGS, "--leader-stall-timeout=4s"]) as cluster:
         cluster.start()
         leader, guilty = leader_and_follower(cluster)
         before = slowest().get(guilty.name, 0)
@@ -269,8 +268,8 @@ def slow_disk(command: str, ctl: str, program: str) -> None:
         client.close()
 
 
-def slow_member(command: str, ctl: str, program: str) -> None:
-    with Cluster(program, 3, flags=[*FLAGS, STEADY]) as cluster:
+def test_slow_member(command: str, ctl: str, program: str) -> None:
+    with Cluster(program, 3, flags=FLAGS, election_ms=TIMERS_MS) as cluster:
         cluster.start()
         leader, guilty = leader_and_follower(cluster)
         url = {member.name: "http://" + member.endpoint for member in cluster.members.values()}
@@ -287,13 +286,13 @@ def slow_member(command: str, ctl: str, program: str) -> None:
             os.kill(applier, signal.SIGCONT)
 
 
-def lost_quorum(command: str, ctl: str, program: str) -> None:
-    with Cluster(program, 2, 1, flags=FLAGS) as cluster:
+def test_lost_quorum(command: str, ctl: str, program: str) -> None:
+    with Cluster(program, 2, 1, flags=FLAGS, election_ms=TIMERS_MS) as cluster:
         cluster.start()
         member = cluster.members["m0"]
         # A member lists the client URL of its peer only after it has applied the peer's entry.
-        cluster.all_write(b"jobs/1", PATIENCE)
-        cluster.hashes_agree(PATIENCE)
+        cluster.all_write(b"jobs/1")
+        cluster.hashes_agree()
         wait_until(lambda: list(states(command, ctl, member).values()) == ["ok", "ok"], "both members are healthy", every=0.2)
         cluster.router.rule("m0", "m1", cut="reset")
         cluster.router.rule("m1", "m0", cut="reset")
@@ -301,7 +300,7 @@ def lost_quorum(command: str, ctl: str, program: str) -> None:
                    "both members report that there is no leader", every=0.2)
 
 
-def leader_changes(command: str, ctl: str, program: str) -> None:
+def test_leader_changes(command: str, ctl: str, program: str) -> None:
     def changes() -> int:
         return int(re.search(r"<li>(\d+) leader changes", told(command, ctl, anyone))[1])
 
@@ -310,41 +309,39 @@ def leader_changes(command: str, ctl: str, program: str) -> None:
         charts = re.findall(r"<div class=who>(.*?)</div><svg class=events(.*?)</svg>", told(command, ctl, anyone), re.S)
         return {name for name, marks in charts if "it was the leader" in marks}
 
-    with Cluster(program, 3, flags=[*FLAGS, STEADY]) as cluster:
+    with Cluster(program, 3, flags=FLAGS) as cluster:
         cluster.start()
         old, anyone = leader_and_follower(cluster)
         wait_until(lambda: leaders() == {old.name}, "the leader is marked", every=0.5)
         before = changes()
         old.stop(signal.SIGQUIT)
-        new = cluster.wait_leader(PATIENCE)
+        new = cluster.wait_leader()
         cluster.start([old])
         wait_until(lambda: changes() > before and new in leaders(), "the change and the new leader are shown", every=0.5)
 
 
 TROUBLES = {
-    "All writes time out": lost_quorum,
-    "High outbound traffic": lists_everything,
-    "Data grows without new keys": rewrites,
-    "Data grew suddenly": one_huge_value,
-    "Leases accumulate": leaks_leases,
-    "Watch events arrive late": reads_no_news,
-    "Writes are slow": slow_disk,
-    "One member is slow or stale": slow_member,
-    "Requests failed briefly": leader_changes,
-    "Connections are refused": connects_without_end,
-    "Compaction frees no space": compaction_stops,
+    "All writes time out": test_lost_quorum,
+    "High outbound traffic": test_lists_everything,
+    "Data grows without new keys": test_rewrites,
+    "Data grew suddenly": test_one_huge_value,
+    "Leases accumulate": test_leaks_leases,
+    "Watch events arrive late": test_reads_no_news,
+    "Writes are slow": test_slow_disk,
+    "One member is slow or stale": test_slow_member,
+    "Requests failed briefly": test_leader_changes,
+    "Connections are refused": test_connects_without_end,
+    "Compaction frees no space": test_compaction_stops,
 }
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="", help="troubles whose text contains this")
-    arguments = parser.parse_args()
-    tap, commands = Tap(), manual()
-    tap.run("each trouble of the manual is made here", check, commands.keys() == TROUBLES.keys(), "%s" % (commands.keys() ^ TROUBLES.keys()))
-    for trouble, make in TROUBLES.items():
-        if arguments.only in trouble:
-            tap.run("%s: %s" % (trouble, commands.get(trouble)), make, commands.get(trouble, ""), arguments.ctl, arguments.server)
-    tap.end()
+@pytest.fixture
+def command(request):
+    """The manual's command for the symptom that the test produces."""
+    symptom, = (symptom for symptom, test in TROUBLES.items() if test is request.function)
+    return manual()[symptom]
+
+
+@pytest.mark.smoke
+def test_each_symptom_has_a_test():
+    assert manual().keys() == TROUBLES.keys()

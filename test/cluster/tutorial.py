@@ -1,6 +1,4 @@
-"""Runs the "sh" blocks of doc/tutorial.md in one shell, on free ports.  TAP.
-
-    tutorial.py --server build/gcc/rusd
+"""Runs the "sh" blocks of doc/tutorial.md in one shell, on free ports.
 
 A "text" block is the expected end of the output of the block before it.  rusdctl must be next to
 the server.
@@ -9,18 +7,20 @@ test/cluster/tutorial.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 
-from node import TOP, check, free_ports
+import pytest
 
-TIMEOUT_S = 240
+from cluster import STEADY_MS
+from node import PATIENCE, TOP, check, free_ports
+
+pytestmark = pytest.mark.slow
+
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.M | re.S)
 SEPARATOR = "END-OF-STEP\n"
 
@@ -28,16 +28,14 @@ SEPARATOR = "END-OF-STEP\n"
 def run_script(script: str, programs: str) -> str:
     """Returns the standard output of a script that must succeed and leave no files behind."""
     # The script reads the leader from one status table, which shows none during an election.
-    environment = dict(os.environ, PATH=programs + ":" + os.environ["PATH"],
-                       RUSDCTL_COMMAND_TIMEOUT="60s", RUSDCTL_DIAL_TIMEOUT="60s",
-                       RUSD_ELECTION_TIMEOUT="3000")
+    environment = dict(os.environ, PATH=programs + ":" + os.environ["PATH"], RUSD_ELECTION_TIMEOUT=str(STEADY_MS))
     with tempfile.TemporaryDirectory(prefix="rusd-tutorial.") as directory:
         shell = subprocess.Popen(["bash", "-exc", script], cwd=directory, env=environment,
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                  stderr=subprocess.PIPE, text=True, start_new_session=True)
         try:
             with contextlib.suppress(subprocess.TimeoutExpired):
-                shell.communicate(timeout=TIMEOUT_S)
+                shell.communicate(timeout=4 * PATIENCE)
         finally:
             # A failed script leaves its servers running.
             with contextlib.suppress(ProcessLookupError):
@@ -48,22 +46,13 @@ def run_script(script: str, programs: str) -> str:
     return output
 
 
-def follow_tutorial(programs: str) -> None:
+def test_follow_tutorial(program: str) -> None:
     ports = dict(zip(("12379", "12380"), free_ports(2), strict=True))
     with open(os.path.join(TOP, "doc", "tutorial.md")) as page:
         text = re.sub("|".join(ports), lambda port: str(ports[port[0]]), page.read())
     steps = STEP.findall(text)
     check(sum(1 for _, expected in steps if expected) == text.count("```text") > 0,
           "the expected output was not recognized")
-    output = run_script(("echo " + SEPARATOR).join(commands for commands, _ in steps), programs)
+    output = run_script(("echo " + SEPARATOR).join(commands for commands, _ in steps), os.path.dirname(program))
     for (commands, expected), actual in zip(steps, output.split(SEPARATOR), strict=True):
         check(actual.endswith(expected), "%sprinted:\n%s" % (commands, actual))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    programs = os.path.dirname(os.path.abspath(parser.parse_args().server))
-    tap = Tap()
-    tap.run("the tutorial runs and prints what it shows", follow_tutorial, programs)
-    tap.end()

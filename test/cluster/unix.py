@@ -1,7 +1,5 @@
 """Clients over a unix socket, and what becomes of its file.
 
-    unix.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/unix.py
 """
 from __future__ import annotations
@@ -15,11 +13,14 @@ import signal
 import socket
 import stat
 import subprocess
-import sys
 from typing import Any
 
+import pytest
+
 from certs import Authority
-from node import Client, Node, check, children_of, title_of, wait_until
+from node import PATIENCE, Client, Node, check, children_of, title_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 
 class UnixNode(Node):
@@ -33,7 +34,7 @@ class UnixNode(Node):
 
 class UnixHttp(http.client.HTTPConnection):
     def __init__(self, path: str) -> None:
-        super().__init__("localhost", timeout=30)
+        super().__init__("localhost", timeout=PATIENCE)
         self.path = path
 
     def connect(self) -> None:
@@ -59,7 +60,9 @@ def page(path: str, target: str) -> tuple[int, str]:
         c.close()
 
 
-def clients_are_served(options: argparse.Namespace) -> None:
+@pytest.mark.smoke
+def test_clients_are_served(options: argparse.Namespace) -> None:
+    """gRPC, HTTP/1.1 and rusdctl."""
     with UnixNode(options.server) as node:
         node.start()
         check(is_socket(node.path), "the file is there while the node runs")
@@ -74,18 +77,18 @@ def clients_are_served(options: argparse.Namespace) -> None:
         status, text = page(node.path, "/health")
         check(status == 200 and '"true"' in text, "HTTP/1.1 is served too: %s %s" % (status, text))
         for arguments, want in ((["put", "b", "2"], "OK\n"), (["get", "b"], "b\n2\n")):
-            got = subprocess.run([options.ctl, "--endpoints", "unix://" + node.path, *PATIENT, *arguments], capture_output=True, text=True, timeout=60)
+            got = subprocess.run([options.ctl, "--endpoints", "unix://" + node.path, *arguments], capture_output=True, text=True, timeout=PATIENCE)
             check(got.returncode == 0 and got.stdout == want, "rusdctl: %s%s" % (got.stdout, got.stderr))
 
 
-def file_goes_with_the_node(options: argparse.Namespace) -> None:
+def test_file_goes_with_the_node(options: argparse.Namespace) -> None:
     with UnixNode(options.server) as node:
         node.start()
         node.stop()
         check(not os.path.exists(node.path), "a clean stop removes the file")
 
 
-def stale_file_gives_way(options: argparse.Namespace) -> None:
+def test_stale_file_gives_way(options: argparse.Namespace) -> None:
     with UnixNode(options.server) as node:
         node.start()
         with contextlib.closing(Client("unix:" + node.path)) as client:
@@ -103,7 +106,7 @@ def refused(node: Node, text: str) -> None:
     check(node.logged("could not listen") and node.logged(text), "the log says why: %s" % node.log()[-3:])
 
 
-def files_of_others_stay(options: argparse.Namespace) -> None:
+def test_files_of_others_stay(options: argparse.Namespace) -> None:
     with UnixNode(options.server) as node:
         node.start()
         with UnixNode(options.server, path=node.path) as other:
@@ -127,7 +130,7 @@ def files_of_others_stay(options: argparse.Namespace) -> None:
         theirs.close()
 
 
-def tls_is_served(options: argparse.Namespace) -> None:
+def test_tls_is_served(options: argparse.Namespace) -> None:
     """unixs and unix are served at the same socket.  The first byte of a connection tells which one the client uses."""
     with UnixNode(options.server) as node:
         cert, key = Authority(node.directory, "authority").issue("server", dns="localhost")
@@ -135,13 +138,13 @@ def tls_is_served(options: argparse.Namespace) -> None:
                       "--cert-file", cert, "--key-file", key]
         node.start()
         for scheme, more in (("unixs", ["--insecure-skip-tls-verify"]), ("unix", [])):
-            got = subprocess.run([options.ctl, "--endpoints", "%s://%s" % (scheme, node.path), *PATIENT, *more, "put", "a", "1"],
-                                 capture_output=True, text=True, timeout=60)
+            got = subprocess.run([options.ctl, "--endpoints", "%s://%s" % (scheme, node.path), *more, "put", "a", "1"],
+                                 capture_output=True, text=True, timeout=PATIENCE)
             check(got.returncode == 0 and got.stdout == "OK\n", "rusdctl over %s: %s%s" % (scheme, got.stdout, got.stderr))
         check(node.metrics()["etcd_debugging_mvcc_current_revision"] == 3, "both have written")
 
 
-def operators_get_in(options: argparse.Namespace) -> None:
+def test_operators_get_in(options: argparse.Namespace) -> None:
     """Silent clients use up all connections.  Over the unix socket there is still room, and silent clients there are closed after a while."""
     with UnixNode(options.server) as node:
         node.flags += ["--max-connections=4"]
@@ -167,29 +170,14 @@ def operators_get_in(options: argparse.Namespace) -> None:
             return int(re.search(r"rusd_connections_refused_total (\d+)", page(node.path, "/metrics")[1]).group(1))
         wait_until(all_are_served, "all are served")
         before = refused()
-        one_more = socket.create_connection(("127.0.0.1", node.client), timeout=30)
+        one_more = socket.create_connection(("127.0.0.1", node.client), timeout=PATIENCE)
         check(one_more.recv(1) == b"", "one beyond --max-connections is closed")
         one_more.close()
-        got = subprocess.run([options.ctl, "--endpoints", "unix://" + node.path, *PATIENT, "endpoint", "status"], capture_output=True, text=True, timeout=60)
+        got = subprocess.run([options.ctl, "--endpoints", "unix://" + node.path, "endpoint", "status"], capture_output=True, text=True, timeout=PATIENCE)
         check(got.returncode == 0, "rusdctl: %s%s" % (got.stdout, got.stderr))
         check(refused() == before + 1, "it is counted")
         for one in silent:
-            one.settimeout(30)
+            one.settimeout(PATIENCE)
             check(one.recv(1) == b"", "a silent connection is closed")
             one.close()
         wait_until(node.healthy, "the port serves again")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    options = parser.parse_args()
-    tap = Tap()
-    tap.run("clients are served over a unix socket: gRPC, HTTP/1.1, rusdctl", clients_are_served, options)
-    tap.run("a clean stop removes the file", file_goes_with_the_node, options)
-    tap.run("the file that a killed node has left gives way", stale_file_gives_way, options)
-    tap.run("files of others stay", files_of_others_stay, options)
-    tap.run("TLS is served on a unix socket, plain text beside it", tls_is_served, options)
-    tap.run("an operator gets in where clients have used up all connections", operators_get_in, options)
-    tap.end()

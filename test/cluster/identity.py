@@ -1,9 +1,4 @@
-#!/usr/bin/python3
-"""Two histories never merge: after lost volumes, rolled-back volumes, restores and --force-new-cluster.  TAP.
-
-    identity.py --server build/gcc/rusd [--only TEXT]
-
-rusdctl and rusd_witness must be in the directory of the server.
+"""Two histories never merge: after lost volumes, rolled-back volumes, restores and --force-new-cluster.
 
 test/cluster/identity.py
 """
@@ -17,14 +12,17 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable
 
+import pytest
+
 from cluster import Cluster, Member
-from membership import join, url
-from node import PATIENCE, Client, Node, check, error_of, kill_together, wait_until
+from membership import STEADY, join, url
+from node import Client, Node, check, error_of, kill_together, wait_until
 from witness import Witness, two
+
+pytestmark = pytest.mark.slow
 
 MISMATCH = "history mismatch"
 
@@ -67,7 +65,7 @@ def expect_keys(node: Node, expected: set[bytes]) -> None:
 def expect_mismatch(nodes: Iterable[Node]) -> None:
     for node in nodes:
         wait_until(lambda n=node: MISMATCH in ctl(n, "--dial-timeout=1s", "--command-timeout=1s", "endpoint", "status", "-w", "table", succeeds=False),
-                   "endpoint status shows the mismatch", PATIENCE, every=0.1)
+                   "endpoint status shows the mismatch", every=0.1)
         node.tells(MISMATCH, "the server log does not report the mismatch")
 
 
@@ -90,7 +88,7 @@ def restore(member: Member, snapshot: str, *options: str) -> None:
 
 
 def save(node: Node, path: str) -> str:
-    ctl(node, *PATIENT, "snapshot", "save", path)
+    ctl(node, "snapshot", "save", path)
     return path
 
 
@@ -100,12 +98,14 @@ def isolate(cluster: Cluster, member: Member) -> None:
         cluster.router.rule(member.name, name, cut="reset")
 
 
-def two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int) -> None:
+@pytest.mark.parametrize("leads, runs, new_writes", [(True, False, 40), (False, False, 1), (True, True, 1), (False, True, 40)],
+                         ids=["stopped-leader", "stopped-follower", "partitioned-leader", "partitioned-follower"])
+def test_two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int) -> None:
     """The survivor was leader or follower, is stopped or partitioned meanwhile, and has the longer or the shorter Raft log."""
     with Cluster(program, 3, 1) as cluster:
         cluster.start()
         common_history(cluster.members.values())
-        leader = cluster.wait_leader(PATIENCE)
+        leader = cluster.wait_leader()
         survivor, *others = sorted(cluster.members.values(), key=lambda m: (m.name == leader) != leads)
         old = write(survivor, "old", 10)
         if runs:
@@ -130,7 +130,7 @@ def two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int) -> 
         expect_keys(survivor, old)
 
 
-def two_incomplete_bootstraps(program: str) -> None:
+def test_two_incomplete_bootstraps(program: str) -> None:
     """Neither cluster has had all its members, so neither has a history id or tagged terms."""
     with Cluster(program, 3) as cluster:
         first, second, third = cluster.members.values()
@@ -146,9 +146,9 @@ def two_incomplete_bootstraps(program: str) -> None:
         expect_keys(third, new)
 
 
-def founder_loses_its_volume(program: str) -> None:
+def test_founder_loses_its_volume(program: str) -> None:
     """A cluster has grown from one member, whose unchanged flags bootstrap a second cluster."""
-    with Node(program) as founder, contextlib.closing(Client(founder.endpoint)) as client:
+    with Node(program, STEADY) as founder, contextlib.closing(Client(founder.endpoint)) as client:
         with join(program, founder, "second", {"default": url(founder)}, client)[0] as second:
             old = write(second, "old", 20)
             before = common_history([founder, second])
@@ -164,7 +164,8 @@ def founder_loses_its_volume(program: str) -> None:
             expect_keys(second, old)
 
 
-def majority_rolled_back(program: str, new_writes: int) -> None:
+@pytest.mark.parametrize("new_writes", [1, 40])
+def test_majority_rolled_back(program: str, new_writes: int) -> None:
     """Both branches have the same history id, and usually the same election term."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -197,7 +198,7 @@ def majority_rolled_back(program: str, new_writes: int) -> None:
         expect_keys(survivor, lost)
 
 
-def restores(program: str) -> None:
+def test_restores(program: str) -> None:
     """Only members that were restored from the same snapshot, with the same options, form a cluster."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -224,10 +225,11 @@ def restores(program: str) -> None:
         common_history(members)
         for member in members:
             expect_keys(member, keys)
-            wait_until(lambda m=member: not m.told_status().errors, "the mismatch is no longer reported", PATIENCE, every=0.2)
+            wait_until(lambda m=member: not m.told_status().errors, "the mismatch is no longer reported", every=0.2)
 
 
-def restored_control_is_lost(program: str) -> None:
+@pytest.mark.smoke
+def test_restored_control_is_lost(program: str) -> None:
     """A restored member never starts empty, although its WAL has no entry that would reveal the loss."""
     with Cluster(program, 1) as cluster:
         cluster.start()
@@ -250,7 +252,7 @@ def restored_control_is_lost(program: str) -> None:
         check(member.wait() == 1 and member.logged("cannot rebuild the data file"), "the member does not refuse to start")
 
 
-def restore_next_to_a_witness(program: str) -> None:
+def test_restore_next_to_a_witness(program: str) -> None:
     """One of two members is restored, while the other one continues with the vote of the witness."""
     with Witness(tool(program, "rusd_witness")) as witness, two(program, witness.url) as cluster:
         kept, restored = cluster.members.values()
@@ -265,7 +267,7 @@ def restore_next_to_a_witness(program: str) -> None:
         expect_keys(kept, keys)
 
 
-def forced_cluster(program: str) -> None:
+def test_forced_cluster(program: str) -> None:
     """A former member exits.  A new member replays both history entries.  The archive of the old history is not continued."""
     with tempfile.TemporaryDirectory() as archive, Cluster(program, 2, flags=["--archive-dir", archive, "--archive-timeout=1s"]) as cluster:
         cluster.start()
@@ -290,19 +292,3 @@ def forced_cluster(program: str) -> None:
             common_history([forced, new])
             expect_keys(new, keys)
             check(not new.logged(MISMATCH), "a joining member has reported a mismatch")
-
-
-if __name__ == "__main__":
-    run_tests(alone=[
-        ("two volumes lost, the stopped leader returns", functools.partial(two_volumes_lost, leads=True, runs=False, new_writes=40)),
-        ("two volumes lost, a stopped follower returns", functools.partial(two_volumes_lost, leads=False, runs=False, new_writes=1)),
-        ("two volumes lost, the partitioned leader returns", functools.partial(two_volumes_lost, leads=True, runs=True, new_writes=1)),
-        ("two volumes lost, a partitioned follower returns", functools.partial(two_volumes_lost, leads=False, runs=True, new_writes=40)),
-        ("two incomplete bootstraps", two_incomplete_bootstraps),
-        ("the founder loses its volume", founder_loses_its_volume),
-        ("a majority is rolled back, and writes less", functools.partial(majority_rolled_back, new_writes=1)),
-        ("a majority is rolled back, and writes more", functools.partial(majority_rolled_back, new_writes=40)),
-        ("restores", restores),
-        ("a restored member loses its control record", restored_control_is_lost),
-        ("a restore next to a witness", restore_next_to_a_witness),
-        ("a forced cluster", forced_cluster)])

@@ -1,29 +1,29 @@
 """Members that come and go: a cluster that grows by learners, loses its leader by removal, has a dead member replaced, and one
 whose quorum is made again by force.
 
-    membership.py --server build/gcc/rusd
-
 test/cluster/membership.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import shutil
 import signal
 import socket
-import sys
 from collections.abc import Callable
 from types import TracebackType
 from typing import Any
 
 import grpc
+import pytest
 
-from cluster import Cluster
+from cluster import STEADY_MS, Cluster
 from node import PATIENCE, Client, Node, change_members, check, error_of, free_ports, standing_still, wait_until
 
+pytestmark = pytest.mark.slow
+
 QUIET = ["--log-level=warn"]
+STEADY = ["--election-timeout=%d" % STEADY_MS]      # for a Node that founds a cluster, to match its Joiners
 
 
 def members(client: Client, linearizable: bool = False) -> tuple[dict[int, Any], Any]:
@@ -57,15 +57,15 @@ def url(node: Node) -> str:
 class Joiner(Node):
     """A member that is started after it was added.  Its flags name the present members and itself."""
 
-    def __init__(self, program: str, name: str, others: dict[str, str], **more: Any) -> None:
-        self.name, self.others = name, dict(others)
+    def __init__(self, program: str, name: str, others: dict[str, str], election_ms: int = STEADY_MS, **more: Any) -> None:
+        self.name, self.others, self.election_ms = name, dict(others), election_ms
         super().__init__(program, QUIET, start=False, **more)
 
     def argv(self) -> list[str]:
         words = super().argv()
         words[words.index("--initial-cluster") + 1] = ",".join(
             "%s=%s" % x for x in sorted(dict(self.others, **{self.name: url(self)}).items()))
-        return words + ["--name", self.name, "--initial-cluster-state", "existing"]
+        return words + ["--name", self.name, "--initial-cluster-state", "existing", "--election-timeout", str(self.election_ms)]
 
 
 def join(program: str, first: Node, name: str, others: dict[str, str], client: Client) -> tuple[Joiner, int]:
@@ -87,7 +87,7 @@ class Three:
     """A cluster that begins with one member and grows to three."""
 
     def __init__(self, program: str) -> None:
-        self.first = Node(program, QUIET)
+        self.first = Node(program, QUIET + STEADY)
         self.nodes, self.ids = [self.first], []
         try:
             client = Client(self.first.endpoint)
@@ -149,7 +149,7 @@ def put_until(node: Node, key: bytes, value: bytes) -> None:
     wait_until(works, "a write is taken")
 
 
-def leader_is_removed(program: str) -> None:
+def test_leader_is_removed(program: str) -> None:
     """CLUSTER-33, CLUSTER-34: the leader answers the request that removes it.  A moment later it ends with status 0.  If it is started again, it
     ends again."""
     with Three(program) as three:
@@ -174,7 +174,7 @@ def leader_is_removed(program: str) -> None:
         leader.tells("permanently removed from the cluster", "it does not say why")
 
 
-def dead_member_is_replaced(program: str) -> None:
+def test_dead_member_is_replaced(program: str) -> None:
     """CAT-84, BOOT-23: a dead member cannot come back under its old id with an empty directory.  It has to be removed and added again."""
     with Three(program) as three:
         place = (three.leader() + 1) % 3
@@ -210,7 +210,7 @@ def dead_member_is_replaced(program: str) -> None:
         client.close()
 
 
-def running_member_is_replaced(program: str) -> None:
+def test_running_member_is_replaced(program: str) -> None:
     """A member is removed while it runs, and its successor is added with the same URL at once.  The others meet the old member there first.  They must
     not leave the URL alone for long after that."""
     with Three(program) as three:
@@ -224,12 +224,12 @@ def running_member_is_replaced(program: str) -> None:
         shutil.rmtree(old.stored)
         successor = Joiner(program, "successor", others, directory=old.directory, ports=(old.client, old.peer))
         three.nodes.append(successor)
-        successor.start(PATIENCE / 2)
+        successor.start(15)                     # this limit is the assertion
         put_until(successor, b"new", b"member")
         client.close()
 
 
-def followers_are_removed(program: str) -> None:
+def test_followers_are_removed(program: str) -> None:
     """CLUSTER-33: one removed follower runs, and another one is down when it is removed.  The others tell it when it connects."""
     with Three(program) as three:
         place = three.leader()
@@ -248,20 +248,21 @@ def followers_are_removed(program: str) -> None:
         client.close()
 
 
-def removed_through_itself(program: str, gets_entries: bool) -> None:
+@pytest.mark.parametrize("gets_entries", [True, False], ids=["with-last-message", "without-last-message"])
+def test_removed_through_itself(program: str, gets_entries: bool) -> None:
     """CLUSTER-33, CLUSTER-34: a follower answers the request that removes it, also if it learns of its removal only when the others refuse it.  It
     does not apply any later entries, and its open calls fail when it stops."""
-    with Cluster(program, 3, flags=QUIET + ["--strict-reconfig-check=false", "--election-timeout=5000"]) as cluster:
+    with Cluster(program, 3, flags=QUIET + ["--strict-reconfig-check=false"]) as cluster:
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
-        stays = cluster.members[cluster.wait_leader(PATIENCE)]
+        cluster.all_write(b"k")
+        stays = cluster.members[cluster.wait_leader()]
         goes = next(node for node in cluster.members.values() if node is not stays)
         client = Client(goes.endpoint)
         before, header = members(client, linearizable=True)
         with standing_still(*([] if gets_entries else goes.titled("peer entries from"))):
-            left = client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=header.member_id), PATIENCE).members
+            left = client.call("Cluster/MemberRemove", client.message("MemberRemoveRequest", ID=header.member_id)).members
         check(sorted(m.ID for m in left) == sorted(set(before) - {header.member_id}), "listed: %s" % left)
-        put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"lost"), PATIENCE)
+        put = client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"lost"))
         check(goes.wait(PATIENCE) == 0, "it ended with status %s" % goes.process.returncode)
         told = put.exception()
         # "server stopped", or an error of the client library if the connection ended before
@@ -280,8 +281,8 @@ class Founder(Joiner):
 
 
 def start_without_data(node: Node) -> None:
-    """Starts one of three founders with an empty directory, at log level info, and waits for its end.  It gives the two others 1 s in total.  If neither
-    responds in time, it creates a WAL before they refuse it, so the start is repeated."""
+    """Starts one of three founders with an empty directory, at log level info, and waits for its end.  It gives the two others an election timeout.
+    If neither responds in time, it creates a WAL before they refuse it, so the start is repeated."""
     def got_response() -> bool:
         seen = len(node.log())
         shutil.rmtree(node.data)
@@ -291,7 +292,7 @@ def start_without_data(node: Node) -> None:
     wait_until(got_response, "another founder responds in time", 2 * PATIENCE)
 
 
-def lost_data_do_not_found_anew(program: str) -> None:
+def test_lost_data_do_not_found_anew(program: str) -> None:
     """BOOT-21, CAT-90: a founder has lost its directory and founds the same cluster again.  It must not vote, because it has forgotten its
     earlier vote."""
     names = ["a", "b", "c"]
@@ -328,7 +329,7 @@ def lost_data_do_not_found_anew(program: str) -> None:
             node.remove()
 
 
-def founders_do_not_wait_for_each_other(program: str) -> None:
+def test_founders_do_not_wait_for_each_other(program: str) -> None:
     """A founder that still asks the others says so at once.  It does not take those that are stalled for absent."""
     ports = free_ports(6)
     with contextlib.ExitStack() as silent:
@@ -344,7 +345,7 @@ def founders_do_not_wait_for_each_other(program: str) -> None:
                 except OSError:
                     return None
             with wait_until(connected, "it listens for members") as asker:
-                asker.settimeout(30)
+                asker.settimeout(PATIENCE)
                 asker.sendall(b"GET /members HTTP/1.1\r\nHost: x\r\n\r\n")
                 with contextlib.suppress(ConnectionResetError):
                     check(asker.recv(12) in (b"", b"HTTP/1.1 503"), "it has something to tell")
@@ -354,7 +355,7 @@ def founders_do_not_wait_for_each_other(program: str) -> None:
             founder.tells("starting a new cluster", "it waits for members that are not there")
 
 
-def who_waits_for_others_says_so(program: str) -> None:
+def test_who_waits_for_others_says_so(program: str) -> None:
     """BOOT-25: clients get no answer before a majority runs.  So the log tells the reason."""
     ports = free_ports(4)
     names = ["m%d=http://127.0.0.1:%d" % (i, port) for i, port in enumerate(ports[1:])]
@@ -391,7 +392,8 @@ def crash_keeps_members(server: Node) -> None:
     client.close()
 
 
-def one_survivor(program: str, number: int) -> None:
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL], ids=["stopped", "killed"])
+def test_one_survivor(program: str, number: int) -> None:
     """BOOT-37, CAT-91: a cluster of one member remains, with the same ids and everything that was acknowledged.  Then it starts without the flag."""
     absent = free_ports(2)          # of members that are never started
     with Node(program, QUIET) as server:
@@ -426,7 +428,8 @@ def one_survivor(program: str, number: int) -> None:
         client.close()
 
 
-def a_log_of_many_changes(program: str) -> None:
+@pytest.mark.smoke
+def test_a_log_of_many_changes(program: str) -> None:
     """Many members are added and removed.  A restart must be able to read that log at any time."""
     ports = free_ports(12)
     with Node(program, ["--max-learners=3"]) as server:
@@ -447,23 +450,3 @@ def a_log_of_many_changes(program: str) -> None:
             check(len(members(client)[0]) == 1, "one is left")
             server.tells('"change":"removed","member-id":"%x"' % new.ID, "the log does not tell who was removed")
         client.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    program = parser.parse_args().server
-    tap = Tap()
-    tap.run("one_survivor, stopped", one_survivor, program, signal.SIGTERM)
-    tap.run("one_survivor, killed", one_survivor, program, signal.SIGKILL)
-    tap.run("a_log_of_many_changes", a_log_of_many_changes, program)
-    tap.run("leader_is_removed", leader_is_removed, program)
-    tap.run("dead_member_is_replaced", dead_member_is_replaced, program)
-    tap.run("running_member_is_replaced", running_member_is_replaced, program)
-    tap.run("followers_are_removed", followers_are_removed, program)
-    tap.run("removed_through_itself", removed_through_itself, program, True)
-    tap.run("removed_through_itself, without the leader's last message", removed_through_itself, program, False)
-    tap.run("lost_data_do_not_found_anew", lost_data_do_not_found_anew, program)
-    tap.run("founders_do_not_wait_for_each_other", founders_do_not_wait_for_each_other, program)
-    tap.run("who_waits_for_others_says_so", who_waits_for_others_says_so, program)
-    tap.end()

@@ -1,8 +1,5 @@
 """A cluster of an earlier version gets a newer one, member by member, while clients write.
 
-    upgrade.py --server build/gcc/rusd --ctl build/gcc/rusdctl --earlier build/released/rusd-b69914c --previous build/released/rusd-5079c60
-               --last build/released/rusd-c6ff8e1
-
 Each member can be put back, the last one too.  After --level-delay or rusdctl finish-upgrade the level of the cluster rises: what the earlier
 version does not know may be proposed from now on, and the earlier version is refused, by members and by its own data directory.
 
@@ -10,24 +7,51 @@ test/cluster/upgrade.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import random
 import re
 import shutil
 import signal
 import subprocess
-import sys
 from typing import Any, Dict, Optional, Tuple
+
+import pytest
 
 from cluster import Cluster, Member
 from identity import MISMATCH, common_history, history_of
 from membership import QUIET, Joiner, add, members, url
-from node import Client, Node, check, error_of, wait_until
+from node import TOP, Client, Node, check, error_of, missing, wait_until
 from writers import Writers, hashes_agree
 
+pytestmark = pytest.mark.quick
+
+# Commits of the earlier releases that module.mk builds.
+EARLIER = "b69914c"             # feature level 1
+PREVIOUS = "5079c60"            # the last one without history IDs
+LAST = "c6ff8e1"                # the last one before this version
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
+
+
+def released(commit: str) -> str:
+    """Returns the path of that release's server.  Building it needs the git history and libhttp-parser-dev."""
+    path = os.path.join(TOP, "build/released/rusd-" + commit)
+    return path if os.path.exists(path) else missing("rusd " + commit)
+
+
+@pytest.fixture
+def earlier():
+    return released(EARLIER)
+
+
+@pytest.fixture
+def previous():
+    return released(PREVIOUS)
+
+
+@pytest.fixture
+def last():
+    return released(LAST)
 
 
 def restart(cluster: Cluster, member: Member, program: str) -> None:
@@ -48,7 +72,7 @@ def raised(node: Node) -> bool:
 
 
 def ask_ctl(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", node.endpoint] + PATIENT + list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
+    return subprocess.run([ctl, "--endpoints", node.endpoint] + list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
 
 
 def finish_upgrade(ctl: str, node: Node) -> str:
@@ -104,7 +128,8 @@ def lease_and_watch(cluster: Cluster) -> None:
         client.close()
 
 
-def member_by_member(program: str, earlier: str, ctl: str) -> None:
+@pytest.mark.busy
+def test_member_by_member(program: str, earlier: str, ctl: str) -> None:
     with Cluster(earlier, 3, flags=["--log-level=info"]) as cluster:
         cluster.start()
         nodes = list(cluster.members.values())
@@ -113,7 +138,7 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
             writers.wait_progress("three members of the earlier version")
             for member, to in ((nodes[0], program), (nodes[1], program), (nodes[0], earlier), (nodes[0], program), (nodes[2], program), (nodes[2], earlier)):
                 restart(cluster, member, to)
-                cluster.all_write(b"mixed", 30)
+                cluster.all_write(b"mixed")
                 writers.wait_progress("%s is %s" % (member.name, "new" if to == program else "put back"))
                 if to == program:
                     for ask in (grant, add_user):
@@ -143,7 +168,8 @@ def member_by_member(program: str, earlier: str, ctl: str) -> None:
         writers.all_is_there(nodes)
 
 
-def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
+@pytest.mark.busy
+def test_from_the_previous_release(program: str, previous: str, ctl: str) -> None:
     """Upgrade, rollback of all members after a crash, and a second upgrade, under load.  Both versions lead the mixed cluster."""
     with Cluster(previous, 3, flags=["--log-level=info", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]) as cluster:
         cluster.start()
@@ -160,7 +186,7 @@ def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
                     cluster.start([member])
                     writers.wait_progress("%s runs %s" % (member.name, to))
                     cluster.lead(member.name)
-                    cluster.all_write(b"mixed", 30)
+                    cluster.all_write(b"mixed")
             check(all(version_of(x) == level and history_of(x) is None for x in nodes), "new features are in use before finish-upgrade")
             finish_upgrade(ctl, nodes[0])
             common_history(nodes)
@@ -173,7 +199,8 @@ def from_the_previous_release(program: str, previous: str, ctl: str) -> None:
         refused_by_its_directory(nodes[1], previous)
 
 
-def from_the_last_release(program: str, last: str, ctl: str) -> None:
+@pytest.mark.busy
+def test_from_the_last_release(program: str, last: str, ctl: str) -> None:
     """Upgrade, rollback and a second upgrade under load and automatic membership.  In between, each version takes in an empty member of the other."""
     with Cluster(last, 3, flags=["--initial-cluster-state=auto"]) as cluster:
         cluster.start()
@@ -202,7 +229,7 @@ def from_the_last_release(program: str, last: str, ctl: str) -> None:
         hashes_agree(nodes)
 
 
-def mixed_bootstrap(program: str, previous: str, _: str) -> None:
+def test_mixed_bootstrap(program: str, previous: str) -> None:
     """A founding member of the previous release may arrive after the others have begun to serve."""
     with Cluster(program, 3) as cluster:
         late, *early = cluster.members.values()
@@ -224,7 +251,7 @@ def refused_by_its_directory(member: Member, earlier: str) -> None:
     member.program = program
 
 
-def new_cluster(program: str, earlier: str, ctl: str) -> None:
+def test_new_cluster(program: str, ctl: str) -> None:
     """It does not wait for --level-delay: nobody has an older version to go back to.  A member that comes late changes nothing in that."""
     with Cluster(program, 3) as cluster:
         early, late = list(cluster.members.values())[:2], list(cluster.members.values())[2]
@@ -238,7 +265,7 @@ def new_cluster(program: str, earlier: str, ctl: str) -> None:
         lease_and_watch(cluster)
 
 
-def does_not_see_the_folder(program: str, earlier: str, ctl: str) -> None:
+def test_does_not_see_the_folder(program: str, earlier: str) -> None:
     """The earlier version does not look for data in the folder "member".  It must not begin a second store beside it."""
     with Node(program, QUIET) as node:
         node.stop()
@@ -247,7 +274,7 @@ def does_not_see_the_folder(program: str, earlier: str, ctl: str) -> None:
         check(node.wait() == 1 and os.listdir(node.data) == ["member"], "the earlier version has begun a store: %s" % os.listdir(node.data))
 
 
-def with_a_learner(program: str, earlier: str, ctl: str) -> None:
+def test_with_a_learner(program: str, earlier: str) -> None:
     """A learner of the earlier version counts too, because it would stop at an entry that it does not know."""
     with Node(earlier, QUIET) as first:
         client = Client(first.endpoint)
@@ -275,7 +302,7 @@ def with_a_learner(program: str, earlier: str, ctl: str) -> None:
             client.close()
 
 
-def killed_while_it_changes(program: str, earlier: str, ctl: str) -> None:
+def test_killed_while_it_changes(program: str, earlier: str) -> None:
     """The node is killed while the newer version opens a directory of the earlier one.  At any moment the directory must stay usable."""
     with Node(earlier, ["--log-level=info"]) as node:
         client = Client(node.endpoint)
@@ -352,7 +379,8 @@ def same_history(node: Client, reference: Client, first: int) -> None:
     check(sorted(keys.values(), key=lambda kv: kv.key) == states[last], "the events from %d to %d lead to other keys" % (first, last))
 
 
-def history_changes_over(program: str, earlier: str, _: str) -> None:
+@pytest.mark.busy
+def test_history_changes_over(program: str, earlier: str) -> None:
     """A node with much history gets the new program, and is killed again and again while it writes and compacts.  Another one stays as it is,
     and gets the same changes."""
     chooser = random.Random(1)
@@ -390,7 +418,7 @@ def history_changes_over(program: str, earlier: str, _: str) -> None:
             x.close()
 
 
-def too_old_to_join(program: str, earlier: str, ctl: str) -> None:
+def test_too_old_to_join(program: str, earlier: str) -> None:
     """A member that is added later has to know what the others know."""
     with Node(program, QUIET) as first:
         client = Client(first.endpoint)
@@ -404,27 +432,3 @@ def too_old_to_join(program: str, earlier: str, ctl: str) -> None:
         finally:
             joiner.remove()
             client.close()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--earlier", required=True)
-    parser.add_argument("--previous", required=True)
-    parser.add_argument("--last", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    tests = [(function, arguments.earlier) for function in (member_by_member, new_cluster, does_not_see_the_folder, with_a_learner,
-                                                            killed_while_it_changes, history_changes_over, too_old_to_join)]
-    tests += [(function, arguments.previous) for function in (from_the_previous_release, mixed_bootstrap)]
-    tests += [(from_the_last_release, arguments.last)]
-    for function, earlier in tests:
-        if arguments.only not in function.__name__:
-            continue
-        if os.path.exists(earlier):
-            tap.run(function.__name__, function, arguments.server, earlier, arguments.ctl)
-        else:
-            tap.run(function.__name__, lambda: "the earlier version cannot be built: its source is not in this clone's history, or libhttp-parser-dev is missing")
-    tap.end()

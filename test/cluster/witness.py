@@ -1,9 +1,6 @@
 """Two members and a witness: any one of the three may go while clients write.  Whoever lacks acknowledged writes waits.
 
-    witness.py --server build/gcc/rusd --witness build/gcc/rusd_witness [--rounds 5] [--seed N] [--rest SECONDS]
-
-A round is one fault, and a second one on top of it.  --rest lets clients pause after each write, so that many rounds can run at a time.
---earlier names a program whose level has no witness.  --etcd names one of etcd, whose cluster then keeps the votes, too.
+A round is one fault, and a second one on top of it.  TURNS sets the number of rounds.
 
 test/cluster/witness.py
 """
@@ -18,17 +15,21 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+
+import pytest
 
 from certs import Authority
 from cluster import ELECTION_MS, Cluster, Member
 from node import PATIENCE, Client, Failure, Node, alive, change_members, check, children_of, error_of, free_ports, send, wait_until
 from router import UNKNOWN, Router
+from tiers import amounts
 from writers import Writers
 
-TOGETHER = 300.0                # if members come and go, a leader waits longer and longer until it does without the witness again
+pytestmark = pytest.mark.slow
+
+TOGETHER = 5 * PATIENCE         # if members come and go, a leader waits longer and longer until it does without the witness again
 ALONE = "this member serves alone: new writes are on its disk only"
 ASKED = "this member has asked for the vote of the witness: the other one may not be able to take over"
 AWAY = "the witness does not answer"
@@ -134,10 +135,12 @@ def give_witness(cluster: Cluster, url: str) -> None:
 
 
 @contextlib.contextmanager
-def two(program: str, url: str, flags: list[str] | None = None, scheme: str = "http", seed: int | None = None) -> Iterator[Cluster]:
-    with Cluster(program, 2, seed, scheme=scheme, flags=flags or []) as cluster:
+def two(program: str, url: str, flags: list[str] | None = None, scheme: str = "http", seed: int | None = None,
+        election_ms: int = ELECTION_MS) -> Iterator[Cluster]:
+    """Each switch to the witness and back is an election."""
+    with Cluster(program, 2, seed, scheme=scheme, flags=flags or [], election_ms=election_ms) as cluster:
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         give_witness(cluster, url)
         yield cluster
 
@@ -149,7 +152,7 @@ def wait_well(cluster: Cluster) -> tuple[Member, Member]:
     def is_well(member: Member) -> bool:
         return all("NOSPACE" in error or error.startswith("full: ") for error in errors_of(member))
     wait_until(lambda: cluster.leader() and all(map(is_well, members)), "nobody tells an error", TOGETHER, every=0.1)
-    leader = cluster.members[cluster.wait_leader(PATIENCE)]
+    leader = cluster.members[cluster.wait_leader()]
     return leader, next(m for m in members if m is not leader)
 
 
@@ -200,23 +203,23 @@ class Site:
         self.cluster.start(members.values())
 
 
-def any_one_may_go(options: argparse.Namespace) -> None:
+def any_one_may_go(options: argparse.Namespace, count: int, rest: float) -> None:
     """Takes the pairs of faults in an order that the seed decides.  The first fault of each round is one that the cluster survives.  On a busy machine each
     leader may have served alone.  Then further rounds have to show that a follower takes over."""
     pairs = list(itertools.permutations(FAULTS, 2))
     random.Random(options.seed).shuffle(pairs)
-    rounds = list(itertools.islice(itertools.cycle(pairs), options.rounds))
-    taken = [outcome for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER) for outcome in two_go(options, rounds[at:at + ROUNDS_OF_A_CLUSTER])]
-    check(any(taken) or any(two_go(options, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER)), "the follower never takes over")
+    rounds = list(itertools.islice(itertools.cycle(pairs), count))
+    taken = [outcome for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER) for outcome in two_go(options, rest, rounds[at:at + ROUNDS_OF_A_CLUSTER])]
+    check(any(taken) or any(two_go(options, rest, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER)), "the follower never takes over")
     check(taken.count(False) <= 5 + len(taken) / 10, "the follower has waited for %d of %d leaders that were gone" % (taken.count(False), len(taken)))
 
 
-def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> list[bool]:
+def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> list[bool]:
     """Writes go on after the first fault.  Whatever the second one does, no write is lost.  For each leader that was gone, returns whether the follower
     has taken over."""
     taken, chooser = [], random.Random(options.seed)
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
-        writers = Writers(cluster.members.values(), options.rest, patience=1, loyal=True)
+        writers = Writers(cluster.members.values(), rest, patience=1, loyal=True)
         try:
             for first, second in rounds:
                 site = Site(cluster, witness, far)
@@ -237,11 +240,25 @@ def two_go(options: argparse.Namespace, rounds: list[tuple[tuple[str, str], tupl
         finally:
             writers.finish()
         writers.all_is_there(cluster.members.values())
-        cluster.hashes_agree(PATIENCE)
+        cluster.hashes_agree()
     return taken
 
 
-def who_lacks_writes_waits(options: argparse.Namespace) -> None:
+@pytest.mark.busy
+@pytest.mark.parametrize("rounds", amounts("TURNS", quick=5, long=240))
+def test_any_one_may_go(options, rounds) -> None:
+    any_one_may_go(options, rounds, 0.0)
+
+
+@pytest.mark.long
+@pytest.mark.plain
+@pytest.mark.parametrize("seed", range(0, 10000, 1000))
+def test_failover_times(options) -> None:
+    """Prints the times that doc/witness.md quotes (pytest -rP).  Clients pause after each write, so that several of these can run at once."""
+    any_one_may_go(options, 100, 0.05)
+
+
+def test_who_lacks_writes_waits(options) -> None:
     """The leader has served alone, and is gone.  The other member must not lead, and says whom it waits for."""
     with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
         leader, follower = wait_well(cluster)
@@ -254,7 +271,7 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         check(leader.metrics()["rusd_witness_held"] == 1, "the metric does not tell that it serves alone")
         leader.stop(signal.SIGKILL)
         send(pids, signal.SIGCONT)
-        wait_until(lambda: lacks_writes_of(follower, leader), "the other member says whom it waits for", PATIENCE, every=0.1)
+        wait_until(lambda: lacks_writes_of(follower, leader), "the other member says whom it waits for", every=0.1)
         # After a restart it serves nobody before there is a leader, but its log tells.
         follower.stop(signal.SIGKILL)
         os.remove(follower.logfile)
@@ -269,7 +286,7 @@ def who_lacks_writes_waits(options: argparse.Namespace) -> None:
         wait_well(cluster)
 
 
-def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
+def test_a_question_without_an_answer_is_told(options) -> None:
     """The witness may have voted, and would then refuse the other member.  So the cluster is not well before its next term."""
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
         def has_asked() -> bool:
@@ -285,7 +302,7 @@ def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
             site.harm("leader", "loses the line to the witness")
             site.harm("follower", "is stopped")
             seen = []
-            wait_until(lambda: seen.append(has_asked()) or seen[-1] or is_over(), "the leader misses the other member", PATIENCE)
+            wait_until(lambda: seen.append(has_asked()) or seen[-1] or is_over(), "the leader misses the other member")
             site.heal()
             leader, _ = wait_well(cluster)
             if seen[-1]:
@@ -294,7 +311,8 @@ def a_question_without_an_answer_is_told(options: argparse.Namespace) -> None:
         check(False, "the leader never tells that it has asked")
 
 
-def the_newest_writes_are_lost(options: argparse.Namespace) -> None:
+@pytest.mark.smoke
+def test_the_newest_writes_are_lost(options) -> None:
     """So is the disk of the member that had them.  An operator starts the other one alone."""
     with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
         leader, follower = wait_well(cluster)
@@ -321,13 +339,13 @@ def kill_all(cluster: Cluster, witness: Witness) -> None:
         states = [member.told_status() for member in cluster.members.values()]
         return len({s.raftTerm for s in states}) == 1 and all(s.leader != 0 and ALONE not in s.errors and ASKED not in s.errors for s in states)
     wait_until(are_together, "the members have a leader without the witness", TOGETHER, every=0.1)
-    cluster.all_write(b"k", PATIENCE)
+    cluster.all_write(b"k")
     for member in cluster.members.values():
         member.stop(signal.SIGKILL)
     witness.start()
 
 
-def a_copy_waits(options: argparse.Namespace) -> None:
+def test_a_copy_waits(options) -> None:
     """The members were together, so the witness cannot know that the copy lacks a write."""
     with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
         other, copied = wait_well(cluster)
@@ -335,7 +353,7 @@ def a_copy_waits(options: argparse.Namespace) -> None:
         shutil.copytree(copied.data, copied.data + ".copy")
         cluster.start()
         wait_well(cluster)
-        cluster.all_write(b"after the copy", PATIENCE)
+        cluster.all_write(b"after the copy")
         kill_all(cluster, witness)
         shutil.rmtree(copied.data)
         os.rename(copied.data + ".copy", copied.data)
@@ -363,13 +381,13 @@ def a_copy_waits(options: argparse.Namespace) -> None:
         copied.wait_ready()
 
 
-def two_clusters_with_one_name(options: argparse.Namespace) -> None:
+def test_two_clusters_with_one_name(options) -> None:
     """A cluster that is founded anew with the same flags has the same id.  Its votes are not those of the old one."""
     with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
         leader, follower = wait_well(cluster)
         name = leader.told_status().header.cluster_id
         follower.stop()
-        wait_until(lambda: ALONE in errors_of(leader), "the leader serves alone", PATIENCE)
+        wait_until(lambda: ALONE in errors_of(leader), "the leader serves alone")
         leader.stop()
         for member in cluster.members.values():
             os.rename(member.data, member.data + ".old")
@@ -387,8 +405,9 @@ def two_clusters_with_one_name(options: argparse.Namespace) -> None:
         cluster.start([leader])
 
 
-def three_become_two(options: argparse.Namespace) -> None:
-    with Witness(options.witness) as witness, Cluster(options.server, 3) as cluster:
+def test_three_become_two(options) -> None:
+    """Three members become two and a witness."""
+    with Witness(options.witness) as witness, Cluster(options.server, 3, election_ms=ELECTION_MS) as cluster:
         cluster.start()
         writers = Writers(cluster.members.values(), rest=0.01)
         try:
@@ -405,7 +424,7 @@ def three_become_two(options: argparse.Namespace) -> None:
         writers.all_is_there(cluster.members.values())
 
 
-def changes_of_members(options: argparse.Namespace) -> None:
+def test_changes_of_members(options) -> None:
     """What would leave the cluster without its safety is refused.  A witness that has lost its record does not vote until it is added anew."""
     with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
         leader, follower = wait_well(cluster)
@@ -435,7 +454,7 @@ def changes_of_members(options: argparse.Namespace) -> None:
         for name in os.listdir(witness.directory):
             shutil.rmtree(os.path.join(witness.directory, name))
         witness.start()
-        wait_until(lambda: LOST in errors_of(leader), "a lost record is told", PATIENCE, every=0.1)
+        wait_until(lambda: LOST in errors_of(leader), "a lost record is told", every=0.1)
         remove(leader, old)
         give_witness(cluster, witness.url)
         check(witness_id(leader) != old, "the new witness has the id of the old one")
@@ -445,15 +464,15 @@ def changes_of_members(options: argparse.Namespace) -> None:
         check(error is not None, "the witness was removed while it was needed")
 
 
-def a_third_member_joins(options: argparse.Namespace) -> None:
+def test_a_third_member_joins(options) -> None:
     """A new member need not know of the witness.  Then the witness is removed, and three members are left."""
-    with Witness(options.witness) as witness, Cluster(options.server, 3) as cluster:
+    with Witness(options.witness) as witness, Cluster(options.server, 3, election_ms=ELECTION_MS) as cluster:
         late = cluster.members.pop("m2")
         for member in cluster.members.values():
             member.everybody = {name: port for name, port in member.everybody.items() if name != "m2"}
         try:
             cluster.start()
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
             give_witness(cluster, witness.url)
             wait_well(cluster)
             client = Client(cluster.members["m0"].endpoint)
@@ -463,8 +482,8 @@ def a_third_member_joins(options: argparse.Namespace) -> None:
             cluster.start([late])
             change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=witness_id(late)))
             client.close()
-            cluster.all_write(b"l", PATIENCE)
-            cluster.hashes_agree(PATIENCE)
+            cluster.all_write(b"l")
+            cluster.hashes_agree()
         finally:
             cluster.members["m2"] = late
 
@@ -488,26 +507,29 @@ def takes_over(cluster: Cluster) -> None:
     leader, _ = fail_over(cluster)
     cluster.start([leader])
     wait_well(cluster)
-    cluster.hashes_agree(PATIENCE)
+    cluster.hashes_agree()
 
 
-def in_a_directory(options: argparse.Namespace) -> None:
+def test_in_a_directory(options) -> None:
+    """A directory keeps the votes."""
     with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory, two(options.server, "file://" + directory) as cluster:
         takes_over(cluster)
         # It counts as away while it is not mounted.
         os.rename(directory, directory + ".away")
         leader, _ = cluster.members.values()
-        wait_until(lambda: AWAY in errors_of(leader), "a directory that is not there is told", PATIENCE, every=0.1)
+        wait_until(lambda: AWAY in errors_of(leader), "a directory that is not there is told", every=0.1)
         os.rename(directory + ".away", directory)
         wait_well(cluster)
 
 
-def in_another_cluster(options: argparse.Namespace, program: str) -> None:
-    with Node(program) as other, two(options.server, "http://" + other.endpoint) as cluster:
+@pytest.mark.parametrize("keeper", ["server", "etcd"])
+def test_in_another_cluster(options, request, keeper: str) -> None:
+    """Another cluster keeps the votes."""
+    with Node(request.getfixturevalue(keeper)) as other, two(options.server, "http://" + other.endpoint) as cluster:
         takes_over(cluster)
 
 
-def by_tls(options: argparse.Namespace) -> None:
+def test_by_tls(options) -> None:
     """The members show the witness their certificates for members."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -518,56 +540,21 @@ def by_tls(options: argparse.Namespace) -> None:
             takes_over(cluster)
 
 
-def not_below_its_level(options: argparse.Namespace) -> str | None:
-    if not os.path.exists(options.earlier):
-        return "no earlier program"
+def test_not_below_its_level(options) -> None:
+    """A cluster with an earlier version gets no witness."""
+    from upgrade import EARLIER, released          # that module imports this one
+    earlier = released(EARLIER)
     with Cluster(options.server, 2) as cluster:
-        cluster.members["m1"].program = os.path.abspath(options.earlier)
+        cluster.members["m1"].program = earlier
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
 
         # Also while the earlier version leads, which would take it for an ordinary member.
         for leads in ("m0", "m1"):
-            cluster.lead(leads, PATIENCE)
+            cluster.lead(leads)
 
             def told() -> bool:
                 error = ask(cluster.members["m0"], "Add", peerURLs=["witness+http://127.0.0.1:1"])
                 check(error is not None, "a member that does not know witnesses has got one")
                 return LOW_LEVEL in error[1]
-            wait_until(told, "the refusal says which members to upgrade", PATIENCE, every=0.1)
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--witness", required=True)
-    parser.add_argument("--earlier", default="")
-    parser.add_argument("--etcd", default=shutil.which("etcd") or "")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    parser.add_argument("--rest", type=float, default=0.0)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    print("# --seed %d" % options.seed)
-    tests: list[tuple[str, Callable[[argparse.Namespace], object]]] = [
-        ("any one of the three may go", any_one_may_go),
-        ("who lacks acknowledged writes waits", who_lacks_writes_waits),
-        ("a question that the witness has not answered is told", a_question_without_an_answer_is_told),
-        ("the disk with the newest writes is lost", the_newest_writes_are_lost),
-        ("an old copy of a data directory waits", a_copy_waits),
-        ("two clusters with one name have a vote each", two_clusters_with_one_name),
-        ("three members become two and a witness", three_become_two),
-        ("the witness is added, lost, removed, and added anew", changes_of_members),
-        ("a third member joins, and the witness leaves", a_third_member_joins),
-        ("a directory keeps the votes", in_a_directory),
-        ("another cluster keeps the votes", lambda o: in_another_cluster(o, o.server)),
-        ("a cluster of etcd keeps the votes", lambda o: in_another_cluster(o, o.etcd) if o.etcd else "no etcd here"),
-        ("the witness asks for certificates", by_tls),
-        ("a cluster with an earlier version gets no witness", not_below_its_level),
-    ]
-    tap = Tap()
-    for name, function in tests:
-        if options.only in name:
-            tap.run(name, function, options)
-    tap.end()
+            wait_until(told, "the refusal says which members to upgrade", every=0.1)

@@ -1,7 +1,5 @@
 """--initial-cluster-state=auto with real processes, run as a StatefulSet would run them.
 
-    auto.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
-
 test/cluster/auto.py
 """
 from __future__ import annotations
@@ -15,18 +13,19 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 
 import grpc
+import pytest
 
 from certs import Authority
-from cluster import Cluster, Member
-from node import Client, check, error_of, wait_until
+from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
+from node import PATIENCE, Client, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 AUTO = "--initial-cluster-state=auto"
-LIMIT = 120
 
 
 def page(member: Member, path: str) -> tuple[int, str]:
@@ -38,8 +37,8 @@ def page(member: Member, path: str) -> tuple[int, str]:
 
 def waits(member: Member, text: str) -> None:
     """The member gives this reason, and is live but not ready."""
-    wait_until(lambda: text in page(member, "/conditions")[1], "%s reports '%s'" % (member.name, text), LIMIT, every=0.1)
-    wait_until(lambda: page(member, "/livez")[0] == 200, "%s is live" % member.name, LIMIT, every=0.1)
+    wait_until(lambda: text in page(member, "/conditions")[1], "%s reports '%s'" % (member.name, text), every=0.1)
+    wait_until(lambda: page(member, "/livez")[0] == 200, "%s is live" % member.name, every=0.1)
     check(page(member, "/readyz")[0] != 200, "%s is ready" % member.name)
 
 
@@ -51,8 +50,8 @@ def lose_volume(member: Member) -> None:
 class Pods(Cluster):
     """A member reads the list of the current size whenever it starts, as from a ConfigMap."""
 
-    def __init__(self, options: argparse.Namespace, count: int, flags: Iterable[str] = (AUTO,), scheme: str = "http") -> None:
-        super().__init__(options.server, count, flags=flags, scheme=scheme)
+    def __init__(self, options: argparse.Namespace, count: int, flags: Iterable[str] = (AUTO,), scheme: str = "http", election_ms: int = STEADY_MS) -> None:
+        super().__init__(options.server, count, flags=flags, scheme=scheme, election_ms=election_ms)
         self.program, self.scheme = options.ctl, scheme
         self.all = list(self.members.values())
         self.login: list[str] = []
@@ -73,19 +72,23 @@ class Pods(Cluster):
 
     def ctl(self, *words: str, at: Iterable[Member] | None = None) -> subprocess.CompletedProcess[str]:
         endpoints = ",".join(m.endpoint for m in at or reversed(self.all[:self.size]))
-        return subprocess.run([self.program, "--endpoints", endpoints, *self.login, *words], capture_output=True, text=True, timeout=2 * LIMIT)
+        return subprocess.run([self.program, "--endpoints", endpoints, *self.login, *words], capture_output=True, text=True, timeout=4 * PATIENCE)
+
+    def poll(self, *words: str, at: Iterable[Member] | None = None) -> subprocess.CompletedProcess[str]:
+        """One attempt of a loop.  It gives up early, because a member may be down or waiting."""
+        return self.ctl("--dial-timeout=2s", "--command-timeout=5s", *words, at=at)
 
     def must(self, *words: str) -> str:
-        ended = self.ctl(*PATIENT, *words)
+        ended = self.ctl(*words)
         check(ended.returncode == 0, "%s: %s" % (words, ended.stderr))
         return ended.stdout
 
     def refuses(self, text: str, *words: str) -> None:
-        ended = self.ctl(*PATIENT, *words)
+        ended = self.ctl(*words)
         check(ended.returncode != 0 and text in ended.stderr, "%s: %s%s" % (words, ended.stdout, ended.stderr))
 
     def voters(self) -> dict[str, int]:
-        ended = self.ctl("member", "list", "-w", "json")
+        ended = self.poll("member", "list", "-w", "json")
         members = json.loads(ended.stdout)["members"] if ended.returncode == 0 else []
         return {m.get("name", ""): m["ID"] for m in members if not m.get("isLearner") and not m["peerURLs"][0].startswith("witness+")}
 
@@ -93,16 +96,16 @@ class Pods(Cluster):
         """Waits until exactly the members of the current size vote and serve."""
         members = self.all[:self.size]
         for m in members:
-            wait_until(lambda: page(m, "/readyz?exclude=data_corruption")[0] == 200, "%s is ready" % m.name, LIMIT, every=0.1)  # noqa: B023
+            wait_until(lambda: page(m, "/readyz?exclude=data_corruption")[0] == 200, "%s is ready" % m.name, every=0.1)  # noqa: B023
 
         def complete() -> dict[str, int] | None:
             voters = self.voters()
             return voters if sorted(voters) == [m.name for m in members] else None
-        return wait_until(complete, "the voters are the declared members", LIMIT, every=0.1)
+        return wait_until(complete, "the voters are the declared members", every=0.1)
 
     def scale(self, size: int) -> dict[str, int]:
         """The hook declares the list.  Surplus members are then killed at once, and keep their volumes."""
-        self.must("member", "declare", self.listed(size), "--command-timeout=%ds" % LIMIT)
+        self.must("member", "declare", self.listed(size))
         before, self.size = self.size, size
         for m in self.all[size:before]:
             m.stop(signal.SIGKILL)
@@ -132,7 +135,7 @@ def writing(pods: Pods) -> Iterator[Callable[[], None]]:
 
     def progress() -> None:
         count = len(acknowledged)
-        wait_until(lambda: len(acknowledged) > count + 1, "a write succeeds", LIMIT, every=0.05)
+        wait_until(lambda: len(acknowledged) > count + 1, "a write succeeds", every=0.05)
 
     thread = threading.Thread(target=write)
     thread.start()
@@ -143,7 +146,7 @@ def writing(pods: Pods) -> Iterator[Callable[[], None]]:
         done.set()
         thread.join()
     for m in pods.all[:pods.size]:
-        lost = set(acknowledged) - {line.encode() for line in wait_until(lambda: pods.ctl("get", "--prefix", "w/", "--keys-only", at=[m]).stdout, "a read").split()}  # noqa: B023
+        lost = set(acknowledged) - {line.encode() for line in wait_until(lambda: pods.poll("get", "--prefix", "w/", "--keys-only", at=[m]).stdout, "a read").split()}  # noqa: B023
         check(not lost, "%s lacks acknowledged writes: %s" % (m.name, sorted(lost)[:5]))
 
 
@@ -151,7 +154,8 @@ def old_files(member: Member) -> list[str]:
     return glob.glob(member.stored + "/removed.*") + glob.glob(member.stored + "/wal/removed.*")
 
 
-def bootstrap(options: argparse.Namespace) -> None:
+def test_bootstrap(options) -> None:
+    """The seed bootstraps only when all members are empty, with peer TLS."""
     with Pods(options, 3, scheme="https") as pods:
         authority = Authority(pods.directory, "ca")
         cert, key = authority.issue("peer", ip="127.0.0.1")
@@ -163,7 +167,7 @@ def bootstrap(options: argparse.Namespace) -> None:
         check(seed.metrics()['rusd_condition{condition="waiting-to-start"}'] == 1, "no metric")
         check(page(seed, "/health")[0] == 503, "a waiting member is healthy")
         # rusdctl waits at most 1 s for the reason.
-        wait_until(lambda: "m2 does not respond" in pods.ctl("endpoint", "status", "--command-timeout=1s", at=[seed]).stderr, "endpoint status gives the reason")
+        wait_until(lambda: "m2 does not respond" in pods.poll("endpoint", "status", "--command-timeout=1s", at=[seed]).stderr, "endpoint status gives the reason")
         check(second.stop() == -signal.SIGTERM, "a waiting member does not stop cleanly")
         third.flags.append("--initial-cluster-token=other")
         pods.launch(second, third)
@@ -179,7 +183,8 @@ def bootstrap(options: argparse.Namespace) -> None:
         check(not any(m.logged("sandbox denied") for m in pods.all), "a system call was denied")
 
 
-def resizing(options: argparse.Namespace) -> None:
+def test_resizing(options) -> None:
+    """Resizing 1, 3, 5, 3, 1, 3 on retained volumes."""
     with Pods(options, 5) as pods:
         pods.all[2].flags += ["--wal-dir", os.path.join(pods.directory, "wal2")]
         pods.begin(1)
@@ -187,7 +192,7 @@ def resizing(options: argparse.Namespace) -> None:
             for size in 3, 5, 3:
                 progress()
                 before = pods.scale(size)
-            wait_until(lambda: pods.ctl("move-leader", "%x" % before["m2"]).returncode == 0, "m2 becomes the leader", LIMIT, every=0.1)
+            wait_until(lambda: pods.poll("move-leader", "%x" % before["m2"]).returncode == 0, "m2 becomes the leader", every=0.1)
             pods.scale(1)
             progress()
             # Without the hook, members on retained volumes only wait.
@@ -200,7 +205,8 @@ def resizing(options: argparse.Namespace) -> None:
             pods.all[2].tells("deleted the data from before", "the old data were never set aside")
 
 
-def lost_volumes(options: argparse.Namespace) -> None:
+def test_lost_volumes(options) -> None:
+    """Members rejoin after volume loss or removal."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         with writing(pods) as progress:
@@ -212,21 +218,22 @@ def lost_volumes(options: argparse.Namespace) -> None:
                 after = pods.settle()
                 check([name for name in after if after[name] != before[name]] == [m.name], "wrong ids: %s after %s" % (after, before))
             # A member that is removed by hand is still declared, so this replaces it.
-            wait_until(lambda: pods.ctl(*PATIENT, "member", "remove", "%x" % after["m2"], at=pods.all[:1]).returncode == 0, "m2 is removed", LIMIT, every=0.5)
-            wait_until(lambda: pods.voters().get("m2", after["m2"]) != after["m2"], "m2 rejoins", LIMIT, every=0.2)
+            wait_until(lambda: pods.ctl("member", "remove", "%x" % after["m2"], at=pods.all[:1]).returncode == 0, "m2 is removed", every=0.5)
+            wait_until(lambda: pods.voters().get("m2", after["m2"]) != after["m2"], "m2 rejoins", every=0.2)
             pods.settle()
 
 
-def with_witness(options: argparse.Namespace) -> None:
-    with Pods(options, 2) as pods:
+def test_with_witness(options) -> None:
+    """One of two members rejoins unattended with a witness."""
+    with Pods(options, 2, election_ms=TIMERS_MS) as pods:
         share = os.path.join(pods.directory, "share")
         os.mkdir(share)
         pods.begin(2)
-        pods.must("member", "add", "witness", "--witness", "--promote", "--peer-urls=file://" + share, "--command-timeout=%ds" % LIMIT)
+        pods.must("member", "add", "witness", "--witness", "--promote", "--peer-urls=file://" + share)
         with writing(pods) as progress:
             for m in pods.all:
                 before = pods.settle()
-                wait_until(lambda: pods.ctl("endpoint", "status", "--cluster", "-w", "table").stdout.count(" ok ") == 3, "redundancy", LIMIT, every=0.2)
+                wait_until(lambda: pods.poll("endpoint", "status", "--cluster", "-w", "table").stdout.count(" ok ") == 3, "redundancy", every=0.2)
                 progress()
                 lose_volume(m)
                 pods.launch(m)
@@ -234,11 +241,12 @@ def with_witness(options: argparse.Namespace) -> None:
         check("file://" in pods.must("member", "list"), "the witness was removed")
 
 
-def lost_quorum(options: argparse.Namespace) -> None:
-    with Pods(options, 3) as pods:
+def test_lost_quorum(options) -> None:
+    """Two of three volumes lost: nothing is served until one command."""
+    with Pods(options, 3, election_ms=TIMERS_MS) as pods:
         pods.begin(3)
         seed, second, survivor = pods.all
-        force = ["force-new-cluster", "--data-dir", survivor.data, "--command-timeout=%ds" % LIMIT]
+        force = ["force-new-cluster", "--data-dir", survivor.data]
         with writing(pods) as progress:
             pods.refuses("refused: ", *force)
             progress()
@@ -262,8 +270,9 @@ def lost_quorum(options: argparse.Namespace) -> None:
             check(pods.settle() == before, "the request was applied twice")
 
 
-def stopped_survivors(options: argparse.Namespace) -> None:
-    with Pods(options, 5) as pods:
+def test_stopped_survivors(options) -> None:
+    """Forcing a stopped survivor, of which there are two."""
+    with Pods(options, 5, election_ms=TIMERS_MS) as pods:
         pods.begin(5)
         behind, ahead = pods.all[3:]
         pods.lead(ahead.name)
@@ -272,7 +281,7 @@ def stopped_survivors(options: argparse.Namespace) -> None:
         for m in pods.all[:3]:
             lose_volume(m)
         check("Start the member" in pods.must("force-new-cluster", "--data-dir", behind.data), "no instruction")
-        wait_until(lambda: "RAFT NO LEADER" in page(ahead, "/health")[1], "the leader steps down", LIMIT, every=0.1)
+        wait_until(lambda: "RAFT NO LEADER" in page(ahead, "/health")[1], "the leader steps down", every=0.1)
         pods.launch(behind)
         behind.tells("m4 has a newer Raft log", "the request is not refused")
         ahead.stop()
@@ -280,7 +289,7 @@ def stopped_survivors(options: argparse.Namespace) -> None:
         pods.launch(ahead, *pods.all[:3])
         waits(behind, "may have the only copy of writes that the cluster (revision")
         # The leader logs one reason every 30 s, and the first may be about a member that is still starting.
-        wait_until(lambda: any(m.logged("m3 has not joined: it has data of another history") for m in pods.all), "the leader gives the reason", LIMIT)
+        wait_until(lambda: any(m.logged("m3 has not joined: it has data of another history") for m in pods.all), "the leader gives the reason", 2 * PATIENCE)
         wait_until(lambda: any(m.metrics().get('rusd_condition{condition="membership-pending"}') for m in pods.all), "no condition")
         behind.stop()
         pods.must("set-aside", "--data-dir", behind.data)
@@ -289,8 +298,9 @@ def stopped_survivors(options: argparse.Namespace) -> None:
         check(pods.must("get", "last", "--print-value-only") == "write\n", "the last write is lost")
 
 
-def equal_survivors(options: argparse.Namespace) -> None:
-    with Pods(options, 4) as pods:
+def test_equal_survivors(options) -> None:
+    """Of two survivors with the same Raft log, only one can be forced."""
+    with Pods(options, 4, election_ms=TIMERS_MS) as pods:
         pods.begin(4)
         pods.lead("m0")
         ids = wait_until(pods.voters, "the members are listed")
@@ -300,19 +310,20 @@ def equal_survivors(options: argparse.Namespace) -> None:
         pods.must("put", "last", "write")
         pods.all[2].stop(signal.SIGKILL)
         for m in lower, higher:
-            wait_until(lambda: "RAFT NO LEADER" in page(m, "/health")[1], "%s has no leader" % m.name, LIMIT, every=0.1)  # noqa: B023
+            wait_until(lambda: "RAFT NO LEADER" in page(m, "/health")[1], "%s has no leader" % m.name, every=0.1)  # noqa: B023
         pods.refuses("cannot be signaled", "force-new-cluster", "--data-dir", higher.stored)
         check(not os.path.exists(higher.stored + "/force-new-cluster"), "the request is left behind")
         with subprocess.Popen([options.ctl, "force-new-cluster", "--data-dir", higher.data], stderr=subprocess.PIPE, text=True) as command:
             higher.tells("a peer objects", "the peer is not probed")
             # A peer that is forced at the same time is silent while it restarts.
             lower.stop(signal.SIGKILL)
-            error = command.communicate(timeout=2 * LIMIT)[1]
+            error = command.communicate(timeout=4 * PATIENCE)[1]
         check("%s has the same Raft log" % lower.name in error, "the request is not refused: " + error)
         check("3 other members were removed" in pods.must("force-new-cluster", "--data-dir", higher.data), "silent members prevent the command")
 
 
-def existing_cluster(options: argparse.Namespace) -> None:
+def test_existing_cluster(options) -> None:
+    """An existing cluster with authentication and a full store."""
     with Pods(options, 4, flags=["--quota-backend-bytes=1048576", "--quota-mode=etcd"]) as pods:
         pods.begin(3)
         check("No members" in pods.must("member", "declare"), "a list without auto")
@@ -321,19 +332,19 @@ def existing_cluster(options: argparse.Namespace) -> None:
         pods.login = ["--user", "plain:secret"]
         pods.refuses("permission denied", "member", "declare", pods.listed(1))
         pods.login = ["--user", "root:secret"]
-        wait_until(lambda: "space exceeded" in pods.ctl("put", os.urandom(8).hex(), "x" * 100000).stderr, "the store is full", LIMIT, every=0)
+        wait_until(lambda: "space exceeded" in pods.poll("put", os.urandom(8).hex(), "x" * 100000).stderr, "the store is full", every=0)
         for m in pods.all:
             m.flags.append(AUTO)
         for m in pods.all[:3]:
             m.stop()
             pods.launch(m)
             pods.settle()
-        wait_until(lambda: pods.listed(3) in pods.ctl("member", "declare").stdout, "the voters are declared", LIMIT, every=0.1)
+        wait_until(lambda: pods.listed(3) in pods.poll("member", "declare").stdout, "the voters are declared", every=0.1)
         for text, wrong in (("is empty", ""), ("NAME=URL", "m0"), ("invalid peer URL", "m0=ftp://x:1"), ("invalid member name", pods.listed(1) + ", m1=http://127.0.0.1:1"),
                             ("duplicate", "a=http://127.0.0.1:1,b=http://127.0.0.1:1"), ("none of the current voters", "x=http://127.0.0.1:1")):
             pods.refuses(text, "member", "declare", wrong)
         url = "--peer-urls=http://127.0.0.1:%d" % pods.all[3].peer
-        wait_until(lambda: "member declare first" in pods.ctl("member", "add", "m3", url).stderr, "an undeclared voter is refused", LIMIT, every=0.5)
+        wait_until(lambda: "member declare first" in pods.poll("member", "add", "m3", url).stderr, "an undeclared voter is refused", every=0.5)
         pods.must("member", "add", "m3", url, "--learner")
         lose_volume(pods.all[0])
         pods.launch(pods.all[0])
@@ -347,7 +358,8 @@ def existing_cluster(options: argparse.Namespace) -> None:
         pods.scale(2)
 
 
-def restore(options: argparse.Namespace) -> None:
+def test_restore(options) -> None:
+    """A restored cluster takes in a member that was not restored."""
     with Pods(options, 3) as pods:
         pods.begin(1)
         pods.must("put", "saved", "value")
@@ -364,14 +376,15 @@ def restore(options: argparse.Namespace) -> None:
         check(pods.listed(3) in pods.must("member", "declare"), "the voters are not declared")
 
 
-def survivor_without_wal(options: argparse.Namespace) -> None:
+def test_survivor_without_wal(options) -> None:
+    """A survivor that has lost its WAL segments cannot be forced."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         survivor = pods.all[2]
         survivor.stop()
         pods.launch(survivor)
         pods.settle()
-        pods.all_write(b"acknowledged", LIMIT)
+        pods.all_write(b"acknowledged")
         survivor.stop(signal.SIGKILL)
         for m in pods.all[:2]:
             lose_volume(m)
@@ -385,32 +398,10 @@ def survivor_without_wal(options: argparse.Namespace) -> None:
         check(salvage.returncode == 7, "salvage reports no loss: %s" % salvage)
 
 
-def wrong_declared_url(options: argparse.Namespace) -> None:
+def test_wrong_declared_url(options) -> None:
+    """A wrong declared URL is reported."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         last = pods.all[2]
-        pods.must("member", "declare", "%s,%s=http://%s" % (pods.listed(2), last.name, last.endpoint), "--command-timeout=%ds" % LIMIT)
-        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", LIMIT)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for name, function in [("the seed bootstraps only when all members are empty, with peer TLS", bootstrap),
-                           ("resizing 1, 3, 5, 3, 1, 3 on retained volumes", resizing),
-                           ("members rejoin after volume loss or removal", lost_volumes),
-                           ("one of two members rejoins unattended with a witness", with_witness),
-                           ("two of three volumes lost: nothing is served until one command", lost_quorum),
-                           ("forcing a stopped survivor, of which there are two", stopped_survivors),
-                           ("of two survivors with the same Raft log, only one can be forced", equal_survivors),
-                           ("a survivor that has lost its WAL segments cannot be forced", survivor_without_wal),
-                           ("a wrong declared URL is reported", wrong_declared_url),
-                           ("an existing cluster with authentication and a full store", existing_cluster),
-                           ("a restored cluster takes in a member that was not restored", restore)]:
-        if options.only in name:
-            tap.run(name, function, options)
-    tap.end()
+        pods.must("member", "declare", "%s,%s=http://%s" % (pods.listed(2), last.name, last.endpoint))
+        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", 2 * PATIENCE)

@@ -1,7 +1,4 @@
-#!/usr/bin/python3
-"""Finds members whose data differ from those of the others: while the cluster runs, at compactions, and at the start. TAP.
-
-    corrupt.py --server build/gcc/rusd [--only TEXT]
+"""Finds members whose data differ from those of the others: while the cluster runs, at compactions, and at the start.
 
 The test changes a value in the data file of a stopped member, and seals the page again (doc/formats/pages.md).  So only a comparison finds it.
 
@@ -13,15 +10,18 @@ import os
 import shutil
 import signal
 import struct
-import sys
 import tempfile
 from typing import List, Tuple
+
+import pytest
 
 from certs import Authority
 from cluster import Cluster, Member
 from crc import crc32c
 from membership import Joiner, add, url
-from node import Client, check, error_of, wait_until
+from node import PATIENCE, Client, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 PAGE, COPY, ROOT = 8192, 4096, 1112
 CORRUPT = 2
@@ -29,7 +29,6 @@ ALARMED = ["--corrupt-mend=false"]          # mending.py tests members that mend
 NEWEST = ["--corrupt-check-time=200ms"] + ALARMED
 COMPACTIONS = ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms"] + ALARMED
 AT_START = ["--feature-gates=InitialCorruptCheck=true"]
-ELECTION = ["--election-timeout=3000"]      # of all members: a change of leader could lose a write
 PASSES = ("finished peer corruption check", "finished compaction hash check")
 SOUND, SPOILT = b"a-sound-value", b"a-spoilt-valu"
 
@@ -99,10 +98,10 @@ def compact(member: Member, revision: int) -> None:
 
 def begun(program: str, flags: List[str], count: int = 3, **options: object) -> Cluster:
     """Starts a cluster that has a value to be changed."""
-    cluster = Cluster(program, count, flags=flags + ELECTION, **options)
+    cluster = Cluster(program, count, flags=flags, **options)
     cluster.start()
     write(cluster.members["m0"], b"a", SOUND)
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
     return cluster
 
 
@@ -132,7 +131,8 @@ def expect_alarm(cluster: Cluster, number: int, leader: str = "") -> None:
 
 # ---- the newest revision ----
 
-def a_follower_is_found(program: str) -> None:
+def test_a_follower_is_found(program: str) -> None:
+    """A follower with other data is found."""
     with begun(program, NEWEST) as cluster:
         cluster.lead("m0")
         cluster.members["m2"].stop()
@@ -141,7 +141,7 @@ def a_follower_is_found(program: str) -> None:
         expect_alarm(cluster, number_of(cluster.members["m2"]))
 
 
-def a_leader_is_found(program: str) -> None:
+def test_a_leader_is_found(program: str) -> None:
     """The leader has wrong data, and the two others agree."""
     with begun(program, []) as cluster:
         cluster.members["m1"].stop()
@@ -151,7 +151,8 @@ def a_leader_is_found(program: str) -> None:
         expect_alarm(cluster, number_of(cluster.members["m1"]), leader="m1")
 
 
-def who_is_ahead_is_found(program: str) -> None:
+def test_who_is_ahead_is_found(program: str) -> None:
+    """A member that is ahead of the leader is found."""
     with begun(program, NEWEST) as cluster:
         cluster.lead("m0")
         cluster.members["m1"].stop()
@@ -160,7 +161,8 @@ def who_is_ahead_is_found(program: str) -> None:
         expect_alarm(cluster, number_of(cluster.members["m1"]), leader="m0")
 
 
-def it_is_found_over_tls(program: str) -> None:
+def test_it_is_found_over_tls(program: str) -> None:
+    """Other data are found where members speak TLS."""
     directory = tempfile.mkdtemp(prefix="rusd-corrupt.")
     try:
         authority = Authority(directory, "authority")
@@ -176,7 +178,8 @@ def it_is_found_over_tls(program: str) -> None:
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def sound_members_raise_none(program: str) -> None:
+@pytest.mark.busy
+def test_sound_members_raise_none(program: str) -> None:
     """There is no alarm, however often the members compare, while clients write, delete and compact, a learner joins, and members start again."""
     flags = ["--corrupt-check-time=1ms", "--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1ms"]
     with begun(program, flags) as cluster, Joiner(program, "learner", {m.name: url(m) for m in cluster.members.values()}) as learner:
@@ -197,19 +200,20 @@ def sound_members_raise_none(program: str) -> None:
                 if number % 200 == 199:
                     cluster.members["m%d" % (1 + number // 200 % 2)].start()
             return passes(cluster) >= end
-        wait_until(has_compared, "the members keep comparing", 600, every=0)
+        wait_until(has_compared, "the members keep comparing", 10 * PATIENCE, every=0)
         client.close()
         check(alarms(cluster.members["m0"]) == [], "there is an alarm")
 
 
-def nobody_compares_unasked(program: str) -> None:
+def test_nobody_compares_unasked(program: str) -> None:
     with begun(program, [], count=1) as cluster:
         check(cluster.members["m0"].of_kind("compare") == [], "there is a process for it")
 
 
 # ---- compactions ----
 
-def a_compaction_tells(program: str) -> None:
+def test_a_compaction_tells(program: str) -> None:
+    """The hash of a compaction tells who has other data."""
     with begun(program, COMPACTIONS) as cluster:
         cluster.members["m2"].stop()
         spoil(cluster.members["m2"])
@@ -227,9 +231,9 @@ def hash_at(member: Member, revision: int) -> Tuple[int, int]:
         client.close()
 
 
-def a_large_store_is_read_only_to_compare(program: str) -> None:
+def test_a_large_store_is_read_only_to_compare(program: str) -> None:
     """Only m0 has the gate.  The others finish the hash of a compaction when they are asked, and cannot after the next one (D61)."""
-    with Cluster(program, 3, flags=ELECTION) as cluster:
+    with Cluster(program, 3) as cluster:
         gated, other = cluster.members["m0"], cluster.members["m1"]
         gated.flags += COMPACTIONS
         cluster.start()
@@ -243,7 +247,8 @@ def a_large_store_is_read_only_to_compare(program: str) -> None:
         check(hash_at(gated, revisions[1])[1] == revisions[0], "the member that compares has not kept it")
 
 
-def without_a_majority_nobody_is_named(program: str) -> None:
+def test_without_a_majority_nobody_is_named(program: str) -> None:
+    """Where no majority holds the same nobody is named."""
     with begun(program, COMPACTIONS) as cluster:
         for name, value in (("m1", SPOILT), ("m2", SPOILT[::-1])):
             cluster.members[name].stop()
@@ -255,7 +260,7 @@ def without_a_majority_nobody_is_named(program: str) -> None:
 
 # ---- the start ----
 
-def the_start_fails(program: str) -> None:
+def test_the_start_fails(program: str) -> None:
     """A member with other data does not start.  It tells which member differs, and what to do."""
     with begun(program, AT_START) as cluster:
         member = cluster.members["m2"]
@@ -272,7 +277,7 @@ def the_start_fails(program: str) -> None:
         check(alarms(cluster.members["m0"]) == [], "there is an alarm")
 
 
-def all_start_at_once(program: str) -> None:
+def test_all_start_at_once(program: str) -> None:
     """All members start at once and ask each other, so nobody has time to answer.  They start all the same, and so do a member that is behind and
     one that is alone."""
     with begun(program, AT_START) as cluster:
@@ -283,10 +288,11 @@ def all_start_at_once(program: str) -> None:
         for member in members:
             member.stop()
         cluster.start()
-        cluster.all_write(b"d", 30)
+        cluster.all_write(b"d")
 
 
-def who_recovers_or_is_alone_compares_nothing(program: str) -> None:
+@pytest.mark.smoke
+def test_who_recovers_or_is_alone_compares_nothing(program: str) -> None:
     """A member that recovers after a crash, or is alone, does not read all its data before it serves."""
     with begun(program, AT_START, count=1) as cluster:
         member = cluster.members["m0"]
@@ -297,22 +303,3 @@ def who_recovers_or_is_alone_compares_nothing(program: str) -> None:
         member.stop()
         member.start()
         member.tells("no other member is available for the corruption check", "it compares alone")
-
-
-ALONE = [
-    ("a follower with other data is found", a_follower_is_found),
-    ("a leader with other data is found", a_leader_is_found),
-    ("a member that is ahead of the leader is found", who_is_ahead_is_found),
-    ("other data are found where members speak TLS", it_is_found_over_tls),
-    ("sound members raise no alarm", sound_members_raise_none),
-    ("nobody compares unasked", nobody_compares_unasked),
-    ("the hash of a compaction tells who has other data", a_compaction_tells),
-    ("a compaction of a large store reads it only where members compare", a_large_store_is_read_only_to_compare),
-    ("where no majority holds the same nobody is named", without_a_majority_nobody_is_named),
-    ("a member with other data does not start", the_start_fails),
-    ("members that compare start together", all_start_at_once),
-    ("who recovers, or is alone, compares nothing", who_recovers_or_is_alone_compares_nothing),
-]
-
-if __name__ == "__main__":
-    run_tests(alone=ALONE)

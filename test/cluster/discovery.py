@@ -1,22 +1,22 @@
 """Members that find each other by SRV records (--discovery-srv): DNS is a thread of this test, in namespaces of its own.
 
-    discovery.py --server build/gcc/rusd
-
-Needs root, for the namespaces (mount: /etc/resolv.conf, network: port 53); is skipped with a message without.
+Needs root, for the namespaces (mount: /etc/resolv.conf, network: port 53).
 
 test/cluster/discovery.py
 """
 from __future__ import annotations
 
-import argparse
-import os
 import socket
 import struct
-import sys
 import threading
 
+import pytest
+
 import alone
+from cluster import STEADY_MS
 from node import Client, Node, check, free_ports, wait_until, without
+
+pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
 A, SRV = 1, 33
 NO_SUCH_NAME = 3
@@ -57,11 +57,23 @@ class Dns(threading.Thread):
         return head + question[12:at + 5] + b"".join(b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 60, len(d)) + d for d in datas)
 
 
+@pytest.fixture
+def dns(directory):
+    """Its thread ends with the process in the namespaces."""
+    if not alone.is_inside():
+        return None
+    alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+    server = Dns("rusd.example", {})
+    server.start()
+    return server
+
+
 def member(program: str, name: str, ports: list[int], host: str, suffix: str | None = None, domain: str = "rusd.example") -> Node:
     peer = "http://127.0.0.1:%d" % ports[1]
     own = "http://%s:%d" % (host, ports[1])
     flags = ["--name", name, "--discovery-srv", domain, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", own,
-             "--initial-cluster-token", "found-by-dns", "--log-level", "info"] + (["--discovery-srv-name", suffix] if suffix else [])
+             "--initial-cluster-token", "found-by-dns", "--log-level", "info", "--election-timeout", str(STEADY_MS)]
+    flags += ["--discovery-srv-name", suffix] if suffix else []
     node = Node(program, flags, ports=ports, start=False)
     argv = node.argv
 
@@ -71,7 +83,8 @@ def member(program: str, name: str, ports: list[int], host: str, suffix: str | N
     return node
 
 
-def three_find_each_other(program: str, dns: Dns) -> None:
+def test_three_find_each_other(program: str, dns: Dns) -> None:
+    """Three members find each other by SRV records."""
     ports = free_ports(6)
     dns.srv["_etcd-server._tcp.rusd.example"] = [("node%d.rusd.example" % i, ports[2 * i + 1]) for i in range(3)]
     nodes = [member(program, "m%d" % i, ports[2 * i:2 * i + 2], "node%d.rusd.example" % i) for i in range(3)]
@@ -94,7 +107,8 @@ def three_find_each_other(program: str, dns: Dns) -> None:
             node.remove()
 
 
-def refused(program: str, dns: Dns) -> None:
+@pytest.mark.smoke
+def test_refused(program: str, dns: Dns) -> None:
     """Records with which a member must not start, and what its log says then."""
     ports = free_ports(2)
     there, other = ("node0.rusd.example", ports[1]), ("node1.rusd.example", 1)
@@ -112,9 +126,9 @@ def refused(program: str, dns: Dns) -> None:
             node.remove()
 
 
-def suffixed(program: str, dns: Dns) -> None:
+def test_suffixed(program: str, dns: Dns) -> None:
+    """The service's name may have a suffix."""
     ports = free_ports(2)
-    dns.srv.clear()
     dns.srv["_etcd-server-west._tcp.rusd.example"] = [("node0.rusd.example", ports[1])]
     node = member(program, "m0", ports, "node0.rusd.example", "west")
     try:
@@ -123,10 +137,9 @@ def suffixed(program: str, dns: Dns) -> None:
         node.remove()
 
 
-def searched(program: str, dns: Dns) -> None:
+def test_searched(program: str, dns: Dns) -> None:
     """As in Kubernetes, where the domain of a service is short."""
     ports = free_ports(2)
-    dns.srv.clear()
     dns.srv["_etcd-server._tcp.rusd.example"] = [("node0.rusd.example", ports[1])]
     alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\nsearch other.example example\noptions ndots:5\n")
     node = member(program, "m0", ports, "node0.rusd", domain="rusd")
@@ -134,21 +147,3 @@ def searched(program: str, dns: Dns) -> None:
         node.wait_ready()
     finally:
         node.remove()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    options = parser.parse_args()
-    why, dns = alone.enter(), None
-    if why is None:
-        alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-        dns = Dns("rusd.example", {})
-        dns.start()
-    tap = Tap()
-    for name, function in [("three members find each other by SRV records", three_find_each_other),
-                           ("the service's name may have a suffix", suffixed),
-                           ("records that do not name this member", refused),
-                           ("the domain may be one that is searched", searched)]:
-        tap.run(name, (lambda *_: why) if why else function, options.server, dns)
-    tap.end()

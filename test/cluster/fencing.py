@@ -1,7 +1,5 @@
 """All members share one witness record, and --force-new-cluster fences it.
 
-    fencing.py --server build/gcc/rusd --ctl build/gcc/rusdctl --witness build/gcc/rusd_witness [--only TEXT]
-
 test/cluster/fencing.py
 """
 from __future__ import annotations
@@ -14,13 +12,16 @@ import shlex
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-from cluster import Cluster, Member
+import pytest
+
+from cluster import ELECTION_MS, TIMERS_MS, Cluster, Member
 from node import PATIENCE, Client, Node, check, error_of, send, wait_until
 from witness import Witness, ask, errors_of, family_of, remove, wait_well, witness_id
+
+pytestmark = pytest.mark.slow
 
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 FENCED = "the witness is fenced"
@@ -30,8 +31,6 @@ READ_ONLY = "the witness rejects writes"
 UNCONFIRMED = "the witness is not confirmed by a voter"
 # Each member has its own working directory, so a symbolic link there stands in for a mount.
 SHARE = "file:///proc/self/cwd/share"
-# Only the leader that added the witness creates its record, so tests that rely on that leader need a stable one.
-STABLE_LEADER = "--election-timeout=3000"
 
 
 def reports(member: Member, text: str) -> bool:
@@ -39,7 +38,7 @@ def reports(member: Member, text: str) -> bool:
 
 
 def wait_report(member: Member, text: str) -> None:
-    wait_until(lambda: reports(member, text), "%s reports '%s'" % (member.name, text), PATIENCE, every=0.1)
+    wait_until(lambda: reports(member, text), "%s reports '%s'" % (member.name, text), every=0.1)
 
 
 def writes(member: Member, timeout: float = 2) -> bool:
@@ -48,7 +47,7 @@ def writes(member: Member, timeout: float = 2) -> bool:
 
 
 def ctl(options: argparse.Namespace, member: Member, *arguments: str) -> str:
-    run = subprocess.run([options.ctl, "--endpoints", member.endpoint, *PATIENT, *arguments], capture_output=True, text=True)
+    run = subprocess.run([options.ctl, "--endpoints", member.endpoint, *arguments], capture_output=True, text=True)
     check(run.returncode == 0, "rusdctl %s: %s" % (" ".join(arguments), run.stderr))
     return run.stdout
 
@@ -65,8 +64,9 @@ def mount(member: Member, target: str) -> None:
 
 
 @contextlib.contextmanager
-def members(options: argparse.Namespace, *flags: str, count: int = 2) -> Iterator[Cluster]:
-    with Cluster(options.server, count, flags=["--strict-reconfig-check=false", *flags]) as cluster:
+def members(options: argparse.Namespace, count: int = 2, election_ms: int = ELECTION_MS) -> Iterator[Cluster]:
+    """Each switch to the witness and back is an election.  Tests of the leader that adds the witness need a longer timeout."""
+    with Cluster(options.server, count, flags=["--strict-reconfig-check=false"], election_ms=election_ms) as cluster:
         for member in cluster.members.values():
             script = member.directory + "/start"
             with open(script, "w") as file:
@@ -90,7 +90,7 @@ def fence_files(member: Member) -> list[str]:
 
 
 def wait_fenced(member: Member) -> None:
-    wait_until(lambda: not fence_files(member) and not reports(member, NOT_FENCED), "no fence is pending", PATIENCE, every=0.1)
+    wait_until(lambda: not fence_files(member) and not reports(member, NOT_FENCED), "no fence is pending", every=0.1)
 
 
 def cannot_return(old: Member, forced: Member) -> None:
@@ -102,8 +102,10 @@ def cannot_return(old: Member, forced: Member) -> None:
     old.stop(signal.SIGKILL)
 
 
-def unmounted_share(options: argparse.Namespace, count: int) -> None:
-    with members(options, STABLE_LEADER, count=count) as cluster:
+@pytest.mark.parametrize("count", [2, 3])
+def test_unmounted_share(options, count: int) -> None:
+    """No promotion while one member lacks the share."""
+    with members(options, count, TIMERS_MS) as cluster:
         first, last = cluster.members["m0"], cluster.members["m%d" % (count - 1)]
         mount(last, cluster.directory + "/empty")
         cluster.lead(first.name)
@@ -117,7 +119,7 @@ def unmounted_share(options: argparse.Namespace, count: int) -> None:
         rows = ctl(options, first, "endpoint", "status", "--cluster", "-w", "table").splitlines()
         check([" ok " in row for row in rows if SHARE in row] == [False], "the witness is shown as ok: %s" % rows)
         mount(last, cluster.directory + "/share")
-        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", PATIENCE, every=0.1)
+        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", every=0.1)
         check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
 
 
@@ -130,24 +132,25 @@ def restart_link(member: Member) -> None:
     send(wait_until(lambda: list(filter(is_link, family_of(member))), "the witness link runs"), signal.SIGKILL)
 
 
-def creator_loses_share(options: argparse.Namespace) -> None:
-    with members(options, STABLE_LEADER) as cluster:
+def test_creator_loses_share(options) -> None:
+    """A restarted link creates no second record."""
+    with members(options, election_ms=TIMERS_MS) as cluster:
         leader, _ = wait_well(cluster)
         check(ask(leader, "Add", peerURLs=["witness+" + SHARE]) is None, "the witness is not added")
-        wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record", PATIENCE)
+        wait_until(lambda: len(glob.glob(cluster.directory + "/share/*/1")) == 3, "both members confirm the record")
         mount(leader, cluster.directory + "/empty")
         restart_link(leader)
         wait_report(leader, NO_RECORD)
         check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
 
 
-def leader_change(options: argparse.Namespace) -> None:
+def test_leader_change(options) -> None:
     """The leader that adds the witness loses leadership before it can create the record."""
-    with members(options, STABLE_LEADER) as cluster:
+    with members(options, election_ms=TIMERS_MS) as cluster:
         leader, follower = wait_well(cluster)
         os.unlink(leader.directory + "/share")
         with subprocess.Popen([options.ctl, "--endpoints", follower.endpoint, "member", "add", "witness", "--witness", "--promote",
-                               "--peer-urls=" + SHARE, "--dial-timeout=60s", "--command-timeout=15s"],
+                               "--peer-urls=" + SHARE, "--command-timeout=15s"],
                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
             wait_report(follower, NO_RECORD)
             # No restart: two members would have no quorum meanwhile, and the command's request could time out.
@@ -159,7 +162,7 @@ def leader_change(options: argparse.Namespace) -> None:
         wait_well(cluster)
 
 
-def two_records(options: argparse.Namespace) -> None:
+def test_two_records(options) -> None:
     """Version 0.11.0 could leave a promoted witness with one record per member, and wrote no confirmations."""
     with members(options) as cluster:
         leader, follower = add_witness(options, cluster, SHARE)
@@ -176,7 +179,8 @@ def two_records(options: argparse.Namespace) -> None:
         wait_report(follower, "the witness has lost its record")
 
 
-def read_only_server(options: argparse.Namespace) -> None:
+def test_read_only_server(options) -> None:
+    """A witness that rejects writes is reported."""
     with Node(options.server) as server, members(options) as cluster, contextlib.closing(Client(server.endpoint)) as client:
         _, follower = add_witness(options, cluster, "http://" + server.endpoint)
         alarm = {"memberID": client.range(b"k").header.member_id, "alarm": NOSPACE}
@@ -192,7 +196,7 @@ def old_member_returns(options: argparse.Namespace, url: str, how: signal.Signal
     with members(options) as cluster:
         old, forced = add_witness(options, cluster, url)
         forced.stop(how)
-        wait_until(lambda: writes(old), "the leader serves alone", PATIENCE)
+        wait_until(lambda: writes(old), "the leader serves alone")
         old.stop(signal.SIGKILL)
         force(forced)
         wait_fenced(forced)
@@ -205,20 +209,23 @@ def old_member_returns(options: argparse.Namespace, url: str, how: signal.Signal
         old.start()
         leader, follower = add_witness(options, cluster, url)
         follower.stop(signal.SIGKILL)
-        wait_until(lambda: writes(leader), "the new witness votes", PATIENCE)
+        wait_until(lambda: writes(leader), "the new witness votes")
 
 
-def fence_directory(options: argparse.Namespace) -> None:
+def test_fence_directory(options) -> None:
+    """A directory is fenced and added again."""
     with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory:
         old_member_returns(options, "file://" + directory, signal.SIGKILL)
 
 
-def fence_cluster(options: argparse.Namespace) -> None:
+def test_fence_cluster(options) -> None:
+    """A cluster is fenced and added again."""
     with Node(options.server) as server:
         old_member_returns(options, "http://" + server.endpoint, signal.SIGTERM)
 
 
-def unreachable_witness(options: argparse.Namespace) -> None:
+def test_unreachable_witness(options) -> None:
+    """An unreachable witness is fenced after a restart."""
     with Witness(options.witness) as witness, members(options) as cluster:
         forced, old = add_witness(options, cluster, witness.url)
         witness.kill()
@@ -234,7 +241,9 @@ def unreachable_witness(options: argparse.Namespace) -> None:
         cannot_return(old, forced)
 
 
-def dismissal(options: argparse.Namespace) -> None:
+@pytest.mark.smoke
+def test_dismissal(options) -> None:
+    """A missing record stays unfenced until dismissal."""
     with members(options) as cluster:
         old, forced = add_witness(options, cluster, SHARE)
         forced.stop()
@@ -247,11 +256,12 @@ def dismissal(options: argparse.Namespace) -> None:
         check(not os.listdir(cluster.directory + "/empty"), "the fence was written to an empty mount point")
 
 
-def running_leader(options: argparse.Namespace) -> None:
+def test_running_leader(options) -> None:
+    """A leader that serves alone stops at the fence."""
     with members(options) as cluster:
         old, forced = add_witness(options, cluster, SHARE)
         forced.stop()
-        wait_until(lambda: writes(old), "the leader serves alone", PATIENCE)
+        wait_until(lambda: writes(old), "the leader serves alone")
         pids = family_of(old)
         send(pids, signal.SIGSTOP)
         try:
@@ -263,7 +273,8 @@ def running_leader(options: argparse.Namespace) -> None:
         check(old.wait() == 1 and old.logged(FENCED), "the leader does not stop at the fence")
 
 
-def forced_copy(options: argparse.Namespace) -> None:
+def test_forced_copy(options) -> None:
+    """Forcing a copy leaves the original cluster running."""
     with members(options) as cluster, Cluster(options.server, 1) as staging:
         _, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
         for member in cluster.members.values():
@@ -275,13 +286,14 @@ def forced_copy(options: argparse.Namespace) -> None:
         copy.stop()
         cluster.start()
         wait_report(follower, FENCED)
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         remove(follower, witness_id(follower))
         add_witness(options, cluster, SHARE)
 
 
-def copy_of_running_member(options: argparse.Namespace) -> None:
-    with members(options) as cluster, Cluster(options.server, 1, flags=["--election-timeout=10000"]) as staging:
+def test_copy_of_running_member(options) -> None:
+    """A forced copy of a running member leaves its witness alone."""
+    with members(options) as cluster, Cluster(options.server, 1) as staging:
         _, follower = add_witness(options, cluster, "file://%s/share" % cluster.directory)
         follower.stop()
         copy = staging.members["m0"]
@@ -295,7 +307,8 @@ def copy_of_running_member(options: argparse.Namespace) -> None:
         wait_well(cluster)
 
 
-def restore(options: argparse.Namespace) -> None:
+def test_restore(options) -> None:
+    """A restore neither keeps nor fences the witness."""
     with members(options) as cluster, Cluster(options.server, 1) as staging:
         leader, _ = add_witness(options, cluster, "file://%s/share" % cluster.directory)
         restored, backup = staging.members["m0"], staging.directory + "/backup"
@@ -307,33 +320,4 @@ def restore(options: argparse.Namespace) -> None:
         check("witness" not in ctl(options, restored, "member", "list"), "the restored cluster has the old witness")
         leader, follower = wait_well(cluster)           # the other member may serve alone by now
         follower.stop(signal.SIGKILL)
-        wait_until(lambda: writes(leader), "the original cluster still gets the vote", PATIENCE)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    for program in ("--server", "--ctl", "--witness"):
-        parser.add_argument(program, required=True, type=os.path.abspath)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tests: list[tuple[str, Callable[[argparse.Namespace], object]]] = [
-        ("no promotion while one of two members lacks the share", lambda o: unmounted_share(o, 2)),
-        ("no promotion while one of three members lacks the share", lambda o: unmounted_share(o, 3)),
-        ("a restarted link creates no second record", creator_loses_share),
-        ("--promote starts over after a leader change", leader_change),
-        ("two existing records and a corrupt record are reported", two_records),
-        ("a witness that rejects writes is reported", read_only_server),
-        ("a directory is fenced and added again", fence_directory),
-        ("a cluster is fenced and added again", fence_cluster),
-        ("an unreachable witness is fenced after a restart", unreachable_witness),
-        ("a missing record stays unfenced until dismissal", dismissal),
-        ("a leader that serves alone stops at the fence", running_leader),
-        ("forcing a copy leaves the original cluster running", forced_copy),
-        ("a forced copy of a running member leaves its witness alone", copy_of_running_member),
-        ("a restore neither keeps nor fences the witness", restore),
-    ]
-    tap = Tap()
-    for name, function in tests:
-        if options.only in name:
-            tap.run(name, function, options)
-    tap.end()
+        wait_until(lambda: writes(leader), "the original cluster still gets the vote")

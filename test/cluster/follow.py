@@ -1,31 +1,31 @@
-"""rusdctl follow: a new cluster takes all that an old one has, follows it, and takes its place. TAP.
+"""rusdctl follow: a new cluster takes all that an old one has, follows it, and takes its place.
 
-    follow.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--old .../etcd]
-
-Without --old it is rusd that is followed.  Of etcd 3.4 only the refusal is tried.  The longest pause of writes is printed.
+The old cluster is rusd, or etcd in make check-clients.  Of etcd 3.4 only the refusal is tried.  The longest pause of writes is printed.
 
 test/cluster/follow.py
 """
 from __future__ import annotations
 
-import argparse
 import json
 import os
 import shutil
 import signal
 import socket
 import subprocess
-import sys
 import threading
 from collections.abc import Iterable, Sequence
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from cluster import Cluster
-from content import permit_in_parts, use_both_parts
-from node import Client, Node, check, children_of, error_of, standing_still, wait_until
+from content import ROOT, fill, permit_in_parts, questions, use_both_parts
+from node import PATIENCE, Client, Node, check, children_of, error_of, standing_still, wait_until
 from running import Running
-from snapshots import ROOT, fill, questions
 from writers import Writers, hashes_agree
+
+pytestmark = pytest.mark.slow
+
+FROM_ETCD = pytest.param("etcd", marks=[pytest.mark.manual, pytest.mark.clients])
 
 
 class Tools:
@@ -36,8 +36,8 @@ class Tools:
         return ["follow", "--from", ",".join(node.endpoint for node in old), "--snapshot-dir", folder]
 
     def run(self, new: Sequence[Node], *words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, "--dial-timeout=30s", "--command-timeout=30s", "--endpoints", ",".join(node.endpoint for node in new), *words],
-                              capture_output=True, text=True, timeout=120, check=False)
+        return subprocess.run([self.ctl, "--endpoints", ",".join(node.endpoint for node in new), *words],
+                              capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
 
     def follow(self, old: Sequence[Node], new: Sequence[Node], *words: str) -> Running:
         return Running(self.ctl, [node.endpoint for node in new], *self.words(old, new[0].directory), *words)
@@ -69,7 +69,23 @@ def has_to_be_upgraded(tools: Tools) -> bool:
     return [int(number) for number in version.split(".")[:2]] < [3, 5]
 
 
-def too_old(tools: Tools) -> None:
+@pytest.fixture(params=["rusd", FROM_ETCD])
+def tools(request, server, ctl):
+    if request.param == "rusd":
+        return Tools(server, ctl, server)
+    found = Tools(server, ctl, request.getfixturevalue("etcd"))
+    if has_to_be_upgraded(found):
+        pytest.skip("this etcd is older than 3.5")
+    return found
+
+
+@pytest.mark.manual
+@pytest.mark.clients
+def test_too_old(server: str, ctl: str, etcd: str) -> None:
+    """An old cluster that has to be upgraded first."""
+    tools = Tools(server, ctl, etcd)
+    if not has_to_be_upgraded(tools):
+        pytest.skip("this etcd can be followed")
     with Node(tools.old) as old, Node(tools.server) as new:
         for switch in ([], ["--switch"]):
             done = tools.run([new], *tools.words([old], new.directory), *switch)
@@ -79,7 +95,7 @@ def too_old(tools: Tools) -> None:
         client.close()
 
 
-def everything_comes(tools: Tools) -> None:
+def test_everything_comes(tools: Tools) -> None:
     """History, leases, users; also when the command is killed in between."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         fill(tools.ctl, old)
@@ -108,7 +124,8 @@ def everything_comes(tools: Tools) -> None:
         check("next" in tools.run([new], *ROOT, "get", "k1").stdout, "it is there after a crash")
 
 
-def permitted_in_parts(tools: Tools) -> None:
+@pytest.mark.parametrize("tools", [pytest.param("rusd", marks=pytest.mark.smoke), FROM_ETCD], indirect=True)
+def test_permitted_in_parts(tools: Tools) -> None:
     """Two permissions of a role for the same range still give what both gave."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         permit_in_parts(tools.ctl, old)
@@ -116,7 +133,8 @@ def permitted_in_parts(tools: Tools) -> None:
         use_both_parts(tools.ctl, new)
 
 
-def nobody_is_served_before(tools: Tools) -> None:
+def test_nobody_is_served_before(tools: Tools) -> None:
+    """Nobody is served before the switch."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(new.endpoint)
         with tools.follow([old], [new]) as command:
@@ -129,7 +147,7 @@ def nobody_is_served_before(tools: Tools) -> None:
         client.close()
 
 
-def refused(tools: Tools) -> None:
+def test_refused(tools: Tools) -> None:
     """Who has data of its own; an alarm that is not ours; a cluster that is lost."""
     with Node(tools.old) as old, Node(tools.server) as new, Node(tools.server) as other:
         client = Client(other.endpoint)
@@ -160,7 +178,7 @@ def refused(tools: Tools) -> None:
         check("granted with TTL(900s)" in lease or "granted with TTL(3600s)" in lease, "a lease of the last moment ends too: %s" % lease)
 
 
-def what_has_ended(tools: Tools) -> None:
+def test_what_has_ended(tools: Tools) -> None:
     """Nothing tells when a lease ends in the old cluster, and a compaction may leave no record of the newest revision."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
@@ -180,16 +198,15 @@ def what_has_ended(tools: Tools) -> None:
         client.close()
 
 
-def lost_during_a_look(tools: Tools) -> None:
+def test_lost_during_a_look(tools: Tools) -> None:
     """The old cluster dies while it is asked for its leases.  The command waits for it, and goes on."""
     with Node(tools.old) as old, Node(tools.server) as new:
-        client = Client(old.endpoint)
-        client.range(b"absent")         # unlike begin(), this survives grpc's spurious connect error
+        client = Client(old.endpoint).connect()
         grants = [client.begin("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=number + 1, TTL=9000)) for number in range(3000)]
         for grant in grants:
             grant.result()
         client.close()
-        with tools.follow([old], [new]) as command:
+        with tools.follow([old], [new], "--dial-timeout=2s") as command:
             wait_until(lambda: leases_told(old) > 0, "it asks for leases", every=0.001)
             old.stop(signal.SIGKILL)
             wait_until(lambda: any("retrying" in line for line in command.complaints), "it says that it waits")
@@ -201,7 +218,7 @@ def lost_during_a_look(tools: Tools) -> None:
         check("found 3000 leases" in tools.run([new], "lease", "list").stdout, "the new one has all leases")
 
 
-def large_changes(tools: Tools) -> None:
+def test_large_changes(tools: Tools) -> None:
     """A change that does not fit into one entry waits in part when its new lease is looked at."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
@@ -218,7 +235,7 @@ def large_changes(tools: Tools) -> None:
         client.close()
 
 
-def half_a_change(tools: Tools) -> None:
+def test_half_a_change(tools: Tools) -> None:
     """A command that ends in the middle of the last change leaves the rest to the next one."""
     with Node(tools.old) as old, Node(tools.server, ["--max-request-bytes=500000"]) as new:
         client = Client(old.endpoint)
@@ -235,7 +252,7 @@ def half_a_change(tools: Tools) -> None:
         tools.switch([old], [new])
 
 
-def stopped_first(tools: Tools) -> None:
+def test_stopped_first(tools: Tools) -> None:
     """A command stops the old members before the new one serves.  Whether it has done so is seen at the members, not by its status."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
@@ -255,7 +272,7 @@ def stopped_first(tools: Tools) -> None:
         client.close()
 
 
-def interrupted_while_stopping(tools: Tools) -> None:
+def test_interrupted_while_stopping(tools: Tools) -> None:
     """What the command has begun goes on behind an interrupt, and then the new cluster has all that was acknowledged."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
@@ -270,7 +287,7 @@ def interrupted_while_stopping(tools: Tools) -> None:
         client.close()
 
 
-def silent_member(tools: Tools) -> None:
+def test_silent_member(tools: Tools) -> None:
     """Who does not answer is not known to be stopped: a person has to say that."""
     with Node(tools.old) as old, Node(tools.server) as new, socket.socket() as silent, socket.socket() as first, socket.socket() as second:
         # Nobody accepts, and the queue has room for one.
@@ -288,7 +305,7 @@ def silent_member(tools: Tools) -> None:
         check(done.returncode == 0 and "is serving" in done.stdout, done.stderr)
 
 
-def alarm_of_another_switch(tools: Tools) -> None:
+def test_alarm_of_another_switch(tools: Tools) -> None:
     """A switch that was killed has stopped writes.  Who fails after it says so, and leaves the alarm alone."""
     with Node(tools.old) as old, Node(tools.server) as new:
         client = Client(old.endpoint)
@@ -301,7 +318,7 @@ def alarm_of_another_switch(tools: Tools) -> None:
         client.close()
 
 
-def disturbed(tools: Tools) -> None:
+def test_disturbed(tools: Tools) -> None:
     """Where the new cluster stands still, or the command is killed, in the middle of a switch, one of both takes writes in the end, and never both."""
     def takes_writes(client: Client) -> bool:
         return error_of(client.put, b"a", b"b") is None
@@ -369,7 +386,7 @@ def is_refused(tools: Tools, command: Running, old: Node, new: Node, why: str) -
     do(tools, old, "put still writable")
 
 
-def another_history(tools: Tools) -> None:
+def test_another_history(tools: Tools) -> None:
     """However the old cluster loses a change, the new one keeps it."""
     grow = ("put lost other", "put b 1", "put c 1")
     with Node(tools.old) as old, Node(tools.server) as new:
@@ -393,7 +410,7 @@ def another_history(tools: Tools) -> None:
         check(found == ["kept", "1", "lost", "1"], "the new one is intact: %s" % found)
 
 
-def other_users(tools: Tools) -> None:
+def test_other_users(tools: Tools) -> None:
     """The keys are the same, and only users and roles show the restore."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         do(tools, old, "put a 1", "snapshot save %s/early.db" % old.directory, "user add u:first", "snapshot save %s/saved.db" % old.directory)
@@ -407,7 +424,7 @@ def other_users(tools: Tools) -> None:
                 is_refused(tools, command, old, new, why)
 
 
-def authentication_undone(tools: Tools) -> None:
+def test_authentication_undone(tools: Tools) -> None:
     """Enabling authentication does not change the auth revision."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         do(tools, old, "user add root:root", "role add root", "user grant-role root root", "snapshot save %s/saved.db" % old.directory, "auth enable")
@@ -419,7 +436,7 @@ def authentication_undone(tools: Tools) -> None:
         check("user name is empty" in tools.run([new], "get", "a").stderr, "the new one requires a user")
 
 
-def same_history(tools: Tools) -> None:
+def test_same_history(tools: Tools) -> None:
     """Neither a compaction that the new cluster lacks nor a restore that loses nothing stops the command."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         do(tools, old, "put a 1", "put a 2", "put b 1", "del b", "put c 1", "user add u:u", "user add n --no-password", "role add r", "user grant-role u r")
@@ -432,11 +449,11 @@ def same_history(tools: Tools) -> None:
             tools.switch([old], [new])
 
 
-def lagging_member(tools: Tools) -> None:
+def test_lagging_member(tools: Tools) -> None:
     """A member that is behind the new cluster has not gone backwards."""
     with Cluster(tools.old, 3, seed=1) as cluster, Node(tools.server) as new:
         cluster.start()
-        leader = cluster.members[cluster.wait_leader(60)]
+        leader = cluster.members[cluster.wait_leader()]
         lagging = next(member for member in cluster.members.values() if member is not leader)
         for name in cluster.members.keys() - {lagging.name}:
             cluster.router.rule(name, lagging.name, cut="reset")
@@ -451,7 +468,7 @@ def lagging_member(tools: Tools) -> None:
             begins(command)
 
 
-def two_clusters(tools: Tools) -> None:
+def test_two_clusters(tools: Tools) -> None:
     """Endpoints with different cluster IDs, and then of two copies with the same ID."""
     with Node(tools.old) as old, Node(tools.old) as other, Node(tools.server) as new:
         def is_noticed() -> None:
@@ -465,7 +482,7 @@ def two_clusters(tools: Tools) -> None:
         tools.switch([old], [new])
 
 
-def standby_replaced(tools: Tools) -> None:
+def test_standby_replaced(tools: Tools) -> None:
     """A new cluster that was rolled back gets no gap, and one that was emptied has not been promoted."""
     with Node(tools.old) as old, Node(tools.server) as new:
         for is_emptied in (False, True):
@@ -491,7 +508,8 @@ def standby_replaced(tools: Tools) -> None:
         tools.switch([old], [new])
 
 
-def mirror_of_another_cluster(tools: Tools) -> None:
+def test_mirror_of_another_cluster(tools: Tools) -> None:
+    """make-mirror from another cluster."""
     with Node(tools.old) as old, Node(tools.server) as new:
         do(tools, old, "snapshot save %s/saved.db" % old.directory, "put a 1")
         with Running(tools.ctl, [old.endpoint], "make-mirror", new.endpoint) as command:
@@ -532,7 +550,8 @@ class Watcher:
         self.client.close()
 
 
-def under_load(tools: Tools) -> None:
+@pytest.mark.busy
+def test_under_load(tools: Tools) -> None:
     """Three members to three, while clients write that know all six."""
     with Cluster(tools.old, 3) as before, Cluster(tools.server, 3) as after:
         before.start()
@@ -559,30 +578,3 @@ def under_load(tools: Tools) -> None:
         hashes_agree(new)
         wait_until(lambda: writers.acknowledged.keys() <= watcher.events.keys(), "the watch has told all")
         watcher.leave()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--old")
-    parser.add_argument("--only", default="")
-    args = parser.parse_args()
-    tools, tap = Tools(args.server, args.ctl, args.old or args.server), Tap()
-    tests = {"everything comes": everything_comes, "a range that is permitted in parts": permitted_in_parts, "nobody is served before the switch": nobody_is_served_before, "who is refused": refused,
-             "what has ended in the old cluster": what_has_ended, "an old cluster that dies during a look": lost_during_a_look,
-             "large changes with new leases": large_changes, "half of a change": half_a_change,
-             "the old one is stopped first": stopped_first, "an interrupt while it is stopped": interrupted_while_stopping,
-             "an old member that is silent": silent_member,
-             "an alarm from another switch": alarm_of_another_switch,
-             "an old cluster with another history": another_history, "an old cluster with other users": other_users,
-             "a restore to before authentication": authentication_undone, "an old cluster with the same history": same_history,
-             "an old member that lags": lagging_member, "endpoints of two clusters": two_clusters,
-             "a new cluster that is replaced": standby_replaced, "make-mirror from another cluster": mirror_of_another_cluster,
-             "a switch that is disturbed": disturbed, "three members under load": under_load}
-    if has_to_be_upgraded(tools):
-        tests = {"an old cluster that has to be upgraded first": too_old}
-    for name, test in tests.items():
-        if args.only in name:
-            tap.run(name, test, tools)
-    tap.end()

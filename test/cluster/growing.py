@@ -1,7 +1,5 @@
 """Adds, removes and restarts members while clients write: from one to three, five and three again; from one to two; a rolling restart.
 
-    growing.py --server build/gcc/rusd
-
 Each client writes one key of its own after the other.  It repeats a write until it is acknowledged, and goes to the next member when one fails, as client
 libraries do.  In the end all acknowledged writes must be there.  The test prints how long clients had to wait.
 
@@ -9,14 +7,16 @@ test/cluster/growing.py
 """
 from __future__ import annotations
 
-import os
 import signal
-import sys
 
-from cluster import Cluster
-from membership import QUIET, add, join, Joiner, members, url
+import pytest
+
+from cluster import TIMERS_MS, Cluster
+from membership import QUIET, STEADY, add, join, Joiner, members, url
 from node import PATIENCE, Client, Node, check, error_of, wait_until
 from writers import Writers, hashes_agree
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 ONE_ELECTION = 20.0             # how long one step may take: the machine may be slow, and its speed is not tested
 
@@ -28,7 +28,7 @@ class Group:
 
     def __init__(self, program: str) -> None:
         self.program, self.nodes = program, {}
-        self.first = Node(program, QUIET)
+        self.first = Node(program, QUIET + STEADY)
         client = Client(self.first.endpoint)
         self.nodes[members(client)[1].member_id] = self.first
         client.close()
@@ -68,7 +68,7 @@ class Group:
                 client.close()
             # An earlier attempt may have succeeded, and its answer was lost.
             return problem is None or "member not found" in problem[1] or "has been removed" in problem[1] or node.process.poll() is not None
-        wait_until(removed, "it is removed", PATIENCE, every=0.1)
+        wait_until(removed, "it is removed", every=0.1)
         check(node.wait(PATIENCE) == 0, "it ended with status %s" % node.process.returncode)
         del self.nodes[number]
         return node
@@ -88,7 +88,7 @@ def error_free_leader(client: Client) -> int | None:
         return None
 
 
-def one_three_five_three(program: str) -> None:
+def test_one_three_five_three(program: str) -> None:
     """Members join as learners and are promoted when they are in sync (CLUSTER-20 to CLUSTER-24, CLUSTER-50).  Then the leader is removed, and a
     follower (CLUSTER-33)."""
     group, writers, gone, good = Group(program), None, [], False
@@ -121,20 +121,20 @@ def one_three_five_three(program: str) -> None:
 
 # ---- 1, 2 ----
 
-def one_two(program: str) -> None:
+def test_one_two(program: str) -> None:
     """CLUSTER-24: a second voter counts as soon as it is added.  Until it is started, there is no quorum, and requests wait.  Then they go on."""
-    with Node(program, QUIET) as first:
+    with Node(program, QUIET + ["--election-timeout=%d" % TIMERS_MS]) as first:
         client = Client(first.endpoint)
         client.put(b"before", b"1")
-        second = Joiner(program, "b", {"default": url(first)})
+        second = Joiner(program, "b", {"default": url(first)}, TIMERS_MS)
         writers = Writers([first])
         try:
             writers.wait_progress("one member")
             add(client, second.peer)
-            problem = error_of(client.put, b"alone", b"1", timeout=30)
+            problem = error_of(client.put, b"alone", b"1")
             check(problem is not None and problem[0] in ("UNAVAILABLE", "DEADLINE_EXCEEDED"), "a write without a quorum: %s" % (problem,))
             check(error_of(client.range, b"before", timeout=2) is not None, "a linearizable read without a quorum")
-            check(client.range(b"before", timeout=30, serializable=True).count == 1, "serializable reads go on")
+            check(client.range(b"before", serializable=True).count == 1, "serializable reads go on")
             check(not writers.lost_patience, "%s" % writers.lost_patience)
             second.start(PATIENCE)
             writers.wait_progress("the second has started")
@@ -157,7 +157,7 @@ def one_two(program: str) -> None:
 
 # ---- a rolling restart ----
 
-def rolling_restart(program: str) -> None:
+def test_rolling_restart(program: str) -> None:
     """SIGTERM goes to each member in turn, to the leader last, and then to the new leader (CAT-89).  A client that turns to the next member waits
     no longer than an election takes."""
     with Cluster(program, 3, flags=QUIET) as cluster:
@@ -165,20 +165,16 @@ def rolling_restart(program: str) -> None:
         writers = Writers(cluster.members.values())
         try:
             writers.wait_progress("three members")
-            leader = cluster.wait_leader(30)
+            leader = cluster.wait_leader()
             for name in [x for x in cluster.members if x != leader] + [leader, None]:
-                name = name or cluster.wait_leader(30)
+                name = name or cluster.wait_leader()
                 status = cluster.members[name].stop()
                 check(status == -signal.SIGTERM, "%s ended with status %s" % (name, status))
                 writers.wait_progress("%s is stopped" % name)
                 cluster.start([cluster.members[name]])
-                cluster.all_write(b"started", 30)
+                cluster.all_write(b"started")
         finally:
             writers.finish()
         check(writers.longest < ONE_ELECTION, "a write took %.2f s" % writers.longest)
         writers.all_is_there(cluster.members.values())
-        cluster.hashes_agree(30)
-
-
-def main():
-  run_tests(alone=[(function.__name__, function) for function in (one_three_five_three, one_two, rolling_restart)])
+        cluster.hashes_agree()

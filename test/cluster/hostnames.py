@@ -1,28 +1,33 @@
 """Members know each other by host names.  The test has a hosts file of its own, and changes what the names mean.
 
-    names.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
-Needs root, for the namespaces (mount: /etc/hosts, network: nobody else is asked); is skipped with a message without.
+Needs root, for the namespaces (mount: /etc/hosts, network: nobody else is asked).
 
 test/cluster/hostnames.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import socket
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
+
+import pytest
 
 import alone
 from certs import Authority
 from cluster import Cluster, Member
 from node import PATIENCE, Client, Tls, change_members, check, free_ports, wait_until
 
+pytestmark = [pytest.mark.slow, pytest.mark.alone]
+
+
+@pytest.fixture(autouse=True)
+def resolver(directory):
+    if alone.is_inside():
+        alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
 
 
 def call_by_name(member: Member, names: dict[str, str], listens: bool = False) -> None:
@@ -106,7 +111,7 @@ def peer_flags(authority: Authority, dns: str) -> list[str]:
     return ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
 
 
-def localhost(program: str, _: str) -> None:
+def test_localhost(program: str) -> None:
     """Certificates are for "localhost", which the hosts file knows for one of two addresses, or not at all."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -117,12 +122,12 @@ def localhost(program: str, _: str) -> None:
                 for member in cluster.members.values():
                     call_by_name(member, dict.fromkeys(cluster.members, "localhost"), listens=True)
                 cluster.start()
-                cluster.all_write(b"k", PATIENCE)
+                cluster.all_write(b"k")
                 for member in cluster.members.values():
                     check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
 
 
-def several_names(program: str, _: str) -> None:
+def test_several_names(program: str) -> None:
     """The members' certificate is for all hosts below a domain, and their address also has names elsewhere."""
     names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(3)}
     alone.put("/etc/hosts", "127.0.0.1 localhost node.example %s\n" % " ".join(names.values()))
@@ -133,7 +138,7 @@ def several_names(program: str, _: str) -> None:
             for member in cluster.members.values():
                 call_by_name(member, names)
             cluster.start()
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
             refusal = "certificate CN=stranger: certificate does not match the remote address"
             for member in cluster.members.values():
                 check(not member.logged("certificate does not match the remote address"), "%s has refused somebody" % member.name)
@@ -143,7 +148,7 @@ def several_names(program: str, _: str) -> None:
                 member.tells(refusal, "a certificate for another domain is taken")
 
 
-def rolling_restart(program: str, _: str) -> None:
+def test_rolling_restart(program: str) -> None:
     """Like pods, members return with new addresses.  Their A records follow late, and the absence of their PTR records stays cached."""
     names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(3)}
     refusal = "certificate CN=%s: certificate does not match the remote address: lookup %s: no such host"
@@ -176,7 +181,7 @@ def rolling_restart(program: str, _: str) -> None:
                 member.wait_ready()
             first = cluster.members.pop("m0")
             first.remove()
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
             member = cluster.members["m1"]
             stranger = Tls(authority.cert, *authority.issue("stranger", dns="*.other.svc"))
             with socket.create_connection((address, member.peer), source_address=("10.78.1.1", 0)) as s, \
@@ -184,7 +189,7 @@ def rolling_restart(program: str, _: str) -> None:
                 member.tells(refusal % ("stranger", "10.78.1.1"), "a member's address makes up for a certificate of another domain")
 
 
-def silent_reverse_zone(program: str, _: str) -> None:
+def test_silent_reverse_zone(program: str) -> None:
     """Reverse lookups time out later than a connecting member does.  The joining learner has the names only from --initial-cluster."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, NameServer({"m0.etcd.svc": "127.0.0.1", "m1.etcd.svc": "127.0.0.1"}, (".arpa",)):
         alone.put("/etc/hosts", "")
@@ -202,7 +207,7 @@ def silent_reverse_zone(program: str, _: str) -> None:
                 check("m1" in client.members(), "the learner has not joined")
 
 
-def waiting_members(program: str, _: str) -> None:
+def test_waiting_members(program: str) -> None:
     """Members that have no store yet check the certificates of probes."""
     names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(2)}
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory, NameServer(dict.fromkeys(names.values(), "127.0.0.1")):
@@ -211,10 +216,10 @@ def waiting_members(program: str, _: str) -> None:
             for member in cluster.members.values():
                 call_by_name(member, names)
             cluster.start()
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
 
 
-def several_addresses(program: str, ctl: str) -> None:
+def test_several_addresses(program: str, ctl: str) -> None:
     """Each name has two addresses, and another program runs at the first one.  Links, a joining member and rusdctl use the second one."""
     names = {name: "node-%s" % name for name in ("m0", "m1", "m2", "new")}
     alone.put("/etc/hosts", "".join("::1 %s\n127.0.0.1 %s\n" % (name, name) for name in names.values()))
@@ -223,7 +228,7 @@ def several_addresses(program: str, ctl: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, names)
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         first = cluster.members["m0"]
         ports = free_ports(2)
         client = Client(first.endpoint)
@@ -235,12 +240,12 @@ def several_addresses(program: str, ctl: str) -> None:
         cluster.members["new"] = joiner
         cluster.start([joiner])
         before = others[1].count
-        run = subprocess.run([ctl, "--endpoints", "http://node-m0:%d" % first.client, *PATIENT, "get", "k", "--print-value-only"], capture_output=True, text=True)
+        run = subprocess.run([ctl, "--endpoints", "http://node-m0:%d" % first.client, "get", "k", "--print-value-only"], capture_output=True, text=True)
         check(run.returncode == 0 and run.stdout.startswith("m"), "rusdctl: %s" % run)
         wait_until(lambda: others[1].count > before, "rusdctl has tried ::1 first")
 
 
-def own_address(program: str, _: str) -> None:
+def test_own_address(program: str) -> None:
     """With the gate SetMemberLocalAddr a member connects from the address that it advertises."""
     addresses = {"m%d" % i: "10.77.0.%d" % (i + 1) for i in range(3)}
     for address in addresses.values():
@@ -259,13 +264,13 @@ def own_address(program: str, _: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, addresses, listens=True)
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         for name, member in cluster.members.items():
             want = {address for other, address in addresses.items() if other != name}
             wait_until(lambda m=member, w=want: callers(m) == w, "%s is called from %s" % (name, want))
 
 
-def not_known_yet(program: str, _: str) -> None:
+def test_not_known_yet(program: str) -> None:
     """One member's name is unknown.  It finds the others, so it serves all the same.  If no name is known, the links work as soon as the names are."""
     known = "127.0.0.1 localhost\n"
     alone.put("/etc/hosts", known)
@@ -273,7 +278,7 @@ def not_known_yet(program: str, _: str) -> None:
         for member in cluster.members.values():
             call_by_name(member, {"m0": "localhost", "m1": "localhost", "m2": "node2"})
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         for name in ("m0", "m1"):
             cluster.members[name].tells('"error":"lookup node2: ', "%s does not tell whom it does not find" % name)
     with Cluster(program, 3) as cluster:
@@ -286,10 +291,11 @@ def not_known_yet(program: str, _: str) -> None:
         alone.put("/etc/hosts", known + "127.0.0.1 node0 node1 node2\n")
         for member in cluster.members.values():
             member.wait_ready()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
 
 
-def own_name_comes_late(program: str, _: str) -> None:
+@pytest.mark.smoke
+def test_own_name_comes_late(program: str) -> None:
     """A new member is told its address, and --initial-cluster has its name, which is not known yet: it waits instead of saying that they differ."""
     alone.put("/etc/hosts", "127.0.0.1 localhost\n")
     with Cluster(program, 1) as cluster:
@@ -301,7 +307,7 @@ def own_name_comes_late(program: str, _: str) -> None:
         member.wait_ready()
 
 
-def silent_resolver(program: str, _: str) -> None:
+def test_silent_resolver(program: str) -> None:
     """A name server does not answer.  The node can still stop, although a process waits for that server to check a certificate."""
     alone.put("/etc/hosts", "127.0.0.1 localhost\n")
     alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
@@ -320,30 +326,3 @@ def silent_resolver(program: str, _: str) -> None:
                     pass
                 member.stop()
             check(not member.logged("processes that did not exit in time"), "the stop has waited for it")
-    alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    why = alone.enter()
-    if why is None:
-        alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-    tap = Tap()
-    for name, function in [("certificates for localhost, without ::1 in the hosts file", localhost),
-                           ("an address with several names, one of them in the certificate", several_names),
-                           ("a rolling restart with wildcard certificates and late DNS records", rolling_restart),
-                           ("wildcard certificates while reverse lookups time out", silent_reverse_zone),
-                           ("wildcard certificates with --initial-cluster-state=auto", waiting_members),
-                           ("somebody else is at the first address of a name", several_addresses),
-                           ("members come from the addresses that they advertise", own_address),
-                           ("a name that is not known yet", not_known_yet),
-                           ("a new member's own name that is not known yet", own_name_comes_late),
-                           ("a stop while a name server does not answer", silent_resolver)]:
-        if options.only not in name:
-            continue
-        tap.run(name, (lambda *_: why) if why else function, options.server, options.ctl)
-    tap.end()

@@ -1,20 +1,20 @@
 """Learners that serve clients, with --learner-serves, beside one that does as etcd's.
 
-    learners.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/cluster/learners.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import os
 import subprocess
-import sys
+
+import pytest
 
 from cluster import Cluster, Member
-from node import Client, change_members, check, error_of, wait_until
+from node import PATIENCE, Client, change_members, check, error_of, wait_until
+
+pytestmark = pytest.mark.slow
 
 REFUSED = ("FAILED_PRECONDITION", "etcdserver: rpc not supported for learner")
 SERVES = "--learner-serves"
@@ -23,7 +23,7 @@ FLAGS = ["--max-learners=2", "--log-level=warn"]
 
 
 def readyz(member: Member) -> int:
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", member.client, timeout=30)) as connection:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", member.client, timeout=PATIENCE)) as connection:
         connection.request("GET", "/readyz")
         return connection.getresponse().status
 
@@ -79,7 +79,7 @@ def cut(cluster: Cluster, member: Member, how: str | None) -> None:
                 cluster.router.rule(*ends, **({"cut": how} if how else {}))
 
 
-def serves(program: str) -> None:
+def test_serves(program: str) -> None:
     """A learner answers reads and watches, behind a cut line too as far as it can, and all else after its promotion, without a restart."""
     with Cluster(program, 4, 1, FLAGS) as cluster, contextlib.ExitStack() as stack:
         learner, = cluster.start_with_learners(1, [SERVES])
@@ -108,7 +108,7 @@ def serves(program: str) -> None:
         check(refused is None, "the new voter refuses: %s" % (refused,))
 
 
-def commands(program: str, ctl: str) -> None:
+def test_commands(program: str, ctl: str) -> None:
     """rusdctl at a learner that serves, also for users; one that was not told to serve does as etcd's; one that is removed ends its watches."""
     with Cluster(program, 5, None, FLAGS) as cluster, contextlib.ExitStack() as stack:
         cluster.members["m3"].flags.append(SERVES)
@@ -117,7 +117,7 @@ def commands(program: str, ctl: str) -> None:
         writer, client, other = (stack.enter_context(contextlib.closing(Client(m.endpoint))) for m in (voter, learner, plain))
 
         def tell(endpoints: str, *words: str) -> str:
-            done = subprocess.run([ctl, "--endpoints", endpoints, *PATIENT, *words], capture_output=True, text=True)
+            done = subprocess.run([ctl, "--endpoints", endpoints, *words], capture_output=True, text=True)
             check(done.returncode == 0, "%s: %s" % (" ".join(words), done.stderr))
             return done.stdout
 
@@ -127,7 +127,7 @@ def commands(program: str, ctl: str) -> None:
         wait_until(lambda: other.range(b"k", serializable=True).count == 1, "it answers a serializable read")
 
         check(tell(learner.endpoint, "get", "k") == "k\nv\n", "another value")
-        with subprocess.Popen([ctl, "--endpoints", learner.endpoint, *PATIENT, "watch", "--rev=1", "k"], stdout=subprocess.PIPE, text=True) as watching:
+        with subprocess.Popen([ctl, "--endpoints", learner.endpoint, "watch", "--rev=1", "k"], stdout=subprocess.PIPE, text=True) as watching:
             check([watching.stdout.readline() for _ in range(3)] == ["PUT\n", "k\n", "v\n"], "another event")
             watching.terminate()
         for words in ("endpoint health", "endpoint status", "endpoint hashkv", "alarm list", "lease list", "defrag", "user list", "auth status"):
@@ -155,14 +155,3 @@ def commands(program: str, ctl: str) -> None:
         root.close()
         check(error_of(lambda: list(watch.answers))[0] == "UNAVAILABLE", "its watch goes on")
         check(learner.wait() == 0, "the removed learner ends with status %s" % learner.process.returncode)
-
-
-def main() -> None:
-    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", required=True)
-    options.add_argument("--ctl", required=True)
-    found = options.parse_args()
-    tap = Tap()
-    tap.run("a learner that serves, cut off and promoted", serves, found.server)
-    tap.run("commands and users at a learner", commands, found.server, found.ctl)
-    tap.end()

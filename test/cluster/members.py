@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """Three nodes on loopback, over TLS, are one cluster: formation, requests anywhere, members that die, stand still, or come back late.
-
-    members.py --server build/gcc/rusd
 
 test/cluster/members.py
 """
@@ -13,23 +10,34 @@ import re
 import signal
 import socket
 import ssl
-import sys
 import tempfile
 import threading
 import time
 from typing import Any
 
+import pytest
+
 from certs import Authority
-from cluster import Cluster, Member
+from cluster import TIMERS_MS, Cluster, Member
 from membership import start_without_data
 from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until
 
+pytestmark = pytest.mark.slow
+
 SEED = 1                        # ports of the router, which only passes on bytes here
 QUIET = ["--log-level=info"]
-ELECTION = "--election-timeout=3000"    # so long that no other member is elected, and no request is lost, because a machine is slow
 # Little of the log is kept, so a member that was away for a while needs the state.
-SMALL_LOG = QUIET + [ELECTION, "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
+SMALL_LOG = QUIET + ["--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
                      "--shared-buffers=8MiB"]
+
+
+@pytest.fixture
+def cluster(request, program, authority):
+    flags, tls = tls_flags(authority)
+    marker = request.node.get_closest_marker("cluster")
+    with Cluster(program, 3, SEED, QUIET + flags, scheme="https", tls=tls, **(marker.kwargs if marker else {})) as started:
+        started.start()
+        yield started
 
 
 def members_of(cluster: Cluster) -> list[Member]:
@@ -45,7 +53,7 @@ def up(cluster: Cluster) -> list[Member]:
 
 
 def leader_of(cluster: Cluster) -> Member:
-    return cluster.members[cluster.wait_leader(30)]
+    return cluster.members[cluster.wait_leader()]
 
 
 def followers_of(cluster: Cluster) -> list[Member]:
@@ -66,14 +74,15 @@ def close(clients: list[Client]) -> None:
         client.close()
 
 
-def write_until(member: Member, key: bytes, value: bytes, limit: float = 30) -> None:
+def write_until(member: Member, key: bytes, value: bytes) -> None:
     """Writes through that member, again and again until it works."""
     client = connect(member)
-    wait_until(lambda: error_of(client.put, key, value, timeout=5) is None, "a write through %s succeeds" % member.name, limit)
+    wait_until(lambda: error_of(client.put, key, value, timeout=5) is None, "a write through %s succeeds" % member.name)
     client.close()
 
 
-def formation(cluster: Cluster) -> None:
+def test_formation(cluster: Cluster) -> None:
+    """Three members form a cluster (BOOT-21)."""
     states = [m.told_status() for m in members_of(cluster)]
     check(len({s.header.member_id for s in states}) == 3, "member ids: %s" % [s.header.member_id for s in states])
     check(len({s.header.cluster_id for s in states}) == 1, "cluster ids: %s" % [s.header.cluster_id for s in states])
@@ -81,7 +90,7 @@ def formation(cluster: Cluster) -> None:
         wait_until(lambda m=member: len(m.of_kind("peer")) == 8, "%s has two links each way with each other member" % member.name)
 
 
-def version_is_decided(cluster: Cluster) -> None:
+def test_version_is_decided(cluster: Cluster) -> None:
     """CLUSTER-80: the leader decides the version of the cluster, without making a revision.  The next leader finds the same, and so does a member
     that starts again."""
     def decided(member: Member) -> bool:
@@ -101,7 +110,9 @@ def version_is_decided(cluster: Cluster) -> None:
     check(all(m.told_status().header.revision == before for m in members_of(cluster)), "the version of the cluster has taken a revision")
 
 
-def write_anywhere(cluster: Cluster) -> None:
+@pytest.mark.smoke
+def test_write_anywhere(cluster: Cluster) -> None:
+    """A write on any member is read on all."""
     clients = clients_of(cluster)
     for i, client in enumerate(clients):
         client.put(b"from-%d" % i, b"v%d" % i)
@@ -111,7 +122,7 @@ def write_anywhere(cluster: Cluster) -> None:
     close(clients)
 
 
-def large_proposals(cluster: Cluster) -> None:
+def test_large_proposals(cluster: Cluster) -> None:
     """The values are longer than the rings between processes, and than a frame of HTTP/2."""
     clients = clients_of(cluster)
     for i, client in enumerate(clients):
@@ -122,7 +133,7 @@ def large_proposals(cluster: Cluster) -> None:
     close(clients)
 
 
-def reads_are_linearizable(cluster: Cluster) -> None:
+def test_reads_are_linearizable(cluster: Cluster) -> None:
     """A value that was acknowledged by one member is seen by the next read on every other."""
     clients = clients_of(cluster)
     for n in range(200):
@@ -171,7 +182,7 @@ class Load:
         """Checks, after all threads have ended, that all members have the same data.  Each key must have the last acknowledged value, or a
         later one whose outcome is not known."""
         print("# longest gap between acknowledged writes: %.2f s" % self.gap)
-        self.cluster.hashes_agree(30)
+        self.cluster.hashes_agree()
         check(len(self.acknowledged) > 0, "nothing was written")
         for member in members_of(self.cluster):
             client = connect(member)
@@ -183,7 +194,9 @@ class Load:
                     check(found[key] == value, "%s is %s, not %s" % (key, found[key], value))
 
 
-def leader_is_killed(cluster: Cluster) -> None:
+@pytest.mark.busy
+def test_leader_is_killed(cluster: Cluster) -> None:
+    """The leader is killed under load."""
     leader = leader_of(cluster)
     load = Load(cluster)
     try:
@@ -216,7 +229,8 @@ def moves_leader(cluster: Cluster, target: Member | None = None) -> bool:
         client.close()
 
 
-def leadership_is_moved(cluster: Cluster) -> None:
+@pytest.mark.busy
+def test_leadership_is_moved(cluster: Cluster) -> None:
     """MAINT-40: the leadership moves while clients write.  Proposals that were not appended go to the next leader, and no request fails (RAFT-33)."""
     load = Load(cluster, 12)
     try:
@@ -230,7 +244,8 @@ def leadership_is_moved(cluster: Cluster) -> None:
     load.check()
 
 
-def leader_is_stopped(cluster: Cluster) -> None:
+@pytest.mark.busy
+def test_leader_is_stopped(cluster: Cluster) -> None:
     """At SIGTERM the leader first hands over, then ends its calls.  Clients of other members notice nothing.  Its own clients still get their
     answers."""
     for _ in range(3):
@@ -252,7 +267,9 @@ def leader_is_stopped(cluster: Cluster) -> None:
         load.check()
 
 
-def partition_and_recovery(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+@pytest.mark.busy
+def test_partition_and_recovery(cluster: Cluster) -> None:
     """The leader cannot reach the two others.  They elect a new one.  The old one answers nothing new and steps down.  After the repair all
     members agree."""
     leader = leader_of(cluster)
@@ -279,7 +296,8 @@ def partition_and_recovery(cluster: Cluster) -> None:
     load.check()
 
 
-def many_write_at_once(cluster: Cluster) -> None:
+@pytest.mark.busy
+def test_many_write_at_once(cluster: Cluster) -> None:
     """Many clients raise a counter by compare-and-set, through every member.  Each step is taken by exactly one of them."""
     first = connect(members_of(cluster)[0])
     first.put(b"counter", b"0")
@@ -308,10 +326,11 @@ def many_write_at_once(cluster: Cluster) -> None:
     for thread in threads:
         thread.join()
     check(sorted(taken) == list(range(1, 9 * 40 + 1)), "%d steps were taken, %d different ones" % (len(taken), len(set(taken))))
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def leader_stands_still(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+def test_leader_stands_still(cluster: Cluster) -> None:
     """All processes of the leader stand still for longer than an election timeout.  When they go on, it finds out that another member leads."""
     leader = leader_of(cluster)
     pids = [leader.pid] + list(leader.processes())
@@ -329,10 +348,11 @@ def leader_stands_still(cluster: Cluster) -> None:
     wait_until(lambda: error_of(client.range, b"while-stopped", timeout=5) is None, "it answers again")
     check(client.range(b"while-stopped").kvs[0].value == b"1", "a linearizable read is stale")
     client.close()
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def leader_does_not_get_on(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+def test_leader_does_not_get_on(cluster: Cluster) -> None:
     """One process of the leader stands still.  Writes through the others go on, another member takes over, and the metrics tell the cause."""
     for kind, work in (("walwriter", "flush"), ("applier", "apply")):
         leader = leader_of(cluster)
@@ -351,10 +371,11 @@ def leader_does_not_get_on(cluster: Cluster) -> None:
             os.kill(pid, signal.SIGCONT)
         wait_until(lambda m=leader, name=ill: m.metrics()[name] == 0, "%s is well again" % leader.name)
         write_until(leader, b"while-ill", b"over")
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def links_are_killed(cluster: Cluster) -> None:
+@pytest.mark.busy
+def test_links_are_killed(cluster: Cluster) -> None:
     """Processes of links are killed at any instruction.  No other process ends, and nothing is lost."""
     essential = {m: [p for p, k in m.processes().items() if k in ("raft", "walwriter", "applier")] for m in members_of(cluster)}
     load = Load(cluster, 3)
@@ -379,7 +400,7 @@ def links_are_killed(cluster: Cluster) -> None:
               "a process that is essential has died on %s" % member.name)
 
 
-def absent_and_returning(cluster: Cluster) -> None:
+def test_absent_and_returning(cluster: Cluster) -> None:
     """A member misses a few thousand entries, which are all still in the log.  So no state is sent."""
     absent = followers_of(cluster)[0]
     absent.stop()
@@ -388,11 +409,11 @@ def absent_and_returning(cluster: Cluster) -> None:
         rest.put(b"absent-%d" % (n % 100), b"x" * 200)
     rest.close()
     start(cluster, absent)
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
     check(not absent.logged("fetching a snapshot from a peer"), "a state was transferred")
 
 
-def other_cluster_is_refused(cluster: Cluster) -> None:
+def test_other_cluster_is_refused(cluster: Cluster) -> None:
     """BOOT-22: a member that was started with another token has another cluster id.  The others refuse it."""
     member = members_of(cluster)[2]
     with Node(members_of(cluster)[0].program, start=False) as stranger:
@@ -406,7 +427,7 @@ def other_cluster_is_refused(cluster: Cluster) -> None:
     write_until(member, b"after-stranger", b"1")
 
 
-def who_is_no_member_goes(cluster: Cluster) -> None:
+def test_who_is_no_member_goes(cluster: Cluster) -> None:
     """A client connects to the port for members and does not say who it is.  The connection is closed, however much the client sends."""
     ping = bytes([0, 0, 8, 6, 0, 0, 0, 0, 0]) + b"12345678"
     member = members_of(cluster)[0]
@@ -424,10 +445,11 @@ def who_is_no_member_goes(cluster: Cluster) -> None:
                 return False
             except (ssl.SSLError, ConnectionResetError, BrokenPipeError):
                 return True
-        wait_until(ended, "the connection ends", 60, every=0.5)
+        wait_until(ended, "the connection ends", every=0.5)
 
 
-def without_quorum(cluster: Cluster) -> None:
+@pytest.mark.cluster(election_ms=TIMERS_MS)
+def test_without_quorum(cluster: Cluster) -> None:
     """RAFT-30 and RPC-7: without a quorum there is no leader, no write and no linearizable read.  Serializable reads and streams go on, except
     for streams that ask for a leader.  Then the quorum returns."""
     alone = followers_of(cluster)[0]
@@ -455,10 +477,10 @@ def without_quorum(cluster: Cluster) -> None:
     close([client, reader])
     start(cluster, *others)
     write_until(alone, b"healed", b"1")
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def long_absent(program: str) -> None:
+def test_long_absent(program: str) -> None:
     """The log has lost entries that a member needs.  The member gets the state of the leader, and goes on with the log."""
     with Cluster(program, 3, SEED, SMALL_LOG) as cluster:
         cluster.start()
@@ -474,19 +496,20 @@ def long_absent(program: str) -> None:
         start(cluster, absent)
         wait_until(lambda: absent.logged("fetched a snapshot from a peer"), "the state is fetched")
         write_until(absent, b"after", b"1")
-        cluster.hashes_agree(30)
+        cluster.hashes_agree()
         client = connect(absent)
         check(client.range(b"bulk-299", serializable=True).kvs[0].value == value, "a value is not the one that was written")
         client.close()
         absent.stop()
         start(cluster, absent)
-        cluster.hashes_agree(30)
+        cluster.hashes_agree()
 
 
-def applier_of_leader_lags(program: str) -> None:
+@pytest.mark.busy
+def test_applier_of_leader_lags(program: str) -> None:
     """RAFT-40: the limit on entries that are not applied holds only for clients of the same member.  So a follower's clients are not refused
     because the leader applies slowly."""
-    with Cluster(program, 3, None, QUIET + [ELECTION, "--leader-stall-timeout=10m"]) as cluster:
+    with Cluster(program, 3, None, QUIET + ["--leader-stall-timeout=10m"]) as cluster:
         cluster.start()
         leader = leader_of(cluster)
         behind, beside = connect(leader), connect(followers_of(cluster)[0])
@@ -502,13 +525,13 @@ def applier_of_leader_lags(program: str) -> None:
             os.kill(pid, signal.SIGCONT)
         close([behind, beside])
         write_until(leader, b"lag", b"over")
-        cluster.hashes_agree(30)
+        cluster.hashes_agree()
 
 
-def late_hello(program: str) -> None:
+def test_late_hello(program: str) -> None:
     """BOOT-21: a member says that its log is empty.  Another one reads that late, when it already knows that this member has started.  It must
     not believe that the data are lost."""
-    with Cluster(program, 3, None, QUIET + [ELECTION]) as cluster:
+    with Cluster(program, 3, None, QUIET) as cluster:
         late, *others = members_of(cluster)
         start(cluster, *others)
         follower = followers_of(cluster)[0]
@@ -529,10 +552,10 @@ def late_hello(program: str) -> None:
         late.wait_ready()
         wait_until(lambda: not alive(late.pid) or len(follower.of_kind("peer")) == 8, "the follower takes its links in")
         check(alive(late.pid), "it ended")
-        cluster.hashes_agree(30)
+        cluster.hashes_agree()
 
 
-def others_refuse_in_their_name(program: str) -> None:
+def test_others_refuse_in_their_name(program: str) -> None:
     """A proxy between the members refuses connections by a code of its own.  That must not look as if a member was removed."""
     import concurrent.futures
     import grpc
@@ -573,7 +596,7 @@ def tls_flags(authority: Authority) -> tuple[list[str], Tls]:
     return flags, Tls(authority.cert, own_cert, own_key)
 
 
-def strangers_keep_no_member_out(cluster: Cluster) -> None:
+def test_strangers_keep_no_member_out(cluster: Cluster) -> None:
     """Strangers hold more connections to the port for members than there are places.  Members can still connect."""
     held, back, away = members_of(cluster)
     context, strangers, answered = held.tls.context(), [], 0
@@ -600,7 +623,7 @@ def strangers_keep_no_member_out(cluster: Cluster) -> None:
     write_until(away, b"strangers", b"2")
 
 
-def limits_of_requests_differ(cluster: Cluster) -> None:
+def test_limits_of_requests_differ(cluster: Cluster) -> None:
     """--max-request-bytes is a limit for a member's own clients.  While it is raised member by member, the requests of the others go on."""
     raised, other, last = members_of(cluster)
     before = [list(m.flags) for m in members_of(cluster)]
@@ -615,12 +638,12 @@ def limits_of_requests_differ(cluster: Cluster) -> None:
         client = connect(last)
         check(len(client.range(b"large-%d" % n).kvs[0].value) == 3000000, "what is read by the member with the smaller limit")
         client.close()
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
     for m, flags in zip(members_of(cluster), before):
         m.flags = flags
 
 
-def lost_and_replaced(cluster: Cluster) -> None:
+def test_lost_and_replaced(cluster: Cluster) -> None:
     """BOOT-21, BOOT-23: a member without a log asks the others for its id, and shows them its certificate."""
     lost, other = followers_of(cluster)
     number = lost.told_status().header.member_id
@@ -638,10 +661,10 @@ def lost_and_replaced(cluster: Cluster) -> None:
     client.close()
     lost.flags = flags
     write_until(lost, b"replaced", b"1")
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def stranger_is_refused(cluster: Cluster) -> None:
+def test_stranger_is_refused(cluster: Cluster) -> None:
     """The others refuse a member whose certificate another authority has signed.  That member logs why it cannot connect."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         bad, _ = tls_flags(Authority(directory, "bad"))
@@ -657,14 +680,14 @@ def stranger_is_refused(cluster: Cluster) -> None:
         outsider.stop()
         outsider.flags = good
         start(cluster, outsider)
-        cluster.hashes_agree(30)
+        cluster.hashes_agree()
 
 
 def refusals(member: Member) -> list[str]:
     return [line for line in member.log() if "rejected connection" in line]
 
 
-def loan_is_taken_back(program: str) -> None:
+def test_loan_is_taken_back(program: str) -> None:
     """A member comes late, and finds that the other one has begun to lend it a connection.  That ends without a warning of half a handshake."""
     with Cluster(program, 2, None, QUIET + ["--peer-auto-tls"], scheme="https") as cluster:
         cluster.start()
@@ -682,7 +705,7 @@ def loan_is_taken_back(program: str) -> None:
         check(refusals(late) == before, "it warns: %s" % refusals(late)[len(before):])
 
 
-def certificates_are_renewed(program: str) -> None:
+def test_certificates_are_renewed(program: str) -> None:
     """New certificates are in place before the old ones end.  The links are made again with them, and no link is refused after the old ones have
     ended."""
     life = 30
@@ -700,46 +723,14 @@ def certificates_are_renewed(program: str) -> None:
             made = {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
             authority.issue("member", ip="127.0.0.1")
             for member in members_of(cluster):
-                wait_until(lambda m=member: sum("reconnecting to a member" in line for line in m.log()) >= 4, "%s makes its links anew" % member.name, limit=60)
+                wait_until(lambda m=member: sum("reconnecting to a member" in line for line in m.log()) >= 4, "%s makes its links anew" % member.name)
                 wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= made[m] + 4, "they are there again")
             write_until(members_of(cluster)[0], b"renewed", b"1")
-            wait_until(lambda: time.time() > began + life + 1, "the old certificate ends", limit=60)
+            wait_until(lambda: time.time() > began + life + 1, "the old certificate ends")
             for member in members_of(cluster):
                 write_until(member, b"renewed", member.name.encode())
                 # A member that starts asks the others for a short time only.  On a busy machine it gives up within the handshake.
                 refused = [line for line in refusals(member) if not re.search("connection closed|reset by peer|Broken pipe", line)]
                 check(not refused, "%s refuses a member: %s" % (member.name, refused))
                 check(not member.logged("a certificate has expired"), "%s has the old certificate still" % member.name)
-            cluster.hashes_agree(30)
-
-
-with tempfile.TemporaryDirectory(prefix="rusd-certs.") as certificates:
-    own_flags, own_tls = tls_flags(Authority(certificates, "authority"))
-    run_tests([("three members form a cluster (BOOT-21)", formation),
-               ("the version of the cluster is decided (CLUSTER-80)", version_is_decided),
-               ("a write on any member is read on all", write_anywhere),
-               ("large proposals cross", large_proposals),
-               ("reads are linearizable on every member", reads_are_linearizable),
-               ("the leader is killed under load", leader_is_killed),
-               ("the leader is cut off and comes back, under load", partition_and_recovery),
-               ("many write at once, and none in vain", many_write_at_once),
-               ("leadership is moved under load", leadership_is_moved),
-               ("the leader is stopped under load", leader_is_stopped),
-               ("the leader stands still", leader_stands_still),
-               ("a process of the leader stands still", leader_does_not_get_on),
-               ("processes of links are killed under load", links_are_killed),
-               ("a member returns to a log that still has all", absent_and_returning),
-               ("a member of another cluster is refused (BOOT-22)", other_cluster_is_refused),
-               ("who does not say who it is goes (hostile client of the port for members)", who_is_no_member_goes),
-               ("a member that takes smaller requests follows", limits_of_requests_differ),
-               ("strangers keep no member out (hostile client of the port for members)", strangers_keep_no_member_out),
-               ("a member with a certificate of others is refused", stranger_is_refused),
-               ("a member that lost its data is replaced (BOOT-21, BOOT-23)", lost_and_replaced),
-               ("a member without a quorum", without_quorum)],
-              [("a member returns to a log that does not hold what it needs", long_absent),
-               ("links are made anew before a certificate ends", certificates_are_renewed),
-               ("a leader is far behind with applying (RAFT-40)", applier_of_leader_lags),
-               ("a hello that comes late", late_hello),
-               ("a loan that is not needed is taken back", loan_is_taken_back),
-               ("who is no member removes nobody", others_refuse_in_their_name)],
-              flags=[*QUIET, ELECTION, *own_flags], scheme="https", tls=own_tls)
+            cluster.hashes_agree()

@@ -1,28 +1,27 @@
-"""Clusters that mend themselves: a learner gets its vote, and a member with wrong data gets the right ones, without an operator.  TAP.
-
-    mending.py --server build/gcc/rusd --ctl build/gcc/rusdctl
+"""Clusters that mend themselves: a learner gets its vote, and a member with wrong data gets the right ones, without an operator.
 
 test/cluster/mending.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import re
 import signal
 import subprocess
-import sys
-from collections.abc import Callable
+
+import pytest
 
 from cluster import Cluster, Member
 from corrupt import SOUND, alarms, begun, spoil
 from membership import Joiner, add_until, error_free, members, put_until
 from node import Client, Node, change_members, check, error_of, free_ports, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 def tell(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", node.endpoint] + PATIENT + list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
+    return subprocess.run([ctl, "--endpoints", node.endpoint] + list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
 
 
 def learners(node: Node) -> set[int] | None:
@@ -47,7 +46,7 @@ def add_learner(ctl: str, node: Node, joiner: Joiner) -> int:
 
 def kill_leader(cluster: Cluster) -> Member:
     """It stays down until the caller starts it."""
-    leader = cluster.members[cluster.wait_leader(30)]
+    leader = cluster.members[cluster.wait_leader()]
     leader.stop(signal.SIGKILL)
     return leader
 
@@ -58,7 +57,7 @@ def hand_over(node: Node, target: Member) -> None:
         error_of(client.call, "Maintenance/MoveLeader", client.message("MoveLeaderRequest", targetID=target.told_status().header.member_id), 5)
 
 
-def learner_gets_a_vote(program: str, ctl: str) -> None:
+def test_learner_gets_a_vote(program: str, ctl: str) -> None:
     """Whoever leads when it has caught up knows that it was added for that.  Another learner stays one."""
     with Cluster(program, 3, flags=["--max-learners=2"]) as cluster:
         cluster.start()
@@ -119,33 +118,33 @@ def spoiled(cluster: Cluster, name: str) -> Member:
 
 def is_mended(cluster: Cluster, member: Member, seen: int = 0) -> None:
     """Checks that everybody can write again and has the same data, and that nothing is left behind.  seen: lines of the log that do not count."""
-    wait_until(lambda: any(WELL in line for line in member.log()[seen:]), "%s has mended itself" % member.name, 60)
+    wait_until(lambda: any(WELL in line for line in member.log()[seen:]), "%s has mended itself" % member.name)
     check(not os.path.exists(os.path.join(member.stored, "damaged")), "the damaged file is still there")
-    cluster.all_write(b"after", 30)
+    cluster.all_write(b"after")
     check(alarms(member) == [], "there is an alarm")
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
     client = Client(member.endpoint)
     check(client.range(b"a", serializable=True).kvs[0].value == SOUND, "it still has the wrong value")
     client.close()
 
 
-def wrong_data_are_replaced(program: str, ctl: str) -> None:
+def test_wrong_data_are_replaced(program: str) -> None:
     with begun(program, CHECKED) as cluster:
         cluster.lead("m0")
         is_mended(cluster, spoiled(cluster, "m2"))
 
 
-def a_leader_hands_over_first(program: str, ctl: str) -> None:
+def test_a_leader_hands_over_first(program: str) -> None:
     """Only m1 compares, and only while it leads.  So it is the leader that finds its own data wrong."""
     with begun(program, []) as cluster:
         cluster.members["m1"].flags += CHECKED
         member = spoiled(cluster, "m1")
-        wait_until(lambda: member.logged(STEPS[0]) or cluster.lead("m1"), "it finds its own data wrong", 60)
+        wait_until(lambda: member.logged(STEPS[0]) or cluster.lead("m1"), "it finds its own data wrong")
         is_mended(cluster, member)
         check(member.logged("it has found corruption"), "it has not handed over")
 
 
-def killed_at_each_step(program: str, ctl: str) -> None:
+def test_killed_at_each_step(program: str) -> None:
     """The damaged file stays until the data are right."""
     with begun(program, CHECKED) as cluster:
         def killed_in_time(step: str) -> bool:
@@ -153,7 +152,7 @@ def killed_at_each_step(program: str, ctl: str) -> None:
             cluster.lead("m0")
             seen = len(cluster.members["m2"].log())
             member = spoiled(cluster, "m2")
-            wait_until(lambda: any(step in line for line in member.log()[seen:]), "it says: %s" % step, 60, every=0.0005)
+            wait_until(lambda: any(step in line for line in member.log()[seen:]), "it says: %s" % step, every=0.0005)
             member.stop(signal.SIGKILL)
             has_ended = any(WELL in line for line in member.log()[seen:])
             check(has_ended or os.path.exists(os.path.join(member.stored, "damaged")), "the damaged file is gone")
@@ -164,27 +163,11 @@ def killed_at_each_step(program: str, ctl: str) -> None:
             check(any(killed_in_time(step) for _ in range(3)), "the repair always ends before the kill after: %s" % step)
 
 
-def the_others_need_it(program: str, ctl: str) -> None:
+def test_the_others_need_it(program: str, ctl: str) -> None:
     """The leader dies for good while the member fetches its state.  The last sound member needs the log of the other one."""
     with begun(program, CHECKED) as cluster:
         cluster.lead("m0")
         member = spoiled(cluster, "m2")
-        wait_until(lambda: member.logged(STEPS[0]), "it mends itself", 60, every=0.0005)
+        wait_until(lambda: member.logged(STEPS[0]), "it mends itself", every=0.0005)
         cluster.members["m0"].stop(signal.SIGKILL)
-        wait_until(lambda: tell(ctl, cluster.members["m1"], "alarm", "disarm").returncode == 0, "the two commit something", 60, every=0.1)
-
-
-TESTS: list[Callable[[str, str], None]] = [learner_gets_a_vote, wrong_data_are_replaced, a_leader_hands_over_first, killed_at_each_step, the_others_need_it]
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    for function in TESTS:
-        if arguments.only in function.__name__:
-            tap.run(function.__name__, function, arguments.server, arguments.ctl)
-    tap.end()
+        wait_until(lambda: tell(ctl, cluster.members["m1"], "alarm", "disarm").returncode == 0, "the two commit something", every=0.1)

@@ -1,27 +1,26 @@
 """Members come back with their data and with new addresses: one, several, or all.  --initial-cluster may name old addresses.
 
-    moved.py --server build/gcc/rusd
-
 test/cluster/moved.py
 """
 from __future__ import annotations
 
-import os
 import select
 import socket
-import sys
 import tempfile
+
+import pytest
 
 from certs import Authority
 from cluster import Cluster
-from node import PATIENCE, Client, Node, change_members, check, error_of, free_ports, wait_until
+from node import Client, Node, change_members, check, error_of, free_ports, wait_until
 
+pytestmark = pytest.mark.slow
 
 
 def settle(cluster: Cluster) -> None:
     """Writes through each member, and checks that all have the same data."""
-    cluster.all_write(b"k", PATIENCE)
-    cluster.hashes_agree(PATIENCE)
+    cluster.all_write(b"k")
+    cluster.hashes_agree()
 
 
 def move(cluster: Cluster, ports: dict[str, int]) -> None:
@@ -59,7 +58,7 @@ def update(cluster: Cluster, name: str, url: str = "") -> None:
     client.close()
 
 
-def one_moves(program: str) -> None:
+def test_one_moves(program: str) -> None:
     """One member moves while the others run.  It connects to them and tells its new address, and they connect to it there."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -78,7 +77,8 @@ def one_moves(program: str) -> None:
         settle(cluster)
 
 
-def two_move(program: str) -> None:
+@pytest.mark.smoke
+def test_two_move(program: str) -> None:
     """Two of three members move.  So there is no majority that an operator could tell.  They find the one that has stayed."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -90,7 +90,7 @@ def two_move(program: str) -> None:
         settle(cluster)
 
 
-def all_move(program: str) -> None:
+def test_all_move(program: str) -> None:
     """All members move.  They find each other by the names in --initial-cluster."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -108,7 +108,7 @@ def all_move(program: str) -> None:
                 check(ids(cluster) == before, "they are others: %s, %s" % (before, ids(cluster)))
 
 
-def two_change_places(program: str) -> None:
+def test_two_change_places(program: str) -> None:
     """Two members exchange their addresses.  At the old address of each another member of the same cluster answers."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -128,7 +128,7 @@ def two_change_places(program: str) -> None:
         settle(cluster)
 
 
-def never_formed(program: str) -> None:
+def test_never_formed(program: str) -> None:
     """The flags of the first start had wrong addresses, so the members have never met.  The flags of the next start are right."""
     with Cluster(program, 3) as cluster:
         ports = {name: m.peer for name, m in cluster.members.items()}
@@ -145,7 +145,7 @@ def never_formed(program: str) -> None:
         settle(cluster)
 
 
-def old_flags(program: str) -> None:
+def test_old_flags(program: str) -> None:
     """The cluster has moved one member and removed another.  Old unit files still name their addresses, where other programs run today."""
     with Cluster(program, 3) as cluster:
         cluster.start()
@@ -189,7 +189,7 @@ def old_flags(program: str) -> None:
             removed.remove()
 
 
-def secrets_stay_secret(program: str) -> None:
+def test_secrets_stay_secret(program: str) -> None:
     """If the cluster's URLs use TLS, no flag makes a member connect without it."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -210,14 +210,3 @@ def secrets_stay_secret(program: str) -> None:
             cluster.start([away])
             settle(cluster)
             check(not select.select([trap], [], [], 0)[0], "it has called where no TLS is spoken")
-
-
-def main():
-  run_tests(alone=[
-    ("one of three moves while the others run", one_moves),
-    ("two of three move", two_move),
-    ("all move, with and without TLS", all_move),
-    ("members take each other's place", two_change_places),
-    ("addresses that were wrong from the beginning", never_formed),
-    ("flags that are no longer true do no harm", old_flags),
-    ("a flag does not take TLS away", secrets_stay_secret)])

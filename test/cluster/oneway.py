@@ -1,29 +1,28 @@
 """A member that the others reach, and that cannot connect to them: it takes part like any other one.
 
-    oneway.py --server build/gcc/rusd
-
-The last test needs root, for the namespaces, and is skipped with a message without.
+The last test needs root, for the namespaces.
 
 test/cluster/oneway.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
-import os
 import random
 import shutil
 import signal
 import socket
 import struct
-import sys
 import tempfile
 from collections.abc import Iterator
+
+import pytest
 
 import alone
 from certs import Authority
 from cluster import Cluster, Member
 from node import PATIENCE, Client, check, send, wait_until
+
+pytestmark = pytest.mark.slow
 
 ELSEWHERE = "127.0.0.2"         # m2 listens there, and connects from 127.0.0.1 like all others
 NOWHERE = "127.0.0.9"           # what is sent there vanishes
@@ -68,16 +67,16 @@ def three(program: str, chosen: str, flags: list[str] | None = None, scheme: str
             yield cluster, certificates
 
 
-def a_new_cluster(program: str) -> None:
+def test_a_new_cluster(program: str) -> None:
     """The others refuse the connections of m2.  It serves all the same, and can lead."""
     with three(program, "refused") as (cluster, _):
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         late = cluster.members["m2"]
         late.tells(LENDS, "the log does not say why others connect for it")
         cluster.members["m0"].tells("certificate does not match the remote address", "nobody has refused it")
         cluster.lead("m2")
-        cluster.all_write(b"l", PATIENCE)
+        cluster.all_write(b"l")
         # With m2 and one more there is a majority.
         cluster.members["m0"].stop()
         client = Client(cluster.members["m1"].endpoint)
@@ -85,17 +84,17 @@ def a_new_cluster(program: str) -> None:
         client.close()
 
 
-def one_that_returns(program: str) -> None:
+def test_one_that_returns(program: str) -> None:
     """m2 comes back with another certificate, and lacks so much that it needs the state of another member."""
     with three(program, "both", SHORT_LOG) as (cluster, certificates):
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         late = cluster.members["m2"]
         check(not any(m.logged(LENDS) for m in cluster.members.values()), "a connection is lent although nobody needs it")
         late.stop()
         client = Client(cluster.members["m0"].endpoint)
         for n in range(100):
-            client.put(b"bulk-%d" % (n % 10), random.randbytes(60000), PATIENCE)
+            client.put(b"bulk-%d" % (n % 10), random.randbytes(60000))
         revision = client.put(b"last", b"").header.revision
         client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
         client.put(b"last", b"")
@@ -105,24 +104,24 @@ def one_that_returns(program: str) -> None:
         late.flags = SHORT_LOG + certificates.refused
         cluster.start([late])
         late.tells("fetched a snapshot from a peer", "it did not need the state")
-        cluster.all_write(b"l", PATIENCE)
-        cluster.hashes_agree(PATIENCE)
+        cluster.all_write(b"l")
+        cluster.hashes_agree()
 
 
-def one_link_is_refused(program: str) -> None:
+def test_one_link_is_refused(program: str) -> None:
     """m2 gets another certificate while it runs.  Only its links for entries connect anew, and are refused."""
     with three(program, "both") as (cluster, certificates):
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         late = cluster.members["m2"]
         for old, new in zip(certificates.both_files, certificates.refused_files):
             shutil.copy(new, old)
         send(late.titled("peer entries to"), signal.SIGKILL)
         late.tells(LENDS, "nobody lends it a connection for the missing link")
-        cluster.all_write(b"l", PATIENCE)
+        cluster.all_write(b"l")
 
 
-def another_at_its_first_url(program: str) -> None:
+def test_another_at_its_first_url(program: str) -> None:
     """A member of another cluster answers there.  The connections are lent to m2 all the same."""
     with three(program, "refused") as (cluster, certificates), Cluster(program, 1, scheme="https", flags=certificates.usual) as others:
         other = others.members["m0"]
@@ -145,7 +144,7 @@ def another_at_its_first_url(program: str) -> None:
             member.stop()
         others.start()
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         other.tells("rejected a peer connection", "m2 was not looked for at its first URL")
         check(not other.logged("rejected a reverse connection"), "a connection was lent to another member")
 
@@ -156,7 +155,7 @@ def pings_of_all(member: Member) -> float:
     return min(counts) if len(counts) == 2 else 0
 
 
-def without_tls(program: str) -> None:
+def test_without_tls(program: str) -> None:
     """The others demand certificates, and m2 has a URL without TLS.  So nobody lends it a connection, which would be a way around that."""
     with three(program, "refused", scheme="http") as (cluster, _):
         late = cluster.members["m2"]
@@ -172,7 +171,7 @@ def without_tls(program: str) -> None:
         check(not late.logged(LENDS) and not late.healthy(), "a connection is lent without TLS")
 
 
-def nobody_reaches_it(program: str) -> None:
+def test_nobody_reaches_it(program: str) -> None:
     """Neither side accepts the other one.  m2 is not ready, and the logs tell why."""
     with three(program, "nobody") as (cluster, _):
         late = cluster.members["m2"]
@@ -186,7 +185,8 @@ def nobody_reaches_it(program: str) -> None:
         check(not late.healthy(), "it serves, though nobody reaches it")
 
 
-def a_loan_for_another(program: str) -> None:
+@pytest.mark.smoke
+def test_a_loan_for_another(program: str) -> None:
     """Somebody lends a connection, and takes this member for another one, or does not say for whom it is."""
     with Cluster(program, 1) as cluster:
         cluster.start()
@@ -199,7 +199,7 @@ def a_loan_for_another(program: str) -> None:
             s.sendall(b"LEND")
             s.shutdown(socket.SHUT_WR)
             check(s.recv(100) == b"", "it is used")
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
 
 
 def swallow(stack: contextlib.ExitStack, port: int) -> None:
@@ -211,7 +211,8 @@ def swallow(stack: contextlib.ExitStack, port: int) -> None:
         s.connect_ex((NOWHERE, port))
 
 
-def a_firewall(program: str) -> None:
+@pytest.mark.alone
+def test_a_firewall(program: str) -> None:
     """What m2 sends to the addresses of the others vanishes, unless they have connected to it."""
     alone.put("/etc/hosts", "127.0.0.1 localhost node0 node1 node2\n")
     with Cluster(program, 3) as cluster, tempfile.NamedTemporaryFile("w") as hosts, contextlib.ExitStack() as stack:
@@ -233,25 +234,5 @@ def a_firewall(program: str) -> None:
         late, usual = cluster.members["m2"], cluster.members["m2"].argv
         late.argv = lambda: ["unshare", "-m", "sh", "-c", 'umount /etc/hosts && mount --bind "$0" /etc/hosts && exec "$@"', hosts.name] + usual()
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         late.tells(LENDS, "packets do not vanish here")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    why = alone.enter()
-    tap = Tap()
-    for name, function in (("a new cluster, where one member's connections are refused", a_new_cluster),
-                           ("one returns, and is refused from now on", one_that_returns),
-                           ("one whose links are refused one by one", one_link_is_refused),
-                           ("one with another member at its first URL", another_at_its_first_url),
-                           ("one without TLS", without_tls),
-                           ("one that neither side accepts", nobody_reaches_it),
-                           ("a connection that is lent to another member", a_loan_for_another),
-                           ("a firewall that is open one way", a_firewall)):
-        if options.only in name:
-            tap.run(name, (lambda _: why) if why and function is a_firewall else function, options.server)
-    tap.end()

@@ -1,27 +1,29 @@
 """Members check whose cluster it is before they join, recruit, force or bootstrap (doc/fault-model.md).
 
-    ownership.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
-
 test/cluster/ownership.py
 """
 from __future__ import annotations
 
-import argparse
 import glob
 import http.server
 import os
 import shutil
 import signal
-import sys
 import threading
 import time
 import urllib.request
 
-from auto import AUTO, LIMIT, Pods, lose_volume, page, waits
-from cluster import Member
-from node import check, free_ports, standing_still, wait_until
+import pytest
+
+from auto import AUTO, Pods, lose_volume, page, waits
+from cluster import TIMERS_MS, Member
+from node import PATIENCE, check, free_ports, standing_still, wait_until
+
+pytestmark = pytest.mark.slow
 
 FORCE = "--force-new-cluster"
+# An empty founder listens for callers for a third of this.  These tests need the call to arrive within that time.
+LISTENS_LONG = "--election-timeout=15000"
 
 
 def peer_url(member: Member) -> str:
@@ -31,21 +33,22 @@ def peer_url(member: Member) -> str:
 def refuses_to_start(pods: Pods, member: Member, text: str) -> None:
     before = len(member.log())
     pods.launch(member)
-    check(member.wait(LIMIT) == 1 and text in "".join(member.log()[before:]), "%s does not refuse with '%s'" % (member.name, text))
+    check(member.wait() == 1 and text in "".join(member.log()[before:]), "%s does not refuse with '%s'" % (member.name, text))
 
 
 def change(pods: Pods, *words: str) -> None:
     """A member refuses changes until its peers have been connected for five seconds."""
-    wait_until(lambda: pods.ctl(*PATIENT, "member", *words).returncode == 0, "member %s succeeds" % words[0], LIMIT, every=0.5)
+    wait_until(lambda: pods.ctl("member", *words).returncode == 0, "member %s succeeds" % words[0], every=0.5)
 
 
 def has_key(pods: Pods, member: Member, key: str) -> bool:
-    return wait_until(lambda: (ended := pods.ctl("get", key, "--consistency=s", at=[member])).returncode == 0 and [ended.stdout], "a read", LIMIT)[0] != ""
+    return wait_until(lambda: (ended := pods.poll("get", key, "--consistency=s", at=[member])).returncode == 0 and [ended.stdout], "a read")[0] != ""
 
 
 # ---- recruiting ----
 
-def forced_copy(options: argparse.Namespace) -> None:
+def test_forced_copy(options) -> None:
+    """A forced copy does not recruit at the original's addresses."""
     with Pods(options, 4) as pods:
         pods.begin(3)
         original, copy = pods.all[2:]
@@ -57,28 +60,29 @@ def forced_copy(options: argparse.Namespace) -> None:
         # The copy finds its declared URL silent, and then with an empty member, and no leader competes with it.
         for m in pods.all[:2]:
             m.stop()
-        wait_until(lambda: copy.logged("this leader does not run at " + peer_url(original)), "the copy reports where it runs", LIMIT)
+        wait_until(lambda: copy.logged("this leader does not run at " + peer_url(original)), "the copy reports where it runs", 2 * PATIENCE)
         pods.launch(original)
         waits(original, "does not respond")
         pods.launch(*pods.all[:2])
         pods.settle()
-        check(len(pods.ctl(*PATIENT, "member", "list", at=[copy]).stdout.splitlines()) == 1, "the copy has recruited a member")
+        check(len(pods.ctl("member", "list", at=[copy]).stdout.splitlines()) == 1, "the copy has recruited a member")
 
 
-def restored_beside_survivor(options: argparse.Namespace) -> None:
+def test_restored_beside_survivor(options) -> None:
+    """An empty member between a restored and a surviving one joins neither."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         restored, empty, survivor = pods.all
         backup = os.path.join(pods.directory, "backup")
-        check(pods.ctl(*PATIENT, "snapshot", "save", backup, at=[survivor]).returncode == 0, "no snapshot")
+        check(pods.ctl("snapshot", "save", backup, at=[survivor]).returncode == 0, "no snapshot")
         pods.lead(survivor.name)
         pods.must("put", "later", "x")
         for m in restored, empty:
             lose_volume(m)
         pods.must("snapshot", "restore", backup, "--data-dir", restored.data, "--name", restored.name, "--initial-advertise-peer-urls", peer_url(restored))
         pods.launch(restored, empty)
-        wait_until(lambda: pods.ctl("member", "declare", pods.listed(3), at=[restored]).returncode == 0, "the list is declared", LIMIT)
-        wait_until(lambda: restored.logged("no members are added while m2 runs"), "the leader reports the survivor", LIMIT)
+        wait_until(lambda: pods.poll("member", "declare", pods.listed(3), at=[restored]).returncode == 0, "the list is declared")
+        wait_until(lambda: restored.logged("no members are added while m2 runs"), "the leader reports the survivor", 2 * PATIENCE)
         waits(empty, "two histories are in reach")
         survivor.stop()
         pods.must("set-aside", "--data-dir", survivor.data)
@@ -87,7 +91,8 @@ def restored_beside_survivor(options: argparse.Namespace) -> None:
         check(glob.glob(survivor.data + "/**/set-aside.*", recursive=True), "the survivor's data are gone")
 
 
-def former_machine(options: argparse.Namespace) -> None:
+def test_former_machine(options) -> None:
+    """The former machine of a moved member does not evict it."""
     with Pods(options, 4) as pods:
         pods.begin(3)
         moved, former = pods.all[2:]
@@ -102,11 +107,12 @@ def former_machine(options: argparse.Namespace) -> None:
         former.everybody = moved.everybody
         former.launch()
         waits(former, "the leader of cluster")
-        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", LIMIT)
+        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", 2 * PATIENCE)
         check(pods.settle() == before, "the healthy voter was replaced")
 
 
-def added_by_hand(options: argparse.Namespace) -> None:
+def test_added_by_hand(options) -> None:
+    """A voter and a read replica that were added by hand join with auto."""
     with Pods(options, 3) as pods:
         pods.begin(1)
         second, replica = pods.all[1:]
@@ -120,8 +126,8 @@ def added_by_hand(options: argparse.Namespace) -> None:
             change(pods, "add", replica.name, "--learner", "--peer-urls=" + peer_url(replica))
             if replica.process is None:
                 pods.launch(replica)
-            wait_until(lambda: has_key(pods, replica, "quorum"), "the replica has the data", LIMIT)
-            line = wait_until(lambda: next((x for x in pods.must("member", "list").splitlines() if replica.name in x), None), "the replica has a name", LIMIT)
+            wait_until(lambda: has_key(pods, replica, "quorum"), "the replica has the data")
+            line = wait_until(lambda: next((x for x in pods.must("member", "list").splitlines() if replica.name in x), None), "the replica has a name")
             check(line.endswith("true"), "the replica is no learner: " + line)
             lose_volume(replica)
             pods.launch(replica)
@@ -129,7 +135,9 @@ def added_by_hand(options: argparse.Namespace) -> None:
             change(pods, "remove", line.split(",")[0])
 
 
-def clearing(options: argparse.Namespace) -> None:
+@pytest.mark.smoke
+def test_clearing(options) -> None:
+    """The declared list can be removed."""
     with Pods(options, 2, flags=[]) as pods:
         pods.begin(1)
         url = "--peer-urls=" + peer_url(pods.all[1])
@@ -145,8 +153,9 @@ def clearing(options: argparse.Namespace) -> None:
 
 # ---- forcing ----
 
-def unchecked_force(options: argparse.Namespace) -> None:
-    with Pods(options, 3) as pods:
+def test_unchecked_force(options) -> None:
+    """An old request and a paused peer prevent forcing."""
+    with Pods(options, 3, election_ms=TIMERS_MS) as pods:
         pods.begin(3)
         first, second, stale = pods.all
         stale.stop()
@@ -159,13 +168,14 @@ def unchecked_force(options: argparse.Namespace) -> None:
         with standing_still(first.pid, *first.processes()):
             pods.launch(stale)
             stale.tells("the request has expired", "the old request is not refused")
-            pods.refuses("m0 accepts connections but does not respond", "force-new-cluster", "--data-dir", stale.data, "--command-timeout=%ds" % LIMIT)
+            pods.refuses("m0 accepts connections but does not respond", "force-new-cluster", "--data-dir", stale.data)
         pods.launch(second)
         pods.settle()
-        wait_until(lambda: has_key(pods, stale, "later"), "the later write is served", LIMIT)
+        wait_until(lambda: has_key(pods, stale, "later"), "the later write is served")
 
 
-def forgotten_flag(options: argparse.Namespace) -> None:
+def test_forgotten_flag(options) -> None:
+    """--force-new-cluster that was left in place is refused."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         survivor = pods.all[2]
@@ -189,18 +199,18 @@ def forgotten_flag(options: argparse.Namespace) -> None:
 
 # ---- bootstrapping ----
 
-def grown_seed(options: argparse.Namespace) -> None:
+def test_grown_seed(options) -> None:
+    """A seed does not bootstrap while its grown cluster calls."""
     with Pods(options, 3) as pods:
         pods.begin(1)
         seed, second, third = pods.all
         pods.scale(3)
-        wait_until(lambda: seed.metrics().get('rusd_condition{condition="initial-cluster-stale"}'), "the seed reports its list", LIMIT)
+        wait_until(lambda: seed.metrics().get('rusd_condition{condition="initial-cluster-stale"}'), "the seed reports its list")
         check("initial-cluster" not in page(second, "/conditions")[1], "a complete list is reported")
         lose_volume(seed)
         second.stop(signal.SIGKILL)
         pods.size = 1
-        # The seed listens for a third of this, and on a slow machine the caller needs more than a second.
-        seed.flags += ["--initial-cluster-state=new", "--election-timeout=15000"]
+        seed.flags += ["--initial-cluster-state=new", LISTENS_LONG]
         refuses_to_start(pods, seed, "which is not in --initial-cluster, has called it")
         seed.flags.append(AUTO)
         pods.launch(seed)
@@ -215,7 +225,8 @@ def grown_seed(options: argparse.Namespace) -> None:
         pods.refuses("has the data of a member", "bootstrap", "--data-dir", seed.data)
 
 
-def beside_archive(options: argparse.Namespace) -> None:
+def test_beside_archive(options) -> None:
+    """No cluster bootstraps next to an archive."""
     with Pods(options, 2) as pods:
         seed, second = pods.all
         archive = os.path.join(pods.directory, "archive")
@@ -223,7 +234,7 @@ def beside_archive(options: argparse.Namespace) -> None:
         pods.refuses("start the member first", "bootstrap", "--data-dir", seed.data)
         second.flags += ["--archive-dir", archive, "--backup-interval=1h"]
         pods.begin(2)
-        wait_until(lambda: glob.glob(archive + "/*.db"), "a backup", LIMIT)
+        wait_until(lambda: glob.glob(archive + "/*.db"), "a backup")
         for m in pods.all:
             lose_volume(m)
         pods.launch(*pods.all)
@@ -238,7 +249,8 @@ def beside_archive(options: argparse.Namespace) -> None:
         second.tells("starting a new cluster", "the order has no effect")
 
 
-def forbidden(options: argparse.Namespace) -> None:
+def test_forbidden(options) -> None:
+    """--allow-bootstrap=false."""
     with Pods(options, 3) as pods:
         seed, second, _ = pods.all
         second.flags += ["--allow-bootstrap=false", "--initial-cluster-state=new"]
@@ -257,7 +269,8 @@ def forbidden(options: argparse.Namespace) -> None:
         pods.settle()
 
 
-def beside_restored(options: argparse.Namespace) -> None:
+def test_beside_restored(options) -> None:
+    """A founder does not bootstrap next to a restored member."""
     with Pods(options, 3, flags=[]) as pods:
         pods.begin(1)
         restored, empty, _ = pods.all
@@ -269,12 +282,13 @@ def beside_restored(options: argparse.Namespace) -> None:
             pods.must("snapshot", "restore", backup, "--data-dir", restored.data, "--name", restored.name, "--initial-cluster", pods.listed(3),
                       "--initial-advertise-peer-urls", peer_url(restored), "--initial-cluster-token", token)
             pods.launch(restored)
-            wait_until(lambda: restored.of_kind("peer"), "the restored member runs", LIMIT)
-            empty.flags = ["--election-timeout=15000"]
+            wait_until(lambda: restored.of_kind("peer"), "the restored member runs")
+            empty.flags = [LISTENS_LONG]
             refuses_to_start(pods, empty, "has those of an earlier cluster")
 
 
-def unreachable_survivor(options: argparse.Namespace) -> None:
+def test_unreachable_survivor(options) -> None:
+    """A founder does not bootstrap while a listed member with data calls."""
     with Pods(options, 3, flags=[]) as pods:
         pods.begin(3)
         empty, _, survivor = pods.all
@@ -284,8 +298,8 @@ def unreachable_survivor(options: argparse.Namespace) -> None:
         # It listens elsewhere, as behind a firewall that lets connections only out.
         survivor.flags = ["--listen-peer-urls=http://127.0.0.1:%d" % free_ports(1)[0]]
         pods.launch(survivor)
-        wait_until(lambda: survivor.of_kind("peer"), "the survivor runs", LIMIT)
-        empty.flags = ["--election-timeout=15000"]
+        wait_until(lambda: survivor.of_kind("peer"), "the survivor runs")
+        empty.flags = [LISTENS_LONG]
         pods.launch(empty)
         empty.tells("has data and calls this one", "the survivor's calls are ignored")
         for m in empty, survivor:
@@ -294,7 +308,8 @@ def unreachable_survivor(options: argparse.Namespace) -> None:
         refuses_to_start(pods, empty, "has seen an earlier cluster at a previous start")
 
 
-def lost_wal(options: argparse.Namespace) -> None:
+def test_lost_wal(options) -> None:
+    """A member that has lost its WAL rejoins, and then deletes its old data."""
     with Pods(options, 3) as pods:
         pods.begin(3)
         pods.must("put", "k", "v")
@@ -309,12 +324,13 @@ def lost_wal(options: argparse.Namespace) -> None:
         victim.tells("deleted the data from before", "the old data stay, although the cluster has had only one history")
 
 
-def distant_member(options: argparse.Namespace) -> None:
-    with Pods(options, 2, flags=[AUTO, "--election-timeout=15000"]) as pods:
+def test_distant_member(options) -> None:
+    """Probes wait for an election timeout."""
+    with Pods(options, 2) as pods:
         seed, distant = pods.all
         pods.launch(distant)
         waits(distant, "m0 does not respond")
-        with urllib.request.urlopen(peer_url(distant) + "/probe", timeout=LIMIT) as response:
+        with urllib.request.urlopen(peer_url(distant) + "/probe", timeout=PATIENCE) as response:
             report = response.read()
         distant.stop()
 
@@ -330,29 +346,3 @@ def distant_member(options: argparse.Namespace) -> None:
                 seed.tells("starting a new cluster", "the distant member counts as absent")
             finally:
                 server.shutdown()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
-    tap = Tap()
-    for name, function in [("a forced copy does not recruit at the original's addresses", forced_copy),
-                           ("an empty member between a restored and a surviving one joins neither", restored_beside_survivor),
-                           ("the former machine of a moved member does not evict it", former_machine),
-                           ("a voter and a read replica that were added by hand join with auto", added_by_hand),
-                           ("the declared list can be removed", clearing),
-                           ("an old request and a paused peer prevent forcing", unchecked_force),
-                           ("--force-new-cluster that was left in place is refused", forgotten_flag),
-                           ("a seed does not bootstrap while its grown cluster calls", grown_seed),
-                           ("no cluster bootstraps next to an archive", beside_archive),
-                           ("--allow-bootstrap=false", forbidden),
-                           ("a founder does not bootstrap next to a restored member", beside_restored),
-                           ("a founder does not bootstrap while a listed member with data calls", unreachable_survivor),
-                           ("a member that has lost its WAL rejoins, and then deletes its old data", lost_wal),
-                           ("probes wait for an election timeout", distant_member)]:
-        if options.only in name:
-            tap.run(name, function, options)
-    tap.end()

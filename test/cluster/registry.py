@@ -1,23 +1,20 @@
 """Members that find each other by the registry of another cluster (--discovery-endpoints), which is rusd's or etcd's.
 
-    registry.py --server build/gcc/rusd
-
 test/cluster/registry.py
 """
 from __future__ import annotations
 
-import argparse
 import concurrent.futures
 import contextlib
-import os
-import shutil
 import socket
-import sys
 
 import grpc
+import pytest
 
 from certs import Authority
 from node import Client, Node, Tls, check, wait_until, without
+
+pytestmark = pytest.mark.slow
 
 REGISTRY = b"/_etcd/registry/"
 
@@ -32,16 +29,20 @@ class Founder(Node):
         return without(super().argv(), "--initial-cluster")
 
 
+@pytest.fixture(params=["server", "etcd"])
+def service(request):
+    """The program that runs the registry."""
+    return request.getfixturevalue(request.param)
+
+
 def members_of(node: Node) -> list[tuple[str, int]]:
     with contextlib.closing(Client(node.endpoint)) as client:
         return sorted(client.members().items())
 
 
-def find_each_other(program: str, service: str) -> str | None:
+def test_find_each_other(program: str, service: str) -> None:
     """Three members found a cluster of size three.  Each has the id under which it is registered.  A fourth one is refused.  A member that starts
     again does not need the registry."""
-    if shutil.which(service) is None:
-        return "there is no %s" % service
     with contextlib.ExitStack() as stack:
         registry = stack.enter_context(Node(service))
         client = stack.enter_context(contextlib.closing(Client(registry.endpoint)))
@@ -67,7 +68,6 @@ def find_each_other(program: str, service: str) -> str | None:
         founders[1].stop()
         founders[1].start()
         check(members_of(founders[1]) == found, "it is another cluster")
-    return None
 
 
 def refused(node: Node, text: str) -> None:
@@ -75,7 +75,9 @@ def refused(node: Node, text: str) -> None:
     check(node.wait() != 0 and node.logged(text), "%r is not in the log: %s" % (text, node.log()[-3:]))
 
 
-def bad_registries(program: str, _: str) -> None:
+@pytest.mark.smoke
+def test_bad_registries(program: str) -> None:
+    """Registries that nobody has prepared."""
     with Node(program) as registry, contextlib.closing(Client(registry.endpoint)) as client:
         for size, text in ((None, "discovery: size key not found"), (b"0", "discovery: size key is bad"), (b"3x", "discovery: size key is bad")):
             if size:
@@ -86,7 +88,7 @@ def bad_registries(program: str, _: str) -> None:
             refused(node, "discovery URL should not be set when joining existing initial cluster")
 
 
-def same_name(program: str, _: str) -> None:
+def test_same_name(program: str) -> None:
     """A second member with the same name is refused, and does not spoil the registry.  If both come at the same time, no smaller cluster is
     founded."""
     with Node(program) as registry, contextlib.closing(Client(registry.endpoint)) as client:
@@ -114,10 +116,8 @@ def enable_users(client: Client) -> None:
     client.call("Auth/AuthEnable", client.message("AuthEnableRequest"))
 
 
-def users_later(program: str, service: str) -> str | None:
+def test_users_later(program: str, service: str) -> None:
     """Users are added to the registry while members wait there."""
-    if shutil.which(service) is None:
-        return "there is no %s" % service
     with Node(service) as registry, contextlib.closing(Client(registry.endpoint)) as client:
         client.put(REGISTRY + b"t/_config/size", b"2")
         with contextlib.ExitStack() as stack:
@@ -129,7 +129,6 @@ def users_later(program: str, service: str) -> str | None:
             founders[1].launch()
             for founder in founders:
                 founder.wait_ready()
-    return None
 
 
 class Stranger(grpc.GenericRpcHandler):
@@ -139,7 +138,7 @@ class Stranger(grpc.GenericRpcHandler):
         return grpc.unary_unary_rpc_method_handler(lambda request, context: b"\xff\xff")
 
 
-def strange_server(program: str, _: str) -> None:
+def test_strange_server(program: str) -> None:
     """One of the endpoints is another kind of server.  The member logs that and tries the next endpoint."""
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), handlers=[Stranger()])
     endpoint = "http://127.0.0.1:%d" % server.add_insecure_port("127.0.0.1:0")
@@ -154,7 +153,7 @@ def strange_server(program: str, _: str) -> None:
         server.stop(None)
 
 
-def rights(program: str, _: str) -> None:
+def test_rights(program: str) -> None:
     """The registry demands a certificate and a user with rights.  While the registry is down, a member waits for it."""
     with Node(program, start=False) as registry:
         authority = Authority(registry.directory, "authority")
@@ -177,19 +176,3 @@ def rights(program: str, _: str) -> None:
         more = ["--discovery-insecure-skip-tls-verify" if flag.startswith("--discovery-cacert=") else flag for flag in more]
         with Founder(program, "m1", "t", registry.endpoint, *more, "--discovery-password=wrong") as member:
             refused(member, "authentication failed, invalid user ID or password")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    program, tap = parser.parse_args().server, Tap()
-    for name, function, service in [("three members find each other by rusd", find_each_other, program),
-                                    ("three members find each other by etcd", find_each_other, "etcd"),
-                                    ("registries that nobody has prepared", bad_registries, program),
-                                    ("members of one name", same_name, program),
-                                    ("rusd gets users while members wait", users_later, program),
-                                    ("etcd gets users while members wait", users_later, "etcd"),
-                                    ("an endpoint that is no registry", strange_server, program),
-                                    ("a registry with certificates and users", rights, program)]:
-        tap.run(name, function, program, service)
-    tap.end()

@@ -1,12 +1,9 @@
-"""--take-over-etcd and rusdctl undo-takeover, on directories that a real etcd has written.
-
-usage: takeover.py --server RUSD --ctl RUSDCTL [--only TEXT]     RUSD is built with INJECT=1; $ETCD selects the etcd
+"""--take-over-etcd and rusdctl undo-takeover, on directories that a real etcd has written.  ETCD selects the etcd.
 
 test/cluster/takeover.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import fcntl
 import glob
@@ -24,19 +21,28 @@ import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+import pytest
+
 import content
 from certs import Authority
-from cluster import Cluster, Member
-from disk_full import with_tmpfs
-from node import SLOW_DISK, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
+from cluster import ELECTION_MS, Cluster, Member
+from disk_full import tmpfs
+from node import PATIENCE, SLOW_DISK, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
 
-ETCD = shutil.which(os.environ.get("ETCD", "etcd"))
+pytestmark = [pytest.mark.slow, pytest.mark.inject]
+
 FENCE = "ffffffffffffffff-0000000000000000.wal"
 TAKE = {"RUSD_TAKE_OVER_ETCD": "true", "RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000",
         "RUSD_FEATURE_GATES": "InitialCorruptCheck=true"}
 STEPS = ["takeover-build", "takeover-built", "takeover-fenced", "takeover-set-aside", "staging-move", "takeover-installed"]
 FILTERED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib", "filtered.py")
-RUSD = CTL = ""
+ETCD = RUSD = CTL = ""
+
+
+@pytest.fixture(autouse=True)
+def programs(monkeypatch, etcd, program, ctl):
+    for name, path in (("ETCD", etcd), ("RUSD", program), ("CTL", ctl)):
+        monkeypatch.setitem(globals(), name, path)
 
 
 def as_etcd(*nodes: Node) -> None:
@@ -168,7 +174,8 @@ def rotten(node: Node, old: bytes, new: bytes) -> Iterator[None]:
 
 # ---- one member ----
 
-def there_and_back() -> None:
+def test_there_and_back() -> None:
+    """One member: everything is kept, etcd is fenced, and undo restores its files."""
     with Node(ETCD, ["--snapshot-count=20", "--bcrypt-cost=4"]) as node:
         content.fill(CTL, node)
         content.change(CTL, node)
@@ -248,7 +255,9 @@ def takeover_is_killed(node: Node, injection: str) -> bool:
     return False
 
 
-def killed_at_each_step(has_wal_dir: bool) -> None:
+@pytest.mark.parametrize("has_wal_dir", [False, True], ids=["data-dir", "wal-dir"])
+def test_killed_at_each_step(has_wal_dir: bool) -> None:
+    """One member resumes after a kill at each step."""
     with stopped_etcd(has_wal_dir) as node:
         expected = {b"k%d" % i for i in range(8)}
         for step in kill_points(STEPS, lambda injection: takeover_is_killed(node, injection)):
@@ -268,7 +277,9 @@ def killed_at_each_step(has_wal_dir: bool) -> None:
         check(keys(node) == expected, "etcd has its keys")
 
 
-def undone_at_each_step(has_wal_dir: bool) -> None:
+@pytest.mark.parametrize("has_wal_dir", [False, True], ids=["data-dir", "wal-dir"])
+def test_undone_at_each_step(has_wal_dir: bool) -> None:
+    """Undo works after a kill at each step, also of its own."""
     with stopped_etcd(has_wal_dir) as node:
         wal_dir = node.flags[-2:] if has_wal_dir else []
         directories = [node.data, *wal_dir[1:]]
@@ -308,7 +319,8 @@ def replaced(path: str, change: Callable[[bytes], bytes] | None) -> Iterator[Non
         shutil.move(directory + "/saved", path)
 
 
-def bad_directories() -> None:
+def test_bad_directories() -> None:
+    """A bad directory is refused and stays untouched."""
     with stopped_etcd() as node, stopped_etcd(True) as other:
         def refused(text: str, **environment: str) -> None:
             before = files(node.data)
@@ -353,7 +365,8 @@ def bad_directories() -> None:
         check(len(keys(node)) == 8, "etcd still has its keys")
 
 
-def unflushed_database() -> None:
+def test_unflushed_database() -> None:
+    """A WAL counts with its own unflushed database, and not with another."""
     with Node(ETCD, ["--backend-batch-interval=1h"]) as node, Node(ETCD) as other:
         # The longer WAL reaches the other database's last entry.
         put(node, *[b"k"] * 5)
@@ -367,7 +380,9 @@ def unflushed_database() -> None:
         check(keys(node) == {b"k"} and len(members(node)) == 1, "the member has the WAL's data")
 
 
-def torn_snapshot_file() -> None:
+@pytest.mark.smoke
+def test_torn_snapshot_file() -> None:
+    """A snapshot file that a kill has torn is skipped."""
     with Node(ETCD) as node:
         put(node, b"k")
         node.stop()
@@ -379,8 +394,9 @@ def torn_snapshot_file() -> None:
         check(keys(node) == {b"k"} and len(members(node)) == 1, "the member has etcd's data")
 
 
-def small_wal_disk(_: str, disk: str) -> None:
-    with stopped_etcd(True) as node:
+def test_small_wal_disk() -> None:
+    """A --wal-dir without space is refused before the fence."""
+    with tmpfs(2) as disk, stopped_etcd(True) as node:
         # etcd's segment is mostly preallocated zeros.
         content.told("cp", "-a", "--sparse=always", node.flags[-1], disk + "/wal")
         node.flags[-1] = disk + "/wal"
@@ -390,7 +406,8 @@ def small_wal_disk(_: str, disk: str) -> None:
         same_files(before, node.data, disk)
 
 
-def without_old_files() -> None:
+def test_without_old_files() -> None:
+    """Undo deletes nothing without etcd's old files."""
     with stopped_etcd() as node:
         as_rusd(node)
         node.start()
@@ -408,7 +425,8 @@ def without_old_files() -> None:
         undo_refuses(node, "no takeover to undo", "--discard-writes")
 
 
-def failed_locks() -> None:
+def test_failed_locks() -> None:
+    """A failed lock does not count as a stopped member."""
     no_locks, shared_locks = ([sys.executable, FILTERED, name] for name in ("no-locks", "shared-locks"))
     with stopped_etcd() as node:
         before = files(node.data)
@@ -436,7 +454,7 @@ def failed_locks() -> None:
         same_files(before, node.data)
 
 
-def unreadable_directory() -> None:
+def test_unreadable_directory() -> None:
     """A link to itself stands for an I/O error."""
     with stopped_etcd() as node:
         for name in ("snap", "wal"):
@@ -446,7 +464,8 @@ def unreadable_directory() -> None:
         fails(node, "could not determine whether a file exists")
 
 
-def same_checks_for_import() -> None:
+def test_same_checks_for_import() -> None:
+    """An import makes the same checks, and ignores a rejected member."""
     with Node(ETCD, ["--backend-batch-interval=1h"]) as node:
         def both_refuse(text: str) -> None:
             refuses(text, *import_words(node))
@@ -486,7 +505,7 @@ def same_checks_for_import() -> None:
 
 # ---- clusters ----
 
-def restored_directories() -> None:
+def test_restored_directories() -> None:
     """The restored database still lists the old member, and the way back that keeps writes is the same restore."""
     with Node(ETCD) as old, Node(RUSD, environment=TAKE, start=False) as one, Cluster(RUSD, 3) as cluster:
         first, second, third = (old.directory + "/%d.db" % i for i in range(3))
@@ -527,12 +546,14 @@ def waits(member: Member, text: str) -> None:
     check(member.get("/livez")[0] == 200 and member.get("/readyz")[0] == 503, "%s is live, but not ready" % member.name)
 
 
-def swapped_under_load() -> None:
+def test_swapped_under_load() -> None:
+    """A cluster with TLS and a learner is swapped under load."""
     with tempfile.TemporaryDirectory() as directory:
         authority = Authority(directory, "peers")
         cert, key = authority.issue("peer", ip="127.0.0.1")
         flags = ["--snapshot-count=50", "--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
-        with Cluster(ETCD, 4, flags=flags, scheme="https") as cluster:
+        # etcd replaces a killed leader only after an election timeout.
+        with Cluster(ETCD, 4, flags=flags, scheme="https", election_ms=ELECTION_MS) as cluster:
             swap_members(cluster)
 
 
@@ -582,7 +603,7 @@ def swap_members(cluster: Cluster) -> None:
             as_rusd(member)
             member.launch()
         goal = len(acknowledged) + 5
-        wait_until(lambda: len(acknowledged) >= goal, "rusd acknowledges writes", 120)
+        wait_until(lambda: len(acknowledged) >= goal, "rusd acknowledges writes", 2 * PATIENCE)
     finally:
         stop.set()
         writer.join()
@@ -594,10 +615,11 @@ def swap_members(cluster: Cluster) -> None:
         wait_until(lambda member=member: keys(member, serializable=True) >= set(acknowledged), "%s has all acknowledged writes" % member.name)
     with connect(a) as client:
         change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=next(m[0] for m in expected if m[4])))
-    cluster.hashes_agree(60)
+    cluster.hashes_agree()
 
 
-def changed_members() -> None:
+def test_changed_members() -> None:
+    """A cluster keeps a promotion and changed URLs."""
     with Cluster(ETCD, 2) as cluster:
         a, b = cluster.members.values()
         cluster.start_with_learners(1)
@@ -622,7 +644,7 @@ def changed_members() -> None:
 @contextlib.contextmanager
 def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
     """Three killed etcd members.  The first lacks the key "acknowledged", and only the last has "uncommitted" in its WAL."""
-    with Cluster(ETCD, 3) as cluster:
+    with Cluster(ETCD, 3, election_ms=ELECTION_MS) as cluster:
         a, b, c = cluster.members.values()
         cluster.start()
         members(a)
@@ -646,7 +668,8 @@ def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
         yield cluster, a, b, c
 
 
-def cluster_is_killed() -> None:
+def test_cluster_is_killed() -> None:
+    """A cluster resumes after kills, with the whole newest Raft log."""
     with stopped_cluster() as (cluster, a, b, winner):
         before = files(a.data, b.data, winner.data)
         cases = [(winner, step) for step in ("takeover-built", "takeover-fenced", "takeover-confirmed", "staging-move")]
@@ -666,7 +689,8 @@ def cluster_is_killed() -> None:
             same_files(before, a.data, b.data, winner.data)
 
 
-def etcd_runs_after_the_decision() -> None:
+def test_etcd_runs_after_the_decision() -> None:
+    """A cluster loses nothing if etcd runs after the decision."""
     with stopped_cluster() as (cluster, a, b, winner):
         as_rusd(winner, RUSD_INJECT="takeover-fenced=kill")
         for member in (a, b, winner):
@@ -702,7 +726,8 @@ def etcd_runs_after_the_decision() -> None:
         check(keys(winner) == {b"first", b"acknowledged", b"later"}, "etcd has its keys")
 
 
-def with_automatic_membership() -> None:
+def test_with_automatic_membership() -> None:
+    """A cluster with --initial-cluster-state=auto never starts empty, and replaces members afterwards."""
     with stopped_cluster() as (cluster, a, b, c):
         for member in (a, b, c):
             member.flags += ["--initial-cluster-state=auto"]
@@ -730,13 +755,14 @@ def with_automatic_membership() -> None:
                 with connect(c) as client:
                     change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=old_id))
             wait_until(lambda member=member, old_id=old_id: any(m[1] == member.name and m[0] != old_id and not m[4] for m in members(c)),
-                       "%s is a voter again" % member.name, 120)
+                       "%s is a voter again" % member.name, 2 * PATIENCE)
         kill(a)
         a.start()
         check(all(keys(member) == {b"first", b"acknowledged", b"uncommitted"} for member in (a, b)), "the new members have the keys")
 
 
-def empty_member() -> None:
+def test_empty_member() -> None:
+    """An empty member does not bootstrap next to etcd's data."""
     with Cluster(ETCD, 2) as cluster:
         empty, other = cluster.members.values()
         cluster.start()
@@ -751,7 +777,8 @@ def empty_member() -> None:
         fails(empty, "has etcd's data, but this one is empty")
 
 
-def corrupt_members() -> None:
+def test_corrupt_members() -> None:
+    """A corrupt member is never copied over intact ones."""
     with Cluster(ETCD, 3, flags=["--bcrypt-cost=4"]) as cluster:
         everyone = lagging, other, winner = tuple(cluster.members.values())
         cluster.start()
@@ -821,7 +848,8 @@ def probed_state(member: Member) -> str:
     return ""
 
 
-def source_is_lost() -> None:
+def test_source_is_lost() -> None:
+    """Waiting members accept only the converted data."""
     with stopped_cluster() as (cluster, a, b, winner):
         as_rusd(winner, RUSD_INJECT="takeover-installed=kill")
         for member in (a, b, winner):
@@ -848,46 +876,9 @@ def source_is_lost() -> None:
             check(keys(member) == {b"first", b"acknowledged", b"uncommitted"} and probed_state(member) == "member", "%s has the data" % member.name)
 
 
-def survivor_alone() -> None:
+def test_survivor_alone() -> None:
+    """A survivor starts with --force-new-cluster."""
     with stopped_cluster() as (_, _, b, _):
         b.flags += ["--force-new-cluster"]
         b.start()
         check(keys(b) == {b"first", b"acknowledged"} and len(members(b)) == 1, "the survivor serves its own Raft log")
-
-
-def main() -> None:
-    global RUSD, CTL
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    RUSD, CTL = os.path.abspath(arguments.server), os.path.abspath(arguments.ctl)
-    tap = Tap()
-    for name, function, *rest in [
-            ("one member: everything is kept, etcd is fenced, and undo restores its files", there_and_back),
-            ("one member resumes after a kill at each step", killed_at_each_step, False),
-            ("one member with --wal-dir resumes after a kill at each step", killed_at_each_step, True),
-            ("undo works after a kill at each step, also of its own", undone_at_each_step, False),
-            ("undo with --wal-dir works after a kill at each step, also of its own", undone_at_each_step, True),
-            ("a bad directory is refused and stays untouched", bad_directories),
-            ("a WAL counts with its own unflushed database, and not with another", unflushed_database),
-            ("a snapshot file that a kill has torn is skipped", torn_snapshot_file),
-            ("a --wal-dir without space is refused before the fence", with_tmpfs, RUSD, small_wal_disk, 2),
-            ("undo deletes nothing without etcd's old files", without_old_files),
-            ("a failed lock does not count as a stopped member", failed_locks),
-            ("an unreadable directory does not count as empty", unreadable_directory),
-            ("an import makes the same checks, and ignores a rejected member", same_checks_for_import),
-            ("directories from etcd's snapshot restore start", restored_directories),
-            ("a cluster with TLS and a learner is swapped under load", swapped_under_load),
-            ("a cluster keeps a promotion and changed URLs", changed_members),
-            ("a cluster resumes after kills, with the whole newest Raft log", cluster_is_killed),
-            ("a cluster loses nothing if etcd runs after the decision", etcd_runs_after_the_decision),
-            ("a cluster with --initial-cluster-state=auto never starts empty, and replaces members afterwards", with_automatic_membership),
-            ("an empty member does not bootstrap next to etcd's data", empty_member),
-            ("a corrupt member is never copied over intact ones", corrupt_members),
-            ("waiting members accept only the converted data", source_is_lost),
-            ("a survivor starts with --force-new-cluster", survivor_alone)]:
-        if arguments.only in name:
-            tap.run(name, function if ETCD else lambda *_: "etcd is not installed", *rest)
-    tap.end()

@@ -1,7 +1,5 @@
 """A member gets the state of another one, even if the connection breaks, a process is killed, or the leader changes meanwhile.
 
-    transfer.py --server build/gcc/rusd
-
 test/cluster/transfer.py
 """
 from __future__ import annotations
@@ -12,19 +10,20 @@ import random
 import signal
 import socket
 import struct
-import sys
 from typing import Any
+
+import pytest
 
 from cluster import Cluster, Member
 from node import Client, Failure, Node, alive, check, defined, error_of, title_of, wait_until
 
 # Little of the log is kept, the buffers are smaller than the data, and a transfer is slowed down so that it goes on for some seconds when BROKEN_AT is reached.
 FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
-         "--shared-buffers=8MiB", "--snapshot-transfer-rate=1536KiB",
-         "--election-timeout=3000"]         # or a slow machine elects another leader, which sends the state instead
+         "--shared-buffers=8MiB", "--snapshot-transfer-rate=1536KiB"]
 VALUE, VALUES = 60000, 150      # bytes that do not compress: 9 MB
 PAGE = 8192
 
+pytestmark = [pytest.mark.slow, pytest.mark.pooled, pytest.mark.cluster(flags=FLAGS)]
 
 PROTOCOL, LEVEL = defined("PEER_PROTOCOL", "replication/consensus/peerframe.h"), defined("RUSD_LEVEL", "base/format/entry.h")
 BROKEN_AT = 2 << 20             # bytes of a transfer
@@ -74,7 +73,7 @@ class Lagging:
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, chooser = cluster, random.Random(seed)
-        first = cluster.wait_leader(30)
+        first = cluster.wait_leader()
         self.member = [m for name, m in cluster.members.items() if name != first][0]
         self.member.stop()
         client = Client(cluster.members[first].endpoint)
@@ -111,17 +110,20 @@ class Lagging:
 
     def arrives(self) -> None:
         member = self.member
-        wait_until(lambda: len(lines(member, "fetched a snapshot from a peer")) > self.fetched, "the state is fetched", limit=60, every=0.05)
+        wait_until(lambda: len(lines(member, "fetched a snapshot from a peer")) > self.fetched, "the state is fetched", every=0.05)
         member.wait_ready()
-        self.cluster.all_write(b"after", 30)
-        self.cluster.hashes_agree(30)
+        self.cluster.all_write(b"after")
+        self.cluster.hashes_agree()
         client = Client(member.endpoint)
         check(client.range(b"bulk-%d" % (VALUES - 1), serializable=True).kvs[0].value == self.value, "a value is not the one that was written")
         client.close()
+        for m in self.cluster.members.values():
+            for line in lines(m, "sent a snapshot to a peer"):
+                check(line["bytes-sent"] < line["bytes"] * 1.01, "a state grew: %s" % line)
 
     def goes_on(self, sender: Member) -> None:
         """The connection breaks.  The next stream of the same sender leaves out the pages that have arrived."""
-        streams = wait_until(lambda: len(self.streams_of(sender)) > 1 and self.streams_of(sender), "the state is sent again", limit=60, every=0.05)
+        streams = wait_until(lambda: len(self.streams_of(sender)) > 1 and self.streams_of(sender), "the state is sent again", every=0.05)
         check(streams[0]["pages-spared"] == 0, "the first stream spares pages")
         check(streams[1]["pages-spared"] > BROKEN_AT / PAGE / 2, "only %d of %d pages were spared" % (streams[1]["pages-spared"], streams[0]["pages"]))
         check(streams[1]["pages"] < streams[0]["pages"], "nothing was spared")
@@ -131,7 +133,8 @@ def processes_of(member: Member, title: str) -> list[int]:
     return [pid for pid in member.processes() if title_of(pid).startswith("rusd: " + title)]
 
 
-def connection_breaks(cluster: Cluster) -> None:
+def test_connection_breaks(cluster: Cluster) -> None:
+    """A transfer whose connection breaks goes on where it ended."""
     lagging = Lagging(cluster, 1)
     sender, member = lagging.sender, lagging.member
     # Right after a member's start the router does not know yet which connections belong to it.
@@ -147,7 +150,8 @@ def connection_breaks(cluster: Cluster) -> None:
     lagging.arrives()
 
 
-def sender_is_killed(cluster: Cluster) -> None:
+def test_sender_is_killed(cluster: Cluster) -> None:
+    """A transfer whose sender is killed goes on where it ended."""
     lagging = Lagging(cluster, 2)
     pids = processes_of(lagging.sender, "transfer to")
     check(len(pids) == 1, "processes that send: %s" % pids)
@@ -156,7 +160,7 @@ def sender_is_killed(cluster: Cluster) -> None:
     lagging.arrives()
 
 
-def receiver_is_killed(cluster: Cluster) -> None:
+def test_receiver_is_killed(cluster: Cluster) -> None:
     """The receiving process is killed.  What it had received is lost."""
     lagging = Lagging(cluster, 3)
     pids = processes_of(lagging.member, "transfer from")
@@ -167,7 +171,8 @@ def receiver_is_killed(cluster: Cluster) -> None:
     check(all(line["pages-spared"] == 0 for line in lagging.all_streams()), "pages are spared that nobody has")
 
 
-def node_is_killed(cluster: Cluster) -> None:
+def test_node_is_killed(cluster: Cluster) -> None:
+    """A member that is killed while it receives starts, and receives."""
     lagging = Lagging(cluster, 4)
     lagging.member.stop(signal.SIGKILL)
     lagging.none_fetched()
@@ -176,14 +181,14 @@ def node_is_killed(cluster: Cluster) -> None:
     lagging.arrives()
 
 
-def raft_is_late(cluster: Cluster) -> None:
+def test_raft_is_late(cluster: Cluster) -> None:
     """The state has arrived before raft hears of it.  It must not be fetched again."""
     lagging = Lagging(cluster, 6)
     raft = lagging.member.of_kind("raft")[0]
     fetches = processes_of(lagging.member, "transfer from")[0]
     os.kill(raft, signal.SIGSTOP)
     try:
-        wait_until(lambda: len(lines(lagging.member, "fetched a snapshot from a peer")) > lagging.fetched, "the state is fetched", limit=60, every=0.05)
+        wait_until(lambda: len(lines(lagging.member, "fetched a snapshot from a peer")) > lagging.fetched, "the state is fetched", every=0.05)
         try:
             wait_until(lambda: not alive(fetches), "its end", 1)
         except Failure:
@@ -194,7 +199,7 @@ def raft_is_late(cluster: Cluster) -> None:
     check(len(lagging.all_streams()) == 1, "the state was sent %d times" % len(lagging.all_streams()))
 
 
-def disk_fails_at_the_end(cluster: Cluster) -> None:
+def test_disk_fails_at_the_end(cluster: Cluster) -> None:
     """The disk fails at the end of the transfer.  Then nothing of the received state counts, and it is fetched again.  Here a file stands in the
     way of one that has to be made."""
     lagging = Lagging(cluster, 7)
@@ -205,24 +210,21 @@ def disk_fails_at_the_end(cluster: Cluster) -> None:
     check(spared == [0, 0], "pages spared in the streams around an error of the disk: %s" % spared)
 
 
-def leader_changes(cluster: Cluster) -> None:
+def test_leader_changes(cluster: Cluster) -> None:
     """The leader changes.  The new one sends its own state, whose pages are different."""
     lagging = Lagging(cluster, 5)
     lagging.sender.process.kill()
     lagging.sender.wait()
     lagging.none_fetched()
-    wait_until(lambda: len(lagging.streams_of(lagging.other)) > 0, "another sends its state", limit=60, every=0.05)
+    wait_until(lambda: len(lagging.streams_of(lagging.other)) > 0, "another sends its state", every=0.05)
     check(lagging.streams_of(lagging.other)[0]["pages-spared"] == 0, "pages are spared that came from another member")
     cluster.start([lagging.sender])
     lagging.arrives()
 
 
-def state_is_compressed(cluster: Cluster) -> None:
+def test_state_is_compressed(cluster: Cluster) -> None:
     """The limit holds for the bytes that go over the wire, which are compressed."""
-    for m in cluster.members.values():
-        for line in lines(m, "sent a snapshot to a peer"):
-            check(line["bytes-sent"] < line["bytes"] * 1.01, "a state grew: %s" % line)
-    first = cluster.wait_leader(30)
+    first = cluster.wait_leader()
     member = [m for name, m in cluster.members.items() if name != first][0]
     member.stop()
     client = Client(cluster.members[first].endpoint)
@@ -238,10 +240,11 @@ def state_is_compressed(cluster: Cluster) -> None:
     line = wait_until(lambda: [line for m in rest for line in lines(m, "sent a snapshot to a peer")[before[m]:]], "the state is sent", every=0.05)[0]
     check(line["bytes"] > VALUE * VALUES, "the state is too short: %s" % line)
     check(line["bytes-sent"] < line["bytes"] / 2, "it was not compressed: %s" % line)
-    cluster.hashes_agree(30)
+    cluster.hashes_agree()
 
 
-def who_takes_nothing(program: str) -> None:
+@pytest.mark.smoke
+def test_who_takes_nothing(program: str) -> None:
     """A client asks for the state and opens no window for it.  The process that would send it must sleep."""
     def field(name: str, value: str) -> bytes:
         return b"\0" + bytes([len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
@@ -268,15 +271,3 @@ def who_takes_nothing(program: str) -> None:
                     looked.append(f.read().split()[0])
                 return len(looked) > 1 and looked[-1] == looked[-2]
             wait_until(sleeps, "it uses no processor", every=0.2)
-
-
-def main():
-  run_tests([("a transfer whose connection breaks goes on where it ended", connection_breaks),
-           ("a transfer whose sender is killed goes on where it ended", sender_is_killed),
-           ("a transfer whose receiver is killed begins anew", receiver_is_killed),
-           ("a member that is killed while it receives starts, and receives", node_is_killed),
-           ("a state that raft hears of late is not fetched again", raft_is_late),
-           ("a transfer that an error of the disk ends begins anew", disk_fails_at_the_end),
-           ("a transfer from a leader that leads no more is made by the next", leader_changes),
-           ("the state is compressed on its way", state_is_compressed)],
-          [("who takes nothing of a state costs nothing (hostile client of the port for members)", who_takes_nothing)], flags=FLAGS)

@@ -1,20 +1,20 @@
 """Members that reach each other over unix sockets.
 
-    unixmembers.py --server build/gcc/rusd
-
 test/cluster/unixmembers.py
 """
 from __future__ import annotations
 
 import os
 import stat
-import sys
 from collections.abc import Callable
+
+import pytest
 
 from certs import Authority
 from cluster import Cluster, Member
-from node import PATIENCE, Client, change_members, check, free_ports
+from node import Client, change_members, check, free_ports
 
+pytestmark = pytest.mark.slow
 
 
 def reach_by(member: Member, url: Callable[[str], str]) -> None:
@@ -38,7 +38,8 @@ def peer_urls(member: Member) -> list[str]:
         client.close()
 
 
-def names_of_etcd(program: str) -> None:
+@pytest.mark.smoke
+def test_names_of_etcd(program: str) -> None:
     """unix://HOST:PORT means a file of that name in the folder where the member was started.  Members of etcd find each other only by this form."""
     with Cluster(program, 3) as cluster:
         before = os.getcwd()
@@ -47,19 +48,19 @@ def names_of_etcd(program: str) -> None:
             for member in cluster.members.values():
                 reach_by(member, lambda name: "unix://%s:1" % name)
             cluster.start()
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
             check(all(stat.S_ISSOCK(os.lstat("%s:1" % name).st_mode) for name in cluster.members), "a file has the name of each URL")
             check(peer_urls(cluster.members["m0"]) == ["unix://m%d:1" % i for i in range(3)], "the member list has them")
             first = cluster.members["m0"]
             first.stop()
             check(not os.path.exists("m0:1"), "a clean stop removes the file")
             cluster.start([first])
-            cluster.all_write(b"k", PATIENCE)
+            cluster.all_write(b"k")
         finally:
             os.chdir(before)
 
 
-def paths_with_tls(program: str) -> None:
+def test_paths_with_tls(program: str) -> None:
     """Each member shows a certificate for localhost, though no connection comes from an address.  A new member finds the others by their paths."""
     with Cluster(program, 3) as cluster:
         authority = Authority(cluster.directory, "authority")
@@ -72,7 +73,7 @@ def paths_with_tls(program: str) -> None:
             member.flags += flags
             reach_by(member, url)
         cluster.start()
-        cluster.all_write(b"k", PATIENCE)
+        cluster.all_write(b"k")
         client = Client(cluster.members["m0"].endpoint)
         change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=[url("new")]))
         client.close()
@@ -81,10 +82,5 @@ def paths_with_tls(program: str) -> None:
         reach_by(joiner, url)
         cluster.members["new"] = joiner
         cluster.start([joiner])
-        cluster.all_write(b"k", PATIENCE)
-        cluster.hashes_agree(PATIENCE)
-
-
-def main():
-  run_tests(alone=[("members over sockets that etcd names like hosts", names_of_etcd),
-                 ("members over sockets with TLS, and one that joins them", paths_with_tls)])
+        cluster.all_write(b"k")
+        cluster.hashes_agree()

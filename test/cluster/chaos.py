@@ -1,31 +1,27 @@
 """Makes one fault after the other in a cluster of three members, or of two and a witness, while clients use all of them.  Then checks the whole history.
 
-    chaos.py --server build/gcc-inject/rusd --waldump build/gcc/rusd_waldump [--seconds 60] [--seed N] [--only KIND[,KIND]]
-    chaos.py --server build/gcc-inject/rusd --witness build/gcc/rusd_witness        two members and a witness
-    chaos.py --server /usr/bin/etcd
-
 Every kind of fault comes at least once, and at least once so that it is felt.  While a fault lasts only safety is demanded; after
-it a write through every member succeeds within 30 s.  At the end: the history is linearizable in the order that the server's own
+it a write through every member succeeds.  At the end: the history is linearizable in the order that the server's own
 log gives; the search agrees on each short group of keys; HashKV is the same on all members.
 
-The choices repeat with the seed, the timing of the processes does not.  A history that is judged bad is left in a file;
-checkers.py judges it again.
+The choices repeat with the seed, the timing of the processes does not.  A history that is judged bad is left in the test's directory;
+"python3 linear.py FILE" checks it again.
 
 test/cluster/chaos.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
-import contextlib
 import os
 import random
-import sys
+import tempfile
 import threading
 import time
 
-from cluster import Cluster
-from faults import ANY_SERVER, Fault, Links, Scene
+import pytest
+
+from cluster import ELECTION_MS, Cluster
+from faults import ANY_SERVER, Fault, Links, Plan, Scene, lengths
 from history import keys_of, save
 from linear import check_history
 from node import Client, check
@@ -35,9 +31,10 @@ from wgl import Undecided, Values, linearizable
 from witness import Witness, give_witness, wait_well
 from workload import Group, Workload
 
+pytestmark = pytest.mark.busy
+
 CLIENTS = 4                     # per member
 LASTS = (1.3, 2.0)              # seconds of a fault: an election timeout is drawn between 0.5 and 1 s
-HEALED = 30.0                   # seconds in which a write through every member has to succeed
 ROUNDS_MOST = 10                # times that a kind is tried until it is felt
 
 
@@ -60,19 +57,19 @@ def killing(witness: Witness) -> type[Fault]:
 class Run:
     """One run: rounds of faults, then the judgement."""
 
-    def __init__(self, cluster: Cluster, witness: Witness | None, kinds: list[type[Fault]], args: argparse.Namespace, seed: int) -> None:
-        self.cluster, self.witness, self.kinds, self.args, self.chooser = cluster, witness, kinds, args, random.Random(seed)
+    def __init__(self, cluster: Cluster, witness: Witness | None, kinds: list[type[Fault]], args: Plan, waldump: str | None) -> None:
+        self.cluster, self.witness, self.kinds, self.args, self.chooser = cluster, witness, kinds, args, random.Random(args.seed)
         self.workload = Workload(cluster, self.chooser.getrandbits(64), CLIENTS)
         self.scene = Scene(cluster, self.workload, self.chooser)
         self.done, self.felt, self.slowest, self.groups = collections.Counter(), collections.Counter(), (0.0, ""), []
         self.clock = threading.Event()          # never set: faults last for a time
         self.log, self.last = None, 0
-        self.dump = args.waldump
+        self.dump = waldump
 
     def form(self) -> None:
         self.cluster.start()
-        self.cluster.wait_leader(30)
-        self.cluster.all_write(b"probe/0", HEALED)
+        self.cluster.wait_leader()
+        self.cluster.all_write(b"probe/0")
         if self.witness is not None:
             give_witness(self.cluster, self.witness.url)
             wait_well(self.cluster)
@@ -100,8 +97,7 @@ class Run:
 
     def round(self, number: int, faults: list[Fault]) -> None:
         names = " and ".join(map(str, faults))
-        if self.args.verbose:
-            print("# round %d: %s" % (number, names), flush=True)
+        print("# round %d: %s" % (number, names), flush=True)
         group = self.workload.group = Group(number)
         self.groups.append(group)
         begun = []
@@ -115,14 +111,13 @@ class Run:
             for fault in sorted(begun, key=lambda fault: not isinstance(fault, Links)):
                 fault.end()
         began = time.monotonic()
-        self.cluster.all_write(b"probe/%d" % (number % 4), HEALED)
+        self.cluster.all_write(b"probe/%d" % (number % 4))
         took = time.monotonic() - began
         self.slowest = max(self.slowest, (took, names))
         for fault in faults:
             self.done[type(fault)] += 1
             self.felt[type(fault)] += fault.felt() is not None
-        if self.args.verbose:
-            print("#   healed in %.2f s; felt: %s" % (took, [f.felt() for f in faults]), flush=True)
+        print("#   healed in %.2f s; felt: %s" % (took, [f.felt() for f in faults]), flush=True)
         self.clean(group)
 
     def clean(self, group: Group) -> None:
@@ -156,8 +151,8 @@ class Run:
         """Checks that each member's log on disk holds the same history."""
         check(self.log is not None, "there is no history to compare with")
         # Only a later batch tells that an entry is committed.
-        self.cluster.all_write(b"probe/last", HEALED)
-        self.cluster.all_write(b"probe/last", HEALED)
+        self.cluster.all_write(b"probe/last")
+        self.cluster.all_write(b"probe/last")
         whole = 0
         for m in self.cluster.members.values():
             m.stop()
@@ -173,8 +168,9 @@ class Run:
         check(self.log is not None, "there is no history to judge")
         found = check_history(self.workload.ops, self.log)
         if found:
-            save(self.args.leave, self.workload.ops, self.log)
-            check(False, "%d findings; the history is in %s\n%s" % (len(found), self.args.leave, "\n".join("%s: %s" % f for f in found[:10])))
+            path = os.path.join(tempfile.gettempdir(), "history.json")
+            save(path, self.workload.ops, self.log)
+            check(False, "%d findings; the history is in %s\n%s" % (len(found), path, "\n".join("%s: %s" % f for f in found[:10])))
 
     def searched(self) -> None:
         """Checks each short group by search, without the log."""
@@ -204,38 +200,37 @@ class Run:
         check(outcomes["ok"] > 10 * self.args.seconds and outcomes["failed"] > 0, "too little was done: %s" % dict(outcomes))
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--waldump", help="the tool that reads the log of --server; without it a watch tells the history a second time")
-    p.add_argument("--witness", help="two members and this program, instead of three members")
-    p.add_argument("--seconds", type=float, default=60)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--only", help="only these kinds of faults, with commas")
-    p.add_argument("--no-inject", action="store_true", help="the build has no injection points")
-    p.add_argument("--leave", default="/tmp/chaos-history.json", help="where a bad history is left")
-    p.add_argument("-v", "--verbose", action="store_true")
-    args = p.parse_args()
-    rusd = "rusd" in os.path.basename(args.server)
-    kinds = [k for k in ANY_SERVER + (PROCESSES if rusd else []) + (INJECTED if rusd and not args.no_inject else [])
-             if args.only is None or k.kind in args.only.split(",")]
-    flags = ["--wal-keep-all", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=300ms"] if rusd else []
-    more = "".join(" --%s %s" % (name, getattr(args, name)) for name in ("only", "witness", "waldump") if getattr(args, name))
-    print("# to repeat: chaos.py --server %s --seconds %g --seed %d%s" % (args.server, args.seconds, args.seed, more), flush=True)
-    tap = Tap()
-    with contextlib.ExitStack() as stack:
-        witness = stack.enter_context(Witness(args.witness)) if args.witness else None
-        cluster = stack.enter_context(Cluster(args.server, 2 if witness else 3, args.seed, flags))
-        run = Run(cluster, witness, kinds + ([killing(witness)] if witness else []), args, args.seed)
-        tap.run("%d members form a cluster" % len(cluster.members), run.form, node=cluster)
-        if tap.bad == 0:
-            tap.run("%g s of faults; after each a write through every member (seed %d)" % (args.seconds, args.seed), run.rounds, node=cluster)
-            tap.run("enough was done, and outcomes of each class", run.summary)
-            tap.run("every kind of fault was felt", run.all_felt)
-            tap.run("the history", run.history, node=cluster)
-            tap.run("linearizable in the order of the log", run.linear)
-            tap.run("linearizable by search, in short groups", run.searched)
-            tap.run("HashKV is the same on all members", cluster.hashes_agree, HEALED)
-            if args.waldump:
-                tap.run("the members' logs hold the same history", run.dumped)
-    tap.end()
+def run_chaos(server, plan, kinds, witness=None, waldump=None):
+    flags = ["--wal-keep-all", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=300ms"] if is_rusd(server) else []
+    with Cluster(server, 2 if witness else 3, plan.seed, flags, election_ms=ELECTION_MS) as cluster:
+        run = Run(cluster, witness, kinds, plan, waldump)
+        run.form()
+        run.rounds()
+        run.history()
+        run.linear()
+        run.searched()
+        cluster.hashes_agree()
+        if waldump:
+            run.dumped()
+        run.summary()
+        run.all_felt()
+
+
+def is_rusd(server):
+    return "rusd" in os.path.basename(server)
+
+
+@pytest.mark.inject
+@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+def test_three_members(server, waldump, build, seed, tier):
+    plan, rusd = Plan(tier, build, seed), is_rusd(server)
+    run_chaos(server, plan, plan.select(ANY_SERVER + (PROCESSES + INJECTED if rusd else [])), waldump=waldump if rusd else None)
+
+
+@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+def test_two_members_and_a_witness(server, build, seed, tier):
+    if not is_rusd(server):
+        pytest.skip("only rusd has witnesses")
+    plan = Plan(tier, build, seed)
+    with Witness(build + "/rusd_witness") as witness:
+        run_chaos(server, plan, plan.select(ANY_SERVER + PROCESSES) + [killing(witness)], witness)

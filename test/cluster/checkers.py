@@ -1,23 +1,23 @@
 """Tests the two checkers of histories: they accept good histories, refuse bad ones, and agree.
 
-    checkers.py [--seed N] [--histories N]      the corpus in histories/, then as many drawn by lot
-    checkers.py FILE                            one history, as chaos.py leaves it behind when it fails
-
 test/cluster/checkers.py
 """
 from __future__ import annotations
 
-import argparse
 import glob
 import os
 import random
-import sys
 from typing import Any
+
+import pytest
 
 from history import Log, Op, answer, apply, changes, load
 from linear import check_history
 from node import check
+from tiers import amounts
 from wgl import Revisions, Undecided, Values, linearizable
+
+pytestmark = pytest.mark.quick
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # The search cannot see these faults.  They concern serializable reads, failed operations, and revisions that only the log has.
@@ -37,7 +37,8 @@ def searched(ops: list[Op], log: Log, limit: int = 200000) -> bool:
 
 # ---- the corpus ----
 
-def one_of_corpus(path: str) -> None:
+@pytest.mark.parametrize("path", sorted(glob.glob(HERE + "/histories/*.json")), ids=lambda path: os.path.basename(path)[:-5])
+def test_one_of_corpus(path: str) -> None:
     ops, log, rest = load(path)
     rules = {rule for rule, _ in check_history(ops, log)}
     check(rules == set(rest["verdict"]), "%s: found %s" % (rest["about"], check_history(ops, log)))
@@ -146,7 +147,9 @@ def spoil(chooser: random.Random, ops: list[Op], log: Log) -> None:
         op.start, op.end = op.start + shift, op.end + shift
 
 
-def by_lot(count: int, seed: int) -> None:
+@pytest.mark.busy
+@pytest.mark.parametrize("count", amounts("HISTORIES", quick=1500, long=20000))
+def test_by_lot(count: int, seed: int) -> None:
     """For random histories the linear checker and the search that knows the log agree.  The search that knows only values accepts whatever they
     accept."""
     chooser, good, bad, undecided = random.Random(seed), 0, 0, 0
@@ -173,23 +176,3 @@ def by_lot(count: int, seed: int) -> None:
         good, bad = good + (not rules), bad + bool(rules)
     print("# %d good, %d bad, %d undecided" % (good, bad, undecided))
     check(min(good, bad) > count / 10 and undecided < count / 10, "%d good and %d bad histories of %d, %d undecided" % (good, bad, count, undecided))
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--histories", type=int, default=1500)
-    p.add_argument("file", nargs="?")
-    args = p.parse_args()
-    if args.file is not None:
-        ops, log, _ = load(args.file)
-        found = check_history(ops, log)
-        for rule, text in found:
-            print("%s: %s" % (rule, text))
-        sys.exit(1 if found else 0)
-    tap = Tap()
-    for path in sorted(glob.glob(os.path.join(HERE, "histories", "*.json"))):
-        tap.run(os.path.basename(path)[:-5], one_of_corpus, path)
-    print("# to repeat: checkers.py --seed %d --histories %d" % (args.seed, args.histories))
-    tap.run("%d histories by lot: both checkers agree (seed %d)" % (args.histories, args.seed), by_lot, args.histories, args.seed)
-    tap.end()

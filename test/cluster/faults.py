@@ -8,16 +8,40 @@ test/cluster/faults.py
 """
 from __future__ import annotations
 
+import os
 import random
 import signal
 import time
 from typing import Any, Protocol
 
+import pytest
+
 from cluster import Cluster
 from history import Op
 from node import children_of, kill_together, send
+from tiers import TIERS, tier_marks
 
 Rule = tuple[str, str, dict[str, Any]]
+SECONDS = {"quick": 5, "slow": 60, "long": 1800}
+
+
+def lengths(*tiers):
+    """Returns the test parameter for Plan.  Sanitizers run the slow tier, because the quick one lacks most kinds of faults."""
+    if os.environ.get("CHAOS"):
+        return [pytest.param("slow", marks=[getattr(pytest.mark, tier) for tier in TIERS], id=os.environ["CHAOS"])]
+    return [pytest.param(tier, marks=tier_marks(tier, tier == "slow")) for tier in tiers]
+
+
+class Plan:
+    """The duration of a run and its kinds of faults.  CHAOS=SECONDS and KINDS=KIND,... replace those of the tier."""
+
+    def __init__(self, tier, build, seed):
+        self.seconds = float(os.environ.get("CHAOS") or SECONDS[tier] / (10 if "-asan" in build else 1))
+        self.only = os.environ.get("KINDS") or ("isolate,kill-node" if tier == "quick" else None)
+        self.seed = seed
+
+    def select(self, kinds):
+        return [kind for kind in kinds if self.only is None or kind.kind in self.only.split(",")]
 
 
 class Clients(Protocol):

@@ -1,9 +1,6 @@
 """Lease torture: thousands of leases with keys, half of them kept alive, while three members are killed, and paused for longer than the shortest
 lease.
 
-    leases.py --server build/gcc-inject/rusd [--seconds 60] [--seed N] [--leases 10000]
-    leases.py --server .../etcd
-
 What has to hold, whatever happens to the members:
 
     early       a key lives until the time of its lease has passed since the last keepalive that was answered with a time was sent
@@ -14,24 +11,26 @@ test/cluster/leases.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import os
 import random
-import sys
 import threading
 import time
 from typing import Any, Dict, List, Optional, Tuple, Type
 
-from cluster import Cluster
-from faults import Fault, Isolate, KillAll, KillNode, MoveLeader, Scene, StopNode
+import pytest
+
+from cluster import ELECTION_MS, Cluster
+from faults import Fault, Isolate, KillAll, KillNode, MoveLeader, Plan, Scene, StopNode, lengths
 from node import Client, check, error_of, wait_until
 from rusdfaults import PROCESSES, KillKind, StopRaft
 
+pytestmark = [pytest.mark.inject, pytest.mark.busy]
+
+LEASES = 10000
 KEEPERS = 6                     # streams of keepalives
 TTLS = [2, 10, 10, 15]          # seconds
 LASTS = (1.0, 4.0)              # seconds of a fault: longer than the shortest lease at times
-HEALED = 120.0                  # until a test that hangs is given up
 BOUND = 45.0                    # the longest lease, an election, the time for 1,000 leases a second to run out, and twice that for a busy machine
 
 
@@ -59,7 +58,7 @@ def is_lost(error: Optional[Tuple[str, str]]) -> bool:
 
 
 class Run:
-    def __init__(self, cluster: Cluster, args: argparse.Namespace, kinds: List[Type[Fault]]) -> None:
+    def __init__(self, cluster: Cluster, args: Plan, kinds: List[Type[Fault]]) -> None:
         self.cluster, self.args, self.kinds, self.chooser = cluster, args, kinds, random.Random(args.seed)
         self.lives = {name: 0 for name in cluster.members}              # needed by the faults, like the next field
         self.ops: List[Any] = []
@@ -94,7 +93,7 @@ class Run:
 
     def form(self) -> None:
         self.cluster.start()
-        self.cluster.wait_leader(30)
+        self.cluster.wait_leader()
         client = Client(self.endpoint())
         self.revision = client.range(b"x", count_only=True).header.revision
         client.close()
@@ -103,10 +102,9 @@ class Run:
 
     def grant(self) -> None:
         """Grants some leases at once, each with one to three keys.  Half of them are kept alive to the end, the others until some time before."""
-        client = Client(self.endpoint())
-        client.range(b"x", serializable=True)           # unlike begin(), this survives grpc's spurious connect error
+        client = Client(self.endpoint()).connect()
         message, most = client.message, time.monotonic() + self.args.seconds
-        for _ in range(0, self.args.leases, 50):
+        for _ in range(0, LEASES, 50):
             made, began = [], time.monotonic()
             for _ in range(50):
                 ttl, until = self.chooser.choice(TTLS), self.chooser.choice([float("inf"), self.chooser.uniform(began, most)])
@@ -191,14 +189,13 @@ class Run:
                 self.stopped.wait(1)
                 continue
             fault = (left.pop() if left else self.chooser.choice(self.kinds))(self.scene)
-            if self.args.verbose:
-                print("# %s" % fault, flush=True)
+            print("# %s" % fault, flush=True)
             try:
                 fault.begin()
                 self.stopped.wait(self.chooser.uniform(*LASTS))
             finally:
                 fault.end()
-            self.cluster.wait_leader(HEALED)
+            self.cluster.wait_leader()
             self.felt[fault.kind] += fault.felt() is not None
             check(not self.early, "after %s: %s" % (fault, self.early[:5]))
 
@@ -237,32 +234,25 @@ class Run:
         print("# faults (felt): %s" % ", ".join("%s %d" % item for item in sorted(self.felt.items())))
         for text, count in self.counts.most_common(12):
             print("#   %6d  %s" % (count, text))
-        check(self.counts["kept"] > self.args.leases, "too few keepalives were answered")
+        check(self.counts["kept"] > LEASES, "too few keepalives were answered")
         missing = sorted(kind.kind for kind in self.kinds if not self.felt[kind.kind])
         check(len(missing) * 2 <= len(self.kinds), "these faults had no effect: %s" % ", ".join(missing))
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--seconds", type=float, default=60)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--leases", type=int, default=10000)
-    p.add_argument("--only", help="only these kinds of faults, with commas; \"none\"")
-    p.add_argument("-v", "--verbose", action="store_true")
-    args = p.parse_args()
-    rusd = "rusd" in os.path.basename(args.server)
+@pytest.mark.parametrize("tier", lengths("slow", "long"))
+def test_leases_under_faults(server, build, seed, tier):
+    plan, rusd = Plan(tier, build, seed), "rusd" in os.path.basename(server)
     kinds = [StopNode, KillNode, KillAll, MoveLeader, Isolate] + ([StopRaft] + [kind for kind in PROCESSES if issubclass(kind, KillKind)] if rusd else [])
-    kinds = [kind for kind in kinds if args.only is None or kind.kind in args.only.split(",")]
-    print("# to repeat: leases.py --server %s --seconds %g --seed %d%s" % (args.server, args.seconds, args.seed, " --only " + args.only if args.only else ""), flush=True)
-    tap = Tap()
-    with Cluster(args.server, 3, args.seed) as cluster:
-        run = Run(cluster, args, kinds)
-        tap.run("three members form a cluster", run.form, node=cluster)
-        if tap.bad == 0:
-            tap.run("%d leases with keys" % args.leases, run.grant, node=cluster)
-            tap.run("%g s of keepalives and faults (seed %d)" % (args.seconds, args.seed), run.rounds, node=cluster)
-            tap.run("nothing is there much longer than its lease", run.finish, node=cluster)
-            tap.run("no key went early, and those of one lease together", run.judged)
-            tap.run("enough was done", run.summary)
-    tap.end()
+    with Cluster(server, 3, seed, election_ms=ELECTION_MS) as cluster:
+        run = Run(cluster, plan, plan.select(kinds))
+        try:
+            run.form()
+            run.grant()
+            run.rounds()
+            run.finish()
+        finally:
+            run.stopped.set()
+        run.judged()
+        run.summary()
+    for thread in run.threads:          # the listener ends with its connection
+        thread.join()

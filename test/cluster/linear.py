@@ -21,8 +21,9 @@ from __future__ import annotations
 
 import bisect
 import collections
+import sys
 
-from history import PROBE, Log, Op, State, Written, answer, apply, changes, fits
+from history import PROBE, Log, Op, State, Written, answer, apply, changes, fits, load
 
 
 def check_history(ops: list[Op], log: Log) -> list[tuple[str, str]]:
@@ -146,3 +147,7 @@ class _Check:
                 before = bisect.bisect_left(ends, op.start)
                 if before and highest[before - 1].result["rev"] > op.result["rev"]:
                     self.say("backwards", "%s\n   after the same member had answered: %s" % (op, highest[before - 1]))
+
+
+if __name__ == "__main__":          # checks a history that chaos.py has saved
+    sys.exit("\n".join("%s: %s" % finding for finding in check_history(*load(sys.argv[1])[:2])) or None)

@@ -10,7 +10,7 @@ import subprocess
 from typing import Any
 
 from history import Log, State, Written, apply
-from node import Client, check
+from node import PATIENCE, Client, check
 
 AT_ONCE = 64                    # reads of a history under way
 
@@ -57,7 +57,7 @@ def by_watch(client: Client, last: int) -> Log:
 
 def by_dump(tool: str, directory: str, last: int) -> Log | None:
     """The same from the log of a stopped member, whose entries are applied here again.  None if the log does not begin with the first entry."""
-    dumped = subprocess.run([tool, "--json", "--committed", directory], capture_output=True, text=True, timeout=600)
+    dumped = subprocess.run([tool, "--json", "--committed", directory], capture_output=True, text=True, timeout=10 * PATIENCE)
     check(dumped.returncode == 0, "%s ended with status %d: %s" % (tool, dumped.returncode, dumped.stderr[-1000:]))
     log, state, index = [], {}, 0
     for line in dumped.stdout.splitlines():

@@ -1,20 +1,20 @@
 """Tests the judge of watches (past.py): it accepts what a good watch tells, and finds each fault that is planted.
 
-    pasts.py [--seed N] [--pasts N]
-
 test/cluster/pasts.py
 """
 from __future__ import annotations
 
-import argparse
-import os
 import random
-import sys
 from collections.abc import Iterator
 from typing import Callable, Optional
 
+import pytest
+
 from node import check
 from past import Event, Past, Session, Spec, Told, judge
+from tiers import amounts
+
+pytestmark = [pytest.mark.busy, pytest.mark.parametrize("count", amounts("PASTS", quick=300, long=20000))]
 
 KEYS = ["%s/%d" % (group, number) for group in "abc" for number in range(4)]
 
@@ -156,13 +156,14 @@ def sessions(seed: int, count: int) -> Iterator[tuple[Past, Session, random.Rand
         yield past, tell(past, Session(draw(chooser), chooser.randint(2, past.revision)), chooser), chooser
 
 
-def honest(seed: int, count: int) -> None:
+def test_honest(seed: int, count: int) -> None:
     for past, session, _ in sessions(seed, count):
         found = judge(past, session)
         check(not found, "%s from %d: %s" % (session.spec, session.start, found[:1]))
 
 
-def planted(plant: Plant, rules: set[str], seed: int, count: int) -> None:
+@pytest.mark.parametrize("plant, rules", PLANTED.values(), ids=[name.replace(" ", "-") for name in PLANTED])
+def test_planted(plant: Plant, rules: set[str], seed: int, count: int) -> None:
     tried = 0
     for past, session, chooser in sessions(seed, count):
         bad = plant(past, session, chooser)
@@ -172,16 +173,3 @@ def planted(plant: Plant, rules: set[str], seed: int, count: int) -> None:
         found = judge(past, bad)
         check(found and found[0][0] in rules, "%s from %d: found %s" % (bad.spec, bad.start, found[:1]))
     check(tried > count // 20, "planted only %d times" % tried)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--pasts", type=int, default=300)
-    args = p.parse_args()
-    print("# to repeat: pasts.py --seed %d --pasts %d" % (args.seed, args.pasts), flush=True)
-    tap = Tap()
-    tap.run("honest watches pass", honest, args.seed, args.pasts)
-    for name, (plant, rules) in PLANTED.items():
-        tap.run("found: " + name, planted, plant, rules, args.seed, args.pasts)
-    tap.end()

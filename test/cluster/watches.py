@@ -1,9 +1,6 @@
 """Watch torture: watches of all kinds beside writers, while three members are killed, cut off, paused and brought up to date; then what each was
 told is compared with all that has happened.
 
-    watches.py --server build/gcc-inject/rusd [--seconds 60] [--seed N] [--watches 50]
-    watches.py --server .../etcd
-
 Writers put, delete, do both in transactions, attach keys to leases, revoke these or let them run out; history is compacted behind them.
 The history itself is read revision by revision, from another member than each watch has most of the time.  past.py judges.
 
@@ -11,28 +8,29 @@ test/cluster/watches.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import os
 import re
 import random
-import sys
 import threading
 import time
 from typing import Any, Callable, List, Optional, Tuple, Type
 
-from cluster import Cluster
-from faults import ANY_SERVER, Fault, KillNode, Links, Scene
-from node import Client, check, error_of, wait_until
+import pytest
+
+from cluster import ELECTION_MS, Cluster
+from faults import ANY_SERVER, Fault, KillNode, Links, Plan, Scene, lengths
+from node import PATIENCE, Client, check, error_of, wait_until
 from past import Past, Session, judge
 from rusdfaults import PROCESSES, KillKind
 from watchers import HABITS, KEYS, Watcher, draw
 
-WRITERS = 8
+pytestmark = [pytest.mark.inject, pytest.mark.busy]
+
+WRITERS, WATCHES = 8, 50
 PACE = 0.04                     # seconds, at most, between two writes of one
 LASTS = (0.7, 2.0)              # seconds of a fault
-HEALED = 120.0                  # until a test that hangs is given up
-SLOW = 300.0                    # until somebody who reads much is given up
+SLOW = 5 * PATIENCE             # until somebody who reads much is given up
 BEHIND = 400                    # revisions that a compaction leaves, at most
 AHEAD = 2000                    # how many revisions the writers may be ahead of the thread that reads the history
 CATCHUP = 200                   # the leader keeps so many entries, even if nobody needs them
@@ -51,11 +49,11 @@ class Lagging(KillNode):
         client = Client(self.cluster.members[self.chooser.choice(self.others)].endpoint)
         for number in range(BULK):
             key, value = self.chooser.choice(KEYS).encode(), b"%d" % number + b"." * LARGE
-            wait_until(lambda: error_of(client.put, key, value) is None, "a write succeeds", HEALED)        # the leader may change
+            wait_until(lambda: error_of(client.put, key, value) is None, "a write succeeds")        # the leader may change
         client.close()
-        wait_until(lambda: not any(os.path.exists(path) for path in lacking), "the others remove their old log", HEALED, every=0.05)
+        wait_until(lambda: not any(os.path.exists(path) for path in lacking), "the others remove their old log", every=0.05)
         super().end()
-        wait_until(lambda: self.received() > before, "a state is received", HEALED, every=0.05)
+        wait_until(lambda: self.received() > before, "a state is received", every=0.05)
 
     def newest_log(self) -> List[str]:
         """Returns the file to which each of the others writes now."""
@@ -181,7 +179,7 @@ class Writers:
 
 
 class Run:
-    def __init__(self, cluster: Cluster, args: argparse.Namespace, kinds: List[Type[Fault]]) -> None:
+    def __init__(self, cluster: Cluster, args: Plan, kinds: List[Type[Fault]]) -> None:
         self.cluster, self.args, self.kinds, self.chooser = cluster, args, kinds, random.Random(args.seed)
         self.writers = Writers(cluster, self.chooser)
         self.scene = Scene(cluster, self.writers, self.chooser)
@@ -191,7 +189,7 @@ class Run:
         self.shown: List[str] = []
         chooser = random.Random(self.chooser.getrandbits(32))
         self.watchers = [Watcher(draw(self.chooser), HABITS[i % len(HABITS)], lambda: self.writers.endpoint(chooser), self.some_past,
-                                 random.Random(self.chooser.getrandbits(32))) for i in range(args.watches)]
+                                 random.Random(self.chooser.getrandbits(32))) for i in range(WATCHES)]
 
     def some_past(self) -> int:
         """Returns a revision that still exists, or did a moment ago."""
@@ -200,12 +198,12 @@ class Run:
 
     def form(self) -> None:
         self.cluster.start()
-        self.cluster.wait_leader(30)
+        self.cluster.wait_leader()
 
     def rounds(self) -> None:
         for thread in self.writers.threads + [self.writers.reader]:
             thread.start()
-        wait_until(lambda: self.writers.past.revision > 100, "the history is read", HEALED)
+        wait_until(lambda: self.writers.past.revision > 100, "the history is read")
         for watcher in self.watchers:
             watcher.start()
         end, left = time.monotonic() + self.args.seconds, list(self.kinds)
@@ -214,14 +212,13 @@ class Run:
                 self.writers.stopped.wait(1)
                 continue
             fault = (left.pop() if left else self.chooser.choice(self.kinds))(self.scene)
-            if self.args.verbose:
-                print("# %s" % fault, flush=True)
+            print("# %s" % fault, flush=True)
             try:
                 fault.begin()
                 self.writers.stopped.wait(self.chooser.uniform(*LASTS))
             finally:
                 fault.end()
-            self.cluster.wait_leader(HEALED)
+            self.cluster.wait_leader()
             self.felt[fault.kind] += fault.felt() is not None
             for watcher in self.chooser.sample(self.watchers, 3):
                 watcher.interrupt()
@@ -261,9 +258,9 @@ class Run:
             thread.join()
         # The last fault may have killed a member.
         for member in self.cluster.members.values():
-            member.wait_ready(HEALED)
+            member.wait_ready()
         client = Client(self.writers.endpoint(self.chooser))
-        last = {key: wait_until(lambda: self.last_changes(client, key.encode()), "the last changes of %s" % key, HEALED) for key in KEYS}
+        last = {key: wait_until(lambda: self.last_changes(client, key.encode()), "the last changes of %s" % key) for key in KEYS}
         self.writers.last = max(deleted for _, deleted in last.values())
         client.close()
         for watcher in self.watchers:
@@ -283,6 +280,17 @@ class Run:
         crashed = [watcher.crashed for watcher in self.watchers if watcher.crashed]
         check(not crashed, "watchers ended: %s" % crashed[:3])
 
+    def stop(self) -> None:
+        """After a failure, no thread may run on into the next test."""
+        self.writers.stopped.set()
+        self.writers.last = 0
+        for watcher in self.watchers:
+            watcher.stopped.set()
+            watcher.interrupt()
+        for thread in [*self.writers.threads, self.writers.reader, *self.watchers]:
+            if thread.is_alive():
+                thread.join(PATIENCE)
+
     def judged(self) -> None:
         self.judge_known(lambda watcher: list(watcher.sessions))
         left = sum(len(watcher.sessions) for watcher in self.watchers)
@@ -301,29 +309,20 @@ class Run:
         check(len(missing) * 2 <= len(self.kinds), "these faults had no effect: %s" % ", ".join(missing))
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--seconds", type=float, default=60)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--watches", type=int, default=50)
-    p.add_argument("--only", help="only these kinds of faults, with commas; \"none\"")
-    p.add_argument("-v", "--verbose", action="store_true")
-    args = p.parse_args()
-    rusd = "rusd" in os.path.basename(args.server)
+@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+def test_watches_under_faults(server, build, seed, tier):
+    plan, rusd = Plan(tier, build, seed), "rusd" in os.path.basename(server)
     kinds = [kind for kind in ANY_SERVER if not issubclass(kind, Links)] + [kind for kind in ANY_SERVER if kind.kind in ("isolate", "delay-one-way")]
     kinds += [kind for kind in PROCESSES if issubclass(kind, KillKind)] + [Lagging] if rusd else []
-    kinds = [kind for kind in kinds if args.only is None or kind.kind in args.only.split(",")]
-    flags = ["--max-request-bytes=500000", "--watch-progress-notify-interval=500ms"]
+    flags = ["--max-request-bytes=500000", "--%swatch-progress-notify-interval=500ms" % ("" if rusd else "experimental-")]
     flags += ["--wal-segment-size=1MiB", "--wal-keep-size=1MiB", "--snapshot-catchup-entries=%d" % CATCHUP, "--checkpoint-interval=300ms"] if rusd else []
-    print("# to repeat: watches.py --server %s --seconds %g --seed %d%s" % (args.server, args.seconds, args.seed, " --only " + args.only if args.only else ""), flush=True)
-    tap = Tap()
-    with Cluster(args.server, 3, args.seed, flags) as cluster:
-        run = Run(cluster, args, kinds)
-        tap.run("three members form a cluster", run.form, node=cluster)
-        if tap.bad == 0:
-            tap.run("%g s of watches, writers and faults (seed %d)" % (args.seconds, args.seed), run.rounds, node=cluster)
-            tap.run("each watch comes to the end", run.finish, node=cluster)
-            tap.run("each has told all, in order, once, whole and right", run.judged)
-            tap.run("enough was done", run.summary)
-    tap.end()
+    with Cluster(server, 3, seed, flags, election_ms=ELECTION_MS) as cluster:
+        run = Run(cluster, plan, plan.select(kinds))
+        try:
+            run.form()
+            run.rounds()
+            run.finish()
+        finally:
+            run.stop()
+        run.judged()
+        run.summary()

@@ -1,22 +1,20 @@
 """Many clients make the same kind of request at once, on one node and on three members.  There is room for all, so none is refused.
 
-    atonce.py --server build/gcc/rusd
-
 test/cluster/atonce.py
 """
 from __future__ import annotations
 
-import argparse
-import os
-import sys
 from collections.abc import Callable
 from typing import Any
 
-from cluster import Cluster
-from node import Client, check
+import pytest
+
+from cluster import STEADY_MS, Cluster
+from node import PATIENCE, Client, check
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
 
 CLIENTS, CALLS = 10, 200
-PATIENCE = 120                                                          # seconds that a request may take on a slow machine
 Request = Callable[[Client, int], tuple[str, Any]]
 
 
@@ -79,28 +77,20 @@ KINDS: tuple[Request, ...] = (put, put_old_value, delete_range, large_txn, grant
 
 def none_is_refused(cluster: Cluster, kind: Request) -> None:
     members = list(cluster.members.values())
-    clients = [Client(members[i % len(members)].endpoint) for i in range(CLIENTS)]
-    for c in clients:
-        c.range(b"absent", serializable=True)       # unlike begin(), this survives grpc's spurious connect error
-    futures = [clients[i % CLIENTS].begin(*kind(clients[i % CLIENTS], i), timeout=PATIENCE) for i in range(CLIENTS * CALLS)]
+    clients = [Client(members[i % len(members)].endpoint).connect() for i in range(CLIENTS)]
+    futures = [clients[i % CLIENTS].begin(*kind(clients[i % CLIENTS], i), timeout=2 * PATIENCE) for i in range(CLIENTS * CALLS)]
     failed = [f.exception() for f in futures if f.exception() is not None]
-    check(not failed, "%d of %d failed: %s" % (len(failed), len(futures), sorted({e.details() for e in failed})[:5]))
+    check(not failed, "%s: %d of %d failed: %s" % (kind.__name__, len(failed), len(futures), sorted({e.details() for e in failed})[:5]))
     for c in clients:
         c.close()
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    options = parser.parse_args()
-    tap = Tap()
-    for count in (1, 3):
-        # Nobody else is elected because the leader is busy.  The server's request timeout follows this flag, and must suit a slow machine.
-        with Cluster(options.server, count, flags=["--election-timeout=15000"]) as cluster:
-            cluster.start()
-            client = Client(cluster.members[cluster.wait_leader(PATIENCE)].endpoint)
-            client.put(b"kept", b"v" * 1000)
-            client.close()
-            for kind in KINDS:
-                tap.run("%s, %d member%s" % (kind.__name__.replace("_", " "), count, "s" * (count > 1)), none_is_refused, cluster, kind)
-    tap.end()
+@pytest.mark.parametrize("count", [1, 3])
+def test_none_is_refused(server, count):
+    """Later kinds use the keys and leases of earlier ones."""
+    # The server's request timeout follows the election timeout, and must cover the whole queue.
+    with Cluster(server, count, election_ms=3 * STEADY_MS) as cluster:
+        cluster.start()
+        Client(cluster.members[cluster.wait_leader()].endpoint).put(b"kept", b"v" * 1000)
+        for kind in KINDS:
+            none_is_refused(cluster, kind)

@@ -1,7 +1,5 @@
 """A backend that dies costs its own connection only.
 
-    backends.py --server build/gcc/rusd [--kills 300] [--seed N]
-
 Steady connections read and write without pause. Others come, do the same with larger things, and their backends get
 SIGKILL at any moment. In the end: no steady connection saw an error or was made anew, the essential processes are those from
 the beginning, and /metrics show as many slots, rings, pins and frames in use as before.
@@ -10,7 +8,6 @@ test/cluster/backends.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import random
 import signal
@@ -19,7 +16,12 @@ import sys
 import threading
 from collections.abc import Callable
 
-from node import Client, Failure, Node, check, wait_until
+import pytest
+
+from node import PATIENCE, TOP, Client, Failure, Node, check, wait_until
+from tiers import amounts
+
+pytestmark = [pytest.mark.busy, pytest.mark.node(flags=["--log-level=warn", "--checkpoint-interval=200ms"])]
 
 STEADY = 4
 VICTIMS = 4
@@ -108,9 +110,9 @@ def frames_at_rest(client: Client, server: Node) -> Callable[[], float]:
     return frames
 
 
-def kill_until_enough(server: Node, args: argparse.Namespace, chooser: random.Random, steady: list[Steady], protected: set[int]) -> int:
+def kill_until_enough(server: Node, kills: int, chooser: random.Random, steady: list[Steady], protected: set[int]) -> int:
     killed = 0
-    while killed < args.kills:
+    while killed < kills:
         def candidates(killed: int = killed) -> list[int]:
             for s in steady:
                 if s.error:
@@ -128,7 +130,13 @@ def kill_until_enough(server: Node, args: argparse.Namespace, chooser: random.Ra
     return killed
 
 
-def backends_die(server: Node, args: argparse.Namespace, seed: int) -> None:
+@pytest.fixture
+def server(node):
+    return node
+
+
+@pytest.mark.parametrize("kills", amounts("KILLS", quick=30, slow=270, long=10000))
+def test_backends_die(server: Node, kills: int, seed: int) -> None:
     chooser = random.Random(seed)
     steady = [Steady(i, server.endpoint) for i in range(STEADY)]
     for s in steady:
@@ -140,12 +148,13 @@ def backends_die(server: Node, args: argparse.Namespace, seed: int) -> None:
     frames_before = frames_at_rest(steady[0].client, server)()
     wait_until(lambda: set(server.of_kind("backend")) == protected, "only the steady connections are there")
     before = wait_until(lambda: at_rest(server), "no slot is dying", every=0.5)
-    victims = [subprocess.Popen([sys.executable, os.path.abspath(__file__), "--server", server.endpoint, "--victim", str(i), "--seed", str(chooser.getrandbits(32))])
+    victims = [subprocess.Popen([sys.executable, os.path.abspath(__file__), str(i), server.endpoint, str(chooser.getrandbits(32))],
+                                env=dict(os.environ, PYTHONPATH=TOP + "/test/lib"))
                for i in range(VICTIMS)]
     for t in steady:
         t.go.set()
     try:
-        killed = kill_until_enough(server, args, chooser, steady, protected)
+        killed = kill_until_enough(server, kills, chooser, steady, protected)
     finally:
         for process in victims:
             process.kill()
@@ -153,7 +162,7 @@ def backends_die(server: Node, args: argparse.Namespace, seed: int) -> None:
         for s in steady:
             s.stop.set()
         for s in steady:
-            s.join(60)
+            s.join(PATIENCE)
     for s in steady:
         check(s.error is None, "a steady connection got: %s" % s.error)
     check(protected <= set(server.of_kind("backend")), "a steady connection has another backend than at the beginning")
@@ -174,18 +183,5 @@ def backends_die(server: Node, args: argparse.Namespace, seed: int) -> None:
         s.client.close()
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--kills", type=int, default=300)
-    p.add_argument("--seed", type=int, default=None)
-    p.add_argument("--victim", type=int, help="be the client of this number, whose backends are killed; --server is the endpoint")
-    args = p.parse_args()
-    if args.victim is not None:
-        victim(args.victim, args.server, args.seed)
-    seed = args.seed if args.seed is not None else random.SystemRandom().randrange(1 << 32)
-    tap = Tap()
-    print("# to repeat: backends.py --server %s --kills %d --seed %d" % (args.server, args.kills, seed))
-    with Node(args.server, ["--log-level=warn", "--checkpoint-interval=200ms"]) as server:
-        tap.run("%d backends killed under load (seed %d)" % (args.kills, seed), backends_die, server, args, seed, node=server)
-    tap.end()
+if __name__ == "__main__":
+    victim(int(sys.argv[1]), sys.argv[2], int(sys.argv[3]))

@@ -61,12 +61,18 @@ class Writer(threading.Thread):
         self.clients = [Client(endpoint) for _ in range(CLIENTS)]
         self.stopped = threading.Event()
         self.crashed: Optional[str] = None
+        self.abandoned = False
+
+    def abandon(self) -> None:
+        """Stops without waiting for the outcome of open writes: after a failed test, the server may be gone."""
+        self.abandoned = True
+        self.stopped.set()
 
     def run(self) -> None:
         import grpc
         answered = True
         try:
-            while not (self.stopped.is_set() and answered):
+            while not (self.stopped.is_set() and (answered or self.abandoned)):
                 try:
                     if answered:
                         self.send_some()

@@ -1,37 +1,38 @@
 """The corruption matrix: any fault in one file of one member heals without a command.
 
-    corruption.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--cells all|sample|REGEX]
-
 A cell is named cluster/role/state/file/fault, such as three/leader/running/leaf/bit.  Each one checks
 that the member reports the fault and its repair, that a further scrub finds nothing, that no response
 is wrong, that no acknowledged write is lost, and that the other members serve.  The time to heal is
 printed, not asserted.
 
-The corrupt member scrubs once per second instead of once per day, and has no limit on repairs, so
-that cells can share a cluster.
+The corrupt member scrubs once per second instead of once per day, and has no limit on repairs.
+
+CELLS=all, CELLS=sample or CELLS=REGEX selects cells regardless of their tier.
 
 test/cluster/corruption.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import itertools
 import os
 import random
 import re
-import statistics
 import struct
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster import Cluster, Member
-from node import PATIENCE, Client, check, error_of, kill_together, wait_until
+import pytest
+
+from cluster import ELECTION_MS, Cluster, Member
+from node import Client, check, error_of, kill_together, wait_until
+from tiers import TIERS
 from witness import give_witness, wait_well
+
+pytestmark = pytest.mark.plain
 
 PACE = 0.1
 SEGMENT, PAGE, BLOCK = 1 << 20, 8192, 4096
@@ -106,7 +107,7 @@ def find_target(stored: Path, file: str, marker: bytes) -> Target:
         return Target(stored / "RUSD_VERSION", 1, range(3))
     if not file.startswith("wal"):
         return checkpoint_target(stored, file)
-    target = wait_until(lambda: wal_target(stored, marker), "wal/state covers the write", PATIENCE, every=PACE)
+    target = wait_until(lambda: wal_target(stored, marker), "wal/state covers the write", every=PACE)
     if file == "wal-state":
         path = stored / "wal" / "state"
         return Target(path, newest_copy(path.read_bytes(), 24) + 26, range(2 * BLOCK))
@@ -145,11 +146,11 @@ class Site:
     def __init__(self, program: str, kind: str, stack: contextlib.ExitStack) -> None:
         share = stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-witness."))
         self.kind = kind
-        self.cluster = stack.enter_context(Cluster(program, 3 if kind == "three" else 2, flags=FLAGS))
+        self.cluster = stack.enter_context(Cluster(program, 3 if kind == "three" else 2, flags=FLAGS, election_ms=ELECTION_MS))
         self.victim, self.other = self.cluster.members["m0"], self.cluster.members["m1"]
         self.victim.flags += VICTIM_FLAGS
         self.cluster.start()
-        self.cluster.all_write(b"k", PATIENCE)
+        self.cluster.all_write(b"k")
         if kind == "witness":
             give_witness(self.cluster, "file://" + share)
         self.writer = stack.enter_context(contextlib.closing(Client(self.other.endpoint)))
@@ -159,7 +160,7 @@ class Site:
             self.put(key, value)
 
     def put(self, key: bytes, value: bytes) -> None:
-        wait_until(lambda: error_of(self.writer.put, key, value, 5) is None, "the other members accept a write", PATIENCE, every=PACE)
+        wait_until(lambda: error_of(self.writer.put, key, value, 5) is None, "the other members accept a write", every=PACE)
         self.acknowledged[key] = value
 
     def write(self) -> bytes:
@@ -180,9 +181,9 @@ class Site:
     def prepare(self, role: str) -> None:
         """After a restart the victim's pages are only in its data file, and its counters are 0."""
         old = self.writer.message("DeleteRangeRequest", key=b"written/", range_end=b"written0")
-        wait_until(lambda: error_of(self.writer.call, "KV/DeleteRange", old) is None, "old keys are deleted", PATIENCE, every=PACE)
+        wait_until(lambda: error_of(self.writer.call, "KV/DeleteRange", old) is None, "old keys are deleted", every=PACE)
         self.acknowledged = dict(STATIC)
-        wait_until(lambda: self.reads_all(self.victim, 5), "the victim has caught up", PATIENCE, every=PACE)
+        wait_until(lambda: self.reads_all(self.victim, 5), "the victim has caught up", every=PACE)
         self.victim.stop()
         self.victim.start()
         self.cluster.lead("m0" if role == "leader" else "m1")
@@ -195,7 +196,7 @@ class Site:
         request = self.writer.message("TxnRequest", compare=[{"key": b"k", "target": COMPARE_VALUE, "value": b"?" * 220000}],
                                       success=[{"request_put": {"key": b"k"}}])
         for _ in range(5):
-            wait_until(lambda: error_of(self.writer.call, "KV/Txn", request) is None, "the WAL is filled", PATIENCE, every=PACE)
+            wait_until(lambda: error_of(self.writer.call, "KV/Txn", request) is None, "the WAL is filled", every=PACE)
 
 
 # ---- a cell ----
@@ -230,52 +231,38 @@ def run_cell(site: Site, cell: Cell, ctl: str) -> float:
     def heals() -> bool:
         site.write()
         return site.reads_all(victim, 0.3 + (time.monotonic() - began) / 5) and is_healed(site, label)
-    wait_until(heals, "the member finds and repairs the fault", PATIENCE, every=PACE)
+    wait_until(heals, "the member finds and repairs the fault", every=PACE)
     took = time.monotonic() - began
 
     healed, now = counts(victim), time.time()
     site.write()
-    wait_until(lambda: counts(victim).get("rusd_scrub_completed_timestamp_seconds", 0) > now + 1, "a further scrub ends", PATIENCE, every=0.5)
+    wait_until(lambda: counts(victim).get("rusd_scrub_completed_timestamp_seconds", 0) > now + 1, "a further scrub ends", every=0.5)
     check(all(healed.get(name) == value for name, value in counts(victim).items() if "corruptions" in name), "the repair has left corruption")
     for member in (victim, site.other):
-        wait_until(lambda member=member: site.reads_all(member, 5), "the members serve reads", PATIENCE, every=PACE)
-    site.cluster.hashes_agree(PATIENCE)
+        wait_until(lambda member=member: site.reads_all(member, 5), "the members serve reads", every=PACE)
+    site.cluster.hashes_agree()
     if "/".join(cell) in SAMPLE:
         command = [ctl, "--endpoints", victim.endpoint, "endpoint", "status", "-w", "table"]
         wait_until(lambda: "%s: 1 found, 1 repaired" % label in subprocess.run(command, capture_output=True, text=True).stdout,
-                   "rusdctl shows the repair", PATIENCE, every=PACE)
+                   "rusdctl shows the repair", every=PACE)
     return took
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--cells", default="all")
-    options = parser.parse_args()
-    pattern = {"all": "", "sample": "|".join(SAMPLE)}.get(options.cells, options.cells)
-    every = itertools.product(("three", "witness"), ("leader", "follower"), ("running", "stopped"), FILES, FAULTS)
-    # A missing root page is the same fault as a missing leaf.
-    cells = [Cell(*cell) for cell in every if cell[3:] != ("root", "missing") and re.search(pattern, "/".join(cell))]
-    check(cells, "no cell matches")
-    tap, times = Tap(), []
-    sites: dict[str, Site] = {}
+def cells():
+    wanted = os.environ.get("CELLS")
+    pattern = {"all": "", "sample": "|".join(SAMPLE)}.get(wanted, wanted or "")
+    found = []
+    for cell in itertools.product(("three", "witness"), ("leader", "follower"), ("running", "stopped"), FILES, FAULTS):
+        name = "/".join(cell)
+        # A missing root page is the same fault as a missing leaf.
+        if cell[3:] != ("root", "missing") and re.search(pattern, name):
+            tiers = TIERS if wanted else ["slow" if name in SAMPLE else "long"]
+            found.append(pytest.param(Cell(*cell), id=name, marks=[getattr(pytest.mark, tier) for tier in tiers]))
+    check(found, "no cell matches CELLS")
+    return found
 
-    def run(cell: Cell, stack: contextlib.ExitStack) -> None:
-        site = sites.pop(cell.cluster, None)
-        if site is None:
-            stack.close()
-            site = Site(options.server, cell.cluster, stack)
-        try:
-            times.append(run_cell(site, cell, options.ctl))
-        except Exception:
-            site.cluster.explain()
-            raise
-        print("# %s: healed in %.1f s" % ("/".join(cell), times[-1]))
-        sites[cell.cluster] = site      # after a failure, the next cell gets a new cluster
+
+@pytest.mark.parametrize("cell", cells())
+def test_cell(server, ctl, cell):
     with contextlib.ExitStack() as stack:
-        for cell in cells:
-            tap.run("/".join(cell), run, cell, stack)
-    if times:
-        print("# %d of %d cells healed: median %.1f s, maximum %.1f s" % (len(times), len(cells), statistics.median(times), max(times)))
-    tap.end()
+        print("# %s: healed in %.1f s" % ("/".join(cell), run_cell(Site(server, cell.cluster, stack), cell, ctl)))

@@ -1,7 +1,5 @@
 """Hostile clients guess passwords, ask for 10,000 tokens at once, show wrong tokens, and send bad JSON, while another client puts keys.
 
-    hostile.py --server build/gcc/rusd --waldump build/gcc/rusd_waldump [--seed N]
-
 They get etcd's answers and no key; all puts of the other client succeed; no backend takes more memory than the start says; and afterwards no password, token or hash
 stands where somebody reads it.  How long the other client waits is printed, not judged.
 
@@ -9,7 +7,6 @@ test/cluster/hostile.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import json
 import os
@@ -23,13 +20,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Optional, Set, Tuple
 
+import pytest
+
 from bombs import BOMBS, endless, explode, post, trickle
 from leaks import HASHES_BELONG, dumped, find, in_files
-from node import Client, Node, alive, check, children_of, error_of, title_of, wait_until
+from node import TOP, Client, Node, alive, check, children_of, error_of, title_of, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.busy]
 
 LOGINS, CONNECTIONS = 10000, 8
 QUIET = 500                     # puts of the other client before the hostile ones begin
-LATEST = 60.0
 WRONG = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
 LATE = ("UNAVAILABLE", "etcdserver: request timed out")
 # A connection with too many requests is refused in many ways (doc/differences.md, D14), or closed.
@@ -63,7 +63,8 @@ def be_other(endpoint: str) -> None:
 
 class Other:
     def __init__(self, endpoint: str, password: str) -> None:
-        self.process = subprocess.Popen([sys.executable, os.path.abspath(__file__), "other", endpoint], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen([sys.executable, os.path.abspath(__file__), endpoint], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                        env=dict(os.environ, PYTHONPATH=TOP + "/test/lib"))
         print(password, file=self.process.stdin, flush=True)
         self.lines: List[str] = []
         self.reader = threading.Thread(target=lambda: self.lines.extend(self.process.stdout or []))
@@ -148,12 +149,6 @@ class Attack:
         self.change("AuthEnable", "Enable")
         self.root.log_in("root", self.password("root"))
 
-    def connected(self) -> Client:
-        """Makes a first call with call(), which unlike begin() survives grpc's spurious connect error."""
-        client = Client(self.node.endpoint)
-        error_of(client.range, b"absent")
-        return client
-
     def logged_in(self, name: str) -> Tuple[Client, str]:
         client = Client(self.node.endpoint)
         client.log_in(name, self.password(name))
@@ -163,11 +158,11 @@ class Attack:
     # ---- passwords ----
 
     def login(self, client: Client, name: str, password: str) -> Any:
-        return client.begin("Auth/Authenticate", client.message("AuthenticateRequest", name=name, password=password), LATEST)
+        return client.begin("Auth/Authenticate", client.message("AuthenticateRequest", name=name, password=password))
 
     def guess(self) -> None:
         """Guesses one password after the other, until the test ends."""
-        client, number = self.connected(), 0
+        client, number = Client(self.node.endpoint).connect(), 0
         while not self.stopped.is_set():
             number += 1
             self.guesses[error_of(self.login(client, ("root", "ann", "nobody")[number % 3], "%s %d" % (self.mark, number)).result)] += 1
@@ -189,7 +184,7 @@ class Attack:
 
     def refuse(self, tokens: Dict[str, str], used: Client) -> None:
         """Checks that a token is refused: by the connection that has used it, by a new one and by JSON; for reading, writing and administration."""
-        clients, asked = [used, self.connected()], []
+        clients, asked = [used, Client(self.node.endpoint).connect()], []
         for client in clients:
             message = client.message
             for token, why in tokens.items():
@@ -259,19 +254,20 @@ class Attack:
 
     # ---- all of it ----
 
-    def go(self, tap: Tap) -> None:
+    def go(self) -> None:
         """Lets all clients run.  Returns when they have ended."""
         self.found()
         begun = time.monotonic()
         other, guesser = Other(self.node.endpoint, self.password("other")), threading.Thread(target=self.guess)
         try:
             self.watcher.start()
-            wait_until(lambda: len(other.lines) > QUIET or not alive(other.process.pid), "the other client puts", LATEST)
+            wait_until(lambda: len(other.lines) > QUIET or not alive(other.process.pid), "the other client puts")
             disturbed = time.monotonic()
             guesser.start()
-            for name, part in (("10,000 logins at once", self.many_logins), ("tokens that were made up", self.made_up_tokens),
-                               ("tokens that have ended", self.old_tokens), ("JSON that is too much", self.bad_json)):
-                tap.run(name, part, node=self.node)
+            self.many_logins()
+            self.made_up_tokens()
+            self.old_tokens()
+            self.bad_json()
         finally:
             self.stopped.set()
             ended = time.monotonic()
@@ -280,9 +276,9 @@ class Attack:
                 guesser.join()
             self.watcher.stopped.set()
         print("# the other client: %s; among hostile ones: %s" % (other.waited(begun, disturbed), other.waited(disturbed, ended)), flush=True)
-        tap.run("no guess is told more than that it is wrong", self.guesses_are_wrong)
-        tap.run("the other client's puts succeed", self.puts_succeed, other)
-        tap.run("memory stays within its bound", self.memory_is_bounded)
+        self.guesses_are_wrong()
+        self.puts_succeed(other)
+        self.memory_is_bounded()
 
     def guesses_are_wrong(self) -> None:
         check(self.guesses[WRONG] > 0 and set(self.guesses) <= {WRONG, OFF, LATE}, "guesses were answered: %s" % self.guesses)
@@ -333,24 +329,13 @@ class Attack:
         check(not missed, "these are not found: %s" % missed)
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--waldump", required=True)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    args = p.parse_args()
-    print("# to repeat: hostile.py --server %s --waldump %s --seed %d" % (args.server, args.waldump, args.seed), flush=True)
-    tap = Tap()
-    with Node(args.server, FLAGS) as node:
-        attack = Attack(node, args.waldump, args.seed)
-        attack.go(tap)
-        tap.run("no password, token or hash shows", attack.no_secret_shows, node=node)
-        tap.run("a planted one does", attack.planted_secrets_show, node=node)
-    tap.end()
+@pytest.mark.node(flags=FLAGS)
+def test_hostile_clients(node, waldump, seed):
+    attack = Attack(node, waldump, seed)
+    attack.go()
+    attack.no_secret_shows()
+    attack.planted_secrets_show()
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["other"]:
-        be_other(sys.argv[2])
-    else:
-        main()
+    be_other(sys.argv[1])

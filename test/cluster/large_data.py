@@ -1,7 +1,5 @@
 """A node whose data are many times larger than its memory, in a memory control group that would kill it if it took more.
 
-    large_data.py --server build/gcc/rusd --load build/gcc/test/bench/load [--data 1GiB] [--group 128MiB] [--seconds 20] [--seed N]
-
 The buffers have half of the group's memory.  Clients load the data (values from 100 B to 1 MB), read and write at random, list keys page by page,
 watch from the past, scan everything, compact, and go on after a kill.  Each answer is compared with a model.  What the processes use must stay
 within the bound that the node prints at its start.
@@ -17,18 +15,20 @@ import collections
 import os
 import random
 import signal
-import sys
 import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from askers import Asker, Hashes
+from bench.common import load
 from changes import Write, Writer
-from common import load
 from group import Group, Grouped
 from highest import Highest
 from model import Model, Query, record_of
-from node import Client, check, wait_until
+from node import PATIENCE, Client, check, wait_until
+
+pytestmark = [pytest.mark.manual, pytest.mark.plain, pytest.mark.busy]
 
 UNITS = {"MiB": 1 << 20, "GiB": 1 << 30}
 MIB = UNITS["MiB"]
@@ -73,7 +73,7 @@ class Reader(Asker):
         key, revision = self.chooser.choice(self.keys), self.past()
         for _ in range(10):
             query = Query(key, END, limit=PAGE_OF_KEYS)
-            reply = self.client.call("KV/Range", self.client.message("RangeRequest", revision=revision, **query.fields()), 60)
+            reply = self.client.call("KV/Range", self.client.message("RangeRequest", revision=revision, **query.fields()))
             self.compare(query, reply, reply.header.revision, revision)
             if not reply.more or self.stopped.is_set():
                 return
@@ -99,7 +99,7 @@ class Large:
         client.close()
         began, loader = time.monotonic(), self.writer()
         loader.start()
-        wait_until(lambda: loader.crashed or loader.loaded == len(loader.keys), "all keys are written", 7200, every=0.1)
+        wait_until(lambda: loader.crashed or loader.loaded == len(loader.keys), "all keys are written", 120 * PATIENCE, every=0.1)
         self.end(loader)
         took = time.monotonic() - began
         print("# %d keys in %.0f s, %.1f MB a second" % (len(loader.keys), took, size_of(self.args.data) / took / 1e6))
@@ -109,7 +109,7 @@ class Large:
             for thread in threads:
                 thread.stopped.set()
             for thread in threads:
-                thread.join(120)
+                thread.join(2 * PATIENCE)
                 check(not thread.is_alive() and not thread.crashed, thread.crashed or "a client got neither an answer nor an error")
         self.numbers = writer.count
 
@@ -158,7 +158,7 @@ class Large:
 
     def compact(self) -> None:
         client = Client(self.server.endpoint)
-        client.call("KV/Compact", client.message("CompactionRequest", revision=self.model.revision, physical=True), 7200)
+        client.call("KV/Compact", client.message("CompactionRequest", revision=self.model.revision, physical=True), 120 * PATIENCE)
         self.model.compact(time.monotonic(), self.model.revision)
         client.close()
 
@@ -166,47 +166,40 @@ class Large:
         """The node is killed while clients write, and starts again."""
         writer, goal = self.writer(), self.model.revision + 500
         writer.start()
-        wait_until(lambda: writer.crashed or self.model.revision > goal, "clients write", 120)
+        wait_until(lambda: writer.crashed or self.model.revision > goal, "clients write", 2 * PATIENCE)
         self.server.send(signal.SIGKILL)
         self.server.process.wait()
         began = time.monotonic()
-        self.server.start(600)
+        self.server.start(10 * PATIENCE)
         print("# it serves %.1f s after the kill" % (time.monotonic() - began))
         self.end(writer)
 
 
 def every_key(client: Client) -> Iterator[Any]:
-    for part in client.stream("KV/RangeStream", client.message("RangeRequest", **Query("a", END).fields()), 3600):
+    for part in client.stream("KV/RangeStream", client.message("RangeRequest", **Query("a", END).fields()), 60 * PATIENCE):
         yield from part.range_response.kvs
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--load", required=True)
-    p.add_argument("--data", default="1GiB")
-    p.add_argument("--group", default="128MiB")
-    p.add_argument("--seconds", type=float, default=20, help="of reads and writes at random")
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    args = p.parse_args()
-    print("# to repeat: large_data.py --server %s --load %s --data %s --group %s --seed %d" % (args.server, args.load, args.data, args.group, args.seed), flush=True)
-    most, tap, group = size_of(args.group), Tap(), Group("large")
+@pytest.fixture
+def group():
+    made = Group("large")
+    yield made
+    made.remove()
+
+
+def test_large_data(program, build, seed, group):
+    """DATA and GROUP are the sizes of the data and the cgroup.  Random reads and writes last for SECONDS."""
+    args = argparse.Namespace(server=program, load=build + "/test/bench/load", seed=seed, data=os.environ.get("DATA") or "1GiB",
+                              group=os.environ.get("GROUP") or "128MiB", seconds=float(os.environ.get("SECONDS") or 20))
+    most = size_of(args.group)
     flags = ["--log-level=info", "--warning-unary-request-duration=1m", "--shared-buffers=%d" % (most // 2), "--backend-memory=%d" % (most // 4),
              "--max-connections=16", "--quota-backend-bytes=%d" % (2 * size_of(args.data))]
-    with Grouped(group, args.server, flags, start=False) as server:
-        if group.path is not None:
-            group.limit(most)
-        large, memory = Large(args, server), Highest(group.without_files)
-        server.start()
-        memory.start()
-        for name, function in [("the data are loaded", large.fill), ("reads of a hundredth of the data", large.measure), ("random reads and writes", large.at_random),
-                               ("a full scan", large.scan), ("a compaction", large.compact), ("a kill under load", large.killed), ("a scan after it", large.scan)]:
-            tap.run(name, function, node=server)
-            print("# at most %.0f MiB of memory so far, without the cache of files" % (memory.value / MIB), flush=True)
-            if tap.bad:
-                break
-        memory.stopped.set()
+    if group.path is not None:
+        group.limit(most)
+    with Grouped(group, program, flags) as server, Highest(group.without_files) as memory:
+        large = Large(args, server)
+        for step in (large.fill, large.measure, large.at_random, large.scan, large.compact, large.killed, large.scan):
+            step()
+            print("# after %s: at most %.0f MiB of memory so far, without the page cache" % (step.__name__, memory.value / MIB), flush=True)
         print("# the node's bound is %.0f MiB, and its group has %.0f" % (server.bound() / MIB, most / MIB))
-        tap.run("memory is within the bound", lambda: check(memory.value <= server.bound(), "it is not"))
-    group.remove()
-    tap.end()
+        check(memory.value <= server.bound(), "memory exceeds the bound")

@@ -1,14 +1,11 @@
 """Many clients want one lock.  Clients, backends and members are killed, and the leader changes.  Never do two clients have the lock, they get it in queue order, and nobody waits for a dead one.
 
-    locks.py --server build/gcc/rusd [--seconds 20] [--seed N]
-
 A client is a process with some connections, which use the Lock service or etcd's client-side recipe.  Each asks with a lease of its own, gives up at times and asks another member.  It tells when it has the lock, and when it lets it go; after the time of its lease it does not believe to have it.
 
 test/cluster/locks.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
 import os
 import random
@@ -19,15 +16,19 @@ import threading
 import time
 from typing import Any, List, Tuple
 
-from cluster import Cluster
-from node import Client, check, error_of, send, wait_until
+import pytest
+
+from cluster import ELECTION_MS, Cluster
+from node import PATIENCE, TOP, Client, check, error_of, send, wait_until
+from tiers import amounts
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster(seed=None)]
 
 PROCESSES, CONNECTIONS = 5, 4
 TTL = 3                         # seconds that the others wait for a killed client that had the lock
 HOLDS = 0.01                    # seconds, at most
-PATIENCE = 2.0                  # seconds, at most, that one waits before it gives up
-HEALED = 120.0                  # until a test that hangs is given up
-SLOW = 120.0                    # seconds more, at most, until enough is done
+WAITS = 2.0                     # seconds, at most, that one waits before it gives up
+SLOW = 2 * PATIENCE             # seconds more, at most, until enough is done
 WAITERS = 30
 COMPARE_CREATE, SORT_CREATE, ASCEND = 1, 2, 1       # enums of rpc.proto
 
@@ -75,7 +76,7 @@ def take_turns(endpoints: List[str], chooser: random.Random) -> None:
                     until = time.monotonic() + TTL
                     lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=TTL), 2).ID
                 lock = lock_by_recipe if chooser.random() < 0.25 else lock_by_service
-                key, revision = lock(client, lease, chooser.random() * PATIENCE)
+                key, revision = lock(client, lease, chooser.random() * WAITS)
                 if revision:
                     tell("has", lease, time.monotonic(), until, revision)
                     clock.wait(chooser.random() * HOLDS)
@@ -106,8 +107,8 @@ class Process:
     """A client process, and what it has told."""
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
-        self.process = subprocess.Popen([sys.executable, __file__, "client", str(seed)] + [m.endpoint for m in cluster.members.values()],
-                                        stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen([sys.executable, __file__, str(seed)] + [m.endpoint for m in cluster.members.values()],
+                                        stdout=subprocess.PIPE, text=True, env=dict(os.environ, PYTHONPATH=TOP + "/test/lib"))
         self.lines: List[str] = []
         self.ends = float("inf")
         self.reader = threading.Thread(target=self.read, daemon=True)
@@ -141,7 +142,7 @@ class Process:
 def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: random.Random) -> None:
     """Starts new clients in place of the killed ones."""
     pause, end = threading.Event(), time.monotonic() + seconds
-    wait_until(lambda: any(client.held() for client in clients), "somebody has the lock", 60)
+    wait_until(lambda: any(client.held() for client in clients), "somebody has the lock")
     while time.monotonic() < end or (time.monotonic() < end + SLOW and sum(len(client.held()) for client in clients) <= seconds):
         pause.wait(chooser.uniform(0.5, 2))
         member, choice = chooser.choice(list(cluster.members.values())), chooser.random()
@@ -149,7 +150,7 @@ def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: r
             member.stop(signal.SIGKILL)
             cluster.start([member])
         elif choice < 0.3:
-            cluster.lead(member.name, HEALED)
+            cluster.lead(member.name)
         elif choice < 0.5:
             send(member.of_kind("backend"), signal.SIGKILL)
         else:
@@ -157,7 +158,13 @@ def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: r
             clients.append(Process(cluster, chooser.getrandbits(32)))
 
 
-def contend(cluster: Cluster, seconds: float, chooser: random.Random) -> None:
+@pytest.mark.busy
+@pytest.mark.cluster(seed=None, election_ms=ELECTION_MS)
+@pytest.mark.parametrize("seconds", amounts("SECONDS", slow=20, long=300))
+def test_contend(cluster: Cluster, seconds: float, seed: int) -> None:
+    """Two clients never hold the lock at once."""
+    cluster.wait_leader()
+    chooser = random.Random(seed)
     everybody = [Process(cluster, chooser.getrandbits(32)) for _ in range(PROCESSES)]
     try:
         disturb(cluster, everybody, seconds, chooser)
@@ -175,21 +182,21 @@ def contend(cluster: Cluster, seconds: float, chooser: random.Random) -> None:
         check(earlier < later, "the key of revision %d had the lock after that of revision %d" % (later, earlier))
 
 
-def nobody_waits_for_the_dead(cluster: Cluster) -> None:
+def test_nobody_waits_for_the_dead(cluster: Cluster) -> None:
     """The clients have asked without a lease, and the server has granted them one of a minute.  After their death their keys go at once."""
-    cluster.wait_leader(HEALED)
+    cluster.wait_leader()
     members = list(cluster.members.values())
     client = Client(members[0].endpoint)
     key = client.call("Lock/Lock", request(client, "LockRequest", name=b"m")).key
-    code = ("import sys; sys.path[:0] = %r\nfrom node import Client\nfor i in range(%d):\n    c = Client(%r[i %% 3])\n"
-            "    calls = globals().setdefault('calls', []) + [(c, c.begin('Lock/Lock', c.vectors.TYPES['v3lockpb.LockRequest'](name=b'm'), 60))]\n"
-            "calls[0][1].result()") % (sys.path[:3], WAITERS, [m.endpoint for m in members])
+    code = ("import sys; sys.path[:0] = %r\nfrom node import Client\nfor i in range(%d):\n    c = Client(%r[i %% 3]).connect()\n"
+            "    calls = globals().setdefault('calls', []) + [(c, c.begin('Lock/Lock', c.vectors.TYPES['v3lockpb.LockRequest'](name=b'm')))]\n"
+            "calls[0][1].result()") % (sys.path, WAITERS, [m.endpoint for m in members])
     waiting = subprocess.Popen([sys.executable, "-c", code])
 
     def count() -> int:
         return int(client.range(b"m/", b"m0", count_only=True).count)
     try:
-        wait_until(lambda: count() > WAITERS, "all wait", 60)
+        wait_until(lambda: count() > WAITERS, "all wait")
     finally:
         waiting.kill()
         waiting.wait()
@@ -202,13 +209,14 @@ def nobody_waits_for_the_dead(cluster: Cluster) -> None:
     client.close()
 
 
-def a_member_stops(cluster: Cluster) -> None:
+@pytest.mark.smoke
+def test_a_member_stops(cluster: Cluster) -> None:
     """A client that waits at a member which stops is told so, and leaves no key."""
-    leader = cluster.members[cluster.wait_leader(HEALED)]
+    leader = cluster.members[cluster.wait_leader()]
     other = next(member for member in cluster.members.values() if member is not leader)
-    here, there = Client(leader.endpoint), Client(other.endpoint)
+    here, there = Client(leader.endpoint), Client(other.endpoint).connect()
     here.call("Lock/Lock", request(here, "LockRequest", name=b"s"))
-    waiting = there.begin("Lock/Lock", request(there, "LockRequest", name=b"s"), 60)
+    waiting = there.begin("Lock/Lock", request(there, "LockRequest", name=b"s"))
     wait_until(lambda: here.range(b"s/", b"s0", count_only=True).count == 2, "one waits")
     other.stop()
     check(error_of(waiting.result) is not None, "it does not wait any more")
@@ -217,26 +225,5 @@ def a_member_stops(cluster: Cluster) -> None:
     there.close()
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--seconds", type=float, default=20)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    args = p.parse_args()
-    print("# to repeat: locks.py --server %s --seconds %g --seed %d" % (args.server, args.seconds, args.seed), flush=True)
-    tap = Tap()
-    with Cluster(args.server, 3, flags=["--election-timeout=3000"]) as cluster:         # a change of leader could lose a request
-        cluster.start()
-        tap.run("nobody waits for the dead", nobody_waits_for_the_dead, cluster, node=cluster)
-        tap.run("who waited at a member that stops leaves no key", a_member_stops, cluster, node=cluster)
-    with Cluster(args.server, 3) as cluster:
-        cluster.start()
-        cluster.wait_leader(HEALED)
-        tap.run("never do two have the lock", contend, cluster, args.seconds, random.Random(args.seed), node=cluster)
-    tap.end()
-
-
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["client"]:
-        be_client(sys.argv[2], sys.argv[3:])
-    main()
+    be_client(sys.argv[1], sys.argv[2:])

@@ -1,22 +1,20 @@
 """Tests that the writer (changes.py) attributes each revision to the right write while earlier writes have no response.
 
-    lost_writes.py --server build/gcc/rusd
-
 A crash loses writes at random.  Here a write is lost by never being sent.
 
 test/cluster/lost_writes.py
 """
 from __future__ import annotations
 
-import argparse
-import os
 import random
-import sys
-from typing import Callable
+
+import pytest
 
 from changes import Change, Write, Writer
 from model import Model, Query, answer_of, new_value
-from node import Failure, Node, check
+from node import Failure, check
+
+pytestmark = pytest.mark.slow
 
 LEASE = 7
 
@@ -47,30 +45,41 @@ class Script(Writer):
         return self.issue(Change("e/33", None, new_value(self.count + 1, 100)), Change("f/30"))
 
 
-def revocation(script: Script) -> None:
+@pytest.fixture
+def script(node):
+    return Script(node.endpoint)
+
+
+@pytest.mark.smoke
+def test_revocation(script: Script) -> None:
+    """A revocation is not mistaken for a lost transaction."""
     script.issue_transaction()
     script.apply(script.issue(revoked=LEASE))
 
 
-def range_deletion(script: Script) -> None:
+def test_range_deletion(script: Script) -> None:
+    """A range deletion is not mistaken for a lost transaction."""
     script.issue_transaction()
     script.apply(script.issue(Change("f/3", "f/4")))
 
 
-def late_transaction(script: Script) -> None:
+def test_late_transaction(script: Script) -> None:
+    """A delayed transaction is recognized."""
     late = script.issue_transaction()
     script.issue(revoked=LEASE)
     script.apply(late)
 
 
-def late_deletion(script: Script) -> None:
+def test_late_deletion(script: Script) -> None:
+    """A delayed deletion is recognized after another with the same effect."""
     late = script.issue(Change("f/3", "f/4"))
     script.apply(script.issue(revoked=LEASE))
     script.apply(script.issue(Change("f/31", None, new_value(script.count + 1, 100))))
     script.apply(late)
 
 
-def partial_transaction(script: Script) -> None:
+def test_partial_transaction(script: Script) -> None:
+    """A partly applied transaction is reported."""
     script.issue_transaction()
     script.begin(script.client, Write(0, [Change("f/30")])).result()
     try:
@@ -79,27 +88,3 @@ def partial_transaction(script: Script) -> None:
         check("no deletion explains it" in str(failure), str(failure))
     else:
         raise Failure("the writer accepted a transaction's deletion without its put")
-
-
-def run(server: str, case: Callable[[Script], None]) -> None:
-    with Node(server) as node:
-        script = Script(node.endpoint)
-        try:
-            case(script)
-        finally:
-            for client in script.clients:
-                client.close()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    args = p.parse_args()
-    tap = Tap()
-    for name, case in [("a revocation is not mistaken for a lost transaction", revocation),
-                       ("a range deletion is not mistaken for a lost transaction", range_deletion),
-                       ("a delayed transaction is recognized", late_transaction),
-                       ("a delayed deletion is recognized after another with the same effect", late_deletion),
-                       ("a partly applied transaction is reported", partial_transaction)]:
-        tap.run(name, run, args.server, case)
-    tap.end()

@@ -1,27 +1,26 @@
 """Changes rights while clients read, write and watch through all members, and while leaders change.  No answer may follow from old rights.
 
-    rights.py --server build/gcc/rusd [--seconds 20] [--seed N]
-
 test/cluster/rights.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
-import os
 import random
 import signal
-import sys
 import threading
 import time
 from typing import Any, List
 
-from cluster import Cluster, Member
-from grants import READ, WRITE, Asked, State, planted, wrong
-from node import Client, check, wait_until
+import pytest
 
-HEALED = 120.0                  # until a test that hangs is given up
-SLOW = 120.0                    # seconds more, at most, until enough is done
+from cluster import ELECTION_MS, Cluster, Member
+from grants import READ, WRITE, Asked, State, planted, wrong
+from node import PATIENCE, Client, check, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy, pytest.mark.pooled]
+
+SECONDS = 20
+SLOW = 2 * PATIENCE             # seconds more, at most, until enough is done
 USERS = ["ann", "bob"]
 ROLES = ["one", "two", "three"]
 PLACES = 4
@@ -51,7 +50,7 @@ def again(client: Client, method: str, request: Any) -> None:
             return True
         except grpc.RpcError as error:
             return error.details() in HAPPENED
-    wait_until(done, "%s happens" % method, HEALED, 0.05)
+    wait_until(done, "%s happens" % method, every=0.05)
 
 
 class Run:
@@ -138,9 +137,9 @@ class Run:
 
     def disturb(self) -> None:
         """Kills the leader and starts it again."""
-        victim = wait_until(self.leaders, "somebody leads", HEALED, 0.05)[0]
+        victim = wait_until(self.leaders, "somebody leads", every=0.05)[0]
         victim.stop(signal.SIGKILL)
-        wait_until(self.leaders, "another leads", HEALED, 0.05)
+        wait_until(self.leaders, "another leads", every=0.05)
         self.cluster.start([victim])
 
     # ---- clients ----
@@ -232,18 +231,10 @@ class Run:
             check(wrong(self.states, one), "a request that was %s by the state before is not noticed: %s" % (kind, one))
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--seconds", type=float, default=20)
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    args = p.parse_args()
-    print("# to repeat: rights.py --server %s --seconds %g --seed %d" % (args.server, args.seconds, args.seed), flush=True)
-    tap = Tap()
-    with Cluster(args.server, 3, args.seed, flags=["--bcrypt-cost", "4"]) as cluster:
+def test_rights_hold(server, seed):
+    with Cluster(server, 3, seed, flags=["--bcrypt-cost", "4"], election_ms=ELECTION_MS) as cluster:
         cluster.start()
-        cluster.wait_leader(HEALED)
-        run = Run(cluster, args.seconds, args.seed)
-        tap.run("nobody is let in or kept out by rights of the past", run.rights_hold, node=cluster)
-        tap.run("the judge notices rights of the past", run.the_judge_sees)
-    tap.end()
+        cluster.wait_leader()
+        run = Run(cluster, SECONDS, seed)
+        run.rights_hold()
+        run.the_judge_sees()

@@ -1,7 +1,5 @@
 """rusdctl verify names corruption, and rusdctl salvage recovers what is left.
 
-    salvage.py --server build/gcc/rusd [--seed N] [--rounds N] [--only TEXT]
-
 The members start from a restored backup.  Their WAL then lacks the keys, so it cannot stand in for a
 corrupt page.
 
@@ -9,9 +7,10 @@ test/cluster/salvage.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import contextlib
+import copy
+import functools
 import glob
 import hashlib
 import json
@@ -23,14 +22,18 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import pytest
+
 from cluster import Cluster
 from crc import crc32c
-from node import Client, Node, check, error_of, kill_together, wait_until
+from node import PATIENCE, Client, Node, check, error_of, kill_together, wait_until
+from tiers import amounts
+
+pytestmark = pytest.mark.slow
 
 KEYS, PAGE, SECTOR = 600, 8192, 512
 CORRUPT, BUMP = 7, 10 ** 9
@@ -48,7 +51,7 @@ class World:
         self.seed_backup = self.path()
         with Node(server, FLAGS) as node, connect(node) as client:
             fill(client)
-            self.must("--endpoints", node.endpoint, *PATIENT, "snapshot", "save", self.seed_backup)
+            self.must("--endpoints", node.endpoint, "snapshot", "save", self.seed_backup)
         self.archive = tempfile.mkdtemp(dir=top)
         with self.restored(self.seed_backup, "--archive-dir=" + self.archive, "--backup-interval=24h") as node:
             wait_until(lambda: glob.glob(self.archive + "/*.db"), "the archive has a backup")
@@ -70,13 +73,13 @@ class World:
         return os.path.join(tempfile.mkdtemp(dir=self.top), "x")
 
     def copy(self, directory: str, *faults: Fault) -> str:
-        copy = shutil.copytree(directory, self.path())
+        copied = shutil.copytree(directory, self.path())
         for fault in faults:
-            fault(copy)
-        return copy
+            fault(copied)
+        return copied
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=300, check=False)
+        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=5 * PATIENCE, check=False)
 
     def must(self, *words: str) -> str:
         done = self.run(*words)
@@ -115,7 +118,7 @@ class World:
                  for w in (flag, argv[argv.index(flag) + 1])]
         # Unlike rusdctl, the server's own command takes a segment size.  Small segments are cheap to copy.
         done = subprocess.run([self.server, "--restore", backup, "", "0", "", "0", "0", "--data-dir", node.data, FLAGS[0], *words],
-                              capture_output=True, text=True, timeout=300, check=False)
+                              capture_output=True, text=True, timeout=5 * PATIENCE, check=False)
         check(done.returncode == 0, done.stderr)
 
     def restore_as_single(self, node: Node) -> None:
@@ -303,7 +306,20 @@ BAD_BATCH = rot("wal/0*", b"<second:entry>")
 
 # ---- tests ----
 
-def verify_names_faults(world: World) -> None:
+@pytest.fixture(scope="module")
+def make_world(tmp_path_factory):
+    """The first test makes the shared files, so that their servers run under its checks."""
+    return functools.cache(functools.partial(World, top=str(tmp_path_factory.mktemp("salvage"))))
+
+
+@pytest.fixture
+def world(make_world, server):
+    own = copy.copy(make_world(server))
+    own.top = tempfile.mkdtemp()
+    return own
+
+
+def test_verify_names_faults(world: World) -> None:
     check(world.verify(world.single)["status"] == "intact", "a killed member is not intact")
     report = world.verify(world.copy(world.single, torn_tail))
     check(report["status"] == "intact" and "torn write" in str(report), str(report))
@@ -326,13 +342,13 @@ def verify_names_faults(world: World) -> None:
     check('keys ["large", "large\\x00")' in shown, shown)
 
 
-def single_member_without_loss(world: World) -> None:
+def test_single_member_without_loss(world: World) -> None:
     for fault in (torn_tail, bad_maps, bad_newest_control, bad_root(KEY_INDEX), bad_inner_page, rot("wal/0*", b"<first:entry>"),
                   lambda d: overwrite(file_of(d, "wal/0*"), 0, bytes(4096))):
         world.is_lossless(world.salvage([world.copy(world.single, fault)]))
 
 
-def single_member_with_archive(world: World) -> None:
+def test_single_member_with_archive(world: World) -> None:
     report = world.salvage([world.copy(world.single, bad_value(300), rot("wal/0*", b"<first:entry>"))], "--archive", world.archive)
     check(report["status"] == "lossless" and world.state_in(report) == world.state, str(report))
     world.is_lossless(world.salvage([world.copy(world.single, removed("control"), removed("data.*"))], "--archive", world.archive))
@@ -346,7 +362,8 @@ def single_member_with_archive(world: World) -> None:
     check(".db" in str(findings(report, "corrupt", "")), str(report))
 
 
-def single_member_without_archive(world: World) -> None:
+@pytest.mark.smoke
+def test_single_member_without_archive(world: World) -> None:
     directory = world.copy(world.single, bad_value(300))
     refused, report = world.salvage([directory]), world.salvage([directory], "--accept-data-loss")
     check((refused["status"], report["status"]) == ("refused", "lossy") and refused["findings"] == report["findings"], str(refused))
@@ -360,7 +377,7 @@ def single_member_without_archive(world: World) -> None:
     world.fails("salvaged with data loss", "snapshot", "restore", report["backup"], "--archive", world.archive, "--data-dir", world.path())
 
 
-def missing_entry_ends_the_replay(world: World) -> None:
+def test_missing_entry_ends_the_replay(world: World) -> None:
     directory = world.copy(world.single, BAD_BATCH)
     check(world.salvage([directory])["status"] == "refused", "acknowledged writes are dropped")
     cut = world.copy(world.single, removed("wal/state"),
@@ -371,7 +388,7 @@ def missing_entry_ends_the_replay(world: World) -> None:
     check(findings(report, "lost", "entries") and keys[key_of(1)].value == b"second" and b"done/second" not in keys, str(report))
 
 
-def backup_before_a_missing_entry(world: World) -> None:
+def test_backup_before_a_missing_entry(world: World) -> None:
     archive, hole = tempfile.mkdtemp(dir=world.top), rot("wal/0*", b"<first:entry>")
     shutil.copy(min(glob.glob(world.archive + "/*.db")), archive)
     unreadable = world.copy(world.single, hole, removed("data.*"))
@@ -382,7 +399,7 @@ def backup_before_a_missing_entry(world: World) -> None:
     check("its backup at entry" in str(report), "the backup is not mentioned: %s" % report)
 
 
-def lost_auth_records_keep_authentication_on(world: World) -> None:
+def test_lost_auth_records_keep_authentication_on(world: World) -> None:
     directory, password = world.copy(world.single, bad_root(SYSTEM)), pathlib.Path(world.path())
     check(findings(world.salvage([directory]), "lost", "records"), "the loss is not listed")
     check("--root-password-file" in world.salvage([directory], "--accept-data-loss").get("error", ""), "root has no password")
@@ -395,7 +412,7 @@ def lost_auth_records_keep_authentication_on(world: World) -> None:
         check(client.range(b"large").kvs, "a key is missing")
 
 
-def three_members(world: World) -> None:
+def test_three_members(world: World) -> None:
     """Each has another checkpoint, and only the last one has that of the compaction."""
     with Cluster(world.server, 3, flags=FLAGS) as cluster:
         members = list(cluster.members.values())
@@ -403,18 +420,18 @@ def three_members(world: World) -> None:
             world.restore(world.seed_backup, member)
         cluster.start()
         for member in members:
-            cluster.all_write(b"ready", 60)
+            cluster.all_write(b"ready")
             with connect(member) as client:
                 change(client, b"round " + member.name.encode())
                 if member is members[2]:
                     call(client, "KV/Compact", "CompactionRequest", revision=client.range(b"x").header.revision - 2)
             member.stop()
             member.start()
-        cluster.all_write(b"ready", 60)
+        cluster.all_write(b"ready")
         with connect(members[0]) as client:
             change(client, b"second")
             expected = state_of(client)
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
         kill_together(members, random.Random(0))
         intact = [world.copy(member.data) for member in members]
     rotten = [world.copy(directory, bad_value(100 + 200 * i)) for i, directory in enumerate(intact)]
@@ -433,15 +450,15 @@ def three_members(world: World) -> None:
     check("belongs to cluster" in world.salvage(intact, "--archive", world.archive).get("error", ""), "a foreign archive is used")
 
 
-def uncommitted_entries(world: World) -> None:
+def test_uncommitted_entries(world: World) -> None:
     with Cluster(world.server, 3, flags=["--wal-segment-size=1MiB"]) as cluster:
         cluster.start()
-        cluster.all_write(b"ready", 60)
-        leader = cluster.members[cluster.wait_leader(60)]
+        cluster.all_write(b"ready")
+        leader = cluster.members[cluster.wait_leader()]
         others = [member for member in cluster.members.values() if member is not leader]
         with connect(leader) as client:
             client.put(b"acknowledged", b"yes")
-            cluster.hashes_agree(60)
+            cluster.hashes_agree()
             kill_together(others, random.Random(0))
             error_of(client.put, b"never-committed", b"no", 0.5)
         leader.stop(signal.SIGKILL)
@@ -454,13 +471,13 @@ def uncommitted_entries(world: World) -> None:
         check(report["status"] == ("refused" if has_entry else "lossless"), str(report))
 
 
-def checkpoint_before_a_snapshot(world: World) -> None:
+def test_checkpoint_before_a_snapshot(world: World) -> None:
     """A snapshot has voided a deposed leader's entries, so its WAL has no gap.  Then its store is put back from an older copy."""
-    with Cluster(world.server, 3, flags=[*FLAGS, "--wal-keep-size=0", "--snapshot-catchup-entries=0", "--election-timeout=3000"]) as cluster:
+    with Cluster(world.server, 3, flags=[*FLAGS, "--wal-keep-size=0", "--snapshot-catchup-entries=0"]) as cluster:
         *others, victim = cluster.members.values()
         victim.flags.append("--election-timeout=30000")         # it must go on leading without a quorum
         cluster.start()
-        cluster.all_write(b"ready", 60)
+        cluster.all_write(b"ready")
         victim.stop()
         stored = pathlib.Path(victim.stored)
         old = {path: path.read_bytes() for pattern in ("control", "data.*", "map.*") for path in stored.glob(pattern)}
@@ -481,8 +498,8 @@ def checkpoint_before_a_snapshot(world: World) -> None:
             member.start()
             wait_until(lambda member=member: not glob.glob(member.stored + "/wal/0*-0000000000000001"), "the first segment is removed")
         victim.start()
-        cluster.all_write(b"after", 60)
-        cluster.hashes_agree(60)
+        cluster.all_write(b"after")
+        cluster.hashes_agree()
         check(victim.logged("a received snapshot was installed"), "the member has caught up without a snapshot")
         victim.stop()
         for path, content in old.items():
@@ -492,23 +509,23 @@ def checkpoint_before_a_snapshot(world: World) -> None:
         check(world.salvage([victim.data])["status"] == "refused", "salvage bridges the snapshot with void entries")
         victim.start()
         check(victim.logged("follows a snapshot"), "recovery accepts the old checkpoint")
-        cluster.hashes_agree(60)
+        cluster.hashes_agree()
 
 
-def set_aside_segments(world: World) -> None:
+def test_set_aside_segments(world: World) -> None:
     """Two members have begun to repair their WAL and the third is gone, so the cluster waits."""
     with Cluster(world.server, 3, flags=FLAGS) as cluster:
         members = list(cluster.members.values())
         for member in members:
             world.restore(world.seed_backup, member)
         cluster.start()
-        cluster.all_write(b"ready", 60)
+        cluster.all_write(b"ready")
         with connect(members[0]) as client:
             for mark in (b"first", b"second", b"third"):
                 change(client, mark)
-                cluster.hashes_agree(60)        # so that later batches prove the flush of these
+                cluster.hashes_agree()        # so that later batches prove the flush of these
         backup = world.path()
-        world.must("--endpoints", members[0].endpoint, *PATIENT, "snapshot", "save", backup)
+        world.must("--endpoints", members[0].endpoint, "snapshot", "save", backup)
         kill_together(members, random.Random(0))
         for member, mark in zip(members[:2], (b"first", b"second"), strict=True):
             rot("wal/0*", b"<%s:entry>" % mark)(member.data)
@@ -519,7 +536,7 @@ def set_aside_segments(world: World) -> None:
         world.is_lossless(world.salvage([member.data for member in members[:2]]), world.must("hashkv", backup))
 
 
-def other_histories_are_refused(world: World) -> None:
+def test_other_histories_are_refused(world: World) -> None:
     with Node(world.server, FLAGS, start=False) as node:
         world.restore_as_single(node)
         node.start()
@@ -532,7 +549,7 @@ def other_histories_are_refused(world: World) -> None:
             check("histor" in report.get("error", ""), str(report))
 
 
-def careless_operator(world: World) -> None:
+def test_careless_operator(world: World) -> None:
     etcd, junk, output = pathlib.Path(world.path()), pathlib.Path(world.path()), world.path()
     (etcd / "member/snap").mkdir(parents=True)
     shutil.copy(world.seed_backup, etcd / "member/snap/db")
@@ -565,20 +582,19 @@ def careless_operator(world: World) -> None:
         path.chmod(0o700)
 
 
-def full_disk_leaves_nothing(world: World) -> str | None:
+def test_full_disk_leaves_nothing(world: World) -> None:
     place = os.path.dirname(world.path())
     mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128k", "tmpfs", place], capture_output=True, text=True, check=False)
     if mounted.returncode != 0:
-        return "no tmpfs can be mounted here: " + mounted.stderr.strip()
+        pytest.skip("no tmpfs can be mounted here: " + mounted.stderr.strip())
     try:
         world.fails("No space left", "salvage", "--data-dir", world.single, place + "/backup")
         check(os.listdir(place) == [], "a full disk leaves a file")
     finally:
         subprocess.run(["umount", "-l", place], check=True)
-    return None
 
 
-def interrupt_leaves_nothing(world: World) -> None:
+def test_interrupt_leaves_nothing(world: World) -> None:
     """rusd blocks on the password file, which is a pipe."""
     pipe, output = world.path(), world.path()
     os.mkfifo(pipe)
@@ -587,7 +603,7 @@ def interrupt_leaves_nothing(world: World) -> None:
         check(os.path.exists(output + ".part"), "the output is not being written")
         process.send_signal(signal.SIGINT)
         # Standard error ends only when rusd has ended too.
-        check(b"interrupted" in process.communicate(timeout=300)[1] and process.returncode == 5, "exit status %s" % process.returncode)
+        check(b"interrupted" in process.communicate(timeout=5 * PATIENCE)[1] and process.returncode == 5, "exit status %s" % process.returncode)
     check(os.listdir(os.path.dirname(output)) == [], "an interrupt leaves a file")
 
 
@@ -622,31 +638,13 @@ def random_round(world: World, chooser: random.Random) -> None:
     shutil.rmtree(directory)
 
 
-def random_corruption(world: World, seed: int, rounds: int) -> None:
+@pytest.mark.busy
+@pytest.mark.parametrize("rounds", amounts("CORRUPTIONS", slow=8, long=1000))
+def test_random_corruption(world: World, rounds: int) -> None:
+    seed = int(os.environ.get("SEED") or 1)
     for number in range(seed, seed + rounds):
         try:
             random_round(world, random.Random(number))
         except Exception:
-            print("# repeat with --seed %d --rounds 1" % number)
+            print("# repeat with SEED=%d CORRUPTIONS=1" % number)
             raise
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--rounds", type=int, default=8)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
-    tap = Tap()
-    with tempfile.TemporaryDirectory(prefix="rusd-salvage.") as top:
-        world = World(arguments.server, top)
-        for test, *more in [(verify_names_faults,), (single_member_without_loss,), (single_member_with_archive,),
-                            (single_member_without_archive,), (missing_entry_ends_the_replay,), (backup_before_a_missing_entry,),
-                            (lost_auth_records_keep_authentication_on,), (three_members,), (uncommitted_entries,), (set_aside_segments,),
-                            (checkpoint_before_a_snapshot,),
-                            (other_histories_are_refused,), (careless_operator,), (full_disk_leaves_nothing,), (interrupt_leaves_nothing,),
-                            (random_corruption, arguments.seed, arguments.rounds)]:
-            if arguments.only in test.__name__:
-                tap.run(test.__name__.replace("_", " "), test, world, *more)
-    tap.end()

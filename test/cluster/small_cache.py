@@ -1,8 +1,6 @@
 """Torture of a cache that is much smaller than the data.  Clients write and ask for everything that a store can tell, while processes are killed and
 stood still; each answer is compared with a model.
 
-    small_cache.py --server build/gcc-inject/rusd --ctl build/gcc/rusdctl [--troubles 50] [--seed N]
-
 Half of the time the node has buffers of 16 MiB, then of 8 MiB.  The data are several times larger.  At the end all keys are compared, the same after a
 restart and in a node that was made from a snapshot.  Then pages of the stopped node's file are damaged: an answer is right, or it is an error.
 
@@ -16,17 +14,20 @@ import os
 import random
 import re
 import subprocess
-import sys
 import threading
 import time
 from typing import Callable, Dict, List, Optional
+
+import pytest
 
 from askers import ENDED, Asker, Hashes, difference
 from changes import Writer
 from highest import Highest
 from model import Model, Query, answer_of
-from node import SLOW_DISK, Client, Failure, Node, check, error_of, standing_still, wait_until
+from node import PATIENCE, SLOW_DISK, Client, Failure, Node, check, error_of, standing_still, wait_until
 from torture import ESSENTIAL, injection_points, kill_something
+
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.busy]
 
 MIB = 1 << 20
 FLAGS = ["--log-level=info", "--warning-unary-request-duration=1m"]
@@ -38,7 +39,7 @@ STANDS = (0.1, 0.6)             # seconds that a process stands still
 STOPS, READING = 8, 0.05        # how many readers are stopped, and in how many seconds after they have begun
 OVERWRITTEN = 200               # revisions until they go on: 20 MB
 # Seconds for a request that reads the whole history.  In the end that has 200 MB, and other tests may keep the disk busy.
-ALL_READ = 300.0
+ALL_READ = 5 * PATIENCE
 PAGE, LEAF, OVERFLOW = 8192, 1, 3
 OVERSHOOT = 4 * MIB             # what is being applied may need more than the buffers have left
 # A long answer may have begun when the damage is met.
@@ -106,6 +107,7 @@ class Torture:
         self.done: collections.Counter[str] = collections.Counter()
         self.numbers = 0                            # given to writes so far
         self.askers: List[Asker] = []
+        self.writer: Optional[Writer] = None
 
     def drawn(self) -> random.Random:
         """Returns the lots of one client."""
@@ -119,7 +121,7 @@ class Torture:
     def begin(self) -> None:
         self.write()
         self.askers = [Asker(self.model, self.hashes, self.server.endpoint, self.drawn(), kinds) for kinds in ASKERS]
-        wait_until(lambda: self.model.revision > FILLED or self.writer.crashed, "there are data", 60)
+        wait_until(lambda: self.model.revision > FILLED or self.writer.crashed, "there are data")
         for asker in self.askers:
             asker.start()
 
@@ -135,7 +137,7 @@ class Torture:
             self.alive()
             check(self.server.process.poll() is None, "the node ended with status %s after: %s" % (self.server.process.returncode, after))
             return self.model.revision >= goal
-        wait_until(further, "clients write after: " + after, 60)
+        wait_until(further, "clients write after: " + after)
 
     def missing(self) -> List[str]:
         """Returns the kinds of requests that nobody has got an answer to so far."""
@@ -152,12 +154,11 @@ class Torture:
         with Highest(lambda: frames_memory(self.server)) as memory:
             for trouble in troubles:
                 done = trouble()
-                if self.args.verbose:
-                    print("# %.1f %s, revision %d, %.1f MiB" % (time.monotonic(), done, self.model.revision, memory.value / MIB), flush=True)
+                print("# %.1f %s, revision %d, %.1f MiB" % (time.monotonic(), done, self.model.revision, memory.value / MIB), flush=True)
                 self.goes_on(done)
             try:
                 # A slow snapshot takes many seconds, and is drawn by lot.
-                wait_until(lambda: not self.missing(), "every kind of request is answered", 300)
+                wait_until(lambda: not self.missing(), "every kind of request is answered", ALL_READ)
             except Failure:
                 raise Failure("never answered: %s; %d hashes" % (self.missing(), len(self.hashes.known))) from None
             self.end()
@@ -173,7 +174,7 @@ class Torture:
         for asker in self.askers:
             asker.join(ALL_READ)
         self.writer.stopped.set()
-        self.writer.join(60)
+        self.writer.join(PATIENCE)
         self.alive()
         check(not any(thread.is_alive() for thread in [self.writer, *self.askers]), "a client got neither an answer nor an error")
         for asker in self.askers:
@@ -181,6 +182,16 @@ class Torture:
         self.numbers, self.askers = self.writer.count, []
         print("# revision %d, %d writes, connections lost %d times; asked: %s; %d hashes seen again" % (
             self.model.revision, self.writer.count, self.writer.lost, ", ".join("%s %d" % item for item in sorted(self.done.items())), self.hashes.again))
+
+    def abandon(self) -> None:
+        """After a failure, no thread may run on into the next test."""
+        for asker in self.askers:
+            asker.stopped.set()
+        if self.writer:
+            self.writer.abandon()
+        for thread in [self.writer, *self.askers]:
+            if thread and thread.is_alive():
+                thread.join(PATIENCE)
 
     def compare(self, server: Node) -> None:
         """All keys, at the newest revision and at two of the past; and a hash of everything."""
@@ -194,11 +205,12 @@ class Torture:
 
     # ---- afterwards ----
 
-    def bounded(self) -> Optional[str]:
+    def bounded(self) -> None:
         for size, memory in self.memory.items():
             print("# buffers of %d MiB: the frames had %.1f" % (size, memory / MIB))
         check(all(memory <= size * MIB + OVERSHOOT for size, memory in self.memory.items()), "that is too much")
-        return None if self.memory else "the memory of the frames cannot be seen without root"
+        if not self.memory:
+            pytest.skip("all other checks passed, but the memory of the frames cannot be seen without root")
 
     def single_pages(self) -> None:
         """After a start the applier finds its pages in the data file.  The kernel must not read others around them."""
@@ -219,7 +231,7 @@ class Torture:
             self.troubles.clock.wait(self.chooser.random() * READING)
             with standing_still(reader):
                 goal = self.model.revision + OVERWRITTEN
-                wait_until(lambda: self.writer.crashed or self.model.revision > goal, "clients write while a reader stands still", 60)
+                wait_until(lambda: self.writer.crashed or self.model.revision > goal, "clients write while a reader stands still")
             error = error_of(call.result)
             outcomes[error and error[0]] += 1
             if error is not None and error[0] == "UNAVAILABLE":         # it stood still for so long that it was killed
@@ -250,7 +262,7 @@ class Torture:
         self.server.start()
         self.compare(self.server)
         saved, data = (os.path.join(self.server.directory, name) for name in ("saved", "restored"))
-        for words in (["--endpoints", self.server.endpoint, "--dial-timeout=60s", "snapshot", "save", saved], ["snapshot", "restore", saved, "--data-dir", data]):
+        for words in (["--endpoints", self.server.endpoint, "--command-timeout=%ds" % ALL_READ, "snapshot", "save", saved], ["snapshot", "restore", saved, "--data-dir", data]):
             done = subprocess.run([self.args.ctl, *words], capture_output=True, text=True, timeout=ALL_READ)
             check(done.returncode == 0, "%s: %s" % (" ".join(words), done.stderr))
         with Node(self.args.server, self.server.flags, start=False) as other:
@@ -300,8 +312,7 @@ class Torture:
 
     def read_each(self) -> int:
         """Compares each key.  Returns how many give an error that names the damage."""
-        client, wrong, now = Client(self.server.endpoint), 0, self.model.revision
-        error_of(client.range, b"absent")           # unlike begin(), this survives grpc's spurious connect error
+        client, wrong, now = Client(self.server.endpoint).connect(), 0, self.model.revision
         calls = {key: client.begin("KV/Range", client.message("RangeRequest", key=key.encode(), revision=now), ALL_READ) for key in self.model.state}
         for key, call in calls.items():
             error = error_of(call.result)
@@ -321,27 +332,17 @@ def is_of_clients(page: bytes, number: int) -> bool:
     return kind == OVERFLOW or (kind == LEAF and b"cluster-version" not in page)
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--troubles", type=int, default=1000, help="at most so many with each size of the buffers")
-    p.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
-    p.add_argument("--verbose", action="store_true")
-    args = p.parse_args()
-    print("# to repeat: small_cache.py --server %s --ctl %s --troubles %d --seed %d" % (args.server, args.ctl, args.troubles, args.seed), flush=True)
-    tap = Tap()
-    with Node(args.server, start=False) as server:
-        torture = Torture(args, server)
+def test_small_cache(options):
+    with Node(options.server, start=False) as server:
+        torture = Torture(options, server)
         troubles = torture.troubles.all()
-        for turn, (size, interval) in enumerate(SIZES):
-            tap.run("buffers of %d MiB" % size, torture.run, size, interval, troubles[turn::len(SIZES)][:args.troubles], node=server)
-            if tap.bad:
-                tap.end()
-        tap.run("the frames have no more memory than allowed", torture.bounded)
-        # A test that fails leaves the node running, and the next one could not start it.
-        for name, test in [("the applier reads single pages", torture.single_pages), ("stopped readers", torture.stopped_readers),
-                           ("a snapshot of it", torture.restored), ("damaged pages", torture.damaged)]:
-            if server.process.poll() is not None:
-                tap.run(name, test, node=server)
-    tap.end()
+        try:
+            for turn, (size, interval) in enumerate(SIZES):
+                torture.run(size, interval, troubles[turn::len(SIZES)])
+            torture.single_pages()
+            torture.stopped_readers()
+            torture.restored()
+            torture.damaged()
+        finally:
+            torture.abandon()
+    torture.bounded()

@@ -1,7 +1,5 @@
 """A storm of puts over many keys, longer than many checkpoints and compactions: none fails, and none waits longer than a second.
 
-    storm.py --server build/gcc/rusd --load build/gcc/test/bench/load [--seconds 600] [--keys 1000000]
-
 1,000 puts are under way all the time, of values of 256 bytes, to keys at random.  Each minute the history is compacted.
 
 Then transactions create keys and delete as many, for a fifth of that time.  The removal of their tombstones has to keep up.
@@ -12,12 +10,14 @@ from __future__ import annotations
 
 import argparse
 import os
-import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-from common import Writing, load, pause
+import pytest
+
+from bench.common import Writing, load, pause
 from node import Client, Node, check
+
+pytestmark = [pytest.mark.manual, pytest.mark.plain, pytest.mark.busy]
 
 CONNECTIONS, AT_ONCE = 10, 100
 MINUTE = 60.0
@@ -75,18 +75,10 @@ class Storm:
         check(backlogs[-1] < backlogs[0] / 2, "the removal does not catch up")
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--load", required=True)
-    p.add_argument("--seconds", type=float, default=600)
-    p.add_argument("--keys", type=int, default=1000000)
-    args = p.parse_args()
-    tap = Tap()
-    with Node(args.server, ["--log-level=info", "--quota-backend-bytes=%d" % (32 << 30)]) as server:
-        storm = Storm(args, server)
-        tap.run("the keys are written", storm.fill, node=server)
-        tap.run("a storm of puts", storm.blow, node=server)
-        tap.run("a storm of new and deleted keys", storm.churn, node=server)
-        storm.client.close()
-    tap.end()
+@pytest.mark.node(flags=["--log-level=info", "--quota-backend-bytes=%d" % (32 << 30)])
+def test_storm(node, build):
+    """The puts last for STORM seconds."""
+    storm = Storm(argparse.Namespace(load=build + "/test/bench/load", seconds=float(os.environ.get("STORM") or 600), keys=1000000), node)
+    storm.fill()
+    storm.blow()
+    storm.churn()

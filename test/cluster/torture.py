@@ -1,8 +1,6 @@
 """Crash torture: clients write and remember what was acknowledged, something is killed, and after recovery the history
 is read revision by revision and compared with what was remembered.
 
-    torture.py --server build/gcc-inject/rusd [--rounds 50] [--seed N] [--no-inject]
-
 In each round some connections write (puts, transactions, deletes, small and large values); after a number of answers drawn
 by lot, a process of the node, or all of them, get SIGKILL, or an injection point kills the one that comes by. Then:
 
@@ -17,7 +15,7 @@ test/cluster/torture.py
 """
 from __future__ import annotations
 
-import argparse
+import collections
 import glob
 import os
 import random
@@ -25,14 +23,18 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from node import Client, Failure, Node, TOP, alive, check, children_of, wait_until
+import pytest
 
-REPLAY = 900.0                  # seconds that the log of a long run may take on a busy machine
+from node import PATIENCE, TOP, Client, Failure, Node, alive, check, children_of, wait_until
+from tiers import amounts
+
+pytestmark = [pytest.mark.inject, pytest.mark.busy]
+
+REPLAY = 15 * PATIENCE          # seconds that the log of a long run may take on a busy machine
 
 CONNECTIONS = 4
 KEYS = 24                       # per connection
@@ -238,7 +240,7 @@ def one_round(number: int, server: Node, history: History, chooser: random.Rando
     if done in ("backend",) or rusd and server.process.poll() is None:
         stop.set()                      # the other connections may be alive and well
     for t in threads:
-        t.join(60)
+        t.join(PATIENCE)
         check(not t.is_alive(), "a client got neither an answer nor an error (killed: %s)" % done)
     if server.process.poll() is not None:
         check(server.process.returncode == -signal.SIGKILL, "the node ended with status %s after: %s" % (server.process.returncode, done))
@@ -273,7 +275,7 @@ def serves(client: Client, server: Node) -> bool:
         return False
 
 
-def replay_log(server: Node, args: argparse.Namespace) -> None:
+def replay_log(server: Node) -> None:
     """The whole log into an empty store."""
     client = Client(server.endpoint)
     before = client.hash()
@@ -295,30 +297,18 @@ def replay_log(server: Node, args: argparse.Namespace) -> None:
           "HashKV before: %s, after the replay: %s" % (before, after))
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--rounds", type=int, default=50)
-    p.add_argument("--seed", type=int, default=None)
-    p.add_argument("--no-inject", action="store_true", help="the build has no injection points")
-    p.add_argument("--kill", help="always this: postmaster, all, backend, point, or a kind of essential process")
-    args = p.parse_args()
-    seed = args.seed if args.seed is not None else random.SystemRandom().randrange(1 << 32)
-    chooser, history, tap = random.Random(seed), History(), Tap()
-    rusd = "rusd" in os.path.basename(args.server)
-    points = [] if args.no_inject or not rusd else injection_points()
+@pytest.mark.parametrize("rounds", amounts("ROUNDS", quick=5, slow=45, long=1000))
+def test_rounds(program, seed, rounds):
+    """VICTIM selects what is killed: postmaster, all, backend, point, or a kind of essential process."""
+    chooser, history, counts = random.Random(seed), History(), collections.Counter()
+    rusd = "rusd" in os.path.basename(program)
+    points = injection_points() if rusd else []
     flags = ["--wal-keep-all", "--wal-segment-size=1048576", "--checkpoint-interval=300ms", "--log-level=info"] if rusd else []
-    print("# to repeat: torture.py --server %s --rounds %d --seed %d%s" % (args.server, args.rounds, seed, " --no-inject" if args.no_inject else ""))
-    counts = {}
-    with Node(args.server, flags) as server:
-        def rounds() -> None:
-            for number in range(1, args.rounds + 1):
-                done = one_round(number, server, history, chooser, points, rusd, args.kill)
-                word = done.split("=")[0]
-                counts[word] = counts.get(word, 0) + 1
-            print("# %d writes, %d answered, %d not answered but there, revision %d" % (history.count, history.answers, history.unanswered, history.checked))
-            print("# killed: " + ", ".join("%s %d" % x for x in sorted(counts.items())))
-        tap.run("%d rounds of writing, killing, comparing (seed %d)" % (args.rounds, seed), rounds, node=server)
-        if rusd and not tap.bad:
-            tap.run("the whole log replayed gives the same HashKV", replay_log, server, args, node=server)
-    tap.end()
+    with Node(program, flags) as server:
+        for number in range(1, rounds + 1):
+            done = one_round(number, server, history, chooser, points, rusd, os.environ.get("VICTIM") or None)
+            counts[done.split("=")[0]] += 1
+        print("# %d writes, %d answered, %d not answered but there, revision %d" % (history.count, history.answers, history.unanswered, history.checked))
+        print("# killed: " + ", ".join("%s %d" % x for x in sorted(counts.items())))
+        if rusd:
+            replay_log(server)

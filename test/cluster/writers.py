@@ -10,10 +10,9 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 
-from node import Client, Node, check, error_of, wait_until
+from node import PATIENCE, Client, Node, check, error_of, wait_until
 
 CLIENTS = 6
-TOO_LONG = 60.0                 # seconds for one write, whatever happens
 
 
 class Writers:
@@ -63,7 +62,7 @@ class Writers:
     def failed(self, node: Node, problem: tuple[str, str], seconds: float) -> None:
         with self.lock:
             self.problems[problem] = self.problems.get(problem, 0) + 1
-            if seconds > TOO_LONG:
+            if seconds > PATIENCE:
                 self.lost_patience.append("a write has failed for %.0f s, at last by %s: %s" % (seconds, node.endpoint, problem))
 
     def succeeded(self, key: bytes, value: bytes, began: float) -> None:
@@ -81,7 +80,7 @@ class Writers:
         def enough() -> bool:
             check(not self.lost_patience, "%s" % self.lost_patience)
             return len(self.acknowledged) >= before + writes or unless()
-        wait_until(enough, "writes go on: %s" % what, TOO_LONG, every=0.02)
+        wait_until(enough, "writes go on: %s" % what, every=0.02)
 
     def forget(self, node: Node) -> None:
         self.nodes = [x for x in self.nodes if x is not node]

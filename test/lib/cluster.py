@@ -208,7 +208,7 @@ class Cluster:
         code = ("import sys; sys.path[:0] = %r\nfrom node import Client, error_of\nfor name, endpoint in %r:\n"
                 "    print(name, error_of(Client(endpoint).put, b'outside', b'1', timeout=10) or 'written', end='; ')")
         try:
-            run = subprocess.run([sys.executable, "-c", code % (sys.path[:3], [(n, m.endpoint) for n, m in self.members.items()])],
+            run = subprocess.run([sys.executable, "-c", code % (sys.path, [(n, m.endpoint) for n, m in self.members.items()])],
                                  capture_output=True, text=True, timeout=120)
         except subprocess.TimeoutExpired:
             return "nothing for two minutes"

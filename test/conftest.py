@@ -74,6 +74,11 @@ def etcd():
     return shutil.which(os.environ.get("ETCD") or "etcd") or missing("etcd")
 
 
+@pytest.fixture(scope="session")
+def etcdctl():
+    return shutil.which(os.environ.get("ETCDCTL") or "etcdctl") or missing("etcdctl")
+
+
 @pytest.fixture
 def seed():
     value = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))

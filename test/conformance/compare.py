@@ -14,17 +14,14 @@ import argparse, itertools, json, os, signal, subprocess, sys, time
 from typing import Any, NamedTuple
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
+sys.path.insert(1, os.path.join(HERE, "..", "lib"))
 
 import vectors                                                          # noqa: E402
-from rival import find_etcd                                             # noqa: E402
 from node import Failure                                                # noqa: E402
 from talks import KINDS, Step                                           # noqa: E402
 from trio import Trio                                                   # noqa: E402
 
-FLAGS = ("--data-dir {data} --listen-client-urls http://127.0.0.1:{client} --advertise-client-urls http://127.0.0.1:{client} "
-         "--listen-peer-urls http://127.0.0.1:{peer} --initial-advertise-peer-urls http://127.0.0.1:{peer} "
-         "--initial-cluster default=http://127.0.0.1:{peer} --unsafe-no-fsync")
+FLAGS = vectors.PLACE + " --unsafe-no-fsync"
 KEPT = "build/compare"
 CUTTING = 60.0          # seconds at most to find the steps that a difference needs
 FAILED = (KeyError, RuntimeError, OSError, Failure)           # of a recording
@@ -52,7 +49,7 @@ class Pair:
         self.etcd, self.rusd, self.flags, self.members = etcd, rusd, flags, members
 
     def start(self, program: str, flags: list[str]) -> vectors.Server | Trio:
-        return vectors.Server("%s %s" % (program, FLAGS), flags, None) if self.members == 1 else Trio(program, flags)
+        return vectors.Server(program + FLAGS, flags, None) if self.members == 1 else Trio(program, flags)
 
     def record(self, steps: list[Step]) -> list[Step]:
         """With the answers of etcd.  Fails if a step needs one that was left out, or if etcd ends by itself."""
@@ -119,6 +116,9 @@ def main() -> int:
     p.add_argument("--seconds", type=float, default=120, help="begin no further conversation after this time")
     args = p.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    # pytest imports this file too, and modules of test/bench would hide test modules of the same name.
+    sys.path.insert(1, os.path.join(HERE, "..", "bench"))
+    from rival import find_etcd
     etcd, _ = find_etcd(args.etcd)
     if "etcd Version: 3.7" not in subprocess.run([etcd, "--version"], capture_output=True, text=True, check=True).stdout:
         raise SystemExit("only etcd 3.7 answers as rusd has to")

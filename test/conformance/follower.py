@@ -1,27 +1,29 @@
 """Hold recorded conversations with a follower of three members, and say where its answers differ from those recorded.
 
 README.md beside this file describes how each step is carried out. follower-exceptions lists what differs because there are three
-members; what is listed and does not differ is a failure too. The output is TAP.
-
-    follower.py --server build/gcc/rusd [--fifths 135] [-j N] [-k WORD] FILE.list ...
+members; what is listed and does not differ is a failure too.
 
 test/conformance/follower.py
 """
 from __future__ import annotations
 
-import argparse, collections, concurrent.futures, http.client, os, re, signal, sys, tempfile, time
+import collections, http.client, os, re, signal
 from collections.abc import Callable
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
 
 import vectors
-from certs import Authority
 from cluster import Cluster, Member
-from node import Client, error_of, free_ports, wait_until
+from node import Client, check, error_of, free_ports, wait_until
+
+pytestmark = pytest.mark.plain
 
 FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
          "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them
+# Some recordings set 100 ms to allow leases of 1 s.  Any timeout up to 666 ms does that, and 100 ms would cause elections.
+SAME_MINIMUM_TTL = {"--heartbeat-interval=10": "--heartbeat-interval=50", "--election-timeout=100": "--election-timeout=600"}
+SMOKE = "kv-put-ignore"
 LISTED = re.compile(r"(\S+)\s+([\d,-]+)\s+([A-Z]+-\d+)\s+(\S.*)$")
 
 
@@ -37,7 +39,7 @@ class Follower:
         self.is_steady, self.ended = True, []
         extra = free_ports(len(self.members))
         for m, port in zip(self.members, extra):
-            m.flags += [f.format(extra=port) for f in flags]
+            m.flags += [SAME_MINIMUM_TTL.get(f, f).format(extra=port) for f in flags]
         self.extra = extra[0]
         try:
             self.start()
@@ -136,7 +138,9 @@ class Follower:
             self.look()
             self.channel.close()
         self.printed = ["%s printed: %s" % (m.name, line) for m in self.members for line in m.log()]
-        self.cluster.__exit__(None, None, None)
+        # The verdict comes later, so the files stay in the test's directory.
+        for m in self.members:
+            m.remove()
 
 
 # ---- what is expected to differ --------------------------------------------------------------------------------
@@ -166,8 +170,7 @@ def read_exceptions(path: str) -> dict[str, Exceptions]:
     for line in open(path):
         if line.strip() and not line.startswith("#"):
             match = LISTED.match(line)
-            if not match:
-                raise SystemExit("%s: no rule, or no reason: %s" % (path, line))
+            check(match, "%s: no rule, or no reason: %s" % (path, line))
             found[match.group(1)].add(match.group(2))
     return found
 
@@ -179,65 +182,39 @@ def changes_members(scenario: dict[str, Any]) -> bool:
     return any(step.get("call", step.get("http")) in changes for step in scenario["steps"])
 
 
-class Runner:
-    def __init__(self, program: str, directory: str, exceptions: dict[str, Exceptions]) -> None:
-        authority = Authority(directory, "authority")
-        cert, key = authority.issue("member", ip="127.0.0.1")
-        self.flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
-        self.program, self.exceptions = program, exceptions
-
-    def hold(self, scenario: dict[str, Any]) -> tuple[dict[str, Any], list[tuple[int, str]], float, int]:
-        """(scenario, differences, seconds, attempts)"""
-        began, listed = time.monotonic(), self.exceptions.get(scenario["name"], Exceptions())
-        held = dict(scenario, steps=scenario["steps"][:listed.last])
-        for attempt in range(1, vectors.ATTEMPTS + 1):
-            followers = []
-
-            def serve(flags: list[str]) -> Follower:
-                followers.append(Follower(self.program, self.flags, flags, changes_members(scenario)))
-                return followers[0]
-            _, diffs = vectors.run(held, serve, keep_going=True)
-            is_steady = not followers or followers[0].is_steady
-            has_failed = any(f.printed or f.ended for f in followers)               # which no pause excuses
-            if is_steady and (has_failed or not ("timed" in scenario and listed.judge(diffs))):
-                break
-        if not is_steady:
-            diffs.append((0, "another leader was elected, in each of %d attempts" % vectors.ATTEMPTS))
-        for f in followers:
-            diffs += [(0, line) for line in f.printed]
-            if f.ended and not listed.last:
-                diffs.append((0, "%s ended" % ", ".join(f.ended)))
-        return scenario, listed.judge(diffs), time.monotonic() - began, attempt
+def conversations():
+    """The slow tier has another fifth than the quick tier of replay.py."""
+    for number, scenario in enumerate(vectors.listed("node.list", "cluster.list")):
+        marks = ["smoke" if scenario["name"] == SMOKE else "slow" if number % 5 == 2 else "long"] + ["busy"] * ("timed" in scenario)
+        yield pytest.param(scenario, id=scenario["name"], marks=[getattr(pytest.mark, name) for name in marks])
 
 
-def main() -> int:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True, help="the program rusd")
-    p.add_argument("--fifths", default=vectors.FIFTHS, help=vectors.FIFTHS_HELP)
-    p.add_argument("-j", type=int, default=2, help="conversations side by side")
-    p.add_argument("-k", default="", help="only conversations whose name contains this")
-    p.add_argument("files", nargs="+")
-    args = p.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    todo = vectors.load(args.files)
-    exceptions = read_exceptions(os.path.join(HERE, "follower-exceptions"))
-    unknown = set(exceptions) - {s["name"] for s in todo}
-    if unknown:
-        raise SystemExit("follower-exceptions: no such conversation: %s" % " ".join(sorted(unknown)))
-    if args.fifths != vectors.FIFTHS:
-        print("# fifths %s of %d conversations; make check-conformance-follower-long: all" % (args.fifths, len(todo)))
-    todo = [s for s in vectors.chosen(todo, args.fifths) if args.k in s["name"]]
-    count = bad = again = 0
-    with tempfile.TemporaryDirectory(prefix="follower.") as directory, concurrent.futures.ThreadPoolExecutor(args.j) as pool:
-        for scenario, diffs, took, attempts in pool.map(Runner(args.server, directory, exceptions).hold, todo):
-            count, bad, again = count + 1, bad + bool(diffs), again + attempts - 1
-            print("%s %d - %s (%s) (%.1f s)" % ("not ok" if diffs else "ok", count, scenario["name"], " ".join(scenario.get("rules", [])), took), flush=True)
-            vectors.explain(diffs)
-    print("1..%d" % count)
-    if again:
-        print("# %d times a conversation was begun again, for another leader was elected during it, or the machine may have stood still" % again)
-    return 1 if bad or not count else 0
+@pytest.fixture
+def exceptions():
+    return read_exceptions(os.path.join(vectors.HERE, "follower-exceptions"))
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.smoke
+def test_exceptions_name_conversations(exceptions):
+    unknown = set(exceptions) - {s["name"] for s in vectors.listed("node.list", "cluster.list")}
+    check(not unknown, "follower-exceptions: no such conversation: %s" % " ".join(sorted(unknown)))
+
+
+@pytest.mark.parametrize("scenario", conversations())
+def test_follower(program, authority, exceptions, scenario):
+    cert, key = authority.issue("member", ip="127.0.0.1")
+    peer_flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
+    listed, followers = exceptions[scenario["name"]], []
+
+    def serve(flags):
+        followers.append(Follower(program, peer_flags, flags, changes_members(scenario)))
+        return followers[0]
+    print("rules: " + " ".join(scenario.get("rules", [])))
+    _, diffs = vectors.run(dict(scenario, steps=scenario["steps"][:listed.last]), serve, keep_going=True)
+    for f in followers:
+        diffs += [(0, line) for line in f.printed]
+        if not f.is_steady:
+            diffs.append((0, "another leader was elected"))
+        if f.ended and not listed.last:
+            diffs.append((0, "%s ended" % ", ".join(f.ended)))
+    vectors.require_same(listed.judge(diffs))

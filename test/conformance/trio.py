@@ -10,10 +10,8 @@ from typing import Any
 
 import grpc
 import vectors
-from cluster import Cluster, Member
+from cluster import ELECTION_MS, Cluster, Member
 from node import Client, change_members, free_ports, wait_until
-
-SLOW = 20.0             # seconds until members agree on something
 
 
 class Place:
@@ -42,7 +40,7 @@ class Place:
 
     def lead(self) -> None:
         """Makes it the leader, and returns when all know it."""
-        wait_until(self.leads, "%s leads" % self.member.name, SLOW, every=0.05)
+        wait_until(self.leads, "%s leads" % self.member.name, every=0.05)
 
     def leads(self) -> bool:
         leader = self.trio.leader()
@@ -60,10 +58,10 @@ class Place:
 
 class Trio:
     def __init__(self, program: str, flags: list[str]) -> None:
-        self.cluster = Cluster(program, 3, None, flags)
+        self.cluster = Cluster(program, 3, None, flags, election_ms=ELECTION_MS)
         try:
             self.cluster.start()
-            self.cluster.wait_leader(SLOW)
+            self.cluster.wait_leader()
             self.add_learner(program, flags)
             self.places = [Place(self, member) for member in self.cluster.members.values()]
             self.ids = {place: place.member.told_status().header.member_id for place in self.places}
@@ -79,10 +77,10 @@ class Trio:
         change_members(client, "MemberAdd", client.message("MemberAddRequest", isLearner=True, peerURLs=["http://127.0.0.1:%d" % ports[1]]))
         client.close()
         learner = Member(program, "m3", self.cluster.directory + "/m3", ports, ports[1], {**first.everybody, "m3": ports[1]},
-                         [*flags, "--initial-cluster-state=existing"])
+                         [*flags, "--initial-cluster-state=existing"], election_ms=ELECTION_MS)
         self.cluster.members["m3"] = learner
         learner.launch()
-        wait_until(lambda: learner.told_status().isLearner, "the learner knows what it is", SLOW, every=0.05)
+        wait_until(lambda: learner.told_status().isLearner, "the learner knows what it is", every=0.05)
 
     def leader(self) -> Place | None:
         """Whom all take for the leader."""

@@ -17,13 +17,14 @@ import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from node import free_ports             # noqa: E402
+from node import PATIENCE, SLOW_DISK, alive, check, children_of, free_ports, wait_until             # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PATIENCE = 30.0       # seconds until an answer that has to come is given up
-SLOW_DISK = 120.0     # the same for a start or an end, for which a new node waits for the disk some forty times
-FIFTHS, FIFTHS_HELP = "12345", "only these fifths of the conversations, for example 13"
-ATTEMPTS = 3          # at a conversation in which time counts
+PLACE = (" --data-dir {data} --listen-client-urls http://127.0.0.1:{client} --advertise-client-urls http://127.0.0.1:{client}"
+         " --listen-peer-urls http://127.0.0.1:{peer} --initial-advertise-peer-urls http://127.0.0.1:{peer}"
+         " --initial-cluster default=http://127.0.0.1:{peer}")
+# A timed conversation makes several writes before a lease expires.  On a shared disk, a single fsync can take longer than that.
+TIMED_FLAGS = ["--unsafe-no-fsync"]
 # URLs of a port of the server's own, the first three right, the others odd: whatever a server makes of them, it calls nobody else.
 EXTRA = ["http://127.0.0.1:%d", "http://localhost:%d", "https://127.0.0.1:%d", "http://127.0.0.1:%d?a=b", "http://127.0.0.1:%d/", "http://127.0.0.1:%d/a", "127.0.0.1:%d",
          "tcp://127.0.0.1:%d", "http//127.0.0.1:%d", "HTTP://127.0.0.1:%d", " http://127.0.0.1:%d", "http://127.0.0.1:%d ", "http://127.0.0.1:%d#a", "http://u:p@127.0.0.1:%d",
@@ -247,8 +248,12 @@ def named_urls(peer: int, extra: int) -> dict[str, str]:
 
 
 def channel_to(port: int) -> grpc.Channel:
-    return grpc.insecure_channel("127.0.0.1:%d" % port, options=[
-        ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1), ("grpc.enable_retries", 0)])
+    """Connects first, for the same reason as Client.connect()."""
+    channel = grpc.insecure_channel("127.0.0.1:%d" % port, options=[
+        ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1), ("grpc.enable_retries", 0),
+        ("grpc.use_local_subchannel_pool", 1)])
+    grpc.channel_ready_future(channel).result(PATIENCE)
+    return channel
 
 
 def ends(process: subprocess.Popen[bytes], seconds: float) -> bool:
@@ -261,17 +266,19 @@ def ends(process: subprocess.Popen[bytes], seconds: float) -> bool:
 
 
 class Server:
-    def __init__(self, command: str, flags: Iterable[str], log: str | None) -> None:
-        self.dir = tempfile.mkdtemp(prefix="vectors.")
+    """If the caller provides the directory, the data and the server log stay there."""
+
+    def __init__(self, command: str, flags: Iterable[str], log: str | None, directory: str | None = None) -> None:
+        self.dir, self.is_temporary = directory or tempfile.mkdtemp(prefix="vectors."), directory is None
+        self.proc = self.channel = None
         self.client, self.peer, self.extra = free_ports(3)    # extra: a port for the scenario's flags
         place = {"client": self.client, "peer": self.peer, "extra": self.extra, "data": self.dir + "/data"}
         self.argv = [a.format(**place) for a in shlex.split(command) + list(flags)]
         self.log = open(log or self.dir + "/log", "ab")
         try:
             self.start()
-        except Exception:
-            self.proc.kill()
-            shutil.rmtree(self.dir, ignore_errors=True)
+        except BaseException:
+            self.remove()
             raise
 
     def start(self) -> None:
@@ -308,8 +315,9 @@ class Server:
         return [self.proc]
 
     def stop(self, sig: int = signal.SIGTERM) -> None:
-        self.channel.close()
-        if self.proc.poll() is None:
+        if self.channel:
+            self.channel.close()
+        if self.proc and self.proc.poll() is None:
             self.proc.send_signal(sig)
             try:
                 self.proc.wait(SLOW_DISK)
@@ -318,8 +326,12 @@ class Server:
                 self.proc.wait()
 
     def remove(self) -> None:
+        family = children_of(self.proc.pid) if self.proc and self.proc.poll() is None else []
         self.stop(signal.SIGKILL)
-        shutil.rmtree(self.dir, ignore_errors=True)
+        wait_until(lambda: not any(map(alive, family)), "all processes of the server end")
+        self.log.close()
+        if self.is_temporary:
+            shutil.rmtree(self.dir, ignore_errors=True)
 
 
 class WatchOrder:
@@ -602,7 +614,7 @@ def run(scenario: dict[str, Any], serve: Callable[[list[str]], Any], recording: 
     names, streams, seen, diffs = Names(), {}, [], []
     server = None
     try:
-        server = serve(scenario.get("flags", []))
+        server = serve(scenario.get("flags", []) + TIMED_FLAGS * ("timed" in scenario))
         for name, value in server.names().items():
             names.bind(name, value)
         for i, step in enumerate(scenario["steps"]):
@@ -632,6 +644,9 @@ def run(scenario: dict[str, Any], serve: Callable[[list[str]], Any], recording: 
     finally:
         if server:
             server.remove()
+        for stream in streams.values():
+            if isinstance(stream, Stream):
+                stream.out.put(None)                          # ends grpc's sender thread
     return seen, diffs
 
 
@@ -650,20 +665,22 @@ def load(files: Iterable[str]) -> list[dict[str, Any]]:
     return sorted(found, key=lambda s: s["name"])
 
 
-def chosen(scenarios: list[dict[str, Any]], fifths: str) -> list[dict[str, Any]]:
-    """Each fifth of them, for each digit beginning with that one."""
-    return [s for number, s in enumerate(scenarios) if str(number % 5 + 1) in fifths]
+def listed(*lists: str) -> list[dict[str, Any]]:
+    return load(os.path.join(HERE, name) for name in lists)
 
 
-def came_late(diffs: list[tuple[int, str]]) -> bool:
-    """May a pause of the machine have brought these differences?  Not if a server has died."""
-    return bool(diffs) and all("\n      expected " in text and "UNAVAILABLE" not in text.upper().rsplit("GOT", 1)[1] for _, text in diffs)
+def describe(diffs: Iterable[tuple[int, str]]) -> str:
+    """Number 0 stands for no particular step."""
+    return "\n".join(("step %d: " % number if number else "") + text for number, text in diffs)
+
+
+def require_same(diffs: list[tuple[int, str]]) -> None:
+    check(not diffs, describe(diffs))
 
 
 def explain(diffs: Iterable[tuple[int, str]]) -> None:
-    """Differences as comments of TAP; number 0: of no step."""
-    for number, text in diffs:
-        print("\n".join("# " + line for line in (("step %d: " % number if number else "") + text).split("\n")), flush=True)
+    """Prints differences as TAP comments."""
+    print("\n".join("# " + line for line in describe(diffs).split("\n")), flush=True)
 
 
 def write(path: str, scenario: dict[str, Any]) -> None:
@@ -681,24 +698,18 @@ def main() -> int:
     p.add_argument("--log", help="append what the server prints to this file")
     p.add_argument("-j", type=int, default=2, help="scenarios side by side")
     p.add_argument("-k", default="", help="only scenarios whose name contains this")
-    p.add_argument("--fifths", default=FIFTHS, help=FIFTHS_HELP)
     p.add_argument("--keep-going", action="store_true", help="go on in a scenario after a difference")
     p.add_argument("--seconds", type=float, default=1e9, help="begin no further scenario after this time")
     p.add_argument("files", nargs="+")
     args = p.parse_args()
     end = time.time() + args.seconds
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    todo = [s for s in chosen(load(args.files), args.fifths) if args.k in s["name"]]
+    todo = [s for s in load(args.files) if args.k in s["name"]]
 
     def one(scenario: dict[str, Any]) -> tuple[list[dict[str, Any] | None] | None, list[tuple[int, str]] | None]:
         if time.time() >= end:
             return None, None
-        for _ in range(ATTEMPTS if "timed" in scenario and args.verb == "replay" else 1):
-            seen, diffs = run(scenario, lambda flags: Server(args.server, flags, args.log), args.verb == "record", args.keep_going)
-            if not came_late(diffs):
-                break
-            explain(diffs)
-        return seen, diffs
+        return run(scenario, lambda flags: Server(args.server, flags, args.log), args.verb == "record", args.keep_going)
     passed = failed = skipped = 0
     with concurrent.futures.ThreadPoolExecutor(args.j) as pool:
         for s, (seen, diffs) in zip(todo, pool.map(one, todo)):

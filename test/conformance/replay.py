@@ -1,0 +1,33 @@
+"""Replays each recorded conversation on a fresh node.  See the README.
+
+test/conformance/replay.py
+"""
+from __future__ import annotations
+
+import os
+import shlex
+
+import pytest
+
+import vectors
+from node import CRASH, check
+
+# Each conversation gets a new server, which zero-fills its WAL segments, so those are small.
+FLAGS = " --log-level=error --quota-mode=etcd --wal-segment-size=1MiB"
+
+
+def conversations():
+    single = {scenario["name"] for scenario in vectors.listed("node.list")}
+    for number, scenario in enumerate(vectors.listed("node.list", "cluster.list")):
+        marks = ["slow" if number % 5 else "quick"] + ["pooled"] * (scenario["name"] in single) + ["busy"] * ("timed" in scenario)
+        yield pytest.param(scenario, id=scenario["name"], marks=[getattr(pytest.mark, name) for name in marks])
+
+
+@pytest.mark.parametrize("scenario", conversations())
+def test_replay(program, directory, scenario):
+    _, diffs = vectors.run(scenario, lambda flags: vectors.Server(shlex.quote(program) + vectors.PLACE + FLAGS, flags, None, directory))
+    with open(os.path.join(directory, "log"), errors="replace") as file:
+        log = file.read()
+    print("rules: %s\n%s" % (" ".join(scenario.get("rules", [])), log))
+    vectors.require_same(diffs)
+    check(not CRASH.search(log), "a server process has crashed")

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -30,6 +30,7 @@ from shrink import shrink
 from world import Options, World
 
 CONFIRMING_SLOWDOWN = 5
+NOT_STARTED = "the first cluster did not start"
 
 
 @dataclasses.dataclass
@@ -38,6 +39,23 @@ class Outcome:
     violation: Violation | None
     summary: str
     logs: str | None
+
+    def report(self) -> str:
+        return "%s: %s\nlogs: %s\n--replay '%s'" % (self.violation.kind, self.violation.text, self.logs, self.plan)
+
+
+def clear_environment() -> None:
+    """Plans configure the servers, and rusdctl must give up on a dead cluster after its default timeouts."""
+    for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
+        del os.environ[name]
+
+
+def options_for(server: str, old: str | None) -> Options:
+    return Options(os.path.dirname(os.path.abspath(server)), os.path.dirname(os.path.abspath(old)) if old else None)
+
+
+def plan_for(seed: int, options: Options) -> Plan:
+    return generate(seed, shutil.which("etcd") is not None, options.old_programs is not None)
 
 
 def perform(world: World, plan: Plan, done: list[str]) -> None:
@@ -56,19 +74,19 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
         invariants.check_retention(world, archive)
 
 
-def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
+def in_worker(function: Callable[..., Outcome], options: Options, plan: Plan, keep: str | None) -> Outcome:
     """On a signal, a busy worker stops its servers first.  It must not return to the pool, whose queue may stay locked."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        return run_in_new_world(options, plan, keep)
+        return function(options, plan, keep)
     except KeyboardInterrupt:
         os._exit(1)
     finally:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
-def run_in_new_world(options: Options, plan: Plan, keep: str | None) -> Outcome:
-    """Copies the logs to a new directory in `keep`."""
+def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
+    """Keeps the logs, and the data of a failure, in a new directory in `keep`."""
     with tempfile.TemporaryDirectory(prefix="rusd-operator.") as top:
         world, done, violation, logs = World(options, plan.setup, top), [], None, None
         try:
@@ -84,6 +102,8 @@ def run_in_new_world(options: Options, plan: Plan, keep: str | None) -> Outcome:
             os.makedirs(keep, exist_ok=True)
             logs = tempfile.mkdtemp(prefix=(violation.kind if violation else "ok") + ".", dir=keep)
             shutil.copytree(os.path.join(top, "logs"), logs, dirs_exist_ok=True)
+            if violation:
+                shutil.move(world.storage, logs)
     summary = "%d steps, %d writes, %.0f s" % (len(done), len(world.acknowledged), time.monotonic() - world.began)
     return Outcome(Plan(plan.setup, done), violation, summary, logs)
 
@@ -105,12 +125,12 @@ def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, 
     else:
         first = random.SystemRandom().randrange(10**9) if arguments.first is None else arguments.first
         seeds = itertools.count(first) if arguments.seconds else range(first, first + arguments.seeds)
-        plans = (("seed %d" % seed, generate(seed, shutil.which("etcd") is not None, arguments.old is not None)) for seed in seeds)
+        plans = (("seed %d" % seed, plan_for(seed, options)) for seed in seeds)
     deadline, pending = time.monotonic() + (arguments.seconds or float("inf")), {}
     while True:
         if time.monotonic() < deadline:
             for name, plan in itertools.islice(plans, arguments.jobs - len(pending)):
-                pending[pool.submit(judge, options, plan, arguments.keep)] = name
+                pending[pool.submit(in_worker, judge, options, plan, arguments.keep)] = name
         if not pending:
             return
         for future in concurrent.futures.wait(pending, return_when=concurrent.futures.FIRST_COMPLETED).done:
@@ -119,7 +139,7 @@ def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, 
 
 def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options, outcome: Outcome) -> Plan:
     def first_failing(plans: list[Plan]) -> int | None:
-        results = list(pool.map(run, itertools.repeat(options), plans, itertools.repeat(None)))
+        results = list(pool.map(in_worker, itertools.repeat(run), itertools.repeat(options), plans, itertools.repeat(None)))
         return next((i for i, result in enumerate(results) if result.violation and result.violation.kind == outcome.violation.kind), None)
     return shrink(outcome.plan, first_failing, arguments.jobs, arguments.shrink)
 
@@ -140,17 +160,16 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     arguments = parse_arguments()
-    for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
-        del os.environ[name]
-    options = Options(os.path.dirname(os.path.abspath(arguments.server)), arguments.old and os.path.dirname(os.path.abspath(arguments.old)))
+    clear_environment()
+    options = options_for(arguments.server, arguments.old)
     count, shortest = 0, {}
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
         for count, (name, outcome) in enumerate(judge_all(pool, arguments, options), 1):
             violation = outcome.violation
-            skip = "" if violation or outcome.plan.steps else " # SKIP the first cluster did not start"
+            skip = "" if violation or outcome.plan.steps else " # SKIP " + NOT_STARTED
             print("%s %d - %s (%s)%s" % ("not ok" if violation else "ok", count, name, outcome.summary, skip))
             if violation:
-                print("# %s: %s\n# logs: %s\n# --replay '%s'" % (violation.kind, violation.text.replace("\n", "\n# "), outcome.logs, outcome.plan))
+                print("# " + outcome.report().replace("\n", "\n# "))
                 shortest[violation.kind] = min(shortest.get(violation.kind, outcome), outcome, key=lambda o: len(o.plan.steps))
             elif arguments.replay:
                 print("# logs: %s" % outcome.logs)

@@ -1,0 +1,36 @@
+"""Runs the operator fuzzer.  See the README.
+
+test/operator/seeds.py
+"""
+from __future__ import annotations
+
+import os
+import sys
+
+import pytest
+
+import fuzz
+from node import check
+from tiers import seed_ranges
+
+pytestmark = pytest.mark.plain
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(1, slow=6))
+def test_seed(program, directory, seeds):
+    fuzz.clear_environment()
+    options = fuzz.options_for(program, os.environ.get("OLD"))
+    outcome = fuzz.judge(options, fuzz.plan_for(seeds[0], options), directory)
+    print(outcome.summary)
+    check(not outcome.violation, outcome.violation and outcome.report())
+    if not outcome.plan.steps:
+        pytest.skip(fuzz.NOT_STARTED)
+
+
+@pytest.mark.long
+@pytest.mark.busy
+def test_fresh_seeds(program, directory, run_tap):
+    """Three plans at once use up to a core.  A failure is shrunk for up to ten minutes for each kind."""
+    old = ["--old", os.environ["OLD"]] if os.environ.get("OLD") else []
+    run_tap(sys.executable, fuzz.__file__, "--server", program, *old, "--seconds", os.environ.get("SECONDS") or 3600,
+            "--jobs", 3, "--shrink", 600, "--keep", directory)

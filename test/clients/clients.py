@@ -1,6 +1,4 @@
-"""Clients that others wrote, against rusd and against a real etcd: what they print may differ in ids only. TAP.
-
-    clients.py --server build/gcc/rusd [--etcd PATH] [--etcdctl PATH]
+"""Clients that others wrote, against rusd and against a real etcd: what they print may differ in ids only.
 
 etcdctl (Debian's etcd-client) runs etcdctl.script, python3-etcd3 runs etcd3_script.py.
 
@@ -10,16 +8,21 @@ from __future__ import annotations
 
 import argparse
 import difflib
+import importlib.util
 import os
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 import regress
-from node import Failure, Node, check
+from node import PATIENCE, Failure, Node, check, missing
+
+pytestmark = [pytest.mark.manual, pytest.mark.clients]
+
+HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def through_etcdctl(server: str, etcdctl: str) -> str:
@@ -32,38 +35,23 @@ def through_etcdctl(server: str, etcdctl: str) -> str:
 
 def through_python(server: str) -> str:
     with Node(server) as node:
-        done = subprocess.run([sys.executable, os.path.join(HERE, "etcd3_script.py"), str(node.client)], capture_output=True, text=True, timeout=120)
+        done = subprocess.run([sys.executable, os.path.join(HERE, "etcd3_script.py"), str(node.client)], capture_output=True, text=True, timeout=2 * PATIENCE)
         return done.stdout + done.stderr + "status %d\n" % done.returncode
 
 
-def compare(run: Callable[..., str], args: argparse.Namespace, *more: str) -> None:
-    real, ours = run(args.etcd, *more), run(args.server, *more)
+def compare(run: Callable[..., str], etcd: str, server: str, *more: str) -> None:
+    real, ours = run(etcd, *more), run(server, *more)
     check(len(real.splitlines()) > 30, "the client did not get far with etcd:\n" + real)
     if real != ours:
         raise Failure("".join(difflib.unified_diff(real.splitlines(True), ours.splitlines(True), "etcd", "rusd", n=2)))
     print("# %d lines, the same" % len(real.splitlines()))
 
 
-def version_of(program: str) -> str:
-    return subprocess.run([program, "version" if "etcdctl" in program else "--version"], capture_output=True, text=True).stdout.splitlines()[0]
+def test_etcdctl(etcd, server, etcdctl):
+    compare(through_etcdctl, etcd, server, etcdctl)
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--etcd", default="etcd")
-    p.add_argument("--etcdctl", default="etcdctl")
-    args = p.parse_args()
-    args.etcd, args.etcdctl = shutil.which(args.etcd), shutil.which(args.etcdctl)
-    tap = Tap()
-    if args.etcd is None or args.etcdctl is None:
-        print("not ok 1 - etcd and etcdctl are installed (Debian: etcd-server, etcd-client)")
-        sys.exit(1)
-    print("# %s; %s; %s" % (version_of(args.etcd), version_of(args.etcdctl), version_of(args.server)))
-    tap.run("etcdctl", compare, through_etcdctl, args, args.etcdctl)
-    try:
-        import etcd3                                                    # noqa: F401
-        tap.run("python3-etcd3", compare, through_python, args)
-    except ImportError:
-        tap.run("python3-etcd3", lambda: check(False, "not installed (Debian: python3-etcd3)"))
-    tap.end()
+def test_python3_etcd3(etcd, server):
+    if not importlib.util.find_spec("etcd3"):
+        missing("python3-etcd3")
+    compare(through_python, etcd, server)

@@ -17,10 +17,9 @@ import re
 import shutil
 import ssl
 import subprocess
-import sys
 from typing import Any, Dict, List, Optional
 
-from node import TOP, Failure, free_ports, wait_until
+from node import PATIENCE, TOP, Failure, free_ports, wait_until
 
 VERSION = "1.37.3"
 PLACE = os.environ.get("KUBERNETES") or os.path.join(TOP, "build", "kubernetes-" + VERSION)
@@ -98,7 +97,7 @@ class ControlPlane:
                 process.kill()
                 process.wait()
 
-    def start(self, seconds: float = 120) -> None:
+    def start(self, seconds: float = 2 * PATIENCE) -> None:
         self.server = self.launch(
             "kube-apiserver", "--etcd-servers=" + ",".join(self.endpoints), "--etcd-prefix=" + self.prefix, "--etcd-compaction-interval=" + self.compaction,
             "--bind-address=127.0.0.1", "--secure-port=%d" % self.port, "--cert-dir=certificates", "--token-auth-file=tokens", "--authorization-mode=RBAC",
@@ -122,7 +121,7 @@ class ControlPlane:
     def headers(method: str) -> Dict[str, str]:
         return {"Authorization": "Bearer " + TOKEN, "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
 
-    def send(self, method: str, path: str, body: Optional[Json] = None, timeout: Optional[float] = 60) -> http.client.HTTPSConnection:
+    def send(self, method: str, path: str, body: Optional[Json] = None, timeout: Optional[float] = PATIENCE) -> http.client.HTTPSConnection:
         """The connection, on which the answer comes."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -162,7 +161,7 @@ class ControlPlane:
     def deploy(self, replicas: int) -> None:
         """Makes the namespace shop, and in it pods that its controllers look after."""
         self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
-        wait_until(lambda: self.ask("GET", SHOP + "/serviceaccounts/default")[0] == 200, "the namespace has its account", 60, every=0.2)
+        wait_until(lambda: self.ask("GET", SHOP + "/serviceaccounts/default")[0] == 200, "the namespace has its account", every=0.2)
         labels = {"app": "web"}
         self.call("POST", DEPLOYMENTS, {"metadata": {"name": "web"}, "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": {
             "metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": "web"}]}}}})
@@ -173,7 +172,7 @@ class ControlPlane:
         self.wait_pods(replicas)
 
     def wait_pods(self, count: int) -> None:
-        wait_until(lambda: len(self.items(SHOP + "/pods")) == count, "there are %d pods" % count, 90, every=0.2)
+        wait_until(lambda: len(self.items(SHOP + "/pods")) == count, "there are %d pods" % count, 2 * PATIENCE, every=0.2)
 
 
 def is_possible() -> bool:

@@ -1,6 +1,4 @@
-"""rusdctl beside etcdctl, both against the same server: output, complaints and exit statuses are the same. TAP.
-
-    ctl.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--etcd PATH] [--etcdctl PATH]
+"""rusdctl beside etcdctl, both against the same server: output, complaints and exit statuses are the same.
 
 A cluster of three etcd members, plain first, then TLS with client certificates; then a node of rusd with TLS. What may differ is in LEFT_OUT, each with its
 reason, and etcdctl's own log lines (they bear times), its pages of usage behind an error, and the time that something took.
@@ -11,19 +9,24 @@ from __future__ import annotations
 
 import argparse
 import base64
+import contextlib
 import difflib
 import os
 import re
-import shutil
 import subprocess
-import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import IO
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
+import alone
 from certs import Authority
-from node import Node, Failure, check, free_ports, wait_until
+from cluster import STEADY_MS
+from node import PATIENCE, Node, Failure, check, free_ports, has_failed, wait_until
+
+pytestmark = [pytest.mark.manual, pytest.mark.clients]
+also_over_tls = pytest.mark.parametrize("pair", ["plain", "tls"], indirect=True)
 
 Result = tuple[bytes, str, int]
 FORMS = ("simple", "fields", "json", "protobuf", "table")
@@ -74,7 +77,7 @@ class Cluster:
             cert, key = authority.issue("server", ip="127.0.0.1", dns="localhost")
             self.scheme = "https"
             flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"]
-        flags.append("--election-timeout=3000")         # both clients must see the same leader and term
+        flags.append("--election-timeout=%d" % STEADY_MS)         # both clients must see the same leader and term
         cluster = ",".join("m%d=http://127.0.0.1:%d" % (i, p[1]) for i, p in enumerate(ports))
         self.nodes = []
         for i, p in enumerate(ports):
@@ -90,16 +93,16 @@ class Cluster:
 
     def __exit__(self, kind: type[BaseException] | None, value: object, trace: object) -> None:
         for n in self.nodes:
-            if kind is not None:
+            if has_failed():
                 n.explain()
             n.remove()
 
 
 def run(program: str, endpoints: str, line: list[str], environment: dict[str, str] | None = None) -> Result:
-    """(standard output as bytes, what was complained of, exit status)"""
+    """(standard output as bytes, what was complained of, exit status).  Both clients run with their default timeouts."""
     kept = {k: v for k, v in os.environ.items() if not re.match("(ETCD|RUSD)CTL_", k)}
     kept.update({"ETCDCTL_API": "3"} if "etcdctl" in program else {}, ETCDCTL_ENDPOINTS=endpoints, **(environment or {}))
-    done = subprocess.run([program] + line, stdin=subprocess.DEVNULL, capture_output=True, env=kept, timeout=60)
+    done = subprocess.run([program] + line, stdin=subprocess.DEVNULL, capture_output=True, env=kept, timeout=PATIENCE)
     error = re.sub(r"^\{\"level\":.*\n", "", done.stderr.decode("utf-8", "replace"), flags=re.M)
     error = re.sub(r"(?s)\nNAME:\n.*?\n\n\n", "\n", error)              # the page of usage
     return done.stdout, error, done.returncode
@@ -161,13 +164,38 @@ def prepare(pair: Pair) -> None:
         check(run(pair.theirs, pair.one, ["put", key, value], pair.environment)[2] == 0, "put")
 
 
-def looks(pair: Pair) -> None:
+def identity(authority: Authority) -> dict[str, str]:
+    cert, key = authority.issue("pair")
+    return {"ETCDCTL_CACERT": authority.cert, "ETCDCTL_CERT": cert, "ETCDCTL_KEY": key}
+
+
+@contextlib.contextmanager
+def prepared(args: argparse.Namespace, etcd: str, authority: Authority | None) -> Iterator[Pair]:
+    with Cluster(etcd, authority) as cluster:
+        pair = Pair(args, cluster, authority and identity(authority))
+        prepare(pair)
+        yield pair
+
+
+@pytest.fixture
+def args(ctl, etcdctl):
+    return argparse.Namespace(ctl=ctl, etcdctl=etcdctl)
+
+
+@pytest.fixture
+def pair(request, args, etcd, authority):
+    with prepared(args, etcd, authority if getattr(request, "param", "plain") == "tls" else None) as found:
+        yield found
+
+
+@also_over_tls
+def test_looks(pair: Pair) -> None:
     for line, forms in LOOKS:
         for form in forms:
             pair.both("%s -w %s" % (line, form))
 
 
-def refused(pair: Pair) -> None:
+def test_refused(pair: Pair) -> None:
     _, leader, _ = pair.leader()
     for line in REFUSED:
         line = line.format(peer=pair.cluster.nodes[0].peer, leader=leader, client=pair.one)
@@ -191,6 +219,10 @@ def changes(pair: Pair) -> None:
             same("%s -w %s" % (line, form), *got)
 
 
+def test_changes(pair):
+    changes(pair)
+
+
 def shifted(out: bytes, form: str, by: int) -> bytes | int:
     """Revisions as they would be had the second client's calls come first."""
     if form == "protobuf":
@@ -198,13 +230,13 @@ def shifted(out: bytes, form: str, by: int) -> bytes | int:
     return re.sub(rb'("(?:revision|Revision|\w*Revision|create_revision|mod_revision|version|\w*Version)"(?: : |:))\d+', rb"\1N", out)
 
 
-def members(pair: Pair) -> None:
+def test_members(pair: Pair) -> None:
     """A learner is added, changed, refused to promote, and removed, by each client: what it prints names the same member by another id."""
-    ports = iter(range(7770, 7780, 2))          # the id comes from the URLs and the second: none may come twice
     for form in ("simple", "json"):
         got = []
         for program in (pair.theirs, pair.ours):
-            text, name, port = "", "new one", next(ports)
+            text, name = "", "new one"
+            port, second = sorted(free_ports(2))        # the id comes from the URLs and the time: none may come twice
             peer = "http://127.0.0.1:%d" % port
 
             def step(*words: str) -> str:
@@ -215,11 +247,11 @@ def members(pair: Pair) -> None:
             check(", unstarted, " in listed, "a member was added: " + text)
             new, = [r.split(", ")[0] for r in listed.splitlines() if ", unstarted, " in r]
             text += step("member", "list") + step("member", "promote", new)
-            text += step("member", "update", new, "--peer-urls=%s,http://127.0.0.1:%d" % (peer, port + 1)) + step("member", "list") + step("member", "remove", new)
+            text += step("member", "update", new, "--peer-urls=%s,http://127.0.0.1:%d" % (peer, second)) + step("member", "list") + step("member", "remove", new)
             text += step("member", "remove", new)
             text = text.replace("added as learner to", "added to")       # etcdctl 3.4 did not say it
             got.append(reordered(text.replace(new.rjust(16), "NEW").replace(new, "NEW").replace(str(int(new, 16)), "NEW").replace(
-                ":%d" % port, ":P").replace(":%d" % (port + 1), ":Q"), form))
+                ":%d" % port, ":P").replace(":%d" % second, ":Q"), form))
         same("member changes, " + form, *[(g.encode(), "", 0) for g in got])
 
 
@@ -236,7 +268,8 @@ def reordered(text: str, form: str) -> str:
     return "\n".join(sorted(text.splitlines()))
 
 
-def move_leader(pair: Pair) -> None:
+@also_over_tls
+def test_move_leader(pair: Pair) -> None:
     """Each client hands over between the same two members."""
     for form in ("simple", "json", "protobuf"):
         at, leader, other = pair.leader()
@@ -253,12 +286,13 @@ def move_leader(pair: Pair) -> None:
     check(pair.both("move-leader " + other, followers)[2] == 128, "the leader has to be among the endpoints")
 
 
-def defrag(pair: Pair) -> None:
+def test_defrag(pair: Pair) -> None:
     theirs, ours = [run(p, pair.cluster.endpoints, ["defrag"], pair.environment) for p in (pair.theirs, pair.ours)]
     check(re.sub(rb"\. took \S+", b"", theirs[0]) == re.sub(rb"\. took \S+", b"", ours[0]) and theirs[1:] == ours[1:], "defrag: %s, %s" % (theirs, ours))
 
 
-def watches(pair: Pair) -> None:
+@also_over_tls
+def test_watches(pair: Pair) -> None:
     """Both watch the same changes as they are made."""
     words = {"simple": b"%s\n", "fields": b'"%s"\n', "json": None, "protobuf": b"%s"}
     for form, shown in words.items():
@@ -300,7 +334,7 @@ def after_first(out: bytes, form: str) -> bytes:
     return out[out.index(b"wfirst"):out.index(b"wend")]
 
 
-def glance(pair: Pair) -> None:
+def test_glance(pair: Pair) -> None:
     """The table of endpoint status says who leads, that a member is gone, and that one has not started."""
     at, leader, _ = pair.leader()
 
@@ -358,6 +392,11 @@ def with_rusd(pair: Pair) -> None:
     check(status == 0 and re.search(rb"\| +leader \| +ok \| +0 \|", out), "the table: %s %s" % (out.decode(), error))
 
 
+def test_with_rusd(args, server, authority):
+    with Single(server, authority) as single:
+        with_rusd(Pair(args, single, identity(authority)))
+
+
 def tls_refusals(args: argparse.Namespace, cluster: Cluster, authority: Authority, other: Authority) -> None:
     """What rusdctl says, and that etcdctl gets no answer either."""
     cert, key = authority.issue("client")
@@ -384,30 +423,9 @@ def tls_refusals(args: argparse.Namespace, cluster: Cluster, authority: Authorit
         same(name, *[run(p, endpoint, line.split(), {k: v for k, v in environment.items() if v}) for p in (args.etcdctl, args.ctl)])
 
 
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--etcd", default="etcd")
-    p.add_argument("--etcdctl", default="etcdctl")
-    args = p.parse_args()
-    args.etcd, args.etcdctl, args.ctl = shutil.which(args.etcd), shutil.which(args.etcdctl), os.path.abspath(args.ctl)
-    tap = Tap()
-    if args.etcd is None or args.etcdctl is None:
-        print("not ok 1 - etcd and etcdctl are installed (Debian: etcd-server, etcd-client)")
-        sys.exit(1)
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
-        with Cluster(args.etcd) as cluster:
-            pair = Pair(args, cluster)
-            for part in (prepare, looks, refused, changes, watches, members, move_leader, defrag, glance):
-                tap.run(part.__name__.replace("_", " "), part, pair)
-        authority, other = Authority(place, "authority"), Authority(place, "other")
-        cert, key = authority.issue("pair")
-        with Cluster(args.etcd, authority) as cluster:
-            pair = Pair(args, cluster, {"ETCDCTL_CACERT": authority.cert, "ETCDCTL_CERT": cert, "ETCDCTL_KEY": key})
-            for part in (prepare, looks, watches, move_leader):
-                tap.run("TLS: " + part.__name__.replace("_", " "), part, pair)
-            tap.run("TLS: refusals", tls_refusals, args, cluster, authority, other)
-        with Single(args.server, authority) as single:
-            tap.run("a node of rusd, TLS", with_rusd, Pair(args, single, pair.environment))
-    tap.end()
+@pytest.mark.alone
+def test_tls_refusals(args, etcd, authority, directory):
+    """The wrong host name must lead to the server, and no name server is asked for it."""
+    alone.put("/etc/hosts", "127.0.0.1 localhost localhost.localdomain\n")
+    with prepared(args, etcd, authority) as pair:
+        tls_refusals(args, pair.cluster, authority, Authority(directory, "other"))

@@ -1,34 +1,31 @@
-"""A Kubernetes API server that knows the members of two clusters, and does not notice when rusd takes the place of etcd. TAP.
-
-    informer.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--etcd .../etcd]
+"""A Kubernetes API server that knows the members of two clusters, and does not notice when rusd takes the place of etcd.
 
 Clients of the API server create, change and delete objects all the time.  An informer is told each of these changes once and in order, by one watch that
-never ends, and whatever was acknowledged can be read.  Without --etcd it is rusd that is followed.
+never ends, and whatever was acknowledged can be read.
 
 test/clients/informer.py
 """
 from __future__ import annotations
 
-import argparse
 import http.client
 import json
-import os
-import shutil
 import socket
 import subprocess
-import tempfile
 import threading
 import time
 from typing import Callable, Dict, List, Optional, Tuple
 
+import pytest
+
 from controlplane import CONFIGMAPS, ControlPlane, Json, build, is_possible
 from cluster import Cluster
-from node import Failure, check, wait_until
+from node import PATIENCE, Failure, check, missing, wait_until
 from running import Running, endpoints_of
+
+pytestmark = [pytest.mark.manual, pytest.mark.busy]
 
 CLIENTS = 4
 STEPS = 3                       # values that an object has in its life
-TOO_LONG = 60.0                 # seconds for one change, whatever happens
 
 
 class Informer:
@@ -125,7 +122,7 @@ class Objects:
         """An attempt has failed."""
         message = text.decode("utf-8", "replace")
         check(status >= 500 or status == 429, "%s: %d %s" % (what, status, message[:300]))
-        check(time.monotonic() - began < TOO_LONG, "%s fails for too long: %s" % (what, message[:300]))
+        check(time.monotonic() - began < PATIENCE, "%s fails for too long: %s" % (what, message[:300]))
         reason = json.loads(message).get("message", message) if message.startswith("{") else message
         with self.lock:
             self.refused[reason[:100]] = self.refused.get(reason[:100], 0) + 1
@@ -137,7 +134,7 @@ class Objects:
         def enough() -> bool:
             check(not self.problems, "%s: %s" % (what, self.problems))
             return self.changes >= before + 20 * CLIENTS
-        wait_until(enough, "changes go on: %s" % what, TOO_LONG)
+        wait_until(enough, "changes go on: %s" % what)
 
     def finish(self) -> None:
         self.stopping.set()
@@ -147,8 +144,11 @@ class Objects:
         check(not self.problems, "%s" % self.problems)
 
 
-def move(server: str, ctl: str, old: str) -> None:
-    with Cluster(old, 3) as before, Cluster(server, 3) as after, tempfile.TemporaryDirectory(prefix="rusd-informer.") as directory:
+def move(server: str, ctl: str, old: str, directory: str) -> None:
+    if not is_possible():
+        missing("go")
+    build()
+    with Cluster(old, 3) as before, Cluster(server, 3) as after:
         before.start()
         after.start()
         words = ["follow", "--from", ",".join(endpoints_of(before)), "--snapshot-dir", directory]
@@ -166,7 +166,7 @@ def move(server: str, ctl: str, old: str) -> None:
 def switch(ctl: str, before: Cluster, after: Cluster, words: List[str]) -> None:
     stop = "kill -KILL " + " ".join(str(member.pid) for member in before.members.values())
     done = subprocess.run([ctl, "--endpoints", ",".join(endpoints_of(after)), *words, "--switch", "--stop-command", stop],
-                          capture_output=True, text=True, timeout=120, check=False)
+                          capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
     check(done.returncode == 0, "the switch: %s%s" % (done.stdout, done.stderr))
     print("# " + done.stdout.strip())
 
@@ -193,30 +193,12 @@ def served_all_the_time(plane: ControlPlane, switch_over: Callable[[], None]) ->
         informer.close()
 
 
-def what_is_missing(etcd: Optional[str]) -> Optional[str]:
-    if not is_possible():
-        return "there is no go to build Kubernetes"
-    if etcd is None:
-        return None
-    if shutil.which(etcd) is None:
-        return "there is no %s: make check-control-plane ETCD=/path/of/etcd" % etcd
+def test_move_from_etcd(server, ctl, etcd, directory):
     version = subprocess.run([etcd, "--version"], capture_output=True, text=True, check=True).stdout.split()[2]
     if [int(number) for number in version.split(".")[:2]] < [3, 5]:
-        return "etcd %s cannot be followed, 3.5 can: make check-control-plane ETCD=/path/of/etcd" % version
-    return None
+        pytest.skip("etcd %s cannot be followed, 3.5 can: make check-control-plane ETCD=/path/of/etcd" % version)
+    move(server, ctl, etcd, directory)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--etcd")
-    arguments = parser.parse_args()
-    tap, missing = Tap(), what_is_missing(arguments.etcd)
-    if missing is not None:
-        tap.run("an informer behind an API server", lambda: missing)
-        tap.end()
-    tap.run("its programs are built", build)
-    if tap.bad == 0:
-        tap.run("an informer behind an API server", move, arguments.server, os.path.abspath(arguments.ctl), arguments.etcd or arguments.server)
-    tap.end()
+def test_move_from_rusd(server, ctl, directory):
+    move(server, ctl, server, directory)

@@ -1,23 +1,23 @@
-"""From etcd to rusd: rusdctl saves what a running member has, and imports what a stopped or killed one has left. TAP.
-
-    moving.py --server build/gcc/rusd --ctl build/gcc/rusdctl --etcd .../etcd
+"""From etcd to rusd: rusdctl saves what a running member has, and imports what a stopped or killed one has left.
 
 test/clients/moving.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 
 import grpc
+import pytest
 
+from cluster import STEADY_MS
 from content import ENVIRONMENT, change, compare, fill, questions
-from node import Client, Node, check, free_ports, wait_until
+from node import PATIENCE, Client, Node, check, free_ports, wait_until
+
+pytestmark = [pytest.mark.manual, pytest.mark.clients]
 
 LAZY_DATABASE = ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]    # puts stay in etcd's log alone
 
@@ -27,7 +27,7 @@ class Tools:
         self.server, self.ctl, self.etcd = server, os.path.abspath(ctl), etcd
 
     def run(self, *words: str, **variables: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=120, check=False, env={**ENVIRONMENT, **variables})
+        return subprocess.run([self.ctl, *words], capture_output=True, text=True, timeout=2 * PATIENCE, check=False, env={**ENVIRONMENT, **variables})
 
     def make(self, folder: str, *words: str) -> subprocess.CompletedProcess:
         """A directory of rusd's within that folder, for node()."""
@@ -36,6 +36,11 @@ class Tools:
 
     def node(self, folder: str) -> Node:
         return Node(self.server, directory=os.path.join(folder, "rusd"), ports=self.ports)
+
+
+@pytest.fixture
+def tools(server, ctl, etcd):
+    return Tools(server, ctl, etcd)
 
 
 def write(node: Node, count: int = 50) -> None:
@@ -52,14 +57,14 @@ def hash_of(node: Node) -> "tuple[int, int]":
     return answer.hash, answer.header.revision
 
 
-def saved(tools: Tools) -> None:
+def test_saved(tools: Tools) -> None:
     """From a running member; what is there under the name until then stays."""
     with Node(tools.etcd) as old:
         write(old)
         path = os.path.join(old.directory, "saved.db")
         with open(path, "w", encoding="ascii") as file:
             file.write("older")
-        done = tools.run("--endpoints", "127.0.0.1:1", "snapshot", "save", path, ETCDCTL_DIAL_TIMEOUT="1s", ETCDCTL_COMMAND_TIMEOUT="1s")
+        done = tools.run("--endpoints", "127.0.0.1:%d" % free_ports(1)[0], "snapshot", "save", path, ETCDCTL_DIAL_TIMEOUT="1s", ETCDCTL_COMMAND_TIMEOUT="1s")
         with open(path, encoding="ascii") as file:
             check(done.returncode == 2 and file.read() == "older", "nobody is there: %s" % done.stderr)
         done = tools.run("--endpoints", old.endpoint, "snapshot", "save", path)
@@ -71,7 +76,7 @@ def saved(tools: Tools) -> None:
             check(hash_of(new) == hash_of(old), "both have the same")
 
 
-def stopped(tools: Tools) -> None:
+def test_stopped(tools: Tools) -> None:
     """Not while it runs; and what stands in its log alone is taken over."""
     with Node(tools.etcd, LAZY_DATABASE) as old:
         words = ["import", "--from-data-dir", old.data]
@@ -95,7 +100,7 @@ def copied(tools: Tools, old: Node) -> Node:
     return Node(tools.etcd, ["--bcrypt-cost=4"], directory=folder, ports=(old.client, old.peer))
 
 
-def all_kinds(tools: Tools) -> None:
+def test_all_kinds(tools: Tools) -> None:
     """Nothing is in the database, all is in the log: each kind of change, and what was refused."""
     with Node(tools.etcd, LAZY_DATABASE + ["--bcrypt-cost=4"]) as old:
         fill(tools.ctl, old)
@@ -109,7 +114,7 @@ def all_kinds(tools: Tools) -> None:
             compare(list(questions(tools.ctl, new)), expected)
 
 
-def killed_under_load(tools: Tools) -> None:
+def test_killed_under_load(tools: Tools) -> None:
     """Whatever was acknowledged is there, and all is what etcd makes of it."""
     # Left to itself, etcd might write its database just before the kill.  Here only the defragmentation makes it do so.
     with Node(tools.etcd, LAZY_DATABASE) as old:
@@ -152,12 +157,12 @@ def killed_under_load(tools: Tools) -> None:
             client.close()
 
 
-def one_of_three(tools: Tools) -> None:
+def test_one_of_three(tools: Tools) -> None:
     """All were killed under load: one whose log ends with what only the others know is refused, until all have been started again."""
     ports = {name: free_ports(2) for name in "abc"}
     founders = ",".join("%s=http://127.0.0.1:%d" % (name, ports[name][1]) for name in ports)
     # A leader without a quorum steps down after an election timeout.  It must receive the last put before that.
-    nodes = [Node(tools.etcd, ["--name", name, "--initial-cluster", founders, "--election-timeout=5000"], ports=ports[name], start=False) for name in ports]
+    nodes = [Node(tools.etcd, ["--name", name, "--initial-cluster", founders, "--election-timeout=%d" % STEADY_MS], ports=ports[name], start=False) for name in ports]
     try:
         for node in nodes:
             node.launch()
@@ -198,17 +203,3 @@ def one_of_three(tools: Tools) -> None:
     finally:
         for node in nodes:
             node.remove()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name in ("--server", "--ctl", "--etcd"):
-        p.add_argument(name, required=True)
-    args = p.parse_args()
-    tools, tap = Tools(args.server, args.ctl, args.etcd), Tap()
-    tap.run("a snapshot of a running member", saved, tools)
-    tap.run("the directory of a stopped member", stopped, tools)
-    tap.run("each kind of change from the log of a killed member", all_kinds, tools)
-    tap.run("a member that was killed under load", killed_under_load, tools)
-    tap.run("one of three members that were killed", one_of_three, tools)
-    tap.end()

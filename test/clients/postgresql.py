@@ -1,7 +1,5 @@
 """Two machines with PostgreSQL, Patroni and a member of rusd each, and a witness elsewhere: one machine dies, and the database fails over.  Then the
-store is full, and the other machine dies.  TAP.
-
-    postgresql.py --server build/gcc/rusd --witness build/gcc/rusd_witness --patroni build/clients/patroni/bin/patroni
+store is full, and the other machine dies.
 
 test/clients/postgresql.py
 """
@@ -15,12 +13,14 @@ import json
 import os
 import signal
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from cluster import Cluster, Member
-from node import PATIENCE, Client, alive, check, children_of, error_of, free_ports, send, wait_until
+from node import PATIENCE, TOP, Client, alive, check, children_of, error_of, free_ports, missing, send, wait_until
 from witness import Witness, family_of, two, wait_well
+
+pytestmark = [pytest.mark.manual, pytest.mark.clients]
 
 # The shortest that Patroni allows.  The other server may lead when the lease of the old leader has ended.
 LEASE_S = 20
@@ -96,7 +96,7 @@ class Machine:
     def ask(self, options: argparse.Namespace, statement: str) -> str | None:
         """Returns what the database answers, or None."""
         done = subprocess.run([os.path.join(options.postgresql, "psql"), "-h", "127.0.0.1", "-p", str(self.sql), "-U", "postgres", "-v", "ON_ERROR_STOP=1", "-Atc", statement],
-                              capture_output=True, text=True, timeout=60)
+                              capture_output=True, text=True, timeout=PATIENCE)
         return done.stdout.strip() if done.returncode == 0 else None
 
     def explain(self) -> None:
@@ -109,7 +109,7 @@ def fill(cluster: Cluster) -> None:
     """Somebody puts new keys until one is refused."""
     client = Client(next(iter(cluster.members.values())).endpoint)
     keys = itertools.count()
-    wait_until(lambda: error_of(client.put, b"/much/%d" % next(keys), os.urandom(50000)) is not None, "the store is full", 120, every=0)
+    wait_until(lambda: error_of(client.put, b"/much/%d" % next(keys), os.urandom(50000)) is not None, "the store is full", 2 * PATIENCE, every=0)
     check(error_of(client.put, b"/new", b"1") == ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded"), "a new key is taken")
     client.close()
 
@@ -122,28 +122,36 @@ def fails_over(options: argparse.Namespace, cluster: Cluster, machines: list[Mac
     def write(machine: Machine) -> None:
         note = "note%d" % len(notes)
         notes.append(note)
-        wait_until(lambda: machine.ask(options, "INSERT INTO note VALUES ('%s')" % note) is not None, "the primary takes a write", PATIENCE, every=0.2)
+        wait_until(lambda: machine.ask(options, "INSERT INTO note VALUES ('%s')" % note) is not None, "the primary takes a write", every=0.2)
 
-    primary = wait_until(lambda: next((m for m in machines if m.is_("primary")), None), "a server is the primary", PATIENCE, every=0.2)
+    primary = wait_until(lambda: next((m for m in machines if m.is_("primary")), None), "a server is the primary", every=0.2)
     other = next(m for m in machines if m is not primary)
-    wait_until(lambda: primary.ask(options, "CREATE TABLE IF NOT EXISTS note (text text)") is not None, "the primary makes a table", PATIENCE, every=0.2)
+    wait_until(lambda: primary.ask(options, "CREATE TABLE IF NOT EXISTS note (text text)") is not None, "the primary makes a table", every=0.2)
     write(primary)
-    wait_until(lambda: has(other), "the replica has it", PATIENCE, every=0.2)
+    wait_until(lambda: has(other), "the replica has it", every=0.2)
     cluster.lead(primary.member.name)
     wait_well(cluster)
     primary.die()
-    wait_until(lambda: other.is_("primary"), "the replica takes over", PATIENCE, every=0.2)
+    wait_until(lambda: other.is_("primary"), "the replica takes over", every=0.2)
     write(other)
     cluster.start([primary.member])
     primary.start()
-    wait_until(lambda: has(primary), "the machine returns as a replica", PATIENCE, every=0.2)
+    wait_until(lambda: has(primary), "the machine returns as a replica", every=0.2)
     check(other.is_("primary"), "the primary has changed again")
     wait_well(cluster)
 
 
-def run(options: argparse.Namespace) -> str | None:
-    if not options.patroni or not options.postgresql:
-        return "PostgreSQL is not installed (Debian: postgresql, python3-venv)"
+@pytest.fixture
+def options(options):
+    options.postgresql = next(map(os.path.dirname, sorted(glob.glob("/usr/lib/postgresql/*/bin/initdb"))), None) or missing("PostgreSQL")
+    options.patroni = os.path.join(TOP, "build/clients/patroni/bin/patroni")
+    if not os.path.exists(options.patroni):
+        missing("Patroni")
+    return options
+
+
+def test_failover(options: argparse.Namespace) -> None:
+    """Two machines and a witness: one dies, and the database fails over, also with a full store."""
     with Witness(options.witness) as witness, two(options.server, witness.url, ["--log-level=warn", "--quota-backend-bytes=%d" % QUOTA]) as cluster:
         machines = [Machine(options, member, cluster) for member in cluster.members.values()]
         try:
@@ -160,17 +168,3 @@ def run(options: argparse.Namespace) -> str | None:
         finally:
             for machine in machines:
                 machine.die()
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--witness", required=True)
-    parser.add_argument("--patroni", default="")
-    parser.add_argument("--postgresql", default=next(map(os.path.dirname, sorted(glob.glob("/usr/lib/postgresql/*/bin/initdb"))), ""), help="the folder with initdb")
-    options = parser.parse_args()
-    options.patroni = options.patroni and os.path.abspath(options.patroni)
-    tap = Tap()
-    tap.run("two machines and a witness: one dies, and the database fails over, also with a full store", run, options)
-    tap.end()

@@ -1,30 +1,31 @@
-"""Clients that others wrote, at work on three nodes that are killed in turn: over plain text, and over TLS with certificates of clients.  TAP.
-
-    survive.py --server build/gcc/rusd [--etcdctl PATH] [--go PROGRAM] [--npm FOLDER]
+"""Clients that others wrote, at work on three nodes that are killed in turn: over plain text, and over TLS with certificates of clients.
 
 Each client's program says what was acknowledged to it and what it saw (the lines are described in README here); what the cluster has in the end
-tells whether anything of it is lost.  A client without its option (its language is not installed) is left out.  --server .../etcd asks etcd.
+tells whether anything of it is lost.  --server=etcd asks etcd.
 
 test/clients/survive.py
 """
 from __future__ import annotations
 
-import argparse
 import collections
+import importlib.util
 import os
-import re
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 import order
 from certs import Authority
-from cluster import Cluster, Member
-from node import PATIENCE, Client, Tls, alive, check, children_of, wait_until
+from cluster import ELECTION_MS, Cluster, Member
+from node import TOP, Client, Tls, alive, check, children_of, missing, wait_until
 
+pytestmark = [pytest.mark.manual, pytest.mark.clients, pytest.mark.busy]
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+BUILT = os.path.join(TOP, "build", "clients")
 KILLS = 6
 STEPS = 5                       # of a client, after which it counts as having recovered
 
@@ -73,7 +74,7 @@ class Program:
         self.is_well()
         self.process.stdin.write("stop\n")
         self.process.stdin.flush()
-        wait_until(lambda: self.process.poll() is not None, "%s ends" % self.name, PATIENCE)
+        wait_until(lambda: self.process.poll() is not None, "%s ends" % self.name)
         self.reader.join()
         check(self.process.returncode == 0 and not self.fatal, "%s ended with status %s: %s" % (self.name, self.process.returncode, self.fatal[:3]))
 
@@ -106,7 +107,7 @@ def all_recover(programs: list[Program], what: str) -> None:
     for p in programs:
         p.begin_recovery()
     for p in programs:
-        wait_until(p.has_recovered, "%s %s" % (p.name, what), PATIENCE, every=0.02)
+        wait_until(p.has_recovered, "%s %s" % (p.name, what), every=0.02)
 
 
 def kill_in_turn(cluster: Cluster, programs: list[Program]) -> None:
@@ -158,12 +159,13 @@ def judge(program: Program, history: list[tuple[int, dict[str, str | None]]]) ->
 
 # ---- clients ----
 
-def commands(args: argparse.Namespace) -> list[tuple[str, list[str], str | None]]:
-    """[(name, argv, why it is left out)]"""
-    return [("etcdctl", [sys.executable, os.path.join(HERE, "survive_etcdctl.py")], None),
-            ("python3-etcd3", [sys.executable, os.path.join(HERE, "survive_etcd3.py")], None),
-            ("npm-etcd3", ["node", os.path.join(args.npm, "survive.js")], None if args.npm else "npm is not installed"),
-            ("go-client", [args.go], None if args.go else "go is not installed")]
+def command_of(name: str) -> list[str]:
+    go, npm = os.path.join(BUILT, "survive"), os.path.join(BUILT, "npm", "survive.js")
+    argv, is_installed = {"etcdctl": ([sys.executable, os.path.join(HERE, "survive_etcdctl.py")], True),
+                          "python3-etcd3": ([sys.executable, os.path.join(HERE, "survive_etcd3.py")], importlib.util.find_spec("etcd3")),
+                          "npm-etcd3": (["node", npm], os.path.exists(npm)),
+                          "go-client": ([go], os.path.exists(go))}[name]
+    return argv if is_installed else missing(name)
 
 
 def certificates(directory: str) -> tuple[list[str], Tls]:
@@ -177,58 +179,20 @@ def certificates(directory: str) -> tuple[list[str], Tls]:
     return flags, Tls(authority.cert, *client)
 
 
-def begin(args: argparse.Namespace, cluster: Cluster, tls: Tls | None, directory: str) -> dict[str, Program | str]:
-    """{name: a program at work, or why there is none}"""
-    endpoints = ",".join(m.endpoint for m in cluster.members.values())
-    shown = [tls.authority, tls.cert, tls.key] if tls else []
-    found = {}
-    for name, argv, missing in commands(args):
-        if args.only in name:
-            found[name] = missing or Program(name, argv + [name, endpoints] + shown, directory, {"ETCDCTL": args.etcdctl})
-    return found
-
-
-def run(args: argparse.Namespace, tap: Tap, over: str, directory: str) -> None:
-    flags, tls = certificates(directory) if over == "TLS" else ([], None)
-    found, history = {}, []
-    with Cluster(args.server, 3, flags=flags + ["--log-level=warn"], scheme="https" if tls else "http", tls=tls) as cluster:
-        def kills() -> None:
-            kill_in_turn(cluster, programs)
-            history.extend(history_of(cluster))
-
-        def judged(program: Program | str) -> str | None:
-            if isinstance(program, str):
-                return program
-            check(history, "the run did not end")
-            return judge(program, history)
+@pytest.mark.parametrize("over", ["plain", "tls"])
+@pytest.mark.parametrize("name", ["etcdctl", "python3-etcd3", "npm-etcd3", "go-client"])
+def test_survive(request, server, directory, name, over):
+    """Three nodes are killed in turn.  Nothing is lost, and the nodes agree."""
+    argv, environment = command_of(name), {"ETCDCTL": request.getfixturevalue("etcdctl")} if name == "etcdctl" else {}
+    flags, tls = certificates(directory) if over == "tls" else ([], None)
+    with Cluster(server, 3, flags=flags + ["--log-level=warn"], scheme="https" if tls else "http", tls=tls, election_ms=ELECTION_MS) as cluster:
+        cluster.start()
+        endpoints = ",".join(m.endpoint for m in cluster.members.values())
+        program = Program(name, argv + [name, endpoints] + ([tls.authority, tls.cert, tls.key] if tls else []), directory, environment)
         try:
-            cluster.start()
-            found = begin(args, cluster, tls, directory)
-            programs = [p for p in found.values() if isinstance(p, Program)]
-            tap.run("three nodes are killed in turn, over %s" % over, kills)
-            for name, program in found.items():
-                tap.run("%s over %s: nothing is lost" % (name, over), judged, program)
-            tap.run("the nodes agree, over %s" % over, lambda: check(cluster.hashes_agree(PATIENCE), "no hash"))
-            for program in programs:
-                program.explain()
+            kill_in_turn(cluster, [program])
+            judge(program, history_of(cluster))
+            check(cluster.hashes_agree(), "no hash")
         finally:
-            for program in found.values():
-                if isinstance(program, Program):
-                    program.end()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--etcdctl", default="etcdctl")
-    p.add_argument("--go", default="")
-    p.add_argument("--npm", default="")
-    p.add_argument("--only", default="")
-    p.add_argument("--over", default="")
-    args = p.parse_args()
-    tap = Tap()
-    for over in ("plain text", "TLS"):
-        if re.match(args.over, over):
-            with tempfile.TemporaryDirectory(prefix="rusd-survive.") as directory:
-                run(args, tap, over, directory)
-    tap.end()
+            program.explain()
+            program.end()

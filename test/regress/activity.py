@@ -1,26 +1,24 @@
-"""rusdctl activity, cancel and terminate: what each client does is told, and any of it can be ended, through any member. TAP.
-
-    activity.py --server rusd --ctl rusdctl
-    activity.py --etcd etcd --ctl rusdctl
+"""rusdctl activity, cancel and terminate: what each client does is told, and any of it can be ended, through any member.
 
 test/regress/activity.py
 """
 from __future__ import annotations
 
-import argparse
 import base64
 import http.client
 import json
 import os
 import signal
 import subprocess
-import sys
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 import node
 from cluster import Cluster
 from running import Running
+
+pytestmark = [pytest.mark.quick, pytest.mark.pooled]
 
 STRANGE = 'a"<b>\n\u0645\u0641\u062a\u0627\u062d'.encode() + b"\xff"
 SHOWN = 'a"<b>\\x0a\u0645\u0641\u062a\u0627\u062d\\xff'
@@ -28,7 +26,7 @@ Call = dict[str, Any]
 
 
 def run(ctl: str, server: node.Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", server.endpoint, *node.PATIENT, *words], capture_output=True, text=True)
+    return subprocess.run([ctl, "--endpoints", server.endpoint, *words], capture_output=True, text=True)
 
 
 def told(ctl: str, server: node.Node, *words: str) -> str:
@@ -83,10 +81,10 @@ def cancelled(ctl: str, server: node.Node, call: Call, result: Any, with_text: b
     node.check(again.returncode == 1 and "not found on any member" in again.stderr, "the id names nothing else afterwards: " + again.stderr)
 
 
-def each_kind(ctl: str, server: str) -> None:
+def test_each_kind(ctl: str, server: str) -> None:
     """A lock, a watch, a change and a large answer are shown for what they are, and end when they are cancelled.  Their connection goes on."""
     # A long election timeout keeps the put from timing out while the WAL writer is stopped.
-    with node.Node(server, flags=["--election-timeout=50000"]) as own:
+    with node.Node(server, flags=[node.SLOW_WRITES]) as own:
         client, slow = node.Client(own.endpoint), node.Client(own.endpoint, window=65536)
         lock(client, STRANGE).result()
         waiter = lock(client, STRANGE)
@@ -120,7 +118,7 @@ def each_kind(ctl: str, server: str) -> None:
         slow.close()
 
 
-def whole_connections(ctl: str, server: str) -> None:
+def test_whole_connections(ctl: str, server: str) -> None:
     """A connection ends with all its requests, and so does one whose client does not read."""
     with node.Node(server) as own:
         client, other = node.Client(own.endpoint), node.Client(own.endpoint)
@@ -145,7 +143,7 @@ def whole_connections(ctl: str, server: str) -> None:
             c.close()
 
 
-def rights(ctl: str, server: str) -> None:
+def test_rights(ctl: str, server: str) -> None:
     """Users are named, also in what clients are told.  Nobody but an administrator sees or ends anything."""
     with node.Node(server) as guarded:
         for words in ("user add root:r", "user grant-role root root", "user add plain:p", "role add all", "role grant-permission all readwrite --prefix l",
@@ -167,11 +165,11 @@ def rights(ctl: str, server: str) -> None:
         client.close()
 
 
-def any_member(ctl: str, server: str) -> None:
+def test_any_member(ctl: str, server: str) -> None:
     """What a client does at one member is seen and ended through another one."""
-    with Cluster(server, 3, flags=["--election-timeout=3000"]) as cluster:
+    with Cluster(server, 3) as cluster:
         cluster.start()
-        leader = cluster.wait_leader(node.PATIENCE)
+        leader = cluster.wait_leader()
         follower, other = (m for name, m in cluster.members.items() if name != leader)
         client = node.Client(follower.endpoint)
         answers = watch(client, b"w/")
@@ -184,7 +182,7 @@ def any_member(ctl: str, server: str) -> None:
         client.close()
 
 
-def over_json(ctl: str, server: str) -> None:
+def test_over_json(ctl: str, server: str) -> None:
     """Requests of the JSON gateway are no exception."""
     with node.Node(server) as own:
         client = node.Client(own.endpoint)
@@ -200,11 +198,11 @@ def over_json(ctl: str, server: str) -> None:
         client.close()
 
 
-def busy_user(ctl: str, server: str) -> None:
+def test_busy_user(ctl: str, server: str) -> None:
     """A user with many writes does not delay another one, and operators see who is held back.  Only the order counts here, not the time."""
     connected, each = 5, 100
     # With a long election timeout no request is given up while the applier stands still.
-    with node.Node(server, flags=["--election-timeout=50000"]) as own:
+    with node.Node(server, flags=[node.SLOW_WRITES]) as own:
         for words in ("user add root:r", "user grant-role root root", "role add all", "role grant-permission all readwrite --prefix k", "user add busy:b",
                       "user grant-role busy all", "user add quiet:q", "user grant-role quiet all", "auth enable"):
             told(ctl, own, *words.split())
@@ -240,7 +238,8 @@ def busy_user(ctl: str, server: str) -> None:
             client.close()
 
 
-def busy_reader(server: str) -> None:
+@pytest.mark.busy
+def test_busy_reader(server: str) -> None:
     """A user with many long reads pauses, but only while somebody else is there."""
     with node.Node(server) as own:
         # Backends inherit it.  So twelve of them are too many on any machine.
@@ -270,7 +269,7 @@ def busy_reader(server: str) -> None:
             reader.close()
 
 
-def long_work(ctl: str, server: str) -> None:
+def test_long_work(ctl: str, server: str) -> None:
     """A defragmentation waits for a checkpoint that does not come, and is shown until it has ended."""
     def works() -> list[Call]:
         return json.loads(told(ctl, own, "activity", "-w", "json"))[0]["Activity"].get("works", [])
@@ -278,7 +277,7 @@ def long_work(ctl: str, server: str) -> None:
     with node.Node(server) as own:
         checkpointer, = own.of_kind("checkpointer")
         os.kill(checkpointer, signal.SIGSTOP)
-        defragment = subprocess.Popen([ctl, "--endpoints", own.endpoint, *node.PATIENT, "defrag"], stdout=subprocess.DEVNULL)
+        defragment = subprocess.Popen([ctl, "--endpoints", own.endpoint, "defrag"], stdout=subprocess.DEVNULL)
         try:
             node.wait_until(lambda: "defragmentation" in [w["name"] for w in works()], "the defragmentation is shown")
             node.check(" passes" in told(ctl, own, "activity"), "in the table too")
@@ -288,7 +287,7 @@ def long_work(ctl: str, server: str) -> None:
         node.wait_until(lambda: not works(), "nothing is shown any more")
 
 
-def live(ctl: str, server: str) -> None:
+def test_live(ctl: str, server: str) -> None:
     """--follow tells what each client does in a second, until it is interrupted."""
     with node.Node(server) as own:
         client = node.Client(own.endpoint)
@@ -304,7 +303,7 @@ def live(ctl: str, server: str) -> None:
         client.close()
 
 
-def wrong_ids(ctl: str, server: str) -> None:
+def test_wrong_ids(ctl: str, server: str) -> None:
     with node.Node(server) as own:
         whole = connections(ctl, own)[0]["id"]
         for words, text in ((["cancel"], "no ID given"), (["cancel", whole], "not of a request"), (["cancel", "x"], "not the id"), (["terminate", ""], "not the id"),
@@ -314,34 +313,12 @@ def wrong_ids(ctl: str, server: str) -> None:
             node.check(done.returncode != 0 and text in done.stderr, "%s: %s" % (words, done.stderr))
 
 
-def at_etcd(ctl: str, etcd: str) -> None:
+@pytest.mark.manual
+@pytest.mark.clients
+def test_at_etcd(ctl: str, etcd: str) -> None:
     """A server that does not have it is told in one line."""
     with node.Node(etcd) as rival:
         for words in (["activity"], ["cancel", "1.2.3.4"], ["terminate", "1.2.3"], ["locks"]):
             done = run(ctl, rival, *words)
             lines = done.stderr.splitlines()
             node.check(done.returncode == 1 and len(lines) == 1 and "it is not rusd" in lines[0] and not done.stdout, "%s: %s" % (words, done))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server")
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--etcd", help="instead of --server")
-    args = parser.parse_args()
-    tap = node.Tap()
-    if args.etcd:
-        tap.run("with etcd one line says that it does not have this", at_etcd, args.ctl, args.etcd)
-        tap.end()
-        return
-    tap.run("each kind of request is shown and can be cancelled", each_kind, args.ctl, args.server)
-    tap.run("a connection can be terminated", whole_connections, args.ctl, args.server)
-    tap.run("only users with the role root see and end anything", rights, args.ctl, args.server)
-    tap.run("all of it works through any member", any_member, args.ctl, args.server)
-    tap.run("requests over JSON are shown and cancelled", over_json, args.ctl, args.server)
-    tap.run("a busy user delays nobody, and is shown", busy_user, args.ctl, args.server)
-    tap.run("a user with many long reads pauses beside others", busy_reader, args.server)
-    tap.run("long work is shown", long_work, args.ctl, args.server)
-    tap.run("--follow shows it live", live, args.ctl, args.server)
-    tap.run("an id that names nothing is refused", wrong_ids, args.ctl, args.server)
-    tap.end()

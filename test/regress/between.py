@@ -1,28 +1,27 @@
 """What may stand where rusdctl expects a server of the etcd API: proxies that refuse a call or drop it, and what people take for
-its port. TAP.
-
-    between.py --server build/gcc/rusd --ctl build/gcc/rusdctl
+its port.
 
 test/regress/between.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import signal
 import socket
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 from typing import Callable
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from certs import Authority
-from node import Node, Tls, check, wait_until
+from node import PATIENCE, Node, Tls, check, wait_until
+
+pytestmark = pytest.mark.quick
 
 DATA, HEADERS, RST_STREAM, SETTINGS = 0, 1, 3, 4                            # frames of HTTP/2
 END_HEADERS_AND_STREAM = 5
@@ -34,9 +33,8 @@ Result = tuple[int, str, str]
 
 def run(ctl: str, endpoints: str, *words: str, **variables: str) -> Result:
     """(exit status, standard output, what was complained of)"""
-    kept = {k: v for k, v in os.environ.items() if not k.startswith(("RUSDCTL_", "ETCDCTL_"))}
     done = subprocess.run([ctl, "--endpoints", endpoints, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          env=dict(kept, **variables), timeout=60)
+                          env=dict(os.environ, **variables), timeout=2 * PATIENCE)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -101,7 +99,7 @@ class Proxy:
                 client.sendall(self.answer(number))
 
 
-def http_statuses(ctl: str) -> None:
+def test_http_statuses(ctl: str) -> None:
     """Those that say "not now" are Unavailable, as gRPC wants it."""
     for number, code in ((400, "Internal"), (401, "Unauthenticated"), (403, "PermissionDenied"), (404, "Unimplemented"), (429, "Unavailable"),
                          (500, "Unknown"), (502, "Unavailable"), (503, "Unavailable"), (504, "Unavailable")):
@@ -111,18 +109,18 @@ def http_statuses(ctl: str) -> None:
             check(got == (1, "", want % (code, proxy.endpoint, number)), "%d: %s" % (number, got))
 
 
-def resets(ctl: str) -> None:
+def test_resets(ctl: str) -> None:
     for error, code in ((CANCEL, "Canceled"), (REFUSED_STREAM, "Unavailable"), (ENHANCE_YOUR_CALM, "ResourceExhausted")):
         with Proxy(reset(error)) as proxy:
             got = run(ctl, proxy.endpoint, "put", "a", "1")
             check(got[0] == 1 and got[2].startswith("Error: rpc error: code = %s desc = stream ended by the server" % code), "%d: %s" % (error, got))
 
 
-def another_serves(ctl: str, server: str) -> None:
+def test_another_serves(ctl: str, server: str) -> None:
     """What only reads is asked of the next endpoint when a proxy has nobody behind it."""
     with Proxy(status(503)) as proxy, Node(server) as node:
-        check(run(ctl, node.endpoint, *PATIENT, "put", "a", "1")[0] == 0, "put")
-        got = run(ctl, proxy.endpoint + "," + node.endpoint, *PATIENT, "get", "a")
+        check(run(ctl, node.endpoint, "put", "a", "1")[0] == 0, "put")
+        got = run(ctl, proxy.endpoint + "," + node.endpoint, "get", "a")
         check(got == (0, "a\n1\n", ""), str(got))
 
 
@@ -137,7 +135,7 @@ def huffman(text: str) -> bytes:
     return bytes(int(bits[i:i + 8], 2) for i in range(0, len(bits), 8))
 
 
-def whole_time(ctl: str) -> None:
+def test_whole_time(ctl: str) -> None:
     """The server is told the time as it was given, in eight digits."""
     with Proxy(reset(CANCEL)) as proxy:
         for given, told in (("1234567us", "1234567u"), ("5s", "5000000u"), ("99999999ns", "99999999n"), ("123456789us", "123457m"), ("2000h", "7200000S")):
@@ -148,18 +146,18 @@ def whole_time(ctl: str) -> None:
             wait_until(is_told, "%s is told as %s" % (given, told))
 
 
-def dropped_in_time(ctl: str) -> None:
+def test_dropped_in_time(ctl: str) -> None:
     """The server has the deadline too, and may just drop the call."""
     def dropped() -> Result:
         asked, late, limit = threading.Event(), threading.Event(), 1
 
         def answer(stream: int) -> bytes:
             asked.set()
-            late.wait(60)
+            late.wait(PATIENCE)
             return reset(CANCEL)(stream)
 
         with Proxy(answer) as proxy:
-            client = subprocess.Popen([ctl, "--endpoints", proxy.endpoint, "--dial-timeout=60s", "--command-timeout", "%ds" % limit, "put", "a", "1"],
+            client = subprocess.Popen([ctl, "--endpoints", proxy.endpoint, "--command-timeout", "%ds" % limit, "put", "a", "1"],
                                       stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             wait_until(lambda: asked.is_set() or client.poll() is not None, "the call comes, or is given up")
             client.send_signal(signal.SIGSTOP)                              # so that it finds both at one time
@@ -167,13 +165,13 @@ def dropped_in_time(ctl: str) -> None:
             wait_until(lambda: time.monotonic() >= stopped + limit, "the deadline passes")
             late.set()
             client.send_signal(signal.SIGCONT)
-            output, complaint = client.communicate(timeout=60)
+            output, complaint = client.communicate(timeout=PATIENCE)
         return client.returncode, output, complaint
     got = heard(dropped)
     check(got == (1, "", "Error: context deadline exceeded\n"), str(got))
 
 
-def silent(ctl: str, server: str) -> None:
+def test_silent(ctl: str, server: str) -> None:
     """Who accepts connections and says nothing has no more time than the command, and leaves some to the next endpoint."""
     with contextlib.ExitStack() as stack, Node(server) as node:
         deaf = ["127.0.0.1:%d" % stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(2)]
@@ -186,10 +184,10 @@ def silent(ctl: str, server: str) -> None:
         check(got == (0, "OK\n", ""), "the second one serves: %s" % (got,))
 
 
-def limit_in_variable(ctl: str) -> None:
+def test_limit_in_variable(ctl: str) -> None:
     """A snapshot may take any time, unless there is a limit: it counts as much as one among the arguments."""
     with Proxy(lambda _: b"") as proxy, tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
-        got = heard(lambda: run(ctl, proxy.endpoint, "snapshot", "save", os.path.join(place, "saved.db"), "--dial-timeout=60s", ETCDCTL_COMMAND_TIMEOUT="500ms"))
+        got = heard(lambda: run(ctl, proxy.endpoint, "snapshot", "save", os.path.join(place, "saved.db"), RUSDCTL_COMMAND_TIMEOUT="", ETCDCTL_COMMAND_TIMEOUT="500ms"))
         check(got == (5, "", "Error: context deadline exceeded\n"), str(got))
 
 
@@ -198,13 +196,13 @@ def limit_in_variable(ctl: str) -> None:
 def run_until(ctl: str, endpoint: str, complaint: str) -> Result:
     """It looks for a second who is there: if nobody answers in time it does not tell, and is asked again."""
     for _ in range(10):
-        got = run(ctl, endpoint, "get", "a", "--dial-timeout=5s")
+        got = run(ctl, endpoint, "get", "a", "--dial-timeout=5s", "--command-timeout=5s")
         if complaint in got[2]:
             break
     return got
 
 
-def mixed_up(ctl: str, server: str) -> None:
+def test_mixed_up(ctl: str, server: str) -> None:
     """What is there is said, and how the endpoint has to be written."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place, Node(server) as node:
         authority = Authority(place, "authority")
@@ -220,45 +218,25 @@ def mixed_up(ctl: str, server: str) -> None:
         check(got[0] != 0 and "clients are served at " in got[2], str(got))
 
 
-def forms(ctl: str, server: str) -> None:
+def test_forms(ctl: str, server: str) -> None:
     """Endpoints as people write them: etcd's own manual has ":2379", and scripts have whole URLs."""
     with Node(server) as node:
         for endpoint in (":%d", "http://:%d", "http://127.0.0.1:%d/", "127.0.0.1:%d/", "http://127.0.0.1:%d/v3", "http://127.0.0.1:%d?x=1",
                          "http://name:word@127.0.0.1:%d", "HTTP://localhost:%d"):
             endpoint %= node.client
-            got = run(ctl, endpoint, *PATIENT, "endpoint", "health", "-w", "json")
+            got = run(ctl, endpoint, "endpoint", "health", "-w", "json")
             check(got[0] == 0 and '"endpoint":"%s","health":true' % endpoint in got[1], "%s: %s" % (endpoint, got))
         for endpoint in (":", "127.0.0.1:", "127.0.0.1", "http://", "http:///v3", "http://name@"):
             got = run(ctl, endpoint, "get", "a")
             check(got == (2, "", "Error: endpoint %s: not of the form HOST:PORT\n" % endpoint), "%s: %s" % (endpoint, got))
 
 
-def unchecked(ctl: str, server: str) -> None:
+def test_unchecked(ctl: str, server: str) -> None:
     """Whoever wants no certificate checked wants TLS, also where the endpoint does not say so."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
         authority = Authority(place, "authority")
         cert, key = authority.issue("server", ip="127.0.0.1")
         with Node(server, ["--cert-file", cert, "--key-file", key], tls=Tls(authority.cert)) as node:
-            for got in (run(ctl, node.endpoint, *PATIENT, "put", "a", "1", "--insecure-skip-tls-verify"),
-                        run(ctl, node.endpoint, *PATIENT, "put", "a", "1", ETCDCTL_INSECURE_SKIP_TLS_VERIFY="true")):
+            for got in (run(ctl, node.endpoint, "put", "a", "1", "--insecure-skip-tls-verify"),
+                        run(ctl, node.endpoint, "put", "a", "1", ETCDCTL_INSECURE_SKIP_TLS_VERIFY="true")):
                 check(got == (0, "OK\n", ""), str(got))
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    args = p.parse_args()
-    args.ctl = os.path.abspath(args.ctl)
-    tap = Tap()
-    tap.run("statuses of HTTP", http_statuses, args.ctl)
-    tap.run("calls that are dropped", resets, args.ctl)
-    tap.run("another endpoint serves", another_serves, args.ctl, args.server)
-    tap.run("time-outs as they were given", whole_time, args.ctl)
-    tap.run("a call dropped at its deadline", dropped_in_time, args.ctl)
-    tap.run("endpoints that are silent", silent, args.ctl, args.server)
-    tap.run("a time limit in a variable", limit_in_variable, args.ctl)
-    tap.run("ports and schemes that were mixed up", mixed_up, args.ctl, args.server)
-    tap.run("forms of an endpoint", forms, args.ctl, args.server)
-    tap.run("TLS without a look at the certificate", unchecked, args.ctl, args.server)
-    tap.end()

@@ -1,14 +1,12 @@
-"""Flags of etcd: each has its effect, and a test that sees it; those that no other test sees are here. TAP.
+"""Flags of etcd: each has its effect, and a test that sees it; those that no other test sees are here.
 
-    flags.py --server build/gcc/rusd
-
-etcd-3.7.4-flags is what "etcd --help" names; flags.tsv has a line for each of them: flag, effect, file and function of the test.
+etcd-3.7.4-flags is what "etcd --help" names; flags.tsv has a line for each of them: flag, effect, file and function of the test
+(without pytest's prefix).
 
 test/regress/flags.py
 """
 from __future__ import annotations
 
-import argparse
 import datetime
 import http.client
 import json
@@ -19,14 +17,17 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
 import tempfile
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-from certs import Authority
-from cluster import Cluster, Member
-from node import Client, Failure, Node, Tls, check, free_ports, kill_together, wait_until
+import pytest
 
+from certs import Authority
+from cluster import ELECTION_MS, Cluster, Member
+from node import PATIENCE, Client, Failure, Node, Tls, check, free_ports, kill_together, wait_until
+
+pytestmark = pytest.mark.quick
+
+HERE = os.path.dirname(os.path.abspath(__file__))
 HEADERS, SETTINGS, PING, GOAWAY = 1, 4, 6, 7
 ACK, END_HEADERS = 1, 4
 MAX_CONCURRENT_STREAMS = 3
@@ -36,7 +37,7 @@ class Frames:
     """A connection that speaks HTTP/2 no better than it has to."""
 
     def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
         self.file = self.socket.makefile("rb")
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.send(SETTINGS, b"")
@@ -66,7 +67,7 @@ class Frames:
                 return frame[2]
 
 
-def connections(server: str) -> None:
+def test_connections(server: str) -> None:
     """Most streams; pings of clients as often as they like; a ping to who is silent, and the end if he stays so."""
     with Node(server, ["--max-concurrent-streams=7", "--grpc-keepalive-min-time=1ns"]) as node:
         client = Frames(node.client)
@@ -84,13 +85,13 @@ def connections(server: str) -> None:
             pass
 
 
-def listeners(server: str) -> None:
+def test_listeners(server: str) -> None:
     """HTTP at a place of its own, without JSON; a port that others may share."""
     port = free_ports(1)[0]
     node = Node(server, ["--listen-client-http-urls=http://127.0.0.1:%d" % port, "--enable-grpc-gateway=false", "--socket-reuse-port"], start=False)
 
     def status(path: str) -> int:
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
         try:
             connection.request("GET", path)
             return connection.getresponse().status
@@ -110,7 +111,7 @@ def listeners(server: str) -> None:
             other.bind(("127.0.0.1", node.client))
 
 
-def log_file(server: str) -> None:
+def test_log_file(server: str) -> None:
     """Lines for people, in a file."""
     with Node(server, start=False) as node:
         path = os.path.join(node.directory, "told")
@@ -125,7 +126,7 @@ def log_file(server: str) -> None:
         check(not any(line.startswith("{") for line in lines()), "no line is JSON")
 
 
-def made_certificate(server: str) -> None:
+def test_made_certificate(server: str) -> None:
     with Node(server, ["--auto-tls", "--self-signed-cert-validity=3"], tls=Tls()) as node:
         shown = ssl.get_server_certificate(("127.0.0.1", node.client))
         dates = subprocess.run(["openssl", "x509", "-noout", "-dates"], input=shown, capture_output=True, text=True, check=True).stdout
@@ -133,21 +134,19 @@ def made_certificate(server: str) -> None:
         check(round((end - begin) / 86400 / 365.25) == 3, "it is valid for three years: %s" % dates)
 
 
-def locked_memory(server: str) -> str | None:
-    """Where the machine allows it: else the node says so, and ends."""
-    if "ASAN_OPTIONS" in os.environ:
-        return "the sanitizer lets nobody lock memory"
+@pytest.mark.plain
+def test_locked_memory(server: str) -> None:
+    """Where the machine allows it: else the node says so, and ends.  The sanitizer lets nobody lock memory."""
     with Node(server, ["--memory-mlock"], start=False) as node:
         node.launch()
         wait_until(lambda: node.process.poll() is not None or node.healthy(), "the node serves, or ends")
         if node.process.poll() is not None:
             check(node.logged("could not lock memory"), "the node ends without a reason")
-            return "this machine allows no locked memory"
+            pytest.skip("this machine allows no locked memory")
         for kind in ("applier", "pager"):
             with open("/proc/%d/status" % wait_until(lambda k=kind: node.of_kind(k), "there is the " + kind)[0]) as f:
                 locked = next(line for line in f if line.startswith("VmLck:"))
             check(int(locked.split()[1]) > 0, "%s has locked memory" % kind)
-    return None
 
 
 def first_to_campaign(cluster: Cluster, since: str) -> str:
@@ -156,26 +155,26 @@ def first_to_campaign(cluster: Cluster, since: str) -> str:
     return min(found for found in lines if found[0] >= since)[1]
 
 
-def first_election(server: str) -> None:
+def test_first_election(server: str) -> None:
     """Who counts most of the time as passed at the start is the first to campaign.  Each member adds a random time, and any may stand still for a
     while, so now and then it is not: of nine times, three may go to other members."""
     with Cluster(server, 3) as cluster:
         early = cluster.members["m2"]
         for member in cluster.members.values():
-            member.flags = ["--election-timeout=5000", "--log-level=info"] + ["--initial-election-tick-advance=false"] * (member is not early)
+            member.flags = ["--log-level=info"] + ["--initial-election-tick-advance=false"] * (member is not early)
         was_first: list[bool] = []
         while was_first.count(True) < 6 and was_first.count(False) < 4:
             began = datetime.datetime.now(datetime.timezone.utc).isoformat()
             cluster.start()
-            cluster.wait_leader(60)
+            cluster.wait_leader()
             was_first.append(first_to_campaign(cluster, began) == "m2")
             kill_together(cluster.members.values(), random.Random(len(was_first)))
         check(was_first.count(True) == 6, "other members were the first: %s" % was_first)
 
 
-def silent_link(server: str) -> None:
+def test_silent_link(server: str) -> None:
     """One end of a dead link gives it up after a while, the other one not for an hour."""
-    with Cluster(server, 2, 1, ["--log-level=info"]) as cluster:
+    with Cluster(server, 2, 1, ["--log-level=info"], election_ms=ELECTION_MS) as cluster:
         patient, other = cluster.members.values()
         patient.flags.append("--raft-read-timeout=1h")
         other.flags.append("--raft-write-timeout=10s")      # longer than the other timeout is by default
@@ -190,7 +189,7 @@ def silent_link(server: str) -> None:
         check(count(patient, "peer connection closed") == ended, "who receives has given it up before")
 
 
-def certificate_for_members(server: str) -> None:
+def test_certificate_for_members(server: str) -> None:
     """One certificate is good for servers only, so members need the other one where they are clients."""
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -200,10 +199,10 @@ def certificate_for_members(server: str) -> None:
                  "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
         with Cluster(server, 3, None, flags, scheme="https") as cluster:
             cluster.start()
-            cluster.all_write(b"k", 30)
+            cluster.all_write(b"k")
 
 
-def table() -> None:
+def test_table() -> None:
     """A flag without a line, and a test that is not there, are faults."""
     with open(os.path.join(HERE, "etcd-3.7.4-flags")) as f:
         flags = f.read().split()
@@ -214,16 +213,5 @@ def table() -> None:
     for flag, _, test in rows:
         path, _, function = test.partition(":")
         with open(os.path.join(HERE, "..", path)) as f:
-            found = re.search(r"^(?:\s*def )?%s\(" % function, f.read(), re.M) if function else True
+            found = re.search(r"^(?:\s*def (?:test_)?)?%s\(" % function, f.read(), re.M) if function else True
         check(found, "%s: there is no test %s" % (flag, test))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    server, tap = parser.parse_args().server, Tap()
-
-    tap.run("each flag of etcd has a line", table)
-    for function in (connections, listeners, log_file, made_certificate, locked_memory, first_election, silent_link, certificate_for_members):
-        tap.run(function.__name__.replace("_", " "), function, server)
-    tap.end()

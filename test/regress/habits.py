@@ -1,8 +1,6 @@
 """How people start etcd: its sample configuration, the command lines of kubeadm, the environment of a chart, a compose file, a systemd unit,
 the script of a container that reads the log.
-Each starts a node, which does what it was asked for. TAP.
-
-    habits.py --server build/gcc/rusd
+Each starts a node, which does what it was asked for.
 
 Ports, paths and certificates are the test's own; all else is what those files have.
 
@@ -10,19 +8,20 @@ test/regress/habits.py
 """
 from __future__ import annotations
 
-import argparse
 import http.client
 import json
 import os
 import re
 import socket
-import sys
 import tempfile
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from certs import Authority
 from cluster import Cluster, Member
-from node import Client, Node, Tls, check, error_of, free_ports, title_of, wait_until
+from node import PATIENCE, Client, Node, Tls, check, error_of, free_ports, title_of, wait_until
+
+pytestmark = pytest.mark.quick
 
 SAMPLE = """\
 name: 'default'
@@ -215,7 +214,7 @@ class Habit(Node):
 
     def monitored(self, path: str) -> tuple[int, str]:
         """What --listen-metrics-urls answer."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.monitor, timeout=30)
+        connection = http.client.HTTPConnection("127.0.0.1", self.monitor, timeout=PATIENCE)
         try:
             connection.request("GET", path)
             answer = connection.getresponse()
@@ -252,7 +251,16 @@ class Guide(Sample):
     text = GUIDE
 
 
-def sample_configuration(server: str) -> None:
+@pytest.fixture
+def pki(directory):
+    authority = Authority(directory, "ca")
+    for name in ("server", "peer", "client"):
+        for path in authority.issue(name, ip="127.0.0.1", dns="localhost"):
+            os.rename(path, os.path.join(directory, name + path[-4:]))
+    return directory
+
+
+def test_sample_configuration(server: str) -> None:
     with Sample(server) as node:
         serves(node, "default")
         status, page = node.get("/debug/pprof/")
@@ -262,12 +270,18 @@ def sample_configuration(server: str) -> None:
         node.tells('"level":"debug"', "the log has the level that was asked for")
 
 
-def guide(server: str, pki: str) -> None:
+def test_guide(server: str, pki: str) -> None:
+    """A guide's configuration for etcd 3.3."""
     with Guide(server, tls=Tls(pki + "/ca.crt", pki + "/client.crt", pki + "/client.key"), pki=pki) as node:
         serves(node, "k8s-master01")
 
 
-def control_plane(server: str, pki: str, words: str, today: dict[str, str]) -> None:
+@pytest.mark.parametrize("words, today", [
+    pytest.param(OF_3_7, {}, id="etcd-3.7"),
+    pytest.param(OF_3_5, {"experimental-initial-corrupt-check": "--feature-gates=InitialCorruptCheck=true",
+                          "experimental-watch-progress-notify-interval": "--watch-progress-notify-interval=5s"}, id="etcd-3.5")])
+def test_control_plane(server: str, pki: str, words: str, today: dict[str, str]) -> None:
+    """The command lines of kubeadm."""
     tls = Tls(pki + "/ca.crt", pki + "/client.crt", pki + "/client.key")
     with Habit(server, KUBEADM + words, tls=tls, pki=pki) as node:
         serves(node, "node")
@@ -282,7 +296,7 @@ def control_plane(server: str, pki: str, words: str, today: dict[str, str]) -> N
         node.tells("starting initial corruption check", "the gate that kubeadm sets has its effect")
 
 
-def chart(server: str) -> None:
+def test_chart(server: str) -> None:
     with Habit(server, variables=CHART) as node:
         client = serves(node, "etcd-0")
         put = client.message("RequestOp", request_put=client.message("PutRequest", key=b"k"))
@@ -292,7 +306,7 @@ def chart(server: str) -> None:
         check(not node.logged("unrecognized environment variable"), "all variables are known")
 
 
-def compose(server: str) -> None:
+def test_compose(server: str) -> None:
     with Habit(server, variables=COMPOSE) as node:
         serves(node, "etcd1")
         check(os.path.isdir(os.path.join(node.data, "member", "snap")), "a script of the image sees that there is data")
@@ -308,18 +322,19 @@ class Unit(Habit):
         super().launch()
 
 
-def unit(server: str) -> None:
+def test_unit(server: str) -> None:
+    """A systemd unit."""
     name = "\0rusd-habit-%d" % os.getpid()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(name)
-        manager.settimeout(60)
+        manager.settimeout(PATIENCE)
         with Unit(server, UNIT.replace("%H", "host"), UNIT_ENVIRONMENT, NOTIFY_SOCKET="@" + name[1:]) as node:
             check(b"READY=1" in manager.recv(4096).split(b"\n"), "the manager hears that the node is ready")
             serves(node, "host")
             check(node.metrics()["etcd_server_quota_backend_bytes"] == 8589934592, "the quota is what was asked for")
 
 
-def priorities(server: str) -> None:
+def test_priorities(server: str) -> None:
     """journalctl -p finds warnings if the journal was asked for.  Who asked for standard error reads JSON from there."""
     numbers = {"debug": "<7>", "info": "<6>", "warn": "<4>", "error": "<3>"}
     words = UNIT.replace("%H", "host") + " --log-level=debug --max-wals=9"          # of which it warns
@@ -330,7 +345,7 @@ def priorities(server: str) -> None:
             check({("info", wanted["info"]), ("warn", wanted["warn"])} <= told <= set(wanted.items()), "%s gets %s" % (output, told))
 
 
-def found_by_name(server: str) -> None:
+def test_found_by_name(server: str) -> None:
     """pidof etcd finds one process, and ps shows its flags: scripts stop a server by the one, and audits read the other."""
     with tempfile.TemporaryDirectory(prefix="rusd-habit.") as directory:
         link = os.path.join(directory, "etcd")
@@ -363,7 +378,7 @@ def fate(member: Member) -> str:
     return found.group(1)
 
 
-def container(server: str) -> None:
+def test_container(server: str) -> None:
     with Cluster(server, 3) as cluster:
         cluster.start()
         stays, neighbour, member = cluster.members.values()
@@ -382,32 +397,3 @@ def container(server: str) -> None:
         check("removed" in fate(member), "it was removed")
         member.peer = neighbour.peer
         check("fatal" in fate(member), "it cannot start: its port is in use")
-
-
-def make_certificates(directory: str) -> None:
-    authority = Authority(directory, "ca")
-    for name in ("server", "peer", "client"):
-        for path in authority.issue(name, ip="127.0.0.1", dns="localhost"):
-            os.rename(path, os.path.join(directory, name + path[-4:]))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    server, tap = parser.parse_args().server, Tap()
-
-    tap.run("etcd's sample configuration", sample_configuration, server)
-    tap.run("the environment of a chart", chart, server)
-    tap.run("a compose file", compose, server)
-    tap.run("a systemd unit", unit, server)
-    tap.run("priorities of the journal", priorities, server)
-    tap.run("the script of a container", container, server)
-    tap.run("a server that is looked for by its name", found_by_name, server)
-    with tempfile.TemporaryDirectory(prefix="rusd-habit.") as pki:
-        make_certificates(pki)
-        tap.run("a guide's configuration for etcd 3.3", guide, server, pki)
-        tap.run("kubeadm for etcd 3.7", control_plane, server, pki, OF_3_7, {})
-        tap.run("kubeadm for etcd 3.5", control_plane, server, pki, OF_3_5,
-                {"experimental-initial-corrupt-check": "--feature-gates=InitialCorruptCheck=true",
-                 "experimental-watch-progress-notify-interval": "--watch-progress-notify-interval=5s"})
-    tap.end()

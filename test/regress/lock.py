@@ -1,27 +1,24 @@
-"""Locks and elections while members, holders and leases come and go: one at a time, and nothing is left behind. TAP.
+"""Locks and elections while members, holders and leases come and go: one at a time, and nothing is left behind.
 
-    lock.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--other .../etcdctl] [--only TEXT]
-
-Every second client is the other one: rusdctl too if none is named. --server .../etcd asks etcd.
+Every second client is the other one: rusdctl too, or etcdctl ($ETCDCTL).  --server .../etcd asks etcd.
 
 test/regress/lock.py
 """
 from __future__ import annotations
 
-import argparse
 import concurrent.futures
 import os
-import shutil
 import signal
-import sys
 import tempfile
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-from cluster import Cluster
+import pytest
+
+from cluster import TIMERS_MS, Cluster
 from node import PATIENCE, Client, check, wait_until
 from running import Running, endpoints_of
 
+pytestmark = [pytest.mark.quick, pytest.mark.pooled, pytest.mark.cluster(seed=None)]
 
 SHORT = "--ttl=8"               # longer than a process may stand still
 
@@ -55,11 +52,16 @@ class Place:
         """A client that waits for the lock; returns when its key is there."""
         before = len(self.keys(name))
         running = Running(by or self.ctl, self.endpoints, "lock", name, *words)
-        wait_until(lambda: len(self.keys(name)) > before, "it waits for the lock: %s" % running.complaints, PATIENCE)
+        wait_until(lambda: len(self.keys(name)) > before, "it waits for the lock: %s" % running.complaints)
         return running
 
     def left_nothing(self, key: str) -> None:
         check(key not in self.keys(key.rsplit("/", 1)[0]) and key.rsplit("/", 1)[1] not in self.leases(), "%s is left behind" % key)
+
+
+@pytest.fixture(params=[pytest.param("ctl", id="rusdctl"), pytest.param("etcdctl", marks=[pytest.mark.manual, pytest.mark.clients])])
+def place(request, cluster, ctl):
+    return Place(cluster, ctl, request.getfixturevalue(request.param))
 
 
 def end(command: Running, status: int = 0, complaint: str | None = None) -> None:
@@ -68,7 +70,7 @@ def end(command: Running, status: int = 0, complaint: str | None = None) -> None
     check((got, command.complaints) == (status, [complaint] if complaint else []), "ended with %s %s" % (got, command.complaints))
 
 
-def one_at_a_time(place: Place) -> None:
+def test_one_at_a_time(place: Place) -> None:
     """A directory can be made once: a program that finds it there is not alone."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         script = 'mkdir "$0/held" && echo $ETCD_LOCK_REV >>"$0/log" && rmdir "$0/held"'
@@ -86,7 +88,7 @@ def one_at_a_time(place: Place) -> None:
     check(not place.keys("one"), "keys are left: %s" % place.keys("one"))
 
 
-def interrupted(place: Place) -> None:
+def test_interrupted(place: Place) -> None:
     """Who holds the lock and who waits for it leave neither key nor lease."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         with place.lock("i") as holder, place.lock("i") as waiter:
@@ -100,20 +102,20 @@ def interrupted(place: Place) -> None:
             place.left_nothing(first)
 
 
-def who_waits_ends_first(place: Place) -> None:
+def test_who_waits_ends_first(place: Place) -> None:
     """The end of one in the middle gives the lock to nobody."""
     with place.lock("m", by=place.other) as holder, place.lock("m") as middle, place.lock("m") as last:
         keys = place.keys("m")
         holder.printed(keys[0])             # etcdctl fails if it is interrupted earlier
         end(middle, 1, "Error: context canceled")
-        wait_until(lambda: place.keys("m") == [keys[0], keys[2]], "the key is gone", PATIENCE)
+        wait_until(lambda: place.keys("m") == [keys[0], keys[2]], "the key is gone")
         check(last.lines == [], "two have the lock: %s" % last.lines)
         end(holder)
         last.printed(keys[2])
         end(last)
 
 
-def holder_dies(place: Place) -> None:
+def test_holder_dies(place: Place) -> None:
     """Its lease runs out, with the process that renewed it."""
     with place.lock("d", SHORT) as holder, place.lock("d", by=place.other) as waiter:
         first, second = place.keys("d")
@@ -124,7 +126,7 @@ def holder_dies(place: Place) -> None:
         end(waiter)
 
 
-def lease_is_lost(place: Place) -> None:
+def test_lease_is_lost(place: Place) -> None:
     """Who held the lock, or waited, is told."""
     with place.lock("l", SHORT) as holder, place.lock("l", SHORT) as waiter:
         first, second = place.keys("l")
@@ -134,7 +136,7 @@ def lease_is_lost(place: Place) -> None:
             check((command.ended(), command.complaints) == (1, ["Error: session expired"]), "%s" % command.complaints)
 
 
-def program_outlives_lease(place: Place) -> None:
+def test_program_outlives_lease(place: Place) -> None:
     """It goes on and its status counts, but the loss is told."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         gate = os.path.join(directory, "gate")
@@ -142,12 +144,12 @@ def program_outlives_lease(place: Place) -> None:
         with place.lock("p", SHORT, "--", "sh", "-c", 'read status <"$0"; exit $status', gate) as holder:
             with open(gate, "w", encoding="ascii") as out:              # the program has begun
                 place.revoke(place.keys("p")[0])
-                wait_until(lambda: holder.complaints, "the loss is told", PATIENCE)
+                wait_until(lambda: holder.complaints, "the loss is told")
                 out.write("7\n")
             check((holder.ended(), len(holder.complaints), holder.complaints[-1]) == (7, 2, "Error: exit status 7"), "%s" % holder.complaints)
 
 
-def members_are_killed(place: Place) -> None:
+def test_members_are_killed(place: Place) -> None:
     """Each in its turn: the lock stays with whom it was, and goes to the next one then."""
     with place.lock("k", "--ttl=%d" % PATIENCE) as holder, place.lock("k", "--ttl=%d" % PATIENCE) as waiter:
         first, second = place.keys("k")
@@ -156,7 +158,7 @@ def members_are_killed(place: Place) -> None:
             victim.process.kill()
             victim.wait()
             place.cluster.start([victim])
-            wait_until(lambda: place.keys("k") == [first, second], "both keys are there", PATIENCE)
+            wait_until(lambda: place.keys("k") == [first, second], "both keys are there")
         check(waiter.lines == [], "two have the lock: %s" % waiter.lines)
         end(holder)
         waiter.printed(second)
@@ -166,7 +168,8 @@ def members_are_killed(place: Place) -> None:
               "ended with %s %s" % (waiter.process.returncode, waiter.complaints))
 
 
-def majority_comes_later(place: Place) -> None:
+@pytest.mark.cluster(seed=None, election_ms=TIMERS_MS)
+def test_majority_comes_later(place: Place) -> None:
     """Who wants the lock while members are down, or all of them, waits for them as well."""
     members = list(place.cluster.members.values())
     for down in (members[1:], members):
@@ -175,20 +178,20 @@ def majority_comes_later(place: Place) -> None:
             member.wait()
         # The timeout also limits the requests that follow the lease grant, which are not retried.  The TTL counts from the start of the attempt.
         with Running(place.ctl, place.endpoints, "lock", "later", "--command-timeout=8s", "--ttl=%d" % PATIENCE, "--", "echo", "has it") as command:
-            wait_until(lambda: command.complaints, "it says what it waits for", PATIENCE)
+            wait_until(lambda: command.complaints, "it says what it waits for")
             place.cluster.start(down)
             command.printed("has it")
             check(command.ended() == 0 and len(command.complaints) == 1 and command.complaints[0].startswith("waiting for the cluster ("),
                   "%s" % command.complaints)
 
 
-def elections(place: Place) -> None:
+def test_elections(place: Place) -> None:
     """Who listens is told of each leader once, whoever else stands for election."""
     with Running(place.ctl, place.endpoints, "elect", "-l", "e") as listener, Running(place.other, place.endpoints, "elect", "e", "a") as a:
         a.printed("a")
         listener.printed("a")
         with Running(place.ctl, place.endpoints, "elect", "e", "b") as b:
-            wait_until(lambda: len(place.keys("e")) == 2, "b stands for election", PATIENCE)
+            wait_until(lambda: len(place.keys("e")) == 2, "b stands for election")
             first, second = place.keys("e")
             end(a)
             b.printed("b")
@@ -197,22 +200,3 @@ def elections(place: Place) -> None:
             end(b)
             place.left_nothing(second)
         end(listener)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--other")
-    p.add_argument("--only", default="")
-    args = p.parse_args()
-    tap = Tap()
-    with Cluster(args.server, 3, flags=["--election-timeout=3000"]) as cluster:
-        cluster.start()
-        place = Place(cluster, os.path.abspath(args.ctl), shutil.which(args.other or os.path.abspath(args.ctl)))
-        for part in (one_at_a_time, interrupted, who_waits_ends_first, holder_dies, lease_is_lost, program_outlives_lease, members_are_killed, majority_comes_later,
-                     elections):
-            name = part.__name__.replace("_", " ")
-            if args.only in name:
-                tap.run(name, part, place, node=cluster)
-    tap.end()

@@ -1,6 +1,4 @@
-"""Each command that a page of the manual shows is one that rusd and rusdctl take: the command and its options are there.  TAP.
-
-    manual.py --ctl build/gcc/rusdctl
+"""Each command that a page of the manual shows is one that rusd and rusdctl take: the command and its options are there.
 
 test/cluster/operators.py runs the procedures among them as they are written.
 
@@ -8,18 +6,19 @@ test/regress/manual.py
 """
 from __future__ import annotations
 
-import argparse
 import glob
 import os
 import re
-import sys
 from collections.abc import Iterator
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-TOP = os.path.dirname(os.path.dirname(HERE))
-from names import commands, flags
-from node import check
+import pytest
 
+from names import commands, flags
+from node import TOP, check
+
+pytestmark = pytest.mark.quick
+
+PAGES = ["README", *sorted(glob.glob("doc/**/*.md", root_dir=TOP, recursive=True) + glob.glob("contrib/**/README*", root_dir=TOP, recursive=True))]
 # A block, indented or fenced, or something within a line.
 CODE = re.compile(r"^```\w*[^\n]*\n(.*?)^```$|((?:^ {4}[^\n]*\n)+)|`(rusd(?:ctl)? [^`\n]*)`", re.M | re.S)
 # Where a shell begins another command.
@@ -29,7 +28,7 @@ WORD = re.compile(r"""(?:[^\s"']|"(?:\\.|[^"])*"|'[^']*')+""")
 
 def shown(page: str) -> Iterator[list[str]]:
     """The words of each command, the program first."""
-    with open(page) as file:
+    with open(os.path.join(TOP, page)) as file:
         text = file.read()
     for found in CODE.finditer(text):
         code = "".join(part for part in found.groups() if part).replace("\\\n", " ")
@@ -85,12 +84,18 @@ class Known:
         return None
 
 
-def page_holds(page: str, known: Known) -> None:
+@pytest.fixture(scope="module")
+def known(ctl):
+    return Known(ctl)
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if any(shown(page))])
+def test_page_holds(page: str, known: Known) -> None:
     bad = ["%s: there is no %s" % (" ".join(words), wrong) for words in shown(page) for wrong in [known.wrong(words)] if wrong]
     check(not bad, "\n".join(bad))
 
 
-def man_page_is_complete(known: Known) -> None:
+def test_man_page_is_complete(known: Known) -> None:
     with open(os.path.join(TOP, "doc", "rusdctl.1")) as page:
         items = [line.split()[2:] for line in page if line.startswith(".It Cm ")]
     paths = [command.split()[1:] for command in sorted(known.commands - {"rusdctl"})]
@@ -98,23 +103,12 @@ def man_page_is_complete(known: Known) -> None:
     check(not missing, "doc/rusdctl.1 lacks %s" % missing)
 
 
-def faults_are_found(known: Known) -> None:
+def test_faults_are_found(known: Known) -> None:
     for line, fault in (("rusd --nmae n1", "--nmae"), ("rusdctl gte a", "rusdctl gte"), ("rusdctl get a --perfix", "rusdctl get --perfix"),
                         ("rusdctl --endpoints a:1 snapshot svae f", "rusdctl snapshot svae"), ("rusdctl get --rev --prefix a", None)):
         check(known.wrong(line.split()) == fault, "%s: %s" % (line, known.wrong(line.split())))
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--ctl", required=True)
-    known, tap = Known(parser.parse_args().ctl), Tap()
-    tap.run("a command that is not there is found", faults_are_found, known)
-    tap.run("the man page lists every command", man_page_is_complete, known)
-    pages = [os.path.join(TOP, "README"), *sorted(glob.glob(os.path.join(TOP, "doc", "**", "*.md"), recursive=True)),
-             *glob.glob(os.path.join(TOP, "contrib", "**", "README*"), recursive=True)]
-    counts = {page: sum(1 for _ in shown(page)) for page in pages}
-    for page, count in counts.items():
-        if count:
-            tap.run("%s: %d commands" % (os.path.relpath(page, TOP), count), page_holds, page, known)
-    tap.run("pages are read at all", check, sum(counts.values()) > 100, "%d commands in all of them" % sum(counts.values()))
-    tap.end()
+def test_pages_are_read():
+    count = sum(1 for page in PAGES for _ in shown(page))
+    check(count > 100, "%d commands in all of them" % count)

@@ -1,7 +1,4 @@
-"""Runs the scripts of the schedule through rusdctl and compares what comes out, byte for byte. TAP.
-
-    regress.py --server rusd --ctl rusdctl [NAME ...]         those named, else all of the schedule
-    regress.py --server etcd --ctl rusdctl --record NAME ...  write expected/NAME.out anew
+"""Runs the scripts of the schedule through rusdctl and compares what comes out, byte for byte.
 
 A script is a list of command lines, each after "$ ", run in a fresh server of its own:
 
@@ -25,25 +22,30 @@ test/regress/regress.py
 from __future__ import annotations
 
 import argparse
-import concurrent.futures
 import difflib
 import os
 import re
 import shlex
 import signal
 import subprocess
-import sys
 import threading
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 import node
 
+pytestmark = pytest.mark.quick
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+# Flags, because etcdctl runs scripts too, and scripts test the variables.
+TIMEOUTS = ["--command-timeout=%ds" % node.PATIENCE, "--dial-timeout=%ds" % node.PATIENCE]
 VARIABLE = re.compile(r"^([A-Z_]+)=(.*)$")
 
 
 def names_of(server: node.Node, ctl: str) -> list[tuple[str, str]]:
     """[(pattern, name)]: what is the server's own choice."""
-    out = subprocess.run([ctl, "--endpoints", server.endpoint, *node.PATIENT, "member", "list", "-w", "json"], capture_output=True, text=True, check=True).stdout
+    out = subprocess.run([ctl, "--endpoints", server.endpoint, *TIMEOUTS, "member", "list", "-w", "json"], capture_output=True, text=True, check=True).stdout
     cluster, member = ["%x" % int(re.search(r'"%s":(\d+)' % x, out).group(1)) for x in ("cluster_id", "member_id")]
     return [(server.endpoint, "ENDPOINT"), ("127.0.0.1:%d" % server.peer, "PEER"), (cluster, "CLUSTER"), (member, "MEMBER"),
             (str(int(cluster, 16)), "CLUSTER"), (str(int(member, 16)), "MEMBER")]
@@ -79,7 +81,7 @@ def learn_leases(text: str, names: list[tuple[str, str]]) -> None:
 def interrupted(command: list[str], lines: int, environment: dict[str, str]) -> subprocess.CompletedProcess[bytes]:
     """What it prints until it has printed so many lines; it does not mind to be interrupted then."""
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment) as process:
-        guard = threading.Timer(60, process.kill)
+        guard = threading.Timer(node.PATIENCE, process.kill)
         guard.start()
         out = b"".join(process.stdout.readline() for _ in range(lines))
         process.send_signal(signal.SIGINT)
@@ -100,11 +102,11 @@ def run_command(line: str, stdin: bytes, server: node.Node, ctl: str) -> str:
     if not {"RUSDCTL_ENDPOINTS", "ETCDCTL_ENDPOINTS"} & set(environment):
         environment["ETCDCTL_ENDPOINTS"] = server.endpoint
         if words[0] != "__complete":            # it must come first
-            words[:0] = node.PATIENT
+            words[:0] = TIMEOUTS
     if lines is not None:
         done = interrupted([ctl] + words, lines, environment)
     else:
-        done = subprocess.run([ctl] + words, input=stdin, capture_output=True, env=environment, timeout=240)
+        done = subprocess.run([ctl] + words, input=stdin, capture_output=True, env=environment, timeout=4 * node.PATIENCE)
     out = done.stdout.decode("utf-8", "backslashreplace")
     if out and not out.endswith("\n"):
         out += "\n(no newline)\n"
@@ -147,50 +149,18 @@ def run_script(text: str, args: argparse.Namespace, first: str | None) -> str:
 
 
 def schedule() -> list[str]:
-    names = []
-    for line in open(os.path.join(HERE, "schedule")):
-        if line.startswith("test:"):
-            names += line.split()[1:]
-    return names
+    return [name for line in Path(HERE, "schedule").read_text().splitlines() if line.startswith("test:") for name in line.split()[1:]]
 
 
-def one(name: str, args: argparse.Namespace) -> str | None:
-    """Returns (difference or None)."""
-    expected = os.path.join(HERE, "expected", name + ".out")
-    text = open(os.path.join(HERE, "script", name + ".script")).read()
-    if args.record:
-        version = subprocess.run([args.server, "--version"], capture_output=True, text=True).stdout
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.busy] * (name == "check")) for name in schedule()])
+def test_script(name, options):
+    """With RECORD=1, writes the expected output instead."""
+    expected, text = Path(HERE, "expected", name + ".out"), Path(HERE, "script", name + ".script").read_text()
+    if os.environ.get("RECORD"):
+        version = subprocess.run([options.server, "--version"], capture_output=True, text=True).stdout
         version = "rusd and rusdctl themselves" if "rusd" in version else version.split("\n")[0]
-        with open(expected, "w") as f:
-            f.write(run_script(text, args, "# recorded from " + version))
-        return None
-    want = open(expected).read()
-    got = run_script(text, args, want.split("\n")[0])
-    if got == want:
-        return None
-    return "".join(difflib.unified_diff(want.splitlines(True), got.splitlines(True), "expected/%s.out" % name, "got"))
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--record", action="store_true")
-    p.add_argument("-j", type=int, default=2, help="scripts side by side")
-    p.add_argument("names", nargs="*")
-    args = p.parse_args()
-    args.ctl = os.path.abspath(args.ctl)
-    names, bad = args.names or schedule(), 0
-    with concurrent.futures.ThreadPoolExecutor(args.j) as pool:
-        for number, (name, future) in enumerate([(n, pool.submit(one, n, args)) for n in names], 1):
-            try:
-                difference = future.result()
-            except Exception as error:
-                difference = "%s: %s" % (type(error).__name__, error)
-            bad += difference is not None
-            print("%s %d - %s" % ("ok" if difference is None else "not ok", number, name))
-            for line in (difference or "").splitlines():
-                print("# " + line)
-            sys.stdout.flush()
-    print("1..%d" % len(names))
-    sys.exit(1 if bad else 0)
+        expected.write_text(run_script(text, options, "# recorded from " + version))
+        return
+    want = expected.read_text()
+    got = run_script(text, options, want.split("\n")[0])
+    node.check(got == want, "".join(difflib.unified_diff(want.splitlines(True), got.splitlines(True), "expected/%s.out" % name, "got")))

@@ -1,6 +1,4 @@
-"""rusdctl report: a page that a browser shows without an error or a request, and in which names of clients stay text. TAP.
-
-    report.py --server rusd --ctl rusdctl [--browser chromium] [--keep DIRECTORY]
+"""rusdctl report: a page that a browser shows without an error or a request, and in which names of clients stay text.
 
 The members begin with figures of the last day, made here by the page of their format (doc/formats/figures.md).
 
@@ -8,23 +6,22 @@ test/regress/report.py
 """
 from __future__ import annotations
 
-import argparse
 import html.parser
-import json
 import math
 import os
 import re
 import shutil
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from cluster import Cluster
 from crc import crc32c
-from node import Client, Node, check, wait_until
+from node import PATIENCE, Client, Node, check, missing, wait_until
+
+pytestmark = pytest.mark.quick
 
 HOURS, HOUR_BYTES, PLACE_BYTES = 168, 56280, 57344
 SAMPLES_AT, WARNINGS_AT = 52856, 54104
@@ -101,19 +98,29 @@ def browse(browser: str, page: str, width: int, directory: str) -> str:
     if os.geteuid() == 0:
         flags.append("--no-sandbox")
     shown = subprocess.run([*without_network(), browser, *flags, "--enable-logging=stderr", "--log-net-log=" + log, "--dump-dom", "file://" + page], capture_output=True, text=True,
-                           timeout=120)
+                           timeout=2 * PATIENCE)
     check(shown.returncode == 0, shown.stderr[-2000:])
     check("CONSOLE" not in shown.stderr, "the browser complains: %s" % re.findall(r".*CONSOLE.*", shown.stderr))
     with open(log) as f:
         asked = {url for url in re.findall(r'"url":"(https?://[^"]*)"', f.read()) if not re.match(r"https?://[a-z0-9.-]*\.(google|googleapis)\.com/", url)}
     check(not asked, "the page makes the browser ask for %s" % asked)
-    subprocess.run([*without_network(), browser, *flags, "--screenshot=%s/report-%d.png" % (directory, width), "file://" + page], capture_output=True, timeout=120, check=True)
+    subprocess.run([*without_network(), browser, *flags, "--screenshot=%s/report-%d.png" % (directory, width), "file://" + page], capture_output=True, timeout=2 * PATIENCE, check=True)
     return shown.stdout
+
+
+@pytest.fixture
+def cluster(server):
+    with Cluster(server, 3, flags=["--log-level=warn"], names=["etcd-a", "etcd-b", "etcd-c"]) as made:
+        for number, member in enumerate(made.members.values()):
+            os.makedirs(member.stored, mode=0o700, exist_ok=True)
+            make_figures(os.path.join(member.stored, "figures"), number, time.time())
+        made.start()
+        yield made
 
 
 def make_report(ctl: str, cluster: Cluster, *words: str) -> str:
     member = next(iter(cluster.members.values()))
-    done = subprocess.run([ctl, "--endpoints", member.endpoint, *PATIENT, "report", *words], capture_output=True, text=True)
+    done = subprocess.run([ctl, "--endpoints", member.endpoint, "report", *words], capture_output=True, text=True)
     check(done.returncode == 0, done.stderr)
     return done.stdout
 
@@ -154,7 +161,20 @@ def no_longer_than_a_week(ctl: str, cluster: Cluster) -> None:
         check(done.returncode == 128 and done.stdout == "" and "invalid --since" in done.stderr, "%s: %s" % (since, done))
 
 
-def young(server: str, ctl: str) -> None:
+def redacted(ctl: str, cluster: Cluster) -> None:
+    text = make_report(ctl, cluster, "--redact")
+    for word in ("=cmd()", "127.0.0.1", "script&gt;", *cluster.members):
+        check(word not in text, "%s is in a redacted report" % word)
+    check("prefix 1" in text and "client 1" in text and "member 1" in text, "numbers take the place of names")
+
+
+def test_page(ctl, cluster):
+    """The first step writes the keys, and waits for the statistics that the others need."""
+    for step in (names_stay_text, rates_are_no_higher, no_longer_than_a_week, redacted):
+        step(ctl, cluster)
+
+
+def test_young(server: str, ctl: str) -> None:
     """The page of a node that has just begun has no empty hours."""
     with Cluster(server, 1) as cluster:
         cluster.start()
@@ -164,14 +184,7 @@ def young(server: str, ctl: str) -> None:
         check(first in minutes, "it is from %s to %s" % (first, last))
 
 
-def redacted(ctl: str, cluster: Cluster) -> None:
-    text = make_report(ctl, cluster, "--redact")
-    for word in ("=cmd()", "127.0.0.1", "script&gt;", *cluster.members):
-        check(word not in text, "%s is in a redacted report" % word)
-    check("prefix 1" in text and "client 1" in text and "member 1" in text, "numbers take the place of names")
-
-
-def slow_disks(ctl: str, cluster: Cluster) -> None:
+def test_slow_disks(ctl: str, cluster: Cluster) -> None:
     """A disk is called slow if it certainly was, and no limit is told that the member does not know."""
     member = list(cluster.members.values())[1]
     text = report_with(ctl, cluster, "a WAL sync took up to 512 ms")
@@ -183,26 +196,26 @@ def slow_disks(ctl: str, cluster: Cluster) -> None:
     check("16384 ms" not in text, "a sync that took very long")
 
 
-def served_alone(ctl: str, cluster: Cluster) -> None:
+def test_served_alone(ctl: str, cluster: Cluster) -> None:
     """The hours are added up, and the other members are not named."""
     told = re.findall("<li>(.*) logged (.*), most recently around .*:\\d\\d: (.*).</li>", report_with(ctl, cluster, "logged"))
     check(told == [("<bdi>etcd-a</bdi>", "4 times", ALONE)], "it tells %s" % told)
 
 
-def without_a_member(ctl: str, cluster: Cluster) -> None:
+def test_without_a_member(ctl: str, cluster: Cluster) -> None:
     """The page has the figures of the others, and both the page and the exit status tell that one is missing."""
     first, *_, last = cluster.members.values()
     last.stop()
-    done = subprocess.run([ctl, "--endpoints", first.endpoint, *PATIENT, "report"], capture_output=True, text=True)
+    done = subprocess.run([ctl, "--endpoints", first.endpoint, "report"], capture_output=True, text=True)
     last.start()
     check(done.returncode != 0, "the exit status tells that a member is missing")
     check(Page(done.stdout).text.count("returned no statistics") == 1, done.stdout[-2000:])
 
 
-def refused(ctl: str, cluster: Cluster) -> None:
+def test_refused(ctl: str, cluster: Cluster) -> None:
     """Nobody takes an empty page for a report."""
     def words(member: Node) -> list[str]:
-        return [ctl, "--endpoints", member.endpoint, *PATIENT]
+        return [ctl, "--endpoints", member.endpoint]
     first, *others = cluster.members.values()
     for line in ("user add root:r", "user grant-role root root", "user add alice:a", "auth enable"):
         subprocess.run([*words(first), *line.split()], capture_output=True, check=True)
@@ -213,11 +226,19 @@ def refused(ctl: str, cluster: Cluster) -> None:
     check(done.stderr.count("\n") == 1 and "permission denied" in done.stderr, done.stderr)
 
 
-def in_a_browser(ctl: str, cluster: Cluster, browser: str, directory: str) -> str | None:
-    if shutil.which(browser) is None:
-        return "there is no %s" % browser
+@pytest.fixture
+def browser():
     if subprocess.run([*without_network(), "true"], capture_output=True).returncode != 0:
-        return "a browser can be kept from the network only where namespaces are allowed"
+        pytest.skip("a browser can be kept from the network only where namespaces are allowed")
+    return shutil.which(os.environ.get("CHROMIUM") or "chromium") or missing("chromium")
+
+
+@pytest.mark.busy
+def test_in_a_browser(browser: str, ctl: str, cluster: Cluster, directory: str) -> None:
+    """No width causes an error or a request.  SCREENSHOTS names a directory that keeps the page and its screenshots."""
+    directory = os.path.abspath(os.environ.get("SCREENSHOTS") or directory)
+    os.makedirs(directory, exist_ok=True)
+    names_stay_text(ctl, cluster)
     page = os.path.join(directory, "report.html")
     with open(page, "w") as f:
         f.write(make_report(ctl, cluster))
@@ -225,35 +246,3 @@ def in_a_browser(ctl: str, cluster: Cluster, browser: str, directory: str) -> st
         document = browse(browser, page, width, directory)
         check("<title>Report of an etcd cluster</title>" in document, "a key has changed the page")
         check(document.count("<path class=\"m1\"") == 8, "each chart has a line for each member")
-    return None
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--browser", default="chromium")
-    parser.add_argument("--keep", help="where to leave the page and its screenshots")
-    args = parser.parse_args()
-    directory = args.keep or tempfile.mkdtemp(prefix="rusd-report.")
-    os.makedirs(directory, exist_ok=True)
-    tap = Tap()
-    with Cluster(args.server, 3, flags=["--log-level=warn", "--election-timeout=3000"], names=["etcd-a", "etcd-b", "etcd-c"]) as cluster:
-        for number, member in enumerate(cluster.members.values()):
-            os.makedirs(member.stored, mode=0o700, exist_ok=True)
-            make_figures(os.path.join(member.stored, "figures"), number, time.time())
-        cluster.start()
-        tap.run("names of clients stay text", names_stay_text, args.ctl, cluster)
-        tap.run("a step of one second has no higher rate", rates_are_no_higher, args.ctl, cluster)
-        tap.run("--since", no_longer_than_a_week, args.ctl, cluster)
-        tap.run("--redact leaves no name", redacted, args.ctl, cluster)
-        tap.run("a browser shows it at %s pixels without an error or a request" % json.dumps(WIDTHS), in_a_browser, args.ctl, cluster, args.browser,
-                os.path.abspath(directory))
-        tap.run("slow disks", slow_disks, args.ctl, cluster)
-        tap.run("a member that served alone", served_alone, args.ctl, cluster)
-        tap.run("a member that is away", without_a_member, args.ctl, cluster)
-        tap.run("no page if all members refuse", refused, args.ctl, cluster)
-    tap.run("a young cluster", young, args.server, args.ctl)
-    if not args.keep:
-        shutil.rmtree(directory, ignore_errors=True)
-    tap.end()

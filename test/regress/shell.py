@@ -1,28 +1,24 @@
 """What a shell and the system do for rusdctl: completion in a real bash, unix sockets, SRV records from a real resolver; texts that other
-systems save; pipes that nobody reads; what a terminal is spared. TAP.
-
-    shell.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
-The last part runs in a network and a mount namespace of its own, where it is the name server; it is skipped with a message where
-none can be made.
+systems save; pipes that nobody reads; what a terminal is spared.
 
 test/regress/shell.py
 """
 from __future__ import annotations
 
-import argparse
-import fcntl
 import os
 import signal
 import socket
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-from node import Client, Node, check, free_ports
+import pytest
+
+import alone
+from node import PATIENCE, Client, Node, check, free_ports
+
+pytestmark = pytest.mark.quick
 
 DOMAIN = "example.test"
 
@@ -38,15 +34,15 @@ COMP_LINE=$2 COMP_POINT=${#2}
 _rusdctl
 printf '%s\\n' "${COMPREPLY[@]}"
 """
-    done = subprocess.run(["bash", "-c", script, "bash", ctl, line.replace("rusdctl", ctl, 1)], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(["bash", "-c", script, "bash", ctl, line.replace("rusdctl", ctl, 1)], capture_output=True, text=True, timeout=PATIENCE)
     check(done.returncode == 0 and done.stderr == "", "bash: %s" % done.stderr)
     found = [x for x in done.stdout.splitlines() if x]
     return [x for x in found if x != "nospace"], "nospace" not in found
 
 
-def completion(ctl: str) -> None:
+def test_completion(ctl: str) -> None:
     check(subprocess.run(["bash", "-c", '. <("$1" completion bash); complete -p rusdctl', "bash", ctl], capture_output=True, text=True,
-                         timeout=60).stdout == "complete -o default -F _rusdctl rusdctl\n", "is in force")
+                         timeout=PATIENCE).stdout == "complete -o default -F _rusdctl rusdctl\n", "is in force")
     for line, expected, blank in (
             ("rusdctl mem", ["member"], True), ("rusdctl member ", ["add", "declare", "list", "promote", "remove", "update"], True),
             ("rusdctl endpoint s", ["status"], True), ("rusdctl get --or", ["--order="], False),
@@ -59,60 +55,59 @@ def completion(ctl: str) -> None:
 
 # ---- sockets ----
 
-def unix_socket(ctl: str, server: str) -> None:
+def test_unix_socket(ctl: str, server: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
         path = os.path.join(place, "socket")
         client, peer = free_ports(2)
         urls = "http://127.0.0.1:%d,unix://%s" % (client, path)
         with Node(server, ["--listen-client-urls", urls], ports=(client, peer)):
             for endpoint in ("unix://" + path, "unix:" + path):
-                done = subprocess.run([ctl, "--endpoints", endpoint, *PATIENT, "endpoint", "health"], capture_output=True, text=True, timeout=60)
+                done = subprocess.run([ctl, "--endpoints", endpoint, "endpoint", "health"], capture_output=True, text=True, timeout=PATIENCE)
                 check(done.returncode == 0 and done.stdout.startswith(endpoint + " is healthy"), "%s: %s" % (endpoint, done))
 
 
 # ---- files ----
 
-def saved_texts(ctl: str, server: str) -> None:
+def test_saved_texts(ctl: str, server: str) -> None:
     """Input and variables from files that Windows or an editor has saved."""
     text = 'version("a") = "0"\n\nput a "1 \u00e4"\nget a\n\n\n'
     with Node(server) as node:
         def run(variable: str, stdin: bytes) -> tuple[int, str, str]:
-            kept = {k: v for k, v in os.environ.items() if not k.startswith(("RUSDCTL_", "ETCDCTL_"))}
-            done = subprocess.run([ctl, *PATIENT, "txn"], input=stdin, capture_output=True, env=dict(kept, ETCDCTL_ENDPOINTS=variable), timeout=60)
+            done = subprocess.run([ctl, "txn"], input=stdin, capture_output=True, env=dict(os.environ, ETCDCTL_ENDPOINTS=variable), timeout=PATIENCE)
             return done.returncode, done.stdout.decode(), done.stderr.decode()
         want = "SUCCESS\n\nOK\n\na\n1 \u00e4\n"
         for form in (text, "\ufeff" + text, text.replace("\n", "\r\n"), text.replace("\n", " \t\n")):
             got = run(node.endpoint, form.encode())
             check(got == (0, want, ""), "%r: %s" % (form[:10], got))
-            subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, "del", "a"], check=True, capture_output=True, timeout=60)
+            subprocess.run([ctl, "--endpoints", node.endpoint, "del", "a"], check=True, capture_output=True, timeout=PATIENCE)
         got = run(node.endpoint, text.encode("utf-16"))
         check(got[0] != 0 and "if the text is UTF-16, save it as UTF-8" in got[2], str(got))
         for variable in (node.endpoint + "\r", '"%s"' % node.endpoint, "HTTP://%s\n" % node.endpoint):
             got = run(variable, text.encode())
             check(got == (0, want, ""), "%r: %s" % (variable, got))
-            subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, "del", "a"], check=True, capture_output=True, timeout=60)
+            subprocess.run([ctl, "--endpoints", node.endpoint, "del", "a"], check=True, capture_output=True, timeout=PATIENCE)
 
 
 # ---- pipes ----
 
-def closed_pipe(ctl: str, server: str) -> None:
+def test_closed_pipe(ctl: str, server: str) -> None:
     """As in "get a --prefix | head -1": who reads no further wants no complaint.  A full disk is another matter."""
     with Node(server) as node:
-        subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, "put", "a"], input=b"x" * 200000, check=True, capture_output=True, timeout=60)
+        subprocess.run([ctl, "--endpoints", node.endpoint, "put", "a"], input=b"x" * 200000, check=True, capture_output=True, timeout=PATIENCE)
         for words in (["get", "a"], ["get", "a", "-w", "json"], ["member", "list"], ["watch", "a", "--rev=1"], ["lock", "l"], ["--help"]):
             reader, writer = os.pipe()
             os.close(reader)
             for output, want, complaint in ((writer, 128 + signal.SIGPIPE, ""),
                                             (os.open("/dev/full", os.O_WRONLY), 6, "Error: could not write to standard output: No space left on device\n")):
-                done = subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, *words], stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.PIPE,
-                                      text=True, timeout=60)
+                done = subprocess.run([ctl, "--endpoints", node.endpoint, *words], stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.PIPE,
+                                      text=True, timeout=PATIENCE)
                 os.close(output)
                 check((done.returncode, done.stderr) == (want, complaint), "%s: %s" % (words, done))
 
 
 # ---- discovery ----
 
-def terminal(ctl: str, server: str) -> None:
+def test_terminal(ctl: str, server: str) -> None:
     """Peer URLs are what somebody has said (CLUSTER-40): neither lines nor commands to a terminal come of them."""
     with Node(server) as node:
         client = Client(node.endpoint)
@@ -121,7 +116,7 @@ def terminal(ctl: str, server: str) -> None:
         client.close()
         for form, said, lines in (("simple", "http://\\x1b[31mred\\x0a\\xe2\\x80\\xaeline:1", 1), ("table", "http://\\x1b[31mred\\x0a\\xe2\\x80\\xaeline:1", 5),
                                   ("fields", '"http://\\x1b[31mred\\n\\u202eline:1"', 9)):
-            out = subprocess.run([ctl, "--endpoints", node.endpoint, *PATIENT, "member", "list", "-w", form], capture_output=True, text=True, timeout=60).stdout
+            out = subprocess.run([ctl, "--endpoints", node.endpoint, "member", "list", "-w", form], capture_output=True, text=True, timeout=PATIENCE).stdout
             check(said in out and "\x1b" not in out, "%s: %r" % (form, out))
             check(len(out.splitlines()) == lines, "%s: %d lines: %r" % (form, len(out.splitlines()), out))
 
@@ -151,71 +146,32 @@ def serve(server: socket.socket, records: dict[str, list[tuple[int, str]]]) -> N
         server.sendto(answer(query, records), client)
 
 
-def loopback_up() -> None:
-    with socket.socket() as s:
-        fcntl.ioctl(s, 0x8914, struct.pack("16sH14x", b"lo", 0x1 | 0x40))       # SIOCSIFFLAGS: up, running
-
-
-def discovery(ctl: str, server: str) -> None:
-    """Runs as root of the namespaces."""
-    loopback_up()
-    with tempfile.NamedTemporaryFile("w") as conf, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as dns, Node(server) as node:
-        conf.write("nameserver 127.0.0.1\noptions timeout:10 attempts:3\n")
-        conf.flush()
-        subprocess.run(["mount", "--bind", conf.name, "/etc/resolv.conf"], check=True)
+@pytest.mark.alone
+def test_discovery(ctl: str, server: str) -> None:
+    """SRV records from a real resolver, for which the test is the name server."""
+    alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:10 attempts:3\n")
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as dns, Node(server) as node:
         dns.bind(("127.0.0.1", 53))
         records = {}
         thread = threading.Thread(target=serve, args=(dns, records))
         thread.start()
 
         def run(*words: str) -> tuple[str, str, int]:
-            kept = {k: v for k, v in os.environ.items() if not k.startswith(("RUSDCTL_", "ETCDCTL_"))}
-            done = subprocess.run([ctl, "-d", DOMAIN, *words], capture_output=True, text=True, env=kept, timeout=60)
+            done = subprocess.run([ctl, "-d", DOMAIN, *words], capture_output=True, text=True, timeout=PATIENCE)
             return done.stdout, done.stderr, done.returncode
         try:
             plain, tls = "_etcd-client._tcp." + DOMAIN, "_etcd-client-ssl._tcp." + DOMAIN
             got = run("get", "a")
             check(got == ("", "Error: dns lookup errors: lookup %s: no such host and lookup %s: no such host\n" % (tls, plain), 1), str(got))
             records[plain] = [(1, "localhost."), (node.client, "localhost.")]
-            check(run(*PATIENT, "put", "a", "1") == ("OK\n", "", 0), "the second of two is taken")
+            check(run("put", "a", "1") == ("OK\n", "", 0), "the second of two is taken")
             records["_etcd-client-blue._tcp." + DOMAIN] = records.pop(plain)
-            check(run(*PATIENT, "get", "a", "--discovery-srv-name", "blue") == ("a\n1\n", "", 0), "a name of the service")
+            check(run("get", "a", "--discovery-srv-name", "blue") == ("a\n1\n", "", 0), "a name of the service")
             got = run("get", "a", "--discovery-srv-name=blue", "--insecure-discovery=false")
             check(got[2] == 1 and 'ignoring discovered insecure endpoint "http://localhost:%d"' % node.client in got[1], "only TLS: %s" % (got,))
             records[tls] = [(1, "localhost.")]
-            got = run("get", "a", "--insecure-discovery=false")
+            got = run("get", "a", "--insecure-discovery=false", "--command-timeout=5s")
             check(got[2] == 2 and "could not connect to https://localhost:1" in got[1], "with TLS: %s" % (got,))
         finally:
             dns.sendto(b"end", dns.getsockname())
             thread.join()
-
-
-def apart(args: argparse.Namespace) -> str | None:
-    """Runs the discovery part in namespaces of its own; a text if there are none to be had."""
-    unshare = ["unshare", "--map-root-user", "--net", "--mount"]
-    if subprocess.run(unshare + ["true"], capture_output=True).returncode != 0:
-        return "no namespaces here"
-    done = subprocess.run(unshare + [sys.executable, os.path.abspath(__file__), "--server", args.server, "--ctl", args.ctl, "--discovery"],
-                          capture_output=True, text=True, timeout=120)
-    check(done.returncode == 0, done.stdout + done.stderr)
-    return None
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--discovery", action="store_true", help="only that, here")
-    args = p.parse_args()
-    args.ctl = os.path.abspath(args.ctl)
-    if args.discovery:
-        discovery(args.ctl, args.server)
-        return
-    tap = Tap()
-    tap.run("completion in bash", completion, args.ctl)
-    tap.run("a unix socket", unix_socket, args.ctl, args.server)
-    tap.run("texts that other systems save", saved_texts, args.ctl, args.server)
-    tap.run("a pipe that nobody reads", closed_pipe, args.ctl, args.server)
-    tap.run("what a terminal is spared", terminal, args.ctl, args.server)
-    tap.run("SRV records", apart, args)
-    tap.end()

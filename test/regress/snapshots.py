@@ -1,7 +1,4 @@
-"""Files and directories of etcd's are restored: what rusd then tells is what etcd told of the same. TAP.
-
-    snapshots.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
-    snapshots.py --ctl build/gcc/rusdctl --record NAME --tools DIRECTORY [--newer DIRECTORY] [--only file | killed]
+"""Files and directories of etcd's are restored: what rusd then tells is what etcd told of the same.
 
 snapshots/NAME.db.gz is a file that the etcd of that version has saved, and NAME-killed.tar.xz the directory of one that was killed, with a
 part of its data in its log alone.  The .txt beside each is what was recorded (snapshots/README).
@@ -10,7 +7,6 @@ test/regress/snapshots.py
 """
 from __future__ import annotations
 
-import argparse
 import fcntl
 import gzip
 import hashlib
@@ -20,71 +16,31 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tarfile
 import tempfile
-from typing import Callable, Iterable, List
+from typing import List
+
+import pytest
+
+from cluster import STEADY_MS
+from content import ENVIRONMENT, ROOT, compare, permit_in_parts, questions, run, told, use_both_parts
+from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, wait_until
+
+pytestmark = pytest.mark.quick
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-from content import ENVIRONMENT, ROOT, change, compare, fill, permit_in_parts, questions, run, told, use_both_parts
-from node import Client, Node, check, error_of, free_ports, wait_until
-
 KEPT = os.path.join(HERE, "snapshots")
+VERSIONS = ("etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7")
 FORMS = ("simple", "json", "fields")
 # Passwords that cost little: each question has to show one.
 CHEAP = ["--bcrypt-cost=4"]
 
 
-# ---- recording ----
-
-def write_lines(name: str, lines: "Iterable[str]") -> None:
-    with open(os.path.join(KEPT, name + ".txt"), "w", encoding="utf-8") as out:
-        out.write("\n".join(lines) + "\n")
-
-
-def record_file(ctl: str, tools: str, newer: str, name: str) -> None:
-    etcd, etcdutl = (os.path.join(tools, program) for program in ("etcd", "etcdutl"))
-    with tempfile.TemporaryDirectory() as folder:
-        saved = os.path.join(folder, "saved.db")
-        with Node(etcd, CHEAP) as node:
-            fill(ctl, node)
-            told(ctl, "--endpoints", node.endpoint, *ROOT, "snapshot", "save", saved)
-        ports = free_ports(2)
-        peer = "http://127.0.0.1:%d" % ports[1]
-        lines = [told(os.path.join(newer, "etcdutl"), "snapshot", "status", saved, "-w", form).strip() for form in FORMS]
-        told(etcdutl, "snapshot", "restore", saved, "--data-dir", os.path.join(folder, "data"), "--initial-cluster", "default=" + peer,
-             "--initial-advertise-peer-urls", peer)
-        with Node(etcd, directory=folder, ports=ports) as node:
-            lines += questions(ctl, node)
-        with open(saved, "rb") as file, open(os.path.join(KEPT, name + ".db.gz"), "wb") as out:
-            out.write(gzip.compress(file.read(), mtime=0))
-        write_lines(name, lines)
-
-
-def record_killed(ctl: str, tools: str, newer: str, name: str) -> None:
-    """The member writes its database when a snapshot asks for that, and not again before it is killed."""
-    with Node(os.path.join(tools, "etcd"), CHEAP + ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
-        fill(ctl, node)
-        told(ctl, "--endpoints", node.endpoint, *ROOT, "snapshot", "save", os.path.join(node.directory, "saved.db"))
-        change(ctl, node)
-        node.stop(signal.SIGKILL)
-        # Files of the log are made long before they are filled.
-        told("tar", "-C", node.data, "--sparse", "--hole-detection=raw", "--exclude=*.tmp", "--owner=0", "--group=0", "-cJf",
-             os.path.join(KEPT, name + "-killed.tar.xz"), "member")
-        node.program, node.flags = os.path.join(newer, "etcd"), CHEAP
-        # Older versions do not tell that only an alarm makes them unhealthy.
-        node.launch()
-        wait_until(lambda: run(ctl, "--endpoints", node.endpoint, *ROOT, "get", "k").returncode == 0, "it serves again", every=0.1)
-        write_lines(name + "-killed", questions(ctl, node))
-
-
-# ---- tests ----
-
 class Place:
     """A folder with a file of etcd's, and restores of it."""
 
-    def __init__(self, server: str, ctl: str, name: str, etcd: "str | None" = None, etcdutl: "str | None" = None) -> None:
-        self.server, self.ctl, self.name, self.etcd, self.etcdutl = server, ctl, name, etcd, etcdutl
+    def __init__(self, server: str, ctl: str, name: str) -> None:
+        self.server, self.ctl, self.name = server, ctl, name
         self.folder = tempfile.mkdtemp(prefix="rusd-test.")
         self.file = self.path("saved.db")
         with gzip.open(os.path.join(KEPT, name + ".db.gz")) as packed, open(self.file, "wb") as out:
@@ -93,12 +49,6 @@ class Place:
     def expected(self, kind: str = "") -> List[str]:
         with open(os.path.join(KEPT, self.name + kind + ".txt"), encoding="utf-8") as file:
             return file.read().splitlines()
-
-    def __enter__(self) -> "Place":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        shutil.rmtree(self.folder, ignore_errors=True)
 
     def path(self, name: str) -> str:
         return os.path.join(self.folder, name)
@@ -118,7 +68,25 @@ class Place:
         return Node(self.server, ["--name", name], directory=folder, ports=ports, start=start)
 
 
-def as_etcd(place: Place) -> None:
+@pytest.fixture
+def version():
+    return VERSIONS[-1]
+
+
+@pytest.fixture
+def place(server, ctl, version):
+    return Place(server, ctl, version)
+
+
+@pytest.fixture
+def etcdutl():
+    """Before etcd 3.5, etcdctl did what etcdutl does."""
+    names = [os.environ["ETCDUTL"]] if os.environ.get("ETCDUTL") else ["etcdutl", os.environ.get("ETCDCTL") or "etcdctl"]
+    return next(filter(None, map(shutil.which, names)), None) or missing("etcdutl or etcdctl")
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_as_etcd(place: Place) -> None:
     """History, leases, users, alarms: all that etcd tells; and then it goes on."""
     found = [told(place.ctl, "snapshot", "status", place.file, "-w", form).strip() for form in FORMS]
     with place.node() as node:
@@ -161,7 +129,8 @@ def digest(folder: str) -> str:
     return sums.hexdigest()
 
 
-def killed_member(place: Place) -> None:
+@pytest.mark.parametrize("version", VERSIONS)
+def test_killed_member(place: Place) -> None:
     """What stood in the log alone is there too, as etcd told when it had started again; and the old directory is as it was."""
     old, ports = place.path("old"), free_ports(2)
     with tarfile.open(os.path.join(KEPT, place.name + "-killed.tar.xz")) as archive:
@@ -181,7 +150,7 @@ def killed_member(place: Place) -> None:
         told(place.ctl, "--endpoints", node.endpoint, "--user", "ann:new", "put", "s2", "after")
 
 
-def foreign_log(place: Place) -> None:
+def test_foreign_log(place: Place) -> None:
     """The log of another member does not pass for that of the database."""
     for name in (place.name, "etcd-3.6"):
         with tarfile.open(os.path.join(KEPT, name + "-killed.tar.xz")) as archive:
@@ -193,11 +162,9 @@ def foreign_log(place: Place) -> None:
         check(done.returncode == 1 and "not in this data directory's cluster" in done.stderr, "%s: %s" % (words[0], done.stderr))
 
 
-def large_transaction(place: Place) -> "str | None":
+def test_large_transaction(place: Place, etcd: str) -> None:
     """A small database, and a log with more operations in one transaction than all else."""
-    if place.etcd is None:
-        return "etcd is not installed"
-    with Node(place.etcd, ["--max-txn-ops=10000", "--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
+    with Node(etcd, ["--max-txn-ops=10000", "--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
         client = Client(node.endpoint)
         puts = [client.message("RequestOp", request_put=client.message("PutRequest", key=b"%d" % i)) for i in range(5000)]
         client.call("KV/Txn", client.message("TxnRequest", success=[client.message("RequestOp", request_txn=client.message("TxnRequest", success=puts))]))
@@ -206,14 +173,11 @@ def large_transaction(place: Place) -> "str | None":
         node.stop(signal.SIGKILL)
         found = told(place.ctl, "hashkv", "--data-dir", node.data).strip().split(", ")
         check(found[0] == served[1], "%s, %s" % (found, served))
-    return None
 
 
-def kept_values(place: Place) -> "str | None":
+def test_kept_values(place: Place, etcd: str) -> None:
     """A log of etcd with short puts that each write a long value again."""
-    if place.etcd is None:
-        return "etcd is not installed"
-    with Node(place.etcd, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
+    with Node(etcd, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
         client = Client(node.endpoint)
         client.put(b"large", b"x" * 1_500_000)
         # A snapshot makes etcd write its database, so the value is not in the part of the log that counts.
@@ -225,10 +189,9 @@ def kept_values(place: Place) -> "str | None":
         node.stop(signal.SIGKILL)
         found = told(place.ctl, "hashkv", "--data-dir", node.data).strip().split(", ")
         check(found[0] == served[1], "%s, %s" % (found, served))
-    return None
 
 
-def saved_again(place: Place) -> None:
+def test_saved_again(place: Place) -> None:
     """What rusd saves it restores, and it is still what etcd told."""
     again = saved(place)
     before, after = (told(place.ctl, "snapshot", "status", file).split(", ") for file in (place.file, again))
@@ -238,7 +201,7 @@ def saved_again(place: Place) -> None:
         as_before(place, node)
 
 
-def permitted_in_parts(place: Place) -> None:
+def test_permitted_in_parts(place: Place) -> None:
     """Two permissions of a role for the same range still give what both gave."""
     place.file = place.path("parts.db")
     with Node(place.server, CHEAP) as node:
@@ -248,7 +211,7 @@ def permitted_in_parts(place: Place) -> None:
         use_both_parts(place.ctl, node)
 
 
-def saved_at_one_time(place: Place) -> None:
+def test_saved_at_one_time(place: Place) -> None:
     """Two saves into one file: the second is refused, and the first one's rest is no hindrance."""
     file = place.path("one.db")
     with place.node() as node, open(file + ".part", "wb") as part:
@@ -265,7 +228,7 @@ def saved_at_one_time(place: Place) -> None:
         told(place.ctl, "snapshot", "status", file)
 
 
-def saved_into_no_file(place: Place) -> None:
+def test_saved_into_no_file(place: Place) -> None:
     """A pipe, a folder and a link like /dev/stdout are refused at once, and stay what they are."""
     pipe, folder, link = (place.path(name) for name in ("pipe", "folder", "link"))
     os.mkfifo(pipe)
@@ -276,17 +239,17 @@ def saved_into_no_file(place: Place) -> None:
             before = os.lstat(target).st_ino
             with open(place.path("output"), "wb") as output:
                 done = subprocess.run([place.ctl, "--endpoints", node.endpoint, *ROOT, "snapshot", "save", target], stdout=output,
-                                      stderr=subprocess.PIPE, text=True, env=ENVIRONMENT, timeout=60)
+                                      stderr=subprocess.PIPE, text=True, env=ENVIRONMENT, timeout=PATIENCE)
             check(done.returncode == 6 and "not a regular file" in done.stderr, "%s: %d, %s" % (target, done.returncode, done.stderr))
             check(os.lstat(target).st_ino == before and not os.path.exists(target + ".part"), "%s stays" % target)
 
 
-def certificates_are_gone(place: Place) -> None:
+def test_certificates_are_gone(place: Place) -> None:
     """What works on files does not ask for the certificates that variables or options name.  A command that asks a server does."""
     gone = {name: place.path("gone") for name in ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY")}
 
     def status(*words: str) -> int:
-        return subprocess.run([place.ctl, *words], capture_output=True, env=ENVIRONMENT | gone, timeout=60).returncode
+        return subprocess.run([place.ctl, *words], capture_output=True, env=ENVIRONMENT | gone, timeout=PATIENCE).returncode
     data = place.path("data")
     for words in (["snapshot", "status", place.file], ["snapshot", "restore", place.file, "--data-dir", data], ["inspect", "--data-dir", data],
                   ["hashkv", place.file], ["defrag", "--data-dir", data], ["completion", "bash"]):
@@ -295,16 +258,17 @@ def certificates_are_gone(place: Place) -> None:
         check(status(*words) == 128, "does not miss the certificates: %s" % words)
 
 
-def back_to_etcd(place: Place) -> "str | None":
+@pytest.mark.quick
+@pytest.mark.manual
+@pytest.mark.clients
+def test_back_to_etcd(place: Place, etcd: str, etcdutl: str) -> None:
     """etcd's own tools take the file for one of theirs, and etcd goes on with it."""
-    if place.etcd is None or place.etcdutl is None:
-        return "etcd and etcdutl are not installed"
     file, ports, folder = saved(place), free_ports(2), place.path("etcd")
-    told(place.etcdutl, "snapshot", "status", file)
+    told(etcdutl, "snapshot", "status", file)
     peer = "http://127.0.0.1:%d" % ports[1]
-    told(place.etcdutl, "snapshot", "restore", file, "--data-dir", os.path.join(folder, "data"), "--initial-cluster", "default=" + peer,
+    told(etcdutl, "snapshot", "restore", file, "--data-dir", os.path.join(folder, "data"), "--initial-cluster", "default=" + peer,
          "--initial-advertise-peer-urls", peer)
-    with Node(place.etcd, directory=folder, ports=ports) as node:
+    with Node(etcd, directory=folder, ports=ports) as node:
         as_before(place, node)
         told(place.ctl, "--endpoints", node.endpoint, *ROOT, "alarm", "disarm")
         told(place.ctl, "--endpoints", node.endpoint, "--user", "ann:hers", "put", "k", "after")
@@ -316,24 +280,24 @@ def back_to_etcd(place: Place) -> "str | None":
     with place.node() as node:
         node.stop()
         before = sorted(os.listdir(os.path.join(node.stored, "wal")))
-        ours, node.program = node.program, place.etcd
+        ours, node.program = node.program, etcd
         node.launch()
         check(node.wait() != 0 and before == sorted(os.listdir(os.path.join(node.stored, "wal"))), "etcd has changed the log")
         node.program = ours
         node.start()
         check("anew" in told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "k2"), "a key is gone")
         check("rusd, " in told(place.ctl, "inspect", "--data-dir", node.data), "the directory is taken for one of etcd's")
-    return None
 
 
-def several_members(place: Place) -> None:
+def test_several_members(place: Place) -> None:
     """Three from one file are alike; a fourth that joins gets all of it."""
-    names = ("a", "b", "c")
+    names, steady = ("a", "b", "c"), "--election-timeout=%d" % STEADY_MS
     ports = {name: free_ports(2) for name in names}
     cluster = ",".join("%s=http://127.0.0.1:%d" % (name, ports[name][1]) for name in names)
     nodes = [place.node(name=name, ports=ports[name], cluster=cluster, start=False) for name in names]
     try:
         for node in nodes:
+            node.flags.append(steady)
             node.launch()
         for node in nodes:
             node.wait_ready()
@@ -346,7 +310,7 @@ def several_members(place: Place) -> None:
             done = run(place.ctl, "--endpoints", nodes[0].endpoint, *ROOT, "member", "add", "d", "--peer-urls", url)
             return done.returncode == 0 or "Peer URLs already exists" in done.stderr
         wait_until(added, "a member is added", every=0.2)
-        nodes.append(Node(place.server, ["--name", "d", "--initial-cluster", "%s,d=%s" % (cluster, url), "--initial-cluster-state", "existing"],
+        nodes.append(Node(place.server, ["--name", "d", "--initial-cluster", "%s,d=%s" % (cluster, url), "--initial-cluster-state", "existing", steady],
                           directory=place.path("d"), ports=(client, peer), start=False))
         os.makedirs(place.path("d"), exist_ok=True)
         nodes[-1].start()
@@ -362,7 +326,7 @@ def several_members(place: Place) -> None:
             node.remove()
 
 
-def alone_again(place: Place) -> None:
+def test_alone_again(place: Place) -> None:
     """BOOT-37 after BOOT-39: of three members from one file only one is left."""
     ports = {name: free_ports(2) for name in ("a", "b", "c")}
     cluster = ",".join("%s=http://127.0.0.1:%d" % (name, ports[name][1]) for name in ports)
@@ -380,7 +344,7 @@ def alone_again(place: Place) -> None:
         check(len(members) == 1 and ", a, " in members[0], "members: %s" % members)
 
 
-def offline(place: Place) -> None:
+def test_offline(place: Place) -> None:
     """What commands tell of data that no server serves is what the server told."""
     def facts(folder: str) -> List[str]:
         return told(place.ctl, "inspect", "--data-dir", folder).strip().split(", ")
@@ -420,10 +384,10 @@ def offline(place: Place) -> None:
     check(done.returncode == 1 and "no rusd or etcd data" in done.stderr, done.stderr)
 
 
-def offline_as_root(place: Place) -> "str | None":
+def test_offline_as_root(place: Place) -> None:
     """The files of a member still belong to its user, who could not start it otherwise."""
     if os.geteuid() != 0:
-        return "only root can be somebody else"
+        pytest.skip("only root can be somebody else")
     nobody = 65534
     with place.node(name="owned") as node:
         told(place.ctl, "--endpoints", node.endpoint, *ROOT, "alarm", "disarm")
@@ -436,10 +400,9 @@ def offline_as_root(place: Place) -> "str | None":
         told(place.ctl, "hashkv", "--data-dir", node.data)
         owners = {os.stat(os.path.join(path, name)).st_uid for path, folders, files in os.walk(node.data) for name in folders + files}
         check(owners == {nobody}, "owners: %s" % owners)
-    return None
 
 
-def raised(place: Place) -> None:
+def test_raised(place: Place) -> None:
     """BOOT-39: revisions are above those that clients know, and who watched is told so."""
     with place.node("--bump-revision", "1000", "--mark-compacted") as node:
         client = Client(node.endpoint)
@@ -456,7 +419,7 @@ def raised(place: Place) -> None:
         client.close()
 
 
-def refused(place: Place) -> None:
+def test_refused(place: Place) -> None:
     """Each with a word that says why; and no directory is left."""
     with open(place.file, "rb") as file:
         whole = file.read()
@@ -493,7 +456,7 @@ def refused(place: Place) -> None:
     check(done.returncode == 1 and "not empty" in done.stderr, "a full one is not: " + done.stderr)
 
 
-def made_by_an_image(place: Place) -> None:
+def test_made_by_an_image(place: Place) -> None:
     """Images for etcd make the folders ahead of the first start, or have disks there."""
     target = place.path("made")
     for name in ("snap", "wal"):
@@ -513,7 +476,7 @@ def made_by_an_image(place: Place) -> None:
         check(told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "", "--from-key", "--keys-only").strip() != "", "it has the keys")
 
 
-def skipped_if_present(place: Place) -> None:
+def test_skipped_if_present(place: Place) -> None:
     """An init container runs before every start."""
     target = place.path("data")
     os.makedirs(os.path.join(target, "member", "wal"))
@@ -526,7 +489,7 @@ def skipped_if_present(place: Place) -> None:
     check(place.restore("--skip-existing", "--data-dir", target).returncode == 1, "other files are neither skipped nor replaced")
 
 
-def killed(place: Place) -> None:
+def test_killed(place: Place) -> None:
     """At any moment: what is there is whole, or nobody starts on it; and the next restore takes no notice."""
     target, delay, kills = place.path("killed"), 0.0, 0
     while kills == 0 or not os.path.exists(os.path.join(target, "member", "RUSD_VERSION")):
@@ -544,13 +507,13 @@ def killed(place: Place) -> None:
         check("anew" in told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "k2"), "it is whole")
 
 
-def without_room(place: Place) -> "str | None":
+def test_without_room(place: Place) -> None:
     """The disk of the log is full.  The restore fails, no node starts on what it leaves, and when there is room it works."""
     for name, folder, options in (("inside", "inside/data/member/wal", []), ("outside", "outside/disk", ["--wal-dir", place.path("outside/disk")])):
         disk, data = place.path(folder), place.path(name + "/data")
         os.makedirs(disk)
         if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", disk], capture_output=True).returncode != 0:
-            return "nothing can be mounted here"
+            pytest.skip("nothing can be mounted here")
         try:
             for _ in range(2):
                 done = place.restore("--data-dir", data, *options)
@@ -565,10 +528,9 @@ def without_room(place: Place) -> "str | None":
                 check("anew" in told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "k2"), "a key")
         finally:
             subprocess.run(["umount", "-l", disk], check=True)
-    return None
 
 
-def folder_moves(place: Place) -> None:
+def test_folder_moves(place: Place) -> None:
     """Operators remove the folder "member", and restore in its place, or elsewhere and move it.  The node then has the restored data, and no others."""
     for has_data, moves, has_log in itertools.product((False, True), (False, True), (False, True)):
         with Node(place.server, start=False) as node:
@@ -601,7 +563,7 @@ def folder_moves(place: Place) -> None:
             client.close()
 
 
-def log_elsewhere(place: Place) -> None:
+def test_log_elsewhere(place: Place) -> None:
     for name, log in (("a", "log-of-its-own"), ("b", "b/data/member/wal"), ("c", "c/data/wal")):
         with place.node("--wal-dir", place.path(log), name=name) as node:
             check(os.listdir(place.path(log)) != [], "the log is there")
@@ -609,29 +571,3 @@ def log_elsewhere(place: Place) -> None:
     target = place.path("d")
     done = place.restore("--data-dir", target + "/", "--wal-dir", target + "/wal")
     check(done.returncode == 0 and os.listdir(target + "/wal") != [], "the usual place by another name: " + done.stderr)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server")
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--record")
-    p.add_argument("--tools")
-    p.add_argument("--newer", help="another DIRECTORY: its etcdutl tells the status of the file, its etcd what the killed one has left")
-    p.add_argument("--only", default="")
-    p.add_argument("--etcd", default="etcd")
-    p.add_argument("--etcdutl", default="etcdutl")
-    args = p.parse_args()
-    ctl, tap = os.path.abspath(args.ctl), Tap()
-    if args.record:
-        for record in (record_file, record_killed):
-            if args.only in record.__name__:
-                record(ctl, args.tools, args.newer or args.tools, args.record)
-        return
-    tests: List[Callable[[Place], "str | None"]] = [saved_again, permitted_in_parts, saved_at_one_time, saved_into_no_file, certificates_are_gone, back_to_etcd, several_members, alone_again, foreign_log, large_transaction, kept_values, offline, offline_as_root, raised, refused, made_by_an_image, skipped_if_present, killed, without_room, folder_moves, log_elsewhere]
-    versions = ["etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7"]
-    for test, name in [(test, name) for name in versions for test in (as_etcd, killed_member)] + [(test, "etcd-3.7") for test in tests]:
-        if args.only in test.__name__:
-            with Place(os.path.abspath(args.server), ctl, name, shutil.which(args.etcd), shutil.which(args.etcdutl)) as place:
-                tap.run("%s, %s" % (test.__name__.replace("_", " "), name), test, place)
-    tap.end()

@@ -1,26 +1,25 @@
-"""rusdctl usage where it is needed: a server that is full says step by step what to do, and only its administrators are told. TAP.
-
-    usage.py --server rusd --ctl rusdctl
+"""rusdctl usage where it is needed: a server that is full says step by step what to do, and only its administrators are told.
 
 test/regress/usage.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import re
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 import node
+
+pytestmark = pytest.mark.quick
 
 QUOTA = 24 * 1000 * 1000
 
 
 def run(ctl: str, server: node.Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", server.endpoint, *node.PATIENT, *words], capture_output=True, text=True)
+    return subprocess.run([ctl, "--endpoints", server.endpoint, *words], capture_output=True, text=True)
 
 
 def told(ctl: str, server: node.Node, *words: str) -> str:
@@ -43,7 +42,7 @@ def fill(server: node.Node) -> None:
     node.check(error and "database space exceeded" in error[1], "the quota was reached: %s" % (error,))
 
 
-def full_server(ctl: str, server: str) -> None:
+def test_full_server(ctl: str, server: str) -> None:
     """Whoever does what the last line says can write again."""
     steps = []
     with node.Node(server, ["--quota-mode=etcd", "--quota-backend-bytes=%d" % QUOTA]) as full:
@@ -61,7 +60,7 @@ def full_server(ctl: str, server: str) -> None:
         told(ctl, full, "put", "k", "v")
 
 
-def nothing_but_live_keys(ctl: str, server: str) -> None:
+def test_nothing_but_live_keys(ctl: str, server: str) -> None:
     """No step but the last one helps, so none is named that would have to be repeated for ever."""
     with node.Node(server, ["--quota-mode=etcd", "--quota-backend-bytes=%d" % QUOTA]) as full:
         client = node.Client(full.endpoint)
@@ -83,7 +82,8 @@ def client_put(full: node.Node) -> None:
         client.close()
 
 
-def rights(ctl: str, server: str) -> None:
+def test_rights(ctl: str, server: str) -> None:
+    """Only users with the role root see the usage."""
     with node.Node(server) as guarded:
         for words in ("user add root:r", "user grant-role root root", "user add plain:p", "role add all", "role grant-permission all readwrite --prefix /",
                       "user grant-role plain all", "auth enable"):
@@ -96,7 +96,7 @@ def rights(ctl: str, server: str) -> None:
 def seen(ctl: str, server: node.Node, terminal: str) -> str:
     """What a terminal gets."""
     ours, its = os.openpty()
-    subprocess.run([ctl, "--endpoints", server.endpoint, *node.PATIENT, "usage"], stdout=its, check=True, env=dict(os.environ, TERM=terminal))
+    subprocess.run([ctl, "--endpoints", server.endpoint, "usage"], stdout=its, check=True, env=dict(os.environ, TERM=terminal))
     os.close(its)
     text = b""
     with contextlib.suppress(OSError):          # the end
@@ -106,7 +106,7 @@ def seen(ctl: str, server: node.Node, terminal: str) -> str:
     return text.decode().replace("\r\n", "\n")
 
 
-def at_terminal(ctl: str, server: str) -> None:
+def test_at_terminal(ctl: str, server: str) -> None:
     """What is shown while the server counts is wiped when the whole table comes, and nothing else is."""
     with node.Node(server) as small:
         for i in range(3):
@@ -117,16 +117,3 @@ def at_terminal(ctl: str, server: str) -> None:
         node.check(parts.group(1).count("\n") + 1 == int(parts.group(2)), "as many lines are wiped as were written: %r" % text)
         node.check("OLD" not in parts.group(1) and "OLD" in parts.group(3), "the whole table comes last: %r" % text)
         node.check("\x1b" not in seen(ctl, small, "dumb"), "a terminal that cannot go back gets one table")
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    args = parser.parse_args()
-    tap = node.Tap()
-    tap.run("a full server says step by step how it can be written to again", full_server, args.ctl, args.server)
-    tap.run("who has only live keys is told to delete some", nothing_but_live_keys, args.ctl, args.server)
-    tap.run("at a terminal the whole table takes the place of the first one", at_terminal, args.ctl, args.server)
-    tap.run("only users with the role root are told", rights, args.ctl, args.server)
-    tap.end()

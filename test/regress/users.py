@@ -1,6 +1,4 @@
-"""Passwords at a terminal and in the list of processes; commands that go on while their tokens grow old. TAP.
-
-    users.py --server build/gcc/rusd --ctl build/gcc/rusdctl
+"""Passwords at a terminal and in the list of processes; commands that go on while their tokens grow old.
 
 --server .../etcd asks etcd.
 
@@ -8,21 +6,27 @@ test/regress/users.py
 """
 from __future__ import annotations
 
-import argparse
-import contextlib
 import os
 import pty
 import signal
 import socket
 import subprocess
-import sys
 import termios
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from node import PATIENCE, Client, Node, check, error_of, wait_until
 from running import Running
 
+pytestmark = [pytest.mark.quick, pytest.mark.pooled]
+
 NOBODY = "127.0.0.1:1"
+
+
+@pytest.fixture(autouse=True)
+def perturbed(monkeypatch):
+    """Freed memory is overwritten, so that no login succeeds with a password that was there."""
+    monkeypatch.setenv("MALLOC_PERTURB_", "165")
 
 
 # ---- a terminal ----
@@ -31,17 +35,19 @@ class Terminal:
     """A program that has a terminal of its own, and what can be seen there."""
 
     def __init__(self, *words: str) -> None:
-        self.pid, self.master = pty.fork()
-        if self.pid == 0:
-            os.execv(words[0], words)
+        # pty.fork() would run gRPC's fork handlers in a process with threads.
+        self.master, slave = pty.openpty()
+        self.process = subprocess.Popen(["setsid", "--ctty", *words], stdin=slave, stdout=slave, stderr=slave)
+        self.pid = self.process.pid
+        os.close(slave)
         self.seen = ""
 
     def __enter__(self) -> "Terminal":
         return self
 
     def __exit__(self, *_: object) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(self.pid, signal.SIGKILL)
+        self.process.kill()
+        self.process.wait()
         os.close(self.master)
 
     def shows(self, text: str) -> None:
@@ -60,11 +66,10 @@ class Terminal:
         return bool(termios.tcgetattr(self.master)[3] & termios.ECHO)
 
     def status(self) -> int:
-        """As subprocess has it."""
-        return os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+        return self.process.wait(PATIENCE)
 
 
-def unseen(ctl: str) -> None:
+def test_unseen(ctl: str) -> None:
     """What is typed is not shown, and the terminal is as it was afterwards."""
     with Terminal(ctl, "--endpoints", NOBODY, "user", "add", "ann") as terminal:
         terminal.shows("Password of ann: ")
@@ -77,7 +82,7 @@ def unseen(ctl: str) -> None:
         check(terminal.status() == 128, "exit status")
 
 
-def typed_before(ctl: str) -> None:
+def test_typed_before(ctl: str) -> None:
     """Scripts type both passwords without waiting for the questions."""
     with Terminal("/bin/sh", "-c", 'read line; exec "$@"', "sh", ctl, "--endpoints", NOBODY, "user", "add", "ann") as terminal:
         terminal.type("go\nfirst\nother\n")
@@ -86,7 +91,7 @@ def typed_before(ctl: str) -> None:
         check(terminal.status() == 128, "exit status")
 
 
-def before_input(ctl: str) -> None:
+def test_before_input(ctl: str) -> None:
     """A command that reads lines asks for the password first, or it would take what is typed for one of them, and show it."""
     with Terminal(ctl, "--endpoints", NOBODY, "--user", "ann", "txn", "--interactive") as terminal:
         terminal.shows("Password: ")
@@ -94,7 +99,7 @@ def before_input(ctl: str) -> None:
         terminal.shows("\r\ncompares:\r\n")
 
 
-def interrupted(ctl: str) -> None:
+def test_interrupted(ctl: str) -> None:
     """A signal ends it, and the terminal is as it was."""
     for number, key in ((signal.SIGINT, "\x03"), (signal.SIGQUIT, "\x1c"), (signal.SIGTERM, None)):
         with Terminal(ctl, "--endpoints", NOBODY, "--user", "ann", "lock", "l") as terminal:
@@ -104,18 +109,18 @@ def interrupted(ctl: str) -> None:
             else:
                 os.kill(terminal.pid, number)
             terminal.shows("\r\n")
-            wait_until(terminal.echoes, "the terminal echoes again", PATIENCE)
+            wait_until(terminal.echoes, "the terminal echoes again")
             check(terminal.status() == -number, "ends by %s" % number)
 
 
-def stopped(ctl: str) -> None:
+def test_stopped(ctl: str) -> None:
     """By a shell with jobs: the terminal is of use meanwhile, and the question comes again."""
     script = 'set -m; "$@"; echo stopped; read line; echo "got $line"; fg >/dev/null; echo "ended $?"'
     with Terminal("/bin/bash", "-c", script, "bash", ctl, "--endpoints", NOBODY, "user", "add", "ann") as terminal:
         terminal.shows("Password of ann: ")
         terminal.type("\x1a")
         terminal.shows("stopped\r\n")
-        wait_until(terminal.echoes, "the terminal echoes", PATIENCE)
+        wait_until(terminal.echoes, "the terminal echoes")
         terminal.type("seen\n")
         terminal.shows("got seen\r\n")
         terminal.shows("Password of ann: ")
@@ -127,7 +132,7 @@ def stopped(ctl: str) -> None:
 
 # ---- the list of processes ----
 
-def concealed(ctl: str) -> None:
+def test_concealed(ctl: str) -> None:
     """When it speaks to a server nobody reads its passwords any more."""
     def commands(endpoint: str) -> list[list[str]]:
         return [["--user", "ann:secret", "get", "a"], ["get", "a", "--user=ann", "--password=secret"], ["--auth-jwt-token", "secret", "get", "a"],
@@ -159,14 +164,14 @@ class Guarded:
             self.run(*words)
 
     def run(self, *words: str) -> str:
-        done = subprocess.run([self.ctl, "--endpoints", self.node.endpoint, "--command-timeout", "%ds" % PATIENCE, "--user", "root:r", *words],
+        done = subprocess.run([self.ctl, "--endpoints", self.node.endpoint, "--user", "root:r", *words],
                               capture_output=True, text=True, timeout=2 * PATIENCE, check=False, input="a\n")
         check(done.returncode == 0, "%s: %s" % (words, done.stderr))
         return done.stdout
 
     def by_ann(self, *words: str) -> Running:
         """She types her password, which the command has to know for as long as it runs."""
-        command = Running(self.ctl, [self.node.endpoint], "--command-timeout", "%ds" % PATIENCE, "--user", "ann", *words)
+        command = Running(self.ctl, [self.node.endpoint], "--user", "ann", *words)
         command.say("a")
         return command
 
@@ -175,51 +180,57 @@ class Guarded:
         self.run("user", "passwd", "ann", "--interactive=false")
 
 
-def watch_goes_on(place: Guarded) -> None:
+@pytest.fixture(params=[pytest.param("server", id="rusd"), pytest.param("etcd", marks=[pytest.mark.manual, pytest.mark.clients])])
+def place(request, ctl):
+    with Node(request.getfixturevalue(request.param), ["--bcrypt-cost=4"]) as node:
+        yield Guarded(node, ctl)
+
+
+def test_watch_goes_on(place: Guarded) -> None:
     """A watch that is asked for with an old token is not refused, and the older one goes on."""
     with place.by_ann("watch", "-i") as watch:
         watch.say("watch a")
-        wait_until(lambda: place.run("put", "a", "first") and "first" in watch.lines, "the watch has begun", PATIENCE)
+        wait_until(lambda: place.run("put", "a", "first") and "first" in watch.lines, "the watch has begun")
         place.forget_tokens()
         watch.say("watch b")
-        wait_until(lambda: place.run("put", "b", "second") and "second" in watch.lines, "the new watch: %s" % watch.complaints, PATIENCE)
+        wait_until(lambda: place.run("put", "b", "second") and "second" in watch.lines, "the new watch: %s" % watch.complaints)
         place.run("put", "a", "third")
         watch.printed("third")
         check(watch.complaints == [], "%s" % watch.complaints)
 
 
-def lock_is_released(place: Guarded) -> None:
+def test_lock_is_released(place: Guarded) -> None:
     """Lease and key go, by a request that the server refuses at first."""
     with place.by_ann("lock", "l", "--ttl=%d" % PATIENCE) as lock:
-        wait_until(lambda: lock.lines, "it has the lock: %s" % lock.complaints, PATIENCE)
+        wait_until(lambda: lock.lines, "it has the lock: %s" % lock.complaints)
         place.forget_tokens()
         lock.process.send_signal(signal.SIGINT)
         check((lock.ended(), lock.complaints) == (0, []), "%s" % lock.complaints)
         check(place.run("get", "l/", "--prefix") == "" and place.run("lease", "list") == "found 0 leases\n", "nothing is left behind")
 
 
-def lease_is_renewed(place: Guarded) -> None:
+def test_lease_is_renewed(place: Guarded) -> None:
     """The stream ends with the old token, the lease does not."""
     lease = place.run("lease", "grant", "12").split()[1]
     with place.by_ann("lease", "keep-alive", lease) as renewal:
         for count in (1, 2, 3):
-            wait_until(lambda c=count: len(renewal.lines) >= c, "it is renewed: %s" % renewal.complaints, PATIENCE)
+            wait_until(lambda c=count: len(renewal.lines) >= c, "it is renewed: %s" % renewal.complaints)
             place.forget_tokens()
         check(renewal.process.poll() is None and set(renewal.lines) == {"lease %s keepalived with TTL(12)" % lease}, "%s" % renewal.lines)
 
 
-def mirror_goes_on(place: Guarded) -> None:
+def test_mirror_goes_on(place: Guarded) -> None:
     """With a destination that has forgotten who writes."""
     with place.by_ann("make-mirror", place.node.endpoint, "--prefix", "from/", "--dest-prefix", "to/", "--dest-user", "ann") as mirror:
         mirror.say("a")
         for value in ("first", "second", "third"):
             place.run("put", "from/a", value)
-            wait_until(lambda v=value: place.run("get", "to/a", "--print-value-only") == v + "\n", "%s is copied: %s" % (value, mirror.complaints), PATIENCE)
+            wait_until(lambda v=value: place.run("get", "to/a", "--print-value-only") == v + "\n", "%s is copied: %s" % (value, mirror.complaints))
             place.forget_tokens()
 
 
-def empty_password(place: Guarded) -> None:
-    """A script can give one, and whoever shows it is let in, as with etcd.  (A person is refused: see stopped.)"""
+def test_empty_password(place: Guarded) -> None:
+    """A script can give one, and whoever shows it is let in, as with etcd.  (A person is refused: see test_stopped.)"""
     for number, line in enumerate(("", "\n", "x\n")):
         name = "empty%d" % number
         done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--user", "root:r", "user", "add", name, "--interactive=false"],
@@ -231,7 +242,7 @@ def empty_password(place: Guarded) -> None:
         check((refused is not None) == (line == "x\n"), "%r: %s" % (line, refused))
 
 
-def password_file(place: Guarded) -> None:
+def test_password_file(place: Guarded) -> None:
     """As in a pod, where variables name the user and the file."""
     path = place.node.data + ".password"
 
@@ -239,7 +250,7 @@ def password_file(place: Guarded) -> None:
         if content is not None:
             with open(path, "w", newline="") as file:
                 file.write(content)
-        done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "--command-timeout", "%ds" % PATIENCE, "put", "k", "v", *words], input="a\n",
+        done = subprocess.run([place.ctl, "--endpoints", place.node.endpoint, "put", "k", "v", *words], input="a\n",
                               env={**os.environ, "RUSDCTL_USER": "root", "RUSDCTL_PASSWORD_FILE": path}, capture_output=True, text=True, timeout=2 * PATIENCE)
         return done.returncode, done.stderr
     check(put(None) == (128, "Error: --password-file %s: No such file or directory\n" % path), "missing: %s %s" % put(None))
@@ -249,19 +260,3 @@ def password_file(place: Guarded) -> None:
     check("authentication failed" in put("wrong\n")[1], "a wrong password")
     check(put(None, "--password", "r")[0] == 0, "--password overrides the file")
     check(put(None, "--user", "ann")[0] == 0, "another user's password comes from standard input")
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    args = p.parse_args()
-    ctl, tap = os.path.abspath(args.ctl), Tap()
-    os.environ["MALLOC_PERTURB_"] = "165"               # what is freed is overwritten: nobody logs in with a password that was there
-    for part in (unseen, typed_before, before_input, interrupted, stopped, concealed):
-        tap.run(part.__name__, part, ctl)
-    with Node(args.server, ["--bcrypt-cost=4"]) as node:
-        place = Guarded(node, ctl)
-        for part in (empty_password, password_file, watch_goes_on, lock_is_released, lease_is_renewed, mirror_goes_on):
-            tap.run(part.__name__.replace("_", " "), part, place, node=node)
-    tap.end()

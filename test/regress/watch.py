@@ -1,6 +1,4 @@
-"""rusdctl's commands that go on for ever, while members of a cluster come and go: no event is lost, none is told twice. TAP.
-
-    watch.py --server build/gcc/rusd --ctl build/gcc/rusdctl [--only TEXT]
+"""rusdctl's commands that go on for ever, while members of a cluster come and go: no event is lost, none is told twice.
 
 --server .../etcd asks etcd.
 
@@ -8,19 +6,20 @@ test/regress/watch.py
 """
 from __future__ import annotations
 
-import argparse
 import contextlib
 import os
 import signal
-import sys
 import tempfile
 from collections.abc import Iterable
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from certs import Authority
-from cluster import Cluster
-from node import PATIENCE, Client, Node, Tls, check, children_of, wait_until
+from cluster import TIMERS_MS, Cluster
+from node import Client, Node, Tls, check, children_of, wait_until
 from running import Running, endpoints_of
+
+pytestmark = [pytest.mark.quick, pytest.mark.pooled, pytest.mark.cluster(seed=None)]
 
 
 def write(member: Node, key: bytes, value: bytes) -> int:
@@ -35,7 +34,7 @@ def write(member: Node, key: bytes, value: bytes) -> int:
             return None
         finally:
             client.close()
-    return wait_until(tried, "a write through %s" % member.endpoint, PATIENCE, every=0.05)
+    return wait_until(tried, "a write through %s" % member.endpoint, every=0.05)
 
 
 def send_all(family: Iterable[int], number: int) -> None:
@@ -45,10 +44,10 @@ def send_all(family: Iterable[int], number: int) -> None:
 
 
 def told(watch: Running, revision: int) -> None:
-    wait_until(lambda: any(e[0] == revision for e in watch.events()), "revision %d is told: %s, %s" % (revision, watch.events()[-3:], watch.complaints), PATIENCE)
+    wait_until(lambda: any(e[0] == revision for e in watch.events()), "revision %d is told: %s, %s" % (revision, watch.events()[-3:], watch.complaints))
 
 
-def members_are_killed(cluster: Cluster, ctl: str) -> None:
+def test_members_are_killed(cluster: Cluster, ctl: str) -> None:
     """A watch that went through it all and one that looks back tell the same."""
     members = list(cluster.members.values())
     first = write(members[0], b"w/0", b"begin")
@@ -70,12 +69,13 @@ def members_are_killed(cluster: Cluster, ctl: str) -> None:
             check(watch.events() == back.events(), "what was told: %s\nwhat there was: %s" % (watch.events(), back.events()))
 
 
-def member_vanishes(cluster: Cluster, ctl: str) -> None:
+@pytest.mark.cluster(seed=None, election_ms=TIMERS_MS)
+def test_member_vanishes(cluster: Cluster, ctl: str) -> None:
     """It takes bytes and says nothing any more, as when its machine has lost its power."""
     members = list(cluster.members.values())
     first = write(members[0], b"v", b"1")
-    with Running(ctl, endpoints_of(cluster), "--keepalive-timeout=1s", "watch", "v", "-w", "json", "--rev", str(first)) as watch:
-        wait_until(watch.events, "the watch has begun", PATIENCE)
+    with Running(ctl, endpoints_of(cluster), "--keepalive-timeout=1s", "--dial-timeout=2s", "watch", "v", "-w", "json", "--rev", str(first)) as watch:
+        wait_until(watch.events, "the watch has begun")
         family = [members[0].pid] + children_of(members[0].pid)
         try:
             send_all(family, signal.SIGSTOP)
@@ -86,10 +86,10 @@ def member_vanishes(cluster: Cluster, ctl: str) -> None:
         check([e[0] for e in watch.events()] == list(range(first, last + 1)), "each of the revisions %d to %d is told once: %s" % (first, last, watch.events()))
 
 
-def history_is_gone(cluster: Cluster, ctl: str) -> None:
+def test_history_is_gone(cluster: Cluster, ctl: str) -> None:
     """What a watch has missed was compacted meanwhile: it says so and ends."""
     members = list(cluster.members.values())
-    with Running(ctl, endpoints_of(cluster), *PATIENT, "watch", "c", "--rev", str(write(members[0], b"c", b"first"))) as watch:
+    with Running(ctl, endpoints_of(cluster), "watch", "c", "--rev", str(write(members[0], b"c", b"first"))) as watch:
         watch.printed("first")
         watch.process.send_signal(signal.SIGSTOP)
         members[0].process.kill()
@@ -105,9 +105,8 @@ def history_is_gone(cluster: Cluster, ctl: str) -> None:
     cluster.start([members[0]])
 
 
-def quiet(cluster: Cluster, ctl: str) -> None:
+def test_quiet(program: str, ctl: str) -> None:
     """Only other keys change, and that history is compacted: a watch and a mirror have missed nothing, and go on when the server returns."""
-    program = list(cluster.members.values())[0].program
     with Node(program, ["--watch-progress-notify-interval=100ms"]) as node, Node(program) as destination:
         def sent() -> float:
             return sum(n for name, n in node.metrics().items() if name.startswith("grpc_server_msg_sent_total") and 'grpc_method="Watch"' in name)
@@ -131,7 +130,7 @@ def quiet(cluster: Cluster, ctl: str) -> None:
             mirrored(node.endpoint, destination.endpoint, b"q", b"q", copy)
 
 
-def interactive(cluster: Cluster, ctl: str) -> None:
+def test_interactive(cluster: Cluster, ctl: str) -> None:
     """Watches are added while others go on."""
     member = list(cluster.members.values())[0]
     begin = write(member, b"i/a", b"0")
@@ -147,18 +146,18 @@ def interactive(cluster: Cluster, ctl: str) -> None:
         def progress() -> bool:
             watch.say("progress")           # a server may leave it unanswered
             return sum(x.startswith("progress notify: ") for x in watch.lines) >= 2
-        wait_until(progress, "each watch tells its progress: %s" % watch.lines, PATIENCE, every=0.1)
+        wait_until(progress, "each watch tells its progress: %s" % watch.lines, every=0.1)
         check(watch.lines[:9] == ["PUT", "i/a", "0", "PUT", "i/b", "one", "PUT", "i/a", "two"], str(watch.lines))
 
 
-def asked_early(cluster: Cluster, ctl: str) -> None:
+def test_asked_early(cluster: Cluster, ctl: str) -> None:
     """A question that comes before there is a connection is not forgotten."""
     with Running(ctl, endpoints_of(cluster), "watch", "-i") as watch:
         watch.say("watch early\nprogress")
-        wait_until(lambda: any(x.startswith("progress notify: ") for x in watch.lines), "the progress is told", PATIENCE)
+        wait_until(lambda: any(x.startswith("progress notify: ") for x in watch.lines), "the progress is told")
 
 
-def interrupted(cluster: Cluster, ctl: str) -> None:
+def test_interrupted(cluster: Cluster, ctl: str) -> None:
     """By the signal, as etcdctl: a shell that runs a script sees it and ends too."""
     member = list(cluster.members.values())[0]
     with Running(ctl, endpoints_of(cluster), "watch", "x", "--rev", str(write(member, b"x", b"there"))) as watch:
@@ -167,10 +166,10 @@ def interrupted(cluster: Cluster, ctl: str) -> None:
         check(watch.ended() == -signal.SIGINT and not watch.complaints, "%s %s" % (watch.process.returncode, watch.complaints))
 
 
-def check_perf(cluster: Cluster, ctl: str) -> None:
+def test_check_perf(cluster: Cluster, ctl: str) -> None:
     """What is measured so far is told, and the keys go."""
-    with Running(ctl, endpoints_of(cluster), *PATIENT, "check", "perf", "--prefix", "perf/") as command:
-        wait_until(lambda: pairs(endpoints_of(cluster)[0], b"perf/"), "it has begun: %s" % command.complaints, PATIENCE)
+    with Running(ctl, endpoints_of(cluster), "check", "perf", "--prefix", "perf/") as command:
+        wait_until(lambda: pairs(endpoints_of(cluster)[0], b"perf/"), "it has begun: %s" % command.complaints)
         command.process.send_signal(signal.SIGINT)
         status = command.ended()
         verdict, slowest, deviation, last = command.lines
@@ -193,10 +192,10 @@ def pairs(endpoint: str, prefix: bytes = b"") -> dict[bytes, bytes]:
 
 def mirrored(source: str, destination: str, taken: bytes, given: bytes, mirror: Running) -> None:
     want = pairs(source, taken)
-    wait_until(lambda: pairs(destination, given) == want, "the copy is like the original: %s" % mirror.complaints, PATIENCE, every=0.1)
+    wait_until(lambda: pairs(destination, given) == want, "the copy is like the original: %s" % mirror.complaints, every=0.1)
 
 
-def mirror(cluster: Cluster, ctl: str) -> None:
+def test_mirror(cluster: Cluster, ctl: str) -> None:
     """More pairs than a page has, then changes, transactions and deletions; the destination restarts between them."""
     source = list(cluster.members.values())[0]
     client = Client(source.endpoint)
@@ -219,13 +218,13 @@ def mirror(cluster: Cluster, ctl: str) -> None:
             check(set(pairs(destination.endpoint)) == {b"own"} | {b"copy/" + k for k in pairs(source.endpoint, b"m/")}, "nothing else is there")
             now = client.put(b"m/late", b"1").header.revision
             with Running(ctl, endpoints_of(cluster), "make-mirror", "--prefix", "m/", "--no-dest-prefix", "--rev", str(now), destination.endpoint) as running:
-                wait_until(lambda: pairs(destination.endpoint).get(b"late") == b"1", "a change since a revision: %s" % running.complaints, PATIENCE, every=0.1)
+                wait_until(lambda: pairs(destination.endpoint).get(b"late") == b"1", "a change since a revision: %s" % running.complaints, every=0.1)
             check(b"0300" not in pairs(destination.endpoint), "nothing older is copied")
     finally:
         client.close()
 
 
-def mirror_over_tls(cluster: Cluster, ctl: str) -> None:
+def test_mirror_over_tls(program: str, ctl: str) -> None:
     """Both clusters have certificates of their own; what one trusts the other does not."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as place:
         nodes, options = [], []
@@ -233,8 +232,8 @@ def mirror_over_tls(cluster: Cluster, ctl: str) -> None:
             authority = Authority(place, name)
             cert, key = authority.issue(name + "-server", ip="127.0.0.1")
             shown = authority.issue(name + "-client")
-            nodes.append(Node(list(cluster.members.values())[0].program, ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert,
-                                                                          "--client-cert-auth"], start=False, tls=Tls(authority.cert, *shown)))
+            nodes.append(Node(program, ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"],
+                              start=False, tls=Tls(authority.cert, *shown)))
             options += [option + "cacert", authority.cert, option + "cert", shown[0], option + "key", shown[1]]
         source, destination = nodes
         with source, destination:
@@ -243,23 +242,6 @@ def mirror_over_tls(cluster: Cluster, ctl: str) -> None:
             clients = [Client(n.endpoint, n.tls) for n in nodes]
             clients[0].put(b"a", b"1")
             with Running(ctl, [source.endpoint], "make-mirror", *options, destination.endpoint) as running:
-                wait_until(lambda: [kv.value for kv in clients[1].range(b"a").kvs] == [b"1"], "it is copied: %s" % running.complaints, PATIENCE, every=0.1)
+                wait_until(lambda: [kv.value for kv in clients[1].range(b"a").kvs] == [b"1"], "it is copied: %s" % running.complaints, every=0.1)
             for client in clients:
                 client.close()
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--server", required=True)
-    p.add_argument("--ctl", required=True)
-    p.add_argument("--only", default="")
-    args = p.parse_args()
-    tap = Tap()
-    with Cluster(args.server, 3, flags=["--election-timeout=3000"]) as cluster:
-        cluster.start()
-        for part in (interrupted, interactive, asked_early, members_are_killed, member_vanishes, history_is_gone, quiet, check_perf, mirror,
-                     mirror_over_tls):
-            name = part.__name__.replace("_", " ")
-            if args.only in name:
-                tap.run(name, part, cluster, os.path.abspath(args.ctl), node=cluster)
-    tap.end()

@@ -1,30 +1,34 @@
-"""rusd_witness keeps one record for each cluster, replaces it only for who has seen it, and loses none.  TAP.
-
-    witness.py --witness build/gcc/rusd_witness
+"""rusd_witness keeps one record for each cluster, replaces it only for who has seen it, and loses none.
 
 test/regress/witness_server.py
 """
 from __future__ import annotations
 
-import argparse
 import concurrent.futures
 import os
 import queue
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
+
 from certs import Authority
-from node import Client, Tls, check, free_ports, wait_until
+from node import PATIENCE, Client, Tls, check, free_ports, wait_until
+
+pytestmark = pytest.mark.quick
 
 CLIENTS_MAX = 64
 CLUSTERS = 1000
 VOTING = 200                    # of them at once: each vote waits for the disk
 MEMORY_MAX = 5 * 1024 * 1024
+
+
+@pytest.fixture
+def program(build):
+    return build + "/rusd_witness"
 
 
 class Witness:
@@ -68,7 +72,7 @@ def replace(client: Client, cluster: int, number: int, text: bytes) -> Any:
         failure=[client.message("RequestOp", request_range=client.message("RangeRequest", key=key))]))
 
 
-def one_of_many_wins(program: str) -> None:
+def test_one_of_many_wins(program: str) -> None:
     """All have seen the same record, and replace it at the same time; the program is killed after each round."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         number = 0
@@ -88,7 +92,8 @@ def one_of_many_wins(program: str) -> None:
                 check(text == won[0], "a record that was told is lost")
 
 
-def it_is_no_store(program: str) -> None:
+def test_it_is_no_store(program: str) -> None:
+    """It serves nothing but the requests of members."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, Witness(program, directory) as witness:
         client = Client(witness.endpoint)
         for method, request in (("KV/Put", client.message("PutRequest", key=key_of(7), value=b"x")),
@@ -103,7 +108,7 @@ def it_is_no_store(program: str) -> None:
         check(not os.listdir(directory), "something was written")
 
 
-def it_stays_small(program: str) -> None:
+def test_it_stays_small(program: str) -> None:
     """1,000 clusters, and more members than it has places for."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, Witness(program, directory) as witness:
         clients = [Client(witness.endpoint) for _ in range(CLIENTS_MAX + 8)]
@@ -114,10 +119,10 @@ def it_stays_small(program: str) -> None:
         check(all(read(clients[cluster % len(clients)], cluster)[0] == 1 for cluster in range(0, CLUSTERS, 10)), "a record is missing")
         check(replace(clients[0], 7, 1, b"term=1 member=1 log-term=1").succeeded, "a record is replaced")
         # The sanitizer has memory of its own.
-        check(witness.memory() < MEMORY_MAX or "ASAN_OPTIONS" in os.environ, "it takes %d bytes" % witness.memory())
+        check(witness.memory() < MEMORY_MAX or "-asan" in program, "it takes %d bytes" % witness.memory())
 
 
-def many_vote_at_once(program: str) -> None:
+def test_many_vote_at_once(program: str) -> None:
     """Both members of many clusters want a vote, as many at one time as the witness has places for.  Who gets no answer reads the record, as members do."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         clients: queue.SimpleQueue[Client] = queue.SimpleQueue()
@@ -138,7 +143,7 @@ def many_vote_at_once(program: str) -> None:
             for _ in range(CLIENTS_MAX):
                 clients.put(Client(witness.endpoint))
             answers = list(together.map(gets_vote, [n // 2 for n in range(2 * VOTING)], [1, 2] * VOTING))
-            check(witness.memory() < MEMORY_MAX or "ASAN_OPTIONS" in os.environ, "it takes %d bytes" % witness.memory())
+            check(witness.memory() < MEMORY_MAX or "-asan" in program, "it takes %d bytes" % witness.memory())
             print("# %d bytes of memory" % witness.memory())
         with Witness(program, directory) as witness:
             client = Client(witness.endpoint)
@@ -148,7 +153,7 @@ def many_vote_at_once(program: str) -> None:
                 check(read(client, cluster)[1] == b"term=1 member=%x log-term=1" % won[0], "a vote is lost")
 
 
-def members_show_certificates(program: str) -> None:
+def test_members_show_certificates(program: str) -> None:
     """Also after the certificate of the witness was replaced."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         authority, other = Authority(directory, "authority"), Authority(directory, "other")
@@ -170,7 +175,7 @@ def members_show_certificates(program: str) -> None:
             wait_until(lambda: read(Client(witness.endpoint, Tls(other.cert, *member)), 7) == (0, b""), "it shows its new certificate")
 
 
-def mistakes_are_told(program: str) -> None:
+def test_mistakes_are_told(program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         file = os.path.join(directory, "file")
         open(file, "w").close()
@@ -179,20 +184,5 @@ def mistakes_are_told(program: str) -> None:
                                       (("--data-dir", file, "--client-cert-auth"), 2, "cannot take effect"),
                                       (("--data-dir", directory, "--listen-client-urls", "localhost"), 1, "invalid listen URL"),
                                       (("--data-dir", directory, "--listen-client-urls", "https://127.0.0.1:%d" % free_ports(1)[0]), 1, "CertFile")):
-            ended = subprocess.run([program, *words], capture_output=True, text=True, timeout=60)
+            ended = subprocess.run([program, *words], capture_output=True, text=True, timeout=PATIENCE)
             check(ended.returncode == status and reason in ended.stderr, "%s: %d, %s" % (words, ended.returncode, ended.stderr))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--witness", required=True)
-    program = parser.parse_args().witness
-    tap = Tap()
-    for name, function in (("of many who replace a record one wins, and that is durable", one_of_many_wins),
-                           ("it answers nothing but the requests of members", it_is_no_store),
-                           ("1,000 clusters need little memory", it_stays_small),
-                           ("many members vote at once", many_vote_at_once),
-                           ("members show certificates", members_show_certificates),
-                           ("mistakes at the start are told", mistakes_are_told)):
-        tap.run(name, function, program)
-    tap.end()

@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """A real Prometheus reads a running cluster: each query of the dashboard finds something there, and no alert is raised.
-
-    panels.py --server build/gcc/rusd
 
 Debian has Prometheus in the package prometheus.
 
@@ -20,10 +17,14 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import urlencode
 
+import pytest
+
 from queries import SOURCES, dashboard
 
 from cluster import Cluster
-from node import PATIENCE, Client, Failure, check, error_of, free_ports, wait_until
+from node import PATIENCE, Client, Failure, check, error_of, free_ports, missing, wait_until
+
+pytestmark = pytest.mark.quick
 
 # What Grafana puts in for its variables: one job, "All" members, a range with several scrapes.
 CHOSEN = {"$job": "kv", "$instance": ".*", "$__rate_interval": "10s"}
@@ -136,16 +137,11 @@ def healthy_members_raise_no_alert(prometheus: Prometheus) -> None:
         check(rule["state"] == "inactive" or rule["name"] in MAY_BE_RAISED, "%s is %s: %s" % (rule["name"], rule["state"], rule["alerts"]))
 
 
-def in_prometheus(cluster: Cluster) -> str | None:
+@pytest.mark.cluster(flags=["--metrics=extensive", "--scrub-interval=1s"])
+def test_in_prometheus(cluster: Cluster) -> None:
     if shutil.which("prometheus") is None:
-        return "there is no prometheus"
+        missing("prometheus")
     with Prometheus(cluster) as prometheus:
         every_panel_has_data(cluster, prometheus)
         members_can_be_chosen(cluster, prometheus)
         healthy_members_raise_no_alert(prometheus)
-    return None
-
-
-if __name__ == "__main__":
-    run_tests([("every panel has data, and healthy members raise no alert", in_prometheus)],
-              flags=["--metrics=extensive", "--election-timeout=3000", "--scrub-interval=1s"])

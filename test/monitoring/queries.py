@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """The dashboard and the alert rules ask for what a running member serves: each metric is there, each label, and each value of a label.
-
-    queries.py --server build/gcc/rusd
 
 test/monitoring/queries.py
 """
@@ -13,17 +10,18 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
 import yaml
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-TOP = os.path.dirname(os.path.dirname(HERE))
 from cluster import Cluster
-from node import Client, Failure, check, wait_until
+from node import TOP, Client, Failure, check, missing, wait_until
 
+pytestmark = pytest.mark.quick
+
+HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.join(TOP, "contrib", "monitoring")
 OF_TARGETS = {"job", "instance"}        # labels that Prometheus adds
 KEYWORDS = {"and", "or", "unless", "bool", "offset"}
@@ -88,8 +86,9 @@ def queries() -> Iterator[tuple[str, str]]:
             yield panel["title"], target["expr"]
 
 
-def all_are_served(cluster: Cluster) -> None:
-    member = cluster.members[cluster.wait_leader(30)]
+@pytest.mark.cluster(flags=["--metrics=extensive"])
+def test_all_are_served(cluster: Cluster) -> None:
+    member = cluster.members[cluster.wait_leader()]
     client = Client(member.endpoint)
     client.put(b"k", b"v")
     client.close()
@@ -107,7 +106,7 @@ def all_are_served(cluster: Cluster) -> None:
         raise Failure("\n".join([str(failure), *bad])) from None
 
 
-def mistakes_are_seen(_: str) -> None:
+def test_mistakes_are_seen() -> None:
     series = served('a_total{result="good"} 1\nb 2\n')
     for query in ('rate(a_total{result="good"}[5m]) > 1e9', 'sum by (result, job) (a_total) / on (job) b', "up == 0 and b"):
         check(not list(wrong(query, series)), "%s: %s" % (query, list(wrong(query, series))))
@@ -116,7 +115,7 @@ def mistakes_are_seen(_: str) -> None:
         check(list(wrong(query, series)), "nothing is wrong with %s" % query)
 
 
-def pages_and_cases(_: str) -> None:
+def test_pages_and_cases() -> None:
     """Each alert has its paragraph in the manual, and a case among the tests of rules; no paragraph is about another one."""
     names = [rule["alert"] for rule in rules()]
     with open(os.path.join(TOP, "doc", "alerts.md")) as f:
@@ -130,7 +129,7 @@ def pages_and_cases(_: str) -> None:
         check(rule["annotations"]["runbook"] == "doc/alerts.md#" + rule["alert"].lower(), "%s leads to another paragraph" % rule["alert"])
 
 
-def conditions_are_documented(_: str) -> None:
+def test_conditions_are_documented() -> None:
     with open(os.path.join(TOP, "src", "include", "base", "ipc", "conditionlist.h")) as f:
         names = re.findall(r'^RUSD_CONDITION\(\w+, "([^"]+)"', f.read(), re.M)
     with open(os.path.join(TOP, "doc", "alerts.md")) as f:
@@ -139,40 +138,27 @@ def conditions_are_documented(_: str) -> None:
     check(names and not missing, "doc/alerts.md lacks these conditions: %s" % missing)
 
 
-def dashboard_is_made(_: str) -> None:
+def test_dashboard_is_made() -> None:
     made = subprocess.run([os.path.join(SOURCES, "make-dashboard")], stdout=subprocess.PIPE, check=True).stdout.decode()
     with open(os.path.join(SOURCES, "dashboard.json")) as f:
         check(f.read() == made, "dashboard.json is not what make-dashboard prints: run make docs")
 
 
-def figures_lead_to_the_manual(_: str) -> None:
+def test_figures_lead_to_the_manual() -> None:
     named = [re.search(r"Rusd\w+", panel["description"])[0] for panel in dashboard()["panels"] if panel["type"] == "stat"]
     check(named and set(named) <= {rule["alert"] for rule in rules()}, "there is no alert for one of these: %s" % named)
 
 
-def members_that_are_down_are_shown(_: str) -> None:
+def test_members_that_are_down_are_shown() -> None:
     """Grafana lists only members that have answered lately, so "All" must not be made of its list."""
     check([one["allValue"] for one in dashboard()["templating"]["list"] if one.get("includeAll")] == [".*"], "\"All\" leaves out members that are down")
 
 
-def prometheus_agrees(_: str) -> str | None:
-    """Debian has promtool in the package prometheus."""
-    tool = shutil.which("promtool")
-    if tool is None:
-        return "there is no promtool"
+@pytest.mark.busy
+def test_prometheus_agrees() -> None:
+    """The rules are valid, and fire when they should.  Debian has promtool in the package prometheus."""
+    tool = shutil.which("promtool") or missing("promtool")
     for command in (["check", "rules", os.path.join(SOURCES, "alerts.yml")], ["test", "rules", os.path.join(HERE, "rules.yml")]):
         done = subprocess.run([tool, *command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if done.returncode != 0:
             raise Failure(done.stdout)
-    return None
-
-
-if __name__ == "__main__":
-    run_tests([("queries of the dashboard and the alerts are served", all_are_served)],
-              [("a query that asks for something else is noticed", mistakes_are_seen),
-               ("each alert has a paragraph and a case", pages_and_cases),
-               ("each condition has a runbook", conditions_are_documented),
-               ("the dashboard is what make-dashboard prints", dashboard_is_made),
-               ("the figures of the dashboard lead to paragraphs of the manual", figures_lead_to_the_manual),
-               ("the dashboard shows members that are down", members_that_are_down_are_shown),
-               ("promtool takes the rules, and they fire when they should", prometheus_agrees)], flags=["--metrics=extensive", "--election-timeout=3000"])

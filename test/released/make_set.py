@@ -14,9 +14,11 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import tempfile
 from typing import Any
 
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from names import all_names
 from stored import (HERE, NO_PASSWORD, Client, Member, administer, pack, peer_url, read_state, secret_of, take_addresses, wait_until,
                     write_state)
@@ -231,12 +233,12 @@ def main() -> None:
     version = subprocess.run([arguments.server, "--version"], capture_output=True, text=True, check=True).stdout
     folder = os.path.join(HERE, re.findall(r"Git SHA: (\w{7})", version)[0])
     os.makedirs(folder)
-    take_addresses()
-    single(arguments.server, folder, "log", RARELY, signal.SIGKILL)
-    single(arguments.server, folder, "pages", RARELY, signal.SIGTERM)
-    raised(arguments.server, folder)
-    cleared(arguments.server, folder)
-    page = cluster(arguments.server, folder)
+    with take_addresses():
+        single(arguments.server, folder, "log", RARELY, signal.SIGKILL)
+        single(arguments.server, folder, "pages", RARELY, signal.SIGTERM)
+        raised(arguments.server, folder)
+        cleared(arguments.server, folder)
+        page = cluster(arguments.server, folder)
     with open(os.path.join(folder, "names.txt"), "w") as names:
         names.write("\n".join(all_names(arguments.ctl, page)) + "\n")
 

@@ -1,12 +1,9 @@
 """What was stored by earlier versions opens, whole, and changes over.  What was written against them still finds its names.
 
-    opens.py --server build/gcc/rusd --ctl build/gcc/rusdctl
-
 test/released/opens.py
 """
 from __future__ import annotations
 
-import argparse
 import glob
 import itertools
 import json
@@ -16,12 +13,18 @@ import random
 import tempfile
 from typing import Any
 
+import pytest
+
 from names import all_names
 from stored import HERE, NO_PASSWORD, Client, Member, State, administer, leases, read_state, secret_of, take_addresses, unpack, wait_until
 from cluster import Cluster
 from content import run, told
 from node import Failure, change_members, check, defined, error_of, kill_together
 
+pytestmark = [pytest.mark.quick, pytest.mark.busy]
+
+ARCHIVES = sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))
+SALVAGE_STEP = int(os.environ.get("SALVAGE_STEP") or 11)        # the archives in between are in the long tier
 NEW_LAYOUT = 6                  # the level that has brought it
 root_tokens: dict[object, Any] = {}     # by server process
 
@@ -143,12 +146,18 @@ def change_over(members: list[Member], want: State) -> None:
         client.close()
 
 
-def opens(program: str, archive: str) -> None:
+def name_of(archive):
+    return os.path.relpath(archive, HERE).removesuffix(".tar.xz").replace("/", "-")
+
+
+@pytest.mark.xdist_group("stored")          # one worker, because the others would only wait for the addresses
+@pytest.mark.parametrize("archive", ARCHIVES, ids=name_of)
+def test_opens(program: str, archive: str, directory: str) -> None:
     with open(archive.replace(".tar.xz", ".json")) as file:
         want = json.load(file)
     names = {member[0] for member in want["members"].values()}
-    with tempfile.TemporaryDirectory(prefix="rusd-released.") as top:
-        members = [Member(program, top, name, [name], ("--log-level=info",)) for name in unpack(archive, top)]
+    with take_addresses():
+        members = [Member(program, directory, name, [name], ("--log-level=info",)) for name in unpack(archive, directory)]
         staying, removed = [m for m in members if m.name in names], [m for m in members if m.name not in names]
         try:
             for member in staying:
@@ -170,7 +179,9 @@ def opens(program: str, archive: str) -> None:
                 member.remove()
 
 
-def salvages(ctl: str, archive: str) -> None:
+@pytest.mark.parametrize("archive", [pytest.param(archive, marks=[pytest.mark.long, pytest.mark.plain] if number % SALVAGE_STEP else [])
+                                     for number, archive in enumerate(ARCHIVES)], ids=name_of)
+def test_salvages(ctl: str, archive: str) -> None:
     """Each member is intact, and a salvage of all of them has the hash that the server's own recovery gives."""
     with tempfile.TemporaryDirectory(prefix="rusd-released.") as top:
         directories = ["--data-dir=" + os.path.join(top, name, "data") for name in unpack(archive, top)]
@@ -201,24 +212,12 @@ def names_stay(cluster: Cluster, ctl: str, path: str, seen: set[str]) -> None:
         wait_until(all_there, "all names are there", every=0.5)
     finally:
         for name in sorted(want - seen):
-            print("# missing: " + name)
+            print("# missing from %s: %s" % (os.path.relpath(path, HERE), name))
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--salvage-step", type=int, default=1, help="verify and salvage only every N-th archive")
-    arguments = parser.parse_args()
-    tap = Tap()
-    take_addresses()
-    for archive in sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz"))):
-        tap.run("%s opens" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], opens, arguments.server, archive)
-    for archive in sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))[::arguments.salvage_step]:
-        tap.run("%s verifies and salvages" % os.path.relpath(archive, HERE)[:-len(".tar.xz")], salvages, arguments.ctl, archive)
-    with Cluster(arguments.server, 2) as cluster:
-        cluster.start()
-        seen: set[str] = set()
-        for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
-            tap.run("all names of %s are there" % os.path.basename(os.path.dirname(path)), names_stay, cluster, arguments.ctl, path, seen)
-    tap.end()
+@pytest.mark.cluster(count=2, seed=None)
+def test_names_stay(cluster, ctl):
+    seen = set()
+    for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
+        names_stay(cluster, ctl, path, seen)
+    check(seen, "no set has a list of names")

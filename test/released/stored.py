@@ -1,7 +1,7 @@
 """Members whose data directories are kept in an archive, and all that can be read from them.
 
 The members of a stored cluster know each other by the addresses that they had.  So these are loopback addresses that no other
-test uses, and one run at a time has them.
+test uses, and one test at a time has them.
 
 test/released/stored.py
 """
@@ -10,16 +10,17 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import sys
+import socket
 import tarfile
 from typing import Any
 
-from node import PATIENCE, Client, Node, free_ports, reserve, wait_until
+from cluster import STEADY_MS
+from node import PATIENCE, Client, Node, free_ports, wait_until
+from tiers import lock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PEER_PORT = 7912                # below those of free_ports
-SMALL = ["--log-level=warn", "--max-request-bytes=100000", "--election-timeout=3000"]      # log segments of 1 MiB take no larger ones
-ANOTHER_RUN = 600.0             # seconds that another run of such a test may take
+SMALL = ["--log-level=warn", "--max-request-bytes=100000", "--election-timeout=%d" % STEADY_MS]      # log segments of 1 MiB take no larger ones
 State = dict[str, Any]
 
 
@@ -28,9 +29,9 @@ def peer_url(name: str) -> str:
     return "http://127.0.2.%d:%d" % (int(name[1:]) + 1, PEER_PORT)
 
 
-def take_addresses() -> None:
-    """Until this process ends."""
-    wait_until(lambda: reserve(PEER_PORT), "another run that needs the same addresses ends", ANOTHER_RUN, every=0.1)
+def take_addresses() -> socket.socket:
+    """They are held until the result is closed."""
+    return wait_until(lambda: lock("port-%d" % PEER_PORT), "another run that needs the same addresses ends", 10 * PATIENCE)
 
 
 class Member(Node):

@@ -1,6 +1,4 @@
-"""The files and the command of the drop-in image, in a chroot.  Needs root.  TAP.
-
-    chroot.py build/gcc/static.tar
+"""The files and the command of the drop-in image, in a chroot.  Needs root.
 
 test/kubernetes/chroot.py
 """
@@ -11,18 +9,29 @@ import json
 import os
 import re
 import subprocess
-import sys
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import alone
 from certs import Authority
-from node import SLOW_DISK, TOP, check, wait_until
+from node import SLOW_DISK, TOP, check, missing, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.plain, pytest.mark.alone]
 
 STAGE = Path(TOP, "contrib/container/Containerfile").read_text().partition(" AS drop-in\n")[2]
 SETTINGS = dict(re.findall(r"^([A-Z]+) (.*)$", STAGE, re.M))
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
+
+
+@pytest.fixture
+def root(build, directory):
+    if not os.path.exists(BUNDLE):
+        missing("ca-certificates")
+    if alone.is_inside():
+        subprocess.run([TOP + "/contrib/container/make-root", build + "/static.tar", directory + "/root"], check=True)
+    return directory + "/root"
 
 
 def inside(root: str, user: int, *words: str, **variables: str) -> list[str]:
@@ -31,7 +40,8 @@ def inside(root: str, user: int, *words: str, **variables: str) -> list[str]:
 
 
 def succeeds(root: str, user: int, *words: str) -> bool:
-    return subprocess.run(inside(root, user, *words), stdout=subprocess.DEVNULL, timeout=SLOW_DISK).returncode == 0
+    timeouts = {name: value for name, value in os.environ.items() if name.startswith("RUSDCTL_")}
+    return subprocess.run(inside(root, user, *words, **timeouts), stdout=subprocess.DEVNULL, timeout=SLOW_DISK).returncode == 0
 
 
 @contextlib.contextmanager
@@ -45,21 +55,21 @@ def container(root: str, user: int, endpoint: str, **variables: str) -> Iterator
             server.terminate()
 
 
-def size(root: str) -> None:
+def test_size(root: str) -> None:
     total = sum(path.lstat().st_size for path in Path(root).rglob("*"))
     print("# %.1f MB" % (total / 1e6))
     check(total <= 30_000_000, "%d bytes" % total)
 
 
-def defaults(root: str) -> None:
-    """127.0.0.2 stands for an address other than localhost."""
+def test_defaults(root: str) -> None:
+    """Any user can serve, back up and restore.  127.0.0.2 stands for an address other than localhost."""
     with container(root, 12345, "127.0.0.2:2379"):
-        check(succeeds(root, 12345, "/usr/local/bin/etcdctl", *PATIENT, "snapshot", "save", "/tmp/saved.db"), "a backup")
+        check(succeeds(root, 12345, "/usr/local/bin/etcdctl", "snapshot", "save", "/tmp/saved.db"), "a backup")
     check(succeeds(root, 12345, "etcdutl", "snapshot", "restore", "/tmp/saved.db", "--data-dir", "restored"), "a restore")
 
 
-def variables(root: str) -> None:
-    """The client has no --cacert, so it must find the CA among those of the image."""
+def test_variables(root: str) -> None:
+    """Variables override the defaults.  The client has no --cacert, so it must find the CA among those of the image."""
     authority = Authority(root + "/tmp", "ca")
     cert, key = (path[len(root):] for path in authority.issue("server", ip="127.0.0.1"))
     with open(root + BUNDLE, "a") as bundle:
@@ -68,18 +78,3 @@ def variables(root: str) -> None:
     with container(root, 0, url, ETCD_LISTEN_CLIENT_URLS=url, ETCD_ADVERTISE_CLIENT_URLS=url, ETCD_DATA_DIR="/data", ETCD_CERT_FILE=cert, ETCD_KEY_FILE=key):
         check(os.path.isdir(root + "/data/member"), "the data directory")
         check(not succeeds(root, 0, "etcdctl", "--command-timeout=200ms", "get", "key"), "nothing listens on the default port")
-
-
-def main() -> None:
-    tap = Tap()
-    why = alone.enter() if os.path.exists(BUNDLE) else "ca-certificates is not installed"
-    if why:
-        tap.run("the drop-in image", lambda: why)
-        tap.end()
-    with tempfile.TemporaryDirectory(prefix="rusd-image.") as scratch:
-        root = scratch + "/root"
-        subprocess.run([TOP + "/contrib/container/make-root", sys.argv[1], root], check=True)
-        tap.run("it has at most 30 MB", size, root)
-        tap.run("any user can serve, back up and restore", defaults, root)
-        tap.run("variables override its defaults, and its CA bundle is used", variables, root)
-    tap.end()

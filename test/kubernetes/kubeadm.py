@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 
+import pytest
 import yaml
 from kube import IMAGE, LIMIT, REPOSITORY, ROOT, TAG, Namespace, Writer, attempt, check, measured, script, until
 
@@ -67,11 +68,11 @@ def way_back(manifest: str) -> None:
     set_manifest(manifest)
 
 
-def takeover(ctl: str, etcd: str) -> str | None:
+def takeover(ctl: str, etcd: str) -> None:
     """Replaces the node with one that starts on etcd."""
     programs = [os.path.join(os.path.dirname(shutil.which(etcd) or etcd), name) for name in ("etcd", "etcdctl", "etcdutl")]
     if not all(map(os.path.exists, programs)):
-        return "needs etcd 3.6 or later, next to etcdctl and etcdutl: make check-kubernetes ETCD=/path/to/etcd"
+        pytest.skip("needs etcd 3.6 or later, next to etcdctl and etcdutl: make check-kubernetes ETCD=/path/to/etcd")
     version = subprocess.run([programs[0], "--version"], capture_output=True, text=True, check=True).stdout.split()[2]
     script("down")
     script("image", "etcd:" + version, "programs", *programs)
@@ -99,4 +100,3 @@ def takeover(ctl: str, etcd: str) -> str | None:
         measured("longest write pause on the way back", client.longest_pause(began))
         client.verify(etcdctl)
         check(space.get("secrets").keys() == {"by-etcd", "by-rusd"}, "objects written to either store survive")
-    return None

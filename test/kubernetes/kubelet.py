@@ -1,28 +1,27 @@
-"""The images, kubeadm and the Helm chart on a real kubelet (README here).  TAP.
+"""The images, kubeadm and the Helm chart on a real kubelet (README here).
+
+The tests share one node, because it takes minutes to start.  So they run in one process, in the order of this file.
 
 test/kubernetes/kubelet.py
 """
 from __future__ import annotations
 
-import argparse
 import os
 import shutil
-from collections.abc import Callable
+
+import pytest
 
 import images
 import kubeadm
 import releases
 from kube import DIR, LIMIT, REPOSITORY, TAG, attempt, script
+from node import missing
 
+pytestmark = [pytest.mark.manual, pytest.mark.busy, pytest.mark.xdist_group("kubelet")]
 
-
-def obstacle() -> str | None:
-    if os.geteuid() != 0:
-        return "needs root"
-    if not os.path.isdir("/sys/fs/cgroup/memory"):
-        return "needs cgroup v1"
-    missing = [name for name in ("debootstrap", "buildah", "dpkg-scanpackages", "micromamba") if not shutil.which(name)]
-    return "needs " + ", ".join(missing) if missing else None
+CASES = {"scale": releases.scale, "one-lost": releases.one_volume_lost, "restarts": releases.rolling_restarts, "two-lost": releases.two_volumes_lost,
+         "backup": releases.backup_and_restore, "full": releases.full_store, "reinstall": releases.reinstall, "compose": images.compose,
+         "image": images.containerfile}
 
 
 def start(tarball: str, reuse: bool) -> None:
@@ -35,38 +34,29 @@ def start(tarball: str, reuse: bool) -> None:
         script("up", REPOSITORY, TAG, timeout=3 * LIMIT)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", required=True, help="directory with rusd, rusdctl and static.tar")
-    parser.add_argument("--etcd", default="etcd")
-    parser.add_argument("--only", default="", help="names of cases, separated by commas")
-    parser.add_argument("--keep", action="store_true", help="use a running node, and leave it running")
-    args = parser.parse_args()
-    tarball, ctl = (os.path.abspath(os.path.join(args.build, name)) for name in ("static.tar", "rusdctl"))
-    cases: dict[str, tuple[str, Callable[[], object]]] = {
-        "kubeadm": ("kubeadm init and upgrade with only the image changed", lambda: kubeadm.init(tarball)),
-        "scale": ("1, 3, 5, 3, 1 replicas by helm upgrade", releases.scale),
-        "one-lost": ("a pod deleted with its volume rejoins", releases.one_volume_lost),
-        "restarts": ("ten rolling restarts with peer TLS", releases.rolling_restarts),
-        "two-lost": ("two of three volumes deleted", releases.two_volumes_lost),
-        "backup": ("backup to MinIO, uninstall, restore", releases.backup_and_restore),
-        "full": ("a full store leaves pods ready", releases.full_store),
-        "reinstall": ("new peer certificates, kubectl scale, reinstallation", releases.reinstall),
-        "compose": ("the members of the Compose file", images.compose),
-        "image": ("both images of the Containerfile", images.containerfile),
-        "takeover": ("takeover of kubeadm's etcd, and the way back", lambda: kubeadm.takeover(ctl, args.etcd))}
-    chosen = args.only.split(",") if args.only else list(cases)
-    if not set(chosen) <= cases.keys():
-        parser.error("the cases are " + ", ".join(cases))
-    tap = Tap()
-    if obstacle():
-        tap.run("a Kubernetes node", obstacle)
-        tap.end()
-    try:
-        tap.run("a node starts with the drop-in image", start, tarball, args.keep)
-        for name in [] if tap.bad else [name for name in cases if name in chosen]:
-            tap.run("%s: %s" % (name, cases[name][0]), cases[name][1])
-    finally:
-        if not args.keep:
-            script("down")
-    tap.end()
+@pytest.fixture(scope="module", autouse=True)
+def kubernetes(request, build):
+    """The node detaches from this process, so the cleanup after each test leaves it alone.  KEEP=1 reuses a running one, and leaves it running."""
+    if os.geteuid() != 0 or not os.path.isdir("/sys/fs/cgroup/memory"):
+        pytest.skip("needs root and cgroup v1")
+    for name in ("debootstrap", "buildah", "dpkg-scanpackages", "micromamba"):
+        if not shutil.which(name):
+            missing(name)
+    keep = bool(os.environ.get("KEEP"))
+    if not keep:
+        request.addfinalizer(lambda: script("down"))
+    start(build + "/static.tar", keep)
+
+
+def test_kubeadm(build):
+    kubeadm.init(build + "/static.tar")
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_case(name):
+    CASES[name]()
+
+
+def test_takeover(ctl):
+    """Comes last, because it replaces the node."""
+    kubeadm.takeover(ctl, os.environ.get("ETCD") or "etcd")

@@ -1,6 +1,4 @@
-"""The programs run where nothing else is: they are copied into an empty folder, as people copy etcd and etcdctl out of images. TAP.
-
-    copied.py --server build/gcc/rusd --ctl build/gcc/rusdctl
+"""The programs run where nothing else is: they are copied into an empty folder, as people copy etcd and etcdctl out of images.
 
 Needs root, for chroot; is skipped with a message without.
 
@@ -8,16 +6,18 @@ test/packages/copied.py
 """
 from __future__ import annotations
 
-import argparse
 import json
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 
+import pytest
+
 from certs import Authority
-from node import Node, Tls, check
+from node import PATIENCE, Node, Tls, check
+
+pytestmark = [pytest.mark.quick, pytest.mark.plain, pytest.mark.skipif(os.geteuid() != 0, reason="chroot needs root")]
 
 
 class Folder:
@@ -57,16 +57,16 @@ class Folder:
         return node
 
     def run(self, *argv: str) -> str:
-        done = subprocess.run(["chroot", self.path, *argv], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120,
-                              env={"PATH": os.environ["PATH"]})
+        done = subprocess.run(["chroot", self.path, *argv], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * PATIENCE,
+                              env={name: os.environ[name] for name in ("PATH", "RUSDCTL_COMMAND_TIMEOUT", "RUSDCTL_DIAL_TIMEOUT")})
         check(done.returncode == 0, "%s: %s" % (" ".join(argv), done.stderr))
         return done.stdout
 
 
-def serve(server: str, ctl: str) -> None:
+def test_serve(server: str, ctl: str) -> None:
     """localhost is known without a hosts file, and a backup can be restored there."""
     with Folder(server, ctl) as folder, folder.start({}) as node:
-        etcdctl = ["/etcdctl", "--endpoints", "localhost:%d" % node.client, *PATIENT]
+        etcdctl = ["/etcdctl", "--endpoints", "localhost:%d" % node.client]
         folder.run(*etcdctl, "put", "greeting", "hello")
         check(folder.run(*etcdctl, "get", "greeting", "--print-value-only") == "hello\n", "the value is another one")
         folder.run(*etcdctl, "snapshot", "save", "/backup")
@@ -74,7 +74,7 @@ def serve(server: str, ctl: str) -> None:
         check(os.path.exists(folder.inside("/restored/member/RUSD_VERSION")), "nothing was restored")
 
 
-def with_tls_and_passwords(server: str, ctl: str) -> None:
+def test_with_tls_and_passwords(server: str, ctl: str) -> None:
     """The client trusts the authorities of the system, which are where Alpine has them."""
     with Folder(server, ctl) as folder:
         authority = Authority(folder.path, "authority")
@@ -82,22 +82,9 @@ def with_tls_and_passwords(server: str, ctl: str) -> None:
         folder.put("/etc/ssl/certs/ca-certificates.crt", authority.cert)
         security = {"client-transport-security": {"cert-file": folder.put("/tls/crt", cert), "key-file": folder.put("/tls/key", key)}}
         with folder.start(security, Tls(authority.cert)) as node:
-            etcdctl = ["/etcdctl", "--endpoints", "https://127.0.0.1:%d" % node.client, *PATIENT]
+            etcdctl = ["/etcdctl", "--endpoints", "https://127.0.0.1:%d" % node.client]
             folder.run(*etcdctl, "user", "add", "root:secret")
             folder.run(*etcdctl, "auth", "enable")
             folder.run(*etcdctl, "--user", "root:secret", "put", "greeting", "hello")
             answer = json.loads(folder.run(*etcdctl, "--user", "root:secret", "get", "greeting", "-w", "json"))
             check(answer["count"] == 1, "the answer is %s" % answer)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    options = parser.parse_args()
-    why = None if os.geteuid() == 0 else "only root can change the root folder"
-    tap = Tap()
-    for name, function in [("a node serves, is saved and restored in an empty folder", serve),
-                           ("TLS, passwords, a configuration file and JSON need nothing else", with_tls_and_passwords)]:
-        tap.run(name, (lambda *_: why) if why else function, options.server, options.ctl)
-    tap.end()

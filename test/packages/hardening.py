@@ -1,8 +1,6 @@
-"""The static tarball: hardening of its ELF files, and the notices of its libraries.  TAP.
+"""The static tarball: hardening of its ELF files, and the notices of its libraries.
 
-    hardening.py TARBALL [PROGRAM ...]
-
-Further programs, such as those of the Debian packages, get the same ELF checks.
+ELF_FILES names further programs for the ELF checks, such as those of the Debian packages.
 
 test/packages/hardening.py
 """
@@ -11,15 +9,23 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
+import pytest
+
 from node import check
+
+pytestmark = [pytest.mark.quick, pytest.mark.plain]
 
 
 def output(*argv: str | Path) -> str:
     return subprocess.check_output(argv, text=True, env=dict(os.environ, LC_ALL="C"))
+
+
+@pytest.fixture
+def top(build, directory):
+    output("tar", "-xf", build + "/static.tar", "--strip-components=1", "-C", directory)
+    return Path(directory)
 
 
 def segments(program: Path) -> None:
@@ -33,8 +39,16 @@ def segments(program: Path) -> None:
     check(len(code) == 1 and "W" not in code[0][0] and ".rodata" not in code[0][1], "executable data: %s" % code)
 
 
-def instrumentation(program: Path) -> None:
+def test_segments(top):
+    """PIE, RELRO and no executable data."""
+    for program in [*sorted((top / "bin").iterdir()), *map(Path, os.environ.get("ELF_FILES", "").split())]:
+        print(program)
+        segments(program)
+
+
+def test_instrumentation(top: Path) -> None:
     """Looks at our own functions, because the libraries are hardened anyway."""
+    program = top / "bin/rusd"
     code = output("objdump", "--disassemble=crash_handler", program)
     check("__stack_chk_fail" in code, "no stack protector")
     code = output("objdump", "--disassemble=config_print_version", program)
@@ -45,7 +59,7 @@ def instrumentation(program: Path) -> None:
         check(re.search(r"sub +\$0x1000,%rsp", code) is not None, "no stack clash probes")
 
 
-def notices(top: Path) -> None:
+def test_notices(top: Path) -> None:
     directory = top / "share/doc/rusd/licenses"
     versions = dict(line.split() for line in (directory / "VERSIONS").read_text().splitlines())
     check({"glibc", "openssl", "nghttp2", "libxcrypt", "libseccomp"} <= set(versions), "libraries: %s" % versions)
@@ -56,15 +70,3 @@ def notices(top: Path) -> None:
         check("NEEDED" not in output("readelf", "--dynamic", top / "bin" / name), name + " is not static")
         last = output(top / "bin" / name, "--version").splitlines()[-1]
         check(last == "OpenSSL: " + versions["openssl"].split("-")[0], "%s --version ends with %s" % (name, last))
-
-
-def main() -> None:
-    tap = Tap()
-    with tempfile.TemporaryDirectory(prefix="rusd-tarball.") as directory:
-        top = Path(directory)
-        output("tar", "-xf", sys.argv[1], "--strip-components=1", "-C", top)
-        for program in [*sorted((top / "bin").iterdir()), *map(Path, sys.argv[2:])]:
-            tap.run("%s: PIE, RELRO, no executable data" % program.name, segments, program)
-        tap.run("compiler instrumentation", instrumentation, top / "bin/rusd")
-        tap.run("notices match the linked libraries", notices, top)
-    tap.end()

@@ -6,11 +6,14 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
+import pytest
+
 from node import TOP, check
+
+pytestmark = pytest.mark.quick
 
 HOLD = "etc/systemd/system/rusd.service.d/hold.conf"
 SETTINGS = "etc/systemd/system/rusd.service.d/00-etcd.conf"
@@ -36,7 +39,16 @@ def state(root: Path) -> str:
     return "takes over" if "RUSD_TAKE_OVER_ETCD=true" in (root / SETTINGS).read_text() else "reads etcd's file"
 
 
-def installs(files: dict[str, str], with_rusd: str, with_rusd_etcd: str) -> None:
+@pytest.mark.parametrize("files, with_rusd, with_rusd_etcd", [
+    pytest.param({}, "unchanged", "reads etcd's file", id="no-etcd"),
+    pytest.param(DEBIAN | REMOVED_PACKAGE, "blocked", "takes over", id="debian-etcd"),
+    pytest.param({"etc/default/etcd": 'ETCD_DATA_DIR="/var/lib/etcd"\n', "var/lib/etcd/member/snap/db": ""}, "blocked", "takes over", id="other-directory"),
+    pytest.param({"var/lib/etcd/member/snap/db": ""}, "blocked", "blocked", id="unconfigured-data"),
+    pytest.param(DEBIAN | {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked", id="custom-unit"),
+    pytest.param({"etc/systemd/system/etcd.service": ""}, "blocked", "blocked", id="custom-unit-no-data"),
+    pytest.param(DEBIAN | {"etc/default/rusd": "RUSD_DATA_DIR=/srv\n"}, "blocked", "blocked", id="rusd-directory"),
+    pytest.param(DEBIAN | {"var/lib/rusd/member/control": ""}, "unchanged", "unchanged", id="rusd-has-data")])
+def test_installs(files: dict[str, str], with_rusd: str, with_rusd_etcd: str) -> None:
     with tempfile.TemporaryDirectory() as directory:
         root = Path(directory)
         for name, text in files.items():
@@ -52,17 +64,3 @@ def installs(files: dict[str, str], with_rusd: str, with_rusd_etcd: str) -> None
             check(commands == ["if", ":", ":", "fi"], "etcd-server's purge runs %s" % commands)
         step(root, "abandon")
         check(state(root) == with_rusd_etcd.replace("takes over", "blocked"), "after the removal, the unit is " + state(root))
-
-
-tap = Tap()
-for title, *case in [
-        ("a machine without etcd", {}, "unchanged", "reads etcd's file"),
-        ("Debian's etcd", DEBIAN | REMOVED_PACKAGE, "blocked", "takes over"),
-        ("another configured directory", {"etc/default/etcd": 'ETCD_DATA_DIR="/var/lib/etcd"\n', "var/lib/etcd/member/snap/db": ""}, "blocked", "takes over"),
-        ("data in a directory that is not configured", {"var/lib/etcd/member/snap/db": ""}, "blocked", "blocked"),
-        ("a custom etcd.service", DEBIAN | {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked"),
-        ("a custom etcd.service with its data elsewhere", {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked"),
-        ("a data directory in /etc/default/rusd", DEBIAN | {"etc/default/rusd": "RUSD_DATA_DIR=/srv\n"}, "blocked", "blocked"),
-        ("rusd has data already", DEBIAN | {"var/lib/rusd/member/control": ""}, "unchanged", "unchanged")]:
-    tap.run(title, installs, *case)
-tap.end()

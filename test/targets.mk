@@ -103,3 +103,28 @@ $(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compi
 simulators:
 	+@$(foreach cc,gcc clang,$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
 .PHONY: check-asan check-tsan check-large-data-long simulators
+
+# ---- the rotation: what CI adds to check and check-smoke, in shards of similar duration ----
+SLOW_SHARDS := 1 2 3
+ASAN_SHARDS := 1 2 3 4 5 6
+SHARDS := $(SLOW_SHARDS:%=slow-%) $(ASAN_SHARDS:%=asan-%) modes clang fuzz
+SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
+
+$(foreach k,$(SLOW_SHARDS),$(call suite, shard-slow-$(k), world-programs, --tiers=slow --shard=$(k)/$(words $(SLOW_SHARDS))))
+$(ASAN_SHARDS:%=shard-asan-%): shard-asan-%:
+	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(MAKE) --no-print-directory check-asan
+# $(call in_turn,ARGUMENTS OF MAKE ...) goes on after a failure.
+in_turn = status=0; for arguments in $(1); do echo "==== make $$arguments"; $(MAKE) --no-print-directory $$arguments || status=1; done; exit $$status
+shard-modes:
+	+@$(call in_turn,check-tsan check-pooled check-clients)
+shard-clang:
+	+@$(call in_turn,'CC=clang check-unit' 'CC=clang check-regress' check-sim-compilers)
+shard-fuzz: check-fuzz
+
+check-shard:
+	+@$(call in_turn,$(SHARD:%=shard-%))
+check-shards:
+	+@$(call in_turn,$(SHARDS:%=shard-%))
+check-ci:
+	+@$(call in_turn,check-smoke check-shard)
+.PHONY: $(SHARDS:%=shard-%) check-shard check-shards check-ci

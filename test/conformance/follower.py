@@ -23,6 +23,7 @@ FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
          "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them
 # Some recordings set 100 ms to allow leases of 1 s.  Any timeout up to 666 ms does that, and 100 ms would cause elections.
 SAME_MINIMUM_TTL = {"--heartbeat-interval=10": "--heartbeat-interval=50", "--election-timeout=100": "--election-timeout=600"}
+NEVER_SECONDS = 30              # how long a step waits for a recorded response that three members must not give
 SMOKE = "kv-put-ignore"
 LISTED = re.compile(r"(\S+)\s+([\d,-]+)\s+([A-Z]+-\d+)\s+(\S.*)$")
 
@@ -158,6 +159,14 @@ class Exceptions:
             if part.endswith("-"):
                 self.last = int(part[:-1])
 
+    def applied_to(self, steps: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        if self.last is None:
+            return steps
+        last = {"timeout": NEVER_SECONDS, **steps[self.last - 1]}
+        if "recv" in last:
+            last["recv"] = {"timeout": NEVER_SECONDS, **last["recv"]}
+        return steps[:self.last - 1] + [last]
+
     def judge(self, diffs: list[tuple[int, str]]) -> list[tuple[int, str]]:
         """The differences that are not listed, and as such those listed that are none."""
         found = {number for number, _ in diffs}
@@ -210,7 +219,7 @@ def test_follower(program, authority, exceptions, scenario):
         followers.append(Follower(program, peer_flags, flags, changes_members(scenario)))
         return followers[0]
     print("rules: " + " ".join(scenario.get("rules", [])))
-    _, diffs = vectors.run(dict(scenario, steps=scenario["steps"][:listed.last]), serve, keep_going=True)
+    _, diffs = vectors.run(dict(scenario, steps=listed.applied_to(scenario["steps"])), serve, keep_going=True)
     for f in followers:
         diffs += [(0, line) for line in f.printed]
         if not f.is_steady:

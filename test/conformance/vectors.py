@@ -620,7 +620,7 @@ def run(scenario: dict[str, Any], serve: Callable[[list[str]], Any], recording: 
         for i, step in enumerate(scenario["steps"]):
             if "within" in step and recording:
                 server.gone(step["within"])
-            end = time.time() + PATIENCE
+            end = time.time() + step.get("timeout", PATIENCE)
             while True:
                 got = perform(server, streams, step, names)
                 if recording or got is None or same(step.get("expect"), got) or "within" not in step or time.time() > end:

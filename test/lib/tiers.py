@@ -13,7 +13,7 @@ import pytest
 from node import wait_until
 
 TIERS = ("quick", "smoke", "slow", "long", "manual")
-SLOTS_PER_CORE = 3              # a test of servers waits for two thirds of its time
+SLOTS_PER_CORE = 5              # a test of servers waits for four fifths of its time
 SLOTS = SLOTS_PER_CORE * len(os.sched_getaffinity(0))
 
 
@@ -112,8 +112,8 @@ def slots(count):
                 held.extend(filter(None, [lock("slot-%d" % number)]))
         return len(held) == count
     try:
-        with wait_until(lambda: lock("turnstile"), "the turnstile", float("inf")):
-            wait_until(take, "free slots", float("inf"))
+        with wait_until(lambda: lock("turnstile"), "the turnstile", float("inf"), every=0.03):
+            wait_until(take, "free slots", float("inf"), every=0.03)
         yield
     finally:
         for holder in held:

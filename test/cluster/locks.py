@@ -182,6 +182,7 @@ def test_contend(cluster: Cluster, seconds: float, seed: int) -> None:
         check(earlier < later, "the key of revision %d had the lock after that of revision %d" % (later, earlier))
 
 
+@pytest.mark.smoke
 def test_nobody_waits_for_the_dead(cluster: Cluster) -> None:
     """The clients have asked without a lease, and the server has granted them one of a minute.  After their death their keys go at once."""
     cluster.wait_leader()
@@ -209,7 +210,6 @@ def test_nobody_waits_for_the_dead(cluster: Cluster) -> None:
     client.close()
 
 
-@pytest.mark.smoke
 def test_a_member_stops(cluster: Cluster) -> None:
     """A client that waits at a member which stops is told so, and leaves no key."""
     leader = cluster.members[cluster.wait_leader()]

@@ -253,7 +253,7 @@ def test_slow_disk(command: str, ctl: str, program: str) -> None:
         found = re.findall(r"<li>The disk of <bdi>(.*?)</bdi> was slow: a WAL sync took (?:up to (\d+) ms|more than 8 s)", told(command, ctl, leader))
         return {name: int(ms or 16384) for name, ms in found}
 
-    with Cluster(program, 3, flags=[*FLAGS, "--leader-stall-timeout=4s"]) as cluster:
+    with Cluster(program, 3, flags=[*FLAGS, "--leader-stall-timeout=4s"], election_ms=TIMERS_MS) as cluster:
         cluster.start()
         leader, guilty = leader_and_follower(cluster)
         before = slowest().get(guilty.name, 0)

@@ -178,8 +178,11 @@ def directory(request, monkeypatch):
     sys.stdout.writelines(problem + "\n" for problem in nodes.problems if problem != nodes.FAILED)
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
     if item.get_closest_marker("alone"):
+        if not alone.is_inside():
+            item.fixturenames = []      # the process inside sets them up
         reason = alone.enter()
         if reason:
             pytest.skip(reason)
@@ -191,9 +194,10 @@ def pytest_pyfunc_call(pyfuncitem):
     if not pyfuncitem.get_closest_marker("alone") or alone.is_inside():
         return None
     option = pyfuncitem.config.option
-    done = subprocess.run([*alone.COMMAND, sys.executable, "-m", "pytest", "-q", "-n0", "-o", "cache_dir=%s/cache" % tempfile.gettempdir(),
+    done = subprocess.run([*alone.COMMAND, sys.executable, "-m", "pytest", "-q", "-n0", "-o", "cache_dir=build/pytest/alone",
                            "--build=" + option.build, "--tiers=" + option.tiers, *(["--server=" + option.server] if option.server else []), pyfuncitem.nodeid],
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+                          cwd=TOP, env=dict(os.environ, PYTEST_ADDOPTS=""), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace")
     if done.returncode != 0:
         pytest.fail(done.stdout, pytrace=False)
     for line in done.stdout.splitlines():

@@ -1,0 +1,73 @@
+"""The harness fails what it must fail, and its shards cover every test once.
+
+test/lint/harness.py
+"""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import pytest
+
+from node import TOP
+
+pytestmark = [pytest.mark.quick, pytest.mark.plain]
+
+SAMPLES = '''
+import subprocess
+import pytest
+from conftest import directory, run_tap
+from node import missing
+
+def test_in_no_tier():
+    pass
+
+@pytest.mark.quick
+def test_missing_tool():
+    missing("a tool")
+
+@pytest.mark.quick
+def test_leaves_a_process():
+    subprocess.Popen(["sleep", "600"])
+
+@pytest.mark.quick
+def test_keeps_its_data(directory):
+    open(directory + "/evidence", "w").close()
+    assert False
+
+@pytest.mark.quick
+@pytest.mark.parametrize("script", ["echo ok 1; echo not ok 2", "echo ok 1; kill -SEGV $$", "true"])
+def test_bad_program(run_tap, script):
+    run_tap("sh", "-c", script)
+
+@pytest.mark.quick
+def test_good_program(run_tap):
+    run_tap("printf", "ok 1\\\\nok 2\\\\nnot ok 3 # SKIP\\\\n")
+'''
+
+
+def run_pytest(directory, *arguments):
+    """It runs within this test's slot, so it must not wait for another."""
+    path = pathlib.Path(directory, "samples.py")
+    path.write_text(SAMPLES)
+    start = "import contextlib, pytest, sys, tiers; tiers.slots = contextlib.nullcontext; sys.exit(pytest.main())"
+    return subprocess.run([sys.executable, "-c", start, "-c", "pytest.ini", "-p", "conftest", "-o", "cache_dir=" + directory, "-q", "-n0",
+                           "-W", "ignore::pytest.PytestAssertRewriteWarning", path, *arguments], stdout=subprocess.PIPE, text=True,
+                          env=dict(os.environ, PYTHONPATH="%s/test:%s/test/lib" % (TOP, TOP), PYTEST_ADDOPTS="", REQUIRE_TOOLS="1"))
+
+
+def test_failures(directory):
+    done = run_pytest(directory)
+    print(done.stdout)
+    assert done.returncode == 1 and done.stdout.endswith("\n3 passed, 7 failed\n")
+    for text in ("this test is in no tier", "a tool is not installed", "is still running: sleep 600"):
+        assert text in done.stdout
+    assert os.listdir(re.search("data and logs are kept in (.*)", done.stdout).group(1)) == ["evidence"]
+
+
+def test_shards(directory):
+    def collected(shard):
+        return re.findall(r"::.*", run_pytest(directory, "--collect-only", "-m", "quick", "--shard", shard).stdout)
+    everything = collected("1/1")
+    assert len(everything) == 7 and sorted(collected("1/2") + collected("2/2")) == sorted(everything)

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from cluster import Cluster, Member
+from cluster import TIMERS_MS, Cluster, Member
 from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
 from node import Client, Node, check, error_of, standing_still, wait_until
 from witness import two, wait_well
@@ -306,6 +306,6 @@ def test_three_members(leads: bool, stopped: bool, program: str) -> None:
 
 
 def test_two_and_witness(program: str) -> None:
-    with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory, NO_REPAIR) as cluster:
+    with tempfile.TemporaryDirectory(prefix="rusd-witness.") as directory, two(program, "file://" + directory, NO_REPAIR, election_ms=TIMERS_MS) as cluster:
         wait_well(cluster)
         expect_service_without(*corrupt_member(cluster, leads=True))

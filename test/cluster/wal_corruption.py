@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import Cluster, Member
+from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
 from disk_full import tmpfs
 from node import PATIENCE, TOP, Client, Node, check, error_of, kill_together, missing, standing_still, wait_until
 from witness import give_witness, wait_well
@@ -116,9 +116,10 @@ def check_refusal(node: Node, path: Path) -> None:
 
 
 @contextlib.contextmanager
-def running(program: str, count: int) -> Iterator[tuple[Cluster, list[Member]]]:
-    """Yields a cluster and its members, the leader first.  Two members get a witness."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS) as cluster:
+def running(program: str, count: int, election_ms: int = STEADY_MS) -> Iterator[tuple[Cluster, list[Member]]]:
+    """Yields a cluster and its members, the leader first.  Two members get a witness, whose waits derive from the election timeout."""
+    election_ms = TIMERS_MS if count == 2 else election_ms
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as share, Cluster(program, count, flags=FLAGS, election_ms=election_ms) as cluster:
         cluster.start()
         cluster.all_write(b"k")
         if count == 2:

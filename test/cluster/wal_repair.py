@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import Cluster, Member
+from cluster import TIMERS_MS, Cluster, Member
 from disk_full import tmpfs
 from node import PATIENCE, Node, check, standing_still, wait_until
 from wal_corruption import (FLAGS, SEGMENT, check_refusal, crash, fill_segment, flip, has, locate, overwrite,
@@ -60,7 +60,7 @@ def refused(node: Node, text: str) -> str:
 
 def test_does_not_vote(program: str) -> None:
     """Only two members have a write.  The former leader loses it, and must not elect the third."""
-    with running(program, 3) as (cluster, (corrupt, intact, lagging)):
+    with running(program, 3, TIMERS_MS) as (cluster, (corrupt, intact, lagging)):
         crash(lagging)
         write(corrupt, "last")
         locate(intact, "last")

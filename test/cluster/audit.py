@@ -103,6 +103,7 @@ def check_puts(lines: list[dict[str, Any]], writers: list[Writer]) -> None:
 
 
 @pytest.mark.parametrize("kills", amounts("KILLS", slow=24))
+@pytest.mark.busy
 def test_killed(program: str, kills: int, seed: int) -> None:
     """Processes of all kinds are killed while files are rotated.  All lines are there."""
     chooser = random.Random(seed)
@@ -174,6 +175,7 @@ def error_of_write(file: Any) -> OSError | None:
     return None
 
 
+@pytest.mark.busy
 def test_continued(program: str, place: str) -> None:
     """Requests go on, and the file tells how many lines it lacks."""
     def go_on(_: Node, writers: list[Writer]) -> None:
@@ -185,6 +187,7 @@ def test_continued(program: str, place: str) -> None:
     check(lost > 0 and found.total() + lost == count(writers), "%d puts, %d lines, %d told as lost" % (count(writers), found.total(), lost))
 
 
+@pytest.mark.busy
 def test_refused(program: str, place: str) -> None:
     """No request goes on without its line.  Others do."""
     def wait(node: Node, writers: list[Writer]) -> None:
@@ -206,6 +209,7 @@ def test_refused(program: str, place: str) -> None:
     check(sum(x.get("lost-lines", 0) for x in lines) == 0, "lines are told as lost")
 
 
+@pytest.mark.busy
 def test_rotated(program: str, place: str) -> None:
     """The disk has room for two full files.  The oldest one goes in time, so no request is refused."""
     with Node(program, flags(place, "--audit-log-on-failure=refuse", '--audit-log-rotation-config-json={"maxsize": 1, "maxbackups": 1}')) as node:

@@ -42,6 +42,7 @@ def ask(connection: http.client.HTTPConnection) -> int:
     return answer.status
 
 
+@pytest.mark.busy
 def test_many(server: str) -> None:
     """By default more than a thousand clients are served at once, whatever the soft limit on open files."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -101,6 +102,7 @@ def test_shares(server: str) -> None:
         check(all(ask(one) == 200 for one in served), "a connection has ended")
 
 
+@pytest.mark.busy
 def test_hostile(server: str) -> None:
     """One client opens thousands of connections, far more than there are places, and keeps them."""
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)

@@ -167,6 +167,7 @@ def pause(node: Node, operator: Client, all_frames: list[Frames], other: Frames)
     wait_until(has_paused, "the connections have paused often", 2 * PATIENCE)
 
 
+@pytest.mark.busy
 def test_long_reads_yield(server: str) -> None:
     """[session-8] They do so only beside another client.  Afterwards the connections have their priority again."""
     usual = os.getpriority(os.PRIO_PROCESS, 0)
@@ -219,6 +220,7 @@ def test_crowds_yield(server: str) -> None:
         answers.cancel()
 
 
+@pytest.mark.busy
 def test_visible_pid_limit(server: str, ctl: str) -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root")
@@ -403,6 +405,7 @@ def test_certificate_reloads(server: str) -> None:
         work(all_frames, stack.enter_context(contextlib.closing(Client(node.endpoint))), 1)
 
 
+@pytest.mark.busy
 def test_noisy_neighbours(server: str, ctl: str) -> None:
     """A light client finishes long before the backlog of stalled, non-reading and greedy clients in its backend."""
     with Node(server, environment=POOLED, start=False) as node, contextlib.ExitStack() as stack:

@@ -14,13 +14,14 @@ import socket
 import tarfile
 from typing import Any
 
-from cluster import STEADY_MS
+from cluster import TIMERS_MS
 from node import PATIENCE, Client, Node, free_ports, wait_until
 from tiers import lock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PEER_PORT = 7912                # below those of free_ports
-SMALL = ["--log-level=warn", "--max-request-bytes=100000", "--election-timeout=%d" % STEADY_MS]      # log segments of 1 MiB take no larger ones
+# Each stored cluster waits for two elections after a cold start.
+SMALL = ["--log-level=warn", "--max-request-bytes=100000", "--election-timeout=%d" % TIMERS_MS]      # log segments of 1 MiB take no larger ones
 State = dict[str, Any]
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, rot_value, value_of
-from cluster import Cluster, Member
+from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
 from node import Node, check, error_of, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.plain]
@@ -27,8 +27,8 @@ STEPS = ["repair-paused", "transfer-chunk", "transfer-before-verify", "repair-fe
 
 
 @contextlib.contextmanager
-def filled(program: str, count: int = 3, flags: tuple[str, ...] = ()) -> Iterator[Cluster]:
-    with Cluster(program, count, flags=[*FLAGS, *flags]) as cluster:
+def filled(program: str, count: int = 3, flags: tuple[str, ...] = (), election_ms: int = STEADY_MS) -> Iterator[Cluster]:
+    with Cluster(program, count, flags=[*FLAGS, *flags], election_ms=election_ms) as cluster:
         cluster.start()
         fill(cluster.members["m0"])
         cluster.hashes_agree()
@@ -203,7 +203,7 @@ def test_authentication_stays_on(program: str) -> None:
 
 def test_all_are_corrupt(program: str) -> None:
     """Every member has a different bad page."""
-    with filled(program) as cluster:
+    with filled(program, election_ms=TIMERS_MS) as cluster:
         members = list(cluster.members.values())
         victims = [b"key/0500", b"key/1500", b"key/2500"]
         for member, key in zip(members, victims):

@@ -7,7 +7,7 @@
 #include "scenario.h"
 
 /* A leader notices after so many ticks that a member is silent. */
-#define SILENCE (ELECTION_TICKS / 2 + 1)
+#define SILENCE ELECTION_TICKS
 
 static WitnessRecord
 record_of(Scenario *scenario)

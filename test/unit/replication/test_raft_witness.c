@@ -8,7 +8,9 @@
 
 #define WITNESS 0x77
 /* A member may be silent for so many ticks. */
-#define SILENCE (ELECTION / 2)
+#define SILENCE (ELECTION - 1)
+/* A candidate waits so many ticks for the votes of the members. */
+#define VOTE_WAIT (ELECTION / 2)
 
 /* ---- two members and a witness ----------------------------------------------------------------- */
 
@@ -229,6 +231,24 @@ a_slow_member_is_no_reason_to_ask(void **state)
 		answer(&world, index - 1);
 		index++;
 	}
+}
+
+/* The record stays in an earlier term, so the witness would still elect A. */
+static void
+a_late_member_can_still_take_over(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lead_pair(&world);
+	for (int round = 0; round < ELECTION; round++)
+	{
+		for (int silent = 1; silent < ELECTION; silent++)
+			step(&world, TICK);
+		answer(&world, 11);
+	}
+	assert_int_equal(world.raft.role, ROLE_LEADER);
+	assert_int_equal(world.raft.witness.asked_term, 0);
 }
 
 /* ---- together ---------------------------------------------------------------------------------- */
@@ -475,14 +495,14 @@ the_members_are_asked_first(void **state)
 	receive(&world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = A, .term = 4});
 	assert_non_null(said(&world, MESSAGE_VOTE, A));
 	assert_null(said(&world, MESSAGE_VOTE, WITNESS));
-	for (int i = 0; i < SILENCE; i++)
+	for (int i = 0; i < VOTE_WAIT; i++)
 	{
 		step(&world, TICK);
 		assert_null(said(&world, MESSAGE_VOTE, WITNESS));
 	}
 	step(&world, HARD_STATE_APPENDED(10, 5000));
 	step(&world, FLUSHED(5000));
-	for (int i = 1; i < SILENCE; i++)
+	for (int i = 1; i < VOTE_WAIT; i++)
 	{
 		step(&world, TICK);
 		assert_null(said(&world, MESSAGE_VOTE, WITNESS));
@@ -744,6 +764,7 @@ main(void)
 		cmocka_unit_test(a_vote_that_comes_late_needs_no_election),
 		cmocka_unit_test(entries_that_wait_too_long_are_a_reason_to_ask),
 		cmocka_unit_test(a_slow_member_is_no_reason_to_ask),
+		cmocka_unit_test(a_late_member_can_still_take_over),
 		cmocka_unit_test(the_witness_hears_little_while_the_members_are_together),
 		cmocka_unit_test(a_leader_goes_back_to_the_members),
 		cmocka_unit_test(who_has_asked_wants_a_new_term),

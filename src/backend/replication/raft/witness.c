@@ -29,11 +29,14 @@
 
 /* ---- who can be counted on ------------------------------------------------------------------- */
 
-/* Has the member answered within half an election timeout? */
+/*
+ * Taking the vote rules out failover until the next term, so a member that is connected and merely late
+ * gets a whole election timeout.  Any longer, and check-quorum could depose the leader before it asks.
+ */
 static bool
 witness_is_there(const Raft *raft, const RaftProgress *progress)
 {
-	uint32_t limit = progress->is_gone ? GONE_TICKS : raft->options.election_ticks / 2;
+	uint32_t limit = progress->is_gone ? GONE_TICKS : raft->options.election_ticks - 1;
 
 	return progress->id == raft->member_id || progress->silent_ticks <= limit;
 }
@@ -47,8 +50,9 @@ is_near(const Raft *raft, const RaftProgress *progress)
 {
 	if (progress->id == raft->member_id)
 		return true;
-	return witness_is_there(raft, progress) && progress->state == PROGRESS_REPLICATE &&
-		   !progress->has_lost_log &&
+	return witness_is_there(raft, progress) &&
+		   progress->silent_ticks <= raft->options.election_ticks / 2 &&
+		   progress->state == PROGRESS_REPLICATE && !progress->has_lost_log &&
 		   (progress->match == raft->last_index ||
 			(raft->appended - progress->acked_end < raft->options.window_bytes &&
 			 progress->waited_ticks <= raft->options.election_ticks / 2));

@@ -281,7 +281,7 @@ add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
 		error = ctl_printf("%s", error);
 		if (member_raft_term() == term)
 			break;
-		/* [witness-2] Only the leader that added the witness may create its record. */
+		/* [witness-2] The member that added it may have restarted, or run an older version. */
 		fprintf(stderr, "The leader has changed: removing the witness and adding it again\n");
 		removal.id = promotion.id;
 		(void) ctl_call(&member_remove_method, &removal.base);

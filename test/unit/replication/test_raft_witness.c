@@ -731,8 +731,93 @@ only_the_adding_leader_may_create(void **state)
 	commit_change(&world, CHANGE_REMOVE, WITNESS, 12);
 	commit_change(&world, CHANGE_ADD_WITNESS, WITNESS + 1, 13);
 	assert_true(next_pre_vote(&world, WITNESS + 1, 13)->may_create);
-	step(&world, (RaftEvent){.kind = RAFT_STEP_DOWN});
-	assert_int_equal(world.raft.added_witness, 0);
+}
+
+/* This member appends the addition of a witness as entry 13, and loses leadership to A. */
+static void
+add_and_lose_leadership(World *world)
+{
+	lead_pair(world);
+	commit_change(world, CHANGE_REMOVE, WITNESS, 12);
+	assert_int_equal(change(world, CHANGE_ADD_WITNESS, WITNESS + 1), RUSD_OK);
+	step(world, APPENDED(13, 13000));
+	step(world, FLUSHED(13000));
+	receive(world, (RaftMessage){.kind = MESSAGE_HEARTBEAT, .from = A, .term = 5});
+	step(world, HARD_STATE_APPENDED(13, 14000));
+	step(world, FLUSHED(14000));
+}
+
+/* A leads term 5, and has committed entry 13 of `commit_term`.  May this member create the record? */
+static bool
+follower_may_create(World *world, uint64_t commit_term)
+{
+	bool may_create = false;
+
+	for (int i = 0; i < ELECTION; i++)
+	{
+		const RaftMessage *question;
+
+		receive(world, (RaftMessage){.kind = MESSAGE_HEARTBEAT,
+									 .from = A,
+									 .term = 5,
+									 .commit_index = 13,
+									 .commit_term = commit_term});
+		step(world, TICK);
+		question = said(world, MESSAGE_PRE_VOTE, WITNESS + 1);
+		may_create |= question != NULL && question->may_create;
+	}
+	assert_int_equal(world->raft.role, ROLE_FOLLOWER);
+	assert_int_equal(world->raft.witness.id, WITNESS + 1);
+	return may_create;
+}
+
+static void
+the_record_is_created_after_an_election(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	add_and_lose_leadership(&world);
+	assert_true(follower_may_create(&world, 4));
+}
+
+/* [witness-2] A backend has retried the proposal, so A has added the same id and creates the record. */
+static void
+a_voided_addition_creates_no_record(void **state)
+{
+	const RaftChange addition = {
+		.kind = CHANGE_ADD_WITNESS, .member_id = WITNESS + 1, .judged_at = 12, .index = 13};
+	const RaftMessage append = {.kind = MESSAGE_APPEND,
+								.from = A,
+								.to = ME,
+								.term = 5,
+								.index = 12,
+								.log_term = 4,
+								.last_index = 13,
+								.run_count = 1,
+								.runs = {{.first_index = 13, .term = 5}}};
+	World replaced = {0}, restored = {0};
+	RaftEvent install = {.kind = RAFT_SNAPSHOT_INSTALLING,
+						 .index = 13,
+						 .log_term = 5,
+						 .configuration = &replaced.raft.configuration};
+
+	(void) state;
+	add_and_lose_leadership(&replaced);
+	step(&replaced,
+		 (RaftEvent){
+			 .kind = RAFT_RECEIVE, .message = &append, .changes = {addition}, .change_count = 1});
+	step(&replaced, APPENDED(13, 15000));
+	assert_false(follower_may_create(&replaced, 5));
+
+	add_and_lose_leadership(&restored);
+	receive(
+		&restored,
+		(RaftMessage){.kind = MESSAGE_SNAPSHOT, .from = A, .term = 5, .index = 13, .log_term = 5});
+	assert_int_equal(step(&restored, install)->propose_status, RUSD_OK);
+	install.kind = RAFT_SNAPSHOT_INSTALLED;
+	step(&restored, install);
+	assert_false(follower_may_create(&restored, 5));
 }
 
 static void
@@ -781,6 +866,8 @@ main(void)
 		cmocka_unit_test(a_leader_asks_before_it_removes_the_other_member),
 		cmocka_unit_test(a_witness_gets_its_vote_when_it_has_answered),
 		cmocka_unit_test(only_the_adding_leader_may_create),
+		cmocka_unit_test(the_record_is_created_after_an_election),
+		cmocka_unit_test(a_voided_addition_creates_no_record),
 		cmocka_unit_test(a_removed_member_never_campaigns),
 	};
 

@@ -84,7 +84,6 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 	if (!led)
 		return;
 	raft->term_first_index = 0;
-	raft->added_witness = 0;
 	raft->transfer_to = 0;
 	update->bounds_changed |= raft->ceiling != 0 || raft->floor != 0;
 	raft->ceiling = 0;

@@ -257,6 +257,7 @@ raft_snapshot_installed(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->span_count = 0;
 	raft->joined_index = 0;
 	raft->change_count = 0;
+	raft->added_witness = 0; /* [witness-2] a snapshot does not show which leader added it */
 	raft->first_index = event->index + 1;
 	raft->last_index = event->index;
 	raft->last_term = event->log_term;

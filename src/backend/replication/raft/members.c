@@ -144,6 +144,9 @@ raft_note_change(Raft *raft, const RaftChange *change)
 	Check((change->index > raft->commit_index || FAULT(committed_truncated)) &&
 		  (raft->change_count == 0 || change->index > raft->changes[raft->change_count - 1].index));
 	raft->changes[raft->change_count++] = *change;
+	/* [witness-2] If this member's own addition was voided, another leader may add the same id. */
+	if (change->kind == CHANGE_ADD_WITNESS)
+		raft->added_witness = 0;
 	if (FAULT(change_used_at_append))
 	{
 		RaftConfiguration next = raft->configuration;

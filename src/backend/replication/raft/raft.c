@@ -157,6 +157,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	 * asks for pre-votes.  If the other members refuse them, the leader is alive.
 	 */
 	has_lost_leader = raft->leader_id != 0 && raft->deserted_ticks == DESERTED_TICKS;
+	raft_witness_allow_creation(raft, update);
 	raft_election_tick(raft, update);
 	if (raft->votes && raft->voters_count == 1 && !raft_floor_bars(raft))
 	{

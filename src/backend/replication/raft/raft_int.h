@@ -199,6 +199,8 @@ extern void raft_confirm_reads(Raft *raft, RaftUpdate *update);
 /* ---- witness.c: what a leader asks the witness, and when it does without it again ------------- */
 extern void raft_hear_witness(Raft *raft, const RaftMessage *message, RaftUpdate *update);
 extern void raft_witness_tick(Raft *raft, RaftUpdate *update);
+/* Call it on each tick of a member that does not lead. */
+extern void raft_witness_allow_creation(Raft *raft, RaftUpdate *update);
 /* Begins the new term that the leader wants, if enough members have its whole log. */
 extern void raft_go_back_to_members(Raft *raft, RaftUpdate *update);
 /*

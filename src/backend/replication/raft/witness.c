@@ -125,6 +125,20 @@ ask_now_and_then(Raft *raft, RaftUpdate *update)
 		raft_ask_witness(raft, raft_holds_witness(raft) ? MESSAGE_VOTE : MESSAGE_PRE_VOTE, update);
 }
 
+/*
+ * [witness-2] No other member may create the record, so the one that appended the addition does it even
+ * after it has lost leadership.  The request carries the permission to its witness link.
+ */
+void
+raft_witness_allow_creation(Raft *raft, RaftUpdate *update)
+{
+	const RaftWitness *witness = &raft->witness;
+
+	if (witness->id != 0 && witness->id == raft->added_witness && !witness->votes &&
+		witness->asked_ticks >= raft->options.election_ticks / 2)
+		raft_ask_witness(raft, MESSAGE_PRE_VOTE, update);
+}
+
 /* ---- changes of members ---------------------------------------------------------------------- */
 
 /*

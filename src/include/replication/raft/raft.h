@@ -123,7 +123,7 @@ typedef struct RaftMessage
 	uint64_t log_end;
 	bool may_be_cut; /* APPEND: if it is too long, the sender may leave out its last entries */
 	bool to_learner; /* PRE_VOTE to a witness that is not promoted yet */
-	/* This leader has added that witness in this term, so it alone may create the record. */
+	/* This member appended the addition of that witness, so it alone may create the record. */
 	bool may_create;
 } RaftMessage;
 
@@ -419,7 +419,7 @@ typedef struct Raft
 	bool votes;
 	bool is_removed; /* see RaftEvent.is_removed */
 	RaftWitness witness;
-	uint64_t added_witness; /* leader: the witness that it has added in this term, or 0 */
+	uint64_t added_witness; /* the latest witness added to the log, if by this member; or 0 */
 	RaftRole role;
 	uint64_t leader_id; /* 0: unknown */
 	/* The newest term and vote.  They must be on disk before any message names them. */

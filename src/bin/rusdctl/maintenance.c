@@ -528,32 +528,59 @@ run_defrag(int argc, char **argv)
 
 /* ---- move-leader ---- */
 
+/* Did the member refuse because it does not lead, or because the cluster has no leader? */
+static bool
+is_leadership_error(const char *error)
+{
+	return strstr(error, status_text(RUSD_NOT_LEADER)) != NULL ||
+		   strstr(error, status_text(RUSD_NO_LEADER)) != NULL ||
+		   strstr(error, status_text(RUSD_LEADER_CHANGED)) != NULL;
+}
+
 /*
- * Finds the endpoint of the leader, because only the leader can hand over its leadership
- * (MAINT-40).
+ * Asks each endpoint once, and returns the leader's, because only the leader can transfer leadership
+ * (MAINT-40).  Returns NULL if `may_wait` and an election may be in progress: an endpoint is down,
+ * knows no leader, or disagrees with another one.
  */
 static const char *
-find_leader(uint64_t *leader)
+find_leader(bool may_wait, uint64_t *leader)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-	const char *asked = "";
+	const char **errors = ctl_alloc(ctl.endpoint_count * sizeof(*errors));
+	const char *found = NULL, *asked = "";
+	bool is_unsettled = false;
+	size_t count = 0;
 
-	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	*leader = 0;
+	for (; count < ctl.endpoint_count && found == NULL; count++)
 	{
-		const char *error = NULL;
+		const char *endpoint = ctl.endpoints[count], *error = NULL;
+		bool is_absent = false;
+		Client *client = ctl_open_as(
+			&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), &is_absent, &error);
 		const Etcdserverpb__StatusResponse *r =
-			ctl_ask(ctl.endpoints[i], &status_method, &request.base, &error);
+			client != NULL ? ctl_try(client, &status_method, &request.base, &error) : NULL;
 
+		is_unsettled |= client == NULL && is_absent;
+		client_close(client);
+		errors[count] = r == NULL ? error : NULL;
+		asked = ctl_printf("%s%s%s", asked, count > 0 ? " " : "", endpoint);
 		if (r == NULL)
-			ctl_complain("Failed to get the status of endpoint %s (%s)", ctl.endpoints[i], error);
-		if (r != NULL && r->header != NULL && r->header->member_id == r->leader)
-		{
-			*leader = r->leader;
-			return ctl.endpoints[i];
-		}
-		asked = ctl_printf("%s%s%s", asked, i > 0 ? " " : "", ctl.endpoints[i]);
+			continue;
+		is_unsettled |= r->leader == 0 || (*leader != 0 && r->leader != *leader);
+		*leader = r->leader;
+		if (r->header != NULL && r->header->member_id == r->leader)
+			found = endpoint;
 	}
-	ctl_fail(EXIT_BAD_ARGS, "no leader endpoint given at [%s]", asked);
+	if (found == NULL && is_unsettled && may_wait)
+		return NULL;
+	for (size_t i = 0; i < count; i++)
+		if (errors[i] != NULL)
+			ctl_complain("Failed to get the status of endpoint %s (%s)", ctl.endpoints[i],
+						 errors[i]);
+	if (found == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "no leader endpoint given at [%s]", asked);
+	return found;
 }
 
 int
@@ -561,7 +588,7 @@ run_move_leader(int argc, char **argv)
 {
 	Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
 	const Etcdserverpb__MoveLeaderResponse *reply;
-	const char *endpoint;
+	int64_t deadline = client_now() + ctl.command_timeout;
 	const char *error;
 	uint64_t leader;
 
@@ -569,10 +596,19 @@ run_move_leader(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "move-leader command needs 1 argument");
 	if (!parse_id(argv[0], &request.targetid, &error))
 		ctl_fail(EXIT_BAD_ARGS, "%s", error);
-	endpoint = find_leader(&leader);
-	reply = ctl_ask(endpoint, &move_leader_method, &request.base, &error);
-	if (reply == NULL)
-		ctl_fail(EXIT_ERROR, "%s", error);
+	for (;; ctl_pause())
+	{
+		bool may_wait = client_now() < deadline;
+		const char *endpoint = find_leader(may_wait, &leader);
+
+		if (endpoint == NULL)
+			continue;
+		reply = ctl_ask(endpoint, &move_leader_method, &request.base, &error);
+		if (reply != NULL)
+			break;
+		if (!may_wait || !is_leadership_error(error))
+			ctl_fail(EXIT_ERROR, "%s", error);
+	}
 	if (print_encoded(&reply->base))
 		return 0;
 	if (ctl.format == OUTPUT_SIMPLE)
@@ -586,13 +622,43 @@ run_move_leader(int argc, char **argv)
 
 /* ---- finish-upgrade ---- */
 
-/* Asks all members, because only the leader can do it. */
+/*
+ * Asks each member once, because only the leader can do it.  Returns NULL if `may_wait` and an election
+ * may be in progress.  Repeating the request is harmless.
+ */
+static const Rusdpb__UpgradeResponse *
+ask_to_finish_upgrade(MemberLink *members, size_t count, bool may_wait)
+{
+	const Rusdpb__UpgradeRequest request = RUSDPB__UPGRADE_REQUEST__INIT;
+	const char *reason = NULL;
+	bool lacks_leader = false, is_refused = false;
+
+	for (size_t i = 0; i < count; i++)
+	{
+		const char *error;
+		const Rusdpb__UpgradeResponse *reply =
+			ask_member(&members[i], &finish_upgrade_method, &request.base, &error);
+
+		if (reply != NULL)
+			return reply;
+		if (reason == NULL || (!is_refused && !is_leadership_error(error)))
+			reason = error;
+		lacks_leader |= is_leadership_error(error);
+		/* A member is missing or too old, and no election changes that. */
+		is_refused |=
+			strstr(error, "code = FailedPrecondition") != NULL || strcmp(error, NOT_RUSD) == 0;
+	}
+	if (may_wait && lacks_leader && !is_refused)
+		return NULL;
+	close_members(members, count);
+	ctl_fail(EXIT_ERROR, "%s", reason != NULL ? reason : "no member has a client URL");
+}
+
 int
 run_finish_upgrade(int argc, char **argv)
 {
-	const Rusdpb__UpgradeRequest request = RUSDPB__UPGRADE_REQUEST__INIT;
-	const Rusdpb__UpgradeResponse *reply = NULL;
-	const char *reason = NULL;
+	const Rusdpb__UpgradeResponse *reply;
+	int64_t deadline = client_now() + ctl.command_timeout;
 	MemberLink *members;
 	size_t count;
 
@@ -600,17 +666,9 @@ run_finish_upgrade(int argc, char **argv)
 	if (argc != 0)
 		ctl_fail(EXIT_BAD_ARGS, "finish-upgrade takes no arguments");
 	members = all_members(&count);
-	for (size_t i = 0; i < count && reply == NULL; i++)
-	{
-		const char *error;
-
-		reply = ask_member(&members[i], &finish_upgrade_method, &request.base, &error);
-		if (reply == NULL && (reason == NULL || strstr(error, "not leader") == NULL))
-			reason = error;
-	}
+	while ((reply = ask_to_finish_upgrade(members, count, client_now() < deadline)) == NULL)
+		ctl_pause();
 	close_members(members, count);
-	if (reply == NULL)
-		ctl_fail(EXIT_ERROR, "%s", reason != NULL ? reason : "no member has a client URL");
 	print_change(
 		reply, (Field){"LEVEL", "Level", NULL, FIELD_NUMBER, reply->level},
 		reply->level >= RUSD_LEVEL

@@ -145,7 +145,7 @@ def test_creator_loses_share(options) -> None:
 
 
 def test_leader_change(options) -> None:
-    """The leader that adds the witness loses leadership before it can create the record."""
+    """The leader that adds the witness loses leadership and its link process before it can create the record."""
     with members(options, election_ms=TIMERS_MS) as cluster:
         leader, follower = wait_well(cluster)
         os.unlink(leader.directory + "/share")

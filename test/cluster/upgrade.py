@@ -17,7 +17,7 @@ from typing import Any, Dict, Optional, Tuple
 
 import pytest
 
-from cluster import Cluster, Member
+from cluster import ELECTION_MS, Cluster, Member
 from identity import MISMATCH, common_history, history_of
 from membership import QUIET, Joiner, add, members, url
 from node import TOP, Client, Node, check, error_of, missing, wait_until
@@ -76,8 +76,10 @@ def ask_ctl(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[st
 
 
 def finish_upgrade(ctl: str, node: Node) -> str:
-    """Returns the output.  rusdctl asks each member once, and so fails during an election."""
-    return wait_until(lambda: (done := ask_ctl(ctl, node, "finish-upgrade")).returncode == 0 and done.stdout, "finish-upgrade succeeds", every=0.1)
+    """Returns the output."""
+    done = ask_ctl(ctl, node, "finish-upgrade")
+    check(done.returncode == 0, "finish-upgrade: " + done.stderr)
+    return done.stdout
 
 
 def set_budget(ctl: str, node: Node) -> str:
@@ -176,7 +178,7 @@ def test_from_the_previous_release(program: str, previous: str, ctl: str) -> Non
         nodes = list(cluster.members.values())
         lease_and_watch(cluster)
         level = version_of(nodes[0])
-        wait_until(lambda: "upgrade all members" in ask_ctl(ctl, nodes[0], "finish-upgrade").stdout, "finish-upgrade says that the leader is old", every=0.1)
+        check("upgrade all members" in finish_upgrade(ctl, nodes[0]), "finish-upgrade does not say that the leader is old")
         writers = Writers(nodes)
         try:
             for to, number in ((program, signal.SIGTERM), (previous, signal.SIGKILL), (program, signal.SIGKILL)):
@@ -263,6 +265,25 @@ def test_new_cluster(program: str, ctl: str) -> None:
         cluster.start(early)
         cluster.start([late])
         lease_and_watch(cluster)
+
+
+@pytest.mark.cluster(count=2, election_ms=ELECTION_MS)
+@pytest.mark.parametrize("command, method", [("finish-upgrade", "/FinishUpgrade"), ("move-leader", "/Status")])
+def test_command_waits_for_an_election(cluster, ctl, command, method) -> None:
+    nodes = list(cluster.members.values())
+    wait_until(lambda: all(map(raised, nodes)), "all have the new level")
+    target = ["%x" % nodes[1].told_status().header.member_id] if command == "move-leader" else []
+    cluster.router.rule("m0", "m1", cut="hold")
+    cluster.router.rule("m1", "m0", cut="hold")
+    wait_until(lambda: all(x.told_status().leader == 0 for x in nodes), "there is no leader", every=0.1)
+    with subprocess.Popen([ctl, "--debug", "--endpoints", ",".join(x.endpoint for x in nodes), command, *target],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as running:
+        calls = (line for line in running.stderr if method in line)
+        for _ in nodes:
+            check(next(calls, None) is not None, "%s has not asked each member" % command)
+        cluster.heal()
+        errors = running.stderr.readlines()
+    check(running.returncode == 0, "%s: %s" % (command, errors[-1:]))
 
 
 def test_does_not_see_the_folder(program: str, earlier: str) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import functools
 import itertools
 import os
 import random
@@ -22,7 +21,7 @@ import pytest
 
 from certs import Authority
 from cluster import ELECTION_MS, Cluster, Member
-from node import PATIENCE, Client, Failure, Node, alive, change_members, check, children_of, error_of, free_ports, send, wait_until
+from node import PATIENCE, Client, Node, alive, change_members, check, children_of, error_of, free_ports, send, wait_until
 from router import UNKNOWN, Router
 from tiers import amounts
 from writers import Writers
@@ -116,22 +115,10 @@ def witness_id(member: Member) -> int:
 
 
 def give_witness(cluster: Cluster, url: str) -> None:
-    """Only the leader that adds a witness creates its record.  If an election has prevented that, this adds it again, as the status advises."""
     member = next(iter(cluster.members.values()))
     with contextlib.closing(Client(member.endpoint)) as client:
-        term = member.told_status().raftTerm
         change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["witness+" + url]))
-        added = witness_id(member)
-
-        def outcome() -> str | None:
-            error = error_of(client.call, "Cluster/MemberPromote", client.message("MemberPromoteRequest", ID=added))
-            if error is None or "can only promote a learner member" == error[1].removeprefix("etcdserver: "):
-                return "promoted"
-            status = member.told_status()
-            return "no record" if status.raftTerm != term and any("has no record" in text for text in status.errors) else None
-        if wait_until(outcome, "the witness is promoted", every=0.02) == "no record":
-            change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=added))
-            give_witness(cluster, url)
+        change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=witness_id(member)))
 
 
 @contextlib.contextmanager
@@ -204,20 +191,17 @@ class Site:
 
 
 def any_one_may_go(options: argparse.Namespace, count: int, rest: float) -> None:
-    """Takes the pairs of faults in an order that the seed decides.  The first fault of each round is one that the cluster survives.  On a busy machine each
-    leader may have served alone.  Then further rounds have to show that a follower takes over."""
+    """Takes the pairs of faults in an order that the seed decides.  The first fault of each round is one that the cluster survives."""
     pairs = list(itertools.permutations(FAULTS, 2))
     random.Random(options.seed).shuffle(pairs)
     rounds = list(itertools.islice(itertools.cycle(pairs), count))
-    taken = [outcome for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER) for outcome in two_go(options, rest, rounds[at:at + ROUNDS_OF_A_CLUSTER])]
-    check(any(taken) or any(two_go(options, rest, [(("leader", "is killed"), ("witness", "is killed"))] * ROUNDS_OF_A_CLUSTER)), "the follower never takes over")
-    check(taken.count(False) <= 5 + len(taken) / 10, "the follower has waited for %d of %d leaders that were gone" % (taken.count(False), len(taken)))
+    for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER):
+        two_go(options, rest, rounds[at:at + ROUNDS_OF_A_CLUSTER])
 
 
-def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> list[bool]:
-    """Writes go on after the first fault.  Whatever the second one does, no write is lost.  For each leader that was gone, returns whether the follower
-    has taken over."""
-    taken, chooser = [], random.Random(options.seed)
+def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> None:
+    """Writes go on after the first fault.  Whatever the second one does, no write is lost."""
+    chooser = random.Random(options.seed)
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
         writers = Writers(cluster.members.values(), rest, patience=1, loyal=True)
         try:
@@ -226,22 +210,17 @@ def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[st
                 writers.wait_progress("all is well", 1)
                 writers.gap = 0.0
                 site.harm(*first)
-                # On a busy machine the follower may have been late, so that the leader was alone when it went.  Then its return is waited for.
-                waits = functools.partial(lacks_writes_of, site.follower, site.leader) if first[0] == "leader" else lambda: False
-                writers.wait_progress("the %s %s" % first, unless=waits)
-                if first in (("leader", "is killed"), ("leader", "is stopped")):
-                    taken.append(not waits())
-                outcome = "the follower waits for it" if waits() else "writes go on after %.2f s" % writers.gap
-                print("# the %s %s: %s; then the %s %s" % (*first, outcome, *second), flush=True)
+                writers.wait_progress("the %s %s" % first)
+                print("# the %s %s: writes go on after %.2f s; then the %s %s" % (*first, writers.gap, *second), flush=True)
                 site.harm(*second)
                 writers.stopping.wait(chooser.uniform(0, 3 * ELECTION_MS / 1000))   # how long the faults last
                 site.heal()
+                writers.wait_progress("the faults are over")        # until then, the leader may still ask the witness because of them
             wait_well(cluster)
         finally:
             writers.finish()
         writers.all_is_there(cluster.members.values())
         cluster.hashes_agree()
-    return taken
 
 
 @pytest.mark.busy
@@ -489,17 +468,13 @@ def test_a_third_member_joins(options) -> None:
 
 
 def fail_over(cluster: Cluster) -> tuple[Member, Member]:
-    """Kills the leader and waits until the follower takes writes.  Returns both.  If the follower was late just before the kill, the leader has got the
-    vote of the witness, and the follower must wait for it.  Then the leader is restarted first."""
-    for _ in range(3):
-        leader, follower = wait_well(cluster)
-        leader.stop(signal.SIGKILL)
-        with contextlib.closing(Client(follower.endpoint)) as client:
-            if wait_until(lambda: "writes" if error_of(client.put, b"after", b"1", timeout=5) is None else lacks_writes_of(follower, leader),
-                          "the other member takes writes", PATIENCE) == "writes":
-                return leader, follower
-        cluster.start([leader])
-    raise Failure("the follower never takes over")
+    """Kills the leader and waits until the follower takes writes.  Returns both."""
+    leader, follower = wait_well(cluster)
+    cluster.all_write(b"before")        # the witness requires an entry of the current term
+    leader.stop(signal.SIGKILL)
+    with contextlib.closing(Client(follower.endpoint)) as client:
+        wait_until(lambda: error_of(client.put, b"after", b"1", timeout=5) is None, "the other member takes writes")
+    return leader, follower
 
 
 def takes_over(cluster: Cluster) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from node import PATIENCE, Client, Node, check, error_of, wait_until
 
@@ -74,12 +74,12 @@ class Writers:
                 self.gap, self.gap_at = now - self.last, self.stage
             self.last = now
 
-    def wait_progress(self, what: str, writes: int = 5 * CLIENTS, unless: Callable[[], bool] = lambda: False) -> None:
+    def wait_progress(self, what: str, writes: int = 5 * CLIENTS) -> None:
         before, self.stage = len(self.acknowledged), "after: " + what
 
         def enough() -> bool:
             check(not self.lost_patience, "%s" % self.lost_patience)
-            return len(self.acknowledged) >= before + writes or unless()
+            return len(self.acknowledged) >= before + writes
         wait_until(enough, "writes go on: %s" % what, every=0.02)
 
     def forget(self, node: Node) -> None:

@@ -204,7 +204,8 @@ def test_from_the_previous_release(program: str, previous: str, ctl: str) -> Non
 @pytest.mark.busy
 def test_from_the_last_release(program: str, last: str, ctl: str) -> None:
     """Upgrade, rollback and a second upgrade under load and automatic membership.  In between, each version takes in an empty member of the other."""
-    with Cluster(last, 3, flags=["--initial-cluster-state=auto"]) as cluster:
+    # The server refuses "member declare --clear" after two election timeouts, and rusdctl waits only 5 s per call.
+    with Cluster(last, 3, flags=["--initial-cluster-state=auto"], election_ms=ELECTION_MS) as cluster:
         cluster.start()
         nodes = list(cluster.members.values())
         level = version_of(nodes[0])

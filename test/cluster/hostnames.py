@@ -294,7 +294,6 @@ def test_not_known_yet(program: str) -> None:
         cluster.all_write(b"k")
 
 
-@pytest.mark.smoke
 def test_own_name_comes_late(program: str) -> None:
     """A new member is told its address, and --initial-cluster has its name, which is not known yet: it waits instead of saying that they differ."""
     alone.put("/etc/hosts", "127.0.0.1 localhost\n")

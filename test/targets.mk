@@ -94,7 +94,7 @@ check-large-data-long:
 
 # ---- other builds and modes ----
 check-asan:
-	+@$(MAKE) --no-print-directory ASAN=1 INJECT=1 check-world
+	+@ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 check-world
 check-tsan:
 	+@$(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
 check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0

@@ -233,6 +233,8 @@ def browser():
     return shutil.which(os.environ.get("CHROMIUM") or "chromium") or missing("chromium")
 
 
+@pytest.mark.slow
+@pytest.mark.plain
 @pytest.mark.busy
 def test_in_a_browser(browser: str, ctl: str, cluster: Cluster, directory: str) -> None:
     """No width causes an error or a request.  SCREENSHOTS names a directory that keeps the page and its screenshots."""

@@ -75,8 +75,8 @@ def pytest_collection_modifyitems(config, items):
     for item in selected:
         if tiers_of(item) & {"long", "manual"} and not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(0))
-    # Busy tests go last: they pack the cores evenly, while the tests that wait leave a long tail.
-    items[:] = sorted(selected, key=lambda item: item.get_closest_marker("busy") is not None)
+    # A group runs serially, so it starts first.  Busy tests go last, because they pack the cores evenly.
+    items[:] = sorted(selected, key=lambda item: (not item.get_closest_marker("xdist_group"), bool(item.get_closest_marker("busy"))))
 
 
 def pytest_runtest_setup(item):

@@ -53,6 +53,14 @@ test_publish_LIBS := -pthread
 test_interest_LIBS := -pthread
 test_leases_LIBS := -pthread
 test_tokens_LIBS := -pthread
+UNIT_TESTS += test_shown
+test_shown_LIBS := -pthread
+test_shown_EXTRA := test/unit/fixtures/ipc_fixture.o
+UNIT_TESTS += test_thread
+UNIT_TESTS += test_utf8
+UNIT_TESTS += test_utils
+test_utils_OBJS := src/backend/base/utils/arena.o $(LOG_OBJS)
+test_utils_LIBS := -Wl,--wrap=malloc
 
 # Rings, latches and published states between threads, under the thread sanitizer.
 TSAN_UNITS := test_publish test_shown test_interest test_leases test_tokens test_latch test_ring

@@ -237,8 +237,8 @@ find_id(const char *headers, const char *end, const char *line)
 	return found == NULL || found > end ? 0 : strtoull(found + strlen(line), NULL, 16);
 }
 
-static bool
-has_whole_body(const char *text, size_t length)
+bool
+peer_response_is_complete(const char *text, size_t length)
 {
 	static const char line[] = "\r\nContent-Length:";
 	const char *end = strstr(text, "\r\n\r\n");
@@ -249,6 +249,29 @@ has_whole_body(const char *text, size_t length)
 }
 
 /* If the other member refuses, the first line of its answer's body says why. */
+Status
+peer_response_parse(const char *text, PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+{
+	const char *body = strstr(text, "\r\n\r\n");
+
+	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
+	{
+		snprintf(error, PEER_ASK_ERROR_SIZE, "connection closed without a response");
+		return RUSD_IO;
+	}
+	body += 4;
+	if (strncmp(text + 9, "200 ", 4) != 0)
+	{
+		snprintf(error, PEER_ASK_ERROR_SIZE, "unexpected response \"%.*s\"",
+				 (int) Min(strcspn(body, "\r\n"), 200), body);
+		return RUSD_IO;
+	}
+	answer->cluster_id = find_id(text, body, "\r\nX-Etcd-Cluster-ID:");
+	answer->member_id = find_id(text, body, "\r\nX-Server-From:");
+	answer->body = body;
+	return RUSD_OK;
+}
+
 static Status
 peer_ask_talk(Reach *reach, void *arg)
 {
@@ -263,7 +286,6 @@ peer_ask_talk(Reach *reach, void *arg)
 								  question->headers, strlen(question->body), question->body);
 	size_t length = 0;
 	size_t got = 1;
-	const char *body;
 	PeerAnswer answer;
 	Status status;
 
@@ -279,22 +301,10 @@ peer_ask_talk(Reach *reach, void *arg)
 	}
 	text[length] = '\0';
 	/* etcd often keeps the connection open for seconds after its response. */
-	if (status != RUSD_OK && !has_whole_body(text, length))
+	if (status != RUSD_OK && !peer_response_is_complete(text, length))
 		return status;
-	body = strstr(text, "\r\n\r\n");
-	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
-		return reach_fails(reach, "connection closed without a response");
-	body += 4;
-	if (strncmp(text + 9, "200 ", 4) != 0)
-	{
-		snprintf(reach->error, PEER_ASK_ERROR_SIZE, "unexpected response \"%.*s\"",
-				 (int) Min(strcspn(body, "\r\n"), 200), body);
-		return RUSD_IO;
-	}
-	answer.cluster_id = find_id(text, body, "\r\nX-Etcd-Cluster-ID:");
-	answer.member_id = find_id(text, body, "\r\nX-Server-From:");
-	answer.body = body;
-	return question->take(question->taker, &answer, reach->error);
+	status = peer_response_parse(text, &answer, reach->error);
+	return status == RUSD_OK ? question->take(question->taker, &answer, reach->error) : status;
 }
 
 Status

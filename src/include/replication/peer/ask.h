@@ -47,4 +47,10 @@ typedef struct PeerQuestion
 extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question,
 					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);
 
+/* The parser of peer_ask().  `text` is NUL-terminated, and answer->body points into it. */
+extern Status peer_response_parse(const char *text, PeerAnswer *answer,
+								  char error[PEER_ASK_ERROR_SIZE]);
+/* Does the response have a Content-Length, and a body of that length? */
+extern bool peer_response_is_complete(const char *text, size_t length);
+
 #endif /* PEER_ASK_H */

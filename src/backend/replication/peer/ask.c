@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include <ctype.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -228,24 +229,36 @@ reach_receive(Reach *reach, uint8_t *buffer, size_t max, size_t *got)
  */
 #define REACH_MS 5000
 
+/* Returns where the number in a header line begins, or NULL.  `end` is the end of the last line. */
+static const char *
+find_number(const char *headers, const char *end, const char *line)
+{
+	const char *found = strcasestr(headers, line);
+
+	if (found == NULL || found >= end)
+		return NULL;
+	found += strlen(line);
+	found += strspn(found, " \t");
+	/* After an empty value, strtoull() would skip the line break and read on. */
+	return isxdigit((unsigned char) *found) ? found : NULL;
+}
+
 /* Returns the value of a header line as a hexadecimal number, or 0 if the line is missing. */
 static uint64_t
 find_id(const char *headers, const char *end, const char *line)
 {
-	const char *found = strcasestr(headers, line);
+	const char *number = find_number(headers, end, line);
 
-	return found == NULL || found > end ? 0 : strtoull(found + strlen(line), NULL, 16);
+	return number == NULL ? 0 : strtoull(number, NULL, 16);
 }
 
 bool
 peer_response_is_complete(const char *text, size_t length)
 {
-	static const char line[] = "\r\nContent-Length:";
 	const char *end = strstr(text, "\r\n\r\n");
-	const char *found = strcasestr(text, line);
+	const char *number = end == NULL ? NULL : find_number(text, end, "\r\nContent-Length:");
 
-	return end != NULL && found != NULL && found < end &&
-		   strtoull(found + strlen(line), NULL, 10) == length - (size_t) (end + 4 - text);
+	return number != NULL && strtoull(number, NULL, 10) == length - (size_t) (end + 4 - text);
 }
 
 /* If the other member refuses, the first line of its answer's body says why. */
@@ -266,8 +279,8 @@ peer_response_parse(const char *text, PeerAnswer *answer, char error[PEER_ASK_ER
 				 (int) Min(strcspn(body, "\r\n"), 200), body);
 		return RUSD_IO;
 	}
-	answer->cluster_id = find_id(text, body, "\r\nX-Etcd-Cluster-ID:");
-	answer->member_id = find_id(text, body, "\r\nX-Server-From:");
+	answer->cluster_id = find_id(text, body - 4, "\r\nX-Etcd-Cluster-ID:");
+	answer->member_id = find_id(text, body - 4, "\r\nX-Server-From:");
 	answer->body = body;
 	return RUSD_OK;
 }

@@ -305,10 +305,14 @@ apply_committed_changes(Journal *journal)
 static bool
 floor_is_reached(const Journal *journal, VoteFloor floor)
 {
-	for (const TermSpan *span = journal->terms; span < journal->terms + journal->term_count; span++)
+	for (size_t i = 0; i < journal->term_count; i++)
+	{
+		const TermSpan *span = &journal->terms[i];
+
 		if (span->last != 0 &&
 			!vote_floor_is_below((VoteFloor){term_untagged(span->term), span->last}, floor))
 			return true;
+	}
 	return floor.term == 0;
 }
 
@@ -405,8 +409,10 @@ journal_reach(const Journal *journal, uint64_t index)
 	for (bool grew = true; grew;)
 	{
 		grew = false;
-		for (const EntryRun *run = journal->runs; run < journal->runs + journal->run_count; run++)
+		for (size_t i = 0; i < journal->run_count; i++)
 		{
+			const EntryRun *run = &journal->runs[i];
+
 			if (run->first > reach + 1 || chosen_of(journal, run) <= reach)
 				continue;
 			reach = chosen_of(journal, run);

@@ -292,10 +292,14 @@ readable_until(const Checkpoint *source, TreeKind tree, const TreeKey *from, con
 		return *from;
 	if (tree == TREE_HISTORY)
 		end.hi = Min(end.hi, (uint64_t) root_of(source)->revision + 1);
-	for (const Gap *gap = source->gaps; gap < source->gaps + source->gap_count; gap++)
+	for (size_t i = 0; i < source->gap_count; i++)
+	{
+		const Gap *gap = &source->gaps[i];
+
 		if (gap->tree == tree && !gap->is_bridged && tree_key_order(&gap->from, &end) < 0 &&
 			(!gap->has_to || tree_key_order(&gap->to, from) > 0))
 			end = gap->from;
+	}
 	return end;
 }
 
@@ -345,8 +349,10 @@ has_all_keys(const Merging *merging, const Checkpoint *source)
 	if (root_of(source)->revision < merging->revision ||
 		root_of(source)->compacted > merging->revision)
 		return false;
-	for (const Gap *gap = source->gaps; gap < source->gaps + source->gap_count; gap++)
+	for (size_t i = 0; i < source->gap_count; i++)
 	{
+		const Gap *gap = &source->gaps[i];
+
 		if (gap->is_bridged || gap->tree == TREE_SYSTEM)
 			continue;
 		/* It keeps the keys that have changed since in its history and its clearings. */

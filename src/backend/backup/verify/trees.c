@@ -320,8 +320,10 @@ clearings_are_reached(const Scan *scan)
 	bool start_is_lost = false;
 	bool history_is_whole = true;
 
-	for (const Gap *gap = checkpoint->gaps; gap < checkpoint->gaps + checkpoint->gap_count; gap++)
+	for (size_t i = 0; i < checkpoint->gap_count; i++)
 	{
+		const Gap *gap = &checkpoint->gaps[i];
+
 		if (gap->tree == TREE_CLEARING)
 			return false;
 		start_is_lost |= gap->tree == TREE_KEYS && gap->from.bytes.length == 0;

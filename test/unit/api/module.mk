@@ -6,6 +6,8 @@ UNIT_TESTS += test_jwt
 UNIT_TESTS += test_line
 UNIT_TESTS += test_methods
 UNIT_TESTS += test_password
+test_password_OBJS := src/backend/api/auth/password.o \
+	$(patsubst %.c,%.o,$(filter-out %/absent.c,$(wildcard src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c)))
 test_password_EXTRA := test/unit/fixtures/ipc_fixture.o
 test_password_LIBS := -Wl,--wrap=crypt_rn
 UNIT_TESTS += test_permissions

@@ -494,9 +494,16 @@ main(void)
 		cmocka_unit_test(hashes_of_others),   cmocka_unit_test(own_hashes),
 		cmocka_unit_test(what_is_refused),    cmocka_unit_test(costs),
 		cmocka_unit_test(jobs_given_up),      cmocka_unit_test(many_backends),
-		cmocka_unit_test(sources_take_turns), cmocka_unit_test(killed_in_its_turn),
-		cmocka_unit_test(without_memory),     cmocka_unit_test(unknown_names_take_as_long),
+		cmocka_unit_test(sources_take_turns), cmocka_unit_test(unknown_names_take_as_long),
 	};
+	/* TSan's runtime supports neither threads after a fork nor a limit on the address space. */
+	const struct CMUnitTest others[] = {
+		cmocka_unit_test(killed_in_its_turn),
+		cmocka_unit_test(without_memory),
+	};
+	int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	if (!UNDER_TSAN)
+		failed += cmocka_run_group_tests(others, NULL, NULL);
+	return failed;
 }

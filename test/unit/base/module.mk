@@ -54,6 +54,7 @@ test_interest_LIBS := -pthread
 test_leases_LIBS := -pthread
 test_tokens_LIBS := -pthread
 UNIT_TESTS += test_shown
+test_shown_OBJS := $(IPC_TEST_OBJS)
 test_shown_LIBS := -pthread
 test_shown_EXTRA := test/unit/fixtures/ipc_fixture.o
 UNIT_TESTS += test_thread
@@ -62,5 +63,6 @@ UNIT_TESTS += test_utils
 test_utils_OBJS := src/backend/base/utils/arena.o $(LOG_OBJS)
 test_utils_LIBS := -Wl,--wrap=malloc
 
-# Rings, latches and published states between threads, under the thread sanitizer.
-TSAN_UNITS := test_publish test_shown test_interest test_leases test_tokens test_latch test_ring
+# The tests that run lock-free code in several threads (make check-tsan).
+TSAN_UNITS := test_publish test_shown test_interest test_leases test_tokens test_latch test_ring \
+	test_session_memory test_password

@@ -51,6 +51,9 @@ thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*work)(v
 {
 	int error;
 
+#ifdef __SANITIZE_THREAD__
+	stack_bytes += 1024 * 1024; /* TSan has 770 KiB of thread-local data, which lie in the stack */
+#endif
 	thread->bytes = GUARD_BYTES + stack_bytes;
 	thread->memory = mmap(NULL, thread->bytes, PROT_NONE,
 						  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);

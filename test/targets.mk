@@ -95,8 +95,10 @@ check-large-data-long:
 # ---- other builds and modes ----
 check-asan:
 	+@$(MAKE) --no-print-directory ASAN=1 INJECT=1 check-world
+# The runtime of gcc 12 cannot map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
 check-tsan:
-	+@$(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
+	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
+$(call suite, check-libfuzzer, libfuzzer-programs, $(MANUAL) $$(FUZZ_ONLY:%='test/fuzz/corpora.py::test_libfuzzer[%]'))
 check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
 $(call suite, check-pooled, all, -m pooled)
 $(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compilers_agree)

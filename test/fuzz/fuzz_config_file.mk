@@ -3,3 +3,4 @@ fuzz_config_file_OBJS := $(patsubst $(BUILD)/%,%,$(filter $(BUILD)/src/backend/b
 	$(addprefix src/backend/base/port/,clock.o resolve.o)
 fuzz_config_file_LIBS := $(UTILS_LIBS) -lm
 fuzz_config_file_OPTIONS := -max_len=4096
+fuzz_config_file_RUNS := 2000

@@ -3,3 +3,4 @@ fuzz_wal_recovery_OBJS := $(patsubst %.c,%.o,$(wildcard src/backend/replication/
 	src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c)) test/sim/simdisk.o
 fuzz_wal_recovery_LIBS := -lm $(UTILS_LIBS)
 fuzz_wal_recovery_OPTIONS := -max_len=131073
+fuzz_wal_recovery_RUNS := 2500

@@ -3,24 +3,27 @@
 #
 #	FUZZ_TARGETS += fuzz_entry
 #	fuzz_entry_OBJS := src/backend/base/format/entry.o ...   # what it links (below $(BUILD)); without it librusd.a
+#	fuzz_entry_EXTRA := test/fuzz/pieces.o              # helpers, linked besides
 #	fuzz_entry_LIBS := -lnghttp2                        # libraries, if any; with librusd.a SERVER_LIBS come by themselves
 #	fuzz_entry_OPTIONS := -max_len=65536                # for libFuzzer, if any
+#	fuzz_entry_RUNS := 50000                            # inputs in make check-fuzz, to take about 3 s
 #
 # and a small corpus in test/fuzz/corpus/<target>/ (what a fuzzer has found goes there too, named for
 # what it broke).  test/fuzz/make-corpus writes seeds for the formats that need checksums.
 #
 #	make check-fuzz-corpus              plain build: each file of each corpus once
-#	make fuzz SECONDS=60                clang and libFuzzer, that long for each target
+#	make check-fuzz SEED=1              clang and libFuzzer, a fixed number of inputs for each target
+#	make fuzz SECONDS=60                the same, that long for each target
 #	make fuzz FUZZ_ONLY="fuzz_entry"    these only
 #
-# New inputs of "make fuzz" are kept in build/fuzz-corpus/<target>, findings in build/fuzz-findings.
+# New inputs of "make fuzz" are kept in build/fuzz-corpus/<target>, and findings in the directory
+# that the failed test names.
 
 FUZZ_TARGETS :=
 -include $(wildcard test/fuzz/fuzz_*.mk)
 FUZZ_ONLY ?= $(FUZZ_TARGETS)
-fuzz fuzz-run: SECONDS ?= 60
 
-fuzz_objects = $(if $($(1)_OBJS),$(addprefix $(BUILD)/,$($(1)_OBJS)),$(BUILD)/librusd.a)
+fuzz_objects = $(addprefix $(BUILD)/,$($(1)_EXTRA)) $(if $($(1)_OBJS),$(addprefix $(BUILD)/,$($(1)_OBJS)),$(BUILD)/librusd.a)
 fuzz_libs = $($(1)_LIBS) $(if $($(1)_OBJS),,$(SERVER_LIBS))
 
 define FUZZ_RULES
@@ -34,16 +37,11 @@ $(foreach target,$(FUZZ_TARGETS),$(eval $(call FUZZ_RULES,$(target))))
 
 fuzz-programs: $(addprefix $(BUILD)/test/fuzz/,$(FUZZ_ONLY))
 
+libfuzzer-programs: $(FUZZ_ONLY:%=$(BUILD)/test/fuzz/%-libfuzzer)
+
 # The libFuzzer programs are a build of their own: clang, sanitizers, coverage of edges.
-fuzz:
-	@$(MAKE) CC=clang ASAN=1 FUZZ=1 fuzz-run
+fuzz: export FUZZ_SECONDS = $(or $(SECONDS),60)
+fuzz check-fuzz:
+	+@$(MAKE) --no-print-directory CC=clang ASAN=1 FUZZ=1 check-libfuzzer
 
-fuzz-run: $(addprefix $(BUILD)/test/fuzz/,$(addsuffix -libfuzzer,$(FUZZ_ONLY)))
-	@mkdir -p build/fuzz-findings
-	@set -e; $(foreach target,$(FUZZ_ONLY),mkdir -p build/fuzz-corpus/$(target); \
-		echo "# $(target), $(SECONDS) s"; \
-		$(BUILD)/test/fuzz/$(target)-libfuzzer -max_total_time=$(SECONDS) -print_final_stats=0 -verbosity=0 \
-			-artifact_prefix=build/fuzz-findings/$(target)- $($(target)_OPTIONS) \
-			build/fuzz-corpus/$(target) test/fuzz/corpus/$(target);) echo "all targets ran"
-
-.PHONY: fuzz-programs fuzz fuzz-run
+.PHONY: fuzz-programs libfuzzer-programs fuzz check-fuzz

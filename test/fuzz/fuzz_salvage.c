@@ -72,7 +72,8 @@ merge_checkpoints(Directory *directory, Journal *journal)
 								   .journal = journal,
 								   .scratch = directory->path,
 								   .accepts_loss = true}};
-	RestorePlan plan = {.file = &(BoltFile){0}, .feed = &merging.feed, .segment_bytes = 1 << 20};
+	BoltFile none = {.mapping = NULL};
+	RestorePlan plan = {.file = &none, .feed = &merging.feed, .segment_bytes = 1 << 20};
 	char message[512];
 	int64_t revision;
 	uint32_t kinds;

@@ -220,7 +220,9 @@ choose_predecessors(Journal *journal)
 		{
 			const EntryRun *before = &journal->runs[i - 1];
 
-			if (!journal->runs[i].follows || chosen_of(journal, &journal->runs[i]) == 0 ||
+			/* An entry with the invalid term 0 is never chosen, so the loop would not end. */
+			if (!journal->runs[i].follows || before->term == 0 ||
+				chosen_of(journal, &journal->runs[i]) == 0 ||
 				entry_is_chosen(journal, before->last, before->term))
 				continue;
 			choose_entry(journal, before->last, before->term);

@@ -145,7 +145,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	bytes = make_file(data, size);
 	reader.shm = shm;
 	one_file_init(&reader.file, bytes, (size_t) PAGES * PAGE_BYTES);
-	page_drop_file(shm);
 	shm->fs = &reader.file.ops;
 	Check(pager_create(shm, &reader.file.ops, tree_page_is_sane, &reader.pager) == RUSD_OK);
 	access = (PageAccess){.shm = shm,
@@ -167,6 +166,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		(void) tree_check(&access, root, weigh, NULL, NULL, message, sizeof(message));
 	}
 	pager_destroy(reader.pager);
+	page_drop_file(shm);
 	free(bytes);
 	return 0;
 }

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include <ctype.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -228,27 +229,62 @@ reach_receive(Reach *reach, uint8_t *buffer, size_t max, size_t *got)
  */
 #define REACH_MS 5000
 
+/* Returns where the number in a header line begins, or NULL.  `end` is the end of the last line. */
+static const char *
+find_number(const char *headers, const char *end, const char *line)
+{
+	const char *found = strcasestr(headers, line);
+
+	if (found == NULL || found >= end)
+		return NULL;
+	found += strlen(line);
+	found += strspn(found, " \t");
+	/* After an empty value, strtoull() would skip the line break and read on. */
+	return isxdigit((unsigned char) *found) ? found : NULL;
+}
+
 /* Returns the value of a header line as a hexadecimal number, or 0 if the line is missing. */
 static uint64_t
 find_id(const char *headers, const char *end, const char *line)
 {
-	const char *found = strcasestr(headers, line);
+	const char *number = find_number(headers, end, line);
 
-	return found == NULL || found > end ? 0 : strtoull(found + strlen(line), NULL, 16);
+	return number == NULL ? 0 : strtoull(number, NULL, 16);
 }
 
-static bool
-has_whole_body(const char *text, size_t length)
+bool
+peer_response_is_complete(const char *text, size_t length)
 {
-	static const char line[] = "\r\nContent-Length:";
 	const char *end = strstr(text, "\r\n\r\n");
-	const char *found = strcasestr(text, line);
+	const char *number = end == NULL ? NULL : find_number(text, end, "\r\nContent-Length:");
 
-	return end != NULL && found != NULL && found < end &&
-		   strtoull(found + strlen(line), NULL, 10) == length - (size_t) (end + 4 - text);
+	return number != NULL && strtoull(number, NULL, 10) == length - (size_t) (end + 4 - text);
 }
 
 /* If the other member refuses, the first line of its answer's body says why. */
+Status
+peer_response_parse(const char *text, PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+{
+	const char *body = strstr(text, "\r\n\r\n");
+
+	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
+	{
+		snprintf(error, PEER_ASK_ERROR_SIZE, "connection closed without a response");
+		return RUSD_IO;
+	}
+	body += 4;
+	if (strncmp(text + 9, "200 ", 4) != 0)
+	{
+		snprintf(error, PEER_ASK_ERROR_SIZE, "unexpected response \"%.*s\"",
+				 (int) Min(strcspn(body, "\r\n"), 200), body);
+		return RUSD_IO;
+	}
+	answer->cluster_id = find_id(text, body - 4, "\r\nX-Etcd-Cluster-ID:");
+	answer->member_id = find_id(text, body - 4, "\r\nX-Server-From:");
+	answer->body = body;
+	return RUSD_OK;
+}
+
 static Status
 peer_ask_talk(Reach *reach, void *arg)
 {
@@ -263,7 +299,6 @@ peer_ask_talk(Reach *reach, void *arg)
 								  question->headers, strlen(question->body), question->body);
 	size_t length = 0;
 	size_t got = 1;
-	const char *body;
 	PeerAnswer answer;
 	Status status;
 
@@ -279,22 +314,10 @@ peer_ask_talk(Reach *reach, void *arg)
 	}
 	text[length] = '\0';
 	/* etcd often keeps the connection open for seconds after its response. */
-	if (status != RUSD_OK && !has_whole_body(text, length))
+	if (status != RUSD_OK && !peer_response_is_complete(text, length))
 		return status;
-	body = strstr(text, "\r\n\r\n");
-	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
-		return reach_fails(reach, "connection closed without a response");
-	body += 4;
-	if (strncmp(text + 9, "200 ", 4) != 0)
-	{
-		snprintf(reach->error, PEER_ASK_ERROR_SIZE, "unexpected response \"%.*s\"",
-				 (int) Min(strcspn(body, "\r\n"), 200), body);
-		return RUSD_IO;
-	}
-	answer.cluster_id = find_id(text, body, "\r\nX-Etcd-Cluster-ID:");
-	answer.member_id = find_id(text, body, "\r\nX-Server-From:");
-	answer.body = body;
-	return question->take(question->taker, &answer, reach->error);
+	status = peer_response_parse(text, &answer, reach->error);
+	return status == RUSD_OK ? question->take(question->taker, &answer, reach->error) : status;
 }
 
 Status

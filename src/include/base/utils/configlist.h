@@ -157,7 +157,7 @@ RUSD_PARAM_TEXT(root_password_file, "root-password-file", STRING, "", "", HONOUR
 RUSD_PARAM_SECTION("Profiling and monitoring", false, false)
 RUSD_PARAM_BOOL(enable_pprof, "enable-pprof", false, HONOURED, FIXED, "Serve a notice at /debug/pprof/ that names alternatives to Go's profiler.", "")
 RUSD_PARAM_TEXT(metrics, "metrics", WORD, "basic", "basic|extensive", HONOURED, FIXED, "Metrics detail; extensive adds gRPC latency histograms.", "")
-RUSD_PARAM_TEXT(listen_metrics_urls, "listen-metrics-urls", URLS, "", "", HONOURED, FIXED, "Additional URLs that serve only /metrics, /health, /livez and /readyz; https uses the client TLS settings.", "")
+RUSD_PARAM_TEXT(listen_metrics_urls, "listen-metrics-urls", URLS, "", "", HONOURED, FIXED, "Additional URLs that serve only /metrics, /health, /livez, /readyz and /conditions; https uses the client TLS settings.", "")
 
 /* ---- Logging ---- */
 RUSD_PARAM_SECTION("Logging", false, false)
@@ -197,7 +197,7 @@ RUSD_PARAM_BOOL(unsafe_no_fsync, "unsafe-no-fsync", false, HONOURED, FIXED, "Dis
 
 /* ---- rusd ---- */
 RUSD_PARAM_SECTION("rusd", true, false)
-RUSD_PARAM_INT(shared_buffers, "shared-buffers", SIZE, 0, 0, PARAM_TIB, HONOURED, FIXED, "Memory for pages not yet written to the data file; 0: 25% of the memory limit (12.5% below 1 GiB), at most the quota.", "")
+RUSD_PARAM_INT(shared_buffers, "shared-buffers", SIZE, 0, 0, PARAM_TIB, HONOURED, FIXED, "Memory for pages not yet written to the data file; 0: 25% of the memory limit (12.5% below 1 GiB), capped at the larger of the quota and the data size plus about 134 MiB.", "")
 RUSD_PARAM_INT(page_cache_size, "page-cache-size", SIZE, 0, 0, PARAM_TIB, HONOURED, FIXED, "Former name of --shared-buffers.", "")
 RUSD_PARAM_INT(wal_buffers, "wal-buffers", SIZE, 16 * PARAM_MIB, PARAM_MIB, 16 * PARAM_GIB, HONOURED, FIXED, "Shared memory for unwritten WAL. If unset, it is halved below a memory limit of 1 GiB.", "")
 RUSD_PARAM_INT(wal_segment_size, "wal-segment-size", SIZE, 16 * PARAM_MIB, PARAM_MIB, 16 * PARAM_GIB, HONOURED, FIXED, "WAL segment size; applies only to a new member.", "")
@@ -205,20 +205,20 @@ RUSD_PARAM_BOOL(wal_keep_all, "wal-keep-all", false, HONOURED, FIXED, "Never rem
 RUSD_PARAM_INT(snapshot_transfer_rate, "snapshot-transfer-rate", SIZE, 64 * PARAM_MIB, 0, INT64_MAX, HONOURED, FIXED, "Rate limit for sending a Raft snapshot, in network bytes per second (twice that before compression); 0: unlimited.", "")
 RUSD_PARAM_INT(wal_keep_size, "wal-keep-size", SIZE, PARAM_GIB, 0, INT64_MAX, HONOURED, FIXED, "WAL retained for unreachable members, disk space permitting. If unset, it is capped at the data size, but at least four segments.", "")
 RUSD_PARAM_INT(checkpoint_interval, "checkpoint-interval", DURATION, 60 * PARAM_SECOND, 100 * PARAM_MILLISECOND, 24 * PARAM_HOUR, HONOURED, FIXED, "Maximum time between checkpoints.", "")
-RUSD_PARAM_TEXT(quota_mode, "quota-mode", WORD, "serve", "serve|etcd", HONOURED, FIXED, "Behavior when the quota or disk is full. serve (requires feature level 7): existing keys remain writable, history is compacted, and the alarm clears automatically. etcd: writes are rejected until the alarm is disarmed.", "")
+RUSD_PARAM_TEXT(quota_mode, "quota-mode", WORD, "serve", "serve|etcd", HONOURED, FIXED, "Behavior when the quota or disk is full. serve: existing keys remain writable, history is compacted, and the alarm clears automatically. etcd: writes are rejected until the alarm is disarmed.", "")
 RUSD_PARAM_INT(quota_history, "quota-history", DURATION, 10 * PARAM_MINUTE, 0, INT64_MAX, HONOURED, FIXED, "History retained when --quota-mode=serve compacts because the quota is nearly exhausted.", "")
 RUSD_PARAM_INT(leader_stall_timeout, "leader-stall-timeout", DURATION, 0, 0, PARAM_HOUR, HONOURED, FIXED, "How long WAL flushes, apply or page reads may stall before the leader transfers leadership; 0: two election timeouts.", "")
 RUSD_PARAM_INT(level_delay, "level-delay", DURATION, PARAM_HOUR, 0, INT64_MAX, HONOURED, FIXED, "How long all members must stay connected after an upgrade before new features are enabled. Rollback is possible until then.", "")
 RUSD_PARAM_BOOL(take_over_etcd, "take-over-etcd", false, HONOURED, FIXED, "If the data directory belongs to etcd, convert it in place, together with the other members (doc/migration.md). Otherwise it has no effect.", "")
 RUSD_PARAM_BOOL(sandbox, "sandbox", true, HONOURED, FIXED, "Confine processes that parse network input with seccomp and Landlock (doc/security.md).", "")
-RUSD_PARAM_BOOL(corrupt_mend, "corrupt-mend", true, HONOURED, FIXED, "Repair this member if a corruption check finds that it differs from the majority: fetch a snapshot, then clear the CORRUPT alarm.", "")
+RUSD_PARAM_BOOL(corrupt_mend, "corrupt-mend", true, HONOURED, FIXED, "Repair this member from its peers if its WAL or data file is corrupt, or if a corruption check finds that it differs from the majority (doc/repair.md).", "")
 RUSD_PARAM_INT(scrub_interval, "scrub-interval", DURATION, 24 * PARAM_HOUR, 0, 365 * 24 * PARAM_HOUR, HONOURED, FIXED, "Time over which the data file and the WAL are read from disk and verified in the background (doc/repair.md); 0: disabled.", "")
 RUSD_PARAM_INT(repair_count_reset, "repair-count-reset", INT, 0, 0, INT64_MAX, HONOURED, FIXED, "Unix time up to which repairs do not count toward the limit of 3 in 24 hours. A member that stops at the limit logs the value to use.", "")
 RUSD_PARAM_BOOL(learner_serves, "learner-serves", false, HONOURED, FIXED, "Let a learner act as a read replica: it serves reads, watches and authentication, and rejects writes.", "")
 RUSD_PARAM_BOOL(fair_scheduling, "fair-scheduling", true, HONOURED, FIXED, "Share writes and CPU time fairly between users (doc/multi-tenancy.md). Budgets apply either way.", "")
 RUSD_PARAM_INT(log_lock_waits, "log-lock-waits", DURATION, 0, 0, INT64_MAX, HONOURED, RELOAD, "Log waits for a lock or election that last longer than this, with the holder (doc/locks.md); 0: disabled.", "")
 RUSD_PARAM_INT(backend_memory, "backend-memory", SIZE, 256 * PARAM_MIB, PARAM_MIB, PARAM_TIB, HONOURED, FIXED, "Total request memory for all connections. If unset, it is adapted to the memory limit and --max-request-bytes.", "")
-RUSD_PARAM_INT(max_connections, "max-connections", UINT, 10000, 1, 65536, HONOURED, FIXED, "Maximum number of client connections.", "")
+RUSD_PARAM_INT(max_connections, "max-connections", UINT, 10000, 1, 65536, HONOURED, FIXED, "Maximum number of client connections. If unset, it is lowered to fit the memory limit.", "")
 RUSD_PARAM_INT(max_dedicated_backends, "max-dedicated-backends", INT, -1, -1, 65536, HONOURED, FIXED, "Client connections that get a process of their own; the rest share pooled backends. -1 derives it from the memory limit, and the value of --max-connections disables the pool.", "")
 RUSD_PARAM_INT(max_handshakes, "max-handshakes", UINT, 256, 1, 8192, HONOURED, FIXED, "Maximum concurrent TLS handshakes; further connections wait.", "")
 RUSD_PARAM_TEXT(default_listen_client_urls, "default-listen-client-urls", URLS, "", "", HONOURED, FIXED, "Default of --listen-client-urls, for a container image's command. Unlike that flag, it does not conflict with ETCD_LISTEN_CLIENT_URLS.", "")
@@ -231,7 +231,7 @@ RUSD_PARAM_TEXT(archive_dir, "archive-dir", STRING, "", "", HONOURED, FIXED, "Di
 RUSD_PARAM_INT(archive_timeout, "archive-timeout", DURATION, PARAM_MINUTE, PARAM_SECOND, 24 * PARAM_HOUR, HONOURED, FIXED, "Approximate maximum time before a write is ready for archiving; longer during a backup.", "")
 RUSD_PARAM_INT(archive_keep_size, "archive-keep-size", SIZE, 10 * PARAM_GIB, 64 * PARAM_MIB, INT64_MAX, HONOURED, FIXED, "Maximum size of files awaiting archiving; beyond it, the oldest are discarded.", "")
 RUSD_PARAM_INT(backup_interval, "backup-interval", DURATION, 0, 0, INT64_MAX, HONOURED, FIXED, "Interval between full backups to the archive; 0: disabled.", "")
-RUSD_PARAM_INT(backup_keep, "backup-keep", UINT, 0, 0, INT32_MAX, HONOURED, FIXED, "Number of backups retained in --archive-dir; older backups and their WAL are removed. 0: all.", "")
+RUSD_PARAM_INT(backup_keep, "backup-keep", UINT, 0, 0, INT32_MAX, HONOURED, FIXED, "Scheduled backups retained in --archive-dir; older backups and their WAL are removed. 0, or no --backup-interval: all.", "")
 
 /* ---- Audit log ---- */
 RUSD_PARAM_SECTION("Audit log", true, true)

@@ -207,8 +207,9 @@ def test_grown_seed(options) -> None:
         pods.scale(3)
         wait_until(lambda: seed.metrics().get('rusd_condition{condition="initial-cluster-stale"}'), "the seed reports its list")
         check("initial-cluster" not in page(second, "/conditions")[1], "a complete list is reported")
-        lose_volume(seed)
         second.stop(signal.SIGKILL)
+        lose_volume(seed)
+        wait_until(lambda: third.told_status().leader == 0, "the survivor knows no leader")
         pods.size = 1
         seed.flags += ["--initial-cluster-state=new", LISTENS_LONG]
         refuses_to_start(pods, seed, "which is not in --initial-cluster, has called it")

@@ -18,7 +18,7 @@ import pytest
 from cluster import Cluster
 from node import PATIENCE, Client, Node, check, error_of, missing, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.busy]
+pytestmark = pytest.mark.slow
 
 SIZE_MIB = 64
 # One disk has room for three segments and little more.  The other one is full at another place of a segment.

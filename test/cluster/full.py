@@ -20,7 +20,7 @@ from cluster import Cluster, Member
 from disk_full import error_of_write, tmpfs
 from node import PATIENCE, Client, Node, check, error_of, kill_together, send, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.busy]
+pytestmark = pytest.mark.slow
 
 QUOTA = 16 << 20
 FLAGS = ["--quota-history=1s", "--checkpoint-interval=1s"]

@@ -18,7 +18,7 @@ from cluster import Cluster
 from disk_full import tmpfs
 from node import PATIENCE, Client, Node, check, error_of, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.busy]
+pytestmark = pytest.mark.slow
 
 QUOTA = 4 << 20
 SMALL = "--quota-backend-bytes=%d" % QUOTA

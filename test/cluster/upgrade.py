@@ -132,7 +132,8 @@ def lease_and_watch(cluster: Cluster) -> None:
 
 @pytest.mark.busy
 def test_member_by_member(program: str, earlier: str, ctl: str) -> None:
-    with Cluster(earlier, 3, flags=["--log-level=info"]) as cluster:
+    # Each of the twelve refusals takes two election timeouts.
+    with Cluster(earlier, 3, flags=["--log-level=info"], election_ms=ELECTION_MS) as cluster:
         cluster.start()
         nodes = list(cluster.members.values())
         writers = Writers(nodes)

@@ -51,6 +51,10 @@ def tiers_of(item):
     return set()
 
 
+def is_sanitized(config):
+    return "-asan" in config.option.build
+
+
 def pytest_addoption(parser):
     parser.addoption("--tiers", default="quick,smoke,slow", help="tiers to run, of %s" % ",".join(TIERS))
     parser.addoption("--shard", default="1/1", metavar="K/N", help="run every Nth of the selected tests, starting with the Kth")
@@ -67,7 +71,7 @@ def pytest_configure(config):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    wanted, sanitized = set(config.option.tiers.split(",")), "-asan" in config.option.build
+    wanted, sanitized = set(config.option.tiers.split(",")), is_sanitized(config)
     index, count = map(int, config.option.shard.split("/"))
     selected = [item for item in items if tiers_of(item) & wanted and not (sanitized and item.get_closest_marker("plain"))]
     selected = selected[index - 1::count] + [item for item in items if not tiers_of(item)]
@@ -122,5 +126,6 @@ def slots(count):
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item):
-    with slots(SLOTS_PER_CORE if item.get_closest_marker("busy") else 1):
+    # Sanitizers double the CPU time of servers.
+    with slots(SLOTS_PER_CORE if item.get_closest_marker("busy") else 1 + is_sanitized(item.config)):
         yield

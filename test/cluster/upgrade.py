@@ -278,6 +278,8 @@ def test_command_waits_for_an_election(cluster, ctl, command, method) -> None:
     cluster.router.rule("m0", "m1", cut="hold")
     cluster.router.rule("m1", "m0", cut="hold")
     wait_until(lambda: all(x.told_status().leader == 0 for x in nodes), "there is no leader", every=0.1)
+    hasty = ask_ctl(ctl, nodes[0], "--command-timeout=2s", command, *target)
+    check(hasty.returncode != 0 and re.search("no member responded as the leader|cluster has no leader", hasty.stderr), hasty.stderr)
     with subprocess.Popen([ctl, "--debug", "--endpoints", ",".join(x.endpoint for x in nodes), command, *target],
                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as running:
         calls = (line for line in running.stderr if method in line)

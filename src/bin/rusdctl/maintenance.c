@@ -548,7 +548,7 @@ find_leader(bool may_wait, uint64_t *leader)
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const char **errors = ctl_alloc(ctl.endpoint_count * sizeof(*errors));
 	const char *found = NULL, *asked = "";
-	bool is_unsettled = false;
+	bool is_unsettled = false, has_response = false;
 	size_t count = 0;
 
 	*leader = 0;
@@ -568,6 +568,7 @@ find_leader(bool may_wait, uint64_t *leader)
 		if (r == NULL)
 			continue;
 		is_unsettled |= r->leader == 0 || (*leader != 0 && r->leader != *leader);
+		has_response = true;
 		*leader = r->leader;
 		if (r->header != NULL && r->header->member_id == r->leader)
 			found = endpoint;
@@ -578,6 +579,8 @@ find_leader(bool may_wait, uint64_t *leader)
 		if (errors[i] != NULL)
 			ctl_complain("Failed to get the status of endpoint %s (%s)", ctl.endpoints[i],
 						 errors[i]);
+	if (found == NULL && has_response && *leader == 0)
+		ctl_complain("The cluster has no leader");
 	if (found == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "no leader endpoint given at [%s]", asked);
 	return found;
@@ -651,6 +654,8 @@ ask_to_finish_upgrade(MemberLink *members, size_t count, bool may_wait)
 	if (may_wait && lacks_leader && !is_refused)
 		return NULL;
 	close_members(members, count);
+	if (lacks_leader && !is_refused)
+		ctl_fail(EXIT_ERROR, "no member responded as the leader: %s", reason);
 	ctl_fail(EXIT_ERROR, "%s", reason != NULL ? reason : "no member has a client URL");
 }
 

@@ -28,6 +28,7 @@ from writers import Writers
 
 pytestmark = pytest.mark.slow
 
+FAILOVER_MS = 1500              # election timeout of tests that expect a failover, which a follower that is this late would prevent
 TOGETHER = 5 * PATIENCE         # if members come and go, a leader waits longer and longer until it does without the witness again
 ALONE = "this member serves alone: new writes are on its disk only"
 ASKED = "this member has asked for the vote of the witness: the other one may not be able to take over"
@@ -190,19 +191,19 @@ class Site:
         self.cluster.start(members.values())
 
 
-def any_one_may_go(options: argparse.Namespace, count: int, rest: float) -> None:
+def any_one_may_go(options: argparse.Namespace, count: int, rest: float, election_ms: int) -> None:
     """Takes the pairs of faults in an order that the seed decides.  The first fault of each round is one that the cluster survives."""
     pairs = list(itertools.permutations(FAULTS, 2))
     random.Random(options.seed).shuffle(pairs)
     rounds = list(itertools.islice(itertools.cycle(pairs), count))
     for at in range(0, len(rounds), ROUNDS_OF_A_CLUSTER):
-        two_go(options, rest, rounds[at:at + ROUNDS_OF_A_CLUSTER])
+        two_go(options, rest, election_ms, rounds[at:at + ROUNDS_OF_A_CLUSTER])
 
 
-def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> None:
+def two_go(options: argparse.Namespace, rest: float, election_ms: int, rounds: list[tuple[tuple[str, str], tuple[str, str]]]) -> None:
     """Writes go on after the first fault.  Whatever the second one does, no write is lost."""
     chooser = random.Random(options.seed)
-    with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:
+    with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed, election_ms=election_ms) as cluster:
         writers = Writers(cluster.members.values(), rest, patience=1, loyal=True)
         try:
             for first, second in rounds:
@@ -213,7 +214,7 @@ def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[st
                 writers.wait_progress("the %s %s" % first)
                 print("# the %s %s: writes go on after %.2f s; then the %s %s" % (*first, writers.gap, *second), flush=True)
                 site.harm(*second)
-                writers.stopping.wait(chooser.uniform(0, 3 * ELECTION_MS / 1000))   # how long the faults last
+                writers.stopping.wait(chooser.uniform(0, 3 * election_ms / 1000))   # how long the faults last
                 site.heal()
                 writers.wait_progress("the faults are over")        # until then, the leader may still ask the witness because of them
             wait_well(cluster)
@@ -226,7 +227,7 @@ def two_go(options: argparse.Namespace, rest: float, rounds: list[tuple[tuple[st
 @pytest.mark.busy
 @pytest.mark.parametrize("rounds", amounts("TURNS", quick=5, long=240))
 def test_any_one_may_go(options, rounds) -> None:
-    any_one_may_go(options, rounds, 0.0)
+    any_one_may_go(options, rounds, 0.0, FAILOVER_MS)
 
 
 @pytest.mark.long
@@ -234,7 +235,7 @@ def test_any_one_may_go(options, rounds) -> None:
 @pytest.mark.parametrize("seed", range(0, 10000, 1000))
 def test_failover_times(options) -> None:
     """Prints the times that doc/benchmarks.md quotes (pytest -rP).  Clients pause after each write, so that several of these can run at once."""
-    any_one_may_go(options, 100, 0.05)
+    any_one_may_go(options, 100, 0.05, ELECTION_MS)
 
 
 def test_who_lacks_writes_waits(options) -> None:
@@ -362,7 +363,7 @@ def test_a_copy_waits(options) -> None:
 
 def test_two_clusters_with_one_name(options) -> None:
     """A cluster that is founded anew with the same flags has the same id.  Its votes are not those of the old one."""
-    with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
+    with Witness(options.witness) as witness, two(options.server, witness.url, election_ms=FAILOVER_MS) as cluster:
         leader, follower = wait_well(cluster)
         name = leader.told_status().header.cluster_id
         follower.stop()
@@ -405,7 +406,7 @@ def test_three_become_two(options) -> None:
 
 def test_changes_of_members(options) -> None:
     """What would leave the cluster without its safety is refused.  A witness that has lost its record does not vote until it is added anew."""
-    with Witness(options.witness) as witness, two(options.server, witness.url) as cluster:
+    with Witness(options.witness) as witness, two(options.server, witness.url, election_ms=FAILOVER_MS) as cluster:
         leader, follower = wait_well(cluster)
         old = witness_id(leader)
         error = ask(leader, "Update", ID=old, peerURLs=["witness+http://127.0.0.1:1"])
@@ -487,7 +488,7 @@ def takes_over(cluster: Cluster) -> None:
 
 def test_in_a_directory(options) -> None:
     """A directory keeps the votes."""
-    with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory, two(options.server, "file://" + directory) as cluster:
+    with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory, two(options.server, "file://" + directory, election_ms=FAILOVER_MS) as cluster:
         takes_over(cluster)
         # It counts as away while it is not mounted.
         os.rename(directory, directory + ".away")
@@ -500,7 +501,7 @@ def test_in_a_directory(options) -> None:
 @pytest.mark.parametrize("keeper", ["server", "etcd"])
 def test_in_another_cluster(options, request, keeper: str) -> None:
     """Another cluster keeps the votes."""
-    with Node(request.getfixturevalue(keeper)) as other, two(options.server, "http://" + other.endpoint) as cluster:
+    with Node(request.getfixturevalue(keeper)) as other, two(options.server, "http://" + other.endpoint, election_ms=FAILOVER_MS) as cluster:
         takes_over(cluster)
 
 
@@ -511,7 +512,7 @@ def test_by_tls(options) -> None:
         cert, key = authority.issue("all", ip="127.0.0.1")
         files = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert]
         flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]
-        with Witness(options.witness, "https", files + ["--client-cert-auth"]) as witness, two(options.server, witness.url, flags, "https") as cluster:
+        with Witness(options.witness, "https", files + ["--client-cert-auth"]) as witness, two(options.server, witness.url, flags, "https", election_ms=FAILOVER_MS) as cluster:
             takes_over(cluster)
 
 

@@ -1,13 +1,13 @@
 # Test targets.  Each one builds what it needs and calls pytest (doc/contributing.md).
 #
-# V=1 lists the tests, ONLY=TEXT selects by name, and SEED=N repeats random choices.  Tests read
+# V=1 shows the tests and their output, ONLY=TEXT selects by name, and SEED=N repeats random choices.  Tests read
 # other variables, such as ROUNDS, from the environment.
 
 CORES := $(shell nproc)
 # $(call build,ARGUMENTS) runs make on all cores.
 build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,-j$(CORES)) $(1)
 # Debian's Python has the gRPC modules.
-PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v,-q) $(if $(ONLY),-k '$(ONLY)')
+PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
 server-programs: all inject-build $(BUILD)/rusd_probe $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)

@@ -28,6 +28,7 @@ def test_corpus(target, build, run_tap):
 
 
 @pytest.mark.manual
+@pytest.mark.timeout(10 * PATIENCE + int(os.environ.get("FUZZ_SECONDS") or 0))
 def test_libfuzzer(target, build, seed, directory):
     """A run with FUZZ_SECONDS continues from the inputs of earlier ones.  Any other depends only on the tree and the seed."""
     seconds = int(os.environ.get("FUZZ_SECONDS") or 0)

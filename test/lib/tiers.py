@@ -14,7 +14,8 @@ from node import wait_until
 
 TIERS = ("quick", "smoke", "slow", "long", "manual")
 SLOTS_PER_CORE = 5              # a test of servers waits for four fifths of its time
-SLOTS = SLOTS_PER_CORE * len(os.sched_getaffinity(0))
+SLOTS = SLOTS_PER_CORE * min(len(os.sched_getaffinity(0)), 8)       # each slot needs a worker process
+LONG_TIMEOUT = 4 * 3600
 
 
 def tier_marks(tier, first):
@@ -77,8 +78,8 @@ def pytest_collection_modifyitems(config, items):
     selected = selected[index - 1::count] + [item for item in items if not tiers_of(item)]
     config.hook.pytest_deselected(items=list(set(items) - set(selected)))
     for item in selected:
-        if tiers_of(item) & {"long", "manual"} and not item.get_closest_marker("timeout"):
-            item.add_marker(pytest.mark.timeout(0))
+        if tiers_of(item) & {"long", "manual"} and not item.get_closest_marker("timeout") and not item.get_closest_marker("clients"):
+            item.add_marker(pytest.mark.timeout(LONG_TIMEOUT + int(os.environ.get("SECONDS") or 0)))
     # A group runs serially, so it starts first.  Busy tests go last, because they pack the cores evenly.
     items[:] = sorted(selected, key=lambda item: (not item.get_closest_marker("xdist_group"), bool(item.get_closest_marker("busy"))))
 

@@ -16,7 +16,7 @@ def files(*patterns: str, new: bool = True) -> list[str]:
                                 stderr=subprocess.DEVNULL, check=True).stdout.decode().split("\n")
     except (OSError, subprocess.CalledProcessError):
         listed = [os.path.relpath(os.path.join(folder, name))
-                  for top in ("src", "test", "doc") for folder, _, names in os.walk(top) for name in names]
+                  for top in ("src", "test", "doc", "contrib") for folder, _, names in os.walk(top) for name in names] + ["GNUmakefile", "README"]
     return sorted(p for p in listed if p and os.path.isfile(p) and any(re.search(x, p) for x in patterns))
 
 

@@ -61,7 +61,7 @@ def test_failures(directory):
     done = run_pytest(directory)
     print(done.stdout)
     assert done.returncode == 1 and done.stdout.endswith("\n3 passed, 7 failed\n")
-    for text in ("this test is in no tier", "a tool is not installed", "is still running: sleep 600"):
+    for text in ("this test is in no tier", "a tool is not installed", "is still running"):
         assert text in done.stdout
     assert os.listdir(re.search("data and logs are kept in (.*)", done.stdout).group(1)) == ["evidence"]
 

@@ -77,9 +77,9 @@ test_unit_in_slice(void **state)
 	assert_true(cgroup_limit(root, CGROUP_MEMORY) == UINT64_C(2147483648));
 	assert_true(cgroup_limit(root, CGROUP_PIDS) == 512);
 	write_file("/sys/fs/cgroup/data.slice/rusd.service/cpu.max", "max 100000\n");
-	assert_true(cgroup_limit(root, CGROUP_CORES) == UINT64_MAX);
+	assert_true(cgroup_limit(root, CGROUP_MILLICORES) == UINT64_MAX);
 	write_file("/sys/fs/cgroup/data.slice/cpu.max", "125000 50000\n");
-	assert_true(cgroup_limit(root, CGROUP_CORES) == 3);
+	assert_true(cgroup_limit(root, CGROUP_MILLICORES) == 2500);
 	write_file("/sys/fs/cgroup/data.slice/memory.max", "1073741824\n");
 	assert_true(cgroup_limit(root, CGROUP_MEMORY) == UINT64_C(1073741824));
 	write_file("/sys/fs/cgroup/data.slice/rusd.service/memory.high", "max\n");
@@ -125,9 +125,9 @@ test_version_1(void **state)
 	assert_true(cgroup_limit(root, CGROUP_PIDS) == 100);
 	write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000\n");
 	write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1\n");
-	assert_true(cgroup_limit(root, CGROUP_CORES) == UINT64_MAX);
+	assert_true(cgroup_limit(root, CGROUP_MILLICORES) == UINT64_MAX);
 	write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "200000\n");
-	assert_true(cgroup_limit(root, CGROUP_CORES) == 2);
+	assert_true(cgroup_limit(root, CGROUP_MILLICORES) == 2000);
 }
 
 int

@@ -66,7 +66,7 @@ typedef struct Controller
 static const Controller controllers[] = {
 	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL, "memory.high"},
 	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL, NULL},
-	[CGROUP_CORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us", NULL},
+	[CGROUP_MILLICORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us", NULL},
 };
 
 /* One line of /proc/self/mountinfo. */
@@ -165,7 +165,11 @@ read_limit(const char *root, const Mount *mount, const char *group, const Contro
 		read_numbers(cgroup_open_file(root, mount->point, group, controller->period_v1), &period,
 					 &unused) == 0)
 		return UINT64_MAX;
-	return period > 0 ? (uint64_t) (value / period + (value % period != 0)) : UINT64_MAX;
+	if (controller->period_v1 == NULL)
+		return (uint64_t) value;
+	/* The kernel limits a quota to 2^44 microseconds. */
+	return period > 0 ? ((uint64_t) value * 1000 + (uint64_t) period - 1) / (uint64_t) period
+					  : UINT64_MAX;
 }
 
 static uint64_t
@@ -323,20 +327,26 @@ constants_share(void)
 
 /* ==== cores ==== */
 
-static uint64_t cores_allowed = UINT64_MAX;
+static uint64_t millicores_allowed = UINT64_MAX;
 
 void
 proc_read_core_limit(void)
 {
-	cores_allowed = Max(cgroup_limit("", CGROUP_CORES), 1);
+	millicores_allowed = Max(cgroup_limit("", CGROUP_MILLICORES), 1);
+}
+
+uint32_t
+proc_millicores(void)
+{
+	cpu_set_t cores;
+
+	return sched_getaffinity(0, sizeof(cores), &cores) == 0
+			   ? (uint32_t) Min((uint64_t) CPU_COUNT(&cores) * 1000, millicores_allowed)
+			   : 1000;
 }
 
 uint32_t
 proc_cores(void)
 {
-	cpu_set_t cores;
-
-	return sched_getaffinity(0, sizeof(cores), &cores) == 0
-			   ? (uint32_t) Min((uint64_t) CPU_COUNT(&cores), cores_allowed)
-			   : 1;
+	return (proc_millicores() + 999) / 1000;
 }

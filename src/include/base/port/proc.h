@@ -24,7 +24,7 @@ typedef enum CgroupLimit
 {
 	CGROUP_MEMORY, /* bytes */
 	CGROUP_PIDS,
-	CGROUP_CORES /* processor time, rounded up to whole cores */
+	CGROUP_MILLICORES /* CPU time, in 1/1000 of a core */
 } CgroupLimit;
 
 /*
@@ -34,9 +34,11 @@ typedef enum CgroupLimit
  */
 extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 
-/* Returns on how many cores this process may run. */
+/* Returns the CPU time that this process may use, in 1/1000 of a core. */
+extern uint32_t proc_millicores(void);
+/* The same, rounded up to whole cores. */
 extern uint32_t proc_cores(void);
-/* For the postmaster.  From now on proc_cores() also heeds the limit of the control group, in children too. */
+/* For the postmaster.  From now on these two also heed the limit of the control group, in children too. */
 extern void proc_read_core_limit(void);
 
 /*

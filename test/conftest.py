@@ -151,6 +151,8 @@ def directory(request, monkeypatch):
         if name.startswith(("RUSDCTL_", "ETCDCTL_")):
             del os.environ[name]
     os.environ.update(TMPDIR=path, RUSDCTL_COMMAND_TIMEOUT="%ds" % PATIENCE, RUSDCTL_DIAL_TIMEOUT="%ds" % PATIENCE)
+    if request.node.get_closest_marker("dedicated"):
+        os.environ.update(nodes.DEDICATED)
     monkeypatch.setattr(tempfile, "tempdir", path)
     monkeypatch.chdir(TOP)
     nodes.problems.clear()

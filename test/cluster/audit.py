@@ -121,7 +121,7 @@ def test_killed(program: str, kills: int, seed: int) -> None:
                     wait_until(lambda family=family: not any(alive(pid) for pid in family), "all processes end")
                     node.start()
                 else:
-                    found = node.of_kind(kind)
+                    found = node.victims(kind)
                     if found:
                         with contextlib.suppress(ProcessLookupError):       # a backend whose client has just gone
                             os.kill(chooser.choice(found), signal.SIGKILL)

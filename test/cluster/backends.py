@@ -21,7 +21,7 @@ import pytest
 from node import PATIENCE, TOP, Client, Failure, Node, check, wait_until
 from tiers import amounts
 
-pytestmark = [pytest.mark.busy, pytest.mark.node(flags=["--log-level=warn", "--checkpoint-interval=200ms"])]
+pytestmark = [pytest.mark.busy, pytest.mark.dedicated, pytest.mark.node(flags=["--log-level=warn", "--checkpoint-interval=200ms"])]
 
 STEADY = 4
 VICTIMS = 4

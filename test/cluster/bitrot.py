@@ -22,7 +22,7 @@ from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
 from node import Client, Node, check, error_of, standing_still, wait_until
 from witness import two, wait_well
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.dedicated]
 
 KEYS = 3000
 VICTIM = b"key/1500"

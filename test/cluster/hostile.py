@@ -329,6 +329,7 @@ class Attack:
         check(not missed, "these are not found: %s" % missed)
 
 
+@pytest.mark.dedicated
 @pytest.mark.node(flags=FLAGS)
 def test_hostile_clients(node, waldump, seed):
     attack = Attack(node, waldump, seed)

@@ -99,6 +99,7 @@ def page(port: int, path: str) -> tuple[int, str]:
 @pytest.mark.parametrize("unfinished, counter", [
     pytest.param(HEAD + b"Long: " + b"A" * 1000000, "rusd_memory_refused_total", id="headers"),
     pytest.param(HEAD + b"Content-Length: 2000001\r\n\r\n" + b"A" * 2000000, "rusd_memory_waits_total", id="bodies")])
+@pytest.mark.dedicated
 def test_unfinished_ones_are_bounded(program: str, unfinished: bytes, counter: str) -> None:
     """Clients never finish a request.  They get no more memory than --backend-memory, and monitors and others are still served."""
     port, = free_ports(1)
@@ -106,9 +107,11 @@ def test_unfinished_ones_are_bounded(program: str, unfinished: bytes, counter: s
     with Node(program, ["--backend-memory=64MiB", "--listen-metrics-urls=http://127.0.0.1:%d" % port],
               environment={"ASAN_OPTIONS": "%s:quarantine_size_mb=0:thread_local_quarantine_size_kb=0" % os.environ.get("ASAN_OPTIONS", "")}) as node:
         sockets = [socket.create_connection(("127.0.0.1", node.client)) for _ in range(CLIENTS)]
+        for one in sockets:
+            one.sendall(unfinished[:1])
         wait_until(lambda: len(own_memory(node)) >= CLIENTS, "each has a backend")
         before = own_memory(node)
-        unsent = {one: memoryview(unfinished) for one in sockets}
+        unsent = {one: memoryview(unfinished)[1:] for one in sockets}
 
         def is_limited() -> bool:
             while writable := select.select([], [one for one in sockets if unsent[one]], [], 0)[1]:

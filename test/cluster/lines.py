@@ -114,6 +114,7 @@ def test_half_a_preface_costs_nothing(program: str) -> None:
 
 
 @pytest.mark.smoke
+@pytest.mark.dedicated
 def test_gone_client_is_noticed(program: str) -> None:
     """A client watches a key that never changes, and leaves.  If it has sent more than its request, the rest waits unread, and its end lies behind
     that.  To close one side is as good as to close both."""

@@ -152,7 +152,7 @@ def disturb(cluster: Cluster, clients: List[Process], seconds: float, chooser: r
         elif choice < 0.3:
             cluster.lead(member.name)
         elif choice < 0.5:
-            send(member.of_kind("backend"), signal.SIGKILL)
+            send(member.victims("backend"), signal.SIGKILL)
         else:
             clients[-PROCESSES].kill()
             clients.append(Process(cluster, chooser.getrandbits(32)))

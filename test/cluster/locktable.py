@@ -255,6 +255,7 @@ def install_snapshot(cluster: Cluster, leader: Member, member: Member, meanwhile
     member.tells("a received snapshot was installed", "the member needs a snapshot")
 
 
+@pytest.mark.dedicated
 def test_order_under_faults(cluster: Cluster) -> None:
     """The order survives a snapshot, a killed backend and a new leader."""
     leader = cluster.members[cluster.wait_leader()]

@@ -144,7 +144,8 @@ def test_moved_files(program: str, directory: str) -> None:
     """After SIGHUP each process writes into the new file, idle ones too, even if the file of --config-reload has a mistake."""
     log, moved, reload = [os.path.join(directory, name) for name in ("rusd.log", "moved", "reload")]
     open(reload, "w").close()
-    with Node(program, ["--log-outputs=" + log, "--config-reload=" + reload]) as node, socket.create_connection(("127.0.0.1", node.client)):
+    with Node(program, ["--log-outputs=" + log, "--config-reload=" + reload]) as node, socket.create_connection(("127.0.0.1", node.client)) as idle:
+        idle.sendall(b"P")
         wait_until(lambda: node.of_kind("backend"), "a backend that has nothing to do")
         for text, told in (("log-level=info\n", "configuration reloaded"), ("log-level=loud\n", "could not reload the configuration")):
             with open(reload, "w") as f:

@@ -366,7 +366,7 @@ def test_log_that_nobody_reads(program: str) -> None:
                 client = Client(server.endpoint)
                 for n in range(60):
                     client.put(b"%d" % n, b"x")
-                for pid in server.of_kind("backend"):
+                for pid in server.victims("backend"):
                     with contextlib.suppress(ProcessLookupError):       # that of a connection which has just ended
                         os.kill(pid, signal.SIGKILL)
                 client.close()

@@ -34,7 +34,7 @@ class StopKind(Stop):
     """Stops all processes of one kind at one member."""
 
     def pids(self) -> list[int]:
-        return self.member.of_kind(self.process)
+        return self.member.victims(self.process)
 
     def unanswered(self) -> str | None:
         """Tells how many writes through the member were tried since then, if none was answered."""
@@ -123,7 +123,7 @@ class KillKind(Fault):
 
     def begin(self) -> None:
         self.gone = []
-        pids, ours = self.member.of_kind(self.process), essentials(self.member)
+        pids, ours = self.member.victims(self.process), essentials(self.member)
         if not pids:
             return
         if self.process in ESSENTIAL:
@@ -138,7 +138,7 @@ class KillKind(Fault):
         pass
 
     def felt(self) -> str | None:
-        return "%d is gone, others are there" % self.gone[0] if self.gone and not alive(self.gone[0]) and self.member.of_kind(self.process) else None
+        return "%d is gone, others are there" % self.gone[0] if self.gone and not alive(self.gone[0]) and self.member.victims(self.process) else None
 
 
 class KillRaft(KillKind):

@@ -93,7 +93,7 @@ def filters_of(pid: int) -> int:
         return int(status.read().split("Seccomp_filters:")[1].split()[0])
 
 
-@pytest.mark.parametrize("flags, machine", [pytest.param([], "", id="dedicated"), pytest.param(["--max-dedicated-backends=0"], "", id="pooled"),
+@pytest.mark.parametrize("flags, machine", [pytest.param([], "", id="dedicated", marks=pytest.mark.dedicated), pytest.param(["--max-dedicated-backends=0"], "", id="pooled"),
                                             pytest.param([], "container", id="container")])
 def test_backend(program: str, flags: list[str], machine: str) -> None:
     """Every forbidden action fails.  In a container, seccomp alone confines the backend."""

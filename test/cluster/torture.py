@@ -183,7 +183,7 @@ def victims(server: Node, kind: str) -> tuple[list[int], set[int]] | None:
     """Returns the processes of that kind and the essential ones, both from one look: a point that was reached late may make the node recover.
     None if an essential one is not there yet, and the node runs."""
     there = server.processes()
-    pids = [pid for pid, k in there.items() if k == kind]
+    pids = [pid for pid, k in there.items() if k == kind or (k, kind) == ("pooled", "backend")]
     return (pids, {pid for pid, k in there.items() if k in ESSENTIAL}) if pids or kind not in ESSENTIAL or server.process.poll() is not None else None
 
 

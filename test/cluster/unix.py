@@ -144,8 +144,9 @@ def test_tls_is_served(options: argparse.Namespace) -> None:
         check(node.metrics()["etcd_debugging_mvcc_current_revision"] == 3, "both have written")
 
 
+@pytest.mark.dedicated
 def test_operators_get_in(options: argparse.Namespace) -> None:
-    """Silent clients use up all connections.  Over the unix socket there is still room, and silent clients there are closed after a while."""
+    """Clients that send one byte use up all connections.  Over the unix socket there is still room.  They are closed after a while, like silent ones."""
     with UnixNode(options.server) as node:
         node.flags += ["--max-connections=4"]
         node.start()
@@ -160,8 +161,12 @@ def test_operators_get_in(options: argparse.Namespace) -> None:
                         one.close()
                 except BlockingIOError:
                     pass
+                except ConnectionResetError:
+                    silent.remove(one)
+                    one.close()
             while len(silent) < 4:
                 silent.append(socket.create_connection(("127.0.0.1", node.client)))
+                silent[-1].sendall(b"P")
                 silent[-1].setblocking(False)
             # Compares the ports.  A process that is about to end may belong to another connection.
             return {"".join(title_of(p).split()[2:3]) for p in node.of_kind("backend")} == {"127.0.0.1:%d" % one.getsockname()[1] for one in silent}
@@ -171,12 +176,14 @@ def test_operators_get_in(options: argparse.Namespace) -> None:
         wait_until(all_are_served, "all are served")
         before = refused()
         one_more = socket.create_connection(("127.0.0.1", node.client), timeout=PATIENCE)
-        check(one_more.recv(1) == b"", "one beyond --max-connections is closed")
+        one_more.sendall(b"P")
+        with pytest.raises(ConnectionResetError):       # it is closed unread
+            one_more.recv(1)
         one_more.close()
         got = subprocess.run([options.ctl, "--endpoints", "unix://" + node.path, "endpoint", "status"], capture_output=True, text=True, timeout=PATIENCE)
         check(got.returncode == 0, "rusdctl: %s%s" % (got.stdout, got.stderr))
         check(refused() == before + 1, "it is counted")
-        for one in silent:
+        for one in [socket.create_connection(("127.0.0.1", node.client)), *silent]:
             one.settimeout(PATIENCE)
             check(one.recv(1) == b"", "a silent connection is closed")
             one.close()

@@ -362,6 +362,10 @@ class Node:
     def of_kind(self, kind: str) -> list[int]:
         return [pid for pid, k in self.processes().items() if k == kind]
 
+    def victims(self, kind: str) -> list[int]:
+        """For faults, where "backend" means both kinds."""
+        return [pid for pid, k in self.processes().items() if k == kind or (k, kind) == ("pooled", "backend")]
+
     def titled(self, text: str) -> list[int]:
         """The children that have this text in their title."""
         return [pid for pid in children_of(self.pid) if text in title_of(pid)]

@@ -1,6 +1,15 @@
 /*
  * accept.c
- *	  Accepts connections, queues TLS handshakes, and hands each connection to a process.
+ *	  Accepts connections, and decides when each one gets a process.
+ *
+ * A connection waits in the accept queue (queue.c) until its client has sent something and the
+ * backends can take it (admission.c).  So an overload builds up here, where a client that gives up
+ * has cost nothing, and not in front of the clients that are already connected.
+ *
+ * The order is adaptive LIFO (Maurer, "Fail at Scale", 2015): oldest first, but newest first while a
+ * list is standing in the sense of CoDel, because the oldest clients are then about to give up.
+ * Unlike CoDel, it drops no client that still waits.  As in FQ-CoDel, sparse sources go first, so one
+ * address cannot crowd out the others.
  *
  * src/backend/postmaster/accept.c
  */
@@ -8,115 +17,31 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/activity/metrics.h"
 #include "base/port/clock.h"
 #include "base/utils/log.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 
-/* ==== connections that wait for their handshake ==== */
-
-/*
- * Usually one connection waits here, and all others in the accept queue.  But if handshakes take
- * long, their clients may be silent on purpose, and others may be behind them in that queue.  Then
- * all connections are accepted, so that the others get their turn.
- */
-
+/* A list whose oldest connection has waited this long is standing.  This is CoDel's interval. */
+#define STANDING_NS (100 * NS_PER_MS)
+#define SILENT_NS (10 * NS_PER_S)
+/* Backends do not signal that they can take more, so it is polled. */
+#define CAPACITY_POLL_MS 5
+/* Per listener and iteration, so that children are reaped even if very many connections come. */
+#define ACCEPTS_MAX 256
+/* Clients leave this part of the queue to peers, probes and silent connections. */
+#define RESERVE_DIVISOR 8
 #define ORIGIN_OF_NOBODY UINT64_MAX /* a multicast address */
 #define TELL_AGAIN_NS (60 * NS_PER_S)
 
-bool
-accepting_holds(void)
-{
-	return held_count > 0;
-}
+static uint64_t again_ns;         /* when to accept again after an error; 0: there was none */
+static uint64_t backlog_until_ns; /* no backend is forked until then */
 
-/* Logs that connections wait, but not again and again while many clients connect. */
-static void
-tell_of_waiting(void)
-{
-	static uint64_t told_ns;
-	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-
-	if (told_ns != 0 && now_ns - told_ns < TELL_AGAIN_NS)
-		return;
-	told_ns = now_ns;
-	log_info("--max-handshakes reached: further TLS connections wait",
-			 LOG_INTEGER("max-handshakes", config.max_handshakes));
-}
-
-static uint32_t
-held_capacity(void)
-{
-	struct rlimit files = {.rlim_cur = 0};
-
-	/* The postmaster needs descriptors for other things, too. */
-	(void) getrlimit(RLIMIT_NOFILE, &files);
-	return (uint32_t) Min(files.rlim_cur / 2, HELD_MAX);
-}
-
-/* Returns false if so many connections from this address wait that there is no place for one more. */
-static bool
-held_add(int socket, uint32_t listen_number, uint64_t origin)
-{
-	uint32_t own = 0;
-
-	tell_of_waiting();
-	for (uint32_t i = 0; i < held_count; i++)
-		own += held[i].origin == origin;
-	if (own + held_count >= held_capacity())
-		return false;
-	held[held_count++] = (Held){.socket = socket, .listen_number = listen_number, .origin = origin};
-	return true;
-}
-
-/* ==== connections ==== */
-
-static uint64_t again_ns; /* when to accept again after an error; 0: there was none */
-
-bool
-accepting_is_paused(void)
-{
-	if (again_ns == 0)
-		return false;
-	if (clock_os.monotonic_ns(&clock_os) < again_ns)
-		return true;
-	again_ns = 0;
-	return false;
-}
-
-/* Members never wait for a handshake, and responders have their own limit. */
-static bool
-has_limited_handshake(const ListenSocket *listen_socket)
-{
-	return listen_socket->transport != TRANSPORT_PLAIN &&
-		   listen_socket->listener != LISTENER_PEER && node.state != NODE_STARTUP;
-}
-
-bool
-accepting_may(const ListenSocket *listen_socket)
-{
-	/* Only many addresses can fill the table, as after a restart.  They wait in the accept queue. */
-	return !has_limited_handshake(listen_socket) || held_count == 0 ||
-		   (handshakes_take_long() && held_count < held_capacity());
-}
-
-/*
- * While this member asks the other members about the cluster, it cannot answer their questions.  So
- * it closes their connections at once.  Otherwise members that start together would wait for each
- * other.
- */
-void
-accepting_turn_away(const ListenSocket *listen_socket)
-{
-	int socket;
-
-	while ((socket = accept4(listen_socket->fd, NULL, NULL, SOCK_CLOEXEC)) >= 0)
-		close(socket);
-}
+/* ==== addresses ==== */
 
 /*
  * Returns a number for the address, without its port.  A host with IPv6 often has all addresses of a
@@ -171,6 +96,209 @@ listen_peer_name(const struct sockaddr_storage *address, char *buffer, size_t si
 		snprintf(buffer, size, "%s", address->ss_family == AF_UNIX ? "unix" : "?");
 }
 
+/* ==== entering the queue ==== */
+
+static uint32_t
+clients_waiting(void)
+{
+	return queue_length(QUEUE_SPARSE) + queue_length(QUEUE_BULK);
+}
+
+static uint32_t
+clients_capacity(void)
+{
+	uint32_t capacity = queue_capacity();
+
+	return capacity - capacity / RESERVE_DIVISOR;
+}
+
+static bool
+is_standing(QueueList list, uint64_t now_ns)
+{
+	const Queued *oldest = queue_next(list, NULL, false);
+
+	return oldest != NULL && now_ns - oldest->since_ns >= STANDING_NS;
+}
+
+bool
+accepting_is_paused(void)
+{
+	if (again_ns == 0)
+		return false;
+	if (clock_os.monotonic_ns(&clock_os) < again_ns)
+		return true;
+	again_ns = 0;
+	return false;
+}
+
+bool
+accepting_may(const ListenSocket *listen_socket)
+{
+	/* Only many addresses can fill the queue.  Further ones wait in the kernel. */
+	return listen_socket->listener != LISTENER_CLIENT || clients_waiting() == 0 ||
+		   clients_waiting() < clients_capacity();
+}
+
+/*
+ * While this member asks the other members about the cluster, it cannot answer their questions.  So
+ * it closes their connections at once.  Otherwise members that start together would wait for each
+ * other.
+ */
+void
+accepting_turn_away(const ListenSocket *listen_socket)
+{
+	int socket;
+
+	while ((socket = accept4(listen_socket->fd, NULL, NULL, SOCK_CLOEXEC)) >= 0)
+		close(socket);
+}
+
+static bool
+begins_with(const char *first, ssize_t length, const char *text)
+{
+	return length >= (ssize_t) strlen(text) && memcmp(first, text, strlen(text)) == 0;
+}
+
+static bool
+is_probe(const char *first, ssize_t length)
+{
+	static const char *const probes[] = {"GET /health",  "GET /livez",      "GET /readyz", "HEAD ",
+										 "GET /metrics", "GET /conditions", "OPTIONS "};
+
+	for (size_t i = 0; i < lengthof(probes); i++)
+		if (begins_with(first, length, probes[i]))
+			return true;
+	return false;
+}
+
+/* Moves a silent connection on if it has input [pm-12].  Returns false if it is still silent. */
+static bool
+classify(Queued *entry, uint64_t now_ns)
+{
+	const ListenSocket *listen_socket = &listen_sockets[entry->listen_number];
+	char first[16];
+	ssize_t length = recv(entry->socket, first, sizeof(first), MSG_PEEK | MSG_DONTWAIT);
+	uint32_t own = queue_waiting_from(entry->origin);
+
+	if (length < 0 && (errno == EAGAIN || errno == EINTR))
+		return false;
+	entry->is_probe = listen_socket->listener == LISTENER_METRICS || is_probe(first, length);
+	entry->needs_dialogue = begins_with(first, length, TLS_HANDSHAKE_PREFIX) ||
+							begins_with(first, length, HTTP2_PREFIX);
+	if (length <= 0)
+		close(queue_remove(entry));
+	else if (entry->is_probe || listen_socket->listener == LISTENER_PEER ||
+			 entry->origin == ORIGIN_UNIX)
+		queue_move(entry, QUEUE_URGENT, now_ns);
+	else if (own == 0)
+		queue_move(entry, QUEUE_SPARSE, now_ns);
+	else if (own + clients_waiting() < clients_capacity())
+		queue_move(entry, QUEUE_BULK, now_ns);
+	else
+		accepting_refuse(queue_remove(entry), "too many connections from this address are waiting");
+	return true;
+}
+
+static void
+drop_abandoned(Queued *entry)
+{
+	close(queue_remove(entry));
+	accepting_count(COUNTER_CONNECTIONS_ABANDONED);
+}
+
+/*
+ * An HTTP/1 client that has closed its side may still want the response, and only a write would
+ * show that it has left.  It gets the benefit of the doubt unless others are waiting.
+ */
+static bool
+is_abandoned(const Queued *entry, uint64_t now_ns)
+{
+	return entry->is_reset ||
+		   (entry->is_closed && (entry->needs_dialogue || is_standing(entry->list, now_ns)));
+}
+
+static void
+take_events(uint64_t now_ns)
+{
+	Queued *changed[QUEUE_POLL_MAX];
+	uint32_t count = QUEUE_POLL_MAX;
+	/* Clients that keep sending must not keep the postmaster in this loop. */
+	uint32_t left = queue_length(QUEUE_SILENT) + queue_length(QUEUE_URGENT) + clients_waiting();
+
+	for (; count == QUEUE_POLL_MAX && left > 0; left -= Min(left, count))
+	{
+		count = queue_poll(changed);
+		for (uint32_t i = 0; i < count; i++)
+		{
+			if (changed[i]->list == QUEUE_SILENT)
+				(void) classify(changed[i], now_ns);
+			if (changed[i]->list != QUEUE_NONE && is_abandoned(changed[i], now_ns))
+				drop_abandoned(changed[i]);
+		}
+	}
+}
+
+/* Closes the oldest silent connection, unless its first bytes have just come. */
+static void
+end_oldest_silence(uint64_t now_ns)
+{
+	Queued *oldest = queue_next(QUEUE_SILENT, NULL, false);
+
+	if (!classify(oldest, now_ns))
+		close(queue_remove(oldest));
+}
+
+/* In a full queue, a new connection displaces the one that has been silent longest [pm-7]. */
+static bool
+make_room(uint32_t capacity, uint64_t now_ns)
+{
+	while (queue_length(QUEUE_SILENT) + queue_length(QUEUE_URGENT) + clients_waiting() >= capacity)
+	{
+		if (queue_length(QUEUE_SILENT) == 0)
+			return false;
+		end_oldest_silence(now_ns);
+	}
+	return true;
+}
+
+void
+accepting_take(const ListenSocket *listen_socket)
+{
+	uint32_t number = (uint32_t) (listen_socket - listen_sockets), capacity = queue_capacity();
+	/* The connections of one batch are all silent until take_events(), and must fit the reserve. */
+	uint32_t batch = Min(Max(capacity / RESERVE_DIVISOR, 1), ACCEPTS_MAX);
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+
+	for (uint32_t i = 0; i < batch; i++)
+	{
+		struct sockaddr_storage address;
+		socklen_t length = sizeof(address);
+		int socket = accept4(listen_socket->fd, (struct sockaddr *) &address, &length,
+							 SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+		if (socket >= 0)
+		{
+			if (!make_room(capacity, now_ns) ||
+				!queue_add(socket, number, origin_of(&address), now_ns))
+				accepting_refuse(socket, "the accept queue is full");
+			continue;
+		}
+		if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+		{
+			/*
+			 * Accept no connection for a moment after accept() has failed.  Otherwise ppoll() would
+			 * report the same socket again and again.
+			 */
+			again_ns = clock_os.monotonic_ns(&clock_os) + HOUSEKEEPING_MS * NS_PER_MS;
+			log_warn("could not accept a connection", LOG_TEXT("address", listen_socket->address),
+					 LOG_ERRNO(errno));
+		}
+		return;
+	}
+}
+
+/* ==== leaving the queue ==== */
+
 static void
 dispatch_peer(const Connection *connection)
 {
@@ -194,17 +322,29 @@ dispatch_peer(const Connection *connection)
 }
 
 static void
-serve_connection(int socket, uint32_t listen_number, const struct sockaddr_storage *address)
+serve_connection(Queued *entry, uint64_t now_ns)
 {
-	const ListenSocket *listen_socket = &listen_sockets[listen_number];
-	Connection connection = {.socket = socket,
-							 .origin = origin_of(address),
+	const ListenSocket *listen_socket = &listen_sockets[entry->listen_number];
+	Connection connection = {.socket = entry->socket,
+							 .origin = entry->origin,
 							 .listener = listen_socket->listener,
 							 .transport = listen_socket->transport,
 							 .serves = listen_socket->serves,
-							 .listen_number = listen_number};
+							 .listen_number = entry->listen_number,
+							 .is_urgent = entry->list == QUEUE_URGENT,
+							 .prefers_pool =
+								 entry->is_probe || entry->is_closed || now_ns < backlog_until_ns};
+	struct sockaddr_storage address;
+	socklen_t length = sizeof(address);
 
-	listen_peer_name(address, connection.peer, sizeof(connection.peer));
+	if (getpeername(entry->socket, (struct sockaddr *) &address, &length) != 0)
+	{
+		drop_abandoned(entry);
+		return;
+	}
+	/* A new process closes the sockets that are still in the queue. */
+	(void) queue_remove(entry);
+	listen_peer_name(&address, connection.peer, sizeof(connection.peer));
 	if (connection.transport != TRANSPORT_PLAIN)
 		(void) tls_contexts_look();
 	node_free_dead_slots();
@@ -216,77 +356,104 @@ serve_connection(int socket, uint32_t listen_number, const struct sockaddr_stora
 		accepting_dispatch(&connection);
 }
 
-void
-accepting_serve_held(void)
+static bool
+is_time_to_tell(uint64_t *told_ns, uint64_t now_ns)
 {
-	uint64_t crowded = 0; /* an address that has to wait */
-	uint32_t i = 0;
+	if (*told_ns != 0 && now_ns - *told_ns < TELL_AGAIN_NS)
+		return false;
+	*told_ns = now_ns;
+	return true;
+}
 
-	while (i < held_count)
+/* What one pass over a list has learnt of --max-handshakes, so that a long list costs little. */
+typedef struct HandshakeLimit
+{
+	uint64_t origin; /* has to wait */
+	bool is_for_all;
+} HandshakeLimit;
+
+/* Peers never wait for a handshake, and responders have their own limit. */
+static bool
+may_begin(const Queued *entry, HandshakeLimit *limit, uint64_t now_ns)
+{
+	static uint64_t told_ns;
+	const ListenSocket *listen_socket = &listen_sockets[entry->listen_number];
+
+	if (node.state == NODE_STARTUP)
+		return responder_is_available(listen_socket->listener, now_ns);
+	if (listen_socket->transport == TRANSPORT_PLAIN || listen_socket->listener == LISTENER_PEER)
+		return true;
+	if (limit->is_for_all || entry->origin == limit->origin)
+		return false;
+	if (handshakes_have_room(entry->origin))
+		return true;
+	*limit = (HandshakeLimit){entry->origin, !handshakes_have_room(ORIGIN_OF_NOBODY)};
+	if (is_time_to_tell(&told_ns, now_ns))
+		log_info("--max-handshakes reached: further TLS connections wait",
+				 LOG_INTEGER("max-handshakes", config.max_handshakes));
+	return false;
+}
+
+/* Serves up to `room` connections.  Returns how much of it is left. */
+static uint32_t
+serve_list(QueueList list, uint32_t room, uint64_t now_ns)
+{
+	HandshakeLimit limit = {.origin = ORIGIN_OF_NOBODY};
+	bool newest_first = is_standing(list, now_ns);
+	Queued *next = queue_next(list, NULL, newest_first);
+
+	while (next != NULL && room > 0)
 	{
-		struct sockaddr_storage address;
-		socklen_t length = sizeof(address);
-		Held next = held[i];
-		uint8_t byte;
+		Queued *entry = next;
 
-		if ((i > 0 && next.origin == crowded) || !handshakes_have_room(next.origin))
-		{
-			/* If there is no room for an address without handshakes, there is none for anybody. */
-			if (next.origin != crowded && !handshakes_have_room(ORIGIN_OF_NOBODY))
-				return;
-			crowded = next.origin;
-			i++;
+		next = queue_next(list, entry, newest_first);
+		if (!may_begin(entry, &limit, now_ns))
 			continue;
-		}
-		/* The new process closes those that are still in the list. */
-		held_count--;
-		memmove(&held[i], &held[i + 1], (held_count - i) * sizeof(Held));
-		/* The client may have gone meanwhile. */
-		if (recv(next.socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0 ||
-			getpeername(next.socket, (struct sockaddr *) &address, &length) != 0)
-			close(next.socket);
-		else
-			serve_connection(next.socket, next.listen_number, &address);
+		serve_connection(entry, now_ns);
+		room--;
 	}
+	return room;
+}
+
+/* Returns how many clients may leave the queue, and notes a backlog if more are waiting. */
+static uint32_t
+room_for_clients(uint64_t now_ns)
+{
+	static uint64_t told_ns;
+	const Queued *oldest = queue_next(QUEUE_SPARSE, NULL, false);
+	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_room(now_ns);
+
+	if (clients_waiting() <= room)
+		return room;
+	backlog_until_ns = now_ns + STANDING_NS;
+	if (oldest == NULL)
+		oldest = queue_next(QUEUE_BULK, NULL, false);
+	if (now_ns - oldest->since_ns >= NS_PER_S && is_time_to_tell(&told_ns, now_ns))
+		log_warn("clients connect faster than this member can serve them: the newest go first",
+				 LOG_UNSIGNED("waiting", clients_waiting()));
+	return room;
 }
 
 void
-accepting_take(const ListenSocket *listen_socket)
+accepting_serve(void)
 {
-	uint32_t number = (uint32_t) (listen_socket - listen_sockets);
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+	uint32_t room;
 
-	/*
-	 * Accepts only a few at a time, so that children are reaped even if very many connections come.
-	 */
-	for (int i = 0; i < 64; i++)
-	{
-		struct sockaddr_storage address;
-		socklen_t length = sizeof(address);
-		int socket;
+	take_events(now_ns);
+	while (queue_length(QUEUE_SILENT) > 0 &&
+		   now_ns - queue_next(QUEUE_SILENT, NULL, false)->since_ns >= SILENT_NS)
+		end_oldest_silence(now_ns);
+	room = clients_waiting() > 0 ? room_for_clients(now_ns) : 0;
+	(void) serve_list(QUEUE_URGENT, ACCEPTS_MAX, now_ns);
+	room = serve_list(QUEUE_SPARSE, room, now_ns);
+	(void) serve_list(QUEUE_BULK, room, now_ns);
+}
 
-		if (!accepting_may(listen_socket))
-			return;
-		socket = accept4(listen_socket->fd, (struct sockaddr *) &address, &length,
-						 SOCK_NONBLOCK | SOCK_CLOEXEC);
-
-		if (socket >= 0)
-		{
-			if (!has_limited_handshake(listen_socket) || handshakes_have_room(origin_of(&address)))
-				serve_connection(socket, number, &address);
-			else if (!held_add(socket, number, origin_of(&address)))
-				accepting_refuse(socket, "too many pending handshakes from this address");
-			continue;
-		}
-		if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
-		{
-			/*
-			 * Accept no connection for a moment after accept() has failed.  Otherwise ppoll() would
-			 * report the same socket again and again.
-			 */
-			again_ns = clock_os.monotonic_ns(&clock_os) + HOUSEKEEPING_MS * NS_PER_MS;
-			log_warn("could not accept a connection", LOG_TEXT("address", listen_socket->address),
-					 LOG_ERRNO(errno));
-		}
-		return;
-	}
+int
+accepting_wait_ms(int limit_ms)
+{
+	if (queue_length(QUEUE_URGENT) + clients_waiting() > 0)
+		return Min(limit_ms, CAPACITY_POLL_MS);
+	return queue_length(QUEUE_SILENT) > 0 ? Min(limit_ms, 1000) : limit_ms;
 }

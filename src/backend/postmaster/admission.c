@@ -1,8 +1,9 @@
 /*
  * admission.c
- *	  Admission control for clients: --max-connections, its reserves, and --max-handshakes.
+ *	  Admission control for clients: --max-connections, its reserves, --max-handshakes, and the
+ *	  number of new connections that backends work on at once.
  *
- * Both limits end in a reserve with one rule: an address is admitted only while it holds fewer
+ * The first two limits end in a reserve with one rule: an address is admitted only while it holds fewer
  * than remain.  So one address can use the limit, but cannot lock out other addresses.  Admission
  * does not depend on the kind of backend that serves the connection.
  *
@@ -15,13 +16,27 @@
 
 #include "base/ipc/area.h"
 #include "base/port/clock.h"
+#include "base/port/proc.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 
 #define HANDSHAKES_RESERVE_DIVISOR 8
-#define HANDSHAKE_SLOW_NS (3 * NS_PER_S)
 /* Only a stalled backend lets a handshake get this old.  It no longer counts against the limit. */
 #define HANDSHAKE_ABANDONED_NS (TLS_HANDSHAKE_NS + 2 * NS_PER_S)
+
+/*
+ * Backends work on so many new connections at once.  That is enough to keep the cores busy between
+ * two polls, and delays the clients that are already connected by some milliseconds.
+ */
+#define NEWCOMERS_PER_CORE 16
+#define NEWCOMERS_MIN 4
+/*
+ * A connection counts while its login waits, so that handshakes do not take the CPU time that logins
+ * need.  But only until this age, or slow logins would lock out the clients that need none.
+ */
+#define NEWCOMER_LOGIN_NS (200 * NS_PER_MS)
+/* Only a stalled backend leaves a connection untouched for so long. */
+#define NEWCOMER_ABANDONED_NS NS_PER_S
 
 typedef struct Admitted
 {
@@ -35,25 +50,62 @@ typedef struct Handshake
 	uint64_t begun_ns;
 } Handshake;
 
+typedef struct Newcomer
+{
+	uint32_t slot;
+	uint32_t generation;
+	uint64_t begun_ns;
+} Newcomer;
+
 static Admitted *admitted; /* by slot */
 static uint32_t admitted_count[ADMIT_COUNT];
 
 /* Oldest first.  Completed handshakes are removed lazily. */
 static Handshake *handshakes;
 static uint32_t handshake_count;
-/* Failures less successes near the limit.  Detects silent connections that are replaced early. */
-static uint32_t handshake_failures;
+
+/* Removed lazily, too. */
+static Newcomer *newcomers;
+static uint32_t newcomer_count;
+static uint32_t newcomer_limit;
 
 void
 admission_init(void)
 {
-	size_t bytes = node.layout.slot_count * sizeof(Admitted) +
+	size_t bytes = node.layout.slot_count * (sizeof(Admitted) + sizeof(Newcomer)) +
 				   (size_t) config.max_handshakes * sizeof(Handshake);
 
 	admitted = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	Check(admitted != MAP_FAILED);
 	(void) madvise(admitted, bytes, MADV_DONTFORK);
-	handshakes = (Handshake *) (admitted + node.layout.slot_count);
+	newcomers = (Newcomer *) (admitted + node.layout.slot_count);
+	handshakes = (Handshake *) (newcomers + node.layout.slot_count);
+	newcomer_limit = Max(proc_millicores() * NEWCOMERS_PER_CORE / 1000, NEWCOMERS_MIN);
+}
+
+/* ---- newcomers ---- */
+
+/* A backend that reports falsely can only delay new connections until its own have aged. */
+uint32_t
+newcomers_room(uint64_t now_ns)
+{
+	uint32_t kept = 0, in_progress = 0;
+
+	for (uint32_t i = 0; i < newcomer_count; i++)
+	{
+		Newcomer newcomer = newcomers[i];
+		uint32_t progress =
+			atomic_load_explicit(&node.shm->areas[newcomer.slot]->progress, memory_order_relaxed);
+		uint64_t limit_ns = progress == PROGRESS_NONE ? NEWCOMER_ABANDONED_NS : NEWCOMER_LOGIN_NS;
+
+		if (now_ns >= newcomer.begun_ns + limit_ns ||
+			!slot_is_live(node.shm, newcomer.slot, newcomer.generation))
+			continue;
+		newcomers[kept++] = newcomer;
+		in_progress += progress != PROGRESS_SERVED;
+	}
+	newcomer_count = kept;
+	return newcomer_limit - Min(newcomer_limit, in_progress);
 }
 
 /* ---- handshakes ---- */
@@ -70,19 +122,12 @@ static void
 prune_handshakes(uint32_t closed)
 {
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-	uint32_t limit = (uint32_t) config.max_handshakes, kept = 0;
+	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < handshake_count; i++)
-	{
-		if (is_established(handshakes[i].slot))
-			handshake_failures -= Min(handshake_failures, 1);
-		/* Load balancers also connect and leave, but do not come near the limit. */
-		else if (handshakes[i].slot == closed)
-			handshake_failures =
-				handshake_count < limit / 2 ? 0 : Min(handshake_failures + 1, limit);
-		else if (now_ns - handshakes[i].begun_ns < HANDSHAKE_ABANDONED_NS)
+		if (!is_established(handshakes[i].slot) && handshakes[i].slot != closed &&
+			now_ns - handshakes[i].begun_ns < HANDSHAKE_ABANDONED_NS)
 			handshakes[kept++] = handshakes[i];
-	}
 	handshake_count = kept;
 }
 
@@ -98,13 +143,6 @@ handshakes_have_room(uint64_t origin)
 	for (uint32_t i = 0; i < handshake_count; i++)
 		own += admitted[handshakes[i].slot].origin == origin;
 	return limit - handshake_count > Min(reserve, own);
-}
-
-bool
-handshakes_take_long(void)
-{
-	return handshake_count == 0 || handshake_failures > (uint32_t) config.max_handshakes / 2 ||
-		   clock_os.monotonic_ns(&clock_os) - handshakes[0].begun_ns > HANDSHAKE_SLOW_NS;
 }
 
 /* ---- connections ---- */
@@ -156,13 +194,17 @@ admission_check(const Connection *connection)
 void
 admission_enter(const Connection *connection, Admission as, uint32_t slot)
 {
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+
 	Assert(as != ADMIT_NONE && admitted[slot].as == ADMIT_NONE);
 	admitted[slot] = (Admitted){.origin = connection->origin, .as = as};
 	admitted_count[as]++;
+	if (!connection->is_urgent && newcomer_count < node.layout.slot_count)
+		newcomers[newcomer_count++] =
+			(Newcomer){slot, atomic_load(&node.shm->heads[slot].generation), now_ns};
 	/* The table can be full only for a connection that was taken back from a stalled backend. */
 	if (connection->transport != TRANSPORT_PLAIN && handshake_count < config.max_handshakes)
-		handshakes[handshake_count++] =
-			(Handshake){.slot = slot, .begun_ns = clock_os.monotonic_ns(&clock_os)};
+		handshakes[handshake_count++] = (Handshake){.slot = slot, .begun_ns = now_ns};
 }
 
 void

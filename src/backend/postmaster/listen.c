@@ -297,28 +297,17 @@ listen_open(void)
 {
 	bool is_apart = *config.listen_client_http_urls != '\0';
 
-	return open_list(config.listen_peer_urls, LISTENER_PEER, SERVES_ALL) &&
+	return queue_open() && open_list(config.listen_peer_urls, LISTENER_PEER, SERVES_ALL) &&
 		   open_list(config.listen_client_urls, LISTENER_CLIENT,
 					 is_apart ? SERVES_GRPC : SERVES_ALL) &&
 		   open_list(config.listen_client_http_urls, LISTENER_CLIENT, SERVES_HTTP) &&
 		   open_list(config.listen_metrics_urls, LISTENER_METRICS, SERVES_HTTP);
 }
 
-Held held[HELD_MAX];
-uint32_t held_count;
-
-void
-accepting_close_held(void)
-{
-	for (uint32_t i = 0; i < held_count; i++)
-		close(held[i].socket);
-	held_count = 0;
-}
-
 void
 listen_close(void)
 {
-	accepting_close_held();
+	queue_close();
 	for (int i = 0; i < listen_count; i++)
 	{
 		struct sockaddr_un address = {.sun_family = AF_UNSPEC};
@@ -336,10 +325,16 @@ listen_close(void)
 }
 
 void
+accepting_count(int counter)
+{
+	if (node.shm != NULL)
+		atomic_fetch_add_explicit(&node.shm->ended_counters[counter], 1, memory_order_relaxed);
+}
+
+void
 accepting_refuse(int socket, const char *why)
 {
 	close(socket);
-	atomic_fetch_add_explicit(&node.shm->ended_counters[COUNTER_CONNECTIONS_REFUSED], 1,
-							  memory_order_relaxed);
+	accepting_count(COUNTER_CONNECTIONS_REFUSED);
 	log_warn("rejected a connection", LOG_TEXT("reason", why));
 }

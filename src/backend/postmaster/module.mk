@@ -7,5 +7,6 @@ SERVER_OBJS += src/backend/postmaster/listen.o
 SERVER_OBJS += src/backend/postmaster/logging.o
 SERVER_OBJS += src/backend/postmaster/pool.o
 SERVER_OBJS += src/backend/postmaster/postmaster.o
+SERVER_OBJS += src/backend/postmaster/queue.o
 SERVER_OBJS += src/backend/postmaster/responder.o
 SERVER_OBJS += src/backend/postmaster/takeover.o

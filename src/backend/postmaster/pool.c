@@ -7,6 +7,10 @@
  * difference between the modes.  Sockets travel over a channel of which the postmaster keeps both
  * ends: it can take back what a stalled or dead backend has not yet received.
  *
+ * A fork costs more than a short connection, so it pays only for one that lasts.  Probes and arrivals
+ * during a backlog therefore go to the pool (accept.c), and so do the connections of an address
+ * whose dedicated backends keep exiting early.
+ *
  * A PID limit may be invisible, like that of a Kubernetes pod.  So spare pooled backends are forked
  * ahead of dedicated ones.  When fork fails, one takes the new connections and the others exit,
  * which frees PIDs for peer links, threads and the growth of the pool.
@@ -19,9 +23,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/ipc/clientid.h"
 #include "base/port/proc.h"
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
+#include "base/utils/tokenbucket.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 #include "storage/pagecache/page.h"
@@ -37,6 +43,14 @@
 #define SPARES_MAX 16
 /* New connections are spread over one backend per core, but at least this many. */
 #define SPREAD_MIN 4
+/*
+ * A dedicated backend that exits within BRIEF_NS takes a token from its address's bucket.  A health
+ * check over TLS, which is not recognizable beforehand, thus forks at most once a minute.
+ */
+#define BRIEF_NS (5 * NS_PER_S)
+#define BRIEF_TOKEN_NS (60 * NS_PER_S)
+#define BRIEF_BURST_NS (10 * BRIEF_TOKEN_NS)
+#define BRIEF_BUCKETS 512
 
 typedef struct PooledBackend
 {
@@ -55,6 +69,7 @@ typedef struct PooledBackend
 static PooledBackend pool[POOL_BACKENDS_MAX];
 static uint32_t dedicated_count;
 static uint64_t backoff_until_ns;
+static TokenBucket brief_forks[BRIEF_BUCKETS];
 /* The TLS configuration for backends that inherited an older one.  Contains the private key. */
 static int tls_export = -1;
 static uint32_t tls_export_version;
@@ -327,9 +342,30 @@ assign_dedicated(const Connection *connection, uint32_t *slot)
 	return true;
 }
 
+static TokenBucket *
+brief_bucket(uint64_t origin)
+{
+	return &brief_forks[client_of_origin(origin) % BRIEF_BUCKETS];
+}
+
+/* Starts with full buckets, also on a machine that has just booted. */
+static uint64_t
+brief_earned(void)
+{
+	return pool_now() + BRIEF_BURST_NS;
+}
+
+static bool
+is_worth_a_fork(const Connection *connection)
+{
+	return !connection->prefers_pool &&
+		   bucket_level(brief_bucket(connection->origin), brief_earned(), BRIEF_BURST_NS) >=
+			   BRIEF_TOKEN_NS;
+}
+
 /*
- * Finds a backend and a slot for the connection.  The caller keeps its copy of the socket.  Probes
- * and operators are privileged: they get a few dedicated backends beyond the limit.
+ * Finds a backend and a slot for the connection.  The caller keeps its copy of the socket.  Operators
+ * are privileged: they get a few dedicated backends beyond the limit.
  */
 static bool
 pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot)
@@ -340,7 +376,7 @@ pool_assign(const Connection *connection, bool is_privileged, uint32_t *slot)
 		return assign_dedicated(connection, slot);
 	if (is_privileged && limit > 0)
 		limit += RESERVE_TOTAL;
-	if (dedicated_count < limit && pool_now() >= backoff_until_ns)
+	if (dedicated_count < limit && pool_now() >= backoff_until_ns && is_worth_a_fork(connection))
 	{
 		while (spare_count() < spares_wanted() && start_backend(connection->socket) != NULL)
 			continue;
@@ -354,8 +390,7 @@ void
 accepting_dispatch(const Connection *connection)
 {
 	Admission admission = admission_check(connection);
-	bool is_privileged = admission != ADMIT_COMMON || connection->listener == LISTENER_METRICS ||
-						 connection->origin == ORIGIN_UNIX;
+	bool is_privileged = admission != ADMIT_COMMON || connection->origin == ORIGIN_UNIX;
 	uint32_t slot;
 
 	if (admission == ADMIT_NONE)
@@ -483,6 +518,9 @@ pool_backend_ended(const Child *child)
 
 	if (child->places == 1)
 	{
+		if (pool_now() - child->started_ns < BRIEF_NS)
+			bucket_take(brief_bucket(child->origin), brief_earned(), BRIEF_BURST_NS, BRIEF_TOKEN_NS,
+						0);
 		dedicated_count--;
 		node_free_slot(child->slot);
 		return;

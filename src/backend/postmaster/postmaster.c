@@ -27,6 +27,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/port/proc.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -337,7 +338,6 @@ notify_ready(void)
 /* Limit for the last checkpoint.  If it is not finished, the next start replays the log instead. */
 #define CHECKPOINT_LIMIT_S 30
 #define LEAVE_LIMIT_S 10
-#define HANDSHAKES_MS 5 /* how often to look for room while --max-handshakes is reached */
 #define CERTIFICATES_LOOK_S 5
 
 static bool announced;            /* the service manager knows that the node is ready */
@@ -385,6 +385,7 @@ run_node(void)
 	log_info("starting rusd", LOG_TEXT("version", RUSD_VERSION_STRING),
 			 LOG_TEXT("etcd-version", ETCD_VERSION_STRING), LOG_TEXT("name", config.name),
 			 LOG_TEXT("data-dir", config.data_dir), LOG_INTEGER("pid", getpid()));
+	proc_read_core_limit();
 	if (!sizing_layout(&node.layout) ||
 		(node.layout.wal_long_batches && !datadir_keep_older_out()) || !tls_contexts_open() ||
 		tokens_configure() != RUSD_OK || !listen_open())
@@ -473,8 +474,6 @@ wait_ms(void)
 {
 	uint64_t now;
 
-	if (node.state == NODE_RUN && accepting_holds())
-		return HANDSHAKES_MS;
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
 		!links_missing && !node.removed)
 	{
@@ -565,7 +564,7 @@ keep_helpers(void)
 static void
 wait_for_events(const sigset_t *while_waiting)
 {
-	struct pollfd listens[LISTEN_MAX];
+	struct pollfd listens[LISTEN_MAX + 1];
 	/*
 	 * Until the node can serve, connections wait in the accept queue (BOOT-25).  But while this
 	 * member asks the other members, it closes their connections at once.  It cannot answer them
@@ -576,7 +575,8 @@ wait_for_events(const sigset_t *while_waiting)
 	bool waits = node.state == NODE_STARTUP && waiting_receive() != NULL;
 	int count =
 		(node.state == NODE_RUN || asks || waits) && !accepting_is_paused() ? listen_count : 0;
-	int timeout_ms = wait_ms();
+	bool serves = node.state == NODE_RUN || waits;
+	int timeout_ms = serves ? accepting_wait_ms(wait_ms()) : wait_ms();
 	struct timespec timeout = {.tv_sec = timeout_ms / 1000,
 							   .tv_nsec = (long) (timeout_ms % 1000) * 1000000};
 	int ready;
@@ -589,7 +589,8 @@ wait_for_events(const sigset_t *while_waiting)
 											   ? listen_sockets[i].fd
 											   : -1,
 									 .events = POLLIN};
-	ready = ppoll(listens, (nfds_t) count, timeout_ms < 0 ? NULL : &timeout, while_waiting);
+	listens[count] = (struct pollfd){.fd = serves ? queue_descriptor() : -1, .events = POLLIN};
+	ready = ppoll(listens, (nfds_t) count + 1, &timeout, while_waiting);
 	if (ready > 0)
 		signals_let_in(while_waiting);
 	signals_take();
@@ -607,17 +608,17 @@ wait_for_events(const sigset_t *while_waiting)
 	update_links();
 	keep_helpers();
 	if (node.state == NODE_RUN)
-	{
 		pool_supervise();
-		accepting_serve_held();
-	}
+	serves = node.state == (waits ? NODE_STARTUP : NODE_RUN);
 	for (int i = 0; ready > 0 && i < count; i++)
 	{
 		if (listens[i].revents != 0 && asks && !waits)
 			accepting_turn_away(&listen_sockets[i]);
-		else if (listens[i].revents != 0 && node.state == (waits ? NODE_STARTUP : NODE_RUN))
+		else if (listens[i].revents != 0 && serves)
 			accepting_take(&listen_sockets[i]);
 	}
+	if (serves)
+		accepting_serve();
 }
 
 /* ---- the state of the node ---- */

@@ -41,33 +41,75 @@ extern int listen_count;
 extern bool listen_open(void);
 extern void listen_close(void);
 
-/* Accepted connections that wait for their handshake, oldest first.  accept.c fills the table. */
-#define HELD_MAX 2048
-
-typedef struct Held
-{
-	int socket;
-	uint32_t listen_number;
-	uint64_t origin;
-} Held;
-
-extern Held held[HELD_MAX];
-extern uint32_t held_count;
-/* Closes them.  Every new process must do so. */
-extern void accepting_close_held(void);
 /* Closes, counts and logs a connection that is not served. */
 extern void accepting_refuse(int socket, const char *why);
+/* Adds 1 to a Counter of the node, if there is shared memory. */
+extern void accepting_count(int counter);
+
+/* ---- queue.c ---- */
+typedef enum QueueList
+{
+	QUEUE_SILENT, /* the client has sent nothing yet */
+	QUEUE_URGENT, /* peers, probes and Unix sockets */
+	QUEUE_SPARSE, /* no other connection from its address was waiting */
+	QUEUE_BULK,
+	QUEUE_NONE /* it has left the queue; also the number of lists */
+} QueueList;
+
+typedef struct Queued
+{
+	struct Queued *older;
+	struct Queued *newer;
+	uint64_t since_ns; /* when it entered its list */
+	uint64_t origin;
+	int socket;
+	uint32_t listen_number;
+	QueueList list;
+	bool is_closed; /* the client has closed at least its own side */
+	bool is_reset;
+	bool is_probe;
+	bool needs_dialogue; /* TLS or HTTP/2, which cannot work half-closed */
+} Queued;
+
+#define QUEUE_POLL_MAX 256
+
+/* On failure it logs why and returns false. */
+extern bool queue_open(void);
+/* Closes all its descriptors.  Every new process must do so. */
+extern void queue_close(void);
+/* Is readable when queue_poll() has something to report. */
+extern int queue_descriptor(void);
+/* For all lists together.  The caller enforces it. */
+extern uint32_t queue_capacity(void);
+extern uint32_t queue_length(QueueList list);
+/* Counts QUEUE_SPARSE and QUEUE_BULK, and may count too many. */
+extern uint32_t queue_waiting_from(uint64_t origin);
+/* Adds a socket to QUEUE_SILENT.  On failure the caller keeps it. */
+must_check extern bool queue_add(int socket, uint32_t listen_number, uint64_t origin,
+								 uint64_t now_ns);
+extern void queue_move(Queued *entry, QueueList list, uint64_t now_ns);
+/* Returns the socket, which the caller then owns.  The entry is readable until queue_add(). */
+extern int queue_remove(Queued *entry);
+/* Returns the entry after `entry`, or the first if that is NULL.  Returns NULL at the end. */
+extern Queued *queue_next(QueueList list, const Queued *entry, bool newest_first);
+/* Finds connections with new input or a hangup.  Returns their number. */
+extern uint32_t queue_poll(Queued *changed[static QUEUE_POLL_MAX]);
 
 /* ---- accept.c ---- */
+/* How the first bytes of a connection begin. */
+#define TLS_HANDSHAKE_PREFIX "\x16"
+#define HTTP2_PREFIX "PRI "
+
 /* Returns true for a moment after accept() has failed.  Meanwhile no connection is accepted. */
 extern bool accepting_is_paused(void);
-/* Returns false while clients have to wait because of --max-handshakes. */
+/* Returns false while the queue has no room for this listener's connections. */
 extern bool accepting_may(const ListenSocket *listen_socket);
-/* Returns true if accepted connections wait for their handshake. */
-extern bool accepting_holds(void);
-/* Serves those of them that may begin it now. */
-extern void accepting_serve_held(void);
+/* Moves new connections into the queue. */
 extern void accepting_take(const ListenSocket *listen_socket);
+/* Gives a process to those in the queue that may have one now, and drops abandoned ones. */
+extern void accepting_serve(void);
+/* Returns how soon accepting_serve() must run again, if that is less than `limit_ms`. */
+extern int accepting_wait_ms(int limit_ms);
 /* Closes new connections of members.  Used while this member asks them about the cluster. */
 extern void accepting_turn_away(const ListenSocket *listen_socket);
 
@@ -92,13 +134,12 @@ extern void admission_enter(const Connection *connection, Admission as, uint32_t
 extern void admission_leave(uint32_t slot);
 /* Returns true if a client at this address may begin a handshake now. */
 extern bool handshakes_have_room(uint64_t origin);
-/*
- * Returns true if clients may be silent on purpose: the oldest handshake takes so long, or so many come to
- * nothing.
- */
-extern bool handshakes_take_long(void);
+/* Returns how many more connections the backends can take on at the moment. */
+extern uint32_t newcomers_room(uint64_t now_ns);
 
 /* ---- responder.c ---- */
+/* Returns true if responder_start() may be called for a connection to this listener. */
+extern bool responder_is_available(Listener listener, uint64_t now_ns);
 /* Serves a connection while the member waits (bootstrap/startup/waiting.h).  Closes the socket. */
 extern void responder_start(const Connection *connection);
 /* Call it for an ended process that is not in the table of children. */
@@ -143,6 +184,8 @@ typedef struct Child
 	uint32_t slot;   /* UINT32_MAX: none */
 	uint32_t places; /* how many slots it has, from `slot` on; more than 1: a pooled backend */
 	uint32_t generation;
+	uint64_t origin; /* of its connection */
+	uint64_t started_ns;
 	bool is_leaving; /* was told to end, because another connection needs the slot */
 } Child;
 

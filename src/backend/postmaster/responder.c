@@ -36,8 +36,8 @@
 /* Per kind of listener, so that clients cannot crowd out probes. */
 #define RESPONDERS_MAX 16
 #define LISTENER_KINDS (LISTENER_METRICS + 1)
-#define TLS_HANDSHAKE_RECORD 22
-#define HTTP2_PREFACE "PRI "
+/* If all are in use, one that has had this long for its single request makes way for a new one. */
+#define DISPLACE_NS (250 * NS_PER_MS)
 
 typedef struct Responder
 {
@@ -50,7 +50,13 @@ typedef struct Responder
 	char body[BODY_BYTES];
 } Responder;
 
-static pid_t responders[LISTENER_KINDS][RESPONDERS_MAX];
+typedef struct ResponderProcess
+{
+	pid_t pid; /* 0: none */
+	uint64_t started_ns;
+} ResponderProcess;
+
+static ResponderProcess responders[LISTENER_KINDS][RESPONDERS_MAX];
 
 /* ---- pages ---- */
 
@@ -154,7 +160,7 @@ responder_secure(Responder *responder)
 	responder_wait(responder, STREAM_READABLE);
 	if (connection->transport == TRANSPORT_PLAIN ||
 		(connection->transport == TRANSPORT_EITHER && stream_peek(stream, &first, 1) == 1 &&
-		 first != TLS_HANDSHAKE_RECORD))
+		 first != TLS_HANDSHAKE_PREFIX[0]))
 		return true;
 	tls_expect_hosts(peer_places_hosts);
 	status = tls_accept(stream, tls_contexts_get(is_peer ? TLS_PEERS : TLS_CLIENTS),
@@ -338,8 +344,8 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 		if (resolves)
 			confine(CONFINE_BACKEND);
 		length = responder_read(responder, buffer);
-		if (is_peer && length >= strlen(HTTP2_PREFACE) &&
-			memcmp(buffer, HTTP2_PREFACE, strlen(HTTP2_PREFACE)) == 0)
+		if (is_peer && length >= strlen(HTTP2_PREFIX) &&
+			memcmp(buffer, HTTP2_PREFIX, strlen(HTTP2_PREFIX)) == 0)
 			responder_hear_hello(responder, buffer, length);
 		else
 			responder_serve(responder, buffer, length);
@@ -347,27 +353,51 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	_exit(0);
 }
 
+/* Returns an unused entry, or else that of the oldest process. */
+static ResponderProcess *
+responder_to_use(Listener listener)
+{
+	ResponderProcess *oldest = &responders[listener][0];
+
+	for (int i = 0; i < RESPONDERS_MAX; i++)
+	{
+		if (responders[listener][i].pid == 0)
+			return &responders[listener][i];
+		if (responders[listener][i].started_ns < oldest->started_ns)
+			oldest = &responders[listener][i];
+	}
+	return oldest;
+}
+
+bool
+responder_is_available(Listener listener, uint64_t now_ns)
+{
+	const ResponderProcess *process = responder_to_use(listener);
+
+	return process->pid == 0 || now_ns >= process->started_ns + DISPLACE_NS;
+}
+
 void
 responder_start(const Connection *connection)
 {
 	/* After accept(), so that the response is no older than the request. */
 	const WaitingState *state = waiting_receive();
-	pid_t *pids = responders[connection->listener];
+	ResponderProcess *process = responder_to_use(connection->listener);
 	pid_t parent = getpid();
-	int unused = 0;
 
-	while (unused < RESPONDERS_MAX && pids[unused] != 0)
-		unused++;
-	if (state != NULL && unused < RESPONDERS_MAX)
+	if (state != NULL)
 	{
-		/* The postmaster's signals stay blocked in the child, which ends by its deadline. */
-		pid_t pid = fork();
+		pid_t pid;
 
+		if (process->pid != 0)
+			(void) kill(process->pid, SIGKILL);
+		/* The postmaster's signals stay blocked in the child, which ends by its deadline. */
+		pid = fork();
 		if (pid == 0)
 			responder_main(connection, state, parent);
 		if (pid < 0)
 			log_warn("could not fork", LOG_TEXT("kind", "responder"), LOG_ERRNO(errno));
-		pids[unused] = Max(pid, 0);
+		*process = (ResponderProcess){Max(pid, 0), clock_os.monotonic_ns(&clock_os)};
 	}
 	close(connection->socket);
 }
@@ -377,8 +407,8 @@ responder_ended(pid_t pid)
 {
 	for (int listener = 0; listener < LISTENER_KINDS; listener++)
 		for (int i = 0; i < RESPONDERS_MAX; i++)
-			if (responders[listener][i] == pid)
-				responders[listener][i] = 0;
+			if (responders[listener][i].pid == pid)
+				responders[listener][i].pid = 0;
 }
 
 void
@@ -387,10 +417,10 @@ responders_kill(void)
 	for (int listener = 0; listener < LISTENER_KINDS; listener++)
 		for (int i = 0; i < RESPONDERS_MAX; i++)
 		{
-			pid_t pid = responders[listener][i];
+			pid_t pid = responders[listener][i].pid;
 
 			if (pid != 0 && kill(pid, SIGKILL) == 0)
 				(void) waitpid(pid, NULL, 0);
-			responders[listener][i] = 0;
+			responders[listener][i].pid = 0;
 		}
 }

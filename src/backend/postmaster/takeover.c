@@ -74,16 +74,20 @@ run_takeover(pid_t parent)
 static void
 accept_for_responders(void)
 {
-	struct pollfd listens[LISTEN_MAX];
-	int count = waiting_receive() != NULL && !accepting_is_paused() ? listen_count : 0;
+	struct pollfd listens[LISTEN_MAX + 1];
+	bool serves = waiting_receive() != NULL;
+	int count = serves && !accepting_is_paused() ? listen_count : 0;
 
 	for (int i = 0; i < count; i++)
-		listens[i] = (struct pollfd){.fd = listen_sockets[i].fd, .events = POLLIN};
-	if (poll(listens, (nfds_t) count, LISTENER_POLL_MS) <= 0)
-		return;
+		listens[i] = (struct pollfd){
+			.fd = accepting_may(&listen_sockets[i]) ? listen_sockets[i].fd : -1, .events = POLLIN};
+	listens[count] = (struct pollfd){.fd = serves ? queue_descriptor() : -1, .events = POLLIN};
+	(void) poll(listens, (nfds_t) count + 1, LISTENER_POLL_MS);
 	for (int i = 0; i < count; i++)
 		if (listens[i].revents != 0)
 			accepting_take(&listen_sockets[i]);
+	if (serves)
+		accepting_serve();
 }
 
 static bool
@@ -109,6 +113,9 @@ run_listener(pid_t parent)
 	}
 	/* A responder that was just forked still has the ports, which the postmaster is about to open. */
 	responders_kill();
+	/* So may one that was displaced. */
+	while (wait(NULL) > 0)
+		continue;
 	listen_close();
 	return has_succeeded(wait_status);
 }

@@ -16,12 +16,12 @@
  */
 #include "rusd.h"
 
-#include <fcntl.h>
 #include <malloc.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/auth/password.h"
 #include "api/front/front.h"
 #include "base/activity/metrics.h"
 #include "base/ipc/area.h"
@@ -41,9 +41,6 @@
 #include "network/tls/contexts.h"
 #include "session_int.h"
 
-/* What a backend has at least in oom_score_adj, and by how much it exceeds the postmaster. */
-#define OOM_SCORE 600
-#define OOM_SCORE_MORE 50
 /*
  * A turn writes to the socket at most this many times.  Then it handles replies and timers, and
  * reads.  The next turn writes the rest.
@@ -88,27 +85,6 @@ session_read_clock(Session *session)
 }
 
 /* ---- beginning ---- */
-
-/*
- * If the machine runs out of memory, the kernel should kill a backend, and not another process of
- * rusd.  A process may raise its own oom_score_adj without any privilege, but not lower it.  In
- * Kubernetes the postmaster's may be high already.
- */
-void
-session_offer_to_die(void)
-{
-	int file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
-	char text[16] = "";
-	long score;
-
-	if (file < 0)
-		return;
-	(void) !read(file, text, sizeof(text) - 1);
-	score = Min(1000, Max(OOM_SCORE, strtol(text, NULL, 10) + OOM_SCORE_MORE));
-	if (write(file, text, (size_t) snprintf(text, sizeof(text), "%ld", score)) < 0)
-		log_debug("could not raise oom_score_adj", LOG_ERRNO(errno));
-	close(file);
-}
 
 /*
  * For some parameters, 0 means the default of etcd's gRPC library.
@@ -748,8 +724,8 @@ linger(Session *session)
 		session->phase = SESSION_OVER;
 }
 
-void
-session_turn(Session *session)
+static void
+run_phases(Session *session)
 {
 	session->wanted = session->reads = 0;
 	if (unlikely(session->phase < SESSION_SERVES))
@@ -770,6 +746,17 @@ session_turn(Session *session)
 		undo(session);
 	if (session->phase == SESSION_LINGERS)
 		linger(session);
+}
+
+void
+session_turn(Session *session)
+{
+	bool logs_in;
+
+	run_phases(session);
+	logs_in = session->phase == SESSION_SERVES && !hasher_is_idle(session->rpc->hasher);
+	atomic_store_explicit(&my_area->progress, logs_in ? PROGRESS_LOGIN : PROGRESS_SERVED,
+						  memory_order_relaxed);
 }
 
 void
@@ -813,7 +800,6 @@ session_begin(Session *session, const Connection *connection, const Stream *secu
 void
 session_give_up_rights(uint32_t places)
 {
-	session_offer_to_die();
 	if (shm_restrict(my_shm, my_slot, places) != RUSD_OK)
 	{
 		log_warn("could not drop write access to shared memory: exiting");

@@ -84,13 +84,8 @@ typedef struct Session
 	uint8_t *output;    /* NULL while there is nothing to send */
 } Session;
 
-/*
- * The first thing that a backend does: it keeps the right to write `places` slots from my_slot on.
- * If memory runs out, the kernel kills backends before other processes.
- */
+/* The first thing that a backend does: it keeps the right to write `places` slots from my_slot on. */
 extern void session_give_up_rights(uint32_t places);
-/* Only the latter, for a process that has given up its rights already. */
-extern void session_offer_to_die(void);
 /*
  * Advances the handshake of a stream that began as stream_plain().  After RUSD_AGAIN, wait for
  * stream->read_waits or the deadline.  Failures are logged.

@@ -27,8 +27,12 @@
 
 /* Slots of the processes compare, archiver and collector. */
 #define HELPER_SLOTS 3
-/* The default of --max-dedicated-backends is one per so much memory, within these bounds. */
+/*
+ * The default of --max-dedicated-backends is one per so much memory and so many per core, within these
+ * bounds.  An event for many watchers costs a context switch in each dedicated backend.
+ */
 #define MEMORY_PER_DEDICATED (32 * MIB)
+#define DEDICATED_PER_CORE 16
 #define DEDICATED_MIN 8
 #define DEDICATED_MAX 256
 /* Even a small pool has this many groups.  Some are extra, to replace stalled or exiting backends. */
@@ -325,7 +329,12 @@ sizing_connections(ShmLayout *layout)
 	Check(getrlimit(RLIMIT_NOFILE, &files) == 0);
 	limits.files = files.rlim_max;
 	if (config.max_dedicated_backends < 0)
-		limits.dedicated = Min(Max(memory / MEMORY_PER_DEDICATED, DEDICATED_MIN), DEDICATED_MAX);
+	{
+		uint64_t affordable =
+			Min(memory / MEMORY_PER_DEDICATED, proc_millicores() * DEDICATED_PER_CORE / 1000);
+
+		limits.dedicated = Min(Max(affordable, DEDICATED_MIN), DEDICATED_MAX);
+	}
 	for (;; limits.connections--)
 	{
 		limits.isolates = config.max_dedicated_backends >= (int64_t) limits.connections;

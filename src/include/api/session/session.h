@@ -43,6 +43,8 @@ typedef struct Connection
 	 * it.
 	 */
 	uint32_t listen_number;
+	bool is_urgent;      /* it has not waited for backends to have capacity */
+	bool prefers_pool;   /* it does not justify a fork */
 	uint32_t reassigned; /* times that it was taken back from a pooled backend */
 	/* If not 0, `socket` is the channel of a pooled backend with this many slots. */
 	uint32_t pool_slots;

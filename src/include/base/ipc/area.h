@@ -64,6 +64,14 @@ typedef struct UserUsage
 	_Atomic uint32_t watches;
 } UserUsage;
 
+/* Tells the postmaster whether a new connection still waits for this member. */
+typedef enum ConnectionProgress
+{
+	PROGRESS_NONE,  /* its first iteration has not finished */
+	PROGRESS_LOGIN, /* a password waits to be hashed */
+	PROGRESS_SERVED
+} ConnectionProgress;
+
 #define LINK_URLS_BYTES 1024
 #define END_ORDER_WORDS 2 /* of an EndOrder */
 
@@ -159,6 +167,7 @@ typedef struct BackendArea
 	/* -- What operators see. -- */
 	/* When the backend has finished its TLS handshake, it stores its generation here. */
 	cache_aligned _Atomic uint32_t established;
+	_Atomic uint32_t progress;   /* ConnectionProgress */
 	_Atomic uint32_t audit_lost; /* lines of the audit log that are lost, and not reported yet */
 	_Atomic uint64_t state_since_ns;
 	_Atomic uint32_t wait_event; /* WaitEvent */

@@ -35,6 +35,7 @@ import rival
 import scale
 import scaling
 import scrubbing
+import short
 import single
 import snapshot
 import stalls
@@ -42,6 +43,7 @@ import sustained
 import table
 import tenants
 import three
+import overload
 import overtls
 import past
 import plane
@@ -58,7 +60,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
-         "locks": locking.handoffs}
+         "locks": locking.handoffs, "overload": overload.overload, "short": short.short}
 WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 
 

@@ -17,7 +17,6 @@
 
 #include <netinet/in.h>
 #include <signal.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "wire.h"
@@ -264,24 +263,11 @@ options(int argc, char **argv)
 		wire_tls(authority_path, cert, key);
 }
 
-/* A descriptor for each client. */
-static void
-raise_limit(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-		die("getrlimit");
-	limit.rlim_cur = limit.rlim_max;
-	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
-		die("setrlimit");
-}
-
 int
 main(int argc, char **argv)
 {
 	options(argc, argv);
-	raise_limit();
+	wire_raise_file_limit();
 	make_request();
 	epoll = epoll_create1(EPOLL_CLOEXEC);
 	clients = calloc(count, sizeof(*clients));

@@ -29,10 +29,10 @@ LIMIT = 600.0                                       # seconds in which the crowd
 class Crowd:
     """crowd.c at work."""
 
-    def __init__(self, args: argparse.Namespace, server: Node, count: int) -> None:
+    def __init__(self, args: argparse.Namespace, server: Node, count: int, watches: int = WATCHES) -> None:
         program = os.path.join(os.path.dirname(args.load), "crowd")
-        self.process = subprocess.Popen([program, str(server.client), "-c", str(count), "-w", str(WATCHES), "-T", server.tls.authority, "-C", server.tls.cert, "-K", server.tls.key],
-                                        stdout=subprocess.PIPE, bufsize=0)
+        tls = ["-T", server.tls.authority, "-C", server.tls.cert, "-K", server.tls.key] if server.tls else []
+        self.process = subprocess.Popen([program, str(server.client), "-c", str(count), "-w", str(watches), *tls], stdout=subprocess.PIPE, bufsize=0)
 
     def __enter__(self) -> Crowd:
         return self

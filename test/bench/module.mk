@@ -9,6 +9,9 @@ $(BUILD)/test/bench/listen: $(BUILD)/test/bench/listen.o $(BUILD)/test/bench/wir
 $(BUILD)/test/bench/crowd: $(BUILD)/test/bench/crowd.o $(BUILD)/test/bench/wire.o
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
 
+$(BUILD)/test/bench/flood: $(BUILD)/test/bench/flood.o $(BUILD)/test/bench/wire.o
+	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
+
 $(BUILD)/test/bench/json: $(BUILD)/test/bench/json.o $(BUILD)/test/bench/wire.o
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(NGHTTP2_LIBS) $(CRYPTO_LIBS)
 
@@ -20,14 +23,15 @@ $(BUILD)/test/bench/bench_net: $(BUILD)/test/bench/bench_net.o $(BUILD)/librusd.
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
 BENCH ?=
-bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd json handoff)
+bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff)
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
 # The baseline is 0.11.0, the last version that did not verify pages on every read.
 BENCH_BASELINE := build/baseline/rusd-5079c60
 build/baseline/rusd-%:
 	$(call build_release,$(CFLAGS))
-bench-report: $(BUILD)/rusd $(BENCH_BASELINE) $(addprefix $(BUILD)/test/bench/,load listen crowd)
+bench-report: $(BUILD)/rusd $(if $(filter --only,$(BENCH)),,$(BENCH_BASELINE)) \
+		$(addprefix $(BUILD)/test/bench/,load listen crowd flood)
 	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
 		--load $(BUILD)/test/bench/load --baseline $(BENCH_BASELINE) $(BENCH)
 .PHONY: bench bench-report

@@ -33,6 +33,8 @@ typedef struct Wire
 
 extern uint64_t wire_now_ns(void);
 does_not_return extern void die(const char *what);
+/* For a program that needs a descriptor for each of many clients. */
+extern void wire_raise_file_limit(void);
 
 /* Before the first connection; cert and key may be NULL. */
 extern void wire_tls(const char *authority_path, const char *cert, const char *key);

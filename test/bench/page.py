@@ -4,11 +4,13 @@ test/bench/page.py
 """
 from __future__ import annotations
 
+import math
 import re
 from pathlib import Path
 from typing import Any
 
 import chart
+from overload import LEASES, MULTIPLES, RECOVERY_LIMIT
 from table import number
 
 MORE, LESS = True, False        # which is better
@@ -107,18 +109,57 @@ def scaling(rows: list[Any]) -> str:
     return "\n\n".join(table(["1x: " + scenario, *head], lines) for scenario, lines in scenarios.items())
 
 
-def render(results: dict[str, Any], template: Path, directory: Path) -> None:
-    """Writes the chart to directory, and the template with the text between its markers replaced."""
-    tables, svg = comparison(results["parts"])
-    blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
-              "results": tables, "scaling": scaling(results["parts"]["scaling"]),
-              "verification": verification(results["parts"]["verification"])}
+def overload(rows: list[Any]) -> str:
+    """A row per workload and CPU limit, then the totals of all runs."""
+    def shown(value: float, form: str) -> str:
+        return "invalid" if math.isnan(value) else ">%d" % RECOVERY_LIMIT if math.isinf(value) else form.format(value)
+
+    runs: dict[str, dict[str, list[float]]] = {}
+    for what, *values in rows:
+        title, name = what.split(": ")
+        runs.setdefault(title, {})[name] = values
+    lines = []
+    for title, run in runs.items():
+        cells = [title.capitalize()]
+        for multiple in MULTIPLES:
+            ours, other = run["goodput at %dx" % multiple]
+            misses_goal = ours < other or (multiple == MULTIPLES[-1] and run["% of peak at 10x"][0] < 80)
+            cells.append(("**%s**/%s" if misses_goal else "%s/%s") % (shown(ours, "{:,.0f}"), shown(other, "{:,.0f}")))
+        lines.append([*cells, "/".join(shown(value, "{:.1f}") for value in run["recovery, s"])])
+    lost, elections, offered = ([total(run[name][side] for run in runs.values()) for side in (0, 1)]
+                                for name, total in (("leases lost", sum), ("elections", sum), ("% offered", min)))
+    return "%s\n\nLeases lost: %d/%d of %d. Elections: %d/%d. Lowest offered load: %d%%/%d%% of schedule." % (
+        table(["Workload, cores", *("%dx" % multiple for multiple in MULTIPLES), "Recovery (s)"], lines), *lost, LEASES * len(runs), *elections, *offered)
+
+
+def short(rows: list[Any]) -> str:
+    return table(["Server CPU time (µs)", "rusd", "etcd"],
+                 [[what, ("**%s**" if ours > other else "%s") % number(ours), number(other)] for what, ours, other in rows])
+
+
+# These parts can be measured without the others, so each table names its version and hardware.
+SEPARATE = {"overload": overload, "short": short}
+
+
+def render(results: dict[str, Any], template: Path, directory: Path) -> list[Path]:
+    """Writes the chart to directory, and the template with the text between its markers replaced.  Returns the files written."""
+    setup, parts, written = results["setup"], results["parts"], [directory / template.name]
+    caption = "rusd %s, %s." % (setup["rusd"].partition(",")[0], setup["CPU"].rpartition(",")[0])
+    blocks = {name: "%s\n\n%s" % (block(parts[name]), caption) for name, block in SEPARATE.items() if name in parts}
+    svg = None
+    if parts.keys() - SEPARATE.keys():
+        tables, svg = comparison(parts)
+        blocks.update(setup=table(["Setup", "Value"], [list(item) for item in setup.items()], "---"), results=tables,
+                      scaling=scaling(parts["scaling"]), verification=verification(parts["verification"]))
     text = template.read_text("utf-8")
     for name, block in blocks.items():
         text, count = re.subn("(<!-- begin %s -->).*(<!-- end %s -->)" % (name, name),
                               lambda found: "\n\n".join((found[1], block, found[2])), text, flags=re.S)
         if count != 1:
             raise ValueError("%s lacks the markers for %s" % (template, name))
-    (directory / CHART).parent.mkdir(exist_ok=True)
-    (directory / CHART).write_text(svg, "utf-8")
+    if svg is not None:
+        (directory / CHART).parent.mkdir(exist_ok=True)
+        (directory / CHART).write_text(svg, "utf-8")
+        written.append(directory / CHART)
     (directory / template.name).write_text(text, "utf-8")
+    return written

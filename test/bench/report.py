@@ -23,11 +23,13 @@ import common                          # noqa: F401 - puts test/lib on the path
 import crowd
 import elections
 import history
+import overload
 import overtls
 import page
 import rival
 import scale
 import scaling
+import short
 import single
 import table
 import three
@@ -58,7 +60,7 @@ PARTS = {"scale-1x": scale.small, "scale-10x": scale.large, "cluster-put": clust
          "latency": lambda args: single.latency(changed(args, divide=args.divide * 2)),
          "failover": lambda args: elections.failover(changed(args, divide=args.divide * 4)),
          "fanout": watching.fanout, "quota": history.quota, "scaling": scaling.scaling, "handshakes": handshakes,
-         "clients": crowd.crowd,
+         "clients": crowd.crowd, "overload": overload.overload, "short": short.short,
          "verification": lambda args: verification.verification(changed(args, etcd=args.baseline))}
 
 
@@ -72,10 +74,10 @@ def fields(*command: str) -> dict[str, str]:
 
 def describe(args: argparse.Namespace) -> dict[str, str]:
     """Checks the programs, and returns the setup table of the page."""
-    ours, etcd, baseline = (fields(program, "--version") for program in (args.server, args.etcd, args.baseline))
+    ours, etcd = (fields(program, "--version") for program in (args.server, args.etcd))
     if "rusd Version" in etcd or etcd["etcd Version"] != rival.BUILT:
         sys.exit("the report needs etcd %s: install Go, or give its path with --etcd" % rival.BUILT)
-    if "rusd Version" not in baseline:
+    if not args.only and "rusd Version" not in fields(args.baseline, "--version"):
         sys.exit("--baseline must be rusd 0.11.0")
     cpu = fields("lscpu")
     return {"Date": time.strftime("%Y-%m-%d", time.gmtime()),
@@ -105,13 +107,13 @@ def measure(args: argparse.Namespace, path: Path) -> None:
             sys.exit("cannot resume: the date, machine or versions differ from those in %s" % path)
         results = saved
     save(results, path)
-    for name, part in PARTS.items():
+    for name in args.only or PARTS:
         if name in results["parts"]:
             continue
         began = time.monotonic()
         problems.clear()
         try:
-            rows = list(part(args))
+            rows = list(PARTS[name](args))
             check(not problems, "; ".join(problems))
         except Exception:                           # keep measuring; main() fails on the missing part
             traceback.print_exc()
@@ -130,6 +132,7 @@ def options() -> argparse.Namespace:
     p.add_argument("--baseline", help="rusd 0.11.0, for the cost of page verification")
     p.add_argument("--etcd", help="etcd %s (default: build it)" % rival.BUILT)
     p.add_argument("--divide", type=int, default=1, metavar="N", help="smoke test: do 1/N of the work, and write only under build/")
+    p.add_argument("--only", nargs="+", choices=page.SEPARATE, help="run only these parts, and leave the other tables unchanged")
     mode = p.add_mutually_exclusive_group()
     mode.add_argument("--resume", action="store_true", help="run only the parts that have no saved results")
     mode.add_argument("--render", action="store_true", help="write the page from saved results without measuring")
@@ -137,7 +140,9 @@ def options() -> argparse.Namespace:
     args = p.parse_args()
     if args.divide < 1:
         p.error("--divide must be at least 1")
-    for name in () if args.render else ("server", "load", "baseline"):
+    if os.environ.get(overload.SELECTION):
+        p.error("%s would leave the table incomplete: use it with make bench" % overload.SELECTION)
+    for name in () if args.render else ("server", "load") if args.only else ("server", "load", "baseline"):
         if not os.access(getattr(args, name) or "", os.X_OK):
             p.error("--%s must name an executable" % name)
     return args
@@ -146,18 +151,17 @@ def options() -> argparse.Namespace:
 def main() -> None:
     args = options()
     is_smoke = args.divide > 1
-    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "results.json")
+    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "-".join(["results", *sorted(args.only or ())]) + ".json")
     if (args.render or args.resume) and not path.exists():
         sys.exit("no saved results in %s" % path)
     if not args.render:
         measure(args, path)
     results = json.loads(path.read_text())
-    missing = [name for name in PARTS if name not in results["parts"]]
+    missing = [name for name in args.only or PARTS if name not in results["parts"]]
     if missing:
         sys.exit("the page is unchanged, because these parts failed or did not run (see --resume): " + " ".join(missing))
     directory = path.parent if is_smoke else PAGE.parent
-    page.render(results, PAGE, directory)
-    print("wrote %s and %s" % (directory / PAGE.name, directory / page.CHART))
+    print("wrote " + " and ".join(map(str, page.render(results, PAGE, directory))))
 
 
 if __name__ == "__main__":

@@ -513,7 +513,7 @@ offer(uint64_t rate, uint64_t start_ns, uint64_t end_ns)
 		Connection *shared = &lasting[now / MS % CONNECTIONS];
 
 		while (rate == 0 && in_flight < concurrency(now))
-			arrive(now, &lasting[counts.offered % CONNECTIONS]);
+			arrive(now, shared);
 		for (; rate != 0 && next_ns <= now; next_ns += SECOND / rate)
 			if (wire_now_ns() - next_ns < deadline_ns / 10)
 				arrive(next_ns, shared);

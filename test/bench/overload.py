@@ -190,6 +190,8 @@ def measure(args: argparse.Namespace, name: str, workload: str, cores: str, min_
         limit_cores(groups, os.cpu_count() or 1)        # a throttled member is slow to respond and to exit
         result = Result(capacity, tuple(step["good"] if step["fraction"] >= MIN_OFFERED else math.nan for step in steps),
                         min(step["fraction"] for step in steps), last["recovery"], lost, term(followers) - first_term)
+        if any(step["good"] > 1.25 * capacity for step in steps):
+            print("        CAPACITY UNDERESTIMATED: a step exceeded it, so the steps are lower multiples than they claim")
         if any(group.oom_kills() for group in groups):
             print("        a member ran out of memory")
         check(name == ETCD or all(member.process.poll() is None for member in cluster.members.values()), "a member of rusd has exited")

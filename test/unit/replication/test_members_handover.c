@@ -132,6 +132,36 @@ a_pause_is_no_illness(void **state)
 }
 
 /*
+ * [consensus-24] As under CPU throttling, all processes run only now and then, and the walwriter
+ * less often than raft.  The time in between counts for no timeout.
+ */
+static void
+repeated_pauses_cause_no_election(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend backend = begin_backend(leads);
+	uint64_t term = control(leads).term;
+
+	(void) state;
+	for (uint64_t pause = 0; pause < 60; pause++)
+	{
+		(void) propose(&backend, 10);
+		for (uint32_t i = 0; i < MEMBERS; i++)
+			net->nodes[i].disk_stands = pause % 4 != 0;
+		net->now_ns += (500 + 30 * pause) * MS;
+		settle(net);
+		for (uint32_t i = 0; i < MEMBERS; i++)
+		{
+			assert_int_equal(control(&net->nodes[i]).leader_id, leads->id);
+			assert_int_equal(control(&net->nodes[i]).term, term);
+			assert_int_equal(control(&net->nodes[i]).ills, 0);
+		}
+	}
+	end_net(net);
+}
+
+/*
  * If the leader dies, its connections end at once, so the others need not wait for an election
  * timeout.  But one member alone may have lost only its own connection.
  */
@@ -479,6 +509,7 @@ main(void)
 		cmocka_unit_test(a_leader_that_does_not_get_on_hands_over),
 		cmocka_unit_test(who_gets_on_slowly_is_not_ill),
 		cmocka_unit_test(a_pause_is_no_illness),
+		cmocka_unit_test(repeated_pauses_cause_no_election),
 		cmocka_unit_test(a_leader_that_has_died_is_replaced_at_once),
 		cmocka_unit_test(a_leader_hands_over_to_whom_it_is_told),
 		cmocka_unit_test(proposals_wait_for_who_takes_over),

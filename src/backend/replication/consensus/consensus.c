@@ -177,37 +177,27 @@ tell_late_heartbeats(const Consensus *c, uint64_t late_ns)
 }
 
 /*
- * Makes up for missed ticks, but only for those of the last election timeout.  If more are missing,
- * this process has stood still, and could not hear the other members.
+ * [consensus-24] Missed ticks are dropped.  While this process could not run, it could hear neither
+ * the other members nor the walwriter, so that time is no evidence of their failure.
  */
 static bool
 take_ticks(Consensus *c)
 {
 	uint64_t heartbeat_ns = c->options.heartbeat_ns;
+	uint64_t transfer_to = c->raft.transfer_to;
 
 	if (c->now_ns < c->next_tick_ns)
 		return false;
 	if (c->raft.role == ROLE_LEADER && c->now_ns >= c->next_tick_ns + heartbeat_ns)
 		tell_late_heartbeats(c, c->now_ns - c->next_tick_ns - heartbeat_ns);
-	if (c->now_ns > c->next_tick_ns + c->election_ns)
-		c->next_tick_ns = c->now_ns - c->election_ns;
-	/*
-	 * health_look() is called only once for all ticks that are due together, because the other
-	 * processes can make no progress between these ticks.
-	 */
+	c->next_tick_ns += heartbeat_ns;
+	if (c->next_tick_ns <= c->now_ns)
+		c->next_tick_ns = c->now_ns + heartbeat_ns;
 	health_look(c);
-	while (c->now_ns >= c->next_tick_ns)
-	{
-		bool is_made_up = c->now_ns >= c->next_tick_ns + heartbeat_ns;
-		uint64_t transfer_to = c->raft.transfer_to;
-
-		core_tick(c, c->health.is_corrupt || (c->health.ills & (ILL_APPLY | ILL_PAGES)) != 0,
-				  is_made_up);
-		if (transfer_to == 0 && c->raft.transfer_to != 0)
-			handover_tell(&c->raft,
-						  c->health.is_corrupt ? "it has found corruption" : "leader is stalled");
-		c->next_tick_ns += heartbeat_ns;
-	}
+	core_tick(c, c->health.is_corrupt || (c->health.ills & (ILL_APPLY | ILL_PAGES)) != 0);
+	if (transfer_to == 0 && c->raft.transfer_to != 0)
+		handover_tell(&c->raft,
+					  c->health.is_corrupt ? "it has found corruption" : "leader is stalled");
 	c->inbox.told_nonsense = false;
 	stalls_tick(c);
 	tell_log_needed(c);

@@ -327,11 +327,8 @@ extern uint64_t core_random(Consensus *c);
  * results are in the update, which is valid until the next step.
  */
 extern const RaftUpdate *core_step(Consensus *c, const RaftEvent *event);
-/*
- * Handles a tick.  `is_ill` says that the applier or the reading of pages makes no progress.
- * `is_made_up` says that this tick comes late, and that the next one follows at once.
- */
-extern void core_tick(Consensus *c, bool is_ill, bool is_made_up);
+/* Handles a tick.  `is_ill` says that the applier or the reading of pages makes no progress. */
+extern void core_tick(Consensus *c, bool is_ill);
 /* Has the leader lost all connections that it had made to this member? */
 extern bool core_is_deserted(const Consensus *c);
 

@@ -377,13 +377,13 @@ core_random(Consensus *c)
 }
 
 void
-core_tick(Consensus *c, bool is_ill, bool is_made_up)
+core_tick(Consensus *c, bool is_ill)
 {
 	RaftEvent tick = {.kind = RAFT_TICK,
 					  .random = core_random(c),
 					  .is_ill = is_ill,
 					  .is_removed = atomic_load(&c->shm->requests->member_removed) != 0,
-					  .is_deserted = !is_made_up && core_is_deserted(c),
+					  .is_deserted = core_is_deserted(c),
 					  .gone = find_gone(c)};
 
 	core_step(c, &tick);

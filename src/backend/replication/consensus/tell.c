@@ -27,9 +27,6 @@
  * for election, and hands over if it leads (raft/raft.h).  Only progress counts, not time: an
  * applier that needs many pages for one long entry, or waits for one page read after the other, is
  * not ill.  The core itself measures how long the disk of the log makes no progress.
- *
- * health_look() is called once in a turn that has ticks, however many ticks there are.  After a
- * pause of this process many ticks are due, but they say nothing about the other processes.
  */
 
 static bool

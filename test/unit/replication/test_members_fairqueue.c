@@ -264,6 +264,147 @@ more_connections_get_no_more(void **state)
 	end_net(net);
 }
 
+/* Lets the appliers in `members`, a bit mask, catch up once.  No ticket is redeemed meanwhile. */
+static void
+apply_once(uint32_t members)
+{
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		net->nodes[i].applier_stands = (members >> i & 1) == 0;
+	settle(net);
+	stop_appliers(true);
+}
+
+static uint32_t
+bit_of(const Node *node)
+{
+	return 1U << (node - net->nodes);
+}
+
+/* Its puts cost as much as the others, but reserve so few pages that only the scheduler limits them. */
+static Writer *
+add_heavy_user(Node *node)
+{
+	Writer *writer = add_writer(node, client_of_user(HEAVY));
+
+	writer->backend.frames = PATH_PAGES;
+	writer->backend.work = (PAGES - PATH_PAGES) * 256;
+	return writer;
+}
+
+#define WARM_UP 6
+#define STEPS 24
+#define BACKLOG 100
+
+/*
+ * A heavy user keeps a backlog on each of `members`.  In each step the leader applies what is
+ * committed, and a light user writes through it.  Followers apply in every `period`-th step.  Returns
+ * the mean number of heavy puts ahead of a light one.
+ */
+static uint32_t
+mean_ahead(uint32_t members, int period)
+{
+	Writer *heavy[MEMBERS] = {NULL}, *light;
+	uint32_t proposed[MEMBERS] = {0}, ahead = 0;
+	const Raft *raft;
+
+	begin_contended();
+	raft = &leader(net)->consensus->raft;
+	light = add_writer(leader(net), client_of_user(LIGHT));
+	stop_appliers(true);
+	for (uint32_t i = 0; i < members; i++)
+		heavy[i] = add_heavy_user(&net->nodes[(leader(net) - net->nodes + 1 + i) % MEMBERS]);
+	for (int step = -WARM_UP; step < STEPS; step++)
+	{
+		for (uint32_t i = 0; i < members; i++)
+		{
+			put_many(heavy[i], (int) (applied(heavy[i]) + BACKLOG - proposed[i]));
+			proposed[i] = applied(heavy[i]) + BACKLOG;
+		}
+		run_for(1, MS);
+		if (step >= 0)
+			ahead += (uint32_t) (raft->last_index - raft->applied_index);
+		put_many(light, 1);
+		run();
+		apply_once(step % period == 0 ? UINT32_MAX : bit_of(leader(net)));
+		assert_int_equal(applied(light), step + WARM_UP + 1);
+	}
+	/* No member's backlog starves. */
+	for (uint32_t i = 0; i < members; i++)
+		assert_true(applied(heavy[i]) >= (uint32_t) (STEPS / period) * QUANTUM_PUTS / MEMBERS);
+	end_net(net);
+	return ahead / STEPS;
+}
+
+/* [consensus-25] */
+static void
+more_members_get_no_more(void **state)
+{
+	(void) state;
+	for (int period = 1; period <= 2; period++)
+		for (uint32_t members = 1; members <= MEMBERS; members++)
+			assert_in_range(mean_ahead(members, period), QUANTUM_PUTS / 2, WINDOW_PUTS);
+}
+
+/* The same for puts of four quanta, each of which is charged 24 rounds of 1 ms. */
+static void
+more_members_get_no_more_large_entries(void **state)
+{
+	Writer *large[MEMBERS];
+	uint32_t count = 0;
+
+	(void) state;
+	begin_contended();
+	for (uint32_t i = 0; i < MEMBERS; i++)
+	{
+		large[i] = add_heavy_user(&net->nodes[i]);
+		large[i]->backend.work = 1000 * 1000;
+		put_many(large[i], 100);
+	}
+	run_for(480, MS);
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		count += applied(large[i]);
+	assert_in_range(count, 480 / 24, 480 / 24 + 2 * MEMBERS);
+	end_net(net);
+}
+
+/* However much a user has written elsewhere, it keeps its part of a window, and soon all of it. */
+static void
+the_charge_for_remote_writes_is_bounded(void **state)
+{
+	Writer *near, *far;
+
+	(void) state;
+	begin_contended();
+	near = add_heavy_user(leader(net));
+	far = add_heavy_user(follower(net));
+	put_many(far, 200);
+	run_for(100, MS);
+	assert_in_range(in_flight_of(near, WINDOW_PUTS), WINDOW_PUTS / MEMBERS, WINDOW_PUTS / 2);
+	run_for(100, MS);
+	put_many(far, 1);
+	run();
+	/* The current round is partly used.  An equal split between the two would allow half a window. */
+	assert_in_range(in_flight_of(near, 200), QUANTUM_PUTS + 1, WINDOW_PUTS);
+	end_net(net);
+}
+
+static void
+a_lone_user_gets_a_quantum_on_each_member(void **state)
+{
+	Writer *heavy[MEMBERS];
+
+	(void) state;
+	begin_idle();
+	for (uint32_t i = 0; i < MEMBERS; i++)
+	{
+		heavy[i] = add_heavy_user(&net->nodes[i]);
+		heavy[i]->backend.work *= 4; /* 125 puts nearly fill a quantum */
+	}
+	for (uint32_t i = 0; i < 2 * MEMBERS; i++)
+		assert_int_equal(in_flight_of(heavy[i % MEMBERS], 125), 125);
+	end_net(net);
+}
+
 /* A connection that always has more to write must not keep the client's other ones waiting. */
 static void
 connections_of_a_client_alternate(void **state)
@@ -674,6 +815,10 @@ main(void)
 		cmocka_unit_test(a_light_writer_waits_for_one_window),
 		cmocka_unit_test(a_backlog_does_not_block_its_ring),
 		cmocka_unit_test(more_connections_get_no_more),
+		cmocka_unit_test(more_members_get_no_more),
+		cmocka_unit_test(more_members_get_no_more_large_entries),
+		cmocka_unit_test(the_charge_for_remote_writes_is_bounded),
+		cmocka_unit_test(a_lone_user_gets_a_quantum_on_each_member),
 		cmocka_unit_test(connections_of_a_client_alternate),
 		cmocka_unit_test(cost_counts_not_requests),
 		cmocka_unit_test(a_grant_pays_for_its_expiry),

@@ -507,11 +507,12 @@ typedef struct Flow
 {
 	ClientId client;
 	uint64_t used_ns;
-	TokenBucket deficit;   /* filled by FairQueue.earned */
-	TokenBucket budget;    /* filled by time */
-	uint64_t write_ns;     /* what a write takes from `budget`; 0: there is no limit */
-	uint64_t budgets_seen; /* budgets_changes() when write_ns was read */
-	uint32_t backlog;      /* number of tickets */
+	TokenBucket deficit;    /* filled by FairQueue.earned */
+	TokenBucket budget;     /* filled by time */
+	uint64_t write_ns;      /* what a write takes from `budget`; 0: there is no limit */
+	uint64_t budgets_seen;  /* budgets_changes() when write_ns was read */
+	uint64_t remote_writes; /* through other members, and not charged to `deficit` yet */
+	uint32_t backlog;       /* number of tickets */
 	Ticket *first;
 	Ticket *last;
 	struct Flow *next; /* in FairQueue.backlogged */

@@ -11,8 +11,8 @@
  *	 different clients on one connection are independent.
  * - At most WINDOW rounds are in flight between admission and apply.
  *
- * Each member schedules its own clients.  Write budgets are cluster-wide: each member also charges
- * the writes that it receives from the others.
+ * Each member schedules its own clients.  A user's quantum and write budget are cluster-wide: each
+ * member also charges the writes that it receives from the others.
  *
  * src/backend/replication/consensus/fairqueue.c
  */
@@ -52,7 +52,7 @@ quantum(const Consensus *c)
 
 /*
  * The cap bounds the wait after a bulk delete, whose estimate can be huge.  An entry above the
- * quantum stalls all other writes, and its user may send one through each voter, so it costs more.
+ * quantum stalls all other writes, and every voter must receive and apply it, so it costs more.
  * Such debt leaves the log idle.  A client without a user gets none, because a follower cannot tell
  * whether that client contends only with its own writes through other members.
  */
@@ -149,9 +149,20 @@ charge_budget(const Consensus *c, Flow *flow)
 		bucket_take(&flow->budget, c->now_ns, SECOND_NS, flow->write_ns, 2 * SECOND_NS);
 }
 
+/*
+ * [consensus-25] Under contention, a write also pays for its user's writes through other members,
+ * at its own cost because the log does not record theirs.  It pays for at most one per other voter,
+ * so no member's backlog starves, even next to an older version that charges nothing.  Those beyond
+ * a window are forgiven.
+ */
 static void
 charge(const Consensus *c, Flow *flow, uint64_t cost)
 {
+	uint64_t remote = Min(flow->remote_writes, Max(c->raft.voters_count, 1) - 1);
+
+	flow->remote_writes = Min(flow->remote_writes - remote, WINDOW * QUANTUM / cost);
+	if (quantum(c) == QUANTUM)
+		cost += cost * remote;
 	bucket_take(&flow->deficit, c->fair.earned, quantum(c), cost, cost);
 	charge_budget(c, flow);
 }
@@ -410,8 +421,11 @@ fairqueue_note_remote(Consensus *c, ClientId client, uint32_t kind)
 		client = client_of_user(user);
 	contention_note(&c->fair.writers, client, c->now_ns);
 	contention_note(&c->shm->cores->contention, client, c->now_ns);
-	if (user != 0 && budgets_exist(c->shm) && (flow = flow_of(c, client)) != NULL)
-		charge_budget(c, flow);
+	/* A follower cannot tell clients without a user apart. */
+	if (user == 0 || (flow = flow_of(c, client)) == NULL)
+		return;
+	flow->remote_writes++;
+	charge_budget(c, flow);
 }
 
 void

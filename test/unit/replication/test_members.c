@@ -198,6 +198,37 @@ an_answer_belongs_to_its_question(void **state)
 	end_net(net);
 }
 
+/* Each attempt is repeated before its response arrives, while new readers keep coming. */
+static void
+reads_finish_despite_slow_round_trips(void **state)
+{
+	(void) state;
+	for (int way = 0; way < 2; way++)
+	{
+		Net *net = begin_ready();
+		Backend reader = begin_backend(way == 0 ? leader(net) : follower(net));
+		uint64_t first = 0;
+
+		slow_down(net, 600 * MS);
+		for (uint64_t tick = 0, answered = 0; tick < 5 * ELECTION; tick++)
+		{
+			uint64_t sequence = ask_for_read(&reader);
+
+			first = tick == 0 ? sequence : first;
+			ticks(net, 1);
+			for (Reply reply; (reply = answer(&reader)).sequence != 0; answered++)
+			{
+				assert_int_equal(reply.status, RUSD_OK);
+				assert_int_equal(reply.sequence, first + answered);
+				/* A whole round trip lies between a request and its read index. */
+				assert_true(tick >= answered + 12);
+			}
+			assert_true(tick <= answered + 12 + ELECTION / 2);
+		}
+		end_net(net);
+	}
+}
+
 /*
  * By a flush the walwriter can commit an entry while raft is still in the middle of a turn.  The
  * applier answers the client at once.  The client may then read at another member, which asks this
@@ -424,6 +455,7 @@ main(void)
 		cmocka_unit_test(nothing_is_acknowledged_before_it_is_flushed),
 		cmocka_unit_test(reads_are_confirmed_by_a_majority),
 		cmocka_unit_test(an_answer_belongs_to_its_question),
+		cmocka_unit_test(reads_finish_despite_slow_round_trips),
 		cmocka_unit_test(a_read_index_has_what_a_flush_has_committed_meanwhile),
 		cmocka_unit_test(members_change_one_by_one),
 		cmocka_unit_test(a_full_log_leaves_entries_where_they_are),

@@ -383,6 +383,90 @@ put_many(const Net *net, int64_t count, uint64_t granted_at)
 														.applied_ns = net->now_ns});
 }
 
+/* Like a backend, repeats the request when raft says so.  Returns how many ticks it has taken. */
+static int
+renew_slowly(Net *net, Backend *backend, int64_t id)
+{
+	Reply reply = ask(net, backend, QUESTION_KEEP_ALIVE, id);
+	int count = 0;
+
+	while (reply.status == RUSD_AGAIN)
+	{
+		assert_true(++count < TTL * SECOND);
+		ticks(net, 1);
+		reply = reply.sequence == 0 ? answer(backend) : ask(net, backend, QUESTION_KEEP_ALIVE, id);
+	}
+	assert_int_equal(reply.status, RUSD_OK);
+	assert_int_equal(reply.lease.granted, TTL);
+	return count;
+}
+
+/* Overloaded members respond late but steadily, so the leader stays and could revoke leases. */
+static void
+renewals_finish_despite_slow_round_trips(void **state)
+{
+	(void) state;
+	for (uint64_t way = 0; way < 4; way++)
+	{
+		Net *net = begin_new();
+		Backend backend = begin_backend(way % 2 == 0 ? leader(net) : follower(net));
+		uint64_t term = control(leader(net)).term;
+
+		slow_down(net, (way < 2 ? 300 : 600) * MS);
+		put_many(net, 2, 1000000);
+		for (int passed = 0; passed < 3 * TTL * SECOND; passed += SECOND)
+		{
+			passed += renew_slowly(net, &backend, 1);
+			ticks(net, SECOND);
+		}
+		assert_true(is_there(leader(net), 1));
+		assert_false(is_there(leader(net), 2));
+		assert_int_equal(control(leader(net)).term, term);
+		end_net(net);
+	}
+}
+
+/* [consensus-14] The lease would expire while a quorum confirms the leader. */
+static void
+a_renewal_counts_from_its_arrival(void **state)
+{
+	Net *net = begin_new();
+	Backend near = begin_backend(leader(net));
+
+	(void) state;
+	slow_down(net, 200 * MS);
+	put_many(net, 1, 1000000);
+	ticks(net, TTL * SECOND - 2);
+	assert_true(renew_slowly(net, &near, 1) > 2);
+	end_net(net);
+}
+
+/* The backend hears nothing meanwhile, but in the end it gets to check its deadline. */
+static void
+a_lost_renewal_is_sent_again(void **state)
+{
+	Net *net = begin_new();
+	Node *leads = leader(net);
+	Backend far = begin_backend(follower(net));
+	Reply reply;
+
+	(void) state;
+	grant(net, &far, 7, TTL);
+	leads->paused = true;
+	assert_int_equal(ask(net, &far, QUESTION_KEEP_ALIVE, 7).sequence, 0);
+	lose_all(leads);
+	leads->paused = false;
+	ticks(net, ELECTION / 2);
+	assert_int_equal(answer(&far).lease.granted, TTL);
+
+	net->cut[far.node - net->nodes][leads - net->nodes] = true;
+	assert_int_equal(ask(net, &far, QUESTION_KEEP_ALIVE, 7).sequence, 0);
+	ticks(net, 4 * ELECTION);
+	reply = answer(&far);
+	assert_true(reply.sequence != 0 && reply.status == RUSD_AGAIN);
+	end_net(net);
+}
+
 /* LEASE-23 */
 static void
 many_run_out_in_portions(void **state)
@@ -627,15 +711,18 @@ a_quorum_may_take_its_time(void **state)
 	c->options = (ConsensusOptions){.heartbeat_ns = 100 * MS, .clock = &clock.ops};
 	c->election_ns = 1000 * MS;
 	c->now_ns = 5000 * MS;
-	assert_false(confirm_is_fresh(c));
+	assert_false(confirm_is_fresh(c, 0));
 	assert_true(confirm_is_due(c));
 	confirm_begun(c, 7);
 	c->now_ns += 500 * MS;
 	confirm_take(c, &update);
-	assert_true(confirm_is_fresh(c));
+	assert_true(confirm_is_fresh(c, 0));
 	/* After that another member may lead, which gives leases only an election timeout more. */
 	c->now_ns += 500 * MS;
-	assert_false(confirm_is_fresh(c));
+	assert_false(confirm_is_fresh(c, 0));
+	/* It stays valid for the requests that preceded its round, and only for those. */
+	assert_true(confirm_is_fresh(c, 1));
+	assert_false(confirm_is_fresh(c, 2));
 	free(c);
 }
 
@@ -648,6 +735,9 @@ main(void)
 		cmocka_unit_test(no_such_lease_is_said_of_what_is_applied),
 		cmocka_unit_test(a_renewal_that_comes_too_late_waits_for_the_end),
 		cmocka_unit_test(a_standstill_within_a_turn_renews_nothing),
+		cmocka_unit_test(renewals_finish_despite_slow_round_trips),
+		cmocka_unit_test(a_renewal_counts_from_its_arrival),
+		cmocka_unit_test(a_lost_renewal_is_sent_again),
 		cmocka_unit_test(a_pause_lets_nothing_run_out),
 		cmocka_unit_test(a_deposed_leader_revokes_nothing),
 		cmocka_unit_test(what_was_decided_before_another_led_is_void),

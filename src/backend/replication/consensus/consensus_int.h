@@ -216,6 +216,7 @@ typedef struct Confirm
 typedef struct Waiter
 {
 	uint64_t sequence;
+	uint64_t attempt; /* the first one that began after the request; valid once it is `asked` */
 	uint32_t slot;
 	uint32_t generation;
 } Waiter;
@@ -244,10 +245,10 @@ extern uint64_t confirm_want(Consensus *c);
  */
 extern uint64_t confirm_index(const Consensus *c, uint64_t round);
 /*
- * Has a quorum confirmed a short time ago that this member leads?  If the last confirmation is
- * getting old, also requests the next round.
+ * Has a quorum confirmed that this member leads, either a short time ago or in `round`, which may be
+ * 0?  If the last confirmation is getting old, also requests the next round.
  */
-extern bool confirm_is_fresh(Consensus *c);
+extern bool confirm_is_fresh(Consensus *c, uint64_t round);
 /* Does a leader have to begin a round now? */
 extern bool confirm_is_due(const Consensus *c);
 /* Notes that the core has begun the round and gave it this id. */
@@ -796,6 +797,7 @@ typedef struct Ask
 	uint64_t round;
 	/* The term of the leader that the question was sent to, or 0 if it was not sent. */
 	uint64_t sent_term;
+	uint64_t sent_ns;
 } Ask;
 
 typedef struct LeaseAsks

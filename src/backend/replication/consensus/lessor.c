@@ -51,6 +51,11 @@
  * At most this many questions of other members wait for an answer.  Further questions are dropped.
  */
 #define GUESTS_MAX 65536
+/*
+ * How many election timeouts a request may wait for other members.  Through a follower it can take
+ * three round trips: its own, the rest of the current confirmation round, and the next round.
+ */
+#define ROUND_TRIP_ELECTIONS 4
 
 StaticAssert((uint64_t) SPREAD_SECONDS *IN_A_SECOND > LEASES_MAX, "there is always room");
 
@@ -197,22 +202,27 @@ time_left(const Consensus *c, const LeaseEnd *end, const LeaseState *lease)
  * Finds out how much time a lease has left, and before that gives it its full time again if it
  * `renews`.  Returns RUSD_NOT_FOUND if this member knows no such lease.  Returns RUSD_AGAIN if that
  * is not possible at the moment: this member is not sure that it still leads, or the lease is about
- * to be revoked (LEASE-34).
+ * to be revoked (LEASE-34).  `round` is the request's confirmation round, or 0.
+ *
+ * Only the response needs a confirmation.  The renewal takes effect before that, so that the lease
+ * cannot expire while the quorum is slow.
  */
 static Status
-lessor_ask(Consensus *c, int64_t id, bool renews, LeaseTime *time)
+lessor_ask(Consensus *c, int64_t id, bool renews, uint64_t round, LeaseTime *time)
 {
 	Lessor *lessor = &c->lessor;
 	LeaseState lease;
 	uint32_t place;
 	Status status;
 	LeaseEnd *end;
+	bool is_confirmed;
 
-	if (!lessor_counts(c) || !confirm_is_fresh(c))
+	if (!lessor_counts(c))
 		return RUSD_AGAIN;
+	is_confirmed = confirm_is_fresh(c, round);
 	status = leases_find(c->shm, id, &place, &lease);
 	if (status != RUSD_OK)
-		return status;
+		return is_confirmed ? status : RUSD_AGAIN;
 	end = end_of(c, place, &lease);
 	if (renews)
 	{
@@ -227,8 +237,11 @@ lessor_ask(Consensus *c, int64_t id, bool renews, LeaseTime *time)
 			return RUSD_AGAIN;
 		}
 		end->ns = clock_of(c) + (uint64_t) lease.ttl * NS_PER_S;
-		count(c->shm->areas[PROC_RAFT], COUNTER_LEASES_RENEWED, 1);
 	}
+	if (!is_confirmed)
+		return RUSD_AGAIN;
+	if (renews)
+		count(c->shm->areas[PROC_RAFT], COUNTER_LEASES_RENEWED, 1);
 	*time = time_left(c, end, &lease);
 	return RUSD_OK;
 }
@@ -481,9 +494,10 @@ lessor_note_left(Consensus *c)
  * A question about a lease whose time is up waits until the lease is gone (LEASE-34).  A member
  * that does not lead sends all questions of a turn to the leader, in one message.
  *
- * A question waits here for half an election timeout at most.  Then a backend is told to ask again,
- * and the backend decides when it has asked long enough.  Questions of other members are forgotten.
- * So a question that got lost on its way needs no special care.
+ * A question waits here for half an election timeout.  Then a backend is told to ask again, and the
+ * backend decides when it has asked long enough.  Questions of other members are forgotten.  One
+ * that waits for the leader or a quorum stays longer: starting over would discard the response, and
+ * no renewal would finish while round trips are slow.
  */
 
 /* ---- the way to and from the leader ----------------------------------------------------------- */
@@ -519,8 +533,8 @@ send_told(Consensus *c)
 }
 
 /*
- * Adds a question to the message for the leader.  The same question is not sent to the same leader
- * twice.
+ * Adds a question to the message for the leader.  It is repeated every half election timeout, because
+ * it may have been lost.  The first response counts.
  */
 static void
 ask_leader(Consensus *c, Ask *ask)
@@ -529,13 +543,16 @@ ask_leader(Consensus *c, Ask *ask)
 	PeerOps *peers = c->options.peers;
 	const Raft *raft = &c->raft;
 
-	if (ask->sent_term == raft->hard_state.term || raft->leader_id == 0 ||
+	if ((ask->sent_term == raft->hard_state.term &&
+		 c->now_ns - ask->sent_ns < c->election_ns / 2) ||
+		raft->leader_id == 0 ||
 		peers->level(peers, raft->leader_id) < entry_level(ENTRY_LEASE_GRANT))
 		return;
 	if (asks->asked_count == LEASES_ASKED_MAX)
 		send_asked(c);
 	asks->asked[asks->asked_count++] = ask->ask;
 	ask->sent_term = raft->hard_state.term;
+	ask->sent_ns = c->now_ns;
 }
 
 /* ---- answers ---------------------------------------------------------------------------------- */
@@ -582,7 +599,7 @@ try_to_answer(Consensus *c, Ask *ask)
 	LeaseTime time = {0};
 
 	if (is_sure || (renews && !c->options.keepalive_waits))
-		status = lessor_ask(c, ask->ask.lease, renews, &time);
+		status = lessor_ask(c, ask->ask.lease, renews, ask->round, &time);
 	if (status == RUSD_AGAIN || (status == RUSD_NOT_FOUND && !is_sure))
 	{
 		if (ask->round == 0)
@@ -706,6 +723,15 @@ leaseasks_told(Consensus *c, const PeerMessage *message)
 	leaseasks_wake(c);
 }
 
+static uint64_t
+timeout_of(const Consensus *c, const Ask *ask)
+{
+	bool waits_for_members =
+		c->raft.role == ROLE_LEADER ? index_of(c, ask) == 0 : c->raft.leader_id != 0;
+
+	return waits_for_members ? ROUND_TRIP_ELECTIONS * c->election_ns : c->election_ns / 2;
+}
+
 /* Looks at a waiting question.  Returns false if it can be forgotten. */
 static bool
 goes_on_waiting(Consensus *c, Ask *ask, bool ticked)
@@ -728,7 +754,7 @@ goes_on_waiting(Consensus *c, Ask *ask, bool ticked)
 			answers_owe(c, from->slot, from->generation, -1);
 		return false;
 	}
-	if (c->now_ns - ask->came_ns < c->election_ns / 2)
+	if (c->now_ns - ask->came_ns < timeout_of(c, ask))
 		return true;
 	if (is_own)
 	{

@@ -21,6 +21,9 @@
  * When this member uses the answer, another one may lead already.  That does no harm, because a new
  * leader gives each lease an additional election timeout.  The time must not be much shorter,
  * because the answers of a quorum may take that long when members are far apart.
+ *
+ * A round that began after a request is valid for that request however long it takes, as for a read
+ * index: any later leader starts its lease clock after the request was made.
  */
 
 uint64_t
@@ -37,11 +40,12 @@ confirm_index(const Consensus *c, uint64_t round)
 }
 
 bool
-confirm_is_fresh(Consensus *c)
+confirm_is_fresh(Consensus *c, uint64_t round)
 {
 	const ClockOps *clock = c->options.clock;
 	uint64_t heartbeat_ns = c->options.heartbeat_ns;
 	uint64_t age_ns = c->now_ns - c->confirm.answered_ns;
+	bool is_recent = c->confirm.answered_ns != 0 && age_ns + heartbeat_ns <= c->election_ns;
 
 	if (age_ns >= heartbeat_ns && c->confirm.wanted <= c->confirm.answered)
 		(void) confirm_want(c);
@@ -49,7 +53,7 @@ confirm_is_fresh(Consensus *c)
 	 * This process may have stood still since the turn began, and another member may lead by now.
 	 * So the time of the turn does not do.
 	 */
-	return c->confirm.answered_ns != 0 && age_ns + heartbeat_ns <= c->election_ns &&
+	return (is_recent || (round != 0 && c->confirm.answered >= round)) &&
 		   clock->monotonic_ns(clock) - c->now_ns < heartbeat_ns;
 }
 
@@ -90,10 +94,11 @@ confirm_take(Consensus *c, const RaftUpdate *update)
 /*
  * A linearizable read waits until everything up to its read index is applied.  All backends that
  * have asked share one attempt to get a read index (RAFT-22).  Those that ask while it is under way
- * wait for the next one.  If an attempt gets no answer within half an election timeout, it is
- * replaced by another one with a new id (RAFT-23).  The core refuses an attempt when there is no
- * leader or when the leader has committed nothing in its term.  Such an attempt is repeated when
- * something has changed.
+ * wait for the next one.  If an attempt gets no answer within half an election timeout, another one
+ * with the next id follows (RAFT-23).  A late answer still serves the requests that preceded its
+ * attempt; otherwise no read would finish while round trips are slow.  The core refuses an attempt
+ * when there is no leader or when the leader has committed nothing in its term.  Such an attempt is
+ * repeated when something has changed.
  */
 
 /*
@@ -129,7 +134,6 @@ reads_begin(Consensus *c, RaftEvent *event)
 
 	if (again ? !reads->ask_again : reads->count == 0)
 		return false;
-	reads->asked = reads->count;
 	reads->ask_again = false;
 	reads->asked_in_vain = false;
 	reads->asked_ns = c->now_ns;
@@ -138,20 +142,26 @@ reads_begin(Consensus *c, RaftEvent *event)
 }
 
 static void
-answer_reads(Consensus *c, uint64_t index)
+answer_reads(Consensus *c, const RaftReadReady *read)
 {
 	Reads *reads = &c->reads;
+	uint32_t done = 0;
 
-	for (uint32_t i = 0; i < reads->asked; i++)
+	for (; done < reads->asked; done++)
 	{
-		const Waiter *waiter = &reads->list[i];
+		const Waiter *waiter = &reads->list[done];
 
+		/* Ids start at a random number in each incarnation, and may wrap around. */
+		if (reads->attempt - read->read_id > reads->attempt - waiter->attempt)
+			break;
 		answers_owe(c, waiter->slot, waiter->generation, -1);
-		answers_give(c, waiter->slot, waiter->generation, waiter->sequence, RUSD_OK, index);
+		answers_give(c, waiter->slot, waiter->generation, waiter->sequence, RUSD_OK, read->index);
 	}
-	reads->count -= reads->asked;
-	memmove(reads->list, reads->list + reads->asked, reads->count * sizeof(reads->list[0]));
-	reads->asked = 0;
+	if (done == 0)
+		return;
+	reads->count -= done;
+	reads->asked -= done;
+	memmove(reads->list, reads->list + done, reads->count * sizeof(reads->list[0]));
 	reads->told_ns = c->now_ns;
 }
 
@@ -162,17 +172,19 @@ reads_take(Consensus *c, const RaftUpdate *update, bool has_other_leader)
 	bool has_changed = update->role_changed || update->committed || update->configured;
 
 	if (update->read_id != 0)
+	{
 		reads->attempt = update->read_id;
+		while (reads->asked < reads->count)
+			reads->list[reads->asked++].attempt = update->read_id;
+	}
 	for (uint32_t i = 0; i < update->read_count; i++)
 	{
 		const RaftReadReady *read = &update->reads[i];
 
-		if (read->read_id != reads->attempt || reads->asked == 0)
-			continue;
-		if (read->index == 0)
+		if (read->index != 0)
+			answer_reads(c, read);
+		else if (read->read_id == reads->attempt && reads->asked > 0)
 			reads->asked_in_vain = true;
-		else
-			answer_reads(c, read->index);
 	}
 	if (reads->asked > 0)
 		reads->ask_again |= has_other_leader || (has_changed && reads->asked_in_vain);

@@ -463,6 +463,8 @@ try_keys(const Options *options, char message[MESSAGE_SIZE])
 static bool
 set_up_jwt(const Options *options, char message[MESSAGE_SIZE])
 {
+	/* The first JSON object would open /dev/urandom, which a backend's sandbox denies. */
+	json_object_seed(0);
 	keys.ttl_ns = TTL_DEFAULT_NS;
 	if (token_is_given(options->ttl) && !duration_parse(options->ttl, &keys.ttl_ns))
 		return refuse(message, "ttl=%s is not a duration such as 10m or 1h30m", options->ttl);

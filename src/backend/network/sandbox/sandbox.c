@@ -85,7 +85,7 @@ static const struct
 	{SANDBOX_READ, "ioctl", {IS(1, TCGETS)}}, /* stdio, on a device */
 	{SANDBOX_READ, "prctl", {IS(0, PR_SET_NO_NEW_PRIVS)}},
 	{SANDBOX_READ, "landlock_create_ruleset landlock_add_rule landlock_restrict_self", {ANY}},
-	{SANDBOX_READ, "seccomp", {IS(1, SECCOMP_FILTER_FLAG_SPEC_ALLOW)}},
+	{SANDBOX_READ, "seccomp", {LACKS(1, UINT32_MAX & ~SECCOMP_FILTER_FLAG_SPEC_ALLOW)}},
 	{SANDBOX_WRITE, "openat pwrite64 ftruncate fallocate fsync fdatasync sync_file_range", {ANY}},
 	{SANDBOX_WRITE, "umask mkdirat linkat symlinkat unlinkat renameat renameat2", {ANY}},
 	{SANDBOX_WRITE, "ioctl", {IS(1, FS_IOC_GETFLAGS)}},
@@ -194,6 +194,19 @@ denial_handler(int signal_number, siginfo_t *info, void *context)
 	errno = saved_errno;
 }
 
+/*
+ * Without SPEC_ALLOW, kernels before 5.16 turn on costly speculation mitigations.  gVisor rejects the
+ * flag.
+ */
+static bool
+load_filter(const struct sock_fprog *filter)
+{
+	long flags = SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+
+	return syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, filter) == 0 ||
+		   (errno == EINVAL && syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0L, filter) == 0);
+}
+
 static bool
 install_filter(const struct sock_fprog *filter)
 {
@@ -207,11 +220,9 @@ install_filter(const struct sock_fprog *filter)
 			code[i].k = (uint32_t) getpid();
 	sigemptyset(&set);
 	sigaddset(&set, SIGSYS);
-	/* Without SPEC_ALLOW, kernels before 5.16 turn on costly speculation mitigations. */
 	return sigaction(SIGSYS, &action, NULL) == 0 && sigprocmask(SIG_UNBLOCK, &set, NULL) == 0 &&
 		   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
-		   syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW,
-				   &(struct sock_fprog){filter->len, code}) == 0;
+		   load_filter(&(struct sock_fprog){filter->len, code});
 }
 
 /* ---- Landlock ---- */
@@ -279,6 +290,7 @@ probe_mechanism(bool *mechanism)
 	{
 		struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
 
+		(void) prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* SIGSYS would dump core */
 		*mechanism = true;
 		_exit(!sandbox_seal(NULL, NULL) || !sandbox_enter(&(Sandbox){.filter = {1, &allow}}, -1));
 	}

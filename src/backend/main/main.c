@@ -6,6 +6,8 @@
  */
 #include "rusd.h"
 
+#include <sys/syscall.h>
+
 #include "api/auth/rootpassword.h"
 #include "backup/restore/commands.h"
 #include "backup/salvage/salvage.h"
@@ -27,7 +29,9 @@ main(int argc, char **argv)
 	int exit_status;
 
 	handle_signals_as_init();
+	survive_file_size_limit();
 	forbidden_calls_hide();
+	forbidden_calls_probe();
 	crash_handlers_install();
 	/* Must come before anything keeps a pointer into argv, which process titles overwrite. */
 	process_title_init(argc, argv);
@@ -55,5 +59,11 @@ main(int argc, char **argv)
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
+	if (!call_is_survivable(SYS_memfd_create) || !call_is_survivable(SYS_pipe2))
+	{
+		log_error("a system call filter forbids memfd_create or pipe2, which rusd needs: add "
+				  "SystemCallFilter=memfd_create pipe2 to the unit");
+		return 1;
+	}
 	return root_password_load(false) && tls_library_init() ? postmaster_main() : 1;
 }

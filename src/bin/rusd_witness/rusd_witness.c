@@ -406,6 +406,7 @@ main(int argc, char **argv)
 	static Witness witness;
 
 	handle_signals_as_init();
+	survive_file_size_limit();
 	(void) signal(SIGPIPE, SIG_IGN);
 	if (argc == 2 && (strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "--help") == 0))
 	{

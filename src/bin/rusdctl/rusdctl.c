@@ -262,6 +262,7 @@ main(int argc, char **argv)
 	const char *name = argc > 0 ? basename(argv[0]) : "";
 
 	handle_signals_as_init();
+	survive_file_size_limit();
 	signal(SIGPIPE, SIG_IGN);
 	/* Scripts that were written for one of etcd's tools work with a link to rusdctl. */
 	ctl.name = strcmp(name, "etcdctl") == 0 || strcmp(name, "etcdutl") == 0 ? name : "rusdctl";

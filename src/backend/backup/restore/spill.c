@@ -18,10 +18,12 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include "backup/restore/spill.h"
+#include "base/port/forbidden.h"
 #include "base/port/mapped.h"
 #include "base/port/scratch.h"
 
@@ -168,7 +170,8 @@ spill_begin(Bytes source)
 	spill.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
 	spill.is_active = true;
 	Check(sigaction(SIGPROF, &on_timer, NULL) == 0 && sigaction(SIGBUS, &on_bus_error, NULL) == 0);
-	(void) setitimer(ITIMER_PROF, &(struct itimerval){interval, interval}, NULL);
+	if (call_is_survivable(SYS_setitimer))
+		(void) setitimer(ITIMER_PROF, &(struct itimerval){interval, interval}, NULL);
 }
 
 void
@@ -180,7 +183,8 @@ spill_end(void)
 	spill.source = (Bytes){0};
 	for (size_t i = 0; i < SPILL_WATCHED_MAX; i++)
 		spill.watched[i] = NULL;
-	(void) setitimer(ITIMER_PROF, &(struct itimerval){0}, NULL);
+	if (call_is_survivable(SYS_setitimer))
+		(void) setitimer(ITIMER_PROF, &(struct itimerval){0}, NULL);
 	if (spill.statm >= 0)
 		close(spill.statm);
 }

@@ -22,7 +22,6 @@ report_begin(int argc, char **argv)
 {
 	/* Nothing here needs cleaning up, and the locks must not outlive rusdctl. */
 	(void) prctl(PR_SET_PDEATHSIG, SIGKILL);
-	(void) signal(SIGXFSZ, SIG_IGN);
 	/* The server log would repeat the findings, with advice that is meant for a running member. */
 	if (config_parse(argc, argv) >= 0 || log_open("panic", "console", "stderr") != RUSD_OK)
 		return false;

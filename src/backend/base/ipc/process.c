@@ -19,6 +19,7 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
+#include "base/port/forbidden.h"
 #include "base/port/mapped.h"
 #include "base/port/resolve.h"
 #include "base/utils/log.h"
@@ -293,7 +294,7 @@ process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent)
 void
 process_yields(void)
 {
-	if (setpriority(PRIO_PROCESS, 0, YIELDING_NICE) != 0)
+	if (!call_is_survivable(SYS_setpriority) || setpriority(PRIO_PROCESS, 0, YIELDING_NICE) != 0)
 		log_debug("could not lower the priority of a process", LOG_ERRNO(errno));
 }
 
@@ -310,5 +311,18 @@ process_drop_privileges(bool uses_files)
 	kept &= data[0].permitted;
 	memset(data, 0, sizeof(data));
 	data[0].effective = data[0].permitted = kept;
-	(void) syscall(SYS_capset, &header, data);
+	if (call_is_survivable(SYS_capset))
+		(void) syscall(SYS_capset, &header, data);
+}
+
+bool
+process_can_drop_privileges(void)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct data[2] = {0};
+
+	(void) syscall(SYS_capget, &header, data);
+	/* Setting the present capabilities changes nothing. */
+	return (data[0].permitted | data[1].permitted) == 0 ||
+		   (call_is_survivable(SYS_capset) && syscall(SYS_capset, &header, data) == 0);
 }

@@ -1,13 +1,6 @@
 /*
  * forbidden.c
- *	  Makes system calls that a container forbids look missing (port/forbidden.h).
- *
- * The filter of a container allows a list of system calls.  Some filters are older than the calls
- * that glibc prefers, and answer those with EPERM; that of Docker before 20.10.10 does so.  Only
- * after ENOSYS does glibc use the older call.  After EPERM no thread and no program can be started.
- *
- * So the process gets one more filter, which answers ENOSYS.  If several filters answer with an
- * error, the kernel takes the answer of the one that was added last.
+ *	  Running under the system call filter of a container or service manager.
  *
  * src/backend/base/port/forbidden.c
  */
@@ -19,12 +12,25 @@
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <signal.h>
 #include <stddef.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/port/forbidden.h"
+
+/* ==== filters that return an error ==== */
+
+/*
+ * The filter of a container allows a list of system calls.  Some filters are older than the calls
+ * that glibc prefers, and answer those with EPERM; that of Docker before 20.10.10 does so.  Only
+ * after ENOSYS does glibc use the older call.  After EPERM no thread and no program can be started.
+ *
+ * So the process gets one more filter, which answers ENOSYS.  If several filters answer with an
+ * error, the kernel takes the answer of the one that was added last.
+ */
 
 /* With these arguments, each call fails before it does anything. */
 static bool
@@ -51,4 +57,63 @@ forbidden_calls_hide(void)
 	/* Only a process that can gain no privileges may add a filter. */
 	(void) prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
 	(void) prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program);
+}
+
+/* ==== filters that kill ==== */
+
+/*
+ * No later filter can override a kill, and a process cannot read its filters.  So a child tries each
+ * call.  These are the calls of the server that lie in a systemd group which etcd can do without,
+ * except those of the sandbox, which has its own probe.
+ */
+static struct
+{
+	long number;
+	bool is_fatal;
+} probed[] = {
+	{.number = SYS_capset},       /* @privileged */
+	{.number = SYS_fchown},       /* @chown, @privileged */
+	{.number = SYS_setpriority},  /* @resources */
+	{.number = SYS_setitimer},    /* @timer */
+	{.number = SYS_memfd_create}, /* @ipc */
+	{.number = SYS_pipe2},        /* @ipc */
+};
+
+static bool
+kills_child(long call)
+{
+	int status;
+	pid_t child = fork();
+
+	if (child == 0)
+	{
+		(void) prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* SIGSYS would dump core */
+		(void) is_forbidden(call);
+		_exit(0);
+	}
+	return child > 0 && waitpid(child, &status, 0) == child && WIFSIGNALED(status) &&
+		   WTERMSIG(status) == SIGSYS;
+}
+
+void
+forbidden_calls_probe(void)
+{
+	if (prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER)
+		return;
+	(void) signal(SIGCHLD, SIG_DFL); /* if it were ignored, there would be no exit status */
+	for (size_t i = 0; i < lengthof(probed); i++)
+		probed[i].is_fatal = kills_child(probed[i].number);
+}
+
+bool
+call_is_survivable(long call)
+{
+	size_t i = 0;
+
+	while (i < lengthof(probed) && probed[i].number != call)
+		i++;
+	Check(i < lengthof(probed));
+	if (probed[i].is_fatal)
+		errno = EPERM;
+	return !probed[i].is_fatal;
 }

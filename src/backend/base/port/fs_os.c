@@ -761,5 +761,5 @@ fs_status(int64_t result)
 {
 	if (result >= 0)
 		return RUSD_OK;
-	return result == -ENOSPC || result == -EDQUOT ? RUSD_NO_ROOM : RUSD_IO;
+	return result == -ENOSPC || result == -EDQUOT || result == -EFBIG ? RUSD_NO_ROOM : RUSD_IO;
 }

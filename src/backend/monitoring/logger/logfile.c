@@ -9,11 +9,13 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 #include <zlib.h>
 
 #include "base/port/clock.h"
+#include "base/port/forbidden.h"
 #include "base/port/fs.h"
 #include "logger_int.h"
 
@@ -451,6 +453,15 @@ oldfiles_pause_ms(const Logger *logger)
  * into a new file.
  */
 
+static bool
+logfile_set_owner(int file, const struct stat *like)
+{
+	struct stat now;
+
+	return (fstat(file, &now) == 0 && now.st_uid == like->st_uid && now.st_gid == like->st_gid) ||
+		   (call_is_survivable(SYS_fchown) && fchown(file, like->st_uid, like->st_gid) == 0);
+}
+
 /*
  * Opens or creates a log file.  `before` is the status of an older file, whose owner and mode the
  * new file gets.  If it is NULL, only the owner may read and write a new file.
@@ -463,7 +474,7 @@ logfile_create(const char *path, int flags, const struct stat *before)
 	/*
 	 * If the owner cannot be changed, the mode stays 0600, because nobody else may read the file.
 	 */
-	if (file >= 0 && before != NULL && fchown(file, before->st_uid, before->st_gid) == 0)
+	if (file >= 0 && before != NULL && logfile_set_owner(file, before))
 		(void) fchmod(file, before->st_mode & 07777);
 	return file;
 }

@@ -60,6 +60,8 @@ extern void process_act_for(uint32_t slot, uint32_t generation);
  * signal.
  */
 extern void process_drop_privileges(bool uses_files);
+/* Returns false if this process has capabilities, and a system call filter forbids dropping them. */
+extern bool process_can_drop_privileges(void);
 /* Lowers the priority, for work that nobody waits for. */
 extern void process_yields(void);
 /* Sets what ps shows: "rusd: " and this text. */

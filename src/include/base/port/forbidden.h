@@ -1,6 +1,6 @@
 /*
  * forbidden.h
- *	  Makes system calls that a container forbids look missing.
+ *	  Running under the system call filter of a container or service manager.
  *
  * src/include/base/port/forbidden.h
  */
@@ -12,5 +12,13 @@
  * effect.  Has no effect where nothing is forbidden.
  */
 extern void forbidden_calls_hide(void);
+
+/*
+ * Finds out which of the calls that etcd never makes would kill the caller, as those outside
+ * systemd's SystemCallFilter= do.  Call it before the process has threads or children.
+ */
+extern void forbidden_calls_probe(void);
+/* Takes a SYS_... number that forbidden.c lists.  If the result is false, errno is EPERM. */
+extern bool call_is_survivable(long call);
 
 #endif /* PORT_FORBIDDEN_H */

@@ -1,6 +1,6 @@
 /*
  * init.h
- *	  Makes signals work in a program that may be process 1 of a container.
+ *	  Signal handling that every program sets up first.
  *
  * src/include/base/port/init.h
  */
@@ -27,6 +27,22 @@ handle_signals_as_init(void)
 		return;
 	(void) signal(SIGINT, end_by_signal);
 	(void) signal(SIGTERM, end_by_signal);
+}
+
+static void
+do_nothing_on_signal(int signal_number)
+{
+	(void) signal_number;
+}
+
+/*
+ * Makes a write beyond RLIMIT_FSIZE fail with EFBIG, instead of killing the process without a message.
+ * Unlike SIG_IGN, a handler is not inherited by the programs that this one runs.
+ */
+static inline void
+survive_file_size_limit(void)
+{
+	(void) signal(SIGXFSZ, do_nothing_on_signal);
 }
 
 #endif /* PORT_INIT_H */

@@ -123,6 +123,14 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new TLS files"
           runbook: doc/alerts.md#rusdtlsreloadfailed
 
+      - alert: RusdHelperFailing
+        expr: rusd_condition{condition="helper-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a helper process that keeps dying"
+          runbook: doc/alerts.md#rusdhelperfailing
+
       - alert: RusdInitialClusterStale
         expr: rusd_condition{condition="initial-cluster-stale"} == 1
         for: 15m
@@ -134,7 +142,7 @@ groups:
       - alert: RusdMemberCondition
         expr: >-
           rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*",
-          condition!~"archive-.*|tls-reload-failed|initial-cluster-stale",
+          condition!~"archive-.*|helper-failing|tls-reload-failed|initial-cluster-stale",
           condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
         for: 15m
         labels: {severity: warning}

@@ -327,6 +327,7 @@ tests:
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-not-fenced"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-read-only"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="peer-refused"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="helper-failing"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-stopped"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-failing"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-behind"}', values: '0x9 1x29 0x60'}
@@ -390,6 +391,13 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: archive-behind, severity: warning}
             exp_annotations: {summary: "m cannot archive its WAL or backups", runbook: doc/alerts.md#rusdarchivebehind}
       - {eval_time: 41m, alertname: RusdArchiveBehind, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdHelperFailing, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdHelperFailing
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: helper-failing, severity: warning}
+            exp_annotations: {summary: "m has a helper process that keeps dying", runbook: doc/alerts.md#rusdhelperfailing}
+      - {eval_time: 41m, alertname: RusdHelperFailing, exp_alerts: []}
       - {eval_time: 14m, alertname: RusdTlsReloadFailed, exp_alerts: []}
       - eval_time: 15m
         alertname: RusdTlsReloadFailed

@@ -212,6 +212,17 @@ essential_ended(const Child *child, int wait_status)
 	node_begin_kill(NODE_CRASHED);
 }
 
+/* The postmaster itself uses SIGTERM, and some exit statuses are messages to it. */
+static bool
+helper_has_failed(int wait_status)
+{
+	int status = WEXITSTATUS(wait_status);
+
+	if (WIFSIGNALED(wait_status))
+		return WTERMSIG(wait_status) != SIGTERM;
+	return status != 0 && status != EXIT_REMOVED && status != EXIT_FORCE;
+}
+
 static void
 child_ended(Child *child, int wait_status)
 {
@@ -231,6 +242,8 @@ child_ended(Child *child, int wait_status)
 													 : "peer process was terminated by a signal",
 					 LOG_INTEGER("pid", ended.pid),
 					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
+		if (ended.kind != PROC_BACKEND && helper_has_failed(wait_status))
+			node_note_helper_failure(ended.kind);
 		if (ended.kind == PROC_PEER)
 		{
 			links_ended(node.shm, ended.slot,

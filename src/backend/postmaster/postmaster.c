@@ -766,6 +766,7 @@ kill_again(void)
 static bool
 postmaster_advance(void)
 {
+	node_note_progress();
 	switch (node.state)
 	{
 		case NODE_STARTUP:

@@ -8,6 +8,7 @@
 
 #include <unistd.h>
 
+#include "../../../src/backend/replication/consensus/consensus_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/members_fixture.h"
 #include "base/ipc/area.h"
@@ -109,6 +110,58 @@ who_gets_on_slowly_is_not_ill(void **state)
 	atomic_fetch_add(&positions->page_service, 1);
 	ticks(net, 2 * ELECTION + 3);
 	assert_int_equal(control(leads).ills, ILL_APPLY | ILL_PAGES);
+	end_net(net);
+}
+
+static char postmaster_state;
+static int postmaster_probes;
+
+static char
+probe_postmaster(void)
+{
+	postmaster_probes++;
+	return postmaster_state;
+}
+
+/* A postmaster in this state may go without progress for so many stall timeouts, and no longer. */
+static void
+postmaster_has_timeouts(Net *net, char state, int timeouts)
+{
+	Node *leads = leader(net);
+	_Atomic uint32_t *progress = &leads->shm->requests->postmaster_progress;
+
+	leads->consensus->options.probe_postmaster = probe_postmaster;
+	postmaster_state = state;
+	postmaster_probes = 0;
+	for (int round = 1; round <= 2; round++)
+	{
+		atomic_fetch_add(progress, 1);
+		ticks(net, ELECTION);
+		assert_int_equal(postmaster_probes, 0); /* an idle postmaster is rarely woken */
+		ticks(net, timeouts * 2 * ELECTION - 1);
+		assert_ptr_equal(leader(net), leads);
+		assert_int_equal(control(leads).ills, 0);
+		postmaster_probes = 0;
+	}
+	ticks(net, 3);
+	assert_ptr_not_equal(leader(net), leads);
+	assert_int_equal(control(leads).ills, ILL_POSTMASTER);
+	atomic_fetch_add(progress, 1);
+	ticks(net, 1);
+	assert_int_equal(control(leads).ills, 0);
+	leads->consensus->options.probe_postmaster = NULL;
+}
+
+static void
+a_stalled_postmaster_ends_leadership_but_a_slow_one_does_not(void **state)
+{
+	Net *net = begin_ready();
+
+	(void) state;
+	postmaster_has_timeouts(net, 'T', 1);
+	postmaster_has_timeouts(net, 'D', 5);
+	postmaster_has_timeouts(net, '?', 5);
+	postmaster_has_timeouts(net, 'R', 30);
 	end_net(net);
 }
 
@@ -508,6 +561,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_leader_that_does_not_get_on_hands_over),
 		cmocka_unit_test(who_gets_on_slowly_is_not_ill),
+		cmocka_unit_test(a_stalled_postmaster_ends_leadership_but_a_slow_one_does_not),
 		cmocka_unit_test(a_pause_is_no_illness),
 		cmocka_unit_test(repeated_pauses_cause_no_election),
 		cmocka_unit_test(a_leader_that_has_died_is_replaced_at_once),

@@ -548,6 +548,8 @@ check_linearizable_read(HttpPage *page)
 
 	if (atomic_load_explicit(&page->call->rpc->shm->root->follows, memory_order_relaxed) != 0)
 		return status_text(RUSD_FOLLOWING);
+	if ((rpc_control(page->call->rpc)->ills & ILL_POSTMASTER) != 0)
+		return "the postmaster is stalled";
 	if (condition == NULL)
 		condition = check_read(page, false);
 	if (condition == NULL && !rpc_control(page->call->rpc)->ready)

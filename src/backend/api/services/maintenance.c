@@ -321,7 +321,7 @@ maintenance_downgrade(RpcCall *call)
 
 /* The most alarms that an answer lists. */
 #define ALARMS_MAX 256
-#define OWN_ERRORS_MAX 14
+#define OWN_ERRORS_MAX 15
 
 /* ---- Alarm ---- */
 
@@ -459,6 +459,7 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 		{(control->ills & ILL_FLUSH) != 0, "writing the log stands still"},
 		{(control->ills & ILL_APPLY) != 0, "applying stands still"},
 		{(control->ills & ILL_PAGES) != 0, "reading pages stands still"},
+		{(control->ills & ILL_POSTMASTER) != 0, "the postmaster is stalled"},
 		{shm_disk_is_full(shm), "its disk is full"},
 		/* rusdctl usage looks for these two. */
 		{full == FULL_SERVES, "full: what exists goes on"},

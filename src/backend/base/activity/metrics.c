@@ -606,6 +606,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	metrics_add(page, (control->ills & ILL_APPLY) != 0, "rusd_ill{work=\"apply\"}");
 	metrics_add(page, (control->ills & ILL_FLUSH) != 0, "rusd_ill{work=\"flush\"}");
 	metrics_add(page, (control->ills & ILL_PAGES) != 0, "rusd_ill{work=\"page-reads\"}");
+	metrics_add(page, (control->ills & ILL_POSTMASTER) != 0, "rusd_ill{work=\"postmaster\"}");
 	add_conditions(page, shm);
 	add_repairs(page, shm->repairs);
 	add_history(page, shm);

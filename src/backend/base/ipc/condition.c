@@ -25,6 +25,13 @@ static const struct
 #undef RUSD_CONDITION
 };
 
+static const char *const process_names[] = {
+#define RUSD_PROC(symbol, title, essential) [PROC_##symbol] = title,
+#include "base/ipc/proctypelist.h"
+#undef RUSD_PROC
+	[CONDITION_LOGGER] = "logger",
+};
+
 /* Returns the previous value of until_ns. */
 static uint64_t
 condition_store(ConditionState *state, uint64_t detail, uint64_t until_ns)
@@ -86,6 +93,13 @@ condition_set_for_postmaster(Shm *shm, Condition condition, bool is_raised)
 	Assert(condition < CONDITION_COUNT);
 	condition_store(&shm->ended_conditions[condition], CONDITION_NO_DETAIL,
 					is_raised ? UNTIL_CLEARED : 0);
+}
+
+void
+condition_report_for_postmaster(Shm *shm, Condition condition, uint64_t detail, uint64_t until_ns)
+{
+	Assert(condition < CONDITION_COUNT);
+	condition_store(&shm->ended_conditions[condition], detail, until_ns);
 }
 
 static void
@@ -157,6 +171,10 @@ condition_describe(Condition condition, uint64_t detail, char text[CONDITION_TEX
 			break;
 		case DETAIL_SEGMENT:
 			snprintf(text, CONDITION_TEXT_BYTES, "%s (segment %016" PRIx64 ")", what, detail);
+			break;
+		case DETAIL_PROCESS:
+			snprintf(text, CONDITION_TEXT_BYTES, "%s (%s)", what,
+					 detail < lengthof(process_names) ? process_names[detail] : "unknown");
 			break;
 		default:
 			snprintf(text, CONDITION_TEXT_BYTES, "%s", what);

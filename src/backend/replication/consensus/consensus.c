@@ -194,7 +194,7 @@ take_ticks(Consensus *c)
 	if (c->next_tick_ns <= c->now_ns)
 		c->next_tick_ns = c->now_ns + heartbeat_ns;
 	health_look(c);
-	core_tick(c, c->health.is_corrupt || (c->health.ills & (ILL_APPLY | ILL_PAGES)) != 0);
+	core_tick(c, c->health.is_corrupt || (c->health.ills & ~(uint32_t) ILL_FLUSH) != 0);
 	if (transfer_to == 0 && c->raft.transfer_to != 0)
 		handover_tell(&c->raft,
 					  c->health.is_corrupt ? "it has found corruption" : "leader is stalled");

@@ -960,8 +960,10 @@ typedef struct Health
 {
 	Watch applier;
 	Watch pager;
-	uint32_t ills;   /* what stood still at the last health_look(): ILL_... flags */
-	bool is_corrupt; /* a condition with EFFECT_CORRUPT is raised */
+	Watch postmaster;
+	uint64_t postmaster_suspicion; /* see postmaster_is_stalled() */
+	uint32_t ills;                 /* what stood still at the last health_look(): ILL_... flags */
+	bool is_corrupt;               /* a condition with EFFECT_CORRUPT is raised */
 } Health;
 
 typedef struct Tell

@@ -3,16 +3,21 @@
  *	  Process raft: its parameters, the entry by which this member makes itself known, and the loop
  *	  around consensus_step().
  *
- * The process sleeps only in its latch.  It opens no file and no socket, and looks up no name.
+ * The process sleeps only in its latch.  It opens no socket and no file outside /proc, and looks up
+ * no name.
  *
  * src/backend/replication/consensus/raftmain.c
  */
 #include "rusd.h"
 
+#include <signal.h>
+#include <unistd.h>
+
 #include "api/auth/rootpassword.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
 #include "base/ipc/root.h"
+#include "base/port/proc.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -91,6 +96,20 @@ stall_ticks(void)
 	return (uint32_t) ((timeout_ns + tick_ns - 1) / tick_ns);
 }
 
+/* In /proc/PID/stat the state follows the name, which is in parentheses and may contain some. */
+static char
+probe_postmaster(void)
+{
+	char text[64];
+	const char *name_end;
+
+	(void) kill(getppid(), SIGURG);
+	name_end = proc_read(getppid(), "stat", text, sizeof(text)) ? strrchr(text, ')') : NULL;
+	if (name_end == NULL || name_end[1] != ' ')
+		return '?';
+	return name_end[2];
+}
+
 does_not_return static void
 stop_diverged(void)
 {
@@ -109,6 +128,7 @@ raft_main(void)
 {
 	ConsensusOptions options = {
 		.clock = &clock_os,
+		.probe_postmaster = probe_postmaster,
 		.heartbeat_ns = (uint64_t) config.heartbeat_interval * NS_PER_MS,
 		.raft = {.election_ticks = (uint32_t) (config.election_timeout / config.heartbeat_interval),
 				 .ill_ticks = stall_ticks(),

@@ -20,7 +20,7 @@
 /* ==== health ==== */
 
 /*
- * This member is ill if its log, its applier or its pager has work but makes no progress, or if
+ * This member is ill if its log, applier, pager or postmaster has work but makes no progress, or if
  * it has found corruption.
  *
  * An ill member would be a bad leader.  So it says in its answers that it is ill, does not stand
@@ -78,6 +78,50 @@ pager_stands_still(Consensus *c)
 	return stands_still(c, &c->health.pager, has_work || service % 2 == 1, service);
 }
 
+/*
+ * How many stall timeouts the postmaster may go without progress.  A stopped one gets one.  A blocked
+ * one may be waiting for a kernel lock whose holder is throttled.  A runnable one competes with
+ * hundreds of backends for the CPU, so only an endless loop may reach its limit.
+ */
+#define POSTMASTER_BLOCKED_TIMEOUTS 5
+#define POSTMASTER_RUNNABLE_TIMEOUTS 30
+
+/*
+ * A stalled postmaster accepts no connections and restarts no links.  An idle one sleeps for seconds,
+ * so it is woken after an election timeout without progress.  Each further tick adds suspicion,
+ * weighted by the postmaster's state.
+ */
+static bool
+postmaster_is_stalled(Consensus *c)
+{
+	Health *health = &c->health;
+	uint32_t progress =
+		atomic_load_explicit(&c->shm->requests->postmaster_progress, memory_order_relaxed);
+	char state;
+
+	if (c->options.probe_postmaster == NULL)
+		return false;
+	if (progress != health->postmaster.progress)
+	{
+		health->postmaster = (Watch){.progress = progress};
+		health->postmaster_suspicion = 0;
+	}
+	if (health->postmaster.ticks < c->options.raft.election_ticks)
+	{
+		health->postmaster.ticks++;
+		return false;
+	}
+	state = c->options.probe_postmaster();
+	if (state == 'T' || state == 't')
+		health->postmaster_suspicion += POSTMASTER_RUNNABLE_TIMEOUTS;
+	else if (state == 'R')
+		health->postmaster_suspicion++;
+	else
+		health->postmaster_suspicion += POSTMASTER_RUNNABLE_TIMEOUTS / POSTMASTER_BLOCKED_TIMEOUTS;
+	return health->postmaster_suspicion >=
+		   (uint64_t) c->options.raft.ill_ticks * POSTMASTER_RUNNABLE_TIMEOUTS;
+}
+
 void
 health_look(Consensus *c)
 {
@@ -94,6 +138,8 @@ health_look(Consensus *c)
 		ills |= ILL_APPLY;
 	if (pager_stands_still(c))
 		ills |= ILL_PAGES;
+	if (postmaster_is_stalled(c))
+		ills |= ILL_POSTMASTER;
 	c->health.ills = ills;
 	if (ills == 0 && before != 0)
 		log_info("this member is no longer stalled", LOG_ID("local-member-id", c->raft.member_id));
@@ -102,7 +148,8 @@ health_look(Consensus *c)
 				 LOG_ID("local-member-id", c->raft.member_id),
 				 LOG_TEXT("flush", (ills & ILL_FLUSH) != 0 ? "stalled" : "ok"),
 				 LOG_TEXT("apply", (ills & ILL_APPLY) != 0 ? "stalled" : "ok"),
-				 LOG_TEXT("page-reads", (ills & ILL_PAGES) != 0 ? "stalled" : "ok"));
+				 LOG_TEXT("page-reads", (ills & ILL_PAGES) != 0 ? "stalled" : "ok"),
+				 LOG_TEXT("postmaster", (ills & ILL_POSTMASTER) != 0 ? "stalled" : "ok"));
 }
 
 /* ==== the state of raft ==== */

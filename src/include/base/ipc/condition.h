@@ -33,10 +33,12 @@ typedef enum ConditionDetail
 	DETAIL_NONE,
 	DETAIL_MEMBER,
 	DETAIL_PAGE,
-	DETAIL_SEGMENT
+	DETAIL_SEGMENT,
+	DETAIL_PROCESS /* a ProcKind, or CONDITION_LOGGER */
 } ConditionDetail;
 
 #define CONDITION_NO_DETAIL UINT64_MAX
+#define CONDITION_LOGGER PROC_KIND_COUNT /* a logger has no ProcKind */
 /* How long condition_report() lasts.  This must exceed the interval at which peers reconnect. */
 #define CONDITION_REPORT_NS (10 * UINT64_C(1000000000))
 #define CONDITION_TEXT_BYTES 192
@@ -71,6 +73,9 @@ extern bool condition_clear(BackendArea *own, Condition condition);
 extern void conditions_keep_ended(Shm *shm, uint32_t slot);
 /* For the postmaster, which has no area.  No other process may report this condition. */
 extern void condition_set_for_postmaster(Shm *shm, Condition condition, bool is_raised);
+/* Likewise, but raises the condition until that time. */
+extern void condition_report_for_postmaster(Shm *shm, Condition condition, uint64_t detail,
+											uint64_t until_ns);
 
 extern void conditions_read(const Shm *shm, uint64_t now_ns, Conditions *conditions);
 /* Returns the text of a raised condition with this effect, or NULL if there is none. */

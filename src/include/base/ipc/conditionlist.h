@@ -50,3 +50,4 @@ RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has
 RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive: see the server log")
 RUSD_CONDITION(ARCHIVE_BEHIND, "archive-behind", WARNING, NONE, "the archive is behind, so recent writes cannot be restored from it")
 RUSD_CONDITION(TLS_RELOAD_FAILED, "tls-reload-failed", WARNING, NONE, "could not reload TLS files, so the previous ones remain in use: see the server log")
+RUSD_CONDITION(HELPER_FAILING, "helper-failing", WARNING, PROCESS, "a helper process keeps dying or cannot be started: see the server log")

@@ -58,6 +58,7 @@ typedef struct ControlState
 #define ILL_FLUSH 1
 #define ILL_APPLY 2
 #define ILL_PAGES 4
+#define ILL_POSTMASTER 8
 
 typedef struct ShmControl
 {

@@ -120,6 +120,8 @@ typedef struct ShmRequests
 	_Atomic uint32_t counters_moved;
 	/* Written by the postmaster.  Rises by one with each slot that a link gets. */
 	_Atomic uint32_t links_made;
+	/* Written by the postmaster.  Rises while it works; raft watches it (consensus/tell.c). */
+	_Atomic uint32_t postmaster_progress;
 	/*
 	 * Written by raft.  This is the number of pages that a refused proposal needs, or 0 if none was
 	 * refused.  The applier frees pages until RootState.pages_free is that high, and may end the

@@ -18,6 +18,11 @@ typedef struct ConsensusOptions
 {
 	const ClockOps *clock;
 	PeerOps *peers;
+	/*
+	 * Wakes the postmaster, and returns its state letter as ps shows it, or '?'.  NULL: there is no
+	 * postmaster to watch.
+	 */
+	char (*probe_postmaster)(void);
 	uint64_t heartbeat_ns; /* length of a tick */
 	RaftOptions raft;      /* times in ticks */
 	/* The first election timeout after a start is shorter by this number of ticks (BOOT-26). */

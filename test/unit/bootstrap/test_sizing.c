@@ -40,7 +40,7 @@ expect_layout_fits(const BackendLimits *limits)
 	uint32_t slots = sizing_backends(&layout, limits);
 	uint32_t capacity = layout.dedicated_limit + layout.group_count * layout.group_slots;
 
-	assert_in_range(slots, capacity, SLOTS);
+	assert_in_range(slots, capacity, limits->slots);
 	assert_in_range(layout.connection_limit, 1, limits->connections);
 	assert_true(WITH_RESERVES(layout.connection_limit) <= capacity);
 	assert_true(layout.dedicated_limit + layout.group_count <= limits->processes);
@@ -59,7 +59,8 @@ every_admitted_connection_has_a_backend(void **state)
 			 limits.dedicated = limits.dedicated * 8 + 1)
 			for (limits.processes = 2; limits.processes < 100000; limits.processes *= 3)
 				for (limits.files = 64; limits.files <= 4096; limits.files *= 8)
-					expect_layout_fits(&limits);
+					for (limits.slots = SLOTS; limits.slots > 180; limits.slots /= 3)
+						expect_layout_fits(&limits);
 }
 
 int

@@ -17,6 +17,7 @@
 #include "base/port/crc32c.h"
 #include "base/utils/log.h"
 #include "base/utils/progress.h"
+#include "bootstrap/startup/rlimits.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "replication/raft/raft.h"
@@ -129,7 +130,10 @@ restore_begin_memory(Restore *restore, Shm **shm)
 	layout.frame_count = frames_for(restore);
 	status = shm_create(&layout, false, shm);
 	if (status != RUSD_OK)
+	{
+		rlimits_explain(&layout);
 		return restore_fail(restore, status, "not enough memory for the data");
+	}
 	restore->shm = *shm;
 	slot_occupy(*shm, PROC_APPLIER);
 	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && input > SPILL_AFTER_BYTES)

@@ -19,6 +19,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/rlimits.h"
 #include "bootstrap/startup/sizing.h"
 #include "replication/consensus/consensus.h"
 #include "replication/history/awaited.h"
@@ -224,7 +225,10 @@ build_empty(FileOps *fs, const EtcdDirectory *etcd, uint64_t origin, char *messa
 	Status status = shm_create(&layout, false, &shm);
 
 	if (status != RUSD_OK)
+	{
+		rlimits_explain(&layout);
 		return status;
+	}
 	status = node_start(shm, fs, &ids, message, message_size);
 	shm_destroy(shm);
 	if (status == RUSD_OK && origin != 0)

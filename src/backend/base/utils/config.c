@@ -25,12 +25,22 @@
 
 static int config_refuse(const char *error);
 
+/* Not in `config`, which a reload replaces.  0: the flag applies. */
+static uint64_t lowered_quota;
+
 uint64_t
 config_quota(void)
 {
-	if (config.quota_backend_bytes < 0)
-		return UINT64_MAX;
-	return config.quota_backend_bytes == 0 ? QUOTA_DEFAULT : (uint64_t) config.quota_backend_bytes;
+	int64_t quota = config_quota_told();
+
+	return quota < 0 ? UINT64_MAX : (uint64_t) quota;
+}
+
+void
+config_lower_quota(uint64_t bytes)
+{
+	Check(bytes > 0 && bytes < config_quota());
+	lowered_quota = bytes;
 }
 
 bool
@@ -42,6 +52,8 @@ config_serves_when_full(void)
 int64_t
 config_quota_told(void)
 {
+	if (lowered_quota != 0)
+		return (int64_t) lowered_quota;
 	return config.quota_backend_bytes == 0 ? (int64_t) QUOTA_DEFAULT : config.quota_backend_bytes;
 }
 

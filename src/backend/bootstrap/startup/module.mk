@@ -7,3 +7,4 @@ SERVER_OBJS += src/backend/bootstrap/startup/walrepair.o
 SERVER_OBJS += src/backend/bootstrap/startup/auto.o
 SERVER_OBJS += src/backend/bootstrap/startup/signs.o
 SERVER_OBJS += src/backend/bootstrap/startup/remote.o
+SERVER_OBJS += src/backend/bootstrap/startup/rlimits.o

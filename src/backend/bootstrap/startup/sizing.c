@@ -17,6 +17,7 @@
 #include "base/port/proc.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/startup/rlimits.h"
 #include "bootstrap/startup/sizing.h"
 #include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
@@ -25,8 +26,8 @@
 #include "storage/store/store.h"
 #include "storage/wal/recovery.h"
 
-/* Slots of the processes compare, archiver and collector. */
-#define HELPER_SLOTS 3
+/* Slots of the processes compare, archiver, reconciler and collector. */
+#define HELPER_SLOTS 4
 /*
  * The default of --max-dedicated-backends is one per so much memory and so many per core, within these
  * bounds.  An event for many watchers costs a context switch in each dedicated backend.
@@ -143,6 +144,20 @@ data_file_bytes(void)
 	return bytes > 0 ? (uint64_t) bytes : 0;
 }
 
+/* Even an empty store needs this much space for pages. */
+static uint64_t
+data_bytes_spare(void)
+{
+	return 256 * MIB + 8 * (uint64_t) config.max_request_bytes;
+}
+
+/* Only the existing data counts, so a member can always restart under the limits that it ran with. */
+static uint64_t
+frames_min(void)
+{
+	return Max(data_file_bytes(), data_bytes_spare()) / PAGE_BYTES;
+}
+
 /*
  * Returns how long the data file normally gets.  With a quota, this is twice the quota.  Replaced
  * pages stay until a checkpoint releases them, and deletes must work even if the quota is used up.
@@ -153,7 +168,7 @@ data_bytes_most(void)
 	uint64_t data_bytes = data_file_bytes();
 	uint64_t quota = config_quota();
 	int64_t room = my_fs->room(my_fs);
-	uint64_t least = 2 * data_bytes + 256 * MIB + 8 * (uint64_t) config.max_request_bytes;
+	uint64_t least = 2 * data_bytes + data_bytes_spare();
 
 	return Max(
 		Min(quota == UINT64_MAX ? data_bytes + (uint64_t) Max(room, 0) : 2 * quota, DATA_MOST),
@@ -248,6 +263,7 @@ sizing_backends(ShmLayout *layout, const BackendLimits *limits)
 
 		/* If possible, the pool can hold all connections, because fork may fail at any time. */
 		size = Min(Min(total, POOL_CONNECTIONS_MAX), files);
+		size = Min(size, (limits->slots - RESERVE_TOTAL) / (GROUPS_MIN + 1));
 		groups = Max((total + size - 1) / size + GROUPS_EXTRA, GROUPS_MIN);
 		/* The postmaster holds two descriptors per group. */
 		groups = Min(Min(groups, POOL_BACKENDS_MAX), Min(limits->processes * 3 / 4, files / 4));
@@ -322,7 +338,8 @@ sizing_connections(ShmLayout *layout)
 	BackendLimits limits = {.connections = (uint64_t) config.max_connections,
 							.dedicated = (uint64_t) config.max_dedicated_backends,
 							.processes = processes_allowed(),
-							.slots = MAX_SLOTS - shm_first_backend(layout) - HELPER_SLOTS};
+							.slots = rlimits_slots(layout, frames_min()) -
+									 shm_first_backend(layout) - HELPER_SLOTS};
 	struct rlimit files;
 	uint32_t slots;
 
@@ -349,7 +366,7 @@ sizing_connections(ShmLayout *layout)
 			   LOG_UNSIGNED("allowed", layout->connection_limit),
 			   LOG_TEXT("by", layout->connection_limit == limits.connections
 								  ? "memory"
-								  : "PIDs, open files or slots"));
+								  : "PIDs, open files, address space, file size or slots"));
 	return slots;
 }
 
@@ -392,7 +409,7 @@ sizing_layout(ShmLayout *layout)
 						 layout->archiver_slots + layout->reconciler_slots +
 						 layout->collector_slots;
 	size_segments(layout);
-	return true;
+	return rlimits_fit(layout, frames_min());
 }
 
 void

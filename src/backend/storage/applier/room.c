@@ -266,7 +266,8 @@ room_step(Applier *applier, bool *did)
 	 */
 	if (!applier->warned_short)
 		log_warn("applying an entry although the data file may have too few free pages: if the "
-				 "member stops now, increase --quota-backend-bytes or the disk size",
+				 "member stops now, increase --quota-backend-bytes, the disk size, or "
+				 "ulimit -v and -f",
 				 LOG_UNSIGNED("index", applier->held.header.index),
 				 LOG_UNSIGNED("needed", applier->lacking),
 				 LOG_UNSIGNED("free", store_pages_free(applier->store)));

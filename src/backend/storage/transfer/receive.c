@@ -317,10 +317,11 @@ check_header(const TransferReceive *receive, const TransferHeader *header)
 	}
 	if (header->root.pages_end > shm->layout.frame_count)
 	{
-		log_error("snapshot is too large for this node's data file: increase --quota-backend-bytes "
-				  "or disk space",
-				  LOG_UNSIGNED("pages", header->root.pages_end),
-				  LOG_UNSIGNED("most-pages", shm->layout.frame_count));
+		log_error(
+			"snapshot is too large for this node's data file: increase --quota-backend-bytes, "
+			"disk space, or ulimit -v and -f",
+			LOG_UNSIGNED("pages", header->root.pages_end),
+			LOG_UNSIGNED("most-pages", shm->layout.frame_count));
 		return RUSD_NOT_CAPABLE;
 	}
 	if (header->configuration.member_count > CONFIG_MEMBERS_MAX ||

@@ -34,6 +34,8 @@ extern Config config;
 
 /* --quota-backend-bytes, or etcd's default if that is 0.  UINT64_MAX: there is no limit. */
 extern uint64_t config_quota(void);
+/* Overrides --quota-backend-bytes, for this process and its future children. */
+extern void config_lower_quota(uint64_t bytes);
 /* Does what exists go on when the quota is used up (--quota-mode)? */
 extern bool config_serves_when_full(void);
 /* Returns the quota that is reported to clients: the given value, or the default. */

@@ -136,6 +136,18 @@ def authority(directory):
 
 # ---- isolation ----
 
+denials = []
+
+
+def keep_denials(event, arguments):
+    """Most logs are removed before their test ends, so a tree is searched just before its removal."""
+    if event == "shutil.rmtree":
+        denials.extend(nodes.denials_under(arguments[0]))
+
+
+sys.addaudithook(keep_denials)
+
+
 def descendants(pid):
     return [found for child in children_of(pid) for found in (child, *descendants(child))]
 
@@ -156,6 +168,7 @@ def directory(request, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", path)
     monkeypatch.chdir(TOP)
     nodes.problems.clear()
+    denials.clear()
     yield path
 
     for each in list(Client.instances):
@@ -168,6 +181,10 @@ def directory(request, monkeypatch):
     resource.setrlimit(resource.RLIMIT_NOFILE, files)
     os.environ.clear()
     os.environ.update(environment)
+    if request.node.get_closest_marker("denials"):
+        nodes.problems[:] = [problem for problem in nodes.problems if not nodes.DENIAL.search(problem)]
+    elif not nodes.problems:
+        nodes.problems.extend(denials + nodes.denials_under(path))
     if not nodes.problems:
         shutil.rmtree(path)
         return
@@ -217,6 +234,8 @@ def pytest_runtest_makereport():
         report.outcome, report.longrepr = "failed", report.longrepr[2].removeprefix("Skipped: ") + ", and REQUIRE_TOOLS is set"
     if report.failed:
         nodes.problems.append(nodes.FAILED)
+    elif report.when == "call":         # servers that inherit the test's output
+        nodes.problems.extend(filter(nodes.DENIAL.search, (report.capstdout + report.capstderr).splitlines()))
 
 
 def pytest_runtest_logreport(report):

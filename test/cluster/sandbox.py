@@ -21,7 +21,7 @@ import pytest
 
 from certs import Authority
 from cluster import Cluster
-from node import PATIENCE, TOP, Client, Node, change_members, check, error_of, free_ports, problems, standing_still, wait_until
+from node import PATIENCE, TOP, Client, Node, change_members, check, denials_under, error_of, free_ports, standing_still, wait_until
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -68,7 +68,6 @@ def targets(roles: Iterable[str]) -> Iterator[tuple[dict[str, str], list[str]]]:
         yield ({"PROBE_ROLES": " ".join(roles), "PROBE_DIRECTORY": directory, "PROBE_KEY": key, "PROBE_PID": str(target.pid),
                 "PROBE_PORT": str(loopback.getsockname()[1])},
                ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"])
-    problems[:] = [line for line in problems if "sandbox denied" not in line]
 
 
 def outcomes(node: Node, role: str) -> tuple[set[str], set[str]]:
@@ -93,8 +92,9 @@ def filters_of(pid: int) -> int:
         return int(status.read().split("Seccomp_filters:")[1].split()[0])
 
 
+@pytest.mark.denials
 @pytest.mark.parametrize("flags, machine", [pytest.param([], "", id="dedicated", marks=pytest.mark.dedicated), pytest.param(["--max-dedicated-backends=0"], "", id="pooled"),
-                                            pytest.param([], "container", id="container")])
+                                            pytest.param([], "container", id="container"), pytest.param([], "gvisor", id="gvisor")])
 def test_backend(program: str, flags: list[str], machine: str) -> None:
     """Every forbidden action fails.  In a container, seccomp alone confines the backend."""
     with targets(["backend"]) as (environment, _), Filtered(program + "_probe", flags, environment, start=False) as node:
@@ -107,6 +107,35 @@ def test_backend(program: str, flags: list[str], machine: str) -> None:
         with contextlib.closing(Client(node.endpoint)) as client:
             client.put(b"key", b"value")
             check(client.range(b"key").kvs[0].value == b"value", "the backend does not serve after a denial")
+        with socket.create_connection(("127.0.0.1", node.peer), PATIENCE) as connection:
+            connection.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+            check(b" 200 " in connection.recv(4096), "a peer process cannot enter a second sandbox")
+
+
+@pytest.mark.denials
+@pytest.mark.parametrize("log_format", ["json", "console"])
+def test_denials_are_found(program: str, log_format: str) -> None:
+    """The harness finds denials in any log file."""
+    with targets(["backend"]) as (environment, _), Node(program + "_probe", environment=environment, start=False) as node:
+        node.flags = ["--log-outputs=%s/elsewhere" % node.directory, "--log-format=" + log_format]
+        node.start()
+        wait_until(lambda: any("/elsewhere: " in line for line in denials_under(node.directory)), "a denial is found")
+
+
+@pytest.mark.smoke
+def test_jwt(program: str, directory: str) -> None:
+    """Making and reading a JWT needs no file."""
+    with open(directory + "/secret", "w") as secret:
+        secret.write("x" * 32)
+    with Node(program, ["--auth-token=jwt,sign-method=HS256,priv-key=" + secret.name, "--bcrypt-cost=4"]) as node:
+        first, second = Client(node.endpoint), Client(node.endpoint)
+        first.call("Auth/UserAdd", first.message("AuthUserAddRequest", name="root", password="secret"))
+        first.call("Auth/UserGrantRole", first.message("AuthUserGrantRoleRequest", user="root", role="root"))
+        first.call("Auth/AuthEnable", first.message("AuthEnableRequest"))
+        first.log_in("root", "secret")
+        second.metadata = first.metadata
+        second.put(b"key", b"value")
+        check(not node.logged('"level":"error"'), "an error is logged")
 
 
 def test_disabled(program: str) -> None:
@@ -131,6 +160,7 @@ def test_unsupported(program: str) -> None:
         check(not any(announced(node).values()) and node.logged("sandbox is incomplete"), "announced: %s" % announced(node))
 
 
+@pytest.mark.denials
 def test_peers(program: str) -> None:
     """Peer processes have only the access that they need."""
     if not SUPPORT["landlock"]:
@@ -151,6 +181,7 @@ def test_peers(program: str) -> None:
             check_role(late, role)
 
 
+@pytest.mark.denials
 @pytest.mark.parametrize("role", ["witness-client", "witness-directory"])
 def test_witness(program: str, role: str) -> None:
     """The client of a witness server or directory is confined."""

@@ -4,6 +4,9 @@
     filtered.py container PROGRAM ARGUMENT ...    Docker 19.03 with its default profile: calls that it does not list fail with EPERM
     filtered.py kernel PROGRAM ARGUMENT ...       Linux 4.18: calls and flags that are newer do not exist
     filtered.py systemd PROGRAM ARGUMENT ...      a SystemCallFilter= without @sandbox: seccomp, Landlock and mseal kill the caller
+    filtered.py hardened PROGRAM ARGUMENT ...     a unit that forbids what etcd does not need: the calls in HARDENED kill, and there is no AF_UNIX
+    filtered.py no-ipc PROGRAM ARGUMENT ...       SystemCallFilter=~@ipc: memfd_create and pipes kill the caller
+    filtered.py gvisor PROGRAM ARGUMENT ...       gVisor: seccomp() takes no flag but TSYNC, and Landlock and mseal do not exist
     filtered.py no-locks PROGRAM ARGUMENT ...     NFS without a lock manager: flock() fails with ENOLCK
     filtered.py shared-locks PROGRAM ARGUMENT ... only an exclusive flock() fails, with EBADF, as on NFS for a read-only descriptor
 
@@ -16,6 +19,7 @@ import errno
 import fcntl
 import os
 import re
+import socket
 import struct
 import subprocess
 import sys
@@ -27,11 +31,16 @@ UNLISTED = """acct add_key adjtimex bpf clock_adjtime clock_settime create_modul
     iopl kcmp kexec_file_load kexec_load keyctl lookup_dcookie mbind membarrier migrate_pages mount move_pages name_to_handle_at nfsservctl
     open_by_handle_at perf_event_open pivot_root pkey_alloc pkey_free pkey_mprotect process_vm_readv process_vm_writev quotactl reboot request_key rseq
     setdomainname sethostname set_mempolicy setns settimeofday statx swapoff swapon syslog umount2 unshare userfaultfd vhangup""".split()
+# Of systemd's @privileged, @resources, @setuid, @timer, @memlock, @keyring and @aio, all that a server might call.
+HARDENED = """capset chown fchown fchownat lchown chroot bpf quotactl setuid setreuid setresuid setfsuid setgid setregid setresgid setgroups
+    ioprio_set mbind migrate_pages move_pages sched_setaffinity sched_setattr sched_setparam sched_setscheduler set_mempolicy setpriority setrlimit
+    alarm getitimer setitimer timer_create timerfd_create times mlock mlock2 mlockall munlock munlockall add_key keyctl request_key io_setup
+    io_uring_setup""".split()
 NEW_NAMESPACE = 0x7E020000                  # CLONE_NEW...
 F_ADD_SEALS, F_SEAL_FUTURE_WRITE = 1033, 0x10
 
 LOAD, EQUAL, AT_LEAST, ANY_BIT, RETURN = 0x20, 0x15, 0x35, 0x45, 0x06        # BPF
-ALLOW, ERROR = 0x7FFF0000, 0x00050000                                       # SECCOMP_RET_...
+ALLOW, ERROR, KILL = 0x7FFF0000, 0x00050000, 0x80000000                     # SECCOMP_RET_...
 NUMBER, FIRST, SECOND, THIRD = 0, 16, 24, 32                                # places in struct seccomp_data; of arguments the lower half
 PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, MODE_FILTER = 38, 22, 2
 
@@ -64,6 +73,25 @@ def systemd() -> list[Step]:
     return [(LOAD, 0, 0, NUMBER), (EQUAL, 2, 0, calls["seccomp"]), (EQUAL, 1, 0, calls["landlock_create_ruleset"]), (EQUAL, 0, 1, mseal), kill_process]
 
 
+def killing(names: list[str]) -> list[Step]:
+    calls = numbers()
+    return [(LOAD, 0, 0, NUMBER), *(step for name in names if name in calls for step in ((EQUAL, 0, 1, calls[name]), (RETURN, 0, 0, KILL)))]
+
+
+def hardened() -> list[Step]:
+    return [*killing(HARDENED), (EQUAL, 0, 3, numbers()["socket"]), (LOAD, 0, 0, FIRST), (EQUAL, 0, 1, socket.AF_UNIX), (RETURN, 0, 0, ERROR | errno.EAFNOSUPPORT)]
+
+
+def no_ipc() -> list[Step]:
+    return killing(["memfd_create", "pipe", "pipe2"])
+
+
+def gvisor() -> list[Step]:
+    calls, tsync = numbers(), 1
+    return [(LOAD, 0, 0, NUMBER), (AT_LEAST, 0, 1, calls["landlock_create_ruleset"]), (RETURN, 0, 0, ERROR | errno.ENOSYS),
+            (EQUAL, 0, 3, calls["seccomp"]), (LOAD, 0, 0, SECOND), (ANY_BIT, 0, 1, 0xFFFFFFFF ^ tsync), (RETURN, 0, 0, ERROR | errno.EINVAL)]
+
+
 def no_locks() -> list[Step]:
     return [(LOAD, 0, 0, NUMBER), (EQUAL, 0, 1, numbers()["flock"]), (RETURN, 0, 0, ERROR | errno.ENOLCK)]
 
@@ -83,5 +111,6 @@ def install(steps: list[Step]) -> None:
 
 
 if __name__ == "__main__":
-    install({"container": container, "kernel": kernel, "systemd": systemd, "no-locks": no_locks, "shared-locks": shared_locks}[sys.argv[1]]())
+    install({"container": container, "kernel": kernel, "systemd": systemd, "hardened": hardened, "no-ipc": no_ipc, "gvisor": gvisor,
+             "no-locks": no_locks, "shared-locks": shared_locks}[sys.argv[1]]())
     os.execvp(sys.argv[2], sys.argv[2:])

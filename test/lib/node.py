@@ -18,6 +18,7 @@ import shutil
 import signal
 import socket
 import ssl
+import stat
 import subprocess
 import sys
 import tempfile
@@ -407,9 +408,25 @@ class Node:
 # What the logs of all nodes so far tell of processes that have crashed by themselves.  Clients seldom notice it.  Tests kill by other signals.
 # A sanitizer ends its process without a signal.
 CRASH = re.compile("(?:ended|terminated) by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating|Bad system call)|sandbox denied|could not enter the sandbox|ERROR: AddressSanitizer|: runtime error: ")
+# A line of the server log, in either format, or of rusd_witness.
+DENIAL = re.compile(r"sandbox denied a system call(: |.*syscall\W+)\d")
 # Why the running test fails: such log lines, and FAILED once pytest has seen a failure.
 problems: list[str] = []
 FAILED = "the test has failed"
+
+
+def denials_under(directory: str | os.PathLike[str]) -> list[str]:
+    """Returns the sandbox denials in all text files below a directory, because a server may log anywhere."""
+    found = []
+    for folder, _, names in os.walk(directory):
+        for path in (os.path.join(folder, name) for name in names):
+            with contextlib.suppress(OSError):
+                if not stat.S_ISREG(os.lstat(path).st_mode):
+                    continue
+                with open(path, errors="replace") as f:
+                    if b"\0" not in os.pread(f.fileno(), 512, 0):
+                        found += ["%s: %s" % (path, line.strip()) for line in f if DENIAL.search(line)]
+    return found
 
 
 def has_failed() -> bool:

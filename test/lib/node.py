@@ -408,8 +408,8 @@ class Node:
 # What the logs of all nodes so far tell of processes that have crashed by themselves.  Clients seldom notice it.  Tests kill by other signals.
 # A sanitizer ends its process without a signal.
 CRASH = re.compile("(?:ended|terminated) by a signal.*(Segmentation|Abort|Bus error|Illegal|Floating|Bad system call)|sandbox denied|could not enter the sandbox|ERROR: AddressSanitizer|: runtime error: ")
-# A line of the server log, in either format, or of rusd_witness.
-DENIAL = re.compile(r"sandbox denied a system call(: |.*syscall\W+)\d")
+# A line of rusd_witness or of the server log, in either format.  It may only count suppressed lines.
+DENIAL = re.compile(r"sandbox denied a system call(: |.*(syscall|lines)\W+)\d")
 # Why the running test fails: such log lines, and FAILED once pytest has seen a failure.
 problems: list[str] = []
 FAILED = "the test has failed"

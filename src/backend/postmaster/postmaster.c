@@ -368,6 +368,9 @@ run_node(void)
 	sigset_t while_waiting;
 
 	forbid_core_dumps();
+	/* Before the takeover's processes, which need the keys too: a pipe can be read only once. */
+	if (!tls_contexts_read_pipes() || tokens_configure() != RUSD_OK)
+		return 1;
 	if (!takeover_if_due() || !datadir_open(config.data_dir))
 		return 1;
 	takeover_unlock();
@@ -388,7 +391,7 @@ run_node(void)
 	proc_read_core_limit();
 	if (!sizing_layout(&node.layout) ||
 		(node.layout.wal_long_batches && !datadir_keep_older_out()) || !tls_contexts_open() ||
-		tokens_configure() != RUSD_OK || !listen_open())
+		!listen_open())
 		return 1;
 	sizing_log_bound(&node.layout);
 	net_prepare();

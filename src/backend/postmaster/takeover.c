@@ -96,8 +96,8 @@ run_listener(pid_t parent)
 	int wait_status = 0;
 	pid_t takeover, ended;
 
-	if (!ends_with(parent) || !tls_contexts_open() || tokens_configure() != RUSD_OK ||
-		!listen_open() || !confine_prepare() || !waiting_channel_open())
+	if (!ends_with(parent) || !tls_contexts_open() || !listen_open() || !confine_prepare() ||
+		!waiting_channel_open())
 		return false;
 	net_prepare();
 	takeover = fork_step("takeover", run_takeover);

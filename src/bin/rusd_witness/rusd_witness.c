@@ -50,7 +50,8 @@ typedef struct Witness
 	Settings settings;
 	int directory;
 	TlsContext *context;
-	struct stat files[3]; /* of certificate, key and authorities, when the context was made */
+	bool has_skipped_blocks; /* the files of `context` have malformed PEM blocks */
+	struct stat files[3];    /* of certificate, key and authorities, when the context was made */
 	Listening listeners[LISTENERS_MAX];
 	int listener_count;
 	Client *clients[CLIENTS_MAX];
@@ -160,8 +161,8 @@ witness_load_certificates(Witness *witness)
 								.cipher_suites = "",
 								.min_version = "",
 								.max_version = ""};
-	bool has_changed = witness->context == NULL;
-	TlsContext *context;
+	bool is_first = witness->context == NULL, has_changed = is_first;
+	TlsContext *context = NULL;
 	char message[512];
 
 	for (size_t i = 0; i < lengthof(paths); i++)
@@ -177,11 +178,18 @@ witness_load_certificates(Witness *witness)
 	}
 	if (!has_changed)
 		return true;
-	if (tls_context_create(&options, &context, message, sizeof(message)) != RUSD_OK)
+	/* A block that has become malformed is probably half-written [tls-7]. */
+	if ((is_first && tls_read_pipes(&options, NULL, message, sizeof(message)) != RUSD_OK) ||
+		tls_context_create(&options, &context, message, sizeof(message)) != RUSD_OK ||
+		(*message != '\0' && !is_first && !witness->has_skipped_blocks))
 	{
 		fprintf(stderr, "rusd_witness: %s\n", message);
+		tls_context_destroy(context);
 		return false;
 	}
+	witness->has_skipped_blocks = *message != '\0';
+	if (witness->has_skipped_blocks)
+		fprintf(stderr, "rusd_witness: skipped a malformed PEM block: %s\n", message);
 	tls_context_destroy(witness->context);
 	witness->context = context;
 	return true;

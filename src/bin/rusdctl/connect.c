@@ -282,10 +282,14 @@ connection_load_files(ConnectOptions *o)
 		error = client_connect_unreadable(o->key);
 	if (error == NULL)
 		error = client_connect_unreadable(o->cacert);
-	if (error == NULL && o->context == NULL &&
+	if (error != NULL || o->context != NULL)
+		return error;
+	if (tls_read_pipes(&tls, NULL, message, sizeof(message)) != RUSD_OK ||
 		tls_context_create(&tls, &o->context, message, sizeof(message)) != RUSD_OK)
-		error = error_text("%s", message);
-	return error;
+		return error_text("%s", message);
+	if (*message != '\0')
+		fprintf(stderr, "Warning: skipped a malformed PEM block: %s\n", message);
+	return NULL;
 }
 
 /* Returns NULL or an error.  Sets *late if the deadline has passed. */

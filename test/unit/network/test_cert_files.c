@@ -8,6 +8,7 @@
 #include "rusd.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <openssl/pem.h>
@@ -39,7 +40,7 @@ static char message[512];
 
 /* ---- texts ---- */
 
-static char *texts[256];
+static char *texts[512];
 static size_t text_count;
 
 /* Until the end of all tests. */
@@ -143,23 +144,38 @@ save(const char *path, const void *data, size_t length)
 
 /* How many there are; 0: refused, and message says why. */
 static int
-certificates_in(const void *data, size_t length)
+count_loaded(Status (*load)(const char *, STACK_OF(X509) **, char *, size_t), const void *data,
+			 size_t length)
 {
 	STACK_OF(X509) * found;
 	int count;
 
 	save(cert_path, data, length);
-	if (tls_load_certificates(cert_path, &found, message, sizeof(message)) != RUSD_OK)
+	*message = '\0';
+	if (load(cert_path, &found, message, sizeof(message)) != RUSD_OK)
 		return 0;
 	count = sk_X509_num(found);
 	sk_X509_pop_free(found, X509_free);
 	return count;
 }
 
+static int
+certificates_in(const void *data, size_t length)
+{
+	return count_loaded(tls_load_certificates, data, length);
+}
+
+static int
+cas_in(const char *text)
+{
+	return count_loaded(tls_load_cas, text, strlen(text));
+}
+
 static void
 has_certificates(const char *text, int count)
 {
-	if (certificates_in(text, strlen(text)) != count)
+	if (certificates_in(text, strlen(text)) != count || *message != '\0' || cas_in(text) != count ||
+		*message != '\0')
 		fail_msg("not %d certificates (%s):\n%s", count, message, text);
 }
 
@@ -179,17 +195,26 @@ has_no_certificate(const char *text, const char *why)
 }
 
 static bool
-is_key(const void *data, size_t length, const char *owner)
+loads_key(Status (*load)(const char *, EVP_PKEY **, char *, size_t), const void *data,
+		  size_t length, const char *owner)
 {
 	EVP_PKEY *key;
 	bool same;
 
 	save(key_path, data, length);
-	if (tls_load_key(key_path, &key, message, sizeof(message)) != RUSD_OK)
+	*message = '\0';
+	if (load(key_path, &key, message, sizeof(message)) != RUSD_OK)
 		return false;
 	same = EVP_PKEY_eq(key, certs_key(&certs, owner)) == 1;
 	EVP_PKEY_free(key);
 	return same;
+}
+
+static bool
+is_key(const void *data, size_t length, const char *owner)
+{
+	return loads_key(tls_load_pair_key, data, length, owner) &&
+		   loads_key(tls_load_key, data, length, owner);
 }
 
 static void
@@ -208,6 +233,11 @@ has_no_key(const char *text, const char *why)
 
 /* ---- tests ---- */
 
+#define CORRUPT "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+#define TRUNCATED ": the block is truncated: it has no END line"
+#define TRUSTED                                                                                    \
+	": the TRUSTED CERTIFICATE format is specific to OpenSSL; convert it with openssl x509"
+
 static void
 certificates_are_found_in_any_text(void **state)
 {
@@ -224,6 +254,15 @@ certificates_are_found_in_any_text(void **state)
 	has_certificates(join("\xef\xbb\xbf", join(one, two)), 2);
 	has_certificates(without_end(join(one, two), 1), 2);
 	has_certificates(replace(one, "CERTIFICATE", "X509 CERTIFICATE"), 1);
+	has_certificates(replace(join(one, two), "\n", "\n\n"), 2);
+	has_certificates(replace(join(one, two), "\n", "\r\r\n"), 2);
+	has_certificates(replace(join(one, two), "\nM", "\n\t M "), 2);
+	has_certificates(replace(join("\n", join(one, two)), "\n", "\n    "), 2);
+	has_certificates(replace(join(one, two), "-----BEGIN", "\xef\xbb\xbf-----BEGIN"), 2);
+	has_certificates(replace(one, "BEGIN CERTIFICATE-----\n", "BEGIN CERTIFICATE-----\na: b\n"), 1);
+	has_certificates(join("0 s:CN = ec\n", one), 1);
+	has_certificates(join(one, replace(join("\n", two), "\n", "\n# ")), 1);
+	has_certificates(join("-----BEGIN OTHER-----\nAAAA\n-----END OTHER-----\n", one), 1);
 	/* all that is between the first and the last line on one */
 	has_certificates(
 		replace(replace(replace(one, "\n", ""), "E-----", "E-----\n"), "-----END", "\n-----END"),
@@ -241,22 +280,116 @@ what_is_no_certificate_is_told(void **state)
 	has_no_certificate("nonsense\n", ": no CERTIFICATE found");
 	has_no_certificate(key_text("ec", NULL), ": no CERTIFICATE found");
 	has_no_certificate(join(without_end(one, 1), two),
-					   ": missing line break between END and BEGIN");
-	has_no_certificate(without_end(one, 40), ": a PEM block is corrupt or truncated");
-	has_no_certificate(join(one, without_end(two, 40)), ": a PEM block is corrupt or truncated");
-	has_no_certificate("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-					   ": a certificate is corrupt");
-	has_no_certificate(replace(one, "-----BEGIN", "  -----BEGIN"),
-					   ": no line begins with -----BEGIN");
-	has_no_certificate(
-		join(one, replace(two, "CERTIFICATE", "TRUSTED CERTIFICATE")),
-		": the TRUSTED CERTIFICATE format is specific to OpenSSL; convert it with openssl x509");
+					   ": line 1: missing line break between END and BEGIN");
+	has_no_certificate(without_end(one, 40), ": line 1" TRUNCATED);
+	has_no_certificate(join("\n" CORRUPT, one), ": line 2: a certificate is corrupt");
+	has_no_certificate(replace(one, "\n", " "),
+					   ": line 1: BEGIN and END are on one line: restore the line breaks");
+	has_no_certificate(join("ca: ", one), ": line 1: other text precedes BEGIN");
+	has_no_certificate(replace(one, "\nM", "\n?"), ": line 1: the block is not valid base64");
+	has_no_certificate(replace(one, "END CERT", "END "),
+					   ": line 1: the block's END line does not match its BEGIN line");
+	has_no_certificate(replace(two, "CERTIFICATE", "TRUSTED CERTIFICATE"), ": line 1" TRUSTED);
 	for (size_t i = 0; i < strlen(one); i++)
 		wide[2 + 2 * i] = (uint8_t) one[i];
 	assert_int_equal(certificates_in(wide, 2 + 2 * strlen(one)), 0);
 	is_refused(cert_path, ": file is encoded in UTF-16: save it as UTF-8");
 	assert_int_equal(certificates_in(wide + 2, 2 * strlen(one)), 0);
 	is_refused(cert_path, ": file is encoded in UTF-16: save it as UTF-8");
+}
+
+static char *
+block_text(const char *label, const uint8_t *bytes, int length)
+{
+	BIO *bio = BIO_new(BIO_s_mem());
+
+	assert_true(PEM_write_bio(bio, label, "", bytes, length) > 0);
+	return text_of(bio);
+}
+
+/* [tls-7] */
+static void
+malformed_blocks_are_skipped_and_reported(void **state)
+{
+	const char *one = cert_text("ec"), *two = cert_text("ca");
+	const char *chain = join(one, CORRUPT);
+	STACK_OF(X509_CRL) * lists;
+
+	(void) state;
+	assert_int_equal(cas_in(join(without_end(two, 40), join("\n", one))), 1);
+	is_refused(cert_path, ": line 1" TRUNCATED);
+	assert_int_equal(cas_in(join(one, without_end(two, 40))), 1);
+	assert_non_null(strstr(message, TRUNCATED));
+	assert_int_equal(cas_in(join(replace(CORRUPT, "AAAA", ""), one)), 1);
+	is_refused(cert_path, ": line 1: the block is empty");
+	/* etcd does not trust this CA */
+	assert_int_equal(cas_in(join(replace(two, "-----BEGIN", " -----BEGIN"), one)), 1);
+	is_refused(cert_path, ": line 1: the BEGIN line is indented");
+	assert_int_equal(certificates_in(chain, strlen(chain)), 1);
+	assert_non_null(strstr(message, "a certificate is corrupt"));
+	assert_int_equal(cas_in(chain), 0);
+
+	save(cert_path, one, strlen(one) - 40);
+	*message = '\0';
+	assert_int_equal(tls_load_crls(cert_path, &lists, message, sizeof(message)), RUSD_INVALID);
+	is_refused(cert_path, ": line 1" TRUNCATED);
+}
+
+static void
+labels_count_as_in_etcd(void **state)
+{
+	const char *two = cert_text("ca"), *key = replace(key_text("ec", NULL), "PRIVATE KEY", "JWT");
+	X509 *marked = X509_dup(certs_get(&certs, "ca"));
+	uint8_t *bytes = NULL;
+	const char *text;
+	int length;
+
+	(void) state;
+	assert_int_equal(cas_in(join(two, replace(two, "CERTIFICATE", "CA"))), 2);
+	assert_int_equal(X509_add1_reject_object(marked, OBJ_nid2obj(NID_client_auth)), 1);
+	length = i2d_X509_AUX(marked, &bytes);
+	assert_int_equal(cas_in(join(block_text("TRUSTED CERTIFICATE", bytes, length), two)), 0);
+	is_refused(cert_path, ": line 1" TRUSTED);
+	X509_free(marked);
+	OPENSSL_free(bytes);
+
+	text = join(key, key_text("rsa", NULL));
+	assert_true(loads_key(tls_load_key, text, strlen(text), "ec"));
+	assert_true(loads_key(tls_load_pair_key, text, strlen(text), "rsa"));
+	bytes = NULL;
+	length = i2d_PUBKEY(certs_key(&certs, "rsa"), &bytes);
+	text = block_text("RSA PUBLIC KEY", bytes, length);
+	assert_true(loads_key(tls_load_public_key, text, strlen(text), "rsa"));
+	OPENSSL_free(bytes);
+}
+
+/* RFC 5958, section 2 */
+static void
+pkcs8_may_include_the_public_key(void **state)
+{
+	uint8_t der[83] = {0x30, 81,   0x02, 1,  1,    0x30, 5,           0x06, 3, 0x2b,
+					   0x65, 0x70, 0x04, 34, 0x04, 32,   [48] = 0x81, 33,   0};
+	size_t length = 32;
+
+	(void) state;
+	assert_true(EVP_PKEY_get_raw_private_key(certs_key(&certs, "ed25519"), der + 16, &length));
+	assert_true(EVP_PKEY_get_raw_public_key(certs_key(&certs, "ed25519"), der + 51, &length));
+	has_key(block_text("PRIVATE KEY", der, sizeof(der)), "ed25519");
+}
+
+/* [tls-6] */
+static void
+a_reload_does_not_wait_for_a_pipe(void **state)
+{
+	STACK_OF(X509) * found;
+	const char *path = join(directory, "/pipe");
+
+	(void) state;
+	assert_int_equal(mkfifo(path, 0600), 0);
+	*message = '\0';
+	assert_int_equal(tls_load_cas(path, &found, message, sizeof(message)), RUSD_IO);
+	is_refused(path, ": not a regular file: pipes are read only at startup");
+	assert_int_equal(unlink(path), 0);
 }
 
 static void
@@ -284,14 +417,14 @@ keys_are_found_in_any_form(void **state)
 static void
 what_is_no_key_is_told(void **state)
 {
-	const char *encrypted = ": the key is encrypted; decrypt it with openssl pkey";
+	const char *encrypted = ": line 1: the key is encrypted; decrypt it with openssl pkey";
 
 	(void) state;
 	has_no_key(cert_text("ec"), ": no PRIVATE KEY found");
 	has_no_key(key_text("ec", EVP_aes_128_cbc()), encrypted);
 	has_no_key(old_key_text("ec", EVP_aes_128_cbc()), encrypted);
 	has_no_key("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n",
-			   ": the key is corrupt or of an unknown type");
+			   ": line 1: the key is corrupt or of an unknown type");
 }
 
 static void
@@ -437,6 +570,10 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(certificates_are_found_in_any_text),
 		cmocka_unit_test(what_is_no_certificate_is_told),
+		cmocka_unit_test(malformed_blocks_are_skipped_and_reported),
+		cmocka_unit_test(labels_count_as_in_etcd),
+		cmocka_unit_test(pkcs8_may_include_the_public_key),
+		cmocka_unit_test(a_reload_does_not_wait_for_a_pipe),
 		cmocka_unit_test(keys_are_found_in_any_form),
 		cmocka_unit_test(what_is_no_key_is_told),
 		cmocka_unit_test(binary_files_have_one_thing),

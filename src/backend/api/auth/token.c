@@ -411,6 +411,9 @@ load_pair(const Options *options, char message[MESSAGE_SIZE])
 	if (good && keys.key != NULL && public_key != NULL && EVP_PKEY_eq(keys.key, public_key) != 1)
 		good = refuse(message, "%s is not the public key of %s", options->public_key,
 					  options->private_key);
+	if (good && *message != '\0')
+		log_warn("skipped a malformed PEM block", LOG_TEXT("for", "--auth-token"),
+				 LOG_TEXT("error", message));
 	if (keys.key == NULL)
 		keys.key = public_key;
 	else

@@ -263,11 +263,15 @@ load_certificates(char error[PEER_ASK_ERROR_SIZE])
 
 	for (int i = 0; i < servers.count; i++)
 	{
-		if (config_url_has_tls(&servers.urls[i]))
-			return tls_context_create(&options, &servers.context, error, PEER_ASK_ERROR_SIZE) ==
-						   RUSD_OK
-					   ? RUSD_OK
-					   : RUSD_INVALID;
+		if (!config_url_has_tls(&servers.urls[i]))
+			continue;
+		if (tls_read_pipes(&options, NULL, error, PEER_ASK_ERROR_SIZE) != RUSD_OK ||
+			tls_context_create(&options, &servers.context, error, PEER_ASK_ERROR_SIZE) != RUSD_OK)
+			return RUSD_INVALID;
+		if (*error != '\0')
+			log_warn("skipped a malformed PEM block", LOG_TEXT("for", "discovery"),
+					 LOG_TEXT("error", error));
+		break;
 	}
 	return RUSD_OK;
 }

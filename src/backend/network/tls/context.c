@@ -203,7 +203,11 @@ tls_set_up_protocol(const TlsOptions *options, SSL_CTX *of, char *message, size_
 	if (status != RUSD_OK)
 		return status;
 	if (!set_default_ciphers(of))
+	{
+		snprintf(message, size, "could not select cipher suites that openssl.cnf allows: %s",
+				 tls_library_error());
 		return RUSD_INVALID;
+	}
 	return *options->cipher_suites == '\0' ? RUSD_OK
 										   : set_ciphers(options->cipher_suites, of, message, size);
 }
@@ -343,9 +347,9 @@ try_pair(const TlsOptions *options, const TlsContext *context, char *message, si
 	SSL_CTX *of = SSL_CTX_new(TLS_method());
 	Status status = of == NULL ? RUSD_NO_MEMORY : tls_set_up_protocol(options, of, message, size);
 
-	ERR_clear_error();
 	if (status == RUSD_OK)
 	{
+		ERR_clear_error();
 		SSL_CTX_set_verify(of, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 		SSL_CTX_set_cert_verify_callback(of, take_anybody, NULL);
 		if (SSL_CTX_use_cert_and_key(of, context->certificate, context->key, context->chain, 1) !=
@@ -373,8 +377,9 @@ match_pair(const TlsOptions *options, const TlsContext *context, char *message, 
 	for (int i = 0; i < sk_X509_num(context->chain); i++)
 		later |= X509_check_private_key(sk_X509_value(context->chain, i), context->key) == 1;
 	ERR_clear_error();
-	snprintf(message, size, "%s: key does not match the certificate in %s%s", options->key_file,
-			 options->cert_file, later ? "; it matches a later one, which must come first" : "");
+	tls_message_add(message, size, "%s: key does not match the certificate in %s%s",
+					options->key_file, options->cert_file,
+					later ? "; it matches a later one, which must come first" : "");
 	return RUSD_INVALID;
 }
 
@@ -454,7 +459,7 @@ tls_load_identity(const TlsOptions *options, TlsContext *context, char *message,
 	if (status != RUSD_OK)
 		return status;
 	context->certificate = sk_X509_shift(context->chain);
-	status = tls_load_key(options->key_file, &context->key, message, size);
+	status = tls_load_pair_key(options->key_file, &context->key, message, size);
 	if (status == RUSD_OK)
 		status = match_pair(options, context, message, size);
 	if (status != RUSD_OK)
@@ -542,16 +547,10 @@ set_up_library(TlsContext *context)
 static Status
 load_trusted(const TlsOptions *options, TlsContext *context, char *message, size_t size)
 {
-	X509_STORE *store = SSL_CTX_get_cert_store(context->ssl_context);
-
 	if (*options->ca_file != '\0')
-		return tls_load_certificates(options->ca_file, &context->trusted, message, size);
-	/* A process that accepts connections cannot open files. */
-	if (tls_load_system_cas(store, options->listens) &&
-		(context->trusted = X509_STORE_get1_all_certs(store)) != NULL)
-		return RUSD_OK;
-	snprintf(message, size, "system CA certificates: %s", tls_library_error());
-	return RUSD_INVALID;
+		return tls_load_cas(options->ca_file, &context->trusted, message, size);
+	context->trusted = tls_load_system_cas();
+	return context->trusted != NULL ? RUSD_OK : RUSD_NO_MEMORY;
 }
 
 Status
@@ -626,8 +625,9 @@ tls_context_create(const TlsOptions *options, TlsContext **result, char *message
 	(void) tls_erase_freed(before);
 	if (status != RUSD_OK)
 	{
-		if (*message == '\0')
-			snprintf(message, message_size, "%s", tls_library_error());
+		if (status == RUSD_NO_MEMORY)
+			snprintf(message, message_size, "could not create a TLS context: %s",
+					 ERR_peek_error() != 0 ? tls_library_error() : "out of memory");
 		tls_context_destroy(context);
 		return status;
 	}

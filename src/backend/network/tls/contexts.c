@@ -208,9 +208,7 @@ selfsigned_make(const char *kind, const char *urls, SelfSigned *result)
 	if (!make_both(urls, result))
 	{
 		log_error("could not generate a certificate", LOG_TEXT("cert", result->cert_file),
-				  LOG_TEXT("error", ERR_peek_error() != 0 ? ERR_reason_error_string(ERR_get_error())
-														  : strerror(errno)));
-		ERR_clear_error();
+				  LOG_TEXT("error", ERR_peek_error() != 0 ? tls_library_error() : strerror(errno)));
 		return false;
 	}
 	log_warn("generated a self-signed certificate: clients and peers cannot verify it",
@@ -258,7 +256,8 @@ typedef struct Side
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;
-	uint64_t retry_ns; /* after a failed reload, when to try again; otherwise 0 */
+	bool has_skipped_blocks; /* the files of `context` have malformed PEM blocks */
+	uint64_t retry_ns;       /* after a failed reload, when to try again; otherwise 0 */
 } Side;
 
 static Side sides[TLS_SIDE_COUNT] = {
@@ -300,6 +299,15 @@ peers_have_tls(void)
 		   tls_contexts_has_tls(config.initial_advertise_peer_urls) ||
 		   strstr(config.initial_cluster, "https://") != NULL ||
 		   strstr(config.initial_cluster, "unixs://") != NULL;
+}
+
+static bool
+is_side_wanted(TlsSide side)
+{
+	if (side == TLS_TO_PEERS)
+		return has_peer_flags() || peers_have_tls();
+	return tls_contexts_has_tls(side == TLS_PEERS ? config.listen_peer_urls
+												  : config_served_urls(&config));
 }
 
 static void
@@ -388,7 +396,7 @@ mark_files(const Side *side, FileMark marks[FILES])
 	{
 		struct stat state;
 
-		if (*paths[i] == '\0' || stat(paths[i], &state) != 0)
+		if (*paths[i] == '\0' || tls_pipe_was_read(paths[i]) || stat(paths[i], &state) != 0)
 			continue;
 		marks[i].device = state.st_dev;
 		marks[i].inode = state.st_ino;
@@ -433,6 +441,12 @@ tls_contexts_load(Side *side, bool is_retry)
 	Status status = tls_context_create(&side->options, &context, message, sizeof(message));
 	bool first = side->context == NULL;
 
+	/* A block that has become malformed is probably half-written [tls-7]. */
+	if (status == RUSD_OK && *message != '\0' && !first && !side->has_skipped_blocks)
+	{
+		tls_context_destroy(context);
+		status = RUSD_INVALID;
+	}
 	if (status != RUSD_OK)
 	{
 		if (first)
@@ -444,6 +458,10 @@ tls_contexts_load(Side *side, bool is_retry)
 		side->retry_ns = first ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
 		return false;
 	}
+	side->has_skipped_blocks = *message != '\0';
+	if (side->has_skipped_blocks)
+		log_warn("skipped a malformed PEM block", LOG_TEXT("for", side->name),
+				 LOG_TEXT("error", message));
 	side->retry_ns = 0;
 	tls_context_destroy(side->context);
 	side->context = context;
@@ -482,12 +500,35 @@ tls_library_init(void)
 	return false;
 }
 
+static void
+announce_pipe(const char *path)
+{
+	log_info("reading a TLS file from a pipe: it will not be reloaded", LOG_TEXT("path", path));
+}
+
+bool
+tls_contexts_read_pipes(void)
+{
+	char message[512];
+
+	set_options();
+	for (int i = 0; i < TLS_SIDE_COUNT; i++)
+	{
+		if (!is_side_wanted((TlsSide) i) ||
+			tls_read_pipes(&sides[i].options, announce_pipe, message, sizeof(message)) == RUSD_OK)
+			continue;
+		log_error("could not set up TLS", LOG_TEXT("for", sides[i].name),
+				  LOG_TEXT("error", message));
+		return false;
+	}
+	return true;
+}
+
 bool
 tls_contexts_open(void)
 {
-	sides[TLS_CLIENTS].wanted = tls_contexts_has_tls(config_served_urls(&config));
-	sides[TLS_PEERS].wanted = tls_contexts_has_tls(config.listen_peer_urls);
-	sides[TLS_TO_PEERS].wanted = has_peer_flags() || peers_have_tls();
+	for (int i = 0; i < TLS_SIDE_COUNT; i++)
+		sides[i].wanted = is_side_wanted((TlsSide) i);
 	set_options();
 	if (tls_in_use())
 	{
@@ -607,6 +648,8 @@ tls_contexts_import(TlsSide side, int file)
 void
 tls_contexts_keep(TlsSide side)
 {
+	/* Of all children, only those that connect to peers reload their files. */
+	tls_pipes_keep(side == TLS_TO_PEERS ? &sides[side].options : NULL);
 	for (int i = 0; i < TLS_SIDE_COUNT; i++)
 	{
 		if (i == (int) side || !sides[i].wanted)

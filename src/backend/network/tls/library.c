@@ -1,6 +1,6 @@
 /*
  * library.c
- *	  Process-wide OpenSSL setup.
+ *	  Process-wide OpenSSL setup, and error messages.
  *
  * OpenSSL's decoders free intermediate copies of a private key without erasing them, and children
  * would inherit those copies.  So freed memory is erased while a key is being handled [tls-1].
@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include <malloc.h>
+#include <stdarg.h>
 
 #include "tls_int.h"
 
@@ -63,6 +64,37 @@ tls_erase_freed(bool wanted)
 
 	erasing = wanted;
 	return before;
+}
+
+const char *
+tls_library_error(void)
+{
+	static char code[128];
+	unsigned long error = ERR_get_error();
+	const char *reason = ERR_reason_error_string(error);
+
+	ERR_clear_error();
+	if (error == 0)
+		return "OpenSSL failed without reporting a reason";
+	if (ERR_SYSTEM_ERROR(error))
+		return strerror(ERR_GET_REASON(error));
+	if (reason != NULL)
+		return reason;
+	ERR_error_string_n(error, code, sizeof(code));
+	return code;
+}
+
+void
+tls_message_add(char *message, size_t size, const char *format, ...)
+{
+	size_t used = strlen(message);
+	va_list arguments;
+
+	snprintf(message + used, size - used, "%s", used > 0 ? "; " : "");
+	used = strlen(message);
+	va_start(arguments, format);
+	vsnprintf(message + used, size - used, format, arguments);
+	va_end(arguments);
 }
 
 const char *

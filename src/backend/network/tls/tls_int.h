@@ -58,18 +58,63 @@ extern TlsContext *tls_context_new(const TlsOptions *options);
 must_check extern Status tls_context_configure(const TlsOptions *options, TlsContext *context,
 											   char *message, size_t size);
 
-/* ---- files.c, besides tls/keys.h.  On failure `message` says which file is bad and why ---- */
+/* ---- pem.c ---- */
+typedef struct PemReader
+{
+	Bytes rest;              /* the text that is not read yet */
+	uint8_t *buffer;         /* as large as the text; holds the latest block's data */
+	bool allows_indentation; /* of BEGIN and END lines */
+	int line;                /* the number of lines read */
+} PemReader;
+
+typedef struct PemBlock
+{
+	int line;
+	const char *error; /* why the block is malformed; if set, only `line` is valid */
+	Bytes label;
+	bool is_encrypted; /* according to its headers */
+	Bytes der;
+} PemBlock;
+
+/* Returns false at the end of the text. */
+extern bool pem_next(PemReader *reader, PemBlock *block);
+
+/* ---- input.c ---- */
+typedef struct TlsFile
+{
+	uint8_t *bytes;
+	size_t length;
+} TlsFile;
+
+/*
+ * Returns why the file could not be read, or NULL.  A pipe that tls_read_pipes() has not read is an
+ * error unless `may_wait` is set.
+ */
+extern const char *tls_file_read(const char *path, bool may_wait, TlsFile *file);
+extern void tls_file_free(TlsFile *file);
+extern bool tls_pipe_was_read(const char *path);
+/* Erases the contents of all pipes but those in `options`, which may be NULL. */
+extern void tls_pipes_keep(const TlsOptions *options);
+
+/* ---- files.c.  These append to `message` like the functions of tls/keys.h, but never block ---- */
+/* Reads a certificate and its chain. */
 must_check extern Status tls_load_certificates(const char *path, STACK_OF(X509) * *result,
 											   char *message, size_t size);
+must_check extern Status tls_load_pair_key(const char *path, EVP_PKEY **result, char *message,
+										   size_t size);
+must_check extern Status tls_load_cas(const char *path, STACK_OF(X509) * *result, char *message,
+									  size_t size);
 /* Also sorts the lists.  Otherwise every process would have to sort them at its first search. */
 must_check extern Status tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result,
 									   char *message, size_t size);
-/* Loads the system CAs.  Unless `eager` is set, CA directories are read during handshakes. */
-extern bool tls_load_system_cas(X509_STORE *store, bool eager);
-/* Returns the reason of the oldest error in OpenSSL's queue, and empties the queue. */
-extern const char *tls_library_error(void);
+/* Returns NULL if there is no memory. */
+extern STACK_OF(X509) * tls_load_system_cas(void);
 
 /* ---- library.c ---- */
+/* Returns the reason of the oldest error in OpenSSL's queue, and empties the queue. */
+extern const char *tls_library_error(void);
+/* Appends to a message, after a semicolon unless it is empty. */
+printf_like(3, 4) extern void tls_message_add(char *message, size_t size, const char *format, ...);
 /*
  * Makes OpenSSL erase memory before it is freed.  A process that will fork must switch this on
  * while it reads or uses a key.  Returns whether it was on before.

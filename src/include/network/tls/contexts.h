@@ -34,6 +34,8 @@ extern void tls_set_up_memory(void);
 /* Does that, and loads openssl.cnf and its providers.  Logs the reason of a failure. */
 must_check extern bool tls_library_init(void);
 
+/* Waits for the TLS files that are pipes.  Must precede any fork that opens the contexts. */
+must_check extern bool tls_contexts_read_pipes(void);
 /*
  * Makes the contexts, and the certificates of --auto-tls and --peer-auto-tls.  The postmaster calls
  * this when the data directory exists, and before it forks.  If this returns false, the log says

@@ -60,7 +60,17 @@ typedef struct TlsOptions
 	const char *max_version;   /* "TLS1.2", "TLS1.3"; "": no limit */
 } TlsOptions;
 
-/* `message` says in one line which file is bad and why. */
+/*
+ * Waits for those files that are pipes, and keeps their contents for all later contexts.  Calls
+ * `announce`, unless it is NULL, before each wait.  On failure, `message` says why.
+ */
+must_check extern Status tls_read_pipes(const TlsOptions *options,
+										void (*announce)(const char *path), char *message,
+										size_t size);
+/*
+ * Never waits for a pipe.  On failure, `message` says in one line which file is bad and why.  On
+ * success it is empty, or describes the malformed PEM blocks that were skipped.
+ */
 must_check extern Status tls_context_create(const TlsOptions *options, TlsContext **result,
 											char *message, size_t message_size);
 /*

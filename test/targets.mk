@@ -11,7 +11,7 @@ PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rf
 
 server-programs: all inject-build $(BUILD)/rusd_probe $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(if $(SANITIZE),,faults-build)
+world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build)
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: server-programs test-programs world-programs large-programs
 
@@ -58,7 +58,7 @@ $(call cluster, data-repair,  data_repair)
 $(call cluster, eviction,     small_cache lost_writes)
 $(call cluster, histories,    checkers pasts)
 $(call cluster, members,      members transfer moved locks rights corrupt identity locktable)
-$(call cluster, tls,          tls tls_library)
+$(call cluster, tls,          tls tls_library tls_files)
 $(call cluster, wal-repair,   wal_repair)
 $(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover upgrade watches witness,$(call cluster,$(name),$(name)))
 

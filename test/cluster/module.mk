@@ -9,6 +9,9 @@ inject-build: $(if $(INJECT),$(BUILD)/rusd)
 $(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(BUILD)/src/backend/main/main.o $(BUILD)/librusd.a $(LINKING)
 	$(call link_program,-Xlinker --wrap=confine $(SERVER_LIBS))
 
+$(BUILD)/test/cluster/tls_pem: $(BUILD)/test/cluster/tls_pem.o $(BUILD)/librusd.a $(LINKING)
+	$(call link_program,$(SERVER_LIBS))
+
 # $(call build_release,CFLAGS) builds an earlier version from the history.  That needs a library that rusd no longer does.
 # Without the history or the library, its tests are skipped.
 define build_release

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from certs import Authority
-from node import DEDICATED, PATIENCE, Client, Node, Tls, free_ports, wait_until
+from node import DEDICATED, PATIENCE, Node, Tls, free_ports, wait_until
 from tls import has_any, refusal, replace, serial_of, serial_shown
 
 pytestmark = pytest.mark.smoke
@@ -103,3 +103,28 @@ def test_unhashed_system_ca(program, authority):
     with Node(program, ["--cert-file", cert, "--key-file", key, "--client-cert-auth"], environment, tls=Tls(authority.cert, cert, key)) as node:
         stranger = Authority(authority.directory, "stranger").issue("client")
         assert refusal(node.client, Tls(authority.cert, *stranger).context()) is not None
+
+
+def many_names(authority, count):
+    """Each name takes 42 bytes."""
+    return authority.issue("many-%d" % count, ip="127.0.0.1", dns=",DNS:".join("node-%04d.region.production.example.test" % i for i in range(count)))
+
+
+@pytest.mark.parametrize("version", ["TLS1.2", "TLS1.3"])
+def test_large_certificate(program, authority, version):
+    cert, key = many_names(authority, 6000)
+    flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--tls-max-version", version]
+    with Node(program, flags, start=False, tls=Tls(authority.cert, cert, key)) as node:
+        node.launch()
+        argv = [os.path.join(os.path.dirname(program), "rusdctl"), "--endpoints", node.endpoint, "--cacert", authority.cert, "--cert", cert, "--key", key,
+                "--dial-timeout", "60s", "--command-timeout", "60s", "put", "k", "v"]
+        node.tells("ready to serve client requests", "the node starts")
+        assert subprocess.check_output(argv, text=True) == "OK\n"
+
+
+def test_oversized_certificate(program, authority):
+    cert, key = many_names(authority, 6500)
+    with Node(program, ["--cert-file", cert, "--key-file", key], start=False, tls=Tls()) as node:
+        node.launch()
+        assert node.wait() == 1
+        node.tells("the certificate and its chain exceed 256 KiB", "the cause is logged")

@@ -276,7 +276,10 @@ tls_context_renew_tickets(TlsContext *context)
  * refused here, with the reason.  Otherwise every connection would fail later.
  */
 
-#define ROUNDS_MAX 100 /* a handshake needs far fewer rounds */
+/* Go's limit for the message with a certificate and its chain. */
+#define CERTIFICATES_MAX (256 * 1024)
+/* A round moves up to 17 kB each way, so even the largest chain needs fewer. */
+#define ROUNDS_MAX 100
 
 /* ---- a handshake in memory, in which both ends have the same certificate and key ---- */
 
@@ -352,12 +355,19 @@ try_pair(const TlsOptions *options, const TlsContext *context, char *message, si
 		ERR_clear_error();
 		SSL_CTX_set_verify(of, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 		SSL_CTX_set_cert_verify_callback(of, take_anybody, NULL);
+		SSL_CTX_set_max_cert_list(of, CERTIFICATES_MAX);
+		/* Tickets contain the client's certificate, and would fill the buffer that nobody reads. */
+		SSL_CTX_set_options(of, SSL_OP_NO_TICKET);
+		(void) SSL_CTX_set_num_tickets(of, 0);
 		if (SSL_CTX_use_cert_and_key(of, context->certificate, context->key, context->chain, 1) !=
 				1 ||
 			!tls_identity_shake_hands(of))
 		{
+			bool is_too_large = ERR_GET_REASON(ERR_peek_error()) == SSL_R_EXCESSIVE_MESSAGE_SIZE;
+			const char *why = tls_library_error();
+
 			snprintf(message, size, "%s: unusable for a TLS handshake: %s", options->cert_file,
-					 tls_library_error());
+					 is_too_large ? "the certificate and its chain exceed 256 KiB" : why);
 			status = RUSD_INVALID;
 		}
 	}
@@ -485,8 +495,6 @@ tls_load_identity(const TlsOptions *options, TlsContext *context, char *message,
  */
 
 #define READ_BUFFER (32 * 1024)
-/* The certificates that the other side shows may have at most this many bytes. */
-#define CERTIFICATES_MAX (64 * 1024)
 
 static int
 give_certificate(SSL *ssl, void *arg)

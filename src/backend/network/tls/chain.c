@@ -9,9 +9,13 @@
  *   certificates with one name.  After a failure, verification is repeated without the failed link.
  * - A leaf may have the same subject as its CA, which OpenSSL mistakes for a self-signed one.
  *
+ * OpenSSL also compares excluded DNS names literally, so a wildcard could stand for one of them.
+ *
  * src/backend/network/tls/chain.c
  */
 #include "rusd.h"
+
+#include <strings.h>
 
 #include "tls_int.h"
 
@@ -81,6 +85,80 @@ attempt_new(Verification *verification, X509 *leaf)
 	return NULL;
 }
 
+static Bytes
+without_final_dot(const ASN1_IA5STRING *name)
+{
+	Bytes text = {name->data, (size_t) name->length};
+
+	if (text.length > 0 && text.data[text.length - 1] == '.')
+		text.length--;
+	return text;
+}
+
+/* Returns a name from its first dot on. */
+static Bytes
+parent_domain(Bytes name)
+{
+	while (name.length > 0 && name.data[0] != '.')
+		bytes_skip(&name, 1);
+	return name;
+}
+
+static bool
+name_ends_with(Bytes name, Bytes end)
+{
+	return end.length > 0 && name.length >= end.length &&
+		   strncasecmp((const char *) name.data + name.length - end.length, (const char *) end.data,
+					   end.length) == 0;
+}
+
+/* Can the certificate's `name` match a host in the `excluded` subtree? */
+static bool
+reaches_subtree(Bytes name, Bytes excluded)
+{
+	Bytes parent = parent_domain(name);
+
+	if (name_ends_with(name, excluded))
+	{
+		size_t start = name.length - excluded.length;
+
+		if (start == 0 || excluded.data[0] == '.' || name.data[start - 1] == '.')
+			return true;
+	}
+	return name.length > 0 && name.data[0] == '*' &&
+		   parent.length == parent_domain(excluded).length && name_ends_with(excluded, parent);
+}
+
+/* Also true if an extension cannot be read. */
+static bool
+has_excluded_name(const X509 *leaf, const X509 *ca)
+{
+	int state; /* -1: the extension is absent */
+	NAME_CONSTRAINTS *limits = X509_get_ext_d2i(ca, NID_name_constraints, &state, NULL);
+	GENERAL_NAMES *names;
+	bool found;
+
+	if (limits == NULL)
+		return state != -1;
+	names = X509_get_ext_d2i(leaf, NID_subject_alt_name, &state, NULL);
+	found = names == NULL && state != -1;
+	for (int i = 0; !found && i < sk_GENERAL_SUBTREE_num(limits->excludedSubtrees); i++)
+	{
+		const GENERAL_NAME *base = sk_GENERAL_SUBTREE_value(limits->excludedSubtrees, i)->base;
+
+		for (int k = 0; !found && base->type == GEN_DNS && k < sk_GENERAL_NAME_num(names); k++)
+		{
+			const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, k);
+
+			found = name->type == GEN_DNS && reaches_subtree(without_final_dot(name->d.dNSName),
+															 without_final_dot(base->d.dNSName));
+		}
+	}
+	GENERAL_NAMES_free(names);
+	NAME_CONSTRAINTS_free(limits);
+	return found;
+}
+
 static bool
 attempt_run(const Verification *verification, X509_STORE_CTX *attempt)
 {
@@ -101,10 +179,12 @@ attempt_run(const Verification *verification, X509_STORE_CTX *attempt)
 		/* Security level 1 alone would admit slightly shorter keys. */
 		else if (EVP_PKEY_is_a(key, "RSA") && EVP_PKEY_get_bits(key) < RSA_BITS_MIN)
 			error = i == 0 ? X509_V_ERR_EE_KEY_TOO_SMALL : X509_V_ERR_CA_KEY_TOO_SMALL;
+		else if (i > 0 && has_excluded_name(sk_X509_value(chain, 0), certificate))
+			error = X509_V_ERR_EXCLUDED_VIOLATION;
 		if (error != X509_V_OK)
 		{
 			X509_STORE_CTX_set_error(attempt, error);
-			X509_STORE_CTX_set_error_depth(attempt, i);
+			X509_STORE_CTX_set_error_depth(attempt, error == X509_V_ERR_EXCLUDED_VIOLATION ? 0 : i);
 			return false;
 		}
 	}

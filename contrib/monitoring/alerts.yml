@@ -131,6 +131,14 @@ groups:
           summary: "{{ $labels.instance }} has a helper process that keeps dying"
           runbook: doc/alerts.md#rusdhelperfailing
 
+      - alert: RusdCertificateExpiring
+        expr: rusd_tls_expiry_timestamp_seconds and rusd_tls_renewal_due_timestamp_seconds < time()
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in --{{ $labels.flag }} of {{ $labels.instance }} expires at {{ $value | humanizeTimestamp }}"
+          runbook: doc/alerts.md#rusdcertificateexpiring
+
       - alert: RusdInitialClusterStale
         expr: rusd_condition{condition="initial-cluster-stale"} == 1
         for: 15m

@@ -1,20 +1,22 @@
-"""TLS files as deployments provide them: templated, malformed, from pipes, and large.
+"""TLS files as deployments provide them: templated, malformed, from pipes, large, and about to expire.
 
 test/cluster/tls_files.py
 """
 import os
+import ssl
 import subprocess
 import threading
 from pathlib import Path
 
 import pytest
 
-from certs import Authority
+from certs import Authority, openssl
 from node import DEDICATED, PATIENCE, Node, Tls, free_ports, wait_until
 from tls import has_any, refusal, replace, serial_of, serial_shown
 
 pytestmark = pytest.mark.smoke
 
+DAY = 86400
 RELOAD_FAILED = 'rusd_condition{condition="tls-reload-failed"}'
 
 
@@ -59,8 +61,7 @@ def test_server_reads_pipes(program, authority):
     """Three contexts share each pipe, and survive reloads of the other files [tls-6]."""
     (cert, key), jwt = authority.issue("server", ip="127.0.0.1"), authority.issue("jwt")[1]
     renewed, shown = authority.path("renewed.crt"), write(authority.path("shown.crt"), Path(cert).read_text())
-    subprocess.run(["openssl", "x509", "-req", "-in", cert[:-3] + "csr", "-extfile", cert[:-3] + "ext", "-CA", authority.cert, "-CAkey", authority.key,
-                    "-out", renewed], check=True, capture_output=True)
+    openssl("x509", "-req", "-in", cert[:-3] + "csr", "-extfile", cert[:-3] + "ext", "-CA", authority.cert, "-CAkey", authority.key, "-out", renewed)
     files, tls = {"cert-file": shown, "key-file": piped(key), "trusted-ca-file": piped(authority.cert)}, Tls(authority.cert, cert, key)
     flags = ["--%s%s=%s" % (side, flag, path) for side in ("", "peer-") for flag, path in files.items()]
     flags += ["--client-crl-file", piped(authority.revoke()), "--auth-token=jwt,sign-method=ES256,priv-key=" + piped(jwt)]
@@ -128,3 +129,36 @@ def test_oversized_certificate(program, authority):
         node.launch()
         assert node.wait() == 1
         node.tells("the certificate and its chain exceed 256 KiB", "the cause is logged")
+
+
+def not_after(path):
+    return ssl.cert_time_to_seconds(subprocess.check_output(["openssl", "x509", "-in", path, "-noout", "-enddate"], text=True).strip().split("=")[1])
+
+
+def test_expiry_metrics(program, authority):
+    (cert, key), peer, dialer = (authority.issue(name, ip="127.0.0.1", seconds=hours * 3600) for name, hours in (("server", 5), ("peer", 6), ("dialer", 7)))
+    ca, extended = Path(authority.cert).read_text(), authority.path("extended.crt")
+    openssl("req", "-x509", "-key", authority.key, "-subj", "/CN=authority", "-days", "3650", "-addext", "basicConstraints=CA:true", "-out", extended)
+    bundle = write(authority.path("bundle"), ca)
+    flags = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", bundle, "--peer-cert-file", peer[0], "--peer-key-file", peer[1],
+             "--peer-client-cert-file", dialer[0], "--peer-client-key-file", dialer[1], "--peer-trusted-ca-file", authority.cert]
+    # flag: (expiry, how long before it the renewal is due)
+    expected = {"cert-file": (not_after(cert), DAY / 10), "peer-cert-file": (not_after(peer[0]), DAY / 10), "peer-client-cert-file": (not_after(dialer[0]), DAY / 10),
+                "trusted-ca-file": (not_after(authority.cert), DAY / 5), "peer-trusted-ca-file": (not_after(authority.cert), DAY / 5)}
+    with with_peer_tls(Node(program, flags, start=False, tls=Tls(authority.cert, *peer))) as node:
+        def is_shown():
+            metrics = node.metrics()
+            shown = {flag: [metrics.get('rusd_tls_%s_timestamp_seconds{flag="%s"}' % (name, flag)) for name in ("expiry", "renewal_due")] for flag in expected}
+            # openssl reads the clock once for each end of the validity period.
+            return all(shown[flag][0] == end and abs(end - margin - shown[flag][1]) <= PATIENCE / 10 for flag, (end, margin) in expected.items())
+
+        node.start()
+        assert is_shown()
+        assert any("a certificate expires soon" in line and bundle in line for line in node.log())
+        authority.issue("server", ip="127.0.0.1", seconds=8 * 3600)
+        write(bundle, ca + Path(extended).read_text())
+        expected |= {"cert-file": (not_after(cert), DAY / 10), "trusted-ca-file": (not_after(extended), 30 * DAY)}
+        wait_until(is_shown, "the metrics follow a reload, and ignore a CA that was extended")
+        write(bundle, "unusable")
+        wait_until(lambda: node.metrics()[RELOAD_FAILED] == 1, "the reload fails")
+        assert is_shown()

@@ -86,7 +86,7 @@ def queries() -> Iterator[tuple[str, str]]:
             yield panel["title"], target["expr"]
 
 
-@pytest.mark.cluster(flags=["--metrics=extensive"])
+@pytest.mark.cluster(flags=["--metrics=extensive", "--peer-auto-tls"])
 def test_all_are_served(cluster: Cluster) -> None:
     member = cluster.members[cluster.wait_leader()]
     client = Client(member.endpoint)

@@ -421,3 +421,20 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: awaiting-snapshot, severity: warning}
             exp_annotations: {summary: "m has had a condition for 15 minutes: awaiting-snapshot", runbook: doc/alerts.md#rusdmembercondition}
       - {eval_time: 41m, alertname: RusdMemberCondition, exp_alerts: []}
+
+  # The certificate is due at 10m and renewed at 41m.  The CA is not due, although it expires within a day.
+  - interval: 1m
+    input_series:
+      - {series: 'rusd_tls_expiry_timestamp_seconds{job="kv", instance="m", flag="cert-file"}', values: '1800x40 90000x20'}
+      - {series: 'rusd_tls_renewal_due_timestamp_seconds{job="kv", instance="m", flag="cert-file"}', values: '599x40 80000x20'}
+      - {series: 'rusd_tls_expiry_timestamp_seconds{job="kv", instance="m", flag="trusted-ca-file"}', values: '8000x60'}
+      - {series: 'rusd_tls_renewal_due_timestamp_seconds{job="kv", instance="m", flag="trusted-ca-file"}', values: '7200x60'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RusdCertificateExpiring, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdCertificateExpiring
+        exp_alerts: &expiring
+          - exp_labels: {job: kv, instance: m, flag: cert-file, severity: warning}
+            exp_annotations: {summary: "A certificate in --cert-file of m expires at 1970-01-01 00:30:00 +0000 UTC", runbook: doc/alerts.md#rusdcertificateexpiring}
+      - {eval_time: 40m, alertname: RusdCertificateExpiring, exp_alerts: *expiring}
+      - {eval_time: 41m, alertname: RusdCertificateExpiring, exp_alerts: []}

@@ -565,6 +565,33 @@ keep_helpers(void)
 }
 
 static void
+publish_expiry(CertificateFlag flag, TlsExpiry expiry)
+{
+	ShmExpiry *shown = &node.shm->requests->certificates[flag];
+
+	if (expiry.expires == INT64_MAX)
+		return;
+	atomic_store_explicit(&shown->renewal_due, expiry.renewal_due, memory_order_relaxed);
+	atomic_store_explicit(&shown->expires, expiry.expires, memory_order_release);
+}
+
+static void
+publish_certificates(void)
+{
+	bool has_client_pair = *config.peer_client_cert_file != '\0';
+	/* A member that listens without TLS may still use its peer files to connect. */
+	TlsSide peers = tls_contexts_get(TLS_PEERS) != NULL ? TLS_PEERS : TLS_TO_PEERS;
+
+	publish_expiry(CERTIFICATE_CLIENT_PORT, tls_contexts_expiry(TLS_CLIENTS, false));
+	publish_expiry(CERTIFICATE_CLIENT_CA, tls_contexts_expiry(TLS_CLIENTS, true));
+	publish_expiry(CERTIFICATE_PEER_PORT,
+				   tls_contexts_expiry(has_client_pair ? TLS_PEERS : peers, false));
+	publish_expiry(CERTIFICATE_PEER_CA, tls_contexts_expiry(peers, true));
+	if (has_client_pair)
+		publish_expiry(CERTIFICATE_PEER_CLIENT, tls_contexts_expiry(TLS_TO_PEERS, false));
+}
+
+static void
 wait_for_events(const sigset_t *while_waiting)
 {
 	struct pollfd listens[LISTEN_MAX + 1];
@@ -586,6 +613,7 @@ wait_for_events(const sigset_t *while_waiting)
 
 	/* Set before each wait, because accepting reloads too, and recovery replaces the memory. */
 	condition_set_for_postmaster(node.shm, CONDITION_TLS_RELOAD_FAILED, tls_contexts_are_stale());
+	publish_certificates();
 	for (int i = 0; i < count; i++)
 		listens[i] = (struct pollfd){.fd = (asks ? listen_sockets[i].listener == LISTENER_PEER
 												 : accepting_may(&listen_sockets[i]))

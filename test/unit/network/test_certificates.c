@@ -607,7 +607,7 @@ no_more_than_a_hundred_are_tried(void **state)
 	{
 		snprintf(labels[i], sizeof(labels[i]), "%02x", i - 1);
 		many[i] = (CertSpec){labels[i], "many", .issuer = "ca", .extensions = SIGNS NO_ID};
-		snprintf(shown + (i - 1) * 3, 4, "%s ", labels[i]);
+		snprintf(shown + (i - 1) * 3, 4, "%.2s ", labels[i]);
 	}
 	many[102] = (CertSpec){"leaf", .issuer = labels[101], .extensions = LEAF NO_ID};
 	certs_make(&certs, many, lengthof(many));

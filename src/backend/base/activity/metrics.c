@@ -549,6 +549,30 @@ add_conditions(MetricsPage *page, const Shm *shm)
 }
 
 static void
+add_certificates(MetricsPage *page, const ShmExpiry *files)
+{
+	static const char *const flags[CERTIFICATE_FLAG_COUNT] = {
+		[CERTIFICATE_CLIENT_PORT] = "cert-file",
+		[CERTIFICATE_CLIENT_CA] = "trusted-ca-file",
+		[CERTIFICATE_PEER_PORT] = "peer-cert-file",
+		[CERTIFICATE_PEER_CLIENT] = "peer-client-cert-file",
+		[CERTIFICATE_PEER_CA] = "peer-trusted-ca-file"};
+
+	metrics_head(page, "rusd_tls_expiry_timestamp_seconds", "gauge",
+				 "Earliest expiry of the certificates loaded for each flag.");
+	for (int i = 0; i < CERTIFICATE_FLAG_COUNT; i++)
+		if (atomic_load(&files[i].expires) != 0)
+			metrics_add(page, (double) atomic_load(&files[i].expires),
+						"rusd_tls_expiry_timestamp_seconds{flag=\"%s\"}", flags[i]);
+	metrics_head(page, "rusd_tls_renewal_due_timestamp_seconds", "gauge",
+				 "When a certificate has both under 30 days and under 10% of its lifetime left.");
+	for (int i = 0; i < CERTIFICATE_FLAG_COUNT; i++)
+		if (atomic_load(&files[i].expires) != 0)
+			metrics_add(page, (double) atomic_load(&files[i].renewal_due),
+						"rusd_tls_renewal_due_timestamp_seconds{flag=\"%s\"}", flags[i]);
+}
+
+static void
 add_repairs(MetricsPage *page, const ShmRepairs *repairs)
 {
 	metrics_head(page, "rusd_corruptions_total", "counter",
@@ -608,6 +632,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	metrics_add(page, (control->ills & ILL_PAGES) != 0, "rusd_ill{work=\"page-reads\"}");
 	metrics_add(page, (control->ills & ILL_POSTMASTER) != 0, "rusd_ill{work=\"postmaster\"}");
 	add_conditions(page, shm);
+	add_certificates(page, shm->requests->certificates);
 	add_repairs(page, shm->repairs);
 	add_history(page, shm);
 	add_states(page, shm);

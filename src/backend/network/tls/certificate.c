@@ -19,6 +19,12 @@
  */
 
 #define ADDRESS_BYTES 16
+/*
+ * A certificate is due for renewal in its last 30 days, but only in the last 1/10 of its lifetime.
+ * Tools that issue short-lived certificates renew them before that.
+ */
+#define RENEWAL_MAX_SECONDS ((int64_t) 30 * 24 * 60 * 60)
+#define RENEWAL_DIVISOR 10
 
 /*
  * A host name has labels with single dots between them.  A label has letters, digits, _ and -, but
@@ -166,4 +172,47 @@ chain_expires(const STACK_OF(X509) * chain)
 	for (int i = 0; i < sk_X509_num(chain); i++)
 		first = Min(first, certificate_expires(sk_X509_value(chain, i)));
 	return first;
+}
+
+static void
+expiry_add(TlsExpiry *expiry, const X509 *certificate)
+{
+	int64_t end = certificate_expires(certificate), margin = RENEWAL_MAX_SECONDS;
+	struct tm start;
+
+	if (end == INT64_MAX)
+		return;
+	if (ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &start) == 1)
+		margin = Min(margin, Max(end - (int64_t) timegm(&start), 0) / RENEWAL_DIVISOR);
+	expiry->expires = Min(expiry->expires, end);
+	expiry->renewal_due = Min(expiry->renewal_due, end - margin);
+}
+
+static bool
+is_replaced(const X509 *certificate, const STACK_OF(X509) * all)
+{
+	for (int i = 0; i < sk_X509_num(all); i++)
+	{
+		const X509 *other = sk_X509_value(all, i);
+
+		if (X509_subject_name_cmp(certificate, other) == 0 &&
+			certificate_expires(other) > certificate_expires(certificate) &&
+			ASN1_STRING_cmp(X509_get0_pubkey_bitstr(certificate), X509_get0_pubkey_bitstr(other)) ==
+				0)
+			return true;
+	}
+	return false;
+}
+
+TlsExpiry
+tls_expiry(const X509 *leaf, const STACK_OF(X509) * others)
+{
+	TlsExpiry expiry = TLS_NO_EXPIRY;
+
+	if (leaf != NULL)
+		expiry_add(&expiry, leaf);
+	for (int i = 0; i < sk_X509_num(others); i++)
+		if (!is_replaced(sk_X509_value(others, i), others))
+			expiry_add(&expiry, sk_X509_value(others, i));
+	return expiry;
 }

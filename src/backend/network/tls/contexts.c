@@ -251,8 +251,9 @@ typedef struct Side
 	TlsOptions options;
 	/* The state of the files when they were last read, whether they could be used or not. */
 	FileMark marks[FILES];
-	/* From tls_context_expires(), which takes too long to be asked for each connection. */
-	int64_t expires;
+	/* Of the files in `context`.  Computing them takes too long to be done for each connection. */
+	TlsExpiry own_expiry;
+	TlsExpiry ca_expiry;
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;
@@ -407,26 +408,34 @@ mark_files(const Side *side, FileMark marks[FILES])
 }
 
 static void
-warn_of_end(Side *side)
+warn_of_file(Side *side, const char *path, int64_t ends, int64_t now)
 {
-	int64_t now = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
-	int64_t ends = side->expires;
 	time_t at = (time_t) ends;
 	char text[32] = "";
 	struct tm parts;
 
-	if (ends - now > WARN_DAYS * DAY || now - side->warned_at < DAY)
+	if (ends - now > WARN_DAYS * DAY)
 		return;
 	side->warned_at = now;
 	if (gmtime_r(&at, &parts) != NULL)
 		(void) strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts);
 	if (ends <= now)
-		log_error("a certificate has expired", LOG_TEXT("for", side->name),
-				  LOG_TEXT("cert", side->options.cert_file), LOG_TEXT("not-after", text));
+		log_error("a certificate has expired", LOG_TEXT("for", side->name), LOG_TEXT("cert", path),
+				  LOG_TEXT("not-after", text));
 	else
-		log_warn("a certificate expires soon", LOG_TEXT("for", side->name),
-				 LOG_TEXT("cert", side->options.cert_file), LOG_TEXT("not-after", text),
-				 LOG_INTEGER("days-left", (ends - now) / DAY));
+		log_warn("a certificate expires soon", LOG_TEXT("for", side->name), LOG_TEXT("cert", path),
+				 LOG_TEXT("not-after", text), LOG_INTEGER("days-left", (ends - now) / DAY));
+}
+
+static void
+warn_of_end(Side *side)
+{
+	int64_t now = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
+
+	if (now - side->warned_at < DAY)
+		return;
+	warn_of_file(side, side->options.cert_file, side->own_expiry.expires, now);
+	warn_of_file(side, side->options.ca_file, side->ca_expiry.expires, now);
 }
 
 /*
@@ -467,7 +476,8 @@ tls_contexts_load(Side *side, bool is_retry)
 	side->context = context;
 	side->version++;
 	side->tickets_made_ns = clock_os.monotonic_ns(&clock_os);
-	side->expires = tls_context_expires(context);
+	side->own_expiry = tls_expiry(context->certificate, context->chain);
+	side->ca_expiry = tls_expiry(NULL, *side->options.ca_file != '\0' ? context->trusted : NULL);
 	side->warned_at = 0;
 	if (first)
 		log_info("TLS is set up", LOG_TEXT("for", side->name),
@@ -602,6 +612,14 @@ tls_contexts_are_stale(void)
 		if (sides[i].retry_ns != 0)
 			return true;
 	return false;
+}
+
+TlsExpiry
+tls_contexts_expiry(TlsSide side, bool of_cas)
+{
+	if (sides[side].context == NULL)
+		return TLS_NO_EXPIRY;
+	return of_cas ? sides[side].ca_expiry : sides[side].own_expiry;
 }
 
 bool

@@ -139,6 +139,10 @@ extern bool tls_verify_chain(X509_STORE_CTX *request, uint32_t usage, int64_t no
 extern int tls_verify(X509_STORE_CTX *store_context, void *arg);
 
 /* ---- certificate.c ---- */
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX})
+
+/* Both arguments may be NULL.  Ignores one of `others` that a later one with its name and key replaces. */
+extern TlsExpiry tls_expiry(const X509 *leaf, const STACK_OF(X509) * others);
 /*
  * Returns the time when the certificate expires, in seconds since 1970, or INT64_MAX if it never
  * expires.

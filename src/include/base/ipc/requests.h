@@ -35,6 +35,24 @@ typedef enum FramesStuck
 	STUCK_BY_DISK     /* the disk has no room for a checkpoint */
 } FramesStuck;
 
+/* The flags that name files with certificates. */
+typedef enum CertificateFlag
+{
+	CERTIFICATE_CLIENT_PORT,
+	CERTIFICATE_CLIENT_CA,
+	CERTIFICATE_PEER_PORT,
+	CERTIFICATE_PEER_CLIENT,
+	CERTIFICATE_PEER_CA,
+	CERTIFICATE_FLAG_COUNT
+} CertificateFlag;
+
+/* Unix times, as in TlsExpiry.  `expires` is 0 if the flag is not in use. */
+typedef struct ShmExpiry
+{
+	_Atomic int64_t expires;
+	_Atomic int64_t renewal_due;
+} ShmExpiry;
+
 typedef struct ShmRequests
 {
 	/*
@@ -185,6 +203,7 @@ typedef struct ShmRequests
 	 */
 	cache_aligned _Atomic uint64_t install_done;
 	_Atomic uint32_t install_status;
+	cache_aligned ShmExpiry certificates[CERTIFICATE_FLAG_COUNT]; /* written by the postmaster */
 } ShmRequests;
 
 /* Only raft calls this.  It must set the applier's latch afterwards. */

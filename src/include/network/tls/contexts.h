@@ -14,6 +14,13 @@
 
 #include "network/tls/tls.h"
 
+/* Unix times.  Each is the earliest of some certificates, or INT64_MAX if there are none. */
+typedef struct TlsExpiry
+{
+	int64_t expires;
+	int64_t renewal_due;
+} TlsExpiry;
+
 typedef enum TlsSide
 {
 	TLS_CLIENTS,  /* for connections that clients open to this member */
@@ -50,6 +57,8 @@ extern bool tls_contexts_open(void);
 extern bool tls_contexts_look(void);
 /* Does a side still use its previous files, because the newest ones are unusable? */
 extern bool tls_contexts_are_stale(void);
+/* Of the CA file in use, or of the side's own certificate and chain. */
+extern TlsExpiry tls_contexts_expiry(TlsSide side, bool of_cas);
 extern bool tls_in_use(void);
 /*
  * Returns NULL if that side has no TLS.  The context is valid until the next tls_contexts_look() or

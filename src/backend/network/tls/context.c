@@ -334,8 +334,9 @@ tls_identity_shake_hands(SSL_CTX *of)
 	for (int i = 0; i < ROUNDS_MAX && (one == RUSD_AGAIN || other == RUSD_AGAIN); i++)
 	{
 		one = tls_identity_go_on(client);
-		other = tls_identity_go_on(server);
-		if (one == RUSD_INVALID || other == RUSD_INVALID)
+		/* Another step would clear the client's reason from OpenSSL's error queue. */
+		other = one == RUSD_INVALID ? one : tls_identity_go_on(server);
+		if (other == RUSD_INVALID)
 			break;
 	}
 	SSL_free(server);

@@ -106,12 +106,21 @@ def test_small_calls_overtake(node: Node) -> None:
         keep_alive()
         waits = node.metrics()["rusd_memory_waits_total"]
         with standing_still(*node.of_kind("walwriter")):
-            puts = begin_puts([client], 200, 50000)
+            # Reservations expire, so more puts would eventually exhaust the connection's memory, and it would not be read.
+            puts = begin_puts([client], 55, 50000)
             wait_until(lambda: node.metrics()["rusd_memory_waits_total"] > waits, "puts wait")
             keep_alive()
             client.range(b"absent", serializable=True)
             check(not any(put.done() for put in puts), "a put has finished")
         all_succeed(puts)
+
+
+@pytest.mark.node(flags=["--unsafe-no-fsync", "--backend-memory=32MiB"])
+def test_reading_resumes(node: Node) -> None:
+    """Writes exhaust a connection's memory while the disk is stalled.  Once they have timed out, it is read again."""
+    with contextlib.closing(Client(node.endpoint)) as client, standing_still(*node.of_kind("walwriter")):
+        check(all(put.exception() for put in begin_puts([client], 100, 50000)), "a put has succeeded")
+        client.range(b"absent", serializable=True)
 
 
 @contextlib.contextmanager

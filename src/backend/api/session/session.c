@@ -595,9 +595,13 @@ tend_memory(Session *session)
  * because proposals complete without input from the client.
  */
 static bool
-waits_for_writes(const Session *session)
+waits_for_writes(Session *session)
 {
-	return unlikely(session->memory.gate.is_tight) && session->rpc->proposals >= TIGHT_PROPOSALS;
+	if (likely(!session->memory.gate.is_tight) || session->rpc->proposals < TIGHT_PROPOSALS)
+		return false;
+	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
+	(void) session_memory_before_read(&session->memory);
+	return session->memory.gate.is_tight;
 }
 
 /* The clock must just have been read.  Returns false if the connection is over. */

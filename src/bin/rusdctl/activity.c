@@ -460,51 +460,52 @@ run_activity(int argc, char **argv)
 
 /* ==== cancel ==== */
 
-/*
- * Asks all members to end the request, because its id does not say which member has it.  Returns
- * NULL if a member has ended it, otherwise the reason why none has.
- */
-static const char *
-end_one(MemberLink *members, size_t count, const RpcMethod *method, const char *id)
+/* NotFound only says that one member does not have the request. */
+static bool
+is_not_found(const char *error)
 {
-	Rusdpb__EndRequest request = RUSDPB__END_REQUEST__INIT;
-	const char *reason = NULL;
-
-	request.id = (char *) (uintptr_t) id;
-	for (size_t i = 0; i < count; i++)
-	{
-		const char *error;
-
-		if (ask_member(&members[i], method, &request.base, &error) != NULL)
-			return NULL;
-		/* NotFound only says that this member does not have the request. */
-		if (reason == NULL || strstr(error, "code = NotFound") == NULL)
-			reason = error;
-	}
-	if (reason != NULL && strstr(reason, "code = NotFound") != NULL)
-		return "not found on any member: it may have ended";
-	return reason != NULL ? reason : "no member has a client URL";
+	return strstr(error, "code = NotFound") != NULL;
 }
 
+/* Asks one member after the other, because an ID does not say which member has it. */
 static int
 end_all(int argc, char **argv, const RpcMethod *method, const char *done)
 {
+	Rusdpb__EndRequest *requests;
+	const char **reasons;
+	Call *calls;
 	MemberLink *members;
-	size_t count;
+	size_t count, ids = (size_t) argc;
 	bool has_failed = false;
 
-	if (argc == 0)
+	if (ids == 0)
 		ctl_fail(EXIT_BAD_ARGS, "no ID given: rusdctl activity shows the IDs");
 	members = all_members(&count);
-	for (int i = 0; i < argc; i++)
+	requests = ctl_alloc(ids * sizeof(*requests));
+	reasons = ctl_alloc(ids * sizeof(*reasons));
+	calls = ctl_alloc(ids * sizeof(*calls));
+	for (size_t i = 0; i < ids; i++)
 	{
-		const char *reason = end_one(members, count, method, argv[i]);
-
-		if (reason != NULL)
-			ctl_complain("Error: %s: %s", argv[i], reason);
+		rusdpb__end_request__init(&requests[i]);
+		requests[i].id = argv[i];
+		calls[i].request = &requests[i].base;
+		reasons[i] =
+			count > 0 ? "not found on any member: it may have ended" : "no member has a client URL";
+	}
+	for (size_t member = 0; member < count; member++)
+	{
+		ask_member_all(&members[member], method, calls, ids);
+		for (size_t i = 0; i < ids; i++)
+			if (calls[i].reply == NULL && !is_not_found(calls[i].error))
+				reasons[i] = calls[i].error;
+	}
+	for (size_t i = 0; i < ids; i++)
+	{
+		if (calls[i].reply == NULL)
+			ctl_complain("Error: %s: %s", argv[i], reasons[i]);
 		else
 			printf("%s %s\n", argv[i], done);
-		has_failed |= reason != NULL;
+		has_failed |= calls[i].reply == NULL;
 	}
 	close_members(members, count);
 	return has_failed ? EXIT_ERROR : 0;

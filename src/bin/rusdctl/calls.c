@@ -16,6 +16,13 @@
 
 /* How long to wait, in ns, before all endpoints are tried again. */
 #define ROUND_NS 25000000
+/* Calls per round trip of ctl_try_all().  Each takes about 2 kB of the server's memory. */
+#define BATCH_CALLS 512
+/* For RpcMethod.is_serial: the last call of a batch must not time out behind the others. */
+#define SERIAL_BATCH_CALLS 8
+
+/* The connection of ctl_attempt(). */
+static Client *default_client;
 
 void
 ctl_pause(void)
@@ -45,12 +52,11 @@ ctl_rpc_error(int code, const char *message)
 
 /* Returns the gRPC status.  If it is RPC_OK, sets *reply, otherwise *error. */
 static int
-call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
-		  const char **error)
+receive_reply(Rpc *rpc, const RpcMethod *method, void **reply, const char **error)
 {
 	ProtobufCMessage *message;
 	char *text;
-	int code = client_call(client, method, request, ctl.command_timeout, &message, &text);
+	int code = client_receive(rpc, &message, &text);
 
 	if (ctl.debug)
 		fprintf(stderr, "debug: %s: status %d%s%s\n", method->path, code, text != NULL ? ", " : "",
@@ -62,6 +68,14 @@ call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *reque
 		*error = ctl_rpc_error(code, text != NULL ? text : "out of memory");
 	free(text);
 	return code;
+}
+
+static int
+call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
+		  const char **error)
+{
+	return receive_reply(client_send(client, method, request, ctl.command_timeout), method, reply,
+						 error);
 }
 
 static int
@@ -128,6 +142,74 @@ ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request
 	void *reply;
 
 	return call(client, method, request, &reply, error) == RPC_OK ? reply : NULL;
+}
+
+/* Returns the error if the server is unreachable or too slow, and otherwise NULL. */
+static const char *
+call_batch(Client *client, const RpcMethod *method, Call *const *calls, size_t count)
+{
+	Rpc *rpcs[BATCH_CALLS];
+	const char *outage = NULL;
+
+	Assert(count <= BATCH_CALLS);
+	for (size_t i = 0; i < count; i++)
+		rpcs[i] = client_send(client, method, calls[i]->request, ctl.command_timeout);
+	for (size_t i = 0; i < count; i++)
+	{
+		int code = receive_reply(rpcs[i], method, &calls[i]->reply, &calls[i]->error);
+
+		if (code != RPC_OK &&
+			(code == RPC_UNAVAILABLE || strcmp(calls[i]->error, "context deadline exceeded") == 0))
+			outage = calls[i]->error;
+	}
+	return outage;
+}
+
+/* Like call(), for a batch, which it overwrites. */
+static const char *
+call_batch_with_login(Client *client, const RpcMethod *method, Call **calls, size_t count)
+{
+	const Access *access = client_owner(client);
+	const char *outage = call_batch(client, method, calls, count);
+	size_t refused = 0;
+
+	for (size_t i = 0; i < count; i++)
+		if (calls[i]->reply == NULL && ctl_is_old_token(client, calls[i]->error))
+			calls[refused++] = calls[i];
+	if (outage != NULL || refused == 0)
+		return outage;
+	if (access->user != NULL && authenticate(client, access, &outage) != RPC_OK)
+		return outage;
+	return call_batch(client, method, calls, refused);
+}
+
+void
+ctl_try_all(Client *client, const RpcMethod *method, Call *calls, size_t count)
+{
+	const char *outage = NULL;
+	size_t limit = method->is_serial ? SERIAL_BATCH_CALLS : BATCH_CALLS, next = 0;
+
+	while (next < count && outage == NULL)
+	{
+		Call *batch[BATCH_CALLS];
+		size_t size = 0;
+
+		for (; next < count && size < limit; next++)
+			if (calls[next].reply == NULL)
+				batch[size++] = &calls[next];
+		outage = call_batch_with_login(client, method, batch, size);
+	}
+	/* Each further batch would only wait for its own timeout. */
+	for (; next < count; next++)
+		calls[next].error = outage;
+}
+
+void
+ctl_prefetch(const RpcMethod *method, Call *calls, size_t count)
+{
+	Assert(method->repeatable);
+	if (default_client != NULL)
+		ctl_try_all(default_client, method, calls, count);
 }
 
 Client *
@@ -248,7 +330,6 @@ void *
 ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *status,
 			const char **error)
 {
-	static Client *client;
 	static size_t endpoint; /* the next one to try */
 	int64_t deadline = client_now() + ctl.command_timeout;
 
@@ -268,15 +349,15 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 
 		*error = NULL;
 		*status = EXIT_BAD_CONNECTION;
-		if (client == NULL)
+		if (default_client == NULL)
 		{
 			endpoint = 0;
-			client = next_client(&endpoint, deadline, &again, error);
+			default_client = next_client(&endpoint, deadline, &again, error);
 		}
-		while (client != NULL)
+		while (default_client != NULL)
 		{
 			void *reply = NULL;
-			int code = call(client, method, request, &reply, error);
+			int code = call(default_client, method, request, &reply, error);
 
 			if (code == RPC_OK)
 				return reply;
@@ -291,8 +372,8 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 				 strcmp(*error, "etcdserver: rpc not supported for learner") != 0))
 				return NULL;
 			again = true;
-			client_close(client);
-			client = next_client(&endpoint, deadline, &again, &(const char *){NULL});
+			client_close(default_client);
+			default_client = next_client(&endpoint, deadline, &again, &(const char *){NULL});
 		}
 		if (!again || client_now() + ROUND_NS >= deadline)
 			return NULL;
@@ -386,8 +467,8 @@ OWN(usage, "Admin/Usage", usage_response);
 OWN(activity, "Admin/Activity", activity_response, .repeatable = true);
 OWN(locks, "Admin/Locks", locks_response, .repeatable = true);
 OWN(traffic, "Admin/Traffic", traffic_response, .repeatable = true);
-OWN(cancel, "Admin/Cancel", end_response);
-OWN(terminate, "Admin/Terminate", end_response);
+OWN(cancel, "Admin/Cancel", end_response, .is_serial = true);
+OWN(terminate, "Admin/Terminate", end_response, .is_serial = true);
 OWN(figures, "Admin/Figures", figures_response, .repeatable = true);
 OWN(upgrade, "Admin/Upgrade", upgrade_response, .repeatable = true);
 OWN(finish_upgrade, "Admin/FinishUpgrade", upgrade_response);

@@ -747,26 +747,34 @@ rpc_close(Rpc *rpc)
 
 /* ---- unary calls ---- */
 
-int
-client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request, int64_t timeout_ns,
-			ProtobufCMessage **reply, char **error)
+Rpc *
+client_send(Client *c, const RpcMethod *method, const ProtobufCMessage *request, int64_t timeout_ns)
 {
-	Rpc *rpc;
+	Rpc *rpc = timeout_ns > 0 ? rpc_begin(c, method, timeout_ns) : calloc(1, sizeof(*rpc));
+
+	if (rpc == NULL)
+		return NULL;
+	if (timeout_ns <= 0)
+	{
+		rpc->client = c;
+		rpc_fail(rpc, RPC_DEADLINE_EXCEEDED, error_text("%s", LATE));
+		return rpc;
+	}
+	rpc_send(rpc, request);
+	rpc_finish(rpc);
+	return rpc;
+}
+
+int
+client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
+{
 	const char *why = "out of memory";
 	int code = RPC_RESOURCE_EXHAUSTED;
 
 	*error = NULL;
 	*reply = NULL;
-	if (timeout_ns <= 0)
-	{
-		*error = error_text("%s", LATE);
-		return RPC_DEADLINE_EXCEEDED;
-	}
-	rpc = rpc_begin(c, method, timeout_ns);
 	if (rpc == NULL)
 		return code;
-	rpc_send(rpc, request);
-	rpc_finish(rpc);
 	while (!rpc_ended(rpc, &code, &why))
 	{
 		ProtobufCMessage *answer = front_take(rpc);
@@ -778,7 +786,7 @@ client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request,
 			break;
 		}
 		if (answer == NULL)
-			client_wait(c, NULL, 0, rpc->deadline);
+			client_wait(rpc->client, NULL, 0, rpc->deadline);
 		else if (*reply == NULL)
 			*reply = answer;
 		else
@@ -798,4 +806,11 @@ client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request,
 	}
 	rpc_close(rpc);
 	return code;
+}
+
+int
+client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request, int64_t timeout_ns,
+			ProtobufCMessage **reply, char **error)
+{
+	return client_receive(client_send(c, method, request, timeout_ns), reply, error);
 }

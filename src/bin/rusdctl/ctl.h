@@ -264,6 +264,22 @@ extern bool ctl_is_old_token(const Client *client, const char *why);
 /* Repeats the call if our token was refused.  The answer lives until ctl_release(). */
 extern void *ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
 					 const char **error);
+
+/* One of many calls of a method. */
+typedef struct Call
+{
+	const ProtobufCMessage *request;
+	void *reply;       /* NULL until the call has succeeded */
+	const char *error; /* of the latest attempt, if `reply` is NULL */
+} Call;
+
+/* Like ctl_try() for each call that has no reply yet, but pipelined, and in no particular order. */
+extern void ctl_try_all(Client *client, const RpcMethod *method, Call *calls, size_t count);
+/*
+ * Does that on the connection of the latest ctl_call(), if it is still open.  Use ctl_call() for the
+ * calls that get no reply.
+ */
+extern void ctl_prefetch(const RpcMethod *method, Call *calls, size_t count);
 /*
  * Like ctl_open(), but waits for a server that is still starting.  All these waits of a command end
  * together: --command-timeout after the first one has begun.
@@ -604,6 +620,8 @@ extern MemberLink *all_members(size_t *count);
  */
 extern void *ask_member(MemberLink *member, const RpcMethod *method,
 						const ProtobufCMessage *request, const char **error);
+/* The same with ctl_try_all(). */
+extern void ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t count);
 /*
  * Asks all members, one after the other.  The answer or error of a member has the same index as the
  * member.

@@ -33,16 +33,14 @@ all_members(size_t *count)
 	return members;
 }
 
-void *
-ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *request,
-		   const char **error)
+/* Connects to the first URL of the member that accepts a connection. */
+static bool
+connect_member(MemberLink *member, const char **error)
 {
 	const Etcdserverpb__Member *known = member->endpoint.member;
-	void *reply;
 
 	if (member->client != NULL && client_is_lost(member->client))
 		close_members(member, 1);
-	/* Connect to the first URL of the member that accepts a connection. */
 	for (size_t tried = 0; member->client == NULL && tried < known->n_clienturls; tried++)
 	{
 		member->endpoint.address = known->clienturls[member->url];
@@ -50,15 +48,43 @@ ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *
 		if (member->client == NULL)
 			member->url = (member->url + 1) % known->n_clienturls;
 	}
-	if (member->client == NULL)
-		return NULL;
-	reply = ctl_try(member->client, method, request, error);
-	/* After an error, such as a timeout, the connection may be in any state. */
-	if (reply == NULL)
+	return member->client != NULL;
+}
+
+void
+ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t count)
+{
+	const char *error = NULL;
+	bool is_connected;
+
+	while (count > 0 && calls[count - 1].reply != NULL)
+		count--;
+	is_connected = count > 0 && connect_member(member, &error);
+	if (is_connected)
+		ctl_try_all(member->client, method, calls, count);
+	for (Call *call = calls; call < calls + count; call++)
+	{
+		if (call->reply != NULL)
+			continue;
+		if (!is_connected)
+			call->error = error;
+		else if (strstr(call->error, "code = Unimplemented") != NULL)
+			call->error = NOT_RUSD;
+		/* After an error, such as a timeout, the connection may be in any state. */
 		close_members(member, 1);
-	if (reply == NULL && strstr(*error, "code = Unimplemented") != NULL)
-		*error = NOT_RUSD;
-	return reply;
+	}
+}
+
+void *
+ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *request,
+		   const char **error)
+{
+	Call call = {.request = request};
+
+	ask_member_all(member, method, &call, 1);
+	if (call.reply == NULL)
+		*error = call.error;
+	return call.reply;
 }
 
 Answers

@@ -252,26 +252,30 @@ find_deadlocks(Report *report)
 static void
 ask_for_ttls(Report *report, MemberLink *members)
 {
-	Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-	const char *error = "no voting member is reachable";
-	size_t known = 0;
+	size_t count = report->lease_count;
+	Etcdserverpb__LeaseTimeToLiveRequest *requests = ctl_alloc((count + 1) * sizeof(*requests));
+	Call *calls = ctl_alloc((count + 1) * sizeof(*calls));
+	const char *error = NULL;
 
-	for (size_t i = 0; i < report->answers->count; i++)
+	for (size_t i = 0; i < count; i++)
 	{
-		if (report->answers->replies[i] == NULL || members[i].endpoint.member->islearner)
-			continue;
-		for (; known < report->lease_count; known++)
-		{
-			const Etcdserverpb__LeaseTimeToLiveResponse *response;
-
-			request.id = report->leases[known].id;
-			response = ask_member(&members[i], &lease_time_method, &request.base, &error);
-			if (response == NULL)
-				break;
-			report->leases[known].ttl = Max(response->ttl, 0);
-		}
+		etcdserverpb__lease_time_to_live_request__init(&requests[i]);
+		requests[i].id = report->leases[i].id;
+		calls[i] = (Call){.request = &requests[i].base, .error = "no voting member is reachable"};
 	}
-	if (known < report->lease_count)
+	for (size_t i = 0; i < report->answers->count; i++)
+		if (report->answers->replies[i] != NULL && !members[i].endpoint.member->islearner)
+			ask_member_all(&members[i], &lease_time_method, calls, count);
+	for (size_t i = 0; i < count; i++)
+	{
+		const Etcdserverpb__LeaseTimeToLiveResponse *response = calls[i].reply;
+
+		if (response != NULL)
+			report->leases[i].ttl = Max(response->ttl, 0);
+		else
+			error = calls[i].error;
+	}
+	if (error != NULL)
 		ctl_complain("could not get the remaining TTL of leases: %s", error);
 }
 

@@ -94,6 +94,7 @@ typedef struct RpcMethod
 	const ProtobufCMessageDescriptor *reply;
 	bool repeatable;   /* if one member cannot serve, the call may be sent again to another */
 	bool needs_leader; /* asks the member to end the stream if it loses its leader */
+	bool is_serial;    /* a member executes one such call at a time, and may take a while */
 } RpcMethod;
 
 /*
@@ -104,6 +105,14 @@ extern int client_call(Client *client, const RpcMethod *method, const ProtobufCM
 					   int64_t timeout_ns, ProtobufCMessage **reply, char **error);
 
 typedef struct Rpc Rpc;
+
+/*
+ * The two halves of client_call(), for pipelining.  Pass each result of client_send(), even NULL, to
+ * client_receive(), which closes it.
+ */
+extern Rpc *client_send(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
+						int64_t timeout_ns);
+extern int client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error);
 
 /*
  * Opens a stream without a deadline.  Returns NULL if there is no memory.  rpc_ended() reports all

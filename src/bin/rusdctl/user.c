@@ -248,16 +248,16 @@ print_range_of(const Authpb__Permission *p)
 	putchar('\n');
 }
 
-/* Prints the permissions of a role, as role get does. */
+/* Prints the permissions of a role, as role get does.  Fetches them unless `prefetched` is set. */
 static void
-print_role(const char *name)
+print_role(const char *name, const Etcdserverpb__AuthRoleGetResponse *prefetched)
 {
 	Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
 	const Etcdserverpb__AuthRoleGetResponse *r;
 	Table table = table_begin((const char *const[]){"ROLE", "PERMISSION", "KEY", "RANGE END"}, 4);
 
 	request.role = (char *) (uintptr_t) name;
-	r = ctl_call(&role_get_method, &request.base);
+	r = prefetched != NULL ? prefetched : ctl_call(&role_get_method, &request.base);
 	if (print_encoded(&r->base))
 		return;
 	if (ctl.format == OUTPUT_SIMPLE)
@@ -309,7 +309,7 @@ role_run_delete(int argc, char **argv)
 static int
 role_run_get(int argc, char **argv)
 {
-	print_role(name_argument(argc, argv, "role", "get"));
+	print_role(name_argument(argc, argv, "role", "get"), NULL);
 	return 0;
 }
 
@@ -454,6 +454,26 @@ user_run_delete(int argc, char **argv)
 	return change_one(argc, argv, &user_delete_method, false, "delete", "deleted");
 }
 
+static void
+print_roles(char *const *names, size_t count)
+{
+	Etcdserverpb__AuthRoleGetRequest *requests = ctl_alloc((count + 1) * sizeof(*requests));
+	Call *calls = ctl_alloc((count + 1) * sizeof(*calls));
+
+	for (size_t i = 0; i < count; i++)
+	{
+		etcdserverpb__auth_role_get_request__init(&requests[i]);
+		requests[i].role = names[i];
+		calls[i].request = &requests[i].base;
+	}
+	ctl_prefetch(&role_get_method, calls, count);
+	for (size_t i = 0; i < count; i++)
+	{
+		putchar('\n');
+		print_role(names[i], calls[i].reply);
+	}
+}
+
 static int
 user_run_get(int argc, char **argv)
 {
@@ -465,11 +485,7 @@ user_run_get(int argc, char **argv)
 	if (with_permissions)
 	{
 		printf("User: %s\n", request.name);
-		for (size_t i = 0; i < reply->n_roles; i++)
-		{
-			putchar('\n');
-			print_role(reply->roles[i]);
-		}
+		print_roles(reply->roles, reply->n_roles);
 	}
 	else if (ctl.format == OUTPUT_SIMPLE)
 		printf("User: %s\nRoles:%s%s\n", request.name, reply->n_roles > 0 ? " " : "",

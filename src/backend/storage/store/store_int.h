@@ -485,7 +485,6 @@ extern Status user_with_role(const Snapshot *snapshot, Bytes role, Bytes from, A
 extern Status user_add_role(AuthUser *user, Bytes role, Arena *arena);
 extern void user_remove_role(AuthUser *user, Bytes role);
 
-extern Status role_length(const Snapshot *snapshot, Bytes name, uint64_t *length);
 extern Status role_put(Store *store, Bytes name, const AuthRole *role);
 extern Status role_remove(Store *store, Bytes name);
 

@@ -82,6 +82,8 @@ extern Status auth_find_user(const Snapshot *snapshot, Bytes name, Arena *arena,
 extern Status auth_user_name(const Snapshot *snapshot, uint32_t number, Arena *arena, Bytes *name);
 extern bool auth_has_role(const AuthUser *user, Bytes role);
 extern Status auth_find_role(const Snapshot *snapshot, Bytes name, Arena *arena, AuthRole *role);
+/* Finds the size of the role's record, which is 0 if there is none. */
+extern Status role_length(const Snapshot *snapshot, Bytes name, uint64_t *length);
 /* Both copy all names into the arena, in ascending order. */
 extern Status auth_user_names(const Snapshot *snapshot, Arena *arena, Bytes **names,
 							  uint32_t *count);
@@ -97,5 +99,43 @@ extern Status auth_first_user(RecordWalk *walk, const Snapshot *snapshot);
 extern Status auth_read_user(const RecordWalk *walk, Arena *arena, Bytes *name, AuthUser *user);
 extern Status auth_first_role(RecordWalk *walk, const Snapshot *snapshot);
 extern Status auth_read_role(const RecordWalk *walk, Arena *arena, Bytes *name, AuthRole *role);
+
+/* ---- reading a large role in constant memory ---- */
+
+/* Where a permission begins in the record of its role.  All zero: the first one. */
+typedef struct RolePosition
+{
+	uint64_t offset;
+	TreeHint hint;
+} RolePosition;
+
+/* Identifies the pages of a record.  Positions stay valid in other snapshots while this is equal. */
+typedef struct RolePages
+{
+	uint64_t file;
+	uint64_t page;
+	uint64_t birth;
+} RolePages;
+
+/* Starts zeroed, except for `arena`, which provides the buffer.  May be opened repeatedly. */
+typedef struct PermissionReader
+{
+	Arena *arena;
+	RolePosition next; /* the caller may save it, and set it to a saved one */
+	RolePages pages;
+	PageAccess *access;
+	TreeCell cell;
+	uint8_t *buffer;
+	size_t capacity;
+	uint64_t buffer_offset; /* in the record */
+	size_t buffered;
+} PermissionReader;
+
+extern Status auth_open_role(PermissionReader *reader, const Snapshot *snapshot, Bytes name);
+/*
+ * Reads the next permission, which is valid until the next call, or returns RUSD_END.  If its
+ * range_end is empty, a zero byte follows its key.
+ */
+extern Status auth_read_permission(PermissionReader *reader, AuthPermission *permission);
 
 #endif /* STORE_AUTH_H */

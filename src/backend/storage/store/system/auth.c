@@ -378,15 +378,31 @@ user_remove_role(AuthUser *user, Bytes role)
  * Roles as records of the system tree.
  *
  * The table "role" has one record for each role, with all its permissions in the order of AuthRole.
- * Requests need all of them at once.  So granting one permission writes all of them again.
+ * So granting one permission writes all of them again.
  */
 
 #define ROLES "role"
 
 /* The shortest possible permission has a type and two lengths. */
 #define PERMISSION_BYTES (3 * sizeof(uint32_t))
+#define ROLE_BUFFER_BYTES 2048
 
 /* ---- functions for every process that has a snapshot ---- */
+
+/* Advances *next.  Returns false if the permission does not end before `end`. */
+static bool
+decode_permission(const uint8_t **next, const uint8_t *end, AuthPermission *permission)
+{
+	if ((size_t) (end - *next) < PERMISSION_BYTES)
+		return false;
+	memcpy(&permission->type, *next, sizeof(permission->type));
+	*next += sizeof(permission->type);
+	permission->key = take_string(next, end);
+	if (permission->key.data == NULL)
+		return false;
+	permission->range_end = take_string(next, end);
+	return permission->range_end.data != NULL;
+}
 
 static Status
 decode_role(Bytes record, Arena *arena, AuthRole *role)
@@ -398,18 +414,10 @@ decode_role(Bytes record, Arena *arena, AuthRole *role)
 															 sizeof(AuthPermission))};
 	if (role->permissions == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	while ((size_t) (end - next) >= PERMISSION_BYTES)
-	{
-		AuthPermission *permission = &role->permissions[role->permission_count++];
-
-		memcpy(&permission->type, next, sizeof(permission->type));
-		next += sizeof(permission->type);
-		permission->key = take_string(&next, end);
-		permission->range_end = take_string(&next, end);
-		if (permission->key.data == NULL || permission->range_end.data == NULL)
+	for (; next < end; role->permission_count++)
+		if (!decode_permission(&next, end, &role->permissions[role->permission_count]))
 			return RUSD_DAMAGED;
-	}
-	return next == end ? RUSD_OK : RUSD_DAMAGED;
+	return RUSD_OK;
 }
 
 Status
@@ -419,6 +427,76 @@ auth_find_role(const Snapshot *snapshot, Bytes name, Arena *arena, AuthRole *rol
 	Status status = system_read(snapshot, ROLES, name, arena, &record);
 
 	return status == RUSD_OK ? decode_role(record, arena, role) : status;
+}
+
+Status
+auth_open_role(PermissionReader *reader, const Snapshot *snapshot, Bytes name)
+{
+	Status status = system_find(snapshot, ROLES, name, &reader->cell);
+
+	if (status != RUSD_OK)
+		return status;
+	reader->access = snapshot->access;
+	reader->next = (RolePosition){.offset = 0};
+	reader->buffer_offset = reader->buffered = 0;
+	/* Each page points to the next and never changes, so the first one identifies the chain. */
+	reader->pages = (RolePages){.file = atomic_load(&snapshot->access->shm->root->data_generation),
+								.page = reader->cell.value_overflow_page,
+								.birth = reader->cell.value_overflow_birth};
+	return RUSD_OK;
+}
+
+/* Fills the buffer from reader->next on.  If it began there already, it was too small. */
+static Status
+fill_role_buffer(PermissionReader *reader)
+{
+	RolePosition *next = &reader->next;
+	uint64_t left = reader->cell.value_length - next->offset;
+	size_t length;
+	TreeHint ahead;
+	Status status;
+
+	if (reader->capacity == 0 || (reader->buffered > 0 && reader->buffer_offset == next->offset))
+	{
+		if (reader->buffered == left)
+			return RUSD_DAMAGED;
+		reader->capacity = Max(2 * reader->capacity, ROLE_BUFFER_BYTES);
+		reader->buffer = arena_alloc(reader->arena, reader->capacity);
+		if (reader->buffer == NULL)
+			return RUSD_MEMORY_EXCEEDED;
+	}
+	length = Min(reader->capacity, left);
+	/* A hint is useless for earlier offsets, so the saved one advances only to the first byte. */
+	status = tree_read_value(reader->access, &reader->cell, next->offset, reader->buffer, 1,
+							 &next->hint);
+	ahead = next->hint;
+	if (status == RUSD_OK)
+		status = tree_read_value(reader->access, &reader->cell, next->offset, reader->buffer,
+								 length, &ahead);
+	reader->buffer_offset = next->offset;
+	reader->buffered = status == RUSD_OK ? length : 0;
+	return status;
+}
+
+Status
+auth_read_permission(PermissionReader *reader, AuthPermission *permission)
+{
+	Status status = reader->next.offset < reader->cell.value_length ? RUSD_OK : RUSD_END;
+
+	for (; status == RUSD_OK; status = fill_role_buffer(reader))
+	{
+		uint64_t skipped = reader->next.offset - reader->buffer_offset;
+		const uint8_t *next;
+
+		if (reader->next.offset < reader->buffer_offset || skipped >= reader->buffered)
+			continue;
+		next = reader->buffer + skipped;
+		if (!decode_permission(&next, reader->buffer + reader->buffered, permission))
+			continue;
+		reader->next.offset = reader->buffer_offset + (uint64_t) (next - reader->buffer);
+		return RUSD_OK;
+	}
+	return status;
 }
 
 Status

@@ -9,7 +9,7 @@
  */
 #include "rusd.h"
 
-#include "api/rpc/identity.h"
+#include "api/rpc/permissions.h"
 #include "auth.pb-c.h"
 
 #include "../fixtures/cmocka_all.h"
@@ -149,8 +149,8 @@ test_against_model(void **state)
 			Bytes key = keys[below(KEYS)];
 			Bytes end = below(5) == 0 ? keys[below(BOUNDS)] : some_end(key);
 
-			expect(roles, false, key, end, ranges_cover(&united.read, key, end));
-			expect(roles, true, key, end, ranges_cover(&united.write, key, end));
+			expect(roles, false, key, end, ranges_cover(&united.merged_read, key, end));
+			expect(roles, true, key, end, ranges_cover(&united.merged_write, key, end));
 		}
 		arena_reset(&arena);
 	}
@@ -167,8 +167,8 @@ test_nothing(void **state)
 	(void) state;
 	arena_init(&arena, NULL);
 	assert_int_equal(permissions_unite(NULL, 0, &arena, &united), RUSD_OK);
-	assert_false(ranges_cover(&united.read, keys[0], (Bytes){NULL, 0}));
-	assert_false(ranges_cover(&united.write, keys[0], (Bytes){NULL, 0}));
+	assert_false(ranges_cover(&united.merged_read, keys[0], (Bytes){NULL, 0}));
+	assert_false(ranges_cover(&united.merged_write, keys[0], (Bytes){NULL, 0}));
 	arena_destroy(&arena);
 }
 

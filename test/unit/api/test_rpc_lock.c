@@ -120,11 +120,8 @@ unlock(const char *key)
 static uint32_t
 budgeted_watches(void)
 {
-	uint32_t watches = 0;
-
-	for (const Account *account = &rpc->anonymous; account != NULL; account = account->next)
-		watches += account->watches;
-	return watches;
+	assert_int_equal(rpc->accounts.count, 0);
+	return rpc->anonymous.watches;
 }
 
 static void

@@ -220,7 +220,11 @@ end_overdue(Rpc *rpc)
 {
 	RpcCall *newer;
 
-	for (RpcCall *call = rpc->oldest;
+	/* Skips open streams and lock waiters once, instead of in every iteration. */
+	while (rpc->oldest_bounded != NULL && !rpc->oldest_bounded->bounded &&
+		   rpc->oldest_bounded->goes_on == NULL)
+		rpc->oldest_bounded = rpc->oldest_bounded->newer;
+	for (RpcCall *call = rpc->oldest_bounded;
 		 call != NULL && call->begun_ns + rpc->request_limit_ns <= rpc->now_ns; call = newer)
 	{
 		bool proposes = call->proposal.piece.kind != 0;
@@ -505,12 +509,13 @@ front_next_due(const Rpc *rpc)
 		return 0;
 	if (rpc->lists[LIST_RETRY].first != NULL)
 		due = Min(due, rpc->now_ns + RETRY_NS);
+	due = Min(due, identities_due(rpc));
 	if (rpc->leader_watchers > 0)
 		due = Min(due, rpc->leader_check_ns);
 	for (call = rpc->oldest; call != NULL && unlikely(rpc->timed_count > 0); call = call->newer)
 		if (call->timed && (is_open_stream(call) || is_waiting(call)))
 			due = Min(due, call->deadline_ns);
-	for (call = rpc->oldest; call != NULL; call = call->newer)
+	for (call = rpc->oldest_bounded; call != NULL; call = call->newer)
 		if (front_is_limited(call))
 			return Min(due, call->begun_ns + rpc->request_limit_ns);
 	return due;
@@ -523,6 +528,7 @@ front_rest(Rpc *rpc)
 	proposal_wake(&rpc->writer);
 	watches_rest(rpc);
 	accounts_tidy(rpc);
+	identities_tidy(rpc);
 	snapshot_turn_end(rpc);
 }
 
@@ -724,8 +730,6 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 	}
 	memset(rpc, 0, sizeof(*rpc));
 	rpc->scratch = rpc_scratch;
-	rpc->anonymous.client = CLIENT_UNKNOWN;
-	rpc->running = &rpc->anonymous;
 	rpc->shm = shm;
 	rpc->slot = slot;
 	rpc->generation = atomic_load_explicit(&shm->heads[slot].generation, memory_order_relaxed);
@@ -733,6 +737,8 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 	rpc->access = access;
 	rpc->area = shm->areas[slot];
 	rpc->budget = budget;
+	accounts_init(rpc);
+	identities_init(rpc);
 	rpc->election_ns = (uint64_t) config.election_timeout * 1000000;
 	rpc->request_limit_ns = config_request_limit_ns();
 	rpc->times_calls = metrics_are_extensive();

@@ -8,6 +8,9 @@
  *	LIST_CPU	new calls while the client is over its CPU share (ipc/cores.h)
  *	LIST_SHARE	writes while the client holds its share of the connection's reply places
  *
+ * The cost of a call does not grow with the number of accounts: a hash table finds them, and each loop
+ * visits only the AccountList that concerns it.
+ *
  * src/backend/api/rpc/accounts.c
  */
 #include "rusd.h"
@@ -20,6 +23,47 @@
  * that are free.  That is 89% for a lone client, and leaves some for the next.
  */
 #define PLACES_FACTOR 8
+
+StaticAssert(CONNECTION_USERS % 64 == 0, "Rpc.published has whole words");
+
+/* ---- lists ---- */
+
+void
+accounts_init(Rpc *rpc)
+{
+	rpc->anonymous.client = CLIENT_UNKNOWN;
+	rpc->running = &rpc->anonymous;
+	hash_table_init(&rpc->accounts, rpc->budget);
+	for (int list = 0; list < ACCOUNT_LISTS; list++)
+		TAILQ_INIT(&rpc->account_lists[list]);
+}
+
+static void
+account_delist(Rpc *rpc, Account *account, AccountList list)
+{
+	if (!account->is_listed[list])
+		return;
+	account->is_listed[list] = false;
+	TAILQ_REMOVE(&rpc->account_lists[list], account, links[list]);
+}
+
+static void
+account_move_to_tail(Rpc *rpc, Account *account, AccountList list)
+{
+	account_delist(rpc, account, list);
+	account_enlist(rpc, account, list);
+}
+
+/* Removes the first account of a list and returns it, or returns NULL. */
+static Account *
+accounts_pop(Rpc *rpc, AccountList list)
+{
+	Account *account = TAILQ_FIRST(&rpc->account_lists[list]);
+
+	if (account != NULL)
+		account_delist(rpc, account, list);
+	return account;
+}
 
 /* ---- attribution ---- */
 
@@ -53,28 +97,37 @@ account_switch(Rpc *rpc, Account *account)
 		accounts_stop_clock(rpc, now_ns);
 		accounts_start_clock(rpc, now_ns);
 	}
+	account_enlist(rpc, rpc->running, ACCOUNTS_UNCHARGED);
+	account_enlist(rpc, rpc->running, ACCOUNTS_RELEASED);
 	rpc->running = account;
 }
 
 Account *
 account_find(Rpc *rpc, ClientId client)
 {
-	Account **link = &rpc->anonymous.next;
+	Account *account;
 
 	if (likely(rpc->running->client == client))
 		return rpc->running;
 	if (client == rpc->anonymous.client)
 		return &rpc->anonymous;
-	while (*link != NULL && (*link)->client != client)
-		link = &(*link)->next;
-	if (*link != NULL || !rpc->budget->take(rpc->budget, sizeof(Account)))
-		return *link;
-	*link = calloc(1, sizeof(Account));
-	if (*link == NULL)
+	/* The lower half is a serial number or a checksum, so it serves as the hash. */
+	for (HashNode *node = hash_table_chain(&rpc->accounts, (uint32_t) client); node != NULL;
+		 node = node->next)
+		if (((Account *) node)->client == client)
+			return (Account *) node;
+	if (!rpc->budget->take(rpc->budget, sizeof(Account)))
+		return NULL;
+	account = calloc(1, sizeof(Account));
+	if (account == NULL)
+	{
 		rpc->budget->give(rpc->budget, sizeof(Account));
-	else
-		(*link)->client = client;
-	return *link;
+		return NULL;
+	}
+	account->client = client;
+	hash_table_insert(&rpc->accounts, &account->node, (uint32_t) client);
+	account_enlist(rpc, account, ACCOUNTS_RELEASED);
+	return account;
 }
 
 void
@@ -91,7 +144,7 @@ account_assign(RpcCall *call, Account *account)
 	if (call->account == account)
 		return;
 	Assert(call->list != LIST_CPU && call->list != LIST_SHARE && !call_is_writing(call));
-	call->account->calls--;
+	account_release(call);
 	account_add_watches(call->account, -(int32_t) call->watches);
 	call->account = account;
 	account->calls++;
@@ -103,15 +156,19 @@ void
 account_publish(Rpc *rpc, Account *account)
 {
 	BackendArea *area = rpc->area;
-	uint32_t end = atomic_load_explicit(&area->user_count, memory_order_relaxed), place = 0;
+	uint32_t end = atomic_load_explicit(&area->user_count, memory_order_relaxed), word = 0, place;
 
+	if (unlikely(rpc->latest != account) && rpc->latest != NULL)
+		account_enlist(rpc, rpc->latest, ACCOUNTS_RELEASED);
 	rpc->latest = account;
 	if (likely(account->usage != NULL || client_user(account->client) == 0))
 		return;
-	while (place < end && atomic_load_explicit(&area->users[place].user, memory_order_relaxed) != 0)
-		place++;
-	if (place == CONNECTION_USERS)
+	while (word < lengthof(rpc->published) && rpc->published[word] == UINT64_MAX)
+		word++;
+	if (word == lengthof(rpc->published))
 		return;
+	place = 64 * word + (uint32_t) __builtin_ctzll(~rpc->published[word]);
+	rpc->published[word] |= UINT64_C(1) << place % 64;
 	account->usage = &area->users[place];
 	account_add_watches(account, 0);
 	atomic_store_explicit(&account->usage->user, client_user(account->client),
@@ -120,59 +177,87 @@ account_publish(Rpc *rpc, Account *account)
 }
 
 static void
-unpublish(Account *account)
+unpublish(Rpc *rpc, Account *account)
 {
-	if (account->usage != NULL)
-		atomic_store_explicit(&account->usage->user, 0, memory_order_relaxed);
+	size_t place;
+
+	if (account->usage == NULL)
+		return;
+	place = (size_t) (account->usage - rpc->area->users);
+	rpc->published[place / 64] &= ~(UINT64_C(1) << place % 64);
+	atomic_store_explicit(&account->usage->user, 0, memory_order_relaxed);
 	account->usage = NULL;
 }
 
 static void
-free_account(Rpc *rpc, Account **link)
+free_account(Rpc *rpc, Account *account)
 {
-	Account *account = *link;
-
-	unpublish(account);
-	*link = account->next;
+	Assert(account != &rpc->anonymous && account->calls == 0);
+	unpublish(rpc, account);
+	for (int list = 0; list < ACCOUNT_LISTS; list++)
+		account_delist(rpc, account, (AccountList) list);
+	hash_table_remove(&rpc->accounts, &account->node);
 	free(account);
 	rpc->budget->give(rpc->budget, sizeof(Account));
 }
 
-void
-accounts_free(Rpc *rpc)
+static bool
+account_is_idle(const Rpc *rpc, const Account *account)
 {
-	while (rpc->anonymous.next != NULL)
-		free_account(rpc, &rpc->anonymous.next);
+	return account->calls == 0 && account != rpc->latest && account != &rpc->anonymous;
 }
 
 /* An idle account is kept for a while, or alternating between users would clear the CPU debt. */
 void
 accounts_tidy(Rpc *rpc)
 {
-	for (Account **link = &rpc->anonymous.next; *link != NULL;)
-	{
-		Account *account = *link;
-		bool is_idle = account->calls == 0 && account != rpc->latest;
+	Account *account;
 
-		if (is_idle)
-			unpublish(account);
-		if (is_idle && account != rpc->running &&
-			rpc->now_ns >= account->cpu.noted_ns + CORES_ALONE_NS)
-			free_account(rpc, link);
+	while ((account = accounts_pop(rpc, ACCOUNTS_RELEASED)) != NULL)
+		if (account_is_idle(rpc, account))
+		{
+			unpublish(rpc, account);
+			account->idle_ns = rpc->now_ns;
+			account_move_to_tail(rpc, account, ACCOUNTS_IDLE);
+		}
+	/* An account that is in use again will come back through ACCOUNTS_RELEASED. */
+	while ((account = TAILQ_FIRST(&rpc->account_lists[ACCOUNTS_IDLE])) != NULL &&
+		   rpc->now_ns >= account->idle_ns + CORES_ALONE_NS)
+		if (account_is_idle(rpc, account) && account != rpc->running)
+			free_account(rpc, account);
 		else
-			link = &account->next;
+			account_delist(rpc, account, ACCOUNTS_IDLE);
+}
+
+void
+accounts_free(Rpc *rpc)
+{
+	/* Removals shrink the table, which moves nodes into buckets that were emptied before. */
+	for (uint32_t bucket = 0; rpc->accounts.count > 0;)
+	{
+		HashNode *node = hash_table_chain(&rpc->accounts, bucket);
+
+		if (node != NULL)
+			free_account(rpc, (Account *) node);
+		else
+			bucket++;
 	}
 }
 
 /* ---- limits ---- */
 
-/* A throttled account pays after its calls have run again.  Otherwise they could starve. */
+/*
+ * A throttled account pays after its calls have run again.  Otherwise they could starve.  Throttling
+ * takes a millisecond of work and lasts CORES_PAUSE_MAX_NS at most, which keeps ACCOUNTS_THROTTLED short.
+ */
 void
 accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns)
 {
 	if (!config.fair_scheduling || rpc->listener != LISTENER_CLIENT)
 		return;
-	for (Account *account = &rpc->anonymous; account != NULL; account = account->next)
+	account_delist(rpc, rpc->running, ACCOUNTS_UNCHARGED);
+	for (Account *account = rpc->running; account != NULL;
+		 account = accounts_pop(rpc, ACCOUNTS_UNCHARGED))
 	{
 		uint64_t pause_ns;
 
@@ -182,6 +267,7 @@ accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns)
 		if (likely(pause_ns == 0))
 			continue;
 		account->resume_ns = now_ns + pause_ns;
+		account_enlist(rpc, account, ACCOUNTS_THROTTLED);
 		count(rpc->area, COUNTER_PAUSED, 1);
 	}
 }
@@ -199,6 +285,7 @@ account_admit_call(RpcCall *call)
 	if (likely(!account_is_throttled(call->rpc, call->account)) || call->stage != CALL_ASKED ||
 		call_has_requests(call))
 		return RUSD_OK;
+	Assert(call->account->is_listed[ACCOUNTS_THROTTLED]);
 	call_to_list(call, LIST_CPU);
 	return RUSD_AGAIN;
 }
@@ -222,28 +309,67 @@ account_admits_write(const RpcCall *call)
 			has_place(call->rpc, account));
 }
 
-static RpcCall *
-first_runnable(const Rpc *rpc, const Account *account)
+/*
+ * The client with the fewest writes goes first, so none starves when all places are taken.  The search
+ * ends at the first one without writes, so it skips at most as many accounts as there are places.
+ */
+static Account *
+next_writer(const Rpc *rpc)
 {
-	if (account->for_share.first != NULL && has_place(rpc, account))
-		return account->for_share.first;
-	return account_is_throttled(rpc, account) ? NULL : account->for_cpu.first;
+	Account *account, *next = NULL;
+
+	if (rpc->writes >= REPLY_PLACES - PLACES_FOR_QUESTIONS)
+		return NULL;
+	TAILQ_FOREACH(account, &rpc->account_lists[ACCOUNTS_WAITING], links[ACCOUNTS_WAITING])
+	{
+		if (has_place(rpc, account) && (next == NULL || account->writes < next->writes))
+			next = account;
+		if (next != NULL && next->writes == 0)
+			break;
+	}
+	return next;
 }
 
-/* The client with the fewest writes goes first, so none starves when all places are taken. */
+static RpcCall *
+next_write(Rpc *rpc)
+{
+	Account *account;
+	RpcCall *call = NULL;
+
+	/* The calls of a listed account may have been cancelled. */
+	while (call == NULL && (account = next_writer(rpc)) != NULL)
+	{
+		call = account->for_share.first;
+		if (call != NULL && call->next != NULL)
+			account_move_to_tail(rpc, account, ACCOUNTS_WAITING);
+		else
+			account_delist(rpc, account, ACCOUNTS_WAITING);
+	}
+	return call;
+}
+
+static RpcCall *
+next_resumed(Rpc *rpc)
+{
+	for (Account *account = TAILQ_FIRST(&rpc->account_lists[ACCOUNTS_THROTTLED]), *next;
+		 account != NULL; account = next)
+	{
+		next = TAILQ_NEXT(account, links[ACCOUNTS_THROTTLED]);
+		if (account_is_throttled(rpc, account))
+			continue;
+		if (account->for_cpu.first != NULL)
+			return account->for_cpu.first;
+		account_delist(rpc, account, ACCOUNTS_THROTTLED);
+	}
+	return NULL;
+}
+
 RpcCall *
 accounts_next_call(Rpc *rpc)
 {
-	RpcCall *next = NULL;
+	RpcCall *next = next_write(rpc);
 
-	for (const Account *account = &rpc->anonymous; account != NULL; account = account->next)
-	{
-		RpcCall *call = first_runnable(rpc, account);
-
-		if (call != NULL && (next == NULL || account->writes < next->account->writes))
-			next = call;
-	}
-	if (next == NULL)
+	if (next == NULL && (next = next_resumed(rpc)) == NULL)
 		return NULL;
 	next->has_queued |= next->list == LIST_SHARE;
 	call_to_list(next, LIST_NONE);
@@ -254,11 +380,16 @@ uint64_t
 accounts_due(const Rpc *rpc)
 {
 	uint64_t due_ns = UINT64_MAX;
+	const Account *account;
 
-	for (const Account *account = &rpc->anonymous; account != NULL; account = account->next)
-		if (first_runnable(rpc, account) != NULL)
-			return 0;
-		else if (account_is_throttled(rpc, account))
+	if (next_writer(rpc) != NULL)
+		return 0;
+	TAILQ_FOREACH(account, &rpc->account_lists[ACCOUNTS_THROTTLED], links[ACCOUNTS_THROTTLED])
+	{
+		if (account_is_throttled(rpc, account))
 			due_ns = Min(due_ns, account->resume_ns);
+		else if (account->for_cpu.first != NULL)
+			return 0;
+	}
 	return due_ns;
 }

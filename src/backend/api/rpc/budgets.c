@@ -157,5 +157,6 @@ budgets_queue_write(RpcCall *call)
 		budget_of_user(rpc->shm, identity_name(call), &budget))
 		return refuse_for_now(rpc, &budget, BUDGET_WRITES);
 	call_to_list(call, LIST_SHARE);
+	account_enlist(rpc, call->account, ACCOUNTS_WAITING);
 	return RUSD_AGAIN;
 }

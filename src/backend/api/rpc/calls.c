@@ -168,6 +168,8 @@ age_begin(RpcCall *call)
 		rpc->newest->newer = call;
 	else
 		rpc->oldest = call;
+	if (rpc->oldest_bounded == NULL)
+		rpc->oldest_bounded = call;
 	rpc->newest = call;
 }
 
@@ -176,6 +178,8 @@ age_end(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
 
+	if (rpc->oldest_bounded == call)
+		rpc->oldest_bounded = call->newer;
 	if (call->older != NULL)
 		call->older->newer = call->newer;
 	else
@@ -233,7 +237,7 @@ call_free(RpcCall *call)
 
 	if (call->list != LIST_NONE)
 		call_to_list(call, LIST_NONE);
-	call->account->calls--;
+	account_release(call);
 	age_end(call);
 	arena_destroy(&call->arena);
 	if (rpc->spare_count < SPARE_CALLS)

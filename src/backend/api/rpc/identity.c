@@ -1,6 +1,6 @@
 /*
  * identity.c
- *	  Finds the user that a token or a certificate names, and the keys that this user may read and write.
+ *	  Finds the user that a token or a certificate names, and caches it.
  *
  * src/backend/api/rpc/identity.c
  */
@@ -9,138 +9,7 @@
 #include "api/auth/token.h"
 #include "api/rpc/identity.h"
 #include "api/rpc/rpc.h"
-#include "auth.pb-c.h"
-
-/* ==== the keys of a user ==== */
-
-/*
- * Ranges that overlap or touch become one.  For example, permissions for [a, c) and [c, f) together
- * cover a request for [b, e).
- */
-
-static int
-compare_begins(const void *a, const void *b)
-{
-	return compare_bytes(((const KeyRange *) a)->begin, ((const KeyRange *) b)->begin);
-}
-
-static bool
-is_zero(Bytes end)
-{
-	return end.length == 1 && end.data[0] == 0;
-}
-
-/* Returns true if the range ends at this key or at a later one. */
-static bool
-reaches(const KeyRange *range, Bytes key)
-{
-	return range->end.data == NULL || compare_bytes(range->end, key) >= 0;
-}
-
-/* ---- what is permitted ---- */
-
-static bool
-permits(const AuthPermission *permission, bool write)
-{
-	return permission->type == AUTHPB__PERMISSION__TYPE__READWRITE ||
-		   permission->type ==
-			   (write ? AUTHPB__PERMISSION__TYPE__WRITE : AUTHPB__PERMISSION__TYPE__READ);
-}
-
-/*
- * Gathers the ranges that these roles permit, sorts them, and unites those that overlap or touch.
- * Without a range_end, a range ends at the same key with a zero byte added (AUTH-28).
- */
-static Status
-permissions_unite_two(const AuthRole *roles, uint32_t count, bool write, Arena *arena,
-					  KeyRanges *result)
-{
-	KeyRange *ranges;
-	uint32_t most = 0, found = 0, last = 0;
-
-	for (uint32_t i = 0; i < count; i++)
-		most += roles[i].permission_count;
-	ranges = arena_alloc(arena, (most + 1) * sizeof(*ranges));
-	if (ranges == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	for (uint32_t i = 0; i < count; i++)
-		for (uint32_t j = 0; j < roles[i].permission_count; j++)
-		{
-			const AuthPermission *permission = &roles[i].permissions[j];
-			Bytes key = permission->key, end = permission->range_end;
-			uint8_t *copy;
-
-			if (!permits(permission, write))
-				continue;
-			copy = arena_zalloc(arena, key.length + 1 + end.length);
-			if (copy == NULL)
-				return RUSD_MEMORY_EXCEEDED;
-			if (key.length > 0)
-				memcpy(copy, key.data, key.length);
-			if (end.length > 0)
-				memcpy(copy + key.length + 1, end.data, end.length);
-			ranges[found] = (KeyRange){.begin = {copy, key.length}, .end = {copy, key.length + 1}};
-			if (is_zero(end))
-				ranges[found].end = (Bytes){NULL, 0};
-			else if (end.length > 0)
-				ranges[found].end = (Bytes){copy + key.length + 1, end.length};
-			found++;
-		}
-	qsort(ranges, found, sizeof(*ranges), compare_begins);
-	for (uint32_t i = 1; i < found; i++)
-	{
-		if (!reaches(&ranges[last], ranges[i].begin))
-			ranges[++last] = ranges[i];
-		else if (ranges[i].end.data == NULL || !reaches(&ranges[last], ranges[i].end))
-			ranges[last].end = ranges[i].end;
-	}
-	*result = (KeyRanges){.ranges = ranges, .count = Min(found, last + 1)};
-	return RUSD_OK;
-}
-
-Status
-permissions_unite(const AuthRole *roles, uint32_t count, Arena *arena, Permissions *permissions)
-{
-	Status status = permissions_unite_two(roles, count, false, arena, &permissions->read);
-
-	return status == RUSD_OK ? permissions_unite_two(roles, count, true, arena, &permissions->write)
-							 : status;
-}
-
-/* ---- what is asked for ---- */
-
-/* Returns the last range that begins at the key or before it, or NULL if there is none. */
-static const KeyRange *
-range_before(const KeyRanges *ranges, Bytes key)
-{
-	uint32_t low = 0;
-	uint32_t high = ranges->count;
-
-	while (low < high)
-	{
-		uint32_t middle = low + (high - low) / 2;
-
-		if (compare_bytes(ranges->ranges[middle].begin, key) <= 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low == 0 ? NULL : &ranges->ranges[low - 1];
-}
-
-bool
-ranges_cover(const KeyRanges *ranges, Bytes key, Bytes range_end)
-{
-	const KeyRange *range = range_before(ranges, key);
-
-	if (range == NULL || (range->end.data != NULL && compare_bytes(range->end, key) <= 0))
-		return false;
-	if (range_end.length == 0)
-		return true;
-	return is_zero(range_end) ? range->end.data == NULL : reaches(range, range_end);
-}
-
-/* ==== who asks ==== */
+#include "base/port/crc32c.h"
 
 /*
  * Runs in backends.  The letters of a token are secret.  They are only in the request that brings
@@ -155,6 +24,14 @@ ranges_cover(const KeyRanges *ranges, Bytes key, Bytes range_end)
  * keep the token from expiring.
  */
 #define LOOKS_A_LIFE 16
+/* The cache may always hold this many tokens. */
+#define CACHE_TOKENS_MIN 8
+/*
+ * It grows further only while this much memory is spare.  That exceeds MEMORY_FREE, so the cache never
+ * takes what a connection needs for small requests when memory is short.
+ */
+#define CACHE_SPARE_BYTES (128 * 1024)
+#define CACHE_IDLE_NS (60 * SECOND_NS)
 
 /* ---- tokens ---- */
 
@@ -246,24 +123,6 @@ identity_copy(Arena *arena, Bytes bytes, Bytes *result)
 
 /* ---- users ---- */
 
-static Status
-find_permissions(const Snapshot *snapshot, Identity *identity, Arena *work)
-{
-	AuthRole *roles = arena_zalloc(work, (identity->role_count + 1) * sizeof(*roles));
-
-	if (roles == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	for (uint32_t i = 0; i < identity->role_count; i++)
-	{
-		Status status = auth_find_role(snapshot, identity->roles[i], work, &roles[i]);
-
-		/* A user may have the role root although the store has no record of that role (AUTH-3). */
-		if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-			return status;
-	}
-	return permissions_unite(roles, identity->role_count, &identity->arena, &identity->permissions);
-}
-
 /*
  * Returns RUSD_NOT_FOUND if there is no such user.  In that case `identity` has the name, but no
  * rights.
@@ -288,7 +147,10 @@ identity_find_user(const Snapshot *snapshot, Bytes name, Identity *identity, Are
 		if (identity_copy(&identity->arena, user->roles[identity->role_count],
 						  &identity->roles[identity->role_count]) != RUSD_OK)
 			return RUSD_MEMORY_EXCEEDED;
-	return find_permissions(snapshot, identity, work);
+	if (identity->is_admin)
+		return RUSD_OK;
+	return permissions_load(snapshot, identity->roles, identity->role_count, &identity->arena, work,
+							&identity->permissions);
 }
 
 /* ---- tokens and certificates ---- */
@@ -341,50 +203,75 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 
 /* ---- what a backend remembers ---- */
 
-static void
-identity_forget(Identity *identity)
+void
+identity_destroy(Identity *identity)
 {
-	arena_destroy(&identity->arena);
-	*identity = (Identity){.revision = 0};
+	Arena arena = identity->arena;
+
+	permissions_free(&identity->permissions);
+	arena_destroy(&arena);
+}
+
+static uint32_t
+token_hash(Bytes token)
+{
+	return token.length == 0 ? 0 : crc32c(0, token.data, token.length);
 }
 
 /* The result may come from an older state of users and roles. */
 static Identity *
-find_known(Identities *identities, Bytes token)
+find_known(const Identities *identities, Bytes token)
 {
-	for (int i = 0; i < IDENTITIES; i++)
-	{
-		Identity *identity = &identities->places[i];
-
-		if (identity->revision != 0 && identity_is_same(identity->token, token))
-			return identity;
-	}
+	for (HashNode *node = hash_table_chain(&identities->by_token, token_hash(token)); node != NULL;
+		 node = node->next)
+		if (identity_is_same(((Identity *) node)->token, token))
+			return (Identity *) node;
 	return NULL;
 }
 
-static Identity *
-unused_for_longest(Identities *identities)
+static void
+identity_forget(Identities *identities, Identity *identity)
 {
-	Identity *oldest = &identities->places[0];
+	hash_table_remove(&identities->by_token, &identity->node);
+	TAILQ_REMOVE(&identities->by_use, identity, link);
+	identity_destroy(identity);
+}
 
-	for (int i = 1; i < IDENTITIES; i++)
-		if (identities->places[i].used < oldest->used)
-			oldest = &identities->places[i];
-	return oldest;
+static bool
+cache_is_large(const Identities *identities)
+{
+	return identities->by_token.count > CACHE_TOKENS_MIN;
+}
+
+static void
+identity_remember(Rpc *rpc, Identity *identity)
+{
+	Identities *identities = &rpc->identities;
+
+	hash_table_insert(&identities->by_token, &identity->node, token_hash(identity->token));
+	TAILQ_INSERT_TAIL(&identities->by_use, identity, link);
+	if (!cache_is_large(identities) || budget_has_spare(rpc->budget, CACHE_SPARE_BYTES))
+		return;
+	/* Evicting more than was added lets the cache shrink while memory is short. */
+	for (int i = 0; i < 2 && cache_is_large(identities); i++)
+		identity_forget(identities, TAILQ_FIRST(&identities->by_use));
 }
 
 static Status
 find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes token,
-		 Identity *identity)
+		 Identity **result)
 {
 	Rpc *rpc = call->rpc;
 	const char *certified = rpc->identities.certified;
+	Arena arena = {.budget = rpc->budget, .first = ARENA_LEAST};
+	Identity *identity = arena_alloc(&arena, sizeof(Identity));
 	AuthUser user;
 	Arena work;
 	Status status;
 
-	identity_forget(identity);
-	arena_init(&identity->arena, rpc->budget);
+	if (identity == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	*identity = (Identity){.arena = arena, .revision = state->revision};
 	arena_init(&work, rpc->budget);
 	if (token.data == NULL)
 		status =
@@ -401,11 +288,14 @@ find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes 
 	if (status == RUSD_NOT_FOUND)
 		status = token.data != NULL ? RUSD_INVALID_AUTH_TOKEN : RUSD_OK;
 	arena_destroy(&work);
-	if (status == RUSD_OK)
-		identity->revision = state->revision;
-	else
-		identity_forget(identity);
-	return status;
+	if (status != RUSD_OK)
+	{
+		identity_destroy(identity);
+		return status;
+	}
+	identity_remember(rpc, identity);
+	*result = identity;
+	return RUSD_OK;
 }
 
 Status
@@ -423,17 +313,20 @@ identify(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Identi
 	known = find_known(&rpc->identities, token);
 	if (unlikely(known == NULL || known->revision != state->revision))
 	{
-		known = known != NULL ? known : unused_for_longest(&rpc->identities);
-		status = find_out(call, snapshot, state, token, known);
+		if (known != NULL)
+			identity_forget(&rpc->identities, known);
+		status = find_out(call, snapshot, state, token, &known);
 	}
 	else if (unlikely(rpc->now_ns >= known->look_ns) && look_again(rpc, known, &ignored) != RUSD_OK)
 	{
-		identity_forget(known);
+		identity_forget(&rpc->identities, known);
 		status = RUSD_INVALID_AUTH_TOKEN;
 	}
 	if (status != RUSD_OK)
 		return status;
-	known->used = ++rpc->identities.uses;
+	known->used_ns = rpc->now_ns;
+	TAILQ_REMOVE(&rpc->identities.by_use, known, link);
+	TAILQ_INSERT_TAIL(&rpc->identities.by_use, known, link);
 	*identity = known;
 	return RUSD_OK;
 }
@@ -456,10 +349,32 @@ identity_name(const RpcCall *call)
 }
 
 void
+identities_init(Rpc *rpc)
+{
+	hash_table_init(&rpc->identities.by_token, rpc->budget);
+	TAILQ_INIT(&rpc->identities.by_use);
+}
+
+uint64_t
+identities_due(const Rpc *rpc)
+{
+	return cache_is_large(&rpc->identities)
+			   ? TAILQ_FIRST(&rpc->identities.by_use)->used_ns + CACHE_IDLE_NS
+			   : UINT64_MAX;
+}
+
+void
+identities_tidy(Rpc *rpc)
+{
+	while (identities_due(rpc) <= rpc->now_ns)
+		identity_forget(&rpc->identities, TAILQ_FIRST(&rpc->identities.by_use));
+}
+
+void
 identities_free(Rpc *rpc)
 {
-	for (int i = 0; i < IDENTITIES; i++)
-		identity_forget(&rpc->identities.places[i]);
+	while (!TAILQ_EMPTY(&rpc->identities.by_use))
+		identity_forget(&rpc->identities, TAILQ_FIRST(&rpc->identities.by_use));
 }
 
 Status

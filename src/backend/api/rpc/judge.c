@@ -38,16 +38,15 @@ typedef struct Asking
 static Status
 may_touch(const Asking *asking, bool write, Bytes key, Bytes range_end)
 {
-	const Identity *who = asking->who;
+	Identity *who = asking->who;
 
 	if (who == NULL)
 		return RUSD_USER_EMPTY;
 	if (who->is_old)
 		return RUSD_AUTH_OLD_REVISION;
-	if (who->is_admin ||
-		ranges_cover(write ? &who->permissions.write : &who->permissions.read, key, range_end))
+	if (who->is_admin)
 		return RUSD_OK;
-	return RUSD_PERMISSION_DENIED;
+	return permissions_check(&who->permissions, asking->snapshot, write, key, range_end);
 }
 
 static Status
@@ -446,7 +445,7 @@ judge_user(const Snapshot *snapshot, Bytes user, uint64_t known_revision, Rights
 	}
 	if (status == RUSD_OK)
 		status = allow_request(&asking, rights, request);
-	arena_destroy(&who.arena);
+	identity_destroy(&who);
 	return status;
 }
 

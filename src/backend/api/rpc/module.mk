@@ -9,6 +9,7 @@ SERVER_OBJS += src/backend/api/rpc/intercept.o
 SERVER_OBJS += src/backend/api/rpc/judge.o
 SERVER_OBJS += src/backend/api/rpc/lockwait.o
 SERVER_OBJS += src/backend/api/rpc/methods.o
+SERVER_OBJS += src/backend/api/rpc/permissions.o
 SERVER_OBJS += src/backend/api/rpc/propose.o
 SERVER_OBJS += src/backend/api/rpc/readindex.o
 SERVER_OBJS += src/backend/api/rpc/showing.o

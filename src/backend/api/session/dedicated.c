@@ -91,15 +91,14 @@ yielding_tidy(void)
 static bool
 should_yield(const Session *session)
 {
-	const Account *first, *account;
+	const Account *account;
 	bool is_greedy;
 
 	/* A connection that is ending may have no Rpc any more. */
 	if (session->phase != SESSION_SERVES || !config.fair_scheduling)
 		return false;
 	/* The priority applies to the whole connection, so it must have only one user. */
-	first = session->rpc->anonymous.next;
-	if (first != NULL && first->next != NULL)
+	if (session->rpc->accounts.count > 1)
 		return false;
 	account = session->rpc->running;
 	is_greedy =

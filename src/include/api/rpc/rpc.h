@@ -22,6 +22,7 @@
 #include "base/ipc/cores.h"
 #include "base/ipc/question.h"
 #include "base/ipc/ring.h"
+#include "base/utils/hashtable.h"
 #include "rpc.pb-c.h"
 #include "storage/store/range.h"
 
@@ -72,10 +73,27 @@ typedef struct ReadRounds
 	Status status;     /* RUSD_OK, or why the last answer had no read index */
 } ReadRounds;
 
+/*
+ * The accounts that need attention, so that no event loop iteration visits all of them.  An account
+ * may stay in a list after the reason has passed.
+ */
+typedef enum AccountList
+{
+	ACCOUNTS_UNCHARGED, /* has run since accounts_charge() */
+	ACCOUNTS_THROTTLED,
+	ACCOUNTS_WAITING,  /* has calls in LIST_SHARE; least recently served first */
+	ACCOUNTS_RELEASED, /* may have become idle since accounts_tidy() */
+	ACCOUNTS_IDLE,     /* in the order of Account.idle_ns */
+	ACCOUNT_LISTS
+} AccountList;
+
 /* One client's use of this connection (accounts.c). */
 struct Account
 {
-	Account *next;
+	HashNode node; /* in Rpc.accounts */
+	TAILQ_ENTRY(Account) links[ACCOUNT_LISTS];
+	bool is_listed[ACCOUNT_LISTS];
+	uint64_t idle_ns;
 	ClientId client;
 	uint32_t calls;
 	uint32_t watches;
@@ -123,6 +141,7 @@ struct Rpc
 	/* These fields are for calls.c. */
 	CallQueue lists[LIST_COUNT];
 	RpcCall *oldest;
+	RpcCall *oldest_bounded; /* no older call can time out; NULL: none can */
 	RpcCall *newest;
 	RpcCall *spare; /* freed calls, kept for reuse */
 	uint32_t spare_count;
@@ -147,7 +166,10 @@ struct Rpc
 	bool is_terminated;      /* an administrator ends the connection */
 	CallQueue unshown[2];    /* requests without a place, linked by RpcCall.shown.after */
 	/* These fields are for accounts.c. */
-	Account anonymous;         /* for calls without a user; the head of the list of accounts */
+	Account anonymous;  /* for calls without a user */
+	HashTable accounts; /* all others, by client */
+	TAILQ_HEAD(, Account) account_lists[ACCOUNT_LISTS];
+	uint64_t published[CONNECTION_USERS / 64]; /* bitmap of the used BackendArea.users */
 	Account *latest;           /* of the latest call that counts the connection for its user */
 	Account *running;          /* pays for the current work */
 	uint64_t running_since_ns; /* 0: the backend is not working for this connection */
@@ -253,7 +275,26 @@ extern void header_fill_at(Rpc *rpc, Etcdserverpb__ResponseHeader *header, int64
 /* Like header_fill_at(), with the newest revision of this member's store. */
 extern void header_fill_now(Rpc *rpc, Etcdserverpb__ResponseHeader *header);
 
+/* Appends the account to the list, unless it is there already. */
+static inline void
+account_enlist(Rpc *rpc, Account *account, AccountList list)
+{
+	if (account->is_listed[list])
+		return;
+	account->is_listed[list] = true;
+	TAILQ_INSERT_TAIL(&rpc->account_lists[list], account, links[list]);
+}
+
+/* The call no longer belongs to call->account. */
+static inline void
+account_release(const RpcCall *call)
+{
+	if (--call->account->calls == 0)
+		account_enlist(call->rpc, call->account, ACCOUNTS_RELEASED);
+}
+
 /* ---- accounts.c ---- */
+extern void accounts_init(Rpc *rpc);
 /* Finds or creates the client's account.  Returns NULL if there is no memory. */
 extern Account *account_find(Rpc *rpc, ClientId client);
 extern void account_assign(RpcCall *call, Account *account);

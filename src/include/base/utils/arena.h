@@ -41,6 +41,16 @@ budget_take_spare(MemoryBudget *budget, size_t bytes)
 	return budget != NULL && budget->take_spare != NULL && budget->take_spare(budget, bytes);
 }
 
+/* Would budget_take_spare() succeed? */
+static inline bool
+budget_has_spare(MemoryBudget *budget, size_t bytes)
+{
+	if (!budget_take_spare(budget, bytes))
+		return false;
+	budget->give(budget, bytes);
+	return true;
+}
+
 /* Whoever is about to begin something new for a client asks this first. */
 static inline bool
 budget_admits(MemoryBudget *budget)

@@ -59,6 +59,7 @@ typedef struct PooledBackend
 	int its_end;
 	uint32_t connections;
 	uint32_t tls_version;     /* that it inherited */
+	uint32_t tls_pushed;      /* the latest version that push_tls() has sent it */
 	uint64_t file_generation; /* of the data file that it can read */
 	uint64_t idle_since_ns;
 	bool has_queued; /* connections may be waiting in the channel */
@@ -422,7 +423,7 @@ pool_release(uint32_t slot, uint32_t generation)
 
 /* Takes the oldest message out of the channel and dispatches it again.  False: there is none. */
 static bool
-take_back(const PooledBackend *backend)
+take_back(PooledBackend *backend)
 {
 	PassedConnection passed;
 	int descriptors[SOCKET_PASSED_MAX], count;
@@ -435,6 +436,12 @@ take_back(const PooledBackend *backend)
 		close(descriptors[1]);
 	if (count == 0)
 		return true;
+	if (passed.slot == 0)
+	{
+		close(descriptors[0]);
+		backend->tls_pushed = 0;
+		return true;
+	}
 	passed.connection.socket = descriptors[0];
 	if (++passed.connection.reassigned > REASSIGN_MAX)
 		accepting_refuse(descriptors[0], "no pooled backend has received it");
@@ -474,6 +481,23 @@ check_channel(PooledBackend *backend)
 		}
 }
 
+/* [tls-8] A backend without new connections would otherwise keep its old CAs and CRLs in memory. */
+static void
+push_tls(PooledBackend *backend)
+{
+	PassedConnection ping = {.tls_version = tls_contexts_version(TLS_CLIENTS)};
+
+	if (likely(ping.tls_version == backend->tls_version ||
+			   ping.tls_version == backend->tls_pushed) ||
+		backend->is_retired || backend->is_stalled || !export_tls(ping.tls_version))
+		return;
+	ping.sent_ns = pool_now();
+	if (!socket_pass(backend->channel, &ping, sizeof(ping), &tls_export, 1, MSG_DONTWAIT))
+		return;
+	backend->tls_pushed = ping.tls_version;
+	backend->has_queued = true;
+}
+
 void
 pool_supervise(void)
 {
@@ -488,6 +512,7 @@ pool_supervise(void)
 			retire(backend);
 		if (backend->has_queued || backend->is_stalled)
 			check_channel(backend);
+		push_tls(backend);
 	}
 	(void) retire_spares(spares_wanted(), IDLE_NS);
 }

@@ -178,6 +178,7 @@ __wrap_resolve_names(const char *address, bool (*fits)(void *arg, const char *na
 
 static Certs certs;
 static bool use_import;
+static STACK_OF(X509) * fillers; /* unrelated CAs for each trusted file */
 static char directory[] = "/tmp/rusd-handshake.XXXXXX";
 
 /* ---- files ---- */
@@ -201,6 +202,8 @@ save_certificates(const char *names, const char *kind, char path[PATH_SIZE])
 
 	for (int i = 0; i < sk_X509_num(list); i++)
 		assert_int_equal(PEM_write_X509(file, sk_X509_value(list, i)), 1);
+	for (int i = 0; strcmp(kind, "trusted") == 0 && i < sk_X509_num(fillers); i++)
+		assert_int_equal(PEM_write_X509(file, sk_X509_value(fillers, i)), 1);
 	assert_int_equal(fclose(file), 0);
 	sk_X509_free(list);
 }
@@ -376,6 +379,29 @@ imported_context_behaves_the_same(void **state)
 	use_import = false;
 }
 
+/* [tls-8] The CAs of such a bundle are parsed only when a handshake needs them. */
+static void
+large_bundle_behaves_the_same(void **state)
+{
+	fillers = sk_X509_new_null();
+	for (int length = 1; length <= 16; length++)
+	{
+		X509 *filler = X509_dup(certs_get(&certs, "ca"));
+		X509_NAME *name = X509_NAME_new();
+		const uint8_t text[] = "filler-of-any-length";
+
+		assert_int_equal(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, text, length, -1, 0),
+						 1);
+		assert_int_equal(X509_set_subject_name(filler, name), 1);
+		assert_true(X509_sign(filler, certs_key(&certs, "ca"), EVP_sha256()) > 0);
+		assert_true(sk_X509_push(fillers, filler) > 0);
+		X509_NAME_free(name);
+	}
+	imported_context_behaves_the_same(state);
+	sk_X509_pop_free(fillers, X509_free);
+	fillers = NULL;
+}
+
 /* OpenSSL 3.0 keeps 24 kB and 3.5 keeps 33 kB.  A retained buffer would add at least 16 kB. */
 static void
 idle_connections_release_buffers(void **state)
@@ -532,6 +558,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_right_ones_are_let_in),
 		cmocka_unit_test(imported_context_behaves_the_same),
+		cmocka_unit_test(large_bundle_behaves_the_same),
 		cmocka_unit_test(idle_connections_release_buffers),
 		cmocka_unit_test(key_update_flood_ends_the_connection),
 		cmocka_unit_test(write_to_a_closed_peer_fails),

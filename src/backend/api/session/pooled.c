@@ -156,12 +156,14 @@ receive_connections(Pool *pool)
 	while (!stop_requested &&
 		   socket_receive_passed(pool->channel, &passed, sizeof(passed), descriptors, &count) > 0)
 	{
-		if (count > 1)
+		int sockets = passed.slot != 0 ? 1 : 0;
+
+		if (count > sockets)
 		{
 			if (passed.tls_version != pool->tls_version &&
-				tls_contexts_import(TLS_CLIENTS, descriptors[1]))
+				tls_contexts_import(TLS_CLIENTS, descriptors[sockets]))
 				pool->tls_version = passed.tls_version;
-			close(descriptors[1]);
+			close(descriptors[sockets]);
 		}
 		passed.connection.socket = count > 0 ? descriptors[0] : -1;
 		if (passed.slot != 0)

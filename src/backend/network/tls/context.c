@@ -574,16 +574,7 @@ tls_context_configure(const TlsOptions *options, TlsContext *context, char *mess
 		return status;
 	SSL_CTX_set_verify(of, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 	SSL_CTX_set_cert_verify_callback(of, tls_verify, NULL);
-	for (int i = 0; i < sk_X509_num(context->trusted); i++)
-	{
-		X509 *ca = sk_X509_value(context->trusted, i);
-
-		/* A client that has several certificates chooses by the advertised CA names. */
-		if (X509_STORE_add_cert(SSL_CTX_get_cert_store(of), ca) != 1 ||
-			(options->listens && *options->ca_file != '\0' && SSL_CTX_add_client_CA(of, ca) != 1))
-			return RUSD_NO_MEMORY;
-	}
-	return RUSD_OK;
+	return trust_install(context, options->listens && *options->ca_file != '\0');
 }
 
 TlsContext *
@@ -629,6 +620,8 @@ tls_context_create(const TlsOptions *options, TlsContext **result, char *message
 		status = load_trusted(options, context, message, message_size);
 	if (status == RUSD_OK && context->demands && *options->crl_file != '\0')
 		status = tls_load_crls(options->crl_file, &context->revoked, message, message_size);
+	if (status == RUSD_OK && context->demands)
+		status = trust_pack(context);
 	if (status == RUSD_OK)
 		status = tls_context_configure(options, context, message, message_size);
 	(void) tls_erase_freed(before);
@@ -664,6 +657,7 @@ tls_context_forget_key(TlsContext *context)
 	if (context->kept_key.data != NULL)
 		(void) munmap((void *) (uintptr_t) context->kept_key.data, context->kept_key.length);
 	context->kept_key = (Bytes){NULL, 0};
+	trust_release(context);
 }
 
 void

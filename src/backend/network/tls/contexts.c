@@ -492,6 +492,7 @@ tls_contexts_load(Side *side, bool is_retry)
 		log_info("reloaded TLS files", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file));
 	warn_of_end(side);
+	trust_free_parsed(context);
 	return true;
 }
 

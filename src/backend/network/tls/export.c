@@ -3,7 +3,8 @@
  *	  Passes a reloaded listening context to a process that cannot open files.
  *
  * The postmaster writes the credentials that it has validated to a sealed memfd, as a sequence of
- * items in DER.  Both sides run the same program, and the reader trusts the writer.
+ * items in DER.  The image of trust.c follows on its own pages, which all readers map.  Both sides run
+ * the same program, and the reader trusts the writer.
  *
  * src/backend/network/tls/export.c
  */
@@ -20,8 +21,7 @@ typedef enum ExportKind
 	EXPORT_KEY,
 	EXPORT_CERTIFICATE,
 	EXPORT_CHAIN,
-	EXPORT_CA,
-	EXPORT_CRL,
+	EXPORT_TRUST_LENGTH,
 	EXPORT_TICKET_KEYS /* always last */
 } ExportKind;
 
@@ -41,14 +41,28 @@ export_item(int file, ExportKind kind, const uint8_t *bytes, int length)
 }
 
 static bool
-export_der(int file, ExportKind kind, const void *object)
+export_der(int file, ExportKind kind, const X509 *certificate)
 {
 	uint8_t *bytes = NULL;
-	int length = kind == EXPORT_CRL ? i2d_X509_CRL(object, &bytes) : i2d_X509_AUX(object, &bytes);
+	int length = i2d_X509_AUX(certificate, &bytes);
 	bool ok = export_item(file, kind, bytes, length);
 
 	OPENSSL_free(bytes);
 	return ok;
+}
+
+static off_t
+trust_offset(off_t end_of_items)
+{
+	return (off_t) AlignUp((size_t) end_of_items, (size_t) sysconf(_SC_PAGESIZE));
+}
+
+static bool
+export_trust(int file, Bytes trust)
+{
+	return trust.length == 0 ||
+		   (lseek(file, trust_offset(lseek(file, 0, SEEK_CUR)), SEEK_SET) > 0 &&
+			write(file, trust.data, trust.length) == (ssize_t) trust.length);
 }
 
 int
@@ -65,12 +79,11 @@ tls_context_export(const TlsContext *context)
 		 export_der(file, EXPORT_CERTIFICATE, context->certificate);
 	for (int i = 0; ok && i < sk_X509_num(context->chain); i++)
 		ok = export_der(file, EXPORT_CHAIN, sk_X509_value(context->chain, i));
-	for (int i = 0; ok && i < sk_X509_num(context->trusted); i++)
-		ok = export_der(file, EXPORT_CA, sk_X509_value(context->trusted, i));
-	for (int i = 0; ok && i < sk_X509_CRL_num(context->revoked); i++)
-		ok = export_der(file, EXPORT_CRL, sk_X509_CRL_value(context->revoked, i));
+	ok = ok && export_item(file, EXPORT_TRUST_LENGTH, (const uint8_t *) &context->trust.length,
+						   sizeof(context->trust.length));
 	ok = ok && SSL_CTX_get_tlsext_ticket_keys(context->ssl_context, keys, sizeof(keys)) == 1 &&
 		 export_item(file, EXPORT_TICKET_KEYS, keys, sizeof(keys)) &&
+		 export_trust(file, context->trust) &&
 		 fcntl(file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) == 0;
 	OPENSSL_cleanse(keys, sizeof(keys));
 	if (!ok)
@@ -83,7 +96,6 @@ import_item(TlsContext *context, ExportKind kind, uint8_t *bytes, int length)
 {
 	const uint8_t *der = bytes;
 	X509 *certificate;
-	X509_CRL *crl;
 
 	switch (kind)
 	{
@@ -92,24 +104,28 @@ import_item(TlsContext *context, ExportKind kind, uint8_t *bytes, int length)
 		case EXPORT_CERTIFICATE:
 			return (context->certificate = d2i_X509_AUX(NULL, &der, length)) != NULL;
 		case EXPORT_CHAIN:
-		case EXPORT_CA:
 			certificate = d2i_X509_AUX(NULL, &der, length);
-			if (certificate != NULL &&
-				sk_X509_push(kind == EXPORT_CA ? context->trusted : context->chain, certificate) >
-					0)
+			if (certificate != NULL && sk_X509_push(context->chain, certificate) > 0)
 				return true;
 			X509_free(certificate);
 			return false;
-		case EXPORT_CRL:
-			crl = d2i_X509_CRL(NULL, &der, length);
-			if (crl != NULL && sk_X509_CRL_push(context->revoked, crl) > 0)
-				return true;
-			X509_CRL_free(crl);
-			return false;
+		case EXPORT_TRUST_LENGTH:
+			memcpy(&context->trust.length, bytes, sizeof(context->trust.length));
+			return true;
 		case EXPORT_TICKET_KEYS:
 			return SSL_CTX_set_tlsext_ticket_keys(context->ssl_context, bytes, length) == 1;
 	}
 	return false;
+}
+
+static bool
+import_trust(TlsContext *context, int file, off_t end_of_items)
+{
+	void *image =
+		mmap(NULL, context->trust.length, PROT_READ, MAP_PRIVATE, file, trust_offset(end_of_items));
+
+	context->trust.data = image == MAP_FAILED ? NULL : image;
+	return image != MAP_FAILED;
 }
 
 /* Uses pread(), because other processes share the file offset. */
@@ -121,8 +137,6 @@ import_items(TlsContext *context, int file)
 	bool ok;
 
 	context->chain = sk_X509_new_null();
-	context->trusted = sk_X509_new_null();
-	context->revoked = sk_X509_CRL_new_null();
 	do
 	{
 		uint8_t *bytes;
@@ -136,7 +150,7 @@ import_items(TlsContext *context, int file)
 		OPENSSL_clear_free(bytes, (size_t) header.length);
 		offset += header.length;
 	} while (ok && header.kind != EXPORT_TICKET_KEYS);
-	return ok;
+	return ok && (!context->demands || import_trust(context, file, offset));
 }
 
 TlsContext *

@@ -1,5 +1,6 @@
 SERVER_OBJS += src/backend/network/tls/certificate.o
 SERVER_OBJS += src/backend/network/tls/chain.o
+SERVER_OBJS += src/backend/network/tls/trust.o
 SERVER_OBJS += src/backend/network/tls/verify.o
 SERVER_OBJS += src/backend/network/tls/context.o
 SERVER_OBJS += src/backend/network/tls/contexts.o
@@ -11,6 +12,7 @@ SERVER_OBJS += src/backend/network/tls/pem.o
 SERVER_OBJS += src/backend/network/tls/stream.o
 TOOL_COMMON_OBJS += src/backend/network/tls/certificate.o
 TOOL_COMMON_OBJS += src/backend/network/tls/chain.o
+TOOL_COMMON_OBJS += src/backend/network/tls/trust.o
 TOOL_COMMON_OBJS += src/backend/network/tls/verify.o
 TOOL_COMMON_OBJS += src/backend/network/tls/context.o
 TOOL_COMMON_OBJS += src/backend/network/tls/files.o

@@ -127,6 +127,8 @@ stream_handshake(Stream *stream)
 
 	if (stream->ssl == NULL)
 		return RUSD_OK;
+	if (stream->context != NULL)
+		trust_trim(stream->context);
 	ERR_clear_error();
 	result = SSL_do_handshake(stream->ssl);
 	if (result == 1)

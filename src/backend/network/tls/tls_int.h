@@ -45,9 +45,12 @@ struct TlsContext
 	EVP_PKEY *key; /* the same, once this process has made a handshake; otherwise NULL */
 	/* the other certificates in the file of `certificate`, which lead to an authority */
 	STACK_OF(X509) * chain;
+	/* The parsed files, until trust_free_parsed().  Verification uses only `trust`. */
 	STACK_OF(X509) * trusted;
 	STACK_OF(X509_CRL) * revoked;
-	char *allowed_cn; /* allowed common names, separated by commas, or "" if all are allowed */
+	Bytes trust;         /* a mapping (trust.c); data is NULL unless the context can verify */
+	uint32_t parsed_cas; /* in the store of ssl_context */
+	char *allowed_cn;    /* allowed common names, separated by commas, or "" if all are allowed */
 	char *allowed_hostname; /* allowed host names, separated by commas, or "" if all are allowed */
 };
 
@@ -126,6 +129,20 @@ extern bool tls_erase_freed(bool wanted);
 extern int tls_context_export(const TlsContext *context);
 /* `options` must be those of the exported context.  Returns NULL on failure. */
 extern TlsContext *tls_context_import(const TlsOptions *options, int file);
+
+/* ---- trust.c ---- */
+must_check extern Status trust_pack(TlsContext *context);
+/* A process must call this for a new context before it forks. */
+extern void trust_free_parsed(TlsContext *context);
+/* Prepares ssl_context for verification.  `advertises`: clients are sent the names of the CAs. */
+must_check extern Status trust_install(TlsContext *context, bool advertises);
+/* Adds the CAs that this verification can need to the store.  If this fails, reject the peer. */
+must_check extern bool trust_prepare(TlsContext *context, X509_STORE_CTX *request);
+/* Empties the store if it has grown too large.  No verification may be in progress. */
+extern void trust_trim(TlsContext *context);
+/* Compares only the serial number.  Also returns true if it cannot tell. */
+extern bool trust_is_revoked(const TlsContext *context, const X509 *certificate);
+extern void trust_release(TlsContext *context);
 
 /* ---- chain.c ---- */
 /*

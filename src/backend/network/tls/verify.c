@@ -120,40 +120,6 @@ is_allowed(Stream *stream, X509 *certificate)
 }
 
 /*
- * An indirect list has revoked certificates of several authorities.  As in etcd, only the serial
- * number is compared.
- */
-static bool
-is_on_indirect_list(X509_CRL *list, const ASN1_INTEGER *number)
-{
-	STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(list);
-
-	if (X509_CRL_get_ext_by_NID(list, NID_issuing_distribution_point, -1) < 0)
-		return false;
-	for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
-		if (ASN1_INTEGER_cmp(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i)),
-							 number) == 0)
-			return true;
-	return false;
-}
-
-static bool
-is_revoked(const TlsContext *context, X509 *certificate)
-{
-	ASN1_INTEGER *number = X509_get_serialNumber(certificate);
-
-	for (int i = 0; i < sk_X509_CRL_num(context->revoked); i++)
-	{
-		X509_CRL *list = sk_X509_CRL_value(context->revoked, i);
-		X509_REVOKED *found;
-
-		if (X509_CRL_get0_by_serial(list, &found, number) != 0 || is_on_indirect_list(list, number))
-			return true;
-	}
-	return false;
-}
-
-/*
  * Returns a certificate that is revoked, or NULL.  Only serial numbers are compared.  So a
  * certificate also counts as revoked if another authority has revoked one with the same number.
  * This must not happen to a self-signed authority, so those in the chain are not checked.  An
@@ -166,11 +132,11 @@ find_revoked(const TlsContext *context, X509_STORE_CTX *store_context)
 	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store_context);
 
 	for (int i = 0; i < sk_X509_num(shown); i++)
-		if (is_revoked(context, sk_X509_value(shown, i)))
+		if (trust_is_revoked(context, sk_X509_value(shown, i)))
 			return sk_X509_value(shown, i);
 	for (int i = 0; i < sk_X509_num(chain); i++)
 		if ((X509_get_extension_flags(sk_X509_value(chain, i)) & EXFLAG_SS) == 0 &&
-			is_revoked(context, sk_X509_value(chain, i)))
+			trust_is_revoked(context, sk_X509_value(chain, i)))
 			return sk_X509_value(chain, i);
 	return NULL;
 }
@@ -186,8 +152,10 @@ tls_verify(X509_STORE_CTX *store_context, void *arg)
 	int error = X509_V_OK;
 
 	(void) arg;
-	if (!tls_verify_chain(store_context, context->listens ? XKU_SSL_CLIENT : XKU_SSL_SERVER,
-						  (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S)))
+	if (!trust_prepare(stream->context, store_context))
+		error = X509_V_ERR_STORE_LOOKUP;
+	else if (!tls_verify_chain(store_context, context->listens ? XKU_SSL_CLIENT : XKU_SSL_SERVER,
+							   (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S)))
 	{
 		error = X509_STORE_CTX_get_error(store_context);
 		certificate = X509_STORE_CTX_get_current_cert(store_context);

@@ -57,7 +57,7 @@ typedef struct Connection
 typedef struct PassedConnection
 {
 	uint64_t sent_ns; /* must come first: the postmaster peeks at it */
-	uint32_t slot;    /* 0: a ping, without a connection */
+	uint32_t slot;    /* 0: a ping, without a connection or socket */
 	uint32_t generation;
 	uint32_t tls_version;
 	Connection connection;

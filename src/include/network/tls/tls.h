@@ -76,7 +76,8 @@ must_check extern Status tls_context_create(const TlsOptions *options, TlsContex
 /*
  * Erases the private key.  After this no handshake is possible.  A dedicated backend calls it after
  * its handshake.  A process that makes no handshakes must call it when it begins.  The rest of the
- * context lies in memory shared with the parent, and is not freed.
+ * context lies in memory shared with the parent, and is not freed, except for the CAs and revocation
+ * lists, which would outlive a reload.
  */
 extern void tls_context_forget_key(TlsContext *context);
 /* For a listening context: all earlier session tickets become invalid. */

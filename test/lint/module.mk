@@ -6,7 +6,7 @@
 #	make shape          figures of the source: sizes, names, assertions, circles of calls; two minutes
 #	make lint-update    writes the ratchets (allocations.txt, long-functions.txt) anew: review the diff
 
-DOCS_OBJS := $(BUILD)/test/lint/docs.o $(addprefix $(BUILD)/src/backend/base/port/,clock.o resolve.o) $(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))
+DOCS_OBJS := $(BUILD)/test/lint/docs.o $(addprefix $(BUILD)/,src/backend/base/port/clock.o $(RESOLVE_OBJS)) $(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))
 
 $(BUILD)/test/lint/docs: $(DOCS_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS) -lm

@@ -3,7 +3,7 @@ test_cgroup_OBJS := src/backend/base/port/proc.o
 UNIT_TESTS += test_condition
 UNIT_TESTS += test_config
 test_config_OBJS := $(patsubst $(BUILD)/%,%,$(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))) \
-	$(addprefix src/backend/base/port/,clock.o resolve.o)
+	src/backend/base/port/clock.o $(RESOLVE_OBJS)
 test_config_EXTRA := test/unit/fixtures/config_fixture.o
 CONFIG_FILE_TESTS := test_config_file test_config_guards test_config_merge test_config_old test_config_text
 UNIT_TESTS += $(CONFIG_FILE_TESTS)
@@ -27,12 +27,12 @@ UNIT_TESTS += test_port
 test_port_OBJS := src/backend/base/port/clock.o src/backend/base/port/crc32c.o src/backend/base/port/fs_os.o src/backend/base/port/proc.o
 test_port_EXTRA := test/unit/fixtures/check_failed.o
 UNIT_TESTS += test_resolve
-test_resolve_OBJS := src/backend/base/port/clock.o src/backend/base/port/resolve.o
+test_resolve_OBJS := src/backend/base/port/clock.o $(RESOLVE_OBJS) test/unit/fixtures/check_failed.o
 test_resolve_EXTRA := test/unit/fixtures/check_failed.o
 UNIT_TESTS += test_shmem test_latch test_ring test_publish test_interest test_leases test_tokens
 IPC_TEST_OBJS := $(addprefix src/backend/base/ipc/,shmem.o publish.o slot.o condition.o latch.o ring.o process.o inject.o \
 	interest.o interests.o tables.o) \
-	$(LOG_OBJS) src/backend/base/port/resolve.o src/backend/base/port/mapped.o src/backend/base/port/crc32c.o
+	$(LOG_OBJS) $(RESOLVE_OBJS) src/backend/base/port/mapped.o src/backend/base/port/crc32c.o
 test_shmem_OBJS := $(IPC_TEST_OBJS) src/backend/storage/pagecache/tables.o src/backend/base/port/proc.o
 test_latch_OBJS := $(IPC_TEST_OBJS)
 test_ring_OBJS := $(IPC_TEST_OBJS)

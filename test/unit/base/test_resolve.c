@@ -392,7 +392,7 @@ is_called(const char *address, const char *last, bool is_found, const char *expe
 
 	names[0] = '\0';
 	assert_int_equal(
-		resolve_names(address, collect, (void *) (uintptr_t) last, deadline_ns, names_error),
+		resolve_names(address, collect, (void *) (uintptr_t) last, NULL, 0, deadline_ns, names_error),
 		is_found);
 	assert_string_equal(names, expected);
 }
@@ -407,14 +407,13 @@ an_address_has_all_its_names(void **state)
 	is_called("127.0.0.3", NULL, false, "a b e");
 	is_called("127.0.0.3", "b", true, "a b");
 	is_called("::1", NULL, false, "f");
-	/* c-ares tells one of the names twice. */
-	is_called("127.0.0.7", "node1.example", true, "first.example node1.example");
-	is_called("127.0.0.7", "first.example", true, "first.example");
+	is_called("127.0.0.7", "node1.example", true, "node1.example");
+	is_called("127.0.0.7", "first.example", true, "node1.example first.example");
 	is_called("2001:db8::ab", "v6.example", true, "v6.example");
 	assert_string_equal(names_error, "");
 	is_called("127.0.0.99", NULL, false, "");
 	assert_string_equal(names_error, "lookup 127.0.0.99: no such host");
-	assert_false(resolve_names("127.0.0.7", collect, NULL, 0, names_error));
+	assert_false(resolve_names("127.0.0.7", collect, NULL, NULL, 0, 0, names_error));
 	assert_string_equal(names_error, "lookup 127.0.0.7: DNS query timed out");
 }
 
@@ -508,8 +507,39 @@ dead_server_is_tried_once_per_lookup(void **state)
 	while (recv(dead, message, sizeof(message), 0) > 0)
 		queries++;
 	assert_int_equal(queries, 2); /* A and AAAA */
-	is_called("127.0.0.7", "first.example", true, "first.example");
+	is_called("127.0.0.7", "first.example", true, "node1.example first.example");
 	close(dead);
+}
+
+/* One after another, the silent names would take far longer than the deadline. */
+static void
+silent_names_do_not_hide_a_match(void **state)
+{
+	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + RESOLVE_WAIT_NS;
+	const char *hosts[200];
+	size_t count = lengthof(hosts);
+
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	for (size_t i = 0; i < count; i++)
+		hosts[i] = i + 1 < count ? "unknown.dropped" : "etcd";
+	assert_true(resolve_names("127.0.0.9", collect, NULL, hosts, count, deadline_ns, names_error));
+	assert_false(
+		resolve_names("127.0.0.8", collect, NULL, hosts + count - 1, 1, deadline_ns, names_error));
+	/* The hosts file overrides DNS. */
+	write_file("/etc/hosts", "127.0.0.3 etcd\n");
+	assert_false(
+		resolve_names("127.0.0.9", collect, NULL, hosts + count - 1, 1, deadline_ns, names_error));
+}
+
+static void
+absolute_names_are_in_the_hosts_file(void **state)
+{
+	(void) state;
+	NEEDS_SURROUNDINGS();
+	write_file("/etc/hosts", "127.0.0.3 a.test\n127.0.0.4 B.test.\n");
+	leads_to("a.test.", "127.0.0.3");
+	leads_to("b.TEST", "127.0.0.4");
 }
 
 static void
@@ -604,6 +634,8 @@ main(void)
 		cmocka_unit_test_setup(a_condition_ends_a_lookup, begin_test),
 		cmocka_unit_test_setup(unanswered_aaaa_query_keeps_ipv4, begin_test),
 		cmocka_unit_test_setup(dead_server_is_tried_once_per_lookup, begin_test),
+		cmocka_unit_test_setup(silent_names_do_not_hide_a_match, begin_test),
+		cmocka_unit_test_setup(absolute_names_are_in_the_hosts_file, begin_test),
 		cmocka_unit_test_setup(nsswitch_orders_the_sources, begin_test),
 		cmocka_unit_test_setup(malformed_lines_are_ignored, begin_test),
 		cmocka_unit_test(a_socket_has_one_address),

@@ -162,14 +162,18 @@ static const struct
 };
 
 bool __wrap_resolve_names(const char *address, bool (*fits)(void *arg, const char *name), void *arg,
-						  uint64_t deadline_ns, char *error);
+						  const char *const *hosts, size_t host_count, uint64_t deadline_ns,
+						  char *error);
 
 bool
 __wrap_resolve_names(const char *address, bool (*fits)(void *arg, const char *name), void *arg,
-					 uint64_t deadline_ns, char *error)
+					 const char *const *hosts, size_t host_count, uint64_t deadline_ns, char *error)
 {
 	(void) deadline_ns;
 	error[0] = '\0';
+	for (size_t i = 0; i < host_count; i++)
+		if (strcmp(hosts[i], "localhost") == 0 && strcmp(address, "127.0.0.1") == 0)
+			return true;
 	for (size_t i = 0; i < lengthof(known); i++)
 		if (strcmp(known[i].address, address) == 0)
 			return fits(arg, known[i].names[0]) || fits(arg, known[i].names[1]);

@@ -1,9 +1,11 @@
+RESOLVE_OBJS := $(addprefix src/backend/base/port/,resolve.o dns.o dnsparse.o address.o)
+
 SERVER_OBJS += src/backend/base/port/proc.o
 SERVER_OBJS += src/backend/base/port/clock.o
 SERVER_OBJS += src/backend/base/port/crc32c.o
 SERVER_OBJS += src/backend/base/port/filelock.o
 SERVER_OBJS += src/backend/base/port/fs_os.o
-SERVER_OBJS += src/backend/base/port/resolve.o
+SERVER_OBJS += $(RESOLVE_OBJS)
 SERVER_OBJS += src/backend/base/port/forbidden.o
 SERVER_OBJS += src/backend/base/port/scratch.o
 SERVER_OBJS += src/backend/base/port/thread.o
@@ -13,6 +15,6 @@ TOOL_COMMON_OBJS += src/backend/base/port/clock.o
 TOOL_COMMON_OBJS += src/backend/base/port/crc32c.o
 TOOL_COMMON_OBJS += src/backend/base/port/filelock.o
 TOOL_COMMON_OBJS += src/backend/base/port/fs_os.o
-TOOL_COMMON_OBJS += src/backend/base/port/resolve.o
+TOOL_COMMON_OBJS += $(RESOLVE_OBJS)
 TOOL_COMMON_OBJS += src/backend/base/port/forbidden.o
 TOOL_COMMON_OBJS += src/backend/base/port/scratch.o

@@ -21,13 +21,6 @@
 
 #define NAME_SIZE 256
 
-/*
- * Limits for each lookup and for all lookups in the first pass of an address check.  A peer gives
- * up after --raft-write-timeout, which is less than one lookup can take.
- */
-#define QUICK_LOOKUP_NS (UINT64_C(300) * 1000 * 1000)
-#define QUICK_PASS_NS (UINT64_C(1200) * 1000 * 1000)
-
 /* A walk over the host names of a certificate. */
 typedef struct Names
 {
@@ -35,16 +28,15 @@ typedef struct Names
 	int next;
 } Names;
 
-/* One pass over the DNS lookups that can tie a certificate to the client's address. */
+/* The DNS lookups that can tie a certificate to the client's address. */
 typedef struct AddressCheck
 {
 	X509 *certificate;
 	GENERAL_NAMES *names;
 	const char *address;
-	uint64_t lookup_ns; /* the time limit of each lookup */
-	uint64_t end_ns;    /* the deadline of the pass */
-	bool has_timed_out;
-	char error[RESOLVE_ERROR_BYTES]; /* of the reverse lookup */
+	char **hosts; /* to look up */
+	size_t host_count;
+	char error[RESOLVE_ERROR_BYTES];
 } AddressCheck;
 
 static const char *(*expected_hosts)(void);
@@ -234,46 +226,27 @@ tls_expect_hosts(const char *(*list)(void) )
 	expected_hosts = list;
 }
 
-static uint64_t
-lookup_deadline(const AddressCheck *check)
+/* Without memory the host is left out, which can only reject the client. */
+static void
+add_host(AddressCheck *check, const char *name)
 {
-	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + check->lookup_ns;
+	char **hosts = reallocarray(check->hosts, check->host_count + 1, sizeof(*hosts));
 
-	return Min(deadline_ns, check->end_ns);
+	if (hosts == NULL)
+		return;
+	check->hosts = hosts;
+	hosts[check->host_count] = strdup(name);
+	check->host_count += hosts[check->host_count] != NULL;
 }
 
 static bool
-reverse_lookup_matches(AddressCheck *check)
-{
-	uint64_t deadline_ns = lookup_deadline(check);
-	bool found =
-		resolve_names(check->address, is_in_certificate, check->names, deadline_ns, check->error);
-
-	check->has_timed_out |= clock_os.monotonic_ns(&clock_os) >= deadline_ns;
-	return found;
-}
-
-static bool
-forward_lookup_matches(AddressCheck *check, const char *name)
-{
-	char error[RESOLVE_ERROR_BYTES];
-	uint64_t deadline_ns = lookup_deadline(check);
-	struct addrinfo *addresses = resolve_until(name, "0", deadline_ns, error);
-	struct addrinfo *own = resolve_known(check->address, "0");
-	bool found = resolve_meet(addresses, own);
-
-	check->has_timed_out |= clock_os.monotonic_ns(&clock_os) >= deadline_ns;
-	resolve_free(addresses);
-	resolve_free(own);
-	return found;
-}
-
-static bool
-expected_host_matches(void *arg, const char *name)
+add_expected_host(void *arg, const char *name)
 {
 	AddressCheck *check = arg;
 
-	return tls_names_host(check->certificate, name) && forward_lookup_matches(check, name);
+	if (tls_names_host(check->certificate, name))
+		add_host(check, name);
+	return false;
 }
 
 /*
@@ -282,36 +255,28 @@ expected_host_matches(void *arg, const char *name)
  * the wildcard covers are looked up as if the certificate listed them.
  */
 static bool
-any_lookup_matches(AddressCheck *check)
+dns_confirms_address(AddressCheck *check)
 {
 	Names names = {.all = check->names};
 	char name[NAME_SIZE];
-	bool has_wildcard = false;
+	bool has_wildcard = false, found;
 
-	if (reverse_lookup_matches(check))
-		return true;
 	while (tls_verify_next_name(&names, name, sizeof(name)))
 	{
 		if (name[0] == '*')
 			has_wildcard = true;
-		else if (forward_lookup_matches(check, name))
-			return true;
+		else
+			add_host(check, name);
 	}
-	return has_wildcard && expected_hosts != NULL &&
-		   tls_verify_on_list(expected_hosts(), check, expected_host_matches);
-}
-
-/* The quick pass keeps a lookup that gets no response from hiding a later one that matches. */
-static bool
-dns_confirms_address(AddressCheck *check)
-{
-	check->lookup_ns = QUICK_LOOKUP_NS;
-	check->end_ns = clock_os.monotonic_ns(&clock_os) + QUICK_PASS_NS;
-	if (any_lookup_matches(check))
-		return true;
-	check->lookup_ns = RESOLVE_WAIT_NS;
-	check->end_ns = UINT64_MAX;
-	return check->has_timed_out && any_lookup_matches(check);
+	if (has_wildcard && expected_hosts != NULL)
+		(void) tls_verify_on_list(expected_hosts(), check, add_expected_host);
+	found = resolve_names(check->address, is_in_certificate, check->names,
+						  (const char *const *) check->hosts, check->host_count,
+						  clock_os.monotonic_ns(&clock_os) + RESOLVE_WAIT_NS, check->error);
+	for (size_t i = 0; i < check->host_count; i++)
+		free(check->hosts[i]);
+	free(check->hosts);
+	return found;
 }
 
 /* Copies the host without its port: "127.0.0.1" from "127.0.0.1:80", "::1" from "[::1]:80". */

@@ -45,12 +45,14 @@ extern void resolve_free(struct addrinfo *found);
 extern bool resolve_meet(const struct addrinfo *left, const struct addrinfo *right);
 
 /*
- * Finds the names of an address, which is given as text: those in the hosts file, or otherwise those
- * in DNS.  Calls fits() with each of them, until it returns true.  Returns true if one name fits.  No
- * name has a dot at its end.  If the lookup yields no name, `error` says why; otherwise it is empty.
+ * Returns true if an address, which is given as text, has a name that fits() accepts, or is an
+ * address of one of `hosts`.  All lookups run concurrently, and the first match ends them.  No name
+ * has a dot at its end.  If the result is false and the address has no name, `error` says why;
+ * otherwise it is empty.
  */
 extern bool resolve_names(const char *address, bool (*fits)(void *arg, const char *name), void *arg,
-						  uint64_t deadline_ns, char error[RESOLVE_ERROR_BYTES]);
+						  const char *const *hosts, size_t host_count, uint64_t deadline_ns,
+						  char error[RESOLVE_ERROR_BYTES]);
 
 /*
  * For the handler of a stop signal.  Ends the process when it next waits for an answer, or if it

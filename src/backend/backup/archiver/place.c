@@ -11,7 +11,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/port/clock.h"
@@ -190,15 +189,15 @@ static bool
 archive_place_has_room(const Copying *copying, int from)
 {
 	struct stat source, there;
-	struct statvfs disk;
+	int64_t free_bytes = fs_free_bytes(copying->visit.directory);
 	uint64_t needed;
 
 	if (fstat(from, &source) != 0 || fstat(copying->visit.directory, &there) != 0 ||
-		fstatvfs(copying->visit.directory, &disk) != 0)
+		free_bytes < 0)
 		return true;
 	needed = (uint64_t) source.st_size +
 			 (source.st_dev == there.st_dev ? copying->visit.place->leaves_free : 0);
-	return disk.f_bavail * disk.f_frsize >= needed ||
+	return (uint64_t) free_bytes >= needed ||
 		   place_fail(&copying->visit, "not enough disk space for the backup");
 }
 

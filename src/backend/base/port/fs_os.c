@@ -536,14 +536,25 @@ os_mkdir(FileOps *self, const char *name)
 	return fs_create_directory(directory_of(self), name) == 0 ? 0 : -errno;
 }
 
+int64_t
+fs_free_bytes(int file)
+{
+	struct statvfs disk;
+	int64_t bytes;
+
+	if (fstatvfs(file, &disk) != 0)
+		return -errno;
+	/* Some file systems without a size report no blocks, and others the largest number. */
+	if (disk.f_blocks == 0 || disk.f_frsize == 0 ||
+		__builtin_mul_overflow(disk.f_bavail, disk.f_frsize, &bytes))
+		return -EOPNOTSUPP;
+	return bytes;
+}
+
 static int64_t
 os_room(FileOps *self)
 {
-	struct statvfs disk;
-
-	if (fstatvfs(directory_of(self), &disk) != 0)
-		return -errno;
-	return (int64_t) (disk.f_bavail * disk.f_frsize);
+	return fs_free_bytes(directory_of(self));
 }
 
 static int

@@ -48,6 +48,8 @@
  * There is a limit, because each process needs address space for three times this size.
  */
 #define DATA_MOST (1024 * 1024 * MIB)
+/* Assumed for a file system that reports no size: enough for etcd's largest suggested quota. */
+#define UNKNOWN_DISK (16 * 1024 * MIB)
 /* The shared buffers that are reserved for the entry that is being applied. */
 #define ENTRY_BYTES (128 * MIB)
 /*
@@ -171,7 +173,7 @@ data_bytes_most(void)
 	uint64_t least = 2 * data_bytes + data_bytes_spare();
 
 	return Max(
-		Min(quota == UINT64_MAX ? data_bytes + (uint64_t) Max(room, 0) : 2 * quota, DATA_MOST),
+		Min(quota == UINT64_MAX ? data_bytes + (room >= 0 ? (uint64_t) room : UNKNOWN_DISK) : 2 * quota, DATA_MOST),
 		least);
 }
 

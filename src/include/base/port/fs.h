@@ -59,7 +59,7 @@ struct FileOps
 	/* Gives the file another name too.  May be NULL. */
 	int (*link)(FileOps *self, const char *from, const char *to);
 	int (*mkdir)(FileOps *self, const char *name);
-	/* Returns how many bytes the disk has free.  May be NULL. */
+	/* Returns how many bytes the disk has free; see fs_free_bytes().  May be NULL. */
 	int64_t (*room)(FileOps *self);
 	/* Syncs a directory.  Then files that were created, renamed or removed in it stay so. */
 	int (*sync_dir)(FileOps *self, const char *name);
@@ -114,6 +114,8 @@ extern bool fs_each(int at, const char *path,
  */
 #define FS_IDENTITY_BYTES 80
 extern bool fs_identity(int file, char text[FS_IDENTITY_BYTES]);
+/* Returns -errno if the free space is unknown, as on ramfs.  That does not mean a full disk. */
+extern int64_t fs_free_bytes(int file);
 /* Returns false only for files on btrfs that are copied on write. */
 extern bool fs_is_overwritten_in_place(int file);
 /*

@@ -175,3 +175,11 @@ def test_strangers(program: str, directory: str) -> None:
             return sum('"msg":"rejected connection on client endpoint"' in x for x in node.log())
         wait_until(lambda: told() + written() == count, "each is written or counted: %d and %d of %d" % (written(), told(), count))
         check(100 <= written() < 120, "%d lines are written" % written())
+
+
+def test_file_urls(program: str, directory: str) -> None:
+    """As in zap, an absolute path is literal, and anything else is a URL."""
+    outputs = {"file://%s/new/a%%20b": "new/a b", "FILE://localhost%s/c%%2541": "c%41", "file:%s/d": "d", "%s/e%%20": "e%20"}
+    with Node(program, rotating(",".join(output % directory for output in outputs))):
+        for name in outputs.values():
+            wait_until(lambda name=name: os.path.getsize(os.path.join(directory, name)) > 0, "the log is in " + name)

@@ -348,6 +348,10 @@ values_have_bounds(void **state)
 	refused("--log-outputs=systemd/journal",
 			"--log-outputs: systemd/journal requires a systemd unit whose standard error goes to "
 			"the journal; otherwise use stderr");
+	refused("--log-outputs=tcp://host", "--log-outputs: the only URL scheme is file");
+	refused("--log-outputs=file://host/log", "--log-outputs: a file URL must be file:///PATH or "
+											 "file://localhost/PATH, without query or fragment");
+	refused("--log-outputs=file:///a%0", "--log-outputs: a file URL has an invalid % escape");
 	refused("--log-outputs=stderr,", "--log-outputs: an output name is empty or too long");
 }
 

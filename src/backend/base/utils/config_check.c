@@ -335,8 +335,11 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 
 	while ((item = list_next(&rest, &length)) != NULL)
 	{
-		if (length == 0 || length >= PATH_MAX)
-			return refuse(error, "--log-outputs: an output name is empty or too long");
+		char path[PATH_MAX];
+		const char *why = log_output_path(item, length, path);
+
+		if (why != NULL)
+			return refuse(error, "--log-outputs: %s", why);
 		if (length == strlen(LOG_JOURNAL) && strncmp(item, LOG_JOURNAL, length) == 0 &&
 			!log_stderr_is_journal())
 			return refuse(error, "--log-outputs: " LOG_JOURNAL

@@ -293,13 +293,62 @@ log_open_file(const char *path)
 	return open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_CLOEXEC, 0644);
 }
 
+/* Replaces each %XX in place.  Changes nothing, and returns false, if one is invalid. */
+static bool
+decode_percent(char *text)
+{
+	char *to = text;
+
+	for (const char *at = text; (at = strchr(at, '%')) != NULL; at++)
+		if (strspn(at + 1, "0123456789abcdefABCDEF") < 2 || strncmp(at, "%00", 3) == 0)
+			return false;
+	for (const char *at = text; *at != '\0'; to++)
+	{
+		*to = *at++;
+		if (*to == '%')
+		{
+			*to = (char) strtoul((char[]){at[0], at[1], '\0'}, NULL, 16);
+			at += 2;
+		}
+	}
+	*to = '\0';
+	return true;
+}
+
+const char *
+log_output_path(const char *name, size_t length, char path[PATH_MAX])
+{
+	const char *rest = path + strlen("file:");
+
+	if (length == 0 || length >= PATH_MAX)
+		return "an output name is empty or too long";
+	memcpy(path, name, length);
+	path[length] = '\0';
+	if (*path == '/')
+		return NULL;
+	if (strncasecmp(path, "file:", strlen("file:")) != 0)
+	{
+		if (strncmp(path + strcspn(path, ":/"), "://", strlen("://")) == 0)
+			return "the only URL scheme is file";
+		(void) decode_percent(path);
+		return NULL;
+	}
+	if (strncmp(rest, "//localhost/", strlen("//localhost/")) == 0)
+		rest += strlen("//localhost");
+	else if (strncmp(rest, "//", 2) == 0)
+		rest += 2;
+	if (*rest != '/' || strpbrk(rest, "?#") != NULL)
+		return "a file URL must be file:///PATH or file://localhost/PATH, without query or fragment";
+	memmove(path, rest, strlen(rest) + 1);
+	return decode_percent(path) ? NULL : "a file URL has an invalid % escape";
+}
+
 static Status
 open_output(Output *output, const char *name, size_t length)
 {
 	*output = (Output){.file = STDERR_FILENO};
-	if (length == 0 || length >= sizeof(output->path))
+	if (log_output_path(name, length, output->path) != NULL)
 		return RUSD_INVALID;
-	memcpy(output->path, name, length);
 	if (strcmp(output->path, "default") == 0 || strcmp(output->path, "stderr") == 0 ||
 		strcmp(output->path, LOG_JOURNAL) == 0)
 		output->path[0] = '\0';
@@ -316,7 +365,7 @@ open_output(Output *output, const char *name, size_t length)
 		return RUSD_IO;
 	}
 	/* These names would mean another file in the logger, so every process writes directly. */
-	if (strncmp(name, "/dev/fd/", 8) == 0 || strncmp(name, "/proc/self/", 11) == 0)
+	if (strncmp(output->path, "/dev/fd/", 8) == 0 || strncmp(output->path, "/proc/self/", 11) == 0)
 		output->path[0] = '\0';
 	examine_output(output);
 	return RUSD_OK;

@@ -162,7 +162,7 @@ RUSD_PARAM_TEXT(listen_metrics_urls, "listen-metrics-urls", URLS, "", "", HONOUR
 /* ---- Logging ---- */
 RUSD_PARAM_SECTION("Logging", false, false)
 RUSD_PARAM_TEXT(logger, "logger", WORD, "zap", "zap|capnslog", HONOURED, FIXED, "Logger type; etcd 3.4's capnslog means --log-format=console.", "")
-RUSD_PARAM_TEXT(log_outputs, "log-outputs", STRINGS, "default", "", HONOURED, FIXED, "Server log destinations: default, stderr, stdout, file paths or systemd/journal (stderr with priority prefixes; stderr must be connected to the journal).", "")
+RUSD_PARAM_TEXT(log_outputs, "log-outputs", STRINGS, "default", "", HONOURED, FIXED, "Server log destinations: default, stderr, stdout, paths, file:// URLs or systemd/journal (stderr with priority prefixes; stderr must be connected to the journal).", "")
 RUSD_PARAM_TEXT(log_level, "log-level", WORD, "info", "debug|info|warn/warning|error|panic/dpanic|fatal", HONOURED, RELOAD, "Minimum severity to log.", "")
 RUSD_PARAM_TEXT(log_format, "log-format", WORD, "json", "json|console", HONOURED, FIXED, "Server log format.", "")
 RUSD_PARAM_BOOL(enable_log_rotation, "enable-log-rotation", false, HONOURED, FIXED, "Rotate server log files by size.", "")

@@ -121,6 +121,11 @@ extern bool log_stderr_is_journal(void);
 extern Status log_open(const char *level, const char *format, const char *outputs);
 /* Opens or creates a log file for appending.  Returns -1 with errno. */
 extern int log_open_file(const char *path);
+/*
+ * Converts an item of --log-outputs, which zap reads as a URL unless it is an absolute path.  Returns
+ * NULL, or why the item is invalid.
+ */
+extern const char *log_output_path(const char *name, size_t length, char path[PATH_MAX]);
 /* Changes the level of all processes of the node at once. */
 extern Status log_set_level(const char *level);
 /* `kind`, such as "backend", is in each line of this process, and is not copied.  To be called after each fork. */

@@ -9,6 +9,7 @@
     filtered.py gvisor PROGRAM ARGUMENT ...       gVisor: seccomp() takes no flag but TSYNC, and Landlock and mseal do not exist
     filtered.py no-locks PROGRAM ARGUMENT ...     NFS without a lock manager: flock() fails with ENOLCK
     filtered.py shared-locks PROGRAM ARGUMENT ... only an exclusive flock() fails, with EBADF, as on NFS for a read-only descriptor
+    filtered.py no-links PROGRAM ARGUMENT ...     exFAT or SMB: symbolic links, hard links and special files fail with EPERM
 
 test/lib/filtered.py
 """
@@ -100,6 +101,12 @@ def shared_locks() -> list[Step]:
     return [(LOAD, 0, 0, NUMBER), (EQUAL, 0, 3, numbers()["flock"]), (LOAD, 0, 0, SECOND), (ANY_BIT, 0, 1, fcntl.LOCK_EX), (RETURN, 0, 0, ERROR | errno.EBADF)]
 
 
+def no_links() -> list[Step]:
+    calls = numbers()
+    names = [name for name in ("symlink", "symlinkat", "link", "linkat", "mknod", "mknodat") if name in calls]
+    return [(LOAD, 0, 0, NUMBER)] + [step for name in names for step in ((EQUAL, 0, 1, calls[name]), (RETURN, 0, 0, ERROR | errno.EPERM))]
+
+
 def install(steps: list[Step]) -> None:
     code = b"".join(struct.pack("HBBI", *step) for step in [*steps, (RETURN, 0, 0, ALLOW)])
     room = ctypes.create_string_buffer(code)
@@ -112,5 +119,5 @@ def install(steps: list[Step]) -> None:
 
 if __name__ == "__main__":
     install({"container": container, "kernel": kernel, "systemd": systemd, "hardened": hardened, "no-ipc": no_ipc, "gvisor": gvisor,
-             "no-locks": no_locks, "shared-locks": shared_locks}[sys.argv[1]]())
+             "no-links": no_links, "no-locks": no_locks, "shared-locks": shared_locks}[sys.argv[1]]())
     os.execvp(sys.argv[2], sys.argv[2:])

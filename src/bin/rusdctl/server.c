@@ -21,6 +21,7 @@
 #include "../common/walk.h"
 #include "base/port/filelock.h"
 #include "base/port/forbidden.h"
+#include "base/port/fs.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
@@ -256,7 +257,9 @@ data_etcd_file(const char *directory)
 const char *
 data_etcd_log(const char *directory, const char *wal_dir)
 {
-	return wal_dir != NULL ? wal_dir : ctl_printf("%s/member/wal", directory);
+	return wal_dir != NULL
+			   ? wal_dir
+			   : fs_follow(AT_FDCWD, ctl_printf("%s/member/wal", directory), ctl_alloc(PATH_MAX));
 }
 
 DataKind
@@ -682,7 +685,7 @@ print_set_aside(const char *path)
 			   held.program, held.member_id, held.cluster_id, held.revision, held.last);
 	if (error != NULL)
 		printf("It may hold more: %s\n", error);
-	if (is_etcd && readlink(data_etcd_log(path, NULL), written, sizeof(written)) > 0)
+	if (is_etcd && fs_link_read(AT_FDCWD, ctl_printf("%s/wal", member), wal))
 		printf("If you start etcd again, move that WAL first: etcd clears its WAL directory\n");
 }
 

@@ -61,11 +61,14 @@ join_path(char path[TAKEOVER_PATH_BYTES], const char *directory, const char *res
 bool
 takeover_paths(TakeoverPaths *paths)
 {
+	char link[TAKEOVER_PATH_BYTES], target[PATH_MAX];
+
 	return join_path(paths->member, config.data_dir, "/" MEMBER_FOLDER) &&
 		   join_path(paths->staging, paths->member, "/" TAKEOVER_STAGING) &&
 		   join_path(paths->snap, paths->member, "/" SNAP_FOLDER) &&
-		   (*config.wal_dir != '\0' ? join_path(paths->wal, config.wal_dir, "")
-									: join_path(paths->wal, paths->member, "/" WAL_FOLDER));
+		   join_path(link, paths->member, "/" WAL_FOLDER) &&
+		   join_path(paths->wal,
+					 *config.wal_dir != '\0' ? config.wal_dir : fs_follow(AT_FDCWD, link, target), "");
 }
 
 static int

@@ -15,11 +15,10 @@ static Status
 verify_directory(Directory *directory, WalScan *wal)
 {
 	View *view = &directory->view;
-	char target[1];
 	Status status;
 
 	/* An unmounted volume is not corruption. */
-	if (access(view->wal_path, F_OK) != 0 && readlink(view->wal_path, target, sizeof(target)) > 0)
+	if (view->wal_is_linked && access(view->wal_path, F_OK) != 0)
 		return report_error(
 			view->wal_path,
 			"the WAL directory that it links to is missing: mount it, or use --wal-dir");

@@ -170,7 +170,14 @@ view_open(View *view, const char *data_path, const char *wal_path)
 	if (*wal_path != '\0')
 		(void) snprintf(view->wal_path, PATH_MAX, "%s", wal_path);
 	else
-		(void) snprintf(view->wal_path, PATH_MAX, "%s/" WAL_FOLDER, data_path);
+	{
+		char link[PATH_MAX];
+
+		(void) snprintf(link, sizeof(link), "%s/" WAL_FOLDER, data_path);
+		view->wal_is_linked = fs_link_read(AT_FDCWD, link, view->wal_path);
+		if (fs_follow(AT_FDCWD, link, view->wal_path) == link)
+			(void) snprintf(view->wal_path, PATH_MAX, "%s", link);
+	}
 	return RUSD_OK;
 }
 

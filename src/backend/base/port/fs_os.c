@@ -144,6 +144,90 @@ fs_create_directory(int directory, const char *name)
 	return result == 0 ? sync_parent(directory, name) : result;
 }
 
+/* ==== links to directories ==== */
+
+#define LINK_PREFIX "rusd-link: "
+
+/* Renamed into place, so that a crash leaves no partial link. */
+static int
+create_link_file(const char *target, int at, const char *path)
+{
+	char temporary[PATH_MAX];
+	int file, error;
+	bool good;
+
+	if (snprintf(temporary, sizeof(temporary), "%s.tmp", path) >= (int) sizeof(temporary))
+	{
+		errno = ENAMETOOLONG;
+		return -1;
+	}
+	file = fs_create(at, temporary, O_WRONLY | O_TRUNC);
+	if (file < 0)
+		return -1;
+	good = dprintf(file, LINK_PREFIX "%s\n", target) > 0 && fdatasync(file) == 0;
+	good = close(file) == 0 && good && renameat(at, temporary, at, path) == 0;
+	error = errno;
+	if (!good)
+		(void) unlinkat(at, temporary, 0);
+	errno = error;
+	return good ? 0 : -1;
+}
+
+/* File systems refuse a symbolic link with EPERM, EOPNOTSUPP, ENOSYS, EACCES, EROFS or EIO. */
+int
+fs_link_create(const char *target, int at, const char *path)
+{
+	Check(*target == '/');
+	if (symlinkat(target, at, path) == 0)
+		return 0;
+	return errno == EEXIST || fs_status(-errno) == RUSD_NO_ROOM ? -1
+																: create_link_file(target, at, path);
+}
+
+const char *
+fs_follow(int at, const char *path, char target[PATH_MAX])
+{
+	const size_t prefix = strlen(LINK_PREFIX);
+	char text[sizeof(LINK_PREFIX) + PATH_MAX];
+	struct stat about;
+	int error = errno;
+	bool is_file = fstatat(at, path, &about, 0) == 0 && S_ISREG(about.st_mode) &&
+				   about.st_size < (off_t) sizeof(text);
+	int file = is_file ? openat(at, path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+	ssize_t length = file < 0 ? -1 : read(file, text, sizeof(text) - 1);
+
+	if (file >= 0)
+		(void) close(file);
+	errno = error;
+	if (length <= (ssize_t) prefix + 1 || memcmp(text, LINK_PREFIX "/", prefix + 1) != 0 ||
+		text[length - 1] != '\n')
+		return path;
+	text[length - 1] = '\0';
+	return memcpy(target, text + prefix, (size_t) length - prefix);
+}
+
+bool
+fs_link_read(int at, const char *path, char target[PATH_MAX])
+{
+	ssize_t length = readlinkat(at, path, target, PATH_MAX - 1);
+
+	if (length < 0)
+		return fs_follow(at, path, target) == target;
+	target[length] = '\0';
+	return true;
+}
+
+int
+fs_open_directory(int at, const char *path)
+{
+	char target[PATH_MAX];
+	int directory = openat(at, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (directory < 0 && errno == ENOTDIR && fs_follow(at, path, target) == target)
+		directory = open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return directory;
+}
+
 /* ==== extents on XFS ==== */
 
 /* The kernel blocks writes to a file while it unshares a range. */
@@ -288,6 +372,7 @@ typedef struct OsFiles
 {
 	FileOps ops; /* must be first: a FileOps * is cast to an OsFiles * */
 	int directory;
+	char linked[PATH_MAX]; /* the target if FS_LINKED_NAME is a link file, or "" */
 } OsFiles;
 
 static int
@@ -314,12 +399,37 @@ name_is_inside(const char *name)
 	}
 }
 
+const char *
+fs_os_linked_path(FileOps *fs)
+{
+	const char *linked = ((OsFiles *) fs)->linked;
+
+	return *linked != '\0' ? linked : FS_LINKED_NAME;
+}
+
+/* Checks *name, and replaces it with `path` if it leads through the link file. */
+static bool
+locate(FileOps *self, const char **name, char path[PATH_MAX])
+{
+	const char *linked = ((OsFiles *) self)->linked;
+	const char *rest = *name + strcspn(*name, "/");
+
+	if (!name_is_inside(*name))
+		return false;
+	if (*linked == '\0' || rest != *name + strlen(FS_LINKED_NAME) ||
+		strncmp(*name, FS_LINKED_NAME, strlen(FS_LINKED_NAME)) != 0)
+		return true;
+	*name = path;
+	return snprintf(path, PATH_MAX, "%s%s", linked, rest) < PATH_MAX;
+}
+
 static int
 os_open(FileOps *self, const char *name, int flags)
 {
+	char path[PATH_MAX];
 	int file;
 
-	if (!name_is_inside(name))
+	if (!locate(self, &name, path))
 		return -EINVAL;
 	do
 		file = (flags & O_CREAT) != 0
@@ -484,14 +594,16 @@ os_allocate(FileOps *self, int file, uint64_t offset, uint64_t length)
 static int
 os_rename(FileOps *self, const char *from, const char *to)
 {
+	char from_path[PATH_MAX], to_path[PATH_MAX];
 	int directory = directory_of(self);
-	const char *slash = strrchr(to, '/');
+	const char *slash;
 	char reserved[PATH_MAX];
 	int result;
 
-	if (!name_is_inside(from) || !name_is_inside(to))
+	if (!locate(self, &from, from_path) || !locate(self, &to, to_path))
 		return -EINVAL;
 	result = renameat(directory, from, directory, to) == 0 ? 0 : -errno;
+	slash = strrchr(to, '/');
 	if (fs_status(result) != RUSD_NO_ROOM || slash == NULL)
 		return result;
 	snprintf(reserved, sizeof(reserved), "%.*s/" FS_RESERVED_ENTRY, (int) (slash - to), to);
@@ -503,9 +615,10 @@ os_rename(FileOps *self, const char *from, const char *to)
 static int
 os_exchange(FileOps *self, const char *from, const char *to)
 {
+	char from_path[PATH_MAX], to_path[PATH_MAX];
 	int directory = directory_of(self);
 
-	if (!name_is_inside(from) || !name_is_inside(to))
+	if (!locate(self, &from, from_path) || !locate(self, &to, to_path))
 		return -EINVAL;
 	return renameat2(directory, from, directory, to, RENAME_EXCHANGE) == 0 ? 0 : -errno;
 }
@@ -513,7 +626,9 @@ os_exchange(FileOps *self, const char *from, const char *to)
 static int
 os_unlink(FileOps *self, const char *name)
 {
-	if (!name_is_inside(name))
+	char path[PATH_MAX];
+
+	if (!locate(self, &name, path))
 		return -EINVAL;
 	return unlinkat(directory_of(self), name, 0) == 0 ? 0 : -errno;
 }
@@ -521,9 +636,10 @@ os_unlink(FileOps *self, const char *name)
 static int
 os_link(FileOps *self, const char *from, const char *to)
 {
+	char from_path[PATH_MAX], to_path[PATH_MAX];
 	int directory = directory_of(self);
 
-	if (!name_is_inside(from) || !name_is_inside(to))
+	if (!locate(self, &from, from_path) || !locate(self, &to, to_path))
 		return -EINVAL;
 	return linkat(directory, from, directory, to, 0) == 0 ? 0 : -errno;
 }
@@ -573,7 +689,7 @@ os_sync_dir(FileOps *self, const char *name)
 bool
 fs_each(int at, const char *path, bool (*visit)(void *arg, int folder, const char *name), void *arg)
 {
-	int folder = openat(at, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int folder = fs_open_directory(at, path);
 	DIR *list = folder < 0 ? NULL : fdopendir(folder);
 	const struct dirent *entry;
 	bool goes_on = true;
@@ -612,9 +728,10 @@ fs_pass_on(void *arg, int folder, const char *name)
 static int
 os_list(FileOps *self, const char *name, void (*visit)(void *arg, const char *entry), void *arg)
 {
+	char path[PATH_MAX];
 	Visitor visitor = {visit, arg};
 
-	if (!name_is_inside(name))
+	if (!locate(self, &name, path))
 		return -EINVAL;
 	return fs_each(directory_of(self), name, fs_pass_on, &visitor) ? 0 : -errno;
 }
@@ -622,9 +739,10 @@ os_list(FileOps *self, const char *name, void (*visit)(void *arg, const char *en
 static int
 os_is_named(FileOps *self, int file, const char *name)
 {
+	char path[PATH_MAX];
 	struct stat opened, named;
 
-	if (!name_is_inside(name))
+	if (!locate(self, &name, path))
 		return -EINVAL;
 	if (fstat(file, &opened) != 0 || fstatat(directory_of(self), name, &named, 0) != 0)
 		return -errno;
@@ -728,6 +846,7 @@ fs_os_open(const char *directory)
 		errno = error;
 		return NULL;
 	}
+	(void) fs_follow(files->directory, FS_LINKED_NAME, files->linked);
 	files[1] = files[0];
 	files[1].ops.open = direct_open;
 	files[1].ops.pread = direct_pread;

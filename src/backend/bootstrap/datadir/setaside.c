@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/port/fs.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -75,9 +76,18 @@ is_present(const char *path, int flags)
 static bool
 is_link(const char *path)
 {
-	char target[1];
+	char target[PATH_MAX];
 
-	return readlink(path, target, sizeof(target)) > 0;
+	return fs_link_read(AT_FDCWD, path, target);
+}
+
+/* Returns a path that the kernel can follow, even if `path` is a link file. */
+static const char *
+followed(const char *path)
+{
+	char target[PATH_MAX];
+
+	return fs_follow(AT_FDCWD, path, target) == target ? below(target, ".") : path;
 }
 
 static bool
@@ -194,15 +204,20 @@ sync_path(const char *path)
 }
 
 /* If root runs the command, the member's user must still be able to use the result. */
-static void
-make_owned_directory(const char *path, const char *like)
+static bool
+copy_owner(const char *path, const char *like)
 {
 	struct stat about;
 
-	require(
-		(fs_create_directory(AT_FDCWD, path) == 0 || errno == EEXIST) && stat(like, &about) == 0 &&
-			(geteuid() != 0 || about.st_uid == 0 || lchown(path, about.st_uid, about.st_gid) == 0),
-		"could not create a directory", path);
+	return stat(like, &about) == 0 &&
+		   (geteuid() != 0 || about.st_uid == 0 || lchown(path, about.st_uid, about.st_gid) == 0);
+}
+
+static void
+make_owned_directory(const char *path, const char *like)
+{
+	require((fs_create_directory(AT_FDCWD, path) == 0 || errno == EEXIST) && copy_owner(path, like),
+			"could not create a directory", path);
 }
 
 static const char *
@@ -278,12 +293,16 @@ collect_directory(const char *folder, const char *name, const char *source)
 		require(realpath(source, real) != NULL, "could not examine a file", source);
 		kept = unused_path(real);
 		make_owned_directory(kept, folder);
-		require(symlink(kept, target) == 0, "could not create a symbolic link", target);
+		/* Only the WAL is looked for behind a link file. */
+		require((strcmp(name, WAL_FOLDER) == 0 ? fs_link_create(kept, AT_FDCWD, target)
+											   : symlink(kept, target)) == 0 &&
+					copy_owner(target, folder),
+				"could not create a link", target);
 	}
 	if (is_link(target))
 	{
 		sync_path(collection);
-		move_files(below(target, ".."), is_wal_or_snap_name, target);
+		move_files(below(followed(target), ".."), is_wal_or_snap_name, followed(target));
 	}
 }
 
@@ -297,12 +316,13 @@ find_wal(const char *folder, const char *given)
 	bool is_dangling;
 
 	if (is_link(collected))
-		lock_wal(below(collected, ".."));
+		lock_wal(below(followed(collected), ".."));
 	/* A start was killed between the two renames that end the move of a WAL. */
 	if (!is_present(own, AT_SYMLINK_NOFOLLOW) && !is_present(collected, AT_SYMLINK_NOFOLLOW) &&
-		is_present(below(folder, WAL_FOLDER_NEW), 0))
+		is_present(followed(below(folder, WAL_FOLDER_NEW)), 0))
 		own = below(folder, WAL_FOLDER_NEW);
-	is_dangling = is_link(own) && !is_present(own, 0);
+	is_dangling = is_link(own) && !is_present(followed(own), 0);
+	own = followed(own);
 	require(!is_dangling || *given != '\0',
 			"the WAL directory is missing: mount it, or name it with --wal-dir if it has moved or "
 			"is lost",
@@ -346,7 +366,7 @@ set_folder_aside(const char *folder, const char *given_wal)
 	collect_directory(folder, WAL_FOLDER, wal);
 	collect_directory(folder, SNAP_FOLDER, snap);
 	/* No member starts with a link to a WAL directory that is lost. */
-	if (is_link(own_wal) && !is_present(own_wal, 0))
+	if (is_link(own_wal) && !is_present(followed(own_wal), 0))
 		require(rename_to_new(AT_FDCWD, own_wal, below(pending, "wal.lost")),
 				"could not rename a file", own_wal);
 	move_files(folder, is_data_name, collection);

@@ -2,8 +2,8 @@
  * waldir.c
  *	  Puts the log into a directory of its own (--wal-dir), which may be on a disk of its own.
  *
- * The folder wal beside the data is then a symbolic link.  So no other code has to know about
- * it, and the log is found without the flag too.
+ * The folder wal beside the data is then a link (see fs_link_create()).  So the WAL code does not
+ * have to know about it, and the log is found without the flag too.
  *
  * A log that lies elsewhere is moved before anybody reads it.  A start can be killed at any point:
  *	1. All files are copied and synced.  Until the end a mark beside them says that they are only
@@ -59,6 +59,13 @@ remove_file(void *arg, int folder, const char *name)
 {
 	(void) arg;
 	return !datadir_is_of_log(name) || unlinkat(folder, name, 0) == 0;
+}
+
+static bool
+remove_fence(void *arg, int folder, const char *name)
+{
+	(void) arg;
+	return strcmp(name, ETCDLOG_FENCE) != 0 || unlinkat(folder, name, AT_REMOVEDIR) == 0;
 }
 
 static bool
@@ -153,12 +160,13 @@ note_segment(void *found, int folder, const char *name)
 static bool
 old_wal_was_moved(int data, int folder)
 {
-	struct stat link, old, now;
+	char path[PATH_MAX];
+	struct stat old, now;
 	bool old_has_segment = false;
 	bool has_segment = false;
 
-	return fstatat(data, WAL_FOLDER, &link, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(link.st_mode) &&
-		   fstatat(data, WAL_FOLDER_OLD, &old, 0) == 0 && fstat(folder, &now) == 0 &&
+	return fs_link_read(data, WAL_FOLDER, path) &&
+		   fstatat(data, fs_follow(data, WAL_FOLDER_OLD, path), &old, 0) == 0 && fstat(folder, &now) == 0 &&
 		   (old.st_dev != now.st_dev || old.st_ino != now.st_ino) &&
 		   fs_each(data, WAL_FOLDER_OLD, note_segment, &old_has_segment) &&
 		   fs_each(folder, ".", note_segment, &has_segment) && (has_segment || !old_has_segment);
@@ -183,8 +191,8 @@ remove_old(int data, int folder)
 	if (remove_mark(folder))
 	{
 		(void) fs_each(data, WAL_FOLDER_OLD, remove_file, NULL);
-		(void) unlinkat(data, WAL_FOLDER_OLD "/" ETCDLOG_FENCE, AT_REMOVEDIR);
-		/* The old folder may itself be a symbolic link. */
+		(void) fs_each(data, WAL_FOLDER_OLD, remove_fence, NULL);
+		/* The old folder may itself be a link. */
 		if (unlinkat(data, WAL_FOLDER_OLD, 0) == 0 ||
 			unlinkat(data, WAL_FOLDER_OLD, AT_REMOVEDIR) == 0)
 			return;
@@ -217,7 +225,7 @@ copy_log(int data, int target)
 int
 waldir_copy(int from, int to)
 {
-	int target = openat(to, WAL_FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int target = fs_open_directory(to, WAL_FOLDER);
 	bool good = target >= 0 && copy_log(from, target) && remove_mark(target);
 	int error = errno;
 
@@ -231,7 +239,7 @@ waldir_copy(int from, int to)
 static bool
 wal_dir_move_log(int data, int target, const char *path)
 {
-	if (!copy_log(data, target) || symlinkat(path, data, WAL_FOLDER_NEW) != 0 ||
+	if (!copy_log(data, target) || fs_link_create(path, data, WAL_FOLDER_NEW) != 0 ||
 		fs_sync_directory(data) != 0)
 		return false;
 	if (wal_dir_exists(data, WAL_FOLDER) && renameat(data, WAL_FOLDER, data, WAL_FOLDER_OLD) != 0)
@@ -274,13 +282,10 @@ static bool
 open_log(int data)
 {
 	char path[PATH_MAX];
-	ssize_t length = readlinkat(data, WAL_FOLDER, path, sizeof(path) - 1);
 
-	if (length < 0)
+	if (!fs_link_read(data, WAL_FOLDER, path))
 		(void) snprintf(path, sizeof(path), "%s", WAL_FOLDER);
-	else
-		path[length] = '\0';
-	log_folder = openat(data, WAL_FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	log_folder = fs_open_directory(data, WAL_FOLDER);
 	if (log_folder >= 0)
 		return lock(log_folder, path);
 	if (!wal_dir_exists(data, WAL_FOLDER))
@@ -341,7 +346,7 @@ take_folder(int data, int target, const char *path)
 	if (!lock(target, path) || !check_free(target, path))
 		return false;
 	/* rusdctl undo-takeover expects the two WALs in one directory. */
-	if (wal_dir_exists(data, WAL_FOLDER "/" DATADIR_ETCD_OLD))
+	if (log_folder >= 0 && wal_dir_exists(log_folder, DATADIR_ETCD_OLD))
 	{
 		log_error("cannot move the WAL while etcd's old one is kept with it: remove --wal-dir, or "
 				  "move " DATADIR_ETCD_OLD

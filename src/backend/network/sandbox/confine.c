@@ -114,6 +114,15 @@ seal_writable_memory(void)
 		   sandbox_seal(readonly[1].data + readonly[1].length, readonly[2].data);
 }
 
+/* Landlock does not follow a link file. */
+static void
+locate_wal_grants(Sandbox *sandbox)
+{
+	for (size_t i = 0; my_fs != NULL && i < lengthof(sandbox->grants); i++)
+		if (sandbox->grants[i].path != NULL && strcmp(sandbox->grants[i].path, WAL_FOLDER) == 0)
+			sandbox->grants[i].path = fs_os_linked_path(my_fs);
+}
+
 void
 confine(Confinement confinement)
 {
@@ -143,6 +152,7 @@ confine(Confinement confinement)
 			is_sealed = seal_writable_memory();
 		}
 	}
+	locate_wal_grants(&sandboxes[confinement]);
 	directory = my_fs == NULL ? -1 : my_fs->open(my_fs, ".", O_PATH);
 	is_confined = is_sealed && sandbox_enter(&sandboxes[confinement], directory);
 	if (!is_confined)

@@ -114,6 +114,22 @@ extern bool fs_each(int at, const char *path,
  */
 #define FS_IDENTITY_BYTES 80
 extern bool fs_identity(int file, char text[FS_IDENTITY_BYTES]);
+/*
+ * Links to directories.  Where the file system has no symbolic links, a link is a regular file that
+ * holds the target's absolute path, like Git's "gitdir:" file.  The kernel does not follow such a link
+ * file, but fs_each() and fs_open_directory() do, and a FileOps table does for FS_LINKED_NAME.
+ */
+#define FS_LINKED_NAME "wal"
+/* Like symlinkat().  The caller must sync the directory. */
+extern int fs_link_create(const char *target, int at, const char *path);
+/* Returns true if `path` is a link of either kind. */
+extern bool fs_link_read(int at, const char *path, char target[PATH_MAX]);
+/* Returns the target if `path` is a link file, and otherwise `path`. */
+extern const char *fs_follow(int at, const char *path, char target[PATH_MAX]);
+/* Opens a directory for reading.  Returns -1 with errno. */
+extern int fs_open_directory(int at, const char *path);
+/* What fs_follow() returned for FS_LINKED_NAME when fs_os_open() made this table. */
+extern const char *fs_os_linked_path(FileOps *fs);
 /* Returns -errno if the free space is unknown, as on ramfs.  That does not mean a full disk. */
 extern int64_t fs_free_bytes(int file);
 /* Returns false only for files on btrfs that are copied on write. */

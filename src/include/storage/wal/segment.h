@@ -13,7 +13,7 @@
 #include "base/format/walformat.h"
 #include "base/port/fs.h"
 
-#define WAL_FOLDER "wal"
+#define WAL_FOLDER FS_LINKED_NAME
 /* datadir/waldir.c uses these names while it moves the folder wal/ to --wal-dir. */
 #define WAL_FOLDER_NEW "wal.new"
 #define WAL_FOLDER_OLD "wal.old"

@@ -207,6 +207,19 @@ def test_silent_reverse_zone(program: str) -> None:
                 check("m1" in client.members(), "the learner has not joined")
 
 
+def test_many_silent_names(program: str, directory: str) -> None:
+    """Looked up one after another, the first names of the certificate would outlast every handshake."""
+    names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(2)}
+    with NameServer(dict.fromkeys(names.values(), "127.0.0.1"), (".arpa", ".silent")):
+        alone.put("/etc/hosts", "")
+        listed = ",DNS:".join(["n%d.silent" % i for i in range(60)] + list(names.values()))
+        with Cluster(program, 2, flags=peer_flags(Authority(directory, "authority"), listed), scheme="https") as cluster:
+            for member in cluster.members.values():
+                call_by_name(member, names)
+            cluster.start()
+            cluster.all_write(b"k")
+
+
 def test_waiting_members(program: str) -> None:
     """Members that have no store yet check the certificates of probes."""
     names = {"m%d" % i: "m%d.etcd.svc" % i for i in range(2)}

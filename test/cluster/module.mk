@@ -12,6 +12,10 @@ $(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(BUILD)/src/backend/
 $(BUILD)/test/cluster/tls_pem: $(BUILD)/test/cluster/tls_pem.o $(BUILD)/librusd.a $(LINKING)
 	$(call link_program,$(SERVER_LIBS))
 
+# rusd's resolver as a program.
+$(BUILD)/resolve_probe: $(addprefix $(BUILD)/,test/cluster/resolve_probe.o test/unit/fixtures/check_failed.o src/backend/base/port/clock.o $(RESOLVE_OBJS))
+	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(CARES_LIBS)
+
 # $(call build_release,CFLAGS) builds an earlier version from the history.  That needs a library that rusd no longer does.
 # Without the history or the library, its tests are skipped.
 define build_release

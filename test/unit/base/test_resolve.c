@@ -391,9 +391,9 @@ is_called(const char *address, const char *last, bool is_found, const char *expe
 	uint64_t deadline_ns = clock_os.monotonic_ns(&clock_os) + RESOLVE_WAIT_NS;
 
 	names[0] = '\0';
-	assert_int_equal(
-		resolve_names(address, collect, (void *) (uintptr_t) last, NULL, 0, deadline_ns, names_error),
-		is_found);
+	assert_int_equal(resolve_names(address, collect, (void *) (uintptr_t) last, NULL, 0,
+								   deadline_ns, names_error),
+					 is_found);
 	assert_string_equal(names, expected);
 }
 

@@ -47,7 +47,7 @@
 /* At most so many unfinished lookups are younger than a tick.  Larger bursts overflow a socket. */
 #define BURST_MAX 32
 
-#define EDNS_BYTES 1232    /* as in Go; avoids IP fragmentation */
+#define EDNS_BYTES 1232 /* as in Go; avoids IP fragmentation */
 
 #define NO_SUCH_HOST "no such host"
 #define TIMED_OUT "DNS query timed out"
@@ -260,7 +260,8 @@ channel_set_server(ares_channel channel, NameServer *server)
 	const IpAddress *address = &server->address;
 	char text[INET6_ADDRSTRLEN + sizeof("%4294967295")];
 
-	Check(inet_ntop(address->any.sa_family, address_bytes(address).data, text, sizeof(text)) != NULL);
+	Check(inet_ntop(address->any.sa_family, address_bytes(address).data, text, sizeof(text)) !=
+		  NULL);
 	if (address->any.sa_family == AF_INET6 && address->in6.sin6_scope_id != 0)
 	{
 		size_t length = strlen(text);
@@ -364,7 +365,7 @@ typedef struct Query
 	uint64_t latest_ns;
 	uint8_t *response; /* the first positive one */
 	size_t length;
-	const char *error; /* the latest failure */
+	const char *error; /* of the latest response, or else the first failure */
 } Query;
 
 static void
@@ -388,7 +389,7 @@ query_take_response(void *arg, int status, int timeouts, unsigned char *message,
 	else if (status == ARES_EBADNAME || status == ARES_ENOTFOUND)
 		verdict = DNS_NOT_FOUND;
 	exchange->is_negative |= verdict == DNS_NOT_FOUND;
-	if (verdict == DNS_FAILED)
+	if (verdict == DNS_FAILED && (query->error == NULL || message != NULL))
 		query->error = error;
 	if (verdict != DNS_FOUND || query->response != NULL)
 		return;
@@ -521,9 +522,9 @@ search_add(Search *search, const char *domain, size_t domain_length)
 
 	length -= length > 0 && name[length - 1] == '.';
 	domain_length -= domain_length > 0 && domain[domain_length - 1] == '.';
-	if (length == 0 || snprintf(candidate->name, DNS_NAME_BYTES, "%.*s.%.*s%s", (int) length, name,
-								(int) domain_length, domain,
-								domain_length > 0 ? "." : "") >= DNS_NAME_BYTES)
+	if (length == 0 ||
+		snprintf(candidate->name, DNS_NAME_BYTES, "%.*s.%.*s%s", (int) length, name,
+				 (int) domain_length, domain, domain_length > 0 ? "." : "") >= DNS_NAME_BYTES)
 		return;
 	for (size_t i = 0; i < lengthof(candidate->queries); i++)
 		candidate->queries[i].type = search->lookup->types[i];

@@ -383,6 +383,12 @@ run_node(void)
 				  LOG_ERRNO(errno));
 		return 1;
 	}
+	if (config.snap_db_interval > 0 && strcmp(my_folder, config.data_dir) == 0)
+	{
+		log_error("--snap-db-interval cannot be used with the legacy directory layout: convert it",
+				  LOG_TEXT("path", config.data_dir));
+		return 1;
+	}
 	if (config.unsafe_no_fsync)
 		fs_os_never_sync(my_fs);
 	log_info("starting rusd", LOG_TEXT("version", RUSD_VERSION_STRING),

@@ -24,6 +24,7 @@
 #include "base/port/fs.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "ctl.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
@@ -165,6 +166,7 @@ void
 server_become(const char *const *arguments)
 {
 	static const char *const names[] = {"rusd", "etcd"};
+	static const char kept[] = "RUSD_SNAP_DB_INTERVAL=";
 	const char *program = names[0];
 	char path[PATH_MAX];
 	ssize_t length = readlink("/proc/self/exe", path, sizeof(path) - 1);
@@ -181,10 +183,11 @@ server_become(const char *const *arguments)
 		if (access(beside, X_OK) == 0)
 			program = beside;
 	}
-	/* rusd would read variables that configure a server as its parameters. */
+	/* rusd would read variables that configure a server as its parameters.  A restore needs one. */
 	for (size_t i = 0; environ[i] != NULL;)
 	{
 		if ((strncmp(environ[i], "ETCD_", 5) != 0 && strncmp(environ[i], "RUSD_", 5) != 0) ||
+			strncmp(environ[i], kept, strlen(kept)) == 0 ||
 			unsetenv(ctl_printf("%.*s", (int) strcspn(environ[i], "="), environ[i])) != 0)
 			i++;
 	}
@@ -346,7 +349,7 @@ cut_suffix(char *path, const char *suffix)
 	return true;
 }
 
-/* rusd keeps no such file: a copy of a placeholder or of an old export would pass for a backup. */
+/* The file is absent, or with --snap-db-interval it may be older than the member's data. */
 const char *
 data_owning_db(const char *path)
 {
@@ -366,7 +369,7 @@ data_owning_db(const char *path)
 	if (access(ctl_printf("%s/" VERSION_FILE_NAME, folder_with_data(directory)), F_OK) != 0)
 		return NULL;
 	/* An etcd that was started here by mistake leaves an empty database. */
-	if (access(path, F_OK) == 0)
+	if (access(path, F_OK) == 0 && snapdb_examine_path(folder_with_data(directory)) != SNAPDB_OWN)
 	{
 		if (bolt_open(&file, path) != RUSD_OK || schema_newest_revision(&file) > 1)
 			ctl_fail(EXIT_ERROR,

@@ -204,6 +204,25 @@ a_full_disk_keeps_only_the_marker(void **state)
 	sim_disk_destroy(disk);
 }
 
+static int64_t
+unknown_room(FileOps *fs)
+{
+	(void) fs;
+	return -EOPNOTSUPP;
+}
+
+static void
+a_disk_without_a_size_is_not_full(void **state)
+{
+	SimDisk *disk = disk_with_member(1);
+
+	(void) state;
+	disk->ops.room = unknown_room;
+	assert_int_equal(olddata_set_aside(&disk->ops, 7, 1), RUSD_OK);
+	assert_non_null(sim_disk_inode(disk, "removed.data.0.old"));
+	sim_disk_destroy(disk);
+}
+
 static void
 data_of_another_history_are_kept(void **state)
 {
@@ -291,6 +310,7 @@ main(void)
 		cmocka_unit_test(an_accepted_probe_reads_back),
 		cmocka_unit_test(files_are_set_aside_all_or_none),
 		cmocka_unit_test(a_full_disk_keeps_only_the_marker),
+		cmocka_unit_test(a_disk_without_a_size_is_not_full),
 		cmocka_unit_test(data_of_another_history_are_kept),
 		cmocka_unit_test(probes_of_older_versions_are_read),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),

@@ -21,6 +21,7 @@
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "storage/wal/recovery.h"
 
 #define NS_PER_S UINT64_C(1000000000)
@@ -68,6 +69,7 @@ typedef enum Task
 	TASK_COPY_PART,
 	TASK_COPY_BACKUP,
 	TASK_CHECK,
+	TASK_SNAP_DB,
 	TASK_COUNT
 } Task;
 
@@ -94,6 +96,8 @@ typedef struct Archiver
 	/* The parts that began before backlog_index were waiting at backlog_ns. */
 	uint64_t backlog_index;
 	uint64_t backlog_ns;
+	uint64_t snap_db_at_ns;    /* when member/snap/db may be written again */
+	uint32_t snap_db_failures; /* in a row */
 } Archiver;
 
 static uint64_t
@@ -378,7 +382,7 @@ take_backup(Archiver *archiver)
 
 	if (!backup_is_due(archiver, wall_ns))
 		return;
-	status = backup_take(&archiver->access, my_fs);
+	status = backup_take(&archiver->access, my_fs, false);
 	archiver->backup_failures = status == RUSD_OK ? 0 : archiver->backup_failures + 1;
 	/* A Raft snapshot or a burst of writes may interrupt one backup of a healthy member. */
 	archiver->fails[TASK_TAKE_BACKUP] =
@@ -399,6 +403,47 @@ take_backup(Archiver *archiver)
 	if (!archiver->sending.is_wanted)
 		waiting_put_backup_time(my_fs, wall_ns);
 	look_at_folder(archiver);
+}
+
+/*
+ * [archive-9]  Until the member is ready, it may be replaying entries that the file already has, or
+ * be waiting for its first snapshot.
+ */
+static void
+refresh_snap_db(Archiver *archiver)
+{
+	uint64_t interval_ns = (uint64_t) config.snap_db_interval;
+	uint64_t written, pause_ns;
+	ControlState control;
+	RootState root;
+	SnapDbKind kind;
+	Status status;
+
+	if (interval_ns == 0 || archiver_now_ns() < archiver->snap_db_at_ns)
+		return;
+	shm_control_read(my_shm, &control);
+	shm_root_read(my_shm, &root);
+	kind = snapdb_examine(my_fs, &written);
+	if (kind == SNAPDB_OWN &&
+		(root.applied_index == written || (root.applied_index < written && !control.ready)))
+	{
+		archiver->fails[TASK_SNAP_DB] = false;
+		return;
+	}
+	status = kind == SNAPDB_FOREIGN ? RUSD_INVALID : backup_take(&archiver->access, my_fs, true);
+	archiver->snap_db_failures = status == RUSD_OK ? 0 : archiver->snap_db_failures + 1;
+	archiver->fails[TASK_SNAP_DB] = archiver->snap_db_failures >
+									(status == RUSD_SNAPSHOT_ENDED || status == RUSD_AGAIN ? 1 : 0);
+	if (status == RUSD_OK)
+		pause_ns = control.ready ? interval_ns : PART_PAUSE_NS;
+	else
+		pause_ns = archiver->snap_db_failures == 1 ? PART_PAUSE_NS : BACKUP_PAUSE_NS;
+	archiver->snap_db_at_ns = archiver_now_ns() + Min(pause_ns, interval_ns);
+	if (kind == SNAPDB_FOREIGN)
+		log_warn("cannot refresh member/snap/db, which rusd did not write: move it away while the "
+				 "member runs");
+	else if (status != RUSD_OK && !stop_requested)
+		archiver_fail("could not refresh member/snap/db: retrying later", status);
 }
 
 /* ---- conditions ---- */
@@ -520,8 +565,6 @@ archiver_begin(Archiver *archiver)
 {
 	Status status = waiting_open(my_fs);
 
-	archiver->access =
-		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	if (status != RUSD_OK)
 		return status;
 	look_at_folder(archiver);
@@ -534,6 +577,21 @@ archiver_begin(Archiver *archiver)
 	return parts_create(my_shm, my_fs, archiver->waiting.next_index, &archiver->parts);
 }
 
+/* The whole job of this process if there is no archive. */
+does_not_return static void
+keep_snap_db(Archiver *archiver)
+{
+	while (!stop_requested)
+	{
+		latch_reset(my_latch);
+		refresh_snap_db(archiver);
+		(void) set_condition(CONDITION_ARCHIVE_FAILING, archiver->fails[TASK_SNAP_DB]);
+		if (!stop_requested)
+			(void) latch_wait(my_latch, IDLE_MS, WAIT_EVENT_ARCHIVER_MAIN);
+	}
+	_exit(0);
+}
+
 does_not_return void
 archiver_main(void)
 {
@@ -541,6 +599,10 @@ archiver_main(void)
 	Status status;
 
 	process_yields();
+	archiver.access =
+		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
+	if (!config_archives())
+		keep_snap_db(&archiver);
 	status = archiver_begin(&archiver);
 	if (status != RUSD_OK)
 	{
@@ -555,6 +617,7 @@ archiver_main(void)
 		if (archiver.fails[TASK_LIST])
 			look_at_folder(&archiver);
 		did = archiver_make_parts(&archiver);
+		refresh_snap_db(&archiver);
 		take_backup(&archiver);
 		archiver_give_up(&archiver);
 		did |= send_files(&archiver);

@@ -54,9 +54,9 @@ backup_leaves_free(const Shm *shm)
  * Writes a backup of the newest state into archive/.  Returns RUSD_SNAPSHOT_ENDED if the applier
  * needed the pages of the state, and RUSD_AGAIN if this process cannot pin another snapshot at the
  * moment.  Returns RUSD_NO_ROOM, without having written anything, if the disk has no room for the
- * backup.
+ * backup.  With `is_snap_db`, the backup replaces member/snap/db instead of going to the archive.
  */
-extern Status backup_take(PageAccess *access, FileOps *fs);
+extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db);
 typedef struct Waiting
 {
 	char oldest[WAITING_NAME_BYTES];      /* "" if nothing waits */

@@ -17,6 +17,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
 #include "etcdformat/export/export.h"
@@ -305,6 +306,7 @@ waiting_put_claimed(FileOps *fs, uint64_t history_id)
 typedef struct Backup
 {
 	FileOps *fs;
+	bool is_snap_db; /* for member/snap/db instead of the archive */
 	int file;
 	uint64_t end;
 	uint64_t left; /* bytes of the database that are still to come */
@@ -416,6 +418,8 @@ write_all(Backup *backup)
 	backup_name(name, backup->snapshot.root.applied_index);
 	/* Unpins the snapshot before the sync in waiting_add(), which may take long. */
 	unpin(backup);
+	if (status == RUSD_OK && backup->is_snap_db)
+		return snapdb_install(backup->fs, backup->file, backup->snapshot.root.applied_index);
 	return status == RUSD_OK ? waiting_add(backup->fs, backup->file, UNFINISHED, name) : status;
 }
 
@@ -423,11 +427,12 @@ static Status
 archive_backups_fill(Backup *backup)
 {
 	FileOps *fs = backup->fs;
+	const char *path = backup->is_snap_db ? SNAPDB_NEXT : ARCHIVE_FOLDER "/" UNFINISHED;
 	Arena arena = {0};
 	Status status = export_create(&backup->snapshot, &arena, &backup->export);
 
 	backup->digest = digest_begin();
-	backup->file = fs->open(fs, ARCHIVE_FOLDER "/" UNFINISHED, O_RDWR | O_CREAT | O_TRUNC);
+	backup->file = fs->open(fs, path, O_RDWR | O_CREAT | O_TRUNC);
 	if (status == RUSD_OK && backup->digest == NULL)
 		status = RUSD_NO_MEMORY;
 	if (status == RUSD_OK)
@@ -440,12 +445,12 @@ archive_backups_fill(Backup *backup)
 	if (backup->file >= 0)
 		fs->close(fs, backup->file);
 	if (status != RUSD_OK)
-		(void) fs->unlink(fs, ARCHIVE_FOLDER "/" UNFINISHED);
+		(void) fs->unlink(fs, path);
 	return status;
 }
 
 Status
-backup_take(PageAccess *access, FileOps *fs)
+backup_take(PageAccess *access, FileOps *fs, bool is_snap_db)
 {
 	Backup *backup = calloc(1, sizeof(*backup));
 	Status status;
@@ -453,6 +458,7 @@ backup_take(PageAccess *access, FileOps *fs)
 	if (backup == NULL)
 		return RUSD_NO_MEMORY;
 	backup->fs = fs;
+	backup->is_snap_db = is_snap_db;
 	status = snapshot_pin(access, &backup->snapshot);
 	if (status == RUSD_OK)
 	{

@@ -192,8 +192,7 @@ archive_place_has_room(const Copying *copying, int from)
 	int64_t free_bytes = fs_free_bytes(copying->visit.directory);
 	uint64_t needed;
 
-	if (fstat(from, &source) != 0 || fstat(copying->visit.directory, &there) != 0 ||
-		free_bytes < 0)
+	if (fstat(from, &source) != 0 || fstat(copying->visit.directory, &there) != 0 || free_bytes < 0)
 		return true;
 	needed = (uint64_t) source.st_size +
 			 (source.st_dev == there.st_dev ? copying->visit.place->leaves_free : 0);

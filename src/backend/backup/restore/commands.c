@@ -26,8 +26,10 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/sizing.h"
+#include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcddir/etcddir.h"
 #include "replication/raft/raft.h"
@@ -192,6 +194,28 @@ restore_end_process(const char *member, const char *folder, int restored, bool g
 	return directory_clear(folder) && (good || target_is_blank(member)) && rmdir(folder) == 0;
 }
 
+/* A start hook may look for the file before the member has run.  The first start refreshes it. */
+static bool
+restore_snap_db(const char *member, const BoltFile *source)
+{
+	size_t bytes = source->bytes.length + (source->digest != NULL ? BOLT_DIGEST_BYTES : 0);
+	FileOps *fs = fs_os_open(member);
+	int file = fs == NULL ? -errno : fs->open(fs, SNAPDB_NEXT, O_RDWR | O_CREAT | O_TRUNC);
+	Status status = fs_status(file < 0 ? file : fs->pwrite(fs, file, source->bytes.data, bytes, 0));
+
+	if (status == RUSD_OK)
+		status = snapdb_install(fs, file, 0);
+	if (file >= 0)
+	{
+		fs->close(fs, file);
+		(void) fs->unlink(fs, SNAPDB_NEXT);
+	}
+	fs_os_close(fs);
+	if (status != RUSD_OK)
+		log_error("could not write member/snap/db", LOG_TEXT("error", status_text(status)));
+	return status == RUSD_OK;
+}
+
 static void
 report_restored(const char *path, const ControlRecord *control)
 {
@@ -235,8 +259,9 @@ restore(const char *path, RestorePlan *plan)
 	 * When staging_move_in() has returned, the member is complete.  If the process is killed while
 	 * it moves the log, the next start completes the move.
 	 */
-	good =
-		good && staging_move_in(member, DATADIR_RESTORING) && waldir_place(member, config.wal_dir);
+	good = good && staging_move_in(member, DATADIR_RESTORING) &&
+		   (config.snap_db_interval == 0 || restore_snap_db(member, plan->file)) &&
+		   waldir_place(member, config.wal_dir);
 	if (good)
 		report_restored(path, &control);
 	/* What was not there before goes again if it is empty. */

@@ -20,6 +20,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
@@ -68,7 +69,8 @@ takeover_paths(TakeoverPaths *paths)
 		   join_path(paths->snap, paths->member, "/" SNAP_FOLDER) &&
 		   join_path(link, paths->member, "/" WAL_FOLDER) &&
 		   join_path(paths->wal,
-					 *config.wal_dir != '\0' ? config.wal_dir : fs_follow(AT_FDCWD, link, target), "");
+					 *config.wal_dir != '\0' ? config.wal_dir : fs_follow(AT_FDCWD, link, target),
+					 "");
 }
 
 static int
@@ -279,6 +281,14 @@ remove_unmoved_wal(int member)
 	return true;
 }
 
+/* etcd's database takes the place of rusd's snapshot. */
+static bool
+remove_snapdb_files(int snap)
+{
+	return (unlinkat(snap, strchr(SNAPDB_NEXT, '/') + 1, 0) == 0 || errno == ENOENT) &&
+		   (unlinkat(snap, strchr(SNAPDB_RECEIPT, '/') + 1, 0) == 0 || errno == ENOENT);
+}
+
 /* A node that was killed has left this file. */
 static bool
 remove_pid_file(int data)
@@ -359,6 +369,7 @@ undo_finish(TakeoverPaths *paths)
 		   in_directory(config.data_dir, remove_pid_file, removing) &&
 		   in_directory(paths->member, remove_unmoved_wal, removing) &&
 		   in_directory(paths->wal, remove_own_wal, removing) &&
+		   in_directory(paths->snap, remove_snapdb_files, removing) &&
 		   in_directory(paths->snap, put_back, restoring) &&
 		   in_directory(paths->wal, put_back, restoring) &&
 		   in_directory(paths->wal, remove_fence, "could not remove the fence") &&

@@ -19,6 +19,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/rlimits.h"
 #include "bootstrap/startup/sizing.h"
 #include "replication/consensus/consensus.h"
@@ -40,7 +41,8 @@
 static bool
 has_etcd_data(const TakeoverPaths *paths)
 {
-	return takeover_has(paths->snap, ETCD_DATABASE) ||
+	return (takeover_has(paths->snap, ETCD_DATABASE) &&
+			snapdb_examine_path(paths->member) != SNAPDB_OWN) ||
 		   takeover_has(paths->snap, DATADIR_ETCD_OLD) ||
 		   datadir_has_etcd_wal(AT_FDCWD, paths->wal);
 }

@@ -180,8 +180,9 @@ fs_link_create(const char *target, int at, const char *path)
 	Check(*target == '/');
 	if (symlinkat(target, at, path) == 0)
 		return 0;
-	return errno == EEXIST || fs_status(-errno) == RUSD_NO_ROOM ? -1
-																: create_link_file(target, at, path);
+	return errno == EEXIST || fs_status(-errno) == RUSD_NO_ROOM
+			   ? -1
+			   : create_link_file(target, at, path);
 }
 
 const char *

@@ -338,7 +338,8 @@ log_output_path(const char *name, size_t length, char path[PATH_MAX])
 	else if (strncmp(rest, "//", 2) == 0)
 		rest += 2;
 	if (*rest != '/' || strpbrk(rest, "?#") != NULL)
-		return "a file URL must be file:///PATH or file://localhost/PATH, without query or fragment";
+		return "a file URL must be file:///PATH or file://localhost/PATH, without query or "
+			   "fragment";
 	memmove(path, rest, strlen(rest) + 1);
 	return decode_percent(path) ? NULL : "a file URL has an invalid % escape";
 }

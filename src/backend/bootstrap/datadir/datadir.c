@@ -27,6 +27,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "replication/history/awaited.h"
 #include "replication/history/fence.h"
@@ -333,14 +334,6 @@ datadir_has_etcd_wal(int at, const char *wal)
 	return has_log;
 }
 
-/* The folders alone are no data.  rusd makes both, and disks may be mounted there. */
-static bool
-has_data_of_etcd(int folder)
-{
-	return datadir_has_etcd_wal(folder, WAL_FOLDER) ||
-		   faccessat(folder, SNAP_FOLDER "/db", F_OK, 0) == 0;
-}
-
 /*
  * Finds out whether another program has written the files, or a restore that was not finished.  If
  * so, logs that and returns false.
@@ -492,14 +485,15 @@ datadir_check(int folder, const char *path)
 {
 	const char *danger = danger_of_disk(folder);
 	Findings found = {0};
-	bool has_database = faccessat(folder, SNAP_FOLDER "/db", F_OK, 0) == 0 ||
-						faccessat(folder, MEMBER_FOLDER "/" SNAP_FOLDER "/db", F_OK, 0) == 0;
+	bool has_database =
+		faccessat(folder, SNAPDB_FILE, F_OK, 0) == 0 && snapdb_examine_path(path) != SNAPDB_OWN;
 
 	if (!data_check_list_names(folder, path, &found))
 		return false;
 	(void) fs_each(folder, WAL_FOLDER, data_check_look_at_log, &found);
 	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
-	if (faccessat(folder, CONTROL_FILE, F_OK, 0) != 0 && has_data_of_etcd(folder))
+	if (faccessat(folder, CONTROL_FILE, F_OK, 0) != 0 &&
+		(has_database || datadir_has_etcd_wal(folder, WAL_FOLDER)))
 	{
 		log_error(
 			"this is an etcd data directory: use the directory that contains \"member\", with "
@@ -510,7 +504,7 @@ datadir_check(int folder, const char *path)
 	if (!check_names(folder, path, &found) || !check_access(folder, path, &found))
 		return false;
 	warn(folder, path, &found);
-	if (has_database)
+	if (has_database || faccessat(folder, MEMBER_FOLDER "/" SNAPDB_FILE, F_OK, 0) == 0)
 		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
 				 "rusdctl snapshot restore and a new directory",
 				 LOG_TEXT("path", path));

@@ -24,6 +24,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/segment.h"
@@ -120,6 +121,7 @@ is_wal_or_snap_name(const char *name)
 	return datadir_is_of_log(name) || has_ending(name, ".wal") || has_ending(name, ".snap") ||
 		   has_ending(name, ".db") || has_ending(name, ".broken") || strcmp(name, "db") == 0 ||
 		   strcmp(name, DATADIR_ETCD_OLD) == 0 || strcmp(name, WALDIR_COPY_MARK) == 0 ||
+		   strcmp(name, strrchr(SNAPDB_RECEIPT, '/') + 1) == 0 ||
 		   strcmp(name, strrchr(DATADIR_MEMBER_MARK, '/') + 1) == 0 ||
 		   strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0;
 }

@@ -166,8 +166,8 @@ old_wal_was_moved(int data, int folder)
 	bool has_segment = false;
 
 	return fs_link_read(data, WAL_FOLDER, path) &&
-		   fstatat(data, fs_follow(data, WAL_FOLDER_OLD, path), &old, 0) == 0 && fstat(folder, &now) == 0 &&
-		   (old.st_dev != now.st_dev || old.st_ino != now.st_ino) &&
+		   fstatat(data, fs_follow(data, WAL_FOLDER_OLD, path), &old, 0) == 0 &&
+		   fstat(folder, &now) == 0 && (old.st_dev != now.st_dev || old.st_ino != now.st_ino) &&
 		   fs_each(data, WAL_FOLDER_OLD, note_segment, &old_has_segment) &&
 		   fs_each(folder, ".", note_segment, &has_segment) && (has_segment || !old_has_segment);
 }

@@ -172,9 +172,10 @@ data_bytes_most(void)
 	int64_t room = my_fs->room(my_fs);
 	uint64_t least = 2 * data_bytes + data_bytes_spare();
 
-	return Max(
-		Min(quota == UINT64_MAX ? data_bytes + (room >= 0 ? (uint64_t) room : UNKNOWN_DISK) : 2 * quota, DATA_MOST),
-		least);
+	return Max(Min(quota == UINT64_MAX ? data_bytes + (room >= 0 ? (uint64_t) room : UNKNOWN_DISK)
+									   : 2 * quota,
+				   DATA_MOST),
+			   least);
 }
 
 /*
@@ -403,7 +404,7 @@ sizing_layout(ShmLayout *layout)
 	layout->backend_memory = backend_memory();
 	layout->link_slots = LINK_SLOTS;
 	layout->compare_slots = compare_is_wanted() ? 1 : 0;
-	layout->archiver_slots = config_archives() ? 1 : 0;
+	layout->archiver_slots = config_archives() || config.snap_db_interval > 0 ? 1 : 0;
 	layout->reconciler_slots = 1;
 	layout->collector_slots = 1;
 	connections = sizing_connections(layout);

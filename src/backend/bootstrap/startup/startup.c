@@ -24,6 +24,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/remote.h"
@@ -540,6 +541,9 @@ startup_main(Shm *shm, const StartupOrders *given)
 				 LOG_TEXT("detail", message));
 	if (!is_after_crash)
 		settle_orders();
+	/* Unrefreshed, it would pass for a backup.  Before recovery it may have been the last copy. */
+	if (config.snap_db_interval == 0 && snapdb_remove(my_fs) != RUSD_OK)
+		log_warn("could not remove member/snap/db, which is no longer refreshed: remove it");
 	/* The applier begins before the checkpointer has looked at the disk. */
 	atomic_store(
 		&shm->requests->data_blocks,

@@ -37,7 +37,7 @@ typedef struct View
 	FileOps *data;
 	char data_path[PATH_MAX];
 	char wal_path[PATH_MAX];
-	bool wal_is_linked; /* found through a link next to the data */
+	bool wal_is_linked;     /* found through a link next to the data */
 	const char *wal_prefix; /* of the file names in the WAL directory */
 	int hidden_copy;        /* this copy of the control record reads as zeros; -1: none */
 	uint64_t unreadable_blocks;

@@ -47,7 +47,7 @@ RUSD_CONDITION(AUTH_DISABLED, "auth-disabled", WARNING, NONE, "authentication is
 RUSD_CONDITION(MEMBERSHIP_PENDING, "membership-pending", WARNING, NONE, "the members differ from the declared list: see rusdctl member declare and the server log")
 RUSD_CONDITION(INITIAL_CLUSTER_STALE, "initial-cluster-stale", WARNING, NONE, "--initial-cluster lacks members of this cluster, which is unsafe if this member loses its volume: update the flag and restart")
 RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has stopped: see the server log")
-RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive: see the server log")
+RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive or member/snap/db: see the server log")
 RUSD_CONDITION(ARCHIVE_BEHIND, "archive-behind", WARNING, NONE, "the archive is behind, so recent writes cannot be restored from it")
 RUSD_CONDITION(TLS_RELOAD_FAILED, "tls-reload-failed", WARNING, NONE, "could not reload TLS files, so the previous ones remain in use: see the server log")
 RUSD_CONDITION(HELPER_FAILING, "helper-failing", WARNING, PROCESS, "a helper process keeps dying or cannot be started: see the server log")

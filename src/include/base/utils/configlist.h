@@ -232,6 +232,7 @@ RUSD_PARAM_INT(archive_timeout, "archive-timeout", DURATION, PARAM_MINUTE, PARAM
 RUSD_PARAM_INT(archive_keep_size, "archive-keep-size", SIZE, 10 * PARAM_GIB, 64 * PARAM_MIB, INT64_MAX, HONOURED, FIXED, "Maximum size of files awaiting archiving; beyond it, the oldest are discarded.", "")
 RUSD_PARAM_INT(backup_interval, "backup-interval", DURATION, 0, 0, INT64_MAX, HONOURED, FIXED, "Interval between full backups to the archive; 0: disabled.", "")
 RUSD_PARAM_INT(backup_keep, "backup-keep", UINT, 0, 0, INT32_MAX, HONOURED, FIXED, "Scheduled backups retained in --archive-dir; older backups and their WAL are removed. 0, or no --backup-interval: all.", "")
+RUSD_PARAM_INT(snap_db_interval, "snap-db-interval", DURATION, 0, 0, 24 * PARAM_HOUR, HONOURED, FIXED, "Keep a snapshot in member/snap/db, refreshed at this interval; 0: no such file.", "")
 
 /* ---- Audit log ---- */
 RUSD_PARAM_SECTION("Audit log", true, true)

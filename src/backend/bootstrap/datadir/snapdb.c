@@ -1,0 +1,172 @@
+/*
+ * snapdb.c
+ *	  Installs rusd's own member/snap/db, and tells it from a file that someone else has put there.
+ *
+ * Some Kubernetes distributions remove a member that lacks the file, and runbooks copy it as a backup.
+ * So it is a complete snapshot, never a placeholder.  rusd does not read it.
+ *
+ * Other runbooks copy a backup to this path, and rusd must not overwrite that.  A receipt has the
+ * fingerprints of the new version and the previous one.  It is durable before the rename, so the file
+ * is recognized after a crash at any point.
+ *
+ * src/backend/bootstrap/datadir/snapdb.c
+ */
+#ifdef FRONTEND
+#include "rusd_fe.h"
+#else
+#include "rusd.h"
+#endif
+
+#include <fcntl.h>
+
+#include "base/port/crc32c.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
+#include "storage/pagecache/checkpoint.h"
+
+/* The start of a file has bbolt's meta pages, and the end has the SHA-256 of a snapshot. */
+#define SAMPLE_BYTES 8192
+
+typedef struct Version
+{
+	uint64_t bytes;
+	uint32_t head_crc;
+	uint32_t tail_crc;
+	uint64_t index; /* not part of the fingerprint */
+} Version;
+
+/* It fits one sector, so it is overwritten atomically. */
+typedef struct Receipt
+{
+	Version versions[2];
+} Receipt;
+
+static bool
+take_fingerprint(FileOps *fs, int file, Version *version)
+{
+	uint8_t sample[SAMPLE_BYTES];
+	int64_t size = fs->size(fs, file);
+
+	if (size < SAMPLE_BYTES || fs->pread(fs, file, sample, SAMPLE_BYTES, 0) != SAMPLE_BYTES)
+		return false;
+	version->bytes = (uint64_t) size;
+	version->head_crc = crc32c(0, sample, SAMPLE_BYTES);
+	if (fs->pread(fs, file, sample, SAMPLE_BYTES, version->bytes - SAMPLE_BYTES) != SAMPLE_BYTES)
+		return false;
+	version->tail_crc = crc32c(0, sample, SAMPLE_BYTES);
+	return true;
+}
+
+static bool
+read_receipt(FileOps *fs, Receipt *receipt)
+{
+	int file = fs->open(fs, SNAPDB_RECEIPT, O_RDONLY);
+	bool good = file >= 0 && fs->pread(fs, file, receipt, sizeof(*receipt), 0) == sizeof(*receipt);
+
+	if (file >= 0)
+		fs->close(fs, file);
+	return good;
+}
+
+static int
+write_receipt(FileOps *fs, const Receipt *receipt)
+{
+	int file = fs->open(fs, SNAPDB_RECEIPT, O_RDWR | O_CREAT);
+	int result = file < 0 ? file : (int) fs->pwrite(fs, file, receipt, sizeof(*receipt), 0);
+
+	if (result >= 0)
+		result = fs->sync(fs, file);
+	if (file >= 0)
+		fs->close(fs, file);
+	return result < 0 ? result : fs->sync_dir(fs, SNAP_FOLDER);
+}
+
+/* Without its member, the file may be the last copy of the data. */
+static bool
+has_member(FileOps *fs)
+{
+	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
+
+	if (file >= 0)
+		fs->close(fs, file);
+	return file >= 0;
+}
+
+static SnapDbKind
+examine(FileOps *fs, Version *version)
+{
+	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
+	int file = fs->open(fs, SNAPDB_FILE, O_RDONLY | O_NONBLOCK);
+	Receipt receipt;
+	bool is_comparable;
+
+	if (file < 0)
+		return file == -ENOENT || file == -ENOTDIR ? SNAPDB_ABSENT : SNAPDB_FOREIGN;
+	is_comparable =
+		has_member(fs) && read_receipt(fs, &receipt) && take_fingerprint(fs, file, version);
+	fs->close(fs, file);
+	for (size_t i = 0; is_comparable && i < lengthof(receipt.versions); i++)
+	{
+		version->index = receipt.versions[i].index;
+		if (memcmp(version, &receipt.versions[i], sizeof(*version)) == 0)
+			return SNAPDB_OWN;
+	}
+	return SNAPDB_FOREIGN;
+}
+
+SnapDbKind
+snapdb_examine(FileOps *fs, uint64_t *index)
+{
+	Version version = {0};
+	SnapDbKind kind = examine(fs, &version);
+
+	*index = version.index;
+	return kind;
+}
+
+SnapDbKind
+snapdb_examine_path(const char *member)
+{
+	FileOps *fs = fs_os_open(member);
+	Version version;
+	SnapDbKind kind;
+
+	if (fs == NULL)
+		return errno == ENOENT || errno == ENOTDIR ? SNAPDB_ABSENT : SNAPDB_FOREIGN;
+	kind = examine(fs, &version);
+	fs_os_close(fs);
+	return kind;
+}
+
+Status
+snapdb_install(FileOps *fs, int file, uint64_t index)
+{
+	Receipt receipt = {.versions = {{.index = index}}};
+	int result = fs->sync(fs, file);
+
+	if (result == 0 && !take_fingerprint(fs, file, &receipt.versions[0]))
+		result = -EIO;
+	if (result == 0 && examine(fs, &receipt.versions[1]) == SNAPDB_FOREIGN)
+		return RUSD_INVALID;
+	if (result == 0)
+		result = write_receipt(fs, &receipt);
+	if (result == 0)
+		result = fs->rename(fs, SNAPDB_NEXT, SNAPDB_FILE);
+	return fs_status(result < 0 ? result : fs->sync_dir(fs, SNAP_FOLDER));
+}
+
+Status
+snapdb_remove(FileOps *fs)
+{
+	Version version;
+	int result = 0;
+
+	if (examine(fs, &version) == SNAPDB_OWN && (result = fs->unlink(fs, SNAPDB_FILE)) == 0)
+		result = fs->sync_dir(fs, SNAP_FOLDER);
+	if (result == 0)
+	{
+		(void) fs->unlink(fs, SNAPDB_NEXT);
+		(void) fs->unlink(fs, SNAPDB_RECEIPT);
+	}
+	return fs_status(result);
+}

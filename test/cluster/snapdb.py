@@ -1,0 +1,116 @@
+"""--snap-db-interval: start hooks find member/snap/db, and every copy of it is a snapshot [archive-9].
+
+test/cluster/snapdb.py
+"""
+from __future__ import annotations
+
+import os
+import pathlib
+import shutil
+import signal
+from contextlib import closing
+
+import pytest
+
+from cluster import Cluster
+from filesystems import WithoutLinks
+from node import Client, Node, check, wait_until
+from restoring import ctl, get, number, put, restore
+
+pytestmark = pytest.mark.slow
+
+OFTEN, RARELY = ["--snap-db-interval=100ms"], ["--snap-db-interval=24h"]
+
+
+def db_of(node):
+    return pathlib.Path(node.data, "member/snap/db")
+
+
+def copy_has(node, revision):
+    """Copies the file as a runbook does.  The copy must be valid, whatever its revision."""
+    return db_of(node).is_file() and number(ctl(node, "snapshot", "status", shutil.copy(db_of(node), node.directory + "/copy"), "-w", "json"), "revision") == revision
+
+
+@pytest.mark.smoke
+def test_copy_is_restorable(program, monkeypatch):
+    with Node(program, OFTEN) as old, Node(program, start=False) as new:
+        for value in b"first", b"second":
+            revision = put(old, b"key", value)
+            wait_until(lambda revision=revision: copy_has(old, revision), "the file is refreshed", every=0.5)
+        monkeypatch.setenv("RUSD_SNAP_DB_INTERVAL", "1m")
+        restore(new, old.directory + "/copy")
+        check(copy_has(new, revision), "a hook would take the restored member for empty")
+        new.start()
+        check(get(new, b"key") == b"second" and not new.logged("ignoring an etcd database"), "the restored member is wrong")
+
+
+def test_member_outranks_its_snapshot(program):
+    with Node(program, RARELY) as old, Node(program, start=False) as new:
+        wait_until(db_of(old).is_file, "the file exists")
+        put(old, b"key", b"newest")
+        old.stop(signal.SIGKILL)
+        restore(new, str(db_of(old)))
+        new.start()
+        check(get(new, b"key") == b"newest", "the restore has used the old snapshot")
+        old.flags = []
+        old.start()
+        check(os.listdir(db_of(old).parent) == [], "a snapshot that nothing refreshes is left")
+
+
+def test_foreign_file_is_kept(program):
+    with Node(program, OFTEN) as node:
+        put(node, b"key", b"old")
+        ctl(node, "snapshot", "save", "backup")
+        revision = put(node, b"key", b"new")
+        wait_until(lambda: copy_has(node, revision), "the file is refreshed", every=0.5)
+        node.stop()
+        backup = pathlib.Path(node.directory, "backup").read_bytes()
+        db_of(node).write_bytes(backup)
+        for node.flags in [], OFTEN:
+            node.stop()
+            node.start()
+        node.tells("which rusd did not write", "the outdated file is not reported")
+        wait_until(lambda: any("archive-failing" in name and value for name, value in node.metrics().items()), "the condition is raised")
+        check(db_of(node).read_bytes() == backup, "the operator's file is lost")
+        db_of(node).unlink()
+        wait_until(lambda: copy_has(node, revision), "the file is written again", every=0.5)
+        node.stop()
+        ctl(node, "set-aside", "--data-dir", node.data)
+        check(not os.path.exists(node.data + "/member"), "a hook would still find data")
+
+
+def test_member_without_quorum(program):
+    """A member has an ID to lose as soon as it has bootstrapped."""
+    with Cluster(program, 2, flags=RARELY) as cluster:
+        first, second = cluster.members.values()
+        first.launch()
+        wait_until(lambda: copy_has(first, 0), "the file exists without a leader", every=0.5)
+        cluster.start([second])
+        first.wait_ready()
+        with closing(Client(first.endpoint)) as client:
+            check(len(client.members()) == 2, "the cluster has not formed")
+        wait_until(db_of(second).is_file, "the second member has the file")
+
+
+def test_takeover_and_back(program, etcd):
+    """Also with --wal-dir behind a link file.  An etcd that is started in between changes nothing that matters."""
+    with WithoutLinks(etcd) as node:
+        wal = ["--wal-dir=" + node.place("wal")]
+        node.flags = wal
+        node.start()
+        revision = put(node, b"key", b"value")
+        node.stop()
+        original = db_of(node).read_bytes()
+        node.program, node.flags = program, [*wal, *OFTEN, "--take-over-etcd"]
+        node.start()
+        wait_until(lambda: copy_has(node, revision), "the file is back", every=0.5)
+        node.stop()
+        node.program, node.flags = etcd, wal
+        node.launch()
+        check(node.wait() != 0, "etcd runs on rusd's directory")
+        node.program, node.flags = program, OFTEN
+        node.start()
+        check(get(node, b"key") == b"value", "etcd has damaged the member")
+        node.stop()
+        node.tool("ctl", "undo-takeover", "--data-dir", node.data, "--discard-writes")
+        check(db_of(node).read_bytes() == original and os.listdir(db_of(node).parent) == ["db"], "etcd's database is not back")

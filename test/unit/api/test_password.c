@@ -280,6 +280,36 @@ jobs_given_up(void **state)
 	shm_destroy(shm);
 }
 
+/* [auth-7]: after 8 jobs the rest run newest first, but before later ones.  Job 10 has expired. */
+static void
+standing_queue(void **state)
+{
+	static const int order[] = {0, 1, 2, 3, 4, 5, 6, 7, 11, 9, 8, 12};
+	HashJob jobs[13] = {[10] = {.deadline_ns = 1}};
+	Shm *shm = fixture_shm(1, false);
+	Backend backend;
+	int seen = 0;
+
+	(void) state;
+	config.bcrypt_cost = 4;
+	begin_backend(shm, &backend);
+	for (int i = 0; i < 12; i++)
+		assert_int_equal(hasher_begin(backend.hasher, &jobs[i]), RUSD_OK);
+	for (size_t i = 0; i < lengthof(jobs); i++)
+	{
+		HashJob *job = wait_for_one(&backend);
+
+		assert_int_equal(job->status, job == &jobs[10] ? RUSD_STOPPED : RUSD_OK);
+		if (job == &jobs[10])
+			continue;
+		assert_ptr_equal(job, &jobs[order[seen++]]);
+		if (job == &jobs[11])
+			assert_int_equal(hasher_begin(backend.hasher, &jobs[12]), RUSD_OK);
+	}
+	hasher_destroy(backend.hasher);
+	shm_destroy(shm);
+}
+
 /* [auth-1]: who has hashed a password stands behind all that wait. */
 static void
 stands_last(const Shm *shm, uint32_t slot)
@@ -351,11 +381,12 @@ sources_take_turns(void **state)
 		jobs[i].password = text("p");
 		assert_int_equal(hasher_begin(backends[i].hasher, &jobs[i]), RUSD_OK);
 	}
-	/* Nobody passes those that have their turn, nor the first that has waited. */
-	for (uint32_t i = 0; i <= turns; i++)
+	/* Nobody passes those that have their turn.  In the next round the newest goes first. */
+	for (uint32_t i = 0; i < turns; i++)
 		assert_int_equal(turn_place(shm, backends[i].slot), i);
+	assert_int_equal(turn_place(shm, backends[many + 1].slot), turns);
 	assert_int_equal(turn_place(shm, backends[many].slot), turns + 1);
-	assert_int_equal(turn_place(shm, backends[many + 1].slot), turns + 2);
+	assert_int_equal(turn_place(shm, backends[turns].slot), turns + 2);
 	assert_int_equal(turn_place(shm, backends[many - 1].slot), many + 1);
 	/* Logins that are given up leave their rounds to later ones.  Else a source could run away from the others. */
 	hasher_forget(backends[turns + 1].hasher, &jobs[turns + 1]);
@@ -495,6 +526,7 @@ main(void)
 		cmocka_unit_test(what_is_refused),    cmocka_unit_test(costs),
 		cmocka_unit_test(jobs_given_up),      cmocka_unit_test(many_backends),
 		cmocka_unit_test(sources_take_turns), cmocka_unit_test(unknown_names_take_as_long),
+		cmocka_unit_test(standing_queue),
 	};
 	/* TSan's runtime supports neither threads after a fork nor a limit on the address space. */
 	const struct CMUnitTest others[] = {

@@ -12,6 +12,7 @@
 #include "auth_int.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/slot.h"
+#include "base/port/clock.h"
 #include "base/port/proc.h"
 #include "base/port/thread.h"
 #include "base/utils/config.h"
@@ -153,6 +154,10 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
  * It takes the first round after those that have their turn in which no other backend of its source waits.  So a client
  * with many connections has one password hashed in each round, and does not hold up the others.
  *
+ * Within a round the newest backend goes first, which is gated LIFO.  Under overload, FIFO would hash only for
+ * clients that are about to give up.  Nobody can join a round that has begun, so no backend starves.  Backends
+ * of one source get the same effect by taking the rounds that their predecessors have abandoned.
+ *
  * Two backends, A and B, may come at the same time.  Each first writes 1, which stands before every
  * round, and only then looks at the others.  So if A does not see B and takes its turn, then B sees A, and stands
  * after A.
@@ -168,6 +173,7 @@ password_of_log(const char *password, const char *encoded, const char salt[PASSW
 typedef struct Waiting
 {
 	uint64_t round;
+	uint64_t since_ns;
 	uint32_t slot;
 } Waiting;
 
@@ -189,21 +195,34 @@ round_of(const Shm *shm, uint32_t slot)
 			   : 0;
 }
 
+static Waiting
+waiting_in(const Shm *shm, uint32_t slot)
+{
+	Waiting waiting = {.round = round_of(shm, slot), .slot = slot};
+
+	if (waiting.round > IS_COMING)
+		waiting.since_ns = atomic_load(&shm->claims[slot].hash_since_ns);
+	return waiting;
+}
+
 static bool
 is_before(const Waiting *left, const Waiting *right)
 {
-	return left->round != right->round ? left->round < right->round : left->slot < right->slot;
+	if (left->round != right->round)
+		return left->round < right->round;
+	return left->since_ns != right->since_ns ? left->since_ns > right->since_ns
+											 : left->slot < right->slot;
 }
 
 uint32_t
 turn_place(const Shm *shm, uint32_t slot)
 {
-	Waiting own = {.round = round_of(shm, slot), .slot = slot};
+	Waiting own = waiting_in(shm, slot);
 	uint32_t before = 0;
 
 	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
 	{
-		Waiting other = {.round = round_of(shm, i), .slot = i};
+		Waiting other = waiting_in(shm, i);
 
 		if (other.round != 0 && is_before(&other, &own))
 			before++;
@@ -219,7 +238,7 @@ turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 
 	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
 	{
-		Waiting next = {.round = round_of(shm, i), .slot = i};
+		Waiting next = waiting_in(shm, i);
 		uint32_t at;
 
 		if (next.round <= IS_COMING || (count == most && !is_before(&next, &first[most - 1])))
@@ -278,6 +297,7 @@ turn_want(Shm *shm, uint32_t slot)
 	uint64_t next;
 
 	atomic_store_explicit(&own->hash_round, IS_COMING, memory_order_seq_cst);
+	atomic_store(&own->hash_since_ns, clock_os.monotonic_ns(&clock_os));
 	count = turns_find_first(shm, first, turns_most());
 	next = (count > 0 ? first[count - 1].round : IS_COMING) + 1;
 	atomic_store_explicit(&own->hash_round, free_round(shm, source, next), memory_order_seq_cst);
@@ -319,6 +339,8 @@ turn_end(Shm *shm, uint32_t slot)
  * calls together take less than a tenth of a core.
  */
 #define LOOK_PAUSE_NS 1000
+/* A connection's own queue is FIFO until it has not emptied for this many hashes. */
+#define STANDING_QUEUE 8
 
 struct Hasher
 {
@@ -330,6 +352,7 @@ struct Hasher
 	HashJob **end;
 	HashJob *done;
 	uint32_t count;
+	uint32_t streak;    /* hashes begun since the queue was last empty */
 	uint64_t looked_ns; /* when the hasher has last called turn_place() */
 	uint64_t due_ns;
 	/* A warning was logged that a job waits because there was no memory or no thread. */
@@ -405,11 +428,13 @@ hasher_begin(Hasher *hasher, HashJob *job)
 		return RUSD_OK;
 	}
 	job->next = NULL;
+	job->is_reordered = false;
 	*hasher->end = job;
 	hasher->end = &job->next;
 	if (hasher->job == NULL && hasher->first == job)
 	{
 		turn_want(hasher->shm, hasher->slot);
+		hasher->streak = 0;
 		hasher->looked_ns = 0;
 		hasher->due_ns = 0;
 	}
@@ -449,6 +474,22 @@ hash(void *arg)
 	return NULL;
 }
 
+/* Adaptive LIFO, gated like a round: the waiting jobs run newest first, and before all later ones. */
+static void
+reverse_queue(Hasher *hasher)
+{
+	HashJob *job = hasher->first, *next;
+
+	hasher->end = &job->next;
+	for (hasher->first = NULL; job != NULL; job = next)
+	{
+		next = job->next;
+		job->next = hasher->first;
+		job->is_reordered = true;
+		hasher->first = job;
+	}
+}
+
 /* Returns 0 or an error number. */
 static int
 begin_first(Hasher *hasher)
@@ -456,6 +497,7 @@ begin_first(Hasher *hasher)
 	int error;
 
 	hasher->job = hasher->first;
+	hasher->streak++;
 	hasher->cost = password_cost();
 	atomic_store_explicit(&hasher->finished, false, memory_order_relaxed);
 	error = thread_start(&hasher->thread, STACK_BYTES, THREAD_IS_SECRET, hash, hasher);
@@ -498,6 +540,13 @@ look_for_turn(Hasher *hasher, uint64_t now_ns)
 	place = turn_place(hasher->shm, hasher->slot);
 	hasher->due_ns = now_ns + (place + 1) * LOOK_AGAIN_NS;
 	if (place >= turns_most())
+		return;
+	if (hasher->streak >= STANDING_QUEUE && !hasher->first->is_reordered)
+		reverse_queue(hasher);
+	while (hasher->first != NULL && hasher->first->deadline_ns != 0 &&
+		   hasher->first->deadline_ns <= now_ns)
+		hasher_forget(hasher, hasher->first);
+	if (hasher->first == NULL)
 		return;
 	error = begin_first(hasher);
 	if (error == 0)

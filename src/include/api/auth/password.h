@@ -4,7 +4,7 @@
  *
  * A hash takes a core for 50 ms or more.  So a backend gives its passwords to a thread, and its
  * requests, watches and keepalives go on.  At most half of the cores hash at one time, over all
- * backends of the node.  The other backends wait in the order in which they came.  While a backend
+ * backends of the node.  The other backends wait in a queue (password.c).  While a backend
  * waits it has no thread: its own loop asks whether its turn has come.
  *
  * 		hasher_begin(hasher, &job);				password and hash of a request
@@ -46,15 +46,17 @@ typedef struct HashJob
 	 * If `check` is not set, the hasher puts the new hash here.
 	 */
 	char hash[PASSWORD_HASH_BYTES];
+	uint64_t deadline_ns; /* the job is dropped if it has not begun by then; 0: never */
 	void *owner;
 	/*
 	 * Set when hasher_next() returns the job.  RUSD_PASSWORD_TOO_LONG and RUSD_PASSWORD_HAS_NUL
 	 * mean that bcrypt cannot hash the password.  RUSD_STOPPED means that hasher_forget() was
-	 * called before the password was hashed.
+	 * called, or the deadline passed, before the password was hashed.
 	 */
 	Status status;
 	/* Only the hasher uses the remaining fields. */
 	struct HashJob *next;
+	bool is_reordered;
 	char secret[PASSWORD_BYTES_MAX + 1]; /* copy of password; wiped when the job is returned */
 } HashJob;
 

@@ -109,6 +109,7 @@ typedef struct SlotClaim
 	 * the backend does neither.
 	 */
 	_Atomic uint64_t hash_round;
+	_Atomic uint64_t hash_since_ns; /* when it entered that round */
 	/* Stands for the name in the client's certificate (--client-cert-auth), or else for its address. */
 	_Atomic uint32_t source;
 	/* Admission of large requests (session/memory.h).  These fields are void after expires_ns. */

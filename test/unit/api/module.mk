@@ -24,6 +24,9 @@ test_rpc_costs_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 test_rpc_costs_LIBS := -Wl,--wrap=cores_pay,--wrap=auth_find_user,--wrap=auth_read_permission
 UNIT_TESTS += test_rpc_accounts
 test_rpc_accounts_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
+UNIT_TESTS += test_rpc_bounded
+test_rpc_bounded_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE) test/unit/fixtures/auth_fixture.o
+test_rpc_bounded_LIBS := -Wl,--wrap=leases_read
 UNIT_TESTS += test_rpc_budgets
 test_rpc_budgets_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_rpc_cluster

@@ -450,6 +450,8 @@ test_many_names(void **state)
 	{
 		Client *client = i == 0 ? begin_auth("UserGet", &get) : begin_auth("RoleList", &list);
 
+		serve_until(client);
+		call_pull(client);
 		assert_string_equal(client->text, "");
 		/* Both messages have the names in field 2. */
 		response = etcdserverpb__auth_user_get_response__unpack(NULL, client->reply.length,

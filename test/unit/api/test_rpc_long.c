@@ -288,14 +288,14 @@ test_long_ranges_are_read_in_slices(void **state)
 	etcdserverpb__range_response__free_unpacked(response, NULL);
 	call_end(range);
 
-	/* The sorter cannot hold all items, so each of four passes goes through all keys. */
+	/* The sorter cannot hold all items, so each of four passes goes through all keys.  Each item is also sorted and measured once. */
 	budget.budget.take_spare = NULL;
 	request.min_mod_revision = 0;
 	request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 	request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD;
 	request.limit = keys - 1;
 	range = call_begin("/etcdserverpb.KV/Range", &request);
-	assert_in_range(turns_of_range(range), 4 * slices - 1, 4 * slices + 8);
+	assert_in_range(turns_of_range(range), 6 * slices - 1, 6 * slices + 8);
 	response = range_response(range);
 	assert_int_equal(response->n_kvs, keys - 1);
 	assert_true(response->more);

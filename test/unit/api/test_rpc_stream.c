@@ -18,7 +18,8 @@ expect_same_stream(Etcdserverpb__RangeRequest *request)
 	Client *range = call_begin("/etcdserverpb.KV/Range", request);
 	Client *stream = call_begin("/etcdserverpb.KV/RangeStream", request);
 
-	assert_true(range->answered && stream->answered);
+	serve_until(range);
+	serve_until(stream);
 	assert_string_equal(range->text, stream->text);
 	if (range->code == 0)
 	{

@@ -116,6 +116,14 @@ take(Client *client, Status *status)
 		size_t got = 0;
 
 		*status = client->source->pull(client->source, piece, room, &got);
+		/* A long message may pause when the iteration's work budget is spent. */
+		if (*status == RUSD_AGAIN)
+		{
+			client->resumed = false;
+			turn();
+			assert_true(client->resumed);
+			continue;
+		}
 		if (*status != RUSD_OK)
 		{
 			text_free(&whole);

@@ -198,9 +198,9 @@ flags_of_put(Fixture *fixture, const char *key)
 	uint32_t flags;
 
 	strcpy(entry.key, key);
-	assert_int_equal(
-		store_judge_full(&snapshot, ENTRY_PUT, (const uint8_t *) &entry, sizeof(entry), &flags),
-		RUSD_OK);
+	assert_int_equal(store_judge_full(&snapshot, ENTRY_PUT, (const uint8_t *) &entry, sizeof(entry),
+									  NULL, &flags),
+					 RUSD_OK);
 	snapshot_unpin(&snapshot);
 	return flags;
 }

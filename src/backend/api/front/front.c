@@ -25,6 +25,9 @@
 #include "front_int.h"
 
 #define CANCELLED 1 /* gRPC's code */
+/* What a step costs besides the store's work, and how many bytes of a message cost one unit. */
+#define STEP_WORK 24
+#define BYTES_PER_WORK 64
 
 /* ==== steps and their answers ==== */
 
@@ -61,6 +64,8 @@ call_deliver(RpcCall *call)
 		audit_call(call, has_failed ? call->answer.code : 0);
 	if (has_failed)
 		secret_forget_unused(call);
+	if (call->answer.kind == ANSWER_BYTES)
+		work_charge(call->rpc, call->answer.length / BYTES_PER_WORK);
 	if (call->stage == CALL_STREAMS)
 	{
 		call->bounded = false;
@@ -119,7 +124,7 @@ call_settle(RpcCall *call, Status status)
 		call_undo_settle(call, status);
 	else if (unlikely(status == RUSD_AGAIN))
 	{
-		if (call->list != LIST_CPU && call->list != LIST_SHARE)
+		if (call->list != LIST_CPU && call->list != LIST_SHARE && call->list != LIST_SLICE)
 			call_to_list(call, LIST_RETRY);
 	}
 	else if (unlikely(status != RUSD_OK))
@@ -141,12 +146,42 @@ call_settle(RpcCall *call, Status status)
 		Assert(call->list != LIST_NONE);
 }
 
+/*
+ * Like call_settle(), and charges the step to the work budget [rpc-25].  A step that only finds that it
+ * must wait is free, or many waiting calls would keep the backend from sleeping.
+ */
+static void
+step_settle(RpcCall *call, Status status)
+{
+	/* Administrative calls and pages may scan all connection slots. */
+	bool scans =
+		call->rights == RIGHTS_ADMIN || (call->method == NULL && call->rights == RIGHTS_NOBODY);
+
+	if (status != RUSD_AGAIN || call->list != LIST_NONE)
+		work_charge(call->rpc, scans ? KEYS_PER_SLICE : STEP_WORK + call->length / BYTES_PER_WORK);
+	call_settle(call, status);
+}
+
+static void
+run_step(RpcCall *call)
+{
+	/* [rpc-26] It stays in no list until net closes it. */
+	if (call_is_late(call) && !call->timed && call->step != call->last_word)
+		return;
+	account_run(call);
+	step_settle(call, call->step(call));
+}
+
 void
 call_start(RpcCall *call)
 {
 	if (call->method != NULL)
 		count_started(call->rpc->area, call->method->number);
-	call_settle(call, call->step(call));
+	if (work_is_spent(call->rpc) || front_has_backlog(call->rpc) ||
+		(call->timed && call_is_late(call)))
+		call_to_list(call, LIST_BACKLOG);
+	else
+		run_step(call);
 }
 
 void
@@ -174,6 +209,8 @@ call_gone(RpcCall *call, int code)
 	}
 	propose_abandon(call);
 	call_move(call, CALL_LEFT, call->list);
+	if ((call->holds & HOLD_SOURCE) == 0)
+		snapshot_let_go(call);
 	if (call->on_gone != NULL)
 		call->on_gone(call);
 	call_drop(call, HOLD_ASKER);
@@ -384,6 +421,16 @@ refused_reply(RpcCall *call, const Reply *reply)
 	return status;
 }
 
+/* Returns false if the batch is spent.  The next iteration then follows at once. */
+static bool
+may_continue(Rpc *rpc)
+{
+	bool is_spent = work_is_spent(rpc);
+
+	rpc->is_cut_short |= is_spent;
+	return !is_spent;
+}
+
 static void
 take_replies(Rpc *rpc)
 {
@@ -391,7 +438,8 @@ take_replies(Rpc *rpc)
 	Asked *beside;
 	Reply reply;
 
-	while ((call = propose_next_reply(rpc, &reply, &beside)) != NULL)
+	work_begin_batch(rpc);
+	while (may_continue(rpc) && (call = propose_next_reply(rpc, &reply, &beside)) != NULL)
 	{
 		account_run(call);
 		if (unlikely(beside != NULL))
@@ -400,17 +448,10 @@ take_replies(Rpc *rpc)
 			call_to_list(call, LIST_READY);
 			continue;
 		}
-		call_settle(call, reply.status == RUSD_OK && (reply.flags & REPLY_OVER_QUOTA) == 0
+		step_settle(call, reply.status == RUSD_OK && (reply.flags & REPLY_OVER_QUOTA) == 0
 							  ? call->on_reply(call, &reply)
 							  : refused_reply(call, &reply));
 	}
-}
-
-static void
-run_step(RpcCall *call)
-{
-	account_run(call);
-	call_settle(call, call->step(call));
 }
 
 static RpcCall *
@@ -429,7 +470,8 @@ run_list(Rpc *rpc, CallList list)
 {
 	RpcCall *call;
 
-	while ((call = rpc->lists[list].first) != NULL && call->turn != rpc->turn)
+	work_begin_batch(rpc);
+	while ((call = rpc->lists[list].first) != NULL && call->turn != rpc->turn && may_continue(rpc))
 	{
 		call->turn = rpc->turn;
 		call_to_list(call, LIST_NONE);
@@ -446,6 +488,7 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 
 	rpc->now_ns = now_ns;
 	rpc->turn++;
+	rpc->is_cut_short = false;
 	rpc->keys_left = KEYS_PER_SLICE;
 	if (unlikely(leader_watch_turn(rpc)))
 		for (call = rpc->oldest; call != NULL; call = call->newer)
@@ -484,8 +527,10 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 		page_fetch_missed(rpc->access, &rpc->missed);
 	run_list(rpc, LIST_RETRY);
 	run_list(rpc, LIST_READY);
-	while ((call = accounts_next_call(rpc)) != NULL)
+	work_begin_batch(rpc);
+	while (may_continue(rpc) && (call = accounts_next_call(rpc)) != NULL)
 		run_step(call);
+	run_list(rpc, LIST_BACKLOG);
 	call = next_slice(rpc);
 	if (call != NULL)
 	{
@@ -493,10 +538,26 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 		if ((call->holds & HOLD_SOURCE) != 0)
 			call->sink.go_on(call->sink.asker, false);
 		/* The call may have ended at its deadline. */
-		else if (!call_is_over(call))
+		else if (!call_is_over(call) || (call->holds & HOLD_UNDO) != 0)
 			run_step(call);
 	}
 	end_overdue(rpc);
+	/* For the sources of answers. */
+	work_begin_batch(rpc);
+}
+
+bool
+front_has_backlog(const Rpc *rpc)
+{
+	return unlikely(rpc->lists[LIST_BACKLOG].first != NULL);
+}
+
+void
+front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect)
+{
+	rpc->input_age_ns = age_ns;
+	if (is_suspect)
+		rpc->batch_end = 0;
 }
 
 uint64_t
@@ -505,7 +566,8 @@ front_next_due(const Rpc *rpc)
 	const RpcCall *call;
 	uint64_t due = Min(Min(watches_due(rpc), secrets_due(rpc)), accounts_due(rpc));
 
-	if (next_slice(rpc) != NULL || rpc->lists[LIST_READY].first != NULL)
+	if (next_slice(rpc) != NULL || rpc->lists[LIST_READY].first != NULL || rpc->is_cut_short ||
+		front_has_backlog(rpc))
 		return 0;
 	if (rpc->lists[LIST_RETRY].first != NULL)
 		due = Min(due, rpc->now_ns + RETRY_NS);
@@ -530,6 +592,8 @@ front_rest(Rpc *rpc)
 	accounts_tidy(rpc);
 	identities_tidy(rpc);
 	snapshot_turn_end(rpc);
+	/* For the requests of the next read. */
+	work_begin_batch(rpc);
 }
 
 /* ==== events of the connection ==== */
@@ -635,8 +699,12 @@ front_take_message(RpcCall *call, bool half_closed)
 	if (call == NULL)
 		return;
 	status = grpc_message(call, half_closed);
-	if (!call_is_over(call) && call->ending == RUSD_OK)
-		call_settle(call, status == RUSD_OK ? call->step(call) : status);
+	if (call_is_over(call) || call->ending != RUSD_OK)
+		return;
+	if (status == RUSD_OK && work_is_spent(call->rpc))
+		call_to_list(call, LIST_READY);
+	else
+		step_settle(call, status == RUSD_OK ? call->step(call) : status);
 }
 
 void
@@ -746,6 +814,7 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 	rpc->tell_of_watch = audit_watch;
 	rpc->now_ns = clock_os.monotonic_ns(&clock_os);
 	rpc->keys_left = KEYS_PER_SLICE;
+	work_begin_batch(rpc);
 	(void) shown_client_read(&rpc->area->client, &rpc->client);
 	rpc->free_places[0] = rpc->free_places[1] = (UINT32_C(1) << SHOWN_OF_A_KIND) - 1;
 	proposal_writer_init(&rpc->writer, shm, slot);

@@ -412,7 +412,7 @@ json_call(Rpc *rpc, NetHttp *http)
 	call->by_gateway = true;
 	read_metadata(http, call);
 	if (timeout_ns != UINT64_MAX)
-		call_end_at(call, rpc->now_ns + timeout_ns);
+		call_end_at(call, rpc->now_ns + timeout_ns - Min(timeout_ns, rpc->input_age_ns));
 	if (call_has_requests(call))
 	{
 		call->bounded = false;

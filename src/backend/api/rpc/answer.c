@@ -61,6 +61,13 @@ pull_whole_range(OpenRange *open, uint64_t bytes, uint8_t *buffer)
 /* ---- measuring ---- */
 
 Status
+measure_begin_slice(RpcCall *call, Measuring *measuring)
+{
+	measuring->left = KEYS_PER_SLICE;
+	return measuring->is_sliced && answer_is_ended(call) ? RUSD_SNAPSHOT_ENDED : RUSD_OK;
+}
+
+Status
 measure_range(Rpc *rpc, Measuring *measuring, const Snapshot *snapshot, const RangeSpec *spec,
 			  Measured *found)
 {
@@ -81,28 +88,25 @@ measure_range(Rpc *rpc, Measuring *measuring, const Snapshot *snapshot, const Ra
 Status
 measure_whole_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Measured *found)
 {
-	Measuring measuring = {.left = UINT64_MAX};
+	Measuring measuring = {.left = KEYS_PER_SLICE};
 	Status status = measure_range(rpc, &measuring, snapshot, spec, found);
 
 	finish_range(rpc, &measuring.open);
 	return status;
 }
 
-Status
-read_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Arena *arena,
-		   uint8_t **buffer, uint64_t *bytes)
+/* Reads the range of a part in one go.  It must have been measured within one slice. */
+static Status
+read_part_range(Rpc *rpc, const Snapshot *snapshot, const AnswerPart *part, uint8_t *buffer)
 {
 	Measuring measuring = {.left = UINT64_MAX};
 	Measured found = {.bytes = 0};
-	Status status = measure_range(rpc, &measuring, snapshot, spec, &found);
+	Status status = measure_range(rpc, &measuring, snapshot, part->spec, &found);
 
-	*bytes = found.bytes;
-	if (status == RUSD_OK && *buffer == NULL)
-		*buffer = arena_alloc(arena, found.bytes);
-	if (status == RUSD_OK && *buffer == NULL)
-		status = RUSD_MEMORY_EXCEEDED;
+	/* The length of the whole answer was computed from part->bytes [rpc-7]. */
+	Check(status != RUSD_OK || found.bytes == part->bytes);
 	if (status == RUSD_OK)
-		status = pull_whole_range(&measuring.open, found.bytes, *buffer);
+		status = pull_whole_range(&measuring.open, found.bytes, buffer);
 	finish_range(rpc, &measuring.open);
 	return status;
 }
@@ -125,7 +129,7 @@ measure_goes_on(RpcCall *call, Status status)
 	/* The time limit is for what other members must do, and the call needs nothing more from them. */
 	call->bounded = false;
 	call->on_gone = measure_give_back;
-	measuring->left = KEYS_PER_SLICE;
+	measuring->is_sliced = true;
 	call_to_list(call, LIST_SLICE);
 	return true;
 }
@@ -146,13 +150,6 @@ read_by_turns(const RpcCall *call, const OpenRange *open)
 {
 	/* An inner call gives its answer at once.  Such answers are small. */
 	range_limit(open->reader, call->sink.go_on == NULL ? NULL : &call->rpc->keys_left);
-}
-
-Status
-source_goes_on_later(RpcCall *call)
-{
-	call_to_list(call, LIST_SLICE);
-	return RUSD_AGAIN;
 }
 
 void
@@ -253,7 +250,7 @@ answer_source_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
 	if (answer_is_ended(answer->call))
 		return RUSD_SNAPSHOT_ENDED;
 	if (!account_try_run(answer->call))
-		return source_goes_on_later(answer->call);
+		return call_yield(answer->call);
 	while (*got < max && answer->current < answer->count)
 	{
 		const AnswerPart *part = &answer->parts[answer->current];
@@ -276,7 +273,7 @@ answer_source_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
 		if (status != RUSD_OK && *got > 0)
 			return RUSD_OK;
 		if (status != RUSD_OK)
-			return status == RUSD_AGAIN ? source_goes_on_later(answer->call) : status;
+			return status == RUSD_AGAIN ? call_yield(answer->call) : status;
 		*got += piece;
 		answer->offset += piece;
 	}
@@ -330,15 +327,11 @@ answer_encode(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts, 
 
 	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
 	{
-		uint64_t bytes = 0;
-
 		memcpy(at, parts[i].literal.data, parts[i].literal.length);
 		at += parts[i].literal.length;
 		if (parts[i].bytes > 0)
-			status = read_range(rpc, snapshot, parts[i].spec, NULL, &at, &bytes);
-		/* The length of the whole answer was computed from parts[i].bytes [rpc-7]. */
-		Check(status != RUSD_OK || bytes == parts[i].bytes);
-		at += bytes;
+			status = read_part_range(rpc, snapshot, &parts[i], at);
+		at += parts[i].bytes;
 	}
 	return status == RUSD_OK ? call_answer(call, rpc->scratch, (uint64_t) (at - rpc->scratch))
 							 : status;
@@ -346,61 +339,81 @@ answer_encode(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts, 
 
 /* ---- answers to writes: they are read from the state that the reply names ---- */
 
-typedef struct PendingAnswer
-{
-	Reply reply;
-	const AnswerPart *parts;
-	uint32_t count;
-	uint64_t length;
-} PendingAnswer;
-
 static void
-pending_gone(RpcCall *call)
+write_answer_end(RpcCall *call)
 {
-	PendingAnswer *pending = call->state;
+	WriteAnswer *answer = (WriteAnswer *) call->measuring;
 
-	reply_unpin(call->rpc, &pending->reply);
+	finish_range(call->rpc, &answer->measuring.open);
+	if (!answer->measuring.is_sliced)
+		reply_unpin(call->rpc, &answer->reply);
+	if ((call->holds & HOLD_SOURCE) == 0)
+		snapshot_let_go(call);
+	call->on_gone = NULL;
 }
 
 /*
- * Reads the answer from the state that the applier's reply names.  If no snapshot of this state can
- * be made now, the state stays pinned, and this step runs again (RUSD_AGAIN).
+ * The store cannot cancel a reply's pin, so work that outlasts the iteration trades it for a
+ * snapshot of the same root.  Open readers stay valid.  RUSD_AGAIN: no snapshot is free.
  */
 static Status
-pending_send(RpcCall *call)
+write_answer_keep(RpcCall *call, WriteAnswer *answer)
 {
-	PendingAnswer *pending = call->state;
-	Status status = snapshot_of_answer(call->rpc, &pending->reply, &call->kept);
+	Status status;
 
-	call->on_gone = status == RUSD_AGAIN ? pending_gone : NULL;
+	if (answer->measuring.is_sliced)
+		return RUSD_OK;
+	answer->must_keep = true;
+	status = snapshot_of_answer(call->rpc, &answer->reply, &call->kept);
+	answer->measuring.is_sliced = status == RUSD_OK;
+	/* The write has succeeded, so T_req must not fail it. */
+	call->bounded &= status != RUSD_OK;
+	return status;
+}
+
+static Status
+write_answer_slice(RpcCall *call, WriteAnswer *answer)
+{
+	Status status = answer->must_keep ? write_answer_keep(call, answer) : RUSD_OK;
+
 	if (status == RUSD_OK)
-		return answer_send(call, pending->parts, pending->count, pending->length, NULL);
+		status = measure_begin_slice(call, &answer->measuring);
+	if (status != RUSD_OK)
+		return status;
+	status = answer->parts == NULL ? answer->measure(call) : RUSD_OK;
+	if (status == RUSD_AGAIN)
+	{
+		status = write_answer_keep(call, answer);
+		return status == RUSD_OK ? call_yield(call) : status;
+	}
+	if (status != RUSD_OK)
+		return status;
+	if (answer->length > LARGEST_ANSWER)
+		return RUSD_ANSWER_TOO_LARGE;
+	if (answer->length <= SMALL_ANSWER && !answer->measuring.is_sliced)
+		return answer_encode(call, &answer->snapshot, answer->parts, answer->count);
+	status = write_answer_keep(call, answer);
+	return status == RUSD_OK ? answer_send(call, answer->parts, answer->count, answer->length, NULL)
+							 : status;
+}
+
+static Status
+write_answer_step(RpcCall *call)
+{
+	Status status = write_answer_slice(call, (WriteAnswer *) call->measuring);
+
 	if (status != RUSD_AGAIN)
-		reply_unpin(call->rpc, &pending->reply);
+		write_answer_end(call);
 	return status;
 }
 
 Status
-answer_reply(RpcCall *call, const Reply *reply, const Snapshot *snapshot, const AnswerPart *parts,
-			 uint32_t count, uint64_t length)
+answer_write(RpcCall *call, const Reply *reply, WriteAnswer *answer)
 {
-	PendingAnswer *pending = NULL;
-	Status status;
-
-	if (length <= SMALL_ANSWER)
-	{
-		status = answer_encode(call, snapshot, parts, count);
-		reply_unpin(call->rpc, reply);
-		return status;
-	}
-	if (length <= LARGEST_ANSWER)
-		pending = arena_alloc(&call->arena, sizeof(*pending));
-	if (pending == NULL)
-	{
-		reply_unpin(call->rpc, reply);
-		return length > LARGEST_ANSWER ? RUSD_ANSWER_TOO_LARGE : RUSD_MEMORY_EXCEEDED;
-	}
-	*pending = (PendingAnswer){.reply = *reply, .parts = parts, .count = count, .length = length};
-	call->state = pending;
-	return call_go_on(call, pending_send);
+	answer->reply = *reply;
+	if ((reply->flags & REPLY_PINNED) != 0)
+		snapshot_of_reply(call->rpc->access, reply, &answer->snapshot);
+	call->measuring = &answer->measuring;
+	call->on_gone = write_answer_end;
+	return call_go_on(call, write_answer_step);
 }

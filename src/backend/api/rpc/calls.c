@@ -71,7 +71,7 @@ static const uint16_t lists_at[CALL_STAGES] __attribute__((unused)) = {
 	/* a reply that nobody waits for may still come, or the source of a large answer must wait */
 	[CALL_ANSWERED] = IN(NONE) | IN(PUT) | IN(REPLY) | IN(SLICE),
 	/* the same reply, or steps that undo what the call has done */
-	[CALL_LEFT] = IN(NONE) | IN(PUT) | IN(REPLY) | IN(INNER) | IN(READY) | IN(RETRY),
+	[CALL_LEFT] = IN(NONE) | IN(PUT) | IN(REPLY) | IN(INNER) | IN(READY) | IN(RETRY) | IN(SLICE),
 };
 
 /* Where a call may go from each list.  Only the step that runs next can choose what to wait for. */
@@ -88,6 +88,7 @@ static const uint16_t lists_after[LIST_COUNT] __attribute__((unused)) = {
 	[LIST_HELD] = IN(NONE) | IN(READY),
 	[LIST_CPU] = IN(NONE),
 	[LIST_SHARE] = IN(NONE),
+	[LIST_BACKLOG] = IN(NONE),
 };
 
 /* The memory of a call apart from its request, including its HTTP/2 stream. */
@@ -311,7 +312,7 @@ void
 call_undo_settle(RpcCall *call, Status status)
 {
 	if (status == RUSD_AGAIN)
-		call_to_list(call, LIST_RETRY);
+		call_to_list(call, call->list == LIST_SLICE ? LIST_SLICE : LIST_RETRY);
 	else if (status != RUSD_OK || call->list == LIST_NONE)
 		call_drop(call, HOLD_UNDO);
 }

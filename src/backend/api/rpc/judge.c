@@ -9,7 +9,6 @@
 #include "api/rpc/identity.h"
 #include "api/rpc/methods.h"
 #include "api/rpc/rpc.h"
-#include "base/ipc/leases.h"
 #include "rpc.pb-c.h"
 #include "storage/store/lease.h"
 
@@ -63,6 +62,28 @@ may_write(const Asking *asking, ProtobufCBinaryData key, ProtobufCBinaryData ran
 
 /* ---- leases: rights to all keys that are attached to a lease ---- */
 
+/* Returns the end of the range that covers the key.  There must be one. */
+static Bytes
+covered_until(const KeyRanges *ranges, Bytes key)
+{
+	uint32_t low = 0, high = ranges->count;
+
+	while (high - low > 1)
+	{
+		uint32_t middle = low + (high - low) / 2;
+
+		if (compare_bytes(ranges->ranges[middle].begin, key) <= 0)
+			low = middle;
+		else
+			high = middle;
+	}
+	return ranges->ranges[low].end;
+}
+
+/*
+ * A skip scan: after one permitted key, it continues behind that key's permission range.  So the
+ * work depends on the user's ranges, and not on how many keys the lease has [rpc-25].
+ */
 static Status
 may_touch_lease(const Asking *asking, bool write, int64_t lease)
 {
@@ -78,13 +99,20 @@ may_touch_lease(const Asking *asking, bool write, int64_t lease)
 	status = lease_keys_first(&keys, asking->snapshot, lease);
 	while (status == RUSD_OK)
 	{
+		const Permissions *permissions = &asking->who->permissions;
 		uint8_t *key = arena_alloc(&arena, keys.key_length);
 
 		status = key == NULL ? RUSD_MEMORY_EXCEEDED : lease_keys_read(&keys, key);
 		if (status == RUSD_OK)
 			status = may_touch(asking, write, (Bytes){key, keys.key_length}, (Bytes){NULL, 0});
 		if (status == RUSD_OK)
-			status = lease_keys_next(&keys);
+		{
+			Bytes end = covered_until(write ? &permissions->write : &permissions->read,
+									  (Bytes){key, keys.key_length});
+
+			status =
+				end.data == NULL ? RUSD_END : lease_keys_from(&keys, asking->snapshot, lease, end);
+		}
 		arena_reset(&arena);
 	}
 	arena_destroy(&arena);
@@ -209,6 +237,7 @@ judge_watch(const Asking *asking, const void *request)
 	return may_read(asking, key, watch->create_request->range_end);
 }
 
+/* Any user may ask.  LeaseLeases then calls judge_lease() for each lease. */
 static Status
 judge_grant(const Asking *asking, const void *request)
 {
@@ -233,27 +262,6 @@ judge_time_to_live(const Asking *asking, const void *request)
 {
 	return may_touch_lease(asking, false,
 						   ((const Etcdserverpb__LeaseTimeToLiveRequest *) request)->id);
-}
-
-/* LeaseLeases lists all leases, so the user must be allowed to read the keys of each of them. */
-static Status
-judge_leases(const Asking *asking, const void *request)
-{
-	uint32_t end = leases_end(asking->snapshot->access->shm);
-	Status status = judge_grant(asking, request);
-	LeaseState lease;
-
-	if (status != RUSD_OK || asking->who->is_admin)
-		return status;
-	for (uint32_t place = 0; place < end && status == RUSD_OK; place++)
-	{
-		status = leases_read(asking->snapshot->access->shm, place, &lease);
-		if (status == RUSD_OK && lease.keys > 0)
-			status = may_touch_lease(asking, false, lease.id);
-		else if (status == RUSD_NOT_FOUND)
-			status = RUSD_OK;
-	}
-	return status;
 }
 
 /* The user must have the role root (AUTH-50). */
@@ -313,7 +321,7 @@ static const struct
 	{.request = &etcdserverpb__lease_revoke_request__descriptor, .judge = judge_revoke},
 	{.request = &etcdserverpb__lease_keep_alive_request__descriptor, .judge = judge_keep_alive},
 	{.request = &etcdserverpb__lease_time_to_live_request__descriptor, .judge = judge_time_to_live},
-	{.request = &etcdserverpb__lease_leases_request__descriptor, .judge = judge_leases},
+	{.request = &etcdserverpb__lease_leases_request__descriptor, .judge = judge_grant},
 };
 
 /* ---- who may call what ---- */
@@ -424,6 +432,15 @@ judge_read(RpcCall *call, const Snapshot *snapshot, Bytes key, Bytes range_end)
 	range.key = field_of(key);
 	range.range_end = field_of(range_end);
 	return judge_for(call, snapshot, RIGHTS_KEYS, &range.base);
+}
+
+Status
+judge_lease(RpcCall *call, const Snapshot *snapshot, int64_t lease)
+{
+	Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+
+	request.id = lease;
+	return judge_for(call, snapshot, RIGHTS_KEYS, &request.base);
 }
 
 Status

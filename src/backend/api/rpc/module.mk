@@ -7,6 +7,7 @@ SERVER_OBJS += src/backend/api/rpc/identity.o
 SERVER_OBJS += src/backend/api/rpc/innercall.o
 SERVER_OBJS += src/backend/api/rpc/intercept.o
 SERVER_OBJS += src/backend/api/rpc/judge.o
+SERVER_OBJS += src/backend/api/rpc/lists.o
 SERVER_OBJS += src/backend/api/rpc/lockwait.o
 SERVER_OBJS += src/backend/api/rpc/methods.o
 SERVER_OBJS += src/backend/api/rpc/permissions.o

@@ -138,19 +138,88 @@ propose_next_reply(Rpc *rpc, Reply *reply, Asked **beside)
 
 /* ---- into the ring ---- */
 
+/* Does a check before the proposal depend on its branches, and could finding them take long? */
+static bool
+needs_branches(const Snapshot *snapshot, const Proposal *proposal, const EntryBody *body)
+{
+	const Shm *shm = snapshot->access->shm;
+	bool is_full = (snapshot->root.alarms & ROOT_FULL_SERVES) != 0 &&
+				   (proposal->piece.flags & PROPOSAL_FREES_SPACE) == 0;
+
+	return body->kind == ENTRY_TXN && unlikely(is_full || budgets_exist(shm)) &&
+		   program_compares_ranges((Bytes){body->data, body->length}) &&
+		   (is_full || budgets_cover(shm, body));
+}
+
+/*
+ * Finds the state for the checks before a proposal.  If they need range compares, evaluates those in
+ * slices, keeps the state as call->kept, and sets *holds.  That state is as new as the request, so a
+ * refusal is final.
+ */
 static Status
-estimate(Rpc *rpc, Proposal *proposal)
+choose_branches(RpcCall *call, const Snapshot **snapshot, const bool **holds)
+{
+	const Proposal *proposal = &call->proposal;
+	EntryBody body =
+		entry_body(proposal->piece.kind, proposal->payload, proposal->piece.total_length);
+	uint64_t left = KEYS_PER_SLICE;
+	SharedSnapshot *shared;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	*holds = NULL;
+	if (status != RUSD_OK)
+		return status;
+	*snapshot = &shared->snapshot;
+	if (likely(!needs_branches(*snapshot, proposal, &body)))
+		return RUSD_OK;
+	if (call->branches == NULL)
+	{
+		call->branches = arena_alloc(&call->arena, sizeof(*call->branches));
+		if (call->branches == NULL || branches_begin(call->branches, &call->arena,
+													 (Bytes){body.data, body.length}) != RUSD_OK)
+			return RUSD_MEMORY_EXCEEDED;
+	}
+	/* Nothing is lost if the store has cancelled the snapshot: the search starts over. */
+	if (call->kept == NULL)
+	{
+		branches_restart(call->branches);
+		status = snapshot_for_read(call, false, &shared);
+		if (status != RUSD_OK)
+			return status;
+	}
+	else
+		shared = call->kept;
+	*snapshot = &shared->snapshot;
+	*holds = call->branches->holds;
+	status = branches_choose(call->branches, *snapshot, shared->snapshot.root.revision + 1, &left);
+	if (status != RUSD_AGAIN)
+		return status;
+	status = snapshot_keep(call, shared);
+	return status == RUSD_OK ? call_yield(call) : status;
+}
+
+/* Returns RUSD_AGAIN after a slice.  A slice is long enough for all work that the entry's length bounds. */
+static Status
+estimate(Rpc *rpc, Proposal *proposal, const Snapshot *snapshot, const bool *holds,
+		 EstimateSlices *slices)
 {
 	/* Administrators may do any harm anyway, and so may everybody while authentication is off. */
 	bool is_limited = client_user(proposal->piece.user) != 0;
 	EntryLimits limits = {.value_max = (uint64_t) config.max_request_bytes,
-						  .ops_max = is_limited ? (uint64_t) config.max_txn_ops : UINT32_MAX};
+						  .ops_max = is_limited ? (uint64_t) config.max_txn_ops : UINT32_MAX,
+						  .slices = slices};
 	EntryNeeds needs;
-	SharedSnapshot *shared;
-	Status status = snapshot_current(rpc, &shared);
+	Status status;
 	uint32_t flags = PROPOSAL_GROWS;
-	uint64_t alarms = status == RUSD_OK ? shared->snapshot.root.alarms : 0;
+	uint64_t alarms = snapshot->root.alarms;
 
+	slices->work_end = work_slice_end(rpc) + proposal->piece.total_length;
+	status = store_estimate(snapshot, proposal->piece.kind, proposal->payload,
+							proposal->piece.total_length, &limits, &needs);
+	if (status != RUSD_OK)
+		return status;
+	proposal->piece.pages_needed = needs.pages;
+	proposal->piece.work = needs.work;
 	/*
 	 * This member may lag.  So a put that seems to be refused goes into the log, and is judged there.  But
 	 * the reserve does not pay for it.
@@ -159,55 +228,79 @@ estimate(Rpc *rpc, Proposal *proposal)
 		(proposal->piece.flags & PROPOSAL_FREES_SPACE) == 0)
 	{
 		if ((alarms & ROOT_FULL_SERVES) != 0)
-			status = store_judge_full(&shared->snapshot, proposal->piece.kind, proposal->payload,
-									  proposal->piece.total_length, &flags);
+			status = store_judge_full(snapshot, proposal->piece.kind, proposal->payload,
+									  proposal->piece.total_length, holds, &flags);
 		proposal->piece.flags = (uint16_t) flags;
 	}
-	if (status == RUSD_OK)
-		status = store_estimate(&shared->snapshot, proposal->piece.kind, proposal->payload,
-								proposal->piece.total_length, &limits, &needs);
-	if (status != RUSD_OK)
-		return status;
-	proposal->piece.pages_needed = needs.pages;
-	proposal->piece.work = needs.work;
-	return RUSD_OK;
+	return status;
 }
 
-/* Do its puts fit into the budgets of their prefixes, by the newest state here? */
-static Status
-judge_puts(Rpc *rpc, const Proposal *proposal, BudgetState *exceeded)
+/*
+ * The state may change while a proposal waits.  If a new estimate fails or would take long, the old
+ * one is good enough, because the applier checks it once more.
+ */
+static void
+estimate_again(Rpc *rpc, Proposal *proposal)
 {
 	EntryBody body =
 		entry_body(proposal->piece.kind, proposal->payload, proposal->piece.total_length);
 	SharedSnapshot *shared;
-	Status status = snapshot_current(rpc, &shared);
 
-	return status == RUSD_OK ? store_check_budgets(&shared->snapshot, &body, exceeded) : status;
+	if (!work_is_spent(rpc) && snapshot_current(rpc, &shared) == RUSD_OK &&
+		!needs_branches(&shared->snapshot, proposal, &body))
+		(void) estimate(rpc, proposal, &shared->snapshot, NULL, &(EstimateSlices){.arena = NULL});
 }
 
 /*
- * A refusal is final, so it needs a state that is as new as the request.  The client may have deleted
- * something at another member just before.
+ * Do its puts fit into the budgets of their prefixes?  A refusal is final, so it needs a state that is
+ * as new as the request.  The client may have deleted something at another member just before.
  */
 static Status
-judge_budgets(RpcCall *call)
+judge_budgets(RpcCall *call, const Snapshot *snapshot, const bool *holds)
 {
 	Rpc *rpc = call->rpc;
 	const Proposal *proposal = &call->proposal;
 	uint32_t kind = proposal->piece.kind;
+	SharedSnapshot *shared;
 	BudgetState exceeded;
+	EntryBody body;
 	Status status;
 
 	if (likely(!budgets_exist(rpc->shm)) || (kind != ENTRY_PUT && kind != ENTRY_TXN))
 		return RUSD_OK;
-	status = judge_puts(rpc, proposal, &exceeded);
-	if (status == RUSD_BUDGET_EXCEEDED && !rpc_control(rpc)->reads_are_local)
+	body = entry_body(kind, proposal->payload, proposal->piece.total_length);
+	status = store_check_budgets(snapshot, &body, holds, &exceeded);
+	if (status == RUSD_BUDGET_EXCEEDED && holds == NULL && !rpc_control(rpc)->reads_are_local)
 	{
 		status = read_index_reached(call);
 		if (status == RUSD_OK)
-			status = judge_puts(rpc, proposal, &exceeded);
+			status = snapshot_current(rpc, &shared);
+		if (status == RUSD_OK)
+			status = store_check_budgets(&shared->snapshot, &body, NULL, &exceeded);
 	}
 	return status == RUSD_BUDGET_EXCEEDED ? budget_refuse(rpc, &exceeded, BUDGET_BYTES) : status;
+}
+
+/* Estimates and checks call->proposal.  After RUSD_AGAIN the proposing step runs again. */
+static Status
+prepare_proposal(RpcCall *call)
+{
+	const Snapshot *snapshot;
+	const bool *holds;
+	Status status = choose_branches(call, &snapshot, &holds);
+
+	if (status == RUSD_OK)
+	{
+		call->estimate.arena = &call->arena;
+		status = estimate(call->rpc, &call->proposal, snapshot, holds, &call->estimate);
+		if (status == RUSD_AGAIN)
+			status = call_yield(call);
+	}
+	if (status == RUSD_OK)
+		status = judge_budgets(call, snapshot, holds);
+	if (unlikely(call->kept != NULL) && call->list != LIST_SLICE)
+		snapshot_let_go(call);
+	return status;
 }
 
 static void
@@ -222,10 +315,6 @@ propose_expect_reply(RpcCall *call, Asked *asked, uint64_t sequence)
 /*
  * Puts as much of the proposal into the ring as there is room for.  Returns true if the whole
  * proposal is in the ring.
- *
- * While a proposal waits, the state may change, so the number of pages that the proposal needs is
- * estimated again.  If that fails, the old estimate is good enough, because the applier checks it
- * once more.
  */
 static bool
 propose_put(Rpc *rpc, RpcCall *call)
@@ -239,7 +328,7 @@ propose_put(Rpc *rpc, RpcCall *call)
 			!proposal_may_begin(&rpc->writer))
 			return false;
 		if (call->list == LIST_PUT)
-			(void) estimate(rpc, proposal);
+			estimate_again(rpc, proposal);
 		proposal->piece.sequence = header->id.sequence = proposal_begin(&rpc->writer);
 		if (call->has_ticket)
 			proposal->piece.flags |= PROPOSAL_ADMITTED;
@@ -275,13 +364,25 @@ propose_take_back(Rpc *rpc, RpcCall *call)
 		rpc->changes_rights = false;
 }
 
-void
-propose_waiting(Rpc *rpc)
+/* `running` is the call whose step runs, or NULL.  Others are dropped if they are late [rpc-26]. */
+static void
+propose_put_all(Rpc *rpc, const RpcCall *running)
 {
 	RpcCall *call;
 
-	while ((call = rpc->lists[LIST_PUT].first) != NULL && propose_put(rpc, call))
-		;
+	while ((call = rpc->lists[LIST_PUT].first) != NULL)
+	{
+		if (call_is_late(call) && !call->timed && !call->proposal.begun && call != running)
+			propose_abandon(call);
+		else if (!propose_put(rpc, call))
+			break;
+	}
+}
+
+void
+propose_waiting(Rpc *rpc)
+{
+	propose_put_all(rpc, NULL);
 }
 
 void
@@ -442,9 +543,7 @@ propose(RpcCall *call, EntryKind kind, uint8_t *payload, size_t length, uint32_t
 	if (entry_frees_space(kind, payload, length))
 		proposal->piece.flags = PROPOSAL_FREES_SPACE;
 	proposal->payload = payload;
-	status = estimate(rpc, proposal);
-	if (status == RUSD_OK)
-		status = judge_budgets(call);
+	status = prepare_proposal(call);
 	if (status != RUSD_OK)
 		return status;
 	proposal->put = 0;
@@ -466,7 +565,7 @@ propose(RpcCall *call, EntryKind kind, uint8_t *payload, size_t length, uint32_t
 		return status;
 	call->holds |= HOLD_PROPOSAL;
 	call_to_list(call, LIST_PUT);
-	propose_waiting(rpc);
+	propose_put_all(rpc, call);
 	return RUSD_OK;
 }
 

@@ -16,8 +16,14 @@
 
 /* ==== answers ==== */
 
-/* Reads the names of all users, or of all roles, from the store. */
-typedef Status AuthNames(const Snapshot *snapshot, Arena *arena, Bytes **names, uint32_t *count);
+/* Goes to the first record of all users, or of all roles. */
+typedef Status AuthFirst(RecordWalk *walk, const Snapshot *snapshot);
+
+typedef struct NameList
+{
+	ListAnswer list;
+	RecordWalk walk;
+} NameList;
 
 /*
  * Returns memory for an answer.  `length` includes the header.  Fails with RUSD_ANSWER_TOO_LARGE or
@@ -53,17 +59,27 @@ auth_answer_texts(RpcCall *call, int64_t revision, const Bytes *texts, uint32_t 
 }
 
 static Status
-auth_answer_names(RpcCall *call, AuthNames *find)
+add_next_name(RpcCall *call)
+{
+	NameList *names = call->state;
+
+	return list_add_record_key(&names->list, 2, &names->walk);
+}
+
+static Status
+auth_answer_names(RpcCall *call, AuthFirst *first)
 {
 	SharedSnapshot *shared;
-	Bytes *names;
-	uint32_t count;
+	NameList *names;
 	Status status = snapshot_for_read(call, false, &shared);
 
 	if (status == RUSD_OK)
-		status = find(&shared->snapshot, &call->arena, &names, &count);
-	return status == RUSD_OK ? auth_answer_texts(call, shared->snapshot.root.revision, names, count)
-							 : status;
+		status = list_create(call, shared, sizeof(*names), add_next_name);
+	if (status != RUSD_OK)
+		return status;
+	names = call->state;
+	status = list_add_header(&names->list);
+	return status == RUSD_OK ? list_answer(call, first(&names->walk, &shared->snapshot)) : status;
 }
 
 /* ==== passwords ==== */
@@ -160,6 +176,7 @@ secret_begin(RpcCall *call)
 	Status status;
 
 	secret->job.password = (Bytes){(const uint8_t *) secret->password, strlen(secret->password)};
+	secret->job.deadline_ns = call->deadline_ns;
 	status = hasher_begin(call->rpc->hasher, &secret->job);
 	if (status != RUSD_OK)
 		return status;
@@ -560,7 +577,7 @@ users_get(RpcCall *call)
 Status
 users_list(RpcCall *call)
 {
-	return auth_answer_names(call, auth_user_names);
+	return auth_answer_names(call, auth_first_user);
 }
 
 /* ==== roles ==== */
@@ -619,5 +636,5 @@ roles_get(RpcCall *call)
 Status
 roles_list(RpcCall *call)
 {
-	return auth_answer_names(call, auth_role_names);
+	return auth_answer_names(call, auth_first_role);
 }

@@ -321,6 +321,7 @@ typedef struct QueuePlace
 	bool is_kept;       /* the call has succeeded, so its key is not deleted */
 	CreatedKey ahead;   /* the older key whose deletion the call waits for; revision 0: none yet */
 	Arena memory;       /* has the bytes of the key `ahead` */
+	Measuring search;   /* for the key `ahead`; call->kept is set while it is in progress */
 	LockWait wait;
 } QueuePlace;
 
@@ -371,20 +372,29 @@ find_ahead_in_table(RpcCall *call, const Snapshot *snapshot)
 	return keys == entry.length ? RUSD_NOT_FOUND : RUSD_END;
 }
 
-/* Finds a key that is older than the call's own: the newest, as far as the lock table knows. */
+/*
+ * Finds a key that is older than the call's own: the newest, as far as the lock table knows.  A long
+ * search may return one that has been deleted since, but it misses none, because no older key can appear.
+ */
 static Status
-find_ahead(RpcCall *call, const Snapshot *snapshot)
+find_ahead(RpcCall *call, SharedSnapshot *shared)
 {
 	QueuePlace *place = call->state;
-	Status status;
+	Status status = RUSD_END;
 
 	arena_reset(&place->memory);
 	place->ahead.revision = 0;
-	status = find_ahead_in_table(call, snapshot);
+	if (call->kept == NULL)
+		status = find_ahead_in_table(call, &shared->snapshot);
 	if (status != RUSD_END)
 		return status;
-	return queue_find(call->rpc, snapshot, &place->queue, place->own.revision, &place->memory,
-					  &place->ahead);
+	status = queue_find(call, &place->search, call->kept != NULL ? call->kept : shared,
+						&place->queue, place->own.revision, &place->memory, &place->ahead);
+	if (status == RUSD_AGAIN)
+		return call->kept != NULL ? call_yield(call) : status;
+	snapshot_let_go(call);
+	/* The search starts over, rather than losing the call's place. */
+	return status == RUSD_SNAPSHOT_ENDED ? RUSD_AGAIN : status;
 }
 
 /* ---- leaving ---- */
@@ -393,8 +403,12 @@ static Status take_away(RpcCall *call);
 static Status queue_joined(RpcCall *call);
 
 static Status
-queue_give_back(QueuePlace *place, Status status)
+queue_give_back(RpcCall *call, Status status)
 {
+	QueuePlace *place = call->state;
+
+	finish_range(call->rpc, &place->search.open);
+	snapshot_let_go(call);
 	client_end(&place->client);
 	arena_destroy(&place->memory);
 	lock_wait_end(&place->wait);
@@ -412,8 +426,8 @@ taken_away(RpcCall *call)
 	 * take_away() reads the keys again, and tries once more.
 	 */
 	if (status == RUSD_OK && !((const Etcdserverpb__TxnResponse *) place->client.answer)->succeeded)
-		return take_away(call);
-	return queue_give_back(place, status);
+		return call_go_on(call, take_away);
+	return queue_give_back(call, status);
 }
 
 /* Deletes the call's own key (LOCK-7, ELECT-3). */
@@ -428,19 +442,19 @@ take_away(RpcCall *call)
 	if (status == RUSD_OK)
 		status = find_again(&shared->snapshot, &place->own);
 	if (status == RUSD_OK && only_behind)
-		status = find_ahead(call, &shared->snapshot);
+		status = find_ahead(call, shared);
 	if (status == RUSD_OK)
 	{
 		status = client_delete_if(call, &place->own, only_behind ? &place->ahead : NULL);
 		call->step = taken_away;
 	}
-	return status == RUSD_OK || status == RUSD_AGAIN ? status : queue_give_back(place, status);
+	return status == RUSD_OK || status == RUSD_AGAIN ? status : queue_give_back(call, status);
 }
 
 static Status
 deleted(RpcCall *call)
 {
-	return queue_give_back(call->state, RUSD_OK);
+	return queue_give_back(call, RUSD_OK);
 }
 
 /* The function on_gone of a call in a queue.  Runs when the client has gone. */
@@ -452,7 +466,7 @@ queue_leave(RpcCall *call)
 
 	if (place->is_kept || call->rpc->is_over || (place->own.revision == 0 && !is_joining))
 	{
-		(void) queue_give_back(place, RUSD_OK);
+		(void) queue_give_back(call, RUSD_OK);
 		return;
 	}
 	call_undo(call);
@@ -505,7 +519,7 @@ queue_look_ahead(RpcCall *call)
 			call_to_list(call, LIST_HELD);
 		if (status != RUSD_NOT_FOUND)
 			return status;
-		status = find_ahead(call, &shared->snapshot);
+		status = find_ahead(call, shared);
 		if (status == RUSD_NOT_FOUND)
 			return queue_reached_front(call, &shared->snapshot);
 		if (status == RUSD_OK)
@@ -568,7 +582,7 @@ queue_joined(RpcCall *call)
 		 */
 		status = place->has_own_lease ? client_delete(call, place->own.key) : RUSD_NOT_FOUND;
 		call->step = deleted;
-		return status == RUSD_OK ? RUSD_OK : queue_give_back(place, status);
+		return status == RUSD_OK ? RUSD_OK : queue_give_back(call, status);
 	}
 	response = place->client.answer;
 	if (!response->succeeded)

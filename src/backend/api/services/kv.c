@@ -34,10 +34,11 @@ static Status
 measure_and_answer(RpcCall *call)
 {
 	RangeAnswer *answer = (RangeAnswer *) call->measuring;
-	Status status =
-		measure_range(call->rpc, &answer->measuring, &answer->measuring.shared->snapshot,
-					  &answer->spec, &answer->found);
+	Status status = measure_begin_slice(call, &answer->measuring);
 
+	if (status == RUSD_OK)
+		status = measure_range(call->rpc, &answer->measuring, &answer->measuring.shared->snapshot,
+							   &answer->spec, &answer->found);
 	if (measure_goes_on(call, status))
 	{
 		call->step = measure_and_answer;
@@ -49,7 +50,7 @@ measure_and_answer(RpcCall *call)
 static Status
 measure_first(RpcCall *call, RangeAnswer *answer, SharedSnapshot *shared, int64_t view_main)
 {
-	answer->measuring = (Measuring){.shared = shared, .left = KEYS_PER_SLICE};
+	answer->measuring = (Measuring){.shared = shared};
 	range_spec(call->request, view_main, 0, &answer->spec);
 	call->measuring = &answer->measuring;
 	return measure_and_answer(call);
@@ -386,7 +387,7 @@ range_stream_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *me
 		}
 	}
 	if (status == RUSD_AGAIN)
-		return source_goes_on_later(stream->call);
+		return call_yield(stream->call);
 	if (status != RUSD_OK || message->last)
 		stream->call->answer.status = status;
 	return status;
@@ -529,6 +530,33 @@ propose_op(RpcCall *call, EntryKind kind, const OpHeader *op, Bytes key, Bytes r
 				   (op->flags & OP_PREV_KV) != 0 ? ENTRY_WANTS_PIN : 0);
 }
 
+typedef struct PreviousAnswer
+{
+	WriteAnswer write;
+	AnswerPart part;
+	RangeSpec spec;
+	uint8_t head[HEADER_MAX + RANGE_TAIL_MAX];
+} PreviousAnswer;
+
+static Status
+measure_previous(RpcCall *call)
+{
+	PreviousAnswer *state = (PreviousAnswer *) call->measuring;
+	WriteAnswer *write = &state->write;
+	Measured found;
+	Status status =
+		measure_range(call->rpc, &write->measuring, &write->snapshot, &state->spec, &found);
+
+	if (status != RUSD_OK)
+		return status;
+	finish_range(call->rpc, &write->measuring.open);
+	state->part.bytes = found.bytes;
+	write->parts = &state->part;
+	write->count = 1;
+	write->length = state->part.literal.length + found.bytes;
+	return RUSD_OK;
+}
+
 /*
  * Answers with a header, the bytes in `middle`, and the keys that the range had before the write.
  */
@@ -536,39 +564,23 @@ static Status
 answer_with_previous(RpcCall *call, const Reply *reply, const uint8_t *middle, size_t middle_length,
 					 Bytes key, Bytes range_end, uint8_t field_tag)
 {
-	Rpc *rpc = call->rpc;
-	struct
-	{
-		AnswerPart part;
-		RangeSpec spec;
-		uint8_t head[HEADER_MAX + RANGE_TAIL_MAX];
-	} *state = arena_zalloc(&call->arena, sizeof(*state));
-	Snapshot snapshot;
-	Measured found;
+	PreviousAnswer *state = arena_zalloc(&call->arena, sizeof(*state));
 	size_t head;
-	Status status = RUSD_MEMORY_EXCEEDED;
 
-	if (state != NULL)
+	if (state == NULL)
 	{
-		snapshot_of_reply(rpc->access, reply, &snapshot);
-		state->spec = (RangeSpec){.key = key,
-								  .range_end = range_end,
-								  .view_main = reply_main(reply),
-								  .field_tag = field_tag};
-		status = measure_whole_range(rpc, &snapshot, &state->spec, &found);
+		reply_unpin(call->rpc, reply);
+		return RUSD_MEMORY_EXCEEDED;
 	}
-	if (status != RUSD_OK)
-	{
-		reply_unpin(rpc, reply);
-		return status;
-	}
-	head = header_encode(rpc_control(rpc), reply->revision, state->head);
+	state->spec = (RangeSpec){
+		.key = key, .range_end = range_end, .view_main = reply_main(reply), .field_tag = field_tag};
+	head = header_encode(rpc_control(call->rpc), reply->revision, state->head);
 	if (middle_length > 0)
 		memcpy(state->head + head, middle, middle_length);
-	state->part = (AnswerPart){
-		.literal = {state->head, head + middle_length}, .spec = &state->spec, .bytes = found.bytes};
-	return answer_reply(call, reply, &snapshot, &state->part, 1,
-						state->part.literal.length + state->part.bytes);
+	state->part =
+		(AnswerPart){.literal = {state->head, head + middle_length}, .spec = &state->spec};
+	state->write.measure = measure_previous;
+	return answer_write(call, reply, &state->write);
 }
 
 /* Answers with a header and the bytes in `rest`. */

@@ -12,6 +12,7 @@
 #include "base/ipc/leases.h"
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
+#include "base/utils/heap.h"
 #include "storage/store/lease.h"
 
 /* ==== LeaseGrant, LeaseRevoke, LeaseLeases ==== */
@@ -121,71 +122,114 @@ typedef struct Listed
 	int64_t id;
 } Listed;
 
-static int
-compare_ends(const void *a, const void *b)
+/* The table is scanned into a heap, from which the answer is then taken. */
+typedef struct LeaseList
 {
-	const Listed *left = a;
-	const Listed *right = b;
+	ListAnswer list;
+	Listed *heap;
+	uint32_t count;
+	uint32_t place; /* the next one in the lease table */
+	uint32_t end;
+} LeaseList;
 
-	if (left->ends_ns != right->ends_ns)
-		return left->ends_ns < right->ends_ns ? -1 : 1;
-	return left->id < right->id ? -1 : left->id > right->id;
+static Status list_leases_anew(RpcCall *call);
+
+static bool
+ends_later(const void *unused, const Listed *left, const Listed *right)
+{
+	(void) unused;
+	return left->ends_ns != right->ends_ns ? left->ends_ns > right->ends_ns : left->id > right->id;
 }
 
+/* The lease that ends first is on top. */
+DEFINE_HEAP(listed, Listed, const void *, ends_later)
+
 /*
- * Leaves out leases that are newer than the snapshot, because nobody has checked whether the client
- * may see them.  Returns RUSD_AGAIN if one of the leases is being changed.
+ * The user must be allowed to read the keys of every lease.  Leases that are newer than the snapshot
+ * are left out, because it cannot show their keys.
  */
 static Status
-list_leases(const Snapshot *snapshot, Listed *list, uint32_t max, uint32_t *count)
+scan_next_lease(RpcCall *call, LeaseList *leases)
 {
-	const Shm *shm = snapshot->access->shm;
+	const Snapshot *snapshot = &leases->list.shared->snapshot;
 	LeaseState lease;
+	Status status = leases_read(call->rpc->shm, leases->place, &lease);
 
-	*count = 0;
-	for (uint32_t place = 0; place < leases_end(shm) && *count < max; place++)
+	/* The applier is changing this place, so it is read again. */
+	if (status == RUSD_AGAIN)
+		return RUSD_OK;
+	leases->place++;
+	if (status != RUSD_OK || lease.granted_at > snapshot->root.applied_index)
+		return RUSD_OK;
+	listed_add(NULL, leases->heap, leases->count++,
+			   (Listed){.ends_ns = lease.applied_ns + (uint64_t) lease.ttl * UINT64_C(1000000000),
+						.id = lease.id});
+	if (lease.keys == 0 || call->verdict.user == 0)
+		return RUSD_OK;
+	status = judge_lease(call, snapshot, lease.id);
+	/* This member may lag, so the list starts over in a state that can refuse it [rpc-18]. */
+	if (judge_is_refusal(status) && call->read_round == 0 &&
+		!rpc_control(call->rpc)->reads_are_local)
 	{
-		Status status = leases_read(shm, place, &lease);
-
-		if (status == RUSD_AGAIN)
-			return status;
-		if (status == RUSD_OK && lease.granted_at <= snapshot->root.applied_index)
-			list[(*count)++] =
-				(Listed){.ends_ns = lease.applied_ns + (uint64_t) lease.ttl * UINT64_C(1000000000),
-						 .id = lease.id};
+		call->step = list_leases_anew;
+		call_limit_anew(call);
+		return call_yield(call);
 	}
-	return RUSD_OK;
+	return status;
+}
+
+static Status
+add_next_lease(RpcCall *call)
+{
+	LeaseList *leases = call->state;
+	uint64_t id;
+	uint8_t *at;
+	Status status;
+
+	if (leases->place < leases->end)
+		return scan_next_lease(call, leases);
+	if (leases->count == 0)
+		return RUSD_END;
+	id = (uint64_t) leases->heap[0].id;
+	listed_pop(NULL, leases->heap, leases->count--);
+	status = list_add(&leases->list, framed_size(varint_field_size(id)), &at);
+	if (status == RUSD_OK)
+		(void) put_varint_field(put_frame(at, 2, varint_field_size(id)), 1, id);
+	return status;
 }
 
 /* Lists the leases in the order in which they would end without renewals (LEASE-44). */
-Status
-lease_leases(RpcCall *call)
+static Status
+list_leases(RpcCall *call, SharedSnapshot *shared)
 {
-	uint32_t max = leases_end(call->rpc->shm);
-	uint32_t count;
-	SharedSnapshot *shared;
-	uint8_t *answer;
-	uint8_t *at;
-	Listed *list;
-	Status status = snapshot_that_allows(call, false, &shared);
+	LeaseList *leases;
+	Status status = list_create(call, shared, sizeof(*leases), add_next_lease);
 
 	if (status != RUSD_OK)
 		return status;
-	list = arena_alloc(&call->arena, (size_t) max * sizeof(*list));
-	answer = arena_alloc(&call->arena, HEADER_MAX + (size_t) max * 13);
-	if (list == NULL || answer == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	status = list_leases(&shared->snapshot, list, max, &count);
-	if (status != RUSD_OK)
-		return status;
-	qsort(list, count, sizeof(*list), compare_ends);
-	at = answer + header_encode(rpc_control(call->rpc), shared->snapshot.root.revision, answer);
-	for (uint32_t i = 0; i < count; i++)
-	{
-		at = put_frame(at, 2, varint_field_size((uint64_t) list[i].id));
-		at = put_varint_field(at, 1, (uint64_t) list[i].id);
-	}
-	return call_answer(call, answer, (size_t) (at - answer));
+	leases = call->state;
+	leases->end = leases_end(call->rpc->shm);
+	leases->heap = arena_alloc(&call->arena, (size_t) leases->end * sizeof(Listed));
+	return list_answer(call, leases->heap == NULL ? RUSD_MEMORY_EXCEEDED
+												  : list_add_header(&leases->list));
+}
+
+static Status
+list_leases_anew(RpcCall *call)
+{
+	SharedSnapshot *shared;
+	Status status = snapshot_for_read(call, false, &shared);
+
+	return status == RUSD_OK ? list_leases(call, shared) : status;
+}
+
+Status
+lease_leases(RpcCall *call)
+{
+	SharedSnapshot *shared;
+	Status status = snapshot_that_allows(call, false, &shared);
+
+	return status == RUSD_OK ? list_leases(call, shared) : status;
 }
 
 /* ==== LeaseKeepAlive ==== */
@@ -383,46 +427,51 @@ encode_head(RpcCall *call, const LeaseTime *time, int64_t revision, uint8_t *at)
 	return (size_t) (at - start);
 }
 
+typedef struct KeyList
+{
+	ListAnswer list;
+	LeaseKeys keys;
+} KeyList;
+
+static Status
+add_next_key(RpcCall *call)
+{
+	KeyList *state = call->state;
+
+	return list_add_record_key(&state->list, FIELD_KEYS, &state->keys.walk);
+}
+
+/* call->state is the LeaseTime whenever this step begins. */
 static Status
 answer_with_keys(RpcCall *call)
 {
 	const Etcdserverpb__LeaseTimeToLiveRequest *request = call->request;
-	Rpc *rpc = call->rpc;
+	LeaseTime *time = call->state;
 	SharedSnapshot *shared;
-	LeaseKeys keys;
-	uint64_t length = HEAD_MAX;
-	uint8_t *answer = rpc->scratch;
+	KeyList *state;
+	uint8_t head[HEAD_MAX];
 	uint8_t *at;
+	size_t length;
 	Status status = read_index_reached(call);
 
 	if (status == RUSD_OK)
-		status = snapshot_current(rpc, &shared);
+		status = snapshot_current(call->rpc, &shared);
 	if (status == RUSD_OK)
 		status = judge(call, &shared->snapshot);
+	if (status == RUSD_OK)
+		status = list_create(call, shared, sizeof(*state), add_next_key);
 	if (status != RUSD_OK)
 		return status;
-	for (status = lease_keys_first(&keys, &shared->snapshot, request->id); status == RUSD_OK;
-		 status = lease_keys_next(&keys))
-		length += framed_size(keys.key_length);
-	if (status != RUSD_END)
+	state = call->state;
+	length = encode_head(call, time, shared->snapshot.root.revision, head);
+	status = list_add(&state->list, length, &at);
+	if (status != RUSD_OK)
 		return status;
-	if (length > LARGEST_ANSWER)
-		return RUSD_ANSWER_TOO_LARGE;
-	if (length > SMALL_ANSWER)
-		answer = arena_alloc(&call->arena, length);
-	if (answer == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	at = answer + encode_head(call, call->state, shared->snapshot.root.revision, answer);
-	status = lease_keys_first(&keys, &shared->snapshot, request->id);
-	while (status == RUSD_OK)
-	{
-		at = put_frame(at, FIELD_KEYS, keys.key_length);
-		status = lease_keys_read(&keys, at);
-		at += keys.key_length;
-		if (status == RUSD_OK)
-			status = lease_keys_next(&keys);
-	}
-	return status == RUSD_END ? call_answer(call, answer, (uint64_t) (at - answer)) : status;
+	memcpy(at, head, length);
+	status = list_answer(call, lease_keys_first(&state->keys, &shared->snapshot, request->id));
+	if (status == RUSD_AGAIN)
+		call->state = time;
+	return status;
 }
 
 static Status

@@ -196,6 +196,7 @@ static Status
 transfer_replied(RpcCall *call, const Reply *reply)
 {
 	(void) reply;
+	call->last_word = wait_for_leader;
 	return call_go_on(call, wait_for_leader);
 }
 
@@ -751,6 +752,19 @@ snapshot_stream_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage 
 	return status;
 }
 
+/* Shares the iteration's slice with the ranges that are being sent [rpc-25]. */
+static Status
+snapshot_stream_export(FileStream *stream, uint8_t *buffer, size_t max, size_t *got)
+{
+	Rpc *rpc = stream->call->rpc;
+	uint64_t work = rpc->access->work;
+	Status status = limit_is_spent(&rpc->keys_left) ? RUSD_AGAIN
+													: export_pull(stream->export, buffer, max, got);
+
+	limit_spend(&rpc->keys_left, (rpc->access->work - work) / KEYS_PER_LOOKUP);
+	return status;
+}
+
 static Status
 snapshot_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
 {
@@ -763,8 +777,8 @@ snapshot_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got
 	{
 		status = snapshot_stream_may_go_on(stream);
 		if (status == RUSD_OK)
-			status =
-				export_pull(stream->export, buffer + done, Min(stream->of_file, max - done), &part);
+			status = snapshot_stream_export(stream, buffer + done, Min(stream->of_file, max - done),
+											&part);
 		if (status == RUSD_OK)
 			digest_add(stream->digest, buffer + done, part);
 		else
@@ -779,7 +793,7 @@ snapshot_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got
 		done += bytes_take(&stream->tail, buffer + done, max - done);
 	*got = done;
 	if (status == RUSD_AGAIN)
-		return done > 0 ? RUSD_OK : source_goes_on_later(stream->call);
+		return done > 0 ? RUSD_OK : call_yield(stream->call);
 	if (status != RUSD_OK)
 		stream->call->answer.status = status;
 	return status;

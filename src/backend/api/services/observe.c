@@ -63,19 +63,49 @@ queue_count(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t revi
 	Measured found = {.count = 0};
 	Status status = measure_whole_range(rpc, snapshot, &spec, &found);
 
-	*keys = (uint64_t) found.count;
-	return status;
+	*keys = status == RUSD_AGAIN ? UINT64_MAX : (uint64_t) found.count;
+	return status == RUSD_AGAIN ? RUSD_OK : status;
 }
 
 /* ---- the oldest key ---- */
 
+/* Does one slice.  After the last one, reads the range into the arena. */
+static Status
+queue_read(RpcCall *call, Measuring *search, SharedSnapshot *shared, const RangeSpec *spec,
+		   Arena *arena, Bytes *range)
+{
+	Measured found = {.bytes = 0};
+	uint8_t *bytes = NULL;
+	Status status;
+
+	/* The search starts over if the store has cancelled its snapshot. */
+	if (call->kept == NULL)
+		finish_range(call->rpc, &search->open);
+	if (call->keeps && call->kept == NULL && !snapshot_may_keep(call->rpc, shared))
+		return RUSD_AGAIN;
+	call->keeps = false;
+	search->left = KEYS_PER_SLICE;
+	status = measure_range(call->rpc, search, &shared->snapshot, spec, &found);
+	if (status == RUSD_AGAIN && snapshot_keep(call, shared) == RUSD_OK)
+		return RUSD_AGAIN;
+	if (status == RUSD_OK)
+	{
+		bytes = arena_alloc(arena, found.bytes);
+		status = bytes == NULL ? RUSD_MEMORY_EXCEEDED
+							   : pull_whole_range(&search->open, found.bytes, bytes);
+	}
+	finish_range(call->rpc, &search->open);
+	*range = (Bytes){bytes, found.bytes};
+	return status;
+}
+
 Status
-queue_find(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t before, Arena *arena,
-		   CreatedKey *found)
+queue_find(RpcCall *call, Measuring *search, SharedSnapshot *shared, const Queue *queue,
+		   int64_t before, Arena *arena, CreatedKey *found)
 {
 	const RangeSpec spec = {.key = queue->begin,
 							.range_end = queue->end,
-							.view_main = snapshot->root.revision + 1,
+							.view_main = shared->snapshot.root.revision + 1,
 							.limit = 1,
 							.order = before == 0 ? SORT_ASCEND : SORT_DESCEND,
 							.target = SORT_CREATE,
@@ -84,11 +114,10 @@ queue_find(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t befor
 							.field_tag = WIRE_TAG(2, WIRE_BYTES)};
 	ProtobufCAllocator allocator = decode_allocator(arena);
 	const Etcdserverpb__RangeResponse *response;
-	uint8_t *bytes = NULL;
-	uint64_t length;
-	Status status = read_range(rpc, snapshot, &spec, arena, &bytes, &length);
+	Bytes range;
+	Status status = queue_read(call, search, shared, &spec, arena, &range);
 
-	if (status == RUSD_OK && length == 0)
+	if (status == RUSD_OK && range.length == 0)
 		status = RUSD_NOT_FOUND;
 	if (status != RUSD_OK)
 		return status;
@@ -96,7 +125,7 @@ queue_find(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t befor
 	 * The bytes have only the field `kvs` of a RangeResponse.  That is a valid RangeResponse,
 	 * because a message may leave out any field.
 	 */
-	response = etcdserverpb__range_response__unpack(&allocator, length, bytes);
+	response = etcdserverpb__range_response__unpack(&allocator, range.length, range.data);
 	if (response == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	*found = (CreatedKey){.key = bytes_of_data(response->kvs[0]->key),
@@ -118,6 +147,7 @@ typedef struct Observer
 	SmallSource small;
 	Queue queue;
 	ChangeWait wait;
+	Measuring search; /* for the leader */
 	Arena leader_memory;
 	CreatedKey leader; /* the leader's key; revision 0: nobody leads */
 	int64_t sent;      /* revision of the latest version of the leader's key that was sent */
@@ -132,9 +162,9 @@ typedef struct Observer
 /* ---- finding the next message ---- */
 
 static Status
-observe_find_leader(Observer *observer, const Snapshot *snapshot, RangeItem *item,
-					int64_t *revision)
+observe_find_leader(Observer *observer, SharedSnapshot *shared, RangeItem *item, int64_t *revision)
 {
+	const Snapshot *snapshot = &shared->snapshot;
 	Status status =
 		judge_read(observer->small.call, snapshot, observer->queue.begin, observer->queue.end);
 
@@ -142,7 +172,7 @@ observe_find_leader(Observer *observer, const Snapshot *snapshot, RangeItem *ite
 	if (status != RUSD_OK)
 		return judge_is_refusal(status) ? RUSD_END : status;
 	arena_reset(&observer->leader_memory);
-	status = queue_find(observer->small.call->rpc, snapshot, &observer->queue, 0,
+	status = queue_find(observer->small.call, &observer->search, shared, &observer->queue, 0,
 						&observer->leader_memory, &observer->leader);
 	if (status == RUSD_OK)
 		status = range_get(snapshot, observer->leader.key, snapshot->root.revision + 1, 0, item);
@@ -175,8 +205,9 @@ look_whether_gone(const Observer *observer, const Snapshot *snapshot)
  * is no news.
  */
 static Status
-find_next(Observer *observer, const Snapshot *snapshot, RangeItem *item, int64_t *revision)
+find_next(Observer *observer, SharedSnapshot *shared, RangeItem *item, int64_t *revision)
 {
+	const Snapshot *snapshot = &shared->snapshot;
 	Status status = RUSD_END;
 
 	if (observer->leader.revision != 0)
@@ -190,7 +221,7 @@ find_next(Observer *observer, const Snapshot *snapshot, RangeItem *item, int64_t
 	if (status == RUSD_OK && item->create_revision != observer->leader.revision)
 		status = RUSD_END;
 	if (status == RUSD_END)
-		return observe_find_leader(observer, snapshot, item, revision);
+		return observe_find_leader(observer, shared, item, revision);
 	*revision = status == RUSD_OK ? item->mod_revision : 0;
 	return status;
 }
@@ -202,18 +233,19 @@ find_next(Observer *observer, const Snapshot *snapshot, RangeItem *item, int64_t
 static Status
 make_next(Observer *observer)
 {
-	Rpc *rpc = observer->small.call->rpc;
-	SharedSnapshot *shared;
+	RpcCall *call = observer->small.call;
+	Rpc *rpc = call->rpc;
+	SharedSnapshot *shared = answer_is_ended(call) ? NULL : call->kept;
 	RangeItem item;
 	int64_t revision;
 	uint64_t length;
 	uint8_t *bytes, *at;
-	Status status = snapshot_current(rpc, &shared);
+	Status status = shared != NULL ? RUSD_OK : snapshot_current(rpc, &shared);
 
 	if (status == RUSD_OK)
-		status = find_next(observer, &shared->snapshot, &item, &revision);
+		status = find_next(observer, shared, &item, &revision);
 	if (status == RUSD_AGAIN)
-		watch_stream_wake(observer->wait.stream, rpc->now_ns + RETRY_NS);
+		watch_stream_wake(observer->wait.stream, call->kept != NULL ? 0 : rpc->now_ns + RETRY_NS);
 	if (status == RUSD_NOT_FOUND)
 	{
 		change_wait_again(&observer->wait);
@@ -242,9 +274,13 @@ observer_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *messag
 {
 	Observer *observer = (Observer *) source;
 	RpcCall *call = observer->small.call;
-	Status status = call->ending != RUSD_OK ? call->ending : make_next(observer);
+	Status status = call->ending;
 
 	*message = (NetMessage){0};
+	if (status == RUSD_OK)
+		status = watch_stream_may_read(observer->wait.stream) ? make_next(observer) : RUSD_AGAIN;
+	if (status != RUSD_AGAIN)
+		snapshot_let_go(call);
 	if (status == RUSD_OK)
 	{
 		small_source_begin(&observer->small, buffer, max, message);
@@ -259,6 +295,7 @@ observer_close(NetSource *source)
 {
 	Observer *observer = (Observer *) source;
 
+	finish_range(observer->small.call->rpc, &observer->search.open);
 	arena_destroy(&observer->leader_memory);
 	arena_destroy(&observer->memory);
 	/* This must come last, because it may free the call. */

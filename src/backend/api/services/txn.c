@@ -34,18 +34,25 @@ typedef struct TxnState
  * made sub changes.  This view has the keys that a range returns, the keys that a delete has deleted,
  * and the value that a put has replaced.
  *
- * This file goes through the request and its program at the same time, but only through the
- * branches that were taken.  It makes a Node for each operation, and adds up the lengths.  Then it
+ * This file first finds the branches that were taken, and then goes through those of the
+ * request.  It makes a Node for each operation, and adds up the lengths.  Then it
  * turns the nodes into the parts of the answer: bytes in memory, and ranges that are read while the
  * answer is sent.  That takes a few hundred bytes for each operation.
  *
- * If a transaction only reads, its ranges are measured in slices.  Each slice goes through the
- * transaction from the beginning, and finds the ranges that the slices before it have measured.
- * After a write, all is measured in one go.
+ * The compares are evaluated and the ranges measured in slices.  Each slice goes through the
+ * transaction from the beginning, and skips the nodes that earlier slices have finished.
  */
 
 #define FIELD_SUCCEEDED 2
 #define FIELD_RESPONSES 3
+
+/* How far a walk through the transaction has got. */
+typedef struct WalkPlace
+{
+	struct Node **end; /* the link to the next node */
+	uint32_t ordinal;  /* how many transactions the walk has entered */
+	uint64_t sub;      /* how many changes the operations so far have made */
+} WalkPlace;
 
 /* The answer to one operation, in a branch that was taken. */
 typedef struct Node
@@ -58,24 +65,23 @@ typedef struct Node
 	/* length of the operation's whole answer, without the tag and length in front */
 	uint64_t length;
 	RangeSpec *spec; /* the range to read while the answer is sent; NULL: there is none */
+	uint8_t *keys;   /* the encoded range, if it was read already */
 	bool succeeded;
-	bool is_measured; /* found and spec are known */
+	WalkPlace after; /* after.end is NULL until the node is finished */
 } Node;
 
 typedef struct Walk
 {
-	Measuring measuring;
+	Measuring *measuring;
 	RpcCall *call;
 	const Snapshot *snapshot;
-	const uint8_t *ops;
-	uint64_t choices; /* whether the compares hold, as in Reply.value */
-	uint32_t ordinal; /* how many transactions the walk has entered */
-	int64_t main;     /* the main revision at which the transaction has run */
-	uint64_t sub;     /* how many changes the operations so far have made */
+	Branches branches;
+	int64_t main; /* the main revision at which the transaction has run */
+	WalkPlace at;
 	Node *first;
-	Node **end;
 	uint32_t nodes;
 	uint32_t ranges;
+	uint64_t held; /* bytes in all Node.keys */
 } Walk;
 
 /* The whole answer. */
@@ -88,27 +94,37 @@ typedef struct Maker
 	uint8_t *at;
 } Maker;
 
-static Status walk_txn(Walk *walk, const Etcdserverpb__TxnRequest *txn, uint32_t *offset,
-					   bool *succeeded, uint64_t *length);
+static Status walk_txn(Walk *walk, const Etcdserverpb__TxnRequest *txn, bool *succeeded,
+					   uint64_t *length);
 
 /* ---- going through the transaction ---- */
 
-static Status
-measure_node(Walk *walk, Node *node, const RangeSpec *spec)
+/*
+ * The sorter still has a short result, which a second reader would have to sort again.  An inner call
+ * could not do that in slices.
+ */
+static bool
+should_hold(const Walk *walk, const RangeSpec *spec, uint64_t bytes)
 {
-	Rpc *rpc = walk->call->rpc;
-	Status status;
+	return spec->target != SORT_KEY &&
+		   (walk->held + bytes <= SMALL_ANSWER || walk->call->method == NULL);
+}
 
-	if (node->is_measured)
-		return RUSD_OK;
-	status = measure_range(rpc, &walk->measuring, walk->snapshot, spec, &node->found);
-	if (status == RUSD_AGAIN)
-		return status;
-	finish_range(rpc, &walk->measuring.open);
-	node->is_measured = status == RUSD_OK;
-	if (status != RUSD_OK || node->found.bytes == 0)
-		return status;
-	node->spec = arena_alloc(&walk->call->arena, sizeof(*spec));
+/* Notes how the answer gets the keys that were just measured. */
+static Status
+note_keys(Walk *walk, Node *node, const RangeSpec *spec)
+{
+	Arena *arena = &walk->call->arena;
+
+	if (should_hold(walk, spec, node->found.bytes))
+	{
+		node->keys = arena_alloc(arena, node->found.bytes);
+		walk->held += node->found.bytes;
+		return node->keys == NULL
+				   ? RUSD_MEMORY_EXCEEDED
+				   : pull_whole_range(&walk->measuring->open, node->found.bytes, node->keys);
+	}
+	node->spec = arena_alloc(arena, sizeof(*spec));
 	if (node->spec == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	*node->spec = *spec;
@@ -116,42 +132,35 @@ measure_node(Walk *walk, Node *node, const RangeSpec *spec)
 	return RUSD_OK;
 }
 
-/*
- * Makes the node for one operation, unless an earlier slice has made it.  Before the call, *offset
- * is the place of this operation in the program.  After the call, it is the place of the next
- * operation.
- */
 static Status
-walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint32_t *offset, uint64_t *length)
+measure_node(Walk *walk, Node *node, const RangeSpec *spec)
 {
+	Measuring *measuring = walk->measuring;
+	Status status;
+
+	if (limit_is_spent(&measuring->left))
+		return RUSD_AGAIN;
+	status = measure_range(walk->call->rpc, measuring, walk->snapshot, spec, &node->found);
+	if (status == RUSD_AGAIN)
+		return status;
+	limit_spend(&measuring->left, KEYS_PER_LOOKUP);
+	if (status == RUSD_OK && node->found.bytes > 0)
+		status = note_keys(walk, node, spec);
+	finish_range(walk->call->rpc, &measuring->open);
+	return status;
+}
+
+/* Fills the node of a range, a put or a delete. */
+static Status
+measure_op(Walk *walk, Node *node)
+{
+	const Etcdserverpb__RequestOp *request = node->op;
 	const Etcdserverpb__RangeRequest *range = request->request_range;
 	const Etcdserverpb__PutRequest *put = request->request_put;
 	const Etcdserverpb__DeleteRangeRequest *delete = request->request_delete_range;
-	RangeSpec spec = {.view_main = walk->main, .view_sub = walk->sub};
-	Node *node = *walk->end;
+	RangeSpec spec = {.view_main = walk->main, .view_sub = walk->at.sub};
 	Status status = RUSD_OK;
-	Op op;
 
-	if (node == NULL)
-	{
-		node = arena_zalloc(&walk->call->arena, sizeof(*node));
-		if (node == NULL)
-			return RUSD_MEMORY_EXCEEDED;
-		node->op = request;
-		*walk->end = node;
-		walk->nodes++;
-	}
-	walk->end = &node->next;
-	if (request->request_case == CASE(TXN))
-	{
-		status = walk_txn(walk, request->request_txn, offset, &node->succeeded, &node->length);
-		/* The answer to a nested transaction has a header, but it is empty (TXN-42). */
-		node->length += framed_size(0);
-		*length += framed_size(framed_size(node->length));
-		return status;
-	}
-	op_at(walk->ops, *offset, &op);
-	*offset = op.next;
 	node->length = 0;
 	if (request->request_case == CASE(RANGE))
 	{
@@ -160,7 +169,7 @@ walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint32_t *offset, ui
 		 * does not show the changes of the transaction.
 		 */
 		range_spec(range, range->revision > 0 ? range->revision + 1 : walk->main,
-				   range->revision > 0 ? 0 : walk->sub, &spec);
+				   range->revision > 0 ? 0 : walk->at.sub, &spec);
 		status = measure_node(walk, node, &spec);
 		node->length =
 			varint_field_size(node->found.more) + varint_field_size((uint64_t) node->found.count);
@@ -171,7 +180,7 @@ walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint32_t *offset, ui
 		spec.field_tag = WIRE_TAG(2, WIRE_BYTES);
 		if (put->prev_kv)
 			status = measure_node(walk, node, &spec);
-		walk->sub++;
+		walk->at.sub++;
 	}
 	else
 	{
@@ -180,13 +189,46 @@ walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint32_t *offset, ui
 		spec.count_only = !delete->prev_kv;
 		spec.field_tag = WIRE_TAG(3, WIRE_BYTES);
 		status = measure_node(walk, node, &spec);
-		walk->sub += (uint64_t) node->found.count;
+		walk->at.sub += (uint64_t) node->found.count;
 		node->length = varint_field_size((uint64_t) node->found.count);
 	}
-	node->revision = walk->sub == 0 ? walk->main - 1 : walk->main;
+	node->revision = walk->at.sub == 0 ? walk->main - 1 : walk->main;
 	node->length += header_encode(NULL, node->revision, NULL) + node->found.bytes;
-	*length += framed_size(framed_size(node->length));
 	return status;
+}
+
+/* Makes the node for one operation, unless an earlier slice has finished it. */
+static Status
+walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint64_t *length)
+{
+	Node *node = *walk->at.end;
+
+	if (node == NULL)
+	{
+		node = arena_zalloc(&walk->call->arena, sizeof(*node));
+		if (node == NULL)
+			return RUSD_MEMORY_EXCEEDED;
+		node->op = request;
+		*walk->at.end = node;
+		walk->nodes++;
+	}
+	if (node->after.end == NULL)
+	{
+		bool is_txn = request->request_case == CASE(TXN);
+		Status status;
+
+		walk->at.end = &node->next;
+		status = is_txn ? walk_txn(walk, request->request_txn, &node->succeeded, &node->length)
+						: measure_op(walk, node);
+		if (status != RUSD_OK)
+			return status;
+		/* The answer to a nested transaction has a header, but it is empty (TXN-42). */
+		node->length += is_txn ? framed_size(0) : 0;
+		node->after = walk->at;
+	}
+	walk->at = node->after;
+	*length += framed_size(framed_size(node->length));
+	return RUSD_OK;
 }
 
 /*
@@ -194,42 +236,34 @@ walk_op(Walk *walk, const Etcdserverpb__RequestOp *request, uint32_t *offset, ui
  * without its header.
  */
 static Status
-walk_txn(Walk *walk, const Etcdserverpb__TxnRequest *txn, uint32_t *offset, bool *succeeded,
-		 uint64_t *length)
+walk_txn(Walk *walk, const Etcdserverpb__TxnRequest *txn, bool *succeeded, uint64_t *length)
 {
-	Etcdserverpb__RequestOp *const *branch = txn->failure;
-	size_t count = txn->n_failure;
-	uint32_t at;
+	bool holds = walk->branches.holds[walk->at.ordinal++];
+	Etcdserverpb__RequestOp *const *branch = holds ? txn->success : txn->failure;
+	size_t count = holds ? txn->n_success : txn->n_failure;
 	Status status = RUSD_OK;
-	Op op, other;
 
-	op_at(walk->ops, *offset, &op);
-	at = *offset = (uint32_t) op.header->number;
-	/* The program has a jump over the failure branch, if there is one. */
-	if (txn->n_failure > 0)
-	{
-		op_at(walk->ops, at - (uint32_t) sizeof(OpHeader), &other);
-		*offset = (uint32_t) other.header->number;
-	}
-	if (txn->n_compare == 0)
-		*succeeded = true;
-	else if (likely(walk->ordinal < TXN_CHOICES))
-		*succeeded = (walk->choices >> walk->ordinal & 1) != 0;
-	else
-		status = store_compare(walk->snapshot, walk->ops, &op, walk->main, succeeded);
-	walk->ordinal++;
-	if (*succeeded)
-	{
-		branch = txn->success;
-		count = txn->n_success;
-		at = op.next;
-		for (size_t i = 0; i < txn->n_compare; i++, at = other.next)
-			op_at(walk->ops, at, &other);
-	}
-	*length = varint_field_size(*succeeded);
+	*succeeded = holds;
+	*length = varint_field_size(holds);
 	for (size_t i = 0; i < count && status == RUSD_OK; i++)
-		status = walk_op(walk, branch[i], &at, length);
+		status = walk_op(walk, branch[i], length);
 	return status;
+}
+
+static Status
+walk_prepare(Walk *walk, RpcCall *call)
+{
+	const TxnState *state = call->state;
+
+	walk->call = call;
+	return branches_begin(&walk->branches, &call->arena,
+						  (Bytes){state->payload + sizeof(EntryHeader), state->ops_length});
+}
+
+static Status
+walk_choose(Walk *walk)
+{
+	return branches_choose(&walk->branches, walk->snapshot, walk->main, &walk->measuring->left);
 }
 
 /*
@@ -313,7 +347,12 @@ make_node(Maker *maker, const Node *node)
 	maker->at += header_encode(NULL, node->revision, maker->at);
 	if (node->op->request_case == CASE(DELETE_RANGE))
 		maker->at = put_varint_field(maker->at, 2, (uint64_t) node->found.count);
-	if (node->found.bytes > 0)
+	if (node->keys != NULL)
+	{
+		memcpy(maker->at, node->keys, node->found.bytes);
+		maker->at += node->found.bytes;
+	}
+	else if (node->found.bytes > 0)
 		make_part(maker, node->spec, node->found.bytes);
 	if (node->op->request_case == CASE(RANGE))
 		maker->at = range_put_tail(maker->at, node->found.more, node->found.count);
@@ -325,14 +364,11 @@ make_answer(Walk *walk, int64_t revision, Maker *maker)
 {
 	const ControlState *control = rpc_control(walk->call->rpc);
 	Arena *arena = &walk->call->arena;
-	uint32_t offset = 0;
 	bool succeeded;
 	Status status;
 
-	walk->end = &walk->first;
-	walk->sub = 0;
-	walk->ordinal = 0;
-	status = walk_txn(walk, walk->call->request, &offset, &succeeded, &maker->length);
+	walk->at = (WalkPlace){.end = &walk->first};
+	status = walk_txn(walk, walk->call->request, &succeeded, &maker->length);
 	if (status != RUSD_OK)
 		return status;
 	walk->call->changes.steps = walk->first;
@@ -340,7 +376,7 @@ make_answer(Walk *walk, int64_t revision, Maker *maker)
 	maker->count = 0;
 	maker->parts = arena_alloc(arena, (walk->ranges + 1) * sizeof(*maker->parts));
 	maker->begin = maker->at =
-		arena_alloc(arena, HEADER_MAX + (size_t) (walk->nodes + 1) * NODE_LITERAL_MAX);
+		arena_alloc(arena, HEADER_MAX + (size_t) (walk->nodes + 1) * NODE_LITERAL_MAX + walk->held);
 	if (maker->parts == NULL || maker->at == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	maker->at += header_encode(control, revision, maker->at);
@@ -355,6 +391,7 @@ make_answer(Walk *walk, int64_t revision, Maker *maker)
 
 typedef struct ReadTxn
 {
+	Measuring measuring;
 	Walk walk;
 	Maker maker;
 } ReadTxn;
@@ -373,20 +410,46 @@ only_ranges(Etcdserverpb__RequestOp *const *ops, size_t count, bool *serializabl
 	return true;
 }
 
+/* Checks the revisions of all ranges before the first one is read (TXN-30). */
+static Status
+check_revisions(const Walk *walk)
+{
+	const Etcdserverpb__TxnRequest *txn = walk->call->request;
+	const RootState *root = &walk->snapshot->root;
+	bool holds = walk->branches.holds[0];
+	Status status = RUSD_OK;
+
+	for (size_t i = 0; i < (holds ? txn->n_success : txn->n_failure) && status == RUSD_OK; i++)
+	{
+		int64_t revision = (holds ? txn->success : txn->failure)[i]->request_range->revision;
+
+		/* In a transaction a negative revision does not mean the newest one, as it does elsewhere. */
+		status = revision != 0 && revision < root->compacted ? RUSD_COMPACTED
+															 : store_check_revision(root, revision);
+	}
+	return status;
+}
+
 static Status
 measure_and_answer_txn(RpcCall *call)
 {
 	ReadTxn *read = (ReadTxn *) call->measuring;
 	const Maker *maker = &read->maker;
-	Status status = make_answer(&read->walk, read->walk.main - 1, &read->maker);
+	Status status = measure_begin_slice(call, &read->measuring);
 
+	if (status == RUSD_OK)
+		status = walk_choose(&read->walk);
+	if (status == RUSD_OK && read->walk.first == NULL)
+		status = check_revisions(&read->walk);
+	if (status == RUSD_OK)
+		status = make_answer(&read->walk, read->walk.main - 1, &read->maker);
 	if (measure_goes_on(call, status))
 	{
 		call->step = measure_and_answer_txn;
 		return RUSD_OK;
 	}
 	if (status == RUSD_OK && maker->length > SMALL_ANSWER)
-		status = snapshot_keep(call, read->walk.measuring.shared);
+		status = snapshot_keep(call, read->measuring.shared);
 	if (status != RUSD_OK)
 		return measure_end(call, status);
 	count_nodes(&read->walk);
@@ -400,13 +463,10 @@ static Status
 read_txn(RpcCall *call)
 {
 	const Etcdserverpb__TxnRequest *txn = call->request;
-	Etcdserverpb__RequestOp *const *branch = txn->success;
-	size_t count = txn->n_success;
-	bool serializable = true, holds = true;
+	bool serializable = true;
 	SharedSnapshot *shared;
 	ReadTxn *read;
 	Status status;
-	Op op;
 
 	only_ranges(txn->success, txn->n_success, &serializable);
 	only_ranges(txn->failure, txn->n_failure, &serializable);
@@ -416,64 +476,60 @@ read_txn(RpcCall *call)
 	read = arena_zalloc(&call->arena, sizeof(*read));
 	if (read == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	read->walk = (Walk){.measuring = {.shared = shared, .left = KEYS_PER_SLICE},
-						.call = call,
-						.ops = ((TxnState *) call->state)->payload + sizeof(EntryHeader),
+	read->measuring.shared = shared;
+	read->walk = (Walk){.measuring = &read->measuring,
 						.snapshot = &shared->snapshot,
 						.main = shared->snapshot.root.revision + 1};
-	op_at(read->walk.ops, 0, &op);
-	if (txn->n_compare > 0)
-		status = store_compare(&shared->snapshot, read->walk.ops, &op, read->walk.main, &holds);
-	read->walk.choices = holds;
-	if (!holds)
-	{
-		branch = txn->failure;
-		count = txn->n_failure;
-	}
-	/* Check the revisions of all ranges before the first one is read (TXN-30). */
-	for (size_t i = 0; i < count && status == RUSD_OK; i++)
-	{
-		int64_t revision = branch[i]->request_range->revision;
-
-		/* In a transaction a negative revision does not mean the newest one, as it does elsewhere. */
-		status = revision != 0 && revision < shared->snapshot.root.compacted
-					 ? RUSD_COMPACTED
-					 : store_check_revision(&shared->snapshot.root, revision);
-	}
-	if (status != RUSD_OK)
-		return status;
-	call->measuring = &read->walk.measuring;
-	return measure_and_answer_txn(call);
+	call->measuring = &read->measuring;
+	status = walk_prepare(&read->walk, call);
+	return status == RUSD_OK ? measure_and_answer_txn(call) : status;
 }
 
 /* ==== a transaction that writes ==== */
 
+typedef struct WriteTxn
+{
+	WriteAnswer answer;
+	Walk walk;
+} WriteTxn;
+
+static Status
+measure_written(RpcCall *call)
+{
+	WriteTxn *write = (WriteTxn *) call->measuring;
+	Maker maker;
+	Status status = walk_choose(&write->walk);
+
+	if (status == RUSD_OK)
+		status = make_answer(&write->walk, write->answer.reply.revision, &maker);
+	if (status != RUSD_AGAIN)
+		count_nodes(&write->walk);
+	if (status != RUSD_OK)
+		return status;
+	write->answer.parts = maker.parts;
+	write->answer.count = maker.count;
+	write->answer.length = maker.length;
+	return RUSD_OK;
+}
+
 static Status
 write_replied(RpcCall *call, const Reply *reply)
 {
-	const TxnState *state = call->state;
-	Walk walk = {.measuring = {.left = UINT64_MAX},
-				 .call = call,
-				 .ops = state->payload + sizeof(EntryHeader),
-				 .choices = reply->value,
-				 .main = reply_main(reply)};
-	Snapshot snapshot;
-	Maker maker;
-	Status status;
+	WriteTxn *write = arena_zalloc(&call->arena, sizeof(*write));
 
-	if ((reply->flags & REPLY_PINNED) != 0)
+	Check((reply->flags & REPLY_PINNED) != 0 || txn_answer_is_known(call->request));
+	if (write == NULL || walk_prepare(&write->walk, call) != RUSD_OK)
 	{
-		snapshot_of_reply(call->rpc->access, reply, &snapshot);
-		walk.snapshot = &snapshot;
+		reply_unpin(call->rpc, reply);
+		return RUSD_MEMORY_EXCEEDED;
 	}
-	else
-		Check(txn_answer_is_known(call->request));
-	status = make_answer(&walk, reply->revision, &maker);
-	count_nodes(&walk);
-	if (status == RUSD_OK)
-		return answer_reply(call, reply, walk.snapshot, maker.parts, maker.count, maker.length);
-	reply_unpin(call->rpc, reply);
-	return status;
+	write->walk.measuring = &write->answer.measuring;
+	write->walk.snapshot = &write->answer.snapshot;
+	write->walk.main = reply_main(reply);
+	write->walk.branches.given = TXN_CHOICES;
+	write->walk.branches.given_bits = reply->value;
+	write->answer.measure = measure_written;
+	return answer_write(call, reply, &write->answer);
 }
 
 static Status

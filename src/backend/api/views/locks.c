@@ -15,6 +15,7 @@
 #include "api/services/queue.h"
 #include "api/services/services.h"
 #include "base/ipc/locks.h"
+#include "base/utils/heap.h"
 #include "base/utils/utf8.h"
 #include "storage/store/lease.h"
 
@@ -39,7 +40,11 @@ typedef struct Listing
 	size_t count;
 	/* The response. */
 	FoundKey **sorted; /* by name and create revision */
+	uint32_t unsorted; /* this many of them are still a heap */
 	size_t done;
+	Rusdpb__Lock *unchecked; /* the newest lock, until find_blocker() has finished with it */
+	Queue queue;             /* its range */
+	Measuring search;
 	Rusdpb__LocksResponse response;
 } Listing;
 
@@ -147,52 +152,65 @@ search_next(RpcCall *call, const Snapshot *snapshot)
 
 /* ==== the response ==== */
 
-static int
-compare_found(const void *left, const void *right)
+static bool
+found_comes_before(const void *unused, FoundKey *const *left, FoundKey *const *right)
 {
-	const FoundKey *a = *(FoundKey *const *) left, *b = *(FoundKey *const *) right;
-	int order = compare_bytes(a->name, b->name);
+	int order = compare_bytes((*left)->name, (*right)->name);
 
-	if (order != 0)
-		return order;
-	return (a->message.create_revision > b->message.create_revision) -
-		   (a->message.create_revision < b->message.create_revision);
+	(void) unused;
+	return order != 0 ? order < 0
+					  : (*left)->message.create_revision < (*right)->message.create_revision;
+}
+
+typedef FoundKey *FoundPointer;
+DEFINE_HEAP(found, FoundPointer, const void *, found_comes_before)
+
+/* One step of a heapsort. */
+static void
+sort_next(RpcCall *call)
+{
+	Listing *listing = call->state;
+
+	work_charge(call->rpc, 1);
+	if (listing->found == NULL)
+	{
+		found_pop(NULL, listing->sorted, listing->unsorted--);
+		return;
+	}
+	found_add(NULL, listing->sorted, listing->unsorted++, listing->found);
+	listing->found = listing->found->next;
 }
 
 static Status
-sort_found(RpcCall *call)
+begin_response(RpcCall *call)
 {
 	Listing *listing = call->state;
-	FoundKey *found = listing->found;
 
 	listing->sorted = arena_alloc(&call->arena, listing->count * sizeof(FoundKey *));
 	listing->response.locks = arena_alloc(&call->arena, listing->count * sizeof(Rusdpb__Lock *));
 	if (listing->sorted == NULL || listing->response.locks == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	for (size_t i = 0; found != NULL; found = found->next)
-		listing->sorted[i++] = found;
-	qsort(listing->sorted, listing->count, sizeof(FoundKey *), compare_found);
 	/* Read after the entries, so that it covers any that were dropped meanwhile. */
 	listing->response.complete_after = atomic_load(&call->rpc->shm->locks->complete_after);
 	return RUSD_OK;
 }
 
-/* Any older key with the prefix blocks the whole queue (LOCK-10).  Counts the keys in *work. */
+/* Any older key with the prefix blocks the whole queue (LOCK-10).  RUSD_AGAIN: call it again. */
 static Status
-find_blocker(RpcCall *call, const Snapshot *snapshot, Rusdpb__Lock *lock, uint64_t *work)
+find_blocker(RpcCall *call, Rusdpb__Lock *lock)
 {
+	Listing *listing = call->state;
+	const Snapshot *snapshot = &call->kept->snapshot;
 	CreatedKey oldest;
 	RangeItem item;
-	Queue queue;
-	uint64_t keys = 0;
-	Status status = queue_of(call, bytes_of_data(lock->name), &queue);
+	uint64_t keys;
+	Status status =
+		queue_count(call->rpc, snapshot, &listing->queue, snapshot->root.revision, &keys);
 
-	if (status == RUSD_OK)
-		status = queue_count(call->rpc, snapshot, &queue, snapshot->root.revision, &keys);
-	*work += keys;
 	if (status != RUSD_OK || keys == lock->n_queue)
 		return status;
-	status = queue_find(call->rpc, snapshot, &queue, 0, &call->arena, &oldest);
+	status =
+		queue_find(call, &listing->search, call->kept, &listing->queue, 0, &call->arena, &oldest);
 	if (status != RUSD_OK || oldest.revision >= lock->queue[0]->create_revision)
 		return status;
 	status = range_get(snapshot, oldest.key, snapshot->root.revision + 1, 0, &item);
@@ -210,7 +228,7 @@ find_blocker(RpcCall *call, const Snapshot *snapshot, Rusdpb__Lock *lock, uint64
 
 /* Adds the next name to the response, unless all its keys are known to be ordinary leased keys. */
 static Status
-add_next_lock(RpcCall *call, const Snapshot *snapshot, uint64_t *work)
+add_next_lock(RpcCall *call)
 {
 	Listing *listing = call->state;
 	FoundKey **keys = listing->sorted + listing->done;
@@ -222,6 +240,7 @@ add_next_lock(RpcCall *call, const Snapshot *snapshot, uint64_t *work)
 		 listing->done++, count++)
 		is_lock |= keys[count]->message.in_table ||
 				   keys[count]->message.create_revision <= listing->response.complete_after;
+	work_charge(call->rpc, count);
 	if (!is_lock)
 		return RUSD_OK;
 	lock = arena_alloc(&call->arena, sizeof(*lock));
@@ -235,7 +254,8 @@ add_next_lock(RpcCall *call, const Snapshot *snapshot, uint64_t *work)
 	for (; lock->n_queue < count; lock->n_queue++)
 		lock->queue[lock->n_queue] = &keys[lock->n_queue]->message;
 	listing->response.locks[listing->response.n_locks++] = lock;
-	return find_blocker(call, snapshot, lock, work);
+	listing->unchecked = lock;
+	return queue_of(call, keys[0]->name, &listing->queue);
 }
 
 /* ==== the call ==== */
@@ -243,7 +263,10 @@ add_next_lock(RpcCall *call, const Snapshot *snapshot, uint64_t *work)
 static void
 listing_end(RpcCall *call)
 {
-	arena_destroy(&((Listing *) call->state)->key_memory);
+	Listing *listing = call->state;
+
+	arena_destroy(&listing->key_memory);
+	finish_range(call->rpc, &listing->search.open);
 	snapshot_let_go(call);
 }
 
@@ -252,21 +275,24 @@ respond_slice(RpcCall *call)
 {
 	Listing *listing = call->state;
 	Etcdserverpb__ResponseHeader header;
+	uint64_t work_end = work_slice_end(call->rpc);
 
 	if (call->kept == NULL)
 		return RUSD_SNAPSHOT_ENDED;
-	for (uint64_t work = 0; listing->done < listing->count; work++)
+	while (listing->done < listing->count || listing->unchecked != NULL)
 	{
-		Status status;
+		Status status = RUSD_OK;
 
-		if (work >= KEYS_PER_SLICE)
-		{
-			call_to_list(call, LIST_SLICE);
-			return RUSD_OK;
-		}
-		status = add_next_lock(call, &call->kept->snapshot, &work);
+		if (call->rpc->access->work >= work_end)
+			return call_yield(call);
+		if (listing->found != NULL || listing->unsorted > 1)
+			sort_next(call);
+		else if (listing->unchecked == NULL)
+			status = add_next_lock(call);
+		else if ((status = find_blocker(call, listing->unchecked)) == RUSD_OK)
+			listing->unchecked = NULL;
 		if (status != RUSD_OK)
-			return status;
+			return status == RUSD_AGAIN ? call_yield(call) : status;
 	}
 	if (snapshot_is_ended(&call->kept->snapshot))
 		return RUSD_SNAPSHOT_ENDED;
@@ -279,7 +305,7 @@ respond_slice(RpcCall *call)
 static Status
 search_ended(RpcCall *call)
 {
-	Status status = sort_found(call);
+	Status status = begin_response(call);
 
 	return status == RUSD_OK ? call_go_on(call, respond_slice) : status;
 }
@@ -288,8 +314,9 @@ static Status
 search_slice(RpcCall *call)
 {
 	Status status = call->kept == NULL ? RUSD_SNAPSHOT_ENDED : RUSD_OK;
+	uint64_t work_end = work_slice_end(call->rpc);
 
-	for (int work = 0; status == RUSD_OK && work < KEYS_PER_SLICE; work++)
+	while (status == RUSD_OK && call->rpc->access->work < work_end)
 		status = search_next(call, &call->kept->snapshot);
 	if (status == RUSD_OK)
 		call_to_list(call, LIST_SLICE);

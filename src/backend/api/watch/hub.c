@@ -87,6 +87,9 @@ enter_list(Watch *watch)
 		list->first = watch;
 	list->last = watch;
 	count_place(watch, 1);
+	/* A paused search has not compared this watch with the first changes of its revision. */
+	watch->is_suspect =
+		watch->place <= WATCH_SEARCHED && watch->stream->hub->paused[watch->place].revision != 0;
 }
 
 void
@@ -127,6 +130,34 @@ watch_stream_wake(WatchStream *stream, uint64_t due_ns)
 	stream->is_woken = true;
 	stream->next_woken = hub->woken;
 	hub->woken = stream;
+}
+
+/*
+ * The streams share one batch of work [rpc-25].  So that none starves, the one that has waited
+ * longest gets a slice in the next iteration even if the batch is spent.
+ */
+bool
+watch_stream_may_read(WatchStream *stream)
+{
+	WatchHub *hub = stream->hub;
+	Rpc *rpc = hub->rpc;
+
+	if (!account_try_run(stream->call))
+	{
+		watch_stream_wake(stream, stream->call->account->resume_ns);
+		return false;
+	}
+	if (unlikely(stream == hub->favored) && hub->favor_end == 0)
+		hub->favor_end = work_slice_end(rpc);
+	if (!work_is_spent(rpc) || (stream == hub->favored && rpc->access->work < hub->favor_end))
+	{
+		stream->turn = rpc->turn;
+		return true;
+	}
+	if (hub->starved == NULL || rpc->turn - stream->turn > rpc->turn - hub->starved->turn)
+		hub->starved = stream;
+	watch_stream_wake(stream, 0);
+	return false;
 }
 
 /*
@@ -376,13 +407,16 @@ wants_any(const Watch *watch, const ChangeWalk *walk, bool *wanted)
 static Status
 search_group(const WatchGroup *group, WatchPlace place, const ChangeWalk *walk)
 {
+	PageAccess *access = walk->snapshot->access;
 	Status status = RUSD_OK;
 
+	access->work++;
 	for (Watch *watch = group->waiting[place].first; watch != NULL && status == RUSD_OK;
 		 watch = watch->next)
 	{
 		bool wanted = false;
 
+		access->work++;
 		if (walk->change.main >= watch->position)
 			status = wants_any(watch, walk, &wanted);
 		if (status == RUSD_OK && wanted)
@@ -494,15 +528,50 @@ tell_found(WatchHub *hub, int64_t known)
 }
 
 /*
+ * Stops a search before this change, in the middle of a revision.  A watch cannot read that revision
+ * yet, so those that were found only there stay where they are, as suspects.
+ */
+static void
+pause_search(WatchHub *hub, WatchPlace place, const Change *change)
+{
+	Watch *watch;
+
+	while ((watch = hub->found) != NULL)
+	{
+		hub->found = watch->next_found;
+		watch->last = 0;
+		watch->is_suspect = true;
+		if (watch->position < change->main)
+			watch_is_concerned(watch, watch->position);
+	}
+	hub->found_count = 0;
+	hub->paused[place] = (SearchPause){.revision = change->main, .sub = change->sub};
+}
+
+/* Finds watches without looking at changes: all of them, or the suspects of revision `from`. */
+static void
+find_unseen(WatchHub *hub, WatchPlace place, int64_t from, bool all)
+{
+	for (const WatchStream *stream = hub->streams; stream != NULL; stream = stream->next)
+		for (Watch *watch = stream->oldest; watch != NULL; watch = watch->newer)
+			if (watch->place == place && (all || (watch->is_suspect && watch->position <= from)))
+				watch_search_find(watch, Max(from, watch->position));
+}
+
+/*
  * Looks for changes after the revision *seen, for the watches whose WatchPlace is `place`.  If a
  * change concerns such a watch, the watch becomes DUE.  Sets *seen to `until`, or to a lower
- * revision if there are more than `most` changes.  Returns RUSD_AGAIN if no snapshot is free now.
+ * revision if there are more than `most` changes, or more than a batch of work.  Returns RUSD_AGAIN
+ * if no snapshot is free now.
  */
 static Status
 watch_search(WatchHub *hub, WatchPlace place, uint32_t most, int64_t until, int64_t *seen)
 {
 	int64_t from = *seen + 1, revision = from;
 	int64_t begin;
+	const PageAccess *access = hub->rpc->access;
+	uint64_t work_end = access->work + WORK_PER_BATCH;
+	uint64_t sub = hub->paused[place].revision == from ? hub->paused[place].sub : 0;
 	SharedSnapshot *shared;
 	uint32_t count = 0;
 	ChangeWalk walk;
@@ -517,18 +586,25 @@ watch_search(WatchHub *hub, WatchPlace place, uint32_t most, int64_t until, int6
 	 * what is left of these changes: the keys of a clearing go before its record.
 	 */
 	begin = changes_begin(&shared->snapshot);
-	for (const WatchStream *stream = hub->streams; stream != NULL && from < begin;
-		 stream = stream->next)
-		for (Watch *watch = stream->oldest; watch != NULL; watch = watch->newer)
-			if (watch->place == place)
-				watch_search_find(watch, Max(from, watch->position));
-	for (status = changes_first(&walk, &shared->snapshot, Max(from, begin));
+	hub->paused[place].revision = 0;
+	if (from < begin || sub > 0)
+		find_unseen(hub, place, from, from < begin);
+	for (status = changes_from(&walk, &shared->snapshot, (uint64_t) Max(from, begin),
+							   from < begin ? 0 : sub);
 		 status == RUSD_OK && walk.change.main <= until; status = changes_next_whole(&walk))
 	{
-		if (walk.change.main != revision && count >= most)
+		bool is_spent = count > 0 && access->work >= work_end;
+
+		if (walk.change.main != revision && (count >= most || is_spent))
 		{
 			*seen = walk.change.main - 1;
 			tell_found(hub, *seen);
+			return RUSD_OK;
+		}
+		if (is_spent)
+		{
+			*seen = walk.change.main - 1;
+			pause_search(hub, place, &walk.change);
 			return RUSD_OK;
 		}
 		revision = walk.change.main;
@@ -549,8 +625,8 @@ watch_search(WatchHub *hub, WatchPlace place, uint32_t most, int64_t until, int6
 
 /*
  * In one turn, the watches that are WAITING look at CHANGES_A_TURN new changes, and the search of
- * the history looks at CHANGES_A_SEARCH old changes.  Neither stops in the middle of a revision, so
- * both may look at more changes.
+ * the history looks at CHANGES_A_SEARCH old changes.  Both then finish the revision, unless that takes
+ * more than a batch of work.
  */
 #define CHANGES_A_TURN 10000
 #define CHANGES_A_SEARCH 2000
@@ -744,7 +820,9 @@ watches_turn(Rpc *rpc)
 
 	if (hub == NULL)
 		return;
-	hub->read = 0;
+	hub->favored = hub->starved;
+	hub->favor_end = 0;
+	hub->starved = NULL;
 	hub->due_ns = UINT64_MAX;
 	/*
 	 * A watch can begin when the applier has started to report changes in its range.  Such watches

@@ -22,6 +22,8 @@
 #define REVISIONS_A_MESSAGE 1000
 /* After this many changes, the backend adds no further revision to a message. */
 #define CHANGES_A_MESSAGE 2000
+/* A revision with more changes is read in slices, even if few of them are events. */
+#define CHANGES_A_REVISION 4000
 /* A resumed watch that finds no event in this many changes waits for the shared search or a plan. */
 #define CHANGES_WITHOUT_EVENT 128
 
@@ -114,6 +116,7 @@ fill_batch(BatchRead *read, const Snapshot *snapshot)
 	bool is_known = watch->known >= watch->position;
 	int64_t until = is_known ? watch->last : watch->stream->hub->seen;
 	int64_t end = (is_known ? watch->known : until) + 1;
+	uint32_t earlier = 0; /* changes of earlier revisions */
 	Status status;
 
 	for (status = changes_first(&read->walk, snapshot, watch_plan_next(watch, watch->position));
@@ -126,9 +129,12 @@ fill_batch(BatchRead *read, const Snapshot *snapshot)
 			end_revision(read, read->walk.change.main);
 			if (is_batch_complete(read))
 				return RUSD_OK;
+			earlier = read->changes;
 		}
 		read->changes++;
-		status = watch_wants(watch, &read->walk, &wanted);
+		status = read->changes - earlier > CHANGES_A_REVISION
+					 ? RUSD_AGAIN
+					 : watch_wants(watch, &read->walk, &wanted);
 		if (status == RUSD_OK && wanted)
 			status = add_event(read);
 		if (status != RUSD_OK)
@@ -182,7 +188,6 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 	batch->length = 0;
 	batch->is_large = false;
 	status = fill_batch(&read, snapshot);
-	hub->read += read.changes;
 	if (status != RUSD_OK)
 		return status;
 	batch->reader = watch;
@@ -192,7 +197,10 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 
 /* ---- a revision that does not fit into a batch ---- */
 
-/* Returns RUSD_END if the revision has no further change that the client wants to hear of. */
+/*
+ * Returns RUSD_END if the revision has no further change that the client wants to hear of.  After
+ * RUSD_AGAIN the stream will be woken, and must call this again.
+ */
 static Status
 next_wanted(const Watch *watch, ChangeWalk *walk)
 {
@@ -207,6 +215,8 @@ next_wanted(const Watch *watch, ChangeWalk *walk)
 			status = RUSD_END;
 		if (status == RUSD_OK)
 			status = watch_wants(watch, walk, &wanted);
+		if (status == RUSD_OK && !wanted && !watch_stream_may_read(watch->stream))
+			status = RUSD_AGAIN;
 	} while (status == RUSD_OK && !wanted);
 	return status;
 }
@@ -243,14 +253,41 @@ watch_large_begin(Watch *watch, SharedSnapshot *shared)
 	status = changes_first(&walk, &call->kept->snapshot, stream->hub->batch.end);
 	if (status == RUSD_OK)
 		status = watch_wants(watch, &walk, &wanted);
-	if (status == RUSD_OK && !wanted)
-		status = next_wanted(watch, &walk);
 	if (status != RUSD_OK)
 		return status;
 	stream->large->watch = watch;
+	stream->large->revision = walk.change.main;
 	stream->large->walk = walk;
+	stream->large->is_passed = !wanted;
 	stream->large->is_measuring = false;
 	return RUSD_OK;
+}
+
+/* Moves large->walk to the next event that must be sent, unless it is there. */
+static Status
+find_unsent(LargeRevision *large)
+{
+	Status status = large->is_passed ? next_wanted(large->watch, &large->walk) : RUSD_OK;
+
+	large->is_passed = status != RUSD_OK;
+	return status;
+}
+
+static void
+end_large(WatchStream *stream, bool found)
+{
+	LargeRevision *large = stream->large;
+	Watch *watch = large->watch;
+
+	snapshot_let_go(stream->call);
+	large->watch = NULL;
+	if (watch->place == WATCH_CANCELED)
+		watch_free(watch);
+	else
+	{
+		watch->position = large->revision + 1;
+		watch_has_read(watch, found);
+	}
 }
 
 /*
@@ -269,30 +306,33 @@ watch_large_measure(WatchStream *stream, size_t room)
 	bool previous = (watch->wish.options & WATCH_PREVIOUS) != 0;
 	bool fragments = (watch->wish.options & WATCH_FRAGMENTS) != 0;
 	uint64_t most = fragments ? (uint64_t) config.max_request_bytes + 512 * 1024 : LARGEST_ANSWER;
-	Status status = RUSD_OK;
+	Status status;
 
 	if (!large->is_measuring)
 	{
 		*ahead = large->walk;
 		large->left = 0;
+		large->is_counted = false;
 	}
 	large->is_measuring = true;
-	for (uint32_t looked = 0; status == RUSD_OK; looked++)
+	for (;;)
 	{
 		EventEncoder encoder;
 		uint64_t length;
 
-		if (looked == CHANGES_A_MESSAGE)
-		{
-			watch_stream_wake(stream, 0);
+		if (!watch_stream_may_read(stream))
 			return RUSD_AGAIN;
-		}
+		status = large->is_counted ? next_wanted(watch, ahead) : RUSD_OK;
+		if (status == RUSD_AGAIN)
+			return status;
+		if (status != RUSD_OK)
+			break;
 		status = event_begin(&encoder, ahead->snapshot, &ahead->change, previous, &length);
 		/* A single event is sent even if it is longer than `most` (WATCH-66). */
 		if (status != RUSD_OK || (large->left > 0 && large->left + length + room >= most))
 			break;
 		large->left += length;
-		status = next_wanted(watch, ahead);
+		large->is_counted = true;
 	}
 	large->is_measuring = false;
 	large->goes_on = status == RUSD_OK;
@@ -303,49 +343,31 @@ watch_large_measure(WatchStream *stream, size_t room)
 	return begin_event(large);
 }
 
-/*
- * Begins the next event, or ends the revision if it has no further event.  Call this when the
- * client has got a whole event.
- */
-static Status
-next_event(WatchStream *stream)
-{
-	LargeRevision *large = stream->large;
-	Watch *watch = large->watch;
-	Status status;
-
-	count(stream->call->rpc->area, COUNTER_WATCH_EVENTS, 1);
-	if (large->left > 0 || large->goes_on)
-	{
-		status = next_wanted(watch, &large->walk);
-		return status == RUSD_OK && large->left > 0 ? begin_event(large) : status;
-	}
-	snapshot_let_go(stream->call);
-	large->watch = NULL;
-	if (watch->place == WATCH_CANCELED)
-		watch_free(watch);
-	else
-	{
-		watch->position = large->walk.change.main + 1;
-		watch_has_read(watch, true);
-	}
-	return RUSD_OK;
-}
-
 static Status
 watch_large_pull(WatchStream *stream, uint8_t *buffer, size_t max, size_t *got)
 {
 	LargeRevision *large = stream->large;
-	Status status;
+	Status status = answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : RUSD_OK;
 
-	if (answer_is_ended(stream->call))
-		return RUSD_SNAPSHOT_ENDED;
-	status = event_pull(&large->encoder, buffer, Min(max, large->of_event), got);
+	if (status == RUSD_OK && large->is_passed)
+	{
+		status = watch_stream_may_read(stream) ? find_unsent(large) : RUSD_AGAIN;
+		if (status == RUSD_OK)
+			status = begin_event(large);
+	}
+	if (status == RUSD_OK)
+		status = event_pull(&large->encoder, buffer, Min(max, large->of_event), got);
 	if (status != RUSD_OK)
 		return status;
 	large->of_event -= *got;
 	large->left -= *got;
-	return large->of_event == 0 ? next_event(stream) : RUSD_OK;
+	if (large->of_event > 0)
+		return RUSD_OK;
+	count(stream->call->rpc->area, COUNTER_WATCH_EVENTS, 1);
+	large->is_passed = true;
+	if (large->left == 0 && !large->goes_on)
+		end_large(stream, true);
+	return RUSD_OK;
 }
 
 /* ==== the stream ==== */
@@ -356,11 +378,6 @@ watch_large_pull(WatchStream *stream, uint8_t *buffer, size_t max, size_t *got)
  * while the client takes them.
  */
 
-/*
- * All streams together read this many changes in one turn.  After that, each stream may still read
- * once.
- */
-#define CHANGES_A_TURN 10000
 /*
  * The beginning of a WatchResponse has at most this many bytes.  It consists of the header, the id,
  * the flags and the revisions.  The reason and the events follow.
@@ -483,15 +500,22 @@ static Status
 give_large(WatchStream *stream, const Output *out)
 {
 	LargeRevision *large = stream->large;
-	Status status =
-		answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : watch_large_measure(stream, HEAD_MAX);
-	Head head = {.id = large->watch->wish.id,
-				 .revision = large->walk.change.main,
-				 .fragment = large->goes_on};
+	Status status = answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : find_unsent(large);
+	Head head = {.id = large->watch->wish.id, .revision = large->revision};
 	uint8_t *bytes;
 
+	/* The revision has no event for this watch at all. */
+	if (status == RUSD_END)
+	{
+		end_large(stream, false);
+		watch_stream_wake(stream, 0);
+		return RUSD_AGAIN;
+	}
+	if (status == RUSD_OK)
+		status = watch_large_measure(stream, HEAD_MAX);
 	if (status != RUSD_OK)
 		return status;
+	head.fragment = large->goes_on;
 	bytes = arena_alloc(&stream->memory, HEAD_MAX);
 	if (bytes == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -535,40 +559,17 @@ give_batch(Watch *watch, const Output *out)
 	return status;
 }
 
-/*
- * Returns true if this turn has read enough changes, so that the stream must wait for the next
- * turn.
- */
-static bool
-is_time_over(WatchStream *stream)
-{
-	Rpc *rpc = stream->call->rpc;
-
-	if (stream->hub->read >= CHANGES_A_TURN && stream->turn == rpc->turn)
-	{
-		watch_stream_wake(stream, 0);
-		return true;
-	}
-	stream->turn = rpc->turn;
-	return false;
-}
-
 static Status
 next_events(WatchStream *stream, const Output *out)
 {
 	Rpc *rpc = stream->call->rpc;
 	Status status = RUSD_AGAIN;
 
-	while (status == RUSD_AGAIN && stream->due.first != NULL && !is_time_over(stream))
+	while (status == RUSD_AGAIN && stream->due.first != NULL && watch_stream_may_read(stream))
 	{
 		Watch *watch = stream->due.first;
 		SharedSnapshot *shared;
 
-		if (!account_try_run(stream->call))
-		{
-			watch_stream_wake(stream, stream->call->account->resume_ns);
-			break;
-		}
 		status = snapshot_current(rpc, &shared);
 		if (status == RUSD_AGAIN)
 		{
@@ -732,6 +733,10 @@ watch_stream_end(WatchStream *stream)
 		woken = &(*woken)->next_woken;
 	if (stream->is_woken)
 		*woken = stream->next_woken;
+	if (stream->hub->starved == stream)
+		stream->hub->starved = NULL;
+	if (stream->hub->favored == stream)
+		stream->hub->favored = NULL;
 	if (stream->previous != NULL)
 		stream->previous->next = stream->next;
 	else

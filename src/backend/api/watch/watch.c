@@ -256,6 +256,7 @@ take_request(RpcCall *call)
 		case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
 			/* If one of the watches still has old events to read, the request is dropped (WATCH-52). */
 			watch_hub_look(stream->hub);
+			work_charge(call->rpc, call->watches);
 			shm_root_read(call->rpc->shm, &root);
 			if (watch_progress_is_known(stream))
 				stream->progress = root.revision;

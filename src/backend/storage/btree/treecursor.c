@@ -69,6 +69,7 @@ load_cell(TreeCursor *cursor)
 	const TreePage *leaf;
 	Status status = last_page(cursor, &leaf);
 
+	cursor->access->work++;
 	if (likely(status == RUSD_OK))
 		export_cell(cursor->access->shm, leaf, cursor->path[cursor->depth - 1].position,
 					&cursor->cell);
@@ -308,6 +309,7 @@ tree_bookmark_read(PageAccess *access, const TreeBookmark *bookmark, TreeCell *c
 	const PageHeader *leaf;
 	Status status;
 
+	access->work++;
 	memcpy(cell, bookmark->fields, sizeof(bookmark->fields));
 	if (cell->shared != NULL || page_copy_part(access->shm, cell->source.page, cell->source.offset,
 											   cell->source.length, bookmark->crc, cell->own))

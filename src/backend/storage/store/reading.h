@@ -79,9 +79,6 @@ extern Status compare_value(PageAccess *access, const TreeCell *cell, uint64_t f
  */
 extern Status changes_of_keys(ChangeWalk *walk);
 
-/* Finds the first change at or behind a place in the order of changes. */
-extern Status changes_from(ChangeWalk *walk, const Snapshot *snapshot, uint64_t main, uint64_t sub);
-
 static inline bool
 view_is_newest(const Snapshot *snapshot, int64_t view_main)
 {
@@ -161,6 +158,9 @@ extern Status clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, 
 							   bool *result);
 
 /* ---- walk.c: the keys of an interval, as a view sees them ---- */
+/* Comparing this many bytes of a long key or value counts as one more key against a limit. */
+#define BYTES_PER_LOOK 512
+
 typedef struct RangeWalk
 {
 	const Snapshot *snapshot; /* must outlive the walk */
@@ -420,9 +420,16 @@ typedef struct HashJob
 	uint32_t crc;
 	uint8_t *scratch;
 	uint64_t scratch_bytes;
-	bool is_linked; /* false: unlinked_hash_step() does the work */
+	uint64_t work_end; /* a step also ends when PageAccess.work reaches this; 0: it does not */
+	bool is_linked;    /* false: unlinked_hash_step() does the work */
 	HashLinked linked;
 } HashJob;
+
+static inline bool
+hash_job_is_spent(const HashJob *job, const Snapshot *snapshot)
+{
+	return job->work_end != 0 && snapshot->access->work >= job->work_end;
+}
 
 /* `among_members` has the same meaning as for hash_kv_begin(). */
 extern void hash_job_begin(HashJob *job, bool is_linked, int64_t revision, int64_t compacted,

@@ -333,7 +333,12 @@ typedef struct TableSize
 
 /* Copies the key and the record at the present place of the walk into the arena. */
 extern Status system_take(const RecordWalk *walk, Arena *arena, Bytes *key, Bytes *record);
-extern Status system_measure(const Snapshot *snapshot, const char *table, TableSize *size);
+/*
+ * Adds the records of a table to *size, except for the size->records first ones.  Returns RUSD_AGAIN
+ * when PageAccess.work has reached `work_end`.
+ */
+extern Status system_measure(const Snapshot *snapshot, const char *table, uint64_t work_end,
+							 TableSize *size);
 /* Sets *length to the length of a record, or to 0 if there is no such record. */
 extern Status system_length(const Snapshot *snapshot, const char *table, Bytes key,
 							uint64_t *length);
@@ -410,9 +415,7 @@ extern void lease_name_table(char *name, int64_t lease);
 /* Returns a key of LEASE_TABLES that is behind the table of this lease, and before the next one. */
 extern Bytes lease_behind_table(char digits[RECORD_ID_BYTES], int64_t id);
 struct LeaseKeys;
-/* Like lease_keys_first(): the first key that is not below `from`, or the one with so many before it. */
-extern Status lease_keys_from(struct LeaseKeys *keys, const Snapshot *snapshot, int64_t lease,
-							  Bytes from);
+/* Like lease_keys_first(), for the key with so many others before it. */
 extern Status lease_keys_nth(struct LeaseKeys *keys, const Snapshot *snapshot, int64_t lease,
 							 uint64_t before);
 /*
@@ -422,8 +425,21 @@ extern Status lease_keys_nth(struct LeaseKeys *keys, const Snapshot *snapshot, i
 #define LEASE_ALL_KEYS UINT64_MAX
 extern Status lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, int64_t *id,
 							   uint64_t *count);
-/* Counts the ends of the pieces that all tables would lose.  Only there a leaf is written. */
-extern Status lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t *edges);
+
+/* Zero at first. */
+typedef struct LeaseEdges
+{
+	uint64_t edges;
+	int64_t id;      /* the last lease that was counted */
+	uint64_t before; /* its result of lease_count_next() */
+} LeaseEdges;
+
+/*
+ * Counts the ends of the pieces that all tables would lose.  Only there a leaf is written.
+ * `work_end` is as for system_measure().
+ */
+extern Status lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t work_end,
+								LeaseEdges *found);
 
 /* ---- leasekeys.c: the id 0 means that there is no lease ---- */
 extern Status lease_attach(Store *store, int64_t id, Bytes key);
@@ -464,7 +480,7 @@ extern Status auth_changed(Store *store);
 extern Status user_length(const Snapshot *snapshot, Bytes name, uint64_t *length);
 /* Finds only AuthUser.number. */
 extern Status user_number(const Snapshot *snapshot, Bytes name, uint32_t *number);
-extern Status users_measure(const Snapshot *snapshot, TableSize *size);
+extern Status users_measure(const Snapshot *snapshot, uint64_t work_end, TableSize *size);
 extern Status user_put(Store *store, Bytes name, const AuthUser *user);
 /*
  * user_add() and user_remove() change store->auth, so the caller must then call auth_changed().
@@ -531,8 +547,6 @@ typedef struct BudgetTally
 	uint64_t bytes[BUDGETS_MAX];
 } BudgetTally;
 
-/* Does a put in any branch of the entry fall under a byte budget? */
-extern bool budgets_cover(const Shm *shm, const EntryBody *body);
 /* Adds a put to the tally.  Returns RUSD_BUDGET_EXCEEDED, and the budget, if it does not fit. */
 extern Status budgets_charge(const Snapshot *snapshot, const Op *op, bool compares,
 							 BudgetTally *tally, BudgetState *budget);

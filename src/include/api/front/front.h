@@ -48,6 +48,13 @@ extern void front_turn(Rpc *rpc, uint64_t now_ns);
  * releases the shared snapshot, because an idle backend must not hold its pages.
  */
 extern void front_rest(Rpc *rpc);
+/* Do new calls wait for their first step?  The session should then read no further requests. */
+extern bool front_has_backlog(const Rpc *rpc);
+/*
+ * To be called before the events of a read.  The input had waited at least `age_ns` in the socket.
+ * If `is_suspect`, new calls start only in the next iteration, so that the session can drop them.
+ */
+extern void front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect);
 /* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);

@@ -7,7 +7,7 @@
  * function that never waits.  What it returns says what comes next:
  *
  *	RUSD_OK		the step has answered (call_answer...), or has begun something that the call waits for: a proposal, a slice, an inner call
- *	RUSD_AGAIN	the step cannot go on now, and runs again in a later turn
+ *	RUSD_AGAIN	the step cannot go on now, or has done a slice of its work (call_yield), and runs again in a later turn
  *	others		the call fails with this status
  *
  * Only front.c runs steps.  It gives their answers to the sink, counts calls, and ends those that
@@ -129,6 +129,7 @@ typedef enum CallList
 	/* The call waits in a queue of its client's account (accounts.c), and its step runs again. */
 	LIST_CPU,
 	LIST_SHARE,
+	LIST_BACKLOG, /* the call is new, and the iteration had no work left for its first step */
 	LIST_COUNT
 } CallList;
 
@@ -321,6 +322,8 @@ struct RpcCall
 	uint32_t beside;         /* how many questions of ask_beside() wait for their replies */
 	uint8_t *payload_memory; /* the memory that proposal_memory() returns; in arena */
 	size_t payload_room;
+	EstimateSlices estimate;
+	Branches *branches; /* in arena; only for a transaction whose range compares must be known */
 	/* Gets the reply when a proposal or question has succeeded.  Returns what a step returns. */
 	Status (*on_reply)(RpcCall *call, const Reply *reply);
 	/* Gets each reply to ask_beside(), whatever its status.  After that the call's step runs. */
@@ -395,6 +398,14 @@ static inline void
 call_to_list(RpcCall *call, CallList list)
 {
 	call_move(call, (CallStage) call->stage, list);
+}
+
+/* The step has more to do, and runs again in a later iteration.  It must return the result. */
+static inline Status
+call_yield(RpcCall *call)
+{
+	call_to_list(call, LIST_SLICE);
+	return RUSD_AGAIN;
 }
 
 /* Runs the step `next` at once.  The present step must return what this function returns. */

@@ -25,6 +25,7 @@
 #include "base/utils/hashtable.h"
 #include "rpc.pb-c.h"
 #include "storage/store/range.h"
+#include "storage/store/system.h"
 
 /* A smaller answer is encoded at once.  A larger one is made while the client takes it. */
 #define SMALL_ANSWER (32 * 1024)
@@ -33,6 +34,11 @@
  * If the range has more, the call goes on in later turns.  Between them others get the core.
  */
 #define KEYS_PER_SLICE 1500
+/*
+ * The work budget [rpc-25], in the unit of PageAccess.work: about 100 ns.  Each phase of an iteration
+ * starts steps until it has done this much.
+ */
+#define WORK_PER_BATCH (8 * KEYS_PER_SLICE)
 /* etcd cannot send a longer message (KV-45). */
 #define LARGEST_ANSWER INT32_MAX
 /*
@@ -151,6 +157,9 @@ struct Rpc
 	bool is_over;          /* front_destroy() runs: nothing new may begin */
 	uint32_t turn;         /* number of this turn */
 	uint64_t keys_left;    /* at so many keys the sources of answers may still look in this turn */
+	uint64_t batch_end;    /* the value of PageAccess.work at which the current batch is spent */
+	bool is_cut_short;     /* this iteration has left due work for the next one */
+	uint64_t input_age_ns; /* the latest input had waited at least this long in the socket */
 	WatchHub *watches;     /* NULL until there is a watch */
 	LockWaits *lock_waits; /* NULL unless a call waits for a lock */
 	Hasher *hasher;        /* NULL until there is a password to hash */
@@ -214,6 +223,43 @@ rpc_control(Rpc *rpc)
 		rpc->control_change = change;
 	}
 	return &rpc->control;
+}
+
+/* Gives the next phase of the iteration its budget. */
+static inline void
+work_begin_batch(Rpc *rpc)
+{
+	rpc->batch_end = rpc->access->work + WORK_PER_BATCH;
+}
+
+static inline bool
+work_is_spent(const Rpc *rpc)
+{
+	return unlikely(rpc->access->work >= rpc->batch_end);
+}
+
+/* For work that the store does not see.  It counts its own. */
+static inline void
+work_charge(Rpc *rpc, uint64_t work)
+{
+	rpc->access->work += work;
+}
+
+/* A loop that starts now must yield when PageAccess.work has reached the result. */
+static inline uint64_t
+work_slice_end(const Rpc *rpc)
+{
+	return rpc->access->work + KEYS_PER_SLICE;
+}
+
+/*
+ * Has the client given up?  net then resets the stream, but only when it can send.  front.c ends
+ * the timed calls itself.
+ */
+static inline bool
+call_is_late(const RpcCall *call)
+{
+	return unlikely(call->deadline_ns <= call->rpc->now_ns) && call->stage == CALL_ASKED;
 }
 
 /* ---- methods.c ---- */
@@ -398,6 +444,8 @@ extern bool read_index_replied(Rpc *rpc, const Reply *reply);
 extern Status judge(RpcCall *call, const Snapshot *snapshot);
 /* Like judge(), for a range of keys that the call reads although its request does not name it. */
 extern Status judge_read(RpcCall *call, const Snapshot *snapshot, Bytes key, Bytes range_end);
+/* Like judge(), for reading all keys of a lease. */
+extern Status judge_lease(RpcCall *call, const Snapshot *snapshot, int64_t lease);
 /*
  * Checks a request without a call.  `known_revision` is the revision of users and roles that the
  * user's token knows.
@@ -529,8 +577,11 @@ struct Measuring
 	SharedSnapshot *shared;
 	OpenRange open; /* the range that is being measured */
 	uint64_t left;  /* at so many keys its reader may still look in this turn */
+	bool is_sliced; /* the call has kept its snapshot */
 };
 
+/* Call it before each slice.  Fails if the store has cancelled the snapshot. */
+extern Status measure_begin_slice(RpcCall *call, Measuring *measuring);
 /* Measures the range, or goes on with it.  It stays open until finish_range(). */
 extern Status measure_range(Rpc *rpc, Measuring *measuring, const Snapshot *snapshot,
 							const RangeSpec *spec, Measured *found);
@@ -547,19 +598,15 @@ extern bool measure_goes_on(RpcCall *call, Status status);
  * range, unless the source of the answer has taken it over.
  */
 extern Status measure_end(RpcCall *call, Status status);
-/* Measures a range in one go. */
+/* Measures a range in one go.  Gives up with RUSD_AGAIN if that takes more than a slice. */
 extern Status measure_whole_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec,
 								  Measured *found);
-/* Reads a range in one go.  If *buffer is NULL, takes memory from the arena. */
-extern Status read_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, Arena *arena,
-						 uint8_t **buffer, uint64_t *bytes);
 /*
  * Call it when the source of an answer begins to read the range.  In each turn, all sources together
  * look at KEYS_PER_SLICE keys.  After that the reader returns RUSD_AGAIN.  The source must then
- * return source_goes_on_later(), and is asked again in a later turn.
+ * return call_yield(), and is asked again in a later turn.
  */
 extern void read_by_turns(const RpcCall *call, const OpenRange *open);
-extern Status source_goes_on_later(RpcCall *call);
 /*
  * The source of a stream whose messages are small: each lies in memory as a whole.  It must be at
  * the beginning of the handler's struct.
@@ -595,12 +642,56 @@ extern Status answer_encode(RpcCall *call, const Snapshot *snapshot, const Answe
  */
 extern Status answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t length,
 						  OpenRange *first);
+
+/* An answer that is read from the state that a write has made.  It must lie in call->arena. */
+typedef struct WriteAnswer
+{
+	Measuring measuring;
+	Snapshot snapshot; /* valid if the reply has REPLY_PINNED */
+	/* Does one slice, and returns RUSD_AGAIN if there are more.  The last one sets `parts`. */
+	CallStep measure;
+	const AnswerPart *parts;
+	uint32_t count;
+	uint64_t length;
+	Reply reply;
+	bool must_keep; /* the call needs a snapshot of its own before it can continue */
+} WriteAnswer;
+
 /*
- * Answers with these parts.  `snapshot` is the state that the reply names, from
- * snapshot_of_reply().  The function releases the reply's pin.
+ * Measures and sends the answer, and releases the reply's pin.  `answer` must be zero, except for
+ * `measure`, which finds it as call->measuring.  The calling step must return the result.
  */
-extern Status answer_reply(RpcCall *call, const Reply *reply, const Snapshot *snapshot,
-						   const AnswerPart *parts, uint32_t count, uint64_t length);
+extern Status answer_write(RpcCall *call, const Reply *reply, WriteAnswer *answer);
+
+/* ---- lists.c ---- */
+typedef struct ListChunk ListChunk;
+
+/* An answer with a long repeated field, which is built in slices.  It begins call->state. */
+typedef struct ListAnswer
+{
+	SmallSource small;
+	SharedSnapshot *shared;
+	CallStep add_next; /* does a little work, and returns RUSD_END when the answer is complete */
+	ListChunk *first;
+	ListChunk *last;
+	uint64_t length;
+} ListAnswer;
+
+/*
+ * Creates call->state, of `size` bytes.  The answer is read from `shared`, which was authorized.
+ * May return RUSD_AGAIN.
+ */
+extern Status list_create(RpcCall *call, SharedSnapshot *shared, size_t size, CallStep add_next);
+/* Sets *at to room for the next `length` bytes of the answer. */
+extern Status list_add(ListAnswer *list, size_t length, uint8_t **at);
+extern Status list_add_header(ListAnswer *list);
+/* Adds the key of the walk's record as a field, and moves to the next record. */
+extern Status list_add_record_key(ListAnswer *list, int field, RecordWalk *walk);
+/*
+ * Builds and sends the answer.  `first` is the result of positioning the handler's cursor, which may
+ * be RUSD_END.  The calling step must return the result.  After RUSD_AGAIN it starts over.
+ */
+extern Status list_answer(RpcCall *call, Status first);
 
 /* ---- budgets.c ---- */
 /* Counts a refusal, and notes for the client which budget is used up.  Returns RUSD_BUDGET_EXCEEDED. */

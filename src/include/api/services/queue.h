@@ -30,11 +30,17 @@ typedef struct Queue
 extern Status queue_of(RpcCall *call, Bytes name, Queue *queue);
 /*
  * Finds the newest key that was created before the revision `before`.  If `before` is 0, finds the
- * oldest key.
+ * oldest key.  `search` is zero at first, and needs finish_range() if it is abandoned.
+ *
+ * Returns RUSD_AGAIN if it must be called again.  If call->kept is set then, the search continues in
+ * that snapshot, which the caller must pass and finally release.  Otherwise no snapshot was free.
  */
-extern Status queue_find(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t before,
-						 Arena *arena, CreatedKey *found);
-/* Counts the keys at a revision that is not compacted.  For a recent one this needs no scan. */
+extern Status queue_find(RpcCall *call, Measuring *search, SharedSnapshot *shared,
+						 const Queue *queue, int64_t before, Arena *arena, CreatedKey *found);
+/*
+ * Counts the keys at a revision that is not compacted.  For the newest one this needs no scan.  Sets
+ * *keys to UINT64_MAX if it would take more than a slice.
+ */
 extern Status queue_count(Rpc *rpc, const Snapshot *snapshot, const Queue *queue, int64_t revision,
 						  uint64_t *keys);
 /* Returns the key of a lease in this queue (LOCK-2).  Its `data` is NULL if there is no memory. */

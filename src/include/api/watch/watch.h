@@ -132,6 +132,7 @@ struct Watch
 	/* events were sent since the last notification of progress was due (WATCH-51) */
 	bool has_had_events;
 	bool is_to_be_notified; /* the client is to get a notification of progress */
+	bool is_suspect;        /* the revision in which a search has paused may concern the watch */
 	uint8_t bytes[];
 };
 
@@ -156,6 +157,13 @@ typedef struct WatchBatch
 
 #define WATCH_BUCKETS 1024
 
+/* Where a search continues in the middle of a long revision. */
+typedef struct SearchPause
+{
+	int64_t revision; /* 0: it has not paused */
+	uint64_t sub;
+} SearchPause;
+
 struct WatchHub
 {
 	Rpc *rpc;
@@ -176,6 +184,7 @@ struct WatchHub
 	bool has_moved;
 	Watch *found; /* watches that the present search has found */
 	uint32_t found_count;
+	SearchPause paused[WATCH_SEARCHED + 1];
 	int64_t searched; /* the search of the history has reached this revision */
 	bool is_searching;
 	int64_t seen;         /* the watches that are WAITING have had all events up to this revision */
@@ -190,7 +199,10 @@ struct WatchHub
 	WatchStream *woken; /* streams that may have something to send */
 	uint64_t woken_ns;  /* when the first of the woken streams is to be asked for a message */
 	uint64_t tick_ns;   /* the earliest WatchStream.tick_ns of all streams */
-	uint32_t read;      /* how many changes all streams have read in this turn */
+	/* See watch_stream_may_read(). */
+	WatchStream *starved; /* of the streams that had to wait, the one that read longest ago */
+	WatchStream *favored; /* `starved` of an earlier iteration */
+	uint64_t favor_end;   /* the PageAccess.work at which its slice ends; 0: it has not begun */
 	TAILQ_HEAD(, WatchPlan) plans; /* the incomplete ones, built in this order */
 	int64_t plan_credit;           /* work that may be spent on them */
 	uint32_t planned;              /* capacity of all plans, in revisions */
@@ -204,10 +216,13 @@ struct WatchHub
 typedef struct LargeRevision
 {
 	Watch *watch; /* the watch whose events are being sent; NULL: none */
+	int64_t revision;
 	ChangeWalk walk;
+	bool is_passed; /* `walk` is at a change that was sent already, or is not wanted */
 	/* How far the length of the next message is known, while it is being measured. */
 	ChangeWalk ahead;
 	bool is_measuring;
+	bool is_counted; /* the same as is_passed, for `ahead` */
 	EventEncoder encoder;
 	uint64_t left;     /* bytes of events that are still missing in the present message */
 	uint64_t of_event; /* bytes that are still missing in the present event */
@@ -289,6 +304,11 @@ extern void watch_has_caught_up(Watch *watch);
  * turn.  If a request of the client had to wait (LIST_HELD), the step that handles it runs again.
  */
 extern void watch_stream_wake(WatchStream *stream, uint64_t due_ns);
+/*
+ * Call it before each piece of work for a stream's messages.  If it returns false, the stream must
+ * wait, and is woken when it may continue.
+ */
+extern bool watch_stream_may_read(WatchStream *stream);
 
 /* Sets *wanted to true if the watch must send the change at which `walk` stands. */
 extern Status watch_wants(const Watch *watch, const ChangeWalk *walk, bool *wanted);

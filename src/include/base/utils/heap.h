@@ -7,6 +7,7 @@
  *
  *		name_add(order, entries, count, entry)		there is room for entries[count]
  *		name_replace(order, entries, count, entry)	the entry takes the place of the top one
+ *		name_pop(order, entries, count)				the top one leaves the heap, to entries[count - 1]
  *		name_sort(order, entries, count)			the heap becomes an array in its order
  *
  * src/include/base/utils/heap.h
@@ -41,16 +42,18 @@
 		entries[place] = entry;                                                                    \
 	}                                                                                              \
                                                                                                    \
+	static void name##_pop(Order order, Entry *entries, uint32_t count)                            \
+	{                                                                                              \
+		Entry top = entries[0];                                                                    \
+                                                                                                   \
+		name##_replace(order, entries, count - 1, entries[count - 1]);                             \
+		entries[count - 1] = top;                                                                  \
+	}                                                                                              \
+                                                                                                   \
 	may_be_unused static void name##_sort(Order order, Entry *entries, uint32_t count)             \
 	{                                                                                              \
-		while (count > 1)                                                                          \
-		{                                                                                          \
-			Entry last = entries[0];                                                               \
-                                                                                                   \
-			count--;                                                                               \
-			name##_replace(order, entries, count, entries[count]);                                 \
-			entries[count] = last;                                                                 \
-		}                                                                                          \
+		for (; count > 1; count--)                                                                 \
+			name##_pop(order, entries, count);                                                     \
 	}
 
 #endif /* UTILS_HEAP_H */

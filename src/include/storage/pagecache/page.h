@@ -201,6 +201,11 @@ struct PageAccess
 	/* While this is set, page_fault() does not wait.  It notes the page here, and returns RUSD_AGAIN. */
 	PagesMissed *missed;
 	uint64_t waited_ns; /* how long a backend has waited for pages so far; 0 in other processes */
+	/*
+	 * The work that was done through this access so far.  The unit is one step of a cursor.  Backends
+	 * limit it per event loop iteration (rpc/rpc.h).
+	 */
+	uint64_t work;
 	/* The process will soon want most leaves, as when the log is repeated after a start. */
 	bool wants_neighbours;
 };
@@ -219,6 +224,8 @@ extern Status page_fault(PageAccess *access, uint32_t set, uint64_t number, uint
 						 const PageHeader **page);
 
 #define PAGE_COPY_WAYS 4
+/* Visiting a page, usually for a binary search, counts this much in PageAccess.work. */
+#define PAGE_WORK 3
 
 /*
  * Gets a page that the caller's snapshot, or the applier's own tree, reaches.  The result is a frame
@@ -231,6 +238,7 @@ page_get_in(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 {
 	const PageMeta *meta;
 
+	access->work += PAGE_WORK;
 	/* No number of a page, or a half. */
 	if (unlikely(number >= access->shm->layout.frame_count))
 		return page_fault(access, set, number, birth, page);

@@ -27,8 +27,13 @@ extern Status budget_read(const RecordWalk *walk, BudgetOf of, BudgetState *budg
  */
 #define BUDGET_BASELINE BUDGET_WRITES
 
-/* Returns RUSD_BUDGET_EXCEEDED, and the budget, if the puts that the entry would execute exceed one. */
+/* Does a put in any branch of the entry fall under a byte budget? */
+extern bool budgets_cover(const Shm *shm, const EntryBody *body);
+/*
+ * Returns RUSD_BUDGET_EXCEEDED, and the budget, if the puts that the entry would execute exceed one.
+ * `holds` is as for store_judge_full().
+ */
 extern Status store_check_budgets(const Snapshot *snapshot, const EntryBody *body,
-								  BudgetState *exceeded);
+								  const bool *holds, BudgetState *exceeded);
 
 #endif /* STORE_BUDGET_H */

@@ -59,6 +59,8 @@ extern int64_t changes_begin(const Snapshot *snapshot);
  */
 extern Status changes_first(ChangeWalk *walk, const Snapshot *snapshot, int64_t revision);
 extern Status changes_next(ChangeWalk *walk);
+/* Finds the first change at or behind a place in the order of changes. */
+extern Status changes_from(ChangeWalk *walk, const Snapshot *snapshot, uint64_t main, uint64_t sub);
 /* Passes by all changes that belong together with the present one, if it is_cleared. */
 extern Status changes_next_whole(ChangeWalk *walk);
 /* The same as changes_next(), but may pass by changes of keys outside of [key, range_end). */

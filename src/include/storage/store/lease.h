@@ -49,6 +49,8 @@ typedef struct LeaseKeys
 /* Both functions return RUSD_END if there are no more keys, or if there is no such lease. */
 extern Status lease_keys_first(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease);
 extern Status lease_keys_next(LeaseKeys *keys);
+/* Goes to the first key that is not below `from`. */
+extern Status lease_keys_from(LeaseKeys *keys, const Snapshot *snapshot, int64_t lease, Bytes from);
 /* `buffer` has room for keys->key_length bytes. */
 extern Status lease_keys_read(const LeaseKeys *keys, uint8_t *buffer);
 

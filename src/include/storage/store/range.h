@@ -64,6 +64,24 @@ extern void range_use_spare(RangeReader *reader, MemoryBudget *budget);
  * call goes on.  NULL: there is no limit, as for a new reader.
  */
 extern void range_limit(RangeReader *reader, uint64_t *left);
+
+/* A single-key lookup counts as this many keys against such a limit. */
+#define KEYS_PER_LOOKUP 4
+
+/* For work that shares such a limit.  `left` may be NULL. */
+static inline void
+limit_spend(uint64_t *left, uint64_t keys)
+{
+	if (left != NULL)
+		*left -= Min(*left, keys);
+}
+
+static inline bool
+limit_is_spent(const uint64_t *left)
+{
+	return left != NULL && *left == 0;
+}
+
 /*
  * *count becomes the number of keys in the interval, whatever the limit is (KV-36).  *bytes becomes
  * the number of bytes that range_pull() will return in all.  *more becomes true if the limit leaves

@@ -65,10 +65,38 @@ extern Status store_check_revision(const RootState *root, int64_t revision);
 
 /*
  * Do the compares of one OP_TXN hold (TXN-20 to TXN-25)?  The applier chooses the branch by the
- * result.  The backend calls this again to learn which branch was chosen.
+ * result.
  */
 extern Status store_compare(const Snapshot *snapshot, const uint8_t *ops, const Op *txn,
 							int64_t view_main, bool *holds);
+
+/* The same for backends: the results for a whole program, found in slices. */
+typedef struct IntervalCompare IntervalCompare;
+typedef struct Branches
+{
+	bool *holds; /* for each OP_TXN that is executed, in that order */
+	/* The caller may set the first `given` results, as in ApplyResult.value. */
+	uint32_t given;
+	uint64_t given_bits;
+	/* The remaining fields are private. */
+	Arena *arena;
+	Bytes program;
+	uint32_t count;
+	uint32_t offset;
+	uint32_t else_offset;
+	IntervalCompare *interval;
+} Branches;
+
+extern Status branches_begin(Branches *branches, Arena *arena, Bytes program);
+extern void branches_restart(Branches *branches);
+/*
+ * `left` is as for range_limit().  After RUSD_AGAIN, call it again with the same snapshot.  After
+ * RUSD_OK, further calls do nothing.
+ */
+extern Status branches_choose(Branches *branches, const Snapshot *snapshot, int64_t view_main,
+							  uint64_t *left);
+/* If not, the work of its compares is proportional to the program's length. */
+extern bool program_compares_ranges(Bytes program);
 
 typedef struct AlarmMember
 {
@@ -184,6 +212,15 @@ typedef struct KeptHash
 /* The newest hash comes first. */
 extern uint32_t hashes_kept(const HashKept *kept, KeptHash hashes[HASHES_KEPT]);
 
+/* Lets store_estimate() return RUSD_AGAIN, and continue later with any snapshot.  Zero at first. */
+typedef struct EstimateSlices
+{
+	uint64_t work_end; /* pause when PageAccess.work has reached this */
+	Arena *arena;      /* for `saved`; NULL: give up instead of pausing */
+	struct Estimate *saved;
+	bool is_paused;
+} EstimateSlices;
+
 typedef struct EntryLimits
 {
 	/*
@@ -191,7 +228,8 @@ typedef struct EntryLimits
 	 * value, and another put may replace that by a longer one before this put is applied.
 	 */
 	uint64_t value_max;
-	uint64_t ops_max; /* the work of so many operations is allowed */
+	uint64_t ops_max;       /* the work of so many operations is allowed */
+	EstimateSlices *slices; /* NULL: the estimate never pauses */
 } EntryLimits;
 
 typedef struct EntryNeeds
@@ -216,10 +254,11 @@ extern bool store_serves_when_full(const Shm *shm);
 extern uint64_t store_quota_used(const Shm *shm);
 /*
  * Judges a proposal while the alarms of the root have ROOT_FULL_SERVES.  *flags tells what would become of it in
- * the present state: PROPOSAL_GOES_ON, also with PROPOSAL_CREATES, or PROPOSAL_GROWS.
+ * the present state: PROPOSAL_GOES_ON, also with PROPOSAL_CREATES, or PROPOSAL_GROWS.  `holds` is
+ * Branches.holds for this snapshot, or NULL to evaluate the compares here.
  */
 extern Status store_judge_full(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload,
-							   size_t length, uint32_t *flags);
+							   size_t length, const bool *holds, uint32_t *flags);
 
 /* ---- applier --------------------------------------------------------------- */
 typedef struct Store Store;

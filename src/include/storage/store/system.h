@@ -62,6 +62,9 @@ typedef struct RecordWalk
 extern Status system_first(RecordWalk *walk, const Snapshot *snapshot, const char *table,
 						   Bytes from);
 extern Status system_next(RecordWalk *walk);
+/* For the whole key of the current record.  `buffer` has room for system_key_length() bytes. */
+extern uint64_t system_key_length(const RecordWalk *walk);
+extern Status system_key_read(const RecordWalk *walk, uint8_t *buffer);
 /* Goes to the record that has so many others of the table before it. */
 extern Status system_nth(RecordWalk *walk, const Snapshot *snapshot, const char *table,
 						 uint64_t before);

@@ -294,7 +294,7 @@ unlinked_hash_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
 	{
 		job->next_main = cursor.cell.hi;
 		job->next_sub = cursor.cell.lo;
-		if (records-- == 0)
+		if (records-- == 0 || hash_job_is_spent(job, snapshot))
 			return RUSD_AGAIN;
 		crc = job->crc;
 		status = hash_record(job, snapshot, &cursor.cell);

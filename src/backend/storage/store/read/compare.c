@@ -99,41 +99,50 @@ compare_item(PageAccess *access, const Op *compare, const RangeItem *item, bool 
 	return status;
 }
 
+/* A compare over an interval, which may take several calls. */
+struct IntervalCompare
+{
+	bool is_walking;
+	bool any;
+	RangeWalk walk;
+};
+
 /* The compare must hold for each key.  An empty interval counts as a missing key (TXN-24). */
 static Status
-compare_interval(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
+compare_interval(IntervalCompare *state, const Snapshot *snapshot, const Op *compare,
+				 int64_t view_main, uint64_t *left, bool *holds)
 {
-	RangeWalk walk;
 	RangeItem item;
-	bool any = false;
 	Status status;
 
-	walk_begin(&walk, snapshot, compare->key, compare->range_end, view_main, 0,
-			   view_is_newest(snapshot, view_main), false);
-	*holds = true;
-	while (*holds && (status = walk_next(&walk, &item)) == RUSD_OK)
+	if (!state->is_walking)
 	{
-		any = true;
+		walk_begin(&state->walk, snapshot, compare->key, compare->range_end, view_main, 0,
+				   view_is_newest(snapshot, view_main), false);
+		state->any = false;
+	}
+	state->walk.left = left;
+	*holds = true;
+	while (*holds && (status = walk_next(&state->walk, &item)) == RUSD_OK)
+	{
+		state->any = true;
+		limit_spend(left, Min(item.value_length, compare->value.length) / BYTES_PER_LOOK);
 		status = compare_item(snapshot->access, compare, &item, holds);
 		if (status != RUSD_OK)
 			return status;
 	}
-	if (!*holds)
-		return RUSD_OK;
+	state->is_walking = status == RUSD_AGAIN;
 	if (status != RUSD_END)
 		return status;
-	return any ? RUSD_OK : compare_item(snapshot->access, compare, NULL, holds);
+	return state->any ? RUSD_OK : compare_item(snapshot->access, compare, NULL, holds);
 }
 
 static Status
-compare_one(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
+compare_key(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
 {
 	RangeItem item;
-	Status status;
+	Status status = range_get(snapshot, compare->key, view_main, 0, &item);
 
-	if (compare->range_end.length != 0)
-		return compare_interval(snapshot, compare, view_main, holds);
-	status = range_get(snapshot, compare->key, view_main, 0, &item);
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
 	return compare_item(snapshot->access, compare, status == RUSD_OK ? &item : NULL, holds);
@@ -144,7 +153,9 @@ store_compare(const Snapshot *snapshot, const uint8_t *ops, const Op *txn, int64
 			  bool *holds)
 {
 	uint32_t offset = txn->next;
+	IntervalCompare interval;
 
+	interval.is_walking = false;
 	*holds = true;
 	for (uint32_t i = 0; i < txn->header->target && *holds; i++)
 	{
@@ -152,10 +163,92 @@ store_compare(const Snapshot *snapshot, const uint8_t *ops, const Op *txn, int64
 		Status status;
 
 		op_at(ops, offset, &compare);
-		status = compare_one(snapshot, &compare, view_main, holds);
+		status = compare.range_end.length == 0
+					 ? compare_key(snapshot, &compare, view_main, holds)
+					 : compare_interval(&interval, snapshot, &compare, view_main, NULL, holds);
 		if (status != RUSD_OK)
 			return status;
 		offset = compare.next;
+	}
+	return RUSD_OK;
+}
+
+/* ==== in slices, for backends ==== */
+
+bool
+program_compares_ranges(Bytes program)
+{
+	Op op;
+
+	for (uint32_t offset = 0; offset < program.length; offset = op.next)
+	{
+		op_at(program.data, offset, &op);
+		if (op.header->kind == OP_COMPARE && op.range_end.length > 0)
+			return true;
+	}
+	return false;
+}
+
+Status
+branches_begin(Branches *branches, Arena *arena, Bytes program)
+{
+	*branches = (Branches){.arena = arena,
+						   .program = program,
+						   .holds = arena_alloc(arena, program.length / sizeof(OpHeader))};
+	return branches->holds == NULL ? RUSD_MEMORY_EXCEEDED : RUSD_OK;
+}
+
+void
+branches_restart(Branches *branches)
+{
+	branches->offset = branches->count = 0;
+	if (branches->interval != NULL)
+		branches->interval->is_walking = false;
+}
+
+static Status
+branches_compare(Branches *branches, const Snapshot *snapshot, const Op *compare, int64_t view_main,
+				 uint64_t *left, bool *holds)
+{
+	if (limit_is_spent(left))
+		return RUSD_AGAIN;
+	limit_spend(left, KEYS_PER_LOOKUP);
+	if (compare->range_end.length == 0)
+		return compare_key(snapshot, compare, view_main, holds);
+	if (branches->interval == NULL)
+		branches->interval = arena_zalloc(branches->arena, sizeof(*branches->interval));
+	if (branches->interval == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	return compare_interval(branches->interval, snapshot, compare, view_main, left, holds);
+}
+
+Status
+branches_choose(Branches *branches, const Snapshot *snapshot, int64_t view_main, uint64_t *left)
+{
+	while (branches->offset < branches->program.length)
+	{
+		bool holds = true;
+		Op op;
+
+		op_at(branches->program.data, branches->offset, &op);
+		if (op.header->kind == OP_TXN)
+		{
+			if (branches->count < branches->given && op.header->target > 0)
+				holds = (branches->given_bits >> branches->count & 1) != 0;
+			branches->holds[branches->count++] = holds;
+			branches->else_offset = (uint32_t) op.header->number;
+		}
+		else if (op.header->kind == OP_COMPARE && branches->count > branches->given)
+		{
+			Status status = branches_compare(branches, snapshot, &op, view_main, left, &holds);
+
+			if (status != RUSD_OK)
+				return status;
+			branches->holds[branches->count - 1] = holds;
+		}
+		else if (op.header->kind == OP_JUMP)
+			op.next = (uint32_t) op.header->number;
+		branches->offset = holds ? op.next : branches->else_offset;
 	}
 	return RUSD_OK;
 }

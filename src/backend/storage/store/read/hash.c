@@ -33,8 +33,9 @@
 
 /* Looks at some more keys.  Returns RUSD_END after the last one. */
 static Status
-hash_living(Living *living, const Snapshot *snapshot, uint64_t keys)
+hash_living(HashJob *job, const Snapshot *snapshot, uint64_t keys)
 {
+	Living *living = &job->linked.living;
 	RangeItem item;
 	OldVersion version;
 	Status status = RUSD_OK;
@@ -47,6 +48,8 @@ hash_living(Living *living, const Snapshot *snapshot, uint64_t keys)
 			status = hash_version(snapshot->access, &item.cell, &version.crc, &version.length);
 		if (status == RUSD_OK)
 			status = living_keep(living, &version);
+		if (hash_job_is_spent(job, snapshot))
+			keys = 0;
 	}
 	return living_pause(living, status);
 }
@@ -141,7 +144,7 @@ hash_changes(HashJob *job, const Snapshot *snapshot, uint32_t records)
 
 		job->next_main = (uint64_t) walk.change.main;
 		job->next_sub = walk.change.sub;
-		if (walk.change.main == known->from || records-- == 0)
+		if (walk.change.main == known->from || records-- == 0 || hash_job_is_spent(job, snapshot))
 			return RUSD_AGAIN;
 		status = hash_change(job, snapshot, &walk.change, &crc, &length);
 		if (status != RUSD_OK)
@@ -203,7 +206,7 @@ hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
 	switch (linked->stage)
 	{
 		case HASH_LIVING:
-			status = hash_living(&linked->living, snapshot, records);
+			status = hash_living(job, snapshot, records);
 			if (status != RUSD_END)
 				break;
 			linked->sorted = linked->living.count;
@@ -242,6 +245,8 @@ hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records)
  */
 
 #define RECORDS_PER_STEP 512
+/* In the unit of PageAccess.work.  It ends a step early if the values are long. */
+#define WORK_PER_STEP (16 * RECORDS_PER_STEP)
 
 struct HashKv
 {
@@ -425,6 +430,7 @@ hash_kv_step(HashKv *hash, uint32_t *value, int64_t *compact_revision, int64_t *
 {
 	Status status = RUSD_OK;
 
+	hash->job.work_end = hash->snapshot.access->work + WORK_PER_STEP;
 	if (!hash->is_kept)
 		status = snapshot_is_ended(&hash->snapshot)
 					 ? RUSD_SNAPSHOT_ENDED
@@ -505,6 +511,7 @@ hash_all_step(HashAll *hash, uint32_t *value)
 {
 	const RootState *root = &hash->snapshot.root;
 	const TreeRoot trees[STORE_TREES] = {root->keys, root->revisions, root->system};
+	uint64_t work_end = hash->snapshot.access->work + WORK_PER_STEP;
 
 	if (snapshot_is_ended(&hash->snapshot))
 		return RUSD_SNAPSHOT_ENDED;
@@ -512,7 +519,7 @@ hash_all_step(HashAll *hash, uint32_t *value)
 	{
 		Status status;
 
-		if (cells == RECORDS_PER_STEP)
+		if (cells == RECORDS_PER_STEP || hash->snapshot.access->work >= work_end)
 			return RUSD_AGAIN;
 		if (hash->started)
 			status = tree_next(&hash->cursor);

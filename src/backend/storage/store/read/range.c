@@ -41,8 +41,9 @@ typedef struct Sorter
 	size_t spare_bytes;   /* taken from it */
 	uint32_t capacity;
 	uint32_t count;
-	uint64_t offered; /* how many entries were offered in this pass */
-	bool has_floor;   /* entries that do not come after `floor` are ignored */
+	uint32_t unsorted; /* during sorter_finish(): this many entries still form the heap */
+	uint64_t offered;  /* how many entries were offered in this pass */
+	bool has_floor;    /* entries that do not come after `floor` are ignored */
 	SortEntry floor;
 } Sorter;
 
@@ -241,10 +242,22 @@ sorter_offer(Sorter *sorter, const RangeItem *item)
 	entries_replace(sorter, sorter->entries, sorter->count, entry);
 }
 
+/* Heapsort, which can stop after any entry.  Returns RUSD_AGAIN when *left is spent. */
 static Status
-sorter_finish(Sorter *sorter)
+sorter_finish(Sorter *sorter, uint64_t *left)
 {
-	entries_sort(sorter, sorter->entries, sorter->count);
+	if (sorter->unsorted == 0)
+		sorter->unsorted = sorter->count;
+	for (; sorter->unsorted > 1 && sorter->status == RUSD_OK; sorter->unsorted--)
+	{
+		uint64_t work = sorter->access->work;
+
+		if (limit_is_spent(left))
+			return RUSD_AGAIN;
+		entries_pop(sorter, sorter->entries, sorter->unsorted);
+		limit_spend(left, ++sorter->access->work - work);
+	}
+	sorter->unsorted = 0;
 	return sorter->status;
 }
 
@@ -321,7 +334,8 @@ struct RangeReader
 	/* The passes of the sorter have found so many items of the answer, with this length. */
 	uint64_t sorted_items;
 	uint64_t sorted_bytes;
-	uint64_t *left; /* see range_limit() */
+	uint32_t summed; /* entries of the current pass that add_sorted_bytes() has done so far */
+	uint64_t *left;  /* see range_limit() */
 	bool walking;
 	Sorter sorter;
 	uint32_t place; /* the sorter's next entry */
@@ -493,7 +507,13 @@ tally(RangeReader *reader, uint64_t enough)
 			continue;
 		found->matches++;
 		if (reader->sorted)
+		{
+			uint64_t work = reader->snapshot.access->work;
+
+			/* Sorting by value may read long values. */
 			sorter_offer(&reader->sorter, &item);
+			limit_spend(reader->left, reader->snapshot.access->work - work);
+		}
 		else if (found->matches > limit)
 		{
 			/* The answer is complete, and it is known that there is more. */
@@ -552,18 +572,24 @@ measure_by_key(RangeReader *reader, uint64_t *count, uint64_t *bytes, bool *more
 	return RUSD_OK;
 }
 
+/* After RUSD_AGAIN, reader->summed is above 0. */
 static Status
 add_sorted_bytes(RangeReader *reader, uint64_t items)
 {
-	for (uint64_t i = 0; i < items; i++)
+	for (; reader->summed < items; reader->summed++)
 	{
 		RangeItem item;
-		Status status = sorter_item(&reader->sorter, i, &item);
+		Status status;
 
+		if (reader->summed > 0 && limit_is_spent(reader->left))
+			return RUSD_AGAIN;
+		limit_spend(reader->left, 1);
+		status = sorter_item(&reader->sorter, reader->summed, &item);
 		if (status != RUSD_OK)
 			return status;
 		reader->sorted_bytes += item_field_length(&item, reader->form);
 	}
+	reader->summed = 0;
 	return RUSD_OK;
 }
 
@@ -571,12 +597,15 @@ add_sorted_bytes(RangeReader *reader, uint64_t items)
 static Status
 sort_pass(RangeReader *reader)
 {
-	Status status;
+	Status status = RUSD_OK;
 
-	if (!reader->tallying)
-		sorter_next_pass(&reader->sorter);
-	status = tally(reader, reader->count.state == COUNT_KNOWN ? reader->domain : UINT64_MAX);
-	return status == RUSD_OK ? sorter_finish(&reader->sorter) : status;
+	if (reader->sorter.unsorted == 0)
+	{
+		if (!reader->tallying)
+			sorter_next_pass(&reader->sorter);
+		status = tally(reader, reader->count.state == COUNT_KNOWN ? reader->domain : UINT64_MAX);
+	}
+	return status == RUSD_OK ? sorter_finish(&reader->sorter, reader->left) : status;
 }
 
 /*
@@ -593,7 +622,7 @@ measure_sorted(RangeReader *reader, uint64_t *count, uint64_t *bytes, bool *more
 
 	do
 	{
-		Status status = sort_pass(reader);
+		Status status = reader->summed > 0 ? RUSD_OK : sort_pass(reader);
 
 		if (status != RUSD_OK)
 			return status;
@@ -689,7 +718,7 @@ next_sorted(RangeReader *reader, RangeItem *item)
 		reader->pass_is_kept = true;
 		reader->place = sorter->count;
 	}
-	if (reader->place == sorter->count || reader->tallying)
+	if (reader->place == sorter->count || reader->tallying || sorter->unsorted > 0)
 	{
 		Status status = sort_pass(reader);
 
@@ -699,6 +728,9 @@ next_sorted(RangeReader *reader, RangeItem *item)
 			return RUSD_DAMAGED; /* range_measure() has counted more items */
 		reader->place = 0;
 	}
+	if (limit_is_spent(reader->left))
+		return RUSD_AGAIN;
+	limit_spend(reader->left, 1);
 	return sorter_item(sorter, reader->place++, item);
 }
 

@@ -392,8 +392,8 @@ next_piece(RangeWalk *walk)
 	return RUSD_OK;
 }
 
-Status
-walk_next(RangeWalk *walk, RangeItem *item)
+static inline Status
+walk_step(RangeWalk *walk, RangeItem *item)
 {
 	if (walk->done)
 		return RUSD_END;
@@ -417,4 +417,14 @@ walk_next(RangeWalk *walk, RangeItem *item)
 			return status;
 		walk->ended = true;
 	}
+}
+
+Status
+walk_next(RangeWalk *walk, RangeItem *item)
+{
+	Status status = walk_step(walk, item);
+
+	if (status == RUSD_OK && unlikely(item->cell.key_length >= BYTES_PER_LOOK))
+		limit_spend(walk->left, item->cell.key_length / BYTES_PER_LOOK);
+	return status;
 }

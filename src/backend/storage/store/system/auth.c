@@ -226,9 +226,9 @@ user_number(const Snapshot *snapshot, Bytes name, uint32_t *number)
 }
 
 Status
-users_measure(const Snapshot *snapshot, TableSize *size)
+users_measure(const Snapshot *snapshot, uint64_t work_end, TableSize *size)
 {
-	return system_measure(snapshot, USERS, size);
+	return system_measure(snapshot, USERS, work_end, size);
 }
 
 /* Returns where the role stands in user->roles, or where it would have to be inserted. */

@@ -159,7 +159,7 @@ static Status
 measure_key(LeaseKeys *keys, Status status)
 {
 	if (status == RUSD_OK)
-		keys->key_length = keys->walk.cursor.cell.key_length - strlen(keys->table) - 1;
+		keys->key_length = system_key_length(&keys->walk);
 	return status;
 }
 
@@ -195,11 +195,7 @@ lease_keys_next(LeaseKeys *keys)
 Status
 lease_keys_read(const LeaseKeys *keys, uint8_t *buffer)
 {
-	const TreeCursor *cursor = &keys->walk.cursor;
-	TreeHint hint = {0};
-
-	return tree_read_key(cursor->access, &cursor->cell, strlen(keys->table) + 1, buffer,
-						 keys->key_length, &hint);
+	return system_key_read(&keys->walk, buffer);
 }
 
 /* The id with "0" behind it comes after the same with a slash. */
@@ -255,19 +251,19 @@ lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, int64_t *id, u
 }
 
 Status
-lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t *edges)
+lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t work_end,
+				  LeaseEdges *found)
 {
-	uint64_t before = 0;
 	uint64_t count;
-	int64_t id = 0;
 	Status status;
 
-	*edges = 0;
-	while ((status = lease_count_next(snapshot, from, end, &id, &count)) == RUSD_OK)
+	while ((status = lease_count_next(snapshot, from, end, &found->id, &count)) == RUSD_OK)
 	{
-		if (count != LEASE_ALL_KEYS || before != LEASE_ALL_KEYS)
-			*edges += Min(count, 2);
-		before = count;
+		if (count != LEASE_ALL_KEYS || found->before != LEASE_ALL_KEYS)
+			found->edges += Min(count, 2);
+		found->before = count;
+		if (snapshot->access->work >= work_end)
+			return RUSD_AGAIN;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }

@@ -240,18 +240,30 @@ system_remove_between(Store *store, const char *table, Bytes from, Bytes end, ui
 	return status;
 }
 
-static Status
-read_key(const RecordWalk *walk, Arena *arena, Bytes *key)
+uint64_t
+system_key_length(const RecordWalk *walk)
+{
+	return walk->cursor.cell.key_length - strlen(walk->table) - 1;
+}
+
+Status
+system_key_read(const RecordWalk *walk, uint8_t *buffer)
 {
 	const TreeCursor *cursor = &walk->cursor;
 	size_t head = strlen(walk->table) + 1;
-	uint8_t *data = arena_alloc(arena, cursor->cell.key_length - head);
-	TreeHint hint = {0};
 
-	*key = (Bytes){.data = data, .length = cursor->cell.key_length - head};
-	return data == NULL
-			   ? RUSD_MEMORY_EXCEEDED
-			   : tree_read_key(cursor->access, &cursor->cell, head, data, key->length, &hint);
+	return tree_read_key(cursor->access, &cursor->cell, head, buffer,
+						 cursor->cell.key_length - head, &(TreeHint){0});
+}
+
+static Status
+read_key(const RecordWalk *walk, Arena *arena, Bytes *key)
+{
+	uint64_t length = system_key_length(walk);
+	uint8_t *data = arena_alloc(arena, length);
+
+	*key = (Bytes){.data = data, .length = length};
+	return data == NULL ? RUSD_MEMORY_EXCEEDED : system_key_read(walk, data);
 }
 
 Status
@@ -302,14 +314,13 @@ system_length(const Snapshot *snapshot, const char *table, Bytes key, uint64_t *
 }
 
 Status
-system_measure(const Snapshot *snapshot, const char *table, TableSize *size)
+system_measure(const Snapshot *snapshot, const char *table, uint64_t work_end, TableSize *size)
 {
 	RecordWalk walk;
-	Status status;
+	Status status = size->records == 0 ? system_first(&walk, snapshot, table, (Bytes){0})
+									   : system_nth(&walk, snapshot, table, size->records);
 
-	*size = (TableSize){.records = 0};
-	for (status = system_first(&walk, snapshot, table, (Bytes){0}); status == RUSD_OK;
-		 status = system_next(&walk))
+	for (; status == RUSD_OK; status = system_next(&walk))
 	{
 		const TreeCell *cell = &walk.cursor.cell;
 
@@ -318,6 +329,8 @@ system_measure(const Snapshot *snapshot, const char *table, TableSize *size)
 		size->overflow += growth_long_key(cell->key_length);
 		if (cell->value_inline.length < cell->value_length)
 			size->overflow += growth_overflow(cell->value_length);
+		if (snapshot->access->work >= work_end)
+			return RUSD_AGAIN;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }

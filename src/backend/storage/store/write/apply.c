@@ -184,7 +184,7 @@ budget_verdict(const Store *store, const EntryBody *body, Status *verdict)
 	Status status;
 
 	store_building(store, &snapshot);
-	status = store_check_budgets(&snapshot, body, &exceeded);
+	status = store_check_budgets(&snapshot, body, NULL, &exceeded);
 	if (status != RUSD_BUDGET_EXCEEDED)
 		return status;
 	*verdict = status;

@@ -67,7 +67,20 @@ typedef struct Estimate
 	/* The work that counts against the limit of operations, and the largest part of it. */
 	uint64_t counted;
 	uint64_t counted_most;
+	/* Where a paused estimate continues. */
+	uint32_t kind;
+	uint32_t offset; /* of the current operation */
+	LeaseEdges edges;
+	TableSize users;
 } Estimate;
+
+static uint64_t
+estimate_work_end(const Estimate *estimate)
+{
+	const EntryLimits *limits = estimate->limits;
+
+	return limits != NULL && limits->slices != NULL ? limits->slices->work_end : UINT64_MAX;
+}
 
 static Status
 depth_of(const Snapshot *snapshot, TreeRoot root, uint64_t *depth)
@@ -264,21 +277,33 @@ count_keys_once(Estimate *estimate, const EntryBody *body)
 	return status;
 }
 
+/* After RUSD_AGAIN only estimate->edges has changed. */
 static Status
 add_delete(Estimate *estimate, const Op *op)
 {
 	const Snapshot *snapshot = estimate->snapshot;
-	TreeSum sum;
+	TreeSum sum = {{0}};
 	Bytes end;
+	bool is_range = has_range(op, &end);
 	bool is_first = estimate->pages == 0;
 	bool clears = false;
-	uint64_t edges = 0;
+	uint64_t edges;
 	uint64_t pages;
-	Status status;
+	Status status = is_range ? sum_keys(snapshot, op->key, end, &sum) : RUSD_OK;
 
+	if (status == RUSD_OK && is_range)
+		status = clear_is_possible(snapshot, op->key, end, sum.weight[0], 0,
+								   leases_most(estimate, sum.weight[0], is_first), &clears);
+	if (status == RUSD_OK && clears)
+		status = lease_count_edges(snapshot, op->key, end, estimate_work_end(estimate),
+								   &estimate->edges);
+	if (status != RUSD_OK)
+		return status;
+	edges = estimate->edges.edges;
+	estimate->edges = (LeaseEdges){.edges = 0};
 	estimate->pages += growth_put(&estimate->depths, op->key.length, 0) + detach(estimate, 1);
 	estimate->changes += op->range_end.length == 0;
-	if (!has_range(op, &end))
+	if (!is_range)
 		return RUSD_OK;
 	/*
 	 * The range may also match keys that earlier puts of this entry create.  Deleting a key takes no
@@ -287,14 +312,7 @@ add_delete(Estimate *estimate, const Op *op)
 	 */
 	estimate->pages += estimate->put;
 	estimate->put = 0; /* a key that was put can be deleted only once */
-	status = sum_keys(snapshot, op->key, end, &sum);
-	if (status == RUSD_OK)
-		status = add_deleted_keys(estimate, sum.weight[0]);
-	if (status == RUSD_OK)
-		status = clear_is_possible(snapshot, op->key, end, sum.weight[0], 0,
-								   leases_most(estimate, sum.weight[0], is_first), &clears);
-	if (status == RUSD_OK && clears)
-		status = lease_count_edges(snapshot, op->key, end, &edges);
+	status = add_deleted_keys(estimate, sum.weight[0]);
 	if (status != RUSD_OK)
 		return status;
 	/* Earlier changes of the same entry may let a clearing become possible, but never impossible. */
@@ -347,17 +365,23 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 	Status status = RUSD_OK;
 	Op op;
 
-	for (uint32_t offset = 0; offset < body->length && status == RUSD_OK; offset = op.next)
+	for (uint32_t first = estimate->offset; estimate->offset < body->length;
+		 estimate->offset = op.next)
 	{
-		op_at(body->data, offset, &op);
+		if (estimate->offset > first &&
+			estimate->snapshot->access->work >= estimate_work_end(estimate))
+			return RUSD_AGAIN;
+		op_at(body->data, estimate->offset, &op);
 		if (op.header->kind == OP_PUT)
 			status = add_put(estimate, &op);
 		else if (op.header->kind == OP_DELETE)
 			status = add_delete(estimate, &op);
 		else if (op.header->kind == OP_COMPARE)
 			status = add_compare(estimate, &op);
+		if (status != RUSD_OK)
+			return status;
 	}
-	if (status == RUSD_OK && estimate->ranges > 1 && estimate->in_ranges > 0)
+	if (estimate->ranges > 1 && estimate->in_ranges > 0)
 		status = count_keys_once(estimate, body);
 	estimate->pages +=
 		Min(estimate->in_ranges,
@@ -382,7 +406,6 @@ pages_auth(Estimate *estimate, const EntryBody *body)
 {
 	AuthEntry entry = entry_auth(body);
 	uint64_t length;
-	TableSize users;
 	Status status = entry.action < AUTH_ROLE_ADD
 						? user_length(estimate->snapshot, entry.name, &length)
 						: role_length(estimate->snapshot, entry.name, &length);
@@ -395,8 +418,8 @@ pages_auth(Estimate *estimate, const EntryBody *body)
 		estimate->pages += growth_insert(estimate->depths.system);
 	if (entry.action != AUTH_ROLE_DELETE)
 		return RUSD_OK;
-	status = users_measure(estimate->snapshot, &users);
-	estimate->pages += growth_rewrite(&estimate->depths, &users);
+	status = users_measure(estimate->snapshot, estimate_work_end(estimate), &estimate->users);
+	estimate->pages += growth_rewrite(&estimate->depths, &estimate->users);
 	return status;
 }
 
@@ -655,6 +678,32 @@ estimate_entry(Estimate *estimate, const EntryBody *body)
 	return status == RUSD_OK ? find_takes(body->kind)->pages(estimate, body) : status;
 }
 
+/* Slices may see different states.  That is harmless, because the applier estimates again. */
+static Status
+estimate_slice(Estimate *estimate, const EntryBody *body, EstimateSlices *slices)
+{
+	Status status;
+
+	if (slices->is_paused && slices->saved->kind == body->kind)
+	{
+		slices->saved->snapshot = estimate->snapshot;
+		slices->saved->limits = estimate->limits;
+		*estimate = *slices->saved;
+	}
+	estimate->kind = body->kind;
+	status = estimate_entry(estimate, body);
+	slices->is_paused = false;
+	if (status != RUSD_AGAIN || slices->arena == NULL)
+		return status;
+	if (slices->saved == NULL)
+		slices->saved = arena_alloc(slices->arena, sizeof(*estimate));
+	if (slices->saved == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	*slices->saved = *estimate;
+	slices->is_paused = true;
+	return RUSD_AGAIN;
+}
+
 Status
 store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, size_t length,
 			   const EntryLimits *limits, EntryNeeds *needs)
@@ -663,7 +712,9 @@ store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, 
 	Estimate estimate = {.snapshot = snapshot, .limits = limits};
 	uint64_t promised = atomic_load_explicit(&shm->requests->pages_promised, memory_order_relaxed);
 	EntryBody body = entry_body(kind, payload, length);
-	Status status = estimate_entry(&estimate, &body);
+	Status status = limits != NULL && limits->slices != NULL
+						? estimate_slice(&estimate, &body, limits->slices)
+						: estimate_entry(&estimate, &body);
 
 	if (status != RUSD_OK)
 		return status;

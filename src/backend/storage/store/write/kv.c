@@ -228,6 +228,7 @@ typedef struct Choices
 {
 	uint64_t bits;
 	uint32_t known;
+	const bool *all; /* if a backend has found all results: Branches.holds */
 } Choices;
 
 typedef struct PathWalk
@@ -250,6 +251,11 @@ choose(PathWalk *walk, const Op *txn, bool *holds)
 	uint32_t ordinal = walk->ordinal++;
 	Status status;
 
+	if (choices->all != NULL)
+	{
+		*holds = choices->all[ordinal];
+		return RUSD_OK;
+	}
 	if (ordinal < choices->known)
 	{
 		*holds = (choices->bits >> ordinal & 1) != 0;
@@ -436,10 +442,10 @@ check_path(Store *store, PathWalk walk, Status *verdict)
 
 Status
 store_judge_full(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload, size_t length,
-				 uint32_t *flags)
+				 const bool *holds, uint32_t *flags)
 {
 	EntryBody body = entry_body(kind, payload, length);
-	Choices choices = {0};
+	Choices choices = {.all = holds};
 	PathWalk walk =
 		path_begin(snapshot, snapshot->root.revision + 1, body.data, body.length, &choices);
 	FullVerdict verdict = FULL_GOES_ON;
@@ -464,9 +470,10 @@ store_judge_full(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload
 }
 
 Status
-store_check_budgets(const Snapshot *snapshot, const EntryBody *body, BudgetState *exceeded)
+store_check_budgets(const Snapshot *snapshot, const EntryBody *body, const bool *holds,
+					BudgetState *exceeded)
 {
-	Choices choices = {0};
+	Choices choices = {.all = holds};
 	PathWalk walk =
 		path_begin(snapshot, snapshot->root.revision + 1, body->data, body->length, &choices);
 	BudgetTally tally;

@@ -19,6 +19,9 @@
 #define NS_PER_MS 1000000
 /* line_is_full() asks the kernel once per so many bytes. */
 #define UNCHECKED_MAX (8 * 1024)
+/* Input counts as old after this time.  The kernel measures it in ticks, of at most TICK_MS. */
+#define INPUT_OLD_MS 50
+#define TICK_MS 10
 /* See line_limit_input(). */
 #define INPUT_AUTOTUNED (256 * 1024)
 /*
@@ -64,6 +67,29 @@ line_limit_input(const Line *line, uint64_t share)
 {
 	if (share < INPUT_AUTOTUNED)
 		socket_set(line->socket, SOL_SOCKET, SO_RCVBUF, (int) share);
+}
+
+/*
+ * The kernel knows when the last data arrived, and all earlier bytes are at least as old.  A Unix
+ * socket has no such time.
+ */
+LineInput
+line_input(Line *line, uint64_t now_ns)
+{
+	struct tcp_info info;
+	socklen_t length = sizeof(info);
+
+	if (likely(now_ns < line->fresh_ns))
+		return (LineInput){.age_ns = 0};
+	if (getsockopt(line->socket, IPPROTO_TCP, TCP_INFO, &info, &length) != 0 ||
+		info.tcpi_last_data_recv < INPUT_OLD_MS)
+	{
+		line->fresh_ns = now_ns + (uint64_t) INPUT_OLD_MS * NS_PER_MS;
+		return (LineInput){.age_ns = 0};
+	}
+	return (LineInput){.age_ns = (uint64_t) (info.tcpi_last_data_recv - TICK_MS) * NS_PER_MS,
+					   .is_abandoned =
+						   info.tcpi_state == TCP_CLOSE_WAIT || info.tcpi_state == TCP_CLOSE};
 }
 
 void

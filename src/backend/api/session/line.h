@@ -34,7 +34,15 @@ typedef struct Line
 	/* when the connection was last checked, if data were unanswered at that time; otherwise 0 */
 	uint64_t silent_ns;
 	uint64_t unchecked; /* bytes written since line_is_full() found the socket writable */
+	uint64_t fresh_ns;  /* until then, line_input() need not ask the kernel */
 } Line;
+
+/* What is known about the input that was just read. */
+typedef struct LineInput
+{
+	uint64_t age_ns;   /* a lower bound of its time in the socket; 0 unless that was long */
+	bool is_abandoned; /* it is old, and the client has closed its side since */
+} LineInput;
 
 /*
  * A client that has not answered for `limit_ms` counts as gone.  If `limit_ms` is 0 or less, no
@@ -50,6 +58,8 @@ extern bool line_is_full(Line *line);
  * have grown to megabytes.  Prevents that growth if the connection's share of memory is small.
  */
 extern void line_limit_input(const Line *line, uint64_t share);
+/* Call it after each read.  On a busy connection it rarely makes a system call. */
+extern LineInput line_input(Line *line, uint64_t now_ns);
 extern void line_sent(Line *line, uint64_t now_ns);
 /*
  * Returns true if the client is gone.  Call it in each turn.  It makes no system call before the

@@ -64,6 +64,8 @@
 /* How often a connection that is ending looks whether its time is over. */
 #define DRAIN_LOOK_NS ((uint64_t) 50 * NS_PER_MS)
 #define PAGE_POLL_MS 100
+/* A wait for the disk counts less than CPU time, because gets fetch their pages in batches. */
+#define NS_PER_WORK 1000
 /* One TLS record.  A pooled connection holds this much while its client does not read. */
 #define POOLED_OUTPUT_BYTES (16 * 1024)
 
@@ -140,12 +142,15 @@ static Status
 wait_for_page(PageAccess *access)
 {
 	SessionPages *pages = (SessionPages *) access;
-	uint64_t began = clock_os.monotonic_ns(&clock_os);
+	uint64_t began = clock_os.monotonic_ns(&clock_os), waited_ns;
 
 	(void) latch_wait(my_latch, PAGE_POLL_MS, WAIT_EVENT_PAGE_WANTED);
 	latch_reset(my_latch);
 	pages->latch_taken = true;
-	access->waited_ns += clock_os.monotonic_ns(&clock_os) - began;
+	waited_ns = clock_os.monotonic_ns(&clock_os) - began;
+	access->waited_ns += waited_ns;
+	/* The other connections of a pooled backend have waited too. */
+	access->work += waited_ns / NS_PER_WORK;
 	return RUSD_OK;
 }
 
@@ -428,6 +433,7 @@ session_receive(Session *session)
 {
 	uint64_t most = session_memory_before_read(&session->memory);
 	ssize_t got = stream_read(&session->stream, in_buffer, Min(most, sizeof(in_buffer)));
+	LineInput input;
 	Status status;
 
 	if (got < 0)
@@ -442,6 +448,12 @@ session_receive(Session *session)
 	}
 	count(my_area, COUNTER_RECEIVED_BYTES, (uint64_t) got);
 	client_is_active(session);
+	/* The clock is read after the kernel was asked, or a delay in between would count twice. */
+	input = line_input(&session->line, session->now_ns);
+	if (unlikely(input.age_ns > 0))
+		(void) session_read_clock(session);
+	net_session_set_input_age(session->net, input.age_ns);
+	front_note_input(session->rpc, input.age_ns, input.is_abandoned);
 	status = net_session_receive(session->net, in_buffer, (size_t) got, session->now_ns);
 	(void) session_take_events(session);
 	if (status == RUSD_END)
@@ -451,6 +463,12 @@ session_receive(Session *session)
 		log_debug("closed a connection", LOG_TEXT("remote-addr", session->from->peer),
 				  LOG_TEXT("reason", net_session_end_reason(session->net)));
 		session->lost = true;
+	}
+	/* [session-11] The end of the input would cancel the new calls, so they never start. */
+	if (unlikely(input.is_abandoned) && !session->lost && net_session_needs_client(session->net))
+	{
+		flush(session);
+		end_receiving(session);
 	}
 	if (unlikely(session->titled != net_session_protocol(session->net)))
 	{
@@ -644,7 +662,8 @@ serve(Session *session)
 		session->wanted = session->stream.write_waits;
 	if ((session->wanted == 0 || session->took) && !session->receive_over)
 	{
-		if (net_session_wants_read(session->net) && !waits_for_writes(session))
+		if (net_session_wants_read(session->net) && !waits_for_writes(session) &&
+			!front_has_backlog(session->rpc))
 			session->reads = session->stream.read_waits;
 		else if (net_session_needs_client(session->net))
 			session->wanted |= WAIT_CLOSED;

@@ -410,7 +410,8 @@ grpc_headers_done(NetStream *stream)
 		stream->call.token = stream->authorization;
 	if (stream->timeout_text.data != NULL)
 	{
-		stream->call.deadline_ns = session->now_ns + timeout_ns;
+		stream->call.deadline_ns =
+			session->now_ns + timeout_ns - Min(timeout_ns, session->input_age_ns);
 		session->h2.first_deadline_ns =
 			Min(session->h2.first_deadline_ns, stream->call.deadline_ns);
 	}

@@ -260,6 +260,12 @@ net_session_receive(NetSession *session, const uint8_t *data, size_t length, uin
 	return status;
 }
 
+void
+net_session_set_input_age(NetSession *session, uint64_t age_ns)
+{
+	session->input_age_ns = age_ns;
+}
+
 bool
 net_session_wants_read(const NetSession *session)
 {
@@ -269,7 +275,7 @@ net_session_wants_read(const NetSession *session)
 bool
 net_session_needs_client(const NetSession *session)
 {
-	return session->http1 != NULL && http1_needs_client(session);
+	return session->http1 == NULL || http1_needs_client(session);
 }
 
 bool

@@ -383,7 +383,8 @@ struct NetSession
 	uint64_t now_ns;
 	uint64_t started_ns;
 	uint64_t received_ns; /* when the last bytes came */
-	size_t sniffed;       /* how many of the first bytes are equal to the HTTP/2 preface */
+	uint64_t input_age_ns;
+	size_t sniffed; /* how many of the first bytes are equal to the HTTP/2 preface */
 	bool draining;
 	bool ended; /* the session takes no more bytes from the client */
 	const char *end_reason;

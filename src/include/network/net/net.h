@@ -265,6 +265,11 @@ extern bool net_session_next(NetSession *session, NetEvent *event);
 extern Status net_session_receive(NetSession *session, const uint8_t *data, size_t length,
 								  uint64_t now_ns);
 /*
+ * The next bytes have waited at least this long before they were read.  That time is deducted from
+ * the grpc-timeout of their calls.
+ */
+extern void net_session_set_input_age(NetSession *session, uint64_t age_ns);
+/*
  * Call this when the client has closed its side.  Returns false if an HTTP/1.1 answer must still be
  * sent.
  */
@@ -275,7 +280,7 @@ extern bool net_session_eof(NetSession *session);
  */
 extern bool net_session_wants_read(const NetSession *session);
 /*
- * Returns true if there is a request that ends when the client closes its side (ends_with_client).
+ * Returns true if requests end when the client closes its side: in HTTP/2, or with ends_with_client.
  * The caller must then call net_session_eof() when that happens, even if it must not read now.
  */
 extern bool net_session_needs_client(const NetSession *session);

@@ -62,24 +62,6 @@ may_write(const Asking *asking, ProtobufCBinaryData key, ProtobufCBinaryData ran
 
 /* ---- leases: rights to all keys that are attached to a lease ---- */
 
-/* Returns the end of the range that covers the key.  There must be one. */
-static Bytes
-covered_until(const KeyRanges *ranges, Bytes key)
-{
-	uint32_t low = 0, high = ranges->count;
-
-	while (high - low > 1)
-	{
-		uint32_t middle = low + (high - low) / 2;
-
-		if (compare_bytes(ranges->ranges[middle].begin, key) <= 0)
-			low = middle;
-		else
-			high = middle;
-	}
-	return ranges->ranges[low].end;
-}
-
 /*
  * A skip scan: after one permitted key, it continues behind that key's permission range.  So the
  * work depends on the user's ranges, and not on how many keys the lease has [rpc-25].
@@ -99,20 +81,16 @@ may_touch_lease(const Asking *asking, bool write, int64_t lease)
 	status = lease_keys_first(&keys, asking->snapshot, lease);
 	while (status == RUSD_OK)
 	{
-		const Permissions *permissions = &asking->who->permissions;
 		uint8_t *key = arena_alloc(&arena, keys.key_length);
+		Bytes end = {0};
 
 		status = key == NULL ? RUSD_MEMORY_EXCEEDED : lease_keys_read(&keys, key);
 		if (status == RUSD_OK)
-			status = may_touch(asking, write, (Bytes){key, keys.key_length}, (Bytes){NULL, 0});
+			status = permissions_covered_until(&asking->who->permissions, asking->snapshot, write,
+											   (Bytes){key, keys.key_length}, &arena, &end);
 		if (status == RUSD_OK)
-		{
-			Bytes end = covered_until(write ? &permissions->write : &permissions->read,
-									  (Bytes){key, keys.key_length});
-
 			status =
 				end.data == NULL ? RUSD_END : lease_keys_from(&keys, asking->snapshot, lease, end);
-		}
 		arena_reset(&arena);
 	}
 	arena_destroy(&arena);

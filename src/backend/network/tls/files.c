@@ -426,19 +426,7 @@ tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result, char *message, siz
 	Status status = tls_files_load(path, &kind, &found, message, size);
 
 	if (status == RUSD_OK)
-	{
-		ASN1_INTEGER *any = ASN1_INTEGER_new();
-		X509_REVOKED *entry;
-
-		/*
-		 * OpenSSL sorts a list when it is searched for the first time.  Search each list once, so
-		 * that the processes that are forked later need not sort it.
-		 */
-		for (int i = 0; any != NULL && i < sk_X509_CRL_num(found.lists); i++)
-			(void) X509_CRL_get0_by_serial(sk_X509_CRL_value(found.lists, i), &entry, any);
-		ASN1_INTEGER_free(any);
 		*result = found.lists;
-	}
 	else
 		sk_X509_CRL_pop_free(found.lists, X509_CRL_free);
 	return status;

@@ -85,6 +85,8 @@ may_touch_lease(const Asking *asking, bool write, int64_t lease)
 		Bytes end = {0};
 
 		status = key == NULL ? RUSD_MEMORY_EXCEEDED : lease_keys_read(&keys, key);
+		if (status == RUSD_OK && asking->who->is_old)
+			status = RUSD_AUTH_OLD_REVISION;
 		if (status == RUSD_OK)
 			status = permissions_covered_until(&asking->who->permissions, asking->snapshot, write,
 											   (Bytes){key, keys.key_length}, &arena, &end);

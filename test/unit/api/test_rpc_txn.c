@@ -389,7 +389,7 @@ begin_puts(uint32_t count)
 	{
 		char *key = arena_zalloc(&requests, 16);
 
-		snprintf(key, 8, "%u", i);
+		snprintf(key, 16, "%u", i);
 		txn.then_ops[i] = (TestOp){.kind = OP_PUT, .key = bytes_of(key)};
 	}
 	client = call_begin("/etcdserverpb.KV/Txn", request_of_txn(&txn));

@@ -11,6 +11,7 @@
 
 #include "auth_int.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
 #include "base/port/proc.h"
@@ -220,7 +221,8 @@ turn_place(const Shm *shm, uint32_t slot)
 	Waiting own = waiting_in(shm, slot);
 	uint32_t before = 0;
 
-	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
+	for (uint32_t i = slot_next_live(shm, shm_first_backend(&shm->layout)); i < MAX_SLOTS;
+		 i = slot_next_live(shm, i + 1))
 	{
 		Waiting other = waiting_in(shm, i);
 
@@ -236,7 +238,8 @@ turns_find_first(const Shm *shm, Waiting *first, uint32_t most)
 {
 	uint32_t count = 0;
 
-	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
+	for (uint32_t i = slot_next_live(shm, shm_first_backend(&shm->layout)); i < MAX_SLOTS;
+		 i = slot_next_live(shm, i + 1))
 	{
 		Waiting next = waiting_in(shm, i);
 		uint32_t at;
@@ -273,7 +276,8 @@ free_round(const Shm *shm, uint32_t source, uint64_t next)
 	uint64_t taken[MARK_WORDS] = {0};
 	uint32_t ahead = 0;
 
-	for (uint32_t i = shm_first_backend(&shm->layout); i < shm->layout.slot_count; i++)
+	for (uint32_t i = slot_next_live(shm, shm_first_backend(&shm->layout)); i < MAX_SLOTS;
+		 i = slot_next_live(shm, i + 1))
 	{
 		uint64_t distance = round_of(shm, i) - next;
 
@@ -335,8 +339,8 @@ turn_end(Shm *shm, uint32_t slot)
  */
 #define LOOK_AGAIN_NS (250 * (uint64_t) NS_PER_MS)
 /*
- * The pause between two calls of turn_place() is this many ns for each slot of the node.  So all
- * calls together take less than a tenth of a core.
+ * The pause between two calls of turn_place() is this many ns for each live slot.  So a backend
+ * that is busy with other calls spends less than 1/10 of its time on these.
  */
 #define LOOK_PAUSE_NS 1000
 /* A connection's own queue is FIFO until it has not emptied for this many hashes. */
@@ -527,13 +531,15 @@ end_thread(Hasher *hasher)
 static void
 look_for_turn(Hasher *hasher, uint64_t now_ns)
 {
+	uint64_t pause_ns =
+		atomic_load_explicit(&hasher->shm->requests->slots_live, memory_order_relaxed) *
+		(uint64_t) LOOK_PAUSE_NS;
 	uint32_t place;
 	int error;
 
-	if (now_ns - hasher->looked_ns < hasher->shm->layout.slot_count * (uint64_t) LOOK_PAUSE_NS)
+	if (now_ns - hasher->looked_ns < pause_ns)
 	{
-		hasher->due_ns =
-			hasher->looked_ns + hasher->shm->layout.slot_count * (uint64_t) LOOK_PAUSE_NS;
+		hasher->due_ns = hasher->looked_ns + pause_ns;
 		return;
 	}
 	hasher->looked_ns = now_ns;

@@ -765,19 +765,36 @@ direct_open(FileOps *self, const char *name, int flags)
 	return file;
 }
 
+/*
+ * With large kernel pages, a file system can have large blocks too.  btrfs then silently serves a
+ * read that is not aligned to them from the OS page cache.
+ */
+static size_t
+direct_alignment(int file)
+{
+	size_t page = (size_t) sysconf(_SC_PAGESIZE);
+	struct stat status;
+
+	if (page > DIRECT_ALIGN && fstat(file, &status) == 0 &&
+		(size_t) status.st_blksize > DIRECT_ALIGN)
+		return page;
+	return DIRECT_ALIGN;
+}
+
 /* Reads whole blocks into an aligned buffer.  A short read means the end of the file. */
 static ssize_t
 direct_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset)
 {
-	size_t capacity = Min(AlignUp(length, DIRECT_ALIGN) + DIRECT_ALIGN, DIRECT_READ_BYTES);
-	uint8_t *blocks = aligned_alloc(DIRECT_ALIGN, capacity);
+	size_t align = direct_alignment(file);
+	size_t capacity = Min(AlignUp(length, align) + align, DIRECT_READ_BYTES);
+	uint8_t *blocks = aligned_alloc(align, capacity);
 	ssize_t result = blocks == NULL ? -ENOMEM : 0;
 
 	while (result >= 0 && (size_t) result < length)
 	{
 		uint64_t at = offset + (uint64_t) result;
-		size_t skip = at % DIRECT_ALIGN;
-		size_t wanted = Min(AlignUp(skip + length - (size_t) result, DIRECT_ALIGN), capacity);
+		size_t skip = at % align;
+		size_t wanted = Min(AlignUp(skip + length - (size_t) result, align), capacity);
 		ssize_t got = pread(file, blocks, wanted, (off_t) (at - skip));
 		size_t useful;
 

@@ -196,19 +196,20 @@ typedef struct BackendArea
 	_Atomic uint8_t method_used[METHODS_COUNTED];
 	/* The last field that is cleared as a whole is above this one: see clear_area(). */
 	_Atomic uint64_t counters[SLOT_COUNTERS];
+	UserUsage users[CONNECTION_USERS];
+	/* The revision that the backend awaits in each bucket.  locks_forget_slot() clears them. */
+	cache_aligned _Atomic int64_t lock_waits[LOCK_BUCKETS];
+	/* What the client of this backend has read and written: see ipc/traffic.h. */
+	cache_aligned TrafficTable traffic;
 	/*
 	 * The next two fields are rings.  They are not cleared when another process gets the slot.
 	 * Instead, proposal_head and question_head begin at 0 again, so that the rings are empty.
 	 */
+	cache_aligned Question questions[QUESTION_PLACES];
+	/* The two large fields come last, so that all others share one 64 KiB kernel page. */
 	cache_aligned uint8_t proposals[PROPOSAL_RING_BYTES];
-	Question questions[QUESTION_PLACES];
-	UserUsage users[CONNECTION_USERS];
-	/* The revision that the backend awaits in each bucket.  locks_forget_slot() clears them. */
-	cache_aligned _Atomic int64_t lock_waits[LOCK_BUCKETS];
 	/* A range is valid only if its bit was set in InterestHead.changed at least once. */
 	cache_aligned InterestRange interest_ranges[INTEREST_RANGES];
-	/* What the client of this backend has read and written: see ipc/traffic.h. */
-	cache_aligned TrafficTable traffic;
 } BackendArea;
 
 #endif /* IPC_AREA_H */

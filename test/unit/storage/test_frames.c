@@ -31,6 +31,17 @@ set_up(void **state)
 	return result;
 }
 
+static int
+set_up_64_kib_pages(void **state)
+{
+	int result;
+
+	node_frames_per_page = 8;
+	result = set_up(state);
+	node_frames_per_page = 1;
+	return result;
+}
+
 static void
 assert_limits(Shm *shm, uint64_t filled, uint64_t spare, bool many, bool full)
 {
@@ -247,6 +258,38 @@ frames_stay_warm_while_writes_need_them(void **state)
 	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
 }
 
+/* Few pages remain, but each keeps a whole kernel page.  They leave, so that an idle node shrinks. */
+static void
+scattered_pages_leave_large_kernel_pages(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	ShmLayout *layout = &node->shm->layout;
+	bool did = false;
+
+	layout->buffer_count = 4096;
+	layout->entry_count = 64;
+	for (uint64_t key = 0; key < 1000; key++)
+	{
+		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
+		if (key % 50 == 49)
+			assert_int_equal(commit(node), RUSD_OK);
+	}
+	for (uint64_t key = 0; key < 1000; key++)
+		if (key % 10 != 0)
+			assert_int_equal(delete_key(node, key), RUSD_OK);
+	assert_int_equal(compact(node, 1900), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	assert_int_equal(checkpoint(node), RUSD_OK);
+	assert_true(frames_with_memory(node->shm) >= 1000);
+	for (int i = 0; i < 1000; i++)
+	{
+		node->now_ns += SECOND / 10;
+		assert_int_equal(node_turn(node, &did), RUSD_OK);
+	}
+	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
+}
+
 /* The buffers have room for all of it.  But what is written need not be in memory twice. */
 static void
 a_growing_store_uses_its_frames_again(void **state)
@@ -298,8 +341,7 @@ frames_are_warmed_in_a_storm(void **state)
 		if (key < 20)
 			warming_step(shm, now += SECOND);
 	}
-	if (sysconf(_SC_PAGESIZE) > HALF_BYTES ||
-		madvise(shm->frames, PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
+	if (madvise(shm->frames, PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
 		skip();
 	before = frames_in_memory(shm);
 	assert_in_range(before, 300, frames_with_memory(shm));
@@ -329,6 +371,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_growing_store_uses_its_frames_again, set_up,
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_are_warmed_in_a_storm, set_up, pair_tear_down),
+		cmocka_unit_test_setup_teardown(scattered_pages_leave_large_kernel_pages,
+										set_up_64_kib_pages, pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_stay_warm_while_writes_need_them, set_up,
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(pages_written_meanwhile_leave_at_once, set_up,

@@ -56,12 +56,19 @@ is_split(const World *world, uint64_t page)
 }
 
 static void
-world_begin(World *world, uint64_t seed)
+world_begin_with_pages(World *world, uint64_t seed, uint64_t frames_per_page)
 {
 	memset(world, 0, sizeof(*world));
 	world->random.state = seed;
 	world->shm = pages_shm_create(FRAMES);
+	world->shm->frames_per_page = Max(world->shm->frames_per_page, frames_per_page);
 	assert_int_equal(space_create(world->shm, 0, NULL, 0, &world->space), RUSD_OK);
+}
+
+static void
+world_begin(World *world, uint64_t seed)
+{
+	world_begin_with_pages(world, seed, 1);
 }
 
 static void
@@ -209,6 +216,24 @@ is_in_frame(const World *world, uint64_t number)
 	return true;
 }
 
+/* [pagecache-18] */
+static void
+check_kernel_pages(const Shm *shm)
+{
+	uint64_t stranded = 0;
+
+	for (uint64_t first = 0; first < FRAMES; first += shm->frames_per_page)
+	{
+		uint64_t counts[FRAME_IN_USE + 1] = {0};
+
+		for (uint64_t i = 0; i < shm->frames_per_page; i++)
+			counts[frame_state(shm, first + i)]++;
+		assert_true(counts[FRAME_COLD] == 0 || counts[FRAME_COLD] == shm->frames_per_page);
+		stranded += counts[FRAME_IN_USE] > 0 ? counts[FRAME_WARM] : 0;
+	}
+	assert_int_equal(atomic_load(&shm->positions->frames_stranded), stranded);
+}
+
 /* [pagecache-15].  Until the applier has seen a bit, its page may have been freed or used again. */
 static void
 check_memory(const World *world)
@@ -224,6 +249,8 @@ check_memory(const World *world)
 		unseen += atomic_load(&world->shm->vacated_pages[page / 64]) >> page % 64 & 1;
 	}
 	assert_int_equal(frames_with_memory(world->shm), filled);
+	if (world->shm->frames_per_page > 1)
+		check_kernel_pages(world->shm);
 	assert_in_range(needed, frames_with_pages(world->shm), frames_with_pages(world->shm) + unseen);
 }
 
@@ -341,11 +368,11 @@ static void
 pages_are_reused_when_nobody_can_see_them(void **state)
 {
 	(void) state;
-	for (uint64_t seed = 0; seed < 20; seed++)
+	for (uint64_t seed = 0; seed < 24; seed++)
 	{
 		World world;
 
-		world_begin(&world, seed);
+		world_begin_with_pages(&world, seed, seed < 20 ? 1 : seed < 22 ? 2 : 8);
 		world.has_history = seed % 2 == 1;
 		for (int i = 0; i < 4000; i++)
 		{
@@ -544,6 +571,52 @@ frames_stay_warm_for_a_received_state(void **state)
 }
 
 static void
+a_kernel_page_stays_until_all_its_frames_are_free(void **state)
+{
+	World world;
+
+	(void) state;
+	world_begin_with_pages(&world, 1, 8);
+	for (int i = 0; i < 20; i++)
+		(void) world_allocate(&world);
+	assert_int_equal(frames_with_memory(world.shm), 24);
+	for (uint64_t page = 0; page < 20; page++)
+		if (page % 8 != 3)
+			world_free(&world, page);
+	assert_false(space_give_back(world.space));
+	world_free(&world, 11);
+	assert_true(space_give_back(world.space));
+	assert_false(space_give_back(world.space));
+	assert_int_equal(frames_with_memory(world.shm), 16);
+	check_memory(&world);
+	/* Stranded frames are used before the kernel is asked for more. */
+	for (int i = 0; i < 14; i++)
+		(void) world_allocate(&world);
+	assert_int_equal(frames_with_memory(world.shm), 16);
+	world_end(&world);
+}
+
+static void
+the_last_kernel_page_may_have_fewer_frames(void **state)
+{
+	Shm *shm = pages_shm_create(13);
+	PageSpace *space;
+
+	(void) state;
+	shm->frames_per_page = 8;
+	assert_int_equal(space_create(shm, 0, NULL, 0, &space), RUSD_OK);
+	for (int i = 0; i < 13; i++)
+		(void) space_allocate(space, PAGE_LEAF);
+	assert_int_equal(frames_with_memory(shm), 13);
+	for (uint64_t page = 1; page < 13; page++)
+		space_free(space, page, space_root(space));
+	assert_true(space_give_back(space));
+	assert_int_equal(frames_with_memory(shm), 8);
+	space_destroy(space);
+	pages_shm_destroy(shm);
+}
+
+static void
 pages_of_the_history_lie_together(void **state)
 {
 	World world;
@@ -737,6 +810,8 @@ main(void)
 		cmocka_unit_test(warm_frames_come_first_when_the_buffers_are_full),
 		cmocka_unit_test(a_frame_stays_until_both_halves_are_gone),
 		cmocka_unit_test(frames_stay_warm_for_a_received_state),
+		cmocka_unit_test(a_kernel_page_stays_until_all_its_frames_are_free),
+		cmocka_unit_test(the_last_kernel_page_may_have_fewer_frames),
 		cmocka_unit_test(pages_of_the_history_lie_together),
 		cmocka_unit_test(pages_are_fresh_until_they_are_handed_over),
 		cmocka_unit_test(a_death_counts_when_its_root_is_published),

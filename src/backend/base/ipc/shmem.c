@@ -144,7 +144,10 @@ bool
 shm_frames_empty(Shm *shm, uint64_t offset, uint64_t bytes)
 {
 	uint8_t *begin = shm->frames + offset;
+	uint64_t unit = shm->frames_per_page * SHM_FRAME_BYTES;
 
+	/* The kernel would round the length up, and so destroy the next frames. */
+	Check(offset % unit == 0 && (bytes % unit == 0 || offset + bytes == frames_bytes(shm)));
 	if (madvise(begin, bytes, MADV_REMOVE) == 0)
 		return true;
 	/*
@@ -229,7 +232,7 @@ frames_are_full(const Shm *shm)
  * costs only address space.  The frames are another memfd.
  */
 
-static uint64_t
+uint64_t
 shm_machine_page(void)
 {
 	static uint64_t page;
@@ -381,6 +384,7 @@ shm_create(const ShmLayout *layout, bool sealed, Shm **result)
 	if (layout->buffer_count == 0)
 		shm->layout.buffer_count = layout->frame_count;
 	shm->memfd = -1;
+	shm->frames_per_page = Max(shm_machine_page() / SHM_FRAME_BYTES, 1);
 	layout_regions(layout, regions, &shm->total_bytes);
 
 	status = map_segment(shm);

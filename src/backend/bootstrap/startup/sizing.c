@@ -52,13 +52,6 @@
 #define UNKNOWN_DISK (16 * 1024 * MIB)
 /* The shared buffers that are reserved for the entry that is being applied. */
 #define ENTRY_BYTES (128 * MIB)
-/*
- * The memory budget of doc/memory.md.  These are measured costs under load, including kernel memory;
- * test/cluster/backpressure.py checks their sum.
- */
-#define NODE_BYTES (24 * MIB)         /* auxiliary processes, peer links, small shared regions */
-#define BACKEND_BYTES (768 * 1024)    /* stack, I/O buffers, page copies, a long proposal ring */
-#define CONNECTION_BYTES (152 * 1024) /* slot, socket, and the resident part of MEMORY_FREE */
 #define TLS_BYTES (64 * 1024)
 #define RETAINED_DIVISOR 128 /* see ShmLayout.retained_bytes */
 /* Below this limit, the default buffers are halved to leave memory for connections. */
@@ -70,6 +63,29 @@
  * number of processes.
  */
 #define PROCESSES_SPARE 32
+
+/* The memory budget of doc/memory.md: typical costs under load, including kernel memory. */
+typedef struct MemoryCosts
+{
+	uint64_t node;       /* auxiliary processes, peer links, small shared regions */
+	uint64_t backend;    /* stack, I/O buffers, page copies, a long proposal ring */
+	uint64_t connection; /* slot, socket, and the resident part of MEMORY_FREE */
+} MemoryCosts;
+
+/*
+ * The costs for 4 KiB kernel pages are measured, and test/cluster/backpressure.py checks their sum.
+ * The others add what the same load touches if it is rounded up to 16 or 64 KiB pages, and larger
+ * page tables (pagecache/tables.c).
+ */
+static MemoryCosts
+memory_costs(void)
+{
+	if (shm_machine_page() <= 4096)
+		return (MemoryCosts){24 * MIB, 768 * 1024, 152 * 1024};
+	if (shm_machine_page() <= 16384)
+		return (MemoryCosts){30 * MIB, 1232 * 1024, 224 * 1024};
+	return (MemoryCosts){48 * MIB, 2688 * 1024, 336 * 1024};
+}
 
 static uint64_t
 round_up_to_power(uint64_t value)
@@ -310,7 +326,7 @@ wal_buffer_bytes(void)
 static uint64_t
 connection_bytes(void)
 {
-	return CONNECTION_BYTES + (clients_have_tls() ? TLS_BYTES : 0);
+	return memory_costs().connection + (clients_have_tls() ? TLS_BYTES : 0);
 }
 
 static uint64_t
@@ -324,11 +340,12 @@ bound_bytes(const ShmLayout *layout)
 {
 	uint64_t backends = layout->dedicated_limit + layout->group_count;
 
-	return NODE_BYTES + shared_bytes(layout) + layout->buffer_count * TABLES_FOR_BUFFER +
+	return memory_costs().node + shared_bytes(layout) + layout->buffer_count * TABLES_FOR_BUFFER +
 		   store_sorting_bytes(layout->buffer_count * PAGE_BYTES) + layout->backend_memory +
 		   MEMORY_RESERVE(layout->backend_memory) +
 		   (*config.listen_metrics_urls != '\0' ? MEMORY_FOR_METRICS : 0) +
-		   backends * BACKEND_BYTES + 2 * Max(layout->retained_bytes, backends * TABLES_LEAST) +
+		   backends * memory_costs().backend +
+		   2 * Max(layout->retained_bytes, backends * TABLES_LEAST) +
 		   WITH_RESERVES(layout->connection_limit) * connection_bytes();
 }
 
@@ -388,17 +405,6 @@ sizing_layout(ShmLayout *layout)
 	 * memory that is left, because other files need the cache, too.
 	 */
 	layout->cached_count = Max(others / 2 / PAGE_BYTES, 1);
-	/*
-	 * The kernel can free only whole pages of its own page size.  With 16 or 64 KiB, emptying a frame
-	 * would destroy its neighbours.
-	 */
-	if (sysconf(_SC_PAGESIZE) > HALF_BYTES)
-	{
-		log_warn(
-			"--shared-buffers has no effect, because this kernel's memory pages are too large: all "
-			"data must fit into memory");
-		layout->buffer_count = layout->frame_count;
-	}
 	layout->retained_bytes = usable_memory() / RETAINED_DIVISOR;
 	layout->wal_buffer_bytes = wal_buffer_bytes();
 	layout->backend_memory = backend_memory();
@@ -419,7 +425,7 @@ void
 sizing_log_bound(const ShmLayout *layout)
 {
 	uint64_t bound = bound_bytes(layout), memory = usable_memory();
-	uint64_t fixed = connection_bytes() + BACKEND_BYTES + 2 * TABLES_LEAST;
+	uint64_t fixed = connection_bytes() + memory_costs().backend + 2 * TABLES_LEAST;
 
 	if (bound > memory)
 		log_warn("this configuration can exceed the memory limit: raise the limit, or lower "

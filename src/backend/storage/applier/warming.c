@@ -55,17 +55,20 @@ has_room(const Shm *shm)
 	return !frames_are_many(shm) && frames_with_memory(shm) + 2 * STEP_FRAMES <= frames_most(shm);
 }
 
-/* Advances *first to the next cold frame before `end`.  Returns how many follow each other there, up to `most`. */
+/*
+ * Advances *first to the next cold frame before `end`.  Returns how many follow each other there, up to `most`.  It
+ * looks at one frame of each kernel page, so the run consists of whole ones even if the applier is just taking one.
+ */
 static uint64_t
 cold_run(const Shm *shm, uint64_t *first, uint64_t end, uint64_t most)
 {
 	uint64_t run = 0;
 
 	while (*first < end && !is_cold(shm, *first))
-		(*first)++;
+		*first = Min(*first + shm->frames_per_page, end);
 	while (run < Min(most, end - *first) && is_cold(shm, *first + run))
-		run++;
-	return run;
+		run += shm->frames_per_page;
+	return Min(run, end - *first);
 }
 
 /* Returns false if it cannot go on. */

@@ -8,6 +8,8 @@
  * The applier owns all of it.  Shm.page_frames and Shm.frame_states say how things are, and FramePool is only an
  * index into them.  The checkpointer names the pages that need their frames no longer [pagecache-15].
  *
+ * Kernel pages of 16 or 64 KiB hold several frames, which are either all cold or all have memory [pagecache-18].
+ *
  * src/backend/storage/pagecache/frames.c
  */
 #include "rusd.h"
@@ -59,6 +61,7 @@ tell_counts(const FramePool *pool)
 	ShmPositions *positions = pool->shm->positions;
 
 	atomic_store_explicit(&positions->frames_filled, pool->filled, memory_order_relaxed);
+	atomic_store_explicit(&positions->frames_stranded, pool->stranded, memory_order_relaxed);
 	atomic_store_explicit(&positions->frames_given, pool->in_use + pool->collected,
 						  memory_order_relaxed);
 }
@@ -70,13 +73,74 @@ add_unused(FramePool *pool, uint64_t frame)
 	bitmap_add(frame_state(pool->shm, frame) == FRAME_WARM ? &pool->warm : &pool->cold, frame);
 }
 
+/* Returns the first frame of the kernel page that holds `frame`. */
+static uint64_t
+kernel_page_begin(const Shm *shm, uint64_t frame)
+{
+	return frame & ~(shm->frames_per_page - 1);
+}
+
+static uint64_t
+kernel_page_end(const Shm *shm, uint64_t frame)
+{
+	return Min(kernel_page_begin(shm, frame) + shm->frames_per_page, shm->layout.frame_count);
+}
+
+/* Counts the frames with this state in the kernel page that holds `frame`. */
+static uint64_t
+count_in_kernel_page(const Shm *shm, uint64_t frame, FrameState state)
+{
+	uint64_t count = 0;
+
+	for (uint64_t i = kernel_page_begin(shm, frame); i < kernel_page_end(shm, frame); i++)
+		count += frame_state(shm, i) == state;
+	return count;
+}
+
+static uint64_t
+stranded_in_kernel_page(const Shm *shm, uint64_t frame)
+{
+	if (likely(shm->frames_per_page == 1) || count_in_kernel_page(shm, frame, FRAME_IN_USE) == 0)
+		return 0;
+	return count_in_kernel_page(shm, frame, FRAME_WARM);
+}
+
+/* Changes a frame with memory from warm to in use, or back. */
+static void
+set_use(FramePool *pool, uint64_t frame, FrameState state)
+{
+	pool->stranded -= stranded_in_kernel_page(pool->shm, frame);
+	set_state(pool, frame, state);
+	pool->stranded += stranded_in_kernel_page(pool->shm, frame);
+}
+
+/* The first write into a cold frame gives memory to its whole kernel page. */
+static void
+warm_kernel_page(FramePool *pool, uint64_t frame)
+{
+	const Shm *shm = pool->shm;
+
+	for (uint64_t i = kernel_page_begin(shm, frame); i < kernel_page_end(shm, frame); i++)
+	{
+		Assert(frame_state(shm, i) == FRAME_COLD);
+		set_state(pool, i, FRAME_WARM);
+		pool->filled++;
+		if (bitmap_has(&pool->cold, i))
+		{
+			bitmap_remove(&pool->cold, i);
+			bitmap_add(&pool->warm, i);
+		}
+	}
+}
+
 Status
 pool_create(FramePool *pool, Shm *shm, uint64_t pages_end)
 {
 	uint64_t filled = frames_with_memory(shm);
 	Status status;
 
-	Check(shm->layout.frame_count < UINT32_MAX);
+	/* next_set() adds 64 frames at a time, which must be whole kernel pages. */
+	Check(shm->layout.frame_count < UINT32_MAX && 64 % shm->frames_per_page == 0);
 	*pool = (FramePool){.shm = shm, .pages_end = pages_end};
 	status = bitmap_create(&pool->warm, shm->layout.frame_count);
 	if (status == RUSD_OK)
@@ -84,6 +148,8 @@ pool_create(FramePool *pool, Shm *shm, uint64_t pages_end)
 	for (; status == RUSD_OK && pool->filled < filled; pool->end++)
 	{
 		pool->filled += frame_state(shm, pool->end) != FRAME_COLD;
+		if (pool->end == kernel_page_begin(shm, pool->end))
+			pool->stranded += stranded_in_kernel_page(shm, pool->end);
 		if (frame_state(shm, pool->end) == FRAME_IN_USE)
 			pool->in_use++;
 		else
@@ -110,7 +176,7 @@ pool_take_back(FramePool *pool, uint64_t page)
 	if (number != 0 && !needs_frame(pool->shm, page))
 	{
 		atomic_store_explicit(place, 0, memory_order_relaxed);
-		set_state(pool, number - 1, FRAME_WARM);
+		set_use(pool, number - 1, FRAME_WARM);
 		bitmap_add(&pool->warm, number - 1);
 		pool->in_use--;
 	}
@@ -202,12 +268,28 @@ pool_give(FramePool *pool, uint64_t page, bool together)
 	if (together && pool->held.bits == 0)
 		pool->held = bitmap_take_neighbours(next_set(pool));
 	frame = together ? neighbours_take(&pool->held) : take_lowest(pool);
-	pool->filled += frame_state(pool->shm, frame) == FRAME_COLD;
+	if (frame_state(pool->shm, frame) == FRAME_COLD)
+		warm_kernel_page(pool, frame);
 	pool->in_use++;
 	pool->pages_end = Max(pool->pages_end, page + 1);
-	set_state(pool, frame, FRAME_IN_USE);
+	set_use(pool, frame, FRAME_IN_USE);
 	atomic_store_explicit(place, (uint32_t) frame + 1, memory_order_relaxed);
 	tell_counts(pool);
+}
+
+/* Moves the hand, with wraparound, to a kernel page that has only warm frames.  There must be one. */
+static void
+find_unused_kernel_page(FramePool *pool)
+{
+	const Shm *shm = pool->shm;
+
+	for (;; pool->hand = kernel_page_end(shm, pool->hand))
+	{
+		if (pool->hand == pool->end)
+			pool->hand = kernel_page_begin(shm, bitmap_lowest(&pool->warm));
+		if (bitmap_has(&pool->warm, pool->hand) && stranded_in_kernel_page(shm, pool->hand) == 0)
+			return;
+	}
 }
 
 /* For each call the kernel has to look at every process.  So a run also goes over frames that have no memory. */
@@ -219,16 +301,17 @@ pool_shrink(FramePool *pool)
 
 	pool_collect(pool);
 	let_go_of_held(pool);
-	if (pool->warm.members == 0)
+	Check(pool->stranded <= pool->warm.members);
+	if (pool->warm.members == pool->stranded)
 		return false;
-	while (pool->hand < pool->end && !bitmap_has(&pool->warm, pool->hand))
-		pool->hand++;
-	if (pool->hand == pool->end)
-		pool->hand = bitmap_lowest(&pool->warm);
-	for (first = pool->hand;
-		 pool->hand < pool->end && count < RUN_MOST && frame_state(shm, pool->hand) != FRAME_IN_USE;
-		 pool->hand++)
-		count += frame_state(shm, pool->hand) == FRAME_WARM;
+	find_unused_kernel_page(pool);
+	first = pool->hand;
+	while (pool->hand < pool->end && count < RUN_MOST &&
+		   count_in_kernel_page(shm, pool->hand, FRAME_IN_USE) == 0)
+	{
+		count += count_in_kernel_page(shm, pool->hand, FRAME_WARM);
+		pool->hand = kernel_page_end(shm, pool->hand);
+	}
 	if (!shm_frames_empty(shm, first * PAGE_BYTES, (pool->hand - first) * PAGE_BYTES))
 		return false;
 	for (uint64_t frame = first; frame < pool->hand; frame++)

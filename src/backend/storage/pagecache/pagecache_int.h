@@ -71,6 +71,7 @@ typedef struct FramePool
 	uint64_t end;
 	uint64_t in_use;
 	uint64_t filled;       /* ShmPositions.frames_filled */
+	uint64_t stranded;     /* ShmPositions.frames_stranded */
 	uint64_t collected;    /* bits that were taken out of Shm.vacated_pages */
 	uint64_t vacated_word; /* where pool_collect() goes on */
 	uint64_t pages_end;    /* no page from here on has a frame, or a bit in Shm.vacated_pages */

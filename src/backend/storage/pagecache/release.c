@@ -469,9 +469,12 @@ somebody_needs_frames(const Checkpointer *checkpointer)
 	const Shm *shm = checkpointer->shm;
 	uint64_t needed = frames_with_pages(shm);
 	uint64_t filled = frames_with_memory(shm);
+	/* These can lose their memory only after their neighbours' pages have left. */
+	uint64_t stranded =
+		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
 	uint64_t plenty = Max(filled - filled / WARM_PART, shm->layout.buffer_count / KEPT_LEAST_PART);
 
-	return frames_are_many(shm) || needed > frames_kept(shm) ||
+	return frames_are_many(shm) || needed + stranded > frames_kept(shm) ||
 		   (needed > plenty && frames_are_limited(shm) && !shm_disk_is_full(shm) &&
 			checkpointer->failures == 0);
 }

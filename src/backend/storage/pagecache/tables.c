@@ -4,7 +4,8 @@
  *
  * The kernel needs 8 bytes of page tables for each 4 kB that a process has read, and at least 4 kB
  * for each 2 MB in which it has read anything.  It does not give them back by itself.  So a process
- * that has read all of 20 GB would keep 40 MB, and there can be 10,000 processes.
+ * that has read all of 20 GB would keep 40 MB, and there can be 10,000 processes.  With larger
+ * kernel pages there are fewer tables, but each takes a whole page.
  *
  * A new mapping has no page tables.  So each mapping is replaced by a new one of the same memory at
  * the same address.  Pointers into it stay valid.
@@ -25,6 +26,11 @@
 
 /* page_trim_tables() looks at the number of page faults only once in this many calls. */
 #define VISITS 16
+/*
+ * A process needs up to this many tables whatever their size, because its mappings lie far apart.
+ * What they take beyond 4 kB each is a fixed cost (startup/sizing.c), and does not count here.
+ */
+#define TABLES_FIXED 16
 
 static bool status_is_opened;
 static int status_file;
@@ -97,9 +103,9 @@ page_trim_tables(const Shm *shm, uint64_t most)
 	struct rusage usage;
 
 	if (likely(++visits % VISITS != 0) || getrusage(RUSAGE_SELF, &usage) != 0 ||
-		(uint64_t) (usage.ru_minflt - faults) < most / 4096)
+		(uint64_t) (usage.ru_minflt - faults) < most / shm_machine_page())
 		return;
 	faults = usage.ru_minflt;
-	if (tables_exceed(most))
+	if (tables_exceed(most + TABLES_FIXED * (shm_machine_page() - 4096)))
 		page_drop_tables(shm);
 }

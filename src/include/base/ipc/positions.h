@@ -93,6 +93,8 @@ typedef struct ShmPositions
 	_Atomic uint64_t applier_turn;
 	/* Written by the applier.  The number of frames that have memory. */
 	_Atomic uint64_t frames_filled;
+	/* Written by the applier.  Warm frames that share a kernel page with a frame in use. */
+	_Atomic uint64_t frames_stranded;
 	/* Written by the applier.  Less frames_vacated, this is the number of frames that pages need. */
 	_Atomic uint64_t frames_given;
 	/*

@@ -122,6 +122,8 @@ typedef struct Shm
 	 * A second mapping of the memory of `frames`, which is only for reading.  NULL: there is none.
 	 */
 	uint8_t *frames_readonly;
+	/* So many frames share a kernel page, and get and lose their memory together: 1, 2 or 8. */
+	uint64_t frames_per_page;
 	/*
 	 * For a process that has called shm_restrict(): the mappings of regions that it can only read.
 	 */
@@ -142,6 +144,8 @@ typedef struct Shm
 	uint64_t total_bytes; /* size of the memfd */
 } Shm;
 
+/* The kernel's page size in bytes. */
+extern uint64_t shm_machine_page(void);
 /* The distance from one BackendArea to the next, in whole pages of the machine. */
 extern uint64_t shm_area_stride(void);
 
@@ -197,7 +201,7 @@ extern Status shm_restrict_collector(Shm *shm, uint32_t slot);
  */
 extern uint64_t frames_with_memory(const Shm *shm);
 extern uint64_t frames_with_pages(const Shm *shm);
-/* False: all frames may have memory.  Then none must lose it alone, because it may share a page of the kernel with others. */
+/* False: all frames may have memory. */
 extern bool frames_are_limited(const Shm *shm);
 /*
  * Returns how many frames may hold pages when the applier begins an entry.  This is UINT64_MAX if there
@@ -217,7 +221,7 @@ extern bool frames_are_many(const Shm *shm);
 extern bool frames_are_full(const Shm *shm);
 /*
  * Fills a part of the frames with zeros, which takes their memory.  Nobody may use them meanwhile.
- * Returns false if the kernel has refused.
+ * The part consists of whole kernel pages.  Returns false if the kernel has refused.
  */
 extern bool shm_frames_empty(Shm *shm, uint64_t offset, uint64_t bytes);
 

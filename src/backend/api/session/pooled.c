@@ -6,7 +6,9 @@
  * Session.  act_for() switches the few globals that identify a connection.
  *
  * Connections are scheduled by start-time fair queueing on the time that their iterations take.
- * So a light client waits for about one iteration, however many busy connections there are.
+ * So a light client waits for about one iteration, however many busy connections there are.  First
+ * iterations, which have most of the cost of a TLS handshake, count as those of a single connection.
+ * A stream of newcomers thus delays neither established clients nor handshakes that have begun.
  *
  * src/backend/api/session/pooled.c
  */
@@ -33,6 +35,7 @@
 typedef struct Served
 {
 	uint64_t virtual_ns; /* start tag of its next iteration */
+	bool is_new;         /* its next iteration is charged to Pool.newcomers_ns */
 	int happened;        /* WAIT_... flags since its last iteration */
 	int registered;      /* WAIT_... flags that epoll watches for */
 	uint32_t index;      /* in Pool.served */
@@ -48,8 +51,9 @@ typedef struct Pool
 	int channel;
 	bool is_stopping;
 	uint32_t tls_version;
-	uint64_t virtual_ns; /* start tag of the latest iteration */
-	uint64_t trim_ns;    /* UINT64_MAX: nothing to free */
+	uint64_t virtual_ns;   /* start tag of the latest iteration */
+	uint64_t newcomers_ns; /* start tag of the next new connection */
+	uint64_t trim_ns;      /* UINT64_MAX: nothing to free */
 	uint64_t trimmed_ns;
 	uint32_t count;
 	Served *served[POOL_CONNECTIONS_MAX];
@@ -137,8 +141,7 @@ begin_served(Pool *pool, const PassedConnection *passed)
 	served->passed = *passed;
 	served->voice.badge = passed->badge;
 	served->session.is_pooled = true;
-	/* Charged in advance, or a flood of new connections would keep virtual time from advancing. */
-	served->virtual_ns = pool->virtual_ns + ROUND_NS;
+	served->is_new = true;
 	served->index = pool->count++;
 	act_for(served);
 	pool->served[served->index] = served;
@@ -222,7 +225,8 @@ run_round(Pool *pool)
 		if (served->happened == 0 && served->session.due_ns > now_ns &&
 			!latch_is_set(pool->latches[i]))
 			continue;
-		served->virtual_ns = Max(served->virtual_ns, pool->virtual_ns);
+		served->virtual_ns =
+			Max(served->is_new ? pool->newcomers_ns : served->virtual_ns, pool->virtual_ns);
 		ready[count++] = served;
 	}
 	qsort(ready, count, sizeof(Served *), compare_tags);
@@ -233,7 +237,11 @@ run_round(Pool *pool)
 		pool->virtual_ns = ready[i]->virtual_ns;
 		run_served(pool, ready[i]);
 		now_ns = clock_os.monotonic_ns(&clock_os);
-		ready[i]->virtual_ns += now_ns - began_ns;
+		if (ready[i]->is_new)
+			pool->newcomers_ns = Max(pool->newcomers_ns, pool->virtual_ns) + now_ns - began_ns;
+		else
+			ready[i]->virtual_ns += now_ns - began_ns;
+		ready[i]->is_new = false;
 		if (ready[i]->session.phase == SESSION_OVER)
 			end_served(pool, ready[i]);
 	}

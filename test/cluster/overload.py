@@ -135,7 +135,7 @@ def test_departed_clients(server, certified, stack):
 
 
 def test_order_in_a_backlog(server, certified, stack):
-    """A probe does not wait.  Then come addresses with one connection, and then the newest.  None costs a process."""
+    """A probe does not wait.  Then come a connected address, one with a single connection, and the newest.  None costs a process."""
     flags, tls = certified
     metrics, = free_ports(1)
     with Restricted(server, [*flags, "--max-handshakes=1", "--listen-metrics-urls=http://127.0.0.1:%d" % metrics], tls=tls, start=False) as node:
@@ -149,7 +149,7 @@ def test_order_in_a_backlog(server, certified, stack):
         crowd += [connect(stack, node.client, client_hello()) for _ in range(20)]
         node.tells("clients connect faster than this member can serve them", "a backlog is not logged")
         get(stack, metrics, "/livez")
-        for expected in (single, crowd[0], crowd[-1], crowd[-2]):
+        for expected in (crowd[0], single, crowd[-1], crowd[-2]):
             current.close()
             current = expected
             check(current.recv(1), "a client that still waits was dropped")

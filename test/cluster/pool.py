@@ -296,8 +296,10 @@ def test_modes(server: str, ctl: str) -> None:
     for limit, dedicated in ((0, 0), (3, 3), (20, 8)):
         with Node(server, ["--max-connections=20", "--max-dedicated-backends=%d" % limit]) as node, contextlib.ExitStack() as stack:
             wait_until(lambda: has_no_dedicated(node), "the health check has left")
-            all_frames = [stack.enter_context(Frames(node.client)) for _ in range(8)]
-            work(all_frames, stack.enter_context(contextlib.closing(Client(node.endpoint))), 1)
+            all_frames, messages = [], stack.enter_context(contextlib.closing(Client(node.endpoint)))
+            for _ in range(8):      # one at a time, because a backlog would be pooled
+                all_frames.append(stack.enter_context(Frames(node.client)))
+                work(all_frames[-1:], messages, 1)
             kinds = [title_of(pid).split()[1] for pid, served in by_backend(node, ctl, all_frames).items() for _ in served]
             check(sorted(kinds) == ["backend"] * dedicated + ["pooled"] * (8 - dedicated), "limit %d: %s" % (limit, kinds))
             check(limit < 20 or not node.of_kind("pooled"), "there is a pool despite full isolation")

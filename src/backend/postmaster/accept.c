@@ -9,7 +9,9 @@
  * The order is adaptive LIFO (Maurer, "Fail at Scale", 2015): oldest first, but newest first while a
  * list is standing in the sense of CoDel, because the oldest clients are then about to give up.
  * Unlike CoDel, it drops no client that still waits.  As in FQ-CoDel, sparse sources go first, so one
- * address cannot crowd out the others.
+ * address cannot crowd out the others.  Among them, addresses that are already connected go first
+ * (session-based admission control): a client that needs two connections, and gets only one, closes
+ * that too and starts again.
  *
  * src/backend/postmaster/accept.c
  */
@@ -101,7 +103,7 @@ listen_peer_name(const struct sockaddr_storage *address, char *buffer, size_t si
 static uint32_t
 clients_waiting(void)
 {
-	return queue_length(QUEUE_SPARSE) + queue_length(QUEUE_BULK);
+	return queue_length(QUEUE_CONNECTED) + queue_length(QUEUE_SPARSE) + queue_length(QUEUE_BULK);
 }
 
 static uint32_t
@@ -113,11 +115,11 @@ clients_capacity(void)
 }
 
 static bool
-is_standing(QueueList list, uint64_t now_ns)
+has_waited(QueueList list, uint64_t duration_ns, uint64_t now_ns)
 {
 	const Queued *oldest = queue_next(list, NULL, false);
 
-	return oldest != NULL && now_ns - oldest->since_ns >= STANDING_NS;
+	return oldest != NULL && now_ns - oldest->since_ns >= duration_ns;
 }
 
 bool
@@ -191,7 +193,8 @@ classify(Queued *entry, uint64_t now_ns)
 			 entry->origin == ORIGIN_UNIX)
 		queue_move(entry, QUEUE_URGENT, now_ns);
 	else if (own == 0)
-		queue_move(entry, QUEUE_SPARSE, now_ns);
+		queue_move(entry, admission_has_connection(entry->origin) ? QUEUE_CONNECTED : QUEUE_SPARSE,
+				   now_ns);
 	else if (own + clients_waiting() < clients_capacity())
 		queue_move(entry, QUEUE_BULK, now_ns);
 	else
@@ -213,8 +216,8 @@ drop_abandoned(Queued *entry)
 static bool
 is_abandoned(const Queued *entry, uint64_t now_ns)
 {
-	return entry->is_reset ||
-		   (entry->is_closed && (entry->needs_dialogue || is_standing(entry->list, now_ns)));
+	return entry->is_reset || (entry->is_closed && (entry->needs_dialogue ||
+													has_waited(entry->list, STANDING_NS, now_ns)));
 }
 
 static void
@@ -399,7 +402,7 @@ static uint32_t
 serve_list(QueueList list, uint32_t room, uint64_t now_ns)
 {
 	HandshakeLimit limit = {.origin = ORIGIN_OF_NOBODY};
-	bool newest_first = is_standing(list, now_ns);
+	bool newest_first = has_waited(list, STANDING_NS, now_ns);
 	Queued *next = queue_next(list, NULL, newest_first);
 
 	while (next != NULL && room > 0)
@@ -420,17 +423,15 @@ static uint32_t
 room_for_clients(uint64_t now_ns)
 {
 	static uint64_t told_ns;
-	const Queued *oldest = queue_next(QUEUE_SPARSE, NULL, false);
 	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_room(now_ns);
 
 	if (clients_waiting() <= room)
 		return room;
 	backlog_until_ns = now_ns + STANDING_NS;
-	if (oldest == NULL)
-		oldest = queue_next(QUEUE_BULK, NULL, false);
-	if (now_ns - oldest->since_ns >= NS_PER_S && is_time_to_tell(&told_ns, now_ns))
-		log_warn("clients connect faster than this member can serve them: the newest go first",
-				 LOG_UNSIGNED("waiting", clients_waiting()));
+	for (QueueList list = QUEUE_CONNECTED; list < QUEUE_NONE; list++)
+		if (has_waited(list, NS_PER_S, now_ns) && is_time_to_tell(&told_ns, now_ns))
+			log_warn("clients connect faster than this member can serve them: the newest go first",
+					 LOG_UNSIGNED("waiting", clients_waiting()));
 	return room;
 }
 
@@ -446,8 +447,8 @@ accepting_serve(void)
 		end_oldest_silence(now_ns);
 	room = clients_waiting() > 0 ? room_for_clients(now_ns) : 0;
 	(void) serve_list(QUEUE_URGENT, ACCEPTS_MAX, now_ns);
-	room = serve_list(QUEUE_SPARSE, room, now_ns);
-	(void) serve_list(QUEUE_BULK, room, now_ns);
+	for (QueueList list = QUEUE_CONNECTED; list < QUEUE_NONE; list++)
+		room = serve_list(list, room, now_ns);
 }
 
 int

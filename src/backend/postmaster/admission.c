@@ -15,6 +15,7 @@
 #include <sys/mman.h>
 
 #include "base/ipc/area.h"
+#include "base/ipc/clientid.h"
 #include "base/port/clock.h"
 #include "base/port/proc.h"
 #include "network/tls/contexts.h"
@@ -25,18 +26,21 @@
 #define HANDSHAKE_ABANDONED_NS (TLS_HANDSHAKE_NS + 2 * NS_PER_S)
 
 /*
- * Backends work on so many new connections at once.  That is enough to keep the cores busy between
- * two polls, and delays the clients that are already connected by some milliseconds.
+ * Backends work on at most so many new connections at once, which keeps the cores busy between two
+ * polls.  The CPU time that the member really gets is unknown, so the limit adapts by AIMD: per
+ * interval, it is halved if a connection has been in progress for that long, and else rises by 1.
  */
 #define NEWCOMERS_PER_CORE 16
 #define NEWCOMERS_MIN 4
+#define NEWCOMERS_INTERVAL_NS (100 * NS_PER_MS)
 /*
- * A connection counts while its login waits, so that handshakes do not take the CPU time that logins
- * need.  But only until this age, or slow logins would lock out the clients that need none.
+ * A connection counts until its first iteration has run.  It counts again while its login waits, so
+ * that handshakes do not take the CPU time that logins need.  Each time it counts for at most this
+ * long, or a stalled backend or slow logins would lock out all other clients.
  */
-#define NEWCOMER_LOGIN_NS (200 * NS_PER_MS)
-/* Only a stalled backend leaves a connection untouched for so long. */
-#define NEWCOMER_ABANDONED_NS NS_PER_S
+#define NEWCOMER_NS NS_PER_S
+/* A connection that waits for its client is watched for a login until so many others have followed. */
+#define NEWCOMER_HORIZON 256
 
 typedef struct Admitted
 {
@@ -54,11 +58,13 @@ typedef struct Newcomer
 {
 	uint32_t slot;
 	uint32_t generation;
-	uint64_t begun_ns;
+	uint64_t since_ns; /* when it was admitted, or its login first seen */
+	bool has_login;
 } Newcomer;
 
 static Admitted *admitted; /* by slot */
 static uint32_t admitted_count[ADMIT_COUNT];
+static uint32_t *admitted_from; /* by hash of the origin */
 
 /* Oldest first.  Completed handshakes are removed lazily. */
 static Handshake *handshakes;
@@ -68,43 +74,74 @@ static uint32_t handshake_count;
 static Newcomer *newcomers;
 static uint32_t newcomer_count;
 static uint32_t newcomer_limit;
+static uint32_t newcomer_limit_max;
 
 void
 admission_init(void)
 {
 	size_t bytes = node.layout.slot_count * (sizeof(Admitted) + sizeof(Newcomer)) +
-				   (size_t) config.max_handshakes * sizeof(Handshake);
+				   (size_t) config.max_handshakes * sizeof(Handshake) +
+				   ORIGIN_BUCKETS * sizeof(uint32_t);
 
 	admitted = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	Check(admitted != MAP_FAILED);
 	(void) madvise(admitted, bytes, MADV_DONTFORK);
 	newcomers = (Newcomer *) (admitted + node.layout.slot_count);
 	handshakes = (Handshake *) (newcomers + node.layout.slot_count);
-	newcomer_limit = Max(proc_millicores() * NEWCOMERS_PER_CORE / 1000, NEWCOMERS_MIN);
+	admitted_from = (uint32_t *) (handshakes + config.max_handshakes);
+	newcomer_limit = newcomer_limit_max =
+		Max(proc_millicores() * NEWCOMERS_PER_CORE / 1000, NEWCOMERS_MIN);
 }
 
 /* ---- newcomers ---- */
+
+static void
+adapt_limit(bool is_slow, uint64_t now_ns)
+{
+	static uint64_t adapted_ns;
+	static bool was_slow;
+	uint64_t intervals = (now_ns - adapted_ns) / NEWCOMERS_INTERVAL_NS;
+
+	was_slow |= is_slow;
+	if (intervals == 0)
+		return;
+	if (was_slow)
+		newcomer_limit = Max(newcomer_limit / 2, NEWCOMERS_MIN);
+	/* The earlier intervals were quiet. */
+	newcomer_limit = (uint32_t) Min(newcomer_limit + intervals - was_slow, newcomer_limit_max);
+	adapted_ns = now_ns;
+	was_slow = false;
+}
 
 /* A backend that reports falsely can only delay new connections until its own have aged. */
 uint32_t
 newcomers_room(uint64_t now_ns)
 {
 	uint32_t kept = 0, in_progress = 0;
+	bool is_slow = false;
 
 	for (uint32_t i = 0; i < newcomer_count; i++)
 	{
 		Newcomer newcomer = newcomers[i];
 		uint32_t progress =
 			atomic_load_explicit(&node.shm->areas[newcomer.slot]->progress, memory_order_relaxed);
-		uint64_t limit_ns = progress == PROGRESS_NONE ? NEWCOMER_ABANDONED_NS : NEWCOMER_LOGIN_NS;
+		bool counts = progress == PROGRESS_NONE || progress == PROGRESS_LOGIN;
 
-		if (now_ns >= newcomer.begun_ns + limit_ns ||
-			!slot_is_live(node.shm, newcomer.slot, newcomer.generation))
+		if (progress == PROGRESS_LOGIN && !newcomer.has_login)
+		{
+			newcomer.has_login = true;
+			newcomer.since_ns = now_ns;
+		}
+		if (!slot_is_live(node.shm, newcomer.slot, newcomer.generation) ||
+			(counts ? now_ns >= newcomer.since_ns + NEWCOMER_NS
+					: newcomer.has_login || newcomer_count - i > NEWCOMER_HORIZON))
 			continue;
 		newcomers[kept++] = newcomer;
-		in_progress += progress != PROGRESS_SERVED;
+		in_progress += counts;
+		is_slow |= counts && now_ns >= newcomer.since_ns + NEWCOMERS_INTERVAL_NS;
 	}
 	newcomer_count = kept;
+	adapt_limit(is_slow, now_ns);
 	return newcomer_limit - Min(newcomer_limit, in_progress);
 }
 
@@ -146,6 +183,19 @@ handshakes_have_room(uint64_t origin)
 }
 
 /* ---- connections ---- */
+
+static uint32_t *
+count_from(uint64_t origin)
+{
+	return &admitted_from[client_of_origin(origin) % ORIGIN_BUCKETS];
+}
+
+bool
+admission_has_connection(uint64_t origin)
+{
+	/* A takeover's listener admits nobody. */
+	return admitted_from != NULL && *count_from(origin) > 0;
+}
 
 static bool
 holds_fewer(uint64_t origin, uint32_t limit)
@@ -199,9 +249,12 @@ admission_enter(const Connection *connection, Admission as, uint32_t slot)
 	Assert(as != ADMIT_NONE && admitted[slot].as == ADMIT_NONE);
 	admitted[slot] = (Admitted){.origin = connection->origin, .as = as};
 	admitted_count[as]++;
+	++*count_from(connection->origin);
 	if (!connection->is_urgent && newcomer_count < node.layout.slot_count)
 		newcomers[newcomer_count++] =
-			(Newcomer){slot, atomic_load(&node.shm->heads[slot].generation), now_ns};
+			(Newcomer){.slot = slot,
+					   .generation = atomic_load(&node.shm->heads[slot].generation),
+					   .since_ns = now_ns};
 	/* The table can be full only for a connection that was taken back from a stalled backend. */
 	if (connection->transport != TRANSPORT_PLAIN && handshake_count < config.max_handshakes)
 		handshakes[handshake_count++] = (Handshake){.slot = slot, .begun_ns = now_ns};
@@ -214,5 +267,6 @@ admission_leave(uint32_t slot)
 		return;
 	prune_handshakes(slot);
 	admitted_count[admitted[slot].as]--;
+	--*count_from(admitted[slot].origin);
 	admitted[slot].as = ADMIT_NONE;
 }

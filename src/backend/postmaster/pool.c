@@ -292,14 +292,16 @@ choose_backend(int client)
 
 	for (PooledBackend *backend = pool; backend < pool_end(); backend++)
 	{
+		/* Backends that are short of CPU time look stalled, and more of them would make it worse. */
+		active += has_capacity(backend) && backend->connections > 0;
 		if (!is_available(backend))
 			continue;
 		if (backend->connections == 0)
 			spare = spare != NULL ? spare : backend;
-		else if (active++ == 0 || backend->connections < least->connections)
+		else if (least == NULL || backend->connections < least->connections)
 			least = backend;
 	}
-	if (active >= spread)
+	if (active >= spread && least != NULL)
 		return least;
 	if (spare == NULL)
 		spare = start_backend(client);

@@ -51,7 +51,9 @@ typedef enum QueueList
 {
 	QUEUE_SILENT, /* the client has sent nothing yet */
 	QUEUE_URGENT, /* peers, probes and Unix sockets */
-	QUEUE_SPARSE, /* no other connection from its address was waiting */
+	/* The lists of clients follow, by priority. */
+	QUEUE_CONNECTED, /* like QUEUE_SPARSE, and its address has a connection already */
+	QUEUE_SPARSE,    /* no other connection from its address was waiting */
 	QUEUE_BULK,
 	QUEUE_NONE /* it has left the queue; also the number of lists */
 } QueueList;
@@ -72,6 +74,8 @@ typedef struct Queued
 } Queued;
 
 #define QUEUE_POLL_MAX 256
+/* Addresses whose hashes collide are counted together. */
+#define ORIGIN_BUCKETS 16384
 
 /* On failure it logs why and returns false. */
 extern bool queue_open(void);
@@ -82,7 +86,7 @@ extern int queue_descriptor(void);
 /* For all lists together.  The caller enforces it. */
 extern uint32_t queue_capacity(void);
 extern uint32_t queue_length(QueueList list);
-/* Counts QUEUE_SPARSE and QUEUE_BULK, and may count too many. */
+/* Counts the lists of clients, and may count too many. */
 extern uint32_t queue_waiting_from(uint64_t origin);
 /* Adds a socket to QUEUE_SILENT.  On failure the caller keeps it. */
 must_check extern bool queue_add(int socket, uint32_t listen_number, uint64_t origin,
@@ -132,6 +136,8 @@ extern Admission admission_check(const Connection *connection);
 extern void admission_enter(const Connection *connection, Admission as, uint32_t slot);
 /* Does nothing if the slot has no client. */
 extern void admission_leave(uint32_t slot);
+/* May wrongly return true. */
+extern bool admission_has_connection(uint64_t origin);
 /* Returns true if a client at this address may begin a handshake now. */
 extern bool handshakes_have_room(uint64_t origin);
 /* Returns how many more connections the backends can take on at the moment. */

@@ -24,14 +24,12 @@
 #define CAPACITY_MAX 16384
 /* Entries are indexed by descriptor.  The kernel assigns the lowest free one. */
 #define DESCRIPTORS_MAX (2 * CAPACITY_MAX)
-/* Addresses whose hashes collide are counted together. */
-#define ORIGIN_BUCKETS 16384
 
 typedef struct Queue
 {
 	Queued lists[QUEUE_NONE]; /* the heads of circular lists: `newer` is the oldest entry */
 	uint32_t lengths[QUEUE_NONE];
-	uint16_t waiting[ORIGIN_BUCKETS]; /* entries of QUEUE_SPARSE and QUEUE_BULK */
+	uint16_t waiting[ORIGIN_BUCKETS]; /* entries in the lists of clients */
 	Queued entries[DESCRIPTORS_MAX];
 } Queue;
 
@@ -118,7 +116,7 @@ link_entry(Queued *entry, QueueList list, uint64_t now_ns)
 	head->older->newer = entry;
 	head->older = entry;
 	queue->lengths[list]++;
-	if (list == QUEUE_SPARSE || list == QUEUE_BULK)
+	if (list >= QUEUE_CONNECTED)
 		++*waiting_from(entry->origin);
 }
 
@@ -129,7 +127,7 @@ unlink_entry(const Queued *entry)
 	entry->older->newer = entry->newer;
 	entry->newer->older = entry->older;
 	queue->lengths[entry->list]--;
-	if (entry->list == QUEUE_SPARSE || entry->list == QUEUE_BULK)
+	if (entry->list >= QUEUE_CONNECTED)
 		--*waiting_from(entry->origin);
 }
 

@@ -89,6 +89,7 @@ $(call suite, check-storm,            large-programs,       $(MANUAL) test/clust
 $(call suite, check-fresh,            FORCE,                $(MANUAL) test/packages/machines.py::test_fresh)
 $(call suite, check-packages,         FORCE,                $(MANUAL) test/packages/machines.py::test_packages)
 $(call suite, check-old-kernel,       all,                  $(MANUAL) test/packages/machines.py::test_old_kernel)
+$(call suite, check-vm,               FORCE,                $(MANUAL) test/packages/machines.py::test_vm -n0)
 check-large-data-long:
 	+@$(MAKE) --no-print-directory check-large-data DATA=20GiB GROUP=1GiB SECONDS=600
 

@@ -22,3 +22,8 @@ def test_packages(run_tap):
 
 def test_old_kernel(run_tap, pytestconfig):
     run_tap("test/packages/old-kernel", pytestconfig.option.build)
+
+
+@pytest.mark.parametrize("kernel", ["amd64", "arm64", "arm64-16k"])
+def test_vm(run_tap, kernel):
+    run_tap("test/packages/vm", kernel)

@@ -1,6 +1,6 @@
 """Server CPU time of short connections, and of one event for many connections.
 
-Connections are made one at a time, each from a new address, so that they benefit neither from a backlog nor from backend reuse.
+Connections are made one at a time, each from a new address, so that they benefit neither from a backlog nor from the history of their address.
 
 test/bench/short.py
 """

@@ -112,6 +112,16 @@ def test_brief_connections(server, stack):
         check(is_dedicated(node, get(stack, node.client, "/version", "127.0.0.3")), "another address is pooled, too")
 
 
+def test_brief_connections_of_many_addresses(server):
+    with Node(server) as node:
+        sources = ("127.1.%d.%d" % (number // 250, 1 + number % 250) for number in range(500))
+
+        def is_pooled(source):
+            with contextlib.ExitStack() as brief:
+                return not is_dedicated(node, get(brief, node.client, "/version", source))
+        check(any(map(is_pooled, sources)), "each connection has cost a process")
+
+
 def test_departed_clients(server, certified, stack):
     """They cost no handshake and no slot.  A half-closed HTTP/1 client has not left."""
     flags, tls = certified

@@ -8,8 +8,8 @@
  * ends: it can take back what a stalled or dead backend has not yet received.
  *
  * A fork costs more than a short connection, so it pays only for one that lasts.  Probes and arrivals
- * during a backlog therefore go to the pool (accept.c), and so do the connections of an address
- * whose dedicated backends keep exiting early.
+ * during a backlog therefore go to the pool (accept.c), and so do new connections while
+ * dedicated backends keep exiting early, for their address or in total.
  *
  * A PID limit may be invisible, like that of a Kubernetes pod.  So spare pooled backends are forked
  * ahead of dedicated ones.  When fork fails, one takes the new connections and the others exit,
@@ -43,14 +43,20 @@
 #define SPARES_MAX 16
 /* New connections are spread over one backend per core, but at least this many. */
 #define SPREAD_MIN 4
-/*
- * A dedicated backend that exits within BRIEF_NS takes a token from its address's bucket.  A health
- * check over TLS, which is not recognizable beforehand, thus forks at most once a minute.
- */
+/* A dedicated backend that exits this soon was not worth its fork. */
 #define BRIEF_NS (5 * NS_PER_S)
-#define BRIEF_TOKEN_NS (60 * NS_PER_S)
-#define BRIEF_BURST_NS (10 * BRIEF_TOKEN_NS)
 #define BRIEF_BUCKETS 512
+
+/* Token buckets limit such forks.  Lasting connections need a token to be there, but take none. */
+typedef struct BriefRate
+{
+	uint64_t token_ns;
+	uint64_t burst;
+} BriefRate;
+
+/* A health check over TLS, which is not recognizable beforehand, forks once a minute. */
+static const BriefRate brief_per_origin = {60 * NS_PER_S, 10};
+static const BriefRate brief_in_total = {NS_PER_S, 30};
 
 typedef struct PooledBackend
 {
@@ -70,7 +76,8 @@ typedef struct PooledBackend
 static PooledBackend pool[POOL_BACKENDS_MAX];
 static uint32_t dedicated_count;
 static uint64_t backoff_until_ns;
-static TokenBucket brief_forks[BRIEF_BUCKETS];
+static TokenBucket brief_forks[BRIEF_BUCKETS]; /* by hash of the origin */
+static TokenBucket all_brief_forks;
 /* The TLS configuration for backends that inherited an older one.  Contains the private key. */
 static int tls_export = -1;
 static uint32_t tls_export_version;
@@ -351,19 +358,28 @@ brief_bucket(uint64_t origin)
 	return &brief_forks[client_of_origin(origin) % BRIEF_BUCKETS];
 }
 
-/* Starts with full buckets, also on a machine that has just booted. */
-static uint64_t
-brief_earned(void)
+/* The offset makes a new bucket full, also on a machine that has just booted. */
+static bool
+has_token(const TokenBucket *bucket, BriefRate rate)
 {
-	return pool_now() + BRIEF_BURST_NS;
+	uint64_t burst_ns = rate.burst * rate.token_ns;
+
+	return bucket_level(bucket, pool_now() + burst_ns, burst_ns) >= rate.token_ns;
+}
+
+static void
+take_token(TokenBucket *bucket, BriefRate rate)
+{
+	uint64_t burst_ns = rate.burst * rate.token_ns;
+
+	bucket_take(bucket, pool_now() + burst_ns, burst_ns, rate.token_ns, 0);
 }
 
 static bool
 is_worth_a_fork(const Connection *connection)
 {
-	return !connection->prefers_pool &&
-		   bucket_level(brief_bucket(connection->origin), brief_earned(), BRIEF_BURST_NS) >=
-			   BRIEF_TOKEN_NS;
+	return !connection->prefers_pool && has_token(&all_brief_forks, brief_in_total) &&
+		   has_token(brief_bucket(connection->origin), brief_per_origin);
 }
 
 /*
@@ -546,8 +562,10 @@ pool_backend_ended(const Child *child)
 	if (child->places == 1)
 	{
 		if (pool_now() - child->started_ns < BRIEF_NS)
-			bucket_take(brief_bucket(child->origin), brief_earned(), BRIEF_BURST_NS, BRIEF_TOKEN_NS,
-						0);
+		{
+			take_token(brief_bucket(child->origin), brief_per_origin);
+			take_token(&all_brief_forks, brief_in_total);
+		}
 		dedicated_count--;
 		node_free_slot(child->slot);
 		return;

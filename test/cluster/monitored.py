@@ -102,13 +102,14 @@ def test_without_a_leader(server: str) -> None:
 
 @only_rusd
 def test_without_room(server: str) -> None:
-    """Silent clients have used up all connections."""
+    """Clients that send one byte have used up all connections."""
     port, = free_ports(1)
     with Node(server, ["--max-connections=2", "--listen-metrics-urls", "http://127.0.0.1:%d" % port]) as node:
         silent = []
 
         def all_are_taken() -> bool:
             silent.append(socket.create_connection(("127.0.0.1", node.client)))
+            silent[-1].sendall(b"P")
             return "\nrusd_connections_refused_total 0\n" not in plain(port, "/metrics")[1]
         wait_until(all_are_taken, "one beyond --max-connections is refused", every=0.05)
         check(plain(port, "/livez")[0] == 200, "a probe finds no room")

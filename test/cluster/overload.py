@@ -181,6 +181,23 @@ def test_more_silent_than_descriptors(server, stack):
         check(not node.logged("could not accept"), "the postmaster ran out of descriptors")
 
 
+def test_stalled_metrics_handshakes(server, certified, stack):
+    """[pm-7] Those of one address cannot fill the queue, so peers and other clients get in."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+    flags, tls = certified
+    plain, metrics = free_ports(2)
+    with Restricted(server, [*flags, "--max-handshakes=2", "--listen-metrics-urls=https://127.0.0.1:%d" % metrics], tls=tls, start=False) as node:
+        node.prefix = ["prlimit", "--nofile=256"]
+        node.flags.append("--listen-client-urls=https://127.0.0.1:%d,http://127.0.0.1:%d" % (node.client, plain))
+        node.start()
+        for _ in range(200):
+            with contextlib.suppress(ConnectionError):      # some are refused
+                connect(stack, metrics, b"\x16\x03\x01", "127.0.0.2")
+        node.tells("rejected a connection", "all of them may wait")
+        get(stack, node.peer, "/version")
+        get(stack, plain, "/version")
+
+
 def test_waiting_member_stays_live(server, stack):
     """Idle connections do not keep probes from a member that has no store yet."""
     with Cluster(server, 3, flags=["--initial-cluster-state=auto"]) as cluster:

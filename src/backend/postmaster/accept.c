@@ -173,6 +173,20 @@ is_probe(const char *first, ssize_t length)
 	return false;
 }
 
+/*
+ * QUEUE_URGENT has no limit per address.  So connections that may have to wait there for a handshake
+ * get only half of the reserve, and further ones count as clients [pm-7].
+ */
+static bool
+is_urgent(const Queued *entry, const ListenSocket *listen_socket)
+{
+	if (listen_socket->listener == LISTENER_PEER)
+		return true;
+	return (entry->is_probe || entry->origin == ORIGIN_UNIX) &&
+		   (listen_socket->transport == TRANSPORT_PLAIN ||
+			queue_length(QUEUE_URGENT) < queue_capacity() / RESERVE_DIVISOR / 2);
+}
+
 /* Moves a silent connection on if it has input [pm-12].  Returns false if it is still silent. */
 static bool
 classify(Queued *entry, uint64_t now_ns)
@@ -189,8 +203,7 @@ classify(Queued *entry, uint64_t now_ns)
 							begins_with(first, length, HTTP2_PREFIX);
 	if (length <= 0)
 		close(queue_remove(entry));
-	else if (entry->is_probe || listen_socket->listener == LISTENER_PEER ||
-			 entry->origin == ORIGIN_UNIX)
+	else if (is_urgent(entry, listen_socket))
 		queue_move(entry, QUEUE_URGENT, now_ns);
 	else if (own == 0)
 		queue_move(entry, admission_has_connection(entry->origin) ? QUEUE_CONNECTED : QUEUE_SPARSE,

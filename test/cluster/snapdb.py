@@ -8,13 +8,14 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 from contextlib import closing
 
 import pytest
 
 from cluster import Cluster
 from filesystems import WithoutLinks
-from node import Client, Node, check, wait_until
+from node import PATIENCE, Client, Node, check, wait_until
 from restoring import ctl, get, number, put, restore
 
 pytestmark = pytest.mark.slow
@@ -55,6 +56,28 @@ def test_member_outranks_its_snapshot(program):
         old.flags = []
         old.start()
         check(os.listdir(db_of(old).parent) == [], "a snapshot that nothing refreshes is left")
+
+
+def test_last_copy_is_kept(program):
+    """The member has lost its data file, and then its WAL too.  Both messages lead to the snapshot."""
+    with Node(program, OFTEN) as old, Node(program, start=False) as new:
+        revision = put(old, b"key", b"value")
+        wait_until(lambda: copy_has(old, revision), "the file is refreshed", every=0.5)
+        old.stop()
+        snapshot, member = db_of(old).read_bytes(), db_of(old).parent.parent
+        (member / "data.0").unlink()
+        failed = subprocess.run([program + "ctl", "snapshot", "status", db_of(old)], capture_output=True, text=True, timeout=PATIENCE)
+        check(failed.returncode != 0 and "copy it out of the data directory" in failed.stderr, "%s" % failed)
+        (member / "control").unlink()
+        shutil.rmtree(member / "wal")
+        for old.flags in OFTEN, []:
+            old.launch()
+            check(old.wait() == 1 and db_of(old).read_bytes() == snapshot, "an empty cluster has started")
+        check(old.logged("member/snap/db has a snapshot of it"), "the snapshot is not named")
+        restore(new, shutil.move(db_of(old), old.directory + "/rescued"))
+        new.start()
+        check(get(new, b"key") == b"value", "the snapshot is not restored")
+        old.start()
 
 
 def test_foreign_file_is_kept(program):

@@ -676,5 +676,8 @@ export_main(int argc, char **argv)
 	if (status != RUSD_OK)
 		log_error("could not export the data", LOG_TEXT("data-dir", config.data_dir),
 				  LOG_TEXT("error", message[0] != '\0' ? message : status_text(status)));
+	if (status != RUSD_OK && my_fs != NULL && snapdb_examine_path(my_folder) == SNAPDB_OWN)
+		log_warn("member/snap/db has a snapshot, which may lack the latest writes: to use it, copy "
+				 "it out of the data directory and name the copy");
 	return status == RUSD_OK ? 0 : 1;
 }

@@ -235,8 +235,18 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 	NodeBootstrap start;
 	char error[CANDIDATE_REASON_BYTES] = "";
 	uint32_t version = 0;
+	uint64_t index;
 	Status status;
 
+	/* An empty store's snapshot would replace what may be the last copy [archive-9]. */
+	if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
+	{
+		log_error("this member has lost its data, but member/snap/db has a snapshot of it: move "
+				  "that file out of the data directory, then restore it with rusdctl snapshot "
+				  "restore, or start again for an empty cluster",
+				  LOG_TEXT("data-dir", config.data_dir));
+		_exit(EXIT_STOP);
+	}
 	founders_make(cluster, &start);
 	if (config_is_auto())
 	{

@@ -181,6 +181,16 @@ def test_more_silent_than_descriptors(server, stack):
         check(not node.logged("could not accept"), "the postmaster ran out of descriptors")
 
 
+def test_burst_beyond_the_queue(server, stack):
+    """Connections of one address that do not fit wait in the kernel."""
+    with Restricted(server, start=False) as node:
+        node.prefix = ["prlimit", "--nofile=512"]
+        node.start()
+        with standing_still(node.pid):
+            burst = [connect(stack, node.client, b"GET /version HTTP/1.0\r\n\r\n") for _ in range(250)]
+        check(all(b" 200 " in one.recv(100) for one in burst), "some were not served")
+
+
 def test_stalled_metrics_handshakes(server, certified, stack):
     """[pm-7] Those of one address cannot fill the queue, so peers and other clients get in."""
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)

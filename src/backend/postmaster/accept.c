@@ -8,7 +8,7 @@
  *
  * The order is adaptive LIFO (Maurer, "Fail at Scale", 2015): oldest first, but newest first while a
  * list is standing in the sense of CoDel, because the oldest clients are then about to give up.
- * Unlike CoDel, it drops no client that still waits.  As in FQ-CoDel, sparse sources go first, so one
+ * Unlike CoDel, it drops a waiting client only from a full queue.  As in FQ-CoDel, sparse sources go first, so one
  * address cannot crowd out the others.  Among them, addresses that are already connected go first
  * (session-based admission control): a client that needs two connections, and gets only one, closes
  * that too and starts again.
@@ -136,9 +136,10 @@ accepting_is_paused(void)
 bool
 accepting_may(const ListenSocket *listen_socket)
 {
-	/* Only many addresses can fill the queue.  Further ones wait in the kernel. */
-	return listen_socket->listener != LISTENER_CLIENT || clients_waiting() == 0 ||
-		   clients_waiting() < clients_capacity();
+	/* Further clients wait in the kernel, unless a flood from some addresses may be in their way. */
+	return listen_socket->listener != LISTENER_CLIENT || listen_socket->inode != 0 ||
+		   clients_waiting() == 0 || clients_waiting() < clients_capacity() ||
+		   has_waited(QUEUE_BULK, NS_PER_S, clock_os.monotonic_ns(&clock_os));
 }
 
 /*
@@ -174,7 +175,7 @@ is_probe(const char *first, ssize_t length)
 }
 
 /*
- * QUEUE_URGENT has no limit per address.  So connections that may have to wait there for a handshake
+ * Nothing displaces entries of QUEUE_URGENT.  So connections that may have to wait there for a handshake
  * get only half of the reserve, and further ones count as clients [pm-7].
  */
 static bool
@@ -194,7 +195,6 @@ classify(Queued *entry, uint64_t now_ns)
 	const ListenSocket *listen_socket = &listen_sockets[entry->listen_number];
 	char first[16];
 	ssize_t length = recv(entry->socket, first, sizeof(first), MSG_PEEK | MSG_DONTWAIT);
-	uint32_t own = queue_waiting_from(entry->origin);
 
 	if (length < 0 && (errno == EAGAIN || errno == EINTR))
 		return false;
@@ -205,13 +205,11 @@ classify(Queued *entry, uint64_t now_ns)
 		close(queue_remove(entry));
 	else if (is_urgent(entry, listen_socket))
 		queue_move(entry, QUEUE_URGENT, now_ns);
-	else if (own == 0)
+	else if (queue_waiting_from(entry->origin) == 0)
 		queue_move(entry, admission_has_connection(entry->origin) ? QUEUE_CONNECTED : QUEUE_SPARSE,
 				   now_ns);
-	else if (own + clients_waiting() < clients_capacity())
-		queue_move(entry, QUEUE_BULK, now_ns);
 	else
-		accepting_refuse(queue_remove(entry), "too many connections from this address are waiting");
+		queue_move(entry, QUEUE_BULK, now_ns);
 	return true;
 }
 
@@ -264,15 +262,32 @@ end_oldest_silence(uint64_t now_ns)
 		close(queue_remove(oldest));
 }
 
-/* In a full queue, a new connection displaces the one that has been silent longest [pm-7]. */
+static void
+refuse_last_client(void)
+{
+	QueueList list = QUEUE_BULK;
+
+	Assert(clients_waiting() > 0);
+	while (queue_length(list) == 0)
+		list--;
+	accepting_refuse(queue_remove(queue_next(list, NULL, false)), "the accept queue is full");
+}
+
+/*
+ * In a full queue, a new connection displaces the client that would be served last if clients have
+ * entered the reserve, and else the connection that has been silent longest [pm-7].
+ */
 static bool
 make_room(uint32_t capacity, uint64_t now_ns)
 {
 	while (queue_length(QUEUE_SILENT) + queue_length(QUEUE_URGENT) + clients_waiting() >= capacity)
 	{
-		if (queue_length(QUEUE_SILENT) == 0)
+		if (clients_waiting() > clients_capacity())
+			refuse_last_client();
+		else if (queue_length(QUEUE_SILENT) > 0)
+			end_oldest_silence(now_ns);
+		else
 			return false;
-		end_oldest_silence(now_ns);
 	}
 	return true;
 }

@@ -298,6 +298,8 @@ extern bool node_stop_is_wanted(void);
  */
 extern void node_free_slot(uint32_t slot);
 extern void node_free_dead_slots(void);
+
+/* ---- health.c ---- */
 /* A helper has died or could not be forked.  `kind` is a ProcKind or CONDITION_LOGGER. */
 extern void node_note_helper_failure(int kind);
 /* Shows raft that the postmaster is not stalled.  Call it after every wait, and in long loops. */

@@ -255,8 +255,11 @@ zoned_send(ares_socket_t file, const struct iovec *parts, int count, void *serve
 static int
 channel_set_server(ares_channel channel, NameServer *server)
 {
-	static const struct ares_socket_functions zoned = {zoned_socket, zoned_close, zoned_connect,
-													   zoned_receive, zoned_send};
+	static const struct ares_socket_functions zoned = {.asocket = zoned_socket,
+													   .aclose = zoned_close,
+													   .aconnect = zoned_connect,
+													   .arecvfrom = zoned_receive,
+													   .asendv = zoned_send};
 	const IpAddress *address = &server->address;
 	char text[INET6_ADDRSTRLEN + sizeof("%4294967295")];
 

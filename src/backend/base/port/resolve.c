@@ -138,7 +138,8 @@ resolve_until(const char *host, const char *port, uint64_t deadline_ns,
 			  char error[RESOLVE_ERROR_BYTES])
 {
 	Addresses found = {.port = port, .list = resolve_known(host, port)};
-	DnsLookup lookup = {host, {ns_t_a, ns_t_aaaa}, take_address, &found, NULL};
+	DnsLookup lookup = {
+		.name = host, .types = {ns_t_a, ns_t_aaaa}, .visit = take_address, .arg = &found};
 	bool is_dns_first;
 
 	if (found.list != NULL)
@@ -252,10 +253,12 @@ confirm_address(Asker *asker, const char *const *hosts, size_t host_count, DnsLo
 	if (!is_dns_first)
 		hosts_each(hosts_match_address, asker);
 	if (!asker->has_name)
-		lookups[count++] = (DnsLookup){reverse, {ns_t_ptr}, check_name, asker, NULL};
+		lookups[count++] =
+			(DnsLookup){.name = reverse, .types = {ns_t_ptr}, .visit = check_name, .arg = asker};
 	for (size_t i = 0; i < host_count && !asker->is_confirmed; i++)
 	{
-		lookups[count] = (DnsLookup){hosts[i], {type}, check_address, asker, NULL};
+		lookups[count] =
+			(DnsLookup){.name = hosts[i], .types = {type}, .visit = check_address, .arg = asker};
 		if (!check_known(asker, hosts[i]) && (is_dns_first || !hosts_lookup(&lookups[count])))
 			count++;
 	}
@@ -318,7 +321,7 @@ int
 srv_lookup(const char *name, SrvRecord *records, int max, char error[SRV_ERROR_BYTES])
 {
 	SrvRecords found = {.records = records, .max = max};
-	DnsLookup lookup = {name, {ns_t_srv}, take_record, &found, NULL};
+	DnsLookup lookup = {.name = name, .types = {ns_t_srv}, .visit = take_record, .arg = &found};
 
 	dns_lookup(&lookup, 1, clock_os.monotonic_ns(&clock_os) + RESOLVE_WAIT_NS, NULL);
 	if (lookup.error == NULL && found.count <= max)

@@ -57,10 +57,12 @@ typedef struct Limit
 	uint64_t (*needed)(const ShmLayout *layout);
 } Limit;
 
-static const Limit address_space = {RLIMIT_AS, "address space (ulimit -v, LimitAS=)",
-									address_space_needed};
-static const Limit file_size = {RLIMIT_FSIZE, "file size (ulimit -f, LimitFSIZE=)",
-								file_size_needed};
+static const Limit address_space = {.resource = RLIMIT_AS,
+									.name = "address space (ulimit -v, LimitAS=)",
+									.needed = address_space_needed};
+static const Limit file_size = {.resource = RLIMIT_FSIZE,
+								.name = "file size (ulimit -f, LimitFSIZE=)",
+								.needed = file_size_needed};
 static const Limit *const limits[] = {&address_space, &file_size};
 
 static uint64_t

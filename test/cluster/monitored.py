@@ -138,6 +138,7 @@ def descriptors_of(pid: int) -> int:
 
 
 @only_rusd
+@pytest.mark.dedicated
 def test_descriptors(server: str) -> None:
     """The number of open descriptors is that of one process, not of all.  So it can be compared with the limit, which holds for each process."""
     with Node(server) as node, contextlib.ExitStack() as stack:

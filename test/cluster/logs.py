@@ -69,6 +69,7 @@ def visit(port: int, count: int) -> list[str]:
 
 
 @pytest.mark.busy
+@pytest.mark.dedicated
 def test_rotated_under_load(program: str, directory: str) -> None:
     """Thousands of processes write lines, and loggers are killed meanwhile.  Each line must be in the files, once and whole."""
     flags = rotating(directory + "/rusd.log", ', "compress": true') + ["--log-level=debug"]

@@ -19,6 +19,8 @@ UNIT_TESTS += test_rpc_audit
 test_rpc_audit_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE) test/unit/fixtures/auth_fixture.o
 UNIT_TESTS += test_rpc_auth
 test_rpc_auth_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE) test/unit/fixtures/auth_fixture.o
+UNIT_TESTS += test_rpc_limiter
+test_rpc_limiter_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_rpc_costs
 test_rpc_costs_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 test_rpc_costs_LIBS := -Wl,--wrap=cores_pay,--wrap=auth_find_user,--wrap=auth_read_permission

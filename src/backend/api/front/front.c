@@ -172,11 +172,28 @@ run_step(RpcCall *call)
 	step_settle(call, call->step(call));
 }
 
+static CallList
+excess_list(const Rpc *rpc, const Limiter *limiter)
+{
+	return limiter == &rpc->limiters[LIMITER_READS] ? LIST_EXCESS_READS : LIST_EXCESS_WRITES;
+}
+
 void
 call_start(RpcCall *call)
 {
+	Limiter *limiter = limiter_of(call);
+
 	if (call->method != NULL)
 		count_started(call->rpc->area, call->method->number);
+	if (limiter != NULL)
+	{
+		if (unlikely(limiter_due(call->rpc, limiter) > call->rpc->now_ns))
+		{
+			call_to_list(call, excess_list(call->rpc, limiter));
+			return;
+		}
+		limiter_admit(limiter, call);
+	}
 	if (work_is_spent(call->rpc) || front_has_backlog(call->rpc) ||
 		(call->timed && call_is_late(call)))
 		call_to_list(call, LIST_BACKLOG);
@@ -479,6 +496,21 @@ run_list(Rpc *rpc, CallList list)
 	}
 }
 
+/* [rpc-27] Newest first, because the older calls are about to expire. */
+static void
+run_excess(Rpc *rpc, Limiter *limiter)
+{
+	RpcCall *call;
+
+	while (unlikely((call = rpc->lists[excess_list(rpc, limiter)].last) != NULL) &&
+		   limiter_due(rpc, limiter) <= rpc->now_ns && may_continue(rpc))
+	{
+		call_to_list(call, LIST_NONE);
+		limiter_admit(limiter, call);
+		run_step(call);
+	}
+}
+
 void
 front_turn(Rpc *rpc, uint64_t now_ns)
 {
@@ -531,6 +563,8 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 	while (may_continue(rpc) && (call = accounts_next_call(rpc)) != NULL)
 		run_step(call);
 	run_list(rpc, LIST_BACKLOG);
+	for (int i = 0; i < LIMITER_COUNT; i++)
+		run_excess(rpc, &rpc->limiters[i]);
 	call = next_slice(rpc);
 	if (call != NULL)
 	{
@@ -571,6 +605,9 @@ front_next_due(const Rpc *rpc)
 		return 0;
 	if (rpc->lists[LIST_RETRY].first != NULL)
 		due = Min(due, rpc->now_ns + RETRY_NS);
+	for (int i = 0; i < LIMITER_COUNT; i++)
+		if (unlikely(rpc->lists[excess_list(rpc, &rpc->limiters[i])].first != NULL))
+			due = Min(due, limiter_due(rpc, &rpc->limiters[i]));
 	due = Min(due, identities_due(rpc));
 	if (rpc->leader_watchers > 0)
 		due = Min(due, rpc->leader_check_ns);

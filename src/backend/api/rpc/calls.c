@@ -89,6 +89,8 @@ static const uint16_t lists_after[LIST_COUNT] __attribute__((unused)) = {
 	[LIST_CPU] = IN(NONE),
 	[LIST_SHARE] = IN(NONE),
 	[LIST_BACKLOG] = IN(NONE),
+	[LIST_EXCESS_READS] = IN(NONE),
+	[LIST_EXCESS_WRITES] = IN(NONE),
 };
 
 /* The memory of a call apart from its request, including its HTTP/2 stream. */
@@ -238,6 +240,8 @@ call_free(RpcCall *call)
 
 	if (call->list != LIST_NONE)
 		call_to_list(call, LIST_NONE);
+	if (call->limiter != NULL)
+		limiter_release(call);
 	account_release(call);
 	age_end(call);
 	arena_destroy(&call->arena);

@@ -15,3 +15,4 @@ SERVER_OBJS += src/backend/api/rpc/propose.o
 SERVER_OBJS += src/backend/api/rpc/readindex.o
 SERVER_OBJS += src/backend/api/rpc/showing.o
 SERVER_OBJS += src/backend/api/rpc/snapshots.o
+SERVER_OBJS += src/backend/api/rpc/limiter.o

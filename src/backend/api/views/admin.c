@@ -44,11 +44,11 @@ static const RpcMethod methods[METHOD_COUNT] = {
 
 /* What a request waits for.  The index is ShownCall.state. */
 static const char *const waits[] = {
-	[LIST_NONE] = "running",     [LIST_READY] = "running", [LIST_RETRY] = "state",
-	[LIST_PUT] = "room",         [LIST_REPLY] = "commit",  [LIST_SLICE] = "running",
-	[LIST_INNER] = "commit",     [LIST_HASH] = "password", [LIST_HELD] = "turn",
-	[LIST_CPU] = "cores",        [LIST_SHARE] = "room",    [LIST_BACKLOG] = "running",
-	[STATE_ANSWERED] = "client",
+	[LIST_NONE] = "running",      [LIST_READY] = "running",      [LIST_RETRY] = "state",
+	[LIST_PUT] = "room",          [LIST_REPLY] = "commit",       [LIST_SLICE] = "running",
+	[LIST_INNER] = "commit",      [LIST_HASH] = "password",      [LIST_HELD] = "turn",
+	[LIST_CPU] = "cores",         [LIST_SHARE] = "room",         [LIST_BACKLOG] = "running",
+	[LIST_EXCESS_READS] = "room", [LIST_EXCESS_WRITES] = "room", [STATE_ANSWERED] = "client",
 };
 
 StaticAssert(lengthof(waits) == STATE_ANSWERED + 1, "each state has a name");

@@ -130,6 +130,9 @@ typedef enum CallList
 	LIST_CPU,
 	LIST_SHARE,
 	LIST_BACKLOG, /* the call is new, and the iteration had no work left for its first step */
+	/* The call is new, and the connection is at its limit for such calls (limiter.c). */
+	LIST_EXCESS_READS,
+	LIST_EXCESS_WRITES,
 	LIST_COUNT
 } CallList;
 
@@ -298,6 +301,10 @@ struct RpcCall
 	bool is_accounted; /* `account` is known */
 	bool has_queued;   /* the call has reached the head of LIST_SHARE */
 	bool has_ticket;   /* raft has replied with REPLY_ADMITTED */
+
+	/* ---- the connection's limit on concurrent calls (limiter.c) ---- */
+	struct Limiter *limiter; /* NULL: the call does not count */
+	uint64_t admitted_ns;
 
 	/* ---- what the call reads ---- */
 	bool keeps;     /* the call needs its snapshot for longer than one turn */

@@ -114,6 +114,23 @@ struct Account
 	uint64_t queued_bytes; /* approximate memory of the calls in for_share */
 };
 
+typedef enum LimiterKind
+{
+	LIMITER_READS,
+	LIMITER_WRITES,
+	LIMITER_COUNT
+} LimiterKind;
+
+typedef struct Limiter
+{
+	uint32_t
+		running;    /* includes writes that are still in the Raft log after their client has left */
+	uint32_t limit; /* 0: none */
+	uint32_t successes;   /* since the limit has changed */
+	uint64_t admitted_ns; /* of the latest call */
+	uint64_t lowered_ns;
+} Limiter;
+
 struct Rpc
 {
 	Shm *shm;
@@ -160,6 +177,7 @@ struct Rpc
 	uint64_t batch_end;    /* the value of PageAccess.work at which the current batch is spent */
 	bool is_cut_short;     /* this iteration has left due work for the next one */
 	uint64_t input_age_ns; /* the latest input had waited at least this long in the socket */
+	Limiter limiters[LIMITER_COUNT];
 	WatchHub *watches;     /* NULL until there is a watch */
 	LockWaits *lock_waits; /* NULL unless a call waits for a lock */
 	Hasher *hasher;        /* NULL until there is a password to hash */
@@ -261,6 +279,15 @@ call_is_late(const RpcCall *call)
 {
 	return unlikely(call->deadline_ns <= call->rpc->now_ns) && call->stage == CALL_ASKED;
 }
+
+/* ---- limiter.c ---- */
+/* Returns the limiter that a new call must pass, or NULL. */
+extern Limiter *limiter_of(const RpcCall *call);
+/* Returns when it admits another call, unless one ends before.  0: at once. */
+extern uint64_t limiter_due(const Rpc *rpc, const Limiter *limiter);
+extern void limiter_admit(Limiter *limiter, RpcCall *call);
+/* Call it when an admitted call is freed. */
+extern void limiter_release(const RpcCall *call);
 
 /* ---- methods.c ---- */
 /* For NetMethods.find_method.  `arg` points to the Listener of the connection. */

@@ -15,7 +15,7 @@ import pytest
 
 from cluster import Cluster
 from frames import PREFACE
-from node import DEDICATED, PATIENCE, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, wait_until
+from node import DEDICATED, PATIENCE, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
 
 pytestmark = pytest.mark.smoke
 
@@ -73,7 +73,7 @@ def get(stack, port, path, source="127.0.0.1"):
 
 def is_dedicated(node, one):
     """The connection must have had a response."""
-    return bool(node.titled("backend %s:%d " % one.getsockname()))
+    return any(title_of(pid).split()[1:3] == ["backend", "%s:%d" % one.getsockname()] for pid in children_of(node.pid))
 
 
 def test_probes_cost_no_process(server, stack):

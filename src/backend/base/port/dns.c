@@ -679,7 +679,7 @@ searches_run(Resolver *resolver, Search *searches, size_t count, uint64_t deadli
 		uint64_t sent = resolver->sent;
 		size_t unfinished = 0, young = 0;
 
-		/* Nothing is lost: the process has no request under way while it waits for a name. */
+		/* Nothing is lost: the process has no request in flight while it waits for a name. */
 		if (is_stopped)
 			_exit(0);
 		for (Search *search = searches; search < searches + count && young < BURST_MAX; search++)

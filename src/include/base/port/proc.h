@@ -38,7 +38,7 @@ extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 extern uint32_t proc_millicores(void);
 /* The same, rounded up to whole cores. */
 extern uint32_t proc_cores(void);
-/* For the postmaster.  From now on these two also heed the limit of the control group, in children too. */
+/* For the postmaster.  From now on these two also heed the cgroup limit, in children too. */
 extern void proc_read_core_limit(void);
 
 /*

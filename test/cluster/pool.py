@@ -269,7 +269,13 @@ def test_hidden_pid_limit(server: str) -> None:
         operator = stack.enter_context(contextlib.closing(Client(node.endpoint)))
         all_frames = [stack.enter_context(Frames(node.client)) for _ in range(100)]
         work(all_frames, operator, 1)
-        node.tells("could not fork", "the limit is reached")
+
+        def one_more() -> bool:
+            """A burst is pooled without any fork, so only single connections are certain to reach the limit."""
+            all_frames.append(stack.enter_context(Frames(node.client, address(len(all_frames) % CLIENTS))))
+            work(all_frames[-1:], operator, 1)
+            return bool(node.logged("could not fork"))
+        wait_until(one_more, "the limit is reached", every=0.1)
         wait_until(lambda: len(node.processes()) < 39, "spare backends exit")
         all_frames += [stack.enter_context(Frames(node.client)) for _ in range(300)]
         work(all_frames, operator, 2)

@@ -78,6 +78,9 @@ flags_are_written_as_in_go(void **state)
 	assert_int_equal(config.heartbeat_interval, 3);
 	assert_int_equal(config.election_timeout, 1000);
 	assert_int_equal(config.quota_backend_bytes, 8);
+	accepted("--quota-backend-bytes=8GiB --max-request-bytes=2MiB --backup-interval=0d");
+	assert_int_equal(config.quota_backend_bytes, INT64_C(8) << 30);
+	assert_int_equal(config.max_request_bytes, 2 << 20);
 	accepted("--checkpoint-interval 1m30.5s --wal-buffers=8MiB --backend-memory=1GiB");
 	assert_int_equal(config.checkpoint_interval, INT64_C(90500000000));
 	assert_int_equal(config.wal_buffers, 8 << 20);
@@ -111,6 +114,8 @@ bad_flags_are_usage_errors(void **state)
 	usage_error(
 		"--max-concurrent-streams=4294967296",
 		"invalid value \"4294967296\" for flag -max-concurrent-streams: value out of range");
+	usage_error("--quota-backend-bytes=8GB", "invalid value \"8GB\" for flag -quota-backend-bytes: "
+											 "not a size in bytes, KiB, MiB, GiB or TiB");
 	usage_error(
 		"--quota-backend-bytes=9223372036854775808",
 		"invalid value \"9223372036854775808\" for flag -quota-backend-bytes: value out of range");

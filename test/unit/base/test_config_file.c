@@ -87,6 +87,8 @@ all_forms_of_yaml_do(void **state)
 	assert_int_equal(config.heartbeat_interval, 10);
 	assert_int_equal(config.election_timeout, 2000);
 	assert_int_equal(config.max_wals, 5);
+	file_accepted("quota-backend-bytes: 8GiB\n");
+	assert_int_equal(config.quota_backend_bytes, INT64_C(8) << 30);
 	/* A tag decides the type of a value. */
 	file_accepted("name: !!str 12\nmax-txn-ops: !!int \"7\"\npre-vote: !!bool 'no'\n"
 				  "initial-cluster-token: !mine yes\n");

@@ -378,7 +378,7 @@ wrong_kind(const Param *param, NodeKind kind)
 {
 	bool own = param_section(param)->own;
 
-	switch (param->type)
+	switch (param_is_byte_count(param) ? PARAM_SIZE : param->type)
 	{
 		case PARAM_BOOL:
 			return kind == NODE_BOOL ? NULL : "true or false";

@@ -190,7 +190,7 @@ config_print_markdown(void)
 		   "Generated from `src/include/base/utils/configlist.h` by `make docs`; do not edit.\n\n"
 		   "Flags use Go syntax: `-name value`, `--name value` or `--name=value`. If a flag is "
 		   "repeated, the\n"
-		   "last value wins. Durations look like `100ms` or `1h30m`. Sizes are in bytes, `KiB`, "
+		   "last value wins. Durations look like `100ms` or `1d12h`. Sizes are in bytes, `KiB`, "
 		   "`MiB`, `GiB`\n"
 		   "or `TiB`.\n\n"
 		   "Each flag has an environment variable, such as `RUSD_DATA_DIR` for `--data-dir`. "

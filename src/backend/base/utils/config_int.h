@@ -112,6 +112,8 @@ extern const Param *param_today(const Param *param);
  * parameter, the node does not start [utils-7].
  */
 extern bool param_guards(const Param *param);
+/* Is it one of etcd's integer flags that count bytes?  Those also accept a size with a unit. */
+extern bool param_is_byte_count(const Param *param);
 /* An old name is neutral. */
 extern ParamRole param_role(const Param *param);
 /* `flag` need not end with a NUL byte: callers pass a part of a text like "name=value". */

@@ -290,12 +290,30 @@ parse_unsigned(const char *text, uint64_t most, int64_t *number)
 	return NULL;
 }
 
+bool
+param_is_byte_count(const Param *param)
+{
+	const char *last_word = strrchr(param->flag, '-');
+
+	return (param->type == PARAM_INT64 || param->type == PARAM_UINT) && last_word != NULL &&
+		   strcmp(last_word, "-bytes") == 0;
+}
+
+/* Returns true for "8GiB" or "8G", but not for a number in Go's syntax, such as "0x1B". */
+static bool
+has_unit(const char *text)
+{
+	const char *rest = text + strspn(text, "0123456789. ");
+
+	return rest > text && *rest != '\0' && strchr("kKmMgGtT", *rest) != NULL;
+}
+
 static const char *
 parse_number(const Param *param, const char *text, int64_t *number)
 {
 	bool value;
 
-	switch (param->type)
+	switch (param_is_byte_count(param) && has_unit(text) ? PARAM_SIZE : param->type)
 	{
 		case PARAM_BOOL:
 			*number = bool_parse(text, &value);

@@ -16,7 +16,7 @@
  *			WORD: such a value is refused by the checks (exit 1); an empty value means the default
  *			ORIGINS: URLs or *
  *			GATES: feature gates (config_check.c)
- *			INT, INT64, UINT, UINT32, UINT64: as in Go
+ *			INT, INT64, UINT, UINT32, UINT64: as in Go; also a SIZE if the flag ends in "-bytes"
  *			DURATION: as in Go; stored in nanoseconds
  *			SIZE: bytes, or KiB, MiB, GiB, TiB
  * min, max	a value outside these bounds is refused (exit 1)
@@ -70,7 +70,7 @@ RUSD_PARAM_TEXT(listen_client_http_urls, "listen-client-http-urls", URLS, "", ""
 RUSD_PARAM_INT(max_snapshots, "max-snapshots", UINT, 5, 0, INT64_MAX, WARNED, FIXED, "Snapshot files that etcd keeps.", "rusd has no snapshot files; the control file records the last two checkpoints")
 RUSD_PARAM_INT(max_wals, "max-wals", UINT, 5, 0, INT64_MAX, WARNED, FIXED, "WAL files that etcd keeps.", "WAL segments are kept while needed: see --wal-keep-size and --wal-keep-all")
 RUSD_PARAM_BOOL(memory_mlock, "memory-mlock", false, HONOURED, FIXED, "Lock the database and its writer processes in memory. Requires a sufficient RLIMIT_MEMLOCK.", "")
-RUSD_PARAM_INT(quota_backend_bytes, "quota-backend-bytes", INT64, 0, INT64_MIN, INT64_MAX, HONOURED, FIXED, "Storage quota, above which new keys are rejected; 0: 2 GiB, negative: unlimited.", "")
+RUSD_PARAM_INT(quota_backend_bytes, "quota-backend-bytes", INT64, 0, INT64_MIN, INT64_MAX, HONOURED, FIXED, "Storage quota, such as 8GiB, above which new keys are rejected; 0: 2 GiB, negative: unlimited.", "")
 RUSD_PARAM_TEXT(backend_bbolt_freelist_type, "backend-bbolt-freelist-type", STRING, "", "", WARNED, FIXED, "Freelist type of etcd's bbolt.", "rusd does not use bbolt")
 RUSD_PARAM_INT(backend_batch_interval, "backend-batch-interval", DURATION, 0, INT64_MIN, INT64_MAX, WARNED, FIXED, "Maximum time between bbolt commits.", "only checkpoints write the data file: see --checkpoint-interval")
 RUSD_PARAM_INT(backend_batch_limit, "backend-batch-limit", INT, 0, INT64_MIN, INT64_MAX, WARNED, FIXED, "Maximum operations per bbolt commit.", "only checkpoints write the data file: see --checkpoint-interval")

@@ -14,6 +14,7 @@ extern bool bool_parse(const char *text, bool *value);
 
 /*
  * Reads a time as Go's time.ParseDuration does: "1h30m", "1.5s", "-2us".  Only 0 may lack a unit.
+ * In addition, "d" is 24 hours.
  */
 extern bool duration_parse(const char *text, int64_t *nanoseconds);
 /* Writes a time as Go's Duration.String does: "1h0m0s", "1.5s", "250µs", "0s". */

@@ -344,7 +344,7 @@ class Upkeep(Talk):
 
     def acts(self) -> Acts:
         stream, members = self.name("s"), ["$self", "$self", 0, 1, 2**64 - 1]
-        version = self.pick("3.6", "3.6.0", "3.6.4", "3.5", "3.7", "3.7.4", "3.8", "v3.6", "", "x", "3.6.0-rc.1", "3", "3.6.", " 3.6", "4.6", "03.6", "3.06", "3.6.0.0")
+        version = self.pick("3.5", "3.7", "3.7.4", "3.8", "v3.6", "", "x", "3.5.0-rc.1", "3", "3.6.", " 3.6", "4.6", "03.5", "3.05", "3.6.0.0")     # not 3.6: MAINT-61
         return [(40, self.write()), (10, [call("KV/Range", **self.sorted_range())]), (5, self.compact()), (6, [self.alarm("ACTIVATE", *members)]),
                 (14, [self.alarm("DEACTIVATE", *members)]), (6, [self.alarm("GET", *members)]), (6, [call("Maintenance/Status") | {"unordered": ["errors"]}]),
                 (3, [call("Maintenance/Defragment")]), (3, [call("Maintenance/Hash") | {"loose": ["hash"]}]), (3, [self.page()]),
@@ -381,7 +381,7 @@ class Clusters(Leases):
         member, action = self.pick("$m0", "$m1", "$m2", "$m3", 0, 404), self.pick("ACTIVATE", "DEACTIVATE", "DEACTIVATE", "DEACTIVATE", "GET")
         return [self.pick(*[call("Maintenance/Alarm", action=action, memberID=member, alarm=self.pick("NOSPACE", "NOSPACE", "NONE")) | {"unordered": ["alarms"]}] * 3,
                           call("Maintenance/Status") | {"unordered": ["errors"]}, call("Maintenance/HashKV"), call("Maintenance/Defragment"),
-                          call("Maintenance/Downgrade", version=self.pick("3.6", "3.5", "x")),
+                          call("Maintenance/Downgrade", version=self.pick("3.5", "x")),
                           call("Cluster/MemberList", **self.maybe(0.5, linearizable=True)) | {"unordered": ["members"], "loose": ["clientURLs", "peerURLs"]},
                           call("Cluster/MemberAdd", peerURLs=["x"]), call("Cluster/MemberRemove", ID=404), call("Cluster/MemberPromote", ID=404),
                           call("Cluster/MemberUpdate", ID=404, peerURLs=["x"]))]

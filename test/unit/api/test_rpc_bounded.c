@@ -536,7 +536,7 @@ static const Case cases[] = {
 	{.method = METHOD_STATUS},
 	{.method = METHOD_DEFRAGMENT, .is_refused = true, .code = UNAVAILABLE},
 	{.method = METHOD_MOVE_LEADER, "targetID=4711"},
-	{.method = METHOD_DOWNGRADE, "version=3.6"},
+	{.method = METHOD_DOWNGRADE, "version=3.6", .code = INVALID},
 	{.method = METHOD_FOLLOW_TAKE, .code = INTERNAL},
 	{.method = METHOD_ACTIVITY},
 	{.method = METHOD_TRAFFIC},

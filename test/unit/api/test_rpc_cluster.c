@@ -317,9 +317,9 @@ test_move_leader(void **state)
 static void
 test_downgrade(void **state)
 {
-	static const char *const good[] = {"3.6",        "3.6.0",   "03.6.99",
-									   "3.6.0-rc.1", "3.6.0+x", "3.6.0-a-b+x"};
-	static const char *const other[] = {"3.7", "3.5", "4.0", "2.6.0", "3.9223372036854775807"};
+	static const char *const good[] = {
+		"3.6", "3.6.0", "03.6.99", "3.6.0-rc.1",           "3.6.0+x", "3.6.0-a-b+x", "3.7",
+		"3.5", "4.0",   "2.6.0",   "3.9223372036854775807"};
 	static const char *const bad[] = {
 		"",      "3",      "3.",     "3.x",     "v3.6",
 		"3.6 ",  "3.6.",   "3.6.x",  "3.6.0.0", "-3.6",
@@ -332,14 +332,6 @@ test_downgrade(void **state)
 	for (size_t i = 0; i < lengthof(good); i++)
 	{
 		request.version = (char *) (uintptr_t) good[i];
-		client = call_begin(path, &request);
-		assert_true(client->answered);
-		assert_string_equal(client->text, "");
-		call_end(client);
-	}
-	for (size_t i = 0; i < lengthof(other); i++)
-	{
-		request.version = (char *) (uintptr_t) other[i];
 		expect_failure(call_begin(path, &request), RUSD_INVALID_DOWNGRADE_TARGET);
 	}
 	for (size_t i = 0; i < lengthof(bad); i++)
@@ -350,6 +342,11 @@ test_downgrade(void **state)
 	request.action = ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE;
 	request.version = (char *) (uintptr_t) good[0];
 	expect_failure(call_begin(path, &request), RUSD_INVALID_DOWNGRADE_TARGET);
+	request.action = ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
+	client = call_begin(path, &request);
+	assert_true(client->answered);
+	assert_string_equal(client->text, "");
+	call_end(client);
 }
 
 int

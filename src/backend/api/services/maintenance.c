@@ -215,8 +215,8 @@ maintenance_move_leader(RpcCall *call)
 /* ==== Downgrade ==== */
 
 /*
- * VALIDATE answers as etcd does.  ENABLE is always refused, because no older rusd can read the
- * files of this one.  So there is never a downgrade for CANCEL to end.
+ * ENABLE is always refused, because no older rusd can read the files of this one, and VALIDATE
+ * predicts that.  So there is never a downgrade for CANCEL to end.
  */
 
 #define ACTION(name) ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__##name
@@ -282,7 +282,6 @@ parse_version(const char *text, Version *version)
 	return *at == '-' && is_pre_release(at + 1, end);
 }
 
-/* VALIDATE accepts only the version whose minor number is lower by one than that of the cluster. */
 Status
 maintenance_downgrade(RpcCall *call)
 {
@@ -307,9 +306,7 @@ maintenance_downgrade(RpcCall *call)
 		return status;
 	if (!parse_version(text, &cluster))
 		return RUSD_CLUSTER_VERSION_UNAVAILABLE;
-	if (request->action != ACTION(CANCEL) &&
-		(request->action != ACTION(VALIDATE) || target.major != cluster.major ||
-		 target.minor != cluster.minor - 1))
+	if (request->action != ACTION(CANCEL))
 		return RUSD_INVALID_DOWNGRADE_TARGET;
 	snprintf(text, sizeof(text), "%" PRId64 ".%" PRId64, cluster.major, cluster.minor);
 	header_fill_at(call->rpc, &header, shared->snapshot.root.revision);

@@ -104,6 +104,7 @@ def run(program: str, endpoints: str, line: list[str], environment: dict[str, st
     kept.update({"ETCDCTL_API": "3"} if "etcdctl" in program else {}, ETCDCTL_ENDPOINTS=endpoints, **(environment or {}))
     done = subprocess.run([program] + line, stdin=subprocess.DEVNULL, capture_output=True, env=kept, timeout=PATIENCE)
     error = re.sub(r"^\{\"level\":.*\n", "", done.stderr.decode("utf-8", "replace"), flags=re.M)
+    error = re.sub(r"^No member is named .*\n", "", error)              # rusdctl also accepts names
     error = re.sub(r"(?s)\nNAME:\n.*?\n\n\n", "\n", error)              # the page of usage
     return done.stdout, error, done.returncode
 

@@ -34,6 +34,47 @@ static Flag update_flags[] = {
 
 /* ---- arguments ---- */
 
+/* Real IDs are random 64-bit numbers.  A shorter word, such as "db1", may also be a name. */
+#define FULL_ID_DIGITS 15
+
+/*
+ * Returns the ID of the member that `word` identifies by hexadecimal ID or by name.  If it is
+ * neither, returns false and etcdctl's error text in *why.  Exits if it fits two members.
+ */
+static bool
+find_member(const char *word, uint64_t *id, const char **why)
+{
+	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	const Etcdserverpb__MemberListResponse *list;
+	const Etcdserverpb__Member *found = NULL;
+	bool is_id = parse_id(word, id, why);
+	const char *error;
+	int status;
+
+	if (*word == '\0' || (is_id && strlen(word) >= FULL_ID_DIGITS))
+		return is_id;
+	request.linearizable = true;
+	list = ctl_attempt(&member_list_method, &request.base, &status, &error);
+	if (list == NULL && !is_id)
+		ctl_fail(status, "could not look up member %s: %s", quoted(word, strlen(word)), error);
+	for (size_t i = 0; list != NULL && i < list->n_members; i++)
+	{
+		const Etcdserverpb__Member *member = list->members[i];
+
+		if (strcmp(member->name, word) != 0 && !(is_id && member->id == *id))
+			continue;
+		if (found != NULL)
+			ctl_fail(EXIT_BAD_ARGS, "%s is ambiguous: use the ID %016" PRIx64 " or %016" PRIx64,
+					 quoted(word, strlen(word)), found->id, member->id);
+		found = member;
+	}
+	if (found != NULL)
+		*id = found->id;
+	else if (!is_id)
+		ctl_complain("No member is named %s", quoted(word, strlen(word)));
+	return is_id || found != NULL;
+}
+
 static uint64_t
 member_id(int argc, char **argv)
 {
@@ -42,7 +83,7 @@ member_id(int argc, char **argv)
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "member ID is not provided");
-	if (!parse_id(argv[0], &id, &why))
+	if (!find_member(argv[0], &id, &why))
 		ctl_fail(EXIT_BAD_ARGS, "bad member ID arg (%s), expecting ID in Hex", why);
 	return id;
 }
@@ -374,9 +415,9 @@ const Command member_group[] = {
 		 "for\n"
 		 "additions.  Waits up to 60s unless --command-timeout is given.  Requires a rusd server."},
 	{"list", "", "List the members", member_run_list, list_flags},
-	{"promote", "ID", "Promote a learner or witness to a voting member", run_promote},
-	{"remove", "ID", "Remove a member permanently", run_remove},
-	{"update", "ID", "Change the peer URLs of a member", run_update, update_flags},
+	{"promote", "ID|NAME", "Promote a learner or witness to a voting member", run_promote},
+	{"remove", "ID|NAME", "Remove a member permanently", run_remove},
+	{"update", "ID|NAME", "Change the peer URLs of a member", run_update, update_flags},
 	{0}};
 
 /* ==== alarm, defrag, move-leader, finish-upgrade, downgrade ==== */
@@ -591,14 +632,15 @@ run_move_leader(int argc, char **argv)
 {
 	Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
 	const Etcdserverpb__MoveLeaderResponse *reply;
-	int64_t deadline = client_now() + ctl.command_timeout;
+	int64_t deadline;
 	const char *error;
 	uint64_t leader;
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "move-leader command needs 1 argument");
-	if (!parse_id(argv[0], &request.targetid, &error))
+	if (!find_member(argv[0], &request.targetid, &error))
 		ctl_fail(EXIT_BAD_ARGS, "%s", error);
+	deadline = client_now() + ctl.command_timeout;
 	for (;; ctl_pause())
 	{
 		bool may_wait = client_now() < deadline;

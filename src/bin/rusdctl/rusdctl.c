@@ -126,7 +126,7 @@ const Command commands[] = {
 	 "Keys\n"
 	 "that exist only at the destination are kept.  Prints the number of changes every 30 "
 	 "seconds."},
-	{"move-leader", "ID", "Transfer leadership to another member", run_move_leader,
+	{"move-leader", "ID|NAME", "Transfer leadership to another member", run_move_leader,
 	 .details = "--endpoints must include the leader."},
 	{"options", "", "List the global options", run_options, .offline = true},
 	{"role", "", "Manage roles and permissions (RBAC)", .group = role_group},

@@ -108,6 +108,7 @@ typedef struct Command
 	const char *alias;
 	const struct Command *group; /* the commands of a group */
 	bool offline;                /* it asks no server, or calls set_cluster() itself */
+	const char *heading;         /* in the help, for this command and the following ones */
 } Command;
 
 /*

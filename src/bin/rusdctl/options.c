@@ -176,15 +176,28 @@ options_print(const Flag *flags)
 	}
 }
 
-static void
-print_commands(const Command *list)
+static int
+name_width(const Command *list)
 {
 	size_t widest = 12;
 
-	for (const Command *c = list; c->name != NULL; c++)
-		widest = Max(widest, strlen(c->name));
 	for (; list->name != NULL; list++)
-		printf("  %-*s  %s\n", (int) widest, list->name, list->summary);
+		widest = Max(widest, strlen(list->name));
+	return (int) widest;
+}
+
+static void
+print_commands(const Command *list)
+{
+	int width = name_width(list);
+
+	for (; list->name != NULL; list++)
+	{
+		/* Scripts read the list up to the first empty line, and take names from column 3. */
+		if (list->heading != NULL)
+			printf("    --- %s ---\n", list->heading);
+		printf("  %-*s  %s\n", width, list->name, list->summary);
+	}
 }
 
 void
@@ -199,7 +212,8 @@ print_general_help(void)
 		printf("  %-12s  %s\n", *name, find_command(commands, *name)->summary);
 	if (!is_etcdutl())
 		print_commands(commands);
-	puts("  version       Print the version of this program\n\nOptions:");
+	printf("  %-*s  Print the version of this program\n\nOptions:\n",
+		   is_etcdutl() ? 12 : name_width(commands), "version");
 	options_print(global_flags);
 	puts(
 		"\n"

@@ -19,19 +19,9 @@
  */
 
 const Command commands[] = {
-	{"force-new-cluster", "--data-dir=DIR", "Recover from quorum loss with one surviving member",
-	 run_force_new_cluster, force_new_cluster_flags,
-	 "Makes the member the only one of its cluster, once: now if it runs, otherwise at a start\n"
-	 "within 10 minutes.  Writes that only other members had are lost.  The member refuses if a\n"
-	 "reachable peer has a leader or a newer Raft log.",
-	 .offline = true},
-	{"bootstrap", "--data-dir=DIR", "Start an empty cluster despite signs of an earlier one",
-	 run_bootstrap, bootstrap_flags,
-	 "An empty member does not bootstrap next to an archive, or if members of an earlier cluster\n"
-	 "have data or call it.  This command overrides that, once and for 10 minutes.",
-	 .offline = true},
 	{"get", "KEY [RANGE_END]", "Get a key or a range of keys", run_get, range_flags,
-	 "With RANGE_END, gets the range [KEY, RANGE_END).  Each pair is printed as two lines."},
+	 "With RANGE_END, gets the range [KEY, RANGE_END).  Each pair is printed as two lines.",
+	 .heading = "Keys and coordination"},
 	{"put", "KEY [VALUE]", "Set the value of a key", run_put, put_flags,
 	 "If VALUE is omitted, it is read from standard input.  Arguments after -- are not options."},
 	{"del", "KEY [RANGE_END]", "Delete a key or a range of keys", run_del, delete_flags,
@@ -49,15 +39,45 @@ const Command commands[] = {
 	 "event.  Runs until interrupted, failing over between endpoints.  Exits with status 5 if the\n"
 	 "server cancels the watch, for example after a compaction."},
 	{"lease", "", "Manage leases", .group = lease_group},
+	{"lock", "NAME [PROGRAM ARGUMENT...]", "Acquire a named lock", run_lock, lock_flags,
+	 "Waits for the lock, prints its key, and holds it until interrupted.  With PROGRAM, runs it "
+	 "under\n"
+	 "the lock with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and returns its exit status.  Put "
+	 "PROGRAM's\n"
+	 "options after --."},
+	{"elect", "NAME [PROPOSAL]", "Campaign in or observe a leader election", run_elect, elect_flags,
+	 "Waits until elected, prints its key and PROPOSAL, and remains leader until interrupted."},
+
 	{"endpoint", "", "Show endpoint health, status and hashes", .flags = cluster_flags,
-	 .group = endpoint_group},
+	 .group = endpoint_group, .heading = "Cluster"},
 	{"member", "", "Manage cluster members", .group = member_group},
+	{"move-leader", "ID|NAME", "Transfer leadership to another member", run_move_leader,
+	 .details = "--endpoints must include the leader."},
 	{"alarm", "", "Manage alarms", .group = alarm_group},
+	{"compaction", "REVISION", "Discard the history before a revision", run_compaction,
+	 compaction_flags, .alias = "compact"},
+	{"defrag", "", "Release unused space in each endpoint's data file", run_defrag, defrag_flags,
+	 .offline = true},
+	{"finish-upgrade", "", "Finalize an upgrade and enable its features (prevents rollback)",
+	 run_finish_upgrade,
+	 .details =
+		 "All members must run the new version.  Without this command, the upgrade is finalized "
+		 "after\n"
+		 "--level-delay; endpoint status shows the remaining time.  Requires a rusd server."},
+	{"downgrade", "", "Manage an etcd version downgrade", .group = downgrade_group},
+
+	{"auth", "", "Enable or disable authentication", .group = auth_group,
+	 .heading = "Access and limits"},
+	{"user", "", "Manage users", .group = user_group},
+	{"role", "", "Manage roles and permissions (RBAC)", .group = role_group},
+	{"budget", "", "Manage quotas and rate limits for users and prefixes", .group = budget_group},
+
 	{"usage", "[PREFIX]", "Show disk usage: prefixes, old versions and the largest keys", run_usage,
 	 usage_flags,
 	 "Kubernetes keys are labeled by resource.  OLD is the part of SIZE that a compaction would\n"
 	 "remove, and SINCE the part written during --since.  --writers queries all members.\n"
-	 "Requires a rusd server."},
+	 "Requires a rusd server.",
+	 .heading = "Diagnosis"},
 	{"activity", "", "Show client connections and their requests", run_activity, activity_flags,
 	 "Pass an ID to cancel or terminate.  Requires a rusd server."},
 	{"cancel", "ID ...", "Cancel requests of other clients", run_cancel,
@@ -75,24 +95,15 @@ const Command commands[] = {
 	 "The self-contained page shows rates, latencies, sizes, the busiest clients and prefixes, "
 	 "leader\n"
 	 "changes, slow disks and warnings of all members.  Requires a rusd server."},
-	{"defrag", "", "Release unused space in each endpoint's data file", run_defrag, defrag_flags,
-	 .offline = true},
-	{"snapshot", "", "Save, inspect and restore backups", .group = snapshot_group},
-	{"auth", "", "Enable or disable authentication", .group = auth_group},
-	{"budget", "", "Manage quotas and rate limits for users and prefixes", .group = budget_group},
 	{"check", "", "Run performance and memory checks", .group = check_group},
-	{"compaction", "REVISION", "Discard the history before a revision", run_compaction,
-	 compaction_flags, .alias = "compact"},
-	{"completion", "", "Print a shell completion script", .group = completion_group},
-	{"downgrade", "", "Manage an etcd version downgrade", .group = downgrade_group},
-	{"elect", "NAME [PROPOSAL]", "Campaign in or observe a leader election", run_elect, elect_flags,
-	 "Waits until elected, prints its key and PROPOSAL, and remains leader until interrupted."},
-	{"finish-upgrade", "", "Finalize an upgrade and enable its features (prevents rollback)",
-	 run_finish_upgrade,
-	 .details =
-		 "All members must run the new version.  Without this command, the upgrade is finalized "
-		 "after\n"
-		 "--level-delay; endpoint status shows the remaining time.  Requires a rusd server."},
+
+	{"snapshot", "", "Save, inspect and restore backups", .group = snapshot_group,
+	 .heading = "Backup and migration"},
+	{"import", "--from-data-dir=DIR", "Create a data directory from a stopped etcd member",
+	 run_import, import_flags,
+	 "Creates a new cluster with etcd's revisions, history, leases, users and alarms.\n"
+	 "Changes that a killed member had only in its WAL are imported too.",
+	 .offline = true},
 	{"follow", "--from=ENDPOINTS", "Migrate a live cluster: replicate from it, then cut over",
 	 run_follow, follow_flags,
 	 "--endpoints names the new cluster, which must be empty and serves no clients before the "
@@ -101,46 +112,11 @@ const Command commands[] = {
 	 "command can be interrupted and resumed.  With --switch, it blocks writes to the old cluster "
 	 "and\n"
 	 "exits once the new one is serving."},
-	{"hashkv", "FILE | --data-dir=DIR", "Print the key history hash of a file or a stopped member",
-	 run_hashkv, hashkv_flags,
-	 "FILE is a snapshot or an etcd database.  For running members, use endpoint hashkv.",
-	 .offline = true},
-	{"import", "--from-data-dir=DIR", "Create a data directory from a stopped etcd member",
-	 run_import, import_flags,
-	 "Creates a new cluster with etcd's revisions, history, leases, users and alarms.\n"
-	 "Changes that a killed member had only in its WAL are imported too.",
-	 .offline = true},
-	{"inspect", "--data-dir=DIR", "Summarize a rusd or etcd data directory", run_inspect,
-	 inspect_flags,
-	 "Revision and size describe the database.  WAL entries after the applied index are\n"
-	 "replayed when the member starts.",
-	 .offline = true},
-	{"lock", "NAME [PROGRAM ARGUMENT...]", "Acquire a named lock", run_lock, lock_flags,
-	 "Waits for the lock, prints its key, and holds it until interrupted.  With PROGRAM, runs it "
-	 "under\n"
-	 "the lock with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and returns its exit status.  Put "
-	 "PROGRAM's\n"
-	 "options after --."},
 	{"make-mirror", "DESTINATION", "Mirror keys to another cluster", run_mirror, mirror_flags,
 	 "Copies all keys to the endpoint DESTINATION, then replicates changes until interrupted.  "
 	 "Keys\n"
 	 "that exist only at the destination are kept.  Prints the number of changes every 30 "
 	 "seconds."},
-	{"move-leader", "ID|NAME", "Transfer leadership to another member", run_move_leader,
-	 .details = "--endpoints must include the leader."},
-	{"options", "", "List the global options", run_options, .offline = true},
-	{"role", "", "Manage roles and permissions (RBAC)", .group = role_group},
-	{"salvage", "--data-dir=DIR... FILE", "Build a backup from corrupt data directories",
-	 run_salvage, salvage_flags,
-	 "Combines what is intact in the stopped members of one cluster and in its archive, without\n"
-	 "modifying them.  FILE must not exist; use it with snapshot restore.  If anything would be\n"
-	 "lost, lists it and exits with status 7, unless --accept-data-loss is given.",
-	 .offline = true},
-	{"set-aside", "--data-dir=DIR", "Rename a stopped member's files, so that it starts empty",
-	 run_set_aside, set_aside_flags,
-	 "Deletes no data, and prints the new path and what it holds.  verify, salvage and snapshot\n"
-	 "save accept that path as --data-dir.  If it is interrupted, run it again.",
-	 .offline = true},
 	{"undo-takeover", "--data-dir=DIR", "Return a stopped member's data directory to etcd",
 	 run_undo_takeover, undo_takeover_flags,
 	 "Reverses rusd --take-over-etcd: deletes rusd's data and restores etcd's files.  Stop all "
@@ -148,13 +124,49 @@ const Command commands[] = {
 	 "first, and run it on each.  To keep the writes since the takeover, use snapshot save and\n"
 	 "etcd's etcdutl snapshot restore instead.",
 	 .offline = true},
-	{"user", "", "Manage users", .group = user_group},
+
+	{"inspect", "--data-dir=DIR", "Summarize a rusd or etcd data directory", run_inspect,
+	 inspect_flags,
+	 "Revision and size describe the database.  WAL entries after the applied index are\n"
+	 "replayed when the member starts.",
+	 .offline = true, .heading = "Stopped members"},
 	{"verify", "--data-dir=DIR", "Check the data directory of a stopped member for corruption",
 	 run_verify, verify_flags,
 	 "Reads the data file and the WAL without modifying them, and lists the affected keys and\n"
 	 "Raft entries.  Exits with status 0 if they are intact, 7 if they are corrupt, and 1 if they\n"
 	 "could not be checked.",
 	 .offline = true},
+	{"hashkv", "FILE | --data-dir=DIR", "Print the key history hash of a file or a stopped member",
+	 run_hashkv, hashkv_flags,
+	 "FILE is a snapshot or an etcd database.  For running members, use endpoint hashkv.",
+	 .offline = true},
+
+	{"salvage", "--data-dir=DIR... FILE", "Build a backup from corrupt data directories",
+	 run_salvage, salvage_flags,
+	 "Combines what is intact in the stopped members of one cluster and in its archive, without\n"
+	 "modifying them.  FILE must not exist; use it with snapshot restore.  If anything would be\n"
+	 "lost, lists it and exits with status 7, unless --accept-data-loss is given.",
+	 .offline = true, .heading = "Recovery"},
+	{"set-aside", "--data-dir=DIR", "Rename a stopped member's files, so that it starts empty",
+	 run_set_aside, set_aside_flags,
+	 "Deletes no data, and prints the new path and what it holds.  verify, salvage and snapshot\n"
+	 "save accept that path as --data-dir.  If it is interrupted, run it again.",
+	 .offline = true},
+	{"force-new-cluster", "--data-dir=DIR", "Recover from quorum loss with one surviving member",
+	 run_force_new_cluster, force_new_cluster_flags,
+	 "Makes the member the only one of its cluster, once: now if it runs, otherwise at a start\n"
+	 "within 10 minutes.  Writes that only other members had are lost.  The member refuses if a\n"
+	 "reachable peer has a leader or a newer Raft log.",
+	 .offline = true},
+	{"bootstrap", "--data-dir=DIR", "Start an empty cluster despite signs of an earlier one",
+	 run_bootstrap, bootstrap_flags,
+	 "An empty member does not bootstrap next to an archive, or if members of an earlier cluster\n"
+	 "have data or call it.  This command overrides that, once and for 10 minutes.",
+	 .offline = true},
+
+	{"completion", "", "Print a shell completion script", .group = completion_group,
+	 .heading = "This program"},
+	{"options", "", "List the global options", run_options, .offline = true},
 	{0}};
 
 /* ---- commands ---- */

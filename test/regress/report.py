@@ -62,6 +62,11 @@ def make_figures(path: str, member: int, now: float, slow_ms: int = 512) -> None
                 struct.pack_into("<2Q120s", record, WARNINGS_AT, 36, hour * 3600000 + 900000, b"slow fdatasync")
             if member == 0 and hour in (hours - 3, hours - 2):
                 struct.pack_into("<2Q120s", record, WARNINGS_AT, 2, hour * 3600000, ALONE.encode())
+            if member == 2 and hour > hours - 6:
+                for i in range(10):
+                    struct.pack_into("<2Q120s", record, WARNINGS_AT + 136 * i, 1, hour * 3600000, b"warning %d of hour %d \x1b[2J" % (i, hour))
+            if member == 0:
+                struct.pack_into("<Q", record, SAMPLES_AT + 8 * 8, 20)       # more warnings than messages
             struct.pack_into("<Q", record, 0, crc32c(bytes(record[8:])))
             f.seek(4096 + hour % HOURS * PLACE_BYTES)
             f.write(record)
@@ -200,6 +205,17 @@ def test_served_alone(ctl: str, cluster: Cluster) -> None:
     """The hours are added up, and the other members are not named."""
     told = re.findall("<li>(.*) logged (.*), most recently around .*:\\d\\d: (.*).</li>", report_with(ctl, cluster, "logged"))
     check(told == [("<bdi>etcd-a</bdi>", "4 times", ALONE)], "it tells %s" % told)
+
+
+def test_warnings(ctl: str, cluster: Cluster) -> None:
+    """Every warning that is counted is listed, and no escape sequence reaches a terminal."""
+    def rows_of(text: str) -> list[tuple[str, str]]:
+        return re.findall(r"<bdi>(\d+)</bdi></td><td class=text>(.*?)</td>", text)
+    text = wait_until(lambda: (page := make_report(ctl, cluster)) and "warning 0" in page and "other messages" in page and page, "the members have read their files")
+    rows = rows_of(text)
+    check(sum(int(lines) for lines, _ in rows) == int(re.search(r"(\d+) warnings in the logs", text)[1]), rows)
+    check(sum(message.endswith(r"\x1b[2J") for _, message in rows) == 60 and "\x1b" not in text, rows)
+    check([lines for lines, message in rows if message == ALONE] == ["4"], rows)
 
 
 def test_without_a_member(ctl: str, cluster: Cluster) -> None:

@@ -508,6 +508,8 @@ extern void table_add(Table *table, const char *const *row);
 extern void table_add_fields(Table *table, const Field *fields, size_t count);
 /* Returns a key or value as the text of a cell.  Bytes that would break the line become escapes. */
 extern const char *table_bytes(ProtobufCBinaryData bytes);
+/* The same for text, which --hex does not affect. */
+extern const char *printable(const char *text);
 /*
  * These print a table: with lines around it; in columns without lines, where cells of the last one
  * may be long; with commas between the cells, and without titles.

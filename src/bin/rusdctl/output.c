@@ -500,6 +500,12 @@ table_bytes(ProtobufCBinaryData bytes)
 	return one_line(bytes.data, bytes.len, ctl.hex);
 }
 
+const char *
+printable(const char *text)
+{
+	return one_line(text, strlen(text), false);
+}
+
 void
 table_add(Table *t, const char *const *row)
 {
@@ -514,7 +520,7 @@ table_add(Table *t, const char *const *row)
 		t->room = room;
 	}
 	for (size_t c = 0; c < t->columns; c++)
-		t->cells[t->rows * t->columns + c] = one_line(row[c], strlen(row[c]), false);
+		t->cells[t->rows * t->columns + c] = printable(row[c]);
 	t->rows++;
 }
 

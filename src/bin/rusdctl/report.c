@@ -265,7 +265,6 @@ print_event_chart(const Report *report)
 
 #define DAY_NS (24 * 3600 * 1000 * NS_PER_MS)
 #define ROWS_SHOWN 15
-#define WARNINGS_SHOWN 40
 
 static struct
 {
@@ -321,13 +320,14 @@ static const char style[] =
 	"text{text-align:"
 	"left;white-space:normal;min-width:14rem}bdi{unicode-bidi:isolate}";
 
+/* Control characters become escapes, because people also view the file in a terminal. */
 static void
 print_html(const char *text)
 {
 	static const char special[] = "&<>\"'";
 	static const char *const names[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&#39;"};
 
-	for (; *text != '\0'; text++)
+	for (text = printable(text); *text != '\0'; text++)
 	{
 		const char *found = strchr(special, *text);
 
@@ -405,6 +405,19 @@ print_witness_findings(const ReportMember *member)
 	}
 }
 
+/* Messages are counted by the hour, so they may reach further back than the first step. */
+static uint64_t
+count_warnings(const Rusdpb__FiguresResponse *figures)
+{
+	uint64_t in_steps = 0, in_messages = 0;
+
+	for (size_t i = 0; i < figures->n_steps; i++)
+		in_steps += figures->steps[i]->warnings;
+	for (size_t i = 0; i < figures->n_warnings; i++)
+		in_messages += figures->warnings[i]->lines;
+	return Max(in_steps, in_messages);
+}
+
 static void
 print_findings(const Report *report)
 {
@@ -429,7 +442,6 @@ print_findings(const Report *report)
 			const Rusdpb__FiguresStep *step = member->figures->steps[k];
 
 			seen += step->leader_changes;
-			warnings += step->warnings;
 			if (worst == NULL || step->slowest_sync_ns > worst->slowest_sync_ns)
 				worst = step;
 		}
@@ -438,6 +450,7 @@ print_findings(const Report *report)
 		 * some of them, so the highest count is the right one.
 		 */
 		changes = Max(changes, seen);
+		warnings += count_warnings(member->figures);
 		print_witness_findings(member);
 		if (worst == NULL || worst->slowest_sync_ns <= SLOW_SYNC_NS)
 			continue;
@@ -528,27 +541,62 @@ print_budgets(void)
 }
 
 static void
+print_warning(const ReportMember *member, const char *time, uint64_t lines, const char *message)
+{
+	printf("<tr>");
+	report_print_cell(member->name);
+	report_print_cell(time);
+	report_print_cell(decimal(lines));
+	printf("<td class=text>");
+	print_html(message);
+	puts("</td></tr>");
+}
+
+/* Orders by message, and the newest first. */
+static int
+compare_warnings(const void *a, const void *b)
+{
+	const Rusdpb__FiguresWarning *x = *(Rusdpb__FiguresWarning *const *) a;
+	const Rusdpb__FiguresWarning *y = *(Rusdpb__FiguresWarning *const *) b;
+	int order = strcmp(x->message, y->message);
+
+	return order != 0 ? order : (x->time_ms < y->time_ms) - (x->time_ms > y->time_ms);
+}
+
+/* Prints one row per message.  The rows add up to count_warnings(). */
+static void
+print_warnings_of(const ReportMember *member)
+{
+	size_t count = member->figures->n_warnings;
+	Rusdpb__FiguresWarning **sorted = ctl_alloc((count + 1) * sizeof(*sorted));
+	uint64_t unlisted = count_warnings(member->figures);
+
+	for (size_t i = 0; i < count; i++)
+		sorted[i] = member->figures->warnings[i];
+	qsort(sorted, count, sizeof(*sorted), compare_warnings);
+	for (size_t i = 0; i < count;)
+	{
+		const Rusdpb__FiguresWarning *newest = sorted[i];
+		uint64_t lines = 0;
+
+		for (; i < count && strcmp(sorted[i]->message, newest->message) == 0; i++)
+			lines += sorted[i]->lines;
+		print_warning(member, time_text(newest->time_ms), lines, newest->message);
+		unlisted -= lines;
+	}
+	/* A member records only a few different messages per hour. */
+	if (unlisted > 0)
+		print_warning(member, "", unlisted, "other messages: see the server log");
+}
+
+static void
 print_warnings(const Report *report)
 {
 	puts("<h2>Warnings in the logs</h2><div class=table><table><tr><th>member</th><th>last</th>"
 		 "<th>lines</th><th class=text>message</th></tr>");
 	for (size_t i = 0; i < report->count; i++)
-	{
-		const Rusdpb__FiguresResponse *figures = report->members[i].figures;
-		size_t count = figures == NULL ? 0 : figures->n_warnings;
-
-		/* If there are many warnings, only the newest ones are shown. */
-		for (size_t k = count - Min(count, WARNINGS_SHOWN); k < count; k++)
-		{
-			printf("<tr>");
-			report_print_cell(report->members[i].name);
-			report_print_cell(time_text(figures->warnings[k]->time_ms));
-			report_print_cell(decimal(figures->warnings[k]->lines));
-			printf("<td class=text>");
-			print_html(figures->warnings[k]->message);
-			puts("</td></tr>");
-		}
-	}
+		if (report->members[i].figures != NULL)
+			print_warnings_of(&report->members[i]);
 	puts("</table></div>");
 }
 
@@ -650,9 +698,9 @@ run_report(int argc, char **argv)
 	for (size_t i = 0; i < lengthof(charts); i++)
 		print_chart(&report, &charts[i]);
 	puts("</div>");
+	print_warnings(&report);
 	print_busiest();
 	print_budgets();
-	print_warnings(&report);
 	puts("</body></html>");
 	return report.failed ? EXIT_ERROR : 0;
 }

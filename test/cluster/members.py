@@ -10,6 +10,7 @@ import re
 import signal
 import socket
 import ssl
+import subprocess
 import tempfile
 import threading
 import time
@@ -734,3 +735,21 @@ def test_certificates_are_renewed(program: str) -> None:
                 check(not refused, "%s refuses a member: %s" % (member.name, refused))
                 check(not member.logged("a certificate has expired"), "%s has the old certificate still" % member.name)
             cluster.hashes_agree()
+
+
+def test_by_name(server: str, ctl: str) -> None:
+    """rusdctl takes a member's name for its ID, even a name that is a hexadecimal number."""
+    with Cluster(server, 3, names=["db1", "cafe", "web"]) as cluster:
+        cluster.start()
+        endpoints = ",".join(member.endpoint for member in members_of(cluster))
+
+        def run(*words: str) -> subprocess.CompletedProcess[str]:
+            return subprocess.run([ctl, "--endpoints", endpoints, *words], capture_output=True, text=True)
+        for name in ("cafe", "db1"):
+            done = run("move-leader", name)
+            check(done.returncode == 0 and cluster.wait_leader() == name, done)
+        done = run("member", "remove", "wbe")
+        check(done.returncode == 128 and 'No member is named "wbe"' in done.stderr, done)
+        ids = {member["name"]: member["ID"] for member in json.loads(run("member", "list", "-w", "json").stdout)["members"]}
+        done = run("member", "update", "web", "--peer-urls=http://127.0.0.1:1")
+        check(done.returncode == 0 and "%x updated" % ids["web"] in done.stdout, done)

@@ -1,5 +1,6 @@
 # Packages.
 #
+#	make release                all release files, in dist/release (contrib/release/README)
 #	make deb                    for this machine, in dist/
 #	make deb DEB_HOST=arm64     for another one, by Debian's cross compiler
 #	make tarball                static programs with the notices of their libraries, in dist/
@@ -12,6 +13,7 @@ RUSD_VERSION = $(shell sed -n 's/^.define RUSD_VERSION_STRING "\(.*\)"/\1/p' src
 TARBALL_NAME = rusd-$(RUSD_VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine)))
 TARBALL_TREE = $(BUILD)/tarball/$(TARBALL_NAME)
 STRIP ?= strip
+TARBALL_TIME = $(or $(SOURCE_DATE_EPOCH),$(shell git log -1 --no-show-signature --format=%ct 2>/dev/null || date +%s))
 
 # The symbol tables stay, for backtraces.
 $(BUILD)/static.tar: static
@@ -19,9 +21,10 @@ $(BUILD)/static.tar: static
 	+$(MAKE) --no-print-directory STATIC=yes install prefix=/usr/local DESTDIR=$(BUILD)/tarball
 	mv $(BUILD)/tarball/usr/local $(TARBALL_TREE)
 	$(STRIP) --strip-debug $(TARBALL_TREE)/bin/*
-	CC='$(CC)' contrib/tarball/notices $(TARBALL_TREE)/share/doc/rusd/licenses \
+	CC='$(CC) $(LDFLAGS)' contrib/tarball/notices $(TARBALL_TREE)/share/doc/rusd/licenses \
 		c gcc $(sort $(patsubst -l%,%,$(filter -l%,$(SERVER_LIBS) $(TOOL_LIBS))))
-	tar -cf $@ --owner=0 --group=0 --sort=name -C $(BUILD)/tarball $(TARBALL_NAME)
+	tar -cf $@ --format=gnu --owner=0 --group=0 --numeric-owner --mode=a+rX,go-w,a-s --mtime=@$(TARBALL_TIME) \
+		--sort=name -C $(BUILD)/tarball $(TARBALL_NAME)
 
 tarball: $(BUILD)/static.tar
 	mkdir -p dist
@@ -39,4 +42,7 @@ image:
 	$(ENGINE) build -f contrib/container/Containerfile --target drop-in -t $(IMAGE):$(IMAGE_TAG) .
 	$(ENGINE) build -f contrib/container/Containerfile --target debian -t $(IMAGE):$(IMAGE_TAG)-debian .
 
-.PHONY: deb tarball image
+release:
+	@CFLAGS='$(CFLAGS)' contrib/release/make-release $(RUSD_VERSION) $(IMAGE):$(IMAGE_TAG)
+
+.PHONY: release deb tarball image

@@ -88,6 +88,7 @@ $(call suite, check-large-data,       large-programs,       $(MANUAL) test/clust
 $(call suite, check-storm,            large-programs,       $(MANUAL) test/cluster/storm.py -n0 -s)
 $(call suite, check-fresh,            FORCE,                $(MANUAL) test/packages/machines.py::test_fresh)
 $(call suite, check-packages,         FORCE,                $(MANUAL) test/packages/machines.py::test_packages)
+$(call suite, check-release,          release,              $(MANUAL) test/packages/release.py -n0 -v)
 $(call suite, check-old-kernel,       all,                  $(MANUAL) test/packages/machines.py::test_old_kernel)
 $(call suite, check-vm,               FORCE,                $(MANUAL) test/packages/machines.py::test_vm -n0)
 check-large-data-long:

@@ -45,7 +45,7 @@ $(call suite, check-monitoring,           all,              test/monitoring)
 $(call suite, check-released,             all,              test/released)
 $(call suite, check-operator,             all,              test/operator)
 $(call suite, check-chart,                all,              test/kubernetes/chart.py)
-$(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py)
+$(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/release_steps.py)
 $(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
 $(call suite, check-processes,            server-programs,  test/cluster)
 

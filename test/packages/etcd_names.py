@@ -96,5 +96,7 @@ def test_proxies(there: Installed) -> None:
 
 
 def test_completion(there: Installed) -> None:
-    with open(there.path("share/bash-completion/completions/etcdctl"), encoding="utf-8") as script:
-        check(there.run("etcdctl", "completion", "bash")[1] == script.read(), "completion of etcdctl")
+    for name in ("rusdctl", "etcdctl", "etcdutl"):
+        for shell, path in (("bash", "bash-completion/completions/%s"), ("zsh", "zsh/site-functions/_%s"), ("fish", "fish/vendor_completions.d/%s.fish")):
+            with open(there.path("share/" + path % name), encoding="utf-8") as script:
+                check(there.run(name, "completion", shell)[1] == script.read(), "completion of %s for %s" % (name, shell))

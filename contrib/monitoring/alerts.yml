@@ -12,6 +12,19 @@ groups:
           summary: "{{ $labels.instance }} is down"
           runbook: doc/alerts.md#rusdmemberdown
 
+      # A member that its peers know but that is not scraped, or a cluster without any target left.
+      - alert: RusdMemberMissing
+        expr: >-
+          (etcd_network_known_peers unless on (job, namespace, Remote)
+          label_replace(count by (job, namespace, Local) (etcd_network_known_peers), "Remote", "$1", "Local", "(.*)")
+          or last_over_time(rusd_version[1h]) unless on (job, namespace) up)
+          unless on (job, namespace) (up == 0 and on (job, instance) last_over_time(rusd_version[7d]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.Remote }}Peer {{ . }} of {{ end }}{{ $labels.instance }} has no scrape target"
+          runbook: doc/alerts.md#rusdmembermissing
+
       - alert: RusdNoLeader
         expr: etcd_server_has_leader == 0
         for: 1m

@@ -28,8 +28,6 @@ pytestmark = pytest.mark.quick
 
 # What Grafana puts in for its variables: one job, "All" members, a range with several scrapes.
 CHOSEN = {"$job": "kv", "$instance": ".*", "$__rate_interval": "10s"}
-# Shows processes that hang.
-EMPTY_IN_HEALTH = {"Time in the same state"}
 # Depends on the disk under the test.
 MAY_BE_RAISED = {"RusdLogDiskSlow"}
 
@@ -87,7 +85,7 @@ def faults(prometheus: Prometheus) -> Iterator[str]:
     for panel in dashboard()["panels"]:
         for target in panel.get("targets", ()):
             found = prometheus.get("query", query=filled(target["expr"]))
-            if not found or not found["result"] and panel["title"] not in EMPTY_IN_HEALTH:
+            if not found or all(series["value"][1] == "NaN" for series in found["result"]):
                 yield "%s has no data: %s" % (panel["title"], target["expr"])
                 continue
             for label in re.findall(r"{{(\w+)}}", target["legendFormat"]):
@@ -95,13 +93,9 @@ def faults(prometheus: Prometheus) -> Iterator[str]:
                     yield "%s: the legend names %s, the figures do not" % (panel["title"], label)
 
 
-def every_panel_has_data(cluster: Cluster, prometheus: Prometheus) -> None:
-    client = Client(next(iter(cluster.members.values())).endpoint)
-
+def every_panel_has_data(prometheus: Prometheus) -> None:
+    """With default flags, and without any client."""
     def complete() -> bool:
-        # Some panels show only what happens while somebody looks.
-        client.put(b"k", b"v")
-        check(error_of(client.call, "KV/Put", client.message("PutRequest", key=b"k", lease=1)), "a put with an unknown lease succeeds")
         found[:] = faults(prometheus)
         return not found
     found: list[str] = []
@@ -109,6 +103,20 @@ def every_panel_has_data(cluster: Cluster, prometheus: Prometheus) -> None:
         wait_until(complete, "every panel has data", every=0.5)
     except Failure as failure:
         raise Failure("\n".join([str(failure), *found])) from None
+
+
+def requests_are_shown_by_method(cluster: Cluster, prometheus: Prometheus) -> None:
+    """Requests replace the placeholders."""
+    client = Client(next(iter(cluster.members.values())).endpoint)
+    titles = ("Requests", "Failed requests", "Request latency, p99")
+    queries = [filled(panel["targets"][0]["expr"]) for panel in dashboard()["panels"] if panel["title"] in titles]
+
+    def show_puts() -> bool:
+        check(error_of(client.call, "KV/Put", client.message("PutRequest", key=b"k", lease=1)), "a put with an unknown lease succeeds")
+        return all(any(series["metric"]["grpc_method"] == "Put" for series in prometheus.get("query", query=query)["result"]) for query in queries)
+    check(len(queries) == len(titles), "a panel was renamed")
+    try:
+        wait_until(show_puts, "the request panels show puts", every=0.5)
     finally:
         client.close()
 
@@ -128,20 +136,24 @@ def healthy_members_raise_no_alert(prometheus: Prometheus) -> None:
         return [rule for group in (prometheus.get("rules") or {"groups": []})["groups"] for rule in group["rules"]]
 
     def evaluated() -> list[dict[str, Any]] | None:
-        """A scrape times out after 1 s.  RusdMemberDown is then rightly pending until the next one succeeds."""
+        """A scrape times out after 1 s.  RusdMemberDown or RusdMemberMissing is then pending until the next one succeeds."""
         found = rules()
-        is_early = any(rule["health"] == "unknown" or (rule["name"], rule["state"]) == ("RusdMemberDown", "pending") for rule in found)
+        is_early = any(rule["health"] == "unknown" or (rule["name"] in ("RusdMemberDown", "RusdMemberMissing") and rule["state"] == "pending") for rule in found)
         return None if is_early else found
-    for rule in wait_until(evaluated, "the alerts have been evaluated, and RusdMemberDown is not pending"):
+    for rule in wait_until(evaluated, "the alerts have been evaluated, and no member is pending as down"):
         check(rule["health"] == "ok", "%s: %s" % (rule["name"], rule.get("lastError")))
         check(rule["state"] == "inactive" or rule["name"] in MAY_BE_RAISED, "%s is %s: %s" % (rule["name"], rule["state"], rule["alerts"]))
 
 
-@pytest.mark.cluster(flags=["--metrics=extensive", "--scrub-interval=1s"])
 def test_in_prometheus(cluster: Cluster) -> None:
     if shutil.which("prometheus") is None:
         missing("prometheus")
     with Prometheus(cluster) as prometheus:
-        every_panel_has_data(cluster, prometheus)
+        every_panel_has_data(prometheus)
         members_can_be_chosen(cluster, prometheus)
         healthy_members_raise_no_alert(prometheus)
+        for member in cluster.members.values():
+            member.stop()
+            member.flags += ["--metrics=extensive"]
+        cluster.start()
+        requests_are_shown_by_method(cluster, prometheus)

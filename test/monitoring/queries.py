@@ -23,7 +23,7 @@ pytestmark = pytest.mark.quick
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.join(TOP, "contrib", "monitoring")
-OF_TARGETS = {"job", "instance"}        # labels that Prometheus adds
+OF_TARGETS = {"job", "instance", "namespace"}        # labels that Prometheus adds
 KEYWORDS = {"and", "or", "unless", "bool", "offset"}
 GROUPS = re.compile(r"\b(?:by|without|on|ignoring|group_left|group_right)\s*\(([^)]*)\)")
 # A word, and the selector behind it.  A word with a parenthesis behind it is a function.
@@ -42,10 +42,10 @@ def served(page: str) -> Series:
 
 def wrong(query: str, series: Series) -> Iterator[str]:
     """Tells what a query names and the member does not have."""
-    groups = {label.strip() for labels in GROUPS.findall(query) for label in labels.split(",")}
+    groups = {label.strip() for labels in GROUPS.findall(query) for label in labels.split(",") if label}
     known = set(OF_TARGETS)
-    # Ranges are no words, nor are numbers such as 1e9.
-    rest = re.sub(r"\[[^\]]*\]|\b\d[\w.]*", " ", GROUPS.sub(" ", query))
+    # Ranges are no words, nor are numbers such as 1e9 or the arguments of label_replace().
+    rest = re.sub(r"\[[^\]]*\]|\b\d[\w.]*", " ", GROUPS.sub(" ", re.sub(r', "[^"]*"', "", query)))
     for name, behind in WORD.findall(rest):
         if behind == "(" or name in KEYWORDS:
             continue

@@ -287,6 +287,50 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, instance: over, severity: warning}
             exp_annotations: {summary: "over is restarting repeatedly", runbook: doc/alerts.md#rusdrestarts}
+  # Clusters with one job name, as the chart labels them.  At minute 10, member b of each loses its target or fails.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="kv", namespace="gone", instance="gone/a"}', values: '1x80'}
+      - {series: 'rusd_version{job="kv", namespace="gone", instance="gone/a"}', values: '1x80'}
+      - {series: 'up{job="kv", namespace="gone", instance="gone/b"}', values: '1x9 stale'}
+      - {series: 'rusd_version{job="kv", namespace="gone", instance="gone/b"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="gone", instance="gone/a", Local="a", Remote="a"}', values: '1x80'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="gone", instance="gone/a", Local="a", Remote="b"}', values: '1x80'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="gone", instance="gone/b", Local="b", Remote="a"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="gone", instance="gone/b", Local="b", Remote="b"}', values: '1x9 stale'}
+      # RusdMemberDown reports this one.
+      - {series: 'up{job="kv", namespace="down", instance="down/a"}', values: '1x80'}
+      - {series: 'rusd_version{job="kv", namespace="down", instance="down/a"}', values: '1x80'}
+      - {series: 'up{job="kv", namespace="down", instance="down/b"}', values: '1x9 0x70'}
+      - {series: 'rusd_version{job="kv", namespace="down", instance="down/b"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="down", instance="down/a", Local="a", Remote="a"}', values: '1x80'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="down", instance="down/a", Local="a", Remote="b"}', values: '1x80'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="down", instance="down/b", Local="b", Remote="a"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="down", instance="down/b", Local="b", Remote="b"}', values: '1x9 stale'}
+      # It was removed from the cluster.
+      - {series: 'up{job="kv", namespace="scaled", instance="scaled/a"}', values: '1x80'}
+      - {series: 'rusd_version{job="kv", namespace="scaled", instance="scaled/a"}', values: '1x80'}
+      - {series: 'up{job="kv", namespace="scaled", instance="scaled/b"}', values: '1x9 stale'}
+      - {series: 'rusd_version{job="kv", namespace="scaled", instance="scaled/b"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="scaled", instance="scaled/a", Local="a", Remote="a"}', values: '1x80'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="scaled", instance="scaled/a", Local="a", Remote="b"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="scaled", instance="scaled/b", Local="b", Remote="a"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="scaled", instance="scaled/b", Local="b", Remote="b"}', values: '1x9 stale'}
+      # It was the only member.
+      - {series: 'up{job="kv", namespace="single", instance="single/b"}', values: '1x9 stale'}
+      - {series: 'rusd_version{job="kv", namespace="single", instance="single/b"}', values: '1x9 stale'}
+      - {series: 'etcd_network_known_peers{job="kv", namespace="single", instance="single/b", Local="b", Remote="b"}', values: '1x9 stale'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RusdMemberMissing, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdMemberMissing
+        exp_alerts:
+          - &missing
+            exp_labels: {job: kv, namespace: gone, instance: gone/a, Local: a, Remote: b, severity: critical}
+            exp_annotations: {summary: "Peer b of gone/a has no scrape target", runbook: doc/alerts.md#rusdmembermissing}
+          - exp_labels: {job: kv, namespace: single, instance: single/b, severity: critical}
+            exp_annotations: {summary: "single/b has no scrape target", runbook: doc/alerts.md#rusdmembermissing}
+      - {eval_time: 75m, alertname: RusdMemberMissing, exp_alerts: [*missing]}
   # A repair that runs is no alert.  One at startup may leave a counter unchanged across the restart.
   - interval: 1m
     input_series:

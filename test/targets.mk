@@ -58,7 +58,7 @@ $(call cluster, data-repair,  data_repair)
 $(call cluster, eviction,     small_cache lost_writes)
 $(call cluster, histories,    checkers pasts)
 $(call cluster, members,      members transfer moved locks rights corrupt identity locktable)
-$(call cluster, tls,          tls tls_library tls_files)
+$(call cluster, tls,          tls tls_library tls_files peer_secret)
 $(call cluster, wal-repair,   wal_repair)
 $(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover upgrade watches witness,$(call cluster,$(name),$(name)))
 

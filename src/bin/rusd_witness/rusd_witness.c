@@ -35,6 +35,7 @@ typedef struct Settings
 	const char *cert_file;
 	const char *key_file;
 	const char *ca_file;
+	const char *secret_file; /* NULL if not given */
 	bool client_cert_auth;
 	bool no_sandbox;
 } Settings;
@@ -80,6 +81,7 @@ witness_print_usage(FILE *to)
 		  "  --key-file FILE              TLS private key\n"
 		  "  --trusted-ca-file FILE       CA that signs the members' certificates\n"
 		  "  --client-cert-auth           require a client certificate (mTLS)\n"
+		  "  --peer-secret-file FILE      the members' shared secret, instead of certificates\n"
 		  "  --sandbox=false              disable seccomp and Landlock\n"
 		  "  -h, --help\n"
 		  "  -V, --version\n\n"
@@ -123,6 +125,7 @@ read_options(char **argv, Settings *settings)
 		else if (!take_option(argv, &i, "--data-dir", &settings->data_dir) &&
 				 !take_option(argv, &i, "--listen-client-urls", &settings->urls) &&
 				 !take_option(argv, &i, "--cert-file", &settings->cert_file) &&
+				 !take_option(argv, &i, "--peer-secret-file", &settings->secret_file) &&
 				 !take_option(argv, &i, "--key-file", &settings->key_file) &&
 				 !take_option(argv, &i, "--trusted-ca-file", &settings->ca_file))
 		{
@@ -137,6 +140,14 @@ read_options(char **argv, Settings *settings)
 						"without an https URL in --listen-client-urls\n");
 		return false;
 	}
+	if (settings->secret_file != NULL &&
+		(*settings->cert_file != '\0' || *settings->key_file != '\0' ||
+		 *settings->ca_file != '\0' || strstr(settings->urls, "http://") != NULL))
+	{
+		fprintf(stderr, "rusd_witness: --peer-secret-file needs https URLs in "
+						"--listen-client-urls, and no other TLS files\n");
+		return false;
+	}
 	if (*settings->data_dir == '\0')
 		fprintf(stderr, "rusd_witness: --data-dir is missing\n");
 	return *settings->data_dir != '\0';
@@ -149,22 +160,26 @@ static bool
 witness_load_certificates(Witness *witness)
 {
 	const Settings *settings = &witness->settings;
-	const char *const paths[] = {settings->cert_file, settings->key_file, settings->ca_file};
-	const TlsOptions options = {.listens = true,
-								.cert_file = settings->cert_file,
-								.key_file = settings->key_file,
-								.ca_file = settings->ca_file,
-								.crl_file = "",
-								.demand_certificate = settings->client_cert_auth,
-								.allowed_cn = "",
-								.allowed_hostname = "",
-								.cipher_suites = "",
-								.min_version = "",
-								.max_version = ""};
+	const char *const paths[] = {settings->secret_file != NULL ? settings->secret_file
+															   : settings->cert_file,
+								 settings->key_file, settings->ca_file};
+	TlsOptions options = {.listens = true,
+						  .cert_file = settings->cert_file,
+						  .key_file = settings->key_file,
+						  .ca_file = settings->ca_file,
+						  .crl_file = "",
+						  .demand_certificate = settings->client_cert_auth,
+						  .allowed_cn = "",
+						  .allowed_hostname = "",
+						  .cipher_suites = "",
+						  .min_version = "",
+						  .max_version = ""};
 	bool is_first = witness->context == NULL, has_changed = is_first;
 	TlsContext *context = NULL;
 	char message[512];
 
+	if (settings->secret_file != NULL)
+		tls_options_use_secret(&options, settings->secret_file);
 	for (size_t i = 0; i < lengthof(paths); i++)
 	{
 		struct stat now = {0};

@@ -35,6 +35,7 @@ typedef struct TlsFlags
 	/* flags that restrict who connects; the first demands certificates, the second names a CA */
 	const char *limits[5];
 	bool automatic;
+	bool has_secret;
 	bool may_be_plain; /* no warning if these URLs have no TLS */
 } TlsFlags;
 
@@ -65,7 +66,8 @@ all_flags(const Config *of, TlsFlags flags[TLS_FLAGS])
 				   .key_file = of->peer_key_file,
 				   .limits = {"peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file",
 							  "peer-cert-allowed-cn", "peer-cert-allowed-hostname"},
-				   .automatic = of->peer_auto_tls};
+				   .automatic = of->peer_auto_tls,
+				   .has_secret = *of->peer_secret_file != '\0'};
 	flags[2] = flags[0];
 	flags[2].urls = of->listen_client_http_urls;
 	flags[3] = flags[0];
@@ -89,7 +91,7 @@ check_files(const TlsFlags *flags, char error[CONFIG_ERROR_SIZE])
 			return refuse(error,
 						  "KeyFile and CertFile must both be present[key: %.400s, cert: %.400s]",
 						  flags->key_file, flags->cert_file);
-		if (*flags->cert_file == '\0' && !flags->automatic)
+		if (*flags->cert_file == '\0' && !flags->automatic && !flags->has_secret)
 			return refuse(
 				error, "TLS key/cert (--%s, --%s) must be provided for %s url %s with HTTPS scheme",
 				flags->cert_flag, flags->key_flag, flags->kind, urls[i].text);
@@ -192,7 +194,8 @@ tls_warn(const Config *of)
 				log_warn("an access control flag has no effect for a URL: without TLS, no "
 						 "certificates are checked",
 						 LOG_TEXT("url", url), LOG_TEXT("flag", limit));
-			else if (is_changed(flags->limits[0], of) && !is_changed(flags->limits[1], of))
+			else if (is_changed(flags->limits[0], of) && !is_changed(flags->limits[1], of) &&
+					 !flags->has_secret)
 				log_warn("no trusted CA file is set, so certificates from any system CA are "
 						 "accepted: specify your own CA",
 						 LOG_TEXT("url", url), LOG_TEXT("flag", flags->limits[1]));

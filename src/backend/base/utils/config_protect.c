@@ -122,6 +122,32 @@ discovery_is_plain(void)
 	return true;
 }
 
+static bool
+has_plain_url(const char *list)
+{
+	ConfigUrl urls[CONFIG_URLS_MAX];
+	int count = config_urls(list, urls, CONFIG_URLS_MAX);
+
+	for (int i = 0; i < count; i++)
+		if (!config_url_has_tls(&urls[i]))
+			return true;
+	return false;
+}
+
+static bool
+has_plain_peer_url(void)
+{
+	char error[CONFIG_ERROR_SIZE];
+	InitialUrl item;
+	ConfigUrl url;
+
+	for (const char *rest = config.initial_cluster; config_next_initial(&rest, &item);)
+		if (config_url_parse(item.url, item.url_length, &url, error) && !config_url_has_tls(&url))
+			return true;
+	return has_plain_url(config.listen_peer_urls) ||
+		   has_plain_url(config.initial_advertise_peer_urls);
+}
+
 bool
 config_protection_applies(void)
 {
@@ -139,6 +165,14 @@ config_protection_applies(void)
 		{!config.client_cert_auth && *config.trusted_ca_file == '\0',
 		 FLAGS("client-crl-file", "client-cert-allowed-hostname"),
 		 "clients need no certificate: set --trusted-ca-file"},
+		{*config.peer_secret_file != '\0',
+		 FLAGS("peer-cert-file", "peer-key-file", "peer-client-cert-file", "peer-client-key-file",
+			   "peer-trusted-ca-file", "peer-crl-file", "peer-cert-allowed-cn",
+			   "peer-cert-allowed-hostname", "peer-auto-tls"),
+		 "--peer-secret-file replaces all peer certificates: remove that flag"},
+		{has_plain_peer_url(), FLAGS("peer-secret-file"),
+		 "a peer URL has no TLS: use only https in --listen-peer-urls, "
+		 "--initial-advertise-peer-urls and --initial-cluster"},
 		/* The CA and the revocation list also apply to connections to members that have TLS. */
 		{!peers_listen,
 		 FLAGS("peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),

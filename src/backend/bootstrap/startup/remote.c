@@ -216,6 +216,8 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 									   .taker = cluster,
 									   .reach_ms = probe_timeout_ms()};
 
+		if (!config_allows_peer_url(&urls[i]))
+			continue;
 		/*
 		 * Ask the member at that URL which members its cluster has.  Blocks while names are looked
 		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.

@@ -160,8 +160,10 @@ certificate_expires(const X509 *certificate)
 {
 	struct tm end;
 
-	return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? (int64_t) timegm(&end)
-																	   : INT64_MAX;
+	/* The year 9999 stands for no expiry (RFC 5280, 4.1.2.5). */
+	return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 && end.tm_year < 9999 - 1900
+			   ? (int64_t) timegm(&end)
+			   : INT64_MAX;
 }
 
 int64_t

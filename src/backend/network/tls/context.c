@@ -448,6 +448,18 @@ take_key(TlsContext *context)
 	return context->key != NULL;
 }
 
+static Status
+load_pair(const TlsOptions *options, TlsContext *context, char *message, size_t size)
+{
+	Status status = tls_load_certificates(options->cert_file, &context->chain, message, size);
+
+	if (status != RUSD_OK)
+		return status;
+	context->certificate = sk_X509_shift(context->chain);
+	status = tls_load_pair_key(options->key_file, &context->key, message, size);
+	return status == RUSD_OK ? match_pair(options, context, message, size) : status;
+}
+
 /*
  * Loads the certificate, the chain and the key, and tries them in a handshake.  On failure,
  * `message` says why.
@@ -466,13 +478,8 @@ tls_load_identity(const TlsOptions *options, TlsContext *context, char *message,
 	}
 	if (*options->cert_file == '\0')
 		return RUSD_OK;
-	status = tls_load_certificates(options->cert_file, &context->chain, message, size);
-	if (status != RUSD_OK)
-		return status;
-	context->certificate = sk_X509_shift(context->chain);
-	status = tls_load_pair_key(options->key_file, &context->key, message, size);
-	if (status == RUSD_OK)
-		status = match_pair(options, context, message, size);
+	status = options->is_secret ? tls_derive_identity(options->key_file, context, message, size)
+								: load_pair(options, context, message, size);
 	if (status != RUSD_OK)
 		return status;
 	if (!is_supported_key(context->key))
@@ -589,6 +596,7 @@ tls_context_new(const TlsOptions *options)
 	context->demands = options->listens ? options->demand_certificate || *options->ca_file != '\0'
 										: !options->skip_verify;
 	context->check_address = options->check_address;
+	context->is_secret = options->is_secret;
 	context->allowed_cn = strdup(options->allowed_cn);
 	context->allowed_hostname = strdup(options->allowed_hostname);
 	context->ssl_context =
@@ -616,7 +624,7 @@ tls_context_create(const TlsOptions *options, TlsContext **result, char *message
 	before = tls_erase_freed(true);
 	status = context == NULL ? RUSD_NO_MEMORY
 							 : tls_load_identity(options, context, message, message_size);
-	if (status == RUSD_OK && context->demands)
+	if (status == RUSD_OK && context->demands && !options->is_secret)
 		status = load_trusted(options, context, message, message_size);
 	if (status == RUSD_OK && context->demands && *options->crl_file != '\0')
 		status = tls_load_crls(options->crl_file, &context->revoked, message, message_size);

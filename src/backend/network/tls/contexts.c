@@ -339,6 +339,8 @@ set_options(void)
 	peers.crl_file = config.peer_crl_file;
 	peers.allowed_cn = config.peer_cert_allowed_cn;
 	peers.allowed_hostname = config.peer_cert_allowed_hostname;
+	if (*config.peer_secret_file != '\0')
+		tls_options_use_secret(&peers, config.peer_secret_file);
 	to_peers = peers;
 	peers.listens = true;
 	peers.demand_certificate = config.peer_client_cert_auth;

@@ -36,6 +36,7 @@ struct TlsContext
 	bool listens;
 	bool demands; /* the other side must show a certificate */
 	bool check_address;
+	bool is_secret;    /* the other side must show `certificate` */
 	X509 *certificate; /* may be NULL, but only on a side that connects */
 	/*
 	 * The key of the certificate in DER, on pages of its own.  So a new process can erase it at once.
@@ -112,6 +113,11 @@ must_check extern Status tls_load_crls(const char *path, STACK_OF(X509_CRL) * *r
 									   char *message, size_t size);
 /* Returns NULL if there is no memory. */
 extern STACK_OF(X509) * tls_load_system_cas(void);
+
+/* ---- secret.c ---- */
+/* Sets the key, the certificate and `trusted`.  Appends to `message` on failure. */
+must_check extern Status tls_derive_identity(const char *path, TlsContext *context, char *message,
+											 size_t size);
 
 /* ---- library.c ---- */
 /* Returns the reason of the oldest error in OpenSSL's queue, and empties the queue. */

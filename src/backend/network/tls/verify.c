@@ -133,6 +133,19 @@ find_revoked(const TlsContext *context, X509_STORE_CTX *store_context)
 	return NULL;
 }
 
+/* [tls-9] The handshake proves that the other side also has the key. */
+static bool
+verify_secret(Stream *stream, X509_STORE_CTX *store_context)
+{
+	const X509 *certificate = X509_STORE_CTX_get0_cert(store_context);
+
+	if (X509_cmp(certificate, stream->context->certificate) == 0)
+		return true;
+	X509_STORE_CTX_set_error(store_context, X509_V_ERR_CERT_UNTRUSTED);
+	return tls_verify_refuse(stream, certificate,
+							 "the other side has another --peer-secret-file, or none");
+}
+
 int
 tls_verify(X509_STORE_CTX *store_context, void *arg)
 {
@@ -144,6 +157,8 @@ tls_verify(X509_STORE_CTX *store_context, void *arg)
 	int error = X509_V_OK;
 
 	(void) arg;
+	if (context->is_secret)
+		return verify_secret(stream, store_context);
 	if (!trust_prepare(stream->context, store_context))
 		error = X509_V_ERR_STORE_LOOKUP;
 	else if (!tls_verify_chain(store_context, context->listens ? XKU_SSL_CLIENT : XKU_SSL_SERVER,

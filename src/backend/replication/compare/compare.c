@@ -192,7 +192,7 @@ compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_
 		ConfigUrl url;
 
 		/* The text need not be a valid URL, because MemberUpdate accepts any text. */
-		if (config_urls(member->peer_urls[i], &url, 1) == 1)
+		if (config_urls(member->peer_urls[i], &url, 1) == 1 && config_allows_peer_url(&url))
 			status = peer_ask(&url, tls_contexts_get(TLS_TO_PEERS), &question,
 							  (int) (left_ns / NS_PER_MS) + 1, error);
 	}

@@ -47,7 +47,8 @@ peer_places_add(PeerPlaces *places, const char *text, size_t length)
 	memcpy(copy, text, length);
 	copy[length] = '\0';
 	/* The text need not be a URL, because MemberUpdate puts any text into the store. */
-	if (config_urls(copy, url, 1) != 1 || (places->has_tls && !config_url_has_tls(url)))
+	if (config_urls(copy, url, 1) != 1 || !config_allows_peer_url(url) ||
+		(places->has_tls && !config_url_has_tls(url)))
 		return;
 	for (uint32_t i = 0; i < places->count; i++)
 		if (strcmp(places->urls[i].text, url->text) == 0)

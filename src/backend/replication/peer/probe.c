@@ -31,6 +31,11 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 								   .taker = report,
 								   .reach_ms = probe_timeout_ms()};
 
+	if (!config_allows_peer_url(url))
+	{
+		snprintf(error, PEER_ASK_ERROR_SIZE, "--peer-secret-file needs an https peer URL");
+		return RUSD_IO;
+	}
 	if (request != NULL)
 	{
 		probe_request_encode(request, value);

@@ -121,6 +121,13 @@ config_url_has_tls(const ConfigUrl *url)
 	return url->scheme[strlen(url->scheme) - 1] == 's';
 }
 
+/* With --peer-secret-file, a member never connects to a peer that it cannot authenticate. */
+static inline bool
+config_allows_peer_url(const ConfigUrl *url)
+{
+	return config_url_has_tls(url) || *config.peer_secret_file == '\0';
+}
+
 /*
  * Finds the addresses of a URL.  The URL may be that of a unix socket.  If the result is NULL,
  * `error` says why.

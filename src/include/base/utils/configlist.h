@@ -137,6 +137,7 @@ RUSD_PARAM_TEXT(peer_trusted_ca_file, "peer-trusted-ca-file", STRING, "", "", HO
 RUSD_PARAM_TEXT(peer_cert_allowed_cn, "peer-cert-allowed-cn", STRINGS, "", "", HONOURED, FIXED, "Allowed common names; a peer certificate must match one. Excludes --peer-cert-allowed-hostname.", "")
 RUSD_PARAM_TEXT(peer_cert_allowed_hostname, "peer-cert-allowed-hostname", STRINGS, "", "", HONOURED, FIXED, "Allowed host names; a peer certificate must match one.", "")
 RUSD_PARAM_BOOL(peer_auto_tls, "peer-auto-tls", false, HONOURED, FIXED, "Generate a self-signed peer certificate unless --peer-cert-file is set. Peer certificates are then not verified.", "")
+RUSD_PARAM_TEXT(peer_secret_file, "peer-secret-file", STRING, "", "", HONOURED, FIXED, "Shared secret for peer mTLS without certificates.", "")
 RUSD_PARAM_TEXT(peer_crl_file, "peer-crl-file", STRING, "", "", HONOURED, FIXED, "Peer certificate revocation list.", "")
 RUSD_PARAM_BOOL(peer_skip_client_san_verification, "peer-skip-client-san-verification", false, HONOURED, FIXED, "Do not verify a connecting peer's address against its certificate's SANs.", "")
 RUSD_PARAM_INT(self_signed_cert_validity, "self-signed-cert-validity", UINT, 1, 0, INT64_MAX, HONOURED, FIXED, "Validity of generated certificates in years.", "")

@@ -58,7 +58,14 @@ typedef struct TlsOptions
 	const char *cipher_suites; /* IANA's names of the allowed cipher suites; "": rusd's own list */
 	const char *min_version;   /* "TLS1.2", "TLS1.3"; "": TLS1.2 */
 	const char *max_version;   /* "TLS1.2", "TLS1.3"; "": no limit */
+	bool is_secret;            /* see tls_options_use_secret() */
 } TlsOptions;
+
+/*
+ * Derives the certificate and key from the secret in this file.  The other side must show the same
+ * certificate, and nothing else is checked.
+ */
+extern void tls_options_use_secret(TlsOptions *options, const char *path);
 
 /*
  * Waits for those files that are pipes, and keeps their contents for all later contexts.  Calls

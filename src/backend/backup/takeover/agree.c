@@ -27,6 +27,12 @@
 /* A probe needs a few round trips, and each may take an election timeout. */
 #define PROBE_TIMEOUT_MS ((int) Max(5000, 5 * config.election_timeout))
 #define ROUND_PAUSE_MS 200
+#define ABSTAIN_PAUSE_MS 5000
+/* Precedes the report of a member that cannot take part. */
+#define ABSTAINS_PREFIX "abstains\n"
+#define FINISHED                                                                                   \
+	"it has finished a takeover; if that was undone here, undo it on all members; if etcd had "    \
+	"removed this member, " REMOVED_ADVICE
 
 StaticAssert(DECISION_TEXT_BYTES <= PROBE_EXTRA_BYTES, "a decision fits into a response");
 StaticAssert(COPY_TEXT_BYTES <= PROBE_EXTRA_BYTES, "the hashes fit into a response");
@@ -44,9 +50,14 @@ typedef struct Gathering
 {
 	const TakeoverPaths *paths;
 	const EtcdDirectory *etcd;
+	Addresses addresses;
+	EtcdMembers *located;
 	TakeoverCopy own;
 	TakeoverCopy copies[CONFIG_MEMBERS_MAX]; /* member_id is 0 for a member that has not reported */
-	char logged[COPIES_TEXT_BYTES];          /* the last verdict in the server log */
+	bool has_responded[CONFIG_MEMBERS_MAX];
+	uint64_t removed_applied; /* the highest applied index of the members that etcd has removed */
+	bool is_incomplete;
+	char logged[COPIES_TEXT_BYTES]; /* the last verdict in the server log */
 	char reason[WAITING_REASON_BYTES];
 } Gathering;
 
@@ -76,9 +87,13 @@ publish_copy(const Gathering *gathering, const char *reason)
 static void
 explain_wait(char reason[WAITING_REASON_BYTES], const EtcdMember *member, const char *why)
 {
+	char name[32] = "the member";
+
+	if (member->id != 0)
+		(void) snprintf(name, sizeof(name), "member %" PRIx64, member->id);
 	(void) snprintf(reason, WAITING_REASON_BYTES,
-					"the takeover from etcd waits for member %" PRIx64 " at %.200s: %.400s",
-					member->id, member->url_count > 0 ? member->urls[0] : "no URL", why);
+					"the takeover from etcd waits for %s at %.200s: %.400s", name,
+					member->url_count > 0 ? member->urls[0] : "no URL", why);
 }
 
 typedef struct ProbeResult
@@ -146,8 +161,18 @@ probe_member(const EtcdMember *member, char error[PEER_ASK_ERROR_SIZE])
 	return NULL;
 }
 
+/* Keeps the first reason of a round, unless a later one is final. */
+static void
+note_wait(Gathering *gathering, const EtcdMember *member, const char *why)
+{
+	if (gathering->is_incomplete && strcmp(why, FINISHED) != 0)
+		return;
+	gathering->is_incomplete = true;
+	explain_wait(gathering->reason, member, why);
+}
+
 static Round
-check_conflicts(const Gathering *gathering)
+check_conflicts(Gathering *gathering)
 {
 	for (uint32_t i = 0; i < gathering->etcd->members.count; i++)
 		for (uint32_t k = 0; k < i; k++)
@@ -159,12 +184,21 @@ check_conflicts(const Gathering *gathering)
 
 			if (conflict == NULL)
 				continue;
+			/* This may be a removed member with an old member list, whose response the others need. */
+			if (gathering->addresses.list != NULL && a->members != b->members)
+			{
+				note_wait(gathering,
+						  &gathering->located
+							   ->members[a->member_id == gathering->etcd->member_id ? i : k],
+						  conflict);
+				continue;
+			}
 			log_error("cannot take over the etcd cluster: two members disagree",
 					  LOG_ID("member-id", a->member_id), LOG_ID("other-member-id", b->member_id),
 					  LOG_TEXT("error", conflict));
 			return ROUND_FAILED;
 		}
-	return ROUND_COMPLETE;
+	return gathering->is_incomplete ? ROUND_INCOMPLETE : ROUND_COMPLETE;
 }
 
 static bool
@@ -187,43 +221,169 @@ accept_decision(const Gathering *gathering, const ProbeReport *response, Decisio
 	return ROUND_FAILED;
 }
 
+static bool
+has_finished(const ProbeReport *response)
+{
+	return response->state != PROBE_ETCD || has_prefix(response->extra, AWAITED_PREFIX);
+}
+
+/* Takes the response of the member at this position.  ROUND_INCOMPLETE: the round continues. */
+static Round
+take_response(Gathering *gathering, uint32_t position, const ProbeReport *response,
+			  Decision *decision)
+{
+	const EtcdMember *member = &gathering->located->members[position];
+	TakeoverCopy *copy = &gathering->copies[position];
+	const char *why = "its report is malformed or has no hashes: run the same rusd on all members";
+	bool has_decided = has_prefix(response->extra, DECISION_PREFIX);
+	TakeoverReport then;
+
+	gathering->has_responded[position] = true;
+	if (has_finished(response) ||
+		(has_decided && gathering->addresses.list != NULL &&
+		 !decision_find(response->extra, gathering->etcd->member_id, &then)))
+		why = FINISHED;
+	else if (has_decided)
+		return accept_decision(gathering, response, decision);
+	else if (has_prefix(response->extra, ABSTAINS_PREFIX))
+		why = "a membership change is pending there, or etcd has removed it: see its server log";
+	else if (copy_decode(response->extra, copy) && copy->report.member_id == member->id)
+		return ROUND_INCOMPLETE;
+	copy->report.member_id = 0;
+	note_wait(gathering, member, why);
+	return ROUND_INCOMPLETE;
+}
+
+/* For a response with an ID that etcd's member list lacks.  Returns why it blocks the takeover. */
+static const char *
+check_removed(Gathering *gathering, const ProbeReport *response)
+{
+	const char *text = response->extra;
+	TakeoverReport report;
+
+	if (has_finished(response))
+		return FINISHED;
+	text += has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
+	if (!etcd_members_was_removed(&gathering->etcd->members, response->member_id) ||
+		numbers_decode(text, &report, sizeof(report)) == NULL)
+		return "they have different member lists: check the volumes, or run etcd until all members "
+			   "are up to date";
+	gathering->removed_applied = Max(gathering->removed_applied, report.applied);
+	return NULL;
+}
+
+/* [takeover-7] Finds out which of etcd's members, if any, runs at a listed address. */
+static Round
+probe_listed(Gathering *gathering, const DeclaredMember *listed, Decision *decision)
+{
+	const EtcdMembers *members = &gathering->etcd->members;
+	ProbeReport *response = LARGE_STATIC(ProbeReport);
+	EtcdMember address = {.id = 0};
+	char error[PEER_ASK_ERROR_SIZE];
+	const EtcdMember *member;
+	const char *why;
+
+	addresses_assign(&address, listed);
+	if (!probe_confined(&address, response, error))
+		why = error;
+	else if (strncmp(response->name, listed->name, sizeof(response->name)) != 0)
+		why = "it has another --name";
+	else if (response->token != probe_digest(config.initial_cluster_token))
+		why = "it has another --initial-cluster-token";
+	else if (response->state == PROBE_EMPTY)
+		why = NULL;
+	else if (response->cluster_id != gathering->etcd->cluster_id)
+		why = "it has data of another cluster: check the volumes and --initial-cluster";
+	else if ((member = etcd_members_find(members, response->member_id)) == NULL)
+		why = check_removed(gathering, response);
+	else if (gathering->has_responded[member - members->members])
+		why = "it has the same member ID as another one: set the outdated copy aside";
+	else
+	{
+		uint32_t position = (uint32_t) (member - members->members);
+
+		addresses_assign(&gathering->located->members[position], listed);
+		return take_response(gathering, position, response, decision);
+	}
+	if (why != NULL)
+		note_wait(gathering, &address, why);
+	return ROUND_INCOMPLETE;
+}
+
+/* [takeover-7] A member that has moved may be a copy, and etcd's URLs may lead to the originals. */
+static Round
+probe_recorded(Gathering *gathering, uint32_t position, Decision *decision)
+{
+	const EtcdMember *member = &gathering->etcd->members.members[position];
+	char error[PEER_ASK_ERROR_SIZE] = "no member in --initial-cluster has its data: check the "
+									  "volumes and the list, or remove it in etcd first";
+	const ProbeReport *response =
+		gathering->addresses.has_moved ? NULL : probe_member(member, error);
+
+	if (response != NULL)
+		return take_response(gathering, position, response, decision);
+	if (gathering->addresses.list == NULL)
+		(void) snprintf(error + strlen(error), sizeof(error) - strlen(error),
+						"; new peer URLs need --initial-cluster-state=auto, and all members in "
+						"--initial-cluster");
+	note_wait(gathering, member, error);
+	return ROUND_INCOMPLETE;
+}
+
 /* Reports count only within one round, so that they are recent. */
+static void
+begin_round(Gathering *gathering)
+{
+	*gathering->located = gathering->etcd->members;
+	gathering->removed_applied = 0;
+	gathering->is_incomplete = false;
+	for (uint32_t i = 0; i < gathering->located->count; i++)
+	{
+		EtcdMember *member = &gathering->located->members[i];
+
+		gathering->copies[i].report.member_id = 0;
+		gathering->has_responded[i] = member->id == gathering->etcd->member_id;
+		if (!gathering->has_responded[i])
+			continue;
+		gathering->copies[i] = gathering->own;
+		if (gathering->addresses.own != NULL)
+			addresses_assign(member, gathering->addresses.own);
+	}
+}
+
 static Round
 gather_reports(Gathering *gathering, Decision *decision)
 {
-	const EtcdMembers *members = &gathering->etcd->members;
-	Round round = ROUND_COMPLETE;
+	const DeclaredList *list = gathering->addresses.list;
+	Round round = ROUND_INCOMPLETE;
+	uint64_t last_index = 0;
 
-	for (uint32_t i = 0; i < members->count; i++)
+	begin_round(gathering);
+	for (uint32_t i = 0; list != NULL && i < list->count && round == ROUND_INCOMPLETE; i++)
+		if (&list->members[i] != gathering->addresses.own)
+			round = probe_listed(gathering, &list->members[i], decision);
+	for (uint32_t i = 0; i < gathering->located->count && round == ROUND_INCOMPLETE; i++)
 	{
-		const EtcdMember *member = &members->members[i];
-		TakeoverCopy *copy = &gathering->copies[i];
-		char error[PEER_ASK_ERROR_SIZE];
-		const char *why = error;
-		const ProbeReport *response;
-
-		if (member->id == gathering->etcd->member_id)
-		{
-			*copy = gathering->own;
-			continue;
-		}
-		response = probe_member(member, error);
-		if (response != NULL &&
-			(response->state == PROBE_MEMBER || has_prefix(response->extra, AWAITED_PREFIX)))
-			why = "it has finished a takeover; if that was undone here, undo it on all members";
-		else if (response != NULL && has_prefix(response->extra, DECISION_PREFIX))
-			return accept_decision(gathering, response, decision);
-		else if (response != NULL && copy_decode(response->extra, copy) &&
-				 copy->report.member_id == member->id)
-			continue;
-		else if (response != NULL)
-			why = "its report is malformed or has no hashes: run the same rusd on all members";
-		copy->report.member_id = 0;
-		if (round == ROUND_COMPLETE)
-			explain_wait(gathering->reason, member, why);
-		round = ROUND_INCOMPLETE;
+		if (!gathering->has_responded[i])
+			round = probe_recorded(gathering, i, decision);
+		last_index = Max(last_index, gathering->copies[i].report.last_index);
 	}
-	return check_conflicts(gathering) == ROUND_FAILED ? ROUND_FAILED : round;
+	if (round != ROUND_INCOMPLETE)
+		return round;
+	round = check_conflicts(gathering);
+	/* After etcd's --force-new-cluster, the removed members may have continued on their own. */
+	if (round != ROUND_COMPLETE || gathering->removed_applied <= last_index)
+		return round;
+	(void) snprintf(gathering->reason, sizeof(gathering->reason),
+					"the takeover from etcd waits, because a member that etcd has removed here has "
+					"newer data: set aside the data that you give up");
+	return ROUND_INCOMPLETE;
+}
+
+static bool
+lists_others(const Addresses *addresses)
+{
+	return addresses->list != NULL && addresses->list->count > 1;
 }
 
 static TakeoverReport
@@ -302,22 +462,28 @@ choose_winner(Gathering *gathering, Decision *decision)
 	}
 	if (verdict == COPIES_PENDING || verdict == COPIES_REFUSED)
 		return false;
-	explain_wait(gathering->reason, etcd_members_find(members, decision->winner),
+	explain_wait(gathering->reason, etcd_members_find(gathering->located, decision->winner),
 				 "it converts its data for all members");
 	return true;
 }
 
 bool
-agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision)
+agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision,
+			 EtcdMembers *located)
 {
 	static const char converting[] = "the takeover from etcd converts the data";
 	Gathering *gathering = LARGE_STATIC(Gathering);
 
 	gathering->paths = paths;
 	gathering->etcd = etcd;
+	gathering->located = located;
 	gathering->own.report = own_report(etcd);
+	if (!addresses_read(etcd, &gathering->addresses))
+		return false;
+	begin_round(gathering);
 	/* With the flag, the operator has given up the other members, and the startup process removes them. */
-	if (config.force_new_cluster || etcd->members.count == 1)
+	if (config.force_new_cluster ||
+		(etcd->members.count == 1 && !lists_others(&gathering->addresses)))
 	{
 		decision_make(decision, &gathering->own.report, 1);
 		publish_text(etcd, "", converting);
@@ -342,6 +508,24 @@ agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *de
 	}
 	publish_copy(gathering, converting);
 	return true;
+}
+
+void
+agree_abstain(const EtcdDirectory *etcd, const char *reason)
+{
+	const TakeoverReport report = {
+		.member_id = etcd->member_id, .cluster_id = etcd->cluster_id, .applied = etcd->applied};
+	char text[sizeof(ABSTAINS_PREFIX) + REPORT_TEXT_BYTES] = ABSTAINS_PREFIX;
+	Addresses addresses;
+
+	if (config.force_new_cluster || !addresses_read(etcd, &addresses) || !lists_others(&addresses))
+		return;
+	(void) numbers_encode(&report, sizeof(report), text + strlen(text));
+	for (;;)
+	{
+		publish_text(etcd, text, reason);
+		(void) waiting_sleep(ABSTAIN_PAUSE_MS, NULL);
+	}
 }
 
 /* [takeover-6] A decision of an older version has no origin, and the members then run unbound. */

@@ -91,18 +91,24 @@ decision_make(Decision *decision, const TakeoverReport *reports, uint32_t count)
 }
 
 bool
+decision_find(const char *text, uint64_t member_id, TakeoverReport *report)
+{
+	if (strncmp(text, DECISION_PREFIX, strlen(DECISION_PREFIX)) != 0)
+		return false;
+	text += strlen(DECISION_PREFIX);
+	while ((text = numbers_decode(text, report, sizeof(*report))) != NULL)
+		if (report->member_id == member_id)
+			return true;
+	return false;
+}
+
+bool
 decision_covers(const char *text, const TakeoverReport *own)
 {
 	TakeoverReport then;
 
-	if (strncmp(text, DECISION_PREFIX, strlen(DECISION_PREFIX)) != 0)
-		return false;
-	text += strlen(DECISION_PREFIX);
-	while ((text = numbers_decode(text, &then, sizeof(then))) != NULL)
-		if (then.member_id == own->member_id)
-			return then.cluster_id == own->cluster_id && then.last_term == own->last_term &&
-				   then.last_index == own->last_index;
-	return false;
+	return decision_find(text, own->member_id, &then) && then.cluster_id == own->cluster_id &&
+		   then.last_term == own->last_term && then.last_index == own->last_index;
 }
 
 void

@@ -30,6 +30,7 @@
 
 /* In the staging directory of a winner that must still wait for other members. */
 #define DECISION_FILE "decision"
+#define DECISION_FILE_BYTES (DECISION_TEXT_BYTES + ADDRESSES_TEXT_BYTES)
 /* The conversion keeps a temporary copy of the store, and a member starts with a few segments. */
 #define DATA_COPIES 2
 #define FIRST_SEGMENTS 4
@@ -65,6 +66,8 @@ takeover_check(void)
 	}
 	if (takeover_has(config.data_dir, VERSION_FILE_NAME))
 		return TAKEOVER_NONE;
+	if (!bitnami_check_data_dir())
+		return TAKEOVER_REFUSED;
 	if (!takeover_is_staged(&paths))
 	{
 		bool has_version = takeover_has(paths.member, VERSION_FILE_NAME);
@@ -79,7 +82,7 @@ takeover_check(void)
 			return TAKEOVER_NONE;
 	}
 	if (config.take_over_etcd)
-		return TAKEOVER_DUE;
+		return bitnami_check_settings() ? TAKEOVER_DUE : TAKEOVER_REFUSED;
 	log_error("this is an etcd data directory: to convert it in place, start all members with "
 			  "--take-over-etcd or RUSD_TAKE_OVER_ETCD=true, or set take-over-etcd in the "
 			  "configuration file if there is one; rusdctl import makes a copy instead",
@@ -96,12 +99,17 @@ read_etcd(const TakeoverPaths *paths, EtcdDirectory *etcd)
 	if (!etcddir_read(etcd, paths->snap, paths->wal) ||
 		((etcd->members.count == 1 || config.force_new_cluster) && !etcddir_check_source(etcd)))
 	{
+		if (etcd_members_was_removed(&etcd->members, etcd->member_id))
+			agree_abstain(etcd, "etcd has removed this member: to let it rejoin, " REMOVED_ADVICE);
 		log_error("cannot take over the etcd data directory", LOG_TEXT("path", config.data_dir),
 				  LOG_TEXT("error", etcd->message));
 		return false;
 	}
 	if (etcd->pending_change != 0)
 	{
+		agree_abstain(
+			etcd, "a membership change is pending: if etcd had removed this member, " REMOVED_ADVICE
+				  "; otherwise " ETCD_RUN_AGAIN);
 		log_error("cannot take over the etcd data directory: a membership change is "
 				  "pending; " ETCD_RUN_AGAIN,
 				  LOG_TEXT("path", config.data_dir), LOG_UNSIGNED("index", etcd->pending_change));
@@ -151,7 +159,7 @@ check_resources(const TakeoverPaths *paths, const EtcdDirectory *etcd)
 /* ---- the new member ---- */
 
 /*
- * The members keep their ids and URLs, but have no names until they publish them.  A named member with
+ * The members keep their ids, but have no names until they publish them.  A named member with
  * an empty Raft log would be refused as one that has lost its data.
  */
 static void
@@ -176,26 +184,27 @@ encode_members(const EtcdMembers *members, uint64_t base_index, InitialEntry *en
 }
 
 static Status
-build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision,
-			 char *message, size_t message_size)
+build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
+			 const EtcdMembers *located, Decision *decision, char *message, size_t message_size)
 {
 	InitialEntry entries[CONFIG_MEMBERS_MAX];
 	char path[PATH_MAX];
 	BoltFile file;
-	RestorePlan plan = {.file = &file,
-						.founding = {.cluster_id = etcd->cluster_id,
-									 .member_id = etcd->member_id,
-									 .term = decision->term,
-									 .entries = entries,
-									 .entry_count = etcd->members.count},
-						.segment_bytes = sizing_segment_bytes(),
-						.log_path = paths->wal,
-						.log_end = etcd->last_index,
-						.log_committed = etcd->last_index,
-						.base_index = decision->index,
-						.origin_salt = crc32c(0, decision->text, strlen(decision->text)),
-						.origin = &decision->origin,
-						.scratch = paths->staging};
+	RestorePlan plan = {
+		.file = &file,
+		.founding = {.cluster_id = etcd->cluster_id,
+					 .member_id = etcd->member_id,
+					 .term = decision->term,
+					 .entries = entries,
+					 .entry_count = etcd->members.count},
+		.segment_bytes = sizing_segment_bytes(),
+		.log_path = paths->wal,
+		.log_end = etcd->last_index,
+		.log_committed = etcd->last_index,
+		.base_index = decision->index,
+		.origin_salt = crc32c(etcd_members_digest(located), decision->text, strlen(decision->text)),
+		.origin = &decision->origin,
+		.scratch = paths->staging};
 	Status status = RUSD_INVALID;
 
 	(void) snprintf(path, sizeof(path), "%s/" ETCD_DATABASE, paths->snap);
@@ -205,7 +214,7 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 		(void) snprintf(message, message_size, "%s", file.message);
 	if (status != RUSD_OK)
 		return status;
-	encode_members(&etcd->members, decision->index, entries);
+	encode_members(located, decision->index, entries);
 	status = restore_member(fs, &plan, message, message_size);
 	for (uint32_t i = 0; i < etcd->members.count; i++)
 		free((void *) (uintptr_t) entries[i].payload.data);
@@ -238,15 +247,19 @@ build_empty(FileOps *fs, const EtcdDirectory *etcd, uint64_t origin, char *messa
 	return status == RUSD_OK ? version_file_write(fs, RUSD_LEVEL) : status;
 }
 
+/* The URLs follow after a NUL, so that a restart with other flags confirms those that were staged. */
 static Status
-save_decision(FileOps *fs, const Decision *decision)
+save_decision(FileOps *fs, const Decision *decision, const EtcdMembers *located)
 {
-	char text[DECISION_TEXT_BYTES];
+	char *text = *LARGE_STATIC(char[DECISION_FILE_BYTES]);
+	char *urls;
 	int file = fs->open(fs, DECISION_FILE, O_RDWR | O_CREAT | O_TRUNC);
 	int64_t result;
 
 	decision_encode(decision, text);
-	result = file < 0 ? file : fs->pwrite(fs, file, text, strlen(text), 0);
+	urls = text + strlen(text) + 1;
+	addresses_encode(located, urls);
+	result = file < 0 ? file : fs->pwrite(fs, file, text, (size_t) (urls - text) + strlen(urls), 0);
 	if (result >= 0)
 		result = fs->sync(fs, file);
 	if (file >= 0)
@@ -256,7 +269,8 @@ save_decision(FileOps *fs, const Decision *decision)
 
 /* Leaves a complete and durable member in the staging directory. */
 static bool
-build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision)
+build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, const EtcdMembers *located,
+			 Decision *decision)
 {
 	bool is_winner = decision->winner == etcd->member_id;
 	char message[512] = "";
@@ -269,10 +283,10 @@ build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *de
 	if (fs == NULL)
 		return takeover_failed("could not open a directory", paths->staging);
 	INJECT("takeover-build");
-	status = is_winner ? build_winner(fs, paths, etcd, decision, message, sizeof(message))
+	status = is_winner ? build_winner(fs, paths, etcd, located, decision, message, sizeof(message))
 					   : build_empty(fs, etcd, decision->origin, message, sizeof(message));
 	if (status == RUSD_OK && is_winner && etcd->members.count > 1)
-		status = save_decision(fs, decision);
+		status = save_decision(fs, decision, located);
 	if (status == RUSD_OK)
 		status = fs_status(fs->sync_dir(fs, "."));
 	fs_os_close(fs);
@@ -288,18 +302,22 @@ stage_member(const TakeoverPaths *paths, const EtcdDirectory *etcd)
 {
 	Decision *built = LARGE_STATIC(Decision);
 	Decision *decision = LARGE_STATIC(Decision);
+	EtcdMembers *located = LARGE_STATIC(EtcdMembers);
+	uint32_t built_urls;
 
-	if (!agree_decide(paths, etcd, decision))
+	if (!agree_decide(paths, etcd, decision, located))
 		return false;
 	do
 	{
 		*built = *decision;
-		if (!build_member(paths, etcd, built))
+		built_urls = etcd_members_digest(located);
+		if (!build_member(paths, etcd, located, built))
 			return false;
 		INJECT("takeover-built");
-		if (built->winner == etcd->member_id && !agree_decide(paths, etcd, decision))
+		if (built->winner == etcd->member_id && !agree_decide(paths, etcd, decision, located))
 			return false;
-	} while (decision->winner != built->winner || strcmp(decision->text, built->text) != 0);
+	} while (decision->winner != built->winner || strcmp(decision->text, built->text) != 0 ||
+			 etcd_members_digest(located) != built_urls);
 	return true;
 }
 
@@ -330,7 +348,7 @@ takeover_begin(const TakeoverPaths *paths, EtcdDirectory *etcd)
 static bool
 await_others(const TakeoverPaths *paths, EtcdDirectory *etcd)
 {
-	char *decision = *LARGE_STATIC(char[DECISION_TEXT_BYTES]);
+	char *decision = *LARGE_STATIC(char[DECISION_FILE_BYTES]);
 	char path[PATH_MAX];
 	ssize_t length;
 	int file;
@@ -339,12 +357,13 @@ await_others(const TakeoverPaths *paths, EtcdDirectory *etcd)
 	file = open(path, O_RDONLY | O_CLOEXEC);
 	if (file < 0)
 		return errno == ENOENT || takeover_failed("could not open a file", path);
-	length = read(file, decision, DECISION_TEXT_BYTES - 1);
+	length = read(file, decision, DECISION_FILE_BYTES - 2);
 	if (length < 0)
 		(void) takeover_failed("could not read a file", path);
 	close(file);
 	if (length < 0 || (etcd->member_id == 0 && !read_etcd(paths, etcd)))
 		return false;
+	addresses_decode(decision + strlen(decision) + 1, &etcd->members);
 	agree_confirm(etcd, decision);
 	INJECT("takeover-confirmed");
 	file = open(paths->staging, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

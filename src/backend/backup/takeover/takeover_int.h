@@ -10,6 +10,7 @@
 #include "backup/takeover/copies.h"
 #include "backup/takeover/takeover.h"
 #include "etcdformat/etcddir/etcddir.h"
+#include "storage/store/declared.h"
 
 /* ---- files.c ---- */
 /* In "member": the new rusd member until it is moved in. */
@@ -54,13 +55,42 @@ must_check extern bool hashes_summarize(const TakeoverPaths *paths, const EtcdDi
 /* Sets point->hash.  It reads the whole database. */
 must_check extern bool hashes_of_keys(const TakeoverPaths *paths, KeysHash *point);
 
+/* ---- bitnami.c ---- */
+must_check extern bool bitnami_check_data_dir(void);
+/* The settings that only that image reads may be the ones that restrict access. */
+must_check extern bool bitnami_check_settings(void);
+
+/* ---- addresses.c ---- */
+#define ADDRESS_TEXT_BYTES (CONFIG_URL_SIZE + 18)
+#define ADDRESSES_TEXT_BYTES (CONFIG_MEMBERS_MAX * CONFIG_URLS_MAX * ADDRESS_TEXT_BYTES)
+
+typedef struct Addresses
+{
+	const DeclaredList *list;  /* --initial-cluster, or NULL if only etcd's URLs count */
+	const DeclaredMember *own; /* in the list */
+	bool has_moved;            /* it has none of its URLs in etcd any more */
+} Addresses;
+
+must_check extern bool addresses_read(const EtcdDirectory *etcd, Addresses *addresses);
+extern void addresses_assign(EtcdMember *member, const DeclaredMember *listed);
+/* The text is "ID=URL,...".  Members that it lacks keep their URLs. */
+extern void addresses_encode(const EtcdMembers *members, char text[ADDRESSES_TEXT_BYTES]);
+extern void addresses_decode(const char *text, EtcdMembers *members);
+
 /* ---- agree.c ---- */
+#define REMOVED_ADVICE "wait until the others serve, stop it, and run rusdctl set-aside"
+
 /*
  * Waits until this member has won, or the winner is fenced.  Returns false if the members' data cannot
- * be taken over.
+ * be taken over.  For the winner, `located` gets etcd's members with the URLs that they run at.
  */
 must_check extern bool agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd,
-									Decision *decision);
+									Decision *decision, EtcdMembers *located);
+/*
+ * For a member whose data cannot take part.  If the others wait for its response, it responds until it
+ * is stopped.  Otherwise this returns.
+ */
+extern void agree_abstain(const EtcdDirectory *etcd, const char *reason);
 /* For the fenced winner: offers the decision until all other members run rusd. */
 extern void agree_confirm(const EtcdDirectory *etcd, const char *decision);
 

@@ -106,8 +106,8 @@ note_removed(EtcdMembers *members, uint64_t id)
 	members->removed[members->removals++ % ETCD_REMOVED_KEPT] = id;
 }
 
-static bool
-was_removed(const EtcdMembers *members, uint64_t id)
+bool
+etcd_members_was_removed(const EtcdMembers *members, uint64_t id)
 {
 	for (uint32_t i = 0; i < Min(members->removals, ETCD_REMOVED_KEPT); i++)
 		if (members->removed[i] == id)
@@ -274,7 +274,8 @@ etcd_members_change(EtcdMembers *members, Bytes change, EtcdLearnerCheck *accept
 	is_promotion = type != ETCD_UPDATE && json_is_true(json_object_get(context, "isPromote"));
 	good = read_attributes(context, id, member);
 	json_decref(context);
-	if (!good || was_removed(members, id) || (!is_promotion && url_is_taken(members, member)))
+	if (!good || etcd_members_was_removed(members, id) ||
+		(!is_promotion && url_is_taken(members, member)))
 		return good;
 	if (old != NULL && is_promotion)
 		old->is_learner = false;

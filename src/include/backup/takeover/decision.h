@@ -49,6 +49,8 @@ extern const char *report_conflict(const TakeoverReport *a, const TakeoverReport
 
 /* `reports` are those of all members, at most CONFIG_MEMBERS_MAX. */
 extern void decision_make(Decision *decision, const TakeoverReport *reports, uint32_t count);
+/* Finds the report that the decision with this text has for a member. */
+extern bool decision_find(const char *text, uint64_t member_id, TakeoverReport *report);
 /* Was the decision with this text made for the Raft log that the member has now? */
 extern bool decision_covers(const char *text, const TakeoverReport *own);
 /* The published text has the origin in a last line, which older versions ignore. */

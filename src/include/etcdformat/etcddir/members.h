@@ -51,6 +51,7 @@ must_check extern bool etcd_members_change(EtcdMembers *members, Bytes change,
 
 /* Returns NULL if there is no such member. */
 extern const EtcdMember *etcd_members_find(const EtcdMembers *members, uint64_t id);
+extern bool etcd_members_was_removed(const EtcdMembers *members, uint64_t id);
 /* A checksum of ids, roles and URLs. */
 extern uint32_t etcd_members_digest(const EtcdMembers *members);
 

@@ -200,6 +200,7 @@ def test_compose_with_only_the_image_changed(program, etcd, ctl):
         shutil.rmtree(node.directory + "/opt/bitnami")
         same_files(before, volume)
 
+        node.environment = advised
         for _ in range(2):
             node.start()
             get = (ctl, "--endpoints", node.endpoint, "get", "kept")

@@ -1,19 +1,23 @@
 /*
  * link.c
- *	  A connection between two members, both ends: one stream of messages.
+ *	  gRPC streams over nghttp2, for both ends of a peer link and for clients.
  *
- * For the processes peer and transfer.  The link is one gRPC stream over nghttp2.  HTTP/2 never
- * holds the sender back, because the receive windows are as large as they can be.  A process that
- * cannot take more messages stops reading its socket, and then TCP holds the sender back.
+ * A peer link has one stream, whose events go to handlers.  A client has any number of calls, which
+ * buffer their responses until it takes them.
  *
- * All queued messages lie in one buffer.  nghttp2 moves them into the output, in DATA frames as
- * large as the other side accepts.
+ * HTTP/2 never holds the sender back, because the receive windows are as large as they can be.  A
+ * process that cannot take more messages stops reading its socket, and then TCP holds the sender
+ * back.
+ *
+ * The queued messages of a stream lie in one buffer.  nghttp2 moves them into the output, in DATA
+ * frames as large as the other side accepts.
  *
  * src/backend/network/net/link.c
  */
 #include "rusd.h"
 
 #include <nghttp2/nghttp2.h>
+#include <stdarg.h>
 
 #include "network/net/grpc_frame.h"
 #include "network/net/link.h"
@@ -22,7 +26,9 @@
 /* The largest frame that is not DATA.  After a DATA frame, this much output must stay free. */
 #define CONTROL_MAX (32 * 1024)
 #define OUTPUT_BYTES (FRAME_MAX + 3 * CONTROL_MAX)
-#define QUEUE_KEPT (256 * 1024)
+#define QUEUE_BYTES_MIN 4096
+/* A larger send queue is freed whenever it becomes empty. */
+#define QUEUE_KEPT (4 * 1024 * 1024)
 #define WINDOW ((int32_t) 1 << 30)
 /*
  * If more control frames than this wait, the connection ends, because the other side does not read
@@ -30,8 +36,14 @@
  */
 #define UNTAKEN_MAX 1000
 /* Status codes of gRPC. */
+#define CODE_CANCELLED 1
 #define CODE_UNKNOWN 2
+#define CODE_PERMISSION_DENIED 7
+#define CODE_RESOURCE_EXHAUSTED 8
+#define CODE_UNIMPLEMENTED 12
+#define CODE_INTERNAL 13
 #define CODE_UNAVAILABLE 14
+#define CODE_UNAUTHENTICATED 16
 
 #define FRAME_MAX (256 * 1024)
 #define FIELD_TEXT_MAX 1024
@@ -44,6 +56,23 @@ typedef struct ByteQueue
 	size_t capacity;
 } ByteQueue;
 
+struct LinkCall
+{
+	NetLink *link;
+	int32_t id; /* of the stream; 0 if there is none */
+	ByteQueue queue;
+	bool is_deferred; /* nghttp2 has found the queue empty, and must be told of new data */
+	bool is_finished; /* the stream ends when the queue is empty */
+	int http_status;
+	int grpc_code; /* -1 until there is a status */
+	char *text;    /* the message of that status, or NULL */
+	/* A link's own stream does not use the rest. */
+	ByteQueue responses;
+	bool has_ended;
+	bool has_failed; /* the status is a local error */
+	bool is_reset;
+};
+
 struct NetLink
 {
 	nghttp2_session *ng;
@@ -51,18 +80,18 @@ struct NetLink
 	uint64_t answered; /* the number in the latest answer to a ping */
 	uint32_t message_max;
 	bool dials;
-	int32_t stream_id; /* the newest stream of this connection, or 0 if there is none yet */
-	bool is_open;      /* on_open was called */
-	bool has_ended;    /* on_end was called */
+	bool is_established;
+	const char *authority; /* set only by net_link_connect() */
+	bool has_tls;
+	LinkCall own;   /* the stream that the handlers serve */
+	bool is_open;   /* on_open was called */
+	bool has_ended; /* on_end was called */
 	bool malformed;
 	/* The fields of the header block that is being received. */
 	NetLinkField fields[NET_LINK_FIELDS_MAX];
 	char texts[NET_LINK_FIELDS_MAX][2][FIELD_TEXT_MAX];
 	uint32_t field_count;
 	char path[FIELD_TEXT_MAX];
-	char status[8];
-	int grpc_code; /* the header grpc-status; -1 if it has not come */
-	char grpc_message[FIELD_TEXT_MAX];
 	/* The message that is being received. */
 	uint8_t prefix[GRPC_PREFIX_BYTES];
 	uint32_t prefix_have;
@@ -70,86 +99,112 @@ struct NetLink
 	uint32_t message_length;
 	uint32_t message_have;
 	uint32_t message_capacity;
-	/*
-	 * nghttp2 has found the queue empty, and reads it again only after
-	 * nghttp2_session_resume_data().
-	 */
-	bool is_deferred;
-	bool is_finished; /* the stream ends when the queue is empty */
-	ByteQueue queue;
 	uint8_t *output;
 	size_t output_begin;
 	size_t output_end;
 };
 
+/* Returns NULL for a stream that was refused, closed or replaced. */
+static LinkCall *
+call_of_stream(NetLink *link, int32_t id)
+{
+	if (id != 0 && id == link->own.id)
+		return &link->own;
+	return nghttp2_session_get_stream_user_data(link->ng, id);
+}
+
+static size_t
+queue_length(const ByteQueue *queue)
+{
+	return queue->end - queue->begin;
+}
+
+/* Appends `length` bytes for the caller to fill.  Returns NULL if there is no memory. */
+static uint8_t *
+queue_extend(ByteQueue *queue, size_t length)
+{
+	size_t used = queue_length(queue);
+	size_t capacity = Max(queue->capacity, (size_t) QUEUE_BYTES_MIN);
+
+	Assert(length > 0);
+	if (queue->end + length > queue->capacity)
+	{
+		uint8_t *grown;
+
+		if (used > 0)
+			memmove(queue->bytes, queue->bytes + queue->begin, used);
+		queue->begin = 0;
+		queue->end = used;
+		while (capacity < used + length)
+			capacity *= 2;
+		grown = realloc(queue->bytes, capacity);
+		if (grown == NULL)
+			return NULL;
+		queue->bytes = grown;
+		queue->capacity = capacity;
+	}
+	queue->end += length;
+	return queue->bytes + queue->end - length;
+}
+
+/* ---- sending ---- */
+
 size_t
 net_link_unsent(const NetLink *link)
 {
-	return link->queue.end - link->queue.begin;
+	return queue_length(&link->own.queue);
 }
 
-static bool
-link_send_make_room(ByteQueue *queue, size_t length)
-{
-	size_t used = queue->end - queue->begin;
-	size_t capacity = Max(queue->capacity, (size_t) QUEUE_KEPT);
-	uint8_t *grown;
-
-	if (queue->end + length <= queue->capacity)
-		return true;
-	if (used > 0)
-		memmove(queue->bytes, queue->bytes + queue->begin, used);
-	queue->begin = 0;
-	queue->end = used;
-	while (capacity < used + length)
-		capacity *= 2;
-	if (capacity == queue->capacity)
-		return true;
-	grown = realloc(queue->bytes, capacity);
-	if (grown == NULL)
-		return false;
-	queue->bytes = grown;
-	queue->capacity = capacity;
-	return true;
-}
-
-/* Makes nghttp2 read from the queue again, after it has found the queue empty. */
 static void
-link_send_go_on(NetLink *link)
+resume_sending(LinkCall *call)
 {
-	if (!link->is_deferred)
-		return;
-	link->is_deferred = false;
-	(void) nghttp2_session_resume_data(link->ng, link->stream_id);
+	if (call->is_deferred)
+		(void) nghttp2_session_resume_data(call->link->ng, call->id);
+	call->is_deferred = false;
+}
+
+/* Returns the space for a message behind its prefix, or NULL if there is no memory. */
+static uint8_t *
+append_message(LinkCall *call, size_t length)
+{
+	uint8_t *prefix = queue_extend(&call->queue, GRPC_PREFIX_BYTES + length);
+
+	Assert(!call->is_finished && length <= UINT32_MAX);
+	if (prefix == NULL)
+		return NULL;
+	grpc_prefix_put(prefix, 0, (uint32_t) length);
+	resume_sending(call);
+	return prefix + GRPC_PREFIX_BYTES;
 }
 
 Status
 net_link_put(NetLink *link, const Bytes *parts, uint32_t count)
 {
-	ByteQueue *queue = &link->queue;
 	size_t length = 0;
+	uint8_t *at;
 
 	for (uint32_t i = 0; i < count; i++)
 		length += parts[i].length;
-	if (!link_send_make_room(queue, GRPC_PREFIX_BYTES + length))
+	at = append_message(&link->own, length);
+	if (at == NULL)
 		return RUSD_NO_MEMORY;
-	grpc_prefix_put(queue->bytes + queue->end, 0, (uint32_t) length);
-	queue->end += GRPC_PREFIX_BYTES;
 	for (uint32_t i = 0; i < count; i++)
-	{
 		if (parts[i].length > 0)
-			memcpy(queue->bytes + queue->end, parts[i].data, parts[i].length);
-		queue->end += parts[i].length;
-	}
-	link_send_go_on(link);
+			at = mempcpy(at, parts[i].data, parts[i].length);
 	return RUSD_OK;
+}
+
+void
+link_call_finish(LinkCall *call)
+{
+	call->is_finished = true;
+	resume_sending(call);
 }
 
 void
 net_link_finish(NetLink *link)
 {
-	link->is_finished = true;
-	link_send_go_on(link);
+	link_call_finish(&link->own);
 }
 
 static ssize_t
@@ -169,23 +224,21 @@ static ssize_t
 read_queue(nghttp2_session *ng, int32_t stream_id, uint8_t *buffer, size_t length,
 		   uint32_t *data_flags, nghttp2_data_source *source, void *arg)
 {
-	NetLink *link = arg;
-	size_t unsent = net_link_unsent(link);
+	LinkCall *call = call_of_stream(arg, stream_id);
+	size_t unsent = call != NULL ? queue_length(&call->queue) : 0;
 
 	(void) ng;
 	(void) buffer;
 	(void) source;
-	if (stream_id != link->stream_id || (unsent == 0 && link->is_finished))
-	{
+	if (call == NULL || (call->is_finished && unsent <= length))
 		*data_flags |= NGHTTP2_DATA_FLAG_EOF;
-		return 0;
-	}
-	if (unsent == 0)
+	else if (unsent == 0)
 	{
-		link->is_deferred = true;
+		call->is_deferred = true;
 		return NGHTTP2_ERR_DEFERRED;
 	}
-	*data_flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+	if (unsent > 0)
+		*data_flags |= NGHTTP2_DATA_FLAG_NO_COPY;
 	return (ssize_t) Min(unsent, length);
 }
 
@@ -195,11 +248,16 @@ link_send_data(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *header,
 			   nghttp2_data_source *source, void *arg)
 {
 	NetLink *link = arg;
-	ByteQueue *queue = &link->queue;
+	LinkCall *call = call_of_stream(link, frame->hd.stream_id);
+	ByteQueue *queue;
 
 	(void) ng;
-	(void) frame;
 	(void) source;
+	/* The call was closed while this frame waited for space in the output. */
+	if (call == NULL)
+		return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+	queue = &call->queue;
+	Assert(length <= queue_length(queue));
 	/* The output has no room left for this frame.  nghttp2 offers it again for the next output. */
 	if (link->output_end + FRAME_HEADER_BYTES + length > OUTPUT_BYTES - CONTROL_MAX)
 		return NGHTTP2_ERR_WOULDBLOCK;
@@ -211,7 +269,7 @@ link_send_data(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *header,
 	if (queue->begin == queue->end)
 	{
 		queue->begin = queue->end = 0;
-		if (queue->capacity > 16 * (size_t) QUEUE_KEPT)
+		if (queue->capacity > QUEUE_KEPT)
 		{
 			free(queue->bytes);
 			*queue = (ByteQueue){.bytes = NULL};
@@ -253,6 +311,76 @@ net_link_written(NetLink *link, size_t length)
 		link->output_begin = link->output_end = 0;
 }
 
+/* ---- the results of calls ---- */
+
+void
+link_call_fail(LinkCall *call, int code, const char *format, ...)
+{
+	va_list args;
+
+	if (call->has_failed)
+		return;
+	call->has_failed = call->has_ended = true;
+	call->is_reset = false;
+	call->grpc_code = code;
+	free(call->text);
+	va_start(args, format);
+	if (vasprintf(&call->text, format, args) < 0)
+		call->text = NULL;
+	va_end(args);
+}
+
+/* The server has ended the stream.  Without grpc-status, the code follows gRPC's specification. */
+static void
+call_end(LinkCall *call, uint32_t reset)
+{
+	int status = call->http_status;
+
+	if (call->has_ended || call->grpc_code >= 0)
+		call->has_ended = true;
+	else if (status != 0 && status != 200)
+		link_call_fail(call,
+					   status == 400                                       ? CODE_INTERNAL
+					   : status == 401                                     ? CODE_UNAUTHENTICATED
+					   : status == 403                                     ? CODE_PERMISSION_DENIED
+					   : status == 404                                     ? CODE_UNIMPLEMENTED
+					   : status == 429 || (status >= 502 && status <= 504) ? CODE_UNAVAILABLE
+																		   : CODE_UNKNOWN,
+					   "%s returned HTTP status %d: it is a proxy or not an etcd API server",
+					   call->link->authority, status);
+	else
+	{
+		link_call_fail(call,
+					   reset == NGHTTP2_REFUSED_STREAM        ? CODE_UNAVAILABLE
+					   : reset == NGHTTP2_CANCEL              ? CODE_CANCELLED
+					   : reset == NGHTTP2_ENHANCE_YOUR_CALM   ? CODE_RESOURCE_EXHAUSTED
+					   : reset == NGHTTP2_INADEQUATE_SECURITY ? CODE_PERMISSION_DENIED
+															  : CODE_INTERNAL,
+					   "stream ended by the server (%s)", nghttp2_http2_strerror(reset));
+		/* The responses that came before the reset are valid. */
+		call->has_failed = false;
+		call->is_reset = true;
+	}
+}
+
+static void
+call_buffer_data(LinkCall *call, const uint8_t *data, size_t length)
+{
+	size_t limit = GRPC_PREFIX_BYTES + (size_t) call->link->message_max;
+	uint8_t *space;
+
+	if (call->has_ended || length == 0)
+		return;
+	if (queue_length(&call->responses) + length > limit)
+		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "response is too long");
+	else if ((space = queue_extend(&call->responses, length)) == NULL)
+		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "out of memory for the response");
+	else
+		memcpy(space, data, length);
+}
+
+/* ---- receiving ---- */
+
 static int
 link_on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 {
@@ -261,9 +389,9 @@ link_on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame, void *arg
 	link->field_count = 0;
 	if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
 		return 0;
-	if (link->stream_id == 0)
+	if (link->own.id == 0)
 	{
-		link->stream_id = frame->hd.stream_id;
+		link->own.id = frame->hd.stream_id;
 		return 0;
 	}
 	return nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
@@ -296,30 +424,28 @@ link_on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *n
 			   void *arg)
 {
 	NetLink *link = arg;
+	LinkCall *call = call_of_stream(link, frame->hd.stream_id);
 	uint32_t n = link->field_count;
 
 	(void) ng;
 	(void) flags;
-	if (frame->hd.stream_id != link->stream_id)
+	if (call == NULL || call->has_ended)
 		return 0;
+	/* nghttp2 terminates each value with a NUL byte, and limits it to 64 KiB. */
 	if (name_is(name, name_length, ":path"))
 		keep_text(link->path, sizeof(link->path), value, value_length);
 	else if (name_is(name, name_length, ":status"))
-		keep_text(link->status, sizeof(link->status), value, value_length);
+		call->http_status = atoi((const char *) value);
 	else if (name_is(name, name_length, "grpc-status"))
-	{
-		char code[8];
-
-		keep_text(code, sizeof(code), value, value_length);
-		link->grpc_code = atoi(code);
-	}
+		call->grpc_code = atoi((const char *) value);
 	else if (name_is(name, name_length, "grpc-message"))
 	{
-		size_t length = Min(value_length, sizeof(link->grpc_message) - 1);
-
-		link->grpc_message[grpc_message_decode(value, length, link->grpc_message)] = '\0';
+		free(call->text);
+		call->text = calloc(1, value_length + 1);
+		if (call->text != NULL)
+			(void) grpc_message_decode(value, value_length, call->text);
 	}
-	else if (name_length > 0 && name[0] != ':' && n < NET_LINK_FIELDS_MAX)
+	else if (call == &link->own && name_length > 0 && name[0] != ':' && n < NET_LINK_FIELDS_MAX)
 	{
 		keep_text(link->texts[n][0], FIELD_TEXT_MAX, name, name_length);
 		keep_text(link->texts[n][1], FIELD_TEXT_MAX, value, value_length);
@@ -341,40 +467,45 @@ end_link(NetLink *link, int code, const char *text)
 static void
 headers_done(NetLink *link)
 {
-	if (link->grpc_code >= 0)
+	if (link->own.grpc_code >= 0)
 	{
-		end_link(link, link->grpc_code, link->grpc_message);
+		end_link(link, link->own.grpc_code, link->own.text != NULL ? link->own.text : "");
 		return;
 	}
 	if (link->is_open)
 		return;
-	if (link->dials && strcmp(link->status, "200") != 0)
+	if (link->dials && link->own.http_status != 200)
 	{
 		end_link(link, CODE_UNKNOWN, "response is not gRPC");
 		return;
 	}
 	link->is_open = true;
-	link->handlers.on_open(link->handlers.arg, link->dials ? NULL : link->path, link->fields,
-						   link->field_count);
+	if (link->handlers.on_open != NULL)
+		link->handlers.on_open(link->handlers.arg, link->dials ? NULL : link->path, link->fields,
+							   link->field_count);
 }
 
 static int
 link_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 {
 	NetLink *link = arg;
+	LinkCall *call = call_of_stream(link, frame->hd.stream_id);
+	/* nghttp2 reports a stream as closed only when both sides have ended it. */
+	bool is_last = (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
+				   (frame->hd.flags & NGHTTP2_FLAG_END_STREAM);
 
 	(void) ng;
+	link->is_established |= frame->hd.type == NGHTTP2_SETTINGS;
 	if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK))
 		memcpy(&link->answered, frame->ping.opaque_data, sizeof(link->answered));
 	if (frame->hd.type == NGHTTP2_GOAWAY)
 		end_link(link, CODE_UNAVAILABLE, "remote side sent GOAWAY");
-	if (frame->hd.stream_id != link->stream_id || frame->hd.stream_id == 0)
-		return 0;
-	if (frame->hd.type == NGHTTP2_HEADERS)
+	if (call == &link->own && frame->hd.type == NGHTTP2_HEADERS)
 		headers_done(link);
-	if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
-		(frame->hd.flags & NGHTTP2_FLAG_END_STREAM))
+	if (call == &link->own && is_last)
 		end_link(link, CODE_UNAVAILABLE, "remote side closed the stream");
+	else if (call != NULL && is_last)
+		call_end(call, NGHTTP2_NO_ERROR);
 	return 0;
 }
 
@@ -411,10 +542,13 @@ link_on_data_chunk(nghttp2_session *ng, uint8_t flags, int32_t stream_id, const 
 				   size_t length, void *arg)
 {
 	NetLink *link = arg;
+	LinkCall *call = call_of_stream(link, stream_id);
 
 	(void) ng;
 	(void) flags;
-	while (length > 0 && stream_id == link->stream_id && !link->has_ended && !link->malformed)
+	if (call != NULL && call != &link->own)
+		call_buffer_data(call, data, length);
+	while (length > 0 && call == &link->own && !link->has_ended && !link->malformed)
 	{
 		size_t part;
 
@@ -447,12 +581,20 @@ static int
 link_on_stream_close(nghttp2_session *ng, int32_t stream_id, uint32_t error_code, void *arg)
 {
 	NetLink *link = arg;
+	LinkCall *call = call_of_stream(link, stream_id);
 
 	(void) ng;
-	if (stream_id == link->stream_id)
+	if (call == &link->own)
 		end_link(link, CODE_UNAVAILABLE, nghttp2_http2_strerror(error_code));
+	else if (call != NULL)
+	{
+		call_end(call, error_code);
+		call->id = 0;
+	}
 	return 0;
 }
+
+/* ---- the connection ---- */
 
 static nghttp2_session_callbacks *
 link_make_callbacks(void)
@@ -489,7 +631,7 @@ create(const NetLinkHandlers *handlers, uint32_t message_max, bool dials, NetLin
 		link->handlers = *handlers;
 		link->message_max = message_max;
 		link->dials = dials;
-		link->grpc_code = -1;
+		link->own = (LinkCall){.link = link, .grpc_code = -1};
 		made = dials ? nghttp2_session_client_new(&link->ng, callbacks, link)
 					 : nghttp2_session_server_new(&link->ng, callbacks, link);
 	}
@@ -515,29 +657,46 @@ field(const char *name, const char *value)
 						strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
+/* Returns the ID of the new stream, or a negative error of nghttp2. */
+static int32_t
+submit_request(NetLink *link, const char *authority, const char *path, const NetLinkField *fields,
+			   uint32_t count, LinkCall *call)
+{
+	nghttp2_nv headers[6 + NET_LINK_FIELDS_MAX] = {
+		field(":method", "POST"),
+		field(":scheme", link->has_tls ? "https" : "http"),
+		field(":authority", authority),
+		field(":path", path),
+		field("content-type", "application/grpc"),
+		field("te", "trailers")};
+	nghttp2_data_provider provider = {.read_callback = read_queue};
+
+	Check(link->dials && count <= NET_LINK_FIELDS_MAX);
+	for (uint32_t i = 0; i < count; i++)
+		headers[6 + i] = field(fields[i].name, fields[i].value);
+	return nghttp2_submit_request(link->ng, NULL, headers, 6 + count, &provider, call);
+}
+
+static void
+call_free_buffers(LinkCall *call)
+{
+	free(call->queue.bytes);
+	free(call->responses.bytes);
+	free(call->text);
+}
+
 Status
 net_link_dial_again(NetLink *link, const char *authority, const char *path,
 					const NetLinkField *fields, uint32_t count)
 {
-	nghttp2_nv headers[6 + NET_LINK_FIELDS_MAX] = {field(":method", "POST"),
-												   field(":scheme", "http"),
-												   field(":authority", authority),
-												   field(":path", path),
-												   field("content-type", "application/grpc"),
-												   field("te", "trailers")};
-	nghttp2_data_provider provider = {.read_callback = read_queue};
-
-	Check(link->dials && count <= NET_LINK_FIELDS_MAX);
 	if (nghttp2_session_check_request_allowed(link->ng) == 0)
 		return RUSD_INVALID;
-	for (uint32_t i = 0; i < count; i++)
-		headers[6 + i] = field(fields[i].name, fields[i].value);
-	link->is_open = link->has_ended = link->is_finished = link->is_deferred = false;
-	link->grpc_code = -1;
+	link->is_open = link->has_ended = false;
 	link->prefix_have = 0;
-	link->queue.begin = link->queue.end = 0;
-	link->stream_id = nghttp2_submit_request(link->ng, NULL, headers, 6 + count, &provider, NULL);
-	return link->stream_id < 0 ? RUSD_NO_MEMORY : RUSD_OK;
+	call_free_buffers(&link->own);
+	link->own = (LinkCall){.link = link, .grpc_code = -1};
+	link->own.id = submit_request(link, authority, path, fields, count, NULL);
+	return link->own.id < 0 ? RUSD_NO_MEMORY : RUSD_OK;
 }
 
 Status
@@ -568,7 +727,7 @@ net_link_destroy(NetLink *link)
 {
 	nghttp2_session_del(link->ng);
 	free(link->message);
-	free(link->queue.bytes);
+	call_free_buffers(&link->own);
 	free(link->output);
 	free(link);
 }
@@ -583,7 +742,7 @@ net_link_accept(NetLink *link, const NetLinkField *fields, uint32_t count)
 	Check(count <= NET_LINK_FIELDS_MAX);
 	for (uint32_t i = 0; i < count; i++)
 		headers[2 + i] = field(fields[i].name, fields[i].value);
-	if (nghttp2_submit_response(link->ng, link->stream_id, headers, 2 + count, &provider) != 0)
+	if (nghttp2_submit_response(link->ng, link->own.id, headers, 2 + count, &provider) != 0)
 		end_link(link, CODE_UNKNOWN, "no memory");
 }
 
@@ -599,7 +758,7 @@ net_link_refuse(NetLink *link, int grpc_code, const char *text)
 	snprintf(code, sizeof(code), "%d", grpc_code);
 	headers[2] = field("grpc-status", code);
 	headers[3] = field("grpc-message", encoded);
-	(void) nghttp2_submit_response(link->ng, link->stream_id, headers, 4, NULL);
+	(void) nghttp2_submit_response(link->ng, link->own.id, headers, 4, NULL);
 	end_link(link, grpc_code, text);
 }
 
@@ -625,8 +784,113 @@ net_link_receive(NetLink *link, const uint8_t *data, size_t length)
 
 	if (taken == NGHTTP2_ERR_NOMEM)
 		return RUSD_NO_MEMORY;
-	/* nghttp2 limits how many acknowledgements are queued, but not how many resets. */
-	if (nghttp2_session_get_outbound_queue_size(link->ng) > UNTAKEN_MAX)
+	/*
+	 * nghttp2 limits how many acknowledgements are queued, but not how many resets.  A client's
+	 * queue also holds the calls that wait for a free stream.
+	 */
+	if (link->authority == NULL && nghttp2_session_get_outbound_queue_size(link->ng) > UNTAKEN_MAX)
 		return RUSD_INVALID;
 	return taken < 0 || link->malformed ? RUSD_INVALID : RUSD_OK;
+}
+
+/* ---- concurrent calls ---- */
+
+Status
+net_link_connect(const char *authority, bool has_tls, uint32_t buffer_max, NetLink **result)
+{
+	Status status = create(&(NetLinkHandlers){0}, buffer_max, true, result);
+
+	if (status != RUSD_OK)
+		return status;
+	(*result)->authority = authority;
+	(*result)->has_tls = has_tls;
+	(*result)->has_ended = true; /* there is no on_end() to call */
+	return RUSD_OK;
+}
+
+bool
+net_link_is_established(const NetLink *link)
+{
+	return link->is_established;
+}
+
+bool
+net_link_is_closed(const NetLink *link)
+{
+	return !nghttp2_session_want_read(link->ng);
+}
+
+LinkCall *
+link_call_open(NetLink *link, const char *path, const NetLinkField *fields, uint32_t count)
+{
+	LinkCall *call = malloc(sizeof(*call));
+	int32_t id;
+
+	Assert(link->authority != NULL);
+	if (call == NULL)
+		return NULL;
+	id = submit_request(link, link->authority, path, fields, count, call);
+	*call = (LinkCall){.link = link, .id = Max(id, 0), .grpc_code = -1};
+	if (id < 0)
+		link_call_fail(call, CODE_UNAVAILABLE, "HTTP/2: %s", nghttp2_strerror(id));
+	return call;
+}
+
+uint8_t *
+link_call_append(LinkCall *call, size_t length)
+{
+	bool fits = queue_length(&call->queue) + length <= INT32_MAX;
+	uint8_t *space = fits ? append_message(call, length) : NULL;
+
+	if (space == NULL)
+		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "request of %zu bytes is too large", length);
+	return space;
+}
+
+bool
+link_call_has_response(const LinkCall *call)
+{
+	const ByteQueue *queue = &call->responses;
+
+	return !call->has_failed && queue_length(queue) >= GRPC_PREFIX_BYTES &&
+		   queue_length(queue) - GRPC_PREFIX_BYTES >=
+			   grpc_prefix_length(queue->bytes + queue->begin);
+}
+
+bool
+link_call_next(LinkCall *call, Bytes *message)
+{
+	const uint8_t *prefix;
+
+	if (!link_call_has_response(call))
+		return false;
+	prefix = call->responses.bytes + call->responses.begin;
+	*message = (Bytes){prefix + GRPC_PREFIX_BYTES, grpc_prefix_length(prefix)};
+	call->responses.begin += GRPC_PREFIX_BYTES + message->length;
+	if (prefix[0] != 0)
+		link_call_fail(call, CODE_INTERNAL, "the response is compressed, which was not requested");
+	return prefix[0] == 0;
+}
+
+bool
+link_call_ended(const LinkCall *call, LinkCallResult *result)
+{
+	if (call->has_ended)
+		*result =
+			(LinkCallResult){call->grpc_code, call->text != NULL ? call->text : "", call->is_reset};
+	return call->has_ended;
+}
+
+void
+link_call_close(LinkCall *call)
+{
+	if (call->id != 0)
+	{
+		(void) nghttp2_session_set_stream_user_data(call->link->ng, call->id, NULL);
+		/* Without memory for the reset, the stream stays open until the connection closes. */
+		(void) nghttp2_submit_rst_stream(call->link->ng, NGHTTP2_FLAG_NONE, call->id,
+										 NGHTTP2_CANCEL);
+	}
+	call_free_buffers(call);
+	free(call);
 }

@@ -32,3 +32,4 @@ TOOL_COMMON_OBJS += src/backend/network/net/http1.o
 TOOL_COMMON_OBJS += src/backend/network/net/http1_answer.o
 TOOL_COMMON_OBJS += src/backend/network/net/http1_parser.o
 TOOL_COMMON_OBJS += src/backend/network/net/net.o
+TOOL_COMMON_OBJS += src/backend/network/net/link.o

@@ -151,15 +151,6 @@ witness_find(Asker *asker)
 /* ---- a request to a server ------------------------------------------------------------------- */
 
 static void
-peer_witness_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
-{
-	(void) arg;
-	(void) path;
-	(void) fields;
-	(void) count;
-}
-
-static void
 peer_witness_on_message(void *arg, const uint8_t *data, size_t length)
 {
 	Asker *asker = arg;
@@ -186,10 +177,8 @@ peer_witness_on_end(void *arg, int grpc_code, const char *text)
 static Status
 peer_witness_begin(Asker *asker)
 {
-	const NetLinkHandlers handlers = {.arg = asker,
-									  .on_open = peer_witness_on_open,
-									  .on_message = peer_witness_on_message,
-									  .on_end = peer_witness_on_end};
+	const NetLinkHandlers handlers = {
+		.arg = asker, .on_message = peer_witness_on_message, .on_end = peer_witness_on_end};
 	const char *path = witness_request_path(asker->request);
 	char authority[CONFIG_URL_SIZE];
 

@@ -1,12 +1,13 @@
 /*
  * link.h
- *	  A connection between two members: one gRPC stream of messages over HTTP/2.
+ *	  gRPC over HTTP/2 for both ends of a peer link, and for clients.
  *
  * One member dials and opens the stream, with a path and some fields.  The other one looks at them,
  * and accepts or refuses.  Then both may send any number of messages.  This code knows nothing of
  * members, sockets and processes.
  *
- * The dialling end can also call the methods of a server of the etcd API, one after the other.
+ * The dialling end can also call the methods of a server of the etcd API, one after the other.  A
+ * client that needs concurrent calls uses net_link_connect() and LinkCall, without handlers.
  *
  * A NetLink belongs to one process, so there are no locks.  net_link_receive() calls the handlers.
  * net_link_accept(), net_link_refuse() and net_link_output() may also call on_end().
@@ -37,7 +38,7 @@ typedef struct NetLinkHandlers
 	/*
 	 * The stream has begun.  The accepting end gets the path and the fields of the request.  The
 	 * dialling end gets NULL as `path`, and the fields of the answer.  `fields` is valid only
-	 * during the call.
+	 * during the call.  This handler may be NULL.
 	 */
 	void (*on_open)(void *arg, const char *path, const NetLinkField *fields, uint32_t count);
 	/* A message has come.  `data` is aligned to 8 bytes and valid only during the call. */
@@ -96,5 +97,44 @@ extern void net_link_written(NetLink *link, size_t length);
  */
 extern void net_link_ping(NetLink *link, uint64_t number);
 extern uint64_t net_link_answered(const NetLink *link);
+
+/* ---- concurrent calls ---- */
+
+typedef struct LinkCall LinkCall;
+
+typedef struct LinkCallResult
+{
+	int code;         /* gRPC status */
+	const char *text; /* valid until link_call_close() */
+	bool is_reset;    /* the server has dropped the stream without a status */
+} LinkCallResult;
+
+/*
+ * Creates a client's connection, which has no stream of its own.  `authority` is not copied.  A call
+ * fails if more than buffer_max bytes of its responses are unread.
+ */
+extern Status net_link_connect(const char *authority, bool has_tls, uint32_t buffer_max,
+							   NetLink **result);
+/* Has the server sent SETTINGS, which proves that it speaks HTTP/2? */
+extern bool net_link_is_established(const NetLink *link);
+/* Has GOAWAY ended the connection?  It lets the calls in progress finish first. */
+extern bool net_link_is_closed(const NetLink *link);
+
+/* Returns NULL if there is no memory.  link_call_ended() reports all other errors. */
+extern LinkCall *link_call_open(NetLink *link, const char *path, const NetLinkField *fields,
+								uint32_t count);
+/* Queues a request, which the caller must write to the result at once.  NULL: the call has failed. */
+extern uint8_t *link_call_append(LinkCall *call, size_t length);
+/* Half-closes the stream after the queued requests. */
+extern void link_call_finish(LinkCall *call);
+/* Takes the next response, if there is one.  It is valid until the next net_link_receive(). */
+extern bool link_call_next(LinkCall *call, Bytes *message);
+/* Ends the call with a local error and drops its unread responses.  The first such error stays. */
+printf_like(3, 4) extern void link_call_fail(LinkCall *call, int code, const char *format, ...);
+extern bool link_call_has_response(const LinkCall *call);
+/* Returns true, and sets *result, if the call has ended.  Responses may still be unread. */
+extern bool link_call_ended(const LinkCall *call, LinkCallResult *result);
+/* Cancels the call if necessary, and frees it.  All calls must be closed before their link. */
+extern void link_call_close(LinkCall *call);
 
 #endif /* NET_LINK_H */

@@ -9,14 +9,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/random.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/ipc/area.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/slot.h"
-#include "base/port/resolve.h"
 #include "base/utils/config.h"
+#include "network/outbound/outbound.h"
 #include "network/tls/contexts.h"
 #include "peer_int.h"
 
@@ -29,46 +27,28 @@
  */
 #define RENEW_LEAST_S 2
 
-typedef struct Connecting
+typedef struct DialWait
 {
-	uint64_t to; /* the member */
-	int timeout_ms;
-	const char *error; /* why it was given up, or NULL */
-} Connecting;
+	OutboundWait wait; /* must be first */
+	WaitEvent event;
+	uint64_t to;    /* the member */
+	uint32_t loans; /* how many connections it lent when dialing began */
+} DialWait;
 
-/*
- * Waits until the socket is connected, or has failed.  Returns false if that takes longer than
- * timeout_ms.  Also returns false if the member now lends a connection, because it does that only if
- * it cannot be reached.
- */
-static bool
-dial_wait_connected(void *arg, int socket)
+/* Gives up connecting if the member lends a connection, which it does only if it is unreachable. */
+static Status
+poll_with_latch(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns)
 {
-	Connecting *connecting = arg;
-	uint32_t loans = peer_loans_of(my_shm, connecting->to, NULL);
-	uint64_t end = clock_os.monotonic_ns(&clock_os) + (uint64_t) connecting->timeout_ms * NS_PER_MS;
+	const DialWait *dial = (const DialWait *) wait;
+	int timeout_ms = (int) Min(((uint64_t) timeout_ns + NS_PER_MS - 1) / NS_PER_MS, INT_MAX);
 
-	for (;;)
-	{
-		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		int happened;
-
-		if (now >= end || stop_requested)
-		{
-			connecting->error = "request timed out";
-			return false;
-		}
-		latch_reset(my_latch);
-		happened = latch_wait_socket(my_latch, socket, WAIT_WRITABLE,
-									 (int) ((end - now) / NS_PER_MS) + 1, WAIT_EVENT_PEER_CONNECT);
-		if (happened & WAIT_WRITABLE)
-			return true;
-		if (peer_loans_of(my_shm, connecting->to, NULL) > loans)
-		{
-			connecting->error = "no response, but the peer offers a reverse connection";
-			return false;
-		}
-	}
+	latch_reset(my_latch);
+	if (latch_wait_socket(my_latch, socket, waits, timeout_ms, dial->event) & waits)
+		return RUSD_OK;
+	if (dial->event == WAIT_EVENT_PEER_CONNECT &&
+		peer_loans_of(my_shm, dial->to, NULL) > dial->loans)
+		return RUSD_STOPPED;
+	return RUSD_AGAIN;
 }
 
 /*
@@ -101,22 +81,6 @@ bind_own_address(int file, int family)
 	return true;
 }
 
-static int
-peer_dial_connect_address(const PeerRoute *route, int timeout_ms, const char **error)
-{
-	Connecting connecting = {.to = route->to, .timeout_ms = timeout_ms};
-	int family = route->address->ai_family;
-	int file = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-
-	if (file >= 0 && bind_own_address(file, family) &&
-		resolve_connect(file, route->address, dial_wait_connected, &connecting))
-		return file;
-	*error = connecting.error != NULL ? connecting.error : strerror(errno);
-	if (file >= 0)
-		close(file);
-	return -1;
-}
-
 /*
  * A connection is replaced after 80 to 90 percent of the time until a certificate of either side
  * expires.  The percentage is random, so that not all links of a node reconnect at the same moment.
@@ -136,56 +100,45 @@ time_to_renew(const Stream *stream)
 		   (left_ms * 7 / 10 + peer_jitter((uint32_t) Min(left_ms / 5, UINT32_MAX))) * NS_PER_MS;
 }
 
-/* Makes the TLS handshake, if the URL asks for TLS. */
-static Status
-secure(Stream *stream, int socket, const ConfigUrl *url, const char **error)
-{
-	uint64_t end = clock_os.monotonic_ns(&clock_os) + TLS_HANDSHAKE_NS;
-	Status status;
-
-	stream_plain(stream, socket);
-	if (!config_url_has_tls(url))
-		return RUSD_OK;
-	/* The certificate files may have changed since the last connection. */
-	(void) tls_contexts_look();
-	*error = "this member has no certificates for peer connections";
-	if (tls_contexts_get(TLS_TO_PEERS) == NULL)
-		return RUSD_INVALID;
-	status =
-		tls_connect(stream, tls_contexts_get(TLS_TO_PEERS), socket, config_url_host(url), "h2");
-	while (status == RUSD_OK && (status = stream_handshake(stream)) == RUSD_AGAIN)
-	{
-		uint64_t now = clock_os.monotonic_ns(&clock_os);
-
-		if (now >= end || stop_requested)
-			break;
-		latch_reset(my_latch);
-		(void) latch_wait_socket(my_latch, socket, stream->read_waits,
-								 (int) ((end - now) / NS_PER_MS) + 1, WAIT_EVENT_HANDSHAKE);
-		status = RUSD_OK;
-	}
-	*error = stream->error[0] != '\0' ? stream->error : "handshake timed out";
-	return status;
-}
-
 static Status
 connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 {
 	int64_t ms = config.raft_write_timeout / (int64_t) NS_PER_MS / route->places.count;
+	DialWait dial = {.wait = {.stop = &stop_requested, .poll_socket = poll_with_latch},
+					 .event = WAIT_EVENT_PEER_CONNECT,
+					 .to = route->to,
+					 .loans = peer_loans_of(my_shm, route->to, NULL)};
+	Status status;
 
 	/* If it lends a connection, the member knows that it is hard to reach, and has another way. */
 	if (route->places.has_loan || ms < ADDRESS_LEAST_MS)
 		ms = ADDRESS_LEAST_MS;
-	wire->socket = peer_dial_connect_address(route, (int) Min(ms, INT_MAX), error);
-	if (wire->socket < 0)
-		return RUSD_IO;
+	dial.wait.deadline = outbound_now() + Min(ms, INT_MAX) * (int64_t) NS_PER_MS;
+	status = outbound_connect(&wire->stream, route->address, bind_own_address, &dial.wait);
+	wire->socket = wire->stream.socket;
+	*error = status == RUSD_STOPPED   ? "no response, but the peer offers a reverse connection"
+			 : status == RUSD_TIMEOUT ? OUTBOUND_TIMED_OUT
+									  : wire->stream.error;
+	if (status != RUSD_OK)
+		return status;
 	if (peer_route_has_loan(route) && !peer_is_own_user(wire->socket))
-	{
-		*error = "reverse connection socket belongs to another user";
-		return RUSD_IO;
-	}
+		return outbound_fail(&wire->stream, RUSD_IO,
+							 "reverse connection socket belongs to another user");
 	peer_wire_set_up(wire->socket);
-	return secure(&wire->stream, wire->socket, route->url, error);
+	if (!config_url_has_tls(route->url))
+		return RUSD_OK;
+	/* The certificate files may have changed since the last connection. */
+	(void) tls_contexts_look();
+	if (tls_contexts_get(TLS_TO_PEERS) == NULL)
+		return outbound_fail(&wire->stream, RUSD_INVALID,
+							 "this member has no certificates for peer connections");
+	dial.event = WAIT_EVENT_HANDSHAKE;
+	dial.wait.deadline = outbound_now() + (int64_t) TLS_HANDSHAKE_NS;
+	status = outbound_handshake(&wire->stream, tls_contexts_get(TLS_TO_PEERS),
+								config_url_host(route->url), "h2", &dial.wait);
+	if (status == RUSD_TIMEOUT)
+		*error = "handshake timed out";
+	return status;
 }
 
 Status

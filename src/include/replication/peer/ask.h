@@ -11,11 +11,11 @@
 #define PEER_ASK_H
 
 #include "base/utils/config.h"
-#include "network/tls/tls.h"
+#include "network/outbound/outbound.h"
 
 #define PEER_ASK_ERROR_SIZE 512
 /* The error if the other side has accepted the connection, but has not responded in time. */
-#define PEER_ASK_TIMED_OUT "request timed out"
+#define PEER_ASK_TIMED_OUT OUTBOUND_TIMED_OUT
 
 typedef struct PeerAnswer
 {

@@ -1,0 +1,3 @@
+SERVER_OBJS += src/backend/network/outbound/outbound.o
+
+TOOL_COMMON_OBJS += src/backend/network/outbound/outbound.o

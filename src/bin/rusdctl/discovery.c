@@ -41,77 +41,38 @@ discover_endpoints(const char *domain, const char *suffix, size_t *count, const 
 
 /* ==== pages ==== */
 
-/*
- * The request is HTTP/1.0.  So the server closes the connection after the page, and that marks its
- * end.
- */
-
-/* Sends the request, and reads until the server closes the connection or the deadline has passed. */
-static const char *
-http_ask(Connection *c, const char *path, const Patience *patience)
-{
-	const char *request =
-		ctl_printf("GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, connection_authority(c));
-	size_t left = strlen(request);
-	size_t room = 64 << 10;
-	size_t length = 0;
-	char *all = ctl_alloc(room);
-	char *error = NULL;
-	Transfer t = TRANSFER_DONE;
-	size_t n;
-
-	while (left > 0 && t == TRANSFER_DONE)
-	{
-		t = connection_send(c, request, left, patience, &n, &error);
-		request += t == TRANSFER_DONE ? n : 0;
-		left -= t == TRANSFER_DONE ? n : 0;
-	}
-	while (left == 0 && (t = connection_receive(c, all + length, room - length - 1, patience, &n,
-												&error)) == TRANSFER_DONE)
-	{
-		length += n;
-		if (length + 1 == room)
-		{
-			char *larger = ctl_alloc(room * 2);
-
-			memcpy(larger, all, length);
-			all = larger;
-			room *= 2;
-		}
-	}
-	free(error);
-	return left == 0 && t == TRANSFER_FAILED ? all : NULL;
-}
+/* Far more than any server's /metrics.  Only the part that is used takes memory. */
+#define PAGE_BYTES_MAX (64 << 20)
 
 const char *
 http_get(const char *endpoint, const char *path, ConnectOptions *options, int64_t timeout,
 		 const char **error)
 {
-	Patience patience = {.deadline = client_now() + timeout};
-	const char *usual = options->protocol;
-	const char *answer = NULL;
-	char *why = NULL;
-	Place where;
+	const OutboundWait wait = {.deadline = client_now() + timeout};
+	const char *page = NULL;
+	bool is_open = false;
+	Connection c;
 
-	options->protocol = "http/1.1";
-	if (place_find(&where, endpoint, options->tls, patience.deadline, &why))
+	(void) connection_resolve(&c, endpoint, options->tls, wait.deadline);
+	for (const struct addrinfo *at = c.addresses; at != NULL && !is_open; at = at->ai_next)
+		is_open = connection_open(&c, at, options, "http/1.1", wait.deadline);
+	*error = is_open ? ctl_printf("no response from %s", endpoint) : ctl_printf("%s", c.error);
+	if (is_open)
 	{
-		Connection *c = NULL;
+		/* An HTTP/1.0 response is never chunked, and ends with its connection. */
+		const char *request = ctl_printf("GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, c.authority);
+		char *buffer = malloc(PAGE_BYTES_MAX);
+		Status status;
 
-		while (c == NULL && where.left > 0)
-		{
-			free(why);
-			why = NULL;
-			c = connection_open(&where, options, patience.deadline, &(bool){false}, &why);
-		}
-		answer = c != NULL ? http_ask(c, path, &patience) : NULL;
-		connection_close(c);
-		place_forget(&where);
+		if (buffer == NULL)
+			ctl_fail(EXIT_ERROR, "out of memory");
+		status = outbound_http(&c.stream, request, buffer, PAGE_BYTES_MAX, &(size_t){0}, &wait);
+		if (status == RUSD_OK || status == RUSD_IO)
+			page = ctl_printf("%s", buffer);
+		free(buffer);
 	}
-	options->protocol = usual;
-	*error = why != NULL ? ctl_printf("%s", why) : ctl_printf("no response from %s", endpoint);
-	free(why);
-	return answer;
+	connection_free(&c);
+	return page;
 }
 
 /* ==== what answers at an endpoint ==== */

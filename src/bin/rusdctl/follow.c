@@ -125,25 +125,20 @@ who_listens(const char *endpoint)
 {
 	Remains remains = {0};
 	bool is_taken = false;
-	char *why = NULL;
-	Place where;
+	Connection c;
 
-	if (!place_find(&where, endpoint, false, client_now() + ctl.dial_timeout, &why))
-		note_error(&remains, 0, why);
-	free(why);
+	if (!connection_resolve(&c, endpoint, false, client_now() + ctl.dial_timeout))
+		note_error(&remains, 0, c.error);
 	/* If anything accepts the connection, a server is there.  So a TLS handshake is not needed. */
-	where.tls = false;
-	while (!is_taken && where.left > 0)
+	c.tls = false;
+	for (const struct addrinfo *at = c.addresses; at != NULL && !is_taken; at = at->ai_next)
 	{
-		why = NULL;
-		connection_close(connection_open(&where, &ctl.access.connect,
-										 client_now() + ctl.dial_timeout, &(bool){false}, &why));
-		is_taken = where.error == 0;
+		is_taken =
+			connection_open(&c, at, &ctl.access.connect, "h2", client_now() + ctl.dial_timeout);
 		if (!is_taken)
-			note_error(&remains, where.error, why);
-		free(why);
+			note_error(&remains, c.connect_errno, c.error);
 	}
-	place_forget(&where);
+	connection_free(&c);
 	if (is_taken)
 		return ctl_printf("%s still answers", endpoint);
 	if (remains.silent == NULL && remains.is_refused)

@@ -41,7 +41,7 @@ typedef struct Client Client;
 
 /*
  * Connects and waits at most `timeout_ns` until the server answers.  On failure
- * returns NULL, and the caller must free *error.
+ * returns NULL, and the caller must free *error.  `options` must outlive the client.
  *
  * After a failure, *absent is true if a later attempt may work.  *strange is true if a program
  * accepts connections at the endpoint, but probably with another protocol than the endpoint names,

@@ -245,25 +245,6 @@ resolve_path(const char *path, char error[RESOLVE_ERROR_BYTES])
 
 /* ---- lists of addresses ---- */
 
-bool
-resolve_connect(int socket, const struct addrinfo *address, bool (*wait)(void *arg, int socket),
-				void *arg)
-{
-	int problem = 0;
-	socklen_t length = sizeof(problem);
-
-	if (connect(socket, address->ai_addr, address->ai_addrlen) == 0)
-		return true;
-	if (errno != EINPROGRESS)
-		return false;
-	if (!wait(arg, socket))
-		problem = ETIMEDOUT;
-	else if (getsockopt(socket, SOL_SOCKET, SO_ERROR, &problem, &length) != 0)
-		problem = errno;
-	errno = problem;
-	return problem == 0;
-}
-
 void
 resolve_free(struct addrinfo *found)
 {

@@ -1,7 +1,7 @@
 /*
  * resolve.h
  *	  Finds the addresses of a host, the names of an address, the address of a unix socket, and SRV
- *	  records; connects to an address.
+ *	  records.
  *
  * For the processes that hold connections to other members, the startup process, and tools.  An
  * answer may take seconds.  So neither the postmaster nor a process on which the cluster depends may
@@ -33,12 +33,6 @@ extern struct addrinfo *resolve_until(const char *host, const char *port, uint64
  */
 extern struct addrinfo *resolve_known(const char *host, const char *port);
 extern struct addrinfo *resolve_path(const char *path, char error[RESOLVE_ERROR_BYTES]);
-/*
- * Connects a socket that does not block.  wait() waits until it can be written to, and returns false if
- * that takes too long.  Returns false with errno, which is ETIMEDOUT then.
- */
-extern bool resolve_connect(int socket, const struct addrinfo *address,
-							bool (*wait)(void *arg, int socket), void *arg);
 /* `found` may be NULL. */
 extern void resolve_free(struct addrinfo *found);
 /* Returns true if an address is in both lists, with the same port. */

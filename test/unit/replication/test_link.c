@@ -782,6 +782,66 @@ several_calls_use_one_connection(void **state)
 	net_session_destroy(server);
 }
 
+static LinkCall *
+start_call(NetLink *link, const char *path, size_t length)
+{
+	LinkCall *call = link_call_open(link, path, NULL, 0);
+
+	memset(link_call_append(call, length), path[1], length);
+	link_call_finish(call);
+	return call;
+}
+
+/* Each call has its own result, whether the others fail, overflow or are cancelled while sending. */
+static void
+concurrent_calls_are_independent(void **state)
+{
+	const NetLimits limits = {.message_max = 1 << 20, .streams_max = 4, .header_list_max = 4096};
+	const NetMethods methods = {.unknown_method = no_unknown_method};
+	MemoryBudget budget = {.take = take_any, .give = give_any};
+	static LinkCall *echoes[1500]; /* more than a peer link may have frames waiting */
+	LinkCall *cancelled, *refused, *too_long;
+	End near = {0};
+	LinkCallResult result;
+	NetSession *server;
+	NetEvent event;
+	Bytes message;
+
+	(void) state;
+	assert_int_equal(net_session_create(&limits, &methods, &budget, 1, &server), RUSD_OK);
+	assert_int_equal(net_link_connect("h:1", false, 1000, &near.link), RUSD_OK);
+	assert_false(net_link_is_established(near.link));
+	talk_to_server(&near, server);
+	assert_true(net_link_is_established(near.link));
+	cancelled = start_call(near.link, "/c", 1 << 20);
+	assert_int_equal(net_link_output(near.link, &message), RUSD_OK);
+	link_call_close(cancelled);
+	refused = start_call(near.link, "/no", 1);
+	too_long = start_call(near.link, "/l", 1001);
+	for (size_t i = 0; i < lengthof(echoes); i++)
+		echoes[i] = start_call(near.link, "/e", i % 1001);
+	assert_false(link_call_ended(refused, &result));
+	talk_to_server(&near, server);
+	assert_true(link_call_ended(refused, &result) && result.code == 12 && !result.is_reset);
+	assert_string_equal(result.text, "not here");
+	assert_true(link_call_ended(too_long, &result) && result.code == 8);
+	assert_false(link_call_next(too_long, &message));
+	for (size_t i = 0; i < lengthof(echoes); i++)
+	{
+		assert_true(link_call_ended(echoes[i], &result) && result.code == 0);
+		assert_true(link_call_next(echoes[i], &message) && message.length == i % 1001);
+		assert_false(link_call_has_response(echoes[i]));
+		link_call_close(echoes[i]);
+	}
+	link_call_close(refused);
+	link_call_close(too_long);
+	net_link_destroy(near.link);
+	net_session_close(server);
+	while (net_session_next(server, &event))
+		;
+	net_session_destroy(server);
+}
+
 /*
  * A link of incarnation 1 exists, which has answered a ping at answered_ns.  Another one of the
  * same member comes at came_ns.  Returns what is made of it.
@@ -852,6 +912,7 @@ main(void)
 		cmocka_unit_test(who_takes_no_answers_is_not_heard),
 		cmocka_unit_test(a_message_that_is_too_long_ends_the_connection),
 		cmocka_unit_test(several_calls_use_one_connection),
+		cmocka_unit_test(concurrent_calls_are_independent),
 		cmocka_unit_test(two_that_live_are_told_from_one_that_returns),
 	};
 

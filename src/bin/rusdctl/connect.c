@@ -78,10 +78,24 @@ parse_endpoint(Connection *c, const char **path)
 	return true;
 }
 
+/* As in Go, an empty variable counts as unset. */
+static const char *
+getenv_either(const char *upper, const char *lower)
+{
+	const char *value = getenv(upper);
+
+	if (value == NULL || *value == '\0')
+		value = getenv(lower);
+	return value != NULL ? value : "";
+}
+
 bool
 connection_resolve(Connection *c, const char *endpoint, bool tls_by_default, int64_t deadline)
 {
+	const char *proxy_url = getenv_either("HTTPS_PROXY", "https_proxy");
 	const char *path = NULL;
+	const HostPort *next_hop;
+	const char *error;
 	char why[RESOLVE_ERROR_BYTES];
 
 	*c = (Connection){.endpoint = endpoint,
@@ -91,10 +105,17 @@ connection_resolve(Connection *c, const char *endpoint, bool tls_by_default, int
 					  .stream.socket = -1};
 	if (!parse_endpoint(c, &path))
 		return false;
+	/* This also exempts Unix sockets, whose host is localhost. */
+	c->has_proxy =
+		*proxy_url != '\0' && !proxy_is_bypassed(&c->server, getenv_either("NO_PROXY", "no_proxy"));
+	if (c->has_proxy && (error = proxy_parse(proxy_url, &c->proxy)) != NULL)
+		return connection_fail(c, "HTTPS_PROXY: %s", error);
+	next_hop = c->has_proxy ? &c->proxy.address : &c->server;
 	c->addresses = path != NULL
 					   ? resolve_path(path, why)
-					   : resolve_until(c->server.host, c->server.port, (uint64_t) deadline, why);
-	return c->addresses != NULL || connection_fail(c, "endpoint %s: %s", endpoint, why);
+					   : resolve_until(next_hop->host, next_hop->port, (uint64_t) deadline, why);
+	return c->addresses != NULL || connection_fail(c, "endpoint %s: %s%s", endpoint,
+												   c->has_proxy ? "HTTPS_PROXY: " : "", why);
 }
 
 /* ---- TLS ---- */
@@ -182,11 +203,22 @@ connection_open(Connection *c, const struct addrinfo *address, ConnectOptions *o
 				const char *protocol, int64_t deadline)
 {
 	const OutboundWait wait = {.deadline = deadline};
+	Status status;
 
 	disconnect(c);
-	c->connect_errno = outbound_connect(&c->stream, address, NULL, &wait) == RUSD_OK ? 0 : errno;
-	c->is_transient = c->connect_errno != 0;
-	if (c->connect_errno != 0)
+	status = outbound_connect(&c->stream, address, NULL, &wait);
+	c->connect_errno = status == RUSD_OK ? 0 : errno;
+	if (status == RUSD_OK && c->has_proxy)
+		status = proxy_tunnel(&c->stream, &c->proxy, c->authority, &wait);
+	c->is_transient = status != RUSD_INVALID;
+	if (status != RUSD_OK && c->has_proxy)
+	{
+		/* If the proxy refuses the connection, the server may still be running. */
+		c->connect_errno = EPROTO;
+		return connection_fail(c, "could not connect to %s through proxy %s:%s: %s", c->endpoint,
+							   c->proxy.address.host, c->proxy.address.port, c->stream.error);
+	}
+	if (status != RUSD_OK)
 		return connection_fail(c, "could not connect to %s: %s", c->endpoint, c->stream.error);
 	return !c->tls || start_tls(c, options, protocol, &wait);
 }

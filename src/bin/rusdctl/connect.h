@@ -12,7 +12,7 @@
 #ifndef RUSDCTL_CONNECT_H
 #define RUSDCTL_CONNECT_H
 
-#include "network/outbound/outbound.h"
+#include "proxy.h"
 
 /* Options of all connections to one cluster. */
 typedef struct ConnectOptions
@@ -43,9 +43,11 @@ typedef struct Connection
 	bool tls;
 	HostPort server;     /* the host is "localhost" for a Unix socket */
 	char authority[320]; /* for the Host and :authority headers */
-	struct addrinfo *addresses;
+	bool has_proxy;
+	Proxy proxy;
+	struct addrinfo *addresses; /* of the proxy, if there is one */
 	Stream stream;
-	int connect_errno; /* 0 if the server has accepted the connection */
+	int connect_errno; /* 0 if the server has accepted; EPROTO if a proxy has not reached it */
 	bool is_transient; /* a later attempt may not have this error */
 	char error[2048];
 } Connection;

@@ -11,6 +11,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/lock.o
 RUSDCTL_OBJS += src/bin/rusdctl/locks.o
 RUSDCTL_OBJS += src/bin/rusdctl/client.o
 RUSDCTL_OBJS += src/bin/rusdctl/connect.o
+RUSDCTL_OBJS += src/bin/rusdctl/proxy.o
 RUSDCTL_OBJS += src/bin/rusdctl/server.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshot.o
 RUSDCTL_OBJS += src/bin/rusdctl/support.o

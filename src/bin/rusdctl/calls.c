@@ -277,7 +277,7 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, bool *abse
 	if (client == NULL)
 	{
 		if (is_strange)
-			who = stranger(endpoint, &access->connect);
+			who = diagnose_endpoint(endpoint, &access->connect);
 		*absent &= who == NULL;
 		*error = who != NULL ? who : ctl_printf("%s", text != NULL ? text : "out of memory");
 		free(text);

@@ -156,15 +156,15 @@ start_http2(Client *c, int64_t deadline)
 }
 
 Client *
-client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, bool *absent,
-			bool *strange, char **error)
+client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, bool *is_transient,
+			bool *wrong_protocol, char **error)
 {
 	int64_t deadline = client_now() + timeout_ns;
 	Client *c = calloc(1, sizeof(*c));
 	Connection *conn;
 
 	*error = NULL;
-	*absent = *strange = false;
+	*is_transient = *wrong_protocol = false;
 	if (c == NULL)
 		return NULL;
 	c->options = options;
@@ -181,16 +181,16 @@ client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, b
 		{
 			free(*error);
 			*error = NULL;
-			*absent = false;
+			*is_transient = false;
 			return c;
 		}
-		*strange |= is_open ? c->lost != RPC_OK : conn->connect_errno == 0;
+		*wrong_protocol |= is_open ? c->lost != RPC_OK : conn->connect_errno == 0;
 		/* Keep a permanent error, such as a wrong certificate, because it says more. */
-		if (*error == NULL || *absent)
+		if (*error == NULL || *is_transient)
 		{
 			free(*error);
 			*error = error_text("%s", conn->error);
-			*absent = conn->is_transient;
+			*is_transient = conn->is_transient;
 		}
 	}
 	client_close(c);

@@ -125,7 +125,7 @@ connection_resolve(Connection *c, const char *endpoint, bool tls_by_default, int
  * scripts may look for them.
  */
 static char *
-client_connect_unreadable(const char *file)
+unreadable_file_error(const char *file)
 {
 	char *text;
 	char *why;
@@ -156,11 +156,11 @@ connection_load_files(ConnectOptions *o)
 	char *error = NULL;
 
 	if ((*o->cert == '\0') == (*o->key == '\0'))
-		error = client_connect_unreadable(o->cert);
+		error = unreadable_file_error(o->cert);
 	if (error == NULL && *o->cert != '\0')
-		error = client_connect_unreadable(o->key);
+		error = unreadable_file_error(o->key);
 	if (error == NULL)
-		error = client_connect_unreadable(o->cacert);
+		error = unreadable_file_error(o->cacert);
 	if (error != NULL || o->context != NULL)
 		return error;
 	if (tls_read_pipes(&tls, NULL, message, sizeof(message)) != RUSD_OK ||

@@ -332,7 +332,7 @@ extern const char *http_get(const char *endpoint, const char *path, ConnectOptio
  * Returns a text that says which protocol it speaks, and how to write the endpoint.  Returns NULL
  * if that is not known.
  */
-extern const char *stranger(const char *endpoint, ConnectOptions *options);
+extern const char *diagnose_endpoint(const char *endpoint, ConnectOptions *options);
 
 /* ==== server.c: interrupts, other programs, and data without a server ==== */
 

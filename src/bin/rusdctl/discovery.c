@@ -114,7 +114,7 @@ is_spoken(bool tls, const char *page, const char *why)
 }
 
 const char *
-stranger(const char *endpoint, ConnectOptions *options)
+diagnose_endpoint(const char *endpoint, ConnectOptions *options)
 {
 	static ConnectOptions anybody = {.cacert = "", .cert = "", .key = "", .skip_verify = true};
 	const char *scheme = strstr(endpoint, "://");

@@ -43,12 +43,12 @@ typedef struct Client Client;
  * Connects and waits at most `timeout_ns` until the server answers.  On failure
  * returns NULL, and the caller must free *error.  `options` must outlive the client.
  *
- * After a failure, *absent is true if a later attempt may work.  *strange is true if a program
- * accepts connections at the endpoint, but probably with another protocol than the endpoint names,
- * for example without TLS.
+ * After a failure, *is_transient is true if a later attempt may work.  *wrong_protocol is true if a
+ * program accepts connections at the endpoint, but probably with another protocol than the endpoint
+ * names, for example without TLS.
  */
 extern Client *client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns,
-						   bool *absent, bool *strange, char **error);
+						   bool *is_transient, bool *wrong_protocol, char **error);
 
 /* Closes the connection.  The caller must have closed all calls on it, by rpc_close(). */
 extern void client_close(Client *client);

@@ -7,11 +7,13 @@ test/regress/proxy.py
 import base64
 import contextlib
 import os
+import pathlib
 import select
 import shutil
 import socket
 import socketserver
 import subprocess
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -94,8 +96,8 @@ def test_unavailable_is_retried(ctl, server):
 
 
 @pytest.mark.smoke
-def test_tls_is_end_to_end(ctl, server, tmp_path):
-    authority = Authority(str(tmp_path), "authority")
+def test_tls_is_end_to_end(ctl, server):
+    authority = Authority(tempfile.mkdtemp(), "authority")
     cert, key = authority.issue("server", ip="127.0.0.1", dns="db.rusd.test")
     with Node(server, ["--cert-file", cert, "--key-file", key], tls=Tls(authority.cert)) as node, \
             mock_proxy(OPEN, target=node.client) as proxy:
@@ -154,17 +156,18 @@ def test_no_proxy(ctl, no_proxy, direct, proxied):
 
 
 @pytest.mark.slow
-def test_switch_needs_proof(ctl, server, tmp_path):
+def test_switch_needs_proof(ctl, server):
     """A refused connection to the proxy does not prove that the old member has stopped."""
-    os.mkfifo(tmp_path / "resume")
+    directory = pathlib.Path(tempfile.mkdtemp())
+    os.mkfifo(directory / "resume")
     with Node(server) as old, Node(server) as new, mock_proxy(OPEN, target=old.client) as proxy, ThreadPoolExecutor() as pool:
         switch = pool.submit(run, ctl, new.endpoint, "follow", "--from", ENDPOINT, "--snapshot-dir", new.directory, "--switch",
-                             "--command-timeout=10s", "--stop-command", "cd %s && touch stopping && cat resume" % tmp_path,
+                             "--command-timeout=10s", "--stop-command", "cd %s && touch stopping && cat resume" % directory,
                              HTTPS_PROXY=proxy.address)
-        wait_until(lambda: (tmp_path / "stopping").exists() or switch.done(), "the stop command runs")
+        wait_until(lambda: (directory / "stopping").exists() or switch.done(), "the stop command runs")
         assert not switch.done(), switch.result()
         proxy.shutdown()
         proxy.socket.close()
-        (tmp_path / "resume").write_text("")
+        (directory / "resume").write_text("")
         status, output = switch.result()
         assert status != 0 and "could not determine whether a member still runs" in output and "Connection refused" in output

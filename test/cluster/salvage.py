@@ -329,7 +329,7 @@ def test_verify_names_faults(world: World) -> None:
             ("stale page", "keys", forged_root(8)), ("the file is missing", "keys", removed("data.*")),
             ("map of used pages", "", bad_maps), ("one copy of the control record", "", bad_newest_control),
             ("control record is corrupt or missing", "", removed("control")), ("corrupt or missing", "", removed("RUSD_VERSION")),
-            ("corrupt or missing", "", removed("wal/state")), ("a flushed batch is corrupt", "entries", BAD_BATCH),
+            ("corrupt or missing", "", removed("wal/state")), ("proves that it had been flushed", "entries", BAD_BATCH),
             ("no segment is readable", "entries", lambda d: shutil.rmtree(d + "/member/wal"))]:
         report = world.verify(world.copy(world.single, fault))
         check(any(text in f["message"] for f in findings(report, "corrupt", affects)), "%s: %s" % (text, report))

@@ -17,10 +17,11 @@ extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static uint64_t previous_index;
 
 static Status
-check_entry(WalScan *scan, const WalRecordHeader *record, bool follows)
+check_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalRecordHeader *record)
 {
-	Check(record->index != 0 && record->index == scan->last_index);
-	Check(!follows || (previous_index != 0 && record->index - 1 <= previous_index));
+	Check(record->index != 0 && batch->position >= scanner->log_begin.position);
+	Check(!scanner->has_checkpoint || record->index - 1 <= scanner->last_index);
+	Check(!scanner->follows || (previous_index != 0 && record->index - 1 <= previous_index));
 	previous_index = record->index;
 	return RUSD_OK;
 }
@@ -57,7 +58,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static Directory directory;
-	WalScan wal = {.entry = check_entry};
+	WalScan wal = {.scanner.on_entry = check_entry};
 	bool has_gaps = false;
 	uint32_t kinds;
 	Status status;

@@ -14,6 +14,7 @@
 #include "base/format/follow.h"
 #include "base/format/walformat.h"
 #include "storage/pagecache/checkpoint.h"
+#include "storage/wal/scanner.h"
 
 /* What the first pass has found, for the second one. */
 typedef struct LogSummary
@@ -503,6 +504,8 @@ typedef struct Dump
 	Status status; /* the result of the first pass, later of the whole program */
 	char message[512];
 	uint64_t undecodable;
+	size_t printed;   /* entries that the second pass has seen */
+	bool has_changed; /* the second pass does not begin where the first one did */
 } Dump;
 
 does_not_return static void
@@ -525,25 +528,31 @@ check_failed(const char *condition, const char *file, int line)
 
 /* ---- first pass ---- */
 
+static void
+note_begin(WalScanner *scanner, uint64_t index)
+{
+	LogSummary *s = &((Dump *) scanner->arg)->summary;
+
+	(void) index;
+	s->cluster_id = scanner->opening.cluster_id;
+	s->member_id = scanner->opening.member_id;
+	s->segment_bytes = scanner->opening.segment_bytes;
+	s->begin_position = s->end_position = scanner->position;
+}
+
 /* Adds one batch to the summary. */
 static Status
-note_batch(Dump *d, const WalBatchHeader *batch)
+note_batch(WalScanner *scanner, const WalBatchHeader *batch)
 {
+	Dump *d = scanner->arg;
 	LogSummary *s = &d->summary;
 	Indexes *known = &d->indexes;
 	const WalRecordHeader *r = wal_batch_first_record(batch);
 
-	s->commit_index = Max(s->commit_index, batch->commit_index);
+	s->end_position = scanner->position;
 	for (uint32_t i = 0; i < batch->record_count; i++, r = wal_record_next(r))
 	{
-		HardState state;
-
 		s->records++;
-		if (r->kind == ENTRY_HARD_STATE && r->length == sizeof(state))
-		{
-			memcpy(&state, r + 1, sizeof(state));
-			s->commit_index = Max(s->commit_index, state.commit_index);
-		}
 		if (r->index == 0)
 			continue;
 		/* Records from before an installed snapshot are void.  UINT64_MAX marks them as such. */
@@ -569,34 +578,17 @@ static void
 survey(Dump *d)
 {
 	uint64_t lowest = UINT64_MAX;
-	LogSummary *s = &d->summary;
-	const WalBatchHeader *batch;
-	Walk walk;
+	WalScanner scanner = {.fs = d->fs, .arg = d, .on_resume = note_begin, .on_batch = note_batch};
 
-	d->status = walk_open(&walk, d->fs);
-	if (d->status == RUSD_OK)
-	{
-		const WalSegmentHeader *opening = &walk.segment.opening;
-
-		s->cluster_id = opening->cluster_id;
-		s->member_id = opening->member_id;
-		s->segment_bytes = opening->segment_bytes;
-		s->begin_position = s->end_position = walk.position;
-		s->commit_index = Max(opening->hard_state.commit_index, s->log_begin.index);
-	}
-	while (d->status == RUSD_OK && (d->status = walk_next(&walk, &batch)) == RUSD_OK)
-	{
-		d->status = note_batch(d, batch);
-		s->end_position = walk.position;
-	}
-	if (d->status == RUSD_END)
-		d->status = RUSD_OK;
+	d->status = wal_scanner_read(&scanner, UINT64_MAX);
+	wal_scanner_close(&scanner);
+	d->summary.commit_index = Max(scanner.hard_state.commit_index, d->summary.log_begin.index);
 	if (d->status == RUSD_NO_MEMORY)
 		snprintf(d->message, sizeof(d->message), "out of memory");
 	else if (d->status == RUSD_NOT_FOUND)
 		snprintf(d->message, sizeof(d->message), "the directory contains no WAL");
 	else
-		snprintf(d->message, sizeof(d->message), "%s", walk.message);
+		snprintf(d->message, sizeof(d->message), "%s: %s", scanner.fault.file, scanner.fault.text);
 	/* A record is void if a later one has the same or a lower index. */
 	for (size_t k = d->indexes.count; k-- > 0;)
 	{
@@ -605,16 +597,27 @@ survey(Dump *d)
 		d->indexes.of[k] = index >= lowest || index == UINT64_MAX;
 		lowest = Min(lowest, index);
 	}
-	walk_close(&walk);
 }
 
 /* ---- second pass ---- */
 
 static void
-print_batch(Dump *d, const WalBatchHeader *batch, size_t *at)
+check_begin(WalScanner *scanner, uint64_t index)
 {
+	Dump *d = scanner->arg;
+
+	(void) index;
+	d->has_changed |= scanner->position != d->summary.begin_position;
+}
+
+static Status
+print_batch(WalScanner *scanner, const WalBatchHeader *batch)
+{
+	Dump *d = scanner->arg;
 	const WalRecordHeader *r = wal_batch_first_record(batch);
 
+	if (d->has_changed)
+		return RUSD_AGAIN;
 	for (uint32_t i = 0; i < batch->record_count; i++, r = wal_record_next(r))
 	{
 		LogRecord record = {.header = r, .payload = (const uint8_t *) (r + 1)};
@@ -623,7 +626,7 @@ print_batch(Dump *d, const WalBatchHeader *batch, size_t *at)
 			batch->position + (uint64_t) ((const uint8_t *) r - (const uint8_t *) batch);
 		if (r->index != 0)
 		{
-			record.is_void = d->indexes.of[(*at)++] != 0;
+			record.is_void = d->indexes.of[d->printed++] != 0;
 			record.is_committed = !record.is_void && r->index <= d->summary.commit_index;
 		}
 		if (d->options->only_committed && !record.is_committed)
@@ -631,27 +634,18 @@ print_batch(Dump *d, const WalBatchHeader *batch, size_t *at)
 		if (!waldump_print_record(&record, d->options->json))
 			d->undecodable++;
 	}
+	return RUSD_OK;
 }
 
-/* Prints all records.  Returns an error if the log has changed after the first pass. */
-static Status
+/* Prints all records.  Returns false if the WAL has changed since the first pass began. */
+static bool
 print_all(Dump *d)
 {
-	const WalBatchHeader *batch;
-	size_t at = 0;
-	Walk walk;
-	Status status = walk_open(&walk, d->fs);
+	WalScanner scanner = {.fs = d->fs, .arg = d, .on_resume = check_begin, .on_batch = print_batch};
+	Status status = wal_scanner_read(&scanner, d->summary.end_position);
 
-	if (status == RUSD_OK && walk.position != d->summary.begin_position)
-		status = RUSD_AGAIN;
-	while (status == RUSD_OK && walk.position < d->summary.end_position)
-	{
-		status = walk_next(&walk, &batch);
-		if (status == RUSD_OK)
-			print_batch(d, batch, &at);
-	}
-	walk_close(&walk);
-	return status;
+	wal_scanner_close(&scanner);
+	return status == RUSD_OK && !d->has_changed && scanner.position == d->summary.end_position;
 }
 
 /* ---- the program ---- */
@@ -661,7 +655,6 @@ dump(const Options *options)
 {
 	Dump d = {.options = options, .fs = fs_os_open(folder_with_data(options->directory))};
 	ControlRecord control;
-	Status status;
 
 	if (d.fs == NULL)
 	{
@@ -680,10 +673,10 @@ dump(const Options *options)
 	if (d.summary.segment_bytes != 0)
 	{
 		print_summary(&d.summary, options->json);
-		status = print_all(&d);
-		if (status != RUSD_OK && d.status == RUSD_OK)
+		/* A segment that was recycled during the first pass has only looked corrupt. */
+		if (!print_all(&d))
 		{
-			d.status = status;
+			d.status = RUSD_AGAIN;
 			snprintf(
 				d.message, sizeof(d.message),
 				"the running node changed the WAL while it was being read: run this command again");

@@ -33,6 +33,7 @@
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/recovery.h"
+#include "storage/wal/scanner.h"
 
 /* ==== processes ==== */
 
@@ -520,30 +521,22 @@ read_held_etcd(const char *directory, const char *wal, Held *held)
 static const char *
 read_held_wal(FileOps *fs, Held *held)
 {
-	const WalBatchHeader *batch;
-	const char *error = NULL;
-	Walk walk;
-	Status status = walk_open(&walk, fs);
+	WalScanner scanner = {.fs = fs};
+	Status status = wal_scanner_read(&scanner, UINT64_MAX);
 
-	while (status == RUSD_OK && (status = walk_next(&walk, &batch)) == RUSD_OK)
+	wal_scanner_close(&scanner);
+	if (held->cluster_id == 0)
 	{
-		const WalRecordHeader *record = wal_batch_first_record(batch);
-
-		if (held->cluster_id == 0)
-		{
-			held->cluster_id = walk.segment.prepared.cluster_id;
-			held->member_id = walk.segment.prepared.member_id;
-		}
-		/* Records without an index are not entries. */
-		for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
-			held->last = record->index != 0 ? record->index : held->last;
+		held->cluster_id = scanner.newest.cluster_id;
+		held->member_id = scanner.newest.member_id;
 	}
-	if (status != RUSD_END && status != RUSD_OK)
-		error = ctl_printf("could not read the WAL: %s",
-						   status == RUSD_NOT_FOUND ? "no WAL files found" : walk.message);
-	held->last = Max(held->last, held->applied);
-	walk_close(&walk);
-	return error;
+	held->last = Max(scanner.last_term != 0 ? scanner.last_index : 0, held->applied);
+	if (status == RUSD_NOT_FOUND)
+		return "could not read the WAL: no WAL files found";
+	return status == RUSD_OK
+			   ? NULL
+			   : ctl_printf("could not read the WAL: %s: %s", scanner.fault.file,
+							status == RUSD_NO_MEMORY ? "out of memory" : scanner.fault.text);
 }
 
 static const char *

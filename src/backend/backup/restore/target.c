@@ -14,7 +14,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/recovery.h"
-#include "storage/wal/segment.h"
+#include "storage/wal/scanner.h"
 
 /* The names in one directory. */
 typedef struct TargetNames
@@ -76,30 +76,24 @@ target_is_blank(const char *member)
 	return target_read_names(member, &names) && !names.has_files;
 }
 
-/* Does the first segment have entries, but only those that a bootstrap writes? */
-static bool
-has_only_bootstrap(WalSegmentFile *segment)
+static Status
+stop_after_bootstrap(WalScanner *scanner, const WalBatchHeader *batch,
+					 const WalRecordHeader *record)
 {
-	uint64_t position = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
-	const WalBatchHeader *batch;
-	bool has_entries = false;
-	Status status;
+	(void) scanner;
+	(void) batch;
+	return record->term > BOOTSTRAP_TERM ? RUSD_INVALID : RUSD_OK;
+}
 
-	while ((status = wal_segment_batch(segment, position, &batch)) == RUSD_OK)
-	{
-		const WalRecordHeader *record = wal_batch_first_record(batch);
+/* Is the WAL whole and intact, with entries, but only those that a bootstrap writes? */
+static bool
+has_only_bootstrap(FileOps *fs)
+{
+	WalScanner scanner = {.fs = fs, .has_checkpoint = true, .on_entry = stop_after_bootstrap};
+	Status status = wal_scanner_read(&scanner, UINT64_MAX);
 
-		if (!wal_batch_well_formed(batch))
-			return false;
-		for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
-		{
-			if (record->index != 0 && record->term > BOOTSTRAP_TERM)
-				return false;
-			has_entries |= record->index != 0;
-		}
-		position += wal_batch_sectors(batch->length);
-	}
-	return status == RUSD_END && has_entries;
+	wal_scanner_close(&scanner);
+	return status == RUSD_OK && scanner.follows;
 }
 
 /* A corrupt member counts as one with data, because its server may be able to repair it. */
@@ -107,11 +101,8 @@ static TargetKind
 examine_member(const char *folder)
 {
 	FileOps *fs = fs_os_open(folder);
-	WalSegmentFile segment;
 	ControlRecord control;
-	WalName *names;
-	size_t count;
-	bool is_unelected = false;
+	bool is_unelected;
 	int file;
 
 	if (fs == NULL)
@@ -119,16 +110,9 @@ examine_member(const char *folder)
 	file = fs->open(fs, CONTROL_FILE, O_RDONLY);
 	if (file >= 0)
 		fs->close(fs, file);
-	if (control_read(fs, &control) == RUSD_OK && control.root.applied_term <= BOOTSTRAP_TERM &&
-		control.log_begin.index == 0 && wal_list_segments(fs, &names, &count) == RUSD_OK)
-	{
-		wal_segment_init(&segment, fs);
-		is_unelected = count > 0 && names[0].first_index == 1 &&
-					   wal_segment_find(&segment, names[0].sequence) == RUSD_OK &&
-					   has_only_bootstrap(&segment);
-		wal_segment_destroy(&segment);
-		free(names);
-	}
+	is_unelected = control_read(fs, &control) == RUSD_OK &&
+				   control.root.applied_term <= BOOTSTRAP_TERM && control.log_begin.index == 0 &&
+				   has_only_bootstrap(fs);
 	fs_os_close(fs);
 	if (file < 0 && file != -ENOENT)
 	{

@@ -93,22 +93,17 @@ journal_add_entry(Journal *journal, const WalRecordHeader *record, bool follows)
 					 (Bytes){payload, record->length});
 }
 
-typedef struct JournalScan
-{
-	WalScan scan;
-	Journal *journal;
-} JournalScan;
-
 static Status
-journal_on_entry(WalScan *scan, const WalRecordHeader *record, bool follows)
+journal_on_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalRecordHeader *record)
 {
-	return journal_add_entry(((JournalScan *) scan)->journal, record, follows);
+	(void) batch;
+	return journal_add_entry(scanner->arg, record, scanner->follows);
 }
 
 static void
-journal_on_commit(WalScan *scan, uint64_t index, uint64_t term)
+journal_on_commit(WalScanner *scanner, uint64_t index, uint64_t term)
 {
-	choose_entry(((JournalScan *) scan)->journal, index, term);
+	choose_entry(scanner->arg, index, term);
 }
 
 static void
@@ -121,17 +116,17 @@ see_configuration(Journal *journal, const RaftConfiguration *configuration)
 static Status
 add_set_aside(Journal *journal, Directory *directory, uint64_t cluster_id)
 {
-	JournalScan old = {.scan = {.view = &directory->view,
-								.is_set_aside = true,
-								.entry = journal_on_entry,
-								.commit = journal_on_commit},
-					   .journal = journal};
+	WalScan old = {
+		.scanner = {.on_entry = journal_on_entry, .on_commit = journal_on_commit, .arg = journal},
+		.view = &directory->view,
+		.is_set_aside = true};
+	const WalSegmentHeader *header = &old.scanner.newest;
 	Status status;
 
 	directory->view.wal_prefix = WAL_SET_ASIDE_PREFIX;
-	status = wal_scan(&old.scan);
+	status = wal_scan(&old);
 	directory->view.wal_prefix = "";
-	if (status == RUSD_OK && old.scan.cluster_id != 0 && old.scan.cluster_id != cluster_id)
+	if (status == RUSD_OK && header->cluster_id != 0 && header->cluster_id != cluster_id)
 		return report_error(directory->view.wal_path, "it has segments of another cluster");
 	return status;
 }
@@ -139,31 +134,31 @@ add_set_aside(Journal *journal, Directory *directory, uint64_t cluster_id)
 Status
 journal_add_directory(Journal *journal, Directory *directory, uint64_t *cluster_id)
 {
-	JournalScan wal = {.scan = {.entry = journal_on_entry, .commit = journal_on_commit},
-					   .journal = journal};
-	const WalScan *scan = &wal.scan;
+	WalScan wal = {
+		.scanner = {.on_entry = journal_on_entry, .on_commit = journal_on_commit, .arg = journal}};
+	const WalScanner *scan = &wal.scanner;
 	Voter *voter = &journal->voters[journal->voter_count++];
 	Status status;
 
 	voter->first_run = journal->run_count;
-	status = directory_scan_wal(directory, &wal.scan);
+	status = directory_scan_wal(directory, &wal);
 	if (status != RUSD_OK)
 		return status;
 	voter->end_run = journal->run_count;
-	voter->id = scan->member_id;
-	voter->end_is_known = scan->end_is_intact;
+	voter->id = scan->newest.member_id;
+	voter->end_is_known = scan->knows_index;
 	voter->floor = scan->state.body.floor;
 	if (voter->end_run == voter->first_run ||
 		journal->runs[voter->end_run - 1].last != scan->last_index)
 		voter->unseen_last = scan->last_index;
-	*cluster_id = scan->control != NULL ? scan->control->cluster_id : scan->cluster_id;
-	see_configuration(journal, &scan->configuration);
+	*cluster_id = wal.control != NULL ? wal.control->cluster_id : scan->newest.cluster_id;
+	see_configuration(journal, &scan->opening.configuration);
 	/* After a restore, the first segment names no members. */
 	if ((scan->state.body.flags & WAL_STATE_ALONE) != 0 && journal->configuration.member_count == 0)
 		see_configuration(journal,
 						  &(RaftConfiguration){.index = scan->state.body.configuration_index,
 											   .member_count = 1,
-											   .members[0].id = scan->member_id});
+											   .members[0].id = scan->newest.member_id});
 	for (uint32_t i = 0; i < directory->checkpoint_count; i++)
 	{
 		const ControlRecord *control = &directory->checkpoints[i].control;

@@ -189,14 +189,15 @@ directory_close(Directory *directory)
 static void
 check_vote_floor(const Directory *directory, const WalScan *scan)
 {
-	VoteFloor floor = scan->state.body.floor;
-	uint64_t term = Max(scan->last_term, scan->control ? scan->control->root.applied_term : 0);
+	VoteFloor floor = scan->scanner.state.body.floor;
+	uint64_t term =
+		Max(scan->scanner.last_term, scan->control ? scan->control->root.applied_term : 0);
 	Finding finding = corrupt_file(directory, WAL_FOLDER);
 
-	finding.scope = floor.index > scan->last_index ? SCOPE_ENTRIES : SCOPE_NONE;
-	finding.first = scan->last_index + 1;
+	finding.scope = floor.index > scan->scanner.last_index ? SCOPE_ENTRIES : SCOPE_NONE;
+	finding.first = scan->scanner.last_index + 1;
 	finding.last = floor.index;
-	if (vote_floor_is_below((VoteFloor){term_untagged(term), scan->last_index}, floor))
+	if (vote_floor_is_below((VoteFloor){term_untagged(term), scan->scanner.last_index}, floor))
 		report_finding(finding,
 					   "a WAL repair has not finished, so acknowledged writes may be missing");
 }
@@ -204,7 +205,8 @@ check_vote_floor(const Directory *directory, const WalScan *scan)
 Status
 directory_scan_wal(Directory *directory, WalScan *scan)
 {
-	const WalState *state = &scan->state;
+	const WalState *state = &scan->scanner.state;
+	const WalSegmentHeader *header = &scan->scanner.newest;
 	Status status;
 
 	scan->view = &directory->view;
@@ -212,11 +214,11 @@ directory_scan_wal(Directory *directory, WalScan *scan)
 	status = wal_scan(scan);
 	if (status != RUSD_OK || directory->view.has_failed)
 		return status != RUSD_OK ? status : RUSD_IO;
-	if (scan->cluster_id == 0 && scan->control == NULL)
+	if (header->cluster_id == 0 && scan->control == NULL)
 		return report_error(directory->path, "found neither a control record nor a WAL");
-	if (scan->cluster_id != 0 && scan->control != NULL &&
-		(scan->cluster_id != scan->control->cluster_id ||
-		 scan->member_id != scan->control->member_id))
+	if (header->cluster_id != 0 && scan->control != NULL &&
+		(header->cluster_id != scan->control->cluster_id ||
+		 header->member_id != scan->control->member_id))
 		return report_error(directory->view.wal_path,
 							"the WAL belongs to another member than the data in %s",
 							directory->path);

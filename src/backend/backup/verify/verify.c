@@ -51,5 +51,6 @@ verify_main(int argc, char **argv)
 	if (status == RUSD_OK)
 		status = verify_directory(directory, &wal);
 	directory_close(directory);
-	return report_end(status, directory->checkpoints[0].control.root.revision, wal.last_index);
+	return report_end(status, directory->checkpoints[0].control.root.revision,
+					  wal.scanner.last_index);
 }

@@ -13,38 +13,25 @@
 #include "storage/wal/recovery.h"
 #include "wal_int.h"
 
-static bool
-read_opening(WalSegmentFile *segment, const WalName *name)
-{
-	char file[WAL_NAME_BYTES];
-
-	wal_segment_name(file, name->sequence, name->first_index);
-	return wal_segment_open(segment, file, name->sequence) == RUSD_OK && segment->is_opened;
-}
-
 Status
 wal_find_anchor(FileOps *fs, WalAnchor *anchor)
 {
-	WalSegmentFile segment;
-	WalName *names;
-	size_t count;
-	Status status = wal_list_segments(fs, &names, &count);
+	WalScanner scanner = {.fs = fs, .resumes = true};
+	const WalSegmentHeader *newest = &scanner.newest;
+	WalSegmentFile *oldest = &scanner.segment;
+	Status status = wal_scanner_open(&scanner);
 
-	if (status != RUSD_OK)
-		return status;
-	wal_segment_init(&segment, fs);
-	*anchor = (WalAnchor){.lacks_beginning = count > 0 && read_opening(&segment, &names[0]) &&
-											 segment.opening.first_index > 1};
-	while (count > 0 && !read_opening(&segment, &names[count - 1]))
-		count--;
+	*anchor = (WalAnchor){.lacks_beginning =
+							  status == RUSD_OK &&
+							  wal_segment_find(oldest, scanner.names[0].sequence) == RUSD_OK &&
+							  oldest->is_opened && oldest->opening.first_index > 1};
 	/* The first segment's header counts the initial entries as committed, but not their members. */
-	if (count > 0 && segment.opening.first_index > 1)
+	if (newest->sequence != 0 && newest->first_index > 1)
 	{
-		anchor->index = segment.opening.hard_state.commit_index;
-		anchor->term = segment.opening.hard_state.commit_term;
-		anchor->configuration = segment.opening.configuration;
+		anchor->index = newest->hard_state.commit_index;
+		anchor->term = newest->hard_state.commit_term;
+		anchor->configuration = newest->configuration;
 	}
-	wal_segment_destroy(&segment);
-	free(names);
-	return RUSD_OK;
+	wal_scanner_close(&scanner);
+	return status;
 }

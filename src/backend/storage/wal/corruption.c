@@ -97,42 +97,27 @@ wal_corruption_check_files(WalCorruption *corruption, uint64_t current, int curr
 	}
 }
 
-/* Verifies the checksum chain from segment `first` on.  On failure, *bad is the faulty segment. */
-static Status
-verify_segments(const WalCorruption *corruption, uint64_t first, uint64_t *bad)
-{
-	uint64_t flushed = atomic_load(&corruption->shm->positions->flushed);
-	uint64_t newest = wal_segment_of(flushed, corruption->shm->layout.wal_segment_bytes);
-	uint64_t last = Min(newest, first + VERIFY_SEGMENTS - 1);
-	WalSegmentFile segment;
-	uint64_t end = 0;
-	uint32_t crc = 0;
-	Status status = RUSD_OK;
-
-	wal_segment_init(&segment, corruption->fs);
-	for (uint64_t sequence = first; sequence <= last && status == RUSD_OK; sequence++)
-	{
-		*bad = sequence;
-		status = wal_segment_find(&segment, sequence);
-		if (status == RUSD_OK && segment.is_opened && sequence > first &&
-			segment.opening.previous_crc != crc)
-		{
-			*bad = sequence - 1;
-			status = RUSD_DAMAGED;
-		}
-		if (status == RUSD_OK)
-			status = wal_segment_scan(&segment, &end, &crc);
-		if (status == RUSD_OK && sequence == newest && end < flushed)
-			status = RUSD_DAMAGED;
-	}
-	wal_segment_destroy(&segment);
-	return status;
-}
-
 static uint64_t
 first_batch_after(const Shm *shm, uint64_t sequence)
 {
 	return (sequence + 1) * shm->layout.wal_segment_bytes + WAL_HEADER_BYTES;
+}
+
+/* Verifies the checksum chain from segment `first` on.  On failure, *bad is the faulty segment. */
+static Status
+verify_segments(const WalCorruption *corruption, uint64_t first, uint64_t *bad)
+{
+	const Shm *shm = corruption->shm;
+	WalScanner scanner = {.fs = corruption->fs,
+						  .position = first_batch_after(shm, first - 1),
+						  .flushed = atomic_load(&shm->positions->flushed)};
+	uint64_t limit = Min(scanner.flushed, first_batch_after(shm, first + VERIFY_SEGMENTS - 1));
+	Status status = scanner.position > limit
+						? RUSD_OK
+						: wal_scanner_check_chain(&scanner, shm->layout.wal_segment_bytes, limit);
+
+	*bad = scanner.fault.sequence;
+	return status;
 }
 
 /* Makes raft and all new readers skip the applied WAL up to the end of this segment. */

@@ -215,6 +215,28 @@ wal_reader_enter_segment(Walk *walk, uint64_t sequence)
 }
 
 /*
+ * Only the checksum chain distinguishes the end of a segment from a corrupt batch.  A walk that
+ * starts where no batch is must compute it, or it would silently skip the rest of the segment.
+ */
+static Status
+find_chain_crc(WalReader *reader, Walk *walk)
+{
+	uint64_t bytes = walk->segment.segment_bytes;
+	WalScanner scanner = {.fs = reader->fs,
+						  .position = walk->segment.sequence * bytes + WAL_HEADER_BYTES,
+						  .flushed = walk->position};
+	Status status = scanner.position <= walk->position
+						? wal_scanner_check_chain(&scanner, bytes, walk->position)
+						: RUSD_DAMAGED;
+
+	if (status != RUSD_OK)
+		return status;
+	walk->crc = scanner.crc;
+	walk->has_crc = true;
+	return scanner.position == walk->position ? RUSD_END : RUSD_DAMAGED;
+}
+
+/*
  * Finds the batch at the position of the walk, in the file of its segment.  Returns RUSD_END if
  * there is none.
  */
@@ -222,7 +244,6 @@ static Status
 batch_in_segments(WalReader *reader, Walk *walk, const WalBatchHeader **batch)
 {
 	uint64_t sequence = wal_segment_of(walk->position, reader->shm->layout.wal_segment_bytes);
-	uint64_t end;
 	Status status;
 
 	if (reader->fs == NULL)
@@ -243,17 +264,7 @@ batch_in_segments(WalReader *reader, Walk *walk, const WalBatchHeader **batch)
 	status = wal_reader_enter_segment(walk, sequence);
 	if (status == RUSD_OK)
 		status = wal_segment_batch(&walk->segment, walk->position, batch);
-	if (status != RUSD_END || walk->has_crc)
-		return status;
-	/*
-	 * Only the checksum chain distinguishes the end of a segment from a corrupt batch.  A walk that
-	 * starts here must compute it, or it would silently skip the rest of the segment.
-	 */
-	status = wal_segment_scan(&walk->segment, &end, &walk->crc);
-	if (status != RUSD_OK)
-		return status;
-	walk->has_crc = true;
-	return end == walk->position ? RUSD_END : RUSD_DAMAGED;
+	return status != RUSD_END || walk->has_crc ? status : find_chain_crc(reader, walk);
 }
 
 /* Finds the next batch.  Returns RUSD_END if no further batch ends at or before `limit`. */

@@ -22,110 +22,43 @@
 
 /* ---- the vote floor ---- */
 
-/* The last unbroken chain of valid batches. */
-typedef struct TailChain
-{
-	uint64_t end;
-	uint32_t crc;
-	VoteFloor last_entry; /* term 0: the chain has no entry */
-	WalAssembly assembly;
-} TailChain;
-
-static void
-tail_break(TailChain *tail)
-{
-	tail->last_entry = (VoteFloor){0};
-	wal_assembly_reset(&tail->assembly);
-}
-
-static Status
-tail_add(TailChain *tail, const WalBatchHeader *stored, const LogBegin *log_begin)
-{
-	const WalBatchHeader *batch = stored;
-	const WalRecordHeader *record;
-	Status status;
-
-	if (stored->previous_crc != tail->crc)
-		tail_break(tail);
-	tail->crc = stored->crc;
-	tail->end = stored->position + wal_batch_sectors(stored->length);
-	status = wal_assemble(&tail->assembly, stored, &batch);
-	if (status == RUSD_NO_MEMORY)
-		return status;
-	if (status != RUSD_OK || (batch == stored && !wal_batch_well_formed(batch)))
-	{
-		tail_break(tail);
-		return RUSD_OK;
-	}
-	if (batch == NULL || batch->position < log_begin->position)
-		return RUSD_OK;
-	record = wal_batch_first_record(batch);
-	for (uint32_t i = 0; i < batch->record_count; i++, record = wal_record_next(record))
-	{
-		if (record->index != 0)
-			tail->last_entry = (VoteFloor){term_untagged(record->term), record->index};
-	}
-	/* A snapshot that the control record does not know has taken the log beyond its last entry. */
-	if (vote_floor_is_below(tail->last_entry,
-							(VoteFloor){term_untagged(batch->commit_term), batch->commit_index}))
-		tail->last_entry = (VoteFloor){0};
-	return RUSD_OK;
-}
-
-/* Tries every sector.  What cannot be read shows as a break, or as a chain that ends too early. */
-static Status
-tail_scan(TailChain *tail, WalSegmentFile *segment, const LogBegin *log_begin)
-{
-	uint64_t begin = segment->sequence * segment->segment_bytes;
-	uint64_t at = begin + WAL_HEADER_BYTES;
-
-	while (at < begin + segment->segment_bytes)
-	{
-		const WalBatchHeader *batch = NULL;
-		Status status = wal_segment_batch(segment, at, &batch);
-
-		if (status == RUSD_OK)
-			status = tail_add(tail, batch, log_begin);
-		if (status == RUSD_NO_MEMORY)
-			return status;
-		/* A bad disk may take seconds for each failed read. */
-		if (status == RUSD_IO)
-		{
-			tail_break(tail);
-			break;
-		}
-		at = status == RUSD_OK ? tail->end : at + WAL_SECTOR;
-	}
-	return RUSD_OK;
-}
-
 Status
 wal_raise_floor(FileOps *fs, WalState *state, const NodeRecovered *checkpoint)
 {
 	WalStateBody *body = &state->body;
-	uint64_t newest = wal_segment_of(Max(state->flushed, 1), body->segment_bytes);
+	/* No later segment was acknowledged [wal-10]. */
+	uint64_t newest = Max(wal_segment_of(Max(state->flushed, 1), body->segment_bytes), 1);
+	/* What looks like a torn write may have been acknowledged, so everything counts as flushed. */
+	WalScanner scanner = {.fs = fs,
+						  .resumes = true,
+						  .log_begin = checkpoint->log_begin,
+						  .flushed = UINT64_MAX,
+						  .newest = {.sequence = newest,
+									 .segment_bytes = body->segment_bytes,
+									 .cluster_id = state->cluster_id,
+									 .member_id = state->member_id}};
+	const HardState *stored = &scanner.hard_state;
 	VoteFloor floor = {body->term, VOTE_FLOOR_INFINITE};
-	TailChain tail = {0};
-	WalSegmentFile segment;
+	VoteFloor last, committed;
 	Status status = RUSD_OK;
 
-	/* No later segment was acknowledged [wal-10], and this one may hold only idle marks. */
-	wal_segment_init(&segment, fs);
-	for (uint64_t sequence = Max(newest, 1) - 1; sequence <= newest && status == RUSD_OK;
-		 sequence++)
-	{
-		if (wal_segment_find(&segment, sequence) == RUSD_OK)
-			status = tail_scan(&tail, &segment, &checkpoint->log_begin);
-	}
-	wal_segment_destroy(&segment);
-	wal_assembly_reset(&tail.assembly);
+	/* The newest segment may hold only idle marks.  If it is truncated, its end is unknown. */
+	if (wal_scanner_open_at(&scanner, newest - 1) == RUSD_OK &&
+		wal_segment_find(&scanner.segment, newest) == RUSD_OK)
+		status = wal_scanner_run(&scanner, UINT64_MAX);
+	wal_scanner_close(&scanner);
+	last = (VoteFloor){term_untagged(scanner.last_term), scanner.last_index};
+	committed = (VoteFloor){term_untagged(stored->commit_term), stored->commit_index};
 	if (FAULT(floor_from_remaining_wal))
 		floor.term = Max(term_untagged(checkpoint->applied_term), BOOTSTRAP_TERM);
-	/* Only the last entry is an upper bound: a lost batch may have had any index, or a later term. */
-	if (tail.last_entry.term != 0 && tail.end >= state->flushed &&
-		tail.last_entry.index >= checkpoint->applied_index &&
+	/*
+	 * Only the last entry of an unbroken chain is an upper bound: a lost batch may have had any
+	 * index, or a later term.  A commit beyond it shows a snapshot that the checkpoint lacks.
+	 */
+	if (scanner.follows && last.term != 0 && scanner.position >= state->flushed &&
+		last.index >= checkpoint->applied_index && !vote_floor_is_below(last, committed) &&
 		state->valid_copies == WAL_STATE_COPIES)
-		floor = tail.last_entry;
+		floor = last;
 	if (vote_floor_is_below(body->floor, floor))
 		body->floor = floor;
 	return status;

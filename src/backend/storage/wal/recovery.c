@@ -1,21 +1,13 @@
 /*
  * recovery.c
- *	  Finds the end of the log after a stop or a crash, and distinguishes damage from a torn write.
+ *	  Rebuilds Raft's state from the WAL after a stop or a crash, and discards a torn write.
  *
- * Runs in the startup process.  A bad batch is damage if there is proof that it was flushed, and
- * then recovery fails.  Any other bad batch is the end of the log.  There are three proofs.
- * A later batch may say that the log was flushed beyond the bad one.  Or a later segment was
- * opened, which happens only when everything before it is synced [wal-3].  Or wal/state records a
- * later position [wal-10].
- *
- * Recovery does not read the whole log.  It begins at the segment with the first entry after the
- * checkpoint.
+ * Runs in the startup process.  scanner.c reads from the segment with the first entry after the
+ * checkpoint, and decides what is corrupt [wal-7].  No file changes until it has accepted the WAL.
  *
  * src/backend/storage/wal/recovery.c
  */
 #include "rusd.h"
-
-#include <stdarg.h>
 
 #include "base/format/entry.h"
 #include "base/format/membership.h"
@@ -33,26 +25,11 @@ typedef struct BatchEnd
 
 typedef struct Recovery
 {
-	FileOps *fs;
+	WalScanner scanner;
 	NodeRecovered *result;
-	char *message;
-	size_t message_size;
-	WalName *names;
-	size_t count;
-	size_t listed; /* the names from `count` on are prepared segments to discard */
-	size_t last;   /* index in `names` of the newest segment that was opened */
-	size_t start;  /* index in `names` of the first segment that is read */
-	WalSegmentFile segment;
-	WalAssembly assembly;
-	char file[WAL_NAME_BYTES]; /* the file that an error message names */
-	WalState state;
-	bool begins_wal;         /* no batch precedes the segment `start` */
-	bool is_torn;            /* part of an unfinished write follows the last valid batch */
-	WalSegmentHeader newest; /* opening header of the newest segment */
-	uint64_t position;       /* position of the next batch */
-	uint32_t crc;            /* checksum of the batch before `position` */
-	/* The term of the entry at the checkpoint's index, or 0 if this entry was not read. */
-	uint64_t applied_term;
+	size_t listed;    /* the names from scanner.count up to here are segments to discard */
+	size_t replaced;  /* this many names belong to a WAL that wal_rebuild() has replaced */
+	bool has_entries; /* in the current batch */
 	/*
 	 * The ends of batches, in ascending order.  Recovery needs them to find the commit position,
 	 * which is the last end whose `last_index` is committed.
@@ -63,250 +40,23 @@ typedef struct Recovery
 	size_t end_capacity;
 } Recovery;
 
-static Status wal_recovery_damaged(Recovery *recovery, const char *format, ...) printf_like(2, 3);
-
-static Status
-wal_recovery_damaged(Recovery *recovery, const char *format, ...)
-{
-	va_list args;
-	char reason[256];
-
-	va_start(args, format);
-	(void) vsnprintf(reason, sizeof(reason), format, args);
-	va_end(args);
-	(void) snprintf(recovery->result->corruption, sizeof(recovery->result->corruption), "%s: %s",
-					recovery->file, reason);
-	(void) snprintf(recovery->message, recovery->message_size, "%s; " WAL_CORRUPT_ADVICE,
-					recovery->result->corruption);
-	return RUSD_DAMAGED;
-}
-
-/*
- * Valid checksums on wrong content mean mixed-up files or a bug, which a repair would only hide.
- * But a lost control record explains them: only it knew that a snapshot had voided entries.
- *
- * A WAL that does not continue the checkpoint is always repairable, as a missing segment is.  An
- * outdated control record causes that, and no other file may prove it.
- */
-static Status
-not_repairable(Recovery *recovery, Status status)
-{
-	if (!recovery->result->control_is_lost)
-		recovery->result->corruption[0] = '\0';
-	return status;
-}
-
-/* Makes error messages name this segment, whose file may be missing. */
+/* Starts from the checkpoint and the first opening header. */
 static void
-blame_segment(Recovery *recovery, uint64_t sequence)
+recovery_on_resume(WalScanner *scanner, uint64_t index)
 {
-	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_FOLDER "/%016" PRIx64 "-*",
-					sequence);
-	for (size_t i = 0; i < recovery->count; i++)
-	{
-		if (recovery->names[i].sequence == sequence)
-			wal_segment_name(recovery->file, sequence, recovery->names[i].first_index);
-	}
-}
-
-/* Opens a segment and checks the fields that are the same in all segments of a log. */
-static Status
-open_named(Recovery *recovery, size_t which)
-{
-	const WalName *wanted = &recovery->names[which];
-	const WalSegmentHeader *newest = &recovery->newest;
-	const WalSegmentHeader *header = &recovery->segment.prepared;
-	Status status;
-
-	wal_segment_name(recovery->file, wanted->sequence, wanted->first_index);
-	status = wal_segment_open(&recovery->segment, recovery->file, wanted->sequence);
-	if (status == RUSD_DAMAGED)
-		return wal_recovery_damaged(recovery, "the header is corrupt, or the file is truncated");
-	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND ? RUSD_IO : status; /* it was listed, so it must be there */
-	if (newest->magic != 0 &&
-		(header->segment_bytes != newest->segment_bytes ||
-		 header->cluster_id != newest->cluster_id || header->member_id != newest->member_id))
-		return not_repairable(recovery,
-							  wal_recovery_damaged(recovery, "the segment belongs to another WAL"));
-	return RUSD_OK;
-}
-
-/*
- * A segment without a whole opening header was usually never used.  But if one of its batches
- * proves that the header was flushed, the segment is damaged.
- */
-static Status
-check_unopened(Recovery *recovery)
-{
-	WalSegmentFile *segment = &recovery->segment;
-	uint64_t begin = segment->sequence * segment->segment_bytes;
-	Status status = RUSD_OK;
-
-	for (uint64_t offset = WAL_HEADER_BYTES; offset < segment->segment_bytes; offset += WAL_SECTOR)
-	{
-		const WalBatchHeader *batch = NULL;
-
-		status = wal_segment_batch(segment, begin + offset, &batch);
-		if (status == RUSD_OK && batch->flushed > begin)
-			return wal_recovery_damaged(
-				recovery,
-				"the opening header is corrupt: the batch at position %" PRIu64
-				" proves that it had been flushed",
-				batch->position);
-		if (status != RUSD_OK && status != RUSD_END)
-			return status;
-	}
-	return RUSD_OK;
-}
-
-/* Does wal/state prove that nothing in this segment was acknowledged [wal-10]? */
-static bool
-is_beyond_state(const Recovery *recovery, uint64_t sequence)
-{
-	const WalState *state = &recovery->state;
-
-	return state->valid_copies == WAL_STATE_COPIES && wal_state_allows_repair(&state->body) &&
-		   sequence > wal_segment_of(state->flushed, state->body.segment_bytes);
-}
-
-/* Covers the segments that recovery does not read too, because the walwriter keeps track of all. */
-static Status
-check_numbers(Recovery *recovery)
-{
-	for (size_t i = 1; i < recovery->count; i++)
-	{
-		if (recovery->names[i].sequence != recovery->names[i - 1].sequence)
-			continue;
-		blame_segment(recovery, recovery->names[i].sequence);
-		return not_repairable(
-			recovery, wal_recovery_damaged(recovery, "another file has the same segment number"));
-	}
-	return RUSD_OK;
-}
-
-/* Finds the newest opened segment.  Later ones were never used, or their header was torn. */
-static Status
-choose_last(Recovery *recovery)
-{
-	for (size_t i = recovery->count; i-- > 0;)
-	{
-		Status status = open_named(recovery, i);
-
-		if (status == RUSD_OK && !recovery->segment.is_opened)
-			status = check_unopened(recovery);
-		if ((status == RUSD_DAMAGED || recovery->segment.is_unreadable) &&
-			is_beyond_state(recovery, recovery->names[i].sequence))
-			recovery->count = i;
-		else if (status != RUSD_OK)
-			return status;
-		else if (recovery->segment.is_opened)
-		{
-			recovery->last = i;
-			recovery->newest = recovery->segment.opening;
-			return RUSD_OK;
-		}
-	}
-	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_FOLDER);
-	return wal_recovery_damaged(recovery, "no segment has a valid opening header");
-}
-
-/* Notes that the log ends with an entry of this index and term. */
-static void
-wal_recovery_take_term(NodeRecovered *result, uint64_t index, uint64_t term)
-{
-	RaftRun *runs = result->runs;
-
-	while (result->run_count > 0 && runs[result->run_count - 1].first_index >= index)
-		result->run_count--;
-	if (result->run_count > 0 && runs[result->run_count - 1].term == term)
-		return;
-	if (result->run_count == RECOVERED_RUNS)
-	{
-		result->run_count--;
-		memmove(runs, runs + 1, result->run_count * sizeof(*runs));
-	}
-	runs[result->run_count++] = (RaftRun){.first_index = index, .term = term};
-}
-
-/*
- * Makes recovery begin at this segment, which must be open.  Sets *result from the header of the
- * segment and from the checkpoint.
- */
-static void
-start_at(Recovery *recovery, size_t which)
-{
+	Recovery *recovery = scanner->arg;
 	NodeRecovered *result = recovery->result;
-	const WalSegmentHeader *opening = &recovery->segment.opening;
-	const LogBegin *begin = &result->log_begin;
 
-	recovery->start = which;
-	recovery->begins_wal = (opening->flags & WAL_HEADER_CHAIN_BEGINS) != 0;
-	recovery->crc = opening->previous_crc;
-	recovery->position =
-		recovery->names[which].sequence * opening->segment_bytes + WAL_HEADER_BYTES;
-	/*
-	 * If a snapshot was installed after this segment was opened, the last index in the header is
-	 * older than the snapshot.
-	 */
-	result->last_index = recovery->position < begin->position
-							 ? begin->index
-							 : Max(opening->first_index - 1, begin->index);
-	result->last_term = 0;
-	if (result->last_index == result->applied_index)
-		result->last_term = result->applied_term;
-	else if (result->last_index == begin->index)
-		result->last_term = begin->term;
-	result->hard_state = opening->hard_state;
+	(void) index;
+	if ((scanner->opening.flags & WAL_HEADER_CHAIN_BEGINS) != 0)
+		recovery->replaced = scanner->next;
 	if (result->applied_index == 0)
-		result->applied_configuration = opening->configuration;
+		result->applied_configuration = scanner->opening.configuration;
 	result->configuration = result->applied_configuration;
 	result->change_count = 0;
-	result->run_count = 0;
-	if (result->last_term != 0)
-		wal_recovery_take_term(result, result->last_index, result->last_term);
 	result->last_regression = 0;
 	result->replay_position = 0;
-	result->commit_position = Max(recovery->position, begin->position);
-}
-
-/*
- * Finds the segment at which recovery begins, and looks at the newest segment first.  Recovery can
- * begin at a segment if the checkpoint has all entries that stand before it.
- */
-static Status
-choose_start(Recovery *recovery)
-{
-	NodeRecovered *result = recovery->result;
-	uint64_t begin = result->log_begin.position;
-
-	for (size_t i = recovery->last;; i--)
-	{
-		const WalSegmentHeader *opening = &recovery->segment.opening;
-		Status status = RUSD_OK;
-
-		if (i < recovery->last)
-			status = open_named(recovery, i);
-		if (status != RUSD_OK)
-			return status;
-		if (!recovery->segment.is_opened)
-			return wal_recovery_damaged(recovery, "the opening header is corrupt");
-		if (opening->first_index <= result->applied_index + 1 ||
-			(begin != 0 &&
-			 recovery->names[i].sequence <= wal_segment_of(begin, opening->segment_bytes)))
-		{
-			start_at(recovery, i);
-			return RUSD_OK;
-		}
-		if (i == 0 || recovery->names[i - 1].sequence + 1 != recovery->names[i].sequence)
-		{
-			blame_segment(recovery, recovery->names[i].sequence - 1);
-			return wal_recovery_damaged(recovery,
-										"the segment is missing: the WAL begins at index %" PRIu64
-										", but the checkpoint ends at index %" PRIu64,
-										opening->first_index, result->applied_index);
-		}
-	}
+	result->commit_position = Max(scanner->position, result->log_begin.position);
 }
 
 /* If the last entry of a batch is void, the end of the batch cannot be the commit position. */
@@ -339,6 +89,7 @@ static Status
 take_change(Recovery *recovery, const WalBatchHeader *batch, const WalRecordHeader *record)
 {
 	NodeRecovered *result = recovery->result;
+	WalScanner *scanner = &recovery->scanner;
 	const uint8_t *payload = (const uint8_t *) (record + 1);
 
 	while (result->change_count > 0 &&
@@ -353,67 +104,38 @@ take_change(Recovery *recovery, const WalBatchHeader *batch, const WalRecordHead
 	 */
 	if (result->change_count == RAFT_CHANGES_MAX)
 		recovery_use_committed_changes(result,
-									   Max(result->hard_state.commit_index, batch->commit_index));
+									   Max(scanner->hard_state.commit_index, batch->commit_index));
 	if (entry_check(record->kind, payload, record->length) != RUSD_OK ||
 		result->change_count == RAFT_CHANGES_MAX)
-		return not_repairable(
-			recovery,
-			wal_recovery_damaged(recovery, "the membership change at index %" PRIu64 " is invalid",
-								 record->index));
+		return wal_scanner_report(scanner, WAL_FAULT_INVALID, scanner->sequence,
+								  "the membership change at index %" PRIu64 " is invalid",
+								  record->index);
 	result->changes[result->change_count++] = raft_change_of_entry(record->index, payload);
 	return RUSD_OK;
 }
 
 static Status
-wal_recovery_take_entry(Recovery *recovery, const WalBatchHeader *batch,
-						const WalRecordHeader *record)
+recovery_on_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalRecordHeader *record)
 {
+	Recovery *recovery = scanner->arg;
 	NodeRecovered *result = recovery->result;
 
-	if (record->index > result->last_index + 1)
-		return wal_recovery_damaged(recovery,
-									"the batch at position %" PRIu64 " holds index %" PRIu64
-									" after index %" PRIu64,
-									batch->position, record->index, result->last_index);
-	if (record->index <= result->last_index)
+	Assert(record->index <= scanner->last_index + 1);
+	recovery->has_entries = true;
+	if (record->index <= scanner->last_index)
 		result->last_regression = batch->position;
-	result->last_index = record->index;
-	result->last_term = record->term;
 	if (record->kind == ENTRY_HISTORY)
 		result->history_index = record->index;
-	if (record->index == result->applied_index)
-		recovery->applied_term = record->term;
 	if (record->index > result->applied_index && result->replay_position == 0)
 		result->replay_position = batch->position;
 	drop_voided_ends(recovery, record->index);
-	wal_recovery_take_term(result, record->index, record->term);
 	return take_change(recovery, batch, record);
-}
-
-static void
-take_commit(Recovery *recovery, uint64_t index, uint64_t term)
-{
-	HardState *hard_state = &recovery->result->hard_state;
-
-	if (index <= hard_state->commit_index)
-		return;
-	hard_state->commit_index = index;
-	hard_state->commit_term = term;
-	/*
-	 * Remove the ends that can no longer become the commit position, because a later end is
-	 * committed too.
-	 */
-	while (recovery->end_count > 1 && recovery->ends[recovery->end_first + 1].last_index <= index)
-	{
-		recovery->end_first++;
-		recovery->end_count--;
-	}
 }
 
 static Status
 add_end(Recovery *recovery, uint64_t position)
 {
-	drop_voided_ends(recovery, recovery->result->last_index);
+	drop_voided_ends(recovery, recovery->scanner.last_index);
 	if (recovery->end_first > 0 &&
 		recovery->end_first + recovery->end_count == recovery->end_capacity)
 	{
@@ -432,206 +154,68 @@ add_end(Recovery *recovery, uint64_t position)
 		recovery->end_capacity = capacity;
 	}
 	recovery->ends[recovery->end_first + recovery->end_count++] =
-		(BatchEnd){recovery->result->last_index, position};
+		(BatchEnd){recovery->scanner.last_index, position};
 	return RUSD_OK;
+}
+
+/* Advances the commit position and the configuration to the commit index. */
+static void
+advance_commit(Recovery *recovery, uint64_t commit_index)
+{
+	for (; recovery->end_count > 0; recovery->end_first++, recovery->end_count--)
+	{
+		const BatchEnd *end = &recovery->ends[recovery->end_first];
+
+		if (end->last_index > commit_index && !FAULT(replay_past_commit))
+			break;
+		recovery->result->commit_position = end->position;
+	}
+	recovery_use_committed_changes(recovery->result, commit_index);
+}
+
+static Status
+recovery_on_batch(WalScanner *scanner, const WalBatchHeader *batch)
+{
+	Recovery *recovery = scanner->arg;
+	Status status = recovery->has_entries ? add_end(recovery, scanner->position) : RUSD_OK;
+
+	(void) batch;
+	recovery->has_entries = false;
+	advance_commit(recovery, scanner->hard_state.commit_index);
+	return status;
+}
+
+/* Scans the WAL.  A bad segment at its end is only discarded if nothing in it was acknowledged. */
+static Status
+scan_wal(Recovery *recovery)
+{
+	WalScanner *scanner = &recovery->scanner;
+	Status status = wal_scanner_open(scanner);
+
+	recovery->listed = scanner->count;
+	if (FAULT(wal_state_ignored))
+		scanner->flushed = 0;
+	if (status == RUSD_OK)
+		status = wal_scanner_rewind(scanner);
+	if (status != RUSD_OK)
+		return status;
+	status = wal_scanner_run(scanner, UINT64_MAX);
+	if ((status == RUSD_DAMAGED || (status == RUSD_IO && scanner->segment.is_unreadable)) &&
+		scanner->fault.sequence > Max(scanner->newest.sequence, scanner->sequence) &&
+		wal_scanner_is_beyond_state(scanner, scanner->fault.sequence))
+		scanner->count = scanner->next;
+	else if (status != RUSD_OK)
+		return status;
+	if (scanner->is_torn && FAULT(torn_tail_refused))
+		return wal_scanner_report(scanner, WAL_FAULT_LOST, scanner->sequence, "torn write");
+	return wal_scanner_finish(scanner);
 }
 
 static void
-take_hard_state(Recovery *recovery, const HardState *stored)
+warn_about_state(const Recovery *recovery)
 {
-	recovery->result->hard_state.term = stored->term;
-	recovery->result->hard_state.vote = stored->vote;
-	take_commit(recovery, stored->commit_index, stored->commit_term);
-}
+	const WalState *state = &recovery->scanner.state;
 
-/* Returns 0 if recovery has not read that entry, or no longer remembers it. */
-static uint64_t
-recovered_term_at(const NodeRecovered *result, uint64_t index)
-{
-	for (uint32_t i = result->run_count; index <= result->last_index && i-- > 0;)
-	{
-		if (result->runs[i].first_index <= index)
-			return result->runs[i].term;
-	}
-	return 0;
-}
-
-/*
- * A hard state follows each snapshot installation, and commits the snapshot's index and term.  If
- * the entry with that index has another term, the snapshot has voided it, and the checkpoint is too
- * old to know.  Replay would apply entries that were never committed [wal-14].
- */
-static Status
-check_committed_term(Recovery *recovery, const WalBatchHeader *batch, const HardState *stored)
-{
-	uint64_t term = recovered_term_at(recovery->result, stored->commit_index);
-
-	if (stored->commit_index <= recovery->result->applied_index || term == 0 ||
-		term == stored->commit_term)
-		return RUSD_OK;
-	return wal_recovery_damaged(recovery,
-								"the batch at position %" PRIu64
-								" follows a snapshot at index %" PRIu64
-								", but the checkpoint is older",
-								batch->position, stored->commit_index);
-}
-
-static Status
-take_batch(Recovery *recovery, const WalBatchHeader *batch, uint64_t end)
-{
-	const WalRecordHeader *record = wal_batch_first_record(batch);
-	HardState *hard_state = &recovery->result->hard_state;
-	/*
-	 * A snapshot has replaced the entries before log_begin, so they are ignored.  But the term, the
-	 * vote and the commit index of these batches still count.
-	 */
-	bool is_void = batch->position < recovery->result->log_begin.position;
-	bool has_entries = false;
-
-	for (uint32_t i = 0; i < batch->record_count; i++)
-	{
-		Status status = RUSD_OK;
-
-		if (record->index != 0 && !is_void)
-		{
-			has_entries = true;
-			status = wal_recovery_take_entry(recovery, batch, record);
-		}
-		else if (record->kind == ENTRY_HARD_STATE && record->length == sizeof(HardState))
-		{
-			const HardState *stored = (const HardState *) (record + 1);
-
-			if (!is_void)
-				status = check_committed_term(recovery, batch, stored);
-			take_hard_state(recovery, stored);
-		}
-		if (status != RUSD_OK)
-			return status;
-		record = wal_record_next(record);
-	}
-	if (has_entries)
-	{
-		Status status = add_end(recovery, end);
-
-		if (status != RUSD_OK)
-			return status;
-	}
-	take_commit(recovery, batch->commit_index, batch->commit_term);
-	recovery_use_committed_changes(recovery->result, hard_state->commit_index);
-	return RUSD_OK;
-}
-
-static Status
-take_stored_batch(Recovery *recovery, const WalBatchHeader *stored)
-{
-	const WalBatchHeader *batch = stored;
-	Status status = wal_assemble(&recovery->assembly, stored, &batch);
-
-	if (status == RUSD_DAMAGED || (batch == stored && !wal_batch_well_formed(batch)))
-		return not_repairable(
-			recovery,
-			wal_recovery_damaged(recovery,
-								 "the batch at position %" PRIu64
-								 " has the right checksum, but its contents are not valid",
-								 stored->position));
-	if (status != RUSD_OK)
-		return status;
-	if (batch != NULL)
-		return take_batch(recovery, batch, stored->position + wal_batch_sectors(stored->length));
-	take_hard_state(recovery, &((const WalFragment *) stored)->hard_state);
-	return RUSD_OK;
-}
-
-static Status
-walk_segment(Recovery *recovery, size_t which)
-{
-	WalSegmentFile *segment = &recovery->segment;
-	uint64_t end_before = recovery->position;
-	const WalBatchHeader *batch = NULL;
-	Status status = open_named(recovery, which);
-
-	if (status != RUSD_OK)
-		return status;
-	if (!segment->is_opened)
-		return wal_recovery_damaged(recovery, "the opening header is corrupt");
-	if (segment->opening.previous_crc != recovery->crc)
-	{
-		blame_segment(recovery, segment->sequence - 1);
-		return wal_recovery_damaged(
-			recovery,
-			"the batch at position %" PRIu64
-			" is corrupt or missing: the next segment proves that it had been flushed",
-			end_before);
-	}
-	recovery->position = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
-	while ((status = wal_segment_batch(segment, recovery->position, &batch)) == RUSD_OK)
-	{
-		if (batch->previous_crc != recovery->crc)
-			return RUSD_OK;
-		status = take_stored_batch(recovery, batch);
-		if (status != RUSD_OK)
-			return status;
-		recovery->crc = batch->crc;
-		recovery->position += wal_batch_sectors(batch->length);
-	}
-	return status == RUSD_END ? RUSD_OK : status;
-}
-
-/*
- * Returns RUSD_DAMAGED if the log was longer than what could be read.  A later batch in the segment
- * may prove that.
- */
-static Status
-check_end(Recovery *recovery)
-{
-	WalSegmentFile *segment = &recovery->segment;
-	uint64_t segment_end = (segment->sequence + 1) * segment->segment_bytes;
-
-	for (uint64_t at = recovery->position; at < segment_end; at += WAL_SECTOR)
-	{
-		const WalBatchHeader *batch = NULL;
-		Status status = wal_segment_batch(segment, at, &batch);
-
-		if (status == RUSD_OK && batch->flushed > recovery->position)
-			return wal_recovery_damaged(
-				recovery,
-				"the batch at position %" PRIu64 " (offset %" PRIu64
-				") is corrupt: the batch at position %" PRIu64 " proves that it had been flushed",
-				recovery->position, recovery->position % segment->segment_bytes, at);
-		if (status != RUSD_OK && status != RUSD_END)
-			return status;
-		recovery->is_torn |= segment->saw_batch_header;
-	}
-	if (recovery->is_torn && FAULT(torn_tail_refused))
-		return RUSD_DAMAGED;
-	return RUSD_OK;
-}
-
-/* Returns RUSD_DAMAGED if the WAL ends before the position in wal/state [wal-10]. */
-static Status
-check_wal_state(Recovery *recovery)
-{
-	const WalSegmentHeader *newest = &recovery->newest;
-	WalState *state = &recovery->state;
-
-	if (wal_state_read(recovery->fs, newest->cluster_id, newest->member_id, state) < 0)
-	{
-		(void) snprintf(recovery->file, sizeof(recovery->file), WAL_STATE_NAME);
-		return RUSD_IO;
-	}
-	if (recovery->count < recovery->listed &&
-		!is_beyond_state(recovery, recovery->names[recovery->count].sequence))
-		return not_repairable(
-			recovery, wal_recovery_damaged(recovery, WAL_STATE_NAME " belongs to another WAL"));
-	if (recovery->position < state->flushed && !FAULT(wal_state_ignored))
-	{
-		blame_segment(recovery, wal_segment_of(state->flushed, newest->segment_bytes));
-		return wal_recovery_damaged(
-			recovery,
-			"the segment is corrupt or missing: the WAL ends at position %" PRIu64
-			", but " WAL_STATE_NAME " proves that it had been flushed up to %" PRIu64,
-			recovery->position, state->flushed);
-	}
 	if (state->exists && state->valid_copies < WAL_STATE_COPIES)
 		log_warn("the WAL state file is torn or corrupt: rebuilding it from the WAL",
 				 LOG_TEXT("file", WAL_STATE_NAME),
@@ -644,14 +228,13 @@ check_wal_state(Recovery *recovery)
 		log_warn("the WAL state file is missing, so the end of the WAL cannot be verified: this is "
 				 "expected only at the first start after an upgrade",
 				 LOG_TEXT("file", WAL_STATE_NAME));
-	return RUSD_OK;
 }
 
 static void
 update_state_body(Recovery *recovery)
 {
 	NodeRecovered *result = recovery->result;
-	WalState *state = &recovery->state;
+	WalState *state = &recovery->scanner.state;
 	WalStateBody *body = &state->body;
 	bool may_have_floor = result->directory_version >= LEVEL_REPAIR;
 
@@ -659,12 +242,12 @@ update_state_body(Recovery *recovery)
 		state->valid_copies < WAL_STATE_COPIES && (state->exists || may_have_floor);
 	body->term = result->hard_state.term;
 	body->vote = result->hard_state.vote;
-	body->segment_bytes = recovery->newest.segment_bytes;
+	body->segment_bytes = recovery->scanner.newest.segment_bytes;
 	body->directory_version = result->directory_version;
 	body->program_level = RUSD_LEVEL;
 	if (FAULT(floor_not_durable) && (body->flags & WAL_STATE_REBUILDING) == 0)
 		body->floor = (VoteFloor){0};
-	if (FAULT(torn_tail_sets_floor) && recovery->is_torn)
+	if (FAULT(torn_tail_sets_floor) && recovery->scanner.is_torn)
 		body->floor = (VoteFloor){body->term, VOTE_FLOOR_INFINITE};
 	if (FAULT(repair_count_not_durable))
 		memset(body->repaired_at, 0, sizeof(body->repaired_at));
@@ -672,176 +255,146 @@ update_state_body(Recovery *recovery)
 	wal_state_set_members(state, &result->configuration);
 	/* The lost file may have held a floor.  During a repair the configuration may be outdated. */
 	if (state->valid_copies == 0 && may_have_floor &&
-		((body->flags & WAL_STATE_ALONE) == 0 || wal_has_set_aside(recovery->fs)))
+		((body->flags & WAL_STATE_ALONE) == 0 || wal_has_set_aside(recovery->scanner.fs)))
 		body->floor = (VoteFloor){body->term, VOTE_FLOOR_INFINITE};
 	result->state = *body;
 }
 
-/* Everything that survived now counts as flushed, including votes that were never published. */
-static Status
-record_recovered_end(Recovery *recovery)
+static void
+fill_result(Recovery *recovery)
 {
-	Status status;
-
-	update_state_body(recovery);
-	status =
-		fs_status(wal_state_write_both(recovery->fs, &recovery->state, recovery->result->log_end));
-	(void) snprintf(recovery->file, sizeof(recovery->file), WAL_STATE_NAME);
-	/* A full disk must not prevent a start.  The walwriter retries and warns. */
-	return status == RUSD_NO_ROOM ? RUSD_OK : status;
-}
-
-/* A checkpoint follows a flush, and may be newer than the position in wal/state. */
-static Status
-check_reaches_checkpoint(Recovery *recovery)
-{
-	const NodeRecovered *result = recovery->result;
-
-	if (recovery->position < result->log_begin.position)
-		return wal_recovery_damaged(recovery,
-									"the WAL ends at position %" PRIu64 ", before position %" PRIu64
-									" where a snapshot was installed",
-									recovery->position, result->log_begin.position);
-	if (result->last_index < result->applied_index)
-		return wal_recovery_damaged(recovery,
-									"the WAL ends at index %" PRIu64 " (position %" PRIu64
-									"), before the checkpoint's index %" PRIu64,
-									result->last_index, recovery->position, result->applied_index);
-	return RUSD_OK;
-}
-
-static Status
-wal_recovery_finish(Recovery *recovery)
-{
+	const WalScanner *scanner = &recovery->scanner;
 	NodeRecovered *result = recovery->result;
-	HardState *hard_state = &result->hard_state;
 
-	if (recovery->applied_term != 0 && recovery->applied_term != result->applied_term)
-		return not_repairable(
-			recovery, wal_recovery_damaged(recovery,
-										   "the entry at index %" PRIu64
-										   ", where the checkpoint ends, has term %" PRIu64
-										   " in the WAL, but term %" PRIu64 " in the checkpoint",
-										   result->applied_index, recovery->applied_term,
-										   result->applied_term));
-	/*
-	 * The log must have the entry that the commit index names, because an entry is written before a
-	 * commit index that includes it.
-	 */
-	if (hard_state->commit_index > result->last_index)
-		return wal_recovery_damaged(recovery,
-									"the WAL ends at index %" PRIu64 " (position %" PRIu64
-									"), but says that index %" PRIu64 " is committed",
-									result->last_index, recovery->position,
-									hard_state->commit_index);
-	take_commit(recovery, result->applied_index, result->applied_term);
-	recovery_use_committed_changes(result, hard_state->commit_index);
-	for (size_t i = recovery->end_first; i < recovery->end_first + recovery->end_count; i++)
+	result->hard_state = scanner->hard_state;
+	if (result->hard_state.commit_index < result->applied_index)
 	{
-		if (recovery->ends[i].last_index <= hard_state->commit_index || FAULT(replay_past_commit))
-			result->commit_position = recovery->ends[i].position;
+		result->hard_state.commit_index = result->applied_index;
+		result->hard_state.commit_term = result->applied_term;
 	}
-	Check(result->commit_position <= Max(recovery->position, result->log_begin.position));
-	result->cluster_id = recovery->newest.cluster_id;
-	result->member_id = recovery->newest.member_id;
-	result->next_sequence = recovery->names[recovery->last].sequence + 1;
-	return RUSD_OK;
+	advance_commit(recovery, result->hard_state.commit_index);
+	Check(result->commit_position <= scanner->position);
+	result->last_index = scanner->last_index;
+	result->last_term = scanner->last_term;
+	result->run_count = (uint32_t) Min(scanner->run_count, RECOVERED_RUNS);
+	for (size_t i = 0; i < result->run_count; i++)
+		result->runs[i] = scanner->runs[scanner->run_count - result->run_count + i];
+	result->cluster_id = scanner->newest.cluster_id;
+	result->member_id = scanner->newest.member_id;
+	result->next_sequence = scanner->sequence + 1;
 }
 
 static Status
 discard_unused(Recovery *recovery)
 {
-	FileOps *fs = recovery->fs;
+	const WalScanner *scanner = &recovery->scanner;
 	int result = 0;
 
-	for (size_t i = recovery->listed; result == 0 && i-- > recovery->count;)
+	for (size_t i = recovery->listed; result == 0 && i-- > scanner->count;)
 	{
 		char name[WAL_NAME_BYTES];
 
-		wal_segment_name(name, recovery->names[i].sequence, recovery->names[i].first_index);
+		wal_segment_name(name, scanner->names[i].sequence, scanner->names[i].first_index);
 		log_warn("discarding a corrupt WAL segment that was never used", LOG_TEXT("file", name));
 		recovery->result->replaced_segment = true;
-		result = fs->unlink(fs, name);
+		result = scanner->fs->unlink(scanner->fs, name);
 	}
 	return fs_status(result);
 }
 
+/* Makes the accepted WAL durable and ready for appending.  Sets `file` for an error message. */
 static Status
-wal_recovery_recover(Recovery *recovery)
+repair_tail(Recovery *recovery, char file[WAL_NAME_BYTES])
 {
-	const WalName *garbage = NULL;
+	WalScanner *scanner = &recovery->scanner;
+	NodeRecovered *result = recovery->result;
+	const WalName *last = &scanner->names[wal_scanner_find(scanner, scanner->sequence)];
+	const WalName *highest = &scanner->names[scanner->count - 1];
 	Status status;
 
-	/* check_wal_state() reads it again, once the member is known, and reports errors. */
-	(void) wal_state_read(recovery->fs, 0, 0, &recovery->state);
-	recovery->listed = recovery->count;
-	status = check_numbers(recovery);
-	if (status == RUSD_OK)
-		status = choose_last(recovery);
-	if (status == RUSD_OK)
-		status = choose_start(recovery);
-	for (size_t i = recovery->start; status == RUSD_OK && i <= recovery->last; i++)
-		status = walk_segment(recovery, i);
-	if (status == RUSD_OK)
-		status = check_end(recovery);
-	if (status == RUSD_OK)
-		status = check_wal_state(recovery);
-	if (status == RUSD_OK)
-		status = check_reaches_checkpoint(recovery);
-	if (status == RUSD_OK)
-		status = wal_recovery_finish(recovery);
-	if (status == RUSD_OK)
-		status = discard_unused(recovery);
-	/* Older segments belong to the WAL that wal_rebuild() has replaced. */
-	if (status == RUSD_OK && recovery->begins_wal && recovery->start > 0)
-		status = wal_set_aside(recovery->fs, recovery->names, recovery->start);
+	wal_segment_name(file, last->sequence, last->first_index);
+	/* The scanner has just read this segment, so any failure is an I/O error. */
+	if (wal_segment_open(&scanner->segment, file, last->sequence) != RUSD_OK ||
+		!scanner->segment.is_opened)
+		return RUSD_IO;
+	status = discard_unused(recovery);
+	if (status == RUSD_OK && recovery->replaced > 0)
+		status = wal_set_aside(scanner->fs, scanner->names, recovery->replaced);
 	if (status != RUSD_OK)
 		return status;
-	if (recovery->is_torn)
-		log_warn("discarding a torn write at the end of the WAL", LOG_TEXT("file", recovery->file),
-				 LOG_UNSIGNED("position", recovery->position));
-	if (recovery->last + 1 < recovery->count)
-		garbage = &recovery->names[recovery->count - 1];
-	status = wal_rewrite_segment(&recovery->segment, &recovery->names[recovery->last],
-								 recovery->position, garbage, recovery->result);
-	if (recovery->result->replay_position == 0)
-		recovery->result->replay_position = recovery->result->log_end;
-	return status == RUSD_OK ? record_recovered_end(recovery) : status;
+	if (scanner->is_torn)
+		log_warn("discarding a torn write at the end of the WAL", LOG_TEXT("file", file),
+				 LOG_UNSIGNED("position", scanner->position));
+	status = wal_rewrite_segment(&scanner->segment, last, scanner->position,
+								 highest != last ? highest : NULL, result);
+	if (status != RUSD_OK)
+		return status;
+	if (result->replay_position == 0)
+		result->replay_position = result->log_end;
+	/* Everything that survived now counts as flushed, including votes that were never published. */
+	update_state_body(recovery);
+	(void) snprintf(file, WAL_NAME_BYTES, WAL_STATE_NAME);
+	status = fs_status(wal_state_write_both(scanner->fs, &scanner->state, result->log_end));
+	/* A full disk must not prevent a start.  The walwriter retries and warns. */
+	return status == RUSD_NO_ROOM ? RUSD_OK : status;
+}
+
+/*
+ * Valid checksums on wrong content mean mixed-up files or a bug, which a repair would only hide.
+ * But a lost control record explains them: only it knew that a snapshot had voided entries.
+ *
+ * A WAL that does not continue the checkpoint is always repairable, as a missing segment is.  An
+ * outdated control record causes that, and no other file may prove it.
+ */
+static bool
+is_repairable(const NodeRecovered *result, WalFaultKind kind)
+{
+	return result->control_is_lost ||
+		   (kind != WAL_FAULT_FOREIGN && kind != WAL_FAULT_INVALID && kind != WAL_FAULT_TERM);
 }
 
 Status
 wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_size)
 {
-	Recovery recovery = {.fs = fs,
-						 .result = result,
-						 .message = message,
-						 .message_size = message_size,
-						 .file = WAL_FOLDER};
-	Status status;
+	Recovery recovery = {.result = result,
+						 .scanner = {.fs = fs,
+									 .has_checkpoint = true,
+									 .applied_index = result->applied_index,
+									 .applied_term = result->applied_term,
+									 .log_begin = result->log_begin,
+									 .arg = &recovery,
+									 .on_resume = recovery_on_resume,
+									 .on_entry = recovery_on_entry,
+									 .on_batch = recovery_on_batch}};
+	WalFault *fault = &recovery.scanner.fault;
+	Status status = scan_wal(&recovery);
 
-	wal_segment_init(&recovery.segment, fs);
-	status = wal_list_segments(fs, &recovery.names, &recovery.count);
-	if (status == RUSD_OK && recovery.count == 0)
-		status = RUSD_NOT_FOUND;
 	if (status == RUSD_OK)
-		status = wal_recovery_recover(&recovery);
-	/* choose_last() may have described a segment that it then discarded. */
-	if (status != RUSD_DAMAGED)
-		result->corruption[0] = '\0';
-	if (status != RUSD_DAMAGED && message_size > 0)
-		message[0] = '\0';
-	if (status == RUSD_NO_ROOM)
+	{
+		warn_about_state(&recovery);
+		fill_result(&recovery);
+		status = repair_tail(&recovery, fault->file);
+	}
+	result->corruption[0] = '\0';
+	if (status == RUSD_DAMAGED || (status == RUSD_IO && recovery.scanner.segment.is_unreadable))
+	{
+		(void) snprintf(result->corruption, sizeof(result->corruption), "%s: %s", fault->file,
+						status == RUSD_IO ? "I/O error while reading; check the disk"
+										  : fault->text);
+		(void) snprintf(message, message_size, "%s; " WAL_CORRUPT_ADVICE, result->corruption);
+		if (status == RUSD_DAMAGED && !is_repairable(result, fault->kind))
+			result->corruption[0] = '\0';
+	}
+	else if (status == RUSD_NO_ROOM)
 		(void) snprintf(message, message_size,
 						"no disk space to copy the last WAL segment: free some space");
-	if (status == RUSD_IO)
+	else if (status == RUSD_IO)
 		(void) snprintf(message, message_size,
-						"%s: I/O error; check the disk and the file permissions", recovery.file);
-	if (status == RUSD_IO && recovery.segment.is_unreadable)
-		(void) wal_recovery_damaged(&recovery, "I/O error while reading; check the disk");
-	wal_segment_destroy(&recovery.segment);
-	wal_assembly_reset(&recovery.assembly);
+						"%s: I/O error; check the disk and the file permissions", fault->file);
+	else if (message_size > 0)
+		message[0] = '\0';
+	wal_scanner_close(&recovery.scanner);
 	free(recovery.ends);
-	free(recovery.names);
 	return status;
 }
 

@@ -113,6 +113,7 @@ wal_segment_open(WalSegmentFile *segment, const char *name, uint64_t sequence)
 	segment->is_unreadable = got == -EIO;
 	if (got < 0 || bytes < 0)
 		return RUSD_IO;
+	segment->file_bytes = (uint64_t) bytes;
 	memset(headers + got, 0, sizeof(headers) - (size_t) got);
 	memcpy(&segment->prepared, headers, sizeof(WalSegmentHeader));
 	memcpy(&segment->opening, headers + WAL_OPENING_OFFSET, sizeof(WalSegmentHeader));
@@ -120,7 +121,7 @@ wal_segment_open(WalSegmentFile *segment, const char *name, uint64_t sequence)
 		return RUSD_DAMAGED;
 	segment->segment_bytes = segment->prepared.segment_bytes;
 	segment->salt = segment->prepared.salt;
-	if ((uint64_t) bytes < segment->segment_bytes)
+	if (segment->file_bytes < segment->segment_bytes)
 		return RUSD_DAMAGED;
 	segment->is_opened = wal_header_check(&segment->opening, sequence, WAL_HEADER_OPENING) &&
 						 segment->opening.salt == segment->salt &&
@@ -229,23 +230,4 @@ wal_segment_batch(WalSegmentFile *segment, uint64_t position, const WalBatchHead
 		return RUSD_END;
 	*batch = header;
 	return RUSD_OK;
-}
-
-Status
-wal_segment_scan(WalSegmentFile *segment, uint64_t *end, uint32_t *crc)
-{
-	const WalBatchHeader *batch = NULL;
-	Status status;
-
-	if (!segment->is_opened)
-		return RUSD_DAMAGED;
-	*end = segment->sequence * segment->segment_bytes + WAL_HEADER_BYTES;
-	*crc = segment->opening.previous_crc;
-	while ((status = wal_segment_batch(segment, *end, &batch)) == RUSD_OK &&
-		   batch->previous_crc == *crc)
-	{
-		*end += wal_batch_sectors(batch->length);
-		*crc = batch->crc;
-	}
-	return status == RUSD_END ? RUSD_OK : status;
 }

@@ -10,6 +10,7 @@
 
 #include "storage/wal/fragment.h"
 #include "storage/wal/recovery.h"
+#include "storage/wal/scanner.h"
 #include "storage/wal/segment.h"
 #include "storage/wal/state.h"
 #include "storage/wal/wal.h"

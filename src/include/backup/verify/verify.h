@@ -11,10 +11,11 @@
 #define VERIFY_VERIFY_H
 
 #include "backup/verify/finding.h"
+#include "base/utils/progress.h"
 #include "storage/btree/verify.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/scan.h"
-#include "storage/wal/state.h"
+#include "storage/wal/scanner.h"
 
 /* rusd --verify DIR WAL_DIR: WAL_DIR may be "". */
 extern int verify_main(int argc, char **argv);
@@ -113,24 +114,19 @@ extern void checkpoint_report(const Checkpoint *checkpoint);
 extern Finding gap_finding(const Checkpoint *checkpoint, const Gap *gap, FindingKind kind);
 
 /* ---- walscan.c ---- */
-typedef struct WalScan WalScan;
-struct WalScan
+typedef struct WalScan
 {
+	/* The caller may set on_entry, on_commit and arg.  Afterwards it holds the results. */
+	WalScanner scanner;
 	View *view;
 	const ControlRecord *control; /* NULL: there is none */
 	bool is_set_aside;            /* by a repair, so it is known to be corrupt */
-	/* Both may be NULL.  `follows`: no entry is missing since the previous call. */
-	Status (*entry)(WalScan *self, const WalRecordHeader *record, bool follows);
-	void (*commit)(WalScan *self, uint64_t index, uint64_t term);
-	/* The results.  The IDs are 0 if no segment has a valid header. */
-	uint64_t cluster_id;
-	uint64_t member_id;
-	RaftConfiguration configuration; /* in the newest opening header */
-	WalState state;
-	uint64_t last_index;
-	uint64_t last_term; /* of the last entry that was read, or 0 */
-	bool end_is_intact; /* no entry that was flushed can follow last_index */
-};
+	/* Private.  The entries of a pending fault are known when the next index has been read. */
+	WalFault *pending;
+	size_t pending_count;
+	Progress progress;
+	size_t segments_shown;
+} WalScan;
 
 /* Reads all segments, and reports their faults. */
 extern Status wal_scan(WalScan *scan);

@@ -48,6 +48,7 @@ typedef struct WalSegmentFile
 	int file; /* -1: none is open */
 	uint64_t sequence;
 	uint64_t segment_bytes;
+	uint64_t file_bytes; /* the actual size */
 	uint32_t salt;
 	bool is_opened; /* the opening header is valid, so the segment was in use */
 	/* The last wal_segment_batch() found a plausible header, whatever the checksum was. */
@@ -79,10 +80,5 @@ extern void wal_segment_destroy(WalSegmentFile *segment);
  */
 extern Status wal_segment_batch(WalSegmentFile *segment, uint64_t position,
 								const WalBatchHeader **batch);
-/*
- * Follows the checksum chain from the opening header.  Sets *end and *crc to the end and the
- * checksum of the last valid batch.  Returns RUSD_DAMAGED if the opening header is invalid.
- */
-extern Status wal_segment_scan(WalSegmentFile *segment, uint64_t *end, uint32_t *crc);
 
 #endif /* WAL_SEGMENT_H */

@@ -204,6 +204,11 @@ def test_only_a_member_with_data_is_skipped(program: str) -> None:
         wait_until(lambda: unelected.of_kind("raft"), "the member has bootstrapped")
         unelected.stop()
         check("has never seen a leader" in restore(unelected, backup, "--skip-existing", fails=True), "a member without a leader is skipped")
+        # Corruption of the second batch leaves only the bootstrap's entries readable.
+        with open(min(glob.glob(old.stored + "/wal/0*")), "r+b") as segment:
+            segment.seek(segment.read().index(b"BTCH", 4096 + 512))
+            segment.write(b"EVIL")
+        check("Nothing restored" in restore(old, backup, "--skip-existing"), "a corrupt member passes for one without a leader")
 
         waiting.flags.append("--initial-cluster-state=auto")
         waiting.launch()

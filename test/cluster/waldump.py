@@ -175,6 +175,19 @@ def test_damage(tool: str) -> None:
     with made(torn) as place:
         records(tool, place, status=1, error="the next segment proves")
 
+    def bad_opening(log: Log) -> None:
+        for index in (1, 2, 3):
+            log.batch([(PUT, index, 1, put(b"k", b"v", index))])
+            log.batch([])
+            log.open(index + 1, first_index=index + 1)
+        log.files[bad_opening.which][2048 + 20] ^= 1
+        del log.files[4]
+    for which in (2, 3):
+        bad_opening.which = which
+        with made(bad_opening) as place:
+            _, found = records(tool, place, status=1, error="the opening header is corrupt")
+            check([r["index"] for r in found] == list(range(1, bad_opening.which)), "printed: %s" % found)
+
     def nonsense(log: Log) -> None:
         log.batch([(PUT, 1, 1, b"x" * 48), (PUT, 2, 1, put(b"k", b"v", 2)), (99, 3, 1, b"")])
     with made(nonsense) as place:

@@ -79,12 +79,14 @@ UNIT_TESTS += test_scrub
 test_scrub_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
 UNIT_TESTS += test_transfer
 test_transfer_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
-UNIT_TESTS += test_wal test_wal_corruption test_wal_recovery test_wal_segments
+UNIT_TESTS += test_wal test_wal_corruption test_wal_recovery test_wal_scanner test_wal_segments
 test_wal_OBJS := $(patsubst %.c,%.o,$(wildcard src/backend/storage/wal/*.c src/backend/base/format/*.c \
 	src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c))
 test_wal_EXTRA := test/sim/simdisk.o test/unit/fixtures/wal_fixture.o
 test_wal_recovery_OBJS := $(test_wal_OBJS)
 test_wal_recovery_EXTRA := $(test_wal_EXTRA)
+test_wal_scanner_OBJS := $(test_wal_OBJS)
+test_wal_scanner_EXTRA := $(test_wal_EXTRA)
 test_wal_segments_OBJS := $(test_wal_OBJS)
 test_wal_segments_EXTRA := $(test_wal_EXTRA)
 test_wal_corruption_OBJS := $(test_wal_OBJS)

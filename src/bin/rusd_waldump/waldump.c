@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "../common/jsontext.h"
-#include "../common/walk.h"
+#include "../common/locate.h"
 #include "base/format/entry.h"
 #include "base/format/follow.h"
 #include "base/format/walformat.h"

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../common/walk.h"
+#include "../common/locate.h"
 #include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
 #include "replication/membership/force.h"

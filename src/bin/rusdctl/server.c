@@ -18,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../common/walk.h"
+#include "../common/locate.h"
 #include "base/port/filelock.h"
 #include "base/port/forbidden.h"
 #include "base/port/fs.h"

@@ -1,11 +1,11 @@
 /*
- * walk.h
+ * locate.h
  *	  Finds the data in a data directory.
  *
- * src/bin/common/walk.h
+ * src/bin/common/locate.h
  */
-#ifndef COMMON_WALK_H
-#define COMMON_WALK_H
+#ifndef COMMON_LOCATE_H
+#define COMMON_LOCATE_H
 
 /*
  * Returns the folder "member" of a data directory if it has data of rusd.  Otherwise returns the
@@ -13,4 +13,4 @@
  */
 extern const char *folder_with_data(const char *directory);
 
-#endif /* COMMON_WALK_H */
+#endif /* COMMON_LOCATE_H */

@@ -1,15 +1,15 @@
 /*
- * walk.c
+ * locate.c
  *	  Finds the data in a data directory.
  *
- * src/bin/common/walk.c
+ * src/bin/common/locate.c
  */
 #include "rusd_fe.h"
 
 #include <unistd.h>
 
+#include "locate.h"
 #include "storage/pagecache/checkpoint.h"
-#include "walk.h"
 
 const char *
 folder_with_data(const char *directory)

@@ -25,6 +25,7 @@ SET = {"ETCD_ROOT_PASSWORD": PASSWORD}
 NO_USER = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
 WARNING = "authentication is off, and any client has full access"
 CONDITION = 'rusd_condition{condition="auth-disabled"}'
+ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 
 
 def connect(node: Node) -> contextlib.closing[Client]:
@@ -162,6 +163,28 @@ def test_existing_data(program: str, ctl: str) -> None:
             auth(client, "UserGrantRole", user="root", role="root")
             auth(client, "AuthEnable")
         wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
+
+
+def test_auto_enable(program: str) -> None:
+    """--auto-enable-auth closes existing data, whoever has created root, but respects auth disable."""
+    with Node(program, FLAGS) as node:
+        with connect(node) as client:
+            client.put(b"key", b"value")
+            auth(client, "UserAdd", name="root", password="stranger")
+            client.call("Maintenance/Alarm", client.message("AlarmRequest", action=ACTIVATE, alarm=NOSPACE, memberID=1))
+        node.stop()
+        node.flags.append("--auto-enable-auth")
+        node.environment = SET
+        node.start()
+        check(accepts(node, PASSWORD) and not accepts(node, "stranger"), "the configured password does not apply")
+        with connect(node) as client:
+            client.log_in("root", PASSWORD)
+            client.call("Maintenance/Alarm", client.message("AlarmRequest", action=DEACTIVATE, alarm=NOSPACE, memberID=1))
+            check_closed(node)
+            auth(client, "AuthDisable")
+        node.stop()
+        node.start()
+        check_open_with_warning(node)
 
 
 def test_forced_and_joined(program: str) -> None:

@@ -151,6 +151,9 @@ root_password_load(bool allows_empty_path)
 	else if (text.source == NULL && has_empty_path() && !allows_empty_path && !allows_no_password())
 		text = (PasswordText){.source = "--root-password-file",
 							  .error = "the path is empty: name a file, or remove the setting"};
+	else if (text.source == NULL && config.auto_enable_auth)
+		text = (PasswordText){.source = "--auto-enable-auth",
+							  .error = "there is none: set --root-password-file"};
 	if (text.source != NULL && text.error == NULL)
 		text.error = hash_text(&text);
 	explicit_bzero(text.bytes, sizeof(text.bytes));

@@ -1135,7 +1135,7 @@ typedef struct RootAuthSetup
 {
 	uint32_t step;
 	uint64_t warn_ns; /* when to log that the feature level is still too low */
-	bool is_settled;  /* authentication is on, or the cluster is not new */
+	bool is_settled;  /* authentication is on, or is to stay off */
 } RootAuthSetup;
 
 extern void root_auth_step(Consensus *c);

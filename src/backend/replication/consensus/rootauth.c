@@ -1,13 +1,13 @@
 /*
  * rootauth.c
- *	  Enables authentication in a new cluster with the configured root password, before this member
- *	  serves clients [consensus-21].
+ *	  Enables authentication with the configured root password, before this member serves clients
+ *	  [consensus-21]: in a new cluster, and with --auto-enable-auth also for existing data.
  *
  * The entries cannot be part of the bootstrap log, which must be identical on all founding members
  * although each has its own salt and may have another password.  Instead, each member proposes the
  * entries of `user add root` and `auth enable`, one after the other.  A repeated entry changes
  * nothing, and none takes effect once authentication is on (store_verdict).  So members may race,
- * the first password wins, and a member simply starts over after a crash.
+ * one password wins, and a member simply starts over after a crash.
  *
  * src/backend/replication/consensus/rootauth.c
  */
@@ -22,24 +22,26 @@
 /* Members that start together reach the feature level well within this time. */
 #define LEVEL_WARN_NS UINT64_C(5000000000)
 
-static const AuthAction steps[] = {AUTH_USER_ADD, AUTH_ROLE_ADD, AUTH_USER_GRANT, AUTH_ENABLE};
+/* The auth revision starts at 1, and adding the user, adding the role and the grant each raise it. */
+#define NEW_AUTH_REVISION_MAX 4
 
-/*
- * Enabling authentication for existing data would lock their clients out.  The auth revision starts
- * at 1, and each step but the last raises it.  Only `auth disable` sets tokens_after.
- */
+static const AuthAction steps[] = {AUTH_USER_ADD, AUTH_USER_PASSWORD, AUTH_ROLE_ADD,
+								   AUTH_USER_GRANT, AUTH_ENABLE};
+
+/* Enabling authentication for existing data locks their clients out, so it needs the flag. */
 static bool
-cluster_is_new(const Consensus *c, const RootAuth *auth)
+should_begin(const Consensus *c, const RootAuth *auth)
 {
-	return c->append.root.revision == 1 && auth->revision <= lengthof(steps) &&
-		   auth->tokens_after == 0;
+	return c->options.auto_enable_auth ||
+		   (c->append.root.revision == 1 && auth->revision <= NEW_AUTH_REVISION_MAX);
 }
 
 static void
 propose_step(Consensus *c, AuthAction action)
 {
 	const char *name = action == AUTH_ENABLE ? "" : ROOT;
-	const char *second = action == AUTH_USER_ADD     ? c->options.root_password_hash
+	const char *second = action == AUTH_USER_ADD || action == AUTH_USER_PASSWORD
+							 ? c->options.root_password_hash
 						 : action == AUTH_USER_GRANT ? ROOT
 													 : "";
 	struct
@@ -83,13 +85,20 @@ set_up(Consensus *c, const RootAuth *auth)
 	if (c->own.requests[OWN_AUTH].is_done)
 		setup->step = (setup->step + 1) % lengthof(steps);
 	c->own.requests[OWN_AUTH].is_done = false;
-	/* Once begun, it continues even if a member without the password has accepted a write. */
+	/* In a store that has been open, any client may have created the user root. */
+	if (steps[setup->step] == AUTH_USER_PASSWORD && !c->options.auto_enable_auth)
+		setup->step++;
+	/*
+	 * Only `auth disable` sets tokens_after.  The target of a live migration has the source's users.
+	 * Once begun, the setup continues even if a member without the password has accepted a write.
+	 */
 	setup->is_settled =
 		auth->enabled != 0 || auth->tokens_after != 0 ||
-		(setup->step == 0 && !c->own.requests[OWN_AUTH].is_open && !cluster_is_new(c, auth));
+		(c->append.root.alarms & ROOT_FOLLOWS) != 0 ||
+		(setup->step == 0 && !c->own.requests[OWN_AUTH].is_open && !should_begin(c, auth));
 	if (setup->is_settled && auth->enabled != 0)
-		log_info("authentication is enabled: the configured root password applies only to a new "
-				 "cluster, and does not replace a stored one");
+		log_info("authentication is enabled: from now on, the configured root password does not "
+				 "replace the stored one");
 	if (!setup->is_settled && level_allows_auth(c) && !handover_is_leaving(c))
 		propose_step(c, steps[setup->step]);
 }
@@ -111,6 +120,7 @@ root_auth_step(Consensus *c)
 	else if (c->root_auth.is_settled &&
 			 condition_raise(own, CONDITION_AUTH_DISABLED, CONDITION_NO_DETAIL))
 		log_warn("authentication is off, and any client has full access: the configured root "
-				 "password applies only to a new cluster; run \"rusdctl user add root\" and "
+				 "password applies only to a new cluster, or with --auto-enable-auth to one "
+				 "that has never disabled it; run \"rusdctl user add root\" and "
 				 "\"rusdctl auth enable\", or remove the setting");
 }

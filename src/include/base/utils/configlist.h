@@ -153,6 +153,7 @@ RUSD_PARAM_TEXT(auth_token, "auth-token", STRING, "simple", "", HONOURED, FIXED,
 RUSD_PARAM_INT(bcrypt_cost, "bcrypt-cost", UINT, 10, 0, INT64_MAX, HONOURED, FIXED, "Password hashing cost, 4 to 31; each step doubles the time. Other values mean 10.", "")
 RUSD_PARAM_INT(auth_token_ttl, "auth-token-ttl", UINT, 300, 0, INT64_MAX, HONOURED, FIXED, "Idle lifetime of a simple token in seconds; 0: 300.", "")
 RUSD_PARAM_TEXT(root_password_file, "root-password-file", STRING, "", "", HONOURED, FIXED, "File with the root password of a new cluster, which then starts with authentication on; or set ETCD_ROOT_PASSWORD. Not in etcd.", "")
+RUSD_PARAM_BOOL(auto_enable_auth, "auto-enable-auth", false, HONOURED, FIXED, "Apply the root password to existing data too. Not in etcd.", "")
 
 /* ---- Profiling and monitoring ---- */
 RUSD_PARAM_SECTION("Profiling and monitoring", false, false)

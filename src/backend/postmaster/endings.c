@@ -220,7 +220,7 @@ helper_has_failed(int wait_status)
 
 	if (WIFSIGNALED(wait_status))
 		return WTERMSIG(wait_status) != SIGTERM;
-	return status != 0 && status != EXIT_REMOVED && status != EXIT_FORCE;
+	return status != 0 && status != EXIT_REMOVED && status != EXIT_FORCE && status != EXIT_MAY_STOP;
 }
 
 static void
@@ -265,6 +265,9 @@ child_ended(Child *child, int wait_status)
 			node.orders.must_force = true;
 			node_begin_kill(NODE_CRASHED);
 		}
+		if (ended.kind == PROC_RECONCILER && WIFEXITED(wait_status) &&
+			WEXITSTATUS(wait_status) == EXIT_MAY_STOP)
+			node.stop_delayed_ns = 0;
 		if (ended.kind == PROC_BACKEND)
 			pool_backend_ended(&ended);
 		else

@@ -6,6 +6,7 @@ SERVER_OBJS += src/backend/postmaster/health.o
 SERVER_OBJS += src/backend/postmaster/links.o
 SERVER_OBJS += src/backend/postmaster/listen.o
 SERVER_OBJS += src/backend/postmaster/logging.o
+SERVER_OBJS += src/backend/postmaster/membersfile.o
 SERVER_OBJS += src/backend/postmaster/pool.o
 SERVER_OBJS += src/backend/postmaster/postmaster.o
 SERVER_OBJS += src/backend/postmaster/queue.o

@@ -132,6 +132,7 @@ node_replace_memory(void)
 /* ==== signals ==== */
 
 static volatile sig_atomic_t got_stop; /* the signal's number */
+static volatile sig_atomic_t got_interrupt;
 static volatile sig_atomic_t got_quit;
 static volatile sig_atomic_t got_reload;
 static volatile sig_atomic_t got_inject;
@@ -175,6 +176,8 @@ on_signal(int signal, siginfo_t *info, void *context)
 	{
 		if (got_stop == 0)
 			got_stop = signal;
+		if (signal == SIGINT)
+			got_interrupt = 1;
 	}
 	else if (signal == SIGQUIT)
 		got_quit = 1;
@@ -232,6 +235,23 @@ look_for_force_request(void)
 		(void) children_signal(PROC_RECONCILER, SIGTERM);
 }
 
+/* The node keeps running until the reconciler exits with EXIT_MAY_STOP, or this ends the delay. */
+static void
+delay_stop(void)
+{
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+
+	/* Each time, because recovery replaces the memory. */
+	atomic_store(&node.shm->requests->stop_delayed, 1);
+	if (got_interrupt || (node.removed && now >= node.leave_at_ns))
+		node.stop_delayed_ns = 0;
+	else if (now >= node.stop_delayed_ns)
+	{
+		log_warn("--shutdown-quorum-wait has expired: the cluster may lose its quorum");
+		node.stop_delayed_ns = 0;
+	}
+}
+
 /* Handles the signals that have come since the last call. */
 static void
 signals_take(void)
@@ -251,7 +271,12 @@ signals_take(void)
 				 LOG_TEXT("signal", got_stop == SIGTERM  ? "terminated"
 									: got_stop == SIGINT ? "interrupt"
 														 : "hangup"));
+		if (got_stop == SIGTERM && node.state == NODE_RUN && config.shutdown_quorum_wait != 0)
+			node.stop_delayed_ns =
+				clock_os.monotonic_ns(&clock_os) + (uint64_t) config.shutdown_quorum_wait;
 	}
+	if (node.stop_delayed_ns != 0)
+		delay_stop();
 	if (got_reload)
 	{
 		got_reload = 0;
@@ -438,8 +463,10 @@ run_node(void)
 int
 postmaster_main(void)
 {
-	int exit_status = logging_begin() ? run_node() : 1;
+	int exit_status;
 
+	members_file_load();
+	exit_status = logging_begin() ? run_node() : 1;
 	/* Scripts that start a server and follow its log see by this line that nothing more comes. */
 	if (exit_status != 0 && exit_status != EXIT_QUIT)
 		log_at(LOG_FATAL, "the node has failed", LOG_INTEGER("exit-status", exit_status));
@@ -484,10 +511,12 @@ wait_ms(void)
 	uint64_t now;
 
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
-		!links_missing && !node.removed)
+		!links_missing && !node.removed && node.stop_delayed_ns == 0)
 	{
 		if (logging_is_missing() || pool_has_queued())
 			return HOUSEKEEPING_MS;
+		if (*config.members_file != '\0')
+			return MEMBERS_FILE_LOOK_MS;
 		if (!tls_in_use())
 			return LOG_LOOK_MS;
 		return CERTIFICATES_LOOK_S * 1000;
@@ -639,6 +668,7 @@ wait_for_events(const sigset_t *while_waiting)
 	}
 	node_free_dead_slots();
 	look_now_and_then();
+	members_file_look();
 	endings_kill_named();
 	endings_see_removal();
 	orders_pass();
@@ -823,7 +853,7 @@ postmaster_advance(void)
 				node_enter(NODE_DRAIN, config_request_limit_ns() + NS_PER_S);
 				advance_stop();
 			}
-			else if (config_is_auto())
+			else if (config_is_auto() && node.stop_signal == 0)
 				restart_if_removed();
 			return true;
 		case NODE_DRAIN:

@@ -273,6 +273,7 @@ typedef struct Node
 	StartupOrders orders;       /* for the next startup process */
 	bool has_force_request;     /* of "rusdctl force-new-cluster", which the reconciler checks */
 	int stop_signal;            /* SIGTERM, SIGINT or SIGHUP, if one has asked for a stop */
+	uint64_t stop_delayed_ns;   /* until when that signal is not acted on; 0: no delay */
 	bool removed;               /* its cluster has removed this member */
 	uint64_t leave_at_ns;       /* when the node stops because it was removed; 0: never */
 	int exit_status;            /* of the program, if the node ends by itself and not by a signal */
@@ -298,6 +299,14 @@ extern bool node_stop_is_wanted(void);
  */
 extern void node_free_slot(uint32_t slot);
 extern void node_free_dead_slots(void);
+
+/* ---- membersfile.c: both functions do nothing without --members-file ---- */
+#define MEMBERS_FILE_LOOK_MS 1000
+
+/* Sets config.initial_cluster.  An unusable file is logged, and leaves the last list or "". */
+extern void members_file_load(void);
+/* Repeats that when it is due, and passes a change on.  Call it after every wait. */
+extern void members_file_look(void);
 
 /* ---- health.c ---- */
 /* A helper has died or could not be forked.  `kind` is a ProcKind or CONDITION_LOGGER. */

@@ -69,6 +69,17 @@ is_page(const NetHttp *http, const char *path)
 	return strncmp(http->target, path, length) == 0 && strchr("/?", http->target[length]) != NULL;
 }
 
+static bool
+has_parameter(const NetHttp *http, const char *parameter)
+{
+	size_t length = strlen(parameter);
+
+	for (const char *at = strchr(http->target, '?'); at != NULL; at = strchr(at + 1, '&'))
+		if (strncmp(at + 1, parameter, length) == 0 && strchr("&", at[1 + length]) != NULL)
+			return true;
+	return false;
+}
+
 /* Fills the body, and returns the HTTP status. */
 static int
 monitor_page(Responder *responder, const NetHttp *http)
@@ -78,7 +89,9 @@ monitor_page(Responder *responder, const NetHttp *http)
 	char text[CONDITION_TEXT_BYTES];
 
 	condition_describe(CONDITION_WAITING_TO_START, CONDITION_NO_DETAIL, text);
-	if (is_page(http, "/livez"))
+	if (is_page(http, "/livez") ||
+		(responder->state->awaits_bootstrap && is_page(http, "/readyz") &&
+		 has_parameter(http, "allow=bootstrap")))
 		(void) snprintf(body, BODY_BYTES, "ok\n");
 	else if (is_page(http, "/conditions"))
 		(void) snprintf(body, BODY_BYTES, "%s: %s\n", text, reason);

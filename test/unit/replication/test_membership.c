@@ -2,7 +2,7 @@
  * test_membership.c
  *	  The parsers of probes and declared lists, and the setting aside of a removed member's files.
  *
- * The simulator tests the decisions (test/sim/auto.c).
+ * The simulator tests the decisions (test/sim/auto.c), except those of a census.
  *
  * test/unit/replication/test_membership.c
  */
@@ -12,6 +12,7 @@
 
 #include "../../sim/simdisk.h"
 #include "replication/membership/candidate.h"
+#include "replication/membership/census.h"
 #include "replication/membership/olddata.h"
 #include "replication/membership/probe.h"
 #include "storage/store/declared.h"
@@ -98,7 +99,7 @@ assert_reports_equal(const ProbeReport *a, const ProbeReport *b)
 static void
 an_accepted_probe_reads_back(void **state)
 {
-	static ProbeReport sent = {PROBE_REMOVED, 1,           UINT64_MAX, 3, 4, 5, 6, 7, 8, 9,
+	static ProbeReport sent = {PROBE_REMOVED, 1,           UINT64_MAX, 3, 4, 5, 6, 7, 8, 9, 10,
 							   "a name",      "more\ntext"};
 	static ProbeReport got, again;
 	static char text[PROBE_RESPONSE_BYTES];
@@ -246,13 +247,14 @@ static void
 probes_of_older_versions_are_read(void **state)
 {
 	static const char old[] = "leader 1 2 3 4 5 6";
-	static ProbeReport report = {.revision = 9, .flags = 9};
+	static ProbeReport report = {.revision = 9, .flags = 9, .file_digest = 9};
 	ProbeRequest request = probe_request_decode((Bytes){(const uint8_t *) old, strlen(old)});
 
 	(void) state;
 	assert_true(request.removed_id == 6 && request.revision == 0);
 	assert_true(probe_report_decode("member 1 2 3 4 5 6 7\nname\n", &report));
 	assert_true(report.last_index == 7 && report.revision == 0 && report.flags == 0);
+	assert_int_equal(report.file_digest, 0);
 }
 
 static CandidateAction
@@ -301,6 +303,129 @@ a_candidate_joins_neither_of_two_histories(void **state)
 	assert_int_equal(invite(&candidate, 10, 3 * minute), CANDIDATE_JOIN);
 }
 
+/* [membership-12] */
+static void
+only_a_member_without_a_cluster_awaits_bootstrap(void **state)
+{
+	static const ProbeReport running = {.state = PROBE_MEMBER, .cluster_id = 1};
+	static DeclaredList list;
+	static Candidate seed = {.list = &list, .report = {.member_id = 5, .name = "a"}};
+	static Candidate other = {.list = &list, .report = {.member_id = 6, .name = "b"}};
+	const uint64_t minute = UINT64_C(60000000000);
+	char error[DECLARED_ERROR_BYTES];
+
+	(void) state;
+	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
+	run_round(&seed, NULL, minute);
+	assert_false(candidate_awaits_bootstrap(&seed, 2 * minute));
+	assert_false(candidate_awaits_bootstrap(&other, minute));
+	run_round(&other, NULL, minute);
+	assert_false(candidate_awaits_bootstrap(&other, minute));
+	assert_true(candidate_awaits_bootstrap(&other, 2 * minute));
+	other.sign[0] = 'x';
+	assert_false(candidate_awaits_bootstrap(&other, 2 * minute));
+	other.sign[0] = '\0';
+	other.has_obstacle = true;
+	run_round(&other, NULL, 2 * minute);
+	assert_false(candidate_awaits_bootstrap(&other, 3 * minute));
+	run_round(&other, NULL, 3 * minute);
+	assert_true(candidate_awaits_bootstrap(&other, 4 * minute));
+	/* A member with data is not forgotten when it stops. */
+	run_round(&other, &running, 4 * minute);
+	run_round(&other, NULL, 5 * minute);
+	assert_false(candidate_awaits_bootstrap(&other, 6 * minute));
+}
+
+/*
+ * One letter for each member.  A digit is a voter that stays, with that file digest.  The others are
+ * t: terminating, -: silent, w: a witness, j: a joining learner.  The first `listed` are in the file.
+ */
+static const Census *
+census_of(const char *members, uint32_t own, uint32_t listed)
+{
+	static Census census;
+
+	census = (Census){.own_id = own + 1, .first_id = 1, .count = (uint32_t) strlen(members)};
+	for (uint32_t i = 0; i < census.count; i++)
+	{
+		char letter = members[i];
+		bool stays = letter >= '0' && letter <= '9';
+
+		census.members[i] = (CensusMember){.id = i + 1,
+										   .role = letter == 'w'   ? CENSUS_WITNESS
+												   : letter == 'j' ? CENSUS_JOINING
+																   : CENSUS_VOTER,
+										   .presence = stays           ? PRESENCE_STAYING
+													   : letter == 't' ? PRESENCE_STOPPING
+																	   : PRESENCE_SILENT,
+										   .file_digest = stays ? (uint64_t) (letter - '0') : 9,
+										   .is_listed = i < listed};
+	}
+	return &census;
+}
+
+/* [membership-10] */
+static void
+a_file_is_declared_when_the_voters_agree(void **state)
+{
+	static const struct
+	{
+		const char *members;
+		uint32_t own, listed;
+		const char *objection;
+	} cases[] = {
+		{"111", 0, 3, NULL},
+		{"112", 0, 3, "different file"},
+		{"1tttt", 0, 1, NULL},
+		{"1tt--", 0, 1, NULL},
+		{"1tttt", 0, 2, NULL},           /* a listed member restarts at the same time */
+		{"-11tt", 1, 3, NULL},           /* the first member is down */
+		{"122", 0, 1, "different file"}, /* the members to be removed have seen a rollback */
+		{"1--", 0, 3, "majority"},
+		{"1-", 0, 2, "majority"},
+		{"001", 2, 3, "majority"}, /* members without a file abstain */
+		{"011", 2, 3, NULL},
+		{"11wj", 0, 2, NULL},
+		{"111", 2, 1, "only a voter"},
+		{"111", 0, 0, "replace them all"},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		const char *objection =
+			census_objects_to_file(census_of(cases[i].members, cases[i].own, cases[i].listed), 1);
+
+		if (cases[i].objection == NULL
+				? objection != NULL
+				: objection == NULL || !strstr(objection, cases[i].objection))
+			fail_msg("%s: %s", cases[i].members, objection != NULL ? objection : "no objection");
+	}
+}
+
+/* [membership-11] */
+static void
+a_member_stops_unless_the_quorum_needs_it(void **state)
+{
+	static const struct
+	{
+		const char *members;
+		uint32_t own;
+		bool may_stop;
+	} cases[] = {
+		{"t", 0, true},     {"11t", 2, true},   {"1-t", 2, false},   {"t1-", 0, false},
+		{"1tt", 1, false},  {"111tt", 4, true}, {"11ttt", 2, false}, {"1t", 1, false},
+		{"ttt", 0, true},   {"ttt", 1, false},  {"-tt", 1, false},   {"1tw", 1, true},
+		{"-tw", 1, false},  {"1jj", 1, false},  {"11j", 2, true},    {"111jj", 3, true},
+		{"11tjj", 2, true}, {"1--", 3, true}, /* a read replica */
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+		if (census_allows_stop(census_of(cases[i].members, cases[i].own, 0)) != cases[i].may_stop)
+			fail_msg("%s: wrong decision for member %u", cases[i].members, cases[i].own);
+}
+
 int
 main(void)
 {
@@ -314,6 +439,9 @@ main(void)
 		cmocka_unit_test(data_of_another_history_are_kept),
 		cmocka_unit_test(probes_of_older_versions_are_read),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),
+		cmocka_unit_test(only_a_member_without_a_cluster_awaits_bootstrap),
+		cmocka_unit_test(a_file_is_declared_when_the_voters_agree),
+		cmocka_unit_test(a_member_stops_unless_the_quorum_needs_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

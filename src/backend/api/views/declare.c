@@ -13,6 +13,7 @@
 
 #include "admin.pb-c.h"
 #include "api/services/services.h"
+#include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "storage/store/declared.h"
 
@@ -140,6 +141,7 @@ admin_declare(RpcCall *call)
 	const Rusdpb__DeclareRequest *request = call->request;
 	Declaration *declaration = arena_zalloc(&call->arena, sizeof(*declaration));
 	char *error = arena_alloc(&call->arena, DECLARED_ERROR_BYTES);
+	uint64_t file_digest = atomic_load(&call->rpc->shm->requests->members_file_digest);
 
 	if (declaration == NULL || error == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -149,6 +151,13 @@ admin_declare(RpcCall *call)
 	if (!request->show && !request->clear &&
 		!declared_parse(request->list, &declaration->roster.list, error))
 		return call_answer_failure(call, INVALID_ARGUMENT, error);
+	/* The members would undo any other list within seconds. */
+	if (!request->show && file_digest != 0 &&
+		file_digest != declared_digest(&declaration->roster.list))
+		return call_answer_failure(
+			call, INVALID_ARGUMENT,
+			"rusd: this member's --members-file has another list: change that "
+			"file on all members instead");
 	call->state = declaration;
 	return call_go_on(call, declare_step);
 }

@@ -227,6 +227,7 @@ config_reload(void)
 		log_warn("could not reload the configuration", LOG_TEXT("error", error));
 		return status;
 	}
+	next.initial_cluster = config.initial_cluster; /* it follows --members-file */
 	config = next;
 	return log_set_level(config.log_level);
 }

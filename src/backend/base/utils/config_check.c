@@ -363,6 +363,20 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 
 /* Checks of parameters that go together, or exclude each other. */
 static bool
+check_auto_flags(const Config *of, char error[CONFIG_ERROR_SIZE])
+{
+	bool has_file = *of->members_file != '\0';
+
+	if ((has_file || of->shutdown_quorum_wait != 0) &&
+		strcmp(of->initial_cluster_state, "auto") != 0)
+		return refuse(error, "--%s needs --initial-cluster-state=auto",
+					  has_file ? "members-file" : "shutdown-quorum-wait");
+	if (has_file && config_is_set("initial-cluster") && *of->initial_cluster != '\0')
+		return refuse(error, "--members-file and --initial-cluster are mutually exclusive");
+	return true;
+}
+
+static bool
 check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
 	bool has_command = *of->archive_command != '\0';
@@ -384,7 +398,7 @@ check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 		return refuse(error, "--name must be valid UTF-8 (set to \"%s\")", of->name);
 	if (strlen(of->name) > 255)
 		return refuse(error, "--name must have at most 255 bytes");
-	if (!check_logs(of, error))
+	if (!check_logs(of, error) || !check_auto_flags(of, error))
 		return false;
 	if (has_command && has_directory)
 		return refuse(error, "--archive-command and --archive-dir are mutually exclusive");

@@ -37,7 +37,11 @@ auto_initial_list(void)
 
 	if (list->count == 0 && !declared_parse(config.initial_cluster, list, error))
 	{
-		log_error("invalid --initial-cluster", LOG_TEXT("error", error));
+		if (*config.members_file != '\0')
+			log_error(
+				"this member cannot bootstrap or join a cluster without a usable --members-file");
+		else
+			log_error("invalid --initial-cluster", LOG_TEXT("error", error));
 		_exit(EXIT_STOP);
 	}
 	return list;
@@ -134,6 +138,12 @@ probe_next(Candidate *candidate)
 		probe_any(target->urls, target->url_count, NULL, probe_timeout_ms(), report, error);
 
 	candidate_take_report(candidate, status == RUSD_OK ? report : NULL, error);
+	if (status != RUSD_OK && !candidate_is_seed(candidate))
+		candidate->has_obstacle |=
+			!probe_found_no_process(target->urls[target->url_count - 1], error);
+	/* [membership-9] The file may shrink, so that the seed no longer probes that member. */
+	if (candidate->has_seen_data && candidate_is_seed(candidate) && *config.members_file != '\0')
+		sign_remember();
 }
 
 static void
@@ -207,7 +217,10 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 		/* Queued calls come before the next probe, which may block in the resolver. */
 		for (int ms = action == CANDIDATE_WAIT ? SLEEP_MS : 0;
 			 call.request.cluster_id == 0 && waiting_sleep(ms, &call); ms = 0)
+		{
 			sign_in_call(&call, call_sign);
+			candidate->has_seen_data |= call.member_urls[0] != '\0';
+		}
 		now_ns = clock_os.monotonic_ns(&clock_os);
 		update_signs(candidate, call_sign);
 		*join = (NodeBootstrap){.cluster_id = call.request.cluster_id,
@@ -226,6 +239,7 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 			candidate->report.member_id = draw_candidate_id();
 		if (force_is_requested(my_fs))
 			force_settle(my_fs, false, "this member was removed from its cluster");
+		waiting_set_awaits_bootstrap(candidate_awaits_bootstrap(candidate, now_ns));
 		waiting_publish(&candidate->report, candidate->reason);
 	}
 	waiting_end();

@@ -58,6 +58,12 @@ waiting_publish(const ProbeReport *report, const char *reason)
 	send_state(state);
 }
 
+void
+waiting_set_awaits_bootstrap(bool awaits)
+{
+	current_state()->awaits_bootstrap = awaits;
+}
+
 bool
 waiting_sleep(int ms, WaitingCall *call)
 {
@@ -74,6 +80,7 @@ void
 waiting_end(void)
 {
 	current_state()->reason[0] = '\0';
+	current_state()->awaits_bootstrap = false;
 	send_state(current_state());
 }
 
@@ -84,6 +91,7 @@ waiting_channel_open(void)
 
 	waiting_channel_close(false, false);
 	current_state()->reason[0] = '\0';
+	current_state()->awaits_bootstrap = false;
 	if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, ends) != 0)
 	{
 		log_error("could not create a socket pair", LOG_ERRNO(errno));

@@ -128,6 +128,7 @@ candidate_take_report(Candidate *c, const ProbeReport *report, const char *error
 	const char *text = "does not respond: ";
 	Sighting sighting = report == NULL ? SIGHTING_SILENCE : judge_report(c, report, &text);
 
+	c->has_seen_data |= report != NULL && report->state != PROBE_EMPTY;
 	c->running[c->next] =
 		report != NULL && report->state == PROBE_MEMBER ? PROBE_HISTORY(report) : (ProbeHistory){0};
 	if (sighting == SIGHTING_LEADER)
@@ -171,6 +172,10 @@ end_round(Candidate *c, uint64_t now_ns)
 		c->empty_rounds = 0;
 	else
 		c->empty_rounds = c->has_changed ? 1 : c->empty_rounds + 1;
+	if (c->sighting > SIGHTING_SILENCE || c->has_obstacle)
+		c->quiet_ns = 0;
+	else if (c->quiet_ns == 0)
+		c->quiet_ns = now_ns;
 	/* Of two members that have each seen a sign, neither must only point to the other. */
 	if (objection != NULL && (c->sighting == SIGHTING_EMPTY || c->sighting == SIGHTING_SIGN))
 		(void) snprintf(c->finding, sizeof(c->finding), "%.600s%s%.90s", objection,
@@ -186,9 +191,21 @@ end_round(Candidate *c, uint64_t now_ns)
 		now_ns +
 		(candidate_is_seed(c) && c->sighting <= SIGHTING_SILENCE ? SEED_ROUND_NS : OTHER_ROUND_NS);
 	c->next = c->empty_count = 0;
-	c->has_changed = false;
+	c->has_changed = c->has_obstacle = false;
 	c->has_round = true;
 	c->sighting = SIGHTING_EMPTY;
+}
+
+/*
+ * [membership-12] A rolling update must be able to replace the members of a cluster that has never
+ * started, but must not continue past a member that fails to join a running one.  It replaces the seed
+ * last, so the seed need not pass, and a cluster that cannot bootstrap is never ready as a whole.
+ */
+bool
+candidate_awaits_bootstrap(const Candidate *c, uint64_t now_ns)
+{
+	return !candidate_is_seed(c) && own_objection(c) == NULL && !c->has_seen_data &&
+		   c->quiet_ns != 0 && now_ns - c->quiet_ns >= 2 * leader_silence_ns();
 }
 
 CandidateAction
@@ -254,6 +271,7 @@ CandidateAction
 candidate_take_request(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
 {
 	c->leader_ns = c->bootstrap_ns = now_ns + leader_silence_ns();
+	c->has_seen_data = true;
 	note_caller(c, PROBE_HISTORY(request), now_ns);
 	if (!may_join(c, request, now_ns) || !c->has_round)
 		return CANDIDATE_WAIT;

@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "base/ipc/control.h"
+#include "base/ipc/requests.h"
 #include "base/port/crc32c.h"
 #include "base/utils/config.h"
 #include "replication/history/awaited.h"
@@ -86,6 +87,9 @@ probe_report_running(const Shm *shm, ProbeReport *report)
 	shm_root_read(shm, &root);
 	report->revision = (uint64_t) root.revision;
 	report->flags = identity.history.origin != 0 ? PROBE_RESTORED : 0;
+	if (atomic_load(&shm->requests->stop_delayed) != 0)
+		report->flags |= PROBE_STOPPING;
+	report->file_digest = atomic_load(&shm->requests->members_file_digest);
 	return true;
 }
 
@@ -129,10 +133,10 @@ probe_report_encode(const ProbeReport *report, char text[PROBE_RESPONSE_BYTES])
 {
 	(void) snprintf(text, PROBE_RESPONSE_BYTES,
 					"%s %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64
-					" %" PRIx64 " %" PRIx64 " %" PRIx64 "\n%.*s\n%s",
+					" %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 "\n%.*s\n%s",
 					state_names[report->state], report->token, report->member_id,
 					report->cluster_id, report->history_id, report->leader_id, report->last_term,
-					report->last_index, report->revision, report->flags,
+					report->last_index, report->revision, report->flags, report->file_digest,
 					(int) strcspn(report->name, "\n"), report->name, report->extra);
 }
 
@@ -141,7 +145,8 @@ probe_report_decode(const char *text, ProbeReport *report)
 {
 	uint64_t *const numbers[] = {&report->token,      &report->member_id, &report->cluster_id,
 								 &report->history_id, &report->leader_id, &report->last_term,
-								 &report->last_index, &report->revision,  &report->flags};
+								 &report->last_index, &report->revision,  &report->flags,
+								 &report->file_digest};
 	size_t length = strcspn(text, " ");
 	int state = 0;
 

@@ -60,3 +60,24 @@ probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, 
 			return RUSD_OK;
 	return RUSD_IO;
 }
+
+bool
+probe_url_resolves(const ConfigUrl *url)
+{
+	char error[RESOLVE_ERROR_BYTES];
+	struct addrinfo *found = config_url_resolve(url, error);
+
+	if (found == NULL)
+		return false;
+	resolve_free(found);
+	return true;
+}
+
+bool
+probe_found_no_process(const char *last_url, const char *error)
+{
+	ConfigUrl url;
+
+	return strstr(error, strerror(ECONNREFUSED)) != NULL ||
+		   (config_urls(last_url, &url, 1) == 1 && !probe_url_resolves(&url));
+}

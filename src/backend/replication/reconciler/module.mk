@@ -1,1 +1,2 @@
 SERVER_OBJS += src/backend/replication/reconciler/reconciler.o
+SERVER_OBJS += src/backend/replication/reconciler/survey.o

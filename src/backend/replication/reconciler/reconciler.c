@@ -25,10 +25,13 @@
 #include "replication/peer/probe.h"
 #include "replication/reconciler/reconciler.h"
 #include "storage/wal/recovery.h"
+#include "survey.h"
 
 #define NS_PER_MS UINT64_C(1000000)
 #define BUSY_MS 50
 #define IDLE_MS 200
+/* The pause between two rounds of probes to all voters. */
+#define SURVEY_NS (1000 * NS_PER_MS)
 /* An ordinary join is over sooner, and is neither a condition nor worth a warning. */
 #define PENDING_NS (5000 * NS_PER_MS)
 #define LOG_AGAIN_NS (30000 * NS_PER_MS)
@@ -85,19 +88,6 @@ peer_objects(const ProbeReport *own, const ProbeReport *peer, char refusal[FORCE
 	return true;
 }
 
-static Status
-read_next_member(PageAccess *access, uint64_t after, StoreMember *member)
-{
-	Snapshot snapshot;
-	Status status = snapshot_pin(access, &snapshot);
-
-	if (status != RUSD_OK)
-		return status;
-	status = store_next_member(&snapshot, after, member);
-	snapshot_unpin(&snapshot);
-	return status;
-}
-
 /* Returns true if the member runs.  An objection outlasts silence, which may be a forced restart. */
 static bool
 check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, ForceCheck *check)
@@ -142,7 +132,7 @@ peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
 
 	check->has_silence = check->has_stalled = false;
 	for (uint64_t after = 0, bit = 1;
-		 (status = read_next_member(access, after, &member)) == RUSD_OK; bit <<= 1)
+		 (status = survey_next_member(access, after, &member)) == RUSD_OK; bit <<= 1)
 	{
 		bool runs = member.id == own->member_id ||
 					(!member.is_witness && check_peer(own, &member, bit, check));
@@ -273,26 +263,76 @@ carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
 	reconcile_take(reconciler, action, status == RUSD_OK ? report : NULL, error);
 }
 
-static void
-report_problem(const char *problem)
+/* A problem that becomes a condition, and is logged now and then, if it lasts. */
+typedef struct Pending
 {
-	static uint64_t since_ns, log_again_ns;
+	Condition condition;
+	const char *warning;
+	const char *resolved;
+	uint64_t since_ns;
+	uint64_t log_again_ns;
+} Pending;
+
+/* `problem` is empty if there is none. */
+static void
+report_pending(Pending *pending, const char *problem)
+{
 	uint64_t now = reconciler_now();
 
 	if (*problem == '\0')
 	{
-		since_ns = log_again_ns = 0;
-		if (condition_clear(my_area, CONDITION_MEMBERSHIP_PENDING))
-			log_info("this member no longer waits for a membership change");
+		pending->since_ns = pending->log_again_ns = 0;
+		if (condition_clear(my_area, pending->condition))
+			log_info(pending->resolved);
 		return;
 	}
-	if (since_ns == 0)
-		since_ns = now;
-	if (now - since_ns < PENDING_NS || now < log_again_ns)
+	if (pending->since_ns == 0)
+		pending->since_ns = now;
+	if (now - pending->since_ns < PENDING_NS || now < pending->log_again_ns)
 		return;
-	log_again_ns = now + LOG_AGAIN_NS;
-	(void) condition_raise(my_area, CONDITION_MEMBERSHIP_PENDING, CONDITION_NO_DETAIL);
-	log_warn("the members differ from the declared list", LOG_TEXT("reason", problem));
+	pending->log_again_ns = now + LOG_AGAIN_NS;
+	(void) condition_raise(my_area, pending->condition, CONDITION_NO_DETAIL);
+	log_warn(pending->warning, LOG_TEXT("reason", problem));
+}
+
+static void
+report_problem(const char *problem)
+{
+	static Pending pending = {.condition = CONDITION_MEMBERSHIP_PENDING,
+							  .warning = "the members differ from the declared list",
+							  .resolved = "this member no longer waits for a membership change"};
+
+	report_pending(&pending, problem);
+}
+
+/* A stopping member's file may be outdated, so it only waits to be let go. */
+static void
+survey_if_due(Reconciler *reconciler, PageAccess *access, ProposalWriter *writer)
+{
+	static Pending pending = {.condition = CONDITION_MEMBERS_FILE_PENDING,
+							  .warning = "--members-file is not in force",
+							  .resolved = "--members-file is in force"};
+	static uint64_t due_ns;
+
+	if (reconciler_now() < due_ns)
+		return;
+	if (atomic_load(&my_shm->requests->stop_delayed) != 0)
+	{
+		if (survey_allows_stop(access, reconciler_now()))
+			_exit(EXIT_MAY_STOP);
+	}
+	else if (*config.members_file != '\0')
+	{
+		ReconcileAction action;
+		const char *problem = survey_members_file(access, reconciler->initial, &action);
+
+		if (action.kind == RECONCILE_PROPOSE && carry_out_change(reconciler, writer, &action))
+			problem = NULL;
+		report_pending(&pending, problem != NULL ? problem : "");
+	}
+	else
+		return;
+	due_ns = reconciler_now() + SURVEY_NS;
 }
 
 /*
@@ -307,7 +347,7 @@ initial_list_is_stale(const Reconciler *reconciler)
 	uint32_t voters = 0;
 
 	if (initial == NULL || initial->count == 0 || !config.allow_bootstrap ||
-		strcmp(initial->members[0].name, config.name) != 0)
+		*config.members_file != '\0' || strcmp(initial->members[0].name, config.name) != 0)
 		return false;
 	(void) shm_configuration_read(my_shm, &members);
 	for (uint32_t i = 0; i < members.member_count; i++)
@@ -423,6 +463,7 @@ reconciler_main(void)
 			carry_out_probe(reconciler, &action);
 		report_problem(reconciler->problem);
 		report_stale_list(reconciler);
+		survey_if_due(reconciler, &access, &writer);
 		is_clean = is_clean || delete_old_data(&reconciler->control);
 		if (!has_acted)
 			reconciler_sleep(reconciler->problem[0] != '\0' ? BUSY_MS : IDLE_MS);

@@ -45,6 +45,7 @@ RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", WARNING, NONE, "waiting f
 RUSD_CONDITION(WAITING_TO_START, "waiting-to-start", UNREADY, NONE, "waiting for other members before it can start")
 RUSD_CONDITION(AUTH_DISABLED, "auth-disabled", WARNING, NONE, "authentication is off although a root password is configured: run rusdctl auth enable, or remove the setting")
 RUSD_CONDITION(MEMBERSHIP_PENDING, "membership-pending", WARNING, NONE, "the members differ from the declared list: see rusdctl member declare and the server log")
+RUSD_CONDITION(MEMBERS_FILE_PENDING, "members-file-pending", WARNING, NONE, "--members-file is unusable or differs from the declared list: see the server log")
 RUSD_CONDITION(INITIAL_CLUSTER_STALE, "initial-cluster-stale", WARNING, NONE, "--initial-cluster lacks members of this cluster, which is unsafe if this member loses its volume: update the flag and restart")
 RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has stopped: see the server log")
 RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive or member/snap/db: see the server log")

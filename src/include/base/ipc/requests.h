@@ -107,6 +107,10 @@ typedef struct ShmRequests
 	_Atomic uint32_t frames_stuck;
 	/* An order of the postmaster to raft.  1: make another member the leader.  2: stop. */
 	cache_aligned _Atomic uint32_t stop_wanted;
+	/* Written by the postmaster.  1 once it has delayed a shutdown for --shutdown-quorum-wait. */
+	_Atomic uint32_t stop_delayed;
+	/* Written by the postmaster: declared_digest() of the list in --members-file; 0 if there is none. */
+	_Atomic uint64_t members_file_digest;
 	/*
 	 * The postmaster writes the next two fields.  They have the values of --warning-apply-duration
 	 * and --warning-unary-request-duration.  If the first option is 0, slow_apply_ns is 1, and

@@ -14,7 +14,7 @@
 
 /*
  * Durations are in nanoseconds, but heartbeat_interval and election_timeout in milliseconds.
- * Strings are never NULL.  data_dir and initial_cluster are never empty.
+ * Strings are never NULL.  data_dir is never empty, nor is initial_cluster without members_file.
  *
  * config_parse() fills the struct before any fork.  Later only the values with RELOAD in
  * configlist.h can change, at SIGHUP.

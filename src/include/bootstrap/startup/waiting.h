@@ -22,6 +22,7 @@
 typedef struct WaitingState
 {
 	char reason[WAITING_REASON_BYTES]; /* empty: the member does not wait */
+	bool awaits_bootstrap;             /* /readyz?allow=bootstrap passes */
 	char response[PROBE_RESPONSE_BYTES];
 } WaitingState;
 
@@ -35,6 +36,8 @@ typedef struct WaitingCall
 /* ---- the child that waits ---- */
 /* Begins to wait, or changes what is reported.  Logs `reason` if it is new, and every 30 seconds. */
 extern void waiting_publish(const ProbeReport *report, const char *reason);
+/* Takes effect with the next waiting_publish(), and lasts until waiting_end(). */
+extern void waiting_set_awaits_bootstrap(bool awaits);
 /*
  * Sleeps until a call arrives, but at most for `ms`.  Returns true and fills *call if one has
  * arrived.  With NULL, it ignores calls.

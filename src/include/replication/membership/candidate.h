@@ -42,7 +42,9 @@ typedef struct Candidate
 	const DeclaredList *list; /* --initial-cluster, which need not have this member */
 	ProbeReport report;       /* this member's own; member_id is the candidate id */
 
-	/* The caller may set these three at any time. */
+	/* The caller may set these five at any time. */
+	bool has_seen_data;  /* a member with data has connected or responded */
+	bool has_obstacle;   /* in this round, a probe has failed although a process may listen */
 	char last_write[48]; /* ", no write after TIME" for the data of a removed member; or empty */
 	bool is_ordered;     /* by "rusdctl bootstrap", which overrides signs */
 	char sign[CANDIDATE_REASON_BYTES]; /* of an earlier cluster, such as an archive; or empty */
@@ -50,6 +52,7 @@ typedef struct Candidate
 	char reason[CANDIDATE_REASON_BYTES]; /* why it waits */
 
 	uint64_t bootstrap_ns; /* not before */
+	uint64_t quiet_ns;     /* since when the other members are empty or absent; 0: they are not */
 	uint64_t leader_ns;    /* until then the reason is that of a leader's probe */
 	uint64_t round_ns;     /* when the next round begins */
 	uint32_t next;         /* the index in the list that this round has reached */
@@ -78,6 +81,8 @@ typedef enum CandidateAction
 extern void candidate_begin(Candidate *candidate, uint64_t now_ns);
 /* May this member ever bootstrap? */
 extern bool candidate_is_seed(const Candidate *candidate);
+/* Does this member pass /readyz?allow=bootstrap? */
+extern bool candidate_awaits_bootstrap(const Candidate *candidate, uint64_t now_ns);
 /* Returns CANDIDATE_WAIT, CANDIDATE_PROBE, CANDIDATE_ASK or CANDIDATE_BOOTSTRAP. */
 extern CandidateAction candidate_step(Candidate *candidate, uint64_t now_ns);
 /* If there is no response, `report` is NULL and `error` says why. */

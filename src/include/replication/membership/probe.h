@@ -32,6 +32,7 @@ typedef enum ProbeState
 #define PROBE_SAW_CLUSTER 2 /* it is empty, but has seen a sign of an earlier cluster */
 #define PROBE_FORBIDS 4     /* it has --allow-bootstrap=false */
 #define PROBE_FORCED 8      /* only in a request: the history has been forced */
+#define PROBE_STOPPING 0x80 /* it delays its shutdown for --shutdown-quorum-wait */
 
 /* The response.  A number is 0 if it does not apply or is not known. */
 typedef struct ProbeReport
@@ -46,6 +47,7 @@ typedef struct ProbeReport
 	uint64_t last_index;
 	uint64_t revision;
 	uint64_t flags;
+	uint64_t file_digest; /* declared_digest() of a running member's --members-file */
 	char name[PROBE_NAME_BYTES];
 	char extra[PROBE_EXTRA_BYTES]; /* any text, such as the report for a takeover from etcd */
 } ProbeReport;

@@ -20,4 +20,12 @@ extern Status probe_send(const ConfigUrl *url, const ProbeRequest *request, int 
 extern Status probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
 						int timeout_ms, ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
 
+/* Blocks while the resolver works. */
+extern bool probe_url_resolves(const ConfigUrl *url);
+/*
+ * After probe_any() has failed with `error`: was the connection refused, or is the host name unknown?
+ * Any other failure, such as a timeout or a TLS error, may come from a member with data.
+ */
+extern bool probe_found_no_process(const char *last_url, const char *error);
+
 #endif /* PEER_PROBE_H */

@@ -9,6 +9,8 @@
 
 /* The exit status with which it asks the postmaster to restart the node as a new cluster. */
 #define EXIT_FORCE 6
+/* The exit status with which it ends the delay of --shutdown-quorum-wait. */
+#define EXIT_MAY_STOP 9
 
 does_not_return extern void reconciler_main(void);
 

@@ -57,6 +57,9 @@ must_check extern bool declared_parse(const char *text, DeclaredList *list,
 /* Returns the index of the declared member with this URL, or DECLARED_NONE. */
 extern int declared_find_url(const DeclaredList *list, const char *url);
 
+/* A checksum for comparing lists.  It is never 0. */
+extern uint64_t declared_digest(const DeclaredList *list);
+
 /* list->count is 0 if the cluster has no list.  `state` may be NULL. */
 extern Status store_read_declared(const Snapshot *snapshot, DeclaredList *list,
 								  DeclaredState *state);

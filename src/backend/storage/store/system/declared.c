@@ -12,6 +12,7 @@
 #include <stdarg.h>
 
 #include "../store_int.h"
+#include "base/port/crc32c.h"
 #include "base/port/fault.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -129,6 +130,14 @@ declared_parse(const char *text, DeclaredList *list, char error[DECLARED_ERROR_B
 									  used == 0 ? "" : ",", member->name, member->urls[i]);
 	}
 	return true;
+}
+
+uint64_t
+declared_digest(const DeclaredList *list)
+{
+	size_t length = strlen(list->text);
+
+	return (uint64_t) (length + 1) << 32 | crc32c(0, list->text, length);
 }
 
 /* ---- the record ---- */

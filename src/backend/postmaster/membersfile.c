@@ -1,0 +1,109 @@
+/*
+ * membersfile.c
+ *	  Keeps config.initial_cluster equal to --members-file.
+ *
+ * Only the postmaster reads the file, by its path each time, so a swapped symbolic link is followed
+ * and no sandbox needs access.  Children inherit the list.  The two that act on it, the reconciler and
+ * a waiting startup process, are restarted when it changes.
+ *
+ * src/backend/postmaster/membersfile.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/ipc/requests.h"
+#include "base/port/largestatic.h"
+#include "base/utils/log.h"
+#include "bootstrap/startup/waiting.h"
+#include "postmaster_int.h"
+#include "storage/store/declared.h"
+
+static uint64_t digest;         /* of the list; 0 while the file is unusable */
+static bool children_are_stale; /* they may have inherited an earlier list */
+
+/* Returns NULL, or why the file cannot be read.  Line ends become commas. */
+static const char *
+members_file_read(char text[DECLARED_BYTES])
+{
+	/* [pm-1] Opening a FIFO would block. */
+	int file = open(config.members_file, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	const char *error = NULL;
+	struct stat about;
+	ssize_t length = 0;
+
+	if (file < 0)
+		return strerror(errno);
+	if (fstat(file, &about) != 0 || !S_ISREG(about.st_mode))
+		error = "it is not a regular file";
+	else if ((length = read(file, text, DECLARED_BYTES)) < 0)
+		error = strerror(errno);
+	else if (length == DECLARED_BYTES)
+		error = "it is too long";
+	else if (memchr(text, '\0', (size_t) length) != NULL)
+		error = "it contains a NUL byte";
+	(void) close(file);
+	if (error != NULL)
+		return error;
+	text[length] = '\0';
+	for (char *end = text; (end = strpbrk(end, "\r\n")) != NULL;)
+		*end = ',';
+	return NULL;
+}
+
+void
+members_file_load(void)
+{
+	static char logged[DECLARED_ERROR_BYTES];
+	char *current = *LARGE_STATIC(char[DECLARED_BYTES]);
+	DeclaredList *list = LARGE_STATIC(DeclaredList);
+	char text[DECLARED_BYTES], invalid[DECLARED_ERROR_BYTES];
+	const char *error;
+
+	if (*config.members_file == '\0')
+		return;
+	/* Even if it is empty: the default list would let an empty member bootstrap alone. */
+	config.initial_cluster = current;
+	error = members_file_read(text);
+	if (error == NULL && !declared_parse(text, list, invalid))
+		error = invalid;
+	if (error != NULL && strcmp(error, logged) != 0)
+		log_warn("cannot use --members-file: the declared list stays as it is",
+				 LOG_TEXT("path", config.members_file), LOG_TEXT("error", error));
+	(void) snprintf(logged, sizeof(logged), "%s", error != NULL ? error : "");
+	digest = error == NULL ? declared_digest(list) : 0;
+	if (error != NULL || strcmp(list->text, current) == 0)
+		return;
+	log_info("read --members-file", LOG_TEXT("list", list->text));
+	memcpy(current, list->text, strlen(list->text) + 1);
+	children_are_stale = node.shm != NULL;
+}
+
+void
+members_file_look(void)
+{
+	static uint64_t due_ns;
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+
+	if (*config.members_file == '\0')
+		return;
+	if (now_ns >= due_ns)
+	{
+		due_ns = now_ns + MEMBERS_FILE_LOOK_MS * NS_PER_MS;
+		members_file_load();
+	}
+	/* Each time, because recovery replaces the memory. */
+	atomic_store(&node.shm->requests->members_file_digest, digest);
+	if (!children_are_stale)
+		return;
+	if (node.state == NODE_RUN)
+		(void) children_signal(PROC_RECONCILER, SIGTERM);
+	else if (node.state == NODE_STARTUP && waiting_receive() != NULL)
+		node_begin_kill(NODE_CRASHED);
+	else
+		return;
+	children_are_stale = false;
+}

@@ -182,7 +182,7 @@ typedef struct RangeWalk
 	bool newest; /* the view sees exactly the cells with RECORD_LIVE */
 	bool descending;
 	/*
-	 * The caller knows how many items there are.  So walk_next() need not look for the end of the
+	 * The caller knows how many items there are.  So walk_next_item() need not look for the end of the
 	 * interval.
 	 */
 	bool known;
@@ -206,7 +206,7 @@ extern void walk_begin(RangeWalk *walk, const Snapshot *snapshot, Bytes key, Byt
  * Returns RUSD_END if there are no more items, and RUSD_AGAIN if *walk->left is 0.  walk_begin() sets
  * no such limit.
  */
-extern Status walk_next(RangeWalk *walk, RangeItem *item);
+extern Status walk_next_item(RangeWalk *walk, RangeItem *item);
 /*
  * Returns false if the interval is empty (KV-23).  If the interval has no end, sets *has_to to
  * false and leaves *to unchanged.

@@ -123,7 +123,7 @@ compare_interval(IntervalCompare *state, const Snapshot *snapshot, const Op *com
 	}
 	state->walk.left = left;
 	*holds = true;
-	while (*holds && (status = walk_next(&state->walk, &item)) == RUSD_OK)
+	while (*holds && (status = walk_next_item(&state->walk, &item)) == RUSD_OK)
 	{
 		state->any = true;
 		limit_spend(left, Min(item.value_length, compare->value.length) / BYTES_PER_LOOK);

@@ -242,7 +242,7 @@ count_walk_step(KeyCount *count, uint64_t *left)
 	Status status;
 
 	walk->left = &unused;
-	while ((status = walk_next(walk, &item)) == RUSD_OK)
+	while ((status = walk_next_item(walk, &item)) == RUSD_OK)
 		count->keys++;
 	walk->left = NULL;
 	*left -= sample - unused;

@@ -177,7 +177,7 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 	living->has_found = false;
 	for (;;)
 	{
-		Status status = walk_next(&living->walk, item);
+		Status status = walk_next_item(&living->walk, item);
 
 		if (status != RUSD_OK)
 			return status;

@@ -477,7 +477,7 @@ static inline Status
 range_walk_next(RangeReader *reader, RangeItem *item)
 {
 	reader->walk.left = reader->left;
-	return walk_next(&reader->walk, item);
+	return walk_next_item(&reader->walk, item);
 }
 
 /*

@@ -420,7 +420,7 @@ walk_step(RangeWalk *walk, RangeItem *item)
 }
 
 Status
-walk_next(RangeWalk *walk, RangeItem *item)
+walk_next_item(RangeWalk *walk, RangeItem *item)
 {
 	Status status = walk_step(walk, item);
 

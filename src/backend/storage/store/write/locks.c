@@ -200,7 +200,7 @@ search_holder(Store *store, const LockQueue *queue, LockEntry *holder)
 	store_building(store, &snapshot);
 	walk_begin(&walk, &snapshot, queue->prefix, end, store->state.revision + 1, 0, true, false);
 	walk.left = &left;
-	while ((status = walk_next(&walk, &item)) == RUSD_OK)
+	while ((status = walk_next_item(&walk, &item)) == RUSD_OK)
 		if (item.create_revision < oldest.create_revision)
 			oldest = item;
 	if (status == RUSD_END &&

@@ -130,7 +130,7 @@ directory_has_lease(const Snapshot *snapshot, Bytes key, bool *has)
 			   false);
 	for (int i = 0; i < NEIGHBOURS && !*has && status == RUSD_OK; i++)
 	{
-		status = walk_next(&walk, &item);
+		status = walk_next_item(&walk, &item);
 		*has = status == RUSD_OK && item.lease != 0;
 	}
 	return status == RUSD_END ? RUSD_OK : status;

@@ -381,7 +381,7 @@ taker_save(const char *path)
 static Status
 add_versions(BoltFile *file)
 {
-	Progress progress = progress_begin("copying", file->bytes.length);
+	Progress progress = progress_begin_plain("copying", file->bytes.length);
 	uint64_t bytes = 0;
 	BoltCursor cursor;
 	Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_KEY]);

@@ -45,7 +45,7 @@ $(COMPLETIONS_H): $(COMPLETIONS)
 	done > $@
 $(BUILD)/fe/src/bin/rusdctl/options.o: $(COMPLETIONS_H)
 
-$(BUILD)/rusdctl: $(RUSDCTL_OBJS) $(BUILD)/librusd_fe.a $(LINKING)
-	$(call link_program,$(TOOL_LIBS) $(CRYPTO_LIBS))
+$(BUILD)/rusdctl: $(RUSDCTL_OBJS) $(BUILD)/librusd.a $(LINKING)
+	$(call link_program,-Xlinker --as-needed $(SERVER_LIBS))
 
 PROGRAMS += $(BUILD)/rusdctl

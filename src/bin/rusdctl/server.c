@@ -736,7 +736,7 @@ dbfile_open(BoltFile *file, const char *path)
 	if (status == RUSD_OK && file->digest != NULL)
 	{
 		Bytes bytes = file->bytes;
-		Progress progress = progress_begin("checking", bytes.length);
+		Progress progress = progress_begin_plain("checking", bytes.length);
 		Digest *digest = digest_begin();
 
 		if (digest == NULL)

@@ -165,7 +165,7 @@ snapshot_run_status(int argc, char **argv)
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot status requires exactly one argument");
 	dbfile_open(&file, resolve_snapshot(argv[0], scratch_directory()));
-	progress = progress_begin("reading", file.bytes.length);
+	progress = progress_begin_plain("reading", file.bytes.length);
 	result = bolt_first(&cursor, &file, NULL);
 	while (result == RUSD_OK)
 	{
@@ -604,7 +604,7 @@ snapshot_receive(Client *client, int64_t deadline, const char **why)
 {
 	Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-	Progress progress = progress_begin("saving", 0);
+	Progress progress = progress_begin_plain("saving", 0);
 	Rpc *stream = rpc_open(client, &snapshot_method);
 	bool is_late = false;
 	const char *text;

@@ -62,13 +62,6 @@ ctl_complain(const char *format, ...)
 	fputc('\n', stderr);
 }
 
-void
-check_failed(const char *condition, const char *file, int line)
-{
-	fprintf(stderr, "rusdctl: check failed: %s (%s:%d)\n", condition, file, line);
-	abort();
-}
-
 /* ---- memory: a list that lives as long as the program, the newest first ---- */
 
 typedef struct Kept

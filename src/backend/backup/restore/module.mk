@@ -8,7 +8,3 @@ SERVER_OBJS += src/backend/backup/restore/spill.o
 SERVER_OBJS += src/backend/backup/restore/sort.o
 SERVER_OBJS += src/backend/backup/restore/keys.o
 SERVER_OBJS += src/backend/backup/restore/target.o
-
-TOOL_COMMON_OBJS += src/backend/backup/restore/archive.o
-TOOL_COMMON_OBJS += src/backend/backup/restore/role.o
-TOOL_COMMON_OBJS += src/backend/backup/restore/target.o

@@ -1,6 +1,6 @@
 /*
  * target.c
- *	  Finds out whether the target of a restore has a member.  Shared with rusdctl.
+ *	  Finds out whether the target of a restore has a member.
  *
  * src/backend/backup/restore/target.c
  */

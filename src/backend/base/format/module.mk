@@ -4,9 +4,3 @@ SERVER_OBJS += src/backend/base/format/membership.o
 SERVER_OBJS += src/backend/base/format/ops.o
 SERVER_OBJS += src/backend/base/format/part.o
 SERVER_OBJS += src/backend/base/format/walformat.o
-
-TOOL_COMMON_OBJS += src/backend/base/format/entry.o
-TOOL_COMMON_OBJS += src/backend/base/format/follow.o
-TOOL_COMMON_OBJS += src/backend/base/format/ops.o
-TOOL_COMMON_OBJS += src/backend/base/format/part.o
-TOOL_COMMON_OBJS += src/backend/base/format/walformat.o

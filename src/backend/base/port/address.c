@@ -4,11 +4,7 @@
  *
  * src/backend/base/port/address.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <arpa/inet.h>
 #include <net/if.h>

@@ -6,11 +6,7 @@
  *
  * src/backend/base/port/clock.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #ifdef RUSD_INJECT
 #include <sys/mman.h>

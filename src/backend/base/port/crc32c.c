@@ -19,11 +19,7 @@
  *
  * src/backend/base/port/crc32c.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include "base/port/crc32c.h"
 

@@ -11,11 +11,7 @@
  *
  * src/backend/base/port/dns.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 /* The functions that Debian 12 has are deprecated in Debian 13, where others take their place. */
 #define CARES_NO_DEPRECATED

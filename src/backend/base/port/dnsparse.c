@@ -6,11 +6,7 @@
  *
  * src/backend/base/port/dnsparse.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #define CARES_NO_DEPRECATED
 #include <ares.h>

@@ -4,11 +4,7 @@
  *
  * src/backend/base/port/filelock.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <fcntl.h>
 #include <poll.h>

@@ -4,11 +4,7 @@
  *
  * src/backend/base/port/forbidden.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>

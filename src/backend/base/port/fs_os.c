@@ -4,11 +4,7 @@
  *
  * src/backend/base/port/fs_os.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -10,11 +10,3 @@ SERVER_OBJS += src/backend/base/port/forbidden.o
 SERVER_OBJS += src/backend/base/port/scratch.o
 SERVER_OBJS += src/backend/base/port/thread.o
 SERVER_OBJS += src/backend/base/port/mapped.o
-
-TOOL_COMMON_OBJS += src/backend/base/port/clock.o
-TOOL_COMMON_OBJS += src/backend/base/port/crc32c.o
-TOOL_COMMON_OBJS += src/backend/base/port/filelock.o
-TOOL_COMMON_OBJS += src/backend/base/port/fs_os.o
-TOOL_COMMON_OBJS += $(RESOLVE_OBJS)
-TOOL_COMMON_OBJS += src/backend/base/port/forbidden.o
-TOOL_COMMON_OBJS += src/backend/base/port/scratch.o

@@ -5,11 +5,7 @@
  *
  * src/backend/base/port/resolve.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <arpa/nameser.h>
 #include <strings.h>

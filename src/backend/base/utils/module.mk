@@ -21,12 +21,5 @@ SERVER_OBJS += src/backend/base/utils/status.o
 SERVER_OBJS += src/backend/base/utils/units.o
 SERVER_OBJS += src/backend/base/utils/utf8.o
 
-TOOL_COMMON_OBJS += src/backend/base/utils/arena.o
-TOOL_COMMON_OBJS += src/backend/base/utils/progress.o
-TOOL_COMMON_OBJS += src/backend/base/utils/spelling.o
-TOOL_COMMON_OBJS += src/backend/base/utils/status.o
-TOOL_COMMON_OBJS += src/backend/base/utils/units.o
-TOOL_COMMON_OBJS += src/backend/base/utils/utf8.o
-
 # The log with all that it calls, for the tests that link only a part of the server.
 LOG_OBJS := $(addprefix src/backend/base/utils/,log.o loglimit.o logline.o status.o units.o utf8.o) src/backend/base/port/clock.o

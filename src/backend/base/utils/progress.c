@@ -4,20 +4,14 @@
  *
  * src/backend/base/utils/progress.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <unistd.h>
 
 #include "base/port/clock.h"
+#include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "base/utils/units.h"
-#ifndef FRONTEND
-#include "base/utils/log.h"
-#endif
 
 #define NS_PER_S UINT64_C(1000000000)
 /* Progress is shown only if the work takes longer than this. */
@@ -29,6 +23,15 @@ Progress
 progress_begin(const char *what, uint64_t all)
 {
 	return (Progress){.what = what, .all = all, .began_ns = clock_os.monotonic_ns(&clock_os)};
+}
+
+Progress
+progress_begin_plain(const char *what, uint64_t all)
+{
+	Progress progress = progress_begin(what, all);
+
+	progress.is_plain = true;
+	return progress;
 }
 
 void
@@ -48,12 +51,10 @@ progress_show(Progress *progress, uint64_t done)
 	if (at_terminal)
 		(void) fprintf(stderr, "\r%s [%-50.*s] %d%% of %s ", progress->what, percent / 2,
 					   "--------------------------------------------------", percent, size);
-	else
-#ifdef FRONTEND
+	else if (progress->is_plain)
 		(void) fprintf(stderr, "%s: %d%% of %s\n", progress->what, percent, size);
-#else
+	else
 		log_info(progress->what, LOG_INTEGER("percent", percent), LOG_TEXT("of", size));
-#endif
 }
 
 void

@@ -6,11 +6,7 @@
  *
  * src/backend/base/utils/status.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 typedef struct StatusInfo
 {

@@ -6,11 +6,7 @@
  *
  * src/backend/base/utils/units.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include "base/utils/units.h"
 

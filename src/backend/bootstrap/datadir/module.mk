@@ -4,5 +4,3 @@ SERVER_OBJS += src/backend/bootstrap/datadir/staging.o
 SERVER_OBJS += src/backend/bootstrap/datadir/waldir.o
 SERVER_OBJS += src/backend/bootstrap/datadir/versionrepair.o
 SERVER_OBJS += src/backend/bootstrap/datadir/snapdb.o
-
-TOOL_COMMON_OBJS += src/backend/bootstrap/datadir/snapdb.o

@@ -11,11 +11,7 @@
  *
  * src/backend/bootstrap/datadir/snapdb.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <fcntl.h>
 

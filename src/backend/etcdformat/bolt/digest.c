@@ -4,11 +4,7 @@
  *
  * src/backend/etcdformat/bolt/digest.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <openssl/evp.h>
 

@@ -3,8 +3,3 @@ SERVER_OBJS += src/backend/etcdformat/bolt/read.o
 SERVER_OBJS += src/backend/etcdformat/bolt/record.o
 SERVER_OBJS += src/backend/etcdformat/bolt/schema.o
 SERVER_OBJS += src/backend/etcdformat/bolt/write.o
-
-TOOL_COMMON_OBJS += src/backend/etcdformat/bolt/digest.o
-TOOL_COMMON_OBJS += src/backend/etcdformat/bolt/read.o
-TOOL_COMMON_OBJS += src/backend/etcdformat/bolt/record.o
-TOOL_COMMON_OBJS += src/backend/etcdformat/bolt/schema.o

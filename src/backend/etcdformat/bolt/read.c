@@ -8,11 +8,7 @@
  *
  * src/backend/etcdformat/bolt/read.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <fcntl.h>
 #include <stdarg.h>

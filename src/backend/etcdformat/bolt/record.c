@@ -6,11 +6,7 @@
  *
  * src/backend/etcdformat/bolt/record.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include "etcdformat/bolt/record.h"
 

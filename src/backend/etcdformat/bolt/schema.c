@@ -4,11 +4,7 @@
  *
  * src/backend/etcdformat/bolt/schema.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <endian.h>
 

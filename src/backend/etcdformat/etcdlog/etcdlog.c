@@ -12,11 +12,7 @@
  *
  * src/backend/etcdformat/etcdlog/etcdlog.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,3 +1,1 @@
 SERVER_OBJS += src/backend/etcdformat/etcdlog/etcdlog.o
-
-TOOL_COMMON_OBJS += src/backend/etcdformat/etcdlog/etcdlog.o

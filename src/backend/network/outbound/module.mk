@@ -1,3 +1,2 @@
 SERVER_OBJS += src/backend/network/outbound/outbound.o
 
-TOOL_COMMON_OBJS += src/backend/network/outbound/outbound.o

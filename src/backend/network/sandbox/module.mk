@@ -1,4 +1,2 @@
 SERVER_OBJS += src/backend/network/sandbox/sandbox.o
 SERVER_OBJS += src/backend/network/sandbox/confine.o
-
-TOOL_COMMON_OBJS += src/backend/network/sandbox/sandbox.o

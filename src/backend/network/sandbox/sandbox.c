@@ -4,11 +4,7 @@
  *
  * src/backend/network/sandbox/sandbox.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <fcntl.h>
 #include <linux/fiemap.h>

@@ -3,7 +3,3 @@ SERVER_OBJS += src/backend/replication/witness/record.o
 SERVER_OBJS += src/backend/replication/witness/store.o
 SERVER_OBJS += src/backend/replication/witness/talk.o
 SERVER_OBJS += src/backend/replication/witness/wire.o
-
-TOOL_COMMON_OBJS += src/backend/replication/witness/record.o
-TOOL_COMMON_OBJS += src/backend/replication/witness/store.o
-TOOL_COMMON_OBJS += src/backend/replication/witness/wire.o

@@ -19,6 +19,3 @@ SERVER_OBJS += src/backend/storage/pagecache/release.o
 SERVER_OBJS += src/backend/storage/pagecache/space.o
 SERVER_OBJS += src/backend/storage/pagecache/tables.o
 SERVER_OBJS += src/backend/storage/pagecache/version.o
-
-TOOL_COMMON_OBJS += src/backend/storage/pagecache/control.o
-TOOL_COMMON_OBJS += src/backend/storage/pagecache/version.o

@@ -8,11 +8,7 @@
  *
  * src/backend/storage/pagecache/version.c
  */
-#ifdef FRONTEND
-#include "rusd_fe.h"
-#else
 #include "rusd.h"
-#endif
 
 #include <fcntl.h>
 

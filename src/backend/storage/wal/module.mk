@@ -14,8 +14,3 @@ SERVER_OBJS += src/backend/storage/wal/scanner.o
 SERVER_OBJS += src/backend/storage/wal/segment.o
 SERVER_OBJS += src/backend/storage/wal/state.o
 SERVER_OBJS += src/backend/storage/wal/writer.o
-
-TOOL_COMMON_OBJS += src/backend/storage/wal/scanner.o
-TOOL_COMMON_OBJS += src/backend/storage/wal/segment.o
-TOOL_COMMON_OBJS += src/backend/storage/wal/state.o
-TOOL_COMMON_OBJS += src/backend/storage/wal/fragment.o

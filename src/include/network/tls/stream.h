@@ -23,8 +23,7 @@
  * TLS may have to write before it can read, so a read does not always wait for input.  A Stream
  * belongs to one process and one thread.  These functions do not log, read no parameters and do not
  * block.  The only exception is the look-up of names that tls.h describes (check_address).  Tools
- * can use all of it too: they are compiled with FRONTEND, and link librusd_fe.a, -lssl and
- * -lcrypto.
+ * can use all of it too.
  *
  * src/include/network/tls/stream.h
  */

@@ -334,7 +334,7 @@ extern const char *http_get(const char *endpoint, const char *path, ConnectOptio
  */
 extern const char *diagnose_endpoint(const char *endpoint, ConnectOptions *options);
 
-/* ==== server.c: interrupts, other programs, and data without a server ==== */
+/* ==== support.c: interrupts and other programs ==== */
 
 /*
  * Returns a descriptor that becomes readable, and stays so, when SIGINT, SIGTERM or SIGHUP comes.
@@ -357,6 +357,8 @@ extern bool program_has_ended(const Program *program);
  * the status is not 0, *error says why, in Go's words.
  */
 extern int program_end(Program *program, const char **error);
+
+/* ==== offline.c: files and stopped members ==== */
 
 /* Runs rusd in place of this program.  `arguments` begin with "rusd" and end with NULL. */
 does_not_return extern void server_become(const char *const *arguments);

@@ -1,8 +1,8 @@
 # What the tests of real processes need besides the programs (README here).
 
-# Builds the server with injection points, next to the plain one.
-inject-build: $(if $(INJECT),$(BUILD)/rusd)
-	+@$(if $(INJECT),,$(MAKE) --no-print-directory INJECT=1 $(BUILD)-inject/rusd)
+# Builds the server and rusdctl with injection points, next to the plain ones.
+inject-build: $(if $(INJECT),$(BUILD)/rusd $(BUILD)/rusdctl)
+	+@$(if $(INJECT),,$(MAKE) --no-print-directory INJECT=1 $(BUILD)-inject/rusd $(BUILD)-inject/rusdctl)
 .PHONY: inject-build
 
 # The server, with forbidden actions attempted each time that a process enters its sandbox.
@@ -10,6 +10,9 @@ $(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(BUILD)/src/backend/
 	$(call link_program,-Xlinker --wrap=confine $(SERVER_LIBS))
 
 $(BUILD)/test/cluster/tls_pem: $(BUILD)/test/cluster/tls_pem.o $(BUILD)/librusd.a $(LINKING)
+	$(call link_program,$(SERVER_LIBS))
+
+$(BUILD)/restore_with: $(BUILD)/test/cluster/restore_with.o $(BUILD)/librusd.a $(LINKING)
 	$(call link_program,$(SERVER_LIBS))
 
 # rusd's resolver as a program.

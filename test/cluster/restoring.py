@@ -87,7 +87,7 @@ def test_compacted_store_keeps_its_size(program: str) -> None:
             check(restored.hash().hash == client.hash().hash, "the hashes differ")
             check(restored.range(keys[0], revision=compacted).kvs[0].value == b"old", "the replaced version is lost")
         # rusdctl always passes the default quota, which is too large to fill here.
-        output = subprocess.check_output([new.program, "--restore", "backup", "", "0", "", "0", "0", "--data-dir=other", "--quota-backend-bytes=100000"],
+        output = subprocess.check_output([os.path.dirname(new.program) + "/restore_with", "backup", "--data-dir=other", "--quota-backend-bytes=100000"],
                                          cwd=new.directory, stderr=subprocess.STDOUT, text=True)
         check("exceeds the default quota" in output, "no warning: " + output)
 

@@ -95,7 +95,7 @@ class World:
         before = [digest(directory) for directory in inputs]
         done = self.run(*words, "-w", "json")
         check(before == [digest(directory) for directory in inputs], "%s has modified its input" % words[0])
-        if done.returncode == 1 and re.fullmatch(r"Error: .*\n", done.stderr) and not re.search("rusd (was|has)", done.stderr):
+        if done.returncode == 1 and re.fullmatch(r"Error: .*\n", done.stderr):
             return {"status": "error", "error": done.stderr}
         check(done.stderr == "", "%s: %s" % (words, done.stderr))
         report = json.loads(done.stdout)
@@ -116,8 +116,8 @@ class World:
         argv = node.argv()
         words = [w for flag in ("--name", "--initial-cluster", "--initial-advertise-peer-urls") if flag in argv
                  for w in (flag, argv[argv.index(flag) + 1])]
-        # Unlike rusdctl, the server's own command takes a segment size.  Small segments are cheap to copy.
-        done = subprocess.run([self.server, "--restore", backup, "", "0", "", "0", "0", "--data-dir", node.data, FLAGS[0], *words],
+        # Unlike rusdctl, this program takes a segment size.  Small segments are cheap to copy.
+        done = subprocess.run([os.path.dirname(self.server) + "/restore_with", backup, "--data-dir", node.data, FLAGS[0], *words],
                               capture_output=True, text=True, timeout=5 * PATIENCE, check=False)
         check(done.returncode == 0, done.stderr)
 
@@ -595,14 +595,13 @@ def test_full_disk_leaves_nothing(world: World) -> None:
 
 
 def test_interrupt_leaves_nothing(world: World) -> None:
-    """rusd blocks on the password file, which is a pipe."""
+    """The command blocks on the password file, which is a pipe."""
     pipe, output = world.path(), world.path()
     os.mkfifo(pipe)
     with subprocess.Popen([world.ctl, "salvage", "--data-dir", world.single, "--root-password-file", pipe, output],
                           stderr=subprocess.PIPE) as process, open(pipe, "wb"):
         check(os.path.exists(output + ".part"), "the output is not being written")
         process.send_signal(signal.SIGINT)
-        # Standard error ends only when rusd has ended too.
         check(b"interrupted" in process.communicate(timeout=5 * PATIENCE)[1] and process.returncode == 5, "exit status %s" % process.returncode)
     check(os.listdir(os.path.dirname(output)) == [], "an interrupt leaves a file")
 

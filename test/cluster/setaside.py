@@ -184,11 +184,11 @@ def test_interrupted() -> None:
         for call in ("mkdirat", "/^symlink", "/^rename"):
             for count in itertools.count(1):
                 before = inodes(node)
-                done = content.run("strace", "-e", "inject=%s:signal=KILL:when=%d" % (call, count), RUSD, "--set-aside", "--data-dir", node.data)
+                done = content.run("strace", "-e", "inject=%s:signal=KILL:when=%d" % (call, count), CTL, "set-aside", "--data-dir", node.data, "-w", "json")
                 if done.returncode != 0 and os.path.exists(os.path.join(node.stored, "setting-aside")):
                     node.launch()
                     check(node.wait() == 1 and "set-aside did not finish" in node.log()[-2], "it starts after %s %d" % (call, count))
-                path = done.stdout.rstrip("\0") if done.returncode == 0 else set_aside(node)["path"]
+                path = json.loads(done.stdout)["path"] if done.returncode == 0 else set_aside(node)["path"]
                 check(before <= inodes(node), "a file is lost after %s %d" % (call, count))
                 content.told(CTL, "verify", "--data-dir", path)
                 content.told(CTL, "snapshot", "restore", path + "/member/snap/db", "--data-dir", node.data, *node.flags)

@@ -296,9 +296,8 @@ def test_undone_at_each_step(has_wal_dir: bool) -> None:
         def undo_is_killed(injection: str) -> bool:
             node.start()
             kill(node)
-            # rusdctl passes no variables on.
-            done = subprocess.run([RUSD, "--undo-takeover", "--data-dir", node.data], env=content.ENVIRONMENT | {"RUSD_INJECT": injection},
-                                  capture_output=True, check=False)
+            done = subprocess.run([RUSD + "ctl", "undo-takeover", "--data-dir", node.data, "--discard-writes"],
+                                  env=content.ENVIRONMENT | {"RUSD_INJECT": injection}, capture_output=True, check=False)
             check(done.returncode in (0, -signal.SIGKILL), "undo-takeover: %r" % done.stderr)
             return done.returncode != 0
         for _ in kill_points(["takeover-undo"], undo_is_killed):

@@ -58,7 +58,7 @@ def refused(node: Node, text: str) -> str:
     return found[0]
 
 
-def test_does_not_vote(program: str) -> None:
+def test_does_not_vote(program: str, ctl: str) -> None:
     """Only two members have a write.  The former leader loses it, and must not elect the third."""
     with running(program, 3, TIMERS_MS) as (cluster, (corrupt, intact, lagging)):
         crash(lagging)
@@ -73,9 +73,9 @@ def test_does_not_vote(program: str) -> None:
         check(cluster.leader() is None and set_aside(corrupt), "a leader without the write was elected")
         crash(corrupt)
         # The offline tools must not take the checkpoint for the whole member.
-        export = subprocess.run([program, "--export", "--data-dir", corrupt.data], capture_output=True, timeout=PATIENCE)
+        export = subprocess.run([ctl, "snapshot", "save", corrupt.directory + "/backup", "--data-dir", corrupt.data], capture_output=True, timeout=PATIENCE)
         check(export.returncode == 1 and b"has not finished repairing its WAL" in export.stderr, "a backup without the write was saved")
-        report = subprocess.run([program, "--verify", corrupt.data, ""], capture_output=True, timeout=PATIENCE)
+        report = subprocess.run([ctl, "verify", "--data-dir", corrupt.data], capture_output=True, timeout=PATIENCE)
         check(b"a WAL repair has not finished" in report.stdout, "verify calls the member intact")
         # The floor survives a restart, and the loss of the state file.
         Path(corrupt.stored, "wal", "state").unlink()

@@ -176,41 +176,32 @@ member_files_write(Bytes input)
 
 /* ---- findings ---- */
 
-static FILE *real_stdout;
-static char *report;
-static size_t report_length;
-
 void
 findings_begin(void)
 {
-	if (real_stdout == NULL)
+	static bool is_open;
+
+	if (!is_open)
 		Check(log_open("panic", "console", "stderr") == RUSD_OK);
-	real_stdout = stdout;
-	stdout = open_memstream(&report, &report_length);
-	Check(stdout != NULL);
+	is_open = true;
 }
 
 uint32_t
 findings_end(void)
 {
+	Findings *findings = report_end(RUSD_OK, 0, 0);
 	uint32_t kinds = 0;
 
-	Check(fclose(stdout) == 0);
-	stdout = real_stdout;
-	for (size_t at = 0; at < report_length;)
+	for (size_t i = 0; i < findings->count; i++)
 	{
-		FindingHeader header;
+		const Finding *finding = &findings->items[i];
 
-		Check(report_length - at >= sizeof(header));
-		memcpy(&header, report + at, sizeof(header));
-		Check(header.magic == FINDING_MAGIC && header.kind < FINDING_RESULT &&
-			  header.scope <= SCOPE_ENTRIES && header.lengths[1] > 0);
-		at += sizeof(header);
-		for (size_t i = 0; i < lengthof(header.lengths); i++)
-			at += header.lengths[i];
-		Check(at <= report_length);
-		kinds |= 1u << header.kind;
+		Check(finding->kind <= FINDING_ERROR && finding->scope <= SCOPE_ENTRIES &&
+			  *finding->message != '\0');
+		kinds |= 1u << finding->kind;
 	}
-	free(report);
+	free(findings->items);
+	arena_destroy(&findings->strings);
+	*findings = (Findings){0};
 	return kinds;
 }

@@ -56,9 +56,9 @@ class Folder:
         node.start()
         return node
 
-    def run(self, *argv: str) -> str:
+    def run(self, *argv: str, **variables: str) -> str:
         done = subprocess.run(["chroot", self.path, *argv], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * PATIENCE,
-                              env={name: os.environ[name] for name in ("PATH", "RUSDCTL_COMMAND_TIMEOUT", "RUSDCTL_DIAL_TIMEOUT")})
+                              env={name: os.environ[name] for name in ("PATH", "RUSDCTL_COMMAND_TIMEOUT", "RUSDCTL_DIAL_TIMEOUT")} | variables)
         check(done.returncode == 0, "%s: %s" % (" ".join(argv), done.stderr))
         return done.stdout
 
@@ -72,6 +72,28 @@ def test_serve(server: str, ctl: str) -> None:
         folder.run(*etcdctl, "snapshot", "save", "/backup")
         folder.run("/etcdutl", "snapshot", "restore", "/backup", "--data-dir", "/restored")
         check(os.path.exists(folder.inside("/restored/member/RUSD_VERSION")), "nothing was restored")
+
+
+def test_offline_commands_need_no_server(server, ctl):
+    """Variables that would stop or redirect a server have no effect on them."""
+    with Folder(server, ctl) as folder:
+        with folder.start({}) as node:
+            folder.run("/etcdctl", "--endpoints", node.endpoint, "put", "greeting", "hello")
+            node.stop()
+            os.remove(folder.inside("/etcd"))
+        stray = {"ETCD_DATA_DIR": "/elsewhere", "RUSD_WAL_DIR": "/elsewhere", "RUSD_HEARTBEAT_INTERVAL": "none", "ETCD_CONFIG_FILE": "/absent"}
+
+        def run(*words):
+            return folder.run("/etcdctl", *words, **stray)
+        expected = run("hashkv", "--data-dir", "/data")
+        assert "is intact" in run("verify", "--data-dir", "/data")
+        assert "without loss" in run("salvage", "--data-dir", "/data", "/salvaged")
+        run("snapshot", "save", "--data-dir", "/data", "/saved")
+        for backup in "/saved", "/salvaged":
+            run("snapshot", "restore", backup, "--data-dir", "/restored")
+            assert run("hashkv", "--data-dir", "/restored") == run("hashkv", backup) == expected
+            assert "Data set aside in /restored/" in run("set-aside", "--data-dir", "/restored")
+        assert not os.path.exists(folder.inside("/elsewhere"))
 
 
 def test_with_tls_and_passwords(server: str, ctl: str) -> None:

@@ -9,17 +9,12 @@
 #include <sys/syscall.h>
 
 #include "api/auth/rootpassword.h"
-#include "backup/restore/commands.h"
-#include "backup/salvage/salvage.h"
-#include "backup/takeover/takeover.h"
-#include "backup/verify/verify.h"
 #include "base/ipc/process.h"
 #include "base/port/forbidden.h"
 #include "base/port/init.h"
 #include "base/utils/config.h"
 #include "base/utils/crash.h"
 #include "base/utils/log.h"
-#include "bootstrap/datadir/datadir.h"
 #include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
 
@@ -32,25 +27,9 @@ main(int argc, char **argv)
 	survive_file_size_limit();
 	forbidden_calls_hide();
 	forbidden_calls_probe();
-	crash_handlers_install();
+	crash_handlers_install("rusd");
 	/* Must come before anything keeps a pointer into argv, which process titles overwrite. */
 	process_title_init(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--restore") == 0)
-		return restore_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--changes") == 0)
-		return changes_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--hashkv") == 0)
-		return hashkv_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--export") == 0)
-		return export_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--verify") == 0)
-		return verify_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--salvage") == 0)
-		return salvage_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--undo-takeover") == 0)
-		return undo_takeover_main(argc, argv);
-	if (argc > 1 && strcmp(argv[1], "--set-aside") == 0)
-		return set_aside_main(argc, argv);
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;

@@ -360,11 +360,11 @@ extern int program_end(Program *program, const char **error);
 
 /* ==== offline.c: files and stopped members ==== */
 
-/* Runs rusd in place of this program.  `arguments` begin with "rusd" and end with NULL. */
-does_not_return extern void server_become(const char *const *arguments);
-
-/* Runs rusd with this standard output, and returns its exit status.  A signal ends both programs. */
-extern int server_wait(const char *const *arguments, int output);
+/*
+ * Prepares this process to run the server's code: fills `config` from the server flags, which end with
+ * NULL, and opens the server log on standard error.  Ends the program if a flag is wrong.
+ */
+extern void offline_begin(const char *command, const char *log_level, const char *const *flags);
 
 typedef enum DataKind
 {
@@ -377,11 +377,7 @@ extern DataKind data_kind(const char *directory);
 extern const char *data_etcd_file(const char *directory);
 /* `wal_dir` is the value of --wal-dir, or NULL if it was not given. */
 extern const char *data_etcd_log(const char *directory, const char *wal_dir);
-/*
- * Ends the program if a member runs on the directory.  If it is a directory of etcd, locks it, so
- * that no member can start there until this program ends.  The lock stays even if server_become()
- * replaces this program by rusd.
- */
+/* Ends the program if a member runs on the directory. */
 extern void data_check_stopped(const char *directory);
 /*
  * Returns the PID of the rusd that runs on the directory, 0 if none runs, and -1 if its PID is unknown

@@ -16,9 +16,14 @@
 #include <unistd.h>
 
 #include "../common/locate.h"
+#include "backup/restore/commands.h"
+#include "backup/takeover/takeover.h"
 #include "base/port/filelock.h"
 #include "base/port/forbidden.h"
 #include "base/port/fs.h"
+#include "base/utils/config.h"
+#include "base/utils/crash.h"
+#include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
@@ -32,98 +37,62 @@
 #include "storage/wal/recovery.h"
 #include "storage/wal/scanner.h"
 
-/* ==== the program rusd ==== */
+/* ==== running the server's code ==== */
 
 /*
- * The program rusd is looked for in the folder of rusdctl, where it may be called etcd, and then in
- * PATH.
+ * [ctl-10] Variables that are meant for a server must not configure an offline command.  A restore
+ * needs RUSD_SNAP_DB_INTERVAL, and only INJECT builds read RUSD_INJECT.
  */
-
-void
-server_become(const char *const *arguments)
+static void
+drop_server_variables(void)
 {
-	static const char *const names[] = {"rusd", "etcd"};
-	static const char kept[] = "RUSD_SNAP_DB_INTERVAL=";
-	const char *program = names[0];
-	char path[PATH_MAX];
-	ssize_t length = readlink("/proc/self/exe", path, sizeof(path) - 1);
-
-	path[Max(length, 0)] = '\0';
-	/* Without /proc, the name by which rusdctl was called has to do. */
-	if (length < 0)
-		snprintf(path, sizeof(path), "%s", program_invocation_name);
-	for (size_t i = lengthof(names); strrchr(path, '/') != NULL && i-- > 0;)
-	{
-		const char *beside =
-			ctl_printf("%.*s/%s", (int) (strrchr(path, '/') - path), path, names[i]);
-
-		if (access(beside, X_OK) == 0)
-			program = beside;
-	}
-	/* rusd would read variables that configure a server as its parameters.  A restore needs one. */
 	for (size_t i = 0; environ[i] != NULL;)
 	{
-		if ((strncmp(environ[i], "ETCD_", 5) != 0 && strncmp(environ[i], "RUSD_", 5) != 0) ||
-			strncmp(environ[i], kept, strlen(kept)) == 0 ||
-			unsetenv(ctl_printf("%.*s", (int) strcspn(environ[i], "="), environ[i])) != 0)
-			i++;
+		const char *name = ctl_printf("%.*s", (int) strcspn(environ[i], "="), environ[i]);
+		const char *entry = environ[i];
+
+		if ((strncmp(name, "ETCD_", 5) == 0 || strncmp(name, "RUSD_", 5) == 0) &&
+			strcmp(name, "RUSD_SNAP_DB_INTERVAL") != 0 && strcmp(name, "RUSD_INJECT") != 0)
+			(void) unsetenv(name);
+		/* unsetenv() moves the later entries down. */
+		i += environ[i] == entry;
 	}
-	execvp(program, (char *const *) (uintptr_t) arguments);
-	ctl_fail(EXIT_ERROR, "could not run rusd, which this command requires: %s", strerror(errno));
 }
 
-int
-server_wait(const char *const *arguments, int output)
+void
+offline_begin(const char *command, const char *log_level, const char *const *flags)
 {
-	int status = 0;
-	pid_t pid;
+	char *argv[16] = {ctl_printf("rusd"), ctl_printf("--log-format=console")};
+	int argc = 2;
+	int exit_status;
 
 	fflush(stdout);
-	/* An inherited SIG_IGN would discard the exit status. */
-	(void) signal(SIGCHLD, SIG_DFL);
-	pid = fork();
-	if (pid < 0 || (pid == 0 && dup2(output, STDOUT_FILENO) < 0))
-		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
-	if (pid == 0)
-		server_become(arguments);
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	if (WIFSIGNALED(status))
-		ctl_fail(EXIT_ERROR, "rusd was terminated: %s", strsignal(WTERMSIG(status)));
-	return WEXITSTATUS(status);
+	drop_server_variables();
+	forbidden_calls_hide();
+	forbidden_calls_probe();
+	crash_handlers_install("rusdctl");
+	for (; flags != NULL && *flags != NULL; flags++)
+	{
+		Check((size_t) argc + 1 < lengthof(argv));
+		argv[argc++] = ctl_printf("%s", *flags);
+	}
+	exit_status = config_parse(argc, argv);
+	if (exit_status >= 0)
+		exit(exit_status);
+	if (log_open(log_level, config.log_format, config.log_outputs) != RUSD_OK)
+		exit(EXIT_ERROR);
+	log_set_process(command);
 }
 
-/* The same, but ends the program if rusd fails. */
+/* `data_dir` and `wal_dir` may be NULL. */
 static void
-server_run(const char *const *arguments, int output)
+offline_begin_member(const char *command, const char *log_level, const char *data_dir,
+					 const char *wal_dir)
 {
-	if (server_wait(arguments, output) != 0)
-		leave(EXIT_ERROR);
-}
-
-/* Less than a pipe holds. */
-#define SERVER_ANSWER_BYTES 256
-
-/*
- * Runs rusd and returns what it prints on standard output.  Ends the program if rusd fails.  rusd
- * shares our standard error, so its errors appear as if rusdctl had printed them.
- */
-static const char *
-server_ask(const char *const *arguments)
-{
-	char *answer = ctl_alloc(SERVER_ANSWER_BYTES);
-	size_t length = 0;
-	int ends[2];
-	ssize_t got;
-
-	if (pipe2(ends, O_CLOEXEC) != 0)
-		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
-	server_run(arguments, ends[1]);
-	close(ends[1]);
-	while ((got = read(ends[0], answer + length, SERVER_ANSWER_BYTES - 1 - length)) > 0)
-		length += (size_t) got;
-	close(ends[0]);
-	return answer;
+	offline_begin(command, log_level,
+				  (const char *const[]){
+					  ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""),
+					  data_dir != NULL ? ctl_printf("--data-dir=%s", data_dir) : NULL, NULL});
 }
 
 /* ==== data directories ==== */
@@ -258,15 +227,33 @@ data_owning_db(const char *path)
 	return directory;
 }
 
+/* A child process exports, because it gives up root, which the caller needs for its own files. */
 void
 data_export(const char *directory, int file)
 {
+	int status = 0;
+	pid_t child;
+
 	if (data_kind(directory) != DATA_RUSD)
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use rusdctl import", directory);
 	data_check_stopped(directory);
-	server_run((const char *const[]){"rusd", "--export", "--log-format=console", "--log-level=warn",
-									 ctl_printf("--data-dir=%s", directory), NULL},
-			   file);
+	fflush(stdout);
+	/* An inherited SIG_IGN would discard the exit status. */
+	(void) signal(SIGCHLD, SIG_DFL);
+	child = fork();
+	if (child < 0)
+		ctl_fail(EXIT_ERROR, "could not start the export: %s", strerror(errno));
+	if (child == 0)
+	{
+		offline_begin_member("export", "warn", directory, NULL);
+		_exit(restore_export_member(fdopen(file, "w")) ? 0 : EXIT_ERROR);
+	}
+	while (waitpid(child, &status, 0) < 0 && errno == EINTR)
+		;
+	if (WIFSIGNALED(status))
+		ctl_fail(EXIT_ERROR, "the export was terminated: %s", strsignal(WTERMSIG(status)));
+	if (WEXITSTATUS(status) != 0)
+		leave(EXIT_ERROR);
 }
 
 /* ==== hashkv ==== */
@@ -289,11 +276,8 @@ Flag hashkv_flags[] = {
 int
 run_hashkv(int argc, char **argv)
 {
-	const char *file = "", *log = "";
-	const char *answer;
-	int64_t at;
-	int64_t compacted;
-	uint32_t hash;
+	RestoreSource source = {.path = NULL};
+	RestoredHash hash;
 
 	if (argc != (data_dir == NULL))
 		ctl_fail(EXIT_BAD_ARGS, "hashkv needs FILE, or --data-dir and no arguments");
@@ -303,8 +287,8 @@ run_hashkv(int argc, char **argv)
 	{
 		BoltFile opened;
 
-		file = argv[0];
-		dbfile_open(&opened, file);
+		source.path = argv[0];
+		dbfile_open(&opened, source.path);
 		bolt_close(&opened);
 	}
 	else
@@ -312,20 +296,18 @@ run_hashkv(int argc, char **argv)
 		data_check_stopped(data_dir);
 		if (data_kind(data_dir) == DATA_ETCD)
 		{
-			file = data_etcd_file(data_dir);
-			log = data_etcd_log(data_dir, wal_dir);
+			source.path = data_etcd_file(data_dir);
+			source.etcd_wal = data_etcd_log(data_dir, wal_dir);
 		}
 	}
-	answer = server_ask((const char *const[]){
-		"rusd", "--hashkv", file, log, signed_decimal(revision), "--log-format=console",
-		"--log-level=warn", data_dir != NULL ? ctl_printf("--data-dir=%s", data_dir) : NULL, NULL});
-	if (sscanf(answer, "%" SCNu32 " %" SCNd64 " %" SCNd64, &hash, &at, &compacted) != 3)
-		ctl_fail(EXIT_ERROR, "unexpected output from rusd: %s", answer);
-	print_record((const Field[]){{"HASH", "Hash", "hash", FIELD_NUMBER, hash},
+	offline_begin_member("hashkv", "warn", data_dir, NULL);
+	if (!restore_hash_source(&source, revision, &hash))
+		return EXIT_ERROR;
+	print_record((const Field[]){{"HASH", "Hash", "hash", FIELD_NUMBER, hash.hash},
 								 {"HASH REVISION", "Hash revision", "hashRevision", FIELD_SIGNED,
-								  (uint64_t) at},
+								  (uint64_t) hash.revision},
 								 {"COMPACT REVISION", "Compact revision", "compactRevision",
-								  FIELD_SIGNED, (uint64_t) compacted}},
+								  FIELD_SIGNED, (uint64_t) hash.compact_revision}},
 				 3);
 	return 0;
 }
@@ -561,32 +543,19 @@ print_set_aside(const char *path)
 		printf("If you start etcd again, move that WAL first: etcd clears its WAL directory\n");
 }
 
-/* The description is read afterwards, so that no corruption can prevent the renaming. */
 int
 run_set_aside(int argc, char **argv)
 {
-	int file = memfd_create("paths", MFD_CLOEXEC);
-	char *paths = ctl_alloc((size_t) 2 * PATH_MAX + 1);
-	int status;
-
 	(void) argv;
 	if (argc != 0 || data_dir == NULL || *data_dir == '\0')
 		ctl_fail(EXIT_BAD_ARGS, "set-aside needs --data-dir, and no arguments");
 	if (ctl.format == OUTPUT_PROTOBUF)
 		ctl_fail(EXIT_UNSUPPORTED, "protobuf not supported as output format");
-	status = server_wait(
-		(const char *const[]){"rusd", "--set-aside", "--log-format=console",
-							  ctl_printf("--data-dir=%s", data_dir),
-							  ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""), NULL},
-		file);
-	if (lseek(file, 0, SEEK_SET) != 0 || read(file, paths, (size_t) 2 * PATH_MAX) < 0)
-		ctl_fail(EXIT_ERROR, "could not read the output of rusd: %s", strerror(errno));
-	if (status == 0 && *paths == '\0')
+	offline_begin_member("set-aside", "info", data_dir, wal_dir);
+	if (datadir_set_aside(print_set_aside) == 0)
 		fprintf(ctl.format == OUTPUT_SIMPLE ? stdout : stderr,
 				"Nothing set aside: %s has no member\n", data_dir);
-	for (; *paths != '\0'; paths += strlen(paths) + 1)
-		print_set_aside(paths);
-	return status == 0 ? 0 : EXIT_ERROR;
+	return 0;
 }
 
 /* ==== opening a file ==== */
@@ -688,7 +657,6 @@ run_undo_takeover(int argc, char **argv)
 				 "rusdctl snapshot save and etcdutl snapshot restore; to lose them, add "
 				 "--discard-writes",
 				 data_dir);
-	server_become((const char *const[]){
-		"rusd", "--undo-takeover", "--log-format=console", ctl_printf("--data-dir=%s", data_dir),
-		ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""), NULL});
+	offline_begin_member("undo-takeover", "info", data_dir, wal_dir);
+	return takeover_undo() ? 0 : EXIT_ERROR;
 }

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "backup/restore/archive.h"
+#include "backup/restore/commands.h"
 #include "backup/restore/target.h"
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
@@ -255,27 +255,25 @@ static Flag changes_flags[] = {
 static int
 run_changes(int argc, char **argv)
 {
-	const char *arguments[] = {"rusd", "--changes", NULL, directory, decimal((uint64_t) after),
-							   NULL};
+	RestoreSource source = {.archive = directory};
 
 	if (argc > 1 || directory == NULL || after < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
 	if (argc == 1)
-		arguments[2] = argv[0];
+		source.path = argv[0];
 	else if (after == 0)
-		arguments[2] = find_backup(directory, (RestoreTarget){0}, archive_find_oldest);
+		source.path = find_backup(directory, (RestoreTarget){0}, archive_find_oldest);
 	else
-		arguments[2] =
+		source.path =
 			find_backup(directory, (RestoreTarget){.revision = after}, archive_find_backup);
-	server_become(arguments);
+	offline_begin("changes", "info", NULL);
+	/* leave() would report an unwritable standard output again. */
+	if (!restore_list_changes(&source, after))
+		exit(EXIT_ERROR);
+	return 0;
 }
 
 /* ==== snapshot restore, and import ==== */
-
-/*
- * The program rusd makes the directory.  So rusdctl need not know what a data directory contains,
- * and the directory always fits the version of rusd that will run on it.
- */
 
 static const char *name = "default";
 static const char *data_dir;
@@ -343,20 +341,10 @@ restore_target(void)
 	return data_dir != NULL ? data_dir : ctl_printf("%s.etcd", name);
 }
 
-/* `log` is the folder of etcd's log, or "" if there is none. */
-does_not_return static void
-db_restore_make_directory(const char *path, const char *log)
+static int
+make_directory(const RestoreSource *source)
 {
-	const char *arguments[] = {
-		"rusd",
-		"--restore",
-		path,
-		log,
-		decimal((uint64_t) bump_revision),
-		archive != NULL ? archive : "",
-		decimal((uint64_t) to_revision),
-		decimal(to_time != NULL ? archive_time(to_time) : 0),
-		"--log-format=console",
+	const char *flags[] = {
 		ctl_printf("--name=%s", name),
 		ctl_printf("--data-dir=%s", restore_target()),
 		ctl_printf("--wal-dir=%s", wal_dir != NULL ? wal_dir : ""),
@@ -365,7 +353,8 @@ db_restore_make_directory(const char *path, const char *log)
 		initial_cluster != NULL ? ctl_printf("--initial-cluster=%s", initial_cluster) : NULL,
 		NULL};
 
-	server_become(arguments);
+	offline_begin("restore", "info", flags);
+	return restore_directory(source, (uint64_t) bump_revision) ? 0 : EXIT_ERROR;
 }
 
 static void
@@ -419,7 +408,11 @@ run_restore(int argc, char **argv)
 				 "copy of a member's database",
 				 path);
 	bolt_close(&file);
-	db_restore_make_directory(path, "");
+	return make_directory(
+		&(RestoreSource){.path = path,
+						 .archive = archive,
+						 .target = {.revision = to_revision,
+									.wall_ms = to_time != NULL ? archive_time(to_time) : 0}});
 }
 
 /* ---- import ---- */
@@ -435,8 +428,8 @@ run_import(int argc, char **argv)
 		ctl_fail(EXIT_ERROR, "%s is already a rusd data directory: start rusd on it",
 				 from_data_dir);
 	data_check_stopped(from_data_dir);
-	db_restore_make_directory(data_etcd_file(from_data_dir),
-							  data_etcd_log(from_data_dir, from_wal_dir));
+	return make_directory(&(RestoreSource){.path = data_etcd_file(from_data_dir),
+										   .etcd_wal = data_etcd_log(from_data_dir, from_wal_dir)});
 }
 
 /* ==== snapshot save ==== */
@@ -509,6 +502,7 @@ snapshot_begin(const char *path)
 		fail_writing(part);
 	save.part = part;
 	(void) atexit(snapshot_discard);
+	(void) at_quick_exit(snapshot_discard);
 	return save.fd;
 }
 

@@ -1,34 +1,23 @@
 /*
  * verify.c
- *	  The commands verify and salvage.  rusd reads the data, and this file prints its report.
+ *	  The commands verify and salvage, and the output of their findings.
  *
  * src/bin/rusdctl/verify.c
  */
 #include "rusd_fe.h"
 
-#include <fcntl.h>
 #include <libgen.h>
 #include <signal.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "../common/jsontext.h"
-#include "backup/verify/finding.h"
+#include "backup/salvage/salvage.h"
+#include "backup/verify/verify.h"
 #include "ctl.h"
 
-typedef struct ReportLine
-{
-	Finding finding;
-	const char *message;
-} ReportLine;
-
-typedef struct ServerReport
-{
-	List lines;
-	size_t counts[FINDING_RESULT + 1];
-	Finding result;
-} ServerReport;
+/* The server log would repeat the findings, with advice that is meant for a running member. */
+#define QUIET_LOG_LEVEL "panic"
 
 static const char *const kind_names[] = {
 	[FINDING_CORRUPT] = "corrupt", [FINDING_LOSS] = "lost", [FINDING_NOTE] = "note"};
@@ -37,36 +26,6 @@ static const char *const scope_names[] = {[SCOPE_NONE] = "",
 										  [SCOPE_RECORDS] = "records",
 										  [SCOPE_REVISIONS] = "revisions",
 										  [SCOPE_ENTRIES] = "entries"};
-
-/* Returns NULL at the end, which may be in the middle of a line if rusd has failed. */
-static ReportLine *
-read_report_line(FILE *input)
-{
-	ReportLine *line = ctl_alloc(sizeof(*line));
-	FindingHeader header;
-	uint8_t *strings[lengthof(header.lengths)];
-
-	if (fread(&header, sizeof(header), 1, input) != 1)
-		return NULL;
-	if (header.magic != FINDING_MAGIC || header.kind > FINDING_RESULT ||
-		header.scope > SCOPE_ENTRIES)
-		ctl_fail(EXIT_ERROR, "unexpected output from rusd: use the same version as rusdctl");
-	for (size_t i = 0; i < lengthof(strings); i++)
-	{
-		strings[i] = ctl_alloc((size_t) header.lengths[i] + 1);
-		if (fread(strings[i], 1, header.lengths[i], input) != header.lengths[i])
-			return NULL;
-	}
-	line->message = (const char *) strings[1];
-	line->finding = (Finding){.kind = (FindingKind) header.kind,
-							  .scope = (FindingScope) header.scope,
-							  .file = (const char *) strings[0],
-							  .first = header.first,
-							  .last = header.last,
-							  .key = {strings[2], header.lengths[2]},
-							  .range_end = {strings[3], header.lengths[3]}};
-	return line;
-}
 
 static bool
 has_key_range(const Finding *finding)
@@ -92,10 +51,9 @@ affected_text(const Finding *finding)
 }
 
 static const char *
-line_text(const ReportLine *line)
+finding_text(const Finding *finding)
 {
-	const Finding *finding = &line->finding;
-	const char *text = line->message;
+	const char *text = finding->message;
 
 	if (*finding->file != '\0')
 		text = ctl_printf("%s: %s", finding->file, text);
@@ -104,34 +62,12 @@ line_text(const ReportLine *line)
 	return text;
 }
 
-/* Ends the program unless rusd has completed its report. */
-static ServerReport
-run_reporter(const char *const *arguments)
+static void
+fail_on_error(const Findings *findings)
 {
-	ServerReport report = {0};
-	int file = memfd_create("report", MFD_CLOEXEC);
-	FILE *input = file < 0 ? NULL : fdopen(file, "r");
-	ReportLine *line;
-	int status;
-
-	if (input == NULL)
-		ctl_fail(EXIT_ERROR, "could not run rusd: %s", strerror(errno));
-	status = server_wait(arguments, file);
-	(void) fseek(input, 0, SEEK_SET);
-	while ((line = read_report_line(input)) != NULL)
-	{
-		report.counts[line->finding.kind]++;
-		if (line->finding.kind == FINDING_ERROR)
-			ctl_fail(EXIT_ERROR, "%s", line_text(line));
-		if (line->finding.kind == FINDING_RESULT)
-			report.result = line->finding;
-		else
-			append(&report.lines, line);
-	}
-	(void) fclose(input);
-	if (status != 0 || report.counts[FINDING_RESULT] == 0)
-		ctl_fail(EXIT_ERROR, "rusd has failed with exit status %d", status);
-	return report;
+	for (size_t i = 0; i < findings->count; i++)
+		if (findings->items[i].kind == FINDING_ERROR)
+			ctl_fail(EXIT_ERROR, "%s", finding_text(&findings->items[i]));
 }
 
 /* As in etcd's requests, a zero byte as range_end means that the range has no end. */
@@ -148,14 +84,13 @@ print_json_range(const Finding *finding)
 }
 
 static void
-print_report_line(const ReportLine *line, Table *table)
+print_finding(const Finding *finding, Table *table)
 {
-	const Finding *finding = &line->finding;
 	bool has_numbers = finding->scope != SCOPE_NONE && !has_key_range(finding);
 	const Field fields[] = {
 		{"KIND", "Kind", "kind", FIELD_TEXT, .text = kind_names[finding->kind]},
 		{"FILE", "File", "file", FIELD_TEXT, .text = finding->file},
-		{"MESSAGE", "Message", "message", FIELD_TEXT, .text = line->message},
+		{"MESSAGE", "Message", "message", FIELD_TEXT, .text = finding->message},
 		{"AFFECTS", "Affects", NULL, FIELD_TEXT, .text = affected_text(finding)},
 		{NULL, NULL, "affects", FIELD_TEXT, .text = scope_names[finding->scope]},
 		{NULL, NULL, has_numbers ? "first" : NULL, FIELD_NUMBER, finding->first},
@@ -163,7 +98,7 @@ print_report_line(const ReportLine *line, Table *table)
 		 finding->last}};
 
 	if (ctl.format == OUTPUT_SIMPLE)
-		printf("%s: %s\n", kind_names[finding->kind], line_text(line));
+		printf("%s: %s\n", kind_names[finding->kind], finding_text(finding));
 	else if (ctl.format == OUTPUT_JSON)
 	{
 		putchar('{');
@@ -182,11 +117,12 @@ print_report_line(const ReportLine *line, Table *table)
 
 /* `sentence` is the summary for people. */
 static void
-print_server_report(const ServerReport *report, const char *status, const char *sentence)
+print_findings(const Findings *findings, const char *status, const char *sentence)
 {
-	const Field fields[] = {{NULL, "Status", "status", FIELD_TEXT, .text = status},
-							{NULL, "Revision", "revision", FIELD_NUMBER, report->result.first},
-							{NULL, "LastIndex", "lastIndex", FIELD_NUMBER, report->result.last}};
+	const Field fields[] = {
+		{NULL, "Status", "status", FIELD_TEXT, .text = status},
+		{NULL, "Revision", "revision", FIELD_NUMBER, (uint64_t) findings->revision},
+		{NULL, "LastIndex", "lastIndex", FIELD_NUMBER, findings->last_index}};
 	Table table = {0};
 
 	if (ctl.format == OUTPUT_JSON)
@@ -195,11 +131,11 @@ print_server_report(const ServerReport *report, const char *status, const char *
 		print_json_fields(fields, lengthof(fields));
 		fputs(",\"findings\":[", stdout);
 	}
-	for (size_t i = 0; i < report->lines.count; i++)
+	for (size_t i = 0; i < findings->count; i++)
 	{
 		if (ctl.format == OUTPUT_JSON && i > 0)
 			putchar(',');
-		print_report_line(report->lines.items[i], &table);
+		print_finding(&findings->items[i], &table);
 	}
 	if (ctl.format == OUTPUT_TABLE && table.rows > 0)
 		print_table(&table);
@@ -244,7 +180,7 @@ Flag verify_flags[] = {
 int
 run_verify(int argc, char **argv)
 {
-	ServerReport report;
+	const Findings *findings;
 
 	(void) argv;
 	if (argc != 0 || data_dir == NULL || *data_dir == '\0')
@@ -253,17 +189,18 @@ run_verify(int argc, char **argv)
 	if (directory_list(data_dir).count > 1 || directory_list(wal_dir).count > 1)
 		ctl_fail(EXIT_BAD_ARGS, "verify checks one member: run it once for each --data-dir");
 	refuse_protobuf();
-	report = run_reporter(
-		(const char *const[]){"rusd", "--verify", data_dir, wal_dir != NULL ? wal_dir : "", NULL});
-	if (report.counts[FINDING_CORRUPT] > 0)
+	offline_begin("verify", QUIET_LOG_LEVEL, NULL);
+	findings = verify_member(data_dir, wal_dir != NULL ? wal_dir : "");
+	fail_on_error(findings);
+	if (findings->has[FINDING_CORRUPT])
 	{
-		print_server_report(&report, "corrupt", ctl_printf("%s is corrupt", data_dir));
+		print_findings(findings, "corrupt", ctl_printf("%s is corrupt", data_dir));
 		return EXIT_CORRUPT;
 	}
-	print_server_report(&report, "intact",
-						ctl_printf("%s is intact: checkpoint at revision %" PRIu64
-								   ", WAL up to entry %" PRIu64,
-								   data_dir, report.result.first, report.result.last));
+	print_findings(findings, "intact",
+				   ctl_printf("%s is intact: checkpoint at revision %" PRId64
+							  ", WAL up to entry %" PRIu64,
+							  data_dir, findings->revision, findings->last_index));
 	return 0;
 }
 
@@ -297,7 +234,6 @@ check_outside(const char *folder, const char *input)
 				 input);
 }
 
-/* The kernel ends rusd when its parent exits. */
 static void
 on_interrupt(int number)
 {
@@ -309,76 +245,76 @@ on_interrupt(int number)
 	_exit(EXIT_INTERRUPTED);
 }
 
-static int
+static FILE *
 begin_output(const char *path)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
 	struct stat about;
-	int file;
+	FILE *file;
 
 	if (lstat(path, &about) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
 	for (size_t i = 0; i < lengthof(signals); i++)
 		if (signal(signals[i], on_interrupt) == SIG_IGN && signals[i] == SIGHUP)
 			(void) signal(SIGHUP, SIG_IGN);
-	file = snapshot_begin(path);
-	if (fcntl(file, F_SETFD, 0) != 0)
+	file = fdopen(snapshot_begin(path), "w");
+	if (file == NULL)
 		ctl_fail(EXIT_IO, "%s: %s", path, strerror(errno));
 	return file;
 }
 
-static const char *const *
-salvage_arguments(const char *path)
+static const Findings *
+salvage_into(const char *path)
 {
-	const char *folder = dirname(ctl_printf("%s", path));
+	const char *password_flag =
+		ctl_printf("--root-password-file=%s", root_password_file != NULL ? root_password_file : "");
 	List data_dirs = directory_list(data_dir);
 	List wal_dirs = directory_list(wal_dir);
-	const char **arguments = ctl_alloc((2 * data_dirs.count + 8) * sizeof(char *));
-	const char **next = arguments + 7;
+	SalvagePlan plan = {.data_dirs = (char **) data_dirs.items,
+						.wal_dirs = (char **) wal_dirs.items,
+						.count = (uint32_t) data_dirs.count,
+						.archive = archive != NULL ? archive : "",
+						.scratch = dirname(ctl_printf("%s", path)),
+						.accepts_loss = accepts_loss};
 
 	if (wal_dirs.count != 0 && wal_dirs.count != data_dirs.count)
 		ctl_fail(EXIT_BAD_ARGS, "give --wal-dir once for each --data-dir, or not at all");
+	check_outside(plan.scratch, plan.archive);
 	for (size_t i = 0; i < data_dirs.count; i++)
 	{
-		*next++ = data_dirs.items[i];
-		*next++ = wal_dirs.count > 0 ? wal_dirs.items[i] : "";
+		check_outside(plan.scratch, plan.data_dirs[i]);
+		if (plan.wal_dirs != NULL)
+			check_outside(plan.scratch, plan.wal_dirs[i]);
 	}
-	arguments[0] = "rusd";
-	arguments[1] = "--salvage";
-	arguments[3] = folder;
-	arguments[4] = accepts_loss ? "accept" : "refuse";
-	arguments[5] =
-		ctl_printf("--root-password-file=%s", root_password_file ? root_password_file : "");
-	arguments[6] = archive != NULL ? archive : "";
-	for (const char **input = arguments + 6; input < next; input++)
-		check_outside(folder, *input);
-	arguments[2] = decimal((uint64_t) begin_output(path));
-	return arguments;
+	plan.output = begin_output(path);
+	offline_begin("salvage", QUIET_LOG_LEVEL, (const char *const[]){password_flag, NULL});
+	return salvage_members(&plan);
 }
 
 int
 run_salvage(int argc, char **argv)
 {
-	ServerReport report;
+	const Findings *findings;
 	bool is_lossy;
 
 	if (argc != 1 || *argv[0] == '\0' || data_dir == NULL || *data_dir == '\0')
 		ctl_fail(EXIT_BAD_ARGS, "salvage needs --data-dir, and the name of the backup to write");
 	refuse_protobuf();
-	report = run_reporter(salvage_arguments(argv[0]));
-	is_lossy = report.counts[FINDING_LOSS] > 0;
+	findings = salvage_into(argv[0]);
+	fail_on_error(findings);
+	is_lossy = findings->has[FINDING_LOSS];
 	if (is_lossy && !accepts_loss)
 	{
-		print_server_report(&report, "refused",
-							"No backup written: add the other members' directories or --archive, "
-							"or use --accept-data-loss");
+		print_findings(findings, "refused",
+					   "No backup written: add the other members' directories or --archive, "
+					   "or use --accept-data-loss");
 		return EXIT_CORRUPT;
 	}
 	snapshot_finish(argv[0], false);
-	print_server_report(&report, is_lossy ? "lossy" : "lossless",
-						ctl_printf("Backup saved at %s %s %" PRIu64, argv[0],
-								   is_lossy ? "with data loss: bumped and compacted to revision"
-											: "without loss: revision",
-								   report.result.first));
+	print_findings(findings, is_lossy ? "lossy" : "lossless",
+				   ctl_printf("Backup saved at %s %s %" PRId64, argv[0],
+							  is_lossy ? "with data loss: bumped and compacted to revision"
+									   : "without loss: revision",
+							  findings->revision));
 	return 0;
 }

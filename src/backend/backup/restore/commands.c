@@ -1,6 +1,6 @@
 /*
  * commands.c
- *	  Programs of their own that rusdctl calls: rusd --restore, --changes, --hashkv and --export.
+ *	  Offline commands on a database file or a stopped member: restore, changes, hashkv and export.
  *
  * src/backend/backup/restore/commands.c
  */
@@ -40,12 +40,9 @@
 #include "storage/store/store.h"
 #include "storage/wal/segment.h"
 
-/* ==== --restore and --changes ==== */
+/* ==== restore and changes ==== */
 
 /*
- * rusdctl calls it, as initdb calls postgres.  So the program that will run on a directory also
- * makes it, and rusdctl needs no copy of the store.
- *
  * The restore makes all files in a folder inside the folder "member", because that may be a mount
  * point.  Then it moves the finished files up.  RUSD_VERSION comes last, because no node starts
  * without it.  If a restore is killed, or fails while it moves the files, its folder stays.  No node
@@ -272,6 +269,12 @@ restore(const char *path, RestorePlan *plan)
 	return good;
 }
 
+static const char *
+null_if_empty(const char *path)
+{
+	return path != NULL && *path != '\0' ? path : NULL;
+}
+
 /* Locks and checks the directory of the database at `path`, as a takeover does. */
 static bool
 read_etcd_directory(const char *path, RestorePlan *plan, EtcdDirectory *etcd)
@@ -310,18 +313,22 @@ open_database(const char *path, RestorePlan *plan)
 }
 
 static bool
-open_source(const char *path, const char *directory, RestoreTarget target, RestorePlan *plan)
+open_source(const RestoreSource *source, RestorePlan *plan)
 {
 	static Archive archive;
+	const char *path = source->path;
 	uint64_t index;
 	uint64_t cluster_id;
 	uint64_t term;
 	Bytes value;
 	Status status;
 
+	Check(source->etcd_wal == NULL || source->archive == NULL);
+	plan->log_path = null_if_empty(source->etcd_wal);
+	plan->segment_bytes = sizing_segment_bytes();
 	if (!open_database(path, plan))
 		return false;
-	if (directory[0] == '\0')
+	if (null_if_empty(source->archive) == NULL)
 		return true;
 	plan->archive = &archive;
 	if (!restore_place(plan->file, &index, &cluster_id))
@@ -337,7 +344,7 @@ open_source(const char *path, const char *directory, RestoreTarget target, Resto
 				  LOG_TEXT("path", path));
 		return false;
 	}
-	status = archive_open(&archive, directory, target);
+	status = archive_open(&archive, source->archive, source->target);
 	if (status == RUSD_OK &&
 		bolt_find(plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_TERM, &value) ==
 			RUSD_OK &&
@@ -350,78 +357,35 @@ open_source(const char *path, const char *directory, RestoreTarget target, Resto
 	return status == RUSD_OK;
 }
 
-static bool
-begin_log(const char *process)
-{
-	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
-		return false;
-	log_set_process(process);
-	return true;
-}
-
-int
-restore_main(int argc, char **argv)
+bool
+restore_directory(const RestoreSource *source, uint64_t bump)
 {
 	BoltFile file;
-	RestorePlan plan = {.file = &file};
-	RestoreTarget target;
-	int exit_status;
+	RestorePlan plan = {.file = &file, .bump = bump};
 
-	if (argc < 8)
-	{
-		(void) fprintf(stderr, "rusd --restore is called by rusdctl snapshot restore\n");
-		return 2;
-	}
-	exit_status = config_parse(argc - 7, argv + 7);
-	if (exit_status >= 0)
-		return exit_status;
-	if (!begin_log("restore"))
-		return 1;
-	plan.log_path = argv[3][0] != '\0' ? argv[3] : NULL;
-	plan.bump = strtoull(argv[4], NULL, 10);
-	plan.segment_bytes = sizing_segment_bytes();
-	target = (RestoreTarget){.revision = strtoll(argv[6], NULL, 10),
-							 .wall_ms = strtoull(argv[7], NULL, 10)};
-	if (!open_source(argv[2], argv[5], target, &plan))
-		return 1;
-	return restore(argv[2], &plan) ? 0 : 1;
+	return open_source(source, &plan) && restore(source->path, &plan);
 }
 
-int
-changes_main(int argc, char **argv)
+bool
+restore_list_changes(const RestoreSource *source, int64_t after)
 {
-	char *defaults[] = {argv[0], (char[]){"--log-format=console"}, NULL};
 	char message[512];
 	BoltFile file;
 	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
 
-	if (argc != 5)
-	{
-		(void) fprintf(stderr, "rusd --changes is called by rusdctl snapshot changes\n");
-		return 2;
-	}
-	if (config_parse(2, defaults) >= 0 || !begin_log("changes"))
-		return 1;
-	plan.segment_bytes = sizing_segment_bytes();
-	if (!open_source(argv[2], argv[3], (RestoreTarget){.revision = 0}, &plan))
-		return 1;
-	if (restore_print_changes(&plan, strtoll(argv[4], NULL, 10), stdout, message,
-							  sizeof(message)) == RUSD_OK &&
+	if (!open_source(source, &plan))
+		return false;
+	if (restore_print_changes(&plan, after, stdout, message, sizeof(message)) == RUSD_OK &&
 		fflush(stdout) == 0 && !ferror(stdout))
-		return 0;
-	if (ferror(stdout))
-		snprintf(message, sizeof(message), "could not write to standard output");
-	log_error("could not list key changes", LOG_TEXT("error", message));
-	return 1;
+		return true;
+	log_error("could not list key changes",
+			  LOG_TEXT("error", ferror(stdout) ? "could not write to standard output" : message));
+	return false;
 }
 
-/* ==== --hashkv and --export ==== */
+/* ==== hashkv and export ==== */
 
 /*
- * rusdctl calls it, because only the server's own code knows how keys are stored and hashed.  The
- * data are a file of etcd's, the directory of a stopped member of etcd, or that of a stopped member
- * of rusd.
- *
  * To read a stopped member of rusd, this process recovers it and does the work of its applier and
  * pager.  It writes no checkpoint.  So the directory is left as after any start: recovered, and
  * with the same data.
@@ -430,14 +394,15 @@ changes_main(int argc, char **argv)
 /* ---- a file of etcd's ---- */
 
 static Status
-hash_file(const char *path, const char *log_path, int64_t revision, RestoredHash *hash,
-		  char *message, size_t message_size)
+hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, char *message,
+		  size_t message_size)
 {
+	const char *path = source->path;
 	BoltFile file;
 	RestorePlan plan = {.file = &file,
 						.scratch = scratch_directory(),
 						.segment_bytes = sizing_segment_bytes(),
-						.log_path = log_path[0] != '\0' ? log_path : NULL};
+						.log_path = null_if_empty(source->etcd_wal)};
 	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
 	Status status;
 
@@ -485,7 +450,7 @@ hashkv_read_page(PageAccess *access)
 /* What to do with the state of a stopped member. */
 typedef struct MemberJob
 {
-	bool is_export;
+	FILE *export;     /* receives a backup; NULL: compute a hash instead */
 	int64_t revision; /* to hash */
 	RestoredHash *hash;
 } MemberJob;
@@ -498,8 +463,8 @@ run_member_job(PageAccess *access, const MemberJob *job)
 
 	if (status != RUSD_OK)
 		return status;
-	status = job->is_export ? restore_export(&snapshot, stdout)
-							: restore_hash_snapshot(&snapshot, job->revision, job->hash);
+	status = job->export != NULL ? restore_export(&snapshot, job->export)
+								 : restore_hash_snapshot(&snapshot, job->revision, job->hash);
 	snapshot_unpin(&snapshot);
 	return status;
 }
@@ -599,10 +564,10 @@ read_member(const MemberJob *job, char *message, size_t message_size)
 	(void) spill_frames(shm, scratch_directory());
 	message[0] = '\0';
 	status = node_start(shm, my_fs, NULL, message, message_size);
-	if (status == RUSD_OK && job->is_export)
+	if (status == RUSD_OK && job->export != NULL)
 		status = check_exported_member(shm, message, message_size);
 	/* In a running node raft marks the last batch as committed, but raft does not run here. */
-	if (status == RUSD_OK && (job->is_export || wal_is_only_voter(shm->recovered)))
+	if (status == RUSD_OK && (job->export != NULL || wal_is_only_voter(shm->recovered)))
 		atomic_store(&shm->positions->committed_by_flush, shm->recovered->log_end);
 	for (uint32_t slot = 0; slot < PROC_ESSENTIAL_COUNT; slot++)
 		slot_occupy(shm, slot);
@@ -616,62 +581,33 @@ read_member(const MemberJob *job, char *message, size_t message_size)
 	return status;
 }
 
-/* ---- the program ---- */
+/* ---- the commands ---- */
 
-int
-hashkv_main(int argc, char **argv)
+bool
+restore_hash_source(const RestoreSource *source, int64_t revision, RestoredHash *hash)
 {
 	char message[512] = "";
-	RestoredHash hash;
-	int64_t revision;
-	int exit_status;
-	Status status;
+	Status status = source->path != NULL
+						? hash_file(source, revision, hash, message, sizeof(message))
+						: read_member(&(MemberJob){.revision = revision, .hash = hash}, message,
+									  sizeof(message));
 
-	if (argc < 5)
-	{
-		(void) fprintf(stderr, "rusd --hashkv is called by rusdctl hashkv\n");
-		return 2;
-	}
-	exit_status = config_parse(argc - 4, argv + 4);
-	if (exit_status >= 0)
-		return exit_status;
-	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
-		return 1;
-	log_set_process("hashkv");
-	revision = strtoll(argv[4], NULL, 10);
-	status = argv[2][0] != '\0'
-				 ? hash_file(argv[2], argv[3], revision, &hash, message, sizeof(message))
-				 : read_member(&(MemberJob){.revision = revision, .hash = &hash}, message,
-							   sizeof(message));
+	Check(source->archive == NULL);
 	datadir_close();
 	if (status != RUSD_OK)
-	{
 		log_error("could not hash the data",
 				  LOG_TEXT("error", message[0] != '\0' ? message : status_text(status)));
-		return 1;
-	}
-	(void) printf("%" PRIu32 " %" PRId64 " %" PRId64 "\n", hash.hash, hash.revision,
-				  hash.compact_revision);
-	return fflush(stdout) == 0 ? 0 : 1;
+	return status == RUSD_OK;
 }
 
-int
-export_main(int argc, char **argv)
+bool
+restore_export_member(FILE *output)
 {
 	char message[512] = "";
-	int exit_status = config_parse(argc - 1, argv + 1);
 	Status status;
 
-	if (exit_status >= 0)
-		return exit_status;
-	if (!config_is_set("data-dir"))
-	{
-		(void) fprintf(stderr, "rusd --export is called by rusdctl snapshot save --data-dir\n");
-		return 2;
-	}
-	if (!begin_log("export"))
-		return 1;
-	status = read_member(&(MemberJob){.is_export = true}, message, sizeof(message));
+	Check(output != NULL);
+	status = read_member(&(MemberJob){.export = output}, message, sizeof(message));
 	datadir_close();
 	if (status != RUSD_OK)
 		log_error("could not export the data", LOG_TEXT("data-dir", config.data_dir),
@@ -679,5 +615,5 @@ export_main(int argc, char **argv)
 	if (status != RUSD_OK && my_fs != NULL && snapdb_examine_path(my_folder) == SNAPDB_OWN)
 		log_warn("member/snap/db has a snapshot, which may lack the latest writes: to use it, copy "
 				 "it out of the data directory and name the copy");
-	return status == RUSD_OK ? 0 : 1;
+	return status == RUSD_OK;
 }

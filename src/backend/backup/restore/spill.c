@@ -143,7 +143,7 @@ spill_on_bus_error(int number)
 	(void) number;
 	mapped_copy_abort();
 	(void) !write(STDERR_FILENO, message, sizeof(message) - 1);
-	_exit(1);
+	quick_exit(1); /* rusdctl removes its unfinished output */
 }
 
 void

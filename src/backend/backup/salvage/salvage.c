@@ -14,6 +14,7 @@
 #include "backup/restore/spill.h"
 #include "backup/salvage/salvage.h"
 #include "base/port/largestatic.h"
+#include "base/utils/config.h"
 #include "base/utils/progress.h"
 #include "etcdformat/bolt/digest.h"
 #include "salvage_int.h"
@@ -22,7 +23,6 @@
 /* As Kubernetes recommends: more revisions than a cluster writes in a week. */
 #define REVISION_BUMP UINT64_C(1000000000)
 #define PROGRESS_ENTRIES 1024
-#define FIXED_ARGUMENTS 7
 
 /* Entries that change nothing in a backup. */
 #define KINDS_WITHOUT_DATA                                                                         \
@@ -44,9 +44,7 @@ typedef struct Base
 typedef struct Salvage
 {
 	RestoreFeed feed;
-	FILE *output;
-	const char *scratch;
-	bool accepts_loss;
+	const SalvagePlan *plan;
 	Directory directories[DIRECTORIES_MAX];
 	uint32_t directory_count;
 	Checkpoint *sources[2 * DIRECTORIES_MAX];
@@ -184,13 +182,14 @@ open_archive(Salvage *salvage, const char *path, uint64_t *bytes)
 	return RUSD_OK;
 }
 
-/* `paths` has a data directory and a WAL directory for each member. */
 static Status
-open_sources(Salvage *salvage, const char *archive, char **paths, uint32_t count)
+open_sources(Salvage *salvage)
 {
+	const SalvagePlan *plan = salvage->plan;
+	uint32_t count = plan->count;
 	uint64_t bytes = 0;
 	uint64_t oldest = UINT64_MAX;
-	Status status = *archive != '\0' ? open_archive(salvage, archive, &bytes) : RUSD_OK;
+	Status status = *plan->archive != '\0' ? open_archive(salvage, plan->archive, &bytes) : RUSD_OK;
 
 	if (count > DIRECTORIES_MAX)
 		return report_error(NULL, "at most %d data directories can be combined", DIRECTORIES_MAX);
@@ -198,12 +197,13 @@ open_sources(Salvage *salvage, const char *archive, char **paths, uint32_t count
 	{
 		Directory *directory = &salvage->directories[salvage->directory_count++];
 
-		status = directory_open(directory, paths[2 * i], paths[2 * i + 1]);
+		status = directory_open(directory, plan->data_dirs[i],
+								plan->wal_dirs != NULL ? plan->wal_dirs[i] : "");
 		(void) fs_each(AT_FDCWD, directory->view.wal_path, add_file_size, &bytes);
 	}
 	/* Entries take little more space in the spool than in their files. */
 	if (status == RUSD_OK)
-		status = spool_create(&salvage->journal.entries, salvage->scratch, bytes / 16);
+		status = spool_create(&salvage->journal.entries, salvage->plan->scratch, bytes / 16);
 	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
 		status = add_directory(salvage, &salvage->directories[i]);
 	for (uint32_t i = 0; i < salvage->source_count; i++)
@@ -250,7 +250,7 @@ end_replay(Salvage *salvage)
 	if (!salvage->merge.may_need_auth)
 		return RUSD_END;
 	salvage->feed.root_hash = root_password_hash();
-	if (salvage->feed.root_hash == NULL && salvage->accepts_loss)
+	if (salvage->feed.root_hash == NULL && salvage->plan->accepts_loss)
 		return report_error(NULL, "the auth records are lost, so the backup needs a new password "
 								  "for root: use --root-password-file");
 	report_finding((Finding){.kind = FINDING_LOSS},
@@ -354,7 +354,7 @@ prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
 							 .sources = salvage->sources,
 							 .source_count = salvage->source_count,
 							 .journal = &salvage->journal,
-							 .scratch = salvage->scratch,
+							 .scratch = salvage->plan->scratch,
 							 .accepts_loss = accepts_gaps};
 	salvage->feed = (RestoreFeed){.fill = base->is_backup ? NULL : fill_from_checkpoints,
 								  .root = {.revision = root->revision,
@@ -376,7 +376,7 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 	BoltFile file = {0};
 	RestorePlan plan = {.file = &file,
 						.feed = &salvage->feed,
-						.scratch = salvage->scratch,
+						.scratch = salvage->plan->scratch,
 						.segment_bytes = 1 << 20};
 	Status status = base->is_backup ? open_backup(salvage, base, &file) : RUSD_OK;
 
@@ -387,7 +387,7 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 	plan.bump += salvage->is_lossy ? REVISION_BUMP : 0;
 	if (status == RUSD_OK)
 		status = restore_backup(
-			&plan, !salvage->is_lossy || salvage->accepts_loss ? salvage->output : NULL,
+			&plan, !salvage->is_lossy || salvage->plan->accepts_loss ? salvage->plan->output : NULL,
 			&salvage->revision, salvage->message, sizeof(salvage->message));
 	spill_set_source((Bytes){0});
 	if (file.mapping != NULL)
@@ -395,9 +395,10 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 	base->rank = salvage->merge.rank;
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		return status;
-	return report_error(
-		NULL, "could not %s the backup: %s", ferror(salvage->output) ? "write" : "build",
-		ferror(salvage->output) && status == RUSD_NO_ROOM ? strerror(ENOSPC) : salvage->message);
+	return report_error(NULL, "could not %s the backup: %s",
+						ferror(salvage->plan->output) ? "write" : "build",
+						ferror(salvage->plan->output) && status == RUSD_NO_ROOM ? strerror(ENOSPC)
+																				: salvage->message);
 }
 
 /* ---- choosing ---- */
@@ -591,31 +592,24 @@ salvage_best(Salvage *salvage)
 	return RUSD_OK;
 }
 
-int
-salvage_main(int argc, char **argv)
+const Findings *
+salvage_members(const SalvagePlan *plan)
 {
 	Salvage *salvage = LARGE_STATIC(Salvage);
 	Status status;
 
-	if (argc <= FIXED_ARGUMENTS || (argc - FIXED_ARGUMENTS) % 2 != 0 ||
-		(salvage->output = fdopen((int) strtol(argv[2], NULL, 10), "w")) == NULL)
-	{
-		(void) fprintf(stderr, "rusd --salvage is called by rusdctl salvage\n");
-		return 2;
-	}
-	if (!report_begin(2, argv + 4))
-		return 1;
-	salvage->scratch = argv[3];
-	salvage->accepts_loss = strcmp(argv[4], "accept") == 0;
+	Check(salvage->plan == NULL && plan->count > 0);
+	salvage->plan = plan;
+	spill_begin((Bytes){0});
 	status = root_password_load(true)
-				 ? open_sources(salvage, argv[6], argv + FIXED_ARGUMENTS,
-								(uint32_t) (argc - FIXED_ARGUMENTS) / 2)
-				 : report_error(strchr(argv[5], '=') + 1,
+				 ? open_sources(salvage)
+				 : report_error(config.root_password_file,
 								"the file must be readable, and hold one line of 1 to 72 bytes");
 	if (status == RUSD_OK)
 		status = salvage_best(salvage);
 	spool_destroy(&salvage->journal.entries);
 	for (uint32_t i = 0; i < salvage->directory_count; i++)
 		directory_close(&salvage->directories[i]);
+	spill_end();
 	return report_end(status, salvage->revision, salvage->last_index);
 }

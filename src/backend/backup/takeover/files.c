@@ -1,6 +1,6 @@
 /*
  * files.c
- *	  Locks and fences etcd's files, sets them aside, and puts them back (rusd --undo-takeover).
+ *	  Locks and fences etcd's files, sets them aside, and puts them back (rusdctl undo-takeover).
  *
  * Files only move into a subdirectory of their own directory, so any of these directories may be a
  * mount point or a symbolic link.
@@ -424,26 +424,15 @@ lock_stopped_member(const TakeoverPaths *paths)
 	return result != FILE_LOCK_BUSY;
 }
 
-int
-undo_takeover_main(int argc, char **argv)
+bool
+takeover_undo(void)
 {
 	TakeoverPaths paths;
-	int exit_status = config_parse(argc - 1, argv + 1);
 
-	if (exit_status >= 0)
-		return exit_status;
-	if (!config_is_set("data-dir"))
-	{
-		(void) fprintf(stderr, "rusd --undo-takeover is called by rusdctl undo-takeover\n");
-		return 2;
-	}
-	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
-		return 1;
-	log_set_process("undo-takeover");
 	takeover_load_injections();
 	if (!takeover_paths(&paths) || !takeover_lock(&paths) || !lock_stopped_member(&paths) ||
 		!undo(&paths))
-		return 1;
+		return false;
 	log_info("the data directory belongs to etcd", LOG_TEXT("path", config.data_dir));
-	return 0;
+	return true;
 }

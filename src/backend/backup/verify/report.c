@@ -1,57 +1,47 @@
 /*
  * report.c
- *	  Writes findings to standard output, where rusdctl reads and formats them.
+ *	  Collects the findings of verify and salvage.
  *
  * src/backend/backup/verify/report.c
  */
 #include "rusd.h"
 
-#include <signal.h>
 #include <stdarg.h>
-#include <sys/prctl.h>
 
-#include "backup/restore/spill.h"
 #include "backup/verify/verify.h"
-#include "base/utils/config.h"
-#include "base/utils/log.h"
 
-static bool has_error;
+static Findings findings;
 
-bool
-report_begin(int argc, char **argv)
+static void *
+require_memory(void *memory)
 {
-	/* Nothing here needs cleaning up, and the locks must not outlive rusdctl. */
-	(void) prctl(PR_SET_PDEATHSIG, SIGKILL);
-	/* The server log would repeat the findings, with advice that is meant for a running member. */
-	if (config_parse(argc, argv) >= 0 || log_open("panic", "console", "stderr") != RUSD_OK)
-		return false;
-	spill_begin((Bytes){0});
-	return true;
+	if (memory != NULL)
+		return memory;
+	(void) fputs("Error: out of memory\n", stderr);
+	exit(1);
 }
 
-printf_like(2, 0) static void report_write(Finding finding, const char *format, va_list arguments)
+/* Returns a copy that ends with a zero byte. */
+static void *
+report_copy(const void *data, size_t length)
 {
-	const char *file = finding.file != NULL ? finding.file : "";
-	char message[1024];
-	Bytes strings[] = {{(const uint8_t *) file, strlen(file)},
-					   {(const uint8_t *) message, 0},
-					   finding.key,
-					   finding.range_end};
-	FindingHeader header = {.magic = FINDING_MAGIC,
-							.kind = (uint16_t) finding.kind,
-							.scope = (uint16_t) finding.scope,
-							.first = finding.first,
-							.last = finding.last};
+	void *copy = require_memory(arena_zalloc(&findings.strings, length + 1));
 
+	return length > 0 ? memcpy(copy, data, length) : copy;
+}
+
+printf_like(2, 0) static void report_add(Finding finding, const char *format, va_list arguments)
+{
+	char message[1024];
+
+	Assert(finding.kind <= FINDING_ERROR && finding.scope <= SCOPE_ENTRIES);
 	(void) vsnprintf(message, sizeof(message), format, arguments);
-	strings[1].length = strlen(message);
-	for (size_t i = 0; i < lengthof(strings); i++)
-		header.lengths[i] = (uint32_t) strings[i].length;
-	/* report_end() checks for write errors. */
-	(void) fwrite(&header, sizeof(header), 1, stdout);
-	for (size_t i = 0; i < lengthof(strings); i++)
-		if (strings[i].length > 0)
-			(void) fwrite(strings[i].data, strings[i].length, 1, stdout);
+	finding.message = report_copy(message, strlen(message));
+	finding.file = finding.file != NULL ? report_copy(finding.file, strlen(finding.file)) : "";
+	finding.key.data = report_copy(finding.key.data, finding.key.length);
+	finding.range_end.data = report_copy(finding.range_end.data, finding.range_end.length);
+	*(Finding *) array_append(&findings.items, &findings.count, sizeof(finding)) = finding;
+	findings.has[finding.kind] = true;
 }
 
 void
@@ -60,7 +50,7 @@ report_finding(Finding finding, const char *format, ...)
 	va_list arguments;
 
 	va_start(arguments, format);
-	report_write(finding, format, arguments);
+	report_add(finding, format, arguments);
 	va_end(arguments);
 }
 
@@ -70,22 +60,19 @@ report_error(const char *file, const char *format, ...)
 	va_list arguments;
 
 	va_start(arguments, format);
-	report_write((Finding){.kind = FINDING_ERROR, .file = file}, format, arguments);
+	report_add((Finding){.kind = FINDING_ERROR, .file = file}, format, arguments);
 	va_end(arguments);
-	has_error = true;
 	return RUSD_INVALID;
 }
 
-int
+Findings *
 report_end(Status status, int64_t revision, uint64_t index)
 {
-	spill_end();
-	if (status != RUSD_OK && !has_error)
+	if (status != RUSD_OK && !findings.has[FINDING_ERROR])
 		(void) report_error(NULL, "could not read the data: %s", status_text(status));
-	if (!has_error)
-		report_finding(
-			(Finding){.kind = FINDING_RESULT, .first = (uint64_t) revision, .last = index}, "done");
-	return fflush(stdout) != 0 || ferror(stdout) || has_error;
+	findings.revision = revision;
+	findings.last_index = index;
+	return &findings;
 }
 
 void *
@@ -95,9 +82,7 @@ array_append(void *array, size_t *count, size_t item_bytes)
 
 	memcpy(&items, array, sizeof(items));
 	if ((*count & (*count - 1)) == 0)
-		items = reallocarray(items, Max(2 * *count, 1), item_bytes);
-	if (items == NULL)
-		_Exit(report_end(RUSD_NO_MEMORY, 0, 0));
+		items = require_memory(reallocarray(items, Max(2 * *count, 1), item_bytes));
 	memcpy(array, &items, sizeof(items));
 	return memset(items + (*count)++ * item_bytes, 0, item_bytes);
 }

@@ -1,6 +1,6 @@
 /*
  * verify.c
- *	  rusd --verify, which rusdctl verify runs.
+ *	  Checks the WAL and the newest checkpoint of a stopped member.
  *
  * src/backend/backup/verify/verify.c
  */
@@ -8,6 +8,7 @@
 
 #include <unistd.h>
 
+#include "backup/restore/spill.h"
 #include "backup/verify/verify.h"
 #include "base/port/largestatic.h"
 
@@ -33,24 +34,19 @@ verify_directory(Directory *directory, WalScan *wal)
 	return status;
 }
 
-int
-verify_main(int argc, char **argv)
+const Findings *
+verify_member(const char *path, const char *wal_path)
 {
 	Directory *directory = LARGE_STATIC(Directory);
 	WalScan wal = {0};
 	Status status;
 
-	if (argc != 4)
-	{
-		(void) fprintf(stderr, "rusd --verify is called by rusdctl verify\n");
-		return 2;
-	}
-	if (!report_begin(1, argv))
-		return 1;
-	status = directory_open(directory, argv[2], argv[3]);
+	spill_begin((Bytes){0});
+	status = directory_open(directory, path, wal_path);
 	if (status == RUSD_OK)
 		status = verify_directory(directory, &wal);
 	directory_close(directory);
+	spill_end();
 	return report_end(status, directory->checkpoints[0].control.root.revision,
 					  wal.scanner.last_index);
 }

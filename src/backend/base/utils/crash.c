@@ -34,6 +34,7 @@ typedef struct StackFrame
 /* The program's file, or NULL.  The mapping uses no memory until a crash. */
 static const char *program;
 static size_t program_bytes;
+static const char *program_name;
 
 static void
 map_program(void)
@@ -110,7 +111,7 @@ crash_handler(int number)
 
 		used += (size_t) snprintf(trace + used, sizeof(trace) - used, "%s%s (%s+0x%" PRIxPTR ")",
 								  used == 0 ? "" : ", ", own ? function_at(frame.offset) : "?",
-								  own ? "rusd" : frame.object, frame.offset);
+								  own ? program_name : frame.object, frame.offset);
 	}
 	/* This level passes every --log-level and the rate limit. */
 	log_at(LOG_FATAL, "process crashed", LOG_INTEGER("signal", number),
@@ -120,7 +121,7 @@ crash_handler(int number)
 }
 
 void
-crash_handlers_install(void)
+crash_handlers_install(const char *name)
 {
 	static const int fatal[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGABRT};
 	static char handler_stack[HANDLER_STACK_BYTES];
@@ -129,6 +130,7 @@ crash_handlers_install(void)
 	stack_t stack;
 	void *address;
 
+	program_name = name;
 	if (program == NULL)
 		map_program();
 	/* The first call loads and initializes the unwinder. */

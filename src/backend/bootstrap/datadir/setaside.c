@@ -1,6 +1,6 @@
 /*
  * setaside.c
- *	  rusd --set-aside: renames the files of a stopped member, so that it starts empty.
+ *	  rusdctl set-aside: renames the files of a stopped member, so that it starts empty.
  *
  * The files are collected in "setting-aside", next to them, which is laid out as a data directory.
  * No member starts while that name exists, and the next run continues there.  The last step renames
@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/port/fs.h"
+#include "base/utils/arena.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -40,6 +41,18 @@ typedef struct Sweep
 } Sweep;
 
 static time_t started_at;
+static const char *results[2]; /* one for each layout */
+static size_t result_count;
+static void (*report_result)(const char *path);
+
+/* Reporting reads the data, so it comes last: no corruption may prevent the renaming. */
+static void
+finish_set_aside(void)
+{
+	datadir_close();
+	for (size_t i = 0; i < result_count; i++)
+		report_result(results[i]);
+}
 
 /* Every step can be repeated, so any failure simply ends the process. */
 static void
@@ -48,17 +61,20 @@ require(bool good, const char *message, const char *path)
 	if (good)
 		return;
 	log_error(message, LOG_TEXT("path", path), LOG_ERRNO(errno));
-	datadir_close();
-	_Exit(1);
+	finish_set_aside();
+	exit(1);
 }
 
 /* The process is short-lived, so paths are never freed. */
 static const char *
 below(const char *directory, const char *name)
 {
-	char *path;
+	static Arena paths;
+	size_t size = strlen(directory) + strlen(name) + sizeof("/");
+	char *path = arena_alloc(&paths, size);
 
-	Check(asprintf(&path, "%s/%s", directory, name) > 0);
+	Check(path != NULL);
+	(void) snprintf(path, size, "%s/%s", directory, name);
 	return path;
 }
 
@@ -383,35 +399,25 @@ set_folder_aside(const char *folder, const char *given_wal)
 	}
 	sync_path(config.data_dir);
 	sync_path(folder);
-	require(printf("%s%c", result, '\0') > 0 && fflush(stdout) == 0, "could not print the path",
-			result);
+	Check(result_count < lengthof(results));
+	results[result_count++] = result;
 }
 
-int
-set_aside_main(int argc, char **argv)
+size_t
+datadir_set_aside(void (*report)(const char *path))
 {
-	int exit_status = config_parse(argc - 1, argv + 1);
 	const char *top = config.data_dir;
 	const char *wal_dir = config.wal_dir;
 	const char *member;
 
-	if (exit_status >= 0)
-		return exit_status;
-	if (!config_is_set("data-dir"))
-	{
-		(void) fprintf(stderr, "rusd --set-aside is called by rusdctl set-aside\n");
-		return 2;
-	}
-	if (log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
-		return 1;
-	log_set_process("set-aside");
+	report_result = report;
 	started_at = time(NULL);
 	member = below(top, MEMBER_FOLDER);
 	errno = EINVAL;
 	require(is_present(member, 0) || !is_present(below(top, SNAP_FOLDER), 0),
 			"--data-dir must be the directory that contains \"member\"", top);
 	if (!datadir_lock_pid(top))
-		return 1;
+		exit(1);
 	/* A takeover locks "member" itself. */
 	lock_if_present(member, LOCK_SH);
 	lock_folder(member);
@@ -429,6 +435,6 @@ set_aside_main(int argc, char **argv)
 	/* Scripts for etcd take these directories for data.  They stay unless they are empty. */
 	(void) rmdir(below(member, SNAP_FOLDER));
 	(void) rmdir(member);
-	datadir_close();
-	_Exit(0);
+	finish_set_aside();
+	return result_count;
 }

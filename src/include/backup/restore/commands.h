@@ -1,32 +1,37 @@
 /*
  * commands.h
- *	  The modes of rusd that rusdctl runs on files and stopped members.
+ *	  Offline commands on a database file or a stopped member.
+ *
+ * They take the member's settings from `config`, and log why they fail.  Call at most one per
+ * process: locks and signal handlers stay until it exits.
  *
  * src/include/backup/restore/commands.h
  */
 #ifndef RESTORE_COMMANDS_H
 #define RESTORE_COMMANDS_H
 
-/*
- * rusd --restore FILE LOG BUMP ARCHIVE REVISION MS FLAGS...: makes the data directory of FLAGS from
- * FILE, a database file of etcd (BOOT-39).  The caller, rusdctl, must check the digest of FILE, and
- * that the member has stopped.
- *
- * If FILE is the database of a stopped member, LOG is the folder of etcd's log.  Otherwise LOG is
- * "".  BUMP is a number that is added to the revision.  ARCHIVE is "", or the folder with rusd's
- * log from the time after FILE was saved.  That log is applied up to REVISION, or up to the time
- * MS, in milliseconds since 1970.  If both are 0, the whole log is applied.
- */
-extern int restore_main(int argc, char **argv);
-/* rusd --changes FILE ARCHIVE REVISION: prints which keys were changed after the revision. */
-extern int changes_main(int argc, char **argv);
+#include "backup/restore/restore.h"
+
+/* For the two directories, "" is the same as NULL. */
+typedef struct RestoreSource
+{
+	const char *path; /* a database in etcd's format; the caller has checked its digest */
+	const char
+		*etcd_wal;       /* the WAL directory if `path` belongs to a stopped etcd member, or NULL */
+	const char *archive; /* a directory with the entries after `path`, or NULL */
+	RestoreTarget target; /* where the replay of the archive stops */
+} RestoreSource;
+
+/* Creates the member in config.data_dir.  `bump` is added to the revision (BOOT-39). */
+extern bool restore_directory(const RestoreSource *source, uint64_t bump);
+/* Prints the key changes after a revision to standard output. */
+extern bool restore_list_changes(const RestoreSource *source, int64_t after);
 
 /*
- * rusd --hashkv FILE LOG REVISION FLAGS...: prints what HashKV would return.  If FILE is "", it
- * hashes the stopped rusd member in --data-dir, up to the last entry known to be committed.
+ * These two read the stopped rusd member in config.data_dir, the first only if source->path is NULL.
+ * If the process is root, it then becomes the member's owner for good.
  */
-extern int hashkv_main(int argc, char **argv);
-/* rusd --export FLAGS...: writes a snapshot of the stopped member in --data-dir to standard output. */
-extern int export_main(int argc, char **argv);
+extern bool restore_hash_source(const RestoreSource *source, int64_t revision, RestoredHash *hash);
+extern bool restore_export_member(FILE *output);
 
 #endif /* RESTORE_COMMANDS_H */

@@ -7,12 +7,20 @@
 #ifndef SALVAGE_SALVAGE_H
 #define SALVAGE_SALVAGE_H
 
-/*
- * rusd --salvage FD SCRATCH accept|refuse --root-password-file=FILE ARCHIVE (DIR WAL_DIR)...
- *
- * Writes the backup to the descriptor FD, and a report (verify/finding.h) to standard output.  With
- * "refuse", it writes no backup that lacks anything.  FILE, ARCHIVE and WAL_DIR may be "".
- */
-extern int salvage_main(int argc, char **argv);
+#include "backup/verify/finding.h"
+
+typedef struct SalvagePlan
+{
+	char *const *data_dirs;
+	char *const *wal_dirs; /* NULL, or one for each data directory; "": it has not moved */
+	uint32_t count;
+	const char *archive; /* "": none */
+	const char *scratch; /* a directory for temporary files */
+	FILE *output;
+	bool accepts_loss; /* otherwise no backup is written if it would lack anything */
+} SalvagePlan;
+
+/* Reads config.root_password_file, which is used if the auth records are lost. */
+extern const Findings *salvage_members(const SalvagePlan *plan);
 
 #endif /* SALVAGE_SALVAGE_H */

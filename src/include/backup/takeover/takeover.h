@@ -28,7 +28,7 @@ extern void takeover_unlock(void);
  */
 must_check extern bool takeover_run(void);
 
-/* rusd --undo-takeover FLAGS...: rusdctl must have checked that the writes may be discarded. */
-extern int undo_takeover_main(int argc, char **argv);
+/* Returns config.data_dir to etcd, or logs why not.  The caller accepts the loss of later writes. */
+must_check extern bool takeover_undo(void);
 
 #endif /* TAKEOVER_TAKEOVER_H */

@@ -1,21 +1,20 @@
 /*
  * finding.h
- *	  The report that "rusd --verify" and "rusd --salvage" write to standard output for rusdctl.
+ *	  What rusdctl verify and salvage report.
  *
  * src/include/backup/verify/finding.h
  */
 #ifndef VERIFY_FINDING_H
 #define VERIFY_FINDING_H
 
-#define FINDING_MAGIC 0x31444e46 /* "FND1" */
+#include "base/utils/arena.h"
 
 typedef enum FindingKind
 {
 	FINDING_CORRUPT, /* a fault in the input */
 	FINDING_LOSS,    /* something that a salvaged backup lacks */
 	FINDING_NOTE,
-	FINDING_ERROR, /* why the command has failed */
-	FINDING_RESULT /* ends a complete report: `first` is a revision, and `last` a Raft index */
+	FINDING_ERROR /* why the command has failed */
 } FindingKind;
 
 typedef enum FindingScope
@@ -27,26 +26,26 @@ typedef enum FindingScope
 	SCOPE_ENTRIES
 } FindingScope;
 
-/* The file name, the message, the key and the range end follow it. */
-typedef struct FindingHeader
-{
-	uint32_t magic;
-	uint16_t kind;
-	uint16_t scope;
-	uint64_t first;
-	uint64_t last; /* UINT64_MAX: unknown */
-	uint32_t lengths[4];
-} FindingHeader;
-
 typedef struct Finding
 {
 	FindingKind kind;
 	FindingScope scope;
-	const char *file; /* may be NULL */
+	const char *file;    /* may be NULL, which becomes "" in Findings */
+	const char *message; /* set by report_finding() */
 	uint64_t first;
-	uint64_t last;
+	uint64_t last; /* UINT64_MAX: unknown */
 	Bytes key;
 	Bytes range_end; /* empty: no end */
 } Finding;
+
+typedef struct Findings
+{
+	Finding *items;
+	size_t count;
+	bool has[FINDING_ERROR + 1]; /* by kind */
+	int64_t revision;            /* of the verified checkpoint or the salvaged backup */
+	uint64_t last_index;
+	Arena strings;
+} Findings;
 
 #endif /* VERIFY_FINDING_H */

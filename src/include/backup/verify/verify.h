@@ -17,17 +17,15 @@
 #include "storage/store/scan.h"
 #include "storage/wal/scanner.h"
 
-/* rusd --verify DIR WAL_DIR: WAL_DIR may be "". */
-extern int verify_main(int argc, char **argv);
+/* Checks a stopped member.  `wal_path` may be "". */
+extern const Findings *verify_member(const char *path, const char *wal_path);
 
-/* ---- report.c ---- */
-/* Prepares the process.  argv[0] is ignored, and the other arguments are flags of rusd. */
-extern bool report_begin(int argc, char **argv);
+/* ---- report.c: the findings of this process ---- */
 extern void report_finding(Finding finding, const char *format, ...) printf_like(2, 3);
 /* Reports why the command fails, and returns RUSD_INVALID. */
 extern Status report_error(const char *file, const char *format, ...) printf_like(2, 3);
-/* Returns the exit status. */
-extern int report_end(Status status, int64_t revision, uint64_t index);
+/* Adds an error if `status` is one and none was reported, and returns all findings. */
+extern Findings *report_end(Status status, int64_t revision, uint64_t index);
 /* Adds a zeroed item to a malloc'ed array, and returns it.  Ends the process without memory. */
 extern void *array_append(void *array, size_t *count, size_t item_bytes);
 

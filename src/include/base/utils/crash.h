@@ -8,6 +8,6 @@
 #define UTILS_CRASH_H
 
 /* Children inherit the handlers, and call this again only if they reset all signals. */
-extern void crash_handlers_install(void);
+extern void crash_handlers_install(const char *program_name);
 
 #endif /* UTILS_CRASH_H */

@@ -75,8 +75,11 @@ extern bool datadir_lock_pid(const char *path);
 #define DATADIR_SETTING_ASIDE "setting-aside"
 /* In "member": the member that a takeover builds. */
 #define DATADIR_TAKEOVER "takeover"
-/* rusd --set-aside FLAGS...: prints the path of each new directory, followed by a zero byte. */
-extern int set_aside_main(int argc, char **argv);
+/*
+ * Sets the member in config.data_dir aside, passes each new directory to `report`, and returns their
+ * number.  On failure it logs why, reports what it has finished, and exits with status 1.
+ */
+extern size_t datadir_set_aside(void (*report)(const char *path));
 
 /* ---- staging.c ---- */
 /* Removes everything in a directory, and follows no symbolic link.  Returns false with errno. */

@@ -91,15 +91,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static Directory directory;
 	const char *path = member_files_write((Bytes){data, size});
-	Journal journal = {0};
+	Journal journal = {.entries = sort_create(path, 4096)};
 	uint64_t cluster_id;
 	uint32_t kinds;
 	Status status;
 
+	Check(journal.entries != NULL);
 	findings_begin();
 	status = directory_open(&directory, path, "");
-	if (status == RUSD_OK)
-		status = spool_create(&journal.entries, path, size);
 	if (status == RUSD_OK)
 		status = journal_add_directory(&journal, &directory, &cluster_id);
 	if (status == RUSD_OK)
@@ -116,7 +115,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		read_log(&journal, directory.checkpoints[0].control.root.applied_index);
 		merge_checkpoints(&directory, &journal);
 	}
-	spool_destroy(&journal.entries);
+	sort_destroy(journal.entries);
 	free(journal.runs);
 	free(journal.terms);
 	free(journal.changes);

@@ -6,8 +6,6 @@
  */
 #include "rusd.h"
 
-#include <sys/mman.h>
-
 #include "../../../src/backend/storage/store/store_int.h"
 #include "backup/restore/sort.h"
 #include "base/ipc/leases.h"
@@ -180,46 +178,89 @@ compacted_versions_get_no_history(void **state)
 
 static uint8_t sort_source[8192];
 
-/* Some values are empty, and some too large to be copied. */
-static ImportedVersion
-sort_input(int64_t main)
+/* Some values are empty, and some larger than a run. */
+static Bytes
+sort_value(size_t number)
 {
-	return (ImportedVersion){.main = main,
-							 .key = {sort_source + main * 97 % SORT_KEYS, 1},
-							 .value = {sort_source + main, (size_t) (main % 13 * 400)}};
+	return (Bytes){sort_source + number, number % 13 * 401};
 }
 
-static Status
-check_sorted(void *arg, const ImportedVersion *version)
+static TreeKey
+sort_key(size_t number)
 {
-	int *count = arg;
+	return (TreeKey){.bytes = {sort_source + number * 97 % SORT_KEYS, 1}};
+}
 
-	assert_int_equal(version->key.data[0], (*count)++);
-	assert_true(version->main >= 2 * SORT_KEYS);
-	assert_int_equal(compare_bytes(version->value, sort_input(version->main).value), 0);
-	return RUSD_OK;
+/* Adds each key once, in scrambled order. */
+static void
+add_sort_round(Sort *sort, size_t round, uint64_t rank)
+{
+	for (size_t number = round * SORT_KEYS; number < (round + 1) * SORT_KEYS; number++)
+	{
+		const Bytes parts[] = {{(const uint8_t *) &number, sizeof(number)}, sort_value(number)};
+		TreeKey key = sort_key(number);
+
+		assert_int_equal(sort_add(sort, &key, rank, parts, lengthof(parts)), RUSD_OK);
+	}
+}
+
+/* From the key `first` on, each key must come once, from this round. */
+static void
+check_sorted(Sort *sort, size_t first, size_t round)
+{
+	const SortItem *item = sort_seek(sort, &(TreeKey){.bytes = {sort_source + first, 1}});
+
+	for (; item != NULL; item = sort_next(sort))
+	{
+		size_t number = *(const size_t *) item->value.data;
+		Bytes rest = {item->value.data + sizeof(number), item->value.length - sizeof(number)};
+
+		assert_int_equal(item->key.bytes.data[0], first++);
+		assert_int_equal(item->key.bytes.data[0], sort_key(number).bytes.data[0]);
+		assert_int_equal(number / SORT_KEYS, round);
+		assert_int_equal(compare_bytes(rest, sort_value(number)), 0);
+	}
+	assert_int_equal(first, SORT_KEYS);
 }
 
 static void
-sort_yields_the_newest_versions(void **state)
+sort_yields_the_first_of_the_highest_rank(void **state)
 {
 	(void) state;
 	for (size_t i = 0; i < sizeof(sort_source); i++)
 		sort_source[i] = (uint8_t) i;
 	for (size_t run_bytes = 1; run_bytes <= 10000000; run_bytes *= 10)
 	{
-		VersionSort *sort = version_sort_create(memfd_create("sort", 0), run_bytes);
-		int count = 0;
+		Sort *sort = sort_create(NULL, run_bytes);
+		uint64_t bytes;
 
-		for (int64_t main = 0; main < 3 * SORT_KEYS; main++)
+		assert_int_equal(sort_finish(sort), RUSD_OK);
+		assert_null(sort_seek(sort, &(TreeKey){0}));
+		add_sort_round(sort, 0, 1);
+		add_sort_round(sort, 1, 2);
+		add_sort_round(sort, 2, 2);
+		add_sort_round(sort, 3, 0);
+		assert_int_equal(sort_finish(sort), RUSD_OK);
+		check_sorted(sort, 0, 1);
+		/* Seeks in both directions, and beyond the end. */
+		for (size_t i = 0; i < 20; i++)
 		{
-			ImportedVersion version = sort_input(main);
+			TreeKey key = sort_key(i);
 
-			assert_int_equal(version_sort_add(sort, &version), RUSD_OK);
+			assert_int_equal(sort_seek(sort, &key)->key.bytes.data[0], key.bytes.data[0]);
 		}
-		assert_int_equal(version_sort_finish(sort, check_sorted, &count), RUSD_OK);
-		assert_int_equal(count, SORT_KEYS);
-		version_sort_destroy(sort);
+		check_sorted(sort, SORT_KEYS, 1);
+		check_sorted(sort, 100, 1);
+		bytes = sort_bytes(sort);
+		assert_int_equal(sort_compact(&sort), RUSD_OK);
+		assert_true(sort_bytes(sort) < bytes / 3);
+		add_sort_round(sort, 4, 2);
+		assert_int_equal(sort_finish(sort), RUSD_OK);
+		check_sorted(sort, 0, 1);
+		add_sort_round(sort, 5, 3);
+		assert_int_equal(sort_finish(sort), RUSD_OK);
+		check_sorted(sort, 0, 5);
+		sort_destroy(sort);
 	}
 }
 
@@ -231,7 +272,7 @@ main(void)
 		cmocka_unit_test(a_lease_that_is_not_there_is_taken_from_the_key),
 		cmocka_unit_test(too_many_versions_are_refused),
 		cmocka_unit_test(compacted_versions_get_no_history),
-		cmocka_unit_test(sort_yields_the_newest_versions),
+		cmocka_unit_test(sort_yields_the_first_of_the_highest_rank),
 	};
 
 	return fixture_run("import", tests, lengthof(tests));

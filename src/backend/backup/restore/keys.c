@@ -9,22 +9,22 @@
  */
 #include "rusd.h"
 
-#include <sys/mman.h>
-
 #include "backup/restore/sort.h"
-#include "base/port/scratch.h"
 #include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "etcdformat/bolt/record.h"
 #include "restore_int.h"
+#include "storage/store/import.h"
 
 #define PROGRESS_VERSIONS 4096
-#define SORT_RUN_BYTES ((size_t) 24 << 20)
+/* Values up to this size go through the sort, because reading them from the file would be random I/O. */
+#define SORTED_VALUE_BYTES_MAX 4096
 
 typedef struct KeyImport
 {
 	Restore *restore;
-	VersionSort *sort;   /* NULL once the compacted versions are in the store */
+	Sort *sort;          /* NULL once the compacted versions are in the store */
+	uint64_t sorted;     /* versions so far, which ranks the newest of a key highest */
 	SchemaRevision last; /* of the previous version in the file */
 	Progress progress;
 	uint64_t versions;
@@ -32,10 +32,8 @@ typedef struct KeyImport
 } KeyImport;
 
 static Status
-keys_store(void *arg, const ImportedVersion *version)
+keys_store(KeyImport *import, const ImportedVersion *version)
 {
-	KeyImport *import = arg;
-
 	import->bytes += version->key.length + version->value.length;
 	if (++import->versions % PROGRESS_VERSIONS == 0)
 		progress_show(&import->progress, import->bytes);
@@ -45,12 +43,32 @@ keys_store(void *arg, const ImportedVersion *version)
 }
 
 static Status
+keys_sort(KeyImport *import, const ImportedVersion *version)
+{
+	const Bytes parts[] = {{(const uint8_t *) version, sizeof(*version)}, version->value};
+
+	return sort_add(import->sort, &(TreeKey){.bytes = version->key}, import->sorted++, parts,
+					version->value.length <= SORTED_VALUE_BYTES_MAX ? 2 : 1);
+}
+
+static Status
 keys_store_sorted(KeyImport *import)
 {
-	Status status =
-		import->sort == NULL ? RUSD_OK : version_sort_finish(import->sort, keys_store, import);
+	Status status = import->sort != NULL ? sort_finish(import->sort) : RUSD_OK;
 
-	version_sort_destroy(import->sort);
+	if (import->sort == NULL || status != RUSD_OK)
+		return status;
+	for (const SortItem *item = sort_seek(import->sort, &(TreeKey){0});
+		 item != NULL && status == RUSD_OK; item = sort_next(import->sort))
+	{
+		ImportedVersion version = *(const ImportedVersion *) item->value.data;
+
+		version.key = item->key.bytes;
+		if (version.value.length <= SORTED_VALUE_BYTES_MAX)
+			version.value.data = item->value.data + sizeof(version);
+		status = keys_store(import, &version);
+	}
+	sort_destroy(import->sort);
 	import->sort = NULL;
 	return status;
 }
@@ -90,7 +108,7 @@ keys_add(KeyImport *import, Bytes name, Bytes value)
 										   .lease = record.lease},
 								.value = record.value};
 	if (import->sort != NULL && version.main < store_compaction_finished(restore->store))
-		return version_sort_add(import->sort, &version);
+		return keys_sort(import, &version);
 	status = keys_store_sorted(import);
 	return status == RUSD_OK ? keys_store(import, &version) : status;
 }
@@ -101,23 +119,20 @@ restore_keys(Restore *restore)
 	const RestorePlan *plan = restore->plan;
 	KeyImport import = {.restore = restore,
 						.progress = progress_begin("reading keys", plan->file->bytes.length)};
-	int file = plan->scratch != NULL ? scratch_file(plan->scratch) : -1;
 	uint64_t lost = 0;
 	BoltCursor cursor;
 	Status status;
 
+	import.sort = sort_create(plan->scratch, SORT_RUN_BYTES);
 	/* restore_begin_memory() has warned if large data gets no temporary file. */
-	if (file < 0)
-		file = memfd_create("rusd-sort", MFD_CLOEXEC);
-	if (file < 0 || (import.sort = version_sort_create(
-						 file, Min(SORT_RUN_BYTES, plan->file->bytes.length))) == NULL)
+	if (import.sort == NULL && (import.sort = sort_create(NULL, SORT_RUN_BYTES)) == NULL)
 		return RUSD_NO_MEMORY;
 	status = bolt_first_of(&cursor, plan->file, schema_bucket_names[SCHEMA_KEY]);
 	while (status == RUSD_OK && (status = keys_add(&import, cursor.key, cursor.value)) == RUSD_OK)
 		status = bolt_next(&cursor);
 	if (status == RUSD_END)
 		status = keys_store_sorted(&import);
-	version_sort_destroy(import.sort);
+	sort_destroy(import.sort);
 	progress_end(&import.progress);
 	if (status == RUSD_OK)
 		status = store_import_attachments(restore->store, &lost);

@@ -1,217 +1,336 @@
 /*
  * sort.c
- *	  External merge sort of key versions: sorted runs in a temporary file, merged by a binary heap.
+ *	  External merge sort: sorted runs in a temporary file, merged by a binary heap.
  *
- * Small versions are copied into the runs, so that the merge reads sequentially.  Large ones keep
- * pointing into the source.
+ * The merge reads a mapping of the file, whose resident size spill.c limits.
  *
  * src/backend/backup/restore/sort.c
  */
 #include "rusd.h"
 
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "backup/restore/sort.h"
+#include "backup/restore/spill.h"
 #include "base/port/fs.h"
+#include "base/port/scratch.h"
+#include "storage/btree/verify.h"
 
-#define COPY_BYTES_MAX 4096
-#define ITEM_BYTES_MAX (sizeof(ImportedVersion) + COPY_BYTES_MAX)
+typedef struct StoredItem
+{
+	uint64_t hi;
+	uint64_t lo;
+	uint64_t rank;
+	uint64_t key_length;
+	uint64_t value_length;
+	uint8_t bytes[]; /* the value, the key, and padding */
+} StoredItem;
 
+/* File offsets of items. */
 typedef struct SortRun
 {
-	ImportedVersion head; /* the lowest version that is not merged yet */
-	uint64_t next;        /* file offset of the item after it */
-	uint64_t end;
-	uint64_t window_begin;
-	uint64_t window_end;
-	uint8_t window[8 * ITEM_BYTES_MAX];
+	uint64_t first;
+	uint64_t last;
+	uint64_t head; /* the lowest that is not merged yet */
 } SortRun;
 
-struct VersionSort
+struct Sort
 {
+	const char *directory;
+	size_t run_bytes;
 	FILE *file;
 	uint64_t file_bytes;
-	SortRun **runs; /* a min-heap during the merge */
-	size_t run_count;
-	size_t run_bytes;
+	uint64_t item_bytes;
+	uint8_t *pending; /* the items of the next run, in the order of their arrival */
 	size_t pending_bytes;
 	size_t pending_count;
-	ImportedVersion pending[]; /* the next run; these still point into the source */
+	SortRun *runs;
+	size_t run_count;
+	size_t heap_count; /* the runs with unmerged items come first, and form a min-heap */
+	Bytes mapping;
+	SortItem current;
 };
 
 static size_t
-copied_bytes(const ImportedVersion *version)
+stored_bytes(const StoredItem *item)
 {
-	size_t bytes = version->key.length + version->value.length;
-
-	return bytes <= COPY_BYTES_MAX ? bytes : 0;
+	return AlignUp(sizeof(*item) + item->value_length + item->key_length, 8);
 }
 
-/* Orders by key, and then from the oldest version to the newest. */
-static int
-sort_compare(const void *left, const void *right)
+static TreeKey
+stored_key(const StoredItem *item)
 {
-	const ImportedVersion *a = left;
-	const ImportedVersion *b = right;
-	int order = compare_bytes(a->key, b->key);
+	return (TreeKey){.bytes = {item->bytes + item->value_length, item->key_length},
+					 .hi = item->hi,
+					 .lo = item->lo};
+}
+
+static int
+compare_key(const StoredItem *item, const TreeKey *key)
+{
+	TreeKey own = stored_key(item);
+
+	return tree_key_order(&own, key);
+}
+
+/* Among equal keys, the winner is first.  Of two such items, the older has the lower address. */
+static int
+compare_items(const StoredItem *a, const StoredItem *b)
+{
+	TreeKey key = stored_key(b);
+	int order = compare_key(a, &key);
 
 	if (order != 0)
 		return order;
-	if (a->main != b->main)
-		return a->main < b->main ? -1 : 1;
-	return a->sub < b->sub ? -1 : a->sub > b->sub;
+	if (a->rank != b->rank)
+		return a->rank > b->rank ? -1 : 1;
+	return (a > b) - (a < b);
 }
 
-VersionSort *
-version_sort_create(int file, size_t run_bytes)
+static int
+compare_item_pointers(const void *a, const void *b)
 {
-	VersionSort *sort = calloc(1, sizeof(*sort) + run_bytes + sizeof(ImportedVersion));
+	return compare_items(*(const StoredItem *const *) a, *(const StoredItem *const *) b);
+}
 
-	if (sort == NULL || (sort->file = fdopen(file, "w")) == NULL)
-	{
+/* ---- writing runs ---- */
+
+Sort *
+sort_create(const char *directory, size_t run_bytes)
+{
+	int file = directory != NULL ? scratch_file(directory) : memfd_create("rusd-sort", MFD_CLOEXEC);
+	Sort *sort = file >= 0 ? calloc(1, sizeof(*sort)) : NULL;
+
+	if (sort != NULL)
+		*sort = (Sort){.directory = directory, .run_bytes = run_bytes, .file = fdopen(file, "w")};
+	if (sort != NULL && sort->file != NULL)
+		return sort;
+	if (file >= 0)
 		close(file);
-		free(sort);
-		return NULL;
-	}
-	sort->run_bytes = run_bytes;
-	return sort;
+	free(sort);
+	return NULL;
+}
+
+static void
+sort_unmap(Sort *sort)
+{
+	spill_forget_file(&sort->mapping);
+	if (sort->mapping.length > 0)
+		(void) munmap((void *) (uintptr_t) sort->mapping.data, sort->mapping.length);
+	sort->mapping = (Bytes){0};
+	sort->heap_count = 0;
 }
 
 void
-version_sort_destroy(VersionSort *sort)
+sort_destroy(Sort *sort)
 {
 	if (sort == NULL)
 		return;
+	sort_unmap(sort);
 	(void) fclose(sort->file);
-	while (sort->run_count > 0)
-		free(sort->runs[--sort->run_count]);
+	free(sort->pending);
 	free(sort->runs);
 	free(sort);
 }
 
-static bool
-sort_write(VersionSort *sort, Bytes bytes)
+static Status
+sort_write_run(Sort *sort)
 {
-	sort->file_bytes += bytes.length;
-	return bytes.length == 0 || fwrite(bytes.data, bytes.length, 1, sort->file) == 1;
+	SortRun *runs = realloc(sort->runs, (sort->run_count + 1) * sizeof(SortRun));
+	const StoredItem **items = calloc(sort->pending_count, sizeof(StoredItem *));
+	SortRun run = {.first = sort->file_bytes};
+	Status status = runs != NULL && items != NULL ? RUSD_OK : RUSD_NO_MEMORY;
+
+	sort->runs = runs != NULL ? runs : sort->runs;
+	for (size_t i = 0, offset = 0; i < sort->pending_count && status == RUSD_OK; i++)
+	{
+		items[i] = (const StoredItem *) (sort->pending + offset);
+		offset += stored_bytes(items[i]);
+	}
+	if (status == RUSD_OK)
+		qsort((void *) items, sort->pending_count, sizeof(StoredItem *), compare_item_pointers);
+	for (size_t i = 0; i < sort->pending_count && status == RUSD_OK; i++)
+	{
+		run.last = sort->file_bytes;
+		sort->file_bytes += stored_bytes(items[i]);
+		if (fwrite(items[i], stored_bytes(items[i]), 1, sort->file) != 1)
+			status = fs_status(-errno);
+	}
+	if (status == RUSD_OK)
+		sort->runs[sort->run_count++] = run;
+	free((void *) items);
+	free(sort->pending);
+	sort->pending = NULL;
+	sort->pending_count = sort->pending_bytes = 0;
+	return status;
 }
 
-/* Loads the next item of the run into its head. */
-static Status
-sort_advance(const VersionSort *sort, SortRun *run)
+Status
+sort_add(Sort *sort, const TreeKey *key, uint64_t rank, const Bytes *parts, size_t count)
 {
-	const uint8_t *item;
+	StoredItem item = {.hi = key->hi, .lo = key->lo, .rank = rank, .key_length = key->bytes.length};
+	Status status = RUSD_OK;
+	uint8_t *at;
 
-	if (run->next == run->end)
-		return RUSD_END;
-	if (Min(run->next + ITEM_BYTES_MAX, run->end) > run->window_end)
+	for (size_t i = 0; i < count; i++)
+		item.value_length += parts[i].length;
+	if (sort->pending != NULL && sort->pending_bytes + stored_bytes(&item) > sort->run_bytes)
+		status = sort_write_run(sort);
+	/* An item that exceeds run_bytes gets a run of its own. */
+	if (sort->pending == NULL)
+		sort->pending = calloc(1, Max(sort->run_bytes, stored_bytes(&item)));
+	if (status != RUSD_OK || sort->pending == NULL)
+		return status != RUSD_OK ? status : RUSD_NO_MEMORY;
+	at = mempcpy(sort->pending + sort->pending_bytes, &item, sizeof(item));
+	for (size_t i = 0; i <= count; i++)
 	{
-		size_t length = Min(sizeof(run->window), run->end - run->next);
+		Bytes part = i < count ? parts[i] : key->bytes;
 
-		if (pread(fileno(sort->file), run->window, length, (off_t) run->next) != (ssize_t) length)
-			return RUSD_IO;
-		run->window_begin = run->next;
-		run->window_end = run->next + length;
+		if (part.length > 0)
+			at = mempcpy(at, part.data, part.length);
 	}
-	item = run->window + (run->next - run->window_begin);
-	memcpy(&run->head, item, sizeof(run->head));
-	if (copied_bytes(&run->head) > 0)
-	{
-		run->head.key.data = item + sizeof(run->head);
-		run->head.value.data = run->head.key.data + run->head.key.length;
-	}
-	run->next += sizeof(run->head) + copied_bytes(&run->head);
+	sort->pending_bytes += stored_bytes(&item);
+	sort->pending_count++;
+	sort->item_bytes += item.key_length + item.value_length;
 	return RUSD_OK;
 }
 
-static Status
-sort_write_run(VersionSort *sort)
+Status
+sort_finish(Sort *sort)
 {
-	SortRun **runs = realloc(sort->runs, (sort->run_count + 1) * sizeof(SortRun *));
-	SortRun *run;
+	Status status = sort->pending_count > 0 ? sort_write_run(sort) : RUSD_OK;
+	void *mapping;
 
-	if (runs == NULL)
+	if (status != RUSD_OK || sort->file_bytes == sort->mapping.length)
+		return status;
+	if (fflush(sort->file) != 0)
+		return fs_status(-errno);
+	sort_unmap(sort);
+	mapping = mmap(NULL, sort->file_bytes, PROT_READ, MAP_SHARED, fileno(sort->file), 0);
+	if (mapping == MAP_FAILED)
 		return RUSD_NO_MEMORY;
-	sort->runs = runs;
-	run = runs[sort->run_count++] = calloc(1, sizeof(*run));
-	if (run == NULL)
-		return RUSD_NO_MEMORY;
-	run->next = sort->file_bytes;
-	qsort(sort->pending, sort->pending_count, sizeof(ImportedVersion), sort_compare);
-	for (size_t i = 0; i < sort->pending_count; i++)
-	{
-		const ImportedVersion *version = &sort->pending[i];
-
-		if (!sort_write(sort, (Bytes){(const uint8_t *) version, sizeof(*version)}) ||
-			(copied_bytes(version) > 0 &&
-			 !(sort_write(sort, version->key) && sort_write(sort, version->value))))
-			return fs_status(-errno);
-	}
-	run->end = sort->file_bytes;
-	sort->pending_count = sort->pending_bytes = 0;
-	return fflush(sort->file) == 0 ? sort_advance(sort, run) : fs_status(-errno);
+	sort->mapping = (Bytes){mapping, sort->file_bytes};
+	spill_watch_file(&sort->mapping);
+	return RUSD_OK;
 }
 
 Status
-version_sort_add(VersionSort *sort, const ImportedVersion *version)
+sort_compact(Sort **sort)
 {
-	sort->pending[sort->pending_count++] = *version;
-	sort->pending_bytes += sizeof(*version) + version->key.length + version->value.length;
-	return sort->pending_bytes < sort->run_bytes ? RUSD_OK : sort_write_run(sort);
+	Sort *old = *sort;
+	Sort *copy = sort_create(old->directory, old->run_bytes);
+	Status status = copy != NULL ? sort_finish(old) : fs_status(-errno);
+
+	for (const SortItem *item = status == RUSD_OK ? sort_seek(old, &(TreeKey){0}) : NULL;
+		 item != NULL && status == RUSD_OK; item = sort_next(old))
+		status = sort_add(copy, &item->key, item->rank, &item->value, 1);
+	if (status == RUSD_OK)
+		status = sort_finish(copy);
+	*sort = status == RUSD_OK ? copy : old;
+	sort_destroy(status == RUSD_OK ? old : copy);
+	return status;
+}
+
+uint64_t
+sort_bytes(const Sort *sort)
+{
+	return sort->item_bytes;
+}
+
+/* ---- merging ---- */
+
+static const StoredItem *
+stored_at(const Sort *sort, uint64_t offset)
+{
+	Assert(offset < sort->mapping.length);
+	return (const StoredItem *) (sort->mapping.data + offset);
 }
 
 static void
-sort_sift_down(VersionSort *sort, size_t parent)
+swap_runs(Sort *sort, size_t a, size_t b)
 {
-	SortRun **runs = sort->runs;
+	SortRun run = sort->runs[a];
 
-	for (size_t child; (child = 2 * parent + 1) < sort->run_count; parent = child)
+	sort->runs[a] = sort->runs[b];
+	sort->runs[b] = run;
+}
+
+static bool
+run_precedes(const Sort *sort, size_t a, size_t b)
+{
+	return compare_items(stored_at(sort, sort->runs[a].head), stored_at(sort, sort->runs[b].head)) <
+		   0;
+}
+
+static void
+sort_sift_down(Sort *sort, size_t parent)
+{
+	for (size_t child; (child = 2 * parent + 1) < sort->heap_count; parent = child)
 	{
-		SortRun *run = runs[parent];
-
-		if (child + 1 < sort->run_count &&
-			sort_compare(&runs[child + 1]->head, &runs[child]->head) < 0)
+		if (child + 1 < sort->heap_count && run_precedes(sort, child + 1, child))
 			child++;
-		if (sort_compare(&run->head, &runs[child]->head) <= 0)
+		if (run_precedes(sort, parent, child))
 			return;
-		runs[parent] = runs[child];
-		runs[child] = run;
+		swap_runs(sort, parent, child);
 	}
 }
 
-Status
-version_sort_finish(VersionSort *sort, Status (*visit)(void *arg, const ImportedVersion *version),
-					void *arg)
+static const SortItem *
+sort_load_current(Sort *sort)
 {
-	Status status = sort->pending_count > 0 ? sort_write_run(sort) : RUSD_OK;
+	const StoredItem *item;
 
-	for (size_t i = sort->run_count / 2; status == RUSD_OK && i-- > 0;)
-		sort_sift_down(sort, i);
-	while (status == RUSD_OK && sort->run_count > 0)
+	if (sort->heap_count == 0)
+		return NULL;
+	item = stored_at(sort, sort->runs[0].head);
+	sort->current = (SortItem){stored_key(item), item->rank, {item->bytes, item->value_length}};
+	return &sort->current;
+}
+
+const SortItem *
+sort_next(Sort *sort)
+{
+	SortRun *top = sort->runs;
+
+	Assert(sort->heap_count > 0);
+	do
 	{
-		ImportedVersion version = sort->runs[0]->head;
-		uint8_t copy[COPY_BYTES_MAX];
-
-		/* Advancing may replace the window. */
-		if (copied_bytes(&version) > 0)
-		{
-			version.key.data = memcpy(copy, version.key.data, copied_bytes(&version));
-			version.value.data = copy + version.key.length;
-		}
-		status = sort_advance(sort, sort->runs[0]);
-		if (status == RUSD_END)
-		{
-			SortRun *finished = sort->runs[0];
-
-			sort->runs[0] = sort->runs[--sort->run_count];
-			free(finished);
-			status = RUSD_OK;
-		}
-		if (status != RUSD_OK)
-			break;
+		if (top->head == top->last)
+			swap_runs(sort, 0, --sort->heap_count);
+		else
+			top->head += stored_bytes(stored_at(sort, top->head));
 		sort_sift_down(sort, 0);
-		if (sort->run_count == 0 || compare_bytes(version.key, sort->runs[0]->head.key) != 0)
-			status = visit(arg, &version);
+	} while (sort->heap_count > 0 &&
+			 compare_key(stored_at(sort, top->head), &sort->current.key) == 0);
+	return sort_load_current(sort);
+}
+
+/* Restarts the merge, without the runs that end before `key`. */
+static void
+sort_rewind(Sort *sort, const TreeKey *key)
+{
+	sort->heap_count = 0;
+	for (size_t i = 0; i < sort->run_count; i++)
+	{
+		sort->runs[i].head = sort->runs[i].first;
+		if (compare_key(stored_at(sort, sort->runs[i].last), key) >= 0)
+			swap_runs(sort, i, sort->heap_count++);
 	}
-	return status;
+	for (size_t i = sort->heap_count / 2; i-- > 0;)
+		sort_sift_down(sort, i);
+}
+
+const SortItem *
+sort_seek(Sort *sort, const TreeKey *key)
+{
+	const SortItem *item;
+
+	Check(sort->pending_count == 0 && sort->mapping.length == sort->file_bytes);
+	if (sort->heap_count == 0 || tree_key_order(key, &sort->current.key) < 0)
+		sort_rewind(sort, key);
+	item = sort_load_current(sort);
+	while (item != NULL && tree_key_order(&item->key, key) < 0)
+		item = sort_next(sort);
+	return item;
 }

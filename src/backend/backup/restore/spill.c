@@ -33,34 +33,49 @@
 static struct
 {
 	volatile sig_atomic_t is_active;
-	const Shm *volatile watched[SPILL_WATCHED_MAX];
+	const void *volatile watched[SPILL_WATCHED_MAX]; /* Shm */
+	const void *volatile files[SPILL_WATCHED_MAX];   /* Bytes */
 	Bytes source;
 	int statm;
 	uint64_t pages_max;
 } spill;
 
 static void
-spill_replace(const Shm *old, const Shm *new)
+spill_replace(const void *volatile *slots, const void *old, const void *new)
 {
 	size_t i = 0;
 
-	while (i < SPILL_WATCHED_MAX && spill.watched[i] != old)
+	while (i < SPILL_WATCHED_MAX && slots[i] != old)
 		i++;
 	Check(i < SPILL_WATCHED_MAX || new == NULL);
+	/* The timer must see what `new` points to. */
+	atomic_signal_fence(memory_order_seq_cst);
 	if (i < SPILL_WATCHED_MAX)
-		spill.watched[i] = new;
+		slots[i] = new;
 }
 
 void
 spill_watch(const Shm *shm)
 {
-	spill_replace(NULL, shm);
+	spill_replace(spill.watched, NULL, shm);
 }
 
 void
 spill_forget(const Shm *shm)
 {
-	spill_replace(shm, NULL);
+	spill_replace(spill.watched, shm, NULL);
+}
+
+void
+spill_watch_file(const Bytes *mapping)
+{
+	spill_replace(spill.files, NULL, mapping);
+}
+
+void
+spill_forget_file(const Bytes *mapping)
+{
+	spill_replace(spill.files, mapping, NULL);
 }
 
 bool
@@ -124,7 +139,10 @@ spill_on_timer(int number)
 		for (size_t i = 0; i < SPILL_WATCHED_MAX; i++)
 		{
 			const Shm *shm = spill.watched[i];
+			const Bytes *file = spill.files[i];
 
+			if (file != NULL)
+				unmap_pages(file->data, file->length);
 			if (shm == NULL)
 				continue;
 			unmap_pages(shm->file_pages, shm->layout.frame_count * SHM_FRAME_BYTES);
@@ -144,17 +162,6 @@ spill_on_bus_error(int number)
 	mapped_copy_abort();
 	(void) !write(STDERR_FILENO, message, sizeof(message) - 1);
 	quick_exit(1); /* rusdctl removes its unfinished output */
-}
-
-void
-spill_set_source(Bytes source)
-{
-	/* The timer must not see the length of one mapping with the address of another. */
-	spill.source.length = 0;
-	atomic_signal_fence(memory_order_seq_cst);
-	spill.source.data = source.data;
-	atomic_signal_fence(memory_order_seq_cst);
-	spill.source.length = source.length;
 }
 
 void

@@ -88,9 +88,8 @@ journal_add_entry(Journal *journal, const WalRecordHeader *record, bool follows)
 		*(MemberEntry *) array_append(&journal->changes, &journal->change_count,
 									  sizeof(MemberEntry)) =
 			(MemberEntry){raft_change_of_entry(record->index, payload), record->term};
-	return spool_put(&journal->entries, &(TreeKey){.hi = record->index, .lo = record->term}, 0,
-					 (Bytes){(const uint8_t *) record, sizeof(*record)},
-					 (Bytes){payload, record->length});
+	return sort_add(journal->entries, &(TreeKey){.hi = record->index, .lo = record->term}, 0,
+					&(Bytes){(const uint8_t *) record, sizeof(*record) + record->length}, 1);
 }
 
 static Status
@@ -386,14 +385,16 @@ journal_decide(Journal *journal)
 	apply_committed_changes(journal);
 	choose_newest_tail(journal);
 	count_votes(journal, choose_predecessors(journal));
-	return check_one_history(journal);
+	return journal_recheck(journal);
 }
 
 Status
 journal_recheck(Journal *journal)
 {
+	Status status = sort_finish(journal->entries);
+
 	(void) choose_predecessors(journal);
-	return check_one_history(journal);
+	return status == RUSD_OK ? check_one_history(journal) : status;
 }
 
 /* ---- reading ---- */
@@ -419,29 +420,29 @@ journal_reach(const Journal *journal, uint64_t index)
 	return Max(index, Min(reach, journal->acknowledged));
 }
 
-static Status
-journal_find(Journal *journal, uint64_t index, TreeCursor *cursor)
+/* Returns NULL if the entry is unavailable.  It is valid until the next call. */
+static const WalRecordHeader *
+journal_find(Journal *journal, uint64_t index)
 {
-	Status status = spool_seek(&journal->entries, &(TreeKey){.hi = index}, cursor);
-
-	for (; status == RUSD_OK && cursor->cell.hi == index; status = tree_next(cursor))
-		if (entry_is_chosen(journal, index, cursor->cell.lo))
-			return RUSD_OK;
-	return status == RUSD_OK || status == RUSD_END ? RUSD_NOT_FOUND : status;
+	for (const SortItem *item = sort_seek(journal->entries, &(TreeKey){.hi = index});
+		 item != NULL && item->key.hi == index; item = sort_next(journal->entries))
+		if (entry_is_chosen(journal, index, item->key.lo))
+			return (const WalRecordHeader *) item->value.data;
+	return NULL;
 }
 
 Status
 journal_read(Journal *journal, uint64_t index, Arena *arena, WalRecordHeader **record)
 {
-	TreeCursor cursor;
-	Status status = journal_find(journal, index, &cursor);
+	const WalRecordHeader *found = journal_find(journal, index);
 
-	if (status != RUSD_OK)
-		return status;
-	*record = arena_zalloc(arena, AlignUp(cursor.cell.value_length, 8));
-	return *record == NULL ? RUSD_NO_MEMORY
-						   : tree_read_value(cursor.access, &cursor.cell, 0, *record,
-											 cursor.cell.value_length, &(TreeHint){0});
+	if (found == NULL)
+		return RUSD_NOT_FOUND;
+	*record = arena_zalloc(arena, AlignUp(sizeof(*found) + found->length, 8));
+	if (*record == NULL)
+		return RUSD_NO_MEMORY;
+	memcpy(*record, found, sizeof(*found) + found->length);
+	return RUSD_OK;
 }
 
 uint64_t
@@ -451,22 +452,14 @@ journal_kinds(Journal *journal, uint64_t after, uint64_t last)
 
 	for (uint64_t index = after + 1; index <= last; index++)
 	{
-		struct
-		{
-			WalRecordHeader record;
-			EntryHeader entry;
-		} head;
-		TreeCursor cursor;
+		const WalRecordHeader *record = journal_find(journal, index);
 
-		if (journal_find(journal, index, &cursor) != RUSD_OK ||
-			cursor.cell.value_length < sizeof(head) ||
-			tree_read_value(cursor.access, &cursor.cell, 0, &head, sizeof(head), &(TreeHint){0}) !=
-				RUSD_OK ||
-			head.record.kind >= FIRST_LOCAL_KIND)
+		if (record == NULL || record->length < sizeof(EntryHeader) ||
+			record->kind >= FIRST_LOCAL_KIND)
 			return UINT64_MAX;
-		kinds |= KIND_BIT(head.record.kind);
-		if ((head.record.kind == ENTRY_PUT || head.record.kind == ENTRY_TXN) &&
-			head.entry.judged != 0)
+		kinds |= KIND_BIT(record->kind);
+		if ((record->kind == ENTRY_PUT || record->kind == ENTRY_TXN) &&
+			((const EntryHeader *) (record + 1))->judged != 0)
 			kinds |= KIND_AUTHORIZED_PUT;
 	}
 	return kinds;

@@ -18,8 +18,14 @@
 
 #define SOURCES_MAX (2 * DIRECTORIES_MAX)
 #define PROGRESS_VERSIONS 4096
+/*
+ * Limits the sort, because a corrupt count of deletions must not fill the disk.  The history stores a
+ * shared key prefix once, and the sort does not.
+ */
+#define SORT_GROWTH_MAX 64
+#define SORT_SPARE_BYTES (UINT64_C(512) << 20)
 
-/* A cell of the spool is replaced only by a more complete one. */
+/* The ranks in the sort, where the most complete item of a revision wins. */
 typedef enum Spooled
 {
 	SPOOLED_CLEARED, /* the history lists a deletion of an unknown key */
@@ -70,7 +76,8 @@ typedef struct Merging
 	CellSink sink;
 	Merge *merge;
 	Store *store;
-	Spool spool; /* versions by revision, then system records by name */
+	Sort *sort; /* versions by revision, then system records by name */
+	uint64_t sort_bytes_max;
 	Arena arena; /* for one cell */
 	int64_t revision;
 	int64_t floor; /* changes from here on are kept, and the versions that are live here */
@@ -110,18 +117,12 @@ static Status
 spool_version(Merging *merging, Spooled kind, const ImportedVersion *version)
 {
 	SpooledHead head = {version->record, version->key.length};
-	uint8_t *body = arena_alloc(&merging->arena, version->key.length + version->value.length);
+	const Bytes parts[] = {{(const uint8_t *) &head, sizeof(head)}, version->key, version->value};
 
-	if (body == NULL)
+	if (sort_bytes(merging->sort) > merging->sort_bytes_max)
 		return RUSD_NO_MEMORY;
-	if (version->key.length > 0)
-		memcpy(body, version->key.data, version->key.length);
-	if (version->value.length > 0)
-		memcpy(body + version->key.length, version->value.data, version->value.length);
-	return spool_put(&merging->spool,
-					 &(TreeKey){.hi = (uint64_t) version->main, .lo = version->sub}, (uint8_t) kind,
-					 (Bytes){(const uint8_t *) &head, sizeof(head)},
-					 (Bytes){body, version->key.length + version->value.length});
+	return sort_add(merging->sort, &(TreeKey){.hi = (uint64_t) version->main, .lo = version->sub},
+					kind, parts, lengthof(parts));
 }
 
 static bool
@@ -227,7 +228,7 @@ take_system_record(Merging *merging, Checkpoint *source, const TreeCell *cell)
 	status = scan_key(&source->access, cell, &merging->arena, &name.bytes);
 	if (status == RUSD_OK)
 		status = scan_value(&source->access, cell, &merging->arena, &value);
-	return status == RUSD_OK ? spool_put(&merging->spool, &name, 0, (Bytes){0}, value) : status;
+	return status == RUSD_OK ? sort_add(merging->sort, &name, 0, &value, 1) : status;
 }
 
 static Status
@@ -252,11 +253,16 @@ scan_source(Merging *merging, Checkpoint *source)
 {
 	uint64_t base = root_of(merging->merge->base)->applied_index;
 	uint64_t own = root_of(source)->applied_index;
+	Status status;
 
 	merging->kinds_between[merging->scanned_count] =
 		journal_kinds(merging->merge->journal, Min(base, own), Max(base, own));
 	merging->scanned[merging->scanned_count++] = source;
-	return checkpoint_scan(source, &merging->sink);
+	status = checkpoint_scan(source, &merging->sink);
+	if (status != RUSD_OK)
+		return status;
+	/* Another source mostly repeats the versions of the base. */
+	return merging->scanned_count > 1 ? sort_compact(&merging->sort) : sort_finish(merging->sort);
 }
 
 static Status
@@ -268,11 +274,11 @@ collect(Merging *merging)
 
 	for (uint32_t i = 0; i < merge->source_count; i++)
 		bytes = Max(bytes, merge->sources[i]->access.shm->layout.frame_count * PAGE_BYTES);
-	spool_destroy(&merging->spool);
+	merging->sort_bytes_max = bytes * SORT_GROWTH_MAX + SORT_SPARE_BYTES;
 	merging->scanned_count = 0;
-	status = spool_create(&merging->spool, merge->scratch, bytes);
-	if (status == RUSD_OK)
-		status = scan_source(merging, merge->base);
+	sort_destroy(merging->sort);
+	merging->sort = sort_create(merge->scratch, SORT_RUN_BYTES);
+	status = merging->sort != NULL ? scan_source(merging, merge->base) : fs_status(-errno);
 	merging->is_repaired = merge->base->gap_count > 0;
 	for (uint32_t i = 0; i < merge->source_count && status == RUSD_OK && merging->is_repaired; i++)
 		if (merge->sources[i] != merge->base)
@@ -327,15 +333,12 @@ is_covered(const Merging *merging, TreeKind tree, TreeKey from, TreeKey to, uint
 static bool
 history_is_listed(Merging *merging)
 {
-	TreeCursor cursor;
-	Status status;
-
 	if (!is_covered(merging, TREE_HISTORY, (TreeKey){.hi = (uint64_t) Max(merging->floor, 2)},
 					(TreeKey){.hi = (uint64_t) merging->revision + 1}, 0))
 		return false;
-	for (status = spool_seek(&merging->spool, &(TreeKey){0}, &cursor);
-		 status == RUSD_OK && cursor.cell.key_length == 0; status = tree_next(&cursor))
-		if (cursor.cell.flags == SPOOLED_CLEARED)
+	for (const SortItem *item = sort_seek(merging->sort, &(TreeKey){0});
+		 item != NULL && item->key.bytes.length == 0; item = sort_next(merging->sort))
+		if (item->rank == SPOOLED_CLEARED)
 			return false;
 	return true;
 }
@@ -433,26 +436,18 @@ check_tables(Merging *merging)
 static Status
 import_records(Merging *merging, uint32_t dropped)
 {
-	TreeCursor cursor;
-	Status status = spool_seek(&merging->spool, &(TreeKey){.hi = UINT64_MAX}, &cursor);
+	Status status = RUSD_OK;
 
-	for (; status == RUSD_OK; status = tree_next(&cursor))
+	for (const SortItem *item = sort_seek(merging->sort, &(TreeKey){.hi = UINT64_MAX});
+		 item != NULL && status == RUSD_OK; item = sort_next(merging->sort))
 	{
-		Bytes name;
-		Bytes record;
+		const SystemTable *table = table_of(item->key.bytes);
 
-		arena_reset(&merging->arena);
-		if ((dropped >> (table_of(inline_key(&cursor.cell)) - tables) & 1) != 0)
-			continue;
-		status = scan_key(cursor.access, &cursor.cell, &merging->arena, &name);
-		if (status == RUSD_OK)
-			status = scan_value(cursor.access, &cursor.cell, &merging->arena, &record);
-		if (status == RUSD_OK)
-			status = store_import_record(merging->store, name, record);
-		if (status != RUSD_OK)
-			return status;
+		Check(table != NULL);
+		if ((dropped >> (table - tables) & 1) == 0)
+			status = store_import_record(merging->store, item->key.bytes, item->value);
 	}
-	return status == RUSD_END ? store_import_tables(merging->store) : status;
+	return status == RUSD_OK ? store_import_tables(merging->store) : status;
 }
 
 /* Is authentication known to be off?  Only the base's own record is trusted. */
@@ -494,50 +489,46 @@ lacks_predecessor(const Merging *merging, const ImportedVersion *version)
 }
 
 static Status
-import_spooled(Merging *merging, PageAccess *access, const TreeCell *cell)
+import_spooled(Merging *merging, const SortItem *item)
 {
-	ImportedVersion version = {.main = (int64_t) cell->hi,
-							   .sub = cell->lo,
-							   .is_tombstone = cell->flags != SPOOLED_VERSION};
-	SpooledHead head;
-	Bytes stored;
-	Status status = scan_value(access, cell, &merging->arena, &stored);
+	const SpooledHead *head = (const SpooledHead *) item->value.data;
+	const uint8_t *key = (const uint8_t *) (head + 1);
+	ImportedVersion version = {
+		.main = (int64_t) item->key.hi,
+		.sub = item->key.lo,
+		.is_tombstone = item->rank != SPOOLED_VERSION,
+		.key = {key, head->key_length},
+		.record = head->record,
+		.value = {key + head->key_length, item->value.length - sizeof(*head) - head->key_length}};
 
 	/* If such a version is live at the floor, a later check misses it. */
-	if (status != RUSD_OK || cell->flags == SPOOLED_CLEARED ||
-		(cell->flags == SPOOLED_CHANGE && version.main == merging->floor))
-		return status;
-	memcpy(&head, stored.data, sizeof(head));
-	version.record = head.record;
-	version.key = (Bytes){stored.data + sizeof(head), head.key_length};
-	version.value =
-		(Bytes){version.key.data + head.key_length, stored.length - sizeof(head) - head.key_length};
+	if (item->rank == SPOOLED_CLEARED ||
+		(item->rank == SPOOLED_CHANGE && version.main == merging->floor))
+		return RUSD_OK;
 	/* A lost put becomes a deletion, so that the previous value does not pass for the newest. */
-	merging->versions_lost += cell->flags == SPOOLED_CHANGE || lacks_predecessor(merging, &version);
+	merging->versions_lost += item->rank == SPOOLED_CHANGE || lacks_predecessor(merging, &version);
 	return store_import_version(merging->store, &version);
 }
 
 static Status
 import_versions(Merging *merging)
 {
-	Progress progress = progress_begin("merging keys", merging->spool.bytes);
+	Progress progress = progress_begin("merging keys", sort_bytes(merging->sort));
 	uint64_t bytes = 0;
 	uint64_t count = 0;
-	TreeCursor cursor;
-	Status status = spool_seek(&merging->spool, &(TreeKey){0}, &cursor);
+	Status status = RUSD_OK;
 
-	while (status == RUSD_OK && cursor.cell.key_length == 0)
+	for (const SortItem *item = sort_seek(merging->sort, &(TreeKey){0});
+		 item != NULL && item->key.bytes.length == 0 && status == RUSD_OK;
+		 item = sort_next(merging->sort))
 	{
-		bytes += cursor.cell.value_length;
+		bytes += item->value.length;
 		if (++count % PROGRESS_VERSIONS == 0)
 			progress_show(&progress, bytes);
-		arena_reset(&merging->arena);
-		status = import_spooled(merging, cursor.access, &cursor.cell);
-		if (status == RUSD_OK)
-			status = tree_next(&cursor);
+		status = import_spooled(merging, item);
 	}
 	progress_end(&progress);
-	return status == RUSD_END ? RUSD_OK : status;
+	return status;
 }
 
 static Status
@@ -625,7 +616,7 @@ merge_fill(Merge *merge, Store *store)
 					   .floor = history_floor(merge)};
 	Status status = merge_into_store(&merging);
 
-	spool_destroy(&merging.spool);
+	sort_destroy(merging.sort);
 	arena_destroy(&merging.arena);
 	return status;
 }

@@ -1,4 +1,3 @@
-SERVER_OBJS += src/backend/backup/salvage/spool.o
 SERVER_OBJS += src/backend/backup/salvage/journal.o
 SERVER_OBJS += src/backend/backup/salvage/merge.o
 SERVER_OBJS += src/backend/backup/salvage/salvage.o

@@ -6,10 +6,6 @@
  */
 #include "rusd.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include "api/auth/rootpassword.h"
 #include "backup/restore/spill.h"
 #include "backup/salvage/salvage.h"
@@ -57,6 +53,7 @@ typedef struct Salvage
 	size_t base_count;
 	Base *last_resort; /* a checkpoint whose keys are all lost */
 	/* The present attempt. */
+	Bytes backup; /* its mapping, if the base is one */
 	Merge merge;
 	uint64_t last_index;
 	bool is_lossy;
@@ -68,16 +65,6 @@ typedef struct Salvage
 } Salvage;
 
 /* ---- the sources ---- */
-
-static bool
-add_file_size(void *arg, int folder, const char *name)
-{
-	struct stat about;
-
-	if (fstatat(folder, name, &about, 0) == 0 && S_ISREG(about.st_mode))
-		*(uint64_t *) arg += (uint64_t) about.st_size;
-	return true;
-}
 
 /* Returns false if the record is unreadable.  The terms in the WAL then have to tell. */
 static bool
@@ -169,7 +156,7 @@ read_parts_from(Salvage *salvage, uint64_t index)
 }
 
 static Status
-open_archive(Salvage *salvage, const char *path, uint64_t *bytes)
+open_archive(Salvage *salvage, const char *path)
 {
 	Archive *archive = &salvage->archive;
 
@@ -178,7 +165,6 @@ open_archive(Salvage *salvage, const char *path, uint64_t *bytes)
 	if (archive->part_count == 0 && archive->backup_count == 0)
 		return report_error(path, "the directory has no backup and no WAL part");
 	salvage->parts_unread = archive->part_count;
-	(void) fs_each(AT_FDCWD, path, add_file_size, bytes);
 	return RUSD_OK;
 }
 
@@ -187,25 +173,26 @@ open_sources(Salvage *salvage)
 {
 	const SalvagePlan *plan = salvage->plan;
 	uint32_t count = plan->count;
-	uint64_t bytes = 0;
 	uint64_t oldest = UINT64_MAX;
-	Status status = *plan->archive != '\0' ? open_archive(salvage, plan->archive, &bytes) : RUSD_OK;
+	Status status = *plan->archive != '\0' ? open_archive(salvage, plan->archive) : RUSD_OK;
 
 	if (count > DIRECTORIES_MAX)
 		return report_error(NULL, "at most %d data directories can be combined", DIRECTORIES_MAX);
 	for (size_t i = 0; i < count && status == RUSD_OK; i++)
-	{
-		Directory *directory = &salvage->directories[salvage->directory_count++];
-
-		status = directory_open(directory, plan->data_dirs[i],
-								plan->wal_dirs != NULL ? plan->wal_dirs[i] : "");
-		(void) fs_each(AT_FDCWD, directory->view.wal_path, add_file_size, &bytes);
-	}
-	/* Entries take little more space in the spool than in their files. */
-	if (status == RUSD_OK)
-		status = spool_create(&salvage->journal.entries, salvage->plan->scratch, bytes / 16);
+		status =
+			directory_open(&salvage->directories[salvage->directory_count++], plan->data_dirs[i],
+						   plan->wal_dirs != NULL ? plan->wal_dirs[i] : "");
+	if (status == RUSD_OK &&
+		(salvage->journal.entries = sort_create(plan->scratch, SORT_RUN_BYTES)) == NULL)
+		return report_error(plan->scratch, "could not create a temporary file: %s",
+							strerror(errno));
 	for (uint32_t i = 0; i < count && status == RUSD_OK; i++)
+	{
 		status = add_directory(salvage, &salvage->directories[i]);
+		/* The members have mostly the same entries. */
+		if (status == RUSD_OK && i > 0)
+			status = sort_compact(&salvage->journal.entries);
+	}
 	for (uint32_t i = 0; i < salvage->source_count; i++)
 		oldest = Min(oldest, salvage->sources[i]->control.root.applied_index);
 	if (status == RUSD_OK)
@@ -274,7 +261,8 @@ next_entry(RestoreFeed *feed, const Store *store, const WalRecordHeader **result
 	if (status != RUSD_OK)
 		return status;
 	if (salvage->bytes_replayed == 0)
-		salvage->progress = progress_begin("replaying the WAL", salvage->journal.entries.bytes);
+		salvage->progress =
+			progress_begin("replaying the WAL", sort_bytes(salvage->journal.entries));
 	salvage->bytes_replayed += sizeof(*record) + record->length;
 	if (index % PROGRESS_ENTRIES == 0)
 		progress_show(&salvage->progress, salvage->bytes_replayed);
@@ -318,7 +306,10 @@ open_backup(Salvage *salvage, Base *base, BoltFile *file)
 	(void) snprintf(path, sizeof(path), "%s/%s", salvage->archive.directory, name);
 	status = bolt_map(file, path);
 	if (status == RUSD_OK)
-		spill_set_source((Bytes){file->mapping, file->mapping_bytes});
+	{
+		salvage->backup = (Bytes){file->mapping, file->mapping_bytes};
+		spill_watch_file(&salvage->backup);
+	}
 	if (status != RUSD_OK || !digest_matches(file) || bolt_examine(file) != RUSD_OK ||
 		!restore_place(file, &index, &cluster_id) || index != base->index)
 	{
@@ -356,17 +347,18 @@ prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
 							 .journal = &salvage->journal,
 							 .scratch = salvage->plan->scratch,
 							 .accepts_loss = accepts_gaps};
-	salvage->feed = (RestoreFeed){.fill = base->is_backup ? NULL : fill_from_checkpoints,
-								  .root = {.revision = root->revision,
-										   .compacted = root->compacted,
-										   .compaction_done = root->compacted,
-										   .applied_index = base->index,
-										   .alarms = root->alarms},
-								  .bytes = root->pages_used * PAGE_BYTES + journal->entries.bytes,
-								  .entry_longest = journal->entry_longest,
-								  .next = next_entry,
-								  /* The archive must never be replayed on a lossy backup. */
-								  .cluster_id = salvage->is_lossy ? 0 : salvage->cluster_id};
+	salvage->feed =
+		(RestoreFeed){.fill = base->is_backup ? NULL : fill_from_checkpoints,
+					  .root = {.revision = root->revision,
+							   .compacted = root->compacted,
+							   .compaction_done = root->compacted,
+							   .applied_index = base->index,
+							   .alarms = root->alarms},
+					  .bytes = root->pages_used * PAGE_BYTES + sort_bytes(journal->entries),
+					  .entry_longest = journal->entry_longest,
+					  .next = next_entry,
+					  /* The archive must never be replayed on a lossy backup. */
+					  .cluster_id = salvage->is_lossy ? 0 : salvage->cluster_id};
 }
 
 /* Returns RUSD_NOT_FOUND if the base is incomplete, and that is not accepted. */
@@ -389,7 +381,7 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 		status = restore_backup(
 			&plan, !salvage->is_lossy || salvage->plan->accepts_loss ? salvage->plan->output : NULL,
 			&salvage->revision, salvage->message, sizeof(salvage->message));
-	spill_set_source((Bytes){0});
+	spill_forget_file(&salvage->backup);
 	if (file.mapping != NULL)
 		bolt_close(&file);
 	base->rank = salvage->merge.rank;
@@ -397,8 +389,7 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 		return status;
 	return report_error(NULL, "could not %s the backup: %s",
 						ferror(salvage->plan->output) ? "write" : "build",
-						ferror(salvage->plan->output) && status == RUSD_NO_ROOM ? strerror(ENOSPC)
-																				: salvage->message);
+						status == RUSD_NO_ROOM ? strerror(ENOSPC) : salvage->message);
 }
 
 /* ---- choosing ---- */
@@ -607,7 +598,10 @@ salvage_members(const SalvagePlan *plan)
 								"the file must be readable, and hold one line of 1 to 72 bytes");
 	if (status == RUSD_OK)
 		status = salvage_best(salvage);
-	spool_destroy(&salvage->journal.entries);
+	if (status == RUSD_NO_ROOM)
+		(void) report_error(plan->scratch, "could not write a temporary file: %s",
+							strerror(ENOSPC));
+	sort_destroy(salvage->journal.entries);
 	for (uint32_t i = 0; i < salvage->directory_count; i++)
 		directory_close(&salvage->directories[i]);
 	spill_end();

@@ -8,24 +8,10 @@
 #define SALVAGE_INT_H
 
 #include "backup/restore/restore.h"
+#include "backup/restore/sort.h"
 #include "backup/verify/verify.h"
 
 #define DIRECTORIES_MAX 16
-
-/* ---- spool.c: a temporary B+tree that sorts and deduplicates ---- */
-typedef struct Spool
-{
-	TreeWriter writer;
-	uint64_t bytes; /* of all keys and values */
-} Spool;
-
-/* `input_bytes` is the size of the files that its content comes from. */
-extern Status spool_create(Spool *spool, const char *scratch, uint64_t input_bytes);
-extern void spool_destroy(Spool *spool);
-/* Finds the first cell at or after `key`.  The cursor is valid until the next spool_put(). */
-extern Status spool_seek(Spool *spool, const TreeKey *key, TreeCursor *cursor);
-/* Does nothing if the key exists with these flags or higher ones. */
-extern Status spool_put(Spool *spool, const TreeKey *key, uint8_t flags, Bytes head, Bytes body);
 
 /* ---- journal.c: one Raft log from several WALs and the archive ---- */
 /* Consecutive entries of one term in one source. */
@@ -63,7 +49,7 @@ typedef struct MemberEntry
 
 typedef struct Journal
 {
-	Spool entries; /* by index and term */
+	Sort *entries; /* by index and term */
 	uint64_t entry_longest;
 	EntryRun *runs;
 	size_t run_count;

@@ -8,21 +8,16 @@
  */
 #include "rusd.h"
 
-#include <sys/mman.h>
-
 #include "api/services/logged.h"
 #include "backup/restore/sort.h"
+#include "backup/restore/spill.h"
 #include "base/port/crc32c.h"
-#include "base/port/scratch.h"
 #include "base/utils/log.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "takeover_int.h"
 
-/* Both limit the memory that hashing uses. */
-#define SORT_RUN_BYTES ((size_t) 24 << 20)
-#define MAPPED_BYTES_MAX ((size_t) 32 << 20)
 /* Each member raises a short TTL to 1.5 times its own election timeout, which is at most 50 s. */
 #define LEASE_TTL_FLOOR 75
 
@@ -140,21 +135,27 @@ hashes_summarize(const TakeoverPaths *paths, const EtcdDirectory *etcd, CopySumm
 /* ---- keys ---- */
 
 static Status
-add_live_version(void *sum, const ImportedVersion *version)
+add_newest_versions(Sort *sort, KeysHash *point)
 {
-	if (!version->is_tombstone)
-		*(uint64_t *) sum += (uint64_t) version->record.version;
+	Status status = sort_finish(sort);
+
+	if (status != RUSD_OK)
+		return status;
+	for (const SortItem *item = sort_seek(sort, &(TreeKey){0}); item != NULL;
+		 item = sort_next(sort))
+		if (item->value.length > 0)
+			point->hash += *(const uint32_t *) item->value.data;
 	return RUSD_OK;
 }
 
 /*
  * A compaction keeps the newest version of each key, and may be unfinished here or not have begun.  So
- * the versions that it covers are sorted by key, each with its CRC in place of the version number.
+ * the versions that it covers are sorted by key, each with its CRC unless it is a tombstone.
  */
 static Status
-hash_versions(BoltFile *file, VersionSort *sort, KeysHash *point)
+hash_versions(BoltFile *file, Sort *sort, KeysHash *point)
 {
-	size_t mapped = 0;
+	uint64_t rank = 0; /* the file is in revision order */
 	BoltCursor cursor;
 	Status status;
 
@@ -178,44 +179,36 @@ hash_versions(BoltFile *file, VersionSort *sort, KeysHash *point)
 			continue;
 		else if (revision.main > point->compacted)
 			point->hash += crc;
-		else if ((status = version_sort_add(
-					  sort, &(ImportedVersion){.main = (int64_t) revision.main,
-											   .sub = revision.sub,
-											   .is_tombstone = revision.is_tombstone,
-											   .key = record.key,
-											   .record.version = crc})) != RUSD_OK)
+		else if ((status = sort_add(sort, &(TreeKey){.bytes = record.key}, rank++,
+									&(Bytes){(const uint8_t *) &crc, sizeof(crc)},
+									revision.is_tombstone ? 0 : 1)) != RUSD_OK)
 			return status;
-		mapped += cursor.value.length;
-		if (mapped < MAPPED_BYTES_MAX)
-			continue;
-		(void) madvise(file->mapping, file->mapping_bytes, MADV_DONTNEED);
-		mapped = 0;
 	}
 	if (status != RUSD_OK && status != RUSD_END)
 		return status;
-	return version_sort_finish(sort, add_live_version, &point->hash);
+	return add_newest_versions(sort, point);
 }
 
 bool
 hashes_of_keys(const TakeoverPaths *paths, KeysHash *point)
 {
-	VersionSort *sort;
+	Sort *sort;
 	BoltFile file;
 	Status status;
-	int scratch;
 
 	if (!open_etcd_database(paths, &file))
 		return false;
-	scratch = scratch_file(paths->member);
-	if (scratch < 0)
+	sort = sort_create(paths->member, SORT_RUN_BYTES);
+	if (sort == NULL)
 	{
 		(void) takeover_failed("could not create a temporary file", paths->member);
 		bolt_close(&file);
 		return false;
 	}
-	sort = version_sort_create(scratch, Min(SORT_RUN_BYTES, file.bytes.length));
-	status = sort != NULL ? hash_versions(&file, sort, point) : RUSD_NO_MEMORY;
-	version_sort_destroy(sort);
+	spill_begin((Bytes){file.mapping, file.mapping_bytes});
+	status = hash_versions(&file, sort, point);
+	spill_end();
+	sort_destroy(sort);
 	if (status != RUSD_OK)
 		(void) hashing_failed(paths, status == RUSD_DAMAGED ? file.message : status_text(status));
 	bolt_close(&file);

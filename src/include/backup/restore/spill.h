@@ -23,7 +23,9 @@ extern bool spill_frames(Shm *shm, const char *directory);
 #define SPILL_WATCHED_MAX 40
 extern void spill_watch(const Shm *shm);
 extern void spill_forget(const Shm *shm);
-extern void spill_set_source(Bytes source);
+/* The same for a shared file mapping.  *mapping must not change while it is watched. */
+extern void spill_watch_file(const Bytes *mapping);
+extern void spill_forget_file(const Bytes *mapping);
 /* Must be called before any of these is unmapped. */
 extern void spill_end(void);
 

@@ -26,20 +26,20 @@
 #define SORT_SPARE_BYTES (UINT64_C(512) << 20)
 
 /* The ranks in the sort, where the most complete item of a revision wins. */
-typedef enum Spooled
+typedef enum ItemKind
 {
-	SPOOLED_CLEARED, /* the history lists a deletion of an unknown key */
-	SPOOLED_CHANGE,  /* it lists a put of this key, whose version has not been found */
-	SPOOLED_TOMBSTONE,
-	SPOOLED_VERSION
-} Spooled;
+	ITEM_CLEARED, /* the history lists a deletion of an unknown key */
+	ITEM_CHANGE,  /* it lists a put of this key, whose version has not been found */
+	ITEM_TOMBSTONE,
+	ITEM_VERSION
+} ItemKind;
 
 /* The key and the value follow it. */
-typedef struct SpooledHead
+typedef struct VersionHead
 {
 	KeyRecord record;
 	uint64_t key_length;
-} SpooledHead;
+} VersionHead;
 
 typedef struct SystemTable
 {
@@ -114,9 +114,9 @@ table_of(Bytes name)
 /* ---- collecting ---- */
 
 static Status
-spool_version(Merging *merging, Spooled kind, const ImportedVersion *version)
+sort_version(Merging *merging, ItemKind kind, const ImportedVersion *version)
 {
-	SpooledHead head = {version->record, version->key.length};
+	VersionHead head = {version->record, version->key.length};
 	const Bytes parts[] = {{(const uint8_t *) &head, sizeof(head)}, version->key, version->value};
 
 	if (sort_bytes(merging->sort) > merging->sort_bytes_max)
@@ -132,7 +132,7 @@ change_is_kept(const Merging *merging, int64_t main)
 }
 
 static Status
-take_change(Merging *merging, Checkpoint *source, const TreeCell *cell, Spooled kind, int64_t main,
+take_change(Merging *merging, Checkpoint *source, const TreeCell *cell, ItemKind kind, int64_t main,
 			uint64_t sub)
 {
 	ImportedVersion change = {.main = main, .sub = sub};
@@ -141,7 +141,7 @@ take_change(Merging *merging, Checkpoint *source, const TreeCell *cell, Spooled 
 	if (!change_is_kept(merging, main))
 		return RUSD_OK;
 	status = scan_key(&source->access, cell, &merging->arena, &change.key);
-	return status == RUSD_OK ? spool_version(merging, kind, &change) : status;
+	return status == RUSD_OK ? sort_version(merging, kind, &change) : status;
 }
 
 /* In the unlinked layout, only a search shows when an old version was replaced. */
@@ -171,7 +171,7 @@ take_version(Merging *merging, Checkpoint *source, const TreeCell *cell, int64_t
 	if (status != RUSD_OK ||
 		(main < merging->floor && until == 0 && !is_live_at_floor(merging, source, &version)))
 		return status;
-	return spool_version(merging, SPOOLED_VERSION, &version);
+	return sort_version(merging, ITEM_VERSION, &version);
 }
 
 static Status
@@ -186,13 +186,13 @@ take_history_record(Merging *merging, Checkpoint *source, const TreeCell *cell)
 		return status;
 	for (uint64_t i = 0; i < record.cleared && change_is_kept(merging, main) && status == RUSD_OK;
 		 i++)
-		status = spool_version(merging, SPOOLED_CLEARED,
-							   &(ImportedVersion){.main = main, .sub = cell->lo + i});
+		status = sort_version(merging, ITEM_CLEARED,
+							  &(ImportedVersion){.main = main, .sub = cell->lo + i});
 	if (record.cleared > 0)
 		return status;
 	status = take_change(merging, source, &record.change,
-						 (cell->flags & RECORD_TOMBSTONE) != 0 ? SPOOLED_TOMBSTONE : SPOOLED_CHANGE,
-						 main, cell->lo);
+						 (cell->flags & RECORD_TOMBSTONE) != 0 ? ITEM_TOMBSTONE : ITEM_CHANGE, main,
+						 cell->lo);
 	/* A compaction removes the values that its own revision has replaced. */
 	if (status == RUSD_OK && record.has_replaced && main > compacted)
 		status = take_version(merging, source, &record.replaced, main);
@@ -207,7 +207,7 @@ take_cleared(Merging *merging, Checkpoint *source, const TreeCell *cell,
 	Status status = RUSD_OK;
 
 	if (is_live && clearing->main >= root_of(source)->compacted)
-		status = take_change(merging, source, cell, SPOOLED_TOMBSTONE, clearing->main,
+		status = take_change(merging, source, cell, ITEM_TOMBSTONE, clearing->main,
 							 clearing->sub + rank);
 	if (status == RUSD_OK && clearing->main > root_of(source)->compacted)
 		status = take_version(merging, source, cell, is_live ? clearing->main : 0);
@@ -338,7 +338,7 @@ history_is_listed(Merging *merging)
 		return false;
 	for (const SortItem *item = sort_seek(merging->sort, &(TreeKey){0});
 		 item != NULL && item->key.bytes.length == 0; item = sort_next(merging->sort))
-		if (item->rank == SPOOLED_CLEARED)
+		if (item->rank == ITEM_CLEARED)
 			return false;
 	return true;
 }
@@ -489,24 +489,23 @@ lacks_predecessor(const Merging *merging, const ImportedVersion *version)
 }
 
 static Status
-import_spooled(Merging *merging, const SortItem *item)
+import_item(Merging *merging, const SortItem *item)
 {
-	const SpooledHead *head = (const SpooledHead *) item->value.data;
+	const VersionHead *head = (const VersionHead *) item->value.data;
 	const uint8_t *key = (const uint8_t *) (head + 1);
 	ImportedVersion version = {
 		.main = (int64_t) item->key.hi,
 		.sub = item->key.lo,
-		.is_tombstone = item->rank != SPOOLED_VERSION,
+		.is_tombstone = item->rank != ITEM_VERSION,
 		.key = {key, head->key_length},
 		.record = head->record,
 		.value = {key + head->key_length, item->value.length - sizeof(*head) - head->key_length}};
 
 	/* If such a version is live at the floor, a later check misses it. */
-	if (item->rank == SPOOLED_CLEARED ||
-		(item->rank == SPOOLED_CHANGE && version.main == merging->floor))
+	if (item->rank == ITEM_CLEARED || (item->rank == ITEM_CHANGE && version.main == merging->floor))
 		return RUSD_OK;
 	/* A lost put becomes a deletion, so that the previous value does not pass for the newest. */
-	merging->versions_lost += item->rank == SPOOLED_CHANGE || lacks_predecessor(merging, &version);
+	merging->versions_lost += item->rank == ITEM_CHANGE || lacks_predecessor(merging, &version);
 	return store_import_version(merging->store, &version);
 }
 
@@ -525,7 +524,7 @@ import_versions(Merging *merging)
 		bytes += item->value.length;
 		if (++count % PROGRESS_VERSIONS == 0)
 			progress_show(&progress, bytes);
-		status = import_spooled(merging, item);
+		status = import_item(merging, item);
 	}
 	progress_end(&progress);
 	return status;

@@ -102,6 +102,13 @@ def test_as_etcd(place: Place) -> None:
         check("after" in told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "k"), "it is there after a crash")
 
 
+def inspected(ctl: str, folder: str) -> List[str]:
+    """The values that inspect prints, each after its label."""
+    labels, values = zip(*(re.split("  +", line) for line in told(ctl, "inspect", "--data-dir", folder).splitlines()))
+    check(labels == ("PROGRAM", "VERSION", "CLUSTER ID", "MEMBER ID", "REVISION", "SIZE", "APPLIED INDEX", "LAST INDEX", "IN USE"), labels)
+    return list(values)
+
+
 def saved(place: Place) -> str:
     """The file, restored and saved by rusd."""
     file = place.path("again.db")
@@ -136,7 +143,7 @@ def test_killed_member(place: Place) -> None:
     with tarfile.open(os.path.join(KEPT, place.name + "-killed.tar.xz")) as archive:
         archive.extractall(old)
     before, folder = digest(old), place.path("new")
-    facts = told(place.ctl, "inspect", "--data-dir", old).strip().split(", ")
+    facts = inspected(place.ctl, old)
     check([facts[0], facts[-1]] == ["etcd", "false"] and int(facts[7]) > int(facts[6]), "%s" % facts)
     done = run(place.ctl, "import", "--from-data-dir", old, "--data-dir", os.path.join(folder, "data"),
                "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % ports[1])
@@ -286,7 +293,7 @@ def test_back_to_etcd(place: Place, etcd: str, etcdutl: str) -> None:
         node.program = ours
         node.start()
         check("anew" in told(place.ctl, "--endpoints", node.endpoint, *ROOT, "get", "k2"), "a key is gone")
-        check("rusd, " in told(place.ctl, "inspect", "--data-dir", node.data), "the directory is taken for one of etcd's")
+        check(inspected(place.ctl, node.data)[0] == "rusd", "the directory is taken for one of etcd's")
 
 
 def test_several_members(place: Place) -> None:
@@ -347,7 +354,7 @@ def test_alone_again(place: Place) -> None:
 def test_offline(place: Place) -> None:
     """What commands tell of data that no server serves is what the server told."""
     def facts(folder: str) -> List[str]:
-        return told(place.ctl, "inspect", "--data-dir", folder).strip().split(", ")
+        return inspected(place.ctl, folder)
 
     def hashed(*words: str) -> List[str]:
         return told(place.ctl, "hashkv", *words).strip().split(", ")

@@ -472,6 +472,8 @@ extern void print_fields(const Field *fields, size_t count);
 extern void print_json_fields(const Field *fields, size_t count);
 /* Prints an answer that has no message in the API.  In protobuf this is an error. */
 extern void print_record(const Field *fields, size_t count);
+/* The same, but the simple format has one line per field, which begins with its column title. */
+extern void print_labeled(const Field *fields, size_t count);
 
 /* The fields of the header of an answer. */
 #define HEADER_FIELDS 4

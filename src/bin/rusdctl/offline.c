@@ -459,7 +459,7 @@ run_inspect(int argc, char **argv)
 		look_at_etcd(&held);
 	else
 		look_at_rusd(&held);
-	print_record(
+	print_labeled(
 		(const Field[]){
 			{"PROGRAM", "Program", "program", FIELD_TEXT, .text = held.program},
 			{"VERSION", "Version", "version", FIELD_TEXT, .text = held.version},

@@ -393,6 +393,22 @@ print_record(const Field *fields, size_t count)
 }
 
 void
+print_labeled(const Field *fields, size_t count)
+{
+	size_t width = 0;
+
+	if (ctl.format != OUTPUT_SIMPLE)
+	{
+		print_record(fields, count);
+		return;
+	}
+	for (size_t i = 0; i < count; i++)
+		width = Max(width, strlen(fields[i].column));
+	for (size_t i = 0; i < count; i++)
+		printf("%-*s  %s\n", (int) width, fields[i].column, printable(cell_of(&fields[i])));
+}
+
+void
 header_fields(Field fields[HEADER_FIELDS], const Etcdserverpb__ResponseHeader *h)
 {
 	static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;

@@ -291,7 +291,7 @@ rpc_finish(Rpc *rpc)
 }
 
 ProtobufCMessage *
-front_take(Rpc *rpc)
+rpc_next_message(Rpc *rpc)
 {
 	ProtobufCMessage *response;
 	Bytes packed;
@@ -364,7 +364,7 @@ client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
 	{
 		if (link_call_has_response(rpc->call))
 		{
-			ProtobufCMessage *response = front_take(rpc);
+			ProtobufCMessage *response = rpc_next_message(rpc);
 
 			if (*reply == NULL)
 				*reply = response;

@@ -226,7 +226,7 @@ follow_on(void)
 	struct pollfd others[] = {{.fd = state.timer, .events = POLLIN},
 							  {.fd = interrupt_fd(), .events = POLLIN}};
 	bool was_pending = take_is_pending();
-	ProtobufCMessage *news = front_take(source.watch);
+	ProtobufCMessage *news = rpc_next_message(source.watch);
 	const void *mark = ctl_mark();
 	const char *why;
 	int code;
@@ -347,7 +347,7 @@ drain_watch(void)
 {
 	ProtobufCMessage *news;
 
-	while ((news = front_take(source.watch)) != NULL)
+	while ((news = rpc_next_message(source.watch)) != NULL)
 	{
 		take_news((const Etcdserverpb__WatchResponse *) news);
 		protobuf_c_message_free_unpacked(news, NULL);

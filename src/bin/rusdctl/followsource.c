@@ -300,7 +300,7 @@ follow_hash_end(Client *client, Rpc *call, const char **why)
 	ProtobufCMessage *answer;
 	int code;
 
-	while ((answer = front_take(call)) == NULL && !rpc_ended(call, &code, why))
+	while ((answer = rpc_next_message(call)) == NULL && !rpc_ended(call, &code, why))
 	{
 		if (client_now() >= taker.deadline)
 			ctl_fail(EXIT_ERROR, "timed out fetching a hash: raise --command-timeout");

@@ -647,7 +647,7 @@ static bool
 follow_take_answer(Asking *asking, Rpc *call)
 {
 	Etcdserverpb__LeaseTimeToLiveResponse *answer =
-		(Etcdserverpb__LeaseTimeToLiveResponse *) front_take(call);
+		(Etcdserverpb__LeaseTimeToLiveResponse *) rpc_next_message(call);
 	const char *why;
 	int code;
 

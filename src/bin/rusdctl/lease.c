@@ -74,7 +74,7 @@ await_answer(Renewals *r, int64_t deadline)
 	int code = RPC_DEADLINE_EXCEEDED;
 	const char *why = "";
 
-	while ((answer = front_take(r->stream)) == NULL && !rpc_ended(r->stream, &code, &why) &&
+	while ((answer = rpc_next_message(r->stream)) == NULL && !rpc_ended(r->stream, &code, &why) &&
 		   client_now() < deadline)
 		client_wait(r->client, NULL, 0, deadline);
 	if (answer == NULL)

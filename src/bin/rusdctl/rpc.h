@@ -16,7 +16,7 @@
  *		rpc_send(watch, &request.base);
  *		while (!rpc_ended(watch, &code, &why))
  *		{
- *			while ((answer = front_take(watch)) != NULL)
+ *			while ((answer = rpc_next_message(watch)) != NULL)
  *				use it; protobuf_c_message_free_unpacked(answer, NULL);
  *			client_wait(client, others, lengthof(others), INT64_MAX);
  *			if (others[0].revents != 0)
@@ -130,7 +130,7 @@ extern void rpc_finish(Rpc *rpc);
  * Returns the next answer, or NULL if none has arrived yet.  Does not wait.  The caller must free
  * the answer with protobuf_c_message_free_unpacked().
  */
-extern ProtobufCMessage *front_take(Rpc *rpc);
+extern ProtobufCMessage *rpc_next_message(Rpc *rpc);
 
 /*
  * Returns true if the call has ended and the caller has taken all its answers.  *why is valid until

@@ -569,7 +569,7 @@ take_answers(Rpc *stream, Progress *progress)
 {
 	ProtobufCMessage *message;
 
-	while ((message = front_take(stream)) != NULL)
+	while ((message = rpc_next_message(stream)) != NULL)
 	{
 		const Etcdserverpb__SnapshotResponse *answer =
 			(const Etcdserverpb__SnapshotResponse *) message;

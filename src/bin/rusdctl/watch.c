@@ -330,7 +330,7 @@ watcher_next(WatchNews *news, struct pollfd *others, size_t other_count)
 	{
 		if (all.answer != NULL)
 			protobuf_c_message_free_unpacked(all.answer, NULL);
-		all.answer = all.stream != NULL ? front_take(all.stream) : NULL;
+		all.answer = all.stream != NULL ? rpc_next_message(all.stream) : NULL;
 		if (all.answer != NULL)
 		{
 			Etcdserverpb__WatchResponse *r = (Etcdserverpb__WatchResponse *) all.answer;

@@ -29,6 +29,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/lease.o
 RUSDCTL_OBJS += src/bin/rusdctl/maintenance.o
 RUSDCTL_OBJS += src/bin/rusdctl/membership.o
 RUSDCTL_OBJS += src/bin/rusdctl/mirror.o
+RUSDCTL_OBJS += src/bin/rusdctl/remotearchive.o
 RUSDCTL_OBJS += src/bin/rusdctl/report.o
 RUSDCTL_OBJS += src/bin/rusdctl/usage.o
 RUSDCTL_OBJS += src/bin/rusdctl/verify.o

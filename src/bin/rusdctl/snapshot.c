@@ -19,10 +19,12 @@
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
 #include "base/utils/progress.h"
+#include "base/utils/units.h"
 #include "ctl.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
+#include "remotearchive.h"
 
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
@@ -216,30 +218,13 @@ find_backup(const char *directory, RestoreTarget target, Status (*find)(Archive 
 static uint64_t
 archive_time(const char *text)
 {
-	struct tm tm = {.tm_isdst = -1};
-	const char *rest = strptime(text, "%Y-%m-%d", &tm);
-	time_t seconds = -1;
-	int hours = 0, minutes = 0, length = 0;
+	uint64_t wall_ms;
 
-	if (rest != NULL && (*rest == ' ' || *rest == 'T'))
-		rest = strptime(rest + 1, "%H:%M:%S", &tm);
-	else
-		rest = NULL;
-	/* A time zone may follow: nothing for local time, "Z" for UTC, or a difference like "+01:00". */
-	if (rest != NULL && *rest == '\0')
-		seconds = mktime(&tm);
-	else if (rest != NULL && (strcmp(rest, "Z") == 0 ||
-							  ((*rest == '+' || *rest == '-') &&
-							   sscanf(rest + 1, "%2d:%2d%n", &hours, &minutes, &length) == 2 &&
-							   rest[1 + length] == '\0')))
-		seconds = timegm(&tm) - (hours * 60 + minutes) * 60 * (*rest == '-' ? -1 : 1);
-	/* A year such as 26 is before 1970. */
-	if (seconds < 0)
+	if (!time_parse(text, &wall_ms))
 		ctl_fail(EXIT_BAD_ARGS,
 				 "\"%s\" is not a time such as \"2026-12-21 14:03:20\" or 2026-12-21T13:03:20Z",
 				 text);
-	/* Changes within the second that the text names are included. */
-	return (uint64_t) seconds * 1000 + 999;
+	return wall_ms;
 }
 
 /* ---- changes ---- */
@@ -249,6 +234,7 @@ static int64_t after;
 
 static Flag changes_flags[] = {
 	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
+	REMOTE_ARCHIVE_FLAGS,
 	{"after-revision", FLAG_INT, &after, "list changes after this revision", "the oldest"},
 	{0}};
 
@@ -257,6 +243,9 @@ run_changes(int argc, char **argv)
 {
 	RestoreSource source = {.archive = directory};
 
+	if (remote_archive != NULL && after >= 0)
+		arguments[3] = directory = remote_archive_download(
+			directory != NULL || argc > 0, (RestoreTarget){.revision = after}, after == 0);
 	if (argc > 1 || directory == NULL || after < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
 	if (argc == 1)
@@ -326,6 +315,7 @@ Flag import_flags[] = {
 static Flag restore_flags[] = {
 	{"archive", FLAG_TEXT, &archive,
 	 "WAL archive to replay after the snapshot (point-in-time recovery)"},
+	REMOTE_ARCHIVE_FLAGS,
 	{"to-revision", FLAG_INT, &to_revision, "last revision to restore from the archive",
 	 "the newest"},
 	{"to-time", FLAG_TEXT, &to_time,
@@ -373,13 +363,13 @@ run_restore(int argc, char **argv)
 	const char *path = argv[0];
 	BoltFile file;
 
-	if (argc > 1 || (argc == 0 && archive == NULL))
+	if (argc > 1 || (argc == 0 && archive == NULL && remote_archive == NULL))
 		ctl_fail(EXIT_BAD_ARGS, "snapshot restore requires exactly one argument");
 	check_numbers();
 	if (to_revision < 0 || (to_revision > 0 && to_time != NULL))
 		ctl_fail(EXIT_BAD_ARGS,
 				 "--to-revision must not be negative, and cannot be used with --to-time");
-	if ((to_revision > 0 || to_time != NULL) && archive == NULL)
+	if ((to_revision > 0 || to_time != NULL) && archive == NULL && remote_archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
 	/* The restore itself refuses any other directory that is not free. */
 	if (skip_existing && target_examine(restore_target()) == TARGET_MEMBER)
@@ -387,6 +377,12 @@ run_restore(int argc, char **argv)
 		printf("Nothing restored: %s already has a member\n", restore_target());
 		return 0;
 	}
+	if (remote_archive != NULL)
+		archive = remote_archive_download(
+			archive != NULL || argc > 0,
+			(RestoreTarget){.revision = to_revision,
+							.wall_ms = to_time != NULL ? archive_time(to_time) : 0},
+			false);
 	if (argc == 0)
 		/* The newest backup that has no changes after the target; what is 0 does not count. */
 		path = find_backup(archive,
@@ -413,6 +409,31 @@ run_restore(int argc, char **argv)
 						 .archive = archive,
 						 .target = {.revision = to_revision,
 									.wall_ms = to_time != NULL ? archive_time(to_time) : 0}});
+}
+
+/* ---- rehearse ---- */
+
+static const char *rehearsed_token;
+
+static Flag rehearse_flags[] = {
+	REMOTE_ARCHIVE_FLAGS,
+	{"data-dir", FLAG_TEXT, &data_dir, "directory for temporary files", "$TMPDIR or /var/tmp"},
+	{"initial-cluster-token", FLAG_TEXT, &rehearsed_token, "token of the archived cluster",
+	 "the only one"},
+	{0}};
+
+static int
+run_rehearse(int argc, char **argv)
+{
+	if (argc != 0 || remote_archive == NULL)
+		ctl_fail(EXIT_BAD_ARGS, "snapshot rehearse needs --archive-remote, and no arguments");
+	archive =
+		remote_archive_rehearse(data_dir != NULL ? data_dir : scratch_directory(), rehearsed_token);
+	remote_archive = NULL;
+	data_dir = ctl_printf("%s/restored", archive);
+	/* A restore refuses the ID of the archived cluster. */
+	token = archive;
+	return run_restore(0, argv);
 }
 
 /* ---- import ---- */
@@ -694,6 +715,10 @@ const Command snapshot_group[] = {
 	 "FILE may be DIR/member/snap/db of a stopped rusd member.\n"
 	 "With --archive, FILE defaults to the newest backup before the recovery target.\n"
 	 "For several members, restore the same file on each, with the same --initial-cluster.",
+	 .offline = true},
+	{"rehearse", "", "Prove that the latest backup restores", run_rehearse, rehearse_flags,
+	 "Restores the newest backup and the WAL after it into a temporary directory.\n"
+	 "Records the outcome in the archive, from where the members export it as metrics.",
 	 .offline = true},
 	{"changes", "[FILE]", "List the archived changes after a revision", run_changes, changes_flags,
 	 "Prints one tab-separated line per change: revision, PUT or DELETE, key, value.\n"

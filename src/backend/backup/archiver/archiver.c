@@ -21,6 +21,7 @@
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "storage/wal/recovery.h"
 
@@ -53,8 +54,10 @@
  * this long without a POINT, the leader does not archive.
  */
 #define POINT_LIMIT_NS (10 * NS_PER_S)
-/* The longest time between two checks of --archive-dir. */
+/* The longest time between two checks of the archive. */
 #define CHECK_EVERY_MAX_NS (60 * NS_PER_S)
+/* Requests cost money, so --archive-remote is checked only after this many --archive-timeouts. */
+#define REMOTE_CHECK_TIMEOUTS 12
 /* The archive is behind if a write waits this much longer than --archive-timeout. */
 #define BEHIND_GRACE_NS (20 * NS_PER_S)
 /* Parts wait while a backup is copied.  This allows for 10 MB/s. */
@@ -184,6 +187,41 @@ archiver_give_up(Archiver *archiver)
 
 /* ---- copies ---- */
 
+static bool
+is_remote(void)
+{
+	return *config.archive_remote != '\0';
+}
+
+static bool
+remote_is_checked(const Sending *sending)
+{
+	return sending->remote.history_id != 0 && sending->remote.history_id == sending->history_id;
+}
+
+static bool
+lacks_first_backup(const Archiver *archiver)
+{
+	return remote_is_checked(&archiver->sending) && !archiver->sending.remote.has_backup;
+}
+
+/*
+ * [archive-11]  Parts without a backup cannot be restored, and would prevent an automatic restore of
+ * the previous history.  If the backup fails, that is what they should do.
+ */
+static bool
+holds_parts(const Archiver *archiver)
+{
+	return lacks_first_backup(archiver) && !archiver->fails[TASK_TAKE_BACKUP] &&
+		   !archiver->fails[TASK_COPY_BACKUP];
+}
+
+static bool
+has_file_to_send(const Archiver *archiver)
+{
+	return holds_parts(archiver) ? archiver->waiting.has_backup : archiver->waiting.files > 0;
+}
+
 static void
 copied(Archiver *archiver)
 {
@@ -202,8 +240,7 @@ copied(Archiver *archiver)
 		archiver->sending.is_wanted = false;
 		archiver->backlog_index = 0;
 	}
-	if (*config.archive_command == '\0' &&
-		!waiting_was_claimed(my_fs, archiver->sending.history_id))
+	if (*config.archive_dir != '\0' && !waiting_was_claimed(my_fs, archiver->sending.history_id))
 		waiting_put_claimed(my_fs, archiver->sending.history_id);
 	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
 		log_warn("could not remove an archived file: it will be archived again",
@@ -222,6 +259,8 @@ next_file(const Archiver *archiver)
 	const Waiting *waiting = &archiver->waiting;
 	bool parts_first = stop_requested || archiver->sending.failures > 0;
 
+	if (holds_parts(archiver))
+		return waiting->backup;
 	return parts_first && waiting->oldest_part[0] != '\0' ? waiting->oldest_part : waiting->oldest;
 }
 
@@ -235,17 +274,19 @@ needs_backup(const Archiver *archiver)
 static void
 checked(Archiver *archiver, bool has_gap)
 {
+	uint64_t pause_ns =
+		(uint64_t) config.archive_timeout * (is_remote() ? REMOTE_CHECK_TIMEOUTS : 1);
+
 	if (has_gap && archiver->saw_gap && !needs_backup(archiver))
 	{
 		log_warn("the archive lacks a backup or WAL parts: taking a backup");
 		want_backup(archiver);
 	}
 	archiver->saw_gap = has_gap && !needs_backup(archiver);
-	archiver->check_at_ns =
-		archiver_now_ns() + Min((uint64_t) config.archive_timeout, CHECK_EVERY_MAX_NS);
+	archiver->check_at_ns = archiver_now_ns() + Min(pause_ns, CHECK_EVERY_MAX_NS);
 }
 
-/* --archive-dir is also checked while no file waits, so that a fault shows before it is needed. */
+/* The archive is also checked while no file waits, so that a fault shows before it is needed. */
 static bool
 begin_sending(Archiver *archiver)
 {
@@ -253,7 +294,11 @@ begin_sending(Archiver *archiver)
 
 	if (now_ns < archiver->sending.retry_ns)
 		return false;
-	if (archiver->waiting.files > 0)
+	/* The upload of a part checks nothing, so a backlog must not postpone the check. */
+	if (is_remote() && (!remote_is_checked(&archiver->sending) ||
+						(now_ns >= archiver->check_at_ns && !stop_requested)))
+		return sending_begin(&archiver->sending, "", now_ns, 0);
+	if (has_file_to_send(archiver))
 		return sending_begin(&archiver->sending, next_file(archiver), now_ns,
 							 archiver->waiting.bytes);
 	return *config.archive_command == '\0' && now_ns >= archiver->check_at_ns &&
@@ -352,11 +397,13 @@ backup_is_due(const Archiver *archiver, uint64_t wall_ns)
 	if (!control.ready)
 		return false;
 	/* A gap arises without an operator, so it is closed without one too. */
-	if (config.backup_interval == 0 && last_ns != BACKUP_IS_WANTED)
+	if (config.backup_interval == 0 && last_ns != BACKUP_IS_WANTED && !lacks_first_backup(archiver))
 		return false;
 	if (archiver_now_ns() < archiver->backup_at_ns || archiver->waiting.has_backup ||
 		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
 		return false;
+	if (lacks_first_backup(archiver))
+		return true;
 	if (last_ns == BACKUP_IS_WANTED)
 		return archiver->waiting.files == 0;
 	/* A clock that is set forward must not bring a backup forward, which would expire another. */
@@ -488,11 +535,31 @@ set_condition(Condition condition, bool holds)
 	return false;
 }
 
+static void
+set_gauge(Gauge gauge, uint64_t value)
+{
+	atomic_store_explicit(&my_area->gauges[gauge], value, memory_order_relaxed);
+}
+
+/* Timestamps instead of ages, so that an alert also fires if this process is stalled. */
+static void
+publish_remote(const Archiver *archiver, bool is_healthy)
+{
+	const RemoteState *remote = &archiver->sending.remote;
+
+	if (is_healthy && remote->has_backup)
+		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_TIME, remote->rehearsal_ns / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_FAILED, remote->rehearsal_failed);
+}
+
 /* [archive-8] */
 static void
 update_conditions(Archiver *archiver)
 {
-	bool is_failing = false;
+	bool is_failing =
+		archiver->sending.remote.is_superseded || archiver->sending.remote.was_refused;
+	bool is_late = is_behind(archiver);
 
 	/* A file that was discarded will not be copied any more. */
 	archiver->fails[TASK_COPY_PART] &= archiver->waiting.oldest_part[0] != '\0';
@@ -501,7 +568,8 @@ update_conditions(Archiver *archiver)
 		is_failing |= archiver->fails[task];
 	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->sending.is_foreign);
 	(void) set_condition(CONDITION_ARCHIVE_FAILING, is_failing);
-	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_behind(archiver)))
+	publish_remote(archiver, !is_failing && !is_late && !archiver->sending.is_foreign);
+	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_late))
 		log_warn("the archive is behind", LOG_BOOL("needs-backup", needs_backup(archiver)),
 				 LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
 }
@@ -544,7 +612,7 @@ archiver_finish(Archiver *archiver)
 		sending_stop(sending);
 	sending->retry_ns = 0;
 	sending->failures = 0;
-	while (archiver->waiting.files > 0 && sending->failures == 0 && archiver_now_ns() < end_ns)
+	while (has_file_to_send(archiver) && sending->failures == 0 && archiver_now_ns() < end_ns)
 	{
 		latch_reset(my_latch);
 		if (!send_files(archiver))
@@ -567,6 +635,12 @@ archiver_begin(Archiver *archiver)
 
 	if (status != RUSD_OK)
 		return status;
+	if (is_remote())
+	{
+		/* The member may have joined a cluster in the middle of a restore. */
+		(void) staging_remove(my_folder, DATADIR_RECOVERING);
+		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
+	}
 	look_at_folder(archiver);
 	archiver->backup_ns = waiting_backup_time(my_fs);
 	archiver->since_ns = archiver_now_ns();

@@ -8,6 +8,7 @@
 #define ARCHIVER_INT_H
 
 #include "backup/archiver/archiver.h"
+#include "backup/archiver/catalog.h"
 #include "base/ipc/shmem.h"
 #include "base/port/fs.h"
 #include "replication/history/identity.h"
@@ -61,6 +62,7 @@ typedef struct Waiting
 {
 	char oldest[WAITING_NAME_BYTES];      /* "" if nothing waits */
 	char oldest_part[WAITING_NAME_BYTES]; /* "" if no part waits */
+	char backup[WAITING_NAME_BYTES];      /* "" if no backup waits */
 	uint32_t files;
 	bool has_backup; /* one of the files is a backup */
 	uint64_t bytes;
@@ -98,6 +100,19 @@ typedef enum SendResult
 	SEND_RUNNING
 } SendResult;
 
+/* What the children have found in --archive-remote.  Each starts with the result of the last. */
+typedef struct RemoteState
+{
+	uint64_t history_id; /* that the last check was for; 0: no file may be copied before a check */
+	char directory[CATALOG_NAME_BYTES];
+	uint32_t checks_unlisted; /* checks to come that need not list `directory` */
+	bool has_backup;
+	bool is_superseded; /* a later history exists although this one is running */
+	bool was_refused;   /* an earlier history has reported that of this one */
+	bool rehearsal_failed;
+	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
+} RemoteState;
+
 typedef struct Sending
 {
 	pid_t pid;                     /* of the child that copies, or 0 if there is none */
@@ -113,11 +128,12 @@ typedef struct Sending
 	uint32_t failures; /* how many copies have failed in a row */
 	uint64_t retry_ns; /* when to try again, by the monotonic clock */
 	bool is_wanted;    /* entries are missing in the archive that the next backup has */
+	RemoteState remote;
 } Sending;
 
 /*
  * Begins to copy a file of the folder.  `bytes` is at least its size: a copy that takes far too
- * long for it counts as failed.  The name "" checks --archive-dir instead.  Returns false if this
+ * long for it counts as failed.  The name "" checks the archive instead.  Returns false if this
  * member does not know its history yet.
  */
 extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
@@ -138,7 +154,7 @@ extern void owner_read_identity(HistoryIdentity *identity);
 /* ---- place.c ---- */
 typedef struct Place
 {
-	const char *directory; /* --archive-dir */
+	const char *directory; /* --archive-dir, or a subdirectory of --archive-remote */
 	uint64_t cluster_id;
 	uint64_t member_id;
 	void (*read_identity)(HistoryIdentity *identity);
@@ -168,5 +184,10 @@ typedef struct Place
 extern SendResult place_copy(const Place *place, const char *path, const char *name);
 /* Finds out whether a copy would be accepted, and whether the archive has a gap. */
 extern SendResult place_check(const Place *place);
+
+/* ---- upload.c ---- */
+/* place_copy() for --archive-remote, or place_check() if `name` is "".  Updates *state. */
+extern SendResult upload_send(Place *place, uint64_t history_id, const char *name,
+							  RemoteState *state);
 
 #endif /* ARCHIVER_INT_H */

@@ -1,6 +1,6 @@
 /*
  * contents.c
- *	  Lists the parts and backups in --archive-dir, finds gaps, and removes expired files.
+ *	  Lists the parts and backups of one history, finds gaps, and removes expired files.
  *
  * src/backend/backup/archiver/contents.c
  */
@@ -13,62 +13,36 @@
 #include "etcdformat/bolt/read.h"
 #include "place_int.h"
 
-/* A backup is a whole number of sectors, followed by its digest. */
-#define BACKUP_SECTOR 512
-
 static bool
-note_file(void *arg, int directory, const char *name)
+note_file(void *files, int directory, const char *name)
 {
-	PlaceVisit *visit = arg;
-	PlaceFile file;
-
 	(void) directory;
-	file.is_backup = backup_parse(name, &file.last_index);
-	if (file.is_backup)
-		file.first_index = file.last_index;
-	else if (!part_parse(name, &file.first_index, &file.last_index))
-		return true;
-	/* The capacity doubles whenever the count reaches a power of two. */
-	if ((visit->count & (visit->count - 1)) == 0)
-	{
-		PlaceFile *more = realloc(visit->files, Max(2 * visit->count, 1) * sizeof(file));
-
-		if (more == NULL)
-			return false;
-		visit->files = more;
-	}
-	visit->files[visit->count++] = file;
-	return true;
-}
-
-static int
-compare_files(const void *a, const void *b)
-{
-	uint64_t left = ((const PlaceFile *) a)->first_index;
-	uint64_t right = ((const PlaceFile *) b)->first_index;
-
-	return (left > right) - (left < right);
+	return archived_add(files, &(RcloneEntry){.name = name});
 }
 
 bool
 contents_read(PlaceVisit *visit)
 {
-	visit->count = 0;
-	if (!fs_each(visit->directory, ".", note_file, visit))
-		return place_fail(visit, "could not read the directory");
-	if (visit->count > 0)
-		qsort(visit->files, visit->count, sizeof(PlaceFile), compare_files);
-	return true;
+	ArchivedFiles found = {.count = 0};
+	bool good = visit->rclone != NULL
+					? archived_list(visit->rclone, visit->place->directory, &found)
+					: fs_each(visit->directory, ".", note_file, &found);
+
+	archived_sort(&found);
+	free(visit->files);
+	visit->files = found.files;
+	visit->count = found.count;
+	visit->has_refusal = found.refusal[0] != '\0';
+	return good || place_fail(visit, visit->rclone != NULL ? visit->rclone->message
+														   : "could not read the directory");
 }
 
-const char *
-contents_name(const PlaceFile *file, char name[PART_NAME_BYTES])
+int
+contents_open_part(const PlaceVisit *visit, const char *name)
 {
-	if (file->is_backup)
-		backup_name(name, file->last_index);
-	else
-		part_name(name, file->first_index, file->last_index);
-	return name;
+	return visit->rclone != NULL
+			   ? rclone_read_to_memory(visit->rclone, visit->place->directory, name)
+			   : openat(visit->directory, name, O_RDONLY | O_CLOEXEC);
 }
 
 uint64_t
@@ -100,26 +74,38 @@ contents_have_gap(const PlaceVisit *visit)
 
 /* ---- retention ---- */
 
+/* A backup is a whole number of sectors, followed by its digest. */
+static bool
+is_backup_size(uint64_t bytes)
+{
+	return bytes % 512 == BOLT_DIGEST_BYTES;
+}
+
 /* Returns -1 if the backup is unreadable or truncated. */
 static int
-open_backup(const PlaceVisit *visit, const PlaceFile *file, struct stat *about)
+open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *about)
 {
 	char name[PART_NAME_BYTES];
-	int backup = openat(visit->directory, contents_name(file, name), O_RDONLY | O_CLOEXEC);
+	int backup = openat(visit->directory, archived_name(file, name), O_RDONLY | O_CLOEXEC);
 
-	if (backup < 0 ||
-		(fstat(backup, about) == 0 && about->st_size % BACKUP_SECTOR == BOLT_DIGEST_BYTES))
+	if (backup < 0 || (fstat(backup, about) == 0 && is_backup_size((uint64_t) about->st_size)))
 		return backup;
 	close(backup);
 	return -1;
 }
 
 bool
-contents_backup_time(const PlaceVisit *visit, const PlaceFile *file, uint64_t *stored_ns)
+contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file, uint64_t *stored_ns)
 {
 	struct stat about;
-	int backup = open_backup(visit, file, &about);
+	int backup;
 
+	if (visit->rclone != NULL)
+	{
+		*stored_ns = file->stored_ns;
+		return is_backup_size(file->bytes);
+	}
+	backup = open_backup(visit, file, &about);
 	if (backup < 0)
 		return false;
 	close(backup);
@@ -128,38 +114,23 @@ contents_backup_time(const PlaceVisit *visit, const PlaceFile *file, uint64_t *s
 }
 
 static bool
-has_right_digest(int backup, uint64_t bytes)
-{
-	uint8_t piece[32 * 1024], found[BOLT_DIGEST_BYTES];
-	Digest *digest = digest_begin();
-	ssize_t got;
-
-	if (digest == NULL)
-		return false;
-	while (bytes > 0 && (got = read(backup, piece, Min(bytes, sizeof(piece)))) > 0)
-	{
-		digest_add(digest, piece, (size_t) got);
-		bytes -= (uint64_t) got;
-	}
-	digest_end(digest, found);
-	return bytes == 0 && read(backup, piece, sizeof(found)) == sizeof(found) &&
-		   memcmp(piece, found, sizeof(found)) == 0;
-}
-
-static bool
-backup_is_intact(const PlaceVisit *visit, const PlaceFile *file)
+backup_is_intact(const PlaceVisit *visit, const ArchivedFile *file)
 {
 	char name[PART_NAME_BYTES];
-	struct stat about;
-	int backup = open_backup(visit, file, &about);
+	struct stat about = {.st_size = (off_t) file->bytes};
+	int backup = visit->rclone != NULL ? rclone_read(visit->rclone, visit->place->directory,
+													 archived_name(file, name))
+									   : open_backup(visit, file, &about);
 	bool is_intact =
-		backup >= 0 && has_right_digest(backup, (uint64_t) about.st_size - BOLT_DIGEST_BYTES);
+		backup >= 0 && digest_follows(backup, (uint64_t) about.st_size - BOLT_DIGEST_BYTES);
 
-	if (backup >= 0)
+	if (backup >= 0 && visit->rclone != NULL)
+		is_intact &= rclone_end(visit->rclone, backup);
+	else if (backup >= 0)
 		close(backup);
 	if (!is_intact)
 		log_warn("an archived backup is corrupt or unreadable: keeping the older ones",
-				 LOG_TEXT("file", contents_name(file, name)));
+				 LOG_TEXT("file", archived_name(file, name)));
 	return is_intact;
 }
 
@@ -181,7 +152,7 @@ find_window_start(const PlaceVisit *visit)
 
 	for (uint32_t i = visit->count; i > 0; i--)
 	{
-		const PlaceFile *file = &visit->files[i - 1];
+		const ArchivedFile *file = &visit->files[i - 1];
 		uint64_t step_ns;
 
 		if (!file->is_backup || !contents_backup_time(visit, file, &stored_ns))
@@ -200,22 +171,43 @@ find_window_start(const PlaceVisit *visit)
 	return 0;
 }
 
-void
+static bool
+is_expired(const ArchivedFile *file, const void *start)
+{
+	return file->last_index + file->is_backup <= *(const uint64_t *) start;
+}
+
+static void
+expire_remotely(const PlaceVisit *visit, uint64_t start)
+{
+	char *names = archived_names(visit->files, visit->count, is_expired, &start);
+
+	if (names == NULL || !rclone_remove(visit->rclone, visit->place->directory, names))
+		log_warn("could not remove expired archive files",
+				 LOG_TEXT("directory", visit->place->directory),
+				 LOG_TEXT("error", names == NULL ? strerror(ENOMEM) : visit->rclone->message));
+	free(names);
+}
+
+bool
 contents_expire(const PlaceVisit *visit)
 {
 	uint64_t start;
 
 	if (visit->place->keep == 0 || visit->place->interval_ns == 0)
-		return;
+		return false;
 	start = find_window_start(visit);
-	for (uint32_t i = 0; i < visit->count; i++)
+	if (visit->rclone != NULL)
+		expire_remotely(visit, start);
+	for (uint32_t i = 0; i < visit->count && visit->rclone == NULL; i++)
 	{
-		const PlaceFile *file = &visit->files[i];
+		const ArchivedFile *file = &visit->files[i];
 		char name[PART_NAME_BYTES];
 
-		if ((file->is_backup ? file->last_index < start : file->last_index <= start) &&
-			unlinkat(visit->directory, contents_name(file, name), 0) != 0 && errno != ENOENT)
+		if (is_expired(file, &start) &&
+			unlinkat(visit->directory, archived_name(file, name), 0) != 0 && errno != ENOENT)
 			log_warn("could not remove an expired archive file", LOG_TEXT("file", name),
 					 LOG_ERRNO(errno));
 	}
+	return start != 0;
 }

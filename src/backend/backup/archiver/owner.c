@@ -28,6 +28,9 @@
 #define OTHER_HISTORY                                                                              \
 	"the directory belongs to another history of this cluster, as after a restore, "               \
 	"--force-new-cluster or a copy of a data directory: " USE_ANOTHER
+#define OTHER_COPY                                                                                 \
+	"the directory has other entries than this member, as after a copy or rollback of a data "     \
+	"directory: keep it, and give this cluster another --archive-remote"
 
 typedef struct Markers
 {
@@ -52,8 +55,14 @@ owner_refused(const PlaceVisit *visit, const char *why)
 	int file;
 
 	log_error("archiving has stopped", LOG_TEXT("directory", visit->place->directory),
-			  LOG_TEXT("error", why));
+			  LOG_TEXT("error", visit->rclone != NULL ? OTHER_COPY : why));
 	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, visit->place->cluster_id);
+	if (visit->rclone != NULL)
+	{
+		if (!rclone_touch(visit->rclone, visit->place->directory, name))
+			(void) place_fail(visit, visit->rclone->message);
+		return SEND_FOREIGN;
+	}
 	file = openat(visit->directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (file < 0 || futimens(file, NULL) != 0)
 		log_warn("could not record the refusal in the archive: a restore will not warn of it",
@@ -106,16 +115,15 @@ put_marker(const PlaceVisit *visit, Markers *markers, uint64_t id, const char *r
 
 /* ---- archived entries ---- */
 
-static void
-unmap_part(const PartHeader *header)
+void
+owner_unmap_part(const PartHeader *header)
 {
 	if (header != NULL)
 		(void) munmap((void *) (uintptr_t) header, sizeof(*header) + header->records_bytes);
 }
 
-/* Returns false with errno if the file is unreadable.  *header is NULL if it is corrupt. */
-static bool
-map_open_part(int file, const PartHeader **header)
+bool
+owner_map_part(int file, const PartHeader **header)
 {
 	struct stat about;
 	void *bytes;
@@ -157,21 +165,23 @@ find_conflict(const Place *place, const PartHeader *own, const PartHeader *other
 }
 
 static SendResult
-compare_part(const PlaceVisit *visit, const PartHeader *own, const PlaceFile *other)
+compare_part(const PlaceVisit *visit, const PartHeader *own, const ArchivedFile *other)
 {
 	char name[PART_NAME_BYTES];
-	int file = openat(visit->directory, contents_name(other, name), O_RDONLY | O_CLOEXEC);
+	int file = contents_open_part(visit, archived_name(other, name));
 	const PartHeader *header = NULL;
 	const char *conflict;
-	int error = file >= 0 && map_open_part(file, &header) ? 0 : errno;
+	int error = file >= 0 && owner_map_part(file, &header) ? 0 : errno;
 
 	if (file >= 0)
 		close(file);
+	else if (visit->rclone != NULL)
+		return owner_failed(visit, visit->rclone->message);
 	/* Another member may have expired it. */
 	if (error != 0 && error != ENOENT)
 		return owner_failed(visit, strerror(error));
 	conflict = header == NULL ? NULL : find_conflict(visit->place, own, header);
-	unmap_part(header);
+	owner_unmap_part(header);
 	return conflict == NULL ? SEND_DONE : owner_refused(visit, conflict);
 }
 
@@ -184,7 +194,7 @@ compare_parts(const PlaceVisit *visit, const PartHeader *own, bool is_marked)
 
 	for (uint32_t i = 0; i < visit->count && result == SEND_DONE; i++)
 	{
-		const PlaceFile *file = &visit->files[i];
+		const ArchivedFile *file = &visit->files[i];
 
 		if (!file->is_backup &&
 			(!is_marked || (file->first_index <= index && index <= file->last_index) ||
@@ -193,6 +203,12 @@ compare_parts(const PlaceVisit *visit, const PartHeader *own, bool is_marked)
 			result = compare_part(visit, own, file);
 	}
 	return result;
+}
+
+SendResult
+owner_compare(const PlaceVisit *visit)
+{
+	return compare_parts(visit, NULL, true);
 }
 
 /* ---- the decision ---- */
@@ -264,9 +280,9 @@ owner_claim(PlaceVisit *visit, int from)
 	uint64_t first, last;
 	SendResult result;
 
-	if (part_parse(visit->name, &first, &last) && !map_open_part(from, &part))
+	if (part_parse(visit->name, &first, &last) && !owner_map_part(from, &part))
 		return owner_failed(visit, strerror(errno));
 	result = decide(visit, part, true);
-	unmap_part(part);
+	owner_unmap_part(part);
 	return result;
 }

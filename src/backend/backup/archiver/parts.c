@@ -124,8 +124,7 @@ archive_waiting_look_at(void *arg, const char *name)
 		/* An unreadable file stays in the queue, so that its copy fails loudly. */
 		waiting->files++;
 		keep_oldest(waiting->oldest, name);
-		if (is_part)
-			keep_oldest(waiting->oldest_part, name);
+		keep_oldest(is_part ? waiting->oldest_part : waiting->backup, name);
 	}
 }
 
@@ -223,6 +222,7 @@ place_of_archive(void)
 {
 	uint32_t sum = crc32c(0, config.archive_dir, strlen(config.archive_dir));
 
+	sum = crc32c(sum, config.archive_remote, strlen(config.archive_remote));
 	return crc32c(sum, config.archive_command, strlen(config.archive_command));
 }
 

@@ -158,8 +158,8 @@ archive_place_remove_unfinished(void *own_end, int directory, const char *name)
  * present time does not matter, because copies of this one may have failed for days.  A file from
  * the future does not count, because a clock was wrong, and neither does an unusable one.
  */
-static bool
-is_covered(const PlaceVisit *visit, int from, uint64_t index)
+bool
+place_is_covered(const PlaceVisit *visit, int from, uint64_t index)
 {
 	const Place *place = visit->place;
 	uint64_t now_ns = clock_os.wall_ns(&clock_os);
@@ -171,7 +171,7 @@ is_covered(const PlaceVisit *visit, int from, uint64_t index)
 	after_ns = written_ns(&own) - Min(place->interval_ns / 2, written_ns(&own));
 	for (uint32_t i = 0; i < visit->count; i++)
 	{
-		const PlaceFile *file = &visit->files[i];
+		const ArchivedFile *file = &visit->files[i];
 
 		if (file->is_backup && (!place->is_wanted || file->last_index >= index) &&
 			contents_backup_time(visit, file, &stored_ns) && stored_ns > after_ns &&
@@ -212,7 +212,7 @@ store_backup(Copying *copying, int from, uint64_t index)
 
 	if (!contents_read(visit))
 		return false;
-	if (is_covered(visit, from, index))
+	if (place_is_covered(visit, from, index))
 		return fs_sync_directory(visit->directory) == 0 || place_fail(visit, strerror(errno));
 	if (contents_newest_backup(visit) > index)
 		return place_fail(visit, "the directory has a later backup of this cluster: if the "
@@ -220,7 +220,7 @@ store_backup(Copying *copying, int from, uint64_t index)
 	if (!archive_place_has_room(copying, from) || !archive_place_store(copying, from))
 		return false;
 	if (contents_read(visit))
-		contents_expire(visit);
+		(void) contents_expire(visit);
 	return true;
 }
 

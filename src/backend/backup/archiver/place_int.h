@@ -1,6 +1,6 @@
 /*
  * place_int.h
- *	  What the files that work in --archive-dir share.  They run in a child of the archiver.
+ *	  What the files that work in the archive share.  They run in a child of the archiver.
  *
  * src/backend/backup/archiver/place_int.h
  */
@@ -13,20 +13,15 @@
 #include "base/format/part.h"
 #include "base/utils/log.h"
 
-typedef struct PlaceFile
-{
-	uint64_t first_index; /* of a backup: the same as last_index */
-	uint64_t last_index;
-	bool is_backup;
-} PlaceFile;
-
 /* One copy into the directory, or one check of it. */
 typedef struct PlaceVisit
 {
 	const Place *place;
 	const char *name; /* of the file to copy; "" for a check */
 	int directory;
-	PlaceFile *files; /* from the last contents_read(), sorted by first_index */
+	Rclone *rclone;      /* replaces `directory` for --archive-remote; else NULL */
+	bool has_refusal;    /* from the last contents_read() */
+	ArchivedFile *files; /* from the last contents_read(), sorted by first_index */
 	uint32_t count;
 } PlaceVisit;
 
@@ -54,21 +49,31 @@ written_ns(const struct stat *about)
 /* ---- contents.c ---- */
 /* Lists all parts and backups, or logs why it cannot.  The other functions use that list. */
 extern bool contents_read(PlaceVisit *visit);
-extern const char *contents_name(const PlaceFile *file, char name[PART_NAME_BYTES]);
+/* Opens a part for mapping.  Returns -1 with errno, or with the message of visit->rclone. */
+extern int contents_open_part(const PlaceVisit *visit, const char *name);
 /* Returns the highest index of a backup, or 0. */
 extern uint64_t contents_newest_backup(const PlaceVisit *visit);
 /* Gets the time at which a backup was stored.  Returns false if it is unreadable or truncated. */
-extern bool contents_backup_time(const PlaceVisit *visit, const PlaceFile *file,
+extern bool contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file,
 								 uint64_t *stored_ns);
 /* Would a restore of the latest state fail for lack of a part, or of a scheduled backup? */
 extern bool contents_have_gap(const PlaceVisit *visit);
-/* Removes what lies before the recovery window [archive-7]. */
-extern void contents_expire(const PlaceVisit *visit);
+/* Removes what lies before the recovery window [archive-7].  Returns false if it is not full yet. */
+extern bool contents_expire(const PlaceVisit *visit);
 
 /* ---- owner.c ---- */
 /* Returns SEND_DONE if this member may use the directory [archive-6].  Calls contents_read(). */
 extern SendResult owner_check(PlaceVisit *visit);
 /* The same for the open file visit->name.  Also marks the directory as this history's. */
 extern SendResult owner_claim(PlaceVisit *visit, int from);
+/* For a directory whose name shows its owner: compares only the entries that contents_read() listed. */
+extern SendResult owner_compare(const PlaceVisit *visit);
+/* Returns false with errno if the file is unreadable.  *header is NULL if it is corrupt. */
+extern bool owner_map_part(int file, const PartHeader **header);
+extern void owner_unmap_part(const PartHeader *header);
+
+/* ---- place.c ---- */
+/* Does the directory have a backup that makes the open one with this index unnecessary? */
+extern bool place_is_covered(const PlaceVisit *visit, int from, uint64_t index);
 
 #endif /* PLACE_INT_H */

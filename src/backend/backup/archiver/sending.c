@@ -1,6 +1,6 @@
 /*
  * sending.c
- *	  A child process copies one file at a time: by a command, or into a directory.
+ *	  A child process copies one file at a time: by a command, into a directory, or through rclone.
  *
  * src/backend/backup/archiver/sending.c
  */
@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -101,6 +102,9 @@ command_run(const char *command, const char *name)
 #define COPY_LIMIT_NS (600 * NS_PER_S)
 #define BYTE_LIMIT_NS UINT64_C(10000)
 
+/* Shared with the child, and valid only if that has succeeded. */
+static RemoteState *child_state;
+
 does_not_return static void
 copy(const Sending *sending, pid_t parent)
 {
@@ -129,6 +133,8 @@ copy(const Sending *sending, pid_t parent)
 	 * locks of a node that has ended.
 	 */
 	log_close_others();
+	if (*config.archive_remote != '\0')
+		_exit((int) upload_send(&place, sending->history_id, name, child_state));
 	(void) snprintf(path, sizeof(path), "%s/" ARCHIVE_FOLDER "/%s", my_folder, name);
 	_exit((int) (*name == '\0' ? place_check(&place) : place_copy(&place, path, name)));
 }
@@ -141,6 +147,9 @@ note_history(Sending *sending)
 	RootState root;
 
 	if (!identity_read(my_shm, &identity) || !identity.is_member)
+		return false;
+	/* The ID names the directory. */
+	if (*config.archive_remote != '\0' && identity.history.id == 0)
 		return false;
 	sending->history_id = identity.history.id;
 	if (!sending->is_foreign)
@@ -167,6 +176,11 @@ sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t byte
 	sending->began_ns = now_ns;
 	sending->slow_ns = now_ns + COPY_LIMIT_NS;
 	sending->limit_ns = sending->slow_ns + bytes * BYTE_LIMIT_NS;
+	if (child_state == NULL)
+		child_state = mmap(NULL, sizeof(*child_state), PROT_READ | PROT_WRITE,
+						   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	Check(child_state != MAP_FAILED);
+	*child_state = sending->remote;
 	sending->pid = fork();
 	if (sending->pid == 0)
 		copy(sending, parent);
@@ -221,6 +235,7 @@ sending_look(Sending *sending, uint64_t now_ns)
 	{
 		sending->failures = 0;
 		sending->is_foreign = false;
+		sending->remote = *child_state;
 	}
 	else if (result == SEND_UNDECIDED)
 		sending->retry_ns = now_ns + NS_PER_S / 10;
@@ -230,6 +245,8 @@ sending_look(Sending *sending, uint64_t now_ns)
 			now_ns + Min(UINT64_C(1) << Min(sending->failures, 16), PAUSE_MOST_S) * NS_PER_S;
 		sending->failures++;
 		sending->is_foreign |= result == SEND_FOREIGN;
+		if (sending->is_foreign)
+			sending->remote.history_id = 0;
 	}
 	return result;
 }

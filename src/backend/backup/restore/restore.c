@@ -514,7 +514,7 @@ restore_content(Restore *restore)
 	if (status != RUSD_OK)
 		return status;
 	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */
-	revision = store_root(restore->store)->revision;
+	revision = Max(store_root(restore->store)->revision, plan->bump_from);
 	if (restore->plan->bump == 0)
 		return RUSD_OK;
 	/* All later writes need revisions, too. */

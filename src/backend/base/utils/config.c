@@ -60,7 +60,8 @@ config_quota_told(void)
 bool
 config_archives(void)
 {
-	return *config.archive_command != '\0' || *config.archive_dir != '\0';
+	return *config.archive_command != '\0' || *config.archive_dir != '\0' ||
+		   *config.archive_remote != '\0';
 }
 
 uint32_t

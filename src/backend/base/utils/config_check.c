@@ -361,7 +361,54 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return true;
 }
 
-/* Checks of parameters that go together, or exclude each other. */
+static bool
+check_archive(const Config *of, char error[CONFIG_ERROR_SIZE])
+{
+	const char *remote = of->archive_remote + (*of->archive_remote == ':');
+	bool has_command = *of->archive_command != '\0';
+	bool has_directory = *of->archive_dir != '\0';
+	bool has_remote = *of->archive_remote != '\0';
+
+	if (has_command && has_directory)
+		return refuse(error, "--archive-command and --archive-dir are mutually exclusive");
+	if (has_remote && (has_command || has_directory))
+		return refuse(error, "--archive-remote excludes --archive-dir and --archive-command");
+	/* They would appear in rclone's command line and in its error messages. */
+	if (remote[strcspn(remote, ",:/")] == ',')
+		return refuse(error, "--archive-remote must not contain parameters: set them in rclone's "
+							 "environment variables or configuration file");
+	if (of->backup_interval != 0 && !has_command && !has_directory && !has_remote)
+		return refuse(error, "--backup-interval needs --archive-dir or --archive-command, or "
+							 "--archive-remote");
+	if (of->backup_keep != 0 && !has_directory && !has_remote)
+		return refuse(error, "--backup-keep needs --archive-dir or --archive-remote: rusd cannot "
+							 "remove backups that --archive-command has copied");
+	return true;
+}
+
+static bool
+check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
+{
+	bool has_time = *of->restore_to_time != '\0';
+	uint64_t wall_ms;
+
+	if (of->restore_from_archive &&
+		(*of->archive_remote == '\0' || strcmp(of->initial_cluster_state, "auto") != 0))
+		return refuse(
+			error,
+			"--restore-from-archive needs --archive-remote and --initial-cluster-state=auto");
+	if ((has_time || of->restore_to_revision != 0) && !of->restore_from_archive)
+		return refuse(error,
+					  "--restore-to-time and --restore-to-revision need --restore-from-archive");
+	if (has_time && of->restore_to_revision != 0)
+		return refuse(error, "--restore-to-time and --restore-to-revision are mutually exclusive");
+	if (has_time && !time_parse(of->restore_to_time, &wall_ms))
+		return refuse(
+			error, "--restore-to-time must be a time such as 2026-12-21T13:03:20Z (set to \"%s\")",
+			of->restore_to_time);
+	return true;
+}
+
 static bool
 check_auto_flags(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
@@ -376,11 +423,10 @@ check_auto_flags(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return true;
 }
 
+/* Checks of parameters that go together, or exclude each other. */
 static bool
 check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
-	bool has_command = *of->archive_command != '\0';
-	bool has_directory = *of->archive_dir != '\0';
 	uint64_t period_ns;
 	uint64_t revisions;
 
@@ -398,15 +444,9 @@ check_combinations(const Config *of, char error[CONFIG_ERROR_SIZE])
 		return refuse(error, "--name must be valid UTF-8 (set to \"%s\")", of->name);
 	if (strlen(of->name) > 255)
 		return refuse(error, "--name must have at most 255 bytes");
-	if (!check_logs(of, error) || !check_auto_flags(of, error))
+	if (!check_logs(of, error) || !check_auto_flags(of, error) || !check_archive(of, error) ||
+		!check_restore(of, error))
 		return false;
-	if (has_command && has_directory)
-		return refuse(error, "--archive-command and --archive-dir are mutually exclusive");
-	if (of->backup_interval != 0 && !has_command && !has_directory)
-		return refuse(error, "--backup-interval needs --archive-dir or --archive-command");
-	if (of->backup_keep != 0 && !has_directory)
-		return refuse(error, "--backup-keep needs --archive-dir: rusd cannot remove backups that "
-							 "--archive-command has copied");
 	return gates_check(of, error);
 }
 

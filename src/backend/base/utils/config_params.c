@@ -633,9 +633,9 @@ config_take(const Param *param, const char *value, ParamSource source,
 	return true;
 }
 
-/* --discovery-user may be NAME:PASSWORD, and a command may contain passwords or keys. */
+/* --discovery-user may be NAME:PASSWORD, and a command or remote may contain keys. */
 static const char *const secret_flags[] = {"discovery-password", "discovery-user",
-										   "archive-command"};
+										   "archive-command", "archive-remote"};
 
 const char *
 config_shown(const Param *param, const char *value)

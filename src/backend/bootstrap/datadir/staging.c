@@ -87,3 +87,15 @@ staging_move_in(const char *member, const char *staging)
 		close(to);
 	return good;
 }
+
+bool
+staging_remove(const char *member, const char *staging)
+{
+	char path[PATH_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", member, staging);
+	if ((access(path, F_OK) != 0 && errno == ENOENT) || (directory_clear(path) && rmdir(path) == 0))
+		return true;
+	log_warn("could not remove a temporary directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
+	return false;
+}

@@ -15,6 +15,7 @@
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
+#include "bootstrap/startup/archivehelper.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/remote.h"
 #include "bootstrap/startup/signs.h"
@@ -149,11 +150,17 @@ probe_next(Candidate *candidate)
 static void
 update_signs(Candidate *candidate, const char *call_sign)
 {
+	bool restores;
+
 	(void) snprintf(candidate->sign, sizeof(candidate->sign), "%s", call_sign);
 	sign_in_archive(candidate->sign);
 	candidate->is_ordered = signs_are_overridden();
+	restores = archive_helper_poll(candidate->sign) && !candidate->is_ordered;
+	/* Rounds that have allowed a restore do not count for an empty cluster. */
+	if (restores != ((candidate->report.flags & PROBE_AWAITS_RESTORE) != 0))
+		candidate->empty_rounds = 0;
 	candidate->report.flags =
-		(config.allow_bootstrap ? 0 : PROBE_FORBIDS) |
+		(config.allow_bootstrap ? 0 : PROBE_FORBIDS) | (restores ? PROBE_AWAITS_RESTORE : 0) |
 		(candidate->sign[0] != '\0' && !candidate->is_ordered ? PROBE_SAW_CLUSTER : 0);
 }
 
@@ -235,6 +242,11 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 			joined.history_id = candidate->running[candidate->led].history_id;
 		if (action == CANDIDATE_ASK)
 			action = adopt_added_member(candidate, join);
+		/* [start-8] The rounds continue during a restore, and must still agree at its end. */
+		if (action == CANDIDATE_BOOTSTRAP &&
+			(candidate->report.flags & PROBE_AWAITS_RESTORE) != 0 &&
+			!archive_helper_restore(candidate->list))
+			action = CANDIDATE_WAIT;
 		if (action == CANDIDATE_REDRAW)
 			candidate->report.member_id = draw_candidate_id();
 		if (force_is_requested(my_fs))

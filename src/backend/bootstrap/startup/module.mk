@@ -4,6 +4,7 @@ SERVER_OBJS += src/backend/bootstrap/startup/sizing.o
 SERVER_OBJS += src/backend/bootstrap/startup/startup.o
 SERVER_OBJS += src/backend/bootstrap/startup/waiting.o
 SERVER_OBJS += src/backend/bootstrap/startup/walrepair.o
+SERVER_OBJS += src/backend/bootstrap/startup/archivehelper.o
 SERVER_OBJS += src/backend/bootstrap/startup/auto.o
 SERVER_OBJS += src/backend/bootstrap/startup/signs.o
 SERVER_OBJS += src/backend/bootstrap/startup/remote.o

@@ -25,6 +25,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
+#include "bootstrap/startup/archivehelper.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/remote.h"
@@ -211,6 +212,7 @@ check_founder(Shm *shm, const InitialCluster *cluster, const NodeBootstrap *star
 	sign_in_memory(sign);
 	/* Before asking, because founders that start meanwhile fill the archive. */
 	sign_in_archive(sign);
+	archive_helper_look(sign);
 	tell_asking(shm, 1);
 	status = hear_founders(cluster, start, &founders, sign, error);
 	waiting_end();
@@ -326,10 +328,12 @@ check_seed(void)
 }
 
 static Status
-bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_size)
+bootstrap(Shm *shm, const StartupOrders *orders, ArchiveHandler *handler, char *message,
+		  size_t message_size)
 {
 	NodeBootstrap join;
 
+	archive_helper_start(handler);
 	confine(CONFINE_STARTUP);
 	if (config.force_new_cluster && !orders->is_removed)
 		log_warn("--force-new-cluster has no effect because the data directory has no data: if "
@@ -350,6 +354,8 @@ bootstrap(Shm *shm, const StartupOrders *orders, char *message, size_t message_s
 	}
 	if (config_is_auto() && !auto_wait(orders, check_seed, &join))
 		return node_start(shm, my_fs, &join, message, message_size);
+	if (archive_helper_has_restored())
+		return node_start(shm, my_fs, NULL, message, message_size);
 	return strcmp(config.initial_cluster_state, "existing") == 0
 			   ? join_cluster(shm, read_initial_cluster(), message, message_size)
 			   : found_cluster(shm, read_initial_cluster(), message, message_size);
@@ -513,7 +519,7 @@ recover_member(Shm *shm, StartupOrders *orders, char *message, size_t message_si
 }
 
 does_not_return void
-startup_main(Shm *shm, const StartupOrders *given)
+startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
 {
 	StartupOrders own = *given;
 	const StartupOrders *orders = &own;
@@ -523,6 +529,7 @@ startup_main(Shm *shm, const StartupOrders *given)
 	Status status;
 
 	inject_attach(shm->inject);
+	archive_helper_finish_install();
 	status = olddata_resume(my_fs);
 	if (status != RUSD_OK)
 		snprintf(message, sizeof(message), "could not set the data of the removed member aside");
@@ -530,7 +537,7 @@ startup_main(Shm *shm, const StartupOrders *given)
 		status = orders->is_removed ? RUSD_NOT_FOUND
 									: recover_member(shm, &own, message, sizeof(message));
 	if (status == RUSD_NOT_FOUND)
-		status = bootstrap(shm, orders, message, sizeof(message));
+		status = bootstrap(shm, orders, handler, message, sizeof(message));
 	else if (status == RUSD_OK && orders->must_force && force_is_requested(my_fs))
 		status = apply_force_request(shm, message, sizeof(message));
 	/* After a crash of the running node its cluster may have new members. */

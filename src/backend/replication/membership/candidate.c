@@ -112,6 +112,9 @@ judge_report(const Candidate *c, const ProbeReport *report, const char **text)
 	*text = "runs with --initial-cluster-state=new";
 	if (report->member_id == 0)
 		return SIGHTING_MISMATCH;
+	/* A restored cluster is not an empty one, so neither the archive nor that flag is in its way. */
+	if ((report->flags & c->report.flags & PROBE_AWAITS_RESTORE) != 0)
+		return SIGHTING_EMPTY;
 	*text = "has --allow-bootstrap=false: restore a backup, or remove the flag to start an empty "
 			"cluster";
 	if ((report->flags & PROBE_FORBIDS) != 0)
@@ -155,6 +158,8 @@ own_objection(const Candidate *c)
 	if (c->report.state != PROBE_EMPTY)
 		return "this member was removed, and no other has data: restore a backup or this member's "
 			   "directory (doc/disaster-recovery.md); to start an empty cluster, " ADVICE_SET_ASIDE;
+	if ((c->report.flags & PROBE_AWAITS_RESTORE) != 0)
+		return NULL;
 	if ((c->report.flags & PROBE_FORBIDS) != 0)
 		return BOOTSTRAP_FORBIDDEN;
 	return c->sign[0] != '\0' && !(c->is_ordered && candidate_is_seed(c)) ? c->sign : NULL;
@@ -182,9 +187,11 @@ end_round(Candidate *c, uint64_t now_ns)
 						objection == c->sign ? " on " : "",
 						objection == c->sign ? c->list->members[0].name : "");
 	else if (c->sighting == SIGHTING_EMPTY)
-		(void) snprintf(c->finding, sizeof(c->finding),
-						"all members are empty: %s will bootstrap the cluster",
-						c->list->members[0].name);
+		(void) snprintf(c->finding, sizeof(c->finding), "all members are empty: %s %s",
+						c->list->members[0].name,
+						(c->report.flags & PROBE_AWAITS_RESTORE) != 0
+							? "is restoring --archive-remote"
+							: "will bootstrap the cluster");
 	if (now_ns >= c->leader_ns)
 		memcpy(c->reason, c->finding, sizeof(c->reason));
 	c->round_ns =

@@ -7,9 +7,7 @@
 #ifndef ARCHIVER_ARCHIVER_H
 #define ARCHIVER_ARCHIVER_H
 
-/*
- * The main function of process archiver, which runs if --archive-command or --archive-dir is set.
- */
+/* The main function of process archiver, which runs if there is an archive or --snap-db-interval. */
 does_not_return extern void archiver_main(void);
 
 #endif /* ARCHIVER_ARCHIVER_H */

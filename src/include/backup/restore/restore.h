@@ -39,6 +39,7 @@ typedef struct RestorePlan
 	 * compacted.
 	 */
 	uint64_t bump;
+	int64_t bump_from; /* the bump is added to this instead, if it is higher than the revision */
 	/* The folder of etcd's log, with committed entries that are not in the file.  NULL: none. */
 	const char *log_path;
 	/*

@@ -26,6 +26,9 @@
  * it has no member yet.
  */
 #define DATADIR_RESTORING "restoring"
+/* --restore-from-archive works in the first, and renames the finished member to the second. */
+#define DATADIR_RECOVERING "recovering"
+#define DATADIR_RECOVERED "recovered"
 /*
  * A folder without files of rusd beside the log.  Scripts for etcd ask whether it exists.  If it
  * does not, they take the directory for one without data, and may empty it.
@@ -89,6 +92,8 @@ extern bool directory_clear(const char *path);
  * until it has moved RUSD_VERSION, which comes last.  On failure it logs why and returns false.
  */
 extern bool staging_move_in(const char *member, const char *staging);
+/* Removes the subdirectory `staging` of `member`, if it exists.  On failure it logs why. */
+extern bool staging_remove(const char *member, const char *staging);
 
 /* ---- waldir.c ---- */
 /* A file beside the segments while they are only copies. */

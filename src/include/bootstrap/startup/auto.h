@@ -11,8 +11,9 @@
 #include "storage/store/declared.h"
 
 /*
- * Returns true if this member is to bootstrap the cluster.  Otherwise a cluster has added it: the
- * data directory is then empty, and *join has the ids.  Exits if the member cannot start.
+ * Returns true if this member is to bootstrap the cluster, or has restored it (archivehelper.h).
+ * Otherwise a cluster has added it: the data directory is then empty, and *join has the ids.  Exits
+ * if the member cannot start.
  * check_seed() is called first if this member may bootstrap, while it is already reported as live.
  */
 extern bool auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join);

@@ -78,10 +78,16 @@ typedef struct StartupOrders
 	bool had_peers; /* set only if the history id is unknown */
 } StartupOrders;
 
+/* Serves the requests of startup/archivehelper.h.  It is passed in, because it is of a higher layer. */
+struct ArchiveRequest;
+struct ArchiveReply;
+typedef void ArchiveHandler(const struct ArchiveRequest *request, struct ArchiveReply *reply);
+
 /*
  * The startup process.  Makes a new member, or recovers the one in the data directory, and puts the
  * result into shared memory.  Exits with 0 if the node can start, and with EXIT_STOP if it cannot.
  */
-does_not_return extern void startup_main(Shm *shm, const StartupOrders *given);
+does_not_return extern void startup_main(Shm *shm, const StartupOrders *given,
+										 ArchiveHandler *handler);
 
 #endif /* STARTUP_STARTUP_H */

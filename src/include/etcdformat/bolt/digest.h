@@ -17,4 +17,7 @@ extern void digest_add(Digest *digest, const void *data, size_t length);
 /* Writes the digest to `out`, unless `out` is NULL.  Frees `digest`. */
 extern void digest_end(Digest *digest, uint8_t *out);
 
+/* Reads `bytes` from a file or pipe.  Returns true if their digest follows them. */
+extern bool digest_follows(int file, uint64_t bytes);
+
 #endif /* BOLT_DIGEST_H */

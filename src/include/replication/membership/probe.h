@@ -28,11 +28,12 @@ typedef enum ProbeState
 } ProbeState;
 
 /* The bits of ProbeReport.flags. */
-#define PROBE_RESTORED 1    /* its store comes from a restore or takeover */
-#define PROBE_SAW_CLUSTER 2 /* it is empty, but has seen a sign of an earlier cluster */
-#define PROBE_FORBIDS 4     /* it has --allow-bootstrap=false */
-#define PROBE_FORCED 8      /* only in a request: the history has been forced */
-#define PROBE_STOPPING 0x80 /* it delays its shutdown for --shutdown-quorum-wait */
+#define PROBE_RESTORED 1        /* its store comes from a restore or takeover */
+#define PROBE_SAW_CLUSTER 2     /* it is empty, but has seen a sign of an earlier cluster */
+#define PROBE_FORBIDS 4         /* it has --allow-bootstrap=false */
+#define PROBE_FORCED 8          /* only in a request: the history has been forced */
+#define PROBE_AWAITS_RESTORE 16 /* its only sign is an archive that the seed is to restore */
+#define PROBE_STOPPING 128      /* it delays its shutdown for --shutdown-quorum-wait */
 
 /* The response.  A number is 0 if it does not apply or is not known. */
 typedef struct ProbeReport

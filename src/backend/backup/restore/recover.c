@@ -1,0 +1,392 @@
+/*
+ * recover.c
+ *	  Decides what --archive-remote means for a member without data, and restores the seed from it.
+ *
+ * Runs in the startup process's helper (startup/archivehelper.h).  Each attempt runs in a child, which
+ * returns its memory, and may die of a full disk.
+ *
+ * src/backend/backup/restore/recover.c
+ */
+#include "rusd.h"
+
+#include <signal.h>
+#include <stdarg.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "backup/restore/fetch.h"
+#include "backup/restore/recover.h"
+#include "backup/restore/restore.h"
+#include "base/ipc/process.h"
+#include "base/port/clock.h"
+#include "base/port/largestatic.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "base/utils/units.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
+#include "bootstrap/startup/auto.h"
+#include "bootstrap/startup/sizing.h"
+#include "etcdformat/bolt/schema.h"
+#include "etcdformat/ids/ids.h"
+#include "storage/pagecache/checkpoint.h"
+
+#define NS_PER_S UINT64_C(1000000000)
+/*
+ * The lost cluster may have written without archiving.  This covers 115 days at 100,000 writes per
+ * second, and JSON clients with 53-bit integers still allow 9,000 restores.
+ */
+#define RECOVER_BUMP UINT64_C(1000000000000)
+/* A recovery target is forgotten if the cluster has kept archiving this long after it was set. */
+#define TARGET_LIFETIME_NS (3600 * NS_PER_S)
+/* The pause after a failure doubles, because each attempt downloads a backup. */
+#define RETRY_FIRST_S 5
+#define RETRY_MAX_S 600
+
+#define RECOVER_DOWNLOAD DATADIR_RECOVERING "/archive"
+#define RECOVER_MEMBER DATADIR_RECOVERING "/member"
+
+/* The end of the newest history that has files.  It changes with every upload. */
+typedef struct ArchiveEnd
+{
+	uint32_t sequence;
+	uint32_t count;
+	uint64_t stored_ns;
+} ArchiveEnd;
+
+/* Shared with the child that builds the member. */
+typedef struct Recovery
+{
+	bool is_built;
+	ArchiveEnd end; /* before the download */
+	char members[DECLARED_BYTES];
+	char target[CATALOG_NAME_BYTES];
+	int64_t revision; /* of the built member */
+	char error[512];
+	uint32_t failures;
+	uint64_t retry_ns;
+} Recovery;
+
+printf_like(2, 3) static bool recover_fail(Recovery *recovery, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(recovery->error, sizeof(recovery->error), format, arguments);
+	va_end(arguments);
+	return false;
+}
+
+static const char *
+recover_path(const char *name, char path[PATH_MAX])
+{
+	(void) snprintf(path, PATH_MAX, "%s/%s", my_folder, name);
+	return path;
+}
+
+static bool
+recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
+{
+	*end = (ArchiveEnd){.count = 0};
+	for (uint32_t i = catalog->history_count; i > 0 && end->count == 0; i--)
+	{
+		ArchivedFiles listed = {.count = 0};
+		bool good = archived_list(catalog->rclone, catalog->histories[i - 1].name, &listed);
+
+		end->sequence = catalog->histories[i - 1].sequence;
+		end->count = listed.count;
+		for (uint32_t k = 0; k < listed.count; k++)
+			end->stored_ns = Max(end->stored_ns, listed.files[k].stored_ns);
+		free(listed.files);
+		if (!good)
+			return recover_fail(recovery, "%s", catalog->rclone->message);
+	}
+	return true;
+}
+
+/* ---- building the member ---- */
+
+/* [restore-10] */
+static RestoreTarget
+recover_choose_target(Recovery *recovery, const Catalog *catalog)
+{
+	RestoreTarget target = {.revision = config.restore_to_revision};
+	const char *stale = NULL;
+	uint64_t set_ns;
+
+	(void) time_parse(config.restore_to_time, &target.wall_ms);
+	(void) catalog_target(target.revision, target.wall_ms, recovery->target);
+	if (target.revision == 0 && target.wall_ms == 0)
+		return target;
+	set_ns = catalog_marker_ns(catalog, MARKER_TARGET, recovery->target);
+	if (catalog_restores(catalog, recovery->end.sequence, recovery->target).is_target_used)
+		stale = "an earlier restore has used it";
+	else if (set_ns != 0 && recovery->end.stored_ns > set_ns + TARGET_LIFETIME_NS)
+		stale = "the cluster ran with it for more than an hour";
+	if (stale == NULL)
+		return target;
+	log_warn("ignoring --restore-to-time or --restore-to-revision: restoring the latest state",
+			 LOG_TEXT("reason", stale));
+	(void) catalog_target(0, 0, recovery->target);
+	return (RestoreTarget){.revision = 0};
+}
+
+static void
+recover_warn(const char *text)
+{
+	log_warn("found a fault in the archive", LOG_TEXT("error", text));
+}
+
+/* As in a bootstrap, the seed starts alone and adds the declared members.  Its IDs are random. */
+static bool
+recover_found(Recovery *recovery, RestorePlan *plan, InitialEntry entries[2])
+{
+	DeclaredList *list = LARGE_STATIC(DeclaredList);
+	char error[DECLARED_ERROR_BYTES], salt[24];
+	uint64_t random;
+
+	if (!declared_parse(recovery->members, list, error))
+		return recover_fail(recovery, "%s", error);
+	Check(getrandom(&random, sizeof(random), 0) == sizeof(random));
+	(void) snprintf(salt, sizeof(salt), "%" PRIx64, random);
+	plan->founding.member_id = member_id_compute((char *const *) (uintptr_t) list->members[0].urls,
+												 list->members[0].url_count, salt);
+	plan->founding.cluster_id = cluster_id_compute(&plan->founding.member_id, 1);
+	plan->founding.entries = entries;
+	plan->founding.entry_count = 2;
+	plan->origin_salt = (uint32_t) random;
+	auto_seed_entries(list, plan->founding.member_id, entries);
+	return true;
+}
+
+static bool
+recover_check_parts(Recovery *recovery, const Fetch *fetch, const RestorePlan *plan)
+{
+	uint64_t index, cluster_id, term;
+	Bytes value;
+	Status status;
+
+	if (bolt_open(plan->file, fetch->backup) != RUSD_OK ||
+		!restore_place(plan->file, &index, &cluster_id))
+		return recover_fail(recovery, "%s: could not read the backup", fetch->history);
+	status = archive_open(plan->archive, fetch->directory, fetch->target);
+	if (status == RUSD_OK &&
+		bolt_find(plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_TERM, &value) ==
+			RUSD_OK &&
+		schema_take_number(value, &term) && term != 0)
+		status = archive_check_term(plan->archive, index, term);
+	if (status == RUSD_OK)
+		status = archive_check(plan->archive, index, cluster_id);
+	return status == RUSD_OK ||
+		   recover_fail(recovery, "%s: %s", fetch->history, plan->archive->message);
+}
+
+static bool
+recover_write_member(Recovery *recovery, const RestorePlan *plan)
+{
+	FileOps *fs = fs_os_open(plan->scratch);
+	ControlRecord control;
+
+	if (fs == NULL)
+		return recover_fail(recovery, "%s: %s", plan->scratch, strerror(errno));
+	if (restore_member(fs, plan, recovery->error, sizeof(recovery->error)) != RUSD_OK)
+		return false;
+	if (control_read(fs, &control) != RUSD_OK || fs->sync_dir(fs, ".") != 0)
+		return recover_fail(recovery, "could not read the control record back");
+	recovery->revision = control.root.revision;
+	return true;
+}
+
+/* The process exits afterwards, so nothing is freed. */
+static bool
+recover_build(Recovery *recovery, const Catalog *catalog)
+{
+	char download[PATH_MAX], member[PATH_MAX];
+	InitialEntry entries[2];
+	Archive archive;
+	BoltFile file;
+	Fetch fetch = {.catalog = catalog,
+				   .directory = recover_path(RECOVER_DOWNLOAD, download),
+				   .target = recover_choose_target(recovery, catalog),
+				   .purpose = FETCH_UNATTENDED,
+				   .warn = recover_warn};
+	RestorePlan plan = {.file = &file,
+						.archive = &archive,
+						.segment_bytes = sizing_segment_bytes(),
+						.bump = RECOVER_BUMP,
+						.scratch = recover_path(RECOVER_MEMBER, member)};
+	CatalogRestores earlier = catalog_restores(catalog, recovery->end.sequence, recovery->target);
+
+	log_info("restoring from the archive", LOG_TEXT("target", recovery->target));
+	if (earlier.has_later_start)
+		log_warn("an earlier restore has left no backup: any writes since then are lost",
+				 LOG_INTEGER("revision", earlier.revision));
+	if (!staging_remove(my_folder, DATADIR_RECOVERING) || !directory_make(download) ||
+		!directory_make(member))
+		return recover_fail(recovery, "could not create %s", member);
+	if (!fetch_archive(&fetch))
+		return recover_fail(recovery, "%s", fetch.message);
+	log_info("downloaded the archive", LOG_TEXT("directory", fetch.history),
+			 LOG_TEXT("backup", strrchr(fetch.backup, '/') + 1));
+	/* [restore-8] */
+	plan.bump_from = Max(fetch.highest_revision, earlier.revision);
+	return recover_check_parts(recovery, &fetch, &plan) &&
+		   recover_found(recovery, &plan, entries) && recover_write_member(recovery, &plan);
+}
+
+static bool
+recover_build_in_child(Recovery *recovery, const Catalog *catalog, const char *members)
+{
+	pid_t parent = getpid();
+	int wait_status = 0;
+	pid_t pid;
+
+	recovery->is_built = false;
+	(void) snprintf(recovery->members, sizeof(recovery->members), "%s", members);
+	if (!recover_find_end(recovery, catalog, &recovery->end))
+		return false;
+	recovery->error[0] = '\0';
+	pid = fork();
+	if (pid == 0)
+	{
+		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == parent)
+			recovery->is_built = recover_build(recovery, catalog);
+		_exit(0);
+	}
+	if (pid < 0 || waitpid(pid, &wait_status, 0) != pid)
+		return recover_fail(recovery, "could not run a process: %s", strerror(errno));
+	if (!recovery->is_built && recovery->error[0] == '\0')
+		return recover_fail(recovery, "its process ended (%s): check memory and disk space",
+							WIFSIGNALED(wait_status) ? strsignal(WTERMSIG(wait_status))
+													 : "see the server log");
+	return recovery->is_built;
+}
+
+/* ---- installing it ---- */
+
+/* Sets *state, unless it fails.  A late upload or another list of members needs a new build. */
+static bool
+recover_install(Recovery *recovery, const Catalog *catalog, const char *members,
+				ArchiveState *state)
+{
+	ArchiveEnd end;
+	int result;
+
+	if (!recover_find_end(recovery, catalog, &end))
+		return false;
+	if (!recovery->is_built || memcmp(&end, &recovery->end, sizeof(end)) != 0 ||
+		strcmp(members, recovery->members) != 0)
+	{
+		log_info("the archive or the members have changed during the restore: restarting it");
+		*state = ARCHIVE_RESTORABLE;
+		return true;
+	}
+	/* [restore-8] No client may see the revision before the archive has it. */
+	if (!catalog_put_restore(catalog, recovery->revision, recovery->target))
+		return recover_fail(recovery, "%s", catalog->rclone->message);
+	result = my_fs->rename(my_fs, RECOVER_MEMBER, DATADIR_RECOVERED);
+	if (result == 0)
+		result = my_fs->sync_dir(my_fs, ".");
+	if (result != 0)
+		log_stop("could not move the restored data into the data directory",
+				 LOG_TEXT("path", my_folder), LOG_ERRNO(-result));
+	archive_helper_finish_install();
+	log_info("restored the archive", LOG_TEXT("target", recovery->target),
+			 LOG_INTEGER("revision", recovery->revision));
+	*state = ARCHIVE_INSTALLED;
+	return true;
+}
+
+/* ---- requests ---- */
+
+/* [membership-9] */
+static void
+recover_classify(const Catalog *catalog, ArchiveReply *reply)
+{
+	const char *text = "--archive-remote has those of an earlier cluster: check that the volume is "
+					   "mounted, or start all members with --initial-cluster-state=auto and "
+					   "--restore-from-archive";
+	uint64_t index;
+
+	reply->state = ARCHIVE_OBSTACLE;
+	if (catalog->history_count == 0 && catalog->has_other_token)
+		text = "--archive-remote has those of a cluster with another --initial-cluster-token: "
+			   "correct the token or the path";
+	else if (catalog->history_count == 0 && catalog->has_files)
+		text = "--archive-remote has backups or WAL parts of an unknown cluster: correct the path, "
+			   "or restore them with rusdctl snapshot restore --archive-remote";
+	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
+		text = "--archive-remote records an earlier restore, but its backups are gone";
+	else if (catalog->history_count == 0)
+		reply->state = ARCHIVE_EMPTY;
+	else if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
+		text = "member/snap/db may be newer than --archive-remote: move that file out of the data "
+			   "directory, and restore it with rusdctl snapshot restore if it is";
+	else if (config.restore_from_archive)
+	{
+		reply->state = ARCHIVE_RESTORABLE;
+		text = "waits for the restore of --archive-remote";
+	}
+	(void) snprintf(reply->text, sizeof(reply->text), "%s", text);
+}
+
+static void
+recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *request,
+			 ArchiveReply *reply)
+{
+	bool good = true;
+
+	if (request->kind == ARCHIVE_BUILD)
+	{
+		good = recover_build_in_child(recovery, catalog, request->members);
+		reply->state = ARCHIVE_BUILT;
+	}
+	else if (request->kind == ARCHIVE_INSTALL)
+		good = recover_install(recovery, catalog, request->members, &reply->state);
+	if (!good)
+	{
+		uint64_t pause_s =
+			Min((uint64_t) RETRY_FIRST_S << Min(recovery->failures, 16), RETRY_MAX_S);
+
+		log_error("could not restore the archive: retrying later",
+				  LOG_TEXT("error", recovery->error), LOG_UNSIGNED("retry-seconds", pause_s));
+		(void) staging_remove(my_folder, DATADIR_RECOVERING);
+		recovery->is_built = false;
+		recovery->failures++;
+		recovery->retry_ns = clock_os.monotonic_ns(&clock_os) + pause_s * NS_PER_S;
+	}
+	if (!good || clock_os.monotonic_ns(&clock_os) < recovery->retry_ns)
+	{
+		reply->state = ARCHIVE_OBSTACLE;
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"could not restore --archive-remote: %.460s", recovery->error);
+	}
+}
+
+void
+recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
+{
+	static Recovery *recovery;
+	Rclone rclone = {.program = config.rclone_program, .remote = config.archive_remote};
+	Catalog catalog;
+
+	if (recovery == NULL)
+		recovery = mmap(NULL, sizeof(*recovery), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
+						-1, 0);
+	Check(recovery != MAP_FAILED);
+	if (catalog_read(&catalog, &rclone, config.initial_cluster_token))
+		recover_classify(&catalog, reply);
+	else
+	{
+		reply->state = ARCHIVE_OBSTACLE;
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"cannot read --archive-remote, whose bucket or directory must exist (%s)",
+						rclone.message);
+	}
+	if (reply->state == ARCHIVE_RESTORABLE)
+		recover_step(recovery, &catalog, request, reply);
+	catalog_free(&catalog);
+}

@@ -1,0 +1,186 @@
+/*
+ * archivehelper.c
+ *	  The startup process's helper for --archive-remote, and the channel to it.
+ *
+ * Each request gets one reply, and at most one request is outstanding.
+ *
+ * src/backend/bootstrap/startup/archivehelper.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/ipc/process.h"
+#include "base/port/clock.h"
+#include "base/port/largestatic.h"
+#include "base/utils/config.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/archivehelper.h"
+#include "bootstrap/startup/signs.h"
+#include "bootstrap/startup/waiting.h"
+#include "storage/pagecache/checkpoint.h"
+
+#define LOOK_AGAIN_NS UINT64_C(5000000000)
+
+static int helper_socket = -1;
+static bool helper_is_busy;
+static uint64_t helper_look_ns;
+static ArchiveReply helper_reply; /* the last one */
+
+does_not_return static void
+archive_helper_main(int socket, ArchiveHandler *handler, pid_t parent)
+{
+	ArchiveRequest *request = LARGE_STATIC(ArchiveRequest);
+
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
+		_exit(1);
+	waiting_channel_close(false, false);
+	log_set_process("restore");
+	process_title("restore");
+	while (recv(socket, request, sizeof(*request), 0) == sizeof(*request))
+	{
+		ArchiveReply reply = {.state = ARCHIVE_OBSTACLE};
+
+		request->members[sizeof(request->members) - 1] = '\0';
+		handler(request, &reply);
+		(void) send(socket, &reply, sizeof(reply), MSG_NOSIGNAL);
+	}
+	_exit(0);
+}
+
+void
+archive_helper_start(ArchiveHandler *handler)
+{
+	pid_t parent = getpid();
+	pid_t pid;
+	int ends[2];
+
+	if (*config.archive_remote == '\0' || strcmp(config.initial_cluster_state, "existing") == 0)
+		return;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+		log_stop("could not create a socket pair", LOG_ERRNO(errno));
+	pid = fork();
+	if (pid < 0)
+		log_stop("could not fork", LOG_TEXT("kind", "restore"), LOG_ERRNO(errno));
+	close(ends[pid == 0 ? 0 : 1]);
+	if (pid == 0)
+		archive_helper_main(ends[1], handler, parent);
+	helper_socket = ends[0];
+	helper_reply = (ArchiveReply){ARCHIVE_OBSTACLE, "has not read --archive-remote yet"};
+}
+
+static void
+archive_helper_ask(ArchiveRequestKind kind, const char *members)
+{
+	ArchiveRequest *request = LARGE_STATIC(ArchiveRequest);
+
+	Assert(!helper_is_busy);
+	request->kind = kind;
+	(void) snprintf(request->members, sizeof(request->members), "%s", members);
+	if (send(helper_socket, request, sizeof(*request), MSG_NOSIGNAL) != sizeof(*request))
+		log_stop("the restore process has exited");
+	helper_is_busy = true;
+}
+
+static void
+archive_helper_receive(int flags)
+{
+	ssize_t got;
+
+	do
+		got = recv(helper_socket, &helper_reply, sizeof(helper_reply), flags);
+	while (got < 0 && errno == EINTR);
+	if (got < 0 && errno == EAGAIN)
+		return;
+	if (got != sizeof(helper_reply))
+		log_stop("the restore process has exited");
+	helper_is_busy = false;
+	helper_look_ns = clock_os.monotonic_ns(&clock_os) + LOOK_AGAIN_NS;
+}
+
+static void
+archive_helper_describe(char sign[CANDIDATE_REASON_BYTES])
+{
+	if (helper_reply.state != ARCHIVE_EMPTY)
+		(void) snprintf(sign, CANDIDATE_REASON_BYTES,
+						"this member has no data, and %s" SIGN_OVERRIDE_ADVICE, helper_reply.text);
+}
+
+void
+archive_helper_look(char sign[CANDIDATE_REASON_BYTES])
+{
+	if (helper_socket < 0)
+		return;
+	archive_helper_ask(ARCHIVE_LOOK, "");
+	archive_helper_receive(0);
+	archive_helper_describe(sign);
+}
+
+bool
+archive_helper_poll(char sign[CANDIDATE_REASON_BYTES])
+{
+	if (helper_is_busy)
+		archive_helper_receive(MSG_DONTWAIT);
+	else if (helper_socket >= 0 && helper_reply.state != ARCHIVE_BUILT &&
+			 clock_os.monotonic_ns(&clock_os) >= helper_look_ns)
+		archive_helper_ask(ARCHIVE_LOOK, "");
+	if (sign[0] != '\0')
+		return false;
+	archive_helper_describe(sign);
+	return helper_reply.state >= ARCHIVE_RESTORABLE;
+}
+
+bool
+archive_helper_restore(const DeclaredList *list)
+{
+	if (helper_is_busy)
+		return false;
+	if (helper_reply.state == ARCHIVE_RESTORABLE)
+		archive_helper_ask(ARCHIVE_BUILD, list->text);
+	else if (helper_reply.state == ARCHIVE_BUILT)
+	{
+		/* Waits, so that this member cannot join a cluster while the files move in. */
+		archive_helper_ask(ARCHIVE_INSTALL, list->text);
+		archive_helper_receive(0);
+	}
+	return archive_helper_has_restored();
+}
+
+bool
+archive_helper_has_restored(void)
+{
+	return helper_reply.state == ARCHIVE_INSTALLED;
+}
+
+static bool
+archive_helper_has_file(const char *path)
+{
+	int file = my_fs->open(my_fs, path, O_RDONLY);
+
+	if (file >= 0)
+		my_fs->close(my_fs, file);
+	return file != -ENOENT;
+}
+
+/* [start-9] */
+void
+archive_helper_finish_install(void)
+{
+	if (archive_helper_has_file(DATADIR_RECOVERED "/" VERSION_FILE_NAME))
+	{
+		/* An older version knows nothing of the directory, and may have started a member next to it. */
+		if (archive_helper_has_file(DATADIR_RECOVERED "/" CONTROL_FILE) &&
+			archive_helper_has_file(CONTROL_FILE))
+			log_stop("found both a member and an unfinished restore: move the named directory away",
+					 LOG_TEXT("path", my_folder), LOG_TEXT("directory", DATADIR_RECOVERED));
+		if (!staging_move_in(my_folder, DATADIR_RECOVERED))
+			_exit(EXIT_STOP);
+	}
+	(void) staging_remove(my_folder, DATADIR_RECOVERED);
+	(void) staging_remove(my_folder, DATADIR_RECOVERING);
+}

@@ -240,3 +240,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is restarting repeatedly"
           runbook: doc/alerts.md#rusdrestarts
+
+      - alert: RusdBackupUnproven
+        expr: >-
+          rusd_archive_rehearsal_failed == 1
+          or time() - (rusd_archive_rehearsal_timestamp_seconds > 0) > 26 * 3600
+          or time() - (rusd_archive_current_timestamp_seconds > 0) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.instance }} is stale, or has no recent successful rehearsal"
+          runbook: doc/alerts.md#rusdbackupunproven

@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from auto import AUTO, Pods, lose_volume, page, waits
+from auto import AUTO, Pods, lose_volume, waits
 from node import PATIENCE, Client, error_of, missing, wait_until
 
 pytestmark = pytest.mark.slow
@@ -338,14 +338,15 @@ def test_rehearsal_and_commands(site):
 
 
 def test_forcing_and_retention(site):
-    pods = started(site, RESTORE, "--backup-interval=1s")
+    pods = started(site, RESTORE, "--backup-interval=1s", count=2)
     seed = pods.seed
     pods.save(b"key-1")
     wait_until(lambda: len(pods.files(".db")) > 1, "a second backup")
+    lose_volume(pods.all[1])
     seed.stop()
     newest = pods.files(".db")[-1]
     seed.flags += ["--force-new-cluster", "--backup-keep=1"]
-    pods.begin(1)
+    pods.begin(2)
     pods.backed_up(2)
     wait_until(lambda: pods.files(".db", 0) == [newest], "only the last backup of the old history remains")
     pods.put(b"key-2")
@@ -365,7 +366,7 @@ def test_copy_next_to_its_original(site):
     copy.backed_up(2)
     copy.seed.stop()
     original.begin(1)
-    wait_until(lambda: "archive-failing" in page(original.seed, "/conditions")[1], "the original notices the copy")
+    wait_until(lambda: original.seed.metrics()['rusd_condition{condition="archive-failing"}'], "the original notices the copy")
     original.save(b"key-2")
     original.lose_all()
     original.launch(original.seed)

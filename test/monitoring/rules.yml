@@ -482,3 +482,34 @@ tests:
             exp_annotations: {summary: "A certificate in --cert-file of m expires at 1970-01-01 00:30:00 +0000 UTC", runbook: doc/alerts.md#rusdcertificateexpiring}
       - {eval_time: 40m, alertname: RusdCertificateExpiring, exp_alerts: *expiring}
       - {eval_time: 41m, alertname: RusdCertificateExpiring, exp_alerts: []}
+
+  # A member without --archive-remote exports zeros.
+  - interval: 1m
+    input_series:
+      - {series: 'rusd_archive_rehearsal_failed{job="kv", instance="local"}', values: '0x1600'}
+      - {series: 'rusd_archive_rehearsal_timestamp_seconds{job="kv", instance="local"}', values: '0x1600'}
+      - {series: 'rusd_archive_current_timestamp_seconds{job="kv", instance="local"}', values: '0x1600'}
+      - {series: 'rusd_archive_rehearsal_timestamp_seconds{job="kv", instance="daily"}', values: '1x1439 86400x160'}
+      - {series: 'rusd_archive_current_timestamp_seconds{job="kv", instance="daily"}', values: '1+60x1600'}
+      - {series: 'rusd_archive_rehearsal_failed{job="kv", instance="failed"}', values: '0x9 1x10 0x10'}
+      - {series: 'rusd_archive_current_timestamp_seconds{job="kv", instance="stale"}', values: '1x70 4260+60x10'}
+      - {series: 'rusd_archive_rehearsal_timestamp_seconds{job="kv", instance="never"}', values: '1x1600'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RusdBackupUnproven, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdBackupUnproven
+        exp_alerts:
+          - exp_labels: {job: kv, instance: failed, severity: warning}
+            exp_annotations: {summary: "The archive of failed is stale, or has no recent successful rehearsal", runbook: doc/alerts.md#rusdbackupunproven}
+      - {eval_time: 65m, alertname: RusdBackupUnproven, exp_alerts: []}
+      - eval_time: 66m
+        alertname: RusdBackupUnproven
+        exp_alerts:
+          - exp_labels: {job: kv, instance: stale, severity: warning}
+            exp_annotations: {summary: "The archive of stale is stale, or has no recent successful rehearsal", runbook: doc/alerts.md#rusdbackupunproven}
+      - {eval_time: 26h5m, alertname: RusdBackupUnproven, exp_alerts: []}
+      - eval_time: 26h6m
+        alertname: RusdBackupUnproven
+        exp_alerts:
+          - exp_labels: {job: kv, instance: never, severity: warning}
+            exp_annotations: {summary: "The archive of never is stale, or has no recent successful rehearsal", runbook: doc/alerts.md#rusdbackupunproven}

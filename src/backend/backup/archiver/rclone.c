@@ -102,8 +102,8 @@ rclone_begin(Rclone *rclone, const char *const *arguments, const char *input)
 	rclone->errors = memfd_create("rclone-errors", MFD_CLOEXEC);
 	rclone->pid = -1;
 	if (given >= 0 && rclone->errors >= 0 &&
-		pwrite(given, input, strlen(input), 0) == (ssize_t) strlen(input) &&
-		pipe2(ends, O_CLOEXEC) == 0)
+		write(given, input, strlen(input)) == (ssize_t) strlen(input) &&
+		lseek(given, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0)
 		rclone->pid = fork();
 	if (rclone->pid == 0)
 		rclone_exec(rclone->program, arguments, (int[]){given, ends[1], rclone->errors}, parent);
@@ -153,10 +153,11 @@ rclone_take_message(Rclone *rclone, int wait_status)
 {
 	char text[8192];
 	off_t size = lseek(rclone->errors, 0, SEEK_END);
-	ssize_t length =
-		pread(rclone->errors, text, sizeof(text) - 1, Max(size - (off_t) sizeof(text) + 1, 0));
+	ssize_t length;
 	char *last;
 
+	(void) lseek(rclone->errors, Max(size - (off_t) sizeof(text) + 1, 0), SEEK_SET);
+	length = read(rclone->errors, text, sizeof(text) - 1);
 	while (length > 0 && text[length - 1] == '\n')
 		length--;
 	text[Max(length, 0)] = '\0';

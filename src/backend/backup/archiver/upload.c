@@ -221,7 +221,7 @@ upload_backup(Upload *upload, int from, uint64_t index)
 
 /* ---- parts ---- */
 
-/* On storage without atomic writes, a member that is killed during an upload leaves a corrupt part. */
+/* [archive-10]  On storage without atomic writes, an interrupted upload leaves a corrupt part. */
 static SendResult
 upload_part(const Upload *upload, int from)
 {

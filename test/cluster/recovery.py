@@ -49,7 +49,7 @@ class Site(Pods):
         return sorted(path for path in self.archive.iterdir() if path.is_dir())
 
     def files(self, suffix, history=-1):
-        return sorted(self.histories()[history].glob("*" + suffix))
+        return sorted(path for path in self.histories()[history].glob("*" + suffix) if is_complete(path))
 
     def backed_up(self, count):
         wait_until(lambda: len(self.histories()) == count and self.files(".db"), "history %d has a backup" % count, every=0.1)
@@ -78,6 +78,9 @@ class Site(Pods):
     def lose_all(self):
         for m in self.all:
             lose_volume(m)
+        for path in [*self.archive.glob("*/*.db"), *self.archive.glob("*/*.part")]:
+            if not is_complete(path):
+                path.unlink()
 
     def come_back(self):
         self.lose_all()
@@ -94,6 +97,12 @@ def content(path):
         return path.read_bytes()
     except FileNotFoundError:
         return b""
+
+
+def is_complete(path):
+    """Unlike an object store, the local backend of rclone 1.60 shows unfinished uploads."""
+    size = len(content(path))
+    return size % 512 == 32 if path.suffix == ".db" else size > 0
 
 
 def corrupt(path):

@@ -244,7 +244,7 @@ run_changes(int argc, char **argv)
 	RestoreSource source = {.archive = directory};
 
 	if (remote_archive != NULL && after >= 0)
-		arguments[3] = directory = remote_archive_download(
+		source.archive = directory = remote_archive_download(
 			directory != NULL || argc > 0, (RestoreTarget){.revision = after}, after == 0);
 	if (argc > 1 || directory == NULL || after < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");

@@ -320,7 +320,7 @@ def test_reproducible(directory):
 
     locale = [name for name in run("locale", "-a").split() if name not in ("C", "POSIX")][-1]
     run("make", "release", "IMAGE=" + image_name().rpartition(":")[0], cwd=clone, user=NOBODY, group=NOBODY, extra_groups=[], umask=0o077,
-        env={"PATH": "%s:/usr/bin:/bin" % programs, "HOME": str(home), "TZ": "XXX-14", "LC_ALL": locale, "CFLAGS": cflags,
+        env={"PATH": "%s:/usr/bin:/bin" % programs, "HOME": str(home), "TZ": "FAR-14", "LC_ALL": locale, "CFLAGS": cflags,
              "RELEASE_LIBRARIES": str(home / "libraries"), "CCACHE_DIR": str(home / "ccache")})
     first, second = ({path.name: sha256(path) for path in each.iterdir()} for each in (RELEASE, clone / "dist/release"))
     check(first == second, "these files differ: %s" % sorted({name for name, _ in first.items() ^ second.items()}))

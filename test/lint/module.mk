@@ -9,7 +9,7 @@
 DOCS_OBJS := $(BUILD)/test/lint/docs.o $(addprefix $(BUILD)/,src/backend/base/port/clock.o $(RESOLVE_OBJS)) $(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))
 
 $(BUILD)/test/lint/docs: $(DOCS_OBJS)
-	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS) -lm
+	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS)
 
 docs: $(BUILD)/test/lint/docs
 	test/lint/make-docs $<

@@ -61,7 +61,7 @@ allows_no_password(void)
 }
 
 static void
-take_variables(PasswordText *text)
+consume_environment(PasswordText *text)
 {
 	for (size_t i = 0; i < lengthof(variables); i++)
 	{
@@ -97,18 +97,18 @@ has_empty_path(void)
 
 /* Not stdio, whose buffer would keep a copy.  The file may be a pipe. */
 static void
-take_file(PasswordText *text, const char *path)
+read_password_file(PasswordText *text, const char *path)
 {
 	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t got = file < 0 ? -1 : 1;
+	ssize_t bytes_read = file < 0 ? -1 : 1;
 
 	text->source = path;
-	while (got > 0 && text->length < TEXT_BYTES)
+	while (bytes_read > 0 && text->length < TEXT_BYTES)
 	{
-		got = read(file, text->bytes + text->length, TEXT_BYTES - text->length);
-		text->length += got > 0 ? (size_t) got : 0;
+		bytes_read = read(file, text->bytes + text->length, TEXT_BYTES - text->length);
+		text->length += bytes_read > 0 ? (size_t) bytes_read : 0;
 	}
-	if (got < 0)
+	if (bytes_read < 0)
 		text->error = strerror(errno);
 	if (file >= 0)
 		close(file);
@@ -143,11 +143,11 @@ root_password_load(bool allows_empty_path)
 {
 	PasswordText text = {.source = NULL};
 
-	take_variables(&text);
+	consume_environment(&text);
 	if (*config.root_password_file != '\0' && text.length > 0)
 		text.error = "--root-password-file is set too: use only one of them";
 	else if (*config.root_password_file != '\0')
-		take_file(&text, config.root_password_file);
+		read_password_file(&text, config.root_password_file);
 	else if (text.source == NULL && has_empty_path() && !allows_empty_path && !allows_no_password())
 		text = (PasswordText){.source = "--root-password-file",
 							  .error = "the path is empty: name a file, or remove the setting"};

@@ -6,7 +6,7 @@
  * Each client has an Account with its own queues:
  *
  *	LIST_CPU	new calls while the client is over its CPU share (ipc/cores.h)
- *	LIST_SHARE	writes while the client holds its share of the connection's reply places
+ *	LIST_SHARE	writes while the client holds its share of the connection's reply slots
  *
  * The cost of a call does not grow with the number of accounts: a hash table finds them, and each loop
  * visits only the AccountList that concerns it.
@@ -19,10 +19,10 @@
 #include "base/utils/config.h"
 
 /*
- * A dynamic threshold (Choudhury and Hahne): a client may hold this many times the reply places
- * that are free.  That is 89% for a lone client, and leaves some for the next.
+ * A dynamic threshold (Choudhury and Hahne): a client may hold this many times the number of free
+ * reply slots.  That is 89% for a lone client, and leaves some for the next.
  */
-#define PLACES_FACTOR 8
+#define REPLY_SLOT_FACTOR 8
 
 StaticAssert(CONNECTION_USERS % 64 == 0, "Rpc.published has whole words");
 
@@ -156,7 +156,7 @@ void
 account_publish(Rpc *rpc, Account *account)
 {
 	BackendArea *area = rpc->area;
-	uint32_t end = atomic_load_explicit(&area->user_count, memory_order_relaxed), word = 0, place;
+	uint32_t end = atomic_load_explicit(&area->user_count, memory_order_relaxed), word = 0, index;
 
 	if (unlikely(rpc->latest != account) && rpc->latest != NULL)
 		account_enlist(rpc, rpc->latest, ACCOUNTS_RELEASED);
@@ -167,24 +167,24 @@ account_publish(Rpc *rpc, Account *account)
 		word++;
 	if (word == lengthof(rpc->published))
 		return;
-	place = 64 * word + (uint32_t) __builtin_ctzll(~rpc->published[word]);
-	rpc->published[word] |= UINT64_C(1) << place % 64;
-	account->usage = &area->users[place];
+	index = 64 * word + (uint32_t) __builtin_ctzll(~rpc->published[word]);
+	rpc->published[word] |= UINT64_C(1) << index % 64;
+	account->usage = &area->users[index];
 	account_add_watches(account, 0);
 	atomic_store_explicit(&account->usage->user, client_user(account->client),
 						  memory_order_release);
-	atomic_store_explicit(&area->user_count, Max(end, place + 1), memory_order_release);
+	atomic_store_explicit(&area->user_count, Max(end, index + 1), memory_order_release);
 }
 
 static void
 unpublish(Rpc *rpc, Account *account)
 {
-	size_t place;
+	size_t index;
 
 	if (account->usage == NULL)
 		return;
-	place = (size_t) (account->usage - rpc->area->users);
-	rpc->published[place / 64] &= ~(UINT64_C(1) << place % 64);
+	index = (size_t) (account->usage - rpc->area->users);
+	rpc->published[index / 64] &= ~(UINT64_C(1) << index % 64);
 	atomic_store_explicit(&account->usage->user, 0, memory_order_relaxed);
 	account->usage = NULL;
 }
@@ -291,11 +291,11 @@ account_admit_call(RpcCall *call)
 }
 
 static bool
-has_place(const Rpc *rpc, const Account *account)
+has_reply_slot(const Rpc *rpc, const Account *account)
 {
-	uint32_t places = REPLY_PLACES - PLACES_FOR_QUESTIONS;
+	uint32_t slots = REPLY_PLACES - PLACES_FOR_QUESTIONS;
 
-	return account->writes < PLACES_FACTOR * (places - Min(places, rpc->writes)) &&
+	return account->writes < REPLY_SLOT_FACTOR * (slots - Min(slots, rpc->writes)) &&
 		   (account->writes_max == 0 || account->writes < account->writes_max);
 }
 
@@ -306,12 +306,13 @@ account_admits_write(const RpcCall *call)
 
 	return call->has_ticket || call->stage != CALL_ASKED ||
 		   ((account->for_share.first == NULL || call->has_queued) &&
-			has_place(call->rpc, account));
+			has_reply_slot(call->rpc, account));
 }
 
 /*
- * The client with the fewest writes goes first, so none starves when all places are taken.  The search
- * ends at the first one without writes, so it skips at most as many accounts as there are places.
+ * The client with the fewest writes goes first, so none starves when all slots are taken.  The
+ * search ends at the first one without writes, so it skips at most as many accounts as there are
+ * slots.
  */
 static Account *
 next_writer(const Rpc *rpc)
@@ -322,7 +323,7 @@ next_writer(const Rpc *rpc)
 		return NULL;
 	TAILQ_FOREACH(account, &rpc->account_lists[ACCOUNTS_WAITING], links[ACCOUNTS_WAITING])
 	{
-		if (has_place(rpc, account) && (next == NULL || account->writes < next->writes))
+		if (has_reply_slot(rpc, account) && (next == NULL || account->writes < next->writes))
 			next = account;
 		if (next != NULL && next->writes == 0)
 			break;

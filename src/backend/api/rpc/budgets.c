@@ -1,6 +1,6 @@
 /*
  * budgets.c
- *	  Refuses what would exceed a budget, where waiting does not help.
+ *	  Enforces quotas and rate limits by rejecting requests that waiting would not help.
  *
  * Byte budgets are checked by the store (store/write/quota.c).
  *
@@ -16,8 +16,8 @@
 
 /* ---- refusals ---- */
 
-/* So many bytes of a name are shown. */
-#define SHOWN_BYTES 64
+/* Longer names are truncated in error messages. */
+#define NAME_DISPLAY_BYTES 64
 
 const char *
 refusal_text(const Rpc *rpc, Status status)
@@ -36,19 +36,19 @@ budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 		[BUDGET_WATCHES] = COUNTER_BUDGET_WATCHES,
 		[BUDGET_CONNECTIONS] = COUNTER_BUDGET_CONNECTIONS,
 	};
-	size_t shown = Min(budget->length, SHOWN_BYTES);
-	char name[UTF8_SHOWN_BYTES(SHOWN_BYTES)];
-	char most[UNITS_TEXT_SIZE];
+	size_t name_length = Min(budget->length, NAME_DISPLAY_BYTES);
+	char name[UTF8_SHOWN_BYTES(NAME_DISPLAY_BYTES)];
+	char limit_text[UNITS_TEXT_SIZE];
 
-	(void) utf8_show(budget->name, shown, name);
+	(void) utf8_show(budget->name, name_length, name);
 	if (limit == BUDGET_BYTES)
-		(void) size_round(most, (int64_t) Min(budget->limits[limit], INT64_MAX));
+		(void) size_round(limit_text, (int64_t) Min(budget->limits[limit], INT64_MAX));
 	else
-		(void) snprintf(most, sizeof(most), "%" PRIu64 " %s", budget->limits[limit],
+		(void) snprintf(limit_text, sizeof(limit_text), "%" PRIu64 " %s", budget->limits[limit],
 						budget_limit_name(limit));
 	(void) snprintf(rpc->exceeded, sizeof(rpc->exceeded),
 					"rusd: the budget of %s %s%s is used up: %s", budget_of_name(budget->of), name,
-					shown < budget->length ? "..." : "", most);
+					name_length < budget->length ? "..." : "", limit_text);
 	count(rpc->area, counters[limit], 1);
 	return RUSD_BUDGET_EXCEEDED;
 }
@@ -56,16 +56,16 @@ budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 /* ---- budgets of users ---- */
 
 /*
- * A rate-limited user's writes hold their reply places for long.  So it gets only as many as its
- * budget turns over this many times a second, and the rest wait in the backend.
+ * A rate-limited user's writes hold their reply slots for a long time.  It gets only as many slots
+ * as its rate turns over this many times per second, and further writes wait in the backend.
  */
 #define TURNOVERS_PER_SECOND 8
-#define PLACES_MIN 2
+#define REPLY_SLOTS_MIN 2
 /* Its waiting writes may take this fraction of --backend-memory on one connection. */
 #define QUEUE_DIVISOR 32
 
 static Status
-refuse_for_now(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
+refuse_retryable(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 {
 	(void) budget_refuse(rpc, budget, limit);
 	return RUSD_BUDGET_BUSY;
@@ -94,7 +94,7 @@ budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit)
 }
 
 static bool
-is_used_up(const Rpc *rpc, Bytes name, BudgetLimit limit, BudgetState *budget)
+is_exhausted(const Rpc *rpc, Bytes name, BudgetLimit limit, BudgetState *budget)
 {
 	return budget_of_user(rpc->shm, name, budget) && budget->limits[limit] != BUDGET_NONE &&
 		   budgets_count(rpc, budget->user, limit) >= budget->limits[limit];
@@ -112,7 +112,8 @@ read_write_budget(const Rpc *rpc, Account *account, Bytes name)
 	account->writes_max = 0;
 	if (budget_of_user(rpc->shm, name, &budget) && budget.limits[BUDGET_WRITES] != BUDGET_NONE)
 		account->writes_max = (uint32_t) Min(
-			Max(budget.limits[BUDGET_WRITES] / TURNOVERS_PER_SECOND, PLACES_MIN), REPLY_PLACES);
+			Max(budget.limits[BUDGET_WRITES] / TURNOVERS_PER_SECOND, REPLY_SLOTS_MIN),
+			REPLY_PLACES);
 }
 
 Status
@@ -126,8 +127,8 @@ budgets_admit_connection(RpcCall *call, Bytes name)
 	{
 		read_write_budget(rpc, account, name);
 		if (account->usage == NULL && budgets_exist(rpc->shm) &&
-			is_used_up(rpc, name, BUDGET_CONNECTIONS, &budget))
-			return refuse_for_now(rpc, &budget, BUDGET_CONNECTIONS);
+			is_exhausted(rpc, name, BUDGET_CONNECTIONS, &budget))
+			return refuse_retryable(rpc, &budget, BUDGET_CONNECTIONS);
 	}
 	account_publish(rpc, account);
 	return RUSD_OK;
@@ -139,11 +140,11 @@ budgets_judge_watch(const RpcCall *call, bool is_final)
 	BudgetState budget;
 
 	if (likely(!budgets_exist(call->rpc->shm)) || call->verdict.user == 0 ||
-		!is_used_up(call->rpc, identity_name(call), BUDGET_WATCHES, &budget))
+		!is_exhausted(call->rpc, identity_name(call), BUDGET_WATCHES, &budget))
 		return RUSD_OK;
 	if (call->watches >= budget.limits[BUDGET_WATCHES])
 		return budget_refuse(call->rpc, &budget, BUDGET_WATCHES);
-	return is_final ? refuse_for_now(call->rpc, &budget, BUDGET_WATCHES) : RUSD_BUDGET_BUSY;
+	return is_final ? refuse_retryable(call->rpc, &budget, BUDGET_WATCHES) : RUSD_BUDGET_BUSY;
 }
 
 Status
@@ -155,7 +156,7 @@ budgets_queue_write(RpcCall *call)
 	if (call->account->writes_max != 0 &&
 		call->account->queued_bytes > rpc->shm->layout.backend_memory / QUEUE_DIVISOR &&
 		budget_of_user(rpc->shm, identity_name(call), &budget))
-		return refuse_for_now(rpc, &budget, BUDGET_WRITES);
+		return refuse_retryable(rpc, &budget, BUDGET_WRITES);
 	call_to_list(call, LIST_SHARE);
 	account_enlist(rpc, call->account, ACCOUNTS_WAITING);
 	return RUSD_AGAIN;

@@ -13,11 +13,11 @@
 
 #include "api/rpc/rpc.h"
 
-/* A call that runs for this part of its timeout halves the limit. */
+/* A call that runs for this fraction of its timeout halves the limit. */
 #define SLOW_DIVISOR 3
-/* A call that takes less than this part raises it by 1.  Others do so once per limit. */
+/* A call faster than this fraction raises it by 1.  Other calls do so once per `limit` calls. */
 #define FAST_DIVISOR 16
-/* Fewer calls than this are slow for another reason than their number. */
+/* With fewer calls than this, concurrency is not the cause of slowness. */
 #define CONCURRENT_MIN 4
 /* One call per interval exceeds the limit, so that a few long calls cannot block short ones. */
 #define PROBE_NS UINT64_C(500000000)
@@ -68,11 +68,11 @@ limiter_release(const RpcCall *call)
 {
 	Limiter *limiter = call->limiter;
 	uint64_t now_ns = call->rpc->now_ns;
-	uint64_t took_ns = now_ns - Min(now_ns, call->admitted_ns);
+	uint64_t elapsed_ns = now_ns - Min(now_ns, call->admitted_ns);
 	uint64_t timeout_ns = call->deadline_ns - Min(call->deadline_ns, call->begun_ns);
 
 	Assert(limiter->running > 0);
-	if (unlikely(took_ns > timeout_ns / SLOW_DIVISOR))
+	if (unlikely(elapsed_ns > timeout_ns / SLOW_DIVISOR))
 	{
 		/* Calls from before the last reduction say nothing about the present limit. */
 		if (call->admitted_ns >= limiter->lowered_ns &&
@@ -87,7 +87,7 @@ limiter_release(const RpcCall *call)
 		}
 	}
 	else if (unlikely(limiter->limit != 0) && call->answer.kind != ANSWER_NONE &&
-			 (took_ns < timeout_ns / FAST_DIVISOR || ++limiter->successes >= limiter->limit))
+			 (elapsed_ns < timeout_ns / FAST_DIVISOR || ++limiter->successes >= limiter->limit))
 	{
 		/* After a long time without slow calls, the limit is lifted. */
 		limiter->limit = (limiter->limit + 1) % UINT16_MAX;

@@ -1,6 +1,6 @@
 /*
  * lists.c
- *	  Answers that list leases, their keys, users or roles: built in slices, and sent from memory.
+ *	  Responses that list leases, their keys, users or roles: built in slices, sent from memory.
  *
  * src/backend/api/rpc/lists.c
  */
@@ -9,7 +9,7 @@
 #include "api/rpc/rpc.h"
 #include "storage/store/system.h"
 
-/* Chunks grow with the answer, so that it is never copied as a whole. */
+/* Chunks grow with the response, so that it is never copied as a whole. */
 #define CHUNK_BYTES_MIN 512
 #define CHUNK_BYTES_MAX (64 * 1024)
 
@@ -17,31 +17,31 @@ struct ListChunk
 {
 	ListChunk *next;
 	size_t used;
-	size_t room;
+	size_t capacity;
 	uint8_t bytes[];
 };
 
 /* ---- building ---- */
 
 Status
-list_add(ListAnswer *list, size_t length, uint8_t **at)
+list_add(ListAnswer *list, size_t length, uint8_t **out)
 {
 	ListChunk *chunk = list->last;
 
 	if (list->length + length > LARGEST_ANSWER)
 		return RUSD_ANSWER_TOO_LARGE;
-	if (chunk == NULL || chunk->room - chunk->used < length)
+	if (chunk == NULL || chunk->capacity - chunk->used < length)
 	{
-		size_t room = Max(length, Min(CHUNK_BYTES_MIN + list->length, CHUNK_BYTES_MAX));
+		size_t capacity = Max(length, Min(CHUNK_BYTES_MIN + list->length, CHUNK_BYTES_MAX));
 
-		chunk = arena_alloc(&list->small.call->arena, sizeof(*chunk) + room);
+		chunk = arena_alloc(&list->small.call->arena, sizeof(*chunk) + capacity);
 		if (chunk == NULL)
 			return RUSD_MEMORY_EXCEEDED;
-		*chunk = (ListChunk){.room = room};
+		*chunk = (ListChunk){.capacity = capacity};
 		*(list->last == NULL ? &list->first : &list->last->next) = chunk;
 		list->last = chunk;
 	}
-	*at = chunk->bytes + chunk->used;
+	*out = chunk->bytes + chunk->used;
 	chunk->used += length;
 	list->length += length;
 	return RUSD_OK;
@@ -52,11 +52,11 @@ list_add_header(ListAnswer *list)
 {
 	const ControlState *control = rpc_control(list->small.call->rpc);
 	int64_t revision = list->shared->snapshot.root.revision;
-	uint8_t *at;
-	Status status = list_add(list, header_encode(control, revision, NULL), &at);
+	uint8_t *out;
+	Status status = list_add(list, header_encode(control, revision, NULL), &out);
 
 	if (status == RUSD_OK)
-		(void) header_encode(control, revision, at);
+		(void) header_encode(control, revision, out);
 	return status;
 }
 
@@ -64,26 +64,26 @@ Status
 list_add_record_key(ListAnswer *list, int field, RecordWalk *walk)
 {
 	uint64_t length = system_key_length(walk);
-	uint8_t *at;
-	Status status = list_add(list, framed_size(length), &at);
+	uint8_t *out;
+	Status status = list_add(list, framed_size(length), &out);
 
 	if (status == RUSD_OK)
-		status = system_key_read(walk, put_frame(at, field, length));
+		status = system_key_read(walk, put_frame(out, field, length));
 	return status == RUSD_OK ? system_next(walk) : status;
 }
 
 /* ---- sending ---- */
 
 static Status
-list_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
+list_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *copied)
 {
 	ListAnswer *list = (ListAnswer *) source;
 
-	*got = bytes_take(&list->small.rest, buffer, max);
-	for (; *got < max && list->first != NULL; list->first = list->first->next)
+	*copied = bytes_take(&list->small.rest, buffer, max);
+	for (; *copied < max && list->first != NULL; list->first = list->first->next)
 	{
 		list->small.rest = (Bytes){list->first->bytes, list->first->used};
-		*got += bytes_take(&list->small.rest, buffer + *got, max - *got);
+		*copied += bytes_take(&list->small.rest, buffer + *copied, max - *copied);
 	}
 	return RUSD_OK;
 }
@@ -92,12 +92,12 @@ static Status
 list_send(RpcCall *call)
 {
 	ListAnswer *list = call->state;
-	size_t got;
+	size_t copied;
 
 	if (list->length <= SMALL_ANSWER)
 	{
-		(void) list_pull(&list->small.source, call->rpc->scratch, list->length, &got);
-		return call_answer(call, call->rpc->scratch, got);
+		(void) list_pull(&list->small.source, call->rpc->scratch, list->length, &copied);
+		return call_answer(call, call->rpc->scratch, copied);
 	}
 	call->holds |= HOLD_SOURCE;
 	call->answer =
@@ -151,7 +151,7 @@ list_answer(RpcCall *call, Status first)
 	status = snapshot_keep(call, list->shared);
 	if (status != RUSD_OK)
 		return status;
-	/* The time limit is for what other members must do. */
+	/* The request timeout covers only waiting for other members. */
 	call->bounded = false;
 	call->step = list_next_slice;
 	call_to_list(call, LIST_SLICE);

@@ -47,11 +47,11 @@ lock_waits_create(Rpc *rpc)
 
 /* A wait also counts as a watch in its user's budget. */
 static void
-count_wait(RpcCall *call, int32_t by)
+count_wait(RpcCall *call, int32_t delta)
 {
-	call->rpc->lock_waits->count += (uint32_t) by;
-	call->watches += (uint32_t) by;
-	account_add_watches(call->account, by);
+	call->rpc->lock_waits->count += (uint32_t) delta;
+	call->watches += (uint32_t) delta;
+	account_add_watches(call->account, delta);
 }
 
 static void

@@ -1,6 +1,6 @@
 /*
  * showing.c
- *	  Shows other processes the client and its calls, and counts what it reads and writes.
+ *	  Publishes a connection's client and calls in shared memory, and counts its traffic.
  *
  * src/backend/api/rpc/showing.c
  */
@@ -48,20 +48,20 @@ connection_name_write(const ConnectionName *name, uint64_t request,
 }
 
 /*
- * Reads a number, which must be followed by a dot or by the end of the text.  Returns the text
- * after the number and the dot, or NULL if the number is not valid.
+ * Parses a number that ends at a dot or the end of the text.  Returns the text after the dot, or
+ * NULL if the number is invalid.
  */
 static const char *
-connection_take_number(const char *text, int base, uint64_t most, uint64_t *number)
+parse_id_component(const char *text, int base, uint64_t max, uint64_t *number)
 {
 	char *end;
 
-	/* strtoull() would also take blanks and signs. */
+	/* strtoull() would also accept whitespace and signs. */
 	if (text == NULL || !isxdigit((unsigned char) *text))
 		return NULL;
 	errno = 0;
 	*number = strtoull(text, &end, base);
-	if (errno != 0 || *number > most || end == text || (*end != '\0' && *end != '.') ||
+	if (errno != 0 || *number > max || end == text || (*end != '\0' && *end != '.') ||
 		(*end == '.' && end[1] == '\0'))
 		return NULL;
 	return *end == '.' ? end + 1 : end;
@@ -72,9 +72,9 @@ connection_name_read(const char *text, ConnectionName *name, uint64_t *request)
 {
 	uint64_t incarnation, slot, generation;
 
-	text = connection_take_number(text, 16, UINT32_MAX, &incarnation);
-	text = connection_take_number(text, 10, UINT32_MAX, &slot);
-	text = connection_take_number(text, 10, UINT32_MAX, &generation);
+	text = parse_id_component(text, 16, UINT32_MAX, &incarnation);
+	text = parse_id_component(text, 10, UINT32_MAX, &slot);
+	text = parse_id_component(text, 10, UINT32_MAX, &generation);
 	if (text == NULL)
 		return false;
 	*name = (ConnectionName){.incarnation = (uint32_t) incarnation,
@@ -83,7 +83,7 @@ connection_name_read(const char *text, ConnectionName *name, uint64_t *request)
 	*request = 0;
 	if (*text == '\0')
 		return true;
-	text = connection_take_number(text, 10, UINT64_MAX - 1, request);
+	text = parse_id_component(text, 10, UINT64_MAX - 1, request);
 	return text != NULL && *text == '\0' && *request != 0;
 }
 
@@ -95,10 +95,7 @@ connection_client(const Shm *shm, uint32_t slot, uint32_t generation,
 	ClientFacts facts;
 
 	(void) shown_client_read(&shm->areas[slot]->client, &facts);
-	/*
-	 * Check this only after the facts were read.  If the slot has another backend by now, the facts
-	 * may be about that backend.
-	 */
+	/* Check after reading: if the slot has been reused, the data may describe another backend. */
 	if (!slot_is_live(shm, slot, generation))
 		(void) snprintf(text, CONNECTION_CLIENT_BYTES,
 						"an administrator whose connection has ended");
@@ -112,48 +109,47 @@ connection_client(const Shm *shm, uint32_t slot, uint32_t generation,
 	return text;
 }
 
-/* ==== the keys that a request is about ==== */
+/* ==== the key range of a request ==== */
 
-typedef struct Subject
+typedef struct RequestRange
 {
-	Bytes key; /* data is NULL if the request is about no key */
+	Bytes key; /* data is NULL if the request has no key */
 	Bytes range_end;
-} Subject;
+} RequestRange;
 
-static Subject
-of_range(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+static RequestRange
+make_request_range(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
-	return (Subject){{key.data, key.len}, {range_end.data, range_end.len}};
+	return (RequestRange){{key.data, key.len}, {range_end.data, range_end.len}};
 }
 
-static Subject request_subject(MethodNumber method, const void *request);
+static RequestRange request_range(MethodNumber method, const void *request);
 
-/* A nested transaction is not searched, because it may be deep. */
-static Subject
-of_operation(const Etcdserverpb__RequestOp *op)
+/* Skips nested transactions, which may be deep. */
+static RequestRange
+operation_range(const Etcdserverpb__RequestOp *op)
 {
 	switch (op->request_case)
 	{
 		case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-			return request_subject(METHOD_RANGE, op->request_range);
+			return request_range(METHOD_RANGE, op->request_range);
 		case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-			return request_subject(METHOD_PUT, op->request_put);
+			return request_range(METHOD_PUT, op->request_put);
 		case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-			return request_subject(METHOD_DELETE_RANGE, op->request_delete_range);
+			return request_range(METHOD_DELETE_RANGE, op->request_delete_range);
 		default:
-			return (Subject){.key = {NULL, 0}};
+			return (RequestRange){.key = {NULL, 0}};
 	}
 }
 
-static Subject request_subject(MethodNumber method, const void *request);
+static RequestRange request_range(MethodNumber method, const void *request);
 
 /*
- * Returns the keys that the request names.  For a transaction, these are the keys of its first
- * comparison.  If it has no comparison, they are the keys of its first operation.  `request` may be
- * NULL.
+ * Returns the request's key range.  For a transaction, that is the range of its first comparison
+ * or, without one, its first operation.  `request` may be NULL.
  */
-static Subject
-request_subject(MethodNumber method, const void *request)
+static RequestRange
+request_range(MethodNumber method, const void *request)
 {
 	const ProtobufCBinaryData none = {0};
 	const Etcdserverpb__RangeRequest *range = request;
@@ -163,36 +159,38 @@ request_subject(MethodNumber method, const void *request)
 	const V3electionpb__LeaderKey *leader = NULL;
 
 	if (request == NULL)
-		return (Subject){.key = {NULL, 0}};
+		return (RequestRange){.key = {NULL, 0}};
 	switch (method)
 	{
 		case METHOD_RANGE:
 		case METHOD_RANGE_STREAM:
-			return of_range(range->key, range->range_end);
+			return make_request_range(range->key, range->range_end);
 		case METHOD_PUT:
-			return of_range(((const Etcdserverpb__PutRequest *) request)->key, none);
+			return make_request_range(((const Etcdserverpb__PutRequest *) request)->key, none);
 		case METHOD_DELETE_RANGE:
-			return of_range(delete->key, delete->range_end);
+			return make_request_range(delete->key, delete->range_end);
 		case METHOD_TXN:
 			if (txn->n_compare > 0)
-				return of_range(txn->compare[0]->key, txn->compare[0]->range_end);
+				return make_request_range(txn->compare[0]->key, txn->compare[0]->range_end);
 			if (txn->n_success > 0)
-				return of_operation(txn->success[0]);
-			return txn->n_failure > 0 ? of_operation(txn->failure[0]) : of_range(none, none);
+				return operation_range(txn->success[0]);
+			return txn->n_failure > 0 ? operation_range(txn->failure[0])
+									  : make_request_range(none, none);
 		case METHOD_WATCH:
 			if (watch->request_union_case !=
 				ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST)
-				return of_range(none, none);
-			return of_range(watch->create_request->key, watch->create_request->range_end);
+				return make_request_range(none, none);
+			return make_request_range(watch->create_request->key, watch->create_request->range_end);
 		case METHOD_LOCK:
-			return of_range(((const V3lockpb__LockRequest *) request)->name, none);
+			return make_request_range(((const V3lockpb__LockRequest *) request)->name, none);
 		case METHOD_UNLOCK:
-			return of_range(((const V3lockpb__UnlockRequest *) request)->key, none);
+			return make_request_range(((const V3lockpb__UnlockRequest *) request)->key, none);
 		case METHOD_CAMPAIGN:
-			return of_range(((const V3electionpb__CampaignRequest *) request)->name, none);
+			return make_request_range(((const V3electionpb__CampaignRequest *) request)->name,
+									  none);
 		case METHOD_LEADER:
 		case METHOD_OBSERVE:
-			return of_range(((const V3electionpb__LeaderRequest *) request)->name, none);
+			return make_request_range(((const V3electionpb__LeaderRequest *) request)->name, none);
 		case METHOD_PROCLAIM:
 			leader = ((const V3electionpb__ProclaimRequest *) request)->leader;
 			break;
@@ -202,84 +200,82 @@ request_subject(MethodNumber method, const void *request)
 		default:
 			break;
 	}
-	return of_range(leader != NULL ? leader->key : none, none);
+	return make_request_range(leader != NULL ? leader->key : none, none);
 }
 
-/* If a range has all keys that begin with KEY, its end is KEY with the last byte raised by one. */
+/* The range of a prefix ends at the prefix with its last byte incremented. */
 static KeyScope
-subject_scope(const Subject *subject)
+range_scope(const RequestRange *range)
 {
-	Bytes key = subject->key, end = subject->range_end;
+	Bytes key = range->key, end = range->range_end;
 
 	if (likely(end.length == 0))
 		return SCOPE_KEY;
 	if (key.length == end.length && end.data[end.length - 1] == key.data[key.length - 1] + 1 &&
 		memcmp(key.data, end.data, key.length - 1) == 0)
 		return SCOPE_PREFIX;
-	/*
-	 * A range_end of "\0" means that the range has no end.  If such a range begins with the first
-	 * key, which is "\0", it has all keys.
-	 */
+	/* This includes open ranges (range_end "\0"), which cover all keys if they start at "\0". */
 	return SCOPE_RANGE;
 }
 
-/* ==== traffic by prefixes ==== */
+/* ==== per-prefix traffic ==== */
 
 /*
- * The traffic is counted in one row for each group of keys.  The name of a row is the beginning of
- * its keys, with at most this many components.  Two are enough to have a row for each namespace of
- * a Kubernetes resource.  The collector adds up the tables of all backends (collector/README).
+ * Traffic is counted in one row per key prefix of at most this many components.  Two give each
+ * namespace of a Kubernetes resource its own row.  The collector merges the tables of all backends
+ * (collector/README).
  */
-#define COMPONENTS 2
-#define SEPARATOR '/'
+#define PREFIX_COMPONENTS 2
+#define KEY_SEPARATOR '/'
 
 void
 name_client(Rpc *rpc)
 {
 	const ClientFacts *client = &rpc->client;
 	TrafficTable *table = &rpc->area->traffic;
-	size_t room = sizeof(table->client) - 1;
+	size_t capacity = sizeof(table->client) - 1;
 	size_t length = strlen(client->address);
 	const char *port = strrchr(client->address, ':');
 
-	/* Leave out the port, because each new connection of a client has another one. */
+	/* Omit the port, which differs for each connection of a client. */
 	if (port != NULL && port > client->address)
 		length = (size_t) (port - client->address);
-	length = Min(length, room);
+	length = Min(length, capacity);
 	memset(table->client, 0, sizeof(table->client));
 	memcpy(table->client, client->address, length);
-	if (client->user[0] == '\0' || length + 1 >= room)
+	if (client->user[0] == '\0' || length + 1 >= capacity)
 		return;
 	table->client[length++] = ' ';
-	memcpy(table->client + length, client->user, strnlen(client->user, room - length));
+	memcpy(table->client + length, client->user, strnlen(client->user, capacity - length));
 }
 
 static void
-count_key(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
+count_traffic(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
 {
-	static const uint8_t separator = SEPARATOR;
-	const Bytes by = {&separator, 1};
+	static const uint8_t separator = KEY_SEPARATOR;
+	const Bytes delimiter = {&separator, 1};
 	TrafficTable *table = &rpc->area->traffic;
 	const Traffic prefixes = TRAFFIC_OF(&table->prefixes);
 	Bytes key = {data.data, Min(data.len, TRAFFIC_PREFIX_BYTES)};
 	uint32_t length = rpc->traffic_name;
 
 	/*
-	 * Nearly always the key belongs to the row that was used most recently.  It must begin with the
-	 * row's name.  But if the name has fewer than COMPONENTS components, and the key has a further
-	 * one, the key belongs to a smaller group, which has a row of its own.
+	 * The key nearly always belongs to the most recently used row.  It does if it starts with the
+	 * row's prefix, unless that has fewer than PREFIX_COMPONENTS components and the key has another
+	 * one: the longer prefix has its own row.
 	 */
 	if (!rpc->traffic_has_row || length > key.length ||
 		memcmp(prefixes.rows[rpc->traffic_row].name, key.data, length) != 0 ||
 		(!rpc->traffic_is_whole &&
-		 memchr(key.data + length, SEPARATOR, key.length - length) != NULL))
+		 memchr(key.data + length, KEY_SEPARATOR, key.length - length) != NULL))
 	{
-		Bytes name = {key.data, group_name_length(key, 0, by, COMPONENTS)};
+		Bytes name = {key.data, group_name_length(key, 0, delimiter, PREFIX_COMPONENTS)};
 
 		rpc->traffic_row = traffic_row_of(&prefixes, name);
 		rpc->traffic_name = (uint32_t) name.length;
 		rpc->traffic_has_row = true;
-		rpc->traffic_is_whole = name.length > group_name_length(key, 0, by, COMPONENTS - 1);
+		rpc->traffic_is_whole =
+			name.length > group_name_length(key, 0, delimiter, PREFIX_COMPONENTS - 1);
 	}
 	traffic_sum_add(&table->total, sum);
 	traffic_add_to(&prefixes, rpc->traffic_row, sum);
@@ -288,44 +284,42 @@ count_key(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
 void
 traffic_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
-	count_key(rpc, key, &(TrafficSum){.reads = 1, .read_bytes = bytes});
+	count_traffic(rpc, key, &(TrafficSum){.reads = 1, .read_bytes = bytes});
 }
 
 void
 traffic_wrote(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
-	count_key(rpc, key, &(TrafficSum){.writes = 1, .written_bytes = bytes});
+	count_traffic(rpc, key, &(TrafficSum){.writes = 1, .written_bytes = bytes});
 }
 
 /* ==== the client and its calls ==== */
 
 /*
- * At most SHOWN_OF_A_KIND requests with one answer are shown at the same time, and as many streams.
- * If there are more, the others are served as usual, but not shown yet.  When a place becomes free,
- * the oldest of them gets it.  So a request that hangs is seen sooner or later, however many others
- * come and go.
+ * At most SHOWN_OF_A_KIND unary calls and as many streams are published at a time.  Further calls
+ * are served as usual, and the oldest gets the next free entry.  A stuck call therefore becomes
+ * visible eventually, however many others come and go.
  *
- * Each request passes through here, so this must be cheap: it costs no system call and no look at
- * the clock.
+ * Every request passes through here, so this code makes no system calls and reads no clock.
  */
 
 /* ---- the client ---- */
 
 /*
- * `shown` is the field of rpc->client for this text, and has `size` bytes.  Nearly always it has
- * the text already, because clients send the same text with each request.
+ * Publishes `text` in `field`, a member of rpc->client with `size` bytes.  It is usually unchanged,
+ * because clients send the same text with every request.
  */
 static void
-show_text(Rpc *rpc, char *shown, size_t size, Bytes text)
+publish_client_field(Rpc *rpc, char *field, size_t size, Bytes text)
 {
 	size_t length = Min(text.length, size - 1);
 
-	if (likely(shown[length] == '\0' && memcmp(shown, text.data, length) == 0))
+	if (likely(field[length] == '\0' && memcmp(field, text.data, length) == 0))
 		return;
-	if (shown == rpc->client.user && shown[0] != '\0')
+	if (field == rpc->client.user && field[0] != '\0')
 		rpc->client.has_several_users = true;
-	memset(shown, 0, size);
-	memcpy(shown, text.data, length);
+	memset(field, 0, size);
+	memcpy(field, text.data, length);
 	shown_client_write(&rpc->area->client, &rpc->client);
 	name_client(rpc);
 }
@@ -334,26 +328,26 @@ void
 show_agent(Rpc *rpc, Bytes agent)
 {
 	if (agent.length > 0)
-		show_text(rpc, rpc->client.agent, sizeof(rpc->client.agent), agent);
+		publish_client_field(rpc, rpc->client.agent, sizeof(rpc->client.agent), agent);
 }
 
 void
 show_user(Rpc *rpc, Bytes name)
 {
-	show_text(rpc, rpc->client.user, sizeof(rpc->client.user), name);
+	publish_client_field(rpc, rpc->client.user, sizeof(rpc->client.user), name);
 }
 
 void
 show_protocol(Rpc *rpc, const char *protocol)
 {
-	show_text(rpc, rpc->client.protocol, sizeof(rpc->client.protocol),
-			  (Bytes){(const uint8_t *) protocol, strlen(protocol)});
+	publish_client_field(rpc, rpc->client.protocol, sizeof(rpc->client.protocol),
+						 (Bytes){(const uint8_t *) protocol, strlen(protocol)});
 }
 
 /* ---- its requests ---- */
 
 static uint32_t
-showing_kind_of(const RpcCall *call)
+call_kind(const RpcCall *call)
 {
 	return call->method->messages == MESSAGES_UNARY ? 0 : 1;
 }
@@ -361,32 +355,31 @@ showing_kind_of(const RpcCall *call)
 void
 show_keys(const RpcCall *call)
 {
-	Subject subject;
+	RequestRange range;
 
 	if (call->shown.place == NULL ||
 		atomic_load_explicit(&call->shown.place->key_form, memory_order_relaxed))
 		return;
-	subject = request_subject(call->method->number, call->request);
-	if (subject.key.data != NULL)
-		shown_call_key(call->shown.place, subject.key.data, subject.key.length,
-					   subject_scope(&subject));
+	range = request_range(call->method->number, call->request);
+	if (range.key.data != NULL)
+		shown_call_key(call->shown.place, range.key.data, range.key.length, range_scope(&range));
 }
 
 static void
-showing_take_place(RpcCall *call, uint32_t place)
+publish_call(RpcCall *call, uint32_t entry)
 {
 	Rpc *rpc = call->rpc;
 
-	rpc->free_places[showing_kind_of(call)] &= ~(UINT32_C(1) << place);
-	call->shown.place = &rpc->area->calls[showing_kind_of(call) * SHOWN_OF_A_KIND + place];
+	rpc->free_places[call_kind(call)] &= ~(UINT32_C(1) << entry);
+	call->shown.place = &rpc->area->calls[call_kind(call) * SHOWN_OF_A_KIND + entry];
 	shown_call_begin(call->shown.place, call->shown.number, call->begun_ns, call->method->number);
 	show_keys(call);
 }
 
 static void
-wait_no_more(RpcCall *call)
+dequeue_unpublished(RpcCall *call)
 {
-	CallQueue *queue = &call->rpc->unshown[showing_kind_of(call)];
+	CallQueue *queue = &call->rpc->unshown[call_kind(call)];
 
 	if (call->shown.before != NULL)
 		call->shown.before->shown.after = call->shown.after;
@@ -404,21 +397,21 @@ void
 show_answered(RpcCall *call)
 {
 	if (call->shown.waits)
-		wait_no_more(call);
+		dequeue_unpublished(call);
 }
 
 void
 show_begin(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
-	uint32_t free_places = rpc->free_places[showing_kind_of(call)];
-	CallQueue *queue = &rpc->unshown[showing_kind_of(call)];
+	uint32_t free_entries = rpc->free_places[call_kind(call)];
+	CallQueue *queue = &rpc->unshown[call_kind(call)];
 
 	call->shown.number = ++rpc->begun_count;
 	atomic_store_explicit(&rpc->area->requests, rpc->begun_count, memory_order_relaxed);
-	if (likely(free_places != 0))
+	if (likely(free_entries != 0))
 	{
-		showing_take_place(call, (uint32_t) __builtin_ctz(free_places));
+		publish_call(call, (uint32_t) __builtin_ctz(free_entries));
 		return;
 	}
 	call->shown.before = queue->last;
@@ -434,9 +427,9 @@ void
 show_end(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
-	uint32_t kind = showing_kind_of(call);
+	uint32_t kind = call_kind(call);
 	RpcCall *next = rpc->unshown[kind].first;
-	uint32_t place;
+	uint32_t entry;
 
 	if (call->shown.place == NULL)
 	{
@@ -444,12 +437,12 @@ show_end(RpcCall *call)
 		return;
 	}
 	shown_call_end(call->shown.place);
-	place = (uint32_t) (call->shown.place - rpc->area->calls) - kind * SHOWN_OF_A_KIND;
+	entry = (uint32_t) (call->shown.place - rpc->area->calls) - kind * SHOWN_OF_A_KIND;
 	call->shown.place = NULL;
-	rpc->free_places[kind] |= UINT32_C(1) << place;
+	rpc->free_places[kind] |= UINT32_C(1) << entry;
 	if (likely(next == NULL))
 		return;
-	wait_no_more(next);
-	showing_take_place(next, place);
+	dequeue_unpublished(next);
+	publish_call(next, entry);
 	show_state(next);
 }

@@ -1,11 +1,10 @@
 /*
  * logged.c
- *	  Translates requests from a log of etcd into log entries of rusd.
+ *	  Translates requests from etcd's WAL into rusd's Raft log entries.
  *
- * An entry of that log names the user who has sent the request, and the revision that users and
- * roles had then.  etcd checks the rights when it applies the entry.  If the user has no right, or
- * users or roles have changed in the meantime, the entry changes nothing.  This file decides by the
- * same rules (judge.c).
+ * An etcd entry records the requesting user and the auth revision at that time.  etcd checks
+ * permissions at apply time: the entry has no effect if the user lacks permission or users or roles
+ * have changed since.  This file applies the same rules (judge.c).
  *
  * Runs in the process that restores a backup.
  *
@@ -21,30 +20,30 @@
 #include "etcdformat/bolt/record.h"
 
 /* Field numbers of etcd's message InternalRaftRequest. */
-#define FIELD_OLD_API 2
+#define FIELD_V2_API 2
 #define FIELD_TXN 6
 #define FIELD_HEADER 100
 
-/* A request from etcd's log, and the user who has sent it. */
-typedef struct Logged
+/* A request from etcd's WAL, with the user that sent it. */
+typedef struct EtcdRequest
 {
-	RecordField request; /* the field with the request; number 0: the request changes no data */
-	uint64_t id;         /* etcd's id of the request; no other request has the same */
+	RecordField request; /* number is 0 if the request changes no data */
+	uint64_t id;         /* etcd's unique request ID */
 	Bytes user;
 	uint64_t auth_revision;
-} Logged;
+} EtcdRequest;
 
 typedef struct Translation
 {
 	const Snapshot *snapshot;
-	const Logged *logged;
+	const EtcdRequest *parsed;
 	Arena *arena;
 	LoggedEntry *entry;
 } Translation;
 
 typedef Status Translate(const Translation *translation, const void *request);
 
-/* Gives the entry a body of `length` bytes, all 0.  Returns NULL if there is no memory. */
+/* Allocates a zeroed body of `length` bytes for the entry.  Returns NULL if out of memory. */
 static uint8_t *
 new_body(const Translation *translation, EntryKind kind, size_t length)
 {
@@ -105,10 +104,7 @@ translate_delete(const Translation *translation, const void *request)
 				  bytes_of_data(delete->range_end), (Bytes){0});
 }
 
-/*
- * The number of operations is not limited here, because the member of etcd may have had a higher
- * limit.
- */
+/* Does not limit the number of operations, because the etcd member may have had a higher limit. */
 static Status
 translate_txn(const Translation *translation, const void *request)
 {
@@ -165,13 +161,13 @@ translate_checkpoint(const Translation *translation, const void *request)
 		return RUSD_NO_MEMORY;
 	for (size_t i = 0; i < checkpoint->n_checkpoints; i++)
 	{
-		const Etcdserverpb__LeaseCheckpoint *told = checkpoint->checkpoints[i];
+		const Etcdserverpb__LeaseCheckpoint *item = checkpoint->checkpoints[i];
 		LeaseState lease;
-		uint32_t place;
+		uint32_t index;
 
-		if (leases_find(translation->snapshot->access->shm, told->id, &place, &lease) == RUSD_OK)
+		if (leases_find(translation->snapshot->access->shm, item->id, &index, &lease) == RUSD_OK)
 			body[count++] = (EntryLeaseRemaining){
-				.id = told->id, .granted_at = lease.granted_at, .remaining = told->remaining_ttl};
+				.id = item->id, .granted_at = lease.granted_at, .remaining = item->remaining_ttl};
 	}
 	if (count == 0)
 		return RUSD_OK;
@@ -206,7 +202,7 @@ translate_auth(const Translation *translation, const void *request)
 	EntryAuth body;
 	char *hash;
 
-	/* A permission that is not given is allowed here, and changes nothing. */
+	/* A missing permission is valid here, and has no effect. */
 	if (auth_change_of(request, &change) != RUSD_OK)
 		return RUSD_OK;
 	if (change.password != NULL)
@@ -216,7 +212,7 @@ translate_auth(const Translation *translation, const void *request)
 		hash = arena_alloc(translation->arena, PASSWORD_HASH_BYTES);
 		if (hash == NULL)
 			return RUSD_NO_MEMORY;
-		memcpy(salt, &translation->logged->id, sizeof(translation->logged->id));
+		memcpy(salt, &translation->parsed->id, sizeof(translation->parsed->id));
 		status = password_of_log(change.password, change.hashed, salt, hash);
 		if (status != RUSD_OK)
 			return status;
@@ -229,63 +225,59 @@ translate_auth(const Translation *translation, const void *request)
 	return set_body(translation, ENTRY_AUTH, &body, sizeof(body));
 }
 
-/* ---- the kinds of requests ---- */
+/* ---- request types ---- */
 
-/*
- * A kind of request.  `field` is its number in InternalRaftRequest.  `rights` is what etcd checks
- * when it applies the entry.
- */
-typedef struct Kind
+/* `field` is the number in InternalRaftRequest.  `rights` is what etcd checks at apply time. */
+typedef struct RequestType
 {
 	uint32_t field;
 	Rights rights;
 	const ProtobufCMessageDescriptor *message;
 	Translate *translate;
-} Kind;
+} RequestType;
 
-#define KIND(number, needs, name, function)                                                        \
+#define REQUEST_TYPE(number, needs, name, function)                                                \
 	{                                                                                              \
 		.field = (number), .rights = RIGHTS_##needs,                                               \
 		.message = &etcdserverpb__##name##__descriptor, .translate = function                      \
 	}
 
-static const Kind kinds[] = {
-	KIND(4, KEYS, put_request, translate_put),
-	KIND(5, KEYS, delete_range_request, translate_delete),
-	KIND(FIELD_TXN, KEYS, txn_request, translate_txn),
-	KIND(7, NOBODY, compaction_request, translate_compact),
-	KIND(8, NOBODY, lease_grant_request, translate_grant),
-	KIND(9, KEYS, lease_revoke_request, translate_revoke),
-	KIND(10, NOBODY, alarm_request, translate_alarm),
-	KIND(11, NOBODY, lease_checkpoint_request, translate_checkpoint),
-	KIND(1000, ADMIN, auth_enable_request, translate_auth),
-	KIND(1011, ADMIN, auth_disable_request, translate_auth),
-	KIND(1100, ADMIN, auth_user_add_request, translate_auth),
-	KIND(1101, ADMIN, auth_user_delete_request, translate_auth),
-	KIND(1103, ADMIN, auth_user_change_password_request, translate_auth),
-	KIND(1104, ADMIN, auth_user_grant_role_request, translate_auth),
-	KIND(1105, ADMIN, auth_user_revoke_role_request, translate_auth),
-	KIND(1200, ADMIN, auth_role_add_request, translate_auth),
-	KIND(1201, ADMIN, auth_role_delete_request, translate_auth),
-	KIND(1203, ADMIN, auth_role_grant_permission_request, translate_auth),
-	KIND(1204, ADMIN, auth_role_revoke_permission_request, translate_auth),
+static const RequestType request_types[] = {
+	REQUEST_TYPE(4, KEYS, put_request, translate_put),
+	REQUEST_TYPE(5, KEYS, delete_range_request, translate_delete),
+	REQUEST_TYPE(FIELD_TXN, KEYS, txn_request, translate_txn),
+	REQUEST_TYPE(7, NOBODY, compaction_request, translate_compact),
+	REQUEST_TYPE(8, NOBODY, lease_grant_request, translate_grant),
+	REQUEST_TYPE(9, KEYS, lease_revoke_request, translate_revoke),
+	REQUEST_TYPE(10, NOBODY, alarm_request, translate_alarm),
+	REQUEST_TYPE(11, NOBODY, lease_checkpoint_request, translate_checkpoint),
+	REQUEST_TYPE(1000, ADMIN, auth_enable_request, translate_auth),
+	REQUEST_TYPE(1011, ADMIN, auth_disable_request, translate_auth),
+	REQUEST_TYPE(1100, ADMIN, auth_user_add_request, translate_auth),
+	REQUEST_TYPE(1101, ADMIN, auth_user_delete_request, translate_auth),
+	REQUEST_TYPE(1103, ADMIN, auth_user_change_password_request, translate_auth),
+	REQUEST_TYPE(1104, ADMIN, auth_user_grant_role_request, translate_auth),
+	REQUEST_TYPE(1105, ADMIN, auth_user_revoke_role_request, translate_auth),
+	REQUEST_TYPE(1200, ADMIN, auth_role_add_request, translate_auth),
+	REQUEST_TYPE(1201, ADMIN, auth_role_delete_request, translate_auth),
+	REQUEST_TYPE(1203, ADMIN, auth_role_grant_permission_request, translate_auth),
+	REQUEST_TYPE(1204, ADMIN, auth_role_revoke_permission_request, translate_auth),
 };
 
 /*
- * The fields of InternalRaftRequest that are ignored.  Some of these requests only read.  All
- * others are about tokens, members and versions.  They are not restored, because the new cluster
- * has tokens, members and versions of its own.
+ * Ignored fields of InternalRaftRequest: reads, and requests about tokens, members and versions, of
+ * which the new cluster has its own.
  *
- * In the order of the list, the numbers stand for: ID, the old API, Range, the header;
- * Authenticate, AuthStatus, UserGet, UserList, RoleList, RoleGet; cluster version, member
- * attributes, downgrade; and a request that only etcd's tests send.
+ * In order: ID, the v2 API, Range, the header; Authenticate, AuthStatus, UserGet, UserList,
+ * RoleList, RoleGet; cluster version, member attributes, downgrade; and a request that only etcd's
+ * tests send.
  */
-static const uint32_t others[] = {1,    FIELD_OLD_API, 3,    FIELD_HEADER, 1012, 1013, 1102,
-								  1106, 1107,          1202, 1300,         1301, 1302, 9900};
+static const uint32_t ignored_fields[] = {1,    FIELD_V2_API, 3,    FIELD_HEADER, 1012, 1013, 1102,
+										  1106, 1107,         1202, 1300,         1301, 1302, 9900};
 
 /* Reads a RequestHeader.  Its fields are ID, username and auth_revision. */
 static Status
-read_header(Bytes header, Logged *logged)
+read_header(Bytes header, EtcdRequest *parsed)
 {
 	RecordField field;
 	Status status;
@@ -293,39 +285,39 @@ read_header(Bytes header, Logged *logged)
 	while ((status = record_next(&header, &field)) == RUSD_OK)
 	{
 		if (field.number == 1)
-			logged->id = field.value;
+			parsed->id = field.value;
 		else if (field.number == 2)
-			logged->user = field.bytes;
+			parsed->user = field.bytes;
 		else if (field.number == 3)
-			logged->auth_revision = field.value;
+			parsed->auth_revision = field.value;
 	}
 	return status;
 }
 
 static Status
-read_request(Bytes request, Logged *logged)
+read_request(Bytes request, EtcdRequest *parsed)
 {
 	RecordField field;
 	Status status;
 
-	*logged = (Logged){.auth_revision = 0};
+	*parsed = (EtcdRequest){.auth_revision = 0};
 	while ((status = record_next(&request, &field)) == RUSD_OK)
 	{
-		bool is_other = false;
+		bool is_ignored = false;
 
 		/*
-		 * Up to etcd 3.4, members publish their names by requests of the old API.  Field 2 of such a
-		 * request is the name of its method, for example "PUT".
+		 * Up to etcd 3.4, members publish their names through v2 API requests, whose field 2 is a
+		 * method name such as "PUT".
 		 */
-		if (field.number == FIELD_OLD_API && field.bytes.length >= 3 &&
-			field.bytes.data[0] >= 'A' && field.bytes.data[0] <= 'Z')
+		if (field.number == FIELD_V2_API && field.bytes.length >= 3 && field.bytes.data[0] >= 'A' &&
+			field.bytes.data[0] <= 'Z')
 			return RUSD_OK;
-		for (size_t i = 0; i < lengthof(others); i++)
-			is_other |= others[i] == field.number;
+		for (size_t i = 0; i < lengthof(ignored_fields); i++)
+			is_ignored |= ignored_fields[i] == field.number;
 		if (field.number == FIELD_HEADER)
-			status = read_header(field.bytes, logged);
-		else if (!is_other)
-			logged->request = field;
+			status = read_header(field.bytes, parsed);
+		else if (!is_ignored)
+			parsed->request = field;
 		if (status == RUSD_DAMAGED)
 			break;
 	}
@@ -335,14 +327,14 @@ read_request(Bytes request, Logged *logged)
 bool
 logged_changes_data(Bytes request)
 {
-	Logged logged;
+	EtcdRequest parsed;
 
-	return read_request(request, &logged) != RUSD_OK || logged.request.number != 0;
+	return read_request(request, &parsed) != RUSD_OK || parsed.request.number != 0;
 }
 
 /* Fields 2 and 3 are the operations of the branches.  Field 4 of an operation is a transaction. */
 static uint64_t
-logged_count_operations(Bytes txn, uint32_t levels)
+count_txn_operations(Bytes txn, uint32_t depth_left)
 {
 	uint64_t count = 0;
 	RecordField operation;
@@ -353,10 +345,10 @@ logged_count_operations(Bytes txn, uint32_t levels)
 		if (operation.number != 2 && operation.number != 3)
 			continue;
 		count++;
-		while (levels > 0 && record_next(&operation.bytes, &request) == RUSD_OK)
+		while (depth_left > 0 && record_next(&operation.bytes, &request) == RUSD_OK)
 		{
 			if (request.number == 4)
-				count += logged_count_operations(request.bytes, levels - 1);
+				count += count_txn_operations(request.bytes, depth_left - 1);
 		}
 	}
 	return count;
@@ -365,18 +357,18 @@ logged_count_operations(Bytes txn, uint32_t levels)
 uint64_t
 logged_operations(Bytes request)
 {
-	Logged logged;
+	EtcdRequest parsed;
 
-	if (read_request(request, &logged) != RUSD_OK || logged.request.number != FIELD_TXN)
+	if (read_request(request, &parsed) != RUSD_OK || parsed.request.number != FIELD_TXN)
 		return 1;
 	/* The translation refuses transactions that are nested deeper. */
-	return logged_count_operations(logged.request.bytes, DECODE_DEPTH_MAX);
+	return count_txn_operations(parsed.request.bytes, DECODE_DEPTH_MAX);
 }
 
 /* Decodes a request.  decode_message() may change the encoded bytes, so it gets a copy. */
 static Status
-logged_decode(const ProtobufCMessageDescriptor *descriptor, Bytes encoded, Arena *arena,
-			  ProtobufCMessage **request)
+decode_copy(const ProtobufCMessageDescriptor *descriptor, Bytes encoded, Arena *arena,
+			ProtobufCMessage **request)
 {
 	const DecodeLimits limits = {.depth_max = DECODE_DEPTH_MAX, .memory_max = SIZE_MAX};
 	uint8_t *copy = arena_alloc(arena, encoded.length + 1);
@@ -396,25 +388,25 @@ Status
 logged_translate(const Snapshot *snapshot, Bytes request, Arena *arena, LoggedEntry *entry,
 				 uint32_t *field)
 {
-	Logged logged;
+	EtcdRequest parsed;
 	Translation translation = {
-		.snapshot = snapshot, .logged = &logged, .arena = arena, .entry = entry};
+		.snapshot = snapshot, .parsed = &parsed, .arena = arena, .entry = entry};
 	ProtobufCMessage *message;
-	const Kind *kind = kinds;
-	Status status = read_request(request, &logged);
+	const RequestType *kind = request_types;
+	Status status = read_request(request, &parsed);
 
 	*entry = (LoggedEntry){.kind = ENTRY_EMPTY};
-	*field = logged.request.number;
+	*field = parsed.request.number;
 	if (status != RUSD_OK || *field == 0)
 		return status;
-	while (kind < kinds + lengthof(kinds) && kind->field != *field)
+	while (kind < request_types + lengthof(request_types) && kind->field != *field)
 		kind++;
-	if (kind == kinds + lengthof(kinds))
+	if (kind == request_types + lengthof(request_types))
 		return RUSD_INVALID;
-	status = logged_decode(kind->message, logged.request.bytes, arena, &message);
+	status = decode_copy(kind->message, parsed.request.bytes, arena, &message);
 	if (status == RUSD_OK)
-		status = judge_user(snapshot, logged.user, logged.auth_revision, kind->rights, message);
-	/* If etcd has refused the request, it has changed nothing. */
+		status = judge_user(snapshot, parsed.user, parsed.auth_revision, kind->rights, message);
+	/* A request that etcd denied had no effect. */
 	if (judge_is_refusal(status))
 		return RUSD_OK;
 	return status == RUSD_OK ? kind->translate(&translation, message) : status;

@@ -1,11 +1,12 @@
 /*
  * dedicated.c
- *	  The loop of a backend that serves one connection.
+ *	  The event loop of a backend that serves one connection.
  *
- * Whoever wakes on a core on which a long read runs, waits until the kernel ends that read's time slice.  A write
- * wakes four processes, and so waits for several slices.  With a low priority the read gives way at once.  But
- * without a privilege nobody gets his priority back.  So the process keeps its own, and has a second thread for such
- * turns of a busy user.  The first one waits meanwhile: only one of them works at any time.
+ * A process that wakes on a core that runs a long read waits for the end of that read's time slice.
+ * A write wakes four processes, so it waits for several slices.  A low-priority read is preempted
+ * at once, but an unprivileged thread cannot raise its priority again.  So a second, low-priority
+ * thread runs such iterations for a heavy user while the main thread waits: only one runs at a
+ * time.
  *
  * src/backend/api/session/dedicated.c
  */
@@ -22,71 +23,77 @@
 #include "base/utils/config.h"
 #include "session_int.h"
 
-/* As much as a process usually has.  Only what is used takes memory. */
+/* The usual stack size of a process.  Only touched pages use memory. */
 #define STACK_BYTES (8 * 1024 * 1024)
-/* The thread ends when it has had no turn for this time.  A thread that could not be made is not tried sooner. */
-#define KEPT_NS UINT64_C(1000000000)
+/* The thread exits after this idle time.  Also the retry delay if it could not be created. */
+#define THREAD_IDLE_NS UINT64_C(1000000000)
 
-static Session alone;
+static Session my_session;
 
-/* ---- turns with a low priority ---- */
+/* ---- low-priority iterations ---- */
 
-/* The semaphores hand over the other fields, and all other memory of the process. */
+/* The semaphores transfer ownership of the other fields, and of all other process memory. */
 static struct
 {
-	bool runs;
+	bool is_running;
 	uint64_t used_ns;
 	Thread thread;
 	sem_t begin;
 	sem_t end;
-} yielding;
+} low_priority;
 
 static void
-take(sem_t *semaphore)
+wait_semaphore(sem_t *semaphore)
 {
 	while (sem_wait(semaphore) != 0)
 		Check(errno == EINTR);
 }
 
 static void *
-work_yielding(void *arg)
+low_priority_main(void *arg)
 {
 	process_yields();
-	for (take(&yielding.begin); yielding.runs; take(&yielding.begin))
+	for (wait_semaphore(&low_priority.begin); low_priority.is_running;
+		 wait_semaphore(&low_priority.begin))
 	{
-		session_turn(&alone);
-		(void) sem_post(&yielding.end);
+		session_turn(&my_session);
+		(void) sem_post(&low_priority.end);
 	}
 	return arg;
 }
 
-/* The thread needs the signals of this one, because it may sleep on the latch for a page. */
+/* The thread must receive signals, because it may wait on the latch for a page. */
 static bool
-yielding_begin(void)
+low_priority_start(void)
 {
-	/* Otherwise the thread would get a heap of its own, and the process would keep the free memory of both. */
+	/*
+	 * Otherwise the thread would get its own heap, and the process would retain free memory in
+	 * both.
+	 */
 	(void) mallopt(M_ARENA_MAX, 1);
-	return sem_init(&yielding.begin, 0, 0) == 0 && sem_init(&yielding.end, 0, 0) == 0 &&
-		   thread_start(&yielding.thread, STACK_BYTES, THREAD_HEARS, work_yielding, NULL) == 0;
+	return sem_init(&low_priority.begin, 0, 0) == 0 && sem_init(&low_priority.end, 0, 0) == 0 &&
+		   thread_start(&low_priority.thread, STACK_BYTES, THREAD_HEARS, low_priority_main, NULL) ==
+			   0;
 }
 
-/* Ends the thread if it is not needed any more. */
+/* Stops the thread once it has been idle for THREAD_IDLE_NS. */
 static void
-yielding_tidy(void)
+low_priority_stop_if_idle(void)
 {
-	if (alone.now_ns < yielding.used_ns + KEPT_NS)
+	if (my_session.now_ns < low_priority.used_ns + THREAD_IDLE_NS)
 	{
-		alone.due_ns = Min(alone.due_ns, yielding.used_ns + KEPT_NS);
+		my_session.due_ns = Min(my_session.due_ns, low_priority.used_ns + THREAD_IDLE_NS);
 		return;
 	}
-	yielding.runs = false;
-	(void) sem_post(&yielding.begin);
-	thread_join(&yielding.thread);
+	low_priority.is_running = false;
+	(void) sem_post(&low_priority.begin);
+	thread_join(&low_priority.thread);
 }
 
 /*
- * [session-8] Does a client that was throttled go on with a long read?  A crowd of watches gives way to others
- * even if it was not throttled.  Their writes wake all its backends at once, just when these writes need the cores.
+ * [session-8] Should this iteration run at low priority?  It should if a recently throttled client
+ * continues a long read.  High watch fan-out yields even without throttling, because a write wakes
+ * all its backends at once, just when writes need the CPU.
  */
 static bool
 should_yield(const Session *session)
@@ -112,45 +119,46 @@ should_yield(const Session *session)
 /* ---- the loop ---- */
 
 static void
-take_turn(void)
+run_iteration(void)
 {
-	bool yields = should_yield(&alone);
+	bool yields = should_yield(&my_session);
 
-	if (yields && !yielding.runs && alone.now_ns - yielding.used_ns >= KEPT_NS)
+	if (yields && !low_priority.is_running &&
+		my_session.now_ns - low_priority.used_ns >= THREAD_IDLE_NS)
 	{
-		yielding.runs = yielding_begin();
-		yielding.used_ns = alone.now_ns;
+		low_priority.is_running = low_priority_start();
+		low_priority.used_ns = my_session.now_ns;
 	}
-	if (yields && yielding.runs)
+	if (yields && low_priority.is_running)
 	{
-		(void) sem_post(&yielding.begin);
-		take(&yielding.end);
-		yielding.used_ns = alone.now_ns;
+		(void) sem_post(&low_priority.begin);
+		wait_semaphore(&low_priority.end);
+		low_priority.used_ns = my_session.now_ns;
 	}
 	else
-		session_turn(&alone);
-	if (unlikely(yielding.runs))
-		yielding_tidy();
+		session_turn(&my_session);
+	if (unlikely(low_priority.is_running))
+		low_priority_stop_if_idle();
 }
 
 /*
- * Sleeps until there is something to do.  If nothing is wanted of the socket, waits only for the
- * latch.  If the socket is closed, a wait for the socket would return at once, again and again.
+ * Sleeps until there is work.  Without socket events to wait for, it waits only for the latch,
+ * because polling a closed socket would spin.
  */
 static int
 session_sleep(const Session *session)
 {
-	int wanted = session->wanted | session->reads, happened = 0;
-	int limit_ms = session_sleep_ms(session->due_ns, session->now_ns);
+	int wanted = session->wanted | session->reads, events = 0;
+	int timeout_ms = session_sleep_ms(session->due_ns, session->now_ns);
 
 	if (wanted != 0)
-		happened = latch_wait_socket(my_latch, session->stream.socket, wanted, limit_ms,
-									 session_wait_event(session));
+		events = latch_wait_socket(my_latch, session->stream.socket, wanted, timeout_ms,
+								   session_wait_event(session));
 	else
-		(void) latch_wait(my_latch, limit_ms, session_wait_event(session));
-	/* Reset the latch before the next turn looks for work.  Otherwise a wake-up could be lost. */
+		(void) latch_wait(my_latch, timeout_ms, session_wait_event(session));
+	/* Reset the latch before the next iteration looks for work, or a wakeup could be lost. */
 	latch_reset(my_latch);
-	return happened;
+	return events;
 }
 
 does_not_return void
@@ -159,8 +167,8 @@ session_main(const Connection *connection, const Stream *secured)
 	process_title("backend %s", connection->peer);
 	if (secured == NULL)
 		session_give_up_rights(1);
-	session_begin(&alone, connection, secured);
-	for (take_turn(); alone.phase != SESSION_OVER; take_turn())
-		session_hear(&alone, session_sleep(&alone));
+	session_begin(&my_session, connection, secured);
+	for (run_iteration(); my_session.phase != SESSION_OVER; run_iteration())
+		session_hear(&my_session, session_sleep(&my_session));
 	_exit(0);
 }

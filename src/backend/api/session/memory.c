@@ -13,8 +13,8 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 
-/* The backends of one source leave this part of the memory to others. */
-#define OTHERS_PART 8
+/* The backends of one source leave this fraction of the memory to others. */
+#define HEADROOM_DIVISOR 8
 /* A connection may take 25% of the memory, or 50% up to this size. */
 #define OWN_LIMIT_MIN (16 * 1024 * 1024)
 #define READ_MIN 1024
@@ -47,7 +47,7 @@ typedef struct Demand
 static uint64_t
 source_limit(const SessionMemory *memory)
 {
-	return Max(memory->limit - memory->limit / OTHERS_PART, memory->own_limit);
+	return Max(memory->limit - memory->limit / HEADROOM_DIVISOR, memory->own_limit);
 }
 
 static void
@@ -55,16 +55,17 @@ demand_add(Demand *demand, const SessionMemory *memory, uint32_t slot, bool is_q
 		   uint64_t now_ns)
 {
 	const SlotClaim *other = &memory->shm->claims[slot];
-	uint64_t most = memory->own_limit + MEMORY_RESERVE(memory->own_limit);
+	uint64_t claim_max = memory->own_limit + MEMORY_RESERVE(memory->own_limit);
 	uint64_t taken = LOAD(other->memory_taken), reserved, wanted, since_ns;
 
-	demand->taken += Min(taken, most);
+	demand->taken += Min(taken, claim_max);
 	if (likely(LOAD(other->expires_ns) <= now_ns))
 		return;
 	reserved = LOAD(other->reserved);
 	wanted = is_queued && slot != memory->slot ? LOAD(other->wanted) : 0;
 	since_ns = LOAD(other->wanted_since_ns);
-	demand->reserved += Min(reserved + (since_ns < memory->wanted_since_ns ? wanted : 0), most);
+	demand->reserved +=
+		Min(reserved + (since_ns < memory->wanted_since_ns ? wanted : 0), claim_max);
 	if (wanted > 0 && (demand->first == 0 || since_ns < demand->first_ns))
 	{
 		demand->first = slot;
@@ -83,7 +84,7 @@ is_mostly_taken(uint64_t taken, uint64_t limit)
  * backends that have just changed their claims, at least one sees both changes.
  */
 static void
-survey(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of_all)
+sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of_all)
 {
 	const Shm *shm = memory->shm;
 	uint32_t source = LOAD(shm->claims[memory->slot].source);
@@ -113,7 +114,7 @@ claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 	Demand of_source, of_all;
 
 	STORE(own->memory_taken, total);
-	survey(memory, UINT64_MAX, &of_source, &of_all);
+	sum_claims(memory, UINT64_MAX, &of_source, &of_all);
 	if (of_source.taken > limits->of_source || of_all.taken > limits->of_all)
 	{
 		STORE(own->memory_taken, memory->claimed);
@@ -133,12 +134,12 @@ take_within(SessionMemory *memory, size_t bytes, const Limits *limits)
 	/* More than own_limit may be claimed already, for the reserve. */
 	if (unlikely(wanted > MEMORY_FREE + Min(memory->claimed, own_limit)))
 	{
-		uint64_t beyond = wanted - MEMORY_FREE;
+		uint64_t excess = wanted - MEMORY_FREE;
 
 		/* Claims a whole chunk if possible, so that the next requests need no claim. */
-		if (bytes > own_limit || beyond > own_limit ||
-			(!claim(memory, Min(AlignUp(beyond, MEMORY_CHUNK), own_limit), limits) &&
-			 !claim(memory, beyond, limits)))
+		if (bytes > own_limit || excess > own_limit ||
+			(!claim(memory, Min(AlignUp(excess, MEMORY_CHUNK), own_limit), limits) &&
+			 !claim(memory, excess, limits)))
 			return false;
 	}
 	memory->used = wanted;
@@ -270,7 +271,7 @@ memory_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
 	if (!is_eligible && !wakes)
 		return false;
 
-	survey(memory, now_ns, &of_source, &of_all);
+	sum_claims(memory, now_ns, &of_source, &of_all);
 	is_eligible = is_eligible && has_capacity(memory, &of_source, source_limit(memory), 50, now_ns);
 	is_granted = is_eligible && has_capacity(memory, &of_all, memory->limit, 75, now_ns);
 	STORE(own->is_eligible, is_eligible);
@@ -299,7 +300,7 @@ session_memory_before_read(SessionMemory *memory)
 
 	/* Freeing memory does not clear the hint. */
 	if (unlikely(LOAD(*shm->memory_is_tight) != 0))
-		survey(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
+		sum_claims(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
 	gate->is_tight =
 		LOAD(*shm->memory_is_tight) != 0 || is_mostly_taken(memory->claimed, memory->own_limit);
 	gate->window = Max(memory->limit / 4 / Max(live, 1), NET_WINDOW_MIN);

@@ -3,7 +3,7 @@
  *	  The event loop of a pooled backend, which serves connections of any clients.
  *
  * The postmaster passes the sockets (postmaster/pool.c).  Each connection has its own slot and
- * Session.  act_for() switches the few globals that identify a connection.
+ * Session.  switch_to_connection() switches the few globals that identify a connection.
  *
  * Connections are scheduled by start-time fair queueing on the time that their iterations take.
  * So a light client waits for about one iteration, however many busy connections there are.  First
@@ -32,17 +32,17 @@
 #define TRIM_DELAY_NS UINT64_C(500000000)
 #define TRIM_INTERVAL_NS UINT64_C(5000000000)
 
-typedef struct Served
+typedef struct PooledConnection
 {
 	uint64_t virtual_ns; /* start tag of its next iteration */
 	bool is_new;         /* its next iteration is charged to Pool.newcomers_ns */
-	int happened;        /* WAIT_... flags since its last iteration */
+	int ready_events;    /* WAIT_... flags since its last iteration */
 	int registered;      /* WAIT_... flags that epoll watches for */
 	uint32_t index;      /* in Pool.served */
 	Session session;
 	PassedConnection passed;
 	AuditVoice voice;
-} Served;
+} PooledConnection;
 
 typedef struct Pool
 {
@@ -56,12 +56,12 @@ typedef struct Pool
 	uint64_t trim_ns;      /* UINT64_MAX: nothing to free */
 	uint64_t trimmed_ns;
 	uint32_t count;
-	Served *served[POOL_CONNECTIONS_MAX];
+	PooledConnection *served[POOL_CONNECTIONS_MAX];
 	Latch *latches[POOL_CONNECTIONS_MAX + 1]; /* of served[], followed by `latch` */
 } Pool;
 
 static void
-act_for(Served *served)
+switch_to_connection(PooledConnection *served)
 {
 	process_act_for(served->passed.slot, served->passed.generation);
 	my_listener = served->passed.connection.listener;
@@ -69,18 +69,18 @@ act_for(Served *served)
 }
 
 static void
-act_for_none(Pool *pool)
+switch_to_pool(Pool *pool)
 {
-	static AuditVoice nobody;
+	static AuditVoice no_client;
 
-	audit_speak_with(&nobody);
+	audit_speak_with(&no_client);
 	my_latch = &pool->latch;
 	my_area = NULL;
 }
 
 /* A socket that waits for nothing is removed, because epoll always reports errors and hangups. */
 static bool
-watch_socket(const Pool *pool, Served *served, int wanted)
+watch_socket(const Pool *pool, PooledConnection *served, int wanted)
 {
 	struct epoll_event event = {.events = latch_poll_events(wanted), .data.ptr = served};
 	int change = served->registered == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
@@ -107,11 +107,11 @@ release(const PassedConnection *passed)
 }
 
 static void
-end_served(Pool *pool, Served *served)
+end_connection(Pool *pool, PooledConnection *served)
 {
 	uint32_t last = --pool->count;
 
-	act_for_none(pool);
+	switch_to_pool(pool);
 	/* close() would not unregister a socket that another process still has open. */
 	Check(watch_socket(pool, served, 0));
 	stream_close(&served->session.stream);
@@ -123,12 +123,13 @@ end_served(Pool *pool, Served *served)
 }
 
 static void
-begin_served(Pool *pool, const PassedConnection *passed)
+begin_connection(Pool *pool, const PassedConnection *passed)
 {
 	/* A stale TLS configuration could accept a revoked certificate. */
 	bool is_stale =
 		passed->connection.transport != TRANSPORT_PLAIN && passed->tls_version != pool->tls_version;
-	Served *served = is_stale || passed->connection.socket < 0 ? NULL : calloc(1, sizeof(Served));
+	PooledConnection *served =
+		is_stale || passed->connection.socket < 0 ? NULL : calloc(1, sizeof(PooledConnection));
 
 	if (served == NULL)
 	{
@@ -143,7 +144,7 @@ begin_served(Pool *pool, const PassedConnection *passed)
 	served->session.is_pooled = true;
 	served->is_new = true;
 	served->index = pool->count++;
-	act_for(served);
+	switch_to_connection(served);
 	pool->served[served->index] = served;
 	pool->latches[served->index] = my_latch;
 	latch_init(my_latch, true);
@@ -170,23 +171,23 @@ receive_connections(Pool *pool)
 		}
 		passed.connection.socket = count > 0 ? descriptors[0] : -1;
 		if (passed.slot != 0)
-			begin_served(pool, &passed);
+			begin_connection(pool, &passed);
 	}
 }
 
 /* ---- the loop ---- */
 
 static void
-run_served(Pool *pool, Served *served)
+run_connection(Pool *pool, PooledConnection *served)
 {
 	Session *session = &served->session;
 	uint64_t gave_back_ns = session->gave_back_ns;
 
-	act_for(served);
+	switch_to_connection(served);
 	wait_event_end(WAIT_EVENT_NONE);
 	latch_reset(my_latch);
-	session_hear(session, served->happened);
-	served->happened = 0;
+	session_hear(session, served->ready_events);
+	served->ready_events = 0;
 	session_turn(session);
 	(void) wait_event_begin(session_wait_event(session));
 	if (!watch_socket(pool, served, session->wanted | session->reads) && !session->lost)
@@ -204,8 +205,8 @@ run_served(Pool *pool, Served *served)
 static int
 compare_tags(const void *left, const void *right)
 {
-	uint64_t one = (*(Served *const *) left)->virtual_ns;
-	uint64_t other = (*(Served *const *) right)->virtual_ns;
+	uint64_t one = (*(PooledConnection *const *) left)->virtual_ns;
+	uint64_t other = (*(PooledConnection *const *) right)->virtual_ns;
 
 	return one < other ? -1 : one > other;
 }
@@ -214,28 +215,28 @@ compare_tags(const void *left, const void *right)
 static void
 run_round(Pool *pool)
 {
-	Served *ready[POOL_CONNECTIONS_MAX];
+	PooledConnection *ready[POOL_CONNECTIONS_MAX];
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os), end_ns = now_ns + ROUND_NS;
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < pool->count; i++)
 	{
-		Served *served = pool->served[i];
+		PooledConnection *served = pool->served[i];
 
-		if (served->happened == 0 && served->session.due_ns > now_ns &&
+		if (served->ready_events == 0 && served->session.due_ns > now_ns &&
 			!latch_is_set(pool->latches[i]))
 			continue;
 		served->virtual_ns =
 			Max(served->is_new ? pool->newcomers_ns : served->virtual_ns, pool->virtual_ns);
 		ready[count++] = served;
 	}
-	qsort(ready, count, sizeof(Served *), compare_tags);
+	qsort(ready, count, sizeof(PooledConnection *), compare_tags);
 	for (uint32_t i = 0; i < count && now_ns < end_ns; i++)
 	{
 		uint64_t began_ns = now_ns;
 
 		pool->virtual_ns = ready[i]->virtual_ns;
-		run_served(pool, ready[i]);
+		run_connection(pool, ready[i]);
 		now_ns = clock_os.monotonic_ns(&clock_os);
 		if (ready[i]->is_new)
 			pool->newcomers_ns = Max(pool->newcomers_ns, pool->virtual_ns) + now_ns - began_ns;
@@ -243,9 +244,9 @@ run_round(Pool *pool)
 			ready[i]->virtual_ns += now_ns - began_ns;
 		ready[i]->is_new = false;
 		if (ready[i]->session.phase == SESSION_OVER)
-			end_served(pool, ready[i]);
+			end_connection(pool, ready[i]);
 	}
-	act_for_none(pool);
+	switch_to_pool(pool);
 	if (now_ns >= pool->trim_ns)
 	{
 		session_trim_process();
@@ -269,12 +270,12 @@ poll_events(Pool *pool)
 	latch_reset(&pool->latch);
 	for (int i = 0; i < count; i++)
 	{
-		Served *served = events[i].data.ptr;
+		PooledConnection *served = events[i].data.ptr;
 
 		if (served == NULL)
 			receive_connections(pool);
 		else
-			served->happened |= latch_poll_result(events[i].events, served->registered);
+			served->ready_events |= latch_poll_result(events[i].events, served->registered);
 	}
 }
 
@@ -298,7 +299,7 @@ session_main_pooled(const Connection *channel)
 		_exit(1);
 	}
 	latch_init(&pool->latch, true);
-	act_for_none(pool);
+	switch_to_pool(pool);
 	for (;;)
 	{
 		/* The postmaster reassigns what is left in the channel. */

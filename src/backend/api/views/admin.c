@@ -1,6 +1,6 @@
 /*
  * admin.c
- *	  The service Admin: what only rusd tells of itself.
+ *	  The Admin service: activity, statistics and usage, which etcd does not report.
  *
  * src/backend/api/views/admin.c
  */
@@ -20,7 +20,7 @@
 #include "base/utils/utf8.h"
 #include "storage/store/usage.h"
 
-/* Codes of gRPC. */
+/* gRPC status codes. */
 #define INVALID_ARGUMENT 3
 #define NOT_FOUND 5
 
@@ -29,10 +29,9 @@
 /* ==== Activity ==== */
 
 /*
- * Each backend writes about itself into its own area of shared memory, and the answer is read from
- * there.  No other backend has to do anything for the answer, so it also shows a backend that
- * hangs.  What an area says is checked, because a backend may be hostile or may have died while it
- * wrote.
+ * The response is read from the shared memory areas in which backends publish their state.  It
+ * needs no cooperation from them, so it also shows a hung backend.  The data is validated, because
+ * a backend may be compromised or may have died while writing.
  */
 
 static const RpcMethod methods[METHOD_COUNT] = {
@@ -43,7 +42,7 @@ static const RpcMethod methods[METHOD_COUNT] = {
 };
 
 /* What a request waits for.  The index is ShownCall.state. */
-static const char *const waits[] = {
+static const char *const wait_names[] = {
 	[LIST_NONE] = "running",      [LIST_READY] = "running",      [LIST_RETRY] = "state",
 	[LIST_PUT] = "room",          [LIST_REPLY] = "commit",       [LIST_SLICE] = "running",
 	[LIST_INNER] = "commit",      [LIST_HASH] = "password",      [LIST_HELD] = "turn",
@@ -51,22 +50,19 @@ static const char *const waits[] = {
 	[LIST_EXCESS_READS] = "room", [LIST_EXCESS_WRITES] = "room", [STATE_ANSWERED] = "client",
 };
 
-StaticAssert(lengthof(waits) == STATE_ANSWERED + 1, "each state has a name");
+StaticAssert(lengthof(wait_names) == STATE_ANSWERED + 1, "each state has a name");
 
-static const char *const scopes[] = {
+static const char *const scope_names[] = {
 	[SCOPE_KEY] = "key", [SCOPE_PREFIX] = "prefix", [SCOPE_RANGE] = "range"};
 
-/*
- * Returns how long ago `then` was, or 0 if `then` is in the future.  A hostile backend may report
- * such a time.
- */
+/* Returns 0 if `then` is in the future, which a compromised backend may report. */
 static uint64_t
 ms_since(uint64_t then, uint64_t now)
 {
 	return then < now ? (now - then) / NS_PER_MS : 0;
 }
 
-/* ---- texts: the functions return NULL if there is no memory ---- */
+/* ---- strings: these return NULL if out of memory ---- */
 
 static char *
 copy_text(RpcCall *call, const char *text)
@@ -78,15 +74,14 @@ copy_text(RpcCall *call, const char *text)
 }
 
 /*
- * Makes a text that can be shown from any bytes.  If `is_cut` is true, the bytes are only the
- * beginning of a longer text.
+ * Escapes arbitrary bytes for display.  `is_truncated` means that they may end inside a character.
  */
 static char *
-show_bytes(RpcCall *call, const void *data, size_t length, bool is_cut)
+escape_bytes(RpcCall *call, const void *data, size_t length, bool is_truncated)
 {
 	char text[UTF8_SHOWN_BYTES(sizeof(ClientFacts))];
 
-	(void) utf8_show(data, is_cut ? utf8_whole(data, length) : length, text);
+	(void) utf8_show(data, is_truncated ? utf8_whole(data, length) : length, text);
 	return copy_text(call, text);
 }
 
@@ -94,10 +89,10 @@ show_bytes(RpcCall *call, const void *data, size_t length, bool is_cut)
 
 /*
  * Does the request wait in the fair queue?  Raft publishes that only per connection, whose other
- * writes will be answered in a moment.  Questions to raft never wait for that.
+ * writes will complete shortly.  Control requests are never throttled.
  */
 static bool
-is_held_back(const Shm *shm, uint32_t slot, const CallFacts *facts)
+is_throttled(const Shm *shm, uint32_t slot, const CallFacts *facts)
 {
 	return (facts->state == LIST_SHARE || facts->state == LIST_REPLY) &&
 		   facts->method != METHOD_LEASE_KEEP_ALIVE && facts->method != METHOD_LEASE_TIME_TO_LIVE &&
@@ -114,22 +109,22 @@ fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
 	uint32_t state = Min(facts->state, STATE_ANSWERED);
 	uint32_t wait_event = atomic_load(&area->wait_event);
 	size_t length = Min(facts->key_length, SHOWN_KEY_BYTES);
-	const char *waits_for = waits[state];
+	const char *waits_for = wait_names[state];
 	char id[CONNECTION_NAME_BYTES];
 
-	/* A long read is throttled, or the process waits in the middle of a step for a page. */
+	/* A long read is throttled, or the process waits for a page in the middle of a step. */
 	if ((wait_event == WAIT_EVENT_CORES && (state == LIST_SLICE || state == STATE_ANSWERED)) ||
 		(wait_event == WAIT_EVENT_PAGE_WANTED && (state == LIST_NONE || state == LIST_SLICE)))
 		waits_for = wait_event_name(wait_event);
-	else if (is_held_back(call->rpc->shm, name->slot, facts))
+	else if (is_throttled(call->rpc->shm, name->slot, facts))
 		waits_for = atomic_load(&call->rpc->shm->ring_tails[name->slot].held_by_budget) != 0
 						? "budget"
 						: "share";
-	/* The watches have news, but the client does not take it. */
+	/* Watch events are pending, but the client is not reading them. */
 	else if (facts->method == METHOD_WATCH &&
 			 (wait_event == WAIT_EVENT_CLIENT || wait_event == WAIT_EVENT_LOCK) &&
 			 atomic_load(&area->gauges[GAUGE_SLOW_WATCHERS]) != 0)
-		waits_for = waits[STATE_ANSWERED];
+		waits_for = wait_names[STATE_ANSWERED];
 	else if (state == STATE_ANSWERED && method->messages != MESSAGES_UNARY &&
 			 facts->method != METHOD_RANGE_STREAM && facts->method != METHOD_SNAPSHOT)
 		waits_for = "news";
@@ -139,10 +134,10 @@ fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
 	message->method = (char *) (uintptr_t) method->method;
 	message->waits_for = (char *) (uintptr_t) waits_for;
 	message->age_ms = ms_since(facts->begun_ns, call->rpc->now_ns);
-	message->key = show_bytes(call, facts->key, length, facts->key_length > length);
+	message->key = escape_bytes(call, facts->key, length, facts->key_length > length);
 	message->key_bytes = facts->key_length;
 	if (length > 0)
-		message->scope = (char *) (uintptr_t) scopes[facts->scope];
+		message->scope = (char *) (uintptr_t) scope_names[facts->scope];
 	return message->id != NULL && message->key != NULL ? RUSD_OK : RUSD_MEMORY_EXCEEDED;
 }
 
@@ -154,13 +149,13 @@ read_calls(const BackendArea *area, CallFacts facts[SHOWN_CALLS])
 	for (uint32_t i = 0; i < SHOWN_CALLS; i++)
 	{
 		CallFacts next;
-		uint32_t place = count;
+		uint32_t position = count;
 
 		if (!shown_call_read(&area->calls[i], &next) || next.method >= METHOD_COUNT)
 			continue;
-		for (; place > 0 && facts[place - 1].number > next.number; place--)
-			facts[place] = facts[place - 1];
-		facts[place] = next;
+		for (; position > 0 && facts[position - 1].number > next.number; position--)
+			facts[position] = facts[position - 1];
+		facts[position] = next;
 		count++;
 	}
 	return count;
@@ -216,10 +211,10 @@ fill_connection(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConne
 	message->held_ms = atomic_load(&tails->held_ns) / NS_PER_MS +
 					   (held_since != 0 ? ms_since(held_since, rpc->now_ns) : 0);
 	(void) shown_client_read(&area->client, &facts);
-	message->address = show_bytes(call, facts.address, strlen(facts.address), false);
-	message->user = show_bytes(call, facts.user, strlen(facts.user), true);
-	message->program = show_bytes(call, facts.agent, strlen(facts.agent), true);
-	message->protocol = show_bytes(call, facts.protocol, strlen(facts.protocol), false);
+	message->address = escape_bytes(call, facts.address, strlen(facts.address), false);
+	message->user = escape_bytes(call, facts.user, strlen(facts.user), true);
+	message->program = escape_bytes(call, facts.agent, strlen(facts.agent), true);
+	message->protocol = escape_bytes(call, facts.protocol, strlen(facts.protocol), false);
 	if (message->id == NULL || message->address == NULL || message->user == NULL ||
 		message->program == NULL || message->protocol == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -249,24 +244,21 @@ fill_connections(RpcCall *call, Rusdpb__ActivityResponse *response)
 		status = message != NULL ? fill_connection(call, &name, message) : RUSD_MEMORY_EXCEEDED;
 		if (status != RUSD_OK)
 			return status;
-		/*
-		 * The connection may have ended, and what was read may be about the next connection in this
-		 * slot.
-		 */
+		/* If the slot was reused meanwhile, the data may describe another connection. */
 		if (slot_is_live(shm, slot, name.generation))
 			response->connections[response->n_connections++] = message;
 	}
 	return RUSD_OK;
 }
 
-/* ---- long work ---- */
+/* ---- progress of long-running tasks ---- */
 
 static const struct
 {
 	const char *name;
 	const char *unit;
-	const char *early_unit; /* if it counts something else until it knows how much there is */
-} works[WORK_KIND_COUNT] = {
+	const char *early_unit; /* used until the total is known, or NULL */
+} task_kinds[WORK_KIND_COUNT] = {
 	[WORK_CHECKPOINT] = {"checkpoint", "bytes", NULL},
 	[WORK_COMPACTION] = {"compaction", "revisions", "steps"},
 	[WORK_DEFRAGMENTATION] = {"defragmentation", "passes", NULL},
@@ -274,9 +266,9 @@ static const struct
 	[WORK_STATE_FETCHED] = {"state fetched", "bytes", NULL},
 };
 
-/* Only essential processes and links have long work. */
+/* Only essential processes and links run such tasks. */
 static Status
-fill_works(RpcCall *call, Rusdpb__ActivityResponse *response)
+fill_tasks(RpcCall *call, Rusdpb__ActivityResponse *response)
 {
 	const Shm *shm = call->rpc->shm;
 	uint32_t end = shm_first_backend(&shm->layout);
@@ -297,13 +289,13 @@ fill_works(RpcCall *call, Rusdpb__ActivityResponse *response)
 		if (message == NULL)
 			return RUSD_MEMORY_EXCEEDED;
 		rusdpb__activity_work__init(message);
-		message->name = (char *) (uintptr_t) works[kind].name;
-		message->unit = (char *) (uintptr_t) works[kind].unit;
+		message->name = (char *) (uintptr_t) task_kinds[kind].name;
+		message->unit = (char *) (uintptr_t) task_kinds[kind].unit;
 		message->age_ms = ms_since(atomic_load(&area->work_begun_ns), call->rpc->now_ns);
 		message->done = atomic_load(&area->work_done);
 		message->all = atomic_load(&area->work_all);
-		if (message->all == 0 && works[kind].early_unit != NULL)
-			message->unit = (char *) (uintptr_t) works[kind].early_unit;
+		if (message->all == 0 && task_kinds[kind].early_unit != NULL)
+			message->unit = (char *) (uintptr_t) task_kinds[kind].early_unit;
 		message->member_id = atomic_load(&shm->heads[slot].member_id);
 		response->works[response->n_works++] = message;
 	}
@@ -318,7 +310,7 @@ admin_activity(RpcCall *call)
 	Status status = fill_connections(call, &response);
 
 	if (status == RUSD_OK)
-		status = fill_works(call, &response);
+		status = fill_tasks(call, &response);
 	if (status != RUSD_OK)
 		return status;
 	header_fill_now(call->rpc, &header);
@@ -333,26 +325,26 @@ admin_activity(RpcCall *call)
 #define STEPS_MAX (FIGURES_HOURS * FIGURES_SAMPLES)
 #define WARNINGS_MAX (FIGURES_HOURS * FIGURES_WARNINGS)
 
-/* The messages of one answer, and lists of pointers to them, as protobuf-c wants them. */
-typedef struct Answered
+/* The messages of one response, and the pointer arrays that protobuf-c needs. */
+typedef struct StatisticsBuffer
 {
 	Rusdpb__FiguresStep steps[STEPS_MAX];
 	Rusdpb__FiguresStep *step_list[STEPS_MAX];
 	Rusdpb__FiguresWarning warnings[WARNINGS_MAX];
 	Rusdpb__FiguresWarning *warning_list[WARNINGS_MAX];
-	FiguresHour hour; /* a copy, because the collector may be changing the hour */
+	FiguresHour hour; /* a copy, because the collector may be updating it */
 	char texts[WARNINGS_MAX][sizeof(((FiguresWarning *) 0)->message)];
-} Answered;
+} StatisticsBuffer;
 
 static void
-add_hour(Rusdpb__FiguresResponse *response, Answered *answered, uint64_t since_ms)
+add_hour(Rusdpb__FiguresResponse *response, StatisticsBuffer *buffer, uint64_t since_ms)
 {
-	const FiguresHour *hour = &answered->hour;
+	const FiguresHour *hour = &buffer->hour;
 
 	for (uint32_t i = 0; i < FIGURES_SAMPLES; i++)
 	{
 		const FiguresSample *sample = &hour->samples[i];
-		Rusdpb__FiguresStep *step = &answered->steps[response->n_steps];
+		Rusdpb__FiguresStep *step = &buffer->steps[response->n_steps];
 
 		if (sample->wall_ms == 0 || sample->wall_ms < since_ms)
 			continue;
@@ -370,16 +362,16 @@ add_hour(Rusdpb__FiguresResponse *response, Answered *answered, uint64_t since_m
 		step->data_bytes = sample->data_bytes;
 		step->used_bytes = sample->used_bytes;
 		step->connections = sample->connections;
-		answered->step_list[response->n_steps++] = step;
+		buffer->step_list[response->n_steps++] = step;
 	}
 	for (uint32_t i = 0; i < FIGURES_WARNINGS; i++)
 	{
 		const FiguresWarning *warning = &hour->warnings[i];
-		Rusdpb__FiguresWarning *message = &answered->warnings[response->n_warnings];
-		char *text = answered->texts[response->n_warnings];
+		Rusdpb__FiguresWarning *message = &buffer->warnings[response->n_warnings];
+		char *text = buffer->texts[response->n_warnings];
 		size_t length = strnlen(warning->message, sizeof(warning->message) - 1);
 
-		/* If one message was not valid UTF-8, clients that check this would refuse the whole answer. */
+		/* Clients that validate UTF-8 would reject the whole response for one bad message. */
 		if (warning->lines == 0 || warning->wall_ms < since_ms ||
 			!utf8_is_valid((const uint8_t *) warning->message, length))
 			continue;
@@ -389,7 +381,7 @@ add_hour(Rusdpb__FiguresResponse *response, Answered *answered, uint64_t since_m
 		message->message = text;
 		message->lines = warning->lines;
 		message->time_ms = warning->wall_ms;
-		answered->warning_list[response->n_warnings++] = message;
+		buffer->warning_list[response->n_warnings++] = message;
 	}
 }
 
@@ -398,88 +390,87 @@ admin_figures(RpcCall *call)
 {
 	const Rusdpb__FiguresRequest *request = call->request;
 	Rusdpb__FiguresResponse response = RUSDPB__FIGURES_RESPONSE__INIT;
-	Answered *answered = arena_alloc(&call->arena, sizeof(*answered));
+	StatisticsBuffer *buffer = arena_alloc(&call->arena, sizeof(*buffer));
 	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
 	Etcdserverpb__ResponseHeader header;
 
-	if (answered == NULL)
+	if (buffer == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	for (uint64_t number = now - FIGURES_HOURS + 1; number <= now; number++)
 	{
-		memcpy(&answered->hour, &call->rpc->shm->figures->hours[number % FIGURES_HOURS],
-			   sizeof(answered->hour));
-		if (answered->hour.hour == number && (number + 1) * MS_PER_HOUR > request->since_ms)
-			add_hour(&response, answered, request->since_ms);
+		memcpy(&buffer->hour, &call->rpc->shm->figures->hours[number % FIGURES_HOURS],
+			   sizeof(buffer->hour));
+		if (buffer->hour.hour == number && (number + 1) * MS_PER_HOUR > request->since_ms)
+			add_hour(&response, buffer, request->since_ms);
 	}
 	header_fill_now(call->rpc, &header);
 	response.header = &header;
-	response.steps = answered->step_list;
-	response.warnings = answered->warning_list;
+	response.steps = buffer->step_list;
+	response.warnings = buffer->warning_list;
 	return call_answer_message(call, &response.base);
 }
 
-/* ==== ending a connection or a request ==== */
+/* ==== Cancel and Terminate ==== */
 
 /*
- * The backend of a connection keeps only the last order that it got.  So if two administrators give
- * orders for one connection at the same time, one order may be lost.  That does no harm, because
- * each call repeats its order until the request or connection has ended.
+ * A backend keeps only the last EndOrder, so concurrent ones for a connection may overwrite each
+ * other.  That is harmless: each call repeats its order until the request or connection has ended.
  */
 
-typedef struct Ending
+typedef struct CancelState
 {
 	EndOrder order;
 	const char *id;
-	bool is_given;
-} Ending;
+	bool is_sent;
+} CancelState;
 
 static Status
-end_it(RpcCall *call)
+cancel_step(RpcCall *call)
 {
 	Rusdpb__EndResponse response = RUSDPB__END_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
-	Ending *ending = call->state;
-	const EndOrder *order = &ending->order;
+	CancelState *cancel = call->state;
+	const EndOrder *order = &cancel->order;
 	bool is_connection = order->request == END_CONNECTION;
 	const Shm *shm = call->rpc->shm;
-	char by[CONNECTION_CLIENT_BYTES];
+	char requester[CONNECTION_CLIENT_BYTES];
 	CallFacts facts;
-	/* Does the connection or request that the order wants to end still exist? */
+	/* Does the target still exist? */
 	bool is_live = slot_is_live(shm, order->slot, order->generation);
-	bool is_there = is_live && is_connection;
+	bool exists = is_live && is_connection;
 
-	for (uint32_t i = 0; i < SHOWN_CALLS && is_live && !is_there; i++)
-		is_there = shown_call_read(&shm->areas[order->slot]->calls[i], &facts) &&
-				   facts.number == order->request;
-	if (!is_there && !ending->is_given)
+	for (uint32_t i = 0; i < SHOWN_CALLS && is_live && !exists; i++)
+		exists = shown_call_read(&shm->areas[order->slot]->calls[i], &facts) &&
+				 facts.number == order->request;
+	if (!exists && !cancel->is_sent)
 		return call_answer_failure(call, NOT_FOUND,
 								   "this member has no such request or "
 								   "connection: it may have ended");
-	if (!is_there)
+	if (!exists)
 	{
 		header_fill_now(call->rpc, &header);
 		response.header = &header;
 		return call_answer_message(call, &response.base);
 	}
-	if (!ending->is_given)
-		log_info(
-			is_connection ? "connection terminated by an administrator"
-						  : "request canceled by an administrator",
-			LOG_TEXT("id", ending->id),
-			LOG_TEXT("by", connection_client(shm, call->rpc->slot, call->rpc->generation, by)));
-	ending->is_given = true;
+	if (!cancel->is_sent)
+		log_info(is_connection ? "connection terminated by an administrator"
+							   : "request canceled by an administrator",
+				 LOG_TEXT("id", cancel->id),
+				 LOG_TEXT("by", connection_client(shm, call->rpc->slot, call->rpc->generation,
+												  requester)));
+	cancel->is_sent = true;
 	end_order_give(call->rpc->shm, call->rpc->slot, order);
 	return RUSD_AGAIN;
 }
 
 static Status
-ending_begin(RpcCall *call, const char *id, bool is_connection)
+cancel_begin(RpcCall *call, const char *id, bool is_connection)
 {
-	Ending *ending = arena_zalloc(&call->arena, sizeof(*ending));
+	CancelState *cancel = arena_zalloc(&call->arena, sizeof(*cancel));
 	ConnectionName name;
 	uint64_t request;
 
-	if (ending == NULL)
+	if (cancel == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	if (!connection_name_read(id, &name, &request))
 		return call_answer_failure(call, INVALID_ARGUMENT,
@@ -493,42 +484,42 @@ ending_begin(RpcCall *call, const char *id, bool is_connection)
 		return call_answer_failure(call, NOT_FOUND,
 								   "this id was given out by another member, or by "
 								   "this one before its last start");
-	ending->id = id;
-	ending->order = (EndOrder){.slot = name.slot,
+	cancel->id = id;
+	cancel->order = (EndOrder){.slot = name.slot,
 							   .generation = name.generation,
 							   .request = is_connection ? END_CONNECTION : request};
-	call->state = ending;
-	return call_go_on(call, end_it);
+	call->state = cancel;
+	return call_go_on(call, cancel_step);
 }
 
 Status
 admin_cancel(RpcCall *call)
 {
-	return ending_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, false);
+	return cancel_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, false);
 }
 
 Status
 admin_terminate(RpcCall *call)
 {
-	return ending_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, true);
+	return cancel_begin(call, ((const Rusdpb__EndRequest *) call->request)->id, true);
 }
 
 /* ==== Usage ==== */
 
 /*
- * Each turn of the backend counts one slice.  The call keeps no snapshot between two slices.  So it
- * may take long without holding back pages that others need.
+ * Each event loop iteration counts one slice.  The call holds no snapshot between slices, so a long
+ * count does not prevent page reuse.
  */
 
-typedef struct Counting
+typedef struct UsageScan
 {
 	StoreTime since;
 	Usage usage;
-} Counting;
+} UsageScan;
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
-/* Returns the limit if just this prefix has a budget, and otherwise 0. */
+/* Returns the byte quota of exactly this prefix, or 0. */
 static uint64_t
 usage_budget(const Shm *shm, Bytes prefix)
 {
@@ -587,8 +578,8 @@ usage_fill_rows(RpcCall *call, const UsageTop *top, Rusdpb__UsageSize ***list)
 static Status
 count_slice(RpcCall *call)
 {
-	Counting *counting = call->state;
-	const Usage *usage = &counting->usage;
+	UsageScan *scan = call->state;
+	const Usage *usage = &scan->usage;
 	Rusdpb__UsageResponse response = RUSDPB__USAGE_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 	Rusdpb__UsageSize total;
@@ -597,8 +588,8 @@ count_slice(RpcCall *call)
 
 	if (status != RUSD_OK)
 		return status;
-	status = usage_step(&counting->usage, &shared->snapshot);
-	/* Counting takes many turns, and the user may have lost the right to ask in the meantime. */
+	status = usage_step(&scan->usage, &shared->snapshot);
+	/* Authorize again: the user may have lost permission during the count. */
 	if (status == RUSD_OK)
 		status = judge(call, &shared->snapshot);
 	else if (status == RUSD_AGAIN)
@@ -620,15 +611,15 @@ count_slice(RpcCall *call)
 	response.n_groups = usage->groups.top.count;
 	response.group_count = usage->groups.count;
 	response.n_keys = usage->keys.count;
-	response.since_ms = counting->since.wall_ms;
+	response.since_ms = scan->since.wall_ms;
 	response.gave_up = usage->gave_up;
 	response.compact_revision = shared->snapshot.root.compacted;
 	return call_answer_message(call, &response.base);
 }
 
-/* Checks what the requests of Usage and Traffic have in common.  Returns what is wrong, or NULL. */
+/* Validates the fields common to Usage and Traffic.  Returns an error message or NULL. */
 static const char *
-usage_wrong_with(size_t prefix_length, uint32_t depth, uint32_t limit)
+validate_usage_request(size_t prefix_length, uint32_t depth, uint32_t limit)
 {
 	if (prefix_length > USAGE_KEY_MAX)
 		return "the prefix is longer than 1024 bytes";
@@ -643,17 +634,17 @@ Status
 admin_usage(RpcCall *call)
 {
 	const Rusdpb__UsageRequest *request = call->request;
-	const char *wrong = usage_wrong_with(request->prefix.len, request->depth, request->limit);
+	const char *error = validate_usage_request(request->prefix.len, request->depth, request->limit);
 	StoreTime since = {.revision = INT64_MAX};
-	Counting *counting;
+	UsageScan *scan;
 	SharedSnapshot *shared;
 	Status status = RUSD_OK;
 
-	if (wrong != NULL)
-		return call_answer_failure(call, INVALID_ARGUMENT, wrong);
+	if (error != NULL)
+		return call_answer_failure(call, INVALID_ARGUMENT, error);
 	/*
-	 * A version counts as new if its revision is higher than the one that the store had at this
-	 * time.  If the store knows no revision for it, no version counts as new.
+	 * A version is new if its revision exceeds the store's revision at since_ms.  If that revision
+	 * is unknown, no version is new.
 	 */
 	if (request->since_ms != 0)
 		status = snapshot_current(call->rpc, &shared);
@@ -661,11 +652,11 @@ admin_usage(RpcCall *call)
 		status = store_find_time(&shared->snapshot, request->since_ms, &since);
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
-	counting = arena_alloc(&call->arena, sizeof(*counting));
-	if (counting == NULL)
+	scan = arena_alloc(&call->arena, sizeof(*scan));
+	if (scan == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	counting->since = since;
-	status = usage_begin(&counting->usage,
+	scan->since = since;
+	status = usage_begin(&scan->usage,
 						 &(UsageQuestion){.prefix = bytes_of_data(request->prefix),
 										  .separator = bytes_of_data(request->separator),
 										  .depth = request->depth,
@@ -675,7 +666,7 @@ admin_usage(RpcCall *call)
 						 &call->arena);
 	if (status != RUSD_OK)
 		return status;
-	call->state = counting;
+	call->state = scan;
 	call->bounded = false;
 	return call_go_on(call, count_slice);
 }
@@ -683,42 +674,39 @@ admin_usage(RpcCall *call)
 /* ==== Traffic ==== */
 
 /*
- * For each hour the collector keeps tables of the key prefixes and the clients with the most
- * traffic.  This file adds up the tables of several hours in a larger table of the same kind.
+ * The collector keeps hourly tables of the busiest key prefixes and clients.  They are merged here
+ * into a larger table of the same kind.
  */
 
-/*
- * Traffic is added up for at most this many different names.  In one hour there are about a hundred
- * names.
- */
-#define NAMES_MAX 1024
+/* Capacity of a merged table.  An hourly table has about 100 names. */
+#define MERGED_ROWS_MAX 1024
 
-typedef TRAFFIC_ARRAYS(NAMES_MAX) Names;
+typedef TRAFFIC_ARRAYS(MERGED_ROWS_MAX) MergedTable;
 
-typedef struct Sums
+typedef struct TrafficTotals
 {
 	const Rusdpb__TrafficRequest *request;
 	Bytes prefix;
 	TrafficSum total;
 	Traffic groups;
 	Traffic clients;
-} Sums;
+} TrafficTotals;
 
-/* ---- adding up ---- */
+/* ---- merging ---- */
 
 static bool
-traffic_is_wanted(const Sums *sums, Bytes key)
+matches_prefix(const TrafficTotals *totals, Bytes key)
 {
-	if (key.length < sums->prefix.length)
+	if (key.length < totals->prefix.length)
 		return false;
-	return compare_bytes((Bytes){key.data, sums->prefix.length}, sums->prefix) == 0;
+	return compare_bytes((Bytes){key.data, totals->prefix.length}, totals->prefix) == 0;
 }
 
 static void
-add_prefixes(Sums *sums, FiguresHour *hour)
+add_prefixes(TrafficTotals *totals, FiguresHour *hour)
 {
 	const Traffic prefixes = TRAFFIC_OF(&hour->prefixes);
-	const Bytes separator = bytes_of_data(sums->request->separator);
+	const Bytes separator = bytes_of_data(totals->request->separator);
 	TrafficRow row;
 
 	for (uint32_t i = 0; i < prefixes.room; i++)
@@ -728,20 +716,21 @@ add_prefixes(Sums *sums, FiguresHour *hour)
 		if (traffic_copy_row(&prefixes, i, &row) == 0)
 			continue;
 		key.length = row.length;
-		if (!traffic_is_wanted(sums, key))
+		if (!matches_prefix(totals, key))
 			continue;
-		if (sums->prefix.length > 0)
-			traffic_sum_add(&sums->total, &row.sum);
-		key.length = group_name_length(key, sums->prefix.length, separator, sums->request->depth);
-		traffic_add(&sums->groups, key, &row.sum);
+		if (totals->prefix.length > 0)
+			traffic_sum_add(&totals->total, &row.sum);
+		key.length =
+			group_name_length(key, totals->prefix.length, separator, totals->request->depth);
+		traffic_add(&totals->groups, key, &row.sum);
 	}
 }
 
 static void
-add_clients(Sums *sums, FiguresHour *hour)
+add_clients(TrafficTotals *totals, FiguresHour *hour)
 {
 	const Traffic clients =
-		sums->prefix.length == 0 ? TRAFFIC_OF(&hour->clients) : TRAFFIC_OF(&hour->both);
+		totals->prefix.length == 0 ? TRAFFIC_OF(&hour->clients) : TRAFFIC_OF(&hour->both);
 	TrafficRow row;
 
 	for (uint32_t i = 0; i < clients.room; i++)
@@ -752,12 +741,12 @@ add_clients(Sums *sums, FiguresHour *hour)
 			continue;
 		length = strnlen((const char *) row.name, row.length);
 		if (length == row.length ||
-			traffic_is_wanted(sums, (Bytes){row.name + length + 1, row.length - length - 1}))
-			traffic_add(&sums->clients, (Bytes){row.name, length}, &row.sum);
+			matches_prefix(totals, (Bytes){row.name + length + 1, row.length - length - 1}))
+			traffic_add(&totals->clients, (Bytes){row.name, length}, &row.sum);
 	}
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static Status
 traffic_fill_size(RpcCall *call, Rusdpb__TrafficSize *message, const TrafficSum *sum, Bytes key,
@@ -777,13 +766,13 @@ traffic_fill_size(RpcCall *call, Rusdpb__TrafficSize *message, const TrafficSum 
 static int
 compare_rows(const void *a, const void *b)
 {
-	uint64_t of_a = traffic_cost(&(*(const TrafficRow *const *) a)->sum);
-	uint64_t of_b = traffic_cost(&(*(const TrafficRow *const *) b)->sum);
+	uint64_t cost_a = traffic_cost(&(*(const TrafficRow *const *) a)->sum);
+	uint64_t cost_b = traffic_cost(&(*(const TrafficRow *const *) b)->sum);
 
-	return (of_a < of_b) - (of_a > of_b);
+	return (cost_a < cost_b) - (cost_a > cost_b);
 }
 
-/* Returns the rows that have names, the heaviest first.  Returns NULL if there is no memory. */
+/* Returns the used rows by descending cost, or NULL if out of memory. */
 static const TrafficRow **
 sort_rows(RpcCall *call, const Traffic *table, size_t *count)
 {
@@ -834,42 +823,43 @@ Status
 admin_traffic(RpcCall *call)
 {
 	const Rusdpb__TrafficRequest *request = call->request;
-	const char *wrong = usage_wrong_with(request->prefix.len, request->depth, request->limit);
+	const char *error = validate_usage_request(request->prefix.len, request->depth, request->limit);
 	uint64_t first = request->since_ms / (NS_PER_HOUR / NS_PER_MS);
 	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
 	Rusdpb__TrafficResponse response = RUSDPB__TRAFFIC_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 	Rusdpb__TrafficSize total;
-	Names *groups, *clients;
-	Sums sums = {.request = request, .prefix = bytes_of_data(request->prefix)};
+	MergedTable *groups, *clients;
+	TrafficTotals totals = {.request = request, .prefix = bytes_of_data(request->prefix)};
 	Status status;
 
-	if (wrong != NULL)
-		return call_answer_failure(call, INVALID_ARGUMENT, wrong);
+	if (error != NULL)
+		return call_answer_failure(call, INVALID_ARGUMENT, error);
 	groups = arena_zalloc(&call->arena, sizeof(*groups));
 	clients = arena_zalloc(&call->arena, sizeof(*clients));
 	if (groups == NULL || clients == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	sums.groups = TRAFFIC_OF(groups);
-	sums.clients = TRAFFIC_OF(clients);
+	totals.groups = TRAFFIC_OF(groups);
+	totals.clients = TRAFFIC_OF(clients);
 	for (uint32_t i = 0; i < FIGURES_HOURS; i++)
 	{
 		FiguresHour *hour = &call->rpc->shm->figures->hours[i];
 
-		/* Hour 0 marks an empty place. */
+		/* Hour 0 marks an unused entry. */
 		if (hour->hour < Max(first, 1) || hour->hour > now)
 			continue;
-		if (sums.prefix.length == 0)
-			traffic_sum_add(&sums.total, &hour->total);
-		add_prefixes(&sums, hour);
-		add_clients(&sums, hour);
+		if (totals.prefix.length == 0)
+			traffic_sum_add(&totals.total, &hour->total);
+		add_prefixes(&totals, hour);
+		add_clients(&totals, hour);
 	}
-	status = traffic_fill_size(call, &total, &sums.total, sums.prefix, "");
-	if (status == RUSD_OK)
-		status = traffic_fill_rows(call, &sums.groups, false, &response.n_groups, &response.groups);
+	status = traffic_fill_size(call, &total, &totals.total, totals.prefix, "");
 	if (status == RUSD_OK)
 		status =
-			traffic_fill_rows(call, &sums.clients, true, &response.n_clients, &response.clients);
+			traffic_fill_rows(call, &totals.groups, false, &response.n_groups, &response.groups);
+	if (status == RUSD_OK)
+		status =
+			traffic_fill_rows(call, &totals.clients, true, &response.n_clients, &response.clients);
 	if (status != RUSD_OK)
 		return status;
 	header_fill_now(call->rpc, &header);

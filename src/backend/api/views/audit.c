@@ -1,14 +1,13 @@
 /*
  * audit.c
- *	  Tells the audit log who has changed or read what (--audit-log).
+ *	  Builds the audit log records of calls (--audit-log).
  *
- * front.c makes the records of a call before its answer is sent.  The session gives them to the
- * audit log before it writes to its socket [audit-1].  A transaction has a record for each
- * operation of the branch that was taken.  If the transaction has failed, there is a record for
- * each operation of both branches.
+ * front.c creates a call's records before its response is sent, and the session flushes them to the
+ * audit log before it writes to its socket [audit-1].  A transaction has one record per operation
+ * of the branch taken, or of both branches if it failed.
  *
- * Records have names and keys, never a value, a password or a token [audit-5].  To be sure of that,
- * this file copies only fields that it names one by one.
+ * Records contain names and keys, but never a value, password or token [audit-5].  To ensure that,
+ * only explicitly listed fields are copied.
  *
  * src/backend/api/views/audit.c
  */
@@ -32,32 +31,26 @@ typedef enum AuditKind
 	KIND_ADMIN = 8
 } AuditKind;
 
-static const uint8_t kinds_of_methods[] = {
+static const uint8_t method_kinds[] = {
 #define RUSD_METHOD(symbol, service, method, messages, request, handler, rights, audit)            \
 	[METHOD_##symbol] = KIND_##audit,
 #include "api/rpc/methodlist.h"
 #undef RUSD_METHOD
 };
 
-/*
- * Returns the kinds of the records that the audit log may get for this call.  Each operation of a
- * transaction has a record of its own kind.
- */
+/* Returns the kinds of records that the call may produce.  A transaction may produce several. */
 static unsigned
-kinds_of(const RpcCall *call)
+call_kinds(const RpcCall *call)
 {
 	MethodNumber number = call->method->number;
 
 	if (number == METHOD_TXN)
 		return KIND_READ | KIND_WRITE;
-	/*
-	 * A request that only lists the alarms changes nothing.  A request that ends an alarm allows
-	 * the whole cluster to write again.
-	 */
+	/* Listing alarms is a read, but disarming one lets the whole cluster write again. */
 	if (number == METHOD_ALARM && ((const Etcdserverpb__AlarmRequest *) call->request)->action !=
 									  ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
 		return KIND_ADMIN;
-	return kinds_of_methods[number];
+	return method_kinds[number];
 }
 
 uint8_t
@@ -76,23 +69,24 @@ audit_kinds(void)
 
 /* ---- which keys are recorded ---- */
 
-/* Does the range have a key that begins with this prefix? */
+/* Does the range contain a key with this prefix? */
 static bool
-touches(Bytes key, Bytes range_end, Bytes prefix)
+range_overlaps_prefix(Bytes key, Bytes range_end, Bytes prefix)
 {
-	bool begins = key.length >= prefix.length && memcmp(key.data, prefix.data, prefix.length) == 0;
+	bool has_prefix =
+		key.length >= prefix.length && memcmp(key.data, prefix.data, prefix.length) == 0;
 
-	if (begins || range_end.length == 0)
-		return begins;
+	if (has_prefix || range_end.length == 0)
+		return has_prefix;
 	if (compare_bytes(key, prefix) > 0)
 		return false;
 	/* A range end of "\0" means that the range has no end. */
 	return (range_end.length == 1 && *range_end.data == 0) || compare_bytes(range_end, prefix) > 0;
 }
 
-/* Is the record about one of --audit-log-prefixes?  A record without a key is about all of them. */
+/* Does the record match --audit-log-prefixes?  A record without a key always does. */
 static bool
-audit_is_wanted(const Bytes texts[AUDIT_TEXTS])
+matches_audit_prefixes(const Bytes texts[AUDIT_TEXTS])
 {
 	const char *prefix = config.audit_log_prefixes;
 
@@ -102,8 +96,8 @@ audit_is_wanted(const Bytes texts[AUDIT_TEXTS])
 	{
 		size_t length = strcspn(prefix, ",");
 
-		if (touches(texts[AUDIT_KEY], texts[AUDIT_RANGE_END],
-					(Bytes){(const uint8_t *) prefix, length}))
+		if (range_overlaps_prefix(texts[AUDIT_KEY], texts[AUDIT_RANGE_END],
+								  (Bytes){(const uint8_t *) prefix, length}))
 			return true;
 		prefix += length;
 		if (*prefix == '\0')
@@ -113,74 +107,71 @@ audit_is_wanted(const Bytes texts[AUDIT_TEXTS])
 
 /* ---- records ---- */
 
-/* What all records of a call have in common. */
-typedef struct Telling
+/* State shared by all records of a call. */
+typedef struct RecordBuilder
 {
 	AuditRecord record;
 	Bytes texts[AUDIT_TEXTS];
 	char method[96];
-	char id[20];       /* of a lease or a member */
-	bool has_all_keys; /* the call is recorded whatever --audit-log-prefixes says */
-	unsigned kinds;    /* operations of other kinds are not recorded */
-} Telling;
+	char id[20];           /* of a lease or a member */
+	bool ignores_prefixes; /* ignore --audit-log-prefixes */
+	unsigned kinds;        /* operations of other kinds are not recorded */
+} RecordBuilder;
 
 static void
-audit_tell(Telling *telling, const char *operation, Bytes key, Bytes range_end, int64_t keys)
+emit_record(RecordBuilder *builder, const char *operation, Bytes key, Bytes range_end, int64_t keys)
 {
-	telling->texts[AUDIT_OPERATION] = bytes_of_text(operation);
-	telling->texts[AUDIT_KEY] = key;
-	telling->texts[AUDIT_RANGE_END] = range_end;
-	telling->record.keys = keys;
-	if (telling->has_all_keys || audit_is_wanted(telling->texts))
-		audit_put(&telling->record, telling->texts);
+	builder->texts[AUDIT_OPERATION] = bytes_of_text(operation);
+	builder->texts[AUDIT_KEY] = key;
+	builder->texts[AUDIT_RANGE_END] = range_end;
+	builder->record.keys = keys;
+	if (builder->ignores_prefixes || matches_audit_prefixes(builder->texts))
+		audit_put(&builder->record, builder->texts);
 }
 
 static void
-tell_range(Telling *telling, const Etcdserverpb__RangeRequest *range, int64_t keys)
+emit_range(RecordBuilder *builder, const Etcdserverpb__RangeRequest *range, int64_t keys)
 {
-	audit_tell(telling, "read", bytes_of_data(range->key), bytes_of_data(range->range_end), keys);
+	emit_record(builder, "read", bytes_of_data(range->key), bytes_of_data(range->range_end), keys);
 }
 
 static void
-tell_put(Telling *telling, const Etcdserverpb__PutRequest *put)
+emit_put(RecordBuilder *builder, const Etcdserverpb__PutRequest *put)
 {
-	/* When the lease ends, the key is deleted.  Only this record shows which keys had the lease. */
+	/* Lease expiry deletes the key, and only this record shows which keys were attached. */
 	if (put->lease != 0)
 	{
-		(void) snprintf(telling->id, sizeof(telling->id), "%" PRIx64, (uint64_t) put->lease);
-		telling->texts[AUDIT_NAME] = bytes_of_text(telling->id);
+		(void) snprintf(builder->id, sizeof(builder->id), "%" PRIx64, (uint64_t) put->lease);
+		builder->texts[AUDIT_NAME] = bytes_of_text(builder->id);
 	}
-	audit_tell(telling, "put", bytes_of_data(put->key), (Bytes){NULL, 0}, -1);
-	telling->texts[AUDIT_NAME] = (Bytes){NULL, 0};
+	emit_record(builder, "put", bytes_of_data(put->key), (Bytes){NULL, 0}, -1);
+	builder->texts[AUDIT_NAME] = (Bytes){NULL, 0};
 }
 
 static void
-tell_delete(Telling *telling, const Etcdserverpb__DeleteRangeRequest *request, int64_t keys)
+emit_delete(RecordBuilder *builder, const Etcdserverpb__DeleteRangeRequest *request, int64_t keys)
 {
-	audit_tell(telling, "delete", bytes_of_data(request->key), bytes_of_data(request->range_end),
-			   keys);
+	emit_record(builder, "delete", bytes_of_data(request->key), bytes_of_data(request->range_end),
+				keys);
 }
 
-/* Writes a record of one operation of a transaction.  Writes nothing for a nested transaction. */
+/* Records one operation of a transaction, unless it is a nested transaction. */
 static void
-tell_op(Telling *telling, const Etcdserverpb__RequestOp *op, int64_t keys)
+emit_operation(RecordBuilder *builder, const Etcdserverpb__RequestOp *op, int64_t keys)
 {
-	if ((telling->kinds & (op->request_case == CASE(RANGE) ? KIND_READ : KIND_WRITE)) == 0)
+	if ((builder->kinds & (op->request_case == CASE(RANGE) ? KIND_READ : KIND_WRITE)) == 0)
 		return;
 	if (op->request_case == CASE(RANGE))
-		tell_range(telling, op->request_range, keys);
+		emit_range(builder, op->request_range, keys);
 	else if (op->request_case == CASE(PUT))
-		tell_put(telling, op->request_put);
+		emit_put(builder, op->request_put);
 	else if (op->request_case == CASE(DELETE_RANGE))
-		tell_delete(telling, op->request_delete_range, keys);
+		emit_delete(builder, op->request_delete_range, keys);
 }
 
-/*
- * Writes a record of each operation that the request has, also in nested transactions.  The decoder
- * limits how deep transactions nest.
- */
+/* Records the operations of both branches, recursively.  The decoder bounds the nesting depth. */
 static void
-tell_asked(Telling *telling, const Etcdserverpb__TxnRequest *txn)
+emit_both_branches(RecordBuilder *builder, const Etcdserverpb__TxnRequest *txn)
 {
 	for (size_t i = 0; i < txn->n_success + txn->n_failure; i++)
 	{
@@ -188,23 +179,20 @@ tell_asked(Telling *telling, const Etcdserverpb__TxnRequest *txn)
 			i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
 
 		if (op->request_case == CASE(TXN) && op->request_txn != NULL)
-			tell_asked(telling, op->request_txn);
+			emit_both_branches(builder, op->request_txn);
 		else
-			tell_op(telling, op, -1);
+			emit_operation(builder, op, -1);
 	}
 }
 
 /* ---- all other methods ---- */
 
-/*
- * The fields of a request that are copied into a record.  `name` is the name of the field in the
- * request, and `text` is its place in the record.  Fields with other names are never read.
- */
+/* Maps request fields, by name, to record fields.  No other request field is read. */
 static const struct
 {
 	const char *name;
 	AuditText text;
-} told_fields[] = {
+} audited_fields[] = {
 	{"name", AUDIT_NAME},           {"user", AUDIT_NAME},
 	{"role", AUDIT_ROLE},           {"key", AUDIT_KEY},
 	{"range_end", AUDIT_RANGE_END}, {"ID", AUDIT_NAME},
@@ -212,11 +200,11 @@ static const struct
 	{"memberID", AUDIT_NAME},       {"prefix", AUDIT_KEY},
 };
 
-/* The leader of an election, and the permission of a role, are messages with a key of their own. */
-static const char *const told_messages[] = {"leader", "perm"};
+/* Nested messages with their own key: an election's leader and a role's permission. */
+static const char *const audited_messages[] = {"leader", "perm"};
 
 static const void *
-audit_find_field(const ProtobufCMessage *message, const char *name, ProtobufCType *type)
+find_message_field(const ProtobufCMessage *message, const char *name, ProtobufCType *type)
 {
 	const ProtobufCFieldDescriptor *field =
 		protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
@@ -228,96 +216,93 @@ audit_find_field(const ProtobufCMessage *message, const char *name, ProtobufCTyp
 }
 
 static void
-take_fields(Telling *telling, const ProtobufCMessage *message)
+copy_audited_fields(RecordBuilder *builder, const ProtobufCMessage *message)
 {
 	ProtobufCType type;
 
-	for (size_t i = 0; i < lengthof(told_fields); i++)
+	for (size_t i = 0; i < lengthof(audited_fields); i++)
 	{
-		const void *field = audit_find_field(message, told_fields[i].name, &type);
-		Bytes *text = &telling->texts[told_fields[i].text];
+		const void *field = find_message_field(message, audited_fields[i].name, &type);
+		Bytes *text = &builder->texts[audited_fields[i].text];
 
 		if (field == NULL)
 			continue;
 		if (type == PROTOBUF_C_TYPE_STRING)
 			*text = bytes_of_text(*(char *const *) field);
 		else if (type == PROTOBUF_C_TYPE_BYTES) /* the name of a lock or an election is a key */
-			telling->texts[told_fields[i].text == AUDIT_NAME ? AUDIT_KEY : told_fields[i].text] =
+			builder
+				->texts[audited_fields[i].text == AUDIT_NAME ? AUDIT_KEY : audited_fields[i].text] =
 				bytes_of_data(*(const ProtobufCBinaryData *) field);
 		else
 		{
-			(void) snprintf(telling->id, sizeof(telling->id), "%" PRIx64,
+			(void) snprintf(builder->id, sizeof(builder->id), "%" PRIx64,
 							*(const uint64_t *) field);
-			*text = bytes_of_text(telling->id);
+			*text = bytes_of_text(builder->id);
 		}
 	}
-	for (size_t i = 0; i < lengthof(told_messages); i++)
+	for (size_t i = 0; i < lengthof(audited_messages); i++)
 	{
-		const void *field = audit_find_field(message, told_messages[i], &type);
+		const void *field = find_message_field(message, audited_messages[i], &type);
 
 		if (field != NULL && type == PROTOBUF_C_TYPE_MESSAGE &&
 			*(ProtobufCMessage *const *) field != NULL)
-			take_fields(telling, *(ProtobufCMessage *const *) field);
+			copy_audited_fields(builder, *(ProtobufCMessage *const *) field);
 	}
 }
 
 static void
-tell_other(Telling *telling, const RpcCall *call, unsigned kind)
+emit_generic(RecordBuilder *builder, const RpcCall *call, unsigned kind)
 {
 	static const char *const operations[] = {
 		[KIND_READ] = "read", [KIND_WRITE] = "write", [KIND_AUTH] = "auth", [KIND_ADMIN] = "admin"};
 
-	take_fields(telling, call->request);
+	copy_audited_fields(builder, call->request);
 	/*
-	 * Of the methods that this function handles, --audit-log-prefixes applies only to RangeStream.
-	 * Calls of the other methods are always recorded, because their records may lack the key that
-	 * the request reads or makes.  For example, a lock makes a key that is not equal to the name of
-	 * the lock.
+	 * Here --audit-log-prefixes applies only to RangeStream.  Other methods are always recorded,
+	 * because the record may lack the key that they access: a lock's key, for example, differs from
+	 * its name.
 	 */
-	telling->has_all_keys = call->method->number != METHOD_RANGE_STREAM;
-	telling->record.revision = 0;
+	builder->ignores_prefixes = call->method->number != METHOD_RANGE_STREAM;
+	builder->record.revision = 0;
 	if (call->method->number == METHOD_COMPACT)
-		telling->record.revision =
+		builder->record.revision =
 			((const Etcdserverpb__CompactionRequest *) call->request)->revision;
-	audit_tell(telling, operations[kind], telling->texts[AUDIT_KEY],
-			   telling->texts[AUDIT_RANGE_END], -1);
+	emit_record(builder, operations[kind], builder->texts[AUDIT_KEY],
+				builder->texts[AUDIT_RANGE_END], -1);
 }
 
 /* ---- calls ---- */
 
-/*
- * Fills in what all records of the call have in common.  Returns false if calls of this user are
- * not recorded.
- */
+/* Initializes the builder for a call.  Returns false if its user is not audited. */
 static bool
-audit_begin(const RpcCall *call, int code, Telling *telling)
+builder_init(const RpcCall *call, int code, RecordBuilder *builder)
 {
 	const RpcMethod *method = call->method;
 	size_t service = strlen(method->service);
 	size_t length = strlen(method->method);
-	char *path = telling->method;
+	char *path = builder->method;
 	Bytes user = identity_name(call);
 	Bytes caller = user;
 
-	/* A login counts as a call of the user whom it names. */
+	/* A login is attributed to the user that it names. */
 	if (method->number == METHOD_AUTHENTICATE)
 		caller = bytes_of_text(((const Etcdserverpb__AuthenticateRequest *) call->request)->name);
 	if (*config.audit_log_users != '\0' &&
 		!config_list_has(config.audit_log_users, (const char *) caller.data, caller.length))
 		return false;
-	*telling = (Telling){.record = {.wall_ns = clock_os.wall_ns(&clock_os),
-									.revision = code == 0 ? call->changes.revision : 0,
-									.code = (uint16_t) code}};
-	telling->kinds = call->rpc->audited;
-	telling->record.request = call->shown.number;
-	telling->texts[AUDIT_USER] = user;
-	telling->texts[AUDIT_AGENT] = bytes_of_text(call->rpc->client.agent);
+	*builder = (RecordBuilder){.record = {.wall_ns = clock_os.wall_ns(&clock_os),
+										  .revision = code == 0 ? call->changes.revision : 0,
+										  .code = (uint16_t) code}};
+	builder->kinds = call->rpc->audited;
+	builder->record.request = call->shown.number;
+	builder->texts[AUDIT_USER] = user;
+	builder->texts[AUDIT_AGENT] = bytes_of_text(call->rpc->client.agent);
 	/* Writes "/service/method", without the cost of snprintf() for each call. */
-	Check(service + length + 2 <= sizeof(telling->method));
+	Check(service + length + 2 <= sizeof(builder->method));
 	path[0] = path[service + 1] = '/';
 	memcpy(path + 1, method->service, service);
 	memcpy(path + service + 2, method->method, length);
-	telling->texts[AUDIT_METHOD] = (Bytes){(const uint8_t *) path, service + length + 2};
+	builder->texts[AUDIT_METHOD] = (Bytes){(const uint8_t *) path, service + length + 2};
 	return true;
 }
 
@@ -326,42 +311,39 @@ audit_call(const RpcCall *call, int code)
 {
 	const Etcdserverpb__RequestOp *op;
 	int64_t keys;
-	Telling telling;
+	RecordBuilder builder;
 	unsigned kinds;
 
 	if (call->method == NULL || call->request == NULL || call_has_requests(call))
 		return;
-	/*
-	 * The call was refused because the audit log cannot be written.  Lines about such calls would
-	 * only fill the pipe.
-	 */
+	/* Records of calls rejected because the audit log is unwritable would only fill the pipe. */
 	if (call->answer.status == RUSD_AUDIT_FAILS)
 		return;
-	kinds = kinds_of(call);
-	if ((call->rpc->audited & kinds) == 0 || !audit_begin(call, code, &telling))
+	kinds = call_kinds(call);
+	if ((call->rpc->audited & kinds) == 0 || !builder_init(call, code, &builder))
 		return;
 	switch (call->method->number)
 	{
 		case METHOD_RANGE:
-			tell_range(&telling, call->request, code == 0 ? call->found : -1);
+			emit_range(&builder, call->request, code == 0 ? call->found : -1);
 			break;
 		case METHOD_PUT:
-			tell_put(&telling, call->request);
+			emit_put(&builder, call->request);
 			break;
 		case METHOD_DELETE_RANGE:
-			tell_delete(&telling, call->request, code == 0 ? call->found : -1);
+			emit_delete(&builder, call->request, code == 0 ? call->found : -1);
 			break;
 		case METHOD_TXN:
 			if (code != 0)
-				tell_asked(&telling, call->request);
+				emit_both_branches(&builder, call->request);
 			for (const void *step = call->changes.steps; step != NULL && code == 0;)
 			{
 				step = txn_next_step(step, &op, &keys);
-				tell_op(&telling, op, keys);
+				emit_operation(&builder, op, keys);
 			}
 			break;
 		default:
-			tell_other(&telling, call, kinds);
+			emit_generic(&builder, call, kinds);
 			break;
 	}
 }
@@ -369,10 +351,10 @@ audit_call(const RpcCall *call, int code)
 void
 audit_watch(const RpcCall *call, Bytes key, Bytes range_end, int code)
 {
-	Telling telling;
+	RecordBuilder builder;
 
-	if ((call->rpc->audited & KIND_READ) != 0 && audit_begin(call, code, &telling))
-		audit_tell(&telling, "watch", key, range_end, -1);
+	if ((call->rpc->audited & KIND_READ) != 0 && builder_init(call, code, &builder))
+		emit_record(&builder, "watch", key, range_end, -1);
 }
 
 Status
@@ -381,7 +363,7 @@ audit_allows(const RpcCall *call)
 	const Rpc *rpc = call->rpc;
 
 	if (likely(atomic_load_explicit(&rpc->shm->requests->audit_fails, memory_order_relaxed) == 0) ||
-		(rpc->audited & kinds_of(call)) == 0)
+		(rpc->audited & call_kinds(call)) == 0)
 		return RUSD_OK;
 	return RUSD_AUDIT_FAILS;
 }

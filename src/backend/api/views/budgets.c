@@ -1,6 +1,6 @@
 /*
  * budgets.c
- *	  How administrators set, remove and list budgets (doc/multi-tenancy.md).
+ *	  The Admin methods that set, remove and list budgets (doc/multi-tenancy.md).
  *
  * src/backend/api/views/budgets.c
  */
@@ -12,7 +12,7 @@
 #include "storage/store/budget.h"
 #include "storage/store/usage.h"
 
-#define INVALID_ARGUMENT 3 /* a code of gRPC */
+#define INVALID_ARGUMENT 3 /* gRPC status code */
 
 /* ---- changes ---- */
 
@@ -58,13 +58,13 @@ admin_budget_set(RpcCall *call)
 											[BUDGET_WRITES] = request->writes,
 											[BUDGET_WATCHES] = request->watches,
 											[BUDGET_CONNECTIONS] = request->connections};
-	bool is_of_user = *request->user != '\0';
+	bool is_user_budget = *request->user != '\0';
 	bool has_any = false;
 
 	for (uint32_t i = 0; i < BUDGET_LIMITS; i++)
 	{
 		has_any |= limits[i] != 0;
-		if (limits[i] != 0 && is_of_user == (i == BUDGET_BYTES))
+		if (limits[i] != 0 && is_user_budget == (i == BUDGET_BYTES))
 			return call_answer_failure(
 				call, INVALID_ARGUMENT,
 				"rusd: only a prefix has a budget of bytes, and it has no other");

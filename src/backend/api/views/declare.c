@@ -17,7 +17,7 @@
 #include "base/ipc/root.h"
 #include "storage/store/declared.h"
 
-#define INVALID_ARGUMENT 3 /* a code of gRPC */
+#define INVALID_ARGUMENT 3 /* gRPC status code */
 
 typedef struct Declaration
 {
@@ -36,7 +36,7 @@ is_voting(const Roster *roster, uint32_t declared)
 }
 
 static Status
-declare_answer(RpcCall *call)
+declare_respond(RpcCall *call)
 {
 	Declaration *declaration = call->state;
 	Roster *roster = &declaration->roster;
@@ -72,18 +72,18 @@ declare_replied(RpcCall *call, const Reply *reply)
 	reply_unpin(call->rpc, reply);
 	declaration->is_done =
 		declaration->roster.list.count == 0 || roster_count_undeclared(&declaration->roster) == 0;
-	return declare_answer(call);
+	return declare_respond(call);
 }
 
 static Status
-declare_propose(RpcCall *call, uint64_t judged_at)
+declare_propose(RpcCall *call, uint64_t configuration_index)
 {
 	Declaration *declaration = call->state;
 	const char *text = declaration->roster.list.text;
 	const EntryMember entry = {.member_id = rpc_control(call->rpc)->member_id,
 							   .action = MEMBER_DECLARE,
 							   .name_length = (uint32_t) strlen(text),
-							   .judged_at = judged_at};
+							   .judged_at = configuration_index};
 	uint8_t *end = declaration->payload + sizeof(EntryHeader);
 
 	end = mempcpy(end, &entry, sizeof(entry));
@@ -100,7 +100,7 @@ declare_step(RpcCall *call)
 {
 	Declaration *declaration = call->state;
 	Roster *roster = &declaration->roster;
-	bool only_reads = ((const Rusdpb__DeclareRequest *) call->request)->show;
+	bool is_read_only = ((const Rusdpb__DeclareRequest *) call->request)->show;
 	bool keeps_a_voter = false;
 	RaftConfiguration configuration;
 	SharedSnapshot *shared;
@@ -112,18 +112,18 @@ declare_step(RpcCall *call)
 		status = RUSD_AGAIN;
 	if (status == RUSD_OK)
 		status = store_read_declared(&shared->snapshot,
-									 only_reads ? &roster->list : &declaration->stored, NULL);
+									 is_read_only ? &roster->list : &declaration->stored, NULL);
 	if (status == RUSD_OK)
 		status = store_match_declared(&shared->snapshot, roster);
 	if (status != RUSD_OK)
 		return status;
-	if (!only_reads && roster->list.count == 0)
+	if (!is_read_only && roster->list.count == 0)
 		return atomic_load(&call->rpc->shm->root->level) < LEVEL_UNDECLARE
 				   ? propose_later_level(call)
 				   : declare_propose(call, configuration.index);
-	if (only_reads || (strcmp(declaration->stored.text, roster->list.text) == 0 &&
-					   roster_count_undeclared(roster) > 0))
-		return declare_answer(call);
+	if (is_read_only || (strcmp(declaration->stored.text, roster->list.text) == 0 &&
+						 roster_count_undeclared(roster) > 0))
+		return declare_respond(call);
 	for (uint32_t i = 0; i < roster->list.count; i++)
 		keeps_a_voter |= is_voting(roster, i);
 	if (!keeps_a_voter)

@@ -51,7 +51,7 @@ typedef struct Listing
 /* ==== finding the keys ==== */
 
 static char *
-shown_text(RpcCall *call, const char *text)
+escape_text(RpcCall *call, const char *text)
 {
 	size_t length = utf8_whole((const uint8_t *) text, strlen(text));
 	char *shown = arena_alloc(&call->arena, UTF8_SHOWN_BYTES(length));
@@ -83,9 +83,9 @@ add_table_entry(RpcCall *call, Rusdpb__LockKey *message)
 											.slot = entry.slot,
 											.generation = entry.generation},
 						  0, id);
-	message->connection = shown_text(call, id);
-	message->address = shown_text(call, entry.address);
-	message->user = shown_text(call, entry.user);
+	message->connection = escape_text(call, id);
+	message->address = escape_text(call, entry.address);
+	message->user = escape_text(call, entry.user);
 	message->user_unknown = entry.is_user_unknown;
 	return message->connection != NULL && message->address != NULL && message->user != NULL
 			   ? RUSD_OK

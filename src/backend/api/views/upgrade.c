@@ -1,8 +1,8 @@
 /*
  * upgrade.c
- *	  What an upgrade of the cluster waits for, and how an operator ends it (doc/versions.md).
+ *	  Reports the status of a cluster upgrade, and finalizes it (doc/versions.md).
  *
- * Only the leader can answer, because it decides when the level of the cluster rises
+ * Only the leader can respond, because it decides when to raise the cluster feature level
  * (consensus/announce.c).
  *
  * src/backend/api/views/upgrade.c
@@ -16,7 +16,7 @@
 #include "base/ipc/link.h"
 #include "base/ipc/root.h"
 
-#define FAILED_PRECONDITION 9 /* a code of gRPC */
+#define FAILED_PRECONDITION 9 /* gRPC status code */
 #define NS_PER_MS 1000000
 
 static uint32_t
@@ -25,7 +25,7 @@ cluster_level(const Rpc *rpc)
 	return Max(atomic_load_explicit(&rpc->shm->root->level, memory_order_acquire), 1);
 }
 
-/* Lists the members that are not connected, and those whose program is older than this one. */
+/* Lists the members that are disconnected or run an older version than this one. */
 static size_t
 find_missing(Rpc *rpc, uint64_t missing[CONFIG_MEMBERS_MAX])
 {
@@ -53,7 +53,7 @@ admin_upgrade(RpcCall *call)
 	Rusdpb__UpgradeResponse response = RUSDPB__UPGRADE_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 	uint64_t missing[CONFIG_MEMBERS_MAX];
-	uint64_t rises_ns =
+	uint64_t raise_at_ns =
 		atomic_load_explicit(&rpc->shm->control->level_rises_ns, memory_order_relaxed);
 
 	if (rpc_control(rpc)->role != ROLE_LEADER)
@@ -64,14 +64,14 @@ admin_upgrade(RpcCall *call)
 	{
 		response.waits_for = missing;
 		response.n_waits_for = find_missing(rpc, missing);
-		response.left_ms = rises_ns > rpc->now_ns ? (rises_ns - rpc->now_ns) / NS_PER_MS : 0;
+		response.left_ms = raise_at_ns > rpc->now_ns ? (raise_at_ns - rpc->now_ns) / NS_PER_MS : 0;
 	}
 	header_fill_now(rpc, &header);
 	response.header = &header;
 	return call_answer_message(call, &response.base);
 }
 
-/* raft writes the new level to the log after it has answered. */
+/* raft appends the new level to the Raft log only after it has replied. */
 static Status
 wait_for_level(RpcCall *call)
 {

@@ -58,11 +58,11 @@ extern void front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect);
 /* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);
-/* Do very many watches get events at once? */
+/* Is the connection delivering events to very many watches at once? */
 extern bool front_serves_crowd(const Rpc *rpc);
 /*
- * Does the next turn go on with a long read, or with the events of such a crowd?  Then it may have a low
- * priority.  `sends` tells whether bytes wait for the socket.
+ * May the next iteration run at low priority?  It may if it continues a long read or such a
+ * fan-out.  `sends` is true if output is waiting for the socket.
  */
 extern bool front_may_give_way(const Rpc *rpc, bool sends);
 

@@ -1,11 +1,10 @@
 /*
  * logged.h
- *	  Translates requests from a log of etcd into log entries of rusd.
+ *	  Translates requests from etcd's WAL into rusd's Raft log entries.
  *
- * etcd writes a request into its log as the client has sent it, and checks the user's rights only
- * when it applies the entry.  rusd checks the rights before it proposes an entry, and its log has
- * transactions as programs.  So this translation also checks the rights, and turns transactions
- * into programs.
+ * etcd logs a request as the client sent it, and checks permissions only at apply time.  rusd
+ * checks them before it proposes, and logs transactions as programs.  The translation therefore
+ * also checks permissions and compiles transactions.
  *
  * src/include/api/services/logged.h
  */
@@ -25,17 +24,16 @@ typedef struct LoggedEntry
 } LoggedEntry;
 
 /*
- * Translates a request from a log of etcd into an entry of rusd.  *entry lies in the arena.
- * `request` is an encoded etcdserverpb.InternalRaftRequest.  `snapshot` is the state to which the
- * request will be applied.  Returns RUSD_INVALID if the request is damaged, or if this program does
- * not know its kind.
+ * Translates `request`, an encoded etcdserverpb.InternalRaftRequest, into *entry, which points into
+ * the arena.  `snapshot` is the state that it will be applied to.  Returns RUSD_INVALID if the
+ * request is corrupt or of an unknown type.
  *
- * *field becomes the field of InternalRaftRequest that says what to change, such as `put`, or 0 if
- * there is none.
+ * Sets *field to the number of the field that holds the change, such as `put`, or to 0 if none
+ * does.
  */
 extern Status logged_translate(const Snapshot *snapshot, Bytes request, Arena *arena,
 							   LoggedEntry *entry, uint32_t *field);
-/* Does the request change data?  Also true if this program does not know its kind. */
+/* Does the request change data?  Also true for an unknown request type. */
 extern bool logged_changes_data(Bytes request);
 /* Counts the operations of the request, in all branches if it is a transaction. */
 extern uint64_t logged_operations(Bytes request);

@@ -1,9 +1,9 @@
 /*
  * rusd_witness.c
- *	  rusd_witness: a third vote for clusters of two members, for any number of clusters.
+ *	  rusd_witness: a third vote for any number of two-member clusters.
  *
- * One process and one thread.  It waits for its sockets and answers each request from its directory.
- * It may be killed at any time: what it has answered is durable.
+ * A single thread polls the sockets and serves each request from the data directory.  It may be
+ * killed at any time, because it responds only with durable state.
  *
  * src/bin/rusd_witness/rusd_witness.c
  */
@@ -25,7 +25,7 @@
 #define EXIT_USAGE 2
 #define CLIENTS_MAX 64
 #define LISTENERS_MAX 8
-#define LOOK_MS 1000
+#define POLL_INTERVAL_MS 1000
 #define BACKLOG 64
 
 typedef struct Settings
@@ -40,11 +40,11 @@ typedef struct Settings
 	bool no_sandbox;
 } Settings;
 
-typedef struct Listening
+typedef struct ListenSocket
 {
 	int socket;
 	bool has_tls;
-} Listening;
+} ListenSocket;
 
 typedef struct Witness
 {
@@ -52,8 +52,8 @@ typedef struct Witness
 	int directory;
 	TlsContext *context;
 	bool has_skipped_blocks; /* the files of `context` have malformed PEM blocks */
-	struct stat files[3];    /* of certificate, key and authorities, when the context was made */
-	Listening listeners[LISTENERS_MAX];
+	struct stat files[3];    /* certificate, key and CA file as last seen */
+	ListenSocket listeners[LISTENERS_MAX];
 	int listener_count;
 	Client *clients[CLIENTS_MAX];
 	int client_count;
@@ -90,18 +90,18 @@ witness_print_usage(FILE *to)
 		  to);
 }
 
-/* Takes "--NAME VALUE" or "--NAME=VALUE".  Returns false if the option has another name. */
+/* Parses "--NAME VALUE" or "--NAME=VALUE".  Returns false if the option has another name. */
 static bool
-take_option(char **argv, int *at, const char *name, const char **value)
+match_option(char **argv, int *cursor, const char *name, const char **value)
 {
 	size_t length = strlen(name);
 
-	if (strncmp(argv[*at], name, length) != 0)
+	if (strncmp(argv[*cursor], name, length) != 0)
 		return false;
-	if (argv[*at][length] == '=')
-		*value = argv[*at] + length + 1;
-	else if (argv[*at][length] == '\0' && argv[*at + 1] != NULL)
-		*value = argv[++*at];
+	if (argv[*cursor][length] == '=')
+		*value = argv[*cursor] + length + 1;
+	else if (argv[*cursor][length] == '\0' && argv[*cursor + 1] != NULL)
+		*value = argv[++*cursor];
 	else
 		return false;
 	return true;
@@ -122,12 +122,12 @@ read_options(char **argv, Settings *settings)
 			settings->client_cert_auth = true;
 		else if (strcmp(argv[i], "--sandbox=false") == 0)
 			settings->no_sandbox = true;
-		else if (!take_option(argv, &i, "--data-dir", &settings->data_dir) &&
-				 !take_option(argv, &i, "--listen-client-urls", &settings->urls) &&
-				 !take_option(argv, &i, "--cert-file", &settings->cert_file) &&
-				 !take_option(argv, &i, "--peer-secret-file", &settings->secret_file) &&
-				 !take_option(argv, &i, "--key-file", &settings->key_file) &&
-				 !take_option(argv, &i, "--trusted-ca-file", &settings->ca_file))
+		else if (!match_option(argv, &i, "--data-dir", &settings->data_dir) &&
+				 !match_option(argv, &i, "--listen-client-urls", &settings->urls) &&
+				 !match_option(argv, &i, "--cert-file", &settings->cert_file) &&
+				 !match_option(argv, &i, "--peer-secret-file", &settings->secret_file) &&
+				 !match_option(argv, &i, "--key-file", &settings->key_file) &&
+				 !match_option(argv, &i, "--trusted-ca-file", &settings->ca_file))
 		{
 			fprintf(stderr, "rusd_witness: unknown option or missing value: \"%s\"\n", argv[i]);
 			return false;
@@ -155,7 +155,9 @@ read_options(char **argv, Settings *settings)
 
 /* ---- certificates ---------------------------------------------------------------------------- */
 
-/* Makes the context anew if a file has changed.  If the new files are no good, the old context stays. */
+/*
+ * Rebuilds the TLS context if a file has changed.  Keeps the old one if the new files are invalid.
+ */
 static bool
 witness_load_certificates(Witness *witness)
 {
@@ -238,24 +240,24 @@ static int
 open_socket(const struct addrinfo *address)
 {
 	int on = 1;
-	int opened = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	if (opened < 0)
+	if (fd < 0)
 		return -1;
-	if (setsockopt(opened, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
 		(address->ai_family != AF_INET6 ||
-		 setsockopt(opened, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0) &&
-		bind(opened, address->ai_addr, address->ai_addrlen) == 0 && listen(opened, BACKLOG) == 0)
-		return opened;
+		 setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0) &&
+		bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0)
+		return fd;
 	on = errno;
-	close(opened);
+	close(fd);
 	errno = on;
 	return -1;
 }
 
 /* Listens on all addresses of a host.  "localhost" has one in each family, and one is enough. */
 static bool
-listen_at(Witness *witness, const char *url, size_t length)
+listen_on_url(Witness *witness, const char *url, size_t length)
 {
 	char host[256], port[8];
 	struct addrinfo *found = NULL;
@@ -272,13 +274,13 @@ listen_at(Witness *witness, const char *url, size_t length)
 				(int) length, url);
 		return false;
 	}
-	for (const struct addrinfo *at = found; at != NULL && witness->listener_count < LISTENERS_MAX;
-		 at = at->ai_next)
+	for (const struct addrinfo *cursor = found;
+		 cursor != NULL && witness->listener_count < LISTENERS_MAX; cursor = cursor->ai_next)
 	{
-		int opened = open_socket(at);
+		int fd = open_socket(cursor);
 
-		if (opened >= 0)
-			witness->listeners[witness->listener_count++] = (Listening){opened, has_tls};
+		if (fd >= 0)
+			witness->listeners[witness->listener_count++] = (ListenSocket){fd, has_tls};
 		else if (errno != EAFNOSUPPORT && errno != EADDRNOTAVAIL)
 			error = errno;
 	}
@@ -291,7 +293,7 @@ listen_at(Witness *witness, const char *url, size_t length)
 }
 
 static bool
-listen_at_all(Witness *witness)
+listen_on_all_urls(Witness *witness)
 {
 	const char *url = witness->settings.urls;
 
@@ -299,7 +301,7 @@ listen_at_all(Witness *witness)
 	{
 		size_t length = strcspn(url, ",");
 
-		if (!listen_at(witness, url, length))
+		if (!listen_on_url(witness, url, length))
 			return false;
 		if (url[length] == '\0')
 			return true;
@@ -310,28 +312,29 @@ listen_at_all(Witness *witness)
 /* ---- connections ----------------------------------------------------------------------------- */
 
 static void
-drop_client(Witness *witness, int place)
+drop_client(Witness *witness, int index)
 {
-	client_close(witness->clients[place]);
-	witness->clients[place] = witness->clients[--witness->client_count];
+	client_close(witness->clients[index]);
+	witness->clients[index] = witness->clients[--witness->client_count];
 }
 
-/* If there are too many, the connection that was idle for longest makes room. */
+/* At the connection limit, closes the connection that has been idle longest. */
 static void
-make_room(Witness *witness)
+evict_idle_client(Witness *witness)
 {
 	int oldest = 0;
 
 	if (witness->client_count < CLIENTS_MAX)
 		return;
 	for (int i = 1; i < witness->client_count; i++)
-		if (client_heard_ns(witness->clients[i]) < client_heard_ns(witness->clients[oldest]))
+		if (client_last_input_ns(witness->clients[i]) <
+			client_last_input_ns(witness->clients[oldest]))
 			oldest = i;
 	drop_client(witness, oldest);
 }
 
 static void
-accept_client(Witness *witness, const Listening *listener, uint64_t now_ns)
+accept_client(Witness *witness, const ListenSocket *listener, uint64_t now_ns)
 {
 	int socket = accept4(listener->socket, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	Client *client;
@@ -345,7 +348,7 @@ accept_client(Witness *witness, const Listening *listener, uint64_t now_ns)
 		return;
 	if (listener->has_tls)
 		(void) witness_load_certificates(witness);
-	make_room(witness);
+	evict_idle_client(witness);
 	client = client_open(socket, listener->has_tls ? witness->context : NULL, witness->directory,
 						 now_ns);
 	if (client != NULL)
@@ -353,25 +356,25 @@ accept_client(Witness *witness, const Listening *listener, uint64_t now_ns)
 }
 
 static void
-take_turn(Witness *witness)
+run_iteration(Witness *witness)
 {
-	struct pollfd waits[LISTENERS_MAX + CLIENTS_MAX];
+	struct pollfd fds[LISTENERS_MAX + CLIENTS_MAX];
 	int listeners = witness->listener_count;
 	int clients = witness->client_count;
 	uint64_t now_ns;
 
 	for (int i = 0; i < listeners; i++)
-		waits[i] = (struct pollfd){.fd = witness->listeners[i].socket, .events = POLLIN};
+		fds[i] = (struct pollfd){.fd = witness->listeners[i].socket, .events = POLLIN};
 	for (int i = 0; i < clients; i++)
-		waits[listeners + i] = client_waits(witness->clients[i]);
-	(void) poll(waits, (nfds_t) listeners + (nfds_t) clients, LOOK_MS);
+		fds[listeners + i] = client_pollfd(witness->clients[i]);
+	(void) poll(fds, (nfds_t) listeners + (nfds_t) clients, POLL_INTERVAL_MS);
 	now_ns = clock_os.monotonic_ns(&clock_os);
-	/* From the end, because the last one takes the place of one that is dropped. */
+	/* Iterate backwards, because drop_client() moves the last client into the gap. */
 	for (int i = clients - 1; i >= 0; i--)
 		if (!client_serve(witness->clients[i], now_ns))
 			drop_client(witness, i);
 	for (int i = 0; i < listeners; i++)
-		if ((waits[i].revents & POLLIN) != 0)
+		if ((fds[i].revents & POLLIN) != 0)
 			accept_client(witness, &witness->listeners[i], now_ns);
 }
 
@@ -453,12 +456,12 @@ main(int argc, char **argv)
 				witness.settings.data_dir, strerror(errno));
 		return 1;
 	}
-	if (!listen_at_all(&witness))
+	if (!listen_on_all_urls(&witness))
 		return 1;
 	fprintf(stderr, "rusd_witness: storing votes in %s, listening on %s\n",
 			witness.settings.data_dir, witness.settings.urls);
 	if (!witness.settings.no_sandbox && !witness_confine(&witness))
 		return 1;
 	for (;;)
-		take_turn(&witness);
+		run_iteration(&witness);
 }

@@ -1,9 +1,9 @@
 /*
  * serve.c
- *	  A connection of a member: HTTP/2 by net/, and two kinds of requests.
+ *	  Serves a member's connection: HTTP/2 through net/, with two request types.
  *
- * Each request is answered from the directory at once, so memory does not grow with the number of
- * clusters.  A disk that hangs keeps all of them waiting.  Then the witness counts as away for all.
+ * Each request is served synchronously from the data directory, so memory does not grow with the
+ * number of clusters.  A stalled disk makes the witness unreachable for all of them.
  *
  * src/bin/rusd_witness/serve.c
  */
@@ -18,9 +18,9 @@
 #include "serve.h"
 
 #define NS_PER_S UINT64_C(1000000000)
-/* A member has so much time to make the connection secure. */
-#define HANDSHAKE_NS (10 * NS_PER_S)
-/* What net/ may take for a connection: far more than some requests of half a kilobyte need. */
+/* Timeout of the TLS handshake. */
+#define HANDSHAKE_TIMEOUT_NS (10 * NS_PER_S)
+/* Memory limit of net/ per connection, ample for a few requests of 512 bytes. */
 #define MEMORY_MAX ((size_t) 256 * 1024)
 #define GRPC_INTERNAL 13
 #define GRPC_UNIMPLEMENTED 12
@@ -28,11 +28,11 @@
 struct Client
 {
 	MemoryBudget budget; /* must be first: a MemoryBudget * is cast to a Client * */
-	size_t taken;
+	size_t memory_used;
 	Stream stream;
-	bool is_secure; /* the handshake is over, or there is none */
+	bool is_established; /* the handshake is complete, or there is none */
 	uint64_t opened_ns;
-	uint64_t heard_ns;
+	uint64_t last_input_ns;
 	NetSession *net;
 	int directory;
 	uint8_t output[4096];
@@ -47,21 +47,21 @@ client_take_memory(MemoryBudget *budget, size_t bytes)
 {
 	Client *client = (Client *) budget;
 
-	if (bytes > MEMORY_MAX - client->taken)
+	if (bytes > MEMORY_MAX - client->memory_used)
 		return false;
-	client->taken += bytes;
+	client->memory_used += bytes;
 	return true;
 }
 
 static void
 client_give_memory(MemoryBudget *budget, size_t bytes)
 {
-	((Client *) budget)->taken -= bytes;
+	((Client *) budget)->memory_used -= bytes;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* All methods have the same answer if the request is not one of a member. */
+/* Unknown methods get no error of their own: handle_request() rejects them all alike. */
 static const char *
 no_unknown_method(void *arg, const char *path, char *buffer, size_t size)
 {
@@ -73,7 +73,7 @@ no_unknown_method(void *arg, const char *path, char *buffer, size_t size)
 }
 
 static void
-answer(const Client *client, NetCall *call)
+handle_request(const Client *client, NetCall *call)
 {
 	uint8_t message[WITNESS_MESSAGE_MAX];
 	WitnessRequest request;
@@ -99,19 +99,19 @@ answer(const Client *client, NetCall *call)
 }
 
 static void
-client_take_events(Client *client)
+handle_events(Client *client)
 {
 	NetEvent event;
 
 	while (net_session_next(client->net, &event))
 		if (event.kind == NET_CALL)
-			answer(client, event.call);
+			handle_request(client, event.call);
 }
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
 static bool
-begin_talk(Client *client, uint64_t now_ns)
+start_http2(Client *client, uint64_t now_ns)
 {
 	const NetLimits limits = {.message_max = WITNESS_MESSAGE_MAX,
 							  .streams_max = 16,
@@ -122,7 +122,7 @@ begin_talk(Client *client, uint64_t now_ns)
 							  .header_list_max = 16 * 1024};
 	const NetMethods methods = {.unknown_method = no_unknown_method};
 
-	client->is_secure = true;
+	client->is_established = true;
 	return net_session_create(&limits, &methods, &client->budget, now_ns, &client->net) == RUSD_OK;
 }
 
@@ -139,10 +139,10 @@ client_open(int socket, TlsContext *context, int directory, uint64_t now_ns)
 	}
 	client->budget = (MemoryBudget){.take = client_take_memory, .give = client_give_memory};
 	client->directory = directory;
-	client->opened_ns = client->heard_ns = now_ns;
+	client->opened_ns = client->last_input_ns = now_ns;
 	stream_plain(&client->stream, socket);
 	if (context == NULL)
-		is_open = begin_talk(client, now_ns);
+		is_open = start_http2(client, now_ns);
 	else
 		is_open = tls_accept(&client->stream, context, socket, "", 0) == RUSD_OK;
 	if (is_open)
@@ -169,29 +169,29 @@ client_close(Client *client)
 }
 
 uint64_t
-client_heard_ns(const Client *client)
+client_last_input_ns(const Client *client)
 {
-	return client->heard_ns;
+	return client->last_input_ns;
 }
 
 static short
-events_for(int waits)
+to_poll_events(int waits)
 {
 	return (short) (((waits & STREAM_READABLE) != 0 ? POLLIN : 0) |
 					((waits & STREAM_WRITABLE) != 0 ? POLLOUT : 0));
 }
 
 struct pollfd
-client_waits(const Client *client)
+client_pollfd(const Client *client)
 {
-	bool writes = client->output_begin < client->output_end;
+	bool has_output = client->output_begin < client->output_end;
 
-	return (struct pollfd){
-		.fd = client->stream.socket,
-		.events = events_for(writes ? client->stream.write_waits : client->stream.read_waits)};
+	return (struct pollfd){.fd = client->stream.socket,
+						   .events = to_poll_events(has_output ? client->stream.write_waits
+															   : client->stream.read_waits)};
 }
 
-/* Returns false if the connection is lost.  What the socket does not take stays in `output`. */
+/* Returns false if the connection is lost.  Unsent bytes stay in `output`. */
 static bool
 write_output(Client *client)
 {
@@ -204,7 +204,7 @@ write_output(Client *client)
 			client->output_begin = 0;
 			client->output_end =
 				net_session_send(client->net, client->output, sizeof(client->output));
-			client_take_events(client);
+			handle_events(client);
 			if (client->output_end == 0)
 				return true;
 		}
@@ -216,7 +216,7 @@ write_output(Client *client)
 	}
 }
 
-/* A member that does not read its answers is not heard. */
+/* Backpressure: reads nothing while output is pending. */
 static bool
 client_read_input(Client *client, uint64_t now_ns)
 {
@@ -229,13 +229,13 @@ client_read_input(Client *client, uint64_t now_ns)
 			return errno == EAGAIN || errno == EINTR;
 		if (length == 0)
 			return false;
-		client->heard_ns = now_ns;
+		client->last_input_ns = now_ns;
 		if (net_session_receive(client->net, input, (size_t) length, now_ns) != RUSD_OK)
 		{
 			(void) write_output(client);
 			return false;
 		}
-		client_take_events(client);
+		handle_events(client);
 		if (!write_output(client))
 			return false;
 	}
@@ -245,15 +245,15 @@ client_read_input(Client *client, uint64_t now_ns)
 bool
 client_serve(Client *client, uint64_t now_ns)
 {
-	if (!client->is_secure)
+	if (!client->is_established)
 	{
 		Status status = stream_handshake(&client->stream);
 
 		if (status == RUSD_AGAIN)
-			return now_ns < client->opened_ns + HANDSHAKE_NS;
+			return now_ns < client->opened_ns + HANDSHAKE_TIMEOUT_NS;
 		if (status == RUSD_INVALID)
 			fprintf(stderr, "rusd_witness: a connection was refused: %s\n", client->stream.error);
-		if (status != RUSD_OK || !begin_talk(client, now_ns))
+		if (status != RUSD_OK || !start_http2(client, now_ns))
 			return false;
 	}
 	(void) net_session_timers(client->net, now_ns);

@@ -1,6 +1,6 @@
 /*
  * serve.h
- *	  A connection of a member to rusd_witness.
+ *	  A member's connection to rusd_witness.
  *
  * src/bin/rusd_witness/serve.h
  */
@@ -14,19 +14,19 @@
 typedef struct Client Client;
 
 /*
- * Takes over the socket, which must not block.  `context` is NULL for a connection without TLS.
- * Returns NULL if there is no memory, and has closed the socket then.
+ * Takes ownership of the nonblocking socket, even on failure.  `context` is NULL for a connection
+ * without TLS.  Returns NULL if out of memory.
  */
 extern Client *client_open(int socket, TlsContext *context, int directory, uint64_t now_ns);
 extern void client_close(Client *client);
 /* What to wait for before the next client_serve(). */
-extern struct pollfd client_waits(const Client *client);
+extern struct pollfd client_pollfd(const Client *client);
 /*
- * Reads, answers and writes, as far as the socket allows.  Call it at least once a second, too.  Returns
- * false if the connection is over, and must be closed.
+ * Reads, serves and writes until the socket would block.  Must also be called at least once per
+ * second.  Returns false if the connection has ended and must be closed.
  */
 extern bool client_serve(Client *client, uint64_t now_ns);
-/* When this member has sent something last. */
-extern uint64_t client_heard_ns(const Client *client);
+/* Returns the time of the last input from the member. */
+extern uint64_t client_last_input_ns(const Client *client);
 
 #endif /* SERVE_H */

@@ -1,6 +1,6 @@
 /*
  * activity.c
- *	  activity: shows what the processes and connections of a member do. cancel: ends one of them.
+ *	  The commands activity, cancel and terminate: list and end connections and requests.
  *
  * src/bin/rusdctl/activity.c
  */
@@ -13,21 +13,21 @@
 #include "admin.pb-c.h"
 #include "ctl.h"
 
-/* Totals, until take_rates() replaces them by amounts per second. */
-typedef struct Amounts
+/* Totals, until compute_rates() converts them to rates per second. */
+typedef struct Counters
 {
 	uint64_t requests;
 	uint64_t received; /* bytes */
 	uint64_t sent;
 	uint64_t held; /* ms */
-} Amounts;
+} Counters;
 
 typedef struct Line
 {
 	const char *member;
 	const Rusdpb__ActivityConnection *connection;
-	const Rusdpb__ActivityCall *call; /* is NULL if the client waits for nothing */
-	Amounts amounts;
+	const Rusdpb__ActivityCall *call; /* NULL if no call is in progress */
+	Counters counters;
 } Line;
 
 typedef struct Lines
@@ -36,28 +36,28 @@ typedef struct Lines
 	size_t count;
 } Lines;
 
-/* ==== what connections had done a second ago ==== */
+/* ==== rates ==== */
 
 #define NS_PER_SECOND 1e9
 
-/* The names of connections (rpc/connection.h) are shorter than this. */
+/* Connection IDs (rpc/connection.h) are shorter than this. */
 #define ID_BYTES 64
 
-typedef struct Seen
+typedef struct Sample
 {
 	char id[ID_BYTES];
-	Amounts amounts;
-} Seen;
+	Counters counters;
+} Sample;
 
-/* The connections of the previous answers, sorted by id.  ctl_release() does not free them. */
-static Seen *seen;
-static size_t seen_count;
-static int64_t seen_at;
+/* The previous sample of each connection, sorted by ID.  ctl_release() does not free these. */
+static Sample *samples;
+static size_t sample_count;
+static int64_t sampled_at;
 
 static int
 compare_ids(const void *a, const void *b)
 {
-	return strcmp(((const Seen *) a)->id, ((const Seen *) b)->id);
+	return strcmp(((const Sample *) a)->id, ((const Sample *) b)->id);
 }
 
 static uint64_t
@@ -66,63 +66,63 @@ rate(uint64_t now, uint64_t before, double seconds)
 	return now > before ? (uint64_t) ((double) (now - before) / seconds + 0.5) : 0;
 }
 
-/* Replaces totals by amounts per second since the previous call.  They are 0 in the first call. */
+/* Replaces totals with rates per second since the previous call.  The first call yields 0. */
 static void
-take_rates(Lines *lines)
+compute_rates(Lines *lines)
 {
 	int64_t now = client_now();
-	double seconds = (double) (now - seen_at) / NS_PER_SECOND;
-	Seen *next = calloc(lines->count + 1, sizeof(*next));
+	double seconds = (double) (now - sampled_at) / NS_PER_SECOND;
+	Sample *next = calloc(lines->count + 1, sizeof(*next));
 
 	if (next == NULL)
 		ctl_fail(EXIT_ERROR, "out of memory");
 	for (size_t i = 0; i < lines->count; i++)
 	{
 		Line *line = &lines->items[i];
-		Amounts before = {0};
-		const Seen *found;
+		Counters before = {0};
+		const Sample *found;
 
 		(void) snprintf(next[i].id, sizeof(next[i].id), "%s", line->connection->id);
-		next[i].amounts = line->amounts;
-		found =
-			seen_count > 0 ? bsearch(&next[i], seen, seen_count, sizeof(*seen), compare_ids) : NULL;
+		next[i].counters = line->counters;
+		found = sample_count > 0
+					? bsearch(&next[i], samples, sample_count, sizeof(*samples), compare_ids)
+					: NULL;
 		/*
-		 * If a connection was opened after the previous answers, its amounts began at 0.  An older
-		 * connection may have been missing in the previous answers.  Then its rate is not known, and
-		 * is shown as 0.
+		 * A connection opened since the previous sample started at 0.  If an older one was missing
+		 * from that sample, its rate is unknown and shown as 0.
 		 */
 		if (found != NULL)
-			before = found->amounts;
-		else if (seen_at == 0 || (double) line->connection->age_ms / 1000 > seconds)
-			before = line->amounts;
-		line->amounts = (Amounts){rate(line->amounts.requests, before.requests, seconds),
-								  rate(line->amounts.received, before.received, seconds),
-								  rate(line->amounts.sent, before.sent, seconds),
-								  rate(line->amounts.held, before.held, seconds)};
+			before = found->counters;
+		else if (sampled_at == 0 || (double) line->connection->age_ms / 1000 > seconds)
+			before = line->counters;
+		line->counters = (Counters){rate(line->counters.requests, before.requests, seconds),
+									rate(line->counters.received, before.received, seconds),
+									rate(line->counters.sent, before.sent, seconds),
+									rate(line->counters.held, before.held, seconds)};
 	}
 	qsort(next, lines->count, sizeof(*next), compare_ids);
-	free(seen);
-	seen = next;
-	seen_count = lines->count;
-	seen_at = now;
+	free(samples);
+	samples = next;
+	sample_count = lines->count;
+	sampled_at = now;
 }
 
 /* ==== activity ==== */
 
-#define FOLLOW_MS 1000
+#define REFRESH_MS 1000
 
 static struct
 {
 	const char *sort;
-	bool each_request;
+	bool per_request;
 	bool follow;
-} asked = {.sort = "age"};
+} options = {.sort = "age"};
 
-Flag activity_flags[] = {{"follow", FLAG_BOOL, &asked.follow,
+Flag activity_flags[] = {{"follow", FLAG_BOOL, &options.follow,
 						  "refresh every second, showing requests and bytes per second"},
-						 {"requests", FLAG_BOOL, &asked.each_request,
+						 {"requests", FLAG_BOOL, &options.per_request,
 						  "show one line per request instead of per connection"},
-						 {"sort", FLAG_TEXT, &asked.sort,
+						 {"sort", FLAG_TEXT, &options.sort,
 						  "sort by age (longest-running request), requests, received, sent, held, "
 						  "watches, leases or client",
 						  "age"},
@@ -130,10 +130,7 @@ Flag activity_flags[] = {{"follow", FLAG_BOOL, &asked.follow,
 
 /* ---- lines ---- */
 
-/*
- * Returns true if the client waits for an answer.  A client that has a stream of news, such as a
- * watch, does not wait for an answer.
- */
+/* Is the client waiting for a response?  An idle event stream, such as a watch, does not count. */
 static bool
 is_awaited(const Rusdpb__ActivityCall *call)
 {
@@ -142,42 +139,39 @@ is_awaited(const Rusdpb__ActivityCall *call)
 
 /* Makes a line for each connection, or with --requests for each request. */
 static Lines
-make_lines(const Answers *answers)
+make_lines(const Answers *responses)
 {
 	Lines lines = {.count = 0};
-	size_t room = 1;
+	size_t capacity = 1;
 
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__ActivityResponse *reply = (const void *) answers->replies[i];
+		const Rusdpb__ActivityResponse *reply = (const void *) responses->replies[i];
 
 		for (size_t k = 0; reply != NULL && k < reply->n_connections; k++)
-			room += Max(reply->connections[k]->n_calls, 1);
+			capacity += Max(reply->connections[k]->n_calls, 1);
 	}
-	lines.items = ctl_alloc(room * sizeof(*lines.items));
-	for (size_t i = 0; i < answers->count; i++)
+	lines.items = ctl_alloc(capacity * sizeof(*lines.items));
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__ActivityResponse *reply = (const void *) answers->replies[i];
+		const Rusdpb__ActivityResponse *reply = (const void *) responses->replies[i];
 
 		for (size_t k = 0; reply != NULL && k < reply->n_connections; k++)
 		{
 			const Rusdpb__ActivityConnection *c = reply->connections[k];
 			Line line = {.member = reply->member,
 						 .connection = c,
-						 .amounts = {c->requests, c->received_bytes, c->sent_bytes, c->held_ms}};
+						 .counters = {c->requests, c->received_bytes, c->sent_bytes, c->held_ms}};
 			size_t oldest = 0;
 
-			for (size_t n = 0; asked.each_request && n < c->n_calls; n++)
+			for (size_t n = 0; options.per_request && n < c->n_calls; n++)
 			{
 				line.call = c->calls[n];
 				lines.items[lines.count++] = line;
 			}
-			if (asked.each_request)
+			if (options.per_request)
 				continue;
-			/*
-			 * The most interesting request is the oldest one that waits for an answer, or else the
-			 * oldest stream of news.
-			 */
+			/* Show the oldest request that awaits a response, or else the oldest event stream. */
 			while (oldest < c->n_calls && !is_awaited(c->calls[oldest]))
 				oldest++;
 			if (c->n_calls > 0)
@@ -190,31 +184,28 @@ make_lines(const Answers *answers)
 
 /* ---- order ---- */
 
-static const char *const orders[] = {"age",  "requests", "received", "sent",
-									 "held", "watches",  "leases",   "client"};
-static size_t order;
+static const char *const sort_keys[] = {"age",  "requests", "received", "sent",
+										"held", "watches",  "leases",   "client"};
+static size_t sort_key;
 
 static uint64_t
-weight(const Line *line)
+sort_weight(const Line *line)
 {
-	switch (order)
+	switch (sort_key)
 	{
 		case 0:
-			/*
-			 * Requests that wait for an answer come first.  Streams of news follow, and then
-			 * connections without a request.
-			 */
+			/* Pending requests first, then event streams, then idle connections. */
 			if (line->call == NULL)
 				return 0;
 			return line->call->age_ms + 1 + (is_awaited(line->call) ? UINT64_C(1) << 62 : 0);
 		case 1:
-			return line->amounts.requests;
+			return line->counters.requests;
 		case 2:
-			return line->amounts.received;
+			return line->counters.received;
 		case 3:
-			return line->amounts.sent;
+			return line->counters.sent;
 		case 4:
-			return line->amounts.held;
+			return line->counters.held;
 		case 5:
 			return line->connection->watches;
 		case 6:
@@ -228,7 +219,7 @@ static int
 compare_lines(const void *a, const void *b)
 {
 	const Line *first = a, *second = b;
-	uint64_t one = weight(first), other = weight(second);
+	uint64_t one = sort_weight(first), other = sort_weight(second);
 
 	if (one != other)
 		return one > other ? -1 : 1;
@@ -238,24 +229,24 @@ compare_lines(const void *a, const void *b)
 /* ---- the table ---- */
 
 static const char *
-age(uint64_t ms)
+format_age(uint64_t ms)
 {
-	/* After 10 seconds, parts of a second do not matter any more. */
+	/* From 10 seconds on, omit fractions of a second. */
 	return go_duration((int64_t) (ms < 10000 ? ms : ms / 1000 * 1000) * NS_PER_MS);
 }
 
 static const char *
-keys_of(const Rusdpb__ActivityCall *call)
+format_keys(const Rusdpb__ActivityCall *call)
 {
-	const char *which = strcmp(call->scope, "prefix") == 0  ? " (prefix)"
-						: strcmp(call->scope, "range") == 0 ? " (and on)"
-															: "";
+	const char *suffix = strcmp(call->scope, "prefix") == 0  ? " (prefix)"
+						 : strcmp(call->scope, "range") == 0 ? " (and on)"
+															 : "";
 	size_t shown = strlen(call->key);
 
 	/* The server writes some bytes as \xNN. */
 	for (const char *at = call->key; (at = strchr(at, '\\')) != NULL; at++)
 		shown -= Min(shown, 3);
-	return ctl_printf("%s%s%s", call->key, call->key_bytes > shown ? "..." : "", which);
+	return ctl_printf("%s%s%s", call->key, call->key_bytes > shown ? "..." : "", suffix);
 }
 
 static void
@@ -268,10 +259,10 @@ print_lines(const Lines *lines)
 								"REQUEST",
 								"SINCE",
 								"WAITS FOR",
-								asked.follow ? "REQUESTS/S" : "REQUESTS",
-								asked.follow ? "RECEIVED/S" : "RECEIVED",
-								asked.follow ? "SENT/S" : "SENT",
-								asked.follow ? "HELD/S" : "HELD",
+								options.follow ? "REQUESTS/S" : "REQUESTS",
+								options.follow ? "RECEIVED/S" : "RECEIVED",
+								options.follow ? "SENT/S" : "SENT",
+								options.follow ? "HELD/S" : "HELD",
 								"WATCHES",
 								"LEASES",
 								"ID",
@@ -288,19 +279,19 @@ print_lines(const Lines *lines)
 								   c->address,
 								   c->user,
 								   c->program,
-								   !asked.each_request && c->n_calls > 1
+								   !options.per_request && c->n_calls > 1
 									   ? ctl_printf("%s +%zu", method, c->n_calls - 1)
 									   : method,
-								   age(call != NULL ? call->age_ms : c->wait_ms),
+								   format_age(call != NULL ? call->age_ms : c->wait_ms),
 								   call != NULL ? call->waits_for : c->wait_event,
-								   decimal(line->amounts.requests),
-								   human_bytes(line->amounts.received),
-								   human_bytes(line->amounts.sent),
-								   age(line->amounts.held),
+								   decimal(line->counters.requests),
+								   human_bytes(line->counters.received),
+								   human_bytes(line->counters.sent),
+								   format_age(line->counters.held),
 								   decimal(c->watches),
 								   decimal(c->leases),
 								   call != NULL ? call->id : c->id,
-								   call != NULL ? keys_of(call) : ""};
+								   call != NULL ? format_keys(call) : ""};
 
 		table_add(&table, row);
 	}
@@ -308,38 +299,39 @@ print_lines(const Lines *lines)
 }
 
 static const char *
-amount(const Rusdpb__ActivityWork *work, uint64_t number)
+format_amount(const Rusdpb__ActivityWork *work, uint64_t number)
 {
 	if (strcmp(work->unit, "bytes") == 0)
 		return human_bytes(number);
 	return ctl_printf("%" PRIu64 " %s", number, work->unit);
 }
 
-/* Prints the progress of work that takes long, if there is any. */
+/* Prints the progress of long-running tasks, if any. */
 static void
-print_works(const Answers *answers)
+print_tasks(const Answers *responses)
 {
 	static const char *const head[] = {"MEMBER", "WORK", "SINCE", "DONE", "OF", "PERCENT"};
 	Table table = table_begin(head, lengthof(head));
 
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__ActivityResponse *reply = (const void *) answers->replies[i];
+		const Rusdpb__ActivityResponse *reply = (const void *) responses->replies[i];
 
 		for (size_t k = 0; reply != NULL && k < reply->n_works; k++)
 		{
 			const Rusdpb__ActivityWork *work = reply->works[k];
-			uint64_t all = work->all;
+			uint64_t total = work->all;
 			const char *const row[] = {
 				reply->member,
 				work->member_id != 0
 					? ctl_printf("%s (member %s)", work->name, hex_id(work->member_id))
 					: work->name,
-				age(work->age_ms),
-				amount(work, work->done),
-				all > 0 ? amount(work, all) : "",
-				all > 0 ? ctl_printf("%.0f%%", 100.0 * (double) Min(work->done, all) / (double) all)
-						: ""};
+				format_age(work->age_ms),
+				format_amount(work, work->done),
+				total > 0 ? format_amount(work, total) : "",
+				total > 0
+					? ctl_printf("%.0f%%", 100.0 * (double) Min(work->done, total) / (double) total)
+					: ""};
 
 			table_add(&table, row);
 		}
@@ -388,15 +380,15 @@ activity_print_fields(const Lines *lines)
 /* ---- the command ---- */
 
 static void
-activity_show(const Answers *answers)
+activity_show(const Answers *responses)
 {
 	Lines lines;
 
-	if (print_answers_encoded(answers, "Activity"))
+	if (print_answers_encoded(responses, "Activity"))
 		return;
-	lines = make_lines(answers);
-	if (asked.follow)
-		take_rates(&lines);
+	lines = make_lines(responses);
+	if (options.follow)
+		compute_rates(&lines);
 	qsort(lines.items, lines.count, sizeof(*lines.items), compare_lines);
 	if (ctl.format == OUTPUT_FIELDS)
 	{
@@ -404,27 +396,27 @@ activity_show(const Answers *answers)
 		return;
 	}
 	print_lines(&lines);
-	print_works(answers);
+	print_tasks(responses);
 }
 
-/* Asks again each second, until an interrupt comes. */
+/* Refreshes every second until interrupted. */
 static void
 activity_follow(MemberLink *members, size_t count)
 {
 	const Rusdpb__ActivityRequest request = RUSDPB__ACTIVITY_REQUEST__INIT;
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-	bool is_screen = isatty(STDOUT_FILENO) && ctl.format != OUTPUT_JSON;
+	bool is_terminal = isatty(STDOUT_FILENO) && ctl.format != OUTPUT_JSON;
 
-	while (poll(&interrupt, 1, FOLLOW_MS) == 0)
+	while (poll(&interrupt, 1, REFRESH_MS) == 0)
 	{
 		const void *mark = ctl_mark();
-		Answers answers = ask_members(members, count, &activity_method, &request.base);
+		Answers responses = ask_members(members, count, &activity_method, &request.base);
 
 		/* Clears the screen, and makes the terminal cut long lines at its edge. */
-		fputs(is_screen ? "\033[H\033[J\033[?7l" : "\n", stdout);
-		activity_show(&answers);
-		fputs(is_screen ? "\033[?7h" : "", stdout);
-		complain_of_members(&answers);
+		fputs(is_terminal ? "\033[H\033[J\033[?7l" : "\n", stdout);
+		activity_show(&responses);
+		fputs(is_terminal ? "\033[?7h" : "", stdout);
+		complain_of_members(&responses);
 		if (fflush(stdout) != 0)
 			return;
 		ctl_release(mark);
@@ -437,25 +429,25 @@ run_activity(int argc, char **argv)
 	const Rusdpb__ActivityRequest request = RUSDPB__ACTIVITY_REQUEST__INIT;
 	MemberLink *members;
 	size_t count;
-	Answers answers;
+	Answers responses;
 
 	(void) argv;
 	if (argc != 0)
 		ctl_fail(EXIT_BAD_ARGS, "activity takes no arguments");
-	while (order < lengthof(orders) && strcmp(asked.sort, orders[order]) != 0)
-		order++;
-	if (order == lengthof(orders))
+	while (sort_key < lengthof(sort_keys) && strcmp(options.sort, sort_keys[sort_key]) != 0)
+		sort_key++;
+	if (sort_key == lengthof(sort_keys))
 		ctl_fail(EXIT_BAD_ARGS, "invalid --sort: expected age, requests, received, sent, held, "
 								"watches, leases or client");
 	members = all_members(&count);
-	answers = ask_members(members, count, &activity_method, &request.base);
-	expect_reply(&answers);
-	activity_show(&answers);
-	complain_of_members(&answers);
-	if (asked.follow)
+	responses = ask_members(members, count, &activity_method, &request.base);
+	expect_reply(&responses);
+	activity_show(&responses);
+	complain_of_members(&responses);
+	if (options.follow)
 		activity_follow(members, count);
 	close_members(members, count);
-	return answers.failed ? EXIT_ERROR : 0;
+	return responses.failed ? EXIT_ERROR : 0;
 }
 
 /* ==== cancel ==== */
@@ -467,9 +459,9 @@ is_not_found(const char *error)
 	return strstr(error, "code = NotFound") != NULL;
 }
 
-/* Asks one member after the other, because an ID does not say which member has it. */
+/* Tries each member in turn, because an ID does not identify its member. */
 static int
-end_all(int argc, char **argv, const RpcMethod *method, const char *done)
+end_by_ids(int argc, char **argv, const RpcMethod *method, const char *done)
 {
 	Rusdpb__EndRequest *requests;
 	const char **reasons;
@@ -514,11 +506,11 @@ end_all(int argc, char **argv, const RpcMethod *method, const char *done)
 int
 run_cancel(int argc, char **argv)
 {
-	return end_all(argc, argv, &cancel_method, "cancelled");
+	return end_by_ids(argc, argv, &cancel_method, "cancelled");
 }
 
 int
 run_terminate(int argc, char **argv)
 {
-	return end_all(argc, argv, &terminate_method, "terminated");
+	return end_by_ids(argc, argv, &terminate_method, "terminated");
 }

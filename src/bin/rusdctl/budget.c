@@ -1,6 +1,6 @@
 /*
  * budget.c
- *	  The commands about budgets: how much a user or a prefix may have.
+ *	  The budget commands: quotas and rate limits of users and prefixes.
  *
  * src/bin/rusdctl/budget.c
  */
@@ -24,17 +24,17 @@ static Flag set_flags[] = {
 
 /* ---- set, remove ---- */
 
-/* What the arguments "user NAME" or "prefix PREFIX" name.  The other one is empty. */
-typedef struct Named
+/* Parsed from "user NAME" or "prefix PREFIX".  The unused field is empty. */
+typedef struct BudgetOwner
 {
 	char *user;
 	ProtobufCBinaryData prefix;
-} Named;
+} BudgetOwner;
 
-static Named
-named_by(int argc, char **argv, const char *command)
+static BudgetOwner
+parse_owner(int argc, char **argv, const char *command)
 {
-	static char nobody[1];
+	static char no_user[1];
 	bool is_user = argc == 2 && strcmp(argv[0], "user") == 0;
 
 	if (argc != 2 || *argv[1] == '\0' || (!is_user && strcmp(argv[0], "prefix") != 0))
@@ -44,13 +44,13 @@ named_by(int argc, char **argv, const char *command)
 			"arguments",
 			command);
 	if (is_user)
-		return (Named){.user = argv[1]};
-	return (Named){.user = nobody, .prefix = {strlen(argv[1]), (uint8_t *) argv[1]}};
+		return (BudgetOwner){.user = argv[1]};
+	return (BudgetOwner){.user = no_user, .prefix = {strlen(argv[1]), (uint8_t *) argv[1]}};
 }
 
 /* Returns 0 if the flag was not given. */
 static uint64_t
-take_limit(const char *flag, const char *text)
+parse_limit(const char *flag, const char *text)
 {
 	int64_t limit;
 
@@ -67,7 +67,7 @@ take_limit(const char *flag, const char *text)
 }
 
 static int
-tell_budget(const void *reply, char **argv, const char *done)
+print_budget_change(const void *reply, char **argv, const char *done)
 {
 	bool is_user = strcmp(argv[0], "user") == 0;
 
@@ -102,30 +102,30 @@ static int
 run_budget_set(int argc, char **argv)
 {
 	Rusdpb__BudgetSetRequest request = RUSDPB__BUDGET_SET_REQUEST__INIT;
-	Named named = named_by(argc, argv, "set");
+	BudgetOwner owner = parse_owner(argc, argv, "set");
 	const void *reply;
 
-	request.user = named.user;
-	request.prefix = named.prefix;
-	request.bytes = take_limit("bytes", bytes_text);
-	request.writes = take_limit("writes", writes_text);
-	request.watches = take_limit("watches", watches_text);
-	request.connections = take_limit("connections", connections_text);
+	request.user = owner.user;
+	request.prefix = owner.prefix;
+	request.bytes = parse_limit("bytes", bytes_text);
+	request.writes = parse_limit("writes", writes_text);
+	request.watches = parse_limit("watches", watches_text);
+	request.connections = parse_limit("connections", connections_text);
 	reply = ctl_call(&budget_set_method, &request.base);
-	if (*named.user != '\0')
-		warn_if_exempt(named.user);
-	return tell_budget(reply, argv, "updated");
+	if (*owner.user != '\0')
+		warn_if_exempt(owner.user);
+	return print_budget_change(reply, argv, "updated");
 }
 
 static int
 run_budget_remove(int argc, char **argv)
 {
 	Rusdpb__BudgetRemoveRequest request = RUSDPB__BUDGET_REMOVE_REQUEST__INIT;
-	Named named = named_by(argc, argv, "remove");
+	BudgetOwner owner = parse_owner(argc, argv, "remove");
 
-	request.user = named.user;
-	request.prefix = named.prefix;
-	return tell_budget(ctl_call(&budget_remove_method, &request.base), argv, "removed");
+	request.user = owner.user;
+	request.prefix = owner.prefix;
+	return print_budget_change(ctl_call(&budget_remove_method, &request.base), argv, "removed");
 }
 
 /* ---- list ---- */

@@ -1,6 +1,6 @@
 /*
  * follow.c
- *	  follow: lets a new cluster follow an old one, and take its place.
+ *	  follow: live migration, which replicates an old cluster to a new one and then cuts over.
  *
  * src/bin/rusdctl/follow.c
  */
@@ -14,150 +14,146 @@
 #include "follow.h"
 
 /*
- * The command copies a snapshot of the old cluster, and then the changes that a watch reports.  A
- * watch does not report leases, users and compactions.  So the command asks for those from time to
- * time, and again at the switch.
+ * The command copies a snapshot of the old cluster, then the changes that a watch reports.  Watches
+ * do not report leases, users or compactions, so it polls those periodically and at the switch.
  *
- * Every revision has at least one change, so the changes show how far the new cluster has come.
- * The command never asks for the progress of a watch: versions of etcd before 3.5.8 may answer before
- * they send the changes that the answer covers.
+ * Every revision has at least one change, so the changes alone show how far replication has come.
+ * Watch progress requests are not used: etcd before 3.5.8 may respond before it has sent the
+ * changes that the response covers.
  */
 
-/* A change waits for this time, so that later changes can be sent together with it. */
-#define GATHER_NS (2 * NS_PER_MS)
-#define LOOK_NS (10 * NS_PER_S)
-/*
- * After each answer with the leases of the old cluster, the command waits before it asks again.  It
- * waits LOOK_PART times as long as the answer took, but at least a second.
- */
-#define LOOK_PART 20
-#define TELL_NS (30 * NS_PER_S)
+/* A change waits this long to be batched with later ones. */
+#define BATCH_DELAY_NS (2 * NS_PER_MS)
+#define POLL_INTERVAL_NS (10 * NS_PER_S)
+/* Between lease polls, wait this many times the duration of the last one, and at least a second. */
+#define LEASE_POLL_FACTOR 20
+#define REPORT_INTERVAL_NS (30 * NS_PER_S)
 /* Each connection is verified, so a standby tries all endpoints at most this often. */
-#define ROUND_NS (500 * NS_PER_MS)
+#define RECONNECT_INTERVAL_NS (500 * NS_PER_MS)
 
 static struct
 {
 	const char *from, *cacert, *cert, *key, *directory, *stop_command;
-	bool is_switch, is_lost, is_unchecked;
-} asked = {.cacert = "", .cert = "", .key = "", .directory = "."};
+	bool is_switch, is_lost, skips_hash_check;
+} options = {.cacert = "", .cert = "", .key = "", .directory = "."};
 
 Flag follow_flags[] = {
-	{"from", FLAG_LIST, &asked.from, "endpoints of the old cluster, comma-separated"},
-	{"from-cacert", FLAG_TEXT, &asked.cacert, "CA bundle for verifying the old cluster",
+	{"from", FLAG_LIST, &options.from, "endpoints of the old cluster, comma-separated"},
+	{"from-cacert", FLAG_TEXT, &options.cacert, "CA bundle for verifying the old cluster",
 	 "--cacert"},
-	{"from-cert", FLAG_TEXT, &asked.cert,
+	{"from-cert", FLAG_TEXT, &options.cert,
 	 "client certificate for the old cluster; requires --from-key", "--cert"},
-	{"from-key", FLAG_TEXT, &asked.key, "private key for --from-cert", "--key"},
-	{"lost", FLAG_BOOL, &asked.is_lost,
+	{"from-key", FLAG_TEXT, &options.key, "private key for --from-cert", "--key"},
+	{"lost", FLAG_BOOL, &options.is_lost,
 	 "with --switch, without --from: the old cluster is permanently lost"},
-	{"skip-hash-check", FLAG_BOOL, &asked.is_unchecked,
+	{"skip-hash-check", FLAG_BOOL, &options.skips_hash_check,
 	 "with --switch: allow a hash mismatch caused by a restore with --bump-revision"},
-	{"snapshot-dir", FLAG_TEXT, &asked.directory,
+	{"snapshot-dir", FLAG_TEXT, &options.directory,
 	 "temporary directory for the old cluster's snapshot", "."},
-	{"stop-command", FLAG_TEXT, &asked.stop_command,
+	{"stop-command", FLAG_TEXT, &options.stop_command,
 	 "with --switch: shell command that stops all old members before the new ones serve"},
-	{"switch", FLAG_BOOL, &asked.is_switch, "cut over to the new cluster"},
+	{"switch", FLAG_BOOL, &options.is_switch, "cut over to the new cluster"},
 	{0}};
 
 static struct
 {
 	int timer;
-	/* the last change that the watch has reported: its revision, and its place within that */
+	/* revision and sub-revision of the last watch event */
 	int64_t main;
 	uint64_t sub;
-	bool has_begun;        /* a connection to the old cluster has been verified */
-	int64_t round_began;   /* when the first endpoint was last tried */
-	size_t endpoint;       /* the next one to try */
-	int64_t looked;        /* when leases, users and compaction were last asked for */
-	int64_t leases_looked; /* when the leases were last asked for */
-	int64_t leases_took;   /* how long it took to ask for the leases */
-	int64_t said;          /* when the progress was last printed */
+	bool has_begun;           /* a connection to the old cluster has been verified */
+	int64_t round_began;      /* when the first endpoint was last tried */
+	size_t endpoint;          /* the next one to try */
+	int64_t polled_at;        /* last poll of leases, users and compaction */
+	int64_t leases_polled_at; /* last poll of leases */
+	int64_t lease_poll_ns;    /* duration of that poll */
+	int64_t reported_at;      /* last progress report */
 } state;
 
 /*
- * Returns the path of the file for a snapshot, which the command deletes later.  The file name
- * contains the id of the old cluster, so that no backup of the user has the same name.
+ * Returns the path for a temporary snapshot.  It contains the old cluster's ID, so that it cannot
+ * collide with one of the user's backups.
  */
 static const char *
-file_for(const char *purpose)
+snapshot_path(const char *purpose)
 {
-	return ctl_printf("%s/follow-%" PRIx64 "%s.db", asked.directory, taker.source, purpose);
+	return ctl_printf("%s/follow-%" PRIx64 "%s.db", options.directory, target.source_id, purpose);
 }
 
-/* The file for other snapshots than the first.  Several commands may share the directory. */
+/* The path for snapshots after the first.  Several commands may share the directory. */
 static const char *
-scratch_file(void)
+scratch_path(void)
 {
-	return file_for(ctl_printf("-%" PRIx64 "%s", taker.id, asked.is_switch ? "-switch" : ""));
+	return snapshot_path(
+		ctl_printf("-%" PRIx64 "%s", target.id, options.is_switch ? "-switch" : ""));
 }
 
 /* ==== the old cluster ==== */
 
-/* What was learned from connecting to the addresses of one endpoint. */
-typedef struct Remains
+/* The outcome of connecting to each address of an endpoint. */
+typedef struct ProbeResult
 {
-	bool is_refused; /* an address refuses connections, so no server listens there */
-	/* the error at an address that neither accepts nor refuses, so that a server may be there */
-	const char *silent;
-	/* the error at an address that this machine cannot reach at all */
-	const char *nowhere;
-} Remains;
+	bool is_refused; /* an address refused the connection: no server listens there */
+	/* error from an address that neither accepted nor refused: a server may be there */
+	const char *inconclusive_error;
+	/* error from an address that this machine cannot reach at all */
+	const char *unreachable_error;
+} ProbeResult;
 
 static void
-note_error(Remains *remains, int error, const char *why)
+record_probe_error(ProbeResult *result, int error, const char *why)
 {
 	if (error == ECONNREFUSED || error == ENOENT)
-		remains->is_refused = true;
+		result->is_refused = true;
 	/* This machine may lack IPv6, so the error says nothing about the server. */
 	else if (error == ENETUNREACH || error == EADDRNOTAVAIL || error == EAFNOSUPPORT)
-		remains->nowhere = ctl_printf("%s", why);
+		result->unreachable_error = ctl_printf("%s", why);
 	else
-		remains->silent = ctl_printf("%s", why);
+		result->inconclusive_error = ctl_printf("%s", why);
 }
 
 /*
- * Returns NULL if no server listens at the endpoint, otherwise a text.  Only a refused connection
- * proves that no server listens.  If an address does not answer at all, its server may still serve
- * others.
+ * Returns NULL if no server listens at the endpoint, or else an error message.  Only a refused
+ * connection is proof: a server at an unresponsive address may still serve other clients.
  */
 static const char *
-who_listens(const char *endpoint)
+check_endpoint_down(const char *endpoint)
 {
-	Remains remains = {0};
-	bool is_taken = false;
+	ProbeResult result = {0};
+	bool is_accepted = false;
 	Connection c;
 
 	if (!connection_resolve(&c, endpoint, false, client_now() + ctl.dial_timeout))
-		note_error(&remains, 0, c.error);
-	/* If anything accepts the connection, a server is there.  So a TLS handshake is not needed. */
+		record_probe_error(&result, 0, c.error);
+	/* An accepted connection proves that a server is there, so skip the TLS handshake. */
 	c.tls = false;
-	for (const struct addrinfo *at = c.addresses; at != NULL && !is_taken; at = at->ai_next)
+	for (const struct addrinfo *at = c.addresses; at != NULL && !is_accepted; at = at->ai_next)
 	{
-		is_taken =
+		is_accepted =
 			connection_open(&c, at, &ctl.access.connect, "h2", client_now() + ctl.dial_timeout);
-		if (!is_taken)
-			note_error(&remains, c.connect_errno, c.error);
+		if (!is_accepted)
+			record_probe_error(&result, c.connect_errno, c.error);
 	}
 	connection_free(&c);
-	if (is_taken)
+	if (is_accepted)
 		return ctl_printf("%s still answers", endpoint);
-	if (remains.silent == NULL && remains.is_refused)
+	if (result.inconclusive_error == NULL && result.is_refused)
 		return NULL;
 	return ctl_printf("could not determine whether a member still runs: %s",
-					  remains.silent != NULL ? remains.silent : remains.nowhere);
+					  result.inconclusive_error != NULL ? result.inconclusive_error
+														: result.unreachable_error);
 }
 
 /*
- * Compacts the new cluster up to the revision to which the old one is compacted.  Finds that by a
- * binary search.  HashKV would report this revision, but it reads
- * all data.
+ * Compacts the new cluster to the old one's compaction revision, found by binary search.  HashKV
+ * would report that revision, but reads all data.
  */
 static void
-follow_compaction(void)
+sync_compaction(void)
 {
 	const void *mark = ctl_mark();
-	int64_t low = Max(taker.compacted, 1);
-	int64_t high = taker.revision;
+	int64_t low = Max(target.compacted, 1);
+	int64_t high = target.revision;
 	bool is_known = high <= low || !source_is_compacted(low);
 
 	while (!is_known && high - low > 1 && source.client != NULL)
@@ -170,28 +166,28 @@ follow_compaction(void)
 			high = middle;
 	}
 	if (!is_known && source.client != NULL)
-		take_compaction(high);
+		target_compact(high);
 	ctl_release(mark);
 }
 
-/* ==== following ==== */
+/* ==== replication ==== */
 
 static void
-take_news(const Etcdserverpb__WatchResponse *news)
+forward_events(const Etcdserverpb__WatchResponse *response)
 {
-	source_check_header(news->header);
+	source_check_header(response->header);
 	/* The next connection finds out whether the new cluster can still catch up. */
-	if (news->canceled)
-		source_drop(news->compact_revision != 0
+	if (response->canceled)
+		source_drop(response->compact_revision != 0
 						? "the watch was canceled by a compaction"
-						: ctl_printf("the watch was canceled: %s", news->cancel_reason));
-	for (size_t i = 0; i < news->n_events; i++)
+						: ctl_printf("the watch was canceled: %s", response->cancel_reason));
+	for (size_t i = 0; i < response->n_events; i++)
 	{
-		const Mvccpb__Event *event = news->events[i];
+		const Mvccpb__Event *event = response->events[i];
 		const Mvccpb__KeyValue *kv = event->kv;
 		EntryVersion version = {.main = kv->mod_revision, .key_length = (uint32_t) kv->key.len};
 
-		if (kv->mod_revision <= taker.told)
+		if (kv->mod_revision <= target.queued_revision)
 			continue;
 		state.sub = kv->mod_revision == state.main ? state.sub + 1 : 0;
 		state.main = kv->mod_revision;
@@ -205,9 +201,9 @@ take_news(const Etcdserverpb__WatchResponse *news)
 			version.lease = kv->lease;
 			version.value_length = (uint32_t) kv->value.len;
 		}
-		take_version(&version, kv->key.data, kv->value.data);
+		target_add_version(&version, kv->key.data, kv->value.data);
 	}
-	taker.told = Max(taker.told, state.main);
+	target.queued_revision = Max(target.queued_revision, state.main);
 }
 
 static void
@@ -219,77 +215,77 @@ set_timer(int64_t ns)
 		ctl_fail(EXIT_ERROR, "could not create a timer: %s", strerror(errno));
 }
 
-/* Collects changes, and sends them when state.timer runs out, after a second at most. */
+/* Batches watch events, and flushes them when state.timer expires, at least once a second. */
 static void
-follow_on(void)
+replicate_step(void)
 {
-	struct pollfd others[] = {{.fd = state.timer, .events = POLLIN},
-							  {.fd = interrupt_fd(), .events = POLLIN}};
-	bool was_pending = take_is_pending();
-	ProtobufCMessage *news = rpc_next_message(source.watch);
+	struct pollfd fds[] = {{.fd = state.timer, .events = POLLIN},
+						   {.fd = interrupt_fd(), .events = POLLIN}};
+	bool was_pending = target_has_pending();
+	ProtobufCMessage *response = rpc_next_message(source.watch);
 	const void *mark = ctl_mark();
 	const char *why;
 	int code;
 
-	if (news != NULL)
+	if (response != NULL)
 	{
-		ctl_keep(news);
-		take_news((const Etcdserverpb__WatchResponse *) news);
-		if (!was_pending && take_is_pending())
-			set_timer(GATHER_NS);
+		ctl_keep(response);
+		forward_events((const Etcdserverpb__WatchResponse *) response);
+		if (!was_pending && target_has_pending())
+			set_timer(BATCH_DELAY_NS);
 	}
 	else if (rpc_ended(source.watch, &code, &why))
 		source_drop(ctl_rpc_error(code, why));
 	else
-		client_wait(source.client, others, lengthof(others), INT64_MAX);
+		client_wait(source.client, fds, lengthof(fds), INT64_MAX);
 	ctl_release(mark);
-	if (others[0].revents == 0 && others[1].revents == 0)
+	if (fds[0].revents == 0 && fds[1].revents == 0)
 		return;
-	/* Even without changes: the answer shows whether the new cluster already serves clients. */
-	take_flush();
+	/* Flush even without changes: the response shows whether the new cluster was promoted. */
+	target_flush();
 	set_timer(NS_PER_S);
 }
 
 static int64_t
-look_at_leases(void)
+poll_leases(void)
 {
 	int64_t began = client_now();
-	int64_t shortest = follow_leases();
+	int64_t shortest_ttl = follow_leases();
 
-	state.leases_looked = client_now();
-	state.leases_took = state.leases_looked - began;
-	return shortest;
+	state.leases_polled_at = client_now();
+	state.lease_poll_ns = state.leases_polled_at - began;
+	return shortest_ttl;
 }
 
 /* Copies users, leases and compactions.  Returns the same as follow_leases(). */
 static int64_t
-follow_the_rest(void)
+sync_metadata(void)
 {
-	int64_t shortest = 0;
+	int64_t shortest_ttl = 0;
 
-	take_flush();
-	follow_users(scratch_file());
+	target_flush();
+	follow_users(scratch_path());
 	if (source.client != NULL)
-		shortest = look_at_leases();
-	follow_compaction();
-	state.looked = client_now();
-	return shortest;
+		shortest_ttl = poll_leases();
+	sync_compaction();
+	state.polled_at = client_now();
+	return shortest_ttl;
 }
 
 /*
- * Waits until the new cluster has all changes up to `revision`, or until taker.has_ended is set.
- * Returns false if the connection to the old cluster has failed.
+ * Replicates up to `revision`, or until target.is_promoted is set.  Returns false if the connection
+ * to the old cluster fails.
  */
 static bool
-follow_to(int64_t revision)
+replicate_until(int64_t revision)
 {
-	while (taker.told < revision && !taker.has_ended && source.client != NULL)
+	while (target.queued_revision < revision && !target.is_promoted && source.client != NULL)
 	{
-		follow_on();
-		if (client_now() > taker.deadline)
+		replicate_step();
+		if (client_now() > target.deadline)
 			ctl_fail(EXIT_ERROR, "could not fetch the old cluster's last changes");
 	}
-	take_flush();
+	target_flush();
 	return source.client != NULL;
 }
 
@@ -299,45 +295,45 @@ follow_to(int64_t revision)
 static int64_t
 copy_or_verify(void)
 {
-	const char *path = file_for("");
-	bool is_complete = take_begin().revision > 0;
+	const char *path = snapshot_path("");
+	bool is_complete = target_begin().revision > 0;
 
-	if (taker.has_ended)
+	if (target.is_promoted)
 		return 0;
-	if (!is_complete && taker.revision <= 1)
+	if (!is_complete && target.revision <= 1)
 	{
 		if (!source_save(path))
 			return 0;
 		follow_snapshot(path, false);
-		return Max(taker.told, 1);
+		return Max(target.queued_revision, 1);
 	}
-	/* An earlier command has copied only a part of its snapshot: copy the rest from that file. */
+	/* Resume from the snapshot that an earlier command copied only partly. */
 	if (!is_complete && !state.has_begun && access(path, F_OK) == 0)
 		follow_snapshot(path, false);
 	/* From here on, no entry may claim a revision that was not verified. */
-	taker.told = 0;
-	return history_verify(scratch_file());
+	target.queued_revision = 0;
+	return history_verify(scratch_path());
 }
 
 /* Connects to one endpoint, and opens the watch if the endpoint has the right history. */
 static void
 try_endpoint(const char *endpoint, bool *may_retry)
 {
-	int64_t whole;
+	int64_t complete_revision;
 
-	/* source_users() checks the version before take_begin() binds the new cluster to the old one. */
+	/* source_users() checks the version before target_begin() binds the two clusters. */
 	if (!source_connect(endpoint, may_retry) || !source_read() ||
 		source_users((CopiedUsers){0}) == NULL)
 		return;
-	whole = copy_or_verify();
+	complete_revision = copy_or_verify();
 	/* The read renews a token that has expired meanwhile. */
-	if (whole == 0 || !source_read())
+	if (complete_revision == 0 || !source_read())
 		return;
-	taker.told = whole;
+	target.queued_revision = complete_revision;
 	state.main = 0;
 	state.has_begun = true;
-	state.said = 0;
-	source_watch(whole);
+	state.reported_at = 0;
+	source_watch(complete_revision);
 	set_timer(NS_PER_S);
 }
 
@@ -345,102 +341,102 @@ try_endpoint(const char *endpoint, bool *may_retry)
 static void
 drain_watch(void)
 {
-	ProtobufCMessage *news;
+	ProtobufCMessage *response;
 
-	while ((news = rpc_next_message(source.watch)) != NULL)
+	while ((response = rpc_next_message(source.watch)) != NULL)
 	{
-		take_news((const Etcdserverpb__WatchResponse *) news);
-		protobuf_c_message_free_unpacked(news, NULL);
+		forward_events((const Etcdserverpb__WatchResponse *) response);
+		protobuf_c_message_free_unpacked(response, NULL);
 	}
-	take_flush();
+	target_flush();
 	source_end_watch();
 }
 
 /*
- * Returns when there is a verified connection, or when taker.has_ended is set.  Only a command
- * without --switch that has already followed waits for ever.
+ * Returns once there is a verified connection or target.is_promoted is set.  Retries forever only
+ * without --switch, and after replication has begun.
  */
 static void
 reconnect(void)
 {
-	bool is_patient = state.has_begun && !asked.is_switch;
+	bool retries_forever = state.has_begun && !options.is_switch;
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
 	bool may_retry = false;
 	int64_t give_up = INT64_MAX;
-	int64_t told = 0;
+	int64_t warned_at = 0;
 
 	if (source.client == NULL && source.watch != NULL)
 		drain_watch();
-	for (size_t tried = 0; source.watch == NULL && !taker.has_ended; tried++)
+	for (size_t tried = 0; source.watch == NULL && !target.is_promoted; tried++)
 	{
 		const void *mark = ctl_mark();
 		int64_t now = client_now();
 
-		if (is_patient && (told == 0 || now - told >= TELL_NS))
+		if (retries_forever && (warned_at == 0 || now - warned_at >= REPORT_INTERVAL_NS))
 		{
 			ctl_complain("%snot replicating, at revision %" PRId64 ": retrying (%s)",
-						 isatty(STDERR_FILENO) ? "\n" : "", taker.revision, source.why);
-			told = now;
+						 isatty(STDERR_FILENO) ? "\n" : "", target.revision, source.why);
+			warned_at = now;
 		}
-		if (!is_patient && tried == 1)
-			give_up = Min(now + ctl.command_timeout, taker.deadline);
+		if (!retries_forever && tried == 1)
+			give_up = Min(now + ctl.command_timeout, target.deadline);
 		if (tried % ctl.endpoint_count == 0)
 		{
-			int64_t pause = state.round_began + ROUND_NS - now;
+			int64_t pause = state.round_began + RECONNECT_INTERVAL_NS - now;
 
-			if (!is_patient && tried > 0 && (!may_retry || now >= give_up))
+			if (!retries_forever && tried > 0 && (!may_retry || now >= give_up))
 				ctl_fail(EXIT_BAD_CONNECTION, "%s", source.why);
-			if (is_patient && pause > 0)
+			if (retries_forever && pause > 0)
 				(void) poll(&interrupt, 1, (int) (pause / NS_PER_MS));
 			else if (state.round_began != 0)
 				ctl_pause();
-			follow_heed_interrupts();
+			follow_check_interrupts();
 			state.round_began = client_now();
 			may_retry = false;
-			/* The answer also shows whether the new cluster was promoted meanwhile. */
+			/* The response also shows whether the new cluster was promoted meanwhile. */
 			if (state.has_begun)
-				take_flush();
+				target_flush();
 		}
 		try_endpoint(ctl.endpoints[state.endpoint++ % ctl.endpoint_count], &may_retry);
 		ctl_release(mark);
 	}
 }
 
-/* Copies what the watch does not report and prints the progress, each when it is due. */
+/* Polls what the watch does not report and prints progress, each when due. */
 static void
-look_around(void)
+run_periodic_tasks(void)
 {
 	const void *mark = ctl_mark();
 	int64_t now = client_now();
 	bool at_terminal = isatty(STDERR_FILENO);
 
-	if (now - state.looked >= LOOK_NS)
-		(void) follow_the_rest();
-	/* Only the old cluster, which may get lost, knows how long a new lease lives. */
-	else if (taker.has_new_lease &&
-			 now - state.leases_looked >= Max(NS_PER_S, LOOK_PART * state.leases_took))
+	if (now - state.polled_at >= POLL_INTERVAL_NS)
+		(void) sync_metadata();
+	/* Only the old cluster, which may be lost, knows the TTL of a new lease. */
+	else if (target.has_new_lease &&
+			 now - state.leases_polled_at >= Max(NS_PER_S, LEASE_POLL_FACTOR * state.lease_poll_ns))
 	{
-		take_flush();
-		(void) look_at_leases();
+		target_flush();
+		(void) poll_leases();
 	}
-	if (now - state.said >= (at_terminal ? NS_PER_S : TELL_NS))
+	if (now - state.reported_at >= (at_terminal ? NS_PER_S : REPORT_INTERVAL_NS))
 	{
-		/* After this, the new cluster has all of taker.told.  It may have a part of a later one. */
-		take_flush();
-		if (!taker.has_ended && source_read())
+		/* Afterwards target.queued_revision is complete.  A later revision may be partial. */
+		target_flush();
+		if (!target.is_promoted && source_read())
 			fprintf(stderr, "%sfollowing: revision %" PRId64 ", %" PRId64 " behind%s",
-					at_terminal ? "\r" : "", taker.told, source.revision - taker.told,
-					at_terminal ? "   " : "\n");
-		state.said = now;
+					at_terminal ? "\r" : "", target.queued_revision,
+					source.revision - target.queued_revision, at_terminal ? "   " : "\n");
+		state.reported_at = now;
 	}
 	ctl_release(mark);
 }
 
 /* ==== comparing ==== */
 
-/* Returns a text that says what differs, or NULL if nothing does. */
+/* Describes the difference, or returns NULL if there is none. */
 static const char *
-difference(const Etcdserverpb__HashKVResponse *old, const Etcdserverpb__HashKVResponse *new)
+describe_mismatch(const Etcdserverpb__HashKVResponse *old, const Etcdserverpb__HashKVResponse *new)
 {
 	if (old->header->revision != new->header->revision)
 		return ctl_printf("revision %" PRId64 " instead of %" PRId64, new->header->revision,
@@ -456,14 +452,14 @@ difference(const Etcdserverpb__HashKVResponse *old, const Etcdserverpb__HashKVRe
 }
 
 /*
- * The requests name no revision.  If they did, etcd might answer with a hash that it has kept since
- * an earlier compaction (MAINT-34).
+ * The requests specify no revision, or etcd might return a hash cached at an earlier compaction
+ * (MAINT-34).
  */
 static const char *
 compare_once(void)
 {
 	Rpc *call = follow_hash_begin(source.client, 0);
-	const Etcdserverpb__HashKVResponse *new = taker_hash(0);
+	const Etcdserverpb__HashKVResponse *new = target_hash(0);
 	const char *why;
 	const Etcdserverpb__HashKVResponse *old = follow_hash_end(source.client, call, &why);
 
@@ -471,28 +467,27 @@ compare_once(void)
 		ctl_fail(EXIT_ERROR, "could not get the hash of the old cluster: %s", why);
 	source_check_header(old->header);
 	if (new != NULL)
-		return difference(old, new);
+		return describe_mismatch(old, new);
 	/* This reconnects, and shows whether another command has made the switch. */
-	take_flush();
-	return taker.has_ended ? NULL : "its hash is not available";
+	target_flush();
+	return target.is_promoted ? NULL : "its hash is not available";
 }
 
 /*
- * Compares the hashes again and again until they are the same, or until --command-timeout has
- * passed.  They may differ for some time, while a cluster removes the records of a compaction
- * (MAINT-32).
+ * Retries until the hashes match or --command-timeout expires.  They may differ while a cluster is
+ * still compacting (MAINT-32).
  */
 static void
-follow_compare(void)
+compare_hashes(void)
 {
 	int64_t limit = client_now() + ctl.command_timeout;
 	const char *found;
 
 	/*
-	 * Each attempt gets the full --command-timeout.  If all attempts shared it, the last one could
-	 * run out of time, and would not report what differs.
+	 * Each attempt gets the full --command-timeout.  With a shared one, the last attempt could time
+	 * out instead of reporting the difference.
 	 */
-	while (taker.deadline = client_now() + ctl.command_timeout, (found = compare_once()) != NULL)
+	while (target.deadline = client_now() + ctl.command_timeout, (found = compare_once()) != NULL)
 	{
 		if (client_now() >= limit)
 			ctl_fail(EXIT_ERROR,
@@ -506,36 +501,31 @@ follow_compare(void)
 /* ==== the switch ==== */
 
 /*
- * Clients can write to the old cluster unless it has an alarm CORRUPT (QUOTA-10).  So the switch
- * raises one, and removes it if the switch fails.  Each run removes only its own alarm.  Otherwise
- * a run that fails could let clients write to the old cluster while another run lets the new one
- * serve.
+ * The switch blocks writes to the old cluster with a CORRUPT alarm (QUOTA-10), and disarms it on
+ * failure.  Each run disarms only its own alarm.  Otherwise a failing run could reopen the old
+ * cluster for writes while another run promotes the new one.
  *
- * Once --stop-command was started, the alarm stays even if the switch fails.  The command may go on
- * stopping members in the background.  Without the alarm, these members could take writes before
- * they stop, and the writes would be lost.
+ * Once --stop-command has started, the alarm stays even on failure.  The command may still be
+ * stopping members in the background, and any writes that they accepted would be lost.
  */
 
-/*
- * The alarm of a switch names an id that belongs to no member.  The id has these 48 bits, and then
- * 16 random bits.
- */
-#define SWITCH_MEMBER (UINT64_C(0x666f6c6c6f77) << 16)
+/* A switch's alarm has a fake member ID: these 48 bits, followed by 16 random bits. */
+#define SWITCH_ALARM_PREFIX (UINT64_C(0x666f6c6c6f77) << 16)
 
 static struct
 {
-	const char *from;    /* endpoints of the old cluster, for commands that we propose */
-	uint64_t alarm;      /* the id that our alarm names instead of a member */
-	bool is_stopped;     /* we have asked the old cluster to raise our alarm */
-	bool has_other;      /* the alarm of another run is active */
-	bool is_stopping;    /* --stop-command was started */
-	bool is_gone;        /* the old members were stopped */
-	bool may_have_ended; /* the new cluster was told to serve */
-	bool is_done;        /* the new cluster has answered that it serves */
-	int64_t began;       /* when we first asked for our alarm */
-	int64_t revision;    /* the last one of the old cluster */
-	int64_t shortest;    /* the shortest TTL of its leases */
-} change;
+	const char *from;     /* old cluster's endpoints, for suggested commands */
+	uint64_t alarm;       /* fake member ID of our alarm */
+	bool alarm_requested; /* our alarm may have been raised */
+	bool has_other_alarm; /* another run's alarm is active */
+	bool is_stopping;     /* --stop-command was started */
+	bool source_is_down;  /* the old members were stopped */
+	bool may_be_promoted; /* promotion was requested */
+	bool is_done;         /* promotion was confirmed */
+	int64_t began;        /* when our alarm was first requested */
+	int64_t revision;     /* the old cluster's final revision */
+	int64_t shortest_ttl; /* the shortest TTL of its leases */
+} cutover;
 
 /* ---- the alarm ---- */
 
@@ -545,7 +535,7 @@ alarm_request(Etcdserverpb__AlarmRequest__AlarmAction action)
 	Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
 	request.action = action;
-	request.memberid = change.alarm;
+	request.memberid = cutover.alarm;
 	request.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
 	return request;
 }
@@ -562,54 +552,52 @@ disarm(const char **why)
 		reply = ctl_try(source.client, &alarm_method, &request.base, why);
 	if (reply == NULL)
 		reply = ctl_attempt(&alarm_method, &request.base, &(int){0}, why);
-	if (reply != NULL && reply->header->cluster_id != taker.source)
+	if (reply != NULL && reply->header->cluster_id != target.source_id)
 		*why = "another cluster has responded";
-	return reply != NULL && reply->header->cluster_id == taker.source;
+	return reply != NULL && reply->header->cluster_id == target.source_id;
 }
 
 /*
- * When the program ends without a switch, removes our alarm and says what to do next.  The alarm
- * stays if the old members may be stopping, or if the new cluster may serve already.
+ * At exit without a completed switch, disarms our alarm and prints what to do next.  The alarm
+ * stays if the old members may be stopping or the new cluster may have been promoted.
  */
 static void
-follow_switch_give_up(void)
+switch_abort(void)
 {
 	const char *why;
 
-	if (change.is_done)
+	if (cutover.is_done)
 		return;
-	if (change.may_have_ended)
+	if (cutover.may_be_promoted)
 		ctl_complain(
 			"The old cluster %s, and it is not known whether the new cluster serves clients.  Read "
 			"a key from the new cluster.  If the error is \"this cluster follows another one\", %s",
-			change.is_gone ? "is stopped" : "rejects writes",
-			change.is_gone ? "the new cluster has all data, so run: rusdctl follow --switch --lost"
-						   : "run this command again; otherwise stop the old cluster");
-	else if (change.is_stopping)
+			cutover.source_is_down ? "is stopped" : "rejects writes",
+			cutover.source_is_down
+				? "the new cluster has all data, so run: rusdctl follow --switch --lost"
+				: "run this command again; otherwise stop the old cluster");
+	else if (cutover.is_stopping)
 		ctl_complain("The switch was not made, and the old cluster rejects writes because its "
 					 "members may be stopped at any moment.  The new one has all data.  To "
 					 "continue, run this command again or, if all old members are down: rusdctl "
 					 "follow --switch --lost.  To roll back, make sure that nothing will stop the "
 					 "old members, and run: rusdctl --endpoints %s alarm disarm",
-					 change.from);
-	else if (change.is_stopped && !disarm(&why))
+					 cutover.from);
+	else if (cutover.alarm_requested && !disarm(&why))
 		ctl_complain(
 			"The switch was not made.  The alarm could not be disarmed (%s), so the old cluster "
 			"rejects writes.  Once its members are up, run: rusdctl --endpoints %s alarm disarm",
-			why, change.from);
-	else if (change.has_other)
+			why, cutover.from);
+	else if (cutover.has_other_alarm)
 		ctl_complain("The switch was not made.  The old cluster rejects writes because of an alarm "
 					 "from another switch.  If no other switch is in progress, run: rusdctl "
 					 "--endpoints %s alarm disarm",
-					 change.from);
+					 cutover.from);
 	else
 		ctl_complain("The switch was not made: the old cluster remains in service");
 }
 
-/*
- * Ends the program if the old cluster has an alarm CORRUPT that no switch has raised.  Such an
- * alarm means that members may have different data.
- */
+/* Exits if the old cluster has a real CORRUPT alarm, because its members' data may differ. */
 static void
 check_alarms(void)
 {
@@ -620,23 +608,22 @@ check_alarms(void)
 	reply = ctl_call(&alarm_method, &request.base);
 	for (size_t i = 0; i < reply->n_alarms; i++)
 	{
-		if (reply->alarms[i]->memberid >> 16 != SWITCH_MEMBER >> 16)
+		if (reply->alarms[i]->memberid >> 16 != SWITCH_ALARM_PREFIX >> 16)
 			ctl_fail(EXIT_ERROR,
 					 "the old cluster has a CORRUPT alarm for member %s: resolve it first",
 					 hex_id(reply->alarms[i]->memberid));
-		change.has_other = true;
+		cutover.has_other_alarm = true;
 	}
 }
 
 /* ---- the switch ---- */
 
 /*
- * Prints the time at which the old members must have stopped.  While they run, their clients renew
- * leases only in the old cluster.  In the new cluster these leases are not renewed, and the first
- * one ends after `seconds`.
+ * Prints the deadline for stopping the old members.  While they run, their clients renew leases
+ * only there, and the first lease in the new cluster expires after `seconds`.
  */
 static void
-tell_limit(int64_t seconds)
+print_stop_deadline(int64_t seconds)
 {
 	time_t limit = time(NULL) + seconds;
 	char text[sizeof("23:59:59")];
@@ -651,101 +638,101 @@ tell_limit(int64_t seconds)
 }
 
 /*
- * Stops the old members, and waits until none of them runs any more.  Otherwise clients could read
- * old data from them, and renew their leases in vain.  If the command fails, this function still
- * goes on, because the reason may be that a member was already stopped.
+ * Stops the old members and waits until all are down.  Otherwise clients could read stale data from
+ * them and renew leases in vain.  A failure of the command is not fatal, because a member may have
+ * been stopped already.
  */
 static void
 stop_members(const char *command)
 {
 	char *argv[] = {(char[]){"sh"}, (char[]){"-c"}, ctl_printf("%s", command), NULL};
-	struct pollfd ends[] = {{.events = POLLIN}, {.fd = interrupt_fd(), .events = POLLIN}};
+	struct pollfd wait_fds[] = {{.events = POLLIN}, {.fd = interrupt_fd(), .events = POLLIN}};
 	const char *why = NULL;
-	const char *left = NULL;
+	const char *still_running = NULL;
 	const void *mark;
 	Program program;
 
-	change.is_stopping = true;
+	cutover.is_stopping = true;
 	if (program_start(&program, argv, &why))
 	{
-		ends[0].fd = program.fd;
-		while (poll(ends, lengthof(ends), -1) < 0 && errno == EINTR)
+		wait_fds[0].fd = program.fd;
+		while (poll(wait_fds, lengthof(wait_fds), -1) < 0 && errno == EINTR)
 			;
-		follow_heed_interrupts();
+		follow_check_interrupts();
 		(void) program_end(&program, &why);
 	}
 	if (why != NULL)
 		ctl_complain("--stop-command failed: %s", why);
 	mark = ctl_mark();
-	taker.deadline = client_now() + ctl.command_timeout;
+	target.deadline = client_now() + ctl.command_timeout;
 	for (;;)
 	{
-		for (size_t i = 0; i < ctl.endpoint_count && left == NULL; i++)
-			left = who_listens(ctl.endpoints[i]);
-		if (left == NULL)
+		for (size_t i = 0; i < ctl.endpoint_count && still_running == NULL; i++)
+			still_running = check_endpoint_down(ctl.endpoints[i]);
+		if (still_running == NULL)
 			break;
-		if (client_now() >= taker.deadline)
-			ctl_fail(EXIT_ERROR, "after --stop-command, %s", left);
-		left = NULL;
+		if (client_now() >= target.deadline)
+			ctl_fail(EXIT_ERROR, "after --stop-command, %s", still_running);
+		still_running = NULL;
 		ctl_release(mark);
 		ctl_pause();
-		follow_heed_interrupts();
+		follow_check_interrupts();
 	}
-	change.is_gone = true;
+	cutover.source_is_down = true;
 }
 
-/* Call this before a switch.  `from` is the text of --from, for commands that we propose. */
+/* Call before a switch.  `from` is the value of --from, for suggested commands. */
 static void
 switch_begin(const char *from)
 {
-	change.from = from;
+	cutover.from = from;
 	check_alarms();
-	(void) atexit(follow_switch_give_up);
-	if (getrandom(&change.alarm, sizeof(change.alarm), 0) != sizeof(change.alarm))
+	(void) atexit(switch_abort);
+	if (getrandom(&cutover.alarm, sizeof(cutover.alarm), 0) != sizeof(cutover.alarm))
 		ctl_fail(EXIT_ERROR, "could not generate a random number: %s", strerror(errno));
-	change.alarm = SWITCH_MEMBER | (change.alarm & 0xffff);
+	cutover.alarm = SWITCH_ALARM_PREFIX | (cutover.alarm & 0xffff);
 	/* Clients cannot write while the alarm of another switch is active, so time counts from now. */
-	if (change.has_other)
-		taker.deadline = client_now() + ctl.command_timeout;
+	if (cutover.has_other_alarm)
+		target.deadline = client_now() + ctl.command_timeout;
 }
 
 /*
- * Stops writes in the old cluster, and copies everything.  If `compares` is true, the data of both
- * must be equal.  Returns false if the connection has failed: all steps must use the same one.
+ * Blocks writes in the old cluster and copies everything, optionally comparing hashes.  Returns
+ * false if the connection fails, because all steps must use the same one.
  */
 static bool
-switch_prepare(bool compares)
+switch_prepare(bool check_hashes)
 {
 	Etcdserverpb__AlarmRequest request =
 		alarm_request(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE);
 	const Etcdserverpb__AlarmResponse *alarm;
 
-	if (!source_read() || !follow_to(source.revision))
+	if (!source_read() || !replicate_until(source.revision))
 		return false;
-	(void) follow_the_rest();
-	if (!source_read() || !follow_to(source.revision))
+	(void) sync_metadata();
+	if (!source_read() || !replicate_until(source.revision))
 		return false;
 	/*
-	 * From the alarm on, clients wait for an answer to their writes, usually not longer than
-	 * --command-timeout.  So the rest of the switch must not take longer.
+	 * Writers wait from the alarm on, usually for at most --command-timeout, so the rest of the
+	 * switch must fit in that time.
 	 */
-	if (!change.is_stopped)
-		change.began = client_now();
-	taker.deadline = change.began + ctl.command_timeout;
-	change.is_stopped = true;
+	if (!cutover.alarm_requested)
+		cutover.began = client_now();
+	target.deadline = cutover.began + ctl.command_timeout;
+	cutover.alarm_requested = true;
 	alarm = source_call(&alarm_method, &request.base);
-	if (alarm == NULL || !follow_to(alarm->header->revision))
+	if (alarm == NULL || !replicate_until(alarm->header->revision))
 		return false;
-	change.revision = alarm->header->revision;
-	change.shortest = follow_the_rest();
-	if (compares && !taker.has_ended && source.client != NULL)
-		follow_compare();
-	/* The alarm does not prevent changes of users, so look for them once more. */
-	follow_users(scratch_file());
+	cutover.revision = alarm->header->revision;
+	cutover.shortest_ttl = sync_metadata();
+	if (check_hashes && !target.is_promoted && source.client != NULL)
+		compare_hashes();
+	/* The alarm does not block changes to users, so check them again. */
+	follow_users(scratch_path());
 	if (!source_read())
 		return false;
 	/* The alarm CORRUPT stops writes, but etcd up to 3.5 forgets it when it raises NOSPACE. */
-	if (source.revision != change.revision)
+	if (source.revision != cutover.revision)
 		ctl_fail(EXIT_ERROR,
 				 "the old cluster accepted writes despite the alarm, up to revision %" PRId64
 				 ": check whether its quota is exhausted",
@@ -754,67 +741,66 @@ switch_prepare(bool compares)
 }
 
 /*
- * Lets the new cluster take the place of the old one.  `stop_command` is a command that stops the
- * old members.  It is NULL if the user stops them later.
+ * Cuts over to the new cluster.  `stop_command` stops the old members, or is NULL if the user will.
  */
 static void
-switch_over(bool compares, const char *stop_command)
+switch_over(bool check_hashes, const char *stop_command)
 {
 	size_t failures = 0;
 
-	for (reconnect(); !taker.has_ended && !switch_prepare(compares); reconnect())
+	for (reconnect(); !target.is_promoted && !switch_prepare(check_hashes); reconnect())
 		if (++failures > ctl.endpoint_count)
 			ctl_fail(EXIT_ERROR, "request to the old cluster failed: %s", source.why);
-	if (taker.has_ended)
+	if (target.is_promoted)
 	{
-		/* Our alarm stays, so that only one cluster takes writes. */
-		change.is_done = true;
+		/* Our alarm stays, so that only one cluster accepts writes. */
+		cutover.is_done = true;
 		ctl_fail(EXIT_ERROR, "another command has promoted the new cluster: make sure that the "
 							 "members of the old cluster are stopped");
 	}
-	follow_heed_interrupts();
+	follow_check_interrupts();
 	if (stop_command != NULL)
 		stop_members(stop_command);
-	change.may_have_ended = true;
-	taker.deadline = client_now() + ctl.command_timeout;
-	take_end();
-	change.is_done = true;
+	cutover.may_be_promoted = true;
+	target.deadline = client_now() + ctl.command_timeout;
+	target_promote();
+	cutover.is_done = true;
 	printf("The new cluster is serving from revision %" PRId64 ".  Writes were paused for %" PRId64
 		   " ms.\n",
-		   change.revision, (client_now() - change.began) / NS_PER_MS);
-	if (change.is_gone)
+		   cutover.revision, (client_now() - cutover.began) / NS_PER_MS);
+	if (cutover.source_is_down)
 		return;
 	puts("Stop the members of the old cluster now: they no longer accept writes.");
-	tell_limit(change.shortest);
+	print_stop_deadline(cutover.shortest_ttl);
 }
 
 /* ==== the command ==== */
 
-/* The global options describe the new cluster, so they go to `taker`.  `ctl` is for the old one. */
+/* The global options describe the new cluster and move to `target`.  `ctl` is for the old one. */
 static void
-set_clusters(void)
+configure_clusters(void)
 {
-	char *text = ctl_printf("%s", asked.from != NULL ? asked.from : "");
+	char *text = ctl_printf("%s", options.from != NULL ? options.from : "");
 	ConnectOptions *connect = &ctl.access.connect;
 
-	taker.is_switch = asked.is_switch;
-	taker.access = ctl.access;
-	/* Until the switch, the new cluster takes our entries without a user or a token. */
-	taker.access.user = taker.access.jwt_token = NULL;
-	taker.endpoints = ctl.endpoints;
-	taker.endpoint_count = ctl.endpoint_count;
+	target.is_switch = options.is_switch;
+	target.access = ctl.access;
+	/* Until the switch, the new cluster accepts our entries without authentication. */
+	target.access.user = target.access.jwt_token = NULL;
+	target.endpoints = ctl.endpoints;
+	target.endpoint_count = ctl.endpoint_count;
 	ctl.endpoints = ctl_alloc((strlen(text) + 1) * sizeof(*ctl.endpoints));
 	ctl.endpoint_count = 0;
-	for (char *one; (one = strsep(&text, ",")) != NULL;)
+	for (char *endpoint; (endpoint = strsep(&text, ",")) != NULL;)
 	{
-		if (*one != '\0')
-			ctl.endpoints[ctl.endpoint_count++] = one;
+		if (*endpoint != '\0')
+			ctl.endpoints[ctl.endpoint_count++] = endpoint;
 	}
-	if (*asked.cacert == '\0' && *asked.cert == '\0' && *asked.key == '\0')
+	if (*options.cacert == '\0' && *options.cert == '\0' && *options.key == '\0')
 		return;
-	connect->cacert = *asked.cacert != '\0' ? asked.cacert : connect->cacert;
-	connect->cert = *asked.cert != '\0' ? asked.cert : connect->cert;
-	connect->key = *asked.key != '\0' ? asked.key : connect->key;
+	connect->cacert = *options.cacert != '\0' ? options.cacert : connect->cacert;
+	connect->cert = *options.cert != '\0' ? options.cert : connect->cert;
+	connect->key = *options.key != '\0' ? options.key : connect->key;
 	connect->context = NULL;
 	set_tls(connect, true);
 }
@@ -823,33 +809,33 @@ int
 run_follow(int argc, char **argv)
 {
 	(void) argv;
-	set_clusters();
-	if (argc != 0 || (ctl.endpoint_count == 0) != asked.is_lost ||
-		(asked.is_lost && !asked.is_switch))
+	configure_clusters();
+	if (argc != 0 || (ctl.endpoint_count == 0) != options.is_lost ||
+		(options.is_lost && !options.is_switch))
 		ctl_fail(EXIT_BAD_ARGS, "follow needs --from with the endpoints of the old cluster; if it "
 								"is permanently lost, use --switch --lost");
-	if (asked.stop_command != NULL && (!asked.is_switch || asked.is_lost))
+	if (options.stop_command != NULL && (!options.is_switch || options.is_lost))
 		ctl_fail(EXIT_BAD_ARGS, "--stop-command requires --switch and a running old cluster");
-	if (asked.is_lost)
+	if (options.is_lost)
 	{
-		taker.deadline = client_now() + ctl.command_timeout;
-		take_end();
-		printf("The new cluster is serving from revision %" PRId64 ".\n", taker.revision);
+		target.deadline = client_now() + ctl.command_timeout;
+		target_promote();
+		printf("The new cluster is serving from revision %" PRId64 ".\n", target.revision);
 		return 0;
 	}
 	source_check_endpoints();
 	state.timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
-	if (asked.is_switch)
+	if (options.is_switch)
 	{
-		switch_begin(asked.from);
-		switch_over(!asked.is_unchecked, asked.stop_command);
+		switch_begin(options.from);
+		switch_over(!options.skips_hash_check, options.stop_command);
 		return 0;
 	}
-	for (reconnect(); !taker.has_ended; reconnect())
+	for (reconnect(); !target.is_promoted; reconnect())
 	{
-		follow_on();
+		replicate_step();
 		if (source.client != NULL)
-			look_around();
+			run_periodic_tasks();
 	}
 	puts("The new cluster is now serving independently.");
 	return 0;

@@ -1,8 +1,8 @@
 /*
  * follow.h
- *	  Shared by the files of the command follow.
+ *	  Declarations shared by the files of the follow command.
  *
- * `ctl` and `source` are about the old cluster, and `taker` about the new one.
+ * `ctl` and `source` describe the old cluster, and `target` the new one.
  *
  * src/bin/rusdctl/follow.h
  */
@@ -28,23 +28,21 @@ typedef struct Source
 	const char *endpoint;
 	char why[512];    /* the last failure */
 	int64_t revision; /* as of the last source_read() */
-	/* The verified history had the auth revision `seen_users` at the revision `seen_users_at`. */
-	uint64_t seen_users;
-	int64_t seen_users_at;
+	/* The verified history had this auth revision at the store revision `seen_auth_at`. */
+	uint64_t seen_auth_revision;
+	int64_t seen_auth_at;
 } Source;
 
 extern Source source;
 
-/*
- * Ends the program if the user has interrupted it.  Every loop that may take long must call this.
- */
-extern void follow_heed_interrupts(void);
-/* Ends the program with "the old cluster FINDING", what each side has, and the choices. */
+/* Exits if the user has interrupted the command.  Every long-running loop must call this. */
+extern void follow_check_interrupts(void);
+/* Exits with "the old cluster FINDING", the state of both clusters, and the user's options. */
 does_not_return extern void source_refuse(const char *finding);
 does_not_return extern void source_refuse_compacted(void);
-/* Ends the program if the endpoints that respond belong to different clusters. */
+/* Exits if the endpoints that respond belong to different clusters. */
 extern void source_check_endpoints(void);
-/* Sets *may_retry unless the endpoint has failed for a reason that waiting does not cure. */
+/* Sets *may_retry unless the failure is permanent. */
 extern bool source_connect(const char *endpoint, bool *may_retry);
 /*
  * Closes the connection.  All calls on it except the watch must be closed.  What the watch has
@@ -52,7 +50,7 @@ extern bool source_connect(const char *endpoint, bool *may_retry);
  */
 extern void source_drop(const char *why);
 extern void source_end_watch(void);
-/* Ends the program if the response is from another cluster than the first one was. */
+/* Exits if the response is from a different cluster than the first one. */
 extern void source_check_header(const Etcdserverpb__ResponseHeader *header);
 /* Opens source.watch for all keys. */
 extern void source_watch(int64_t revision);
@@ -60,17 +58,17 @@ extern void source_watch(int64_t revision);
 /* The next five return NULL or false if the connection is closed, or if they fail and close it. */
 
 extern void *source_call(const RpcMethod *method, const ProtobufCMessage *request);
-/* Sets source.revision by a linearizable read.  Ends the program if it has gone backwards. */
+/* Sets source.revision with a linearizable read.  Exits if it has gone backwards. */
 extern bool source_read(void);
 extern bool source_is_compacted(int64_t revision);
-/* Ends the program if the old cluster is too old to be followed, or its users precede `copied`. */
+/* Exits if the old cluster's version is too old, or its auth state precedes `copied`. */
 extern const Etcdserverpb__AuthStatusResponse *source_users(CopiedUsers copied);
 /* Saves a snapshot with everything that the old cluster has acknowledged. */
 extern bool source_save(const char *path);
 
 /*
- * HashKV for either cluster, limited only by taker.deadline.  follow_hash_end() closes the call, and
- * returns NULL if it has failed.
+ * HashKV for either cluster, limited only by target.deadline.  follow_hash_end() closes the call,
+ * and returns NULL if it has failed.
  */
 extern Rpc *follow_hash_begin(Client *client, int64_t revision);
 extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *call,
@@ -78,52 +76,51 @@ extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *
 
 /* ---- followtake.c: the new cluster ---- */
 
-typedef struct Taker
+typedef struct Target
 {
 	Access access;
 	char **endpoints;
 	size_t endpoint_count;
-	bool is_switch;  /* --switch */
-	uint64_t source; /* id of the old cluster */
-	uint64_t id;     /* id of the new cluster */
-	/*
-	 * newest revision of the new cluster; some changes of this revision may still be missing there
-	 */
+	bool is_switch;     /* --switch */
+	uint64_t source_id; /* id of the old cluster */
+	uint64_t id;        /* id of the new cluster */
+	/* the new cluster's latest revision, which may be incomplete */
 	int64_t revision;
-	int64_t told; /* all changes up to this revision were given to take_version() */
-	/* the revision to which we have compacted the new cluster, or 0 if we have not done so yet */
+	int64_t
+		queued_revision; /* all changes up to this revision were given to target_add_version() */
+	/* our last compaction of the new cluster, or 0 */
 	int64_t compacted;
-	/* when to give up if a cluster does not answer, or INT64_MAX to wait for ever */
+	/* for responses from either cluster; INT64_MAX waits forever */
 	int64_t deadline;
-	/* A key in the new cluster has a lease whose time the new cluster does not know yet. */
+	/* The new cluster has a key with a lease whose TTL it does not know yet. */
 	bool has_new_lease;
-	/* The switch was made, by this command or another one.  The new cluster takes nothing more. */
-	bool has_ended;
-} Taker;
+	/* This command or another has made the switch.  The new cluster accepts no more entries. */
+	bool is_promoted;
+} Target;
 
-extern Taker taker;
+extern Target target;
 
-/* The functions below wait if the new cluster cannot serve, and end the program if it refuses. */
+/* The functions below wait while the new cluster is unavailable, and exit if it refuses. */
 
-/* Makes the new cluster follow the old one, if it does not yet. */
-extern CopiedUsers take_begin(void);
-/* Adds a version of a key to the next entry.  take_flush() sends that entry. */
-extern void take_version(const EntryVersion *version, const void *key, const void *value);
-/* Returns true if versions are waiting for take_flush(). */
-extern bool take_is_pending(void);
-extern void take_flush(void);
-extern void take_compaction(int64_t revision);
-/* Makes the new cluster serve clients. */
-extern void take_end(void);
+/* Puts the new cluster into replication mode, unless it already is. */
+extern CopiedUsers target_begin(void);
+/* Adds a version of a key to the next entry.  target_flush() sends that entry. */
+extern void target_add_version(const EntryVersion *version, const void *key, const void *value);
+/* Returns true if versions are waiting for target_flush(). */
+extern bool target_has_pending(void);
+extern void target_flush(void);
+extern void target_compact(int64_t revision);
+/* Promotes the new cluster to serve clients. */
+extern void target_promote(void);
 /* These two make one attempt, and return NULL or false if it fails. */
-extern const Etcdserverpb__HashKVResponse *taker_hash(int64_t revision);
-extern bool taker_save(const char *path);
+extern const Etcdserverpb__HashKVResponse *target_hash(int64_t revision);
+extern bool target_save(const char *path);
 
 /* Read the compacted revision (0: none) and the auth revision of a snapshot. */
 extern Status follow_file_compaction(BoltFile *file, int64_t *revision);
 extern Status follow_file_auth_revision(BoltFile *file, uint64_t *revision);
-/* Closes and deletes a snapshot that was read with this status.  An error ends the program. */
-extern void follow_file_end(BoltFile *file, const char *path, Status status);
+/* Closes and deletes a snapshot.  Exits if `status`, the result of reading it, is an error. */
+extern void follow_file_close(BoltFile *file, const char *path, Status status);
 /*
  * Copies the keys with all their versions, the users and the roles from a snapshot of the old
  * cluster, and deletes the file.
@@ -134,18 +131,15 @@ extern void follow_snapshot(const char *path, bool only_users);
 
 /* Copies users and roles if they have changed.  `path` is the file for a snapshot. */
 extern void follow_users(const char *path);
-/*
- * Copies the leases of the old cluster.  Returns the shortest granted time of these leases in
- * seconds, or 0 if there are none.
- */
+/* Copies the old cluster's leases.  Returns their shortest granted TTL in seconds, or 0 if none. */
 extern int64_t follow_leases(void);
 
 /* ---- followhistory.c ---- */
 
 /*
- * Ends the program unless the connection leads to the history that the new cluster has copied.
- * Returns the last revision that the new cluster has completely, or 0 if the connection has failed
- * or taker.has_ended is set.  `path` is the file for snapshots.
+ * Exits unless the connection leads to the history that the new cluster has copied.  Returns the
+ * new cluster's last complete revision, or 0 if the connection has failed or target.is_promoted is
+ * set.  `path` is the file for snapshots.
  */
 extern int64_t history_verify(const char *path);
 

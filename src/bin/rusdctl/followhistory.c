@@ -25,110 +25,111 @@
 
 /* Summaries are small, so only one snapshot at a time needs disk space. */
 
-typedef struct Fact
+typedef struct Fingerprint
 {
-	int64_t main; /* 0 for a fact about users and roles */
+	int64_t main; /* 0 for users and roles */
 	uint32_t sub;
 	bool is_tombstone;
 	uint64_t key;     /* digest of the key */
-	uint64_t content; /* digest of the whole fact */
-} Fact;
+	uint64_t content; /* digest of the whole record */
+} Fingerprint;
 
-typedef struct Facts
+typedef struct Fingerprints
 {
-	Fact *items;
+	Fingerprint *items;
 	size_t count;
-	size_t room;
-} Facts;
+	size_t capacity;
+} Fingerprints;
 
 typedef struct Summary
 {
 	int64_t revision;
 	int64_t compacted;
 	uint64_t auth_revision;
-	Facts versions; /* in the order of revisions */
-	Facts users;    /* each user, role, grant and right */
+	Fingerprints versions; /* in the order of revisions */
+	Fingerprints users;    /* each user, role, grant and permission */
 } Summary;
 
 /* 64-bit FNV-1a */
-#define MIX_BASIS UINT64_C(0xcbf29ce484222325)
-#define MIX_PRIME UINT64_C(0x100000001b3)
+#define FNV_OFFSET_BASIS UINT64_C(0xcbf29ce484222325)
+#define FNV_PRIME UINT64_C(0x100000001b3)
 
 static uint64_t
-mix_number(uint64_t digest, uint64_t number)
+fnv_add_number(uint64_t digest, uint64_t number)
 {
 	for (int shift = 0; shift < 64; shift += 8)
-		digest = (digest ^ (uint8_t) (number >> shift)) * MIX_PRIME;
+		digest = (digest ^ (uint8_t) (number >> shift)) * FNV_PRIME;
 	return digest;
 }
 
 static uint64_t
-mix_bytes(uint64_t digest, Bytes bytes)
+fnv_add_bytes(uint64_t digest, Bytes bytes)
 {
 	for (size_t i = 0; i < bytes.length; i++)
-		digest = (digest ^ bytes.data[i]) * MIX_PRIME;
-	return mix_number(digest, bytes.length);
+		digest = (digest ^ bytes.data[i]) * FNV_PRIME;
+	return fnv_add_number(digest, bytes.length);
 }
 
 static void
-add_fact(Facts *facts, Fact fact)
+add_fingerprint(Fingerprints *list, Fingerprint fingerprint)
 {
-	if (facts->count == facts->room)
+	if (list->count == list->capacity)
 	{
-		facts->room = Max(2 * facts->room, 1024);
-		facts->items = realloc(facts->items, facts->room * sizeof(Fact));
-		if (facts->items == NULL)
+		list->capacity = Max(2 * list->capacity, 1024);
+		list->items = realloc(list->items, list->capacity * sizeof(Fingerprint));
+		if (list->items == NULL)
 			ctl_fail(EXIT_ERROR, "out of memory");
 	}
-	facts->items[facts->count++] = fact;
+	list->items[list->count++] = fingerprint;
 }
 
 static Status
-note_version(Summary *summary, const BoltCursor *cursor)
+summarize_version(Summary *summary, const BoltCursor *cursor)
 {
 	SchemaRevision revision;
 	RecordKeyValue record;
-	Fact fact;
+	Fingerprint fingerprint;
 
 	if (!schema_take_revision(cursor->key, &revision) ||
 		record_key_value(cursor->value, &record) != RUSD_OK)
 		return RUSD_DAMAGED;
-	fact = (Fact){.main = (int64_t) revision.main,
-				  .sub = (uint32_t) revision.sub,
-				  .is_tombstone = revision.is_tombstone,
-				  .key = mix_bytes(MIX_BASIS, record.key)};
-	fact.content = mix_number(fact.key, revision.main);
-	if (!fact.is_tombstone)
+	fingerprint = (Fingerprint){.main = (int64_t) revision.main,
+								.sub = (uint32_t) revision.sub,
+								.is_tombstone = revision.is_tombstone,
+								.key = fnv_add_bytes(FNV_OFFSET_BASIS, record.key)};
+	fingerprint.content = fnv_add_number(fingerprint.key, revision.main);
+	if (!fingerprint.is_tombstone)
 	{
-		fact.content = mix_number(fact.content, (uint64_t) record.create_revision);
-		fact.content = mix_number(fact.content, (uint64_t) record.version);
-		fact.content = mix_number(fact.content, (uint64_t) record.lease);
-		fact.content = mix_bytes(fact.content, record.value);
+		fingerprint.content =
+			fnv_add_number(fingerprint.content, (uint64_t) record.create_revision);
+		fingerprint.content = fnv_add_number(fingerprint.content, (uint64_t) record.version);
+		fingerprint.content = fnv_add_number(fingerprint.content, (uint64_t) record.lease);
+		fingerprint.content = fnv_add_bytes(fingerprint.content, record.value);
 	}
 	/* etcdutl --bump-revision has written a record without a key. */
 	if (record.key.length > 0)
-		add_fact(&summary->versions, fact);
+		add_fingerprint(&summary->versions, fingerprint);
 	return RUSD_OK;
 }
 
 static void
-note_auth(Summary *summary, char kind, Bytes name, Bytes second, Bytes third)
+summarize_auth(Summary *summary, char kind, Bytes name, Bytes second, Bytes third)
 {
-	uint64_t digest = mix_number(MIX_BASIS, (uint64_t) kind);
+	uint64_t digest = fnv_add_number(FNV_OFFSET_BASIS, (uint64_t) kind);
 
-	digest = mix_bytes(mix_bytes(mix_bytes(digest, name), second), third);
-	add_fact(&summary->users, (Fact){.key = digest, .content = digest});
+	digest = fnv_add_bytes(fnv_add_bytes(fnv_add_bytes(digest, name), second), third);
+	add_fingerprint(&summary->users, (Fingerprint){.key = digest, .content = digest});
 }
 
-/* Notes rights instead of permissions, because the copy merges some and drops empty ranges. */
+/* Digests read and write access separately: the copy merges permissions and drops empty ranges. */
 static Status
-note_role(Summary *summary, const BoltCursor *cursor)
+summarize_role(Summary *summary, const BoltCursor *cursor)
 {
 	RoleReader reader = {.rest = cursor->value};
 	const RolePermission *permission = &reader.permission;
 	Status status;
 
-	note_auth(summary, 'R', cursor->key, (Bytes){0}, (Bytes){0});
+	summarize_auth(summary, 'R', cursor->key, (Bytes){0}, (Bytes){0});
 	while ((status = role_next(&reader)) == RUSD_OK)
 	{
 		Bytes key = permission->key, end = permission->range_end;
@@ -138,40 +139,41 @@ note_role(Summary *summary, const BoltCursor *cursor)
 		if (key.length == 0 || (end.length > 0 && !is_open && compare_bytes(key, end) >= 0))
 			continue;
 		if (is_both || permission->type == AUTHPB__PERMISSION__TYPE__READ)
-			note_auth(summary, 'r', cursor->key, key, end);
+			summarize_auth(summary, 'r', cursor->key, key, end);
 		if (is_both || permission->type == AUTHPB__PERMISSION__TYPE__WRITE)
-			note_auth(summary, 'w', cursor->key, key, end);
+			summarize_auth(summary, 'w', cursor->key, key, end);
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
 static Status
-note_user(Summary *summary, const BoltCursor *cursor)
+summarize_user(Summary *summary, const BoltCursor *cursor)
 {
 	Authpb__User *user = authpb__user__unpack(NULL, cursor->value.length, cursor->value.data);
 
 	if (user == NULL)
 		return RUSD_DAMAGED;
 	if (user->options != NULL && user->options->no_password)
-		note_auth(summary, 'N', cursor->key, (Bytes){0}, (Bytes){0});
+		summarize_auth(summary, 'N', cursor->key, (Bytes){0}, (Bytes){0});
 	else
-		note_auth(summary, 'U', cursor->key, (Bytes){user->password.data, user->password.len},
-				  (Bytes){0});
+		summarize_auth(summary, 'U', cursor->key, (Bytes){user->password.data, user->password.len},
+					   (Bytes){0});
 	for (size_t i = 0; i < user->n_roles; i++)
-		note_auth(summary, 'G', cursor->key,
-				  (Bytes){(const uint8_t *) user->roles[i], strlen(user->roles[i])}, (Bytes){0});
+		summarize_auth(summary, 'G', cursor->key,
+					   (Bytes){(const uint8_t *) user->roles[i], strlen(user->roles[i])},
+					   (Bytes){0});
 	authpb__user__free_unpacked(user, NULL);
 	return RUSD_OK;
 }
 
 static Status
-note_bucket(Summary *summary, BoltFile *file, SchemaBucket bucket,
-			Status (*note)(Summary *summary, const BoltCursor *cursor))
+summarize_bucket(Summary *summary, BoltFile *file, SchemaBucket bucket,
+				 Status (*visit)(Summary *summary, const BoltCursor *cursor))
 {
 	BoltCursor cursor;
 	Status status = bolt_first_of(&cursor, file, schema_bucket_names[bucket]);
 
-	while (status == RUSD_OK && (status = note(summary, &cursor)) == RUSD_OK)
+	while (status == RUSD_OK && (status = visit(summary, &cursor)) == RUSD_OK)
 		status = bolt_next(&cursor);
 	return status == RUSD_END ? RUSD_OK : status;
 }
@@ -190,12 +192,12 @@ summarize(const char *path)
 	if (status == RUSD_OK)
 		status = follow_file_auth_revision(&file, &summary.auth_revision);
 	if (status == RUSD_OK)
-		status = note_bucket(&summary, &file, SCHEMA_KEY, note_version);
+		status = summarize_bucket(&summary, &file, SCHEMA_KEY, summarize_version);
 	if (status == RUSD_OK)
-		status = note_bucket(&summary, &file, SCHEMA_AUTH_ROLES, note_role);
+		status = summarize_bucket(&summary, &file, SCHEMA_AUTH_ROLES, summarize_role);
 	if (status == RUSD_OK)
-		status = note_bucket(&summary, &file, SCHEMA_AUTH_USERS, note_user);
-	follow_file_end(&file, path, status);
+		status = summarize_bucket(&summary, &file, SCHEMA_AUTH_USERS, summarize_user);
+	follow_file_close(&file, path, status);
 	return summary;
 }
 
@@ -209,9 +211,9 @@ summary_free(Summary *summary)
 /* ==== comparing summaries ==== */
 
 static int
-compare_facts(const void *left, const void *right)
+compare_fingerprints(const void *left, const void *right)
 {
-	const Fact *a = left, *b = right;
+	const Fingerprint *a = left, *b = right;
 
 	if (a->key != b->key)
 		return a->key < b->key ? -1 : 1;
@@ -221,20 +223,20 @@ compare_facts(const void *left, const void *right)
 }
 
 /*
- * Returns a digest of what exists at `revision`, which no compaction up to there changes.  Reorders
- * the facts up to that revision, and sets *count to their number.
+ * Returns a digest of the records that are live at `revision`, which compactions up to there do not
+ * change.  Reorders the fingerprints up to that revision, and sets *count to their number.
  */
 static uint64_t
-digest_at(Facts *facts, int64_t revision, size_t *count)
+digest_at(Fingerprints *list, int64_t revision, size_t *count)
 {
-	Fact *items = facts->items;
+	Fingerprint *items = list->items;
 	uint64_t digest = 0;
 	size_t n = 0;
 
-	while (n < facts->count && items[n].main <= revision)
+	while (n < list->count && items[n].main <= revision)
 		n++;
 	if (n > 0)
-		qsort(items, n, sizeof(Fact), compare_facts);
+		qsort(items, n, sizeof(Fingerprint), compare_fingerprints);
 	for (size_t i = 0; i < n; i++)
 		if (!items[i].is_tombstone && (i + 1 == n || items[i + 1].key != items[i].key))
 			digest += items[i].content;
@@ -251,26 +253,27 @@ refuse_keys(int64_t revision)
 }
 
 /*
- * Ends the program unless the new cluster's changes are a prefix of the old one's.  Returns the last
- * revision that the new cluster has completely: a command may have ended in the middle of one.
+ * Exits unless the new cluster's changes are a prefix of the old one's.  Returns the new cluster's
+ * last complete revision: a command may have stopped in the middle of one.
  */
 static int64_t
 compare_keys(Summary *old, Summary *new)
 {
 	int64_t base = Max(old->compacted, new->compacted);
-	const Fact *olds = old->versions.items, *news = new->versions.items;
+	const Fingerprint *old_items = old->versions.items, *new_items = new->versions.items;
 	size_t o, n;
 
 	Check(base <= new->revision);
 	if (digest_at(&old->versions, base, &o) != digest_at(&new->versions, base, &n))
 		refuse_keys(base);
 	for (; n < new->versions.count; o++, n++)
-		if (o == old->versions.count || olds[o].content != news[n].content)
-			refuse_keys(o == old->versions.count ? news[n].main : Min(olds[o].main, news[n].main));
-	if (o == old->versions.count || olds[o].main > new->revision)
+		if (o == old->versions.count || old_items[o].content != new_items[n].content)
+			refuse_keys(o == old->versions.count ? new_items[n].main
+												 : Min(old_items[o].main, new_items[n].main));
+	if (o == old->versions.count || old_items[o].main > new->revision)
 		return new->revision;
-	if (olds[o].main < new->revision)
-		refuse_keys(olds[o].main);
+	if (old_items[o].main < new->revision)
+		refuse_keys(old_items[o].main);
 	return new->revision - 1;
 }
 
@@ -284,19 +287,19 @@ static int64_t
 compare_snapshots(const char *path, CopiedUsers users)
 {
 	Summary old = {0}, new;
-	int64_t whole = 0;
+	int64_t complete_revision = 0;
 	bool has_same_users;
 
-	if (!taker_save(path))
+	if (!target_save(path))
 		return 0;
 	new = summarize(path);
 	/* Another follow command may be copying meanwhile. */
-	has_same_users = take_begin().revision == users.revision;
-	if (has_same_users && !taker.has_ended && source_save(path))
+	has_same_users = target_begin().revision == users.revision;
+	if (has_same_users && !target.is_promoted && source_save(path))
 	{
 		old = summarize(path);
 		if (old.compacted <= new.revision)
-			whole = compare_keys(&old, &new);
+			complete_revision = compare_keys(&old, &new);
 		if (old.auth_revision == users.revision &&
 			digest_at(&old.users, 0, &(size_t){0}) != digest_at(&new.users, 0, &(size_t){0}))
 			source_refuse(ctl_printf("has another history: its users and roles differ at auth "
@@ -305,7 +308,7 @@ compare_snapshots(const char *path, CopiedUsers users)
 	}
 	summary_free(&old);
 	summary_free(&new);
-	return whole;
+	return complete_revision;
 }
 
 /* A hash that is not available counts as different, and so leaves the decision to snapshots. */
@@ -313,7 +316,7 @@ static bool
 hashes_agree(int64_t revision)
 {
 	Rpc *call = follow_hash_begin(source.client, revision);
-	const Etcdserverpb__HashKVResponse *new = taker_hash(revision);
+	const Etcdserverpb__HashKVResponse *new = target_hash(revision);
 	const Etcdserverpb__HashKVResponse *old =
 		follow_hash_end(source.client, call, &(const char *){NULL});
 
@@ -322,35 +325,35 @@ hashes_agree(int64_t revision)
 
 /* Do the users and roles need a comparison of their own? */
 static bool
-doubts_users(CopiedUsers users, const Etcdserverpb__AuthStatusResponse *old, int64_t revision)
+must_compare_users(CopiedUsers users, const Etcdserverpb__AuthStatusResponse *old, int64_t revision)
 {
 	/* Auth revision 1 has no users.  Newer users are copied again as a whole. */
 	if (users.revision <= 1 || old->authrevision != users.revision)
 		return false;
 	/* A history that has a later change of keys also has the users that were seen before it. */
-	return source.seen_users != users.revision || source.seen_users_at >= revision;
+	return source.seen_auth_revision != users.revision || source.seen_auth_at >= revision;
 }
 
 static int64_t
 verify_once(const char *path)
 {
-	CopiedUsers users = take_begin();
-	int64_t revision = taker.revision;
+	CopiedUsers users = target_begin();
+	int64_t revision = target.revision;
 	const Etcdserverpb__AuthStatusResponse *old;
 
-	if (taker.has_ended || !source_read() || (old = source_users(users)) == NULL)
+	if (target.is_promoted || !source_read() || (old = source_users(users)) == NULL)
 		return 0;
 	if (source_is_compacted(revision))
 	{
 		/* Another follow command may have copied more meanwhile. */
-		take_flush();
-		if (taker.revision == revision && !taker.has_ended)
+		target_flush();
+		if (target.revision == revision && !target.is_promoted)
 			source_refuse_compacted();
 		return 0;
 	}
 	if (source.client == NULL)
 		return 0;
-	if (!doubts_users(users, old, revision) && (revision == 1 || hashes_agree(revision)))
+	if (!must_compare_users(users, old, revision) && (revision == 1 || hashes_agree(revision)))
 		return revision;
 	return source_read() ? compare_snapshots(path, users) : 0;
 }
@@ -361,11 +364,11 @@ history_verify(const char *path)
 	for (;;)
 	{
 		const void *mark = ctl_mark();
-		int64_t whole = verify_once(path);
+		int64_t complete_revision = verify_once(path);
 
 		ctl_release(mark);
-		if (whole > 0 || source.client == NULL || taker.has_ended)
-			return whole;
+		if (complete_revision > 0 || source.client == NULL || target.is_promoted)
+			return complete_revision;
 		ctl_pause();
 	}
 }

@@ -14,27 +14,26 @@
 
 #include "follow.h"
 
-/*
- * A zero byte is the first possible key.  As the end of a range it means that the range has no end.
- */
-static uint8_t zero[] = {0};
+/* A zero byte is the lowest key.  As a range end, it means an open range. */
+static uint8_t zero_key[] = {0};
 
 Source source;
 
-/* A failed connection that stays open until the changes in its watch have been taken. */
+/* A failed connection, kept open until its watch has been drained. */
 static Client *failed_client;
 
-/* ---- ending the command ---- */
+/* ---- exiting ---- */
 
 void
-follow_heed_interrupts(void)
+follow_check_interrupts(void)
 {
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
 
 	if (poll(&interrupt, 1, 0) <= 0)
 		return;
-	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume", taker.revision);
-	leave(taker.is_switch ? EXIT_INTERRUPTED : 0);
+	ctl_complain("stopped at revision %" PRId64 "; run the same command to resume",
+				 target.revision);
+	leave(target.is_switch ? EXIT_INTERRUPTED : 0);
 }
 
 void
@@ -47,7 +46,7 @@ source_refuse(const char *finding)
 			 "To keep the new cluster's data, stop the old cluster and run: rusdctl follow "
 			 "--switch --lost.  To copy the old cluster again, stop all new members, run rusdctl "
 			 "set-aside on each, which keeps its data, and start them again",
-			 finding, source.revision, source.endpoint, taker.revision);
+			 finding, source.revision, source.endpoint, target.revision);
 }
 
 void
@@ -55,18 +54,18 @@ source_refuse_compacted(void)
 {
 	source_refuse(ctl_printf("has compacted changes that the new one lacks, after revision %" PRId64
 							 ", or was restored with --bump-revision",
-							 taker.revision));
+							 target.revision));
 }
 
 /* ---- the connection ---- */
 
-/* A linearizable read: who answers it has everything that the cluster has acknowledged. */
+/* A linearizable read: a member that responds has everything the cluster has acknowledged. */
 static Etcdserverpb__RangeRequest
-any_read(void)
+linearizable_read(void)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
 
-	request.key = (ProtobufCBinaryData){sizeof(zero), zero};
+	request.key = (ProtobufCBinaryData){sizeof(zero_key), zero_key};
 	request.count_only = true;
 	return request;
 }
@@ -85,16 +84,16 @@ source_open(const char *endpoint, bool *absent, const char **why)
 void
 source_check_endpoints(void)
 {
-	Etcdserverpb__RangeRequest request = any_read();
-	const Etcdserverpb__ResponseHeader *before = NULL;
+	Etcdserverpb__RangeRequest request = linearizable_read();
+	const Etcdserverpb__ResponseHeader *previous_header = NULL;
 	size_t first = 0, previous = 0;
 
 	for (size_t i = 0; i <= ctl.endpoint_count && ctl.endpoint_count > 1; i++)
 	{
-		size_t at = i < ctl.endpoint_count ? i : first;
+		size_t index = i < ctl.endpoint_count ? i : first;
 		const Etcdserverpb__RangeResponse *reply = NULL;
 		const char *why;
-		Client *client = source_open(ctl.endpoints[at], &(bool){false}, &why);
+		Client *client = source_open(ctl.endpoints[index], &(bool){false}, &why);
 
 		if (client != NULL)
 			reply = ctl_try(client, &range_method, &request.base, &why);
@@ -102,17 +101,18 @@ source_check_endpoints(void)
 		/* history_verify() checks this endpoint if it is ever used. */
 		if (reply == NULL)
 			continue;
-		if (before == NULL)
-			first = at;
-		else if (reply->header->cluster_id != before->cluster_id ||
-				 reply->header->revision < before->revision)
+		if (previous_header == NULL)
+			first = index;
+		else if (reply->header->cluster_id != previous_header->cluster_id ||
+				 reply->header->revision < previous_header->revision)
 			ctl_fail(EXIT_ERROR,
 					 "--from names two different clusters: %s has ID %s and revision %" PRId64
 					 ", but %s has ID %s and revision %" PRId64,
-					 ctl.endpoints[previous], hex_id(before->cluster_id), before->revision,
-					 ctl.endpoints[at], hex_id(reply->header->cluster_id), reply->header->revision);
-		before = reply->header;
-		previous = at;
+					 ctl.endpoints[previous], hex_id(previous_header->cluster_id),
+					 previous_header->revision, ctl.endpoints[index],
+					 hex_id(reply->header->cluster_id), reply->header->revision);
+		previous_header = reply->header;
+		previous = index;
 	}
 }
 
@@ -158,16 +158,16 @@ void
 source_check_header(const Etcdserverpb__ResponseHeader *header)
 {
 	/* A gRPC proxy leaves the ID out of the responses that it generates. */
-	if (header == NULL || header->cluster_id == 0 || header->cluster_id == taker.source)
+	if (header == NULL || header->cluster_id == 0 || header->cluster_id == target.source_id)
 		return;
-	if (taker.source == 0)
+	if (target.source_id == 0)
 	{
-		taker.source = header->cluster_id;
+		target.source_id = header->cluster_id;
 		return;
 	}
 	source.revision = header->revision;
 	source_refuse(ctl_printf("was restored or replaced: its ID is %s instead of %s",
-							 hex_id(header->cluster_id), hex_id(taker.source)));
+							 hex_id(header->cluster_id), hex_id(target.source_id)));
 }
 
 void *
@@ -197,14 +197,14 @@ bool
 source_read(void)
 {
 	const void *mark = ctl_mark();
-	Etcdserverpb__RangeRequest request = any_read();
+	Etcdserverpb__RangeRequest request = linearizable_read();
 	const Etcdserverpb__RangeResponse *reply = source_call(&range_method, &request.base);
 
 	if (reply != NULL)
 		source.revision = reply->header->revision;
 	ctl_release(mark);
 	/* The new cluster had its revision before this read began, so a lagging member has it too. */
-	if (source.client != NULL && source.revision < taker.revision)
+	if (source.client != NULL && source.revision < target.revision)
 		source_refuse("has gone backwards");
 	return source.client != NULL;
 }
@@ -212,7 +212,7 @@ source_read(void)
 bool
 source_is_compacted(int64_t revision)
 {
-	Etcdserverpb__RangeRequest request = any_read();
+	Etcdserverpb__RangeRequest request = linearizable_read();
 	const char *why;
 
 	request.revision = revision;
@@ -250,7 +250,7 @@ source_save(const char *path)
 	const char *why;
 
 	/* The read makes the snapshot current, and renews an expired token. */
-	if (source_read() && snapshot_fetch(source.client, path, taker.deadline, &why) != 0)
+	if (source_read() && snapshot_fetch(source.client, path, target.deadline, &why) != 0)
 		source_drop(why);
 	return source.client != NULL;
 }
@@ -266,7 +266,7 @@ source_watch(int64_t revision)
 	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
 
 	Check(source.client != NULL && source.watch == NULL);
-	create.key = create.range_end = (ProtobufCBinaryData){sizeof(zero), zero};
+	create.key = create.range_end = (ProtobufCBinaryData){sizeof(zero_key), zero_key};
 	create.start_revision = revision;
 	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
 	request.create_request = &create;
@@ -297,20 +297,20 @@ const Etcdserverpb__HashKVResponse *
 follow_hash_end(Client *client, Rpc *call, const char **why)
 {
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-	ProtobufCMessage *answer;
+	ProtobufCMessage *response;
 	int code;
 
-	while ((answer = rpc_next_message(call)) == NULL && !rpc_ended(call, &code, why))
+	while ((response = rpc_next_message(call)) == NULL && !rpc_ended(call, &code, why))
 	{
-		if (client_now() >= taker.deadline)
+		if (client_now() >= target.deadline)
 			ctl_fail(EXIT_ERROR, "timed out fetching a hash: raise --command-timeout");
-		client_wait(client, &interrupt, 1, taker.deadline);
-		follow_heed_interrupts();
+		client_wait(client, &interrupt, 1, target.deadline);
+		follow_check_interrupts();
 	}
-	if (answer != NULL)
-		ctl_keep(answer);
+	if (response != NULL)
+		ctl_keep(response);
 	else
 		*why = ctl_rpc_error(code, *why);
 	rpc_close(call);
-	return (const Etcdserverpb__HashKVResponse *) answer;
+	return (const Etcdserverpb__HashKVResponse *) response;
 }

@@ -1,6 +1,6 @@
 /*
  * followtake.c
- *	  follow: brings keys, users and leases of the old cluster to the new one.
+ *	  follow: copies the old cluster's keys, users and leases to the new cluster.
  *
  * src/bin/rusdctl/followtake.c
  */
@@ -18,43 +18,43 @@
 
 /* ==== entries for the new cluster ==== */
 
-/*
- * The new cluster skips what it has already taken.  So each entry is sent again until some member
- * has taken it.
- */
+/* Entries are idempotent, so each is resent until some member accepts it. */
 
 /*
- * ENTRY_BYTES is far below the usual --max-request-bytes.  ENTRY_ITEMS limits how many pages the
- * new cluster reserves for an entry.
+ * ENTRY_BYTES_MAX is far below the usual --max-request-bytes.  ENTRY_ITEMS_MAX limits how many
+ * pages the new cluster reserves for an entry.
  */
-#define ENTRY_BYTES ((size_t) 512 * 1024)
-#define ENTRY_ITEMS 256
+#define ENTRY_BYTES_MAX ((size_t) 512 * 1024)
+#define ENTRY_ITEMS_MAX 256
 /* The limits for users and roles are lower, because each change writes the whole record. */
-#define AUTH_BYTES 8192
-#define AUTH_ITEMS 64
+#define AUTH_ENTRY_BYTES_MAX 8192
+#define AUTH_ENTRY_ITEMS_MAX 64
 
-Taker taker = {.deadline = INT64_MAX};
+Target target = {.deadline = INT64_MAX};
 
-/* The entry that is being filled. */
+/* The entry under construction. */
 static struct
 {
 	uint8_t *body; /* begins with an EntryFollow */
 	size_t length;
-	size_t room;
-} filled;
+	size_t capacity;
+} pending;
 
 /* ---- calls ---- */
 
 /* The connection to the new cluster, or NULL. */
-static Client *taker_client;
+static Client *target_client;
 
-/* Makes one call.  On failure returns NULL, and sets *absent if it may work elsewhere or later. */
+/*
+ * Makes one call.  On failure returns NULL, and sets *retryable if it may work elsewhere or later.
+ */
 static void *
-try_taker(const RpcMethod *method, const ProtobufCMessage *request, bool *absent, const char **why)
+target_try(const RpcMethod *method, const ProtobufCMessage *request, bool *retryable,
+		   const char **why)
 {
 	ProtobufCMessage *reply;
 	char *text = NULL;
-	int code = client_call(taker_client, method, request, ctl.command_timeout, &reply, &text);
+	int code = client_call(target_client, method, request, ctl.command_timeout, &reply, &text);
 
 	if (code == RPC_OK)
 	{
@@ -62,155 +62,153 @@ try_taker(const RpcMethod *method, const ProtobufCMessage *request, bool *absent
 		return reply;
 	}
 	*why = ctl_rpc_error(code, text != NULL ? text : "out of memory");
-	*absent = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
-			  strstr(*why, "too many requests") != NULL;
+	*retryable = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
+				 strstr(*why, "too many requests") != NULL;
 	free(text);
 	return NULL;
 }
 
-/* Notes the state of the new cluster.  Ends the program if it has lost what it had taken. */
+/* Records the new cluster's ID and revision.  Exits if it has lost data that it had accepted. */
 static void
-note_taker(const Etcdserverpb__ResponseHeader *header)
+target_check_header(const Etcdserverpb__ResponseHeader *header)
 {
-	if (taker.revision > 0 && (header->cluster_id != taker.id || header->revision < taker.revision))
+	if (target.revision > 0 &&
+		(header->cluster_id != target.id || header->revision < target.revision))
 		ctl_fail(EXIT_ERROR,
 				 "the new cluster was restored or replaced: it has ID %s and revision %" PRId64
 				 ", but had ID %s and revision %" PRId64
 				 ".  Check --endpoints, and run this command again",
-				 hex_id(header->cluster_id), header->revision, hex_id(taker.id), taker.revision);
-	taker.id = header->cluster_id;
-	taker.revision = header->revision;
+				 hex_id(header->cluster_id), header->revision, hex_id(target.id), target.revision);
+	target.id = header->cluster_id;
+	target.revision = header->revision;
 }
 
 /*
- * Sends an entry without effect over a new connection.  A real entry would leave a gap in a cluster
- * that was rolled back, and hide it by raising the revision.
+ * Sends a no-op entry over a new connection.  A real entry would leave a gap in a cluster that was
+ * rolled back, and hide it by raising the revision.
  */
 static bool
-probe_taker(bool *absent, const char **why)
+target_probe(bool *retryable, const char **why)
 {
-	EntryFollow entry = {.action = FOLLOW_VERSIONS, .source = taker.source};
+	EntryFollow entry = {.action = FOLLOW_VERSIONS, .source = target.source_id};
 	Rusdpb__TakeRequest request = RUSDPB__TAKE_REQUEST__INIT;
 	const Rusdpb__TakeResponse *reply;
 
 	request.entry = (ProtobufCBinaryData){sizeof(entry), (uint8_t *) &entry};
-	reply = try_taker(&follow_take_method, &request.base, absent, why);
+	reply = target_try(&follow_take_method, &request.base, retryable, why);
 	if (reply != NULL)
-		note_taker(reply->header);
+		target_check_header(reply->header);
 	return reply != NULL;
 }
 
 /*
- * Call this if the new cluster has refused an entry.  Sets taker.has_ended if the reason is that it
- * has replaced the old cluster.  Returns if that is so, or if *absent has become true.
+ * Handles a rejected entry.  Sets target.is_promoted if the new cluster was promoted, or *retryable
+ * if it became unavailable.  Otherwise exits.
  */
 static void
-explain_refusal(bool *absent, const char *why)
+handle_rejection(bool *retryable, const char *why)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const Etcdserverpb__StatusResponse *status;
 	bool follows_another = strstr(why, "follows another cluster") != NULL;
 
-	/* A cluster that serves clients with authentication refuses us, because we name no user. */
+	/* A promoted cluster with authentication rejects us, because we send no user name. */
 	if (strstr(why, "user name is empty") != NULL)
 	{
-		taker.has_ended = taker.revision > 0;
-		if (taker.has_ended)
+		target.is_promoted = target.revision > 0;
+		if (target.is_promoted)
 			return;
 		why = ctl_printf("%s (it must be empty, and started without a root password)", why);
 	}
 	else if (follows_another ||
-			 (taker.revision > 0 && (strstr(why, "follows no other one") != NULL ||
-									 strstr(why, "data of its own") != NULL)))
+			 (target.revision > 0 && (strstr(why, "follows no other one") != NULL ||
+									  strstr(why, "data of its own") != NULL)))
 	{
 		/* A cluster that was emptied or restored does not follow either. */
-		status = try_taker(&status_method, &request.base, absent, &(const char *){NULL});
-		if (status == NULL && *absent)
+		status = target_try(&status_method, &request.base, retryable, &(const char *){NULL});
+		if (status == NULL && *retryable)
 			return;
 		if (status != NULL)
-			note_taker(status->header);
+			target_check_header(status->header);
 		if (status != NULL && follows_another)
 			source_refuse(ctl_printf("was restored or replaced: its ID %s is not the one that the "
 									 "new cluster has copied",
-									 hex_id(taker.source)));
-		taker.has_ended = status != NULL;
-		if (taker.has_ended)
+									 hex_id(target.source_id)));
+		target.is_promoted = status != NULL;
+		if (target.is_promoted)
 			return;
 	}
 	ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
 }
 
-/*
- * Calls the members in turn until one answers.  Returns NULL if the new cluster does not follow the
- * old one any more.
- */
+/* Tries the members in turn until one responds.  Returns NULL if the new cluster was promoted. */
 static const Rusdpb__TakeResponse *
-call_taker(const Rusdpb__TakeRequest *request)
+target_call(const Rusdpb__TakeRequest *request)
 {
 	static size_t endpoint;
-	bool is_told = false;
+	bool has_warned = false;
 
-	while (!taker.has_ended)
+	while (!target.is_promoted)
 	{
 		const void *mark = ctl_mark();
 		const Rusdpb__TakeResponse *reply = NULL;
-		bool is_checked = taker_client != NULL || taker.revision == 0;
+		bool is_checked = target_client != NULL || target.revision == 0;
 		const char *why = NULL;
-		bool absent = false;
+		bool retryable = false;
 
-		if (taker_client == NULL)
-			taker_client = ctl_open_as(&taker.access, taker.endpoints[endpoint], ctl.dial_timeout,
-									   &absent, &why);
-		if (taker_client != NULL && (is_checked || probe_taker(&absent, &why)))
-			reply = try_taker(&follow_take_method, &request->base, &absent, &why);
+		if (target_client == NULL)
+			target_client = ctl_open_as(&target.access, target.endpoints[endpoint],
+										ctl.dial_timeout, &retryable, &why);
+		if (target_client != NULL && (is_checked || target_probe(&retryable, &why)))
+			reply = target_try(&follow_take_method, &request->base, &retryable, &why);
 		if (reply != NULL)
 			return reply;
-		if (!absent && taker_client != NULL)
-			explain_refusal(&absent, why);
-		if (taker.has_ended)
+		if (!retryable && target_client != NULL)
+			handle_rejection(&retryable, why);
+		if (target.is_promoted)
 			break;
-		if (!absent || client_now() >= taker.deadline)
+		if (!retryable || client_now() >= target.deadline)
 			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
-		if (!is_told && endpoint + 1 == taker.endpoint_count)
+		if (!has_warned && endpoint + 1 == target.endpoint_count)
 		{
 			ctl_complain("waiting for the new cluster (%s)", why);
-			is_told = true;
+			has_warned = true;
 		}
-		client_close(taker_client);
-		taker_client = NULL;
-		endpoint = (endpoint + 1) % taker.endpoint_count;
+		client_close(target_client);
+		target_client = NULL;
+		endpoint = (endpoint + 1) % target.endpoint_count;
 		ctl_release(mark);
 		ctl_pause();
-		follow_heed_interrupts();
+		follow_check_interrupts();
 	}
 	return NULL;
 }
 
-/* Sends the entry.  Returns the number in the answer, whose meaning depends on the action. */
+/* Sends the entry.  Returns the number in the response, whose meaning depends on the action. */
 static uint64_t
 send_entry(FollowAction action, uint64_t number, bool enabled)
 {
-	EntryFollow *follow = (EntryFollow *) (void *) filled.body;
+	EntryFollow *follow = (EntryFollow *) (void *) pending.body;
 	Rusdpb__TakeRequest request = RUSDPB__TAKE_REQUEST__INIT;
 	const void *mark = ctl_mark();
 	const Rusdpb__TakeResponse *reply;
 	uint64_t result;
 
-	/* No interrupt may end the program here: the user must learn whether FOLLOW_END has worked. */
+	/* Ignore interrupts for FOLLOW_END: the user must learn whether it succeeded. */
 	if (action != FOLLOW_END)
-		follow_heed_interrupts();
+		follow_check_interrupts();
 	follow->action = action;
-	follow->source = taker.source;
+	follow->source = target.source_id;
 	follow->number = number;
 	follow->enabled = enabled;
-	request.entry = (ProtobufCBinaryData){filled.length, filled.body};
-	reply = call_taker(&request);
-	filled.length = 0;
+	request.entry = (ProtobufCBinaryData){pending.length, pending.body};
+	reply = target_call(&request);
+	pending.length = 0;
 	if (reply == NULL)
 		return 0;
-	note_taker(reply->header);
+	target_check_header(reply->header);
 	result = reply->number;
-	taker.has_new_lease |= action == FOLLOW_VERSIONS && result > 0;
+	target.has_new_lease |= action == FOLLOW_VERSIONS && result > 0;
 	ctl_release(mark);
 	return result;
 }
@@ -218,66 +216,67 @@ send_entry(FollowAction action, uint64_t number, bool enabled)
 /* ---- entries ---- */
 
 /*
- * Adds an item of this length to the entry.  Returns the place of the item, which is filled with
- * zeros.  If `length` is 0, makes sure only that the entry has its EntryFollow.
+ * Appends a zeroed item to the entry and returns its address.  With `length` 0, only ensures that
+ * the entry has its EntryFollow header.
  */
 static uint8_t *
 add_item(size_t length)
 {
-	size_t begin = Max(filled.length, sizeof(EntryFollow));
+	size_t begin = Max(pending.length, sizeof(EntryFollow));
 	size_t end = begin + AlignUp(length, 8);
 
-	if (end > filled.room)
+	if (end > pending.capacity)
 	{
-		filled.room = Max(2 * filled.room, end);
-		filled.body = realloc(filled.body, filled.room);
-		if (filled.body == NULL)
+		pending.capacity = Max(2 * pending.capacity, end);
+		pending.body = realloc(pending.body, pending.capacity);
+		if (pending.body == NULL)
 			ctl_fail(EXIT_ERROR, "out of memory");
 	}
-	if (filled.length == 0)
-		memset(filled.body, 0, sizeof(EntryFollow));
-	((EntryFollow *) (void *) filled.body)->count += length > 0;
-	memset(filled.body + begin, 0, end - begin);
-	filled.length = end;
-	return filled.body + begin;
+	if (pending.length == 0)
+		memset(pending.body, 0, sizeof(EntryFollow));
+	((EntryFollow *) (void *) pending.body)->count += length > 0;
+	memset(pending.body + begin, 0, end - begin);
+	pending.length = end;
+	return pending.body + begin;
 }
 
 bool
-take_is_pending(void)
+target_has_pending(void)
 {
-	return filled.length > 0;
+	return pending.length > 0;
 }
 
 static uint32_t
 item_count(void)
 {
-	return filled.length == 0 ? 0 : ((const EntryFollow *) (const void *) filled.body)->count;
+	return pending.length == 0 ? 0 : ((const EntryFollow *) (const void *) pending.body)->count;
 }
 
-/* Sends an entry without items.  Nothing may be waiting for take_flush(). */
+/* Sends an entry without items.  Nothing may be waiting for target_flush(). */
 static uint64_t
-send_alone(FollowAction action, uint64_t number, bool enabled)
+send_empty_entry(FollowAction action, uint64_t number, bool enabled)
 {
-	Check(!take_is_pending());
+	Check(!target_has_pending());
 	(void) add_item(0);
 	return send_entry(action, number, enabled);
 }
 
 CopiedUsers
-take_begin(void)
+target_begin(void)
 {
-	uint64_t result = send_alone(FOLLOW_BEGIN, 0, true);
+	uint64_t result = send_empty_entry(FOLLOW_BEGIN, 0, true);
 
 	return (CopiedUsers){result & ~FOLLOW_AUTH_ENABLED, (result & FOLLOW_AUTH_ENABLED) != 0};
 }
 
 void
-take_version(const EntryVersion *version, const void *key, const void *value)
+target_add_version(const EntryVersion *version, const void *key, const void *value)
 {
 	size_t length = sizeof(*version) + version->key_length + version->value_length;
 	uint8_t *at;
 
-	if (item_count() == ENTRY_ITEMS || (filled.length > 0 && filled.length + length > ENTRY_BYTES))
+	if (item_count() == ENTRY_ITEMS_MAX ||
+		(pending.length > 0 && pending.length + length > ENTRY_BYTES_MAX))
 		(void) send_entry(FOLLOW_VERSIONS, 0, false);
 	at = add_item(length);
 	memcpy(at, version, sizeof(*version));
@@ -287,25 +286,25 @@ take_version(const EntryVersion *version, const void *key, const void *value)
 }
 
 void
-take_flush(void)
+target_flush(void)
 {
-	if (filled.length == 0)
+	if (pending.length == 0)
 		(void) add_item(0);
-	(void) send_entry(FOLLOW_VERSIONS, (uint64_t) taker.told, false);
+	(void) send_entry(FOLLOW_VERSIONS, (uint64_t) target.queued_revision, false);
 }
 
 void
-take_compaction(int64_t revision)
+target_compact(int64_t revision)
 {
-	if (revision <= taker.compacted || revision > taker.revision)
+	if (revision <= target.compacted || revision > target.revision)
 		return;
-	(void) send_alone(FOLLOW_COMPACT, (uint64_t) revision, false);
-	taker.compacted = revision;
+	(void) send_empty_entry(FOLLOW_COMPACT, (uint64_t) revision, false);
+	target.compacted = revision;
 }
 
 /* `strings` are the name of the user or role, and what else `action` needs (see AuthAction). */
 static void
-take_auth(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3])
+add_auth_item(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3])
 {
 	EntryAuth auth = {.action = action,
 					  .option = option,
@@ -315,7 +314,8 @@ take_auth(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3
 	size_t length = (size_t) auth_item_length(&auth);
 	uint8_t *at;
 
-	if (item_count() == AUTH_ITEMS || (filled.length > 0 && filled.length + length > AUTH_BYTES))
+	if (item_count() == AUTH_ENTRY_ITEMS_MAX ||
+		(pending.length > 0 && pending.length + length > AUTH_ENTRY_BYTES_MAX))
 		(void) send_entry(FOLLOW_USERS, 0, false);
 	at = add_item(length);
 	memcpy(at, &auth, sizeof(auth));
@@ -329,39 +329,39 @@ take_auth(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3
 }
 
 /*
- * Call this after all users and roles were sent, or if none has changed.  `revision` and `enabled`
- * describe the authentication of the old cluster.
+ * Call after all users and roles were sent, or if none has changed.  `revision` and `enabled` are
+ * the old cluster's auth state.
  */
 static void
-take_users_end(uint64_t revision, bool enabled)
+finish_users(uint64_t revision, bool enabled)
 {
-	/* The revision says that the new cluster has all users. */
-	if (take_is_pending())
+	/* The revision marks the copy of the users as complete. */
+	if (target_has_pending())
 		(void) send_entry(FOLLOW_USERS, 0, false);
-	(void) send_alone(FOLLOW_USERS, revision, enabled);
+	(void) send_empty_entry(FOLLOW_USERS, revision, enabled);
 }
 
 void
-take_end(void)
+target_promote(void)
 {
-	(void) send_alone(FOLLOW_END, 0, false);
+	(void) send_empty_entry(FOLLOW_END, 0, false);
 }
 
 const Etcdserverpb__HashKVResponse *
-taker_hash(int64_t revision)
+target_hash(int64_t revision)
 {
-	Check(taker_client != NULL);
-	return follow_hash_end(taker_client, follow_hash_begin(taker_client, revision),
+	Check(target_client != NULL);
+	return follow_hash_end(target_client, follow_hash_begin(target_client, revision),
 						   &(const char *){NULL});
 }
 
 bool
-taker_save(const char *path)
+target_save(const char *path)
 {
 	const char *why;
 
-	Check(taker_client != NULL);
-	if (snapshot_fetch(taker_client, path, taker.deadline, &why) == 0)
+	Check(target_client != NULL);
+	if (snapshot_fetch(target_client, path, target.deadline, &why) == 0)
 		return true;
 	/* Without this snapshot the connection stays unverified. */
 	source_drop(ctl_printf("could not save a snapshot of the new cluster: %s", why));
@@ -371,8 +371,8 @@ taker_save(const char *path)
 /* ==== the content of a snapshot ==== */
 
 /*
- * The file has the versions of keys in the order of their revisions.  So after an interruption the
- * revision of the new cluster tells where to go on.
+ * The file stores versions in revision order, so an interrupted copy resumes from the new cluster's
+ * revision.
  */
 
 /* ---- keys ---- */
@@ -386,7 +386,7 @@ add_versions(BoltFile *file)
 	BoltCursor cursor;
 	Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_KEY]);
 
-	while (status == RUSD_OK && !taker.has_ended)
+	while (status == RUSD_OK && !target.is_promoted)
 	{
 		SchemaRevision revision;
 		RecordKeyValue record;
@@ -405,17 +405,17 @@ add_versions(BoltFile *file)
 									.value_length = (uint32_t) record.value.length,
 									.is_tombstone = revision.is_tombstone};
 
-			taker.told = version.main;
+			target.queued_revision = version.main;
 			/* etcdutl --bump-revision has written a record without a key. */
-			if (taker.told >= taker.revision && record.key.length > 0)
-				take_version(&version, record.key.data, record.value.data);
+			if (target.queued_revision >= target.revision && record.key.length > 0)
+				target_add_version(&version, record.key.data, record.value.data);
 			bytes += cursor.key.length + cursor.value.length;
 			progress_show(&progress, bytes);
 			status = bolt_next(&cursor);
 		}
 	}
 	progress_end(&progress);
-	take_flush();
+	target_flush();
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
@@ -442,13 +442,13 @@ add_compaction(BoltFile *file)
 	if (status == RUSD_OK && compacted > 0)
 	{
 		/*
-		 * add_versions() has set taker.told to the last revision in the file.  That
-		 * revision may be lower than the compacted one, because a compaction can remove all changes
-		 * of a revision.
+		 * add_versions() has set target.queued_revision to the last revision in the file.  That may
+		 * be below the compaction revision, because a compaction can remove all changes of a
+		 * revision.
 		 */
-		taker.told = Max(taker.told, compacted);
-		take_flush();
-		take_compaction(compacted);
+		target.queued_revision = Max(target.queued_revision, compacted);
+		target_flush();
+		target_compact(compacted);
 	}
 	return status;
 }
@@ -456,7 +456,7 @@ add_compaction(BoltFile *file)
 /* ---- users and roles ---- */
 
 static ProtobufCBinaryData
-data(Bytes bytes)
+to_binary_data(Bytes bytes)
 {
 	return (ProtobufCBinaryData){bytes.length, (uint8_t *) (uintptr_t) bytes.data};
 }
@@ -466,14 +466,14 @@ add_role(const BoltCursor *cursor)
 {
 	RoleReader reader = {.rest = cursor->value};
 	const RolePermission *permission = &reader.permission;
-	ProtobufCBinaryData name = data(cursor->key);
+	ProtobufCBinaryData name = to_binary_data(cursor->key);
 	Status status;
 
-	take_auth(AUTH_ROLE_ADD, 0, (ProtobufCBinaryData[3]){name});
+	add_auth_item(AUTH_ROLE_ADD, 0, (ProtobufCBinaryData[3]){name});
 	while ((status = role_next(&reader)) == RUSD_OK)
-		take_auth(
-			AUTH_ROLE_PERMIT, permission->type,
-			(ProtobufCBinaryData[3]){name, data(permission->key), data(permission->range_end)});
+		add_auth_item(AUTH_ROLE_PERMIT, permission->type,
+					  (ProtobufCBinaryData[3]){name, to_binary_data(permission->key),
+											   to_binary_data(permission->range_end)});
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
@@ -484,18 +484,18 @@ add_user(const BoltCursor *cursor)
 
 	if (user == NULL)
 		return RUSD_DAMAGED;
-	take_auth(AUTH_USER_ADD, user->options != NULL && user->options->no_password,
-			  (ProtobufCBinaryData[3]){user->name, user->password});
+	add_auth_item(AUTH_USER_ADD, user->options != NULL && user->options->no_password,
+				  (ProtobufCBinaryData[3]){user->name, user->password});
 	for (size_t i = 0; i < user->n_roles; i++)
-		take_auth(AUTH_USER_GRANT, 0,
-				  (ProtobufCBinaryData[3]){user->name,
-										   {strlen(user->roles[i]), (uint8_t *) user->roles[i]}});
+		add_auth_item(AUTH_USER_GRANT, 0,
+					  (ProtobufCBinaryData[3]){
+						  user->name, {strlen(user->roles[i]), (uint8_t *) user->roles[i]}});
 	authpb__user__free_unpacked(user, NULL);
 	return RUSD_OK;
 }
 
 static Status
-each_of(BoltFile *file, SchemaBucket bucket, Status (*add)(const BoltCursor *cursor))
+for_each_record(BoltFile *file, SchemaBucket bucket, Status (*add)(const BoltCursor *cursor))
 {
 	BoltCursor cursor;
 	Status status = bolt_first_of(&cursor, file, schema_bucket_names[bucket]);
@@ -532,22 +532,22 @@ add_users(BoltFile *file)
 
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		status = follow_file_auth_revision(file, &revision);
-	while (status == RUSD_OK && send_alone(FOLLOW_FORGET, 0, false) > 0)
+	while (status == RUSD_OK && send_empty_entry(FOLLOW_FORGET, 0, false) > 0)
 		;
 	/* Roles come first, because a user can only get a role that exists. */
 	if (status == RUSD_OK)
-		status = each_of(file, SCHEMA_AUTH_ROLES, add_role);
+		status = for_each_record(file, SCHEMA_AUTH_ROLES, add_role);
 	if (status == RUSD_OK)
-		status = each_of(file, SCHEMA_AUTH_USERS, add_user);
+		status = for_each_record(file, SCHEMA_AUTH_USERS, add_user);
 	if (status == RUSD_OK)
-		take_users_end(revision, enabled);
+		finish_users(revision, enabled);
 	return status;
 }
 
 /* ---- the file ---- */
 
 void
-follow_file_end(BoltFile *file, const char *path, Status status)
+follow_file_close(BoltFile *file, const char *path, Status status)
 {
 	if (status != RUSD_OK)
 		ctl_fail(EXIT_ERROR, "%s: %s", path,
@@ -570,26 +570,24 @@ follow_snapshot(const char *path, bool only_users)
 		status = add_compaction(&file);
 	if (status == RUSD_OK)
 		status = add_users(&file);
-	follow_file_end(&file, path, status);
+	follow_file_close(&file, path, status);
 }
 
 /* ==== users and roles ==== */
 
-/*
- * No call returns the hashes of passwords.  So users and roles are read from a snapshot.
- */
+/* No RPC returns password hashes, so users and roles are read from a snapshot. */
 
 /*
- * Returns true if the new cluster already has the present users and roles.  If they have changed,
- * copies them and returns false.  Also returns false if the old cluster does not answer.
+ * Returns true if the new cluster's users and roles are current.  Otherwise copies them and returns
+ * false.  Also returns false if the old cluster does not respond.
  */
 static bool
-has_users(const char *path)
+sync_users_once(const char *path)
 {
-	CopiedUsers copied = take_begin();
+	CopiedUsers copied = target_begin();
 	const Etcdserverpb__AuthStatusResponse *reply = source_users(copied);
 
-	if (reply == NULL || taker.has_ended)
+	if (reply == NULL || target.is_promoted)
 		return false;
 	if (reply->authrevision != copied.revision)
 	{
@@ -598,11 +596,11 @@ has_users(const char *path)
 		return false;
 	}
 	if (reply->enabled && !copied.is_enabled)
-		take_users_end(reply->authrevision, true);
-	if (source.seen_users != copied.revision && source_read())
+		finish_users(reply->authrevision, true);
+	if (source.seen_auth_revision != copied.revision && source_read())
 	{
-		source.seen_users = copied.revision;
-		source.seen_users_at = source.revision;
+		source.seen_auth_revision = copied.revision;
+		source.seen_auth_at = source.revision;
 	}
 	return true;
 }
@@ -611,111 +609,108 @@ has_users(const char *path)
 void
 follow_users(const char *path)
 {
-	bool is_same = false;
+	bool is_current = false;
 
-	while (!is_same && !taker.has_ended && source.client != NULL)
+	while (!is_current && !target.is_promoted && source.client != NULL)
 	{
 		const void *mark = ctl_mark();
 
-		is_same = has_users(path);
+		is_current = sync_users_once(path);
 		ctl_release(mark);
 	}
 }
 
 /* ==== leases ==== */
 
-/*
- * The list of leases has only ids.  So the time of each lease is asked for in a request of its own,
- * with up to ASKED_AT_ONCE requests under way at a time.
- */
+/* The lease list contains only IDs, so each TTL needs its own request.  These are pipelined. */
 
-#define ASKED_AT_ONCE 200
+#define LEASE_REQUESTS_MAX 200
 
-typedef struct Asking
+typedef struct LeaseFetch
 {
 	const Etcdserverpb__LeaseLeasesResponse *list;
-	size_t next; /* index in `list` of the next lease to ask for */
-	Rpc *calls[ASKED_AT_ONCE];
-	size_t under_way;
+	size_t next; /* index in `list` of the next lease to request */
+	Rpc *calls[LEASE_REQUESTS_MAX];
+	size_t in_flight;
 	EntryLeaseGrant *found;
 	size_t count;
 	const char *failure; /* NULL if no request has failed */
-} Asking;
+} LeaseFetch;
 
-/* Stores the answer if it has come.  If the call has ended, closes it and returns true. */
+/* Stores the response if it has arrived.  If the call has ended, closes it and returns true. */
 static bool
-follow_take_answer(Asking *asking, Rpc *call)
+collect_lease_response(LeaseFetch *fetch, Rpc *call)
 {
-	Etcdserverpb__LeaseTimeToLiveResponse *answer =
+	Etcdserverpb__LeaseTimeToLiveResponse *response =
 		(Etcdserverpb__LeaseTimeToLiveResponse *) rpc_next_message(call);
 	const char *why;
 	int code;
 
 	/*
-	 * Only a granted time of 0 means that the lease has ended.  Under the alarm CORRUPT, a lease
-	 * stays although its remaining time is 0.
+	 * Only a granted TTL of 0 means that the lease is gone.  Under a CORRUPT alarm, a lease
+	 * survives with a remaining TTL of 0.
 	 */
-	if (answer != NULL && answer->grantedttl > 0)
-		asking->found[asking->count++] = (EntryLeaseGrant){
-			.id = answer->id, .ttl = answer->grantedttl, .granted = answer->grantedttl};
-	if (answer != NULL)
-		protobuf_c_message_free_unpacked(&answer->base, NULL);
+	if (response != NULL && response->grantedttl > 0)
+		fetch->found[fetch->count++] = (EntryLeaseGrant){
+			.id = response->id, .ttl = response->grantedttl, .granted = response->grantedttl};
+	if (response != NULL)
+		protobuf_c_message_free_unpacked(&response->base, NULL);
 	if (!rpc_ended(call, &code, &why))
 		return false;
 	if (code != RPC_OK)
-		asking->failure = ctl_printf("could not fetch a lease: %s", ctl_rpc_error(code, why));
+		fetch->failure = ctl_printf("could not fetch a lease: %s", ctl_rpc_error(code, why));
 	rpc_close(call);
 	return true;
 }
 
 static void
-ask_all_leases(Asking *asking)
+fetch_lease_ttls(LeaseFetch *fetch)
 {
 	Client *client = source.client;
 	Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
 
 	do
 	{
-		for (size_t i = 0; i < ASKED_AT_ONCE; i++)
+		for (size_t i = 0; i < LEASE_REQUESTS_MAX; i++)
 		{
-			if (asking->calls[i] != NULL && follow_take_answer(asking, asking->calls[i]))
+			if (fetch->calls[i] != NULL && collect_lease_response(fetch, fetch->calls[i]))
 			{
-				asking->calls[i] = NULL;
-				asking->under_way--;
+				fetch->calls[i] = NULL;
+				fetch->in_flight--;
 			}
-			if (asking->calls[i] != NULL || asking->next == asking->list->n_leases ||
-				asking->failure != NULL)
+			if (fetch->calls[i] != NULL || fetch->next == fetch->list->n_leases ||
+				fetch->failure != NULL)
 				continue;
-			asking->calls[i] = rpc_open(client, &lease_time_method);
-			if (asking->calls[i] == NULL)
+			fetch->calls[i] = rpc_open(client, &lease_time_method);
+			if (fetch->calls[i] == NULL)
 				ctl_fail(EXIT_ERROR, "out of memory");
-			request.id = asking->list->leases[asking->next++]->id;
-			rpc_send(asking->calls[i], &request.base);
-			rpc_finish(asking->calls[i]);
-			asking->under_way++;
+			request.id = fetch->list->leases[fetch->next++]->id;
+			rpc_send(fetch->calls[i], &request.base);
+			rpc_finish(fetch->calls[i]);
+			fetch->in_flight++;
 		}
-		if (asking->under_way > 0)
+		if (fetch->in_flight > 0)
 			client_wait(client, NULL, 0, client_now() + ctl.command_timeout);
-		if (client_now() > taker.deadline)
+		if (client_now() > target.deadline)
 			ctl_fail(EXIT_ERROR, "timed out fetching the old cluster's leases");
-		follow_heed_interrupts();
-	} while (asking->under_way > 0);
+		follow_check_interrupts();
+	} while (fetch->in_flight > 0);
 }
 
-/* Returns false if the old cluster has not answered everything. */
+/* Returns false if any request to the old cluster failed. */
 static bool
-ask_old(Asking *asking)
+fetch_leases(LeaseFetch *fetch)
 {
 	Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
 
 	/* etcd lists the leases that the member has applied, so the member must be current. */
-	asking->list = source_read() ? source_call(&lease_list_method, &request.base) : NULL;
-	if (asking->list == NULL)
+	fetch->list = source_read() ? source_call(&lease_list_method, &request.base) : NULL;
+	if (fetch->list == NULL)
 		return false;
-	asking->found = ctl_alloc(asking->list->n_leases * sizeof(*asking->found));
-	ask_all_leases(asking);
-	if (asking->failure != NULL)
-		source_drop(asking->failure);
+	fetch->found = ctl_alloc(fetch->list->n_leases * sizeof(*fetch->found));
+	fetch_lease_ttls(fetch);
+	if (fetch->failure != NULL)
+		source_drop(fetch->failure);
 	return source.client != NULL;
 }
 
@@ -723,27 +718,27 @@ int64_t
 follow_leases(void)
 {
 	const void *mark = ctl_mark();
-	Asking asking = {0};
-	int64_t shortest = 0;
+	LeaseFetch fetch = {0};
+	int64_t shortest_ttl = 0;
 	uint64_t begun;
 
-	taker.has_new_lease = false;
-	begun = send_alone(FOLLOW_LEASES, 0, false);
-	if (ask_old(&asking))
+	target.has_new_lease = false;
+	begun = send_empty_entry(FOLLOW_LEASES, 0, false);
+	if (fetch_leases(&fetch))
 	{
-		for (size_t i = 0; i < asking.count; i++)
+		for (size_t i = 0; i < fetch.count; i++)
 		{
-			memcpy(add_item(sizeof(asking.found[i])), &asking.found[i], sizeof(asking.found[i]));
-			if (item_count() == ENTRY_ITEMS || i + 1 == asking.count)
+			memcpy(add_item(sizeof(fetch.found[i])), &fetch.found[i], sizeof(fetch.found[i]));
+			if (item_count() == ENTRY_ITEMS_MAX || i + 1 == fetch.count)
 				(void) send_entry(FOLLOW_LEASES, 0, false);
 		}
-		while (send_alone(FOLLOW_PRUNE, begun, false) > 0)
+		while (send_empty_entry(FOLLOW_PRUNE, begun, false) > 0)
 			;
 	}
 	else
-		taker.has_new_lease = true;
-	for (size_t i = 0; i < asking.count; i++)
-		shortest = i == 0 ? asking.found[i].granted : Min(shortest, asking.found[i].granted);
+		target.has_new_lease = true;
+	for (size_t i = 0; i < fetch.count; i++)
+		shortest_ttl = i == 0 ? fetch.found[i].granted : Min(shortest_ttl, fetch.found[i].granted);
 	ctl_release(mark);
-	return shortest;
+	return shortest_ttl;
 }

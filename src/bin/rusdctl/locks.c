@@ -43,7 +43,7 @@ struct Lease
 
 typedef struct Report
 {
-	const Answers *answers;
+	const Answers *responses;
 	int64_t revision;
 	Row *rows;
 	size_t row_count;
@@ -55,9 +55,9 @@ typedef struct Report
 /* ==== merging the responses ==== */
 
 static const Rusdpb__LocksResponse *
-response_of(const Answers *answers, size_t i)
+response_of(const Answers *responses, size_t i)
 {
-	const Rusdpb__LocksResponse *response = (const void *) answers->replies[i];
+	const Rusdpb__LocksResponse *response = (const void *) responses->replies[i];
 
 	return response != NULL && response->header != NULL ? response : NULL;
 }
@@ -94,14 +94,14 @@ table_of(const Rusdpb__LocksResponse *response)
 
 /* Finds the best description of the key.  Returns false if a member knows that it is no lock key. */
 static bool
-describe(const Answers *answers, const List *tables, const Rusdpb__LockKey **key)
+describe(const Answers *responses, const List *tables, const Rusdpb__LockKey **key)
 {
 	int64_t revision = (*key)->create_revision;
 	bool is_refuted = false;
 
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__LocksResponse *response = response_of(answers, i);
+		const Rusdpb__LocksResponse *response = response_of(responses, i);
 		const Rusdpb__LockKey *const *found =
 			tables[i].count == 0
 				? NULL
@@ -125,7 +125,7 @@ add_rows(Report *report, const List *tables, const Rusdpb__Lock *lock)
 	for (size_t i = 0; i < first + lock->n_queue; i++)
 	{
 		rows[i] = (Row){lock, i < first ? lock->blocker : lock->queue[i - first], i};
-		if (describe(report->answers, tables, &rows[i].key) && i >= first)
+		if (describe(report->responses, tables, &rows[i].key) && i >= first)
 			is_lock = true;
 	}
 	if (is_lock)
@@ -135,14 +135,14 @@ add_rows(Report *report, const List *tables, const Rusdpb__Lock *lock)
 static void
 merge(Report *report)
 {
-	const Answers *answers = report->answers;
+	const Answers *responses = report->responses;
 	const Rusdpb__LocksResponse *newest = NULL;
-	List *tables = ctl_alloc(answers->count * sizeof(*tables));
+	List *tables = ctl_alloc(responses->count * sizeof(*tables));
 	size_t keys = 0;
 
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__LocksResponse *response = response_of(answers, i);
+		const Rusdpb__LocksResponse *response = response_of(responses, i);
 
 		tables[i] = table_of(response);
 		if (response != NULL &&
@@ -250,7 +250,7 @@ find_deadlocks(Report *report)
 
 /* Only the leader knows the remaining time, and a member may be cut off from it. */
 static void
-ask_for_ttls(Report *report, MemberLink *members)
+fetch_ttls(Report *report, MemberLink *members)
 {
 	size_t count = report->lease_count;
 	Etcdserverpb__LeaseTimeToLiveRequest *requests = ctl_alloc((count + 1) * sizeof(*requests));
@@ -263,8 +263,8 @@ ask_for_ttls(Report *report, MemberLink *members)
 		requests[i].id = report->leases[i].id;
 		calls[i] = (Call){.request = &requests[i].base, .error = "no voting member is reachable"};
 	}
-	for (size_t i = 0; i < report->answers->count; i++)
-		if (report->answers->replies[i] != NULL && !members[i].endpoint.member->islearner)
+	for (size_t i = 0; i < report->responses->count; i++)
+		if (report->responses->replies[i] != NULL && !members[i].endpoint.member->islearner)
 			ask_member_all(&members[i], &lease_time_method, calls, count);
 	for (size_t i = 0; i < count; i++)
 	{
@@ -322,11 +322,11 @@ state_of(const Row *row)
 }
 
 static const char *
-member_name(const Answers *answers, uint64_t id)
+member_name(const Answers *responses, uint64_t id)
 {
-	for (size_t i = 0; i < answers->count; i++)
-		if (answers->endpoints[i].member->id == id)
-			return answers->endpoints[i].member->name;
+	for (size_t i = 0; i < responses->count; i++)
+		if (responses->endpoints[i].member->id == id)
+			return responses->endpoints[i].member->name;
 	return id != 0 ? hex_id(id) : NULL;
 }
 
@@ -382,7 +382,7 @@ fill_cells(const Report *report, const Row *row, Cell cells[static CELLS])
 		ttl_cell(row),
 		{"USER", "User", "user", has_client && !key->user_unknown ? key->user : NULL},
 		{"CLIENT", "Client", "client", has_client ? key->address : NULL},
-		{"MEMBER", "Member", "member", member_name(report->answers, key->member_id)},
+		{"MEMBER", "Member", "member", member_name(report->responses, key->member_id)},
 		{"KEY", "Key", "key", key_of(row)},
 		{NULL, "CreateRevision", "create_revision", revision, revision},
 		{NULL, "Connection", "connection", has_client ? key->connection : NULL}};
@@ -424,7 +424,7 @@ print_json_cycle(const List *cycle)
 static void
 print_json_report(const Report *report)
 {
-	const Answers *answers = report->answers;
+	const Answers *responses = report->responses;
 	const char *comma = "";
 
 	printf("{\"revision\":%" PRId64 ",\"locks\":[", report->revision);
@@ -440,14 +440,14 @@ print_json_report(const Report *report)
 		print_json_cycle(report->deadlocks.items[i]);
 	}
 	fputs("],\"missing_members\":[", stdout);
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		if (answers->replies[i] != NULL)
+		if (responses->replies[i] != NULL)
 			continue;
 		printf("%s{\"member\":", comma);
-		print_json_text(answers->endpoints[i].member->name);
+		print_json_text(responses->endpoints[i].member->name);
 		fputs(",\"error\":", stdout);
-		print_json_text(answers->errors[i]);
+		print_json_text(responses->errors[i]);
 		putchar('}');
 		comma = ",";
 	}
@@ -508,14 +508,14 @@ print_deadlocks(const Report *report)
 /* ==== the command ==== */
 
 static void
-show_locks(const Answers *answers, MemberLink *members)
+show_locks(const Answers *responses, MemberLink *members)
 {
-	Report report = {.answers = answers};
+	Report report = {.responses = responses};
 
 	merge(&report);
 	build_graph(&report);
 	find_deadlocks(&report);
-	ask_for_ttls(&report, members);
+	fetch_ttls(&report, members);
 	if (ctl.format == OUTPUT_JSON)
 	{
 		print_json_report(&report);
@@ -531,25 +531,25 @@ run_locks(int argc, char **argv)
 	Rusdpb__LocksRequest request = RUSDPB__LOCKS_REQUEST__INIT;
 	MemberLink *members;
 	size_t count;
-	Answers answers;
+	Answers responses;
 
 	if (argc > 1)
 		ctl_fail(EXIT_BAD_ARGS, "locks takes at most one argument, a prefix of lock names");
 	if (argc == 1)
 		request.prefix = (ProtobufCBinaryData){strlen(argv[0]), (uint8_t *) argv[0]};
 	members = all_members(&count);
-	answers = ask_members(members, count, &locks_method, &request.base);
-	expect_reply(&answers);
+	responses = ask_members(members, count, &locks_method, &request.base);
+	expect_reply(&responses);
 	if (ctl.format == OUTPUT_PROTOBUF)
-		(void) print_answers_encoded(&answers, "Locks");
+		(void) print_answers_encoded(&responses, "Locks");
 	else
-		show_locks(&answers, members);
+		show_locks(&responses, members);
 	for (size_t i = 0; i < count; i++)
-		if (answers.replies[i] == NULL)
+		if (responses.replies[i] == NULL)
 			ctl_complain("the clients of member %s (%s) are unknown: %s",
-						 quoted(answers.endpoints[i].member->name,
-								strlen(answers.endpoints[i].member->name)),
-						 answers.endpoints[i].address, answers.errors[i]);
+						 quoted(responses.endpoints[i].member->name,
+								strlen(responses.endpoints[i].member->name)),
+						 responses.endpoints[i].address, responses.errors[i]);
 	close_members(members, count);
-	return answers.failed ? EXIT_ERROR : 0;
+	return responses.failed ? EXIT_ERROR : 0;
 }

@@ -61,7 +61,7 @@ list_leaving(const Rusdpb__DeclareResponse *reply)
 }
 
 static const char *
-shown_text(char *text)
+escape_text(char *text)
 {
 	return table_bytes((ProtobufCBinaryData){strlen(text), (uint8_t *) text});
 }
@@ -74,9 +74,9 @@ print_declared(const Rusdpb__DeclareResponse *reply)
 	if (*reply->list == '\0')
 		printf("No members are declared\n");
 	else
-		printf("Declared members: %s\n", shown_text(reply->list));
+		printf("Declared members: %s\n", escape_text(reply->list));
 	for (size_t i = 0; i < reply->n_joining; i++)
-		printf("Not a voter yet: %s\n", shown_text(reply->joining[i]));
+		printf("Not a voter yet: %s\n", escape_text(reply->joining[i]));
 	if (reply->n_leaving > 0)
 		printf("Not removed yet:%s\n", list_leaving(reply));
 }
@@ -146,9 +146,9 @@ Flag force_new_cluster_flags[] = {
 
 /* The server must be able to write the file, even if this command runs as root. */
 static int
-create_request(const char *folder, const char *owned_file, const char *path)
+create_request(const char *member_dir, const char *owned_file, const char *path)
 {
-	int directory = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int directory = open(member_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat owner;
 	int file = -1;
 
@@ -186,15 +186,15 @@ await_outcome(int file, const char *path)
 				 "the server log");
 	outcome[strcspn(outcome, "\n")] = '\0';
 	if (strncmp(outcome, FORCE_DONE, strlen(FORCE_DONE)) != 0)
-		ctl_fail(EXIT_ERROR, "%s", shown_text(outcome));
-	printf("Forced a new cluster: %s\n", shown_text(outcome + strlen(FORCE_DONE)));
+		ctl_fail(EXIT_ERROR, "%s", escape_text(outcome));
+	printf("Forced a new cluster: %s\n", escape_text(outcome + strlen(FORCE_DONE)));
 	return 0;
 }
 
 int
 run_force_new_cluster(int argc, char **argv)
 {
-	const char *folder, *path;
+	const char *member_dir, *path;
 	pid_t server;
 	int file;
 
@@ -205,10 +205,10 @@ run_force_new_cluster(int argc, char **argv)
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory", force_data_dir);
 	/* If locks do not work, fail before there is a request to leave behind. */
 	(void) data_find_server(force_data_dir);
-	folder = folder_with_data(force_data_dir);
-	path = ctl_printf("%s/" FORCE_FILE, folder);
+	member_dir = folder_with_data(force_data_dir);
+	path = ctl_printf("%s/" FORCE_FILE, member_dir);
 	(void) interrupt_fd();
-	file = create_request(folder, CONTROL_FILE, path);
+	file = create_request(member_dir, CONTROL_FILE, path);
 	server = data_find_server(force_data_dir);
 	if (server > 0 && kill(server, SIGHUP) == 0)
 		return await_outcome(file, path);
@@ -238,21 +238,22 @@ Flag bootstrap_flags[] = {
 int
 run_bootstrap(int argc, char **argv)
 {
-	const char *folder;
+	const char *member_dir;
 
 	(void) argv;
 	if (argc != 0 || bootstrap_data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "bootstrap needs --data-dir, and no arguments");
-	folder = ctl_printf("%s/" MEMBER_FOLDER, bootstrap_data_dir);
-	if (access(ctl_printf("%s/" CONTROL_FILE, folder), F_OK) == 0 ||
+	member_dir = ctl_printf("%s/" MEMBER_FOLDER, bootstrap_data_dir);
+	if (access(ctl_printf("%s/" CONTROL_FILE, member_dir), F_OK) == 0 ||
 		access(ctl_printf("%s/" CONTROL_FILE, bootstrap_data_dir), F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s has the data of a member, which starts without this command",
 				 bootstrap_data_dir);
 	/* The order must answer a refusal that the operator has seen. */
-	if (access(ctl_printf("%s/" DATADIR_LOCK_FILE, folder), F_OK) != 0)
+	if (access(ctl_printf("%s/" DATADIR_LOCK_FILE, member_dir), F_OK) != 0)
 		ctl_fail(EXIT_ERROR, "%s: %s; start the member first, and read why it does not bootstrap",
-				 folder, strerror(errno));
-	close(create_request(folder, DATADIR_LOCK_FILE, ctl_printf("%s/" BOOTSTRAP_FILE, folder)));
+				 member_dir, strerror(errno));
+	close(create_request(member_dir, DATADIR_LOCK_FILE,
+						 ctl_printf("%s/" BOOTSTRAP_FILE, member_dir)));
 	printf("For %d minutes, this member may start an empty cluster despite signs of an earlier "
 		   "one.  Start it, unless it is waiting.\n",
 		   ORDER_VALID_MINUTES);

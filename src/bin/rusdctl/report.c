@@ -1,6 +1,6 @@
 /*
  * report.c
- *	  report: writes a page about the last day.
+ *	  report: writes an HTML report of the cluster's recent statistics.
  *
  * src/bin/rusdctl/report.c
  */
@@ -12,29 +12,26 @@
 #include "admin.pb-c.h"
 #include "ctl.h"
 
-/* How many colours the charts have.  If there are more members, some of them share a colour. */
+/* Further members reuse the chart colours. */
 #define REPORT_COLOURS 7
 #define MS_PER_STEP 300000
 
 typedef struct ReportMember
 {
 	const char *name;
-	const Rusdpb__FiguresResponse *figures; /* NULL if the member has not answered */
+	const Rusdpb__FiguresResponse *stats; /* NULL if the member did not respond */
 } ReportMember;
 
 typedef struct Report
 {
 	ReportMember *members;
 	size_t count;
-	bool failed;      /* a member has not answered, or has refused */
+	bool failed;      /* a member did not respond, or returned an error */
 	uint64_t from_ms; /* the time axis of all charts */
 	uint64_t to_ms;
 } Report;
 
-/*
- * What a chart shows.  Members report their figures in steps of MS_PER_STEP, and each step gives a
- * point of the line.
- */
+/* Members report statistics in steps of MS_PER_STEP.  Each step is one point of a chart. */
 typedef enum ChartUnit
 {
 	UNIT_PER_SECOND, /* a count, divided by the length of the step */
@@ -48,12 +45,12 @@ typedef struct Chart
 {
 	const char *title;
 	ChartUnit unit;
-	size_t offset; /* of the figure, a uint64_t, in Rusdpb__FiguresStep */
+	size_t offset; /* of the uint64_t value in Rusdpb__FiguresStep */
 } Chart;
 
 /*
- * A sync of the log that takes longer than this delays writes noticeably.  Members round the time
- * of a sync up to 1, 2, 4, 8, ... ms, so this must be one of these values.
+ * A slower WAL sync delays writes noticeably.  Members round sync times up to 1, 2, 4, 8, ... ms,
+ * so this must be one of those values.
  */
 #define SLOW_SYNC_NS UINT64_C(128000000)
 
@@ -62,23 +59,20 @@ static void print_html(const char *text);
 /* ==== charts ==== */
 
 /*
- * A chart is stretched to the width of the page, and text in its SVG would be stretched too.  So
- * all text stands beside the SVG, and keeps its size on a phone.
+ * A chart is stretched to the page width, which would distort text in its SVG.  Labels are
+ * therefore outside the SVG, and keep their size on a phone.
  */
 
 #define WIDTH 1000.0
 #define HEIGHT 100.0
-#define TIME_MARKS 5
-/* If a sync took longer than this, the member does not know how long it took. */
+#define TIME_AXIS_LABELS 5
+/* Members do not measure sync times above this. */
 #define LONGEST_SYNC_NS 8.192e9
-/*
- * If the time between two steps is longer than this, the line of the chart has a gap there.  The
- * node has no steps for the time in which it did not run.
- */
+/* Steps further apart than this leave a gap in the line: the member was down in between. */
 #define GAP_MS (5 * MS_PER_STEP / 2)
 
 static double
-x_of(const Report *report, uint64_t time_ms)
+x_coordinate(const Report *report, uint64_t time_ms)
 {
 	double length = (double) Max(report->to_ms - report->from_ms, 1);
 
@@ -86,28 +80,26 @@ x_of(const Report *report, uint64_t time_ms)
 }
 
 static double
-value_of(const Chart *chart, const Rusdpb__FiguresStep *step)
+step_value(const Chart *chart, const Rusdpb__FiguresStep *step)
 {
 	double value =
 		(double) *(const uint64_t *) (const void *) ((const char *) step + chart->offset);
 	/*
-	 * A step is shorter than usual if it has not ended yet, or if the member stopped during it.  If
-	 * the member started during the step, the step counts in full, because members do not report
-	 * when they started.
+	 * A step is short if it is still in progress or the member stopped during it.  A step during
+	 * which the member started counts in full, because members do not report their start time.
 	 */
 	double seconds = (double) ((step->time_ms - 1) % MS_PER_STEP + 1) / 1000;
 
 	/*
-	 * The traffic of the last seconds before a step may be counted in this step, because members
-	 * add up traffic only every few seconds.  If the step itself is only a few seconds long, its
-	 * rate would be far too high.  So the traffic is divided by a minute at least.
+	 * Members aggregate traffic only every few seconds, so a step may include some from just before
+	 * it.  Divide by at least a minute, or a very short step would show a far too high rate.
 	 */
 	return chart->unit <= UNIT_BYTES_PER_SECOND ? value / Max(seconds, 60) : value;
 }
 
 /* Returns a text such as "up to 12 ms". */
 static const char *
-up_to(ChartUnit unit, double value)
+format_maximum(ChartUnit unit, double value)
 {
 	switch (unit)
 	{
@@ -127,16 +119,16 @@ up_to(ChartUnit unit, double value)
 }
 
 static void
-print_times(const Report *report)
+print_time_axis(const Report *report)
 {
 	bool is_long = report->to_ms - report->from_ms > UINT64_C(48) * 3600000;
 
 	printf("<div class=times aria-hidden=true>");
-	for (uint64_t i = 0; i < TIME_MARKS; i++)
+	for (uint64_t i = 0; i < TIME_AXIS_LABELS; i++)
 	{
-		time_t at =
-			(time_t) ((report->from_ms + (report->to_ms - report->from_ms) * i / (TIME_MARKS - 1)) /
-					  1000);
+		time_t at = (time_t) ((report->from_ms +
+							   (report->to_ms - report->from_ms) * i / (TIME_AXIS_LABELS - 1)) /
+							  1000);
 		struct tm local;
 		char text[32];
 
@@ -147,20 +139,20 @@ print_times(const Report *report)
 }
 
 static void
-report_print_line(const Report *report, const Chart *chart, size_t member, double top)
+print_series(const Report *report, const Chart *chart, size_t member, double y_max)
 {
-	const Rusdpb__FiguresResponse *figures = report->members[member].figures;
+	const Rusdpb__FiguresResponse *stats = report->members[member].stats;
 	uint64_t last_ms = 0;
 
 	printf("<path class=m%zu d=\"", member % REPORT_COLOURS);
-	for (size_t i = 0; i < figures->n_steps; i++)
+	for (size_t i = 0; i < stats->n_steps; i++)
 	{
-		const Rusdpb__FiguresStep *step = figures->steps[i];
-		double x = x_of(report, step->time_ms);
-		double y = HEIGHT - value_of(chart, step) * HEIGHT / top;
+		const Rusdpb__FiguresStep *step = stats->steps[i];
+		double x = x_coordinate(report, step->time_ms);
+		double y = HEIGHT - step_value(chart, step) * HEIGHT / y_max;
 
 		if (last_ms == 0 || step->time_ms - last_ms > GAP_MS)
-			/* A step that stands alone gets a short line, because a point would not be visible. */
+			/* Draw an isolated step as a short line, because a point would be invisible. */
 			printf("M%.1f %.1fh1", x - 1, y);
 		else
 			printf("L%.1f %.1f", x, y);
@@ -173,35 +165,35 @@ report_print_line(const Report *report, const Chart *chart, size_t member, doubl
 static void
 print_chart(const Report *report, const Chart *chart)
 {
-	double top = 0;
+	double y_max = 0;
 
 	for (size_t i = 0; i < report->count; i++)
 	{
-		const Rusdpb__FiguresResponse *figures = report->members[i].figures;
+		const Rusdpb__FiguresResponse *stats = report->members[i].stats;
 
-		for (size_t k = 0; figures != NULL && k < figures->n_steps; k++)
-			top = Max(top, value_of(chart, figures->steps[k]));
+		for (size_t k = 0; stats != NULL && k < stats->n_steps; k++)
+			y_max = Max(y_max, step_value(chart, stats->steps[k]));
 	}
 	printf("<figure><figcaption>%s <b>%s</b></figcaption>\n", chart->title,
-		   up_to(chart->unit, top));
+		   format_maximum(chart->unit, y_max));
 	printf("<svg viewBox=\"0 -2 %.0f %.0f\" preserveAspectRatio=none role=img aria-label=\"%s\">\n",
 		   WIDTH, HEIGHT + 4, chart->title);
 	printf("<path class=grid d=\"M0 0H%.0fM0 %.0fH%.0fM0 %.0fH%.0f\"/>\n", WIDTH, HEIGHT / 2, WIDTH,
 		   HEIGHT, WIDTH);
 	for (size_t i = 0; i < report->count; i++)
-		if (report->members[i].figures != NULL && report->members[i].figures->n_steps > 0)
-			report_print_line(report, chart, i, top > 0 ? top : 1);
+		if (report->members[i].stats != NULL && report->members[i].stats->n_steps > 0)
+			print_series(report, chart, i, y_max > 0 ? y_max : 1);
 	puts("</svg>");
-	print_times(report);
+	print_time_axis(report);
 	puts("</figure>");
 }
 
 /* ---- events ---- */
 
-/* The marks of a step lie below each other, so that none hides another one. */
+/* The marks of a step are stacked vertically, so that none hides another. */
 typedef struct Mark
 {
-	const char *kind; /* the class in the style of the page */
+	const char *kind; /* CSS class */
 	int top;
 	int height;
 } Mark;
@@ -213,8 +205,8 @@ static void
 print_mark(const Report *report, const Rusdpb__FiguresStep *step, const Mark *mark,
 		   const char *what)
 {
-	double x = x_of(report, step->time_ms - Min(step->time_ms, MS_PER_STEP));
-	double width = Max(x_of(report, step->time_ms) - x, 4);
+	double x = x_coordinate(report, step->time_ms - Min(step->time_ms, MS_PER_STEP));
+	double width = Max(x_coordinate(report, step->time_ms) - x, 4);
 
 	printf("<rect class=%s x=%.1f y=%d width=%.1f height=%d><title>%s</title></rect>\n", mark->kind,
 		   x, mark->top, width, mark->height, what);
@@ -226,16 +218,16 @@ print_event_chart(const Report *report)
 	puts("<figure><figcaption>Events</figcaption>");
 	for (size_t i = 0; i < report->count; i++)
 	{
-		const Rusdpb__FiguresResponse *figures = report->members[i].figures;
+		const Rusdpb__FiguresResponse *stats = report->members[i].stats;
 
 		printf("<div class=who>");
 		print_html(report->members[i].name);
 		printf("</div><svg class=events viewBox=\"0 0 %.0f 20\" preserveAspectRatio=none role=img "
 			   "aria-label=events>\n",
 			   WIDTH);
-		for (size_t k = 0; figures != NULL && k < figures->n_steps; k++)
+		for (size_t k = 0; stats != NULL && k < stats->n_steps; k++)
 		{
-			const Rusdpb__FiguresStep *step = figures->steps[k];
+			const Rusdpb__FiguresStep *step = stats->steps[k];
 
 			if (step->leads)
 				print_mark(report, step, &leads, "it was the leader");
@@ -245,13 +237,13 @@ print_event_chart(const Report *report)
 			if (step->slowest_sync_ns > SLOW_SYNC_NS)
 				print_mark(report, step, &slow,
 						   ctl_printf("a WAL sync took %s",
-									  up_to(UNIT_NS, (double) step->slowest_sync_ns)));
+									  format_maximum(UNIT_NS, (double) step->slowest_sync_ns)));
 			if (step->leader_changes > 0)
 				print_mark(report, step, &changed, "the leader changed");
 		}
 		puts("</svg>");
 	}
-	print_times(report);
+	print_time_axis(report);
 	puts("<p class=key><i class=leads></i> leader <i class=changed></i> the leader changed "
 		 "<i class=slow></i> slow disk <i class=warned></i> warnings in the log</p></figure>");
 }
@@ -259,8 +251,8 @@ print_event_chart(const Report *report)
 /* ==== the page ==== */
 
 /*
- * The page is one file.  Its head forbids the browser to load anything else, or to run a script.
- * So the page can be attached to a bug report, and keys of clients stay text whatever they contain.
+ * The page is self-contained, and its Content-Security-Policy forbids scripts and external
+ * resources.  It can thus be attached to a bug report, and clients' keys are never interpreted.
  */
 
 #define DAY_NS (24 * 3600 * 1000 * NS_PER_MS)
@@ -270,11 +262,11 @@ static struct
 {
 	int64_t since;
 	bool redact;
-} asked = {.since = DAY_NS};
+} options = {.since = DAY_NS};
 
 Flag report_flags[] = {
-	{"redact", FLAG_BOOL, &asked.redact, "replace keys, clients and member names with numbers"},
-	{"since", FLAG_DURATION, &asked.since, "period to report, at most one week (168h)", "24h"},
+	{"redact", FLAG_BOOL, &options.redact, "replace keys, clients and member names with numbers"},
+	{"since", FLAG_DURATION, &options.since, "period to report, at most one week (168h)", "24h"},
 	{0}};
 
 static const char style[] =
@@ -338,9 +330,9 @@ print_html(const char *text)
 	}
 }
 
-/* The element <bdi> keeps a name in Arabic from changing the order of the text beside it. */
+/* <bdi> keeps a right-to-left name from reordering the adjacent text. */
 static void
-report_print_cell(const char *text)
+print_html_cell(const char *text)
 {
 	printf("<td><bdi>");
 	print_html(text);
@@ -358,38 +350,39 @@ wall_ms(void)
 
 /* ---- charts ---- */
 
-#define FIGURE(name) offsetof(Rusdpb__FiguresStep, name)
+#define STEP_FIELD(name) offsetof(Rusdpb__FiguresStep, name)
 
-static const Chart charts[] = {{"Writes", UNIT_PER_SECOND, FIGURE(writes)},
-							   {"Reads", UNIT_PER_SECOND, FIGURE(reads)},
-							   {"Written by clients", UNIT_BYTES_PER_SECOND, FIGURE(written_bytes)},
-							   {"Read by clients", UNIT_BYTES_PER_SECOND, FIGURE(read_bytes)},
-							   {"Slowest WAL sync", UNIT_NS, FIGURE(slowest_sync_ns)},
-							   {"Connections", UNIT_COUNT, FIGURE(connections)},
-							   {"Data file", UNIT_BYTES, FIGURE(data_bytes)},
-							   {"Data file, in use", UNIT_BYTES, FIGURE(used_bytes)}};
+static const Chart charts[] = {
+	{"Writes", UNIT_PER_SECOND, STEP_FIELD(writes)},
+	{"Reads", UNIT_PER_SECOND, STEP_FIELD(reads)},
+	{"Written by clients", UNIT_BYTES_PER_SECOND, STEP_FIELD(written_bytes)},
+	{"Read by clients", UNIT_BYTES_PER_SECOND, STEP_FIELD(read_bytes)},
+	{"Slowest WAL sync", UNIT_NS, STEP_FIELD(slowest_sync_ns)},
+	{"Connections", UNIT_COUNT, STEP_FIELD(connections)},
+	{"Data file", UNIT_BYTES, STEP_FIELD(data_bytes)},
+	{"Data file, in use", UNIT_BYTES, STEP_FIELD(used_bytes)}};
 
-/* ---- what stands out ---- */
+/* ---- findings ---- */
 
-/* Beginnings of what members log if a witness has to vote, or cannot. */
-static const char *const about_witness[] = {"this member serves alone",
-											"waiting for a member, which",
-											"the witness does not answer", "the witness has lost"};
+/* Prefixes of the log messages that show a witness voting, or unable to. */
+static const char *const witness_messages[] = {
+	"this member serves alone", "waiting for a member, which", "the witness does not answer",
+	"the witness has lost"};
 
 static void
 print_witness_findings(const ReportMember *member)
 {
-	for (size_t i = 0; i < lengthof(about_witness); i++)
+	for (size_t i = 0; i < lengthof(witness_messages); i++)
 	{
 		const Rusdpb__FiguresWarning *last = NULL;
 		uint64_t lines = 0;
 
-		/* They are in the order of time, and each hour has its own. */
-		for (size_t k = 0; k < member->figures->n_warnings; k++)
+		/* Warnings are in time order, with a separate entry for each hour. */
+		for (size_t k = 0; k < member->stats->n_warnings; k++)
 		{
-			const Rusdpb__FiguresWarning *warning = member->figures->warnings[k];
+			const Rusdpb__FiguresWarning *warning = member->stats->warnings[k];
 
-			if (strncmp(warning->message, about_witness[i], strlen(about_witness[i])) != 0)
+			if (strncmp(warning->message, witness_messages[i], strlen(witness_messages[i])) != 0)
 				continue;
 			lines += warning->lines;
 			last = warning;
@@ -407,14 +400,14 @@ print_witness_findings(const ReportMember *member)
 
 /* Messages are counted by the hour, so they may reach further back than the first step. */
 static uint64_t
-count_warnings(const Rusdpb__FiguresResponse *figures)
+count_warnings(const Rusdpb__FiguresResponse *stats)
 {
 	uint64_t in_steps = 0, in_messages = 0;
 
-	for (size_t i = 0; i < figures->n_steps; i++)
-		in_steps += figures->steps[i]->warnings;
-	for (size_t i = 0; i < figures->n_warnings; i++)
-		in_messages += figures->warnings[i]->lines;
+	for (size_t i = 0; i < stats->n_steps; i++)
+		in_steps += stats->steps[i]->warnings;
+	for (size_t i = 0; i < stats->n_warnings; i++)
+		in_messages += stats->warnings[i]->lines;
 	return Max(in_steps, in_messages);
 }
 
@@ -430,34 +423,33 @@ print_findings(const Report *report)
 		const Rusdpb__FiguresStep *worst = NULL;
 		uint64_t seen = 0;
 
-		if (member->figures == NULL)
+		if (member->stats == NULL)
 		{
 			printf("<li><bdi>");
 			print_html(member->name);
 			puts("</bdi> returned no statistics.</li>");
 			continue;
 		}
-		for (size_t k = 0; k < member->figures->n_steps; k++)
+		for (size_t k = 0; k < member->stats->n_steps; k++)
 		{
-			const Rusdpb__FiguresStep *step = member->figures->steps[k];
+			const Rusdpb__FiguresStep *step = member->stats->steps[k];
 
 			seen += step->leader_changes;
 			if (worst == NULL || step->slowest_sync_ns > worst->slowest_sync_ns)
 				worst = step;
 		}
 		/*
-		 * Every member counts the same changes of the leader.  A member that was down has missed
-		 * some of them, so the highest count is the right one.
+		 * All members count the same leader changes, but miss some while down.  So use the maximum.
 		 */
 		changes = Max(changes, seen);
-		warnings += count_warnings(member->figures);
+		warnings += count_warnings(member->stats);
 		print_witness_findings(member);
 		if (worst == NULL || worst->slowest_sync_ns <= SLOW_SYNC_NS)
 			continue;
 		printf("<li>The disk of <bdi>");
 		print_html(member->name);
 		printf("</bdi> was slow: a WAL sync took %s, around %s.</li>\n",
-			   up_to(UNIT_NS, (double) worst->slowest_sync_ns), time_text(worst->time_ms));
+			   format_maximum(UNIT_NS, (double) worst->slowest_sync_ns), time_text(worst->time_ms));
 	}
 	printf("<li>%" PRIu64 " leader changes, %" PRIu64 " warnings in the logs.</li>\n</ul>\n",
 		   changes, warnings);
@@ -466,7 +458,7 @@ print_findings(const Report *report)
 /* ---- tables ---- */
 
 static void
-report_print_sizes(const List *sizes, const char *title, const char *redacted, size_t limit)
+print_traffic_table(const List *sizes, const char *title, const char *redacted, size_t limit)
 {
 	printf("<h2>%s</h2><div class=table><table><tr><th>%s</th><th>written</th><th>writes</th>"
 		   "<th>read</th><th>reads</th></tr>\n",
@@ -476,12 +468,12 @@ report_print_sizes(const List *sizes, const char *title, const char *redacted, s
 		const Rusdpb__TrafficSize *size = sizes->items[i];
 
 		printf("<tr>");
-		report_print_cell(asked.redact ? ctl_printf("%s %zu", redacted, i + 1)
+		print_html_cell(options.redact ? ctl_printf("%s %zu", redacted, i + 1)
 									   : traffic_name(size));
-		report_print_cell(human_bytes(size->written_bytes));
-		report_print_cell(decimal(size->writes));
-		report_print_cell(human_bytes(size->read_bytes));
-		report_print_cell(decimal(size->reads));
+		print_html_cell(human_bytes(size->written_bytes));
+		print_html_cell(decimal(size->writes));
+		print_html_cell(human_bytes(size->read_bytes));
+		print_html_cell(decimal(size->reads));
 		puts("</tr>");
 	}
 	puts("</table></div>");
@@ -493,19 +485,19 @@ print_busiest(void)
 	Rusdpb__UsageRequest usage = RUSDPB__USAGE_REQUEST__INIT;
 	Rusdpb__TrafficSize total = RUSDPB__TRAFFIC_SIZE__INIT;
 	List groups = {0}, clients = {0};
-	Answers answers;
+	Answers responses;
 
 	usage.separator = (ProtobufCBinaryData){1, (uint8_t *) (uintptr_t) "/"};
 	usage.depth = 1;
 	usage.limit = ROWS_SHOWN;
-	usage.since_ms = (uint64_t) Max(wall_ms() - asked.since / NS_PER_MS, 1);
-	answers = ask_for_traffic(&usage);
-	(void) add_traffic(&answers, &total, &groups, &clients);
-	report_print_sizes(&groups, "Busiest prefixes", "prefix", ROWS_SHOWN);
-	report_print_sizes(&clients, "Busiest clients", "client", ROWS_SHOWN);
+	usage.since_ms = (uint64_t) Max(wall_ms() - options.since / NS_PER_MS, 1);
+	responses = ask_for_traffic(&usage);
+	(void) add_traffic(&responses, &total, &groups, &clients);
+	print_traffic_table(&groups, "Busiest prefixes", "prefix", ROWS_SHOWN);
+	print_traffic_table(&clients, "Busiest clients", "client", ROWS_SHOWN);
 }
 
-/* Servers that know no budgets have none. */
+/* Prints nothing if the server does not support budgets. */
 static void
 print_budgets(void)
 {
@@ -529,11 +521,11 @@ print_budgets(void)
 		for (size_t k = 0, count = budget_rows(budget, rows); k < count; k++)
 		{
 			printf("<tr>");
-			report_print_cell(asked.redact ? ctl_printf("%s %zu", kind, i + 1)
+			print_html_cell(options.redact ? ctl_printf("%s %zu", kind, i + 1)
 										   : ctl_printf("%s %s", kind, name));
-			report_print_cell(rows[k].what);
-			report_print_cell(rows[k].limit);
-			report_print_cell(rows[k].used);
+			print_html_cell(rows[k].what);
+			print_html_cell(rows[k].limit);
+			print_html_cell(rows[k].used);
 			puts("</tr>");
 		}
 	}
@@ -544,9 +536,9 @@ static void
 print_warning(const ReportMember *member, const char *time, uint64_t lines, const char *message)
 {
 	printf("<tr>");
-	report_print_cell(member->name);
-	report_print_cell(time);
-	report_print_cell(decimal(lines));
+	print_html_cell(member->name);
+	print_html_cell(time);
+	print_html_cell(decimal(lines));
 	printf("<td class=text>");
 	print_html(message);
 	puts("</td></tr>");
@@ -567,12 +559,12 @@ compare_warnings(const void *a, const void *b)
 static void
 print_warnings_of(const ReportMember *member)
 {
-	size_t count = member->figures->n_warnings;
+	size_t count = member->stats->n_warnings;
 	Rusdpb__FiguresWarning **sorted = ctl_alloc((count + 1) * sizeof(*sorted));
-	uint64_t unlisted = count_warnings(member->figures);
+	uint64_t unlisted = count_warnings(member->stats);
 
 	for (size_t i = 0; i < count; i++)
-		sorted[i] = member->figures->warnings[i];
+		sorted[i] = member->stats->warnings[i];
 	qsort(sorted, count, sizeof(*sorted), compare_warnings);
 	for (size_t i = 0; i < count;)
 	{
@@ -595,7 +587,7 @@ print_warnings(const Report *report)
 	puts("<h2>Warnings in the logs</h2><div class=table><table><tr><th>member</th><th>last</th>"
 		 "<th>lines</th><th class=text>message</th></tr>");
 	for (size_t i = 0; i < report->count; i++)
-		if (report->members[i].figures != NULL)
+		if (report->members[i].stats != NULL)
 			print_warnings_of(&report->members[i]);
 	puts("</table></div>");
 }
@@ -630,40 +622,40 @@ compare_members(const void *a, const void *b)
 }
 
 static Report
-ask_for_figures(void)
+fetch_statistics(void)
 {
 	Rusdpb__FiguresRequest request = RUSDPB__FIGURES_REQUEST__INIT;
 	int64_t now_ms = wall_ms();
 	Report report = {.to_ms = (uint64_t) now_ms,
-					 .from_ms = (uint64_t) Max(now_ms - asked.since / NS_PER_MS, 1)};
+					 .from_ms = (uint64_t) Max(now_ms - options.since / NS_PER_MS, 1)};
 	MemberLink *members = all_members(&report.count);
 	uint64_t first = report.to_ms;
-	Answers answers;
+	Answers responses;
 
 	request.since_ms = report.from_ms;
-	answers = ask_members(members, report.count, &figures_method, &request.base);
-	expect_reply(&answers);
-	report.failed = answers.failed;
+	responses = ask_members(members, report.count, &figures_method, &request.base);
+	expect_reply(&responses);
+	report.failed = responses.failed;
 	close_members(members, report.count);
 	report.members = ctl_alloc((report.count + 1) * sizeof(*report.members));
 	for (size_t i = 0; i < report.count; i++)
 	{
-		const Rusdpb__FiguresResponse *figures = (const void *) answers.replies[i];
+		const Rusdpb__FiguresResponse *stats = (const void *) responses.replies[i];
 
 		report.members[i] =
-			(ReportMember){.name = members[i].endpoint.member->name, .figures = figures};
-		if (figures != NULL && figures->n_steps > 0)
-			first = Min(first, figures->steps[0]->time_ms);
+			(ReportMember){.name = members[i].endpoint.member->name, .stats = stats};
+		if (stats != NULL && stats->n_steps > 0)
+			first = Min(first, stats->steps[0]->time_ms);
 	}
-	complain_of_members(&answers);
+	complain_of_members(&responses);
 	/*
-	 * The page begins with the oldest step that a member knows, so a young cluster has no empty
-	 * hours.  The time of a step is that of its end.
+	 * Start at the oldest step of any member, so that a young cluster has no empty hours.  A step's
+	 * timestamp is its end.
 	 */
 	first = (Max(first, 1) - 1) / MS_PER_STEP * MS_PER_STEP;
 	report.from_ms = Max(report.from_ms, first);
 	qsort(report.members, report.count, sizeof(*report.members), compare_members);
-	for (size_t i = 0; i < report.count && asked.redact; i++)
+	for (size_t i = 0; i < report.count && options.redact; i++)
 		report.members[i].name = ctl_printf("member %zu", i + 1);
 	return report;
 }
@@ -676,13 +668,13 @@ run_report(int argc, char **argv)
 	(void) argv;
 	if (argc != 0)
 		ctl_fail(EXIT_BAD_ARGS, "report takes no arguments");
-	if (asked.since <= 0)
+	if (options.since <= 0)
 		ctl_fail(EXIT_BAD_ARGS, "invalid --since: specify the period to report, such as 24h");
-	/* Members keep their figures for 7 days. */
-	asked.since = Min(asked.since, 7 * DAY_NS);
+	/* Members keep statistics for 7 days. */
+	options.since = Min(options.since, 7 * DAY_NS);
 	if (isatty(STDOUT_FILENO))
 		ctl_fail(EXIT_BAD_ARGS, "the report is an HTML page: %s report > report.html", ctl.name);
-	report = ask_for_figures();
+	report = fetch_statistics();
 	print_head(&report);
 	print_findings(&report);
 	printf("<p class=legend>");

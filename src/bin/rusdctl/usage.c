@@ -1,6 +1,6 @@
 /*
  * usage.c
- *	  usage: tells what fills the disk, and who reads and writes most.
+ *	  usage: shows disk usage by prefix, and the heaviest readers and writers.
  *
  * src/bin/rusdctl/usage.c
  */
@@ -11,35 +11,28 @@
 
 #include "ctl.h"
 
-/* ==== what fills the disk ==== */
+/* ==== disk usage ==== */
 
 /*
- * At a terminal the command first prints a table of the newest versions, which the server can count
- * quickly.  Old versions take longer.  When the server has counted them too, the complete table
- * replaces the first one.
+ * On a terminal, the command first previews the current versions, which the server counts quickly.
+ * The full table replaces the preview once old versions have been counted too.
  */
 
 #define NS_PER_H (INT64_C(3600000) * NS_PER_MS)
-/* After so many hours, the title of the column SINCE shows a date instead of a time. */
-#define HOURS_SHOWN 20
+/* Beyond this age, the SINCE column title shows a date instead of a time. */
+#define TIME_OF_DAY_HOURS_MAX 20
+/* The default for --command-timeout, because counting a large store takes minutes. */
+#define COUNT_TIMEOUT_NS NS_PER_H
 /*
- * How long to wait if --command-timeout is not given.  Counting the keys of a large store takes
- * minutes.
+ * Compaction or defragmentation is suggested only if it would free more than this percentage of the
+ * data file.  Disarming NOSPACE is suggested only if the file can grow by as much, or the next
+ * large value would raise the alarm again.
  */
-#define PATIENCE_NS NS_PER_H
-/*
- * A percentage of the data file.  This program proposes to remove old versions or free pages only
- * if they take up more than this.  It proposes to disarm the alarm NOSPACE only if the file can
- * grow by more than this.  Otherwise the next large value would raise the alarm again.
- */
-#define WORTH_PERCENT 10
-/* A key is listed only if it takes more than 1/NO_PART of all data. */
-#define NO_PART 1000
-/*
- * show_meanwhile() prints a table that the final table later replaces.  That works only if the
- * screen has room for the whole table, so a table with more rows than this is not printed.
- */
-#define ROWS_MEANWHILE_MAX 18
+#define SIGNIFICANT_PERCENT 10
+/* A key is listed only if it takes more than 1/LARGE_KEY_DIVISOR of all data. */
+#define LARGE_KEY_DIVISOR 1000
+/* The preview can be overwritten only if it fits on the screen, so a longer one is not printed. */
+#define PREVIEW_ROWS_MAX 18
 
 static struct
 {
@@ -47,19 +40,19 @@ static struct
 	const char *separator;
 	bool is_live;
 	bool writers;
-} asked = {.depth = 1, .limit = 10, .since = NS_PER_H, .separator = "/"};
+} options = {.depth = 1, .limit = 10, .since = NS_PER_H, .separator = "/"};
 
 Flag usage_flags[] = {
-	{"depth", FLAG_INT, &asked.depth, "number of key components after PREFIX to group by", "1"},
-	{"limit", FLAG_INT, &asked.limit, "number of largest prefixes and keys to show", "10"},
-	{"live", FLAG_BOOL, &asked.is_live, "count only current versions, which is immediate"},
-	{"separator", FLAG_TEXT, &asked.separator,
+	{"depth", FLAG_INT, &options.depth, "number of key components after PREFIX to group by", "1"},
+	{"limit", FLAG_INT, &options.limit, "number of largest prefixes and keys to show", "10"},
+	{"live", FLAG_BOOL, &options.is_live, "count only current versions, which is immediate"},
+	{"separator", FLAG_TEXT, &options.separator,
 	 "key component separator; empty: each byte is a component", "/"},
-	{"since", FLAG_DURATION, &asked.since,
+	{"since", FLAG_DURATION, &options.since,
 	 "also show data written in this period; 0: disabled.  With --writers: 24h by default, at most "
 	 "a week",
 	 "1h"},
-	{"writers", FLAG_BOOL, &asked.writers,
+	{"writers", FLAG_BOOL, &options.writers,
 	 "show the prefixes and clients with the most reads and writes"},
 	{0}};
 
@@ -71,23 +64,23 @@ make_request(const char *prefix)
 	Rusdpb__UsageRequest request = RUSDPB__USAGE_REQUEST__INIT;
 	struct timespec now;
 
-	if (asked.depth < 0 || asked.depth > INT32_MAX)
+	if (options.depth < 0 || options.depth > INT32_MAX)
 		ctl_fail(EXIT_BAD_ARGS, "invalid --depth");
-	if (asked.limit < 0 || asked.limit > INT32_MAX)
+	if (options.limit < 0 || options.limit > INT32_MAX)
 		ctl_fail(EXIT_BAD_ARGS, "invalid --limit");
 	request.prefix = (ProtobufCBinaryData){strlen(prefix), (uint8_t *) (uintptr_t) prefix};
 	request.separator =
-		(ProtobufCBinaryData){strlen(asked.separator), (uint8_t *) (uintptr_t) asked.separator};
-	request.depth = (uint32_t) asked.depth;
-	request.limit = (uint32_t) asked.limit;
+		(ProtobufCBinaryData){strlen(options.separator), (uint8_t *) (uintptr_t) options.separator};
+	request.depth = (uint32_t) options.depth;
+	request.limit = (uint32_t) options.limit;
 	if (!option_named("--since", strlen("--since"), NULL, usage_flags)->given)
 		/* So a client that was busy last night is found without another flag. */
-		asked.since = asked.writers ? 24 * NS_PER_H : NS_PER_H;
-	if (asked.since > 0)
+		options.since = options.writers ? 24 * NS_PER_H : NS_PER_H;
+	if (options.since > 0)
 	{
 		(void) clock_gettime(CLOCK_REALTIME, &now);
 		request.since_ms = (uint64_t) Max(
-			now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS - asked.since / NS_PER_MS, INT64_C(1));
+			now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS - options.since / NS_PER_MS, INT64_C(1));
 	}
 	return request;
 }
@@ -96,15 +89,15 @@ make_request(const char *prefix)
 
 #define COLUMNS_MAX 8
 
-/* An answer of the server. */
+/* A response, and the columns to show for it. */
 typedef struct View
 {
 	const Rusdpb__UsageResponse *reply;
-	bool is_whole;    /* the answer also counts old versions */
-	bool has_budgets; /* the table shows the budgets of prefixes */
+	bool has_old_versions; /* old versions were counted */
+	bool has_budgets;      /* the table shows the budgets of prefixes */
 } View;
 
-/* Has one of the prefixes a budget? */
+/* Does any prefix have a budget? */
 static bool
 has_budgets(const Rusdpb__UsageResponse *reply)
 {
@@ -115,7 +108,7 @@ has_budgets(const Rusdpb__UsageResponse *reply)
 }
 
 static uint64_t
-usage_bytes_of(const Rusdpb__UsageSize *size)
+total_bytes(const Rusdpb__UsageSize *size)
 {
 	return size->live_bytes + size->old_bytes;
 }
@@ -128,7 +121,7 @@ name_of(const Rusdpb__UsageSize *size)
 	return size->prefix.len > 0 ? table_bytes(size->prefix) : "\"\"";
 }
 
-/* The names stand in the last column, because they may be long. */
+/* Names go in the last column, because they may be long. */
 static Table
 begin_table(const View *view, const char *count, const char *name)
 {
@@ -138,12 +131,12 @@ begin_table(const View *view, const char *count, const char *name)
 	head[n++] = "SIZE";
 	head[n++] = "SHARE";
 	head[n++] = count;
-	if (view->is_whole)
+	if (view->has_old_versions)
 		head[n++] = "OLD";
-	if (view->is_whole && view->reply->since_ms != 0)
+	if (view->has_old_versions && view->reply->since_ms != 0)
 	{
 		time_t then = (time_t) (view->reply->since_ms / 1000);
-		bool is_old = time(NULL) - then > HOURS_SHOWN * 3600;
+		bool is_old = time(NULL) - then > TIME_OF_DAY_HOURS_MAX * 3600;
 		char *text = ctl_alloc(32);
 		struct tm local;
 
@@ -164,15 +157,15 @@ add_row(Table *table, const View *view, const Rusdpb__UsageSize *size, uint64_t 
 		const char *name)
 {
 	const char *cells[COLUMNS_MAX];
-	uint64_t all = Max(usage_bytes_of(view->reply->total), 1);
+	uint64_t all = Max(total_bytes(view->reply->total), 1);
 	size_t n = 0;
 
-	cells[n++] = human_bytes(usage_bytes_of(size));
-	cells[n++] = ctl_printf("%" PRIu64 "%%", (usage_bytes_of(size) * 100 + all / 2) / all);
+	cells[n++] = human_bytes(total_bytes(size));
+	cells[n++] = ctl_printf("%" PRIu64 "%%", (total_bytes(size) * 100 + all / 2) / all);
 	cells[n++] = decimal(count);
-	if (view->is_whole)
+	if (view->has_old_versions)
 		cells[n++] = human_bytes(size->old_bytes);
-	if (view->is_whole && view->reply->since_ms != 0)
+	if (view->has_old_versions && view->reply->since_ms != 0)
 		cells[n++] = human_bytes(size->new_bytes);
 	if (view->has_budgets)
 		cells[n++] = size->budget_bytes != 0 ? human_bytes(size->budget_bytes) : "";
@@ -183,14 +176,14 @@ add_row(Table *table, const View *view, const Rusdpb__UsageSize *size, uint64_t 
 }
 
 static void
-take_off(uint64_t *from, uint64_t part)
+subtract_saturating(uint64_t *from, uint64_t part)
 {
 	*from -= Min(*from, part);
 }
 
-/* What is in none of the groups; it may be too low, because keys change during the count. */
+/* The remainder outside the listed groups.  May be too low, as keys change during the count. */
 static Rusdpb__UsageSize
-others(const Rusdpb__UsageResponse *r)
+unlisted_size(const Rusdpb__UsageResponse *r)
 {
 	Rusdpb__UsageSize rest = *r->total;
 
@@ -199,10 +192,10 @@ others(const Rusdpb__UsageResponse *r)
 	{
 		const Rusdpb__UsageSize *group = r->groups[i];
 
-		take_off(&rest.keys, group->keys);
-		take_off(&rest.live_bytes, group->live_bytes);
-		take_off(&rest.old_bytes, group->old_bytes);
-		take_off(&rest.new_bytes, group->new_bytes);
+		subtract_saturating(&rest.keys, group->keys);
+		subtract_saturating(&rest.live_bytes, group->live_bytes);
+		subtract_saturating(&rest.old_bytes, group->old_bytes);
+		subtract_saturating(&rest.new_bytes, group->new_bytes);
 	}
 	return rest;
 }
@@ -211,12 +204,12 @@ static Table
 table_of_groups(const View *view)
 {
 	const Rusdpb__UsageResponse *r = view->reply;
-	Rusdpb__UsageSize rest = others(r);
+	Rusdpb__UsageSize rest = unlisted_size(r);
 	Table table = begin_table(view, "KEYS", "PREFIX");
 
 	for (size_t i = 0; i < r->n_groups; i++)
 		add_row(&table, view, r->groups[i], r->groups[i]->keys, name_of(r->groups[i]));
-	if (usage_bytes_of(&rest) > 0)
+	if (total_bytes(&rest) > 0)
 		add_row(&table, view, &rest, rest.keys, "(others)");
 	add_row(&table, view, r->total, r->total->keys, "(all)");
 	return table;
@@ -268,28 +261,31 @@ has_error(const Etcdserverpb__StatusResponse *status, const char *text)
 	return false;
 }
 
-/* Returns true if `bytes` are more than WORTH_PERCENT of the data file. */
+/* Returns true if `bytes` are more than SIGNIFICANT_PERCENT of the data file. */
 static bool
-is_worth(uint64_t bytes, const Etcdserverpb__StatusResponse *status)
+is_significant(uint64_t bytes, const Etcdserverpb__StatusResponse *status)
 {
-	return bytes > (uint64_t) status->dbsize / 100 * WORTH_PERCENT;
+	return bytes > (uint64_t) status->dbsize / 100 * SIGNIFICANT_PERCENT;
 }
 
-/* Proposes one step, because each changes the numbers, or NULL if there is enough room. */
+/* Suggests only one action, because each changes the numbers.  NULL if there is enough space. */
 static const char *
-next_step(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageResponse *usage)
+suggest_action(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageResponse *usage)
 {
-	const char *own = ctl_printf("memberID:%" PRIu64 " alarm:NOSPACE", status->header->member_id);
+	const char *own_alarm =
+		ctl_printf("memberID:%" PRIu64 " alarm:NOSPACE", status->header->member_id);
 	uint64_t size = (uint64_t) status->dbsize;
 	uint64_t quota = (uint64_t) Max(status->dbsizequota, 0);
 	uint64_t unused = size - Min((uint64_t) status->dbsizeinuse, size);
-	/* Many keys that were deleted at once are not counted.  But they are in use until a compaction. */
-	bool has_old = is_worth(usage->total->old_bytes, status) ||
-				   (uint64_t) status->dbsizeinuse / 2 > usage_bytes_of(usage->total);
+	/* Keys removed by a large range delete are not counted, but use space until a compaction. */
+	bool has_old = is_significant(usage->total->old_bytes, status) ||
+				   (uint64_t) status->dbsizeinuse / 2 > total_bytes(usage->total);
 	bool is_refused = has_error(status, "alarm:NOSPACE");
 	bool is_disk_full = has_error(status, "its disk is full");
-	/* It compares with its quota what is in use, and takes the alarm back by itself. */
-	bool comes_back = has_error(status, "full: ");
+	/*
+	 * In this state the server applies the quota to the space in use, and clears the alarm itself.
+	 */
+	bool clears_itself = has_error(status, "full: ");
 
 	if (!is_refused && !is_disk_full && (quota == 0 || size < quota / 4 * 3))
 		return NULL;
@@ -297,13 +293,13 @@ next_step(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageRespons
 	if (has_old && usage->compact_revision < status->header->revision)
 		return ctl_printf("%s compaction --physical %" PRId64 " removes old versions", ctl.name,
 						  status->header->revision);
-	if (is_worth(unused, status) && !comes_back)
+	if (is_significant(unused, status) && !clears_itself)
 		return ctl_printf("%s defrag --cluster releases %s", ctl.name, human_bytes(unused));
 	if (is_disk_full)
 		return "the disk of the data directory is full: free some space";
-	if (is_refused && !has_error(status, own))
+	if (is_refused && !has_error(status, own_alarm))
 		return "another member is full: find it with \"endpoint status --cluster\" and query it";
-	if (is_refused && !comes_back && size < quota && is_worth(quota - size, status))
+	if (is_refused && !clears_itself && size < quota && is_significant(quota - size, status))
 		return ctl_printf("%s alarm disarm lets clients write again", ctl.name);
 	return "delete keys, or start the members with a larger --quota-backend-bytes";
 }
@@ -324,17 +320,17 @@ print_state(const Etcdserverpb__StatusResponse *status)
 /* ---- the command ---- */
 
 /*
- * On a terminal, prints the state of the server and a table without old versions.  Returns the
- * number of lines of this table, or 0 if nothing was printed.  count_all() later moves the cursor
- * up by that number, so no row may wrap.  Escape codes turn wrapping off.
+ * On a terminal, prints the server's state and a table without old versions.  Returns the table's
+ * line count, or 0 if nothing was printed.  count_all() moves the cursor up by that count, so line
+ * wrapping is turned off.
  */
 static size_t
-show_meanwhile(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusResponse *status)
+print_preview(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusResponse *status)
 {
 	const char *terminal = getenv("TERM");
 	const char *why;
 	int code;
-	View view = {.is_whole = false};
+	View view = {.has_old_versions = false};
 	Table table;
 
 	if (ctl.format != OUTPUT_SIMPLE || !isatty(STDOUT_FILENO) || terminal == NULL ||
@@ -346,7 +342,7 @@ show_meanwhile(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusRe
 		return 0;
 	view.has_budgets = has_budgets(view.reply);
 	table = table_of_groups(&view);
-	if (table.rows > ROWS_MEANWHILE_MAX)
+	if (table.rows > PREVIEW_ROWS_MAX)
 		return 0;
 	print_state(status);
 	printf("\033[?7l");
@@ -356,20 +352,16 @@ show_meanwhile(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusRe
 	return table.rows + 2;
 }
 
-/*
- * Counts all keys.  On a terminal, show_meanwhile() may already have shown the state of the server,
- * and a table without old versions.  In that case this function returns true, so that the caller
- * does not print the state again.
- */
+/* Counts all versions.  Returns true if print_preview() has already printed the server's state. */
 static bool
 count_all(View *view, Rusdpb__UsageRequest *request, const Etcdserverpb__StatusResponse *status)
 {
-	size_t lines = show_meanwhile(request, status);
+	size_t lines = print_preview(request, status);
 
 	if (!is_given("command-timeout"))
-		ctl.command_timeout = PATIENCE_NS;
+		ctl.command_timeout = COUNT_TIMEOUT_NS;
 	request->live_only = false;
-	*view = (View){.reply = ctl_call(&usage_method, &request->base), .is_whole = true};
+	*view = (View){.reply = ctl_call(&usage_method, &request->base), .has_old_versions = true};
 	if (lines > 0)
 		printf("\033[%zuA\033[J", lines);
 	return lines > 0;
@@ -382,18 +374,18 @@ run_usage(int argc, char **argv)
 	Rusdpb__UsageRequest request = make_request(argc > 0 ? argv[0] : "");
 	const Etcdserverpb__StatusResponse *status;
 	const char *next = NULL;
-	View view = {.is_whole = false};
+	View view = {.has_old_versions = false};
 	bool has_state = false;
 	const Rusdpb__UsageResponse *r;
 	Table table;
 
 	if (argc > 1)
 		ctl_fail(EXIT_BAD_ARGS, "usage takes at most one prefix");
-	if (asked.writers)
+	if (options.writers)
 		return run_writers(&request);
 	status = ctl_call(&status_method, &status_request.base);
 	request.live_only = true;
-	if (asked.is_live)
+	if (options.is_live)
 		view.reply = ctl_call(&usage_method, &request.base);
 	else
 		has_state = count_all(&view, &request, status);
@@ -415,7 +407,7 @@ run_usage(int argc, char **argv)
 	view.has_budgets = false;
 	table = begin_table(&view, "VERSIONS", "LARGEST KEYS");
 	for (size_t i = 0;
-		 i < r->n_keys && usage_bytes_of(r->keys[i]) > usage_bytes_of(r->total) / NO_PART; i++)
+		 i < r->n_keys && total_bytes(r->keys[i]) > total_bytes(r->total) / LARGE_KEY_DIVISOR; i++)
 		add_row(&table, &view, r->keys[i], r->keys[i]->keys + r->keys[i]->old_versions,
 				name_of(r->keys[i]));
 	if (table.rows > 0)
@@ -423,15 +415,15 @@ run_usage(int argc, char **argv)
 		putchar('\n');
 		print_for_people(&table);
 	}
-	if (request.prefix.len == 0 && view.is_whole && ctl.format == OUTPUT_SIMPLE)
+	if (request.prefix.len == 0 && view.has_old_versions && ctl.format == OUTPUT_SIMPLE)
 	{
 		/*
-		 * Counting may have taken minutes, so the program asks for the status again.  If another
-		 * member answers, the status is about another data file, and cannot be used.
+		 * Counting may have taken minutes, so fetch the status again.  If another member responds,
+		 * it describes another data file and cannot be used.
 		 */
 		status = ctl_call(&status_method, &status_request.base);
 		if (status->header->member_id == view.reply->header->member_id)
-			next = next_step(status, view.reply);
+			next = suggest_action(status, view.reply);
 	}
 	if (next != NULL)
 		printf("\nNext: %s\n", next);
@@ -440,22 +432,18 @@ run_usage(int argc, char **argv)
 
 /* ==== usage --writers ==== */
 
-/*
- * Each member counts the clients that are connected to it.  So the command adds up the answers of
- * all members.
- */
+/* Each member counts only its own clients, so the command sums the responses of all members. */
 
 #define MS_PER_S 1000
 /*
- * If there are several members, the program asks each one for this many names.  Short lists would
- * not be enough, because the name with the most traffic in the whole cluster need not be the first
- * on any member.
+ * Rows to request from each of several members.  Short lists would not do: the busiest name in the
+ * cluster need not be the busiest on any member.
  */
-#define ASKED_OF_EACH 1000
+#define ROWS_PER_MEMBER 1000
 
 typedef const Rusdpb__TrafficSize Size;
 
-/* ---- adding up the answers ---- */
+/* ---- merging the responses ---- */
 
 static void
 usage_add_size(Rusdpb__TrafficSize *to, Size *size)
@@ -487,9 +475,9 @@ add_to_list(List *list, Rusdpb__TrafficSize *size)
 static int
 compare_sizes(const void *a, const void *b)
 {
-	uint64_t of_a = (*(Size *const *) a)->cost, of_b = (*(Size *const *) b)->cost;
+	uint64_t cost_a = (*(Size *const *) a)->cost, cost_b = (*(Size *const *) b)->cost;
 
-	return (of_a < of_b) - (of_a > of_b);
+	return (cost_a < cost_b) - (cost_a > cost_b);
 }
 
 /* ---- the tables ---- */
@@ -524,20 +512,20 @@ usage_print_sizes(const List *sizes, Size *total, size_t limit, const char *titl
 {
 	const char *const head[] = {"WRITTEN", "SHARE", "WRITES", "READ", "READS", title};
 	Table table = table_begin(head, lengthof(head));
-	Rusdpb__TrafficSize others = *total;
+	Rusdpb__TrafficSize rest = *total;
 
 	for (size_t i = 0; i < Min(sizes->count, limit); i++)
 	{
 		Size *size = sizes->items[i];
 
 		writers_add_row(&table, size, total, traffic_name(size));
-		take_off(&others.writes, size->writes);
-		take_off(&others.written_bytes, size->written_bytes);
-		take_off(&others.reads, size->reads);
-		take_off(&others.read_bytes, size->read_bytes);
+		subtract_saturating(&rest.writes, size->writes);
+		subtract_saturating(&rest.written_bytes, size->written_bytes);
+		subtract_saturating(&rest.reads, size->reads);
+		subtract_saturating(&rest.read_bytes, size->read_bytes);
 	}
-	if (others.writes + others.reads > 0)
-		writers_add_row(&table, &others, total, "(others)");
+	if (rest.writes + rest.reads > 0)
+		writers_add_row(&table, &rest, total, "(others)");
 	writers_add_row(&table, total, total, "(all)");
 	print_for_people(&table);
 }
@@ -575,13 +563,13 @@ time_text(uint64_t ms)
 }
 
 const Rusdpb__TrafficResponse *
-add_traffic(const Answers *answers, Rusdpb__TrafficSize *total, List *groups, List *clients)
+add_traffic(const Answers *responses, Rusdpb__TrafficSize *total, List *groups, List *clients)
 {
 	const Rusdpb__TrafficResponse *first = NULL;
 
-	for (size_t i = 0; i < answers->count; i++)
+	for (size_t i = 0; i < responses->count; i++)
 	{
-		const Rusdpb__TrafficResponse *reply = (const void *) answers->replies[i];
+		const Rusdpb__TrafficResponse *reply = (const void *) responses->replies[i];
 
 		if (reply == NULL)
 			continue;
@@ -605,17 +593,17 @@ ask_for_traffic(const Rusdpb__UsageRequest *usage)
 	Rusdpb__TrafficRequest request = RUSDPB__TRAFFIC_REQUEST__INIT;
 	size_t count;
 	MemberLink *members = all_members(&count);
-	Answers answers;
+	Answers responses;
 
 	request.prefix = usage->prefix;
 	request.separator = usage->separator;
 	request.depth = usage->depth;
-	request.limit = count > 1 ? ASKED_OF_EACH : usage->limit;
+	request.limit = count > 1 ? ROWS_PER_MEMBER : usage->limit;
 	request.since_ms = usage->since_ms;
-	answers = ask_members(members, count, &traffic_method, &request.base);
+	responses = ask_members(members, count, &traffic_method, &request.base);
 	close_members(members, count);
-	complain_of_members(&answers);
-	return answers;
+	complain_of_members(&responses);
+	return responses;
 }
 
 /* Uses only the prefix, separator, depth, limit and time of `usage`.  Returns the exit status. */
@@ -623,14 +611,14 @@ static int
 run_writers(const Rusdpb__UsageRequest *usage)
 {
 	Rusdpb__TrafficSize total = RUSDPB__TRAFFIC_SIZE__INIT;
-	Answers answers = ask_for_traffic(usage);
-	int status = answers.failed ? EXIT_ERROR : 0;
+	Answers responses = ask_for_traffic(usage);
+	int status = responses.failed ? EXIT_ERROR : 0;
 	List groups = {0}, clients = {0};
 	const Rusdpb__TrafficResponse *first;
 
-	if (print_answers_encoded(&answers, "Traffic"))
+	if (print_answers_encoded(&responses, "Traffic"))
 		return status;
-	first = add_traffic(&answers, &total, &groups, &clients);
+	first = add_traffic(&responses, &total, &groups, &clients);
 	if (first == NULL)
 		return status;
 	if (ctl.format == OUTPUT_FIELDS)

@@ -222,12 +222,12 @@ Flag salvage_flags[] = {
 
 /* The output directory also takes the temporary files. */
 static void
-check_outside(const char *folder, const char *input)
+check_outside(const char *directory, const char *input)
 {
 	char *inner = ctl_alloc(PATH_MAX);
 	char *outer = ctl_alloc(PATH_MAX);
 
-	if (realpath(folder, inner) != NULL && realpath(input, outer) != NULL &&
+	if (realpath(directory, inner) != NULL && realpath(input, outer) != NULL &&
 		strncmp(inner, outer, strlen(outer)) == 0 &&
 		(inner[strlen(outer)] == '/' || inner[strlen(outer)] == '\0'))
 		ctl_fail(EXIT_BAD_ARGS, "the backup must be outside %s, which salvage does not modify",
@@ -249,10 +249,10 @@ static FILE *
 begin_output(const char *path)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
-	struct stat about;
+	struct stat info;
 	FILE *file;
 
-	if (lstat(path, &about) == 0)
+	if (lstat(path, &info) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
 	for (size_t i = 0; i < lengthof(signals); i++)
 		if (signal(signals[i], on_interrupt) == SIG_IGN && signals[i] == SIGHUP)

@@ -194,6 +194,7 @@ send_entry(FollowAction action, uint64_t number, bool enabled)
 	const Rusdpb__TakeResponse *reply;
 	uint64_t result;
 
+	Assert(pending.length >= sizeof(EntryFollow));
 	/* Ignore interrupts for FOLLOW_END: the user must learn whether it succeeded. */
 	if (action != FOLLOW_END)
 		follow_check_interrupts();

@@ -370,6 +370,7 @@ publish_call(RpcCall *call, uint32_t entry)
 {
 	Rpc *rpc = call->rpc;
 
+	Assert((rpc->free_places[call_kind(call)] & (UINT32_C(1) << entry)) != 0);
 	rpc->free_places[call_kind(call)] &= ~(UINT32_C(1) << entry);
 	call->shown.place = &rpc->area->calls[call_kind(call) * SHOWN_OF_A_KIND + entry];
 	shown_call_begin(call->shown.place, call->shown.number, call->begun_ns, call->method->number);
@@ -381,6 +382,7 @@ dequeue_unpublished(RpcCall *call)
 {
 	CallQueue *queue = &call->rpc->unshown[call_kind(call)];
 
+	Assert(call->shown.waits);
 	if (call->shown.before != NULL)
 		call->shown.before->shown.after = call->shown.after;
 	else

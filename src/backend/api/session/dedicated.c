@@ -80,6 +80,7 @@ low_priority_start(void)
 static void
 low_priority_stop_if_idle(void)
 {
+	Assert(low_priority.is_running);
 	if (my_session.now_ns < low_priority.used_ns + THREAD_IDLE_NS)
 	{
 		my_session.due_ns = Min(my_session.due_ns, low_priority.used_ns + THREAD_IDLE_NS);

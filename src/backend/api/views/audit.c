@@ -256,6 +256,7 @@ emit_generic(RecordBuilder *builder, const RpcCall *call, unsigned kind)
 	static const char *const operations[] = {
 		[KIND_READ] = "read", [KIND_WRITE] = "write", [KIND_AUTH] = "auth", [KIND_ADMIN] = "admin"};
 
+	Assert(kind < lengthof(operations) && operations[kind] != NULL);
 	copy_audited_fields(builder, call->request);
 	/*
 	 * Here --audit-log-prefixes applies only to RangeStream.  Other methods are always recorded,

@@ -1,6 +1,6 @@
 /*
  * archiver.c
- *	  Process archiver: makes parts and backups, lets a child copy them, and drops some if copies fail.
+ *	  The archiver: queues and copies WAL parts and backups, and discards some if copies fail.
  *
  * src/backend/backup/archiver/archiver.c
  */
@@ -26,36 +26,27 @@
 #include "storage/wal/recovery.h"
 
 #define NS_PER_S UINT64_C(1000000000)
-/*
- * The process sleeps at most LOOK_MS at a time while a child copies a file, and at most IDLE_MS at
- * other times.
- */
-#define LOOK_MS 50
+/* The longest sleep while a child copies a file, and otherwise. */
+#define POLL_MS 50
 #define IDLE_MS 1000
 /* How long a stop waits for the last copies.  The postmaster kills processes after 10 s. */
 #define STOP_LIMIT_NS (8 * NS_PER_S)
-/* After parts_step() has found no new entry this many times in a row, the log is at its end. */
-#define LOOKS_AT_END 3
-/*
- * PART_PAUSE_NS is the pause after a failure to write a part.  BACKUP_PAUSE_NS is the pause after
- * repeated failures to take a backup.
- */
+/* The WAL counts as drained after this many consecutive parts_step() calls without an entry. */
+#define IDLE_STEPS_AT_END 3
+/* Retry delays after a failure to write a part, and after repeated backup failures. */
 #define PART_PAUSE_NS (5 * NS_PER_S)
 #define BACKUP_PAUSE_NS (60 * NS_PER_S)
-/*
- * After the archiver has dropped a file, the walwriter needs this time to notice that there is room
- * again.
- */
-#define ROOM_PAUSE_NS (2 * NS_PER_S)
+/* After a file is discarded, the walwriter needs this long to notice the free space. */
+#define DISCARD_PAUSE_NS (2 * NS_PER_S)
 /* By then NTP has set a wrong clock, if there is NTP. */
 #define NTP_NS (3600 * NS_PER_S)
 /*
- * A leader that archives writes a POINT after each second with writes.  If other entries come for
- * this long without a POINT, the leader does not archive.
+ * A leader that archives writes a POINT after each second with writes.  Entries without a POINT for
+ * this long mean that it does not archive.
  */
 #define POINT_LIMIT_NS (10 * NS_PER_S)
 /* The longest time between two checks of the archive. */
-#define CHECK_EVERY_MAX_NS (60 * NS_PER_S)
+#define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
 /* Requests cost money, so --archive-remote is checked only after this many --archive-timeouts. */
 #define REMOTE_CHECK_TIMEOUTS 12
 /* The archive is behind if a write waits this much longer than --archive-timeout. */
@@ -80,19 +71,19 @@ typedef struct Archiver
 {
 	PageAccess access;
 	Parts *parts;
-	Waiting waiting;
+	Waiting queue;
 	Sending sending;
-	uint64_t told_bytes;  /* the value that GAUGE_ARCHIVE_WAITING has */
-	uint64_t backup_ns;   /* when the last backup was taken, by the wall clock */
-	uint64_t since_ns;    /* the same by the monotonic clock, or when this process began */
-	uint64_t parts_at_ns; /* when to try to make parts again, by the monotonic clock */
+	uint64_t reported_bytes; /* the current value of GAUGE_ARCHIVE_WAITING */
+	uint64_t backup_ns;      /* when the last backup was taken, by the wall clock */
+	uint64_t since_ns;       /* the same by the monotonic clock, or when this process began */
+	uint64_t parts_at_ns;    /* when to try to make parts again, by the monotonic clock */
 	uint64_t backup_at_ns;
-	uint64_t room_at_ns;
+	uint64_t discard_at_ns;
 	uint64_t unmarked;    /* the last value of parts_unmarked() */
-	uint64_t unmarked_ns; /* when `unmarked` got its present value */
+	uint64_t unmarked_ns; /* when `unmarked` last changed */
 	bool warned_leader;
 	bool has_taken_backup;    /* since this process began */
-	uint32_t backup_failures; /* in a row */
+	uint32_t backup_failures; /* consecutive */
 	bool fails[TASK_COUNT];   /* the last attempt has failed */
 	uint64_t check_at_ns;
 	bool saw_gap; /* in the last check */
@@ -100,7 +91,7 @@ typedef struct Archiver
 	uint64_t backlog_index;
 	uint64_t backlog_ns;
 	uint64_t snap_db_at_ns;    /* when member/snap/db may be written again */
-	uint32_t snap_db_failures; /* in a row */
+	uint32_t snap_db_failures; /* consecutive */
 } Archiver;
 
 static uint64_t
@@ -117,71 +108,71 @@ archiver_fail(const char *message, Status status)
 	log_warn(message, LOG_TEXT("error", status_text(status)));
 }
 
-/* ---- files that wait for their copy ---- */
+/* ---- the queue of files to copy ---- */
 
 static void
-look_at_folder(Archiver *archiver)
+scan_queue(Archiver *archiver)
 {
-	Status status = waiting_look(my_fs, &archiver->waiting);
+	Status status = waiting_look(my_fs, &archiver->queue);
 
 	archiver->fails[TASK_LIST] = status != RUSD_OK;
 	if (status != RUSD_OK)
 		archiver_fail("could not read the archive staging directory", status);
 	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
-			  (int64_t) (archiver->waiting.bytes - archiver->told_bytes));
-	archiver->told_bytes = archiver->waiting.bytes;
+			  (int64_t) (archiver->queue.bytes - archiver->reported_bytes));
+	archiver->reported_bytes = archiver->queue.bytes;
 }
 
 static bool
-has_too_much(const Archiver *archiver)
+must_discard(const Archiver *archiver)
 {
 	/*
-	 * Files are dropped only while copies fail.  While copies succeed, each file is removed after
-	 * its copy.  If the disk is full, a copy that takes very long is no better than one that fails.
+	 * Successful copies drain the queue, so files are discarded only while copies fail.  On a full
+	 * disk, a very slow copy counts as a failure.
 	 */
-	bool is_full = shm_disk_is_full(my_shm) && archiver_now_ns() >= archiver->room_at_ns;
+	bool is_full = shm_disk_is_full(my_shm) && archiver_now_ns() >= archiver->discard_at_ns;
 
-	if (archiver->waiting.files == 0)
+	if (archiver->queue.files == 0)
 		return false;
 	if (archiver->sending.failures == 0)
 		return is_full && sending_is_slow(&archiver->sending, archiver_now_ns());
-	return is_full || archiver->waiting.bytes > (uint64_t) config.archive_keep_size;
+	return is_full || archiver->queue.bytes > (uint64_t) config.archive_keep_size;
 }
 
 /*
- * Requests a new backup, because entries are missing in the archive, and a restore from an older
- * backup would stop at the gap.  The request is kept in a file, so that a restart does not lose it.
+ * Requests a backup because a restore from an older one would stop at a gap in the archive.  The
+ * request is stored in a file, so it survives a restart.
  */
 static void
-want_backup(Archiver *archiver)
+request_backup(Archiver *archiver)
 {
 	archiver->backup_ns = BACKUP_IS_WANTED;
 	waiting_put_backup_time(my_fs, BACKUP_IS_WANTED);
 }
 
 static void
-archiver_give_up(Archiver *archiver)
+discard_excess(Archiver *archiver)
 {
-	while (has_too_much(archiver) && !stop_requested)
+	while (must_discard(archiver) && !stop_requested)
 	{
 		char name[WAITING_NAME_BYTES];
 
-		/* While no copy fails, only the one that takes very long is in the way. */
+		/* Without failures, only the slow copy blocks the queue. */
 		(void) snprintf(name, sizeof(name), "%s",
 						archiver->sending.failures == 0 && *archiver->sending.name != '\0'
 							? archiver->sending.name
-							: archiver->waiting.oldest);
+							: archiver->queue.oldest);
 		if (strcmp(name, archiver->sending.name) == 0)
 			sending_stop(&archiver->sending);
 		log_error("discarding a file that was not archived: too many files are awaiting archiving",
-				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes),
+				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes),
 				  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
 		count(my_area, COUNTER_ARCHIVE_LOST, 1);
-		archiver->room_at_ns = archiver_now_ns() + ROOM_PAUSE_NS;
-		want_backup(archiver);
+		archiver->discard_at_ns = archiver_now_ns() + DISCARD_PAUSE_NS;
+		request_backup(archiver);
 		if (waiting_remove(my_fs, name) != RUSD_OK)
 			return;
-		look_at_folder(archiver);
+		scan_queue(archiver);
 	}
 }
 
@@ -210,7 +201,7 @@ lacks_first_backup(const Archiver *archiver)
  * the previous history.  If the backup fails, that is what they should do.
  */
 static bool
-holds_parts(const Archiver *archiver)
+defers_parts(const Archiver *archiver)
 {
 	return lacks_first_backup(archiver) && !archiver->fails[TASK_TAKE_BACKUP] &&
 		   !archiver->fails[TASK_COPY_BACKUP];
@@ -219,11 +210,11 @@ holds_parts(const Archiver *archiver)
 static bool
 has_file_to_send(const Archiver *archiver)
 {
-	return holds_parts(archiver) ? archiver->waiting.has_backup : archiver->waiting.files > 0;
+	return defers_parts(archiver) ? archiver->queue.has_backup : archiver->queue.files > 0;
 }
 
 static void
-copied(Archiver *archiver)
+on_copy_done(Archiver *archiver)
 {
 	uint64_t index;
 
@@ -231,9 +222,8 @@ copied(Archiver *archiver)
 	if (backup_parse(archiver->sending.name, &index))
 	{
 		/*
-		 * A backup that was wanted has closed the gap only now.  But if another one is wanted,
-		 * there may be a newer gap.  After a restart nobody knows, so another one is taken then,
-		 * too.
+		 * A requested backup closes the gap only once it is copied.  A newer request may stand for
+		 * a newer gap, and so may any request found after a restart.
 		 */
 		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_WANTED)
 			waiting_put_backup_time(my_fs, archiver->backup_ns);
@@ -245,23 +235,22 @@ copied(Archiver *archiver)
 	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
 		log_warn("could not remove an archived file: it will be archived again",
 				 LOG_TEXT("file", archiver->sending.name));
-	look_at_folder(archiver);
+	scan_queue(archiver);
 }
 
 /*
- * Chooses the next file to copy.  Parts are copied before backups during a stop, because a backup
- * may take long.  They are copied first after a failure too, because there may be room for a part
- * but not for a backup.
+ * Parts go before backups during shutdown, because a backup is slow, and after a failure, because
+ * the destination may have space only for a part.
  */
 static const char *
 next_file(const Archiver *archiver)
 {
-	const Waiting *waiting = &archiver->waiting;
+	const Waiting *queue = &archiver->queue;
 	bool parts_first = stop_requested || archiver->sending.failures > 0;
 
-	if (holds_parts(archiver))
-		return waiting->backup;
-	return parts_first && waiting->oldest_part[0] != '\0' ? waiting->oldest_part : waiting->oldest;
+	if (defers_parts(archiver))
+		return queue->backup;
+	return parts_first && queue->oldest_part[0] != '\0' ? queue->oldest_part : queue->oldest;
 }
 
 static bool
@@ -272,7 +261,7 @@ needs_backup(const Archiver *archiver)
 
 /* Another member may be about to fill a gap, so only one that two checks have seen counts. */
 static void
-checked(Archiver *archiver, bool has_gap)
+on_check_done(Archiver *archiver, bool has_gap)
 {
 	uint64_t pause_ns =
 		(uint64_t) config.archive_timeout * (is_remote() ? REMOTE_CHECK_TIMEOUTS : 1);
@@ -280,10 +269,10 @@ checked(Archiver *archiver, bool has_gap)
 	if (has_gap && archiver->saw_gap && !needs_backup(archiver))
 	{
 		log_warn("the archive lacks a backup or WAL parts: taking a backup");
-		want_backup(archiver);
+		request_backup(archiver);
 	}
 	archiver->saw_gap = has_gap && !needs_backup(archiver);
-	archiver->check_at_ns = archiver_now_ns() + Min(pause_ns, CHECK_EVERY_MAX_NS);
+	archiver->check_at_ns = archiver_now_ns() + Min(pause_ns, CHECK_INTERVAL_MAX_NS);
 }
 
 /* The archive is also checked while no file waits, so that a fault shows before it is needed. */
@@ -300,7 +289,7 @@ begin_sending(Archiver *archiver)
 		return sending_begin(&archiver->sending, "", now_ns, 0);
 	if (has_file_to_send(archiver))
 		return sending_begin(&archiver->sending, next_file(archiver), now_ns,
-							 archiver->waiting.bytes);
+							 archiver->queue.bytes);
 	return *config.archive_command == '\0' && now_ns >= archiver->check_at_ns &&
 		   sending_begin(&archiver->sending, "", now_ns, 0);
 }
@@ -329,9 +318,9 @@ send_files(Archiver *archiver)
 	}
 	archiver->fails[TASK_CHECK] = false;
 	if (task == TASK_CHECK)
-		checked(archiver, result == SEND_GAP);
+		on_check_done(archiver, result == SEND_GAP);
 	else
-		copied(archiver);
+		on_copy_done(archiver);
 	return true;
 }
 
@@ -353,9 +342,9 @@ archiver_make_parts(Archiver *archiver)
 		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
 	}
 	if (parts_take_gap(archiver->parts))
-		want_backup(archiver);
+		request_backup(archiver);
 	if (finished)
-		look_at_folder(archiver);
+		scan_queue(archiver);
 	if (status == RUSD_OK)
 	{
 		/* Warn once if the leader does not archive. */
@@ -399,13 +388,13 @@ backup_is_due(const Archiver *archiver, uint64_t wall_ns)
 	/* A gap arises without an operator, so it is closed without one too. */
 	if (config.backup_interval == 0 && last_ns != BACKUP_IS_WANTED && !lacks_first_backup(archiver))
 		return false;
-	if (archiver_now_ns() < archiver->backup_at_ns || archiver->waiting.has_backup ||
+	if (archiver_now_ns() < archiver->backup_at_ns || archiver->queue.has_backup ||
 		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
 		return false;
 	if (lacks_first_backup(archiver))
 		return true;
 	if (last_ns == BACKUP_IS_WANTED)
-		return archiver->waiting.files == 0;
+		return archiver->queue.files == 0;
 	/* A clock that is set forward must not bring a backup forward, which would expire another. */
 	if (archiver->has_taken_backup &&
 		archiver_now_ns() - archiver->since_ns < (uint64_t) config.backup_interval)
@@ -449,7 +438,7 @@ take_backup(Archiver *archiver)
 	/* If the backup is lost before it is copied, another one is still wanted. */
 	if (!archiver->sending.is_wanted)
 		waiting_put_backup_time(my_fs, wall_ns);
-	look_at_folder(archiver);
+	scan_queue(archiver);
 }
 
 /*
@@ -501,11 +490,11 @@ backlog_age_ns(Archiver *archiver, uint64_t now_ns)
 {
 	uint64_t first, last;
 
-	if (!part_parse(archiver->waiting.oldest_part, &first, &last))
+	if (!part_parse(archiver->queue.oldest_part, &first, &last))
 		return 0;
 	if (first >= archiver->backlog_index)
 	{
-		archiver->backlog_index = archiver->waiting.next_index;
+		archiver->backlog_index = archiver->queue.next_index;
 		archiver->backlog_ns = now_ns;
 	}
 	return now_ns - archiver->backlog_ns;
@@ -515,9 +504,8 @@ static bool
 is_behind(Archiver *archiver)
 {
 	uint64_t now_ns = archiver_now_ns();
-	uint64_t limit_ns =
-		(uint64_t) config.archive_timeout + BEHIND_GRACE_NS +
-		(archiver->waiting.has_backup ? archiver->waiting.bytes * BEHIND_BYTE_NS : 0);
+	uint64_t limit_ns = (uint64_t) config.archive_timeout + BEHIND_GRACE_NS +
+						(archiver->queue.has_backup ? archiver->queue.bytes * BEHIND_BYTE_NS : 0);
 	const Sending *sending = &archiver->sending;
 
 	return backlog_age_ns(archiver, now_ns) > limit_ns || needs_backup(archiver) ||
@@ -527,9 +515,9 @@ is_behind(Archiver *archiver)
 
 /* Returns true if this has raised the condition. */
 static bool
-set_condition(Condition condition, bool holds)
+set_condition(Condition condition, bool is_active)
 {
-	if (holds)
+	if (is_active)
 		return condition_raise(my_area, condition, CONDITION_NO_DETAIL);
 	(void) condition_clear(my_area, condition);
 	return false;
@@ -562,8 +550,8 @@ update_conditions(Archiver *archiver)
 	bool is_late = is_behind(archiver);
 
 	/* A file that was discarded will not be copied any more. */
-	archiver->fails[TASK_COPY_PART] &= archiver->waiting.oldest_part[0] != '\0';
-	archiver->fails[TASK_COPY_BACKUP] &= archiver->waiting.has_backup;
+	archiver->fails[TASK_COPY_PART] &= archiver->queue.oldest_part[0] != '\0';
+	archiver->fails[TASK_COPY_BACKUP] &= archiver->queue.has_backup;
 	for (int task = 0; task < TASK_COUNT; task++)
 		is_failing |= archiver->fails[task];
 	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->sending.is_foreign);
@@ -571,17 +559,17 @@ update_conditions(Archiver *archiver)
 	publish_remote(archiver, !is_failing && !is_late && !archiver->sending.is_foreign);
 	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_late))
 		log_warn("the archive is behind", LOG_BOOL("needs-backup", needs_backup(archiver)),
-				 LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
+				 LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 static Status
 make_last_parts(const Archiver *archiver, uint64_t end_ns)
 {
 	int empty = 0;
 
-	while (empty < LOOKS_AT_END && archiver_now_ns() < end_ns)
+	while (empty < IDLE_STEPS_AT_END && archiver_now_ns() < end_ns)
 	{
 		bool finished;
 		Status status = parts_step(archiver->parts, &finished);
@@ -593,10 +581,7 @@ make_last_parts(const Archiver *archiver, uint64_t end_ns)
 	return parts_finish(archiver->parts);
 }
 
-/*
- * Copies what is left when the node stops.  What cannot be copied now is copied after the next
- * start.
- */
+/* Drains the queue at shutdown.  Any remaining files are copied after the next start. */
 static void
 archiver_finish(Archiver *archiver)
 {
@@ -607,7 +592,7 @@ archiver_finish(Archiver *archiver)
 
 	if (status != RUSD_OK)
 		archiver_fail("could not prepare the last WAL part for archiving", status);
-	look_at_folder(archiver);
+	scan_queue(archiver);
 	if (!part_parse(sending->name, &first, &last))
 		sending_stop(sending);
 	sending->retry_ns = 0;
@@ -616,14 +601,14 @@ archiver_finish(Archiver *archiver)
 	{
 		latch_reset(my_latch);
 		if (!send_files(archiver))
-			(void) latch_wait(my_latch, LOOK_MS, WAIT_EVENT_ARCHIVER_MAIN);
+			(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_ARCHIVER_MAIN);
 	}
 	sending_stop(sending);
-	if (archiver->waiting.files > 0)
+	if (archiver->queue.files > 0)
 		log_warn(
 			"shutting down before all files are archived: archiving resumes at the next startup",
-			LOG_UNSIGNED("files", archiver->waiting.files),
-			LOG_UNSIGNED("waiting-bytes", archiver->waiting.bytes));
+			LOG_UNSIGNED("files", archiver->queue.files),
+			LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
 }
 
 /* ---- the process ---- */
@@ -641,14 +626,14 @@ archiver_begin(Archiver *archiver)
 		(void) staging_remove(my_folder, DATADIR_RECOVERING);
 		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
 	}
-	look_at_folder(archiver);
+	scan_queue(archiver);
 	archiver->backup_ns = waiting_backup_time(my_fs);
 	archiver->since_ns = archiver_now_ns();
 	archiver->sending.is_wanted = archiver->backup_ns == BACKUP_IS_WANTED;
 	/* Without an earlier part, no index would reveal the gap. */
-	if (archiver->waiting.next_index == 0 && has_lost_wal())
-		want_backup(archiver);
-	return parts_create(my_shm, my_fs, archiver->waiting.next_index, &archiver->parts);
+	if (archiver->queue.next_index == 0 && has_lost_wal())
+		request_backup(archiver);
+	return parts_create(my_shm, my_fs, archiver->queue.next_index, &archiver->parts);
 }
 
 /* The whole job of this process if there is no archive. */
@@ -685,19 +670,19 @@ archiver_main(void)
 	}
 	while (!stop_requested)
 	{
-		bool did;
+		bool made_progress;
 
 		latch_reset(my_latch);
 		if (archiver.fails[TASK_LIST])
-			look_at_folder(&archiver);
-		did = archiver_make_parts(&archiver);
+			scan_queue(&archiver);
+		made_progress = archiver_make_parts(&archiver);
 		refresh_snap_db(&archiver);
 		take_backup(&archiver);
-		archiver_give_up(&archiver);
-		did |= send_files(&archiver);
+		discard_excess(&archiver);
+		made_progress |= send_files(&archiver);
 		update_conditions(&archiver);
-		if (!did && !stop_requested)
-			(void) latch_wait(my_latch, archiver.sending.pid != 0 ? LOOK_MS : IDLE_MS,
+		if (!made_progress && !stop_requested)
+			(void) latch_wait(my_latch, archiver.sending.pid != 0 ? POLL_MS : IDLE_MS,
 							  WAIT_EVENT_ARCHIVER_MAIN);
 	}
 	archiver_finish(&archiver);

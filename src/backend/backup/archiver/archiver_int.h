@@ -1,6 +1,6 @@
 /*
  * archiver_int.h
- *	  Types and functions that the files of archiver/ share.
+ *	  Declarations shared by the files of archiver/.
  *
  * src/backend/backup/archiver/archiver_int.h
  */
@@ -14,37 +14,31 @@
 #include "replication/history/identity.h"
 #include "storage/pagecache/page.h"
 
-/* Room for the longest name in the folder archive/, with its NUL. */
+/* The longest file name in archive/, including its NUL. */
 #define WAITING_NAME_BYTES 48
 
 /* ---- parts.c ---- */
 typedef struct Parts Parts;
 
-/*
- * `next_index` is the index of the first entry in the first part.  0 means the oldest entry in the
- * log.
- */
+/* The first part starts at `next_index`, or at the oldest WAL entry if that is 0. */
 extern Status parts_create(Shm *shm, FileOps *fs, uint64_t next_index, Parts **result);
 extern void parts_destroy(Parts *parts);
 /*
- * Adds committed entries to the unfinished part, about 4 MiB at most.  Sets *finished if the part
- * is complete.  Returns RUSD_AGAIN if there are no new entries.  After any other error, the next
- * call begins the part anew.
+ * Adds up to about 4 MiB of committed entries to the current part, and sets *finished if it is
+ * complete.  Returns RUSD_AGAIN if there are no new entries.  After any other error, the next call
+ * restarts the part.
  */
 extern Status parts_step(Parts *parts, bool *finished);
 /*
- * Looks at the entries that follow the last POINT and belong to the newest term.  Returns the index
- * of the first of these entries, or 0 if there is none.
+ * Returns the index of the first entry of the newest term after the last POINT, or 0 if there is
+ * none.
  */
 extern uint64_t parts_unmarked(const Parts *parts);
-/* Finishes the unfinished part with the entries that it has. */
+/* Ends the current part early. */
 extern Status parts_finish(Parts *parts);
-/*
- * Returns true if entries were left out since the previous call, because they were no longer in the
- * log.
- */
+/* Were entries skipped since the previous call, because the WAL no longer had them? */
 extern bool parts_take_gap(Parts *parts);
-/* How many bytes a backup leaves free on the disk of the data, so that the log can still grow. */
+/* The space that a backup must leave free on the data disk, so that the WAL can still grow. */
 static inline uint64_t
 backup_leaves_free(const Shm *shm)
 {
@@ -52,10 +46,10 @@ backup_leaves_free(const Shm *shm)
 }
 
 /*
- * Writes a backup of the newest state into archive/.  Returns RUSD_SNAPSHOT_ENDED if the applier
- * needed the pages of the state, and RUSD_AGAIN if this process cannot pin another snapshot at the
- * moment.  Returns RUSD_NO_ROOM, without having written anything, if the disk has no room for the
- * backup.  With `is_snap_db`, the backup replaces member/snap/db instead of going to the archive.
+ * Writes a backup of the newest state into archive/, or to member/snap/db with `is_snap_db`.
+ * Returns RUSD_SNAPSHOT_ENDED if the applier reclaimed the snapshot's pages, RUSD_AGAIN if no
+ * snapshot can be pinned now, and RUSD_NO_ROOM, before writing anything, if the backup does not
+ * fit.
  */
 extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db);
 typedef struct Waiting
@@ -70,21 +64,19 @@ typedef struct Waiting
 	uint64_t next_index;
 } Waiting;
 
-/* Makes the folder, and removes files that were not finished. */
+/* Creates archive/, and removes unfinished files. */
 extern Status waiting_open(FileOps *fs);
 extern Status waiting_look(FileOps *fs, Waiting *waiting);
-/* Removes a file from the folder, because it was copied or will never be copied. */
+/* Dequeues a file that was copied or is discarded. */
 extern Status waiting_remove(FileOps *fs, const char *name);
 /*
- * Returns the time of this member's last backup in this archive, in ns of the wall clock, or 0 if it
- * is not known.
- * Returns BACKUP_IS_WANTED if entries are missing in the archive, so that a new backup must be
- * taken.
+ * Returns the wall clock time in ns of this member's last backup in this archive, 0 if it is
+ * unknown, or BACKUP_IS_WANTED if a gap in the archive requires a new backup.
  */
 #define BACKUP_IS_WANTED 1
 extern uint64_t waiting_backup_time(FileOps *fs);
 extern void waiting_put_backup_time(FileOps *fs, uint64_t wall_ns);
-/* Has this member stored a file in the present archive while it had this history ID? */
+/* Has this member stored a file in the current archive under this history ID? */
 extern bool waiting_was_claimed(FileOps *fs, uint64_t history_id);
 extern void waiting_put_claimed(FileOps *fs, uint64_t history_id);
 
@@ -118,33 +110,33 @@ typedef struct Sending
 	pid_t pid;                     /* of the child that copies, or 0 if there is none */
 	char name[WAITING_NAME_BYTES]; /* "" for a check of the directory */
 	uint64_t history_id;           /* when the child began */
-	/* Place.index and term.  They stay while is_foreign, so that the conflict is found again. */
+	/* Place.index and term.  Frozen while is_foreign, so that the conflict is found again. */
 	uint64_t index;
 	uint64_t term;
 	bool is_foreign;   /* the directory was refused, and not accepted since */
 	uint64_t began_ns; /* by the monotonic clock */
 	uint64_t slow_ns;  /* from then on the copy is slow, by the monotonic clock */
 	uint64_t limit_ns; /* when to give up the copy, by the monotonic clock */
-	uint32_t failures; /* how many copies have failed in a row */
+	uint32_t failures; /* consecutive */
 	uint64_t retry_ns; /* when to try again, by the monotonic clock */
-	bool is_wanted;    /* entries are missing in the archive that the next backup has */
+	bool is_wanted;    /* the next backup closes a gap in the archive */
 	RemoteState remote;
 } Sending;
 
 /*
- * Begins to copy a file of the folder.  `bytes` is at least its size: a copy that takes far too
- * long for it counts as failed.  The name "" checks the archive instead.  Returns false if this
- * member does not know its history yet.
+ * Starts to copy a queued file, or to check the archive if `name` is "".  `bytes`, an upper bound
+ * of the file's size, determines the timeout.  Returns false if this member does not know its
+ * history yet.
  */
 extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
-/* To be called after sending_begin(), until it no longer returns SEND_RUNNING.  Logs failures. */
+/* Call it after sending_begin() while it returns SEND_RUNNING.  Logs failures. */
 extern SendResult sending_look(Sending *sending, uint64_t now_ns);
 static inline bool
 sending_is_slow(const Sending *sending, uint64_t now_ns)
 {
 	return sending->pid != 0 && now_ns >= sending->slow_ns;
 }
-/* Ends the child and all programs that it has started. */
+/* Kills the child's process group. */
 extern void sending_stop(Sending *sending);
 
 /* ---- owner.c ---- */
@@ -163,26 +155,26 @@ typedef struct Place
 	uint64_t term;
 	bool was_claimed; /* see waiting_was_claimed() */
 	/*
-	 * The time between two backups.  A backup is not stored if the directory has one that was
-	 * stored less than half of this time before the new one was taken, or later.
+	 * The backup interval.  A backup is skipped if another one was stored later than half an
+	 * interval before it was taken.
 	 */
 	uint64_t interval_ns;
 	/*
-	 * Entries are missing in the archive, so only a backup with at least the same index can take
-	 * the place of the new one.
+	 * The archive has a gap, so only a backup with at least the same index makes this one
+	 * redundant.
 	 */
 	bool is_wanted;
 	uint32_t keep; /* --backup-keep */
-	/* How many bytes a backup must leave free if the directory is on the disk of the data. */
+	/* The space that a backup must leave free if the directory is on the data disk. */
 	uint64_t leaves_free;
 } Place;
 
 /*
- * Does nothing if the directory already has the same part.  Also removes what interrupted copies of
- * this member have left there.  On failure logs why.
+ * Does nothing if the directory already has the same part.  Also removes this member's leftovers
+ * from interrupted copies.  Logs failures.
  */
 extern SendResult place_copy(const Place *place, const char *path, const char *name);
-/* Finds out whether a copy would be accepted, and whether the archive has a gap. */
+/* Checks whether a copy would be accepted, and whether the archive has a gap. */
 extern SendResult place_check(const Place *place);
 
 /* ---- upload.c ---- */

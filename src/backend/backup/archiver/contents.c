@@ -83,12 +83,12 @@ is_backup_size(uint64_t bytes)
 
 /* Returns -1 if the backup is unreadable or truncated. */
 static int
-open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *about)
+open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *st)
 {
 	char name[PART_NAME_BYTES];
 	int backup = openat(visit->directory, archived_name(file, name), O_RDONLY | O_CLOEXEC);
 
-	if (backup < 0 || (fstat(backup, about) == 0 && is_backup_size((uint64_t) about->st_size)))
+	if (backup < 0 || (fstat(backup, st) == 0 && is_backup_size((uint64_t) st->st_size)))
 		return backup;
 	close(backup);
 	return -1;
@@ -97,7 +97,7 @@ open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *abou
 bool
 contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file, uint64_t *stored_ns)
 {
-	struct stat about;
+	struct stat st;
 	int backup;
 
 	if (visit->rclone != NULL)
@@ -105,11 +105,11 @@ contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file, uint64_t
 		*stored_ns = file->stored_ns;
 		return is_backup_size(file->bytes);
 	}
-	backup = open_backup(visit, file, &about);
+	backup = open_backup(visit, file, &st);
 	if (backup < 0)
 		return false;
 	close(backup);
-	*stored_ns = written_ns(&about);
+	*stored_ns = written_ns(&st);
 	return true;
 }
 
@@ -117,12 +117,12 @@ static bool
 backup_is_intact(const PlaceVisit *visit, const ArchivedFile *file)
 {
 	char name[PART_NAME_BYTES];
-	struct stat about = {.st_size = (off_t) file->bytes};
+	struct stat st = {.st_size = (off_t) file->bytes};
 	int backup = visit->rclone != NULL ? rclone_read(visit->rclone, visit->place->directory,
 													 archived_name(file, name))
-									   : open_backup(visit, file, &about);
+									   : open_backup(visit, file, &st);
 	bool is_intact =
-		backup >= 0 && digest_follows(backup, (uint64_t) about.st_size - BOLT_DIGEST_BYTES);
+		backup >= 0 && digest_follows(backup, (uint64_t) st.st_size - BOLT_DIGEST_BYTES);
 
 	if (backup >= 0 && visit->rclone != NULL)
 		is_intact &= rclone_end(visit->rclone, backup);

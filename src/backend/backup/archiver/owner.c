@@ -98,7 +98,7 @@ read_markers(const PlaceVisit *visit, const char *prefix, uint64_t id, Markers *
 
 /* Checks again afterwards, because two clusters may start at once.  Both may then be refused. */
 static SendResult
-put_marker(const PlaceVisit *visit, Markers *markers, uint64_t id, const char *refusal)
+create_marker(const PlaceVisit *visit, Markers *markers, uint64_t id, const char *refusal)
 {
 	int file;
 
@@ -125,26 +125,26 @@ owner_unmap_part(const PartHeader *header)
 bool
 owner_map_part(int file, const PartHeader **header)
 {
-	struct stat about;
+	struct stat st;
 	void *bytes;
 
 	*header = NULL;
-	if (fstat(file, &about) != 0)
+	if (fstat(file, &st) != 0)
 		return false;
-	if (about.st_size == 0)
+	if (st.st_size == 0)
 		return true;
-	bytes = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_PRIVATE, file, 0);
+	bytes = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
 	if (bytes == MAP_FAILED)
 		return false;
-	if (part_header_fault(bytes, (size_t) about.st_size) == NULL)
+	if (part_header_fault(bytes, (size_t) st.st_size) == NULL)
 		*header = bytes;
 	else
-		(void) munmap(bytes, (size_t) about.st_size);
+		(void) munmap(bytes, (size_t) st.st_size);
 	return true;
 }
 
 static bool
-holds(const PartHeader *part, uint64_t index)
+part_contains(const PartHeader *part, uint64_t index)
 {
 	return part->first_index <= index && index <= part->last_index;
 }
@@ -153,12 +153,13 @@ holds(const PartHeader *part, uint64_t index)
 static const char *
 find_conflict(const Place *place, const PartHeader *own, const PartHeader *other)
 {
-	uint64_t term = holds(other, place->index) ? part_term_at(other, place->index) : 0;
+	uint64_t term = part_contains(other, place->index) ? part_term_at(other, place->index) : 0;
 
 	if (other->cluster_id != place->cluster_id)
 		return OTHER_CLUSTER;
 	if ((term != 0 && term != place->term) ||
-		(own != NULL && (holds(own, other->last_index) || holds(other, own->last_index)) &&
+		(own != NULL &&
+		 (part_contains(own, other->last_index) || part_contains(other, own->last_index)) &&
 		 part_conflicts(own, other)))
 		return OTHER_HISTORY;
 	return NULL;
@@ -222,7 +223,7 @@ owner_read_identity(HistoryIdentity *identity)
 }
 
 static SendResult
-decide(PlaceVisit *visit, const PartHeader *part, bool claims)
+check_ownership(PlaceVisit *visit, const PartHeader *part, bool claims)
 {
 	const Place *place = visit->place;
 	Markers clusters, histories;
@@ -261,16 +262,16 @@ decide(PlaceVisit *visit, const PartHeader *part, bool claims)
 		return owner_refused(visit, OTHER_HISTORY);
 	result = compare_parts(visit, part, clusters.has_own);
 	if (result == SEND_DONE && claims)
-		result = put_marker(visit, &clusters, place->cluster_id, OTHER_CLUSTER);
+		result = create_marker(visit, &clusters, place->cluster_id, OTHER_CLUSTER);
 	if (result == SEND_DONE && claims && own.history.id != 0)
-		result = put_marker(visit, &histories, own.history.id, OTHER_HISTORY);
+		result = create_marker(visit, &histories, own.history.id, OTHER_HISTORY);
 	return result;
 }
 
 SendResult
 owner_check(PlaceVisit *visit)
 {
-	return decide(visit, NULL, false);
+	return check_ownership(visit, NULL, false);
 }
 
 SendResult
@@ -282,7 +283,7 @@ owner_claim(PlaceVisit *visit, int from)
 
 	if (part_parse(visit->name, &first, &last) && !owner_map_part(from, &part))
 		return owner_failed(visit, strerror(errno));
-	result = decide(visit, part, true);
+	result = check_ownership(visit, part, true);
 	owner_unmap_part(part);
 	return result;
 }

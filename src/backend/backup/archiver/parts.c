@@ -1,6 +1,6 @@
 /*
  * parts.c
- *	  The folder archive/, and what this process puts there: parts of the log, and backups.
+ *	  The archive queue in archive/, and the WAL parts and backups that the archiver puts there.
  *
  * src/backend/backup/archiver/parts.c
  */
@@ -25,29 +25,26 @@
 #include "storage/wal/segment.h"
 #include "storage/wal/wal.h"
 
-/* ==== the folder ==== */
+/* ==== the queue ==== */
 
 /*
- * A file is removed when it was copied.  Only the newest part stays, as an empty file with .done at
- * the end of its name.  This name holds the index of the part's last entry.  The next part begins
- * with the entry after that one.
- *
- * Runs in process archiver.
+ * A file is removed once it is copied.  The newest part stays as an empty marker with the suffix
+ * .done, whose name records the last archived index, so that the next part can follow it.
  */
 
-#define DONE ".done"
+#define DONE_SUFFIX ".done"
 #define PATH_BYTES (sizeof(ARCHIVE_FOLDER) + WAITING_NAME_BYTES)
 #define BACKUP_TIME "backup-time"
 #define CLAIMED "claimed"
 
-typedef struct Looking
+typedef struct QueueScan
 {
 	FileOps *fs;
-	Waiting *waiting;
-} Looking;
+	Waiting *queue;
+} QueueScan;
 
 static const char *
-archive_waiting_path_of(char path[PATH_BYTES], const char *name)
+queue_path(char path[PATH_BYTES], const char *name)
 {
 	(void) snprintf(path, PATH_BYTES, ARCHIVE_FOLDER "/%s", name);
 	return path;
@@ -61,16 +58,16 @@ parse_done(const char *name, uint64_t *last_index)
 	size_t length = strlen(name);
 	uint64_t first_index;
 
-	if (length >= sizeof(part) || length <= strlen(DONE) ||
-		strcmp(name + length - strlen(DONE), DONE) != 0)
+	if (length >= sizeof(part) || length <= strlen(DONE_SUFFIX) ||
+		strcmp(name + length - strlen(DONE_SUFFIX), DONE_SUFFIX) != 0)
 		return false;
-	memcpy(part, name, length - strlen(DONE));
-	part[length - strlen(DONE)] = '\0';
+	memcpy(part, name, length - strlen(DONE_SUFFIX));
+	part[length - strlen(DONE_SUFFIX)] = '\0';
 	return part_parse(part, &first_index, last_index);
 }
 
 static void
-archive_waiting_remove_unfinished(void *arg, const char *name)
+remove_unfinished(void *arg, const char *name)
 {
 	FileOps *fs = arg;
 	char path[PATH_BYTES];
@@ -78,7 +75,7 @@ archive_waiting_remove_unfinished(void *arg, const char *name)
 
 	if (!part_parse(name, &first, &last) && !backup_parse(name, &first) &&
 		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 && strcmp(name, CLAIMED) != 0)
-		(void) fs->unlink(fs, archive_waiting_path_of(path, name));
+		(void) fs->unlink(fs, queue_path(path, name));
 }
 
 Status
@@ -88,7 +85,7 @@ waiting_open(FileOps *fs)
 
 	if (result < 0 && result != -EEXIST)
 		return fs_status(result);
-	result = fs->list(fs, ARCHIVE_FOLDER, archive_waiting_remove_unfinished, fs);
+	result = fs->list(fs, ARCHIVE_FOLDER, remove_unfinished, fs);
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
 
@@ -100,75 +97,74 @@ keep_oldest(char oldest[WAITING_NAME_BYTES], const char *name)
 }
 
 static void
-archive_waiting_look_at(void *arg, const char *name)
+scan_file(void *arg, const char *name)
 {
-	const Looking *looking = arg;
-	Waiting *waiting = looking->waiting;
+	const QueueScan *scan = arg;
+	Waiting *queue = scan->queue;
 	uint64_t first, last;
 	bool is_part = part_parse(name, &first, &last);
 
 	if (is_part || parse_done(name, &last))
-		waiting->next_index = Max(waiting->next_index, last + 1);
-	waiting->has_backup |= backup_parse(name, &first);
+		queue->next_index = Max(queue->next_index, last + 1);
+	queue->has_backup |= backup_parse(name, &first);
 	if (is_part || backup_parse(name, &first))
 	{
-		FileOps *fs = looking->fs;
+		FileOps *fs = scan->fs;
 		char path[PATH_BYTES];
-		int file = fs->open(fs, archive_waiting_path_of(path, name), O_RDONLY);
+		int file = fs->open(fs, queue_path(path, name), O_RDONLY);
 
 		if (file >= 0)
 		{
-			waiting->bytes += (uint64_t) Max(fs->size(fs, file), 0);
+			queue->bytes += (uint64_t) Max(fs->size(fs, file), 0);
 			fs->close(fs, file);
 		}
 		/* An unreadable file stays in the queue, so that its copy fails loudly. */
-		waiting->files++;
-		keep_oldest(waiting->oldest, name);
-		keep_oldest(is_part ? waiting->oldest_part : waiting->backup, name);
+		queue->files++;
+		keep_oldest(queue->oldest, name);
+		keep_oldest(is_part ? queue->oldest_part : queue->backup, name);
 	}
 }
 
 Status
-waiting_look(FileOps *fs, Waiting *waiting)
+waiting_look(FileOps *fs, Waiting *queue)
 {
-	Looking looking = {.fs = fs, .waiting = waiting};
+	QueueScan scan = {.fs = fs, .queue = queue};
 	int result;
 
-	*waiting = (Waiting){.files = 0};
-	result = fs->list(fs, ARCHIVE_FOLDER, archive_waiting_look_at, &looking);
+	*queue = (Waiting){.files = 0};
+	result = fs->list(fs, ARCHIVE_FOLDER, scan_file, &scan);
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
 
 /* Syncs a finished file, and renames it durably from `unfinished` to `name`. */
 static Status
-waiting_add(FileOps *fs, int file, const char *unfinished, const char *name)
+enqueue_file(FileOps *fs, int file, const char *unfinished, const char *name)
 {
 	char from[PATH_BYTES], to[PATH_BYTES];
 	int result = fs->sync(fs, file);
 
 	if (result == 0)
-		result = fs->rename(fs, archive_waiting_path_of(from, unfinished),
-							archive_waiting_path_of(to, name));
+		result = fs->rename(fs, queue_path(from, unfinished), queue_path(to, name));
 	if (result == 0)
 		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
 
-typedef struct Older
+typedef struct MarkerCleanup
 {
 	FileOps *fs;
 	uint64_t last_index;
-} Older;
+} MarkerCleanup;
 
 static void
-archive_waiting_remove_older(void *arg, const char *name)
+remove_older_marker(void *arg, const char *name)
 {
-	const Older *older = arg;
+	const MarkerCleanup *cleanup = arg;
 	char path[PATH_BYTES];
 	uint64_t last_index;
 
-	if (parse_done(name, &last_index) && last_index < older->last_index)
-		(void) older->fs->unlink(older->fs, archive_waiting_path_of(path, name));
+	if (parse_done(name, &last_index) && last_index < cleanup->last_index)
+		(void) cleanup->fs->unlink(cleanup->fs, queue_path(path, name));
 }
 
 Status
@@ -184,11 +180,11 @@ waiting_remove(FileOps *fs, const char *name)
 		 * The new name must be durable before the file is emptied.  Otherwise a crash could leave
 		 * an empty file under the old name, and it would be copied.
 		 */
-		Older older = {.fs = fs, .last_index = last};
-		char from[PATH_BYTES], to[PATH_BYTES + sizeof(DONE)];
+		MarkerCleanup cleanup = {.fs = fs, .last_index = last};
+		char from[PATH_BYTES], to[PATH_BYTES + sizeof(DONE_SUFFIX)];
 		int file;
 
-		(void) snprintf(to, sizeof(to), "%s" DONE, archive_waiting_path_of(from, name));
+		(void) snprintf(to, sizeof(to), "%s" DONE_SUFFIX, queue_path(from, name));
 		result = fs->rename(fs, from, to);
 		if (result == 0)
 			result = fs->sync_dir(fs, ARCHIVE_FOLDER);
@@ -200,25 +196,25 @@ waiting_remove(FileOps *fs, const char *name)
 			(void) fs->truncate(fs, file, 0);
 			fs->close(fs, file);
 		}
-		result = fs->list(fs, ARCHIVE_FOLDER, archive_waiting_remove_older, &older);
+		result = fs->list(fs, ARCHIVE_FOLDER, remove_older_marker, &cleanup);
 		return result < 0 ? fs_status(result) : RUSD_OK;
 	}
-	result = fs->unlink(fs, archive_waiting_path_of(path, name));
+	result = fs->unlink(fs, queue_path(path, name));
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
 
 /* ---- the time of the last backup ---- */
 
-/* What the file BACKUP_TIME has.  Files of earlier versions lack the second field. */
+/* The contents of BACKUP_TIME.  Earlier versions wrote only the first field. */
 typedef struct BackupTime
 {
 	uint64_t wall_ns;
-	uint64_t place; /* place_of_archive() at that time */
+	uint64_t archive_id; /* current_archive_id() at that time */
 } BackupTime;
 
-/* Tells one archive from another.  A new archive needs a backup of its own at once. */
+/* Identifies the configured archive, because a new one needs its own backup at once. */
 static uint64_t
-place_of_archive(void)
+current_archive_id(void)
 {
 	uint32_t sum = crc32c(0, config.archive_dir, strlen(config.archive_dir));
 
@@ -228,7 +224,7 @@ place_of_archive(void)
 
 /* Returns 0 or a negative errno. */
 static int
-put_small_file(FileOps *fs, const char *path, const void *bytes, size_t length)
+write_small_file(FileOps *fs, const char *path, const void *bytes, size_t length)
 {
 	int file = fs->open(fs, path, O_RDWR | O_CREAT);
 	int result = file < 0 ? file : (int) fs->pwrite(fs, file, bytes, length, 0);
@@ -245,8 +241,8 @@ put_small_file(FileOps *fs, const char *path, const void *bytes, size_t length)
 void
 waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
 {
-	BackupTime time = {.wall_ns = wall_ns, .place = place_of_archive()};
-	int result = put_small_file(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, &time, sizeof(time));
+	BackupTime time = {.wall_ns = wall_ns, .archive_id = current_archive_id()};
+	int result = write_small_file(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, &time, sizeof(time));
 
 	if (result < 0)
 		log_warn("could not save the backup schedule: a restart may delay or repeat a backup",
@@ -267,11 +263,11 @@ waiting_backup_time(FileOps *fs)
 	if (got < (ssize_t) sizeof(time.wall_ns))
 		return 0;
 	/* Another archive lacks what was written since it was last in use, if it ever was. */
-	return got == sizeof(time) && time.place != place_of_archive() ? BACKUP_IS_WANTED
-																   : time.wall_ns;
+	return got == sizeof(time) && time.archive_id != current_archive_id() ? BACKUP_IS_WANTED
+																		  : time.wall_ns;
 }
 
-/* ---- the archive that was last written, which tells an unmounted one from a new one ---- */
+/* ---- the archive last written, to distinguish an unmounted one from a new one ---- */
 
 bool
 waiting_was_claimed(FileOps *fs, uint64_t history_id)
@@ -284,14 +280,14 @@ waiting_was_claimed(FileOps *fs, uint64_t history_id)
 		return false;
 	got = fs->pread(fs, file, claimed, sizeof(claimed), 0);
 	fs->close(fs, file);
-	return got == sizeof(claimed) && claimed[0] == place_of_archive() && claimed[1] == history_id;
+	return got == sizeof(claimed) && claimed[0] == current_archive_id() && claimed[1] == history_id;
 }
 
 void
 waiting_put_claimed(FileOps *fs, uint64_t history_id)
 {
-	uint64_t claimed[2] = {place_of_archive(), history_id};
-	int result = put_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED, claimed, sizeof(claimed));
+	uint64_t claimed[2] = {current_archive_id(), history_id};
+	int result = write_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED, claimed, sizeof(claimed));
 
 	if (result < 0)
 		log_warn("could not record the use of the archive: an unmounted one may go unnoticed",
@@ -300,8 +296,8 @@ waiting_put_claimed(FileOps *fs, uint64_t history_id)
 
 /* ==== backups ==== */
 
-#define UNFINISHED "backup"
-#define PIECE_BYTES (128 * 1024)
+#define BACKUP_TEMP_NAME "backup"
+#define CHUNK_BYTES (128 * 1024)
 
 typedef struct Backup
 {
@@ -314,7 +310,7 @@ typedef struct Backup
 	bool is_pinned;
 	Export *export;
 	Digest *digest;
-	uint8_t piece[PIECE_BYTES];
+	uint8_t chunk[CHUNK_BYTES];
 } Backup;
 
 static void
@@ -336,34 +332,31 @@ measure(Backup *backup)
 	return status == RUSD_AGAIN ? RUSD_SNAPSHOT_ENDED : status;
 }
 
-/* Checks that the backup does not fill the disk, because the data of this member lie on it too. */
+/* The backup must not fill the disk, which also holds this member's data. */
 static Status
-check_room(const Backup *backup)
+check_free_space(const Backup *backup)
 {
 	FileOps *fs = backup->fs;
 	uint64_t needed = backup->left + backup_leaves_free(backup->snapshot.access->shm);
-	int64_t room = fs->room == NULL ? -1 : fs->room(fs);
+	int64_t free_bytes = fs->room == NULL ? -1 : fs->room(fs);
 
-	if (room < 0 || (uint64_t) room >= needed)
+	if (free_bytes < 0 || (uint64_t) free_bytes >= needed)
 		return RUSD_OK;
 	log_warn("not enough space for a backup in the data directory",
-			 LOG_UNSIGNED("backup-bytes", backup->left), LOG_INTEGER("free-bytes", room),
+			 LOG_UNSIGNED("backup-bytes", backup->left), LOG_INTEGER("free-bytes", free_bytes),
 			 LOG_UNSIGNED("needed-bytes", needed));
 	return RUSD_NO_ROOM;
 }
 
-/* Writes bytes at *end, and moves *end behind them. */
+/* Writes at *end, and advances it. */
 static Status
-write_piece(FileOps *fs, int file, const uint8_t *bytes, size_t length, uint64_t *end)
+append_chunk(FileOps *fs, int file, const uint8_t *bytes, size_t length, uint64_t *end)
 {
 	ssize_t written = fs->pwrite(fs, file, bytes, length, *end);
 
 	if (written < 0)
 		return fs_status(written);
-	/*
-	 * Makes the kernel write now, because one large sync at the end would delay the syncs of the
-	 * log.
-	 */
+	/* Start writeback now, because one large sync at the end would delay WAL syncs. */
 	if (fs->write_back != NULL && fs->write_back(fs, file, *end, length) < 0)
 		return RUSD_IO;
 	*end += length;
@@ -381,8 +374,8 @@ write_database(Backup *backup)
 
 		if (stop_requested)
 			return RUSD_STOPPED;
-		status = export_pull(backup->export, backup->piece,
-							 Min(backup->left, sizeof(backup->piece)), &length);
+		status = export_pull(backup->export, backup->chunk,
+							 Min(backup->left, sizeof(backup->chunk)), &length);
 		/* The applier ends a snapshot if it needs the pages for new data. */
 		if (snapshot_is_ended(&backup->snapshot))
 			return RUSD_SNAPSHOT_ENDED;
@@ -393,9 +386,9 @@ write_database(Backup *backup)
 		}
 		if (status != RUSD_OK)
 			return status;
-		digest_add(backup->digest, backup->piece, length);
+		digest_add(backup->digest, backup->chunk, length);
 		backup->left -= length;
-		status = write_piece(backup->fs, backup->file, backup->piece, length, &backup->end);
+		status = append_chunk(backup->fs, backup->file, backup->chunk, length, &backup->end);
 	}
 	return status;
 }
@@ -407,27 +400,28 @@ write_all(Backup *backup)
 	Status status = measure(backup);
 
 	if (status == RUSD_OK)
-		status = check_room(backup);
+		status = check_free_space(backup);
 	if (status == RUSD_OK)
 		status = write_database(backup);
 	if (status != RUSD_OK)
 		return status;
-	digest_end(backup->digest, backup->piece);
+	digest_end(backup->digest, backup->chunk);
 	backup->digest = NULL;
-	status = write_piece(backup->fs, backup->file, backup->piece, BOLT_DIGEST_BYTES, &backup->end);
+	status = append_chunk(backup->fs, backup->file, backup->chunk, BOLT_DIGEST_BYTES, &backup->end);
 	backup_name(name, backup->snapshot.root.applied_index);
-	/* Unpins the snapshot before the sync in waiting_add(), which may take long. */
+	/* Unpins the snapshot before the sync in enqueue_file(), which may take long. */
 	unpin(backup);
 	if (status == RUSD_OK && backup->is_snap_db)
 		return snapdb_install(backup->fs, backup->file, backup->snapshot.root.applied_index);
-	return status == RUSD_OK ? waiting_add(backup->fs, backup->file, UNFINISHED, name) : status;
+	return status == RUSD_OK ? enqueue_file(backup->fs, backup->file, BACKUP_TEMP_NAME, name)
+							 : status;
 }
 
 static Status
-archive_backups_fill(Backup *backup)
+create_backup_file(Backup *backup)
 {
 	FileOps *fs = backup->fs;
-	const char *path = backup->is_snap_db ? SNAPDB_NEXT : ARCHIVE_FOLDER "/" UNFINISHED;
+	const char *path = backup->is_snap_db ? SNAPDB_NEXT : ARCHIVE_FOLDER "/" BACKUP_TEMP_NAME;
 	Arena arena = {0};
 	Status status = export_create(&backup->snapshot, &arena, &backup->export);
 
@@ -463,7 +457,7 @@ backup_take(PageAccess *access, FileOps *fs, bool is_snap_db)
 	if (status == RUSD_OK)
 	{
 		backup->is_pinned = true;
-		status = archive_backups_fill(backup);
+		status = create_backup_file(backup);
 		unpin(backup);
 	}
 	free(backup);
@@ -473,20 +467,15 @@ backup_take(PageAccess *access, FileOps *fs, bool is_snap_db)
 /* ==== parts ==== */
 
 /*
- * raft does not wait for this reader, and may overwrite a record in the WAL buffers while it is
- * copied.  So a record counts only if it was still intact after the copy.  If it was not, a new
- * reader finds it in the segments.
- *
- * Runs in process archiver.
+ * raft does not wait for this reader, and may overwrite a record in the WAL buffers during the
+ * copy.  So each record is validated after the copy.  If it was overwritten, a new reader finds it
+ * in the segments.
  */
 
-#define PARTS_UNFINISHED "part"
+#define PART_TEMP_NAME "part"
 #define WRITE_BYTES (1024 * 1024)
 #define STEP_BYTES (4 * 1024 * 1024)
-/*
- * The largest size of a part.  Usually a part ends earlier, with a POINT.  But a leader that does
- * not archive proposes no POINT.
- */
+/* A part usually ends earlier, at a POINT, but a leader that does not archive proposes none. */
 #define PART_BYTES_MAX (UINT64_C(64) * 1024 * 1024)
 
 struct Parts
@@ -494,7 +483,7 @@ struct Parts
 	Shm *shm;
 	FileOps *fs;
 	WalReader *reader;   /* NULL if there is none */
-	uint64_t next_index; /* index of the next entry to take, or 0 if it is not known yet */
+	uint64_t next_index; /* of the next entry to read; 0: not known yet */
 	int file;            /* of the unfinished part, or -1 if it has no file yet */
 	PartHeader header;
 	uint8_t *buffer; /* records that are not in the file yet */
@@ -503,12 +492,12 @@ struct Parts
 	uint64_t end;           /* of the file */
 	uint64_t unmarked;      /* see parts_unmarked() */
 	uint64_t unmarked_term; /* term of the entry with the index `unmarked` */
-	/* Entries were left out.  parts_take_gap() returns this and sets it to false. */
+	/* Entries were skipped.  Cleared by parts_take_gap(). */
 	bool has_gap;
 };
 
 static void
-archive_parts_begin_part(Parts *parts)
+begin_part(Parts *parts)
 {
 	uint64_t index;
 
@@ -521,7 +510,7 @@ archive_parts_begin_part(Parts *parts)
 }
 
 static void
-archive_parts_drop_reader(Parts *parts)
+close_reader(Parts *parts)
 {
 	if (parts->reader != NULL)
 		wal_reader_destroy(parts->reader);
@@ -529,7 +518,7 @@ archive_parts_drop_reader(Parts *parts)
 }
 
 static void
-archive_parts_drop_file(Parts *parts)
+close_part_file(Parts *parts)
 {
 	if (parts->file >= 0)
 		parts->fs->close(parts->fs, parts->file);
@@ -547,7 +536,7 @@ parts_create(Shm *shm, FileOps *fs, uint64_t next_index, Parts **result)
 	parts->fs = fs;
 	parts->next_index = next_index;
 	parts->file = -1;
-	archive_parts_begin_part(parts);
+	begin_part(parts);
 	*result = parts;
 	return RUSD_OK;
 }
@@ -555,8 +544,8 @@ parts_create(Shm *shm, FileOps *fs, uint64_t next_index, Parts **result)
 void
 parts_destroy(Parts *parts)
 {
-	archive_parts_drop_reader(parts);
-	archive_parts_drop_file(parts);
+	close_reader(parts);
+	close_part_file(parts);
 	free(parts->buffer);
 	free(parts);
 }
@@ -564,16 +553,16 @@ parts_destroy(Parts *parts)
 /* ---- writing ---- */
 
 static Status
-archive_parts_write_out(Parts *parts)
+flush_buffer(Parts *parts)
 {
 	FileOps *fs = parts->fs;
 	Status status;
 
 	if (parts->file < 0)
-		parts->file = fs->open(fs, ARCHIVE_FOLDER "/" PARTS_UNFINISHED, O_RDWR | O_CREAT | O_TRUNC);
+		parts->file = fs->open(fs, ARCHIVE_FOLDER "/" PART_TEMP_NAME, O_RDWR | O_CREAT | O_TRUNC);
 	if (parts->file < 0)
 		return fs_status(parts->file);
-	status = write_piece(fs, parts->file, parts->buffer, parts->length, &parts->end);
+	status = append_chunk(fs, parts->file, parts->buffer, parts->length, &parts->end);
 	if (status == RUSD_OK)
 		parts->length = 0;
 	return status;
@@ -585,7 +574,7 @@ finish_part(Parts *parts)
 	FileOps *fs = parts->fs;
 	char name[PART_NAME_BYTES];
 	ssize_t written;
-	Status status = archive_parts_write_out(parts);
+	Status status = flush_buffer(parts);
 
 	if (status != RUSD_OK)
 		return status;
@@ -594,19 +583,19 @@ finish_part(Parts *parts)
 	if (written < 0)
 		return fs_status(written);
 	part_name(name, parts->header.first_index, parts->header.last_index);
-	status = waiting_add(fs, parts->file, PARTS_UNFINISHED, name);
+	status = enqueue_file(fs, parts->file, PART_TEMP_NAME, name);
 	if (status != RUSD_OK)
 		return status;
-	archive_parts_drop_file(parts);
-	archive_parts_begin_part(parts);
+	close_part_file(parts);
+	begin_part(parts);
 	return RUSD_OK;
 }
 
 /* ---- reading ---- */
 
 /*
- * Continues with the entry `index`, because entries before it are missing in the log, or a snapshot
- * has replaced them.  The entries before this gap become a part of their own.
+ * Resumes at `index`, because earlier entries are missing from the WAL or were replaced by a
+ * snapshot.  The current part ends before the gap.
  */
 static Status
 skip_to(Parts *parts, uint64_t index)
@@ -620,7 +609,7 @@ skip_to(Parts *parts, uint64_t index)
 			  LOG_UNSIGNED("last-index", index - 1));
 	parts->has_gap = true;
 	parts->next_index = index;
-	archive_parts_begin_part(parts);
+	begin_part(parts);
 	return RUSD_OK;
 }
 
@@ -633,12 +622,9 @@ parts_take_gap(Parts *parts)
 	return has_gap;
 }
 
-/*
- * Finds the oldest batch in the log.  Sets *index to the lowest index that an entry of this batch
- * can have.
- */
+/* Finds the oldest batch in the WAL, and a lower bound for the indexes of its entries. */
 static Status
-archive_parts_find_oldest(const Parts *parts, uint64_t *position, uint64_t *index)
+find_oldest_batch(const Parts *parts, uint64_t *position, uint64_t *index)
 {
 	WalSegmentFile segment;
 	WalName *names;
@@ -660,8 +646,7 @@ archive_parts_find_oldest(const Parts *parts, uint64_t *position, uint64_t *inde
 }
 
 /*
- * If the next entry is not in the log any more, begins with the oldest entry of the log.  Then
- * archive_parts_take_record() notices the gap.
+ * Starts at the oldest entry if the next one has left the WAL.  consume_record() detects the gap.
  */
 static Status
 open_reader(Parts *parts)
@@ -674,11 +659,8 @@ open_reader(Parts *parts)
 
 	if (status == RUSD_NOT_FOUND)
 	{
-		status = archive_parts_find_oldest(parts, &position, &oldest);
-		/*
-		 * If the log begins at or before the wanted entry, this entry was not removed from the
-		 * log.  It was not found, because its segment is not on the disk yet.
-		 */
+		status = find_oldest_batch(parts, &position, &oldest);
+		/* The entry was not removed: its segment has not reached the disk yet. */
 		if (status == RUSD_OK && parts->next_index != 0 && oldest <= parts->next_index)
 			status = RUSD_AGAIN;
 	}
@@ -687,7 +669,7 @@ open_reader(Parts *parts)
 }
 
 static bool
-archive_parts_make_room(Parts *parts, size_t length)
+reserve_buffer(Parts *parts, size_t length)
 {
 	size_t capacity = Max(parts->capacity, (size_t) 2 * WRITE_BYTES);
 	uint8_t *grown;
@@ -704,17 +686,17 @@ archive_parts_make_room(Parts *parts, size_t length)
 	return true;
 }
 
-/* Copies a record to the end of the buffer.  parts_add_record() then adds it to the part. */
+/* Copies a record to the end of the buffer.  add_record() then adds it to the part. */
 static Status
-archive_parts_copy_record(Parts *parts, const WalRecord *record)
+copy_record(Parts *parts, const WalRecord *record)
 {
 	size_t size;
 
-	/* raft may have overwritten the record.  Then even its length may be wrong. */
+	/* If raft has overwritten the record, even its length may be wrong. */
 	if (!wal_reader_is_intact(parts->reader))
 		return RUSD_AGAIN;
 	size = wal_record_bytes(record->header.length);
-	if (!archive_parts_make_room(parts, parts->length + size))
+	if (!reserve_buffer(parts, parts->length + size))
 		return RUSD_NO_MEMORY;
 	memset(parts->buffer + parts->length + size - 8, 0, 8);
 	memcpy(parts->buffer + parts->length, &record->header, sizeof(record->header));
@@ -729,9 +711,9 @@ parts_unmarked(const Parts *parts)
 	return parts->unmarked;
 }
 
-/* Adds the record that archive_parts_copy_record() has put into the buffer. */
+/* Adds the record that copy_record() has put into the buffer. */
 static Status
-parts_add_record(Parts *parts, bool *ends)
+add_record(Parts *parts, bool *ends)
 {
 	const WalRecordHeader *record =
 		(const WalRecordHeader *) (const void *) (parts->buffer + parts->length);
@@ -750,11 +732,11 @@ parts_add_record(Parts *parts, bool *ends)
 			(record->kind == ENTRY_POINT &&
 			 ((const EntryPoint *) (const void *) (payload + sizeof(EntryHeader)))->ends_part != 0);
 	parts->length += wal_record_bytes(record->length);
-	return parts->length >= WRITE_BYTES ? archive_parts_write_out(parts) : RUSD_OK;
+	return parts->length >= WRITE_BYTES ? flush_buffer(parts) : RUSD_OK;
 }
 
 static Status
-archive_parts_take_record(Parts *parts, uint64_t limit, uint64_t *taken, bool *ends)
+consume_record(Parts *parts, uint64_t limit, uint64_t *consumed, bool *ends)
 {
 	WalRecord record;
 	Status status = wal_reader_can_go_on(parts->reader)
@@ -762,7 +744,7 @@ archive_parts_take_record(Parts *parts, uint64_t limit, uint64_t *taken, bool *e
 						: RUSD_AGAIN;
 
 	if (status == RUSD_OK)
-		status = archive_parts_copy_record(parts, &record);
+		status = copy_record(parts, &record);
 	/* Skips records before the wanted entry, and records that concern only this member. */
 	if (status != RUSD_OK || record.header.index < Max(parts->next_index, 1))
 		return status;
@@ -770,12 +752,12 @@ archive_parts_take_record(Parts *parts, uint64_t limit, uint64_t *taken, bool *e
 	{
 		status = skip_to(parts, record.header.index);
 		if (status == RUSD_OK)
-			status = archive_parts_copy_record(parts, &record);
+			status = copy_record(parts, &record);
 		if (status != RUSD_OK)
 			return status;
 	}
-	*taken += record.header.length;
-	return parts_add_record(parts, ends);
+	*consumed += record.header.length;
+	return add_record(parts, ends);
 }
 
 Status
@@ -783,18 +765,15 @@ parts_step(Parts *parts, bool *finished)
 {
 	uint64_t limit = positions_committed(parts->shm->positions);
 	uint64_t compacted = atomic_load(&parts->shm->segments->compacted);
-	uint64_t taken = 0;
+	uint64_t consumed = 0;
 	bool ends = false;
 	Status status;
 
-	/*
-	 * When a snapshot from another member is installed, the part of the log that lies before
-	 * `log_begin` is no longer valid.  A reader that is still in that part is closed.
-	 */
+	/* Installing a Raft snapshot invalidates the WAL before `log_begin`. */
 	if (parts->reader != NULL &&
 		wal_reader_position(parts->reader) <
 			atomic_load_explicit(&parts->shm->positions->log_begin, memory_order_acquire))
-		archive_parts_drop_reader(parts);
+		close_reader(parts);
 	/* A backup must cover entries lost to corruption, even if no later entry reveals the gap. */
 	if (parts->reader == NULL && atomic_load(&parts->shm->segments->corrupt) != 0 &&
 		parts->next_index != 0 && parts->next_index <= compacted)
@@ -804,35 +783,34 @@ parts_step(Parts *parts, bool *finished)
 	}
 	status = parts->reader == NULL ? open_reader(parts) : RUSD_OK;
 
-	while (status == RUSD_OK && !ends && taken < STEP_BYTES)
-		status = archive_parts_take_record(parts, limit, &taken, &ends);
+	while (status == RUSD_OK && !ends && consumed < STEP_BYTES)
+		status = consume_record(parts, limit, &consumed, &ends);
 	if (status == RUSD_OK && ends)
 		status = finish_part(parts);
 	*finished = status == RUSD_OK && ends;
 	if (status == RUSD_OK || status == RUSD_END)
-		return taken > 0 ? RUSD_OK : RUSD_AGAIN;
-	archive_parts_drop_reader(parts);
+		return consumed > 0 ? RUSD_OK : RUSD_AGAIN;
+	close_reader(parts);
 	/* Keep the entries read so far: the next reader starts after the corruption [wal-11]. */
 	if (status == RUSD_DAMAGED)
 		return status;
 	/*
 	 * RUSD_AGAIN and RUSD_NOT_FOUND are not errors here.  For example, raft may have overwritten
-	 * the record in the WAL buffers.  The next call opens a new reader, which finds the record in
-	 * the segments.
+	 * the record in the WAL buffers, and the next call finds it in the segments.
 	 */
 	if (status != RUSD_AGAIN && status != RUSD_NOT_FOUND)
 	{
-		/* Begin the unfinished part anew, with the same first entry. */
+		/* Restart the current part at the same first entry. */
 		if (parts->header.first_index != 0)
 			parts->next_index = parts->header.first_index;
-		archive_parts_drop_reader(parts);
-		archive_parts_drop_file(parts);
+		close_reader(parts);
+		close_part_file(parts);
 		/* Removes the unfinished file, because the disk may be full. */
-		(void) parts->fs->unlink(parts->fs, ARCHIVE_FOLDER "/" PARTS_UNFINISHED);
-		archive_parts_begin_part(parts);
+		(void) parts->fs->unlink(parts->fs, ARCHIVE_FOLDER "/" PART_TEMP_NAME);
+		begin_part(parts);
 		return status;
 	}
-	return taken > 0 ? RUSD_OK : RUSD_AGAIN;
+	return consumed > 0 ? RUSD_OK : RUSD_AGAIN;
 }
 
 Status

@@ -1,9 +1,9 @@
 /*
  * place.c
- *	  Copies a file into --archive-dir.  Runs in a child of the archiver, and logs why it fails.
+ *	  Copies a file into --archive-dir.  Runs in a child of the archiver, and logs failures.
  *
- * Several members may copy into one directory at the same time.  Each writes under a name of its
- * own, and gives the file its real name when it is whole and synced.
+ * Several members may copy into one directory concurrently.  Each writes under its own temporary
+ * name, and renames the file once it is complete and synced.
  *
  * src/backend/backup/archiver/place.c
  */
@@ -17,136 +17,136 @@
 #include "base/port/largestatic.h"
 #include "place_int.h"
 
-#define PIECE_BYTES (256 * 1024)
+#define CHUNK_BYTES (256 * 1024)
 
-typedef struct Copying
+typedef struct FileCopy
 {
 	PlaceVisit visit;
-	uint8_t piece[PIECE_BYTES];
-	uint8_t other[PIECE_BYTES];
-} Copying;
+	uint8_t chunk[CHUNK_BYTES];
+	uint8_t other[CHUNK_BYTES];
+} FileCopy;
 
 static ssize_t
-read_piece(int file, uint8_t *piece)
+read_chunk(int file, uint8_t *chunk)
 {
 	size_t length = 0;
 
-	while (length < PIECE_BYTES)
+	while (length < CHUNK_BYTES)
 	{
-		ssize_t now = read(file, piece + length, PIECE_BYTES - length);
+		ssize_t result = read(file, chunk + length, CHUNK_BYTES - length);
 
-		if (now < 0 && errno != EINTR)
+		if (result < 0 && errno != EINTR)
 			return -1;
-		if (now == 0)
+		if (result == 0)
 			break;
-		length += (size_t) Max(now, 0);
+		length += (size_t) Max(result, 0);
 	}
 	return (ssize_t) length;
 }
 
 static bool
-archive_place_write_piece(int file, const uint8_t *piece, size_t length)
+write_chunk(int file, const uint8_t *chunk, size_t length)
 {
 	while (length > 0)
 	{
-		ssize_t now = write(file, piece, length);
+		ssize_t result = write(file, chunk, length);
 
-		if (now < 0 && errno != EINTR)
+		if (result < 0 && errno != EINTR)
 			return false;
-		piece += Max(now, 0);
-		length -= (size_t) Max(now, 0);
+		chunk += Max(result, 0);
+		length -= (size_t) Max(result, 0);
 	}
 	return true;
 }
 
 static bool
-archive_place_are_equal(Copying *copying, int file, int other)
+files_are_equal(FileCopy *copy, int file, int other)
 {
 	ssize_t length;
 
 	do
 	{
-		length = read_piece(file, copying->piece);
-		if (length < 0 || read_piece(other, copying->other) != length ||
-			memcmp(copying->piece, copying->other, (size_t) length) != 0)
+		length = read_chunk(file, copy->chunk);
+		if (length < 0 || read_chunk(other, copy->other) != length ||
+			memcmp(copy->chunk, copy->other, (size_t) length) != 0)
 			return false;
 	} while (length > 0);
 	return true;
 }
 
 static bool
-copy_bytes(Copying *copying, int from, int to)
+copy_bytes(FileCopy *copy, int from, int to)
 {
 	ssize_t length;
 
-	while ((length = read_piece(from, copying->piece)) > 0)
+	while ((length = read_chunk(from, copy->chunk)) > 0)
 	{
-		if (!archive_place_write_piece(to, copying->piece, (size_t) length))
+		if (!write_chunk(to, copy->chunk, (size_t) length))
 			return false;
 	}
 	return length == 0 && fsync(to) == 0;
 }
 
-/* The end of the temporary names that this member uses, and no other one. */
-#define OWN_END_BYTES (1 + 16 + 1)
+/* Temporary names end with the member ID, so that they are unique. */
+#define TEMP_SUFFIX_BYTES (1 + 16 + 1)
 
 static char *
-own_end_of(const Copying *copying, char end[OWN_END_BYTES])
+temp_suffix(const FileCopy *copy, char suffix[TEMP_SUFFIX_BYTES])
 {
-	(void) snprintf(end, OWN_END_BYTES, ".%016" PRIx64, copying->visit.place->member_id);
-	return end;
+	(void) snprintf(suffix, TEMP_SUFFIX_BYTES, ".%016" PRIx64, copy->visit.place->member_id);
+	return suffix;
 }
 
-/* Copies under a temporary name. */
+/* Copies under a temporary name, then renames the file durably. */
 static bool
-archive_place_store(Copying *copying, int from)
+store_file(FileCopy *copy, int from)
 {
-	int directory = copying->visit.directory;
-	char mine[NAME_MAX + 1], end[OWN_END_BYTES];
+	int directory = copy->visit.directory;
+	char temp_name[NAME_MAX + 1], suffix[TEMP_SUFFIX_BYTES];
 	int to;
 	bool good;
 
-	(void) snprintf(mine, sizeof(mine), ".%s%s", copying->visit.name, own_end_of(copying, end));
-	to = openat(directory, mine, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	(void) snprintf(temp_name, sizeof(temp_name), ".%s%s", copy->visit.name,
+					temp_suffix(copy, suffix));
+	to = openat(directory, temp_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (to < 0)
-		return place_fail(&copying->visit, strerror(errno));
-	good = copy_bytes(copying, from, to) &&
-		   renameat(directory, mine, directory, copying->visit.name) == 0 &&
+		return place_fail(&copy->visit, strerror(errno));
+	good = copy_bytes(copy, from, to) &&
+		   renameat(directory, temp_name, directory, copy->visit.name) == 0 &&
 		   fs_sync_directory(directory) == 0;
 	if (!good)
 	{
-		(void) place_fail(&copying->visit, strerror(errno));
-		(void) unlinkat(directory, mine, 0);
+		(void) place_fail(&copy->visit, strerror(errno));
+		(void) unlinkat(directory, temp_name, 0);
 	}
 	close(to);
 	return good;
 }
 
 static bool
-store_part(Copying *copying, int from)
+store_part(FileCopy *copy, int from)
 {
-	int there = openat(copying->visit.directory, copying->visit.name, O_RDONLY | O_CLOEXEC);
+	int existing = openat(copy->visit.directory, copy->visit.name, O_RDONLY | O_CLOEXEC);
 	bool equal;
 
-	if (there < 0)
-		return errno == ENOENT ? archive_place_store(copying, from)
-							   : place_fail(&copying->visit, strerror(errno));
-	equal = archive_place_are_equal(copying, from, there);
-	close(there);
+	if (existing < 0)
+		return errno == ENOENT ? store_file(copy, from) : place_fail(&copy->visit, strerror(errno));
+	equal = files_are_equal(copy, from, existing);
+	close(existing);
 	/* An earlier attempt may have failed between the rename and the sync. */
-	if (equal && fs_sync_directory(copying->visit.directory) != 0)
-		return place_fail(&copying->visit, strerror(errno));
-	return equal || place_fail(&copying->visit, "a different file with this name exists");
+	if (equal && fs_sync_directory(copy->visit.directory) != 0)
+		return place_fail(&copy->visit, strerror(errno));
+	return equal || place_fail(&copy->visit, "a different file with this name exists");
 }
 
-/* ---- what interrupted copies have left ---- */
+/* ---- leftovers of interrupted copies ---- */
 
 static bool
-archive_place_remove_unfinished(void *own_end, int directory, const char *name)
+remove_temp_file(void *own_suffix, int directory, const char *name)
 {
-	const char *end = strrchr(name, '.');
+	const char *suffix = strrchr(name, '.');
 
-	if (name[0] == '.' && end != NULL && strcmp(end, own_end) == 0)
+	if (name[0] == '.' && suffix != NULL && strcmp(suffix, own_suffix) == 0)
 		(void) unlinkat(directory, name, 0);
 	return true;
 }
@@ -154,9 +154,9 @@ archive_place_remove_unfinished(void *own_end, int directory, const char *name)
 /* ---- backups ---- */
 
 /*
- * Was a backup stored less than half a backup interval before this one was taken, or since then?  The
- * present time does not matter, because copies of this one may have failed for days.  A file from
- * the future does not count, because a clock was wrong, and neither does an unusable one.
+ * Was a backup stored later than half an interval before this one was taken?  The current time is
+ * no reference, because copying this one may have failed for days.  Unusable files do not count,
+ * nor do files from the future, which a wrong clock has stamped.
  */
 bool
 place_is_covered(const PlaceVisit *visit, int from, uint64_t index)
@@ -181,34 +181,30 @@ place_is_covered(const PlaceVisit *visit, int from, uint64_t index)
 	return false;
 }
 
-/*
- * Returns false if the backup does not fit on the disk.  If the directory is on the disk of the
- * data, the backup must also leave some room free.
- */
+/* On the data disk, the backup must also leave a reserve free. */
 static bool
-archive_place_has_room(const Copying *copying, int from)
+has_free_space(const FileCopy *copy, int from)
 {
-	struct stat source, there;
-	int64_t free_bytes = fs_free_bytes(copying->visit.directory);
+	struct stat source, target;
+	int64_t free_bytes = fs_free_bytes(copy->visit.directory);
 	uint64_t needed;
 
-	if (fstat(from, &source) != 0 || fstat(copying->visit.directory, &there) != 0 || free_bytes < 0)
+	if (fstat(from, &source) != 0 || fstat(copy->visit.directory, &target) != 0 || free_bytes < 0)
 		return true;
 	needed = (uint64_t) source.st_size +
-			 (source.st_dev == there.st_dev ? copying->visit.place->leaves_free : 0);
+			 (source.st_dev == target.st_dev ? copy->visit.place->leaves_free : 0);
 	return (uint64_t) free_bytes >= needed ||
-		   place_fail(&copying->visit, "not enough disk space for the backup");
+		   place_fail(&copy->visit, "not enough disk space for the backup");
 }
 
 /*
- * Refuses a backup if the directory has one with a higher index.  This can happen after a restore,
- * because the cluster then continues from a lower index.  If the new backup were stored, it would
- * count as the oldest one, and would be removed first.
+ * Refuses a backup if the directory has one with a higher index, as after a restore.  The new
+ * backup would count as the oldest, and expire first.
  */
 static bool
-store_backup(Copying *copying, int from, uint64_t index)
+store_backup(FileCopy *copy, int from, uint64_t index)
 {
-	PlaceVisit *visit = &copying->visit;
+	PlaceVisit *visit = &copy->visit;
 
 	if (!contents_read(visit))
 		return false;
@@ -217,7 +213,7 @@ store_backup(Copying *copying, int from, uint64_t index)
 	if (contents_newest_backup(visit) > index)
 		return place_fail(visit, "the directory has a later backup of this cluster: if the "
 								 "cluster was restored since then, use a new --archive-dir");
-	if (!archive_place_has_room(copying, from) || !archive_place_store(copying, from))
+	if (!has_free_space(copy, from) || !store_file(copy, from))
 		return false;
 	if (contents_read(visit))
 		(void) contents_expire(visit);
@@ -226,42 +222,38 @@ store_backup(Copying *copying, int from, uint64_t index)
 
 /* ---- one file ---- */
 
-/*
- * Refuses the folder archive/ itself as --archive-dir.  Otherwise a file would be its own copy, and
- * would be removed as soon as it counts as copied.
- */
+/* Refuses archive/ itself as --archive-dir: a file would be its own copy, and then be removed. */
 static bool
-is_elsewhere(const Copying *copying, int from)
+is_different_file(const FileCopy *copy, int from)
 {
-	struct stat source, there;
+	struct stat source, existing;
 
 	if (fstat(from, &source) != 0 ||
-		fstatat(copying->visit.directory, copying->visit.name, &there, 0) != 0 ||
-		source.st_dev != there.st_dev || source.st_ino != there.st_ino)
+		fstatat(copy->visit.directory, copy->visit.name, &existing, 0) != 0 ||
+		source.st_dev != existing.st_dev || source.st_ino != existing.st_ino)
 		return true;
-	return place_fail(&copying->visit,
+	return place_fail(&copy->visit,
 					  "this is the archive staging directory: choose another --archive-dir");
 }
 
 static SendResult
-archive_place_copy_file(Copying *copying, int from)
+copy_file(FileCopy *copy, int from)
 {
-	PlaceVisit *visit = &copying->visit;
+	PlaceVisit *visit = &copy->visit;
 	uint64_t index;
-	char own_end[OWN_END_BYTES];
-	SendResult result = is_elsewhere(copying, from) ? owner_claim(visit, from) : SEND_FAILED;
+	char own_suffix[TEMP_SUFFIX_BYTES];
+	SendResult result = is_different_file(copy, from) ? owner_claim(visit, from) : SEND_FAILED;
 
 	if (result != SEND_DONE)
 		return result;
 	/*
-	 * A copy may have been killed, and its file may never be copied again.  This member copies one
-	 * file at a time, so all temporary files with its ID are left over.
+	 * A killed copy may never be retried.  This member copies one file at a time, so all temporary
+	 * files with its ID are leftovers.
 	 */
-	(void) fs_each(visit->directory, ".", archive_place_remove_unfinished,
-				   own_end_of(copying, own_end));
+	(void) fs_each(visit->directory, ".", remove_temp_file, temp_suffix(copy, own_suffix));
 	if (backup_parse(visit->name, &index))
-		return store_backup(copying, from, index) ? SEND_DONE : SEND_FAILED;
-	return store_part(copying, from) ? SEND_DONE : SEND_FAILED;
+		return store_backup(copy, from, index) ? SEND_DONE : SEND_FAILED;
+	return store_part(copy, from) ? SEND_DONE : SEND_FAILED;
 }
 
 static bool
@@ -283,21 +275,21 @@ end_visit(PlaceVisit *visit, SendResult result)
 SendResult
 place_copy(const Place *place, const char *path, const char *name)
 {
-	Copying *copying = LARGE_STATIC(Copying);
+	FileCopy *copy = LARGE_STATIC(FileCopy);
 	SendResult result = SEND_FAILED;
 	int from;
 
-	if (!begin_visit(&copying->visit, place, name))
+	if (!begin_visit(&copy->visit, place, name))
 		return SEND_FAILED;
 	from = open(path, O_RDONLY | O_CLOEXEC);
 	if (from < 0)
-		(void) place_fail(&copying->visit, strerror(errno));
+		(void) place_fail(&copy->visit, strerror(errno));
 	else
 	{
-		result = archive_place_copy_file(copying, from);
+		result = copy_file(copy, from);
 		close(from);
 	}
-	return end_visit(&copying->visit, result);
+	return end_visit(&copy->visit, result);
 }
 
 SendResult

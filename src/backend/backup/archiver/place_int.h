@@ -1,6 +1,6 @@
 /*
  * place_int.h
- *	  What the files that work in the archive share.  They run in a child of the archiver.
+ *	  Declarations for the code that accesses the archive, in a child of the archiver.
  *
  * src/backend/backup/archiver/place_int.h
  */
@@ -40,10 +40,9 @@ place_fail(const PlaceVisit *visit, const char *why)
 }
 
 static inline uint64_t
-written_ns(const struct stat *about)
+written_ns(const struct stat *st)
 {
-	return (uint64_t) about->st_mtim.tv_sec * UINT64_C(1000000000) +
-		   (uint64_t) about->st_mtim.tv_nsec;
+	return (uint64_t) st->st_mtim.tv_sec * UINT64_C(1000000000) + (uint64_t) st->st_mtim.tv_nsec;
 }
 
 /* ---- contents.c ---- */

@@ -24,81 +24,77 @@
 /* ==== --archive-command ==== */
 
 /*
- * The command runs in the folder with the data, as archive_command does in PostgreSQL.  So %p is a
- * short path that needs no quotes.
+ * The command runs in the directory with the data, like PostgreSQL's archive_command, so %p is a
+ * short path that needs no quoting.
  */
 
 /* Shells exit with this status if they cannot run a command. */
 #define EXIT_CANNOT_RUN 126
 #define COMMAND_BYTES (64 * 1024)
 
-typedef struct Text
+typedef struct CommandLine
 {
 	char bytes[COMMAND_BYTES];
 	size_t length;
-} Text;
+} CommandLine;
 
 static void
-archive_command_add(Text *text, const char *piece, size_t length)
+command_append(CommandLine *line, const char *piece, size_t length)
 {
-	length = Min(length, sizeof(text->bytes) - 1 - text->length);
-	memcpy(text->bytes + text->length, piece, length);
-	text->length += length;
-	text->bytes[text->length] = '\0';
+	length = Min(length, sizeof(line->bytes) - 1 - line->length);
+	memcpy(line->bytes + line->length, piece, length);
+	line->length += length;
+	line->bytes[line->length] = '\0';
 }
 
 /* Replaces %p by the path of the file, %f by its name, and %% by %.  Any other % stays as it is. */
 static void
-fill_in(Text *text, const char *command, const char *name)
+expand_command(CommandLine *line, const char *command, const char *name)
 {
-	text->length = 0;
+	line->length = 0;
 	for (const char *at = command; *at != '\0'; at++)
 	{
 		if (at[0] == '%' && at[1] == 'p')
-			archive_command_add(text, ARCHIVE_FOLDER "/", strlen(ARCHIVE_FOLDER "/"));
+			command_append(line, ARCHIVE_FOLDER "/", strlen(ARCHIVE_FOLDER "/"));
 		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f'))
-			archive_command_add(text, name, strlen(name));
+			command_append(line, name, strlen(name));
 		else
-			archive_command_add(text, at, 1);
+			command_append(line, at, 1);
 		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f' || at[1] == '%'))
 			at++;
 	}
 }
 
-/* Runs --archive-command in the child.  The child then ends with the exit status of the command. */
+/* The child exits with the status of the command. */
 does_not_return static void
 command_run(const char *command, const char *name)
 {
-	Text *text = LARGE_STATIC(Text);
-	int nothing = open("/dev/null", O_RDONLY);
+	CommandLine *line = LARGE_STATIC(CommandLine);
+	int dev_null = open("/dev/null", O_RDONLY);
 	sigset_t none;
 
-	fill_in(text, command, name);
+	expand_command(line, command, name);
 	/* Set all signals to their defaults, as a shell does for a program that it starts. */
 	for (int number = 1; number < NSIG; number++)
 		(void) signal(number, SIG_DFL);
 	sigemptyset(&none);
 	(void) sigprocmask(SIG_SETMASK, &none, NULL);
-	if (nothing >= 0)
-		(void) dup2(nothing, STDIN_FILENO);
+	if (dev_null >= 0)
+		(void) dup2(dev_null, STDIN_FILENO);
 	/* The command must not inherit the node's locks and shared memory [archive-5]. */
 	closefrom(STDERR_FILENO + 1);
 	if (chdir(my_folder) == 0)
-		(void) execl("/bin/sh", "sh", "-c", text->bytes, (char *) NULL);
+		(void) execl("/bin/sh", "sh", "-c", line->bytes, (char *) NULL);
 	_exit(EXIT_CANNOT_RUN);
 }
 
 /* ==== the child ==== */
 
-/*
- * A command may hang, and so may a directory on another machine.  Only the child waits for them.
- *
- * Runs in process archiver.
- */
+/* A command or a network file system may hang, so only the child blocks on them. */
 
 #define NS_PER_S UINT64_C(1000000000)
-#define PAUSE_MOST_S 60
-/* A copy hangs if it takes longer than ten minutes, and 10 µs for each byte that waits. */
+#define RETRY_DELAY_MAX_S 60
+/* The timeout of a copy: 10 minutes, plus 10 µs for each queued byte. */
 #define COPY_LIMIT_NS (600 * NS_PER_S)
 #define BYTE_LIMIT_NS UINT64_C(10000)
 
@@ -106,7 +102,7 @@ command_run(const char *command, const char *name)
 static RemoteState *child_state;
 
 does_not_return static void
-copy(const Sending *sending, pid_t parent)
+copy_child_main(const Sending *sending, pid_t parent)
 {
 	const char *name = sending->name;
 	Place place = {.directory = config.archive_dir,
@@ -121,7 +117,7 @@ copy(const Sending *sending, pid_t parent)
 				   .leaves_free = backup_leaves_free(my_shm)};
 	char path[PATH_MAX];
 
-	/* The process group lets sending_stop() end all programs of a pipeline. */
+	/* The process group lets sending_stop() kill a whole pipeline. */
 	(void) setpgid(0, 0);
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
 		_exit(SEND_FAILED);
@@ -129,8 +125,8 @@ copy(const Sending *sending, pid_t parent)
 		command_run(config.archive_command, name);
 	place.was_claimed = waiting_was_claimed(my_fs, sending->history_id);
 	/*
-	 * On a file system whose server is gone, nothing can end this process.  It must not keep the
-	 * locks of a node that has ended.
+	 * This process is unkillable while a file server is down, so it must not hold the locks of a
+	 * node that has exited.
 	 */
 	log_close_others();
 	if (*config.archive_remote != '\0')
@@ -141,7 +137,7 @@ copy(const Sending *sending, pid_t parent)
 
 /* Returns false if this member is replaying or joining, and so does not know its history yet. */
 static bool
-note_history(Sending *sending)
+read_history(Sending *sending)
 {
 	HistoryIdentity identity;
 	RootState root;
@@ -167,7 +163,7 @@ sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t byte
 	pid_t parent = getpid();
 
 	Assert(sending->pid == 0 && (*name != '\0' || *config.archive_command == '\0'));
-	if (*config.archive_command == '\0' && !note_history(sending))
+	if (*config.archive_command == '\0' && !read_history(sending))
 		return false;
 	/* Reaps the children that sending_stop() has killed. */
 	while (waitpid(-1, NULL, WNOHANG) > 0)
@@ -183,7 +179,7 @@ sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t byte
 	*child_state = sending->remote;
 	sending->pid = fork();
 	if (sending->pid == 0)
-		copy(sending, parent);
+		copy_child_main(sending, parent);
 	if (sending->pid < 0)
 	{
 		log_warn("could not fork", LOG_TEXT("kind", "archiver"), LOG_ERRNO(errno));
@@ -242,7 +238,7 @@ sending_look(Sending *sending, uint64_t now_ns)
 	else if (result != SEND_RUNNING)
 	{
 		sending->retry_ns =
-			now_ns + Min(UINT64_C(1) << Min(sending->failures, 16), PAUSE_MOST_S) * NS_PER_S;
+			now_ns + Min(UINT64_C(1) << Min(sending->failures, 16), RETRY_DELAY_MAX_S) * NS_PER_S;
 		sending->failures++;
 		sending->is_foreign |= result == SEND_FOREIGN;
 		if (sending->is_foreign)
@@ -254,10 +250,7 @@ sending_look(Sending *sending, uint64_t now_ns)
 void
 sending_stop(Sending *sending)
 {
-	/*
-	 * Does not wait until the child has ended, because that may take long if the directory is on
-	 * another machine.
-	 */
+	/* Do not wait for the exit, which may take long on a network file system. */
 	if (sending->pid != 0)
 		(void) kill(-sending->pid, SIGKILL);
 	sending->pid = 0;

@@ -1,11 +1,10 @@
 /*
  * archive.c
- *	  Finds in a directory of the archive what a restore needs, and checks it before anything is
- *	  written.
+ *	  Selects and verifies the archived files that a restore needs, before anything is written.
  *
- * Several members write parts of the same log.  The parts of a member that has just begun to
- * archive, or has come back, may overlap those of the others.  So several parts may hold the entry
- * that the restore needs next.  It takes the one that reaches furthest.
+ * Several members archive the same Raft log, so the parts of a new or restarted member may overlap
+ * those of the others.  Of the parts that hold the next entry, the one that reaches furthest is
+ * used.
  *
  * src/backend/backup/restore/archive.c
  */
@@ -24,10 +23,10 @@
 #include "etcdformat/bolt/schema.h"
 
 /*
- * If the clocks of two leaders differ by no more than this, a time that comes twice means the first
- * time [restore-6].
+ * Up to this clock skew between leaders, a time that occurs twice means its first occurrence
+ * [restore-6].
  */
-#define CLOCKS_DIFFER_MS 10000
+#define CLOCK_SKEW_MAX_MS 10000
 
 printf_like(3, 4) static Status fail(Archive *archive, Status status, const char *format, ...)
 {
@@ -53,7 +52,7 @@ compare_parts(const void *a, const void *b)
 }
 
 static int
-restore_archive_compare_indexes(const void *a, const void *b)
+compare_indexes(const void *a, const void *b)
 {
 	uint64_t left = *(const uint64_t *) a;
 	uint64_t right = *(const uint64_t *) b;
@@ -61,23 +60,23 @@ restore_archive_compare_indexes(const void *a, const void *b)
 	return (left > right) - (left < right);
 }
 
-/* Makes room for one more item in the list.  Returns false if there is no memory. */
+/* Reserves space for one more item, by doubling.  Returns false if out of memory. */
 static bool
 grow(void **list, uint32_t count, size_t size)
 {
-	void *longer = (count & (count - 1)) != 0 ? *list : realloc(*list, Max(2 * count, 1) * size);
+	void *grown = (count & (count - 1)) != 0 ? *list : realloc(*list, Max(2 * count, 1) * size);
 
-	if (longer != NULL)
-		*list = longer;
-	return longer != NULL;
+	if (grown != NULL)
+		*list = grown;
+	return grown != NULL;
 }
 
 static void
 note_refusal(Archive *archive, int directory, const char *name)
 {
-	struct stat about;
+	struct stat st;
 	uint64_t refused_ns =
-		fstatat(directory, name, &about, 0) == 0 ? (uint64_t) about.st_mtime * 1000000000 : 0;
+		fstatat(directory, name, &st, 0) == 0 ? (uint64_t) st.st_mtime * 1000000000 : 0;
 
 	if (refused_ns < archive->refused_ns)
 		return;
@@ -86,7 +85,7 @@ note_refusal(Archive *archive, int directory, const char *name)
 }
 
 static Status
-restore_archive_add_name(Archive *archive, int directory, const char *name)
+add_file(Archive *archive, int directory, const char *name)
 {
 	ArchivePart part;
 	uint64_t index;
@@ -119,7 +118,7 @@ archive_open(Archive *archive, const char *directory, RestoreTarget target)
 	if (list == NULL)
 		return fail(archive, RUSD_IO, "%s: %s", directory, strerror(errno));
 	while (status == RUSD_OK && (errno = 0, entry = readdir(list)) != NULL)
-		status = restore_archive_add_name(archive, dirfd(list), entry->d_name);
+		status = add_file(archive, dirfd(list), entry->d_name);
 	/* If errno is not 0, readdir() has failed, and the list may lack a part. */
 	if (status == RUSD_OK && errno != 0)
 		status = fail(archive, RUSD_IO, "%s: %s", directory, strerror(errno));
@@ -127,8 +126,7 @@ archive_open(Archive *archive, const char *directory, RestoreTarget target)
 	if (archive->part_count > 0)
 		qsort(archive->parts, archive->part_count, sizeof(ArchivePart), compare_parts);
 	if (archive->backup_count > 0)
-		qsort(archive->backups, archive->backup_count, sizeof(uint64_t),
-			  restore_archive_compare_indexes);
+		qsort(archive->backups, archive->backup_count, sizeof(uint64_t), compare_indexes);
 	return status;
 }
 
@@ -155,7 +153,7 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 {
 	const char *fault;
 	int descriptor;
-	struct stat about;
+	struct stat st;
 	void *bytes;
 
 	*file = (PartFile){.header = NULL};
@@ -165,15 +163,15 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 		fault = strerror(errno);
 	else
 	{
-		if (fstat(descriptor, &about) != 0)
+		if (fstat(descriptor, &st) != 0)
 			fault = strerror(errno);
-		else if (about.st_size == 0)
+		else if (st.st_size == 0)
 			fault = "file is empty";
-		else if ((bytes = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_PRIVATE, descriptor,
-							   0)) == MAP_FAILED)
+		else if ((bytes = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0)) ==
+				 MAP_FAILED)
 			fault = strerror(errno);
 		else
-			*file = (PartFile){.header = bytes, .length = (size_t) about.st_size};
+			*file = (PartFile){.header = bytes, .length = (size_t) st.st_size};
 		close(descriptor);
 	}
 	if (fault == NULL)
@@ -185,7 +183,7 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 }
 
 static void
-restore_archive_path_of(const Archive *archive, const ArchivePart *part, char path[PATH_MAX])
+path_of_part(const Archive *archive, const ArchivePart *part, char path[PATH_MAX])
 {
 	char name[PART_NAME_BYTES];
 
@@ -205,7 +203,7 @@ archive_map(Archive *archive, const ArchivePart *part, PartFile *file)
 	char path[PATH_MAX];
 	const char *fault;
 
-	restore_archive_path_of(archive, part, path);
+	path_of_part(archive, part, path);
 	fault = map_part(path, part, file);
 	if (fault == NULL)
 		fault = body_fault(file);
@@ -227,76 +225,75 @@ point_in(const WalRecordHeader *record)
 			   : NULL;
 }
 
-/* Maps a part if its header is sound.  archive_check() reports those that are not. */
+/* Maps a part if its header is valid.  archive_check() reports invalid ones. */
 static bool
-map_to_look(const Archive *archive, const ArchivePart *part, PartFile *file)
+try_map_part(const Archive *archive, const ArchivePart *part, PartFile *file)
 {
 	char path[PATH_MAX];
 
-	restore_archive_path_of(archive, part, path);
+	path_of_part(archive, part, path);
 	if (map_part(path, part, file) == NULL)
 		return true;
 	archive_unmap(file);
 	return false;
 }
 
-/* ---- the target is a time ---- */
+/* ---- point-in-time recovery ---- */
 
 /*
- * Each point has the time of the member that led then.  If the next leader's clock is behind, times
- * go back, and the log passes the same time again.
+ * Each point has the time of its leader.  If the next leader's clock is behind, time runs
+ * backwards, and the Raft log passes the target time again.
  */
-typedef struct Passing
+typedef struct TimeSearch
 {
-	uint64_t wanted_ms;
+	uint64_t target_ms;
 	uint64_t highest_ms;     /* the latest time so far */
 	const ArchivePart *part; /* it has the last point before the time is first passed, or NULL */
 	int64_t revision;        /* at that point */
 	int64_t last_revision;   /* at the last point before the time is passed for the last time */
-	uint64_t back_ms;        /* how far times went back after the time was passed */
-} Passing;
+	uint64_t rewind_ms;      /* how far times went back after the time was passed */
+} TimeSearch;
 
 static void
-pass_point(Passing *passing, const ArchivePart *part, uint64_t wall_ms, int64_t revision)
+search_point(TimeSearch *search, const ArchivePart *part, uint64_t wall_ms, int64_t revision)
 {
-	bool is_passed = passing->highest_ms > passing->wanted_ms;
+	bool is_passed = search->highest_ms > search->target_ms;
 
-	if (passing->highest_ms == 0 || (!is_passed && wall_ms <= passing->wanted_ms))
-		passing->revision = revision;
-	passing->highest_ms = Max(passing->highest_ms, wall_ms);
-	if (wall_ms > passing->wanted_ms)
+	if (search->highest_ms == 0 || (!is_passed && wall_ms <= search->target_ms))
+		search->revision = revision;
+	search->highest_ms = Max(search->highest_ms, wall_ms);
+	if (wall_ms > search->target_ms)
 		return;
-	passing->last_revision = revision;
+	search->last_revision = revision;
 	if (is_passed)
-		passing->back_ms = Max(passing->back_ms, passing->highest_ms - wall_ms);
+		search->rewind_ms = Max(search->rewind_ms, search->highest_ms - wall_ms);
 	else
-		passing->part = part;
+		search->part = part;
 }
 
 /*
- * Does the header tell enough?  It has only the first and the last point.  Between them the time may
- * be passed, or go back, most likely where another member takes over.  Entries up to `seen` were
- * in an earlier part.
+ * The header has only the first and the last point.  Between them, the time may pass the target or
+ * run backwards, most likely at a leader change.  Entries up to `seen` were in an earlier part.
  */
 static bool
-header_is_enough(const Passing *passing, const PartHeader *header, uint64_t seen)
+header_is_enough(const TimeSearch *search, const PartHeader *header, uint64_t seen)
 {
 	return header->first_index > seen && header->first_term == header->last_term &&
 		   header->first_ms <= header->last_ms &&
-		   (header->last_ms <= passing->wanted_ms || header->first_ms > passing->wanted_ms);
+		   (header->last_ms <= search->target_ms || header->first_ms > search->target_ms);
 }
 
 static void
-pass_part(Passing *passing, const ArchivePart *part, const PartFile *file, uint64_t seen)
+search_part(TimeSearch *search, const ArchivePart *part, const PartFile *file, uint64_t seen)
 {
 	const PartHeader *header = file->header;
 
 	if (header->first_ms == 0)
 		return;
-	if (header_is_enough(passing, header, seen))
+	if (header_is_enough(search, header, seen))
 	{
-		pass_point(passing, part, header->first_ms, header->first_revision);
-		pass_point(passing, part, header->last_ms, header->last_revision);
+		search_point(search, part, header->first_ms, header->first_revision);
+		search_point(search, part, header->last_ms, header->last_revision);
 		return;
 	}
 	if (body_fault(file) != NULL)
@@ -307,19 +304,19 @@ pass_part(Passing *passing, const ArchivePart *part, const PartFile *file, uint6
 		const EntryPoint *point = point_in(record);
 
 		if (point != NULL && record->index > seen)
-			pass_point(passing, part, point->wall_ms, point->revision);
+			search_point(search, part, point->wall_ms, point->revision);
 	}
 }
 
 /*
- * Sets *index to that of the last point before the time is passed.  `begin` is the last entry of a
- * backup.  If find_time() read only the header, it has not seen that the clock jumped ahead and back
- * within the part.  Such a jump does not end the restore, or all writes behind it would be lost.
+ * Sets *index to the last point before the target time.  `begin` is the last entry of a backup.  If
+ * find_time() read only the header, it missed any clock jump ahead and back within the part.  Such
+ * a jump must not end the restore, or all later writes would be lost.
  */
 static Status
 last_before_time(Archive *archive, const ArchivePart *part, uint64_t begin, uint64_t *index)
 {
-	uint64_t wanted_ms = archive->target.wall_ms;
+	uint64_t target_ms = archive->target.wall_ms;
 	uint64_t highest_ms = 0;
 	PartFile file;
 	Status status = archive_map(archive, part, &file);
@@ -334,8 +331,8 @@ last_before_time(Archive *archive, const ArchivePart *part, uint64_t begin, uint
 		if (point == NULL || record->index < begin)
 			continue;
 		highest_ms = Max(highest_ms, point->wall_ms);
-		if (point->wall_ms <= wanted_ms &&
-			(highest_ms <= wanted_ms || highest_ms - point->wall_ms > CLOCKS_DIFFER_MS))
+		if (point->wall_ms <= target_ms &&
+			(highest_ms <= target_ms || highest_ms - point->wall_ms > CLOCK_SKEW_MAX_MS))
 			*index = record->index;
 	}
 	archive_unmap(&file);
@@ -343,37 +340,37 @@ last_before_time(Archive *archive, const ArchivePart *part, uint64_t begin, uint
 }
 
 /*
- * Sets *limit to the last index that is certainly not beyond the time.  `begin` is the last entry
- * of a backup.  Entries before it do not matter.
+ * Sets *limit to the last index that is certainly not after the target time.  Ignores entries
+ * before `begin`, the last entry of a backup.
  */
 static Status
 find_time(Archive *archive, uint64_t begin, uint64_t *limit)
 {
 	uint64_t seen = begin - Min(begin, 1);
-	Passing passing = {.wanted_ms = archive->target.wall_ms};
+	TimeSearch search = {.target_ms = archive->target.wall_ms};
 
 	for (uint32_t i = 0; i < archive->part_count; i++)
 	{
 		const ArchivePart *part = &archive->parts[i];
 		PartFile file;
 
-		if (part->last_index <= seen || !map_to_look(archive, part, &file))
+		if (part->last_index <= seen || !try_map_part(archive, part, &file))
 			continue;
-		pass_part(&passing, part, &file, seen);
+		search_part(&search, part, &file, seen);
 		seen = part->last_index;
 		archive_unmap(&file);
 	}
-	if (passing.back_ms > CLOCKS_DIFFER_MS && passing.revision != passing.last_revision)
+	if (search.rewind_ms > CLOCK_SKEW_MAX_MS && search.revision != search.last_revision)
 		return fail(
 			archive, RUSD_INVALID,
 			"%s: the target time is ambiguous because of clock skew, first at revision %" PRId64
 			" and last at revision %" PRId64 ": use --to-revision",
-			archive->directory, passing.revision, passing.last_revision);
+			archive->directory, search.revision, search.last_revision);
 	*limit = 0;
-	return passing.part == NULL ? RUSD_OK : last_before_time(archive, passing.part, begin, limit);
+	return search.part == NULL ? RUSD_OK : last_before_time(archive, search.part, begin, limit);
 }
 
-/* archive_check() judges a backup by the log behind it alone. */
+/* Like archive_check(), this considers only the entries after the backup. */
 static bool
 is_beyond_time(Archive *archive, uint64_t backup)
 {
@@ -394,10 +391,7 @@ path_of_backup(const Archive *archive, uint64_t index, char *path)
 	(void) snprintf(path, PATH_MAX, "%s/%s", archive->directory, name);
 }
 
-/*
- * Returns RUSD_INVALID if the backup is newer than the revision.  If it cannot be read, the archive's
- * message says why.
- */
+/* Returns RUSD_INVALID if the backup is newer than the target revision. */
 static Status
 check_backup(Archive *archive, const char *path)
 {
@@ -413,17 +407,14 @@ check_backup(Archive *archive, const char *path)
 	return status;
 }
 
-/*
- * A backup that cannot be read is perhaps still being copied.  An older one and the log lead to the
- * same state.
- */
+/* An unreadable backup may still be in transit.  An older one and the WAL give the same state. */
 Status
 archive_find_backup(Archive *archive, char *path)
 {
 	uint64_t oldest = archive->backup_count == 0 ? 0 : archive->backups[0];
 	uint64_t limit = UINT64_MAX;
 	Status status = archive->target.wall_ms != 0 ? find_time(archive, oldest, &limit) : RUSD_OK;
-	Status unread = RUSD_OK;
+	Status read_error = RUSD_OK;
 
 	if (status != RUSD_OK)
 		return status;
@@ -436,10 +427,10 @@ archive_find_backup(Archive *archive, char *path)
 		if (status == RUSD_OK)
 			return RUSD_OK;
 		if (status != RUSD_INVALID)
-			unread = status;
+			read_error = status;
 	}
-	if (unread != RUSD_OK)
-		return unread;
+	if (read_error != RUSD_OK)
+		return read_error;
 	return fail(archive, RUSD_NOT_FOUND, "%s: there is no backup %s", archive->directory,
 				archive->backup_count == 0 ? "in this directory" : "that is old enough");
 }
@@ -452,9 +443,9 @@ parts_conflict(const Archive *archive, const ArchivePart *a, const ArchivePart *
 	PartFile file_a, file_b;
 	bool conflicts = false;
 
-	if (!map_to_look(archive, a, &file_a))
+	if (!try_map_part(archive, a, &file_a))
 		return false;
-	if (map_to_look(archive, b, &file_b))
+	if (try_map_part(archive, b, &file_b))
 		conflicts = part_conflicts(file_a.header, file_b.header);
 	archive_unmap(&file_a);
 	archive_unmap(&file_b);
@@ -499,7 +490,7 @@ archive_check_term(Archive *archive, uint64_t index, uint64_t election_term)
 		uint64_t term;
 
 		if (archive->parts[i].last_index < index ||
-			!map_to_look(archive, &archive->parts[i], &file))
+			!try_map_part(archive, &archive->parts[i], &file))
 			continue;
 		term = part_term_at(file.header, index);
 		archive_unmap(&file);
@@ -531,7 +522,7 @@ find_part(const Archive *archive, uint64_t index)
 }
 
 static const ArchivePart *
-first_behind(const Archive *archive, uint64_t index)
+first_part_after(const Archive *archive, uint64_t index)
 {
 	for (uint32_t i = 0; i < archive->part_count; i++)
 		if (archive->parts[i].first_index > index)
@@ -541,13 +532,13 @@ first_behind(const Archive *archive, uint64_t index)
 
 /* Does the archive have all parts from this entry to the newest one? */
 static bool
-is_complete_behind(const Archive *archive, uint64_t index)
+is_complete_after(const Archive *archive, uint64_t index)
 {
 	const ArchivePart *part;
 
 	while ((part = find_part(archive, index + 1)) != NULL)
 		index = part->last_index;
-	return first_behind(archive, index) == NULL;
+	return first_part_after(archive, index) == NULL;
 }
 
 Status
@@ -555,7 +546,7 @@ archive_find_oldest(Archive *archive, char *path)
 {
 	for (uint32_t i = 0; i < archive->backup_count; i++)
 	{
-		if (!is_complete_behind(archive, archive->backups[i]))
+		if (!is_complete_after(archive, archive->backups[i]))
 			continue;
 		path_of_backup(archive, archive->backups[i], path);
 		return RUSD_OK;
@@ -563,9 +554,9 @@ archive_find_oldest(Archive *archive, char *path)
 	return archive_find_backup(archive, path);
 }
 
-/* Finds out what the entries may add to the data, besides their own bytes. */
+/* Measures what the entries may add to the store, besides their own bytes. */
 static void
-look_at_entries(Archive *archive, const PartHeader *header)
+measure_entries(Archive *archive, const PartHeader *header)
 {
 	for (const WalRecordHeader *record = part_first(header); record != NULL;
 		 record = part_next(header, record))
@@ -576,7 +567,7 @@ look_at_entries(Archive *archive, const PartHeader *header)
 		Op op;
 
 		archive->entry_longest = Max(archive->entry_longest, record->length);
-		/* An entry that is not sound is left out here.  The replay will refuse it. */
+		/* Skip an invalid entry, which the replay will reject. */
 		if ((record->kind != ENTRY_PUT && record->kind != ENTRY_TXN) ||
 			entry_check(record->kind, payload, record->length) != RUSD_OK)
 			continue;
@@ -628,10 +619,10 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 							  "%s/%s: file belongs to cluster %" PRIx64 ", the backup to %" PRIx64,
 							  archive->directory, name, file.header->cluster_id, cluster_id);
 			archive->bytes += file.length;
-			look_at_entries(archive, file.header);
+			measure_entries(archive, file.header);
 			/*
-			 * If the target is a time, an entry behind the last one must be there.  Otherwise the
-			 * part that tells how far to go may be missing.
+			 * A target time requires an entry after the stop index.  Otherwise the part that
+			 * determines where to stop may be missing.
 			 */
 			last = (archive->target.revision != 0 &&
 					file.header->last_revision >= archive->target.revision) ||
@@ -643,7 +634,7 @@ archive_check(Archive *archive, uint64_t index, uint64_t cluster_id)
 	}
 	if (status == RUSD_OK)
 		status = check_one_history(archive, begin, last ? index : UINT64_MAX);
-	part = status == RUSD_OK && !last ? first_behind(archive, index) : NULL;
+	part = status == RUSD_OK && !last ? first_part_after(archive, index) : NULL;
 	if (part != NULL)
 		status = fail(archive, RUSD_NOT_FOUND,
 					  "%s: the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",

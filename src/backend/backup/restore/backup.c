@@ -14,7 +14,7 @@
 Status
 restore_export(const Snapshot *snapshot, FILE *output)
 {
-	uint8_t piece[4096];
+	uint8_t chunk[4096];
 	Arena arena = {0};
 	Export *export = NULL;
 	Digest *digest = digest_begin();
@@ -32,20 +32,20 @@ restore_export(const Snapshot *snapshot, FILE *output)
 	{
 		size_t length;
 
-		status = export_pull(export, piece, Min(left, sizeof(piece)), &length);
+		status = export_pull(export, chunk, Min(left, sizeof(chunk)), &length);
 		if (status != RUSD_OK)
 			continue;
-		digest_add(digest, piece, length);
+		digest_add(digest, chunk, length);
 		if ((left - length) >> 20 != left >> 20)
 			progress_show(&progress, progress.all - left);
 		left -= length;
-		if (fwrite(piece, length, 1, output) != 1)
+		if (fwrite(chunk, length, 1, output) != 1)
 			status = fs_status(-errno);
 	}
 	progress_end(&progress);
-	digest_end(digest, piece);
+	digest_end(digest, chunk);
 	if (status == RUSD_OK &&
-		(fwrite(piece, BOLT_DIGEST_BYTES, 1, output) != 1 || fflush(output) != 0))
+		(fwrite(chunk, BOLT_DIGEST_BYTES, 1, output) != 1 || fflush(output) != 0))
 		status = fs_status(-errno);
 	if (export != NULL)
 		export_end(export);

@@ -386,12 +386,11 @@ restore_list_changes(const RestoreSource *source, int64_t after)
 /* ==== hashkv and export ==== */
 
 /*
- * To read a stopped member of rusd, this process recovers it and does the work of its applier and
- * pager.  It writes no checkpoint.  So the directory is left as after any start: recovered, and
- * with the same data.
+ * To read a stopped rusd member, this process recovers it and acts as its applier and pager.  It
+ * writes no checkpoint, so the directory is left as after any start: recovered, with the same data.
  */
 
-/* ---- a file of etcd's ---- */
+/* ---- an etcd database file ---- */
 
 static Status
 hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, char *message,
@@ -422,22 +421,20 @@ hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, cha
 	return status;
 }
 
-/* ---- a member of rusd ---- */
+/* ---- a rusd member ---- */
 
 /* Recovery writes files.  If root owned them, the member could not start again. */
 static bool
 become_owner(const char *data_dir)
 {
 	char member[PATH_MAX];
-	struct stat about;
+	struct stat st;
 
 	/* The data directory itself may be a volume that belongs to root. */
 	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, data_dir);
-	if (geteuid() != 0 || (stat(member, &about) != 0 && stat(data_dir, &about) != 0) ||
-		about.st_uid == 0)
+	if (geteuid() != 0 || (stat(member, &st) != 0 && stat(data_dir, &st) != 0) || st.st_uid == 0)
 		return true;
-	return setgroups(1, &about.st_gid) == 0 && setgid(about.st_gid) == 0 &&
-		   setuid(about.st_uid) == 0;
+	return setgroups(1, &st.st_gid) == 0 && setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0;
 }
 
 static Status
@@ -496,10 +493,7 @@ check_exported_member(const Shm *shm, char *message, size_t message_size)
 	return RUSD_OK;
 }
 
-/*
- * Returns false if an entry waits for free pages.  Only a checkpoint would bring some, and
- * there is none here.
- */
+/* Returns false if an entry waits for free pages, which only a checkpoint could provide. */
 static bool
 has_applied_all(const ShmPositions *positions)
 {
@@ -550,10 +544,7 @@ read_member(const MemberJob *job, char *message, size_t message_size)
 	my_fs = fs_os_open(my_folder);
 	if (my_fs == NULL || !sizing_layout(&layout))
 		return RUSD_INVALID;
-	/*
-	 * No checkpointer runs here, so the memory of a frame is never freed.  Therefore buffer_count
-	 * allows memory for all frames.
-	 */
+	/* Without a checkpointer no frame is ever freed, so allow memory for all of them. */
 	layout.buffer_count = layout.frame_count;
 	status = shm_create(&layout, false, &shm);
 	if (status != RUSD_OK)

@@ -2,9 +2,9 @@
  * role.c
  *	  Reads the permissions of a role from its record, to grant them in another cluster.
  *
- * A role may have two permissions for the same range, for example one to read and one to write.
- * But a grant replaces the type of the first permission with the same key, if that has the same
- * range too (AUTH-25).  So the second grant has to give what the first one gave.
+ * A role may have two permissions for one range, such as read and write.  But a grant replaces the
+ * type of the first permission with the same key if the range matches too (AUTH-25), so the second
+ * grant must include the first.
  *
  * src/backend/backup/restore/role.c
  */
@@ -13,7 +13,7 @@
 #include "backup/restore/role.h"
 #include "etcdformat/bolt/record.h"
 
-/* authpb.Permission.Type.  Any other number gives no right. */
+/* authpb.Permission.Type.  Any other number grants nothing. */
 enum
 {
 	TYPE_READ,
@@ -22,18 +22,18 @@ enum
 };
 
 static bool
-gives_right(int32_t type)
+grants_access(int32_t type)
 {
 	return type >= TYPE_READ && type <= TYPE_READWRITE;
 }
 
-/* Returns the type that gives the rights of both. */
+/* Returns the type that grants both. */
 static int32_t
-restore_role_unite(int32_t one, int32_t other)
+merge_types(int32_t one, int32_t other)
 {
-	if (one == other || !gives_right(other))
+	if (one == other || !grants_access(other))
 		return one;
-	return gives_right(one) ? TYPE_READWRITE : other;
+	return grants_access(one) ? TYPE_READWRITE : other;
 }
 
 /* The record is an authpb.Permission. */
@@ -70,15 +70,14 @@ role_next(RoleReader *reader)
 	if (status == RUSD_OK)
 	{
 		/*
-		 * Add the rights of the first permission with this key to this one, if both have the same
-		 * range.  Permissions are sorted by key.  None has an empty key, which `first` has at the
-		 * beginning.
+		 * Merge with the first permission for this key if the ranges match.  Permissions are sorted
+		 * by key, and none has the empty key that `first` starts with.
 		 */
 		if (compare_bytes(reader->first.key, reader->permission.key) != 0)
 			reader->first = reader->permission;
 		else if (compare_bytes(reader->first.range_end, reader->permission.range_end) == 0)
 			reader->first.type = reader->permission.type =
-				restore_role_unite(reader->first.type, reader->permission.type);
+				merge_types(reader->first.type, reader->permission.type);
 	}
 	return status;
 }

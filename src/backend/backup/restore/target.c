@@ -24,21 +24,21 @@ typedef struct TargetNames
 	bool has_data_file;
 	bool has_lock;
 	bool has_restoring;
-	bool has_files; /* others than those of a start that has no WAL yet */
+	bool has_files; /* other than those of a start that has no WAL yet */
 } TargetNames;
 
 static bool
-target_is_unrelated(void *arg, int folder, const char *name)
+target_is_unrelated(void *arg, int directory, const char *name)
 {
 	(void) arg;
-	(void) folder;
+	(void) directory;
 	return strcmp(name, "lost+found") == 0 ||
 		   strncmp(name, DATADIR_SET_ASIDE, strlen(DATADIR_SET_ASIDE)) == 0;
 }
 
 /* Images for etcd create directories before the first start, and disks may be mounted there. */
 static bool
-target_note_name(void *arg, int folder, const char *name)
+target_note_name(void *arg, int directory, const char *name)
 {
 	TargetNames *names = arg;
 
@@ -50,8 +50,8 @@ target_note_name(void *arg, int folder, const char *name)
 	else if (strcmp(name, DATADIR_LOCK_FILE) == 0)
 		names->has_lock = true;
 	else if (strcmp(name, VERSION_FILE_NAME ".new") != 0 && strcmp(name, SIGN_FILE) != 0 &&
-			 strcmp(name, BOOTSTRAP_FILE) != 0 && !target_is_unrelated(NULL, folder, name))
-		names->has_files |= !fs_each(folder, name, target_is_unrelated, NULL);
+			 strcmp(name, BOOTSTRAP_FILE) != 0 && !target_is_unrelated(NULL, directory, name))
+		names->has_files |= !fs_each(directory, name, target_is_unrelated, NULL);
 	return true;
 }
 
@@ -59,11 +59,11 @@ target_note_name(void *arg, int folder, const char *name)
 static bool
 target_read_names(const char *path, TargetNames *names)
 {
-	struct stat about;
+	struct stat st;
 
 	*names = (TargetNames){.has_files = false};
 	/* A dangling symbolic link may lead to a volume that is not mounted. */
-	if (lstat(path, &about) != 0)
+	if (lstat(path, &st) != 0)
 		return errno == ENOENT;
 	return fs_each(AT_FDCWD, path, target_note_name, names);
 }
@@ -98,9 +98,9 @@ has_only_bootstrap(FileOps *fs)
 
 /* A corrupt member counts as one with data, because its server may be able to repair it. */
 static TargetKind
-examine_member(const char *folder)
+examine_member(const char *path)
 {
-	FileOps *fs = fs_os_open(folder);
+	FileOps *fs = fs_os_open(path);
 	ControlRecord control;
 	bool is_unelected;
 	int file;

@@ -16,14 +16,14 @@ typedef struct RolePermission
 
 typedef struct RoleReader
 {
-	Bytes rest;                /* begins as the record, which is an authpb.Role */
+	Bytes rest;                /* initially the whole record, an authpb.Role */
 	RolePermission first;      /* the first permission that has the key of `permission` */
 	RolePermission permission; /* what role_next() has read */
 } RoleReader;
 
 /*
- * Reads the next permission.  Returns RUSD_END if there is none.  If all permissions are granted in
- * this order, the new role gives the same rights as the old one.
+ * Reads the next permission, or returns RUSD_END.  Granting them in this order gives an equivalent
+ * role.
  */
 extern Status role_next(RoleReader *reader);
 

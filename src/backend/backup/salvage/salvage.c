@@ -52,7 +52,7 @@ typedef struct Salvage
 	Base *bases;
 	size_t base_count;
 	Base *last_resort; /* a checkpoint whose keys are all lost */
-	/* The present attempt. */
+	/* The current attempt. */
 	Bytes backup; /* its mapping, if the base is one */
 	Merge merge;
 	uint64_t last_index;
@@ -66,7 +66,7 @@ typedef struct Salvage
 
 /* ---- the sources ---- */
 
-/* Returns false if the record is unreadable.  The terms in the WAL then have to tell. */
+/* Returns false if the record is unreadable.  Only the terms in the WAL are then compared. */
 static bool
 read_lineage(Checkpoint *checkpoint, RootHistory *lineage)
 {

@@ -1,6 +1,6 @@
 /*
  * salvage_int.h
- *	  What the files of salvage/ share.
+ *	  Declarations shared by the files of salvage/.
  *
  * src/backend/backup/salvage/salvage_int.h
  */

@@ -46,7 +46,7 @@ typedef enum Round
 	ROUND_FAILED      /* the reason is logged */
 } Round;
 
-typedef struct Gathering
+typedef struct ReportCollector
 {
 	const TakeoverPaths *paths;
 	const EtcdDirectory *etcd;
@@ -57,9 +57,9 @@ typedef struct Gathering
 	bool has_responded[CONFIG_MEMBERS_MAX];
 	uint64_t removed_applied; /* the highest applied index of the members that etcd has removed */
 	bool is_incomplete;
-	char logged[COPIES_TEXT_BYTES]; /* the last verdict in the server log */
+	char logged[COPIES_TEXT_BYTES]; /* the last comparison result that was logged */
 	char reason[WAITING_REASON_BYTES];
-} Gathering;
+} ReportCollector;
 
 static void
 publish_text(const EtcdDirectory *etcd, const char *text, const char *reason)
@@ -76,12 +76,12 @@ publish_text(const EtcdDirectory *etcd, const char *text, const char *reason)
 }
 
 static void
-publish_copy(const Gathering *gathering, const char *reason)
+publish_copy(const ReportCollector *collector, const char *reason)
 {
 	char text[COPY_TEXT_BYTES];
 
-	copy_encode(&gathering->own, text);
-	publish_text(gathering->etcd, text, reason);
+	copy_encode(&collector->own, text);
+	publish_text(collector->etcd, text, reason);
 }
 
 static void
@@ -163,33 +163,33 @@ probe_member(const EtcdMember *member, char error[PEER_ASK_ERROR_SIZE])
 
 /* Keeps the first reason of a round, unless a later one is final. */
 static void
-note_wait(Gathering *gathering, const EtcdMember *member, const char *why)
+note_wait(ReportCollector *collector, const EtcdMember *member, const char *why)
 {
-	if (gathering->is_incomplete && strcmp(why, FINISHED) != 0)
+	if (collector->is_incomplete && strcmp(why, FINISHED) != 0)
 		return;
-	gathering->is_incomplete = true;
-	explain_wait(gathering->reason, member, why);
+	collector->is_incomplete = true;
+	explain_wait(collector->reason, member, why);
 }
 
 static Round
-check_conflicts(Gathering *gathering)
+check_conflicts(ReportCollector *collector)
 {
-	for (uint32_t i = 0; i < gathering->etcd->members.count; i++)
+	for (uint32_t i = 0; i < collector->etcd->members.count; i++)
 		for (uint32_t k = 0; k < i; k++)
 		{
-			const TakeoverReport *a = &gathering->copies[k].report;
-			const TakeoverReport *b = &gathering->copies[i].report;
+			const TakeoverReport *a = &collector->copies[k].report;
+			const TakeoverReport *b = &collector->copies[i].report;
 			const char *conflict =
 				a->member_id != 0 && b->member_id != 0 ? report_conflict(a, b) : NULL;
 
 			if (conflict == NULL)
 				continue;
 			/* This may be a removed member with an old member list, whose response the others need. */
-			if (gathering->addresses.list != NULL && a->members != b->members)
+			if (collector->addresses.list != NULL && a->members != b->members)
 			{
-				note_wait(gathering,
-						  &gathering->located
-							   ->members[a->member_id == gathering->etcd->member_id ? i : k],
+				note_wait(collector,
+						  &collector->located
+							   ->members[a->member_id == collector->etcd->member_id ? i : k],
 						  conflict);
 				continue;
 			}
@@ -198,7 +198,7 @@ check_conflicts(Gathering *gathering)
 					  LOG_TEXT("error", conflict));
 			return ROUND_FAILED;
 		}
-	return gathering->is_incomplete ? ROUND_INCOMPLETE : ROUND_COMPLETE;
+	return collector->is_incomplete ? ROUND_INCOMPLETE : ROUND_COMPLETE;
 }
 
 static bool
@@ -209,11 +209,11 @@ has_prefix(const char *text, const char *prefix)
 
 /* [takeover-2] */
 static Round
-accept_decision(const Gathering *gathering, const ProbeReport *response, Decision *decision)
+accept_decision(const ReportCollector *collector, const ProbeReport *response, Decision *decision)
 {
 	*decision =
 		(Decision){.winner = response->member_id, .origin = decision_origin(response->extra)};
-	if (decision_covers(response->extra, &gathering->own.report))
+	if (decision_covers(response->extra, &collector->own.report))
 		return ROUND_DECIDED;
 	log_error("etcd has run on this member since another one converted its data: stop all members, "
 			  "run rusdctl undo-takeover on each, and start them again",
@@ -229,34 +229,34 @@ has_finished(const ProbeReport *response)
 
 /* Takes the response of the member at this position.  ROUND_INCOMPLETE: the round continues. */
 static Round
-take_response(Gathering *gathering, uint32_t position, const ProbeReport *response,
+take_response(ReportCollector *collector, uint32_t position, const ProbeReport *response,
 			  Decision *decision)
 {
-	const EtcdMember *member = &gathering->located->members[position];
-	TakeoverCopy *copy = &gathering->copies[position];
+	const EtcdMember *member = &collector->located->members[position];
+	TakeoverCopy *copy = &collector->copies[position];
 	const char *why = "its report is malformed or has no hashes: run the same rusd on all members";
 	bool has_decided = has_prefix(response->extra, DECISION_PREFIX);
-	TakeoverReport then;
+	TakeoverReport recorded;
 
-	gathering->has_responded[position] = true;
+	collector->has_responded[position] = true;
 	if (has_finished(response) ||
-		(has_decided && gathering->addresses.list != NULL &&
-		 !decision_find(response->extra, gathering->etcd->member_id, &then)))
+		(has_decided && collector->addresses.list != NULL &&
+		 !decision_find(response->extra, collector->etcd->member_id, &recorded)))
 		why = FINISHED;
 	else if (has_decided)
-		return accept_decision(gathering, response, decision);
+		return accept_decision(collector, response, decision);
 	else if (has_prefix(response->extra, ABSTAINS_PREFIX))
 		why = "a membership change is pending there, or etcd has removed it: see its server log";
 	else if (copy_decode(response->extra, copy) && copy->report.member_id == member->id)
 		return ROUND_INCOMPLETE;
 	copy->report.member_id = 0;
-	note_wait(gathering, member, why);
+	note_wait(collector, member, why);
 	return ROUND_INCOMPLETE;
 }
 
 /* For a response with an ID that etcd's member list lacks.  Returns why it blocks the takeover. */
 static const char *
-check_removed(Gathering *gathering, const ProbeReport *response)
+check_removed(ReportCollector *collector, const ProbeReport *response)
 {
 	const char *text = response->extra;
 	TakeoverReport report;
@@ -264,19 +264,19 @@ check_removed(Gathering *gathering, const ProbeReport *response)
 	if (has_finished(response))
 		return FINISHED;
 	text += has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
-	if (!etcd_members_was_removed(&gathering->etcd->members, response->member_id) ||
+	if (!etcd_members_was_removed(&collector->etcd->members, response->member_id) ||
 		numbers_decode(text, &report, sizeof(report)) == NULL)
 		return "they have different member lists: check the volumes, or run etcd until all members "
 			   "are up to date";
-	gathering->removed_applied = Max(gathering->removed_applied, report.applied);
+	collector->removed_applied = Max(collector->removed_applied, report.applied);
 	return NULL;
 }
 
 /* [takeover-7] Finds out which of etcd's members, if any, runs at a listed address. */
 static Round
-probe_listed(Gathering *gathering, const DeclaredMember *listed, Decision *decision)
+probe_listed(ReportCollector *collector, const DeclaredMember *listed, Decision *decision)
 {
-	const EtcdMembers *members = &gathering->etcd->members;
+	const EtcdMembers *members = &collector->etcd->members;
 	ProbeReport *response = LARGE_STATIC(ProbeReport);
 	EtcdMember address = {.id = 0};
 	char error[PEER_ASK_ERROR_SIZE];
@@ -292,89 +292,89 @@ probe_listed(Gathering *gathering, const DeclaredMember *listed, Decision *decis
 		why = "it has another --initial-cluster-token";
 	else if (response->state == PROBE_EMPTY)
 		why = NULL;
-	else if (response->cluster_id != gathering->etcd->cluster_id)
+	else if (response->cluster_id != collector->etcd->cluster_id)
 		why = "it has data of another cluster: check the volumes and --initial-cluster";
 	else if ((member = etcd_members_find(members, response->member_id)) == NULL)
-		why = check_removed(gathering, response);
-	else if (gathering->has_responded[member - members->members])
+		why = check_removed(collector, response);
+	else if (collector->has_responded[member - members->members])
 		why = "it has the same member ID as another one: set the outdated copy aside";
 	else
 	{
 		uint32_t position = (uint32_t) (member - members->members);
 
-		addresses_assign(&gathering->located->members[position], listed);
-		return take_response(gathering, position, response, decision);
+		addresses_assign(&collector->located->members[position], listed);
+		return take_response(collector, position, response, decision);
 	}
 	if (why != NULL)
-		note_wait(gathering, &address, why);
+		note_wait(collector, &address, why);
 	return ROUND_INCOMPLETE;
 }
 
 /* [takeover-7] A member that has moved may be a copy, and etcd's URLs may lead to the originals. */
 static Round
-probe_recorded(Gathering *gathering, uint32_t position, Decision *decision)
+probe_recorded(ReportCollector *collector, uint32_t position, Decision *decision)
 {
-	const EtcdMember *member = &gathering->etcd->members.members[position];
+	const EtcdMember *member = &collector->etcd->members.members[position];
 	char error[PEER_ASK_ERROR_SIZE] = "no member in --initial-cluster has its data: check the "
 									  "volumes and the list, or remove it in etcd first";
 	const ProbeReport *response =
-		gathering->addresses.has_moved ? NULL : probe_member(member, error);
+		collector->addresses.has_moved ? NULL : probe_member(member, error);
 
 	if (response != NULL)
-		return take_response(gathering, position, response, decision);
-	if (gathering->addresses.list == NULL)
+		return take_response(collector, position, response, decision);
+	if (collector->addresses.list == NULL)
 		(void) snprintf(error + strlen(error), sizeof(error) - strlen(error),
 						"; new peer URLs need --initial-cluster-state=auto, and all members in "
 						"--initial-cluster");
-	note_wait(gathering, member, error);
+	note_wait(collector, member, error);
 	return ROUND_INCOMPLETE;
 }
 
 /* Reports count only within one round, so that they are recent. */
 static void
-begin_round(Gathering *gathering)
+begin_round(ReportCollector *collector)
 {
-	*gathering->located = gathering->etcd->members;
-	gathering->removed_applied = 0;
-	gathering->is_incomplete = false;
-	for (uint32_t i = 0; i < gathering->located->count; i++)
+	*collector->located = collector->etcd->members;
+	collector->removed_applied = 0;
+	collector->is_incomplete = false;
+	for (uint32_t i = 0; i < collector->located->count; i++)
 	{
-		EtcdMember *member = &gathering->located->members[i];
+		EtcdMember *member = &collector->located->members[i];
 
-		gathering->copies[i].report.member_id = 0;
-		gathering->has_responded[i] = member->id == gathering->etcd->member_id;
-		if (!gathering->has_responded[i])
+		collector->copies[i].report.member_id = 0;
+		collector->has_responded[i] = member->id == collector->etcd->member_id;
+		if (!collector->has_responded[i])
 			continue;
-		gathering->copies[i] = gathering->own;
-		if (gathering->addresses.own != NULL)
-			addresses_assign(member, gathering->addresses.own);
+		collector->copies[i] = collector->own;
+		if (collector->addresses.own != NULL)
+			addresses_assign(member, collector->addresses.own);
 	}
 }
 
 static Round
-gather_reports(Gathering *gathering, Decision *decision)
+gather_reports(ReportCollector *collector, Decision *decision)
 {
-	const DeclaredList *list = gathering->addresses.list;
+	const DeclaredList *list = collector->addresses.list;
 	Round round = ROUND_INCOMPLETE;
 	uint64_t last_index = 0;
 
-	begin_round(gathering);
+	begin_round(collector);
 	for (uint32_t i = 0; list != NULL && i < list->count && round == ROUND_INCOMPLETE; i++)
-		if (&list->members[i] != gathering->addresses.own)
-			round = probe_listed(gathering, &list->members[i], decision);
-	for (uint32_t i = 0; i < gathering->located->count && round == ROUND_INCOMPLETE; i++)
+		if (&list->members[i] != collector->addresses.own)
+			round = probe_listed(collector, &list->members[i], decision);
+	for (uint32_t i = 0; i < collector->located->count && round == ROUND_INCOMPLETE; i++)
 	{
-		if (!gathering->has_responded[i])
-			round = probe_recorded(gathering, i, decision);
-		last_index = Max(last_index, gathering->copies[i].report.last_index);
+		if (!collector->has_responded[i])
+			round = probe_recorded(collector, i, decision);
+		last_index = Max(last_index, collector->copies[i].report.last_index);
 	}
 	if (round != ROUND_INCOMPLETE)
 		return round;
-	round = check_conflicts(gathering);
+	round = check_conflicts(collector);
 	/* After etcd's --force-new-cluster, the removed members may have continued on their own. */
-	if (round != ROUND_COMPLETE || gathering->removed_applied <= last_index)
+	if (round != ROUND_COMPLETE || collector->removed_applied <= last_index)
 		return round;
-	(void) snprintf(gathering->reason, sizeof(gathering->reason),
+	(void) snprintf(collector->reason, sizeof(collector->reason),
 					"the takeover from etcd waits, because a member that etcd has removed here has "
 					"newer data: set aside the data that you give up");
 	return ROUND_INCOMPLETE;
@@ -401,17 +401,17 @@ own_report(const EtcdDirectory *etcd)
 							.revision = etcd->revision};
 }
 
-/* Makes the own hashes those for the present reports, and keeps the ones that still apply. */
+/* Updates this member's hashes for the current reports, reusing those that still apply. */
 static bool
-update_hashes(Gathering *gathering)
+update_hashes(ReportCollector *collector)
 {
-	TakeoverCopy next = gathering->own;
+	TakeoverCopy next = collector->own;
 	TakeoverCopy *own = NULL;
 
 	next.hash_count = 0;
-	for (uint32_t i = 0; i < gathering->etcd->members.count; i++)
+	for (uint32_t i = 0; i < collector->etcd->members.count; i++)
 	{
-		TakeoverCopy *other = &gathering->copies[i];
+		TakeoverCopy *other = &collector->copies[i];
 		const KeysHash *known;
 		KeysHash point;
 
@@ -420,49 +420,48 @@ update_hashes(Gathering *gathering)
 		if (other == own || !copy_common_point(&next, other, &point) ||
 			copy_find_hash(&next, &point) != NULL)
 			continue;
-		if ((known = copy_find_hash(&gathering->own, &point)) != NULL)
+		if ((known = copy_find_hash(&collector->own, &point)) != NULL)
 			point = *known;
 		else
 		{
-			publish_copy(gathering, "the takeover from etcd hashes this member's keys");
-			if (!hashes_of_keys(gathering->paths, &point))
+			publish_copy(collector, "the takeover from etcd hashes this member's keys");
+			if (!hashes_of_keys(collector->paths, &point))
 				return false;
 		}
 		next.hashes[next.hash_count++] = point;
 	}
 	Check(own != NULL);
-	*own = gathering->own = next;
+	*own = collector->own = next;
 	return true;
 }
 
 /*
  * [takeover-5] Returns true if the winner may convert its data.  After a refusal all members keep
- * waiting, so that each can read the others' hashes and tell the operator.
+ * waiting, so that each can read the others' hashes and log the difference.
  */
 static bool
-choose_winner(Gathering *gathering, Decision *decision)
+choose_winner(ReportCollector *collector, Decision *decision)
 {
-	const EtcdMembers *members = &gathering->etcd->members;
+	const EtcdMembers *members = &collector->etcd->members;
 	TakeoverReport reports[CONFIG_MEMBERS_MAX];
-	CopiesVerdict verdict;
+	CopiesVerdict result;
 
 	for (uint32_t i = 0; i < members->count; i++)
-		reports[i] = gathering->copies[i].report;
+		reports[i] = collector->copies[i].report;
 	decision_make(decision, reports, members->count);
-	verdict =
-		copies_compare(gathering->copies, members->count, decision->winner, gathering->reason);
-	if (verdict >= COPIES_USABLE && strcmp(gathering->reason, gathering->logged) != 0)
+	result = copies_compare(collector->copies, members->count, decision->winner, collector->reason);
+	if (result >= COPIES_USABLE && strcmp(collector->reason, collector->logged) != 0)
 	{
-		if (verdict == COPIES_REFUSED)
-			log_error("cannot take over the etcd cluster", LOG_TEXT("error", gathering->reason));
+		if (result == COPIES_REFUSED)
+			log_error("cannot take over the etcd cluster", LOG_TEXT("error", collector->reason));
 		else
 			log_warn("not every etcd member confirms the data that is converted",
-					 LOG_TEXT("detail", gathering->reason));
-		memcpy(gathering->logged, gathering->reason, sizeof(gathering->logged));
+					 LOG_TEXT("detail", collector->reason));
+		memcpy(collector->logged, collector->reason, sizeof(collector->logged));
 	}
-	if (verdict == COPIES_PENDING || verdict == COPIES_REFUSED)
+	if (result == COPIES_PENDING || result == COPIES_REFUSED)
 		return false;
-	explain_wait(gathering->reason, etcd_members_find(gathering->located, decision->winner),
+	explain_wait(collector->reason, etcd_members_find(collector->located, decision->winner),
 				 "it converts its data for all members");
 	return true;
 }
@@ -472,41 +471,41 @@ agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *de
 			 EtcdMembers *located)
 {
 	static const char converting[] = "the takeover from etcd converts the data";
-	Gathering *gathering = LARGE_STATIC(Gathering);
+	ReportCollector *collector = LARGE_STATIC(ReportCollector);
 
-	gathering->paths = paths;
-	gathering->etcd = etcd;
-	gathering->located = located;
-	gathering->own.report = own_report(etcd);
-	if (!addresses_read(etcd, &gathering->addresses))
+	collector->paths = paths;
+	collector->etcd = etcd;
+	collector->located = located;
+	collector->own.report = own_report(etcd);
+	if (!addresses_read(etcd, &collector->addresses))
 		return false;
-	begin_round(gathering);
+	begin_round(collector);
 	/* With the flag, the operator has given up the other members, and the startup process removes them. */
 	if (config.force_new_cluster ||
-		(etcd->members.count == 1 && !lists_others(&gathering->addresses)))
+		(etcd->members.count == 1 && !lists_others(&collector->addresses)))
 	{
-		decision_make(decision, &gathering->own.report, 1);
+		decision_make(decision, &collector->own.report, 1);
 		publish_text(etcd, "", converting);
 		return true;
 	}
-	if (!hashes_summarize(paths, etcd, &gathering->own.summary))
+	if (!hashes_summarize(paths, etcd, &collector->own.summary))
 		return false;
-	publish_copy(gathering, "the takeover from etcd compares the members' Raft logs");
+	publish_copy(collector, "the takeover from etcd compares the members' Raft logs");
 	for (;;)
 	{
-		Round round = gather_reports(gathering, decision);
+		Round round = gather_reports(collector, decision);
 
 		if (round == ROUND_DECIDED || round == ROUND_FAILED)
 			return round == ROUND_DECIDED;
-		if (round == ROUND_COMPLETE && !update_hashes(gathering))
+		if (round == ROUND_COMPLETE && !update_hashes(collector))
 			return false;
-		if (round == ROUND_COMPLETE && choose_winner(gathering, decision) &&
+		if (round == ROUND_COMPLETE && choose_winner(collector, decision) &&
 			decision->winner == etcd->member_id)
 			break;
-		publish_copy(gathering, gathering->reason);
+		publish_copy(collector, collector->reason);
 		(void) waiting_sleep(ROUND_PAUSE_MS, NULL);
 	}
-	publish_copy(gathering, converting);
+	publish_copy(collector, converting);
 	return true;
 }
 

@@ -105,10 +105,11 @@ decision_find(const char *text, uint64_t member_id, TakeoverReport *report)
 bool
 decision_covers(const char *text, const TakeoverReport *own)
 {
-	TakeoverReport then;
+	TakeoverReport recorded;
 
-	return decision_find(text, own->member_id, &then) && then.cluster_id == own->cluster_id &&
-		   then.last_term == own->last_term && then.last_index == own->last_index;
+	return decision_find(text, own->member_id, &recorded) &&
+		   recorded.cluster_id == own->cluster_id && recorded.last_term == own->last_term &&
+		   recorded.last_index == own->last_index;
 }
 
 void

@@ -155,7 +155,7 @@ takeover_lock_etcd(const TakeoverPaths *paths)
 	return false;
 }
 
-/* ---- the way there ---- */
+/* ---- takeover ---- */
 
 static bool
 create_fence(int wal)
@@ -239,7 +239,7 @@ takeover_remove_staging(const TakeoverPaths *paths)
 	return remove_tree(paths->staging);
 }
 
-/* ---- the way back ---- */
+/* ---- undo ---- */
 
 static bool
 remove_own(void *member, int directory, const char *name)

@@ -34,7 +34,7 @@
 /* The conversion keeps a temporary copy of the store, and a member starts with a few segments. */
 #define DATA_COPIES 2
 #define FIRST_SEGMENTS 4
-/* Terms must leave room for their tags, and for later elections. */
+/* The high bits are reserved for term tags and later elections. */
 #define TERM_MAX (UINT64_C(1) << (TERM_TAG_BITS - 1))
 
 /* ---- the check at each start ---- */

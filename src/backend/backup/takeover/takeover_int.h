@@ -15,7 +15,7 @@
 /* ---- files.c ---- */
 /* In "member": the new rusd member until it is moved in. */
 #define TAKEOVER_STAGING DATADIR_TAKEOVER
-/* Leaves room for the names below these directories. */
+/* Leaves space for the names below these directories. */
 #define TAKEOVER_PATH_BYTES (PATH_MAX - 2 * NAME_MAX)
 
 typedef struct TakeoverPaths
@@ -27,8 +27,8 @@ typedef struct TakeoverPaths
 } TakeoverPaths;
 
 /*
- * Functions that return false have logged the reason, except for the three tests.  These end the process
- * if they cannot tell.
+ * Functions that return false have logged the reason, except for the three predicates, which exit
+ * on an error.
  */
 must_check extern bool takeover_paths(TakeoverPaths *paths);
 extern bool takeover_has(const char *directory, const char *name);

@@ -19,20 +19,20 @@
 #define VERSION_WITH_WAL_STATE 12
 
 static bool
-folder_has(const char *folder, const char *name)
+has_file(const char *parent, const char *name)
 {
 	char path[2 * PATH_MAX];
 
-	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
+	(void) snprintf(path, sizeof(path), "%s/%s", parent, name);
 	return access(path, F_OK) == 0;
 }
 
 /* Any of these files may be the one that is lost. */
 static bool
-folder_has_member(const char *folder)
+has_member_files(const char *parent)
 {
-	return folder_has(folder, VERSION_FILE_NAME) || folder_has(folder, CONTROL_FILE) ||
-		   folder_has(folder, WAL_STOP_NAME);
+	return has_file(parent, VERSION_FILE_NAME) || has_file(parent, CONTROL_FILE) ||
+		   has_file(parent, WAL_STOP_NAME);
 }
 
 static Status
@@ -40,22 +40,22 @@ find_member(Directory *directory, const char *wal_path)
 {
 	const char *path = directory->path;
 	char member[PATH_MAX];
-	struct stat about;
+	struct stat st;
 
 	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, path);
-	if (stat(path, &about) != 0 || (S_ISDIR(about.st_mode) && access(path, X_OK) != 0))
+	if (stat(path, &st) != 0 || (S_ISDIR(st.st_mode) && access(path, X_OK) != 0))
 		return report_error(path, "%s", strerror(errno));
-	if (!S_ISDIR(about.st_mode))
+	if (!S_ISDIR(st.st_mode))
 		return report_error(path, "not a directory: for a backup, use rusdctl snapshot status");
 	if (access(member, X_OK) != 0 && errno == EACCES)
 		return report_error(member, "%s", strerror(errno));
 	if (*wal_path != '\0' && access(wal_path, F_OK) != 0)
 		return report_error(wal_path, "%s", strerror(errno));
-	if (folder_has_member(member))
+	if (has_member_files(member))
 		return view_open(&directory->view, member, wal_path);
-	if (folder_has_member(path))
+	if (has_member_files(path))
 		return view_open(&directory->view, path, wal_path);
-	if (folder_has(member, SNAP_FOLDER "/db"))
+	if (has_file(member, SNAP_FOLDER "/db"))
 		return report_error(path, "this is an etcd data directory: use etcd's tools");
 	return report_error(path, "no rusd data found");
 }

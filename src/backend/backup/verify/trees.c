@@ -24,8 +24,8 @@ typedef struct Scan
 	CellSink *sink;
 	Progress progress;
 	uint64_t pages_read;
-	uint64_t clearings;        /* found in the key index */
-	uint64_t clearing_records; /* found in the history */
+	uint64_t subtrees;        /* detached subtrees found in the key index */
+	uint64_t subtree_records; /* those found in the history */
 } Scan;
 
 typedef struct TreeScan
@@ -33,7 +33,7 @@ typedef struct TreeScan
 	TreeVerifier verifier;
 	Scan *scan;
 	TreeKind tree;
-	const ScannedClearing *clearing;
+	const ScannedClearing *subtree;
 } TreeScan;
 
 /* ---- pages ---- */
@@ -220,27 +220,27 @@ scan_note_fault(TreeVerifier *verifier, const TreeFault *fault)
 	return copy_bound(checkpoint, fault->to, &gap->to) ? RUSD_OK : RUSD_NO_MEMORY;
 }
 
-static Status scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *clearing);
+static Status scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *subtree);
 
 static Status
 scan_take_cell(TreeVerifier *verifier, const TreeCell *cell, uint64_t rank)
 {
 	const TreeScan *tree = (TreeScan *) verifier;
 	Scan *scan = tree->scan;
-	ScannedClearing clearing;
+	ScannedClearing subtree;
 	Status status = RUSD_OK;
 
-	scan->clearing_records += tree->tree == TREE_HISTORY && (cell->flags & RECORD_CLEARED) != 0;
+	scan->subtree_records += tree->tree == TREE_HISTORY && (cell->flags & RECORD_CLEARED) != 0;
 	if (tree->tree == TREE_KEYS && cell->key_length == 0)
 	{
-		scan->clearings++;
-		status = scan_clearing(cell, &clearing);
+		scan->subtrees++;
+		status = scan_clearing(cell, &subtree);
 		if (status == RUSD_OK)
-			return scan_tree(scan, TREE_CLEARING, clearing.tree, &clearing);
+			return scan_tree(scan, TREE_CLEARING, subtree.tree, &subtree);
 	}
 	else if (scan->sink != NULL)
 		status =
-			scan->sink->cell(scan->sink, scan->checkpoint, tree->tree, cell, tree->clearing, rank);
+			scan->sink->cell(scan->sink, scan->checkpoint, tree->tree, cell, tree->subtree, rank);
 	if (status != RUSD_DAMAGED)
 		return status;
 	return scan_note_fault(verifier,
@@ -248,7 +248,7 @@ scan_take_cell(TreeVerifier *verifier, const TreeCell *cell, uint64_t rank)
 }
 
 static Status
-scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *clearing)
+scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *subtree)
 {
 	static const TreeWeigh weights[] = {[TREE_SYSTEM] = store_weigh_count,
 										[TREE_HISTORY] = store_weigh_changes,
@@ -261,7 +261,7 @@ scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *clear
 								  .fault = scan_note_fault},
 					 .scan = scan,
 					 .tree = tree,
-					 .clearing = clearing};
+					 .subtree = subtree};
 
 	return tree_verify(&walk.verifier, root);
 }
@@ -274,7 +274,7 @@ typedef struct Orphans
 	bool some_are_corrupt;
 } Orphans;
 
-/* The numbers of a cell show its tree (doc/formats/pages.md).  A leaf of clearings comes first. */
+/* The numbers of a cell show its tree (doc/formats/pages.md).  Detached subtrees sort first. */
 static TreeKind
 tree_of_cell(const TreeCell *cell)
 {
@@ -314,7 +314,7 @@ adopt_leaves(Scan *scan, TreeKind kind, Orphans *orphans)
 
 /* The leaves of a detached subtree look like those of the key index, but their keys are deleted. */
 static bool
-clearings_are_reached(const Scan *scan)
+subtrees_are_reached(const Scan *scan)
 {
 	const Checkpoint *checkpoint = scan->checkpoint;
 	bool start_is_lost = false;
@@ -329,7 +329,7 @@ clearings_are_reached(const Scan *scan)
 		start_is_lost |= gap->tree == TREE_KEYS && gap->from.bytes.length == 0;
 		history_is_whole &= gap->tree != TREE_HISTORY || gap->is_bridged;
 	}
-	return !start_is_lost || (history_is_whole && scan->clearings >= scan->clearing_records);
+	return !start_is_lost || (history_is_whole && scan->subtrees >= scan->subtree_records);
 }
 
 static Status
@@ -344,7 +344,7 @@ bridge_gaps(Scan *scan, TreeKind tree)
 		is_needed |= checkpoint->gaps[i].tree == tree && checkpoint->gaps[i].may_be_inner;
 	if (is_needed && tree == TREE_KEYS)
 		status = adopt_leaves(scan, TREE_CLEARING, &orphans);
-	if (status != RUSD_OK || !is_needed || (tree == TREE_KEYS && !clearings_are_reached(scan)))
+	if (status != RUSD_OK || !is_needed || (tree == TREE_KEYS && !subtrees_are_reached(scan)))
 		return status;
 	status = adopt_leaves(scan, tree, &orphans);
 	/* A root without orphans was a leaf itself. */

@@ -21,9 +21,9 @@
 static const char *
 name_in_wal(const char *name)
 {
-	static const char folder[] = WAL_FOLDER "/";
+	static const char prefix[] = WAL_FOLDER "/";
 
-	return strncmp(name, folder, strlen(folder)) == 0 ? name + strlen(folder) : NULL;
+	return strncmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : NULL;
 }
 
 const char *
@@ -55,11 +55,11 @@ static int
 view_open_file(FileOps *self, const char *name, int flags)
 {
 	const char *path = view_path((View *) self, name);
-	struct stat about;
+	struct stat st;
 	int file;
 
 	Check(flags == O_RDONLY);
-	if (stat(path, &about) == 0 && !S_ISREG(about.st_mode))
+	if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
 		return -ENOENT;
 	file = open(path, O_RDONLY | O_CLOEXEC);
 	if (file >= 0)
@@ -129,11 +129,11 @@ typedef struct ViewListing
 } ViewListing;
 
 static bool
-view_visit(void *arg, int folder, const char *name)
+view_visit(void *arg, int directory, const char *name)
 {
 	const ViewListing *listing = arg;
 
-	(void) folder;
+	(void) directory;
 	if (strncmp(name, listing->prefix, strlen(listing->prefix)) == 0)
 		listing->visit(listing->arg, name + strlen(listing->prefix));
 	return true;

@@ -96,9 +96,9 @@ typedef struct Checkpoint
 typedef struct CellSink CellSink;
 struct CellSink
 {
-	/* `clearing` is set in a TREE_CLEARING, and `rank` is as in TreeVerifier. */
+	/* `subtree` is set in a TREE_CLEARING, and `rank` is as in TreeVerifier. */
 	Status (*cell)(CellSink *self, Checkpoint *checkpoint, TreeKind tree, const TreeCell *cell,
-				   const ScannedClearing *clearing, uint64_t rank);
+				   const ScannedClearing *subtree, uint64_t rank);
 };
 
 /* The caller has set `view` and `control`, and zeroed the rest.  It must not move the struct. */

@@ -67,7 +67,7 @@ require(bool good, const char *message, const char *path)
 
 /* The process is short-lived, so paths are never freed. */
 static const char *
-below(const char *directory, const char *name)
+join_path(const char *directory, const char *name)
 {
 	static Arena paths;
 	size_t size = strlen(directory) + strlen(name) + sizeof("/");
@@ -82,9 +82,9 @@ below(const char *directory, const char *name)
 static bool
 is_present(const char *path, int flags)
 {
-	struct stat about;
+	struct stat st;
 
-	if (fstatat(AT_FDCWD, path, &about, flags) == 0)
+	if (fstatat(AT_FDCWD, path, &st, flags) == 0)
 		return true;
 	require(errno == ENOENT || errno == ENOTDIR, "could not examine a file", path);
 	return false;
@@ -100,19 +100,19 @@ is_link(const char *path)
 
 /* Returns a path that the kernel can follow, even if `path` is a link file. */
 static const char *
-followed(const char *path)
+resolve_link(const char *path)
 {
 	char target[PATH_MAX];
 
-	return fs_follow(AT_FDCWD, path, target) == target ? below(target, ".") : path;
+	return fs_follow(AT_FDCWD, path, target) == target ? join_path(target, ".") : path;
 }
 
 static bool
-has_ending(const char *name, const char *ending)
+has_suffix(const char *name, const char *suffix)
 {
 	const char *dot = strrchr(name, '.');
 
-	return dot != NULL && strcmp(dot, ending) == 0;
+	return dot != NULL && strcmp(dot, suffix) == 0;
 }
 
 /* ---- which files: any of the directories may also hold those of other programs ---- */
@@ -134,8 +134,8 @@ is_set_aside_name(const char *name)
 static bool
 is_wal_or_snap_name(const char *name)
 {
-	return datadir_is_of_log(name) || has_ending(name, ".wal") || has_ending(name, ".snap") ||
-		   has_ending(name, ".db") || has_ending(name, ".broken") || strcmp(name, "db") == 0 ||
+	return datadir_is_of_log(name) || has_suffix(name, ".wal") || has_suffix(name, ".snap") ||
+		   has_suffix(name, ".db") || has_suffix(name, ".broken") || strcmp(name, "db") == 0 ||
 		   strcmp(name, DATADIR_ETCD_OLD) == 0 || strcmp(name, WALDIR_COPY_MARK) == 0 ||
 		   strcmp(name, strrchr(SNAPDB_RECEIPT, '/') + 1) == 0 ||
 		   strcmp(name, strrchr(DATADIR_MEMBER_MARK, '/') + 1) == 0 ||
@@ -187,7 +187,7 @@ lock_etcd_segment(void *arg, int directory, const char *name)
 	int file;
 
 	(void) arg;
-	if (!has_ending(name, ".wal") || datadir_is_of_log(name))
+	if (!has_suffix(name, ".wal") || datadir_is_of_log(name))
 		return true;
 	file = openat(directory, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	return file >= 0 && fcntl(file, F_OFD_SETLK, &lock) == 0;
@@ -202,11 +202,11 @@ lock_wal(const char *wal)
 }
 
 static void
-lock_folder(const char *folder)
+lock_member_files(const char *base)
 {
-	lock_if_present(below(folder, DATADIR_LOCK_FILE), LOCK_EX);
-	lock_if_present(below(folder, SNAP_FOLDER "/db"), LOCK_SH);
-	lock_if_present(below(folder, DATADIR_RESTORING), LOCK_SH);
+	lock_if_present(join_path(base, DATADIR_LOCK_FILE), LOCK_EX);
+	lock_if_present(join_path(base, SNAP_FOLDER "/db"), LOCK_SH);
+	lock_if_present(join_path(base, DATADIR_RESTORING), LOCK_SH);
 }
 
 /* ---- renaming ---- */
@@ -225,10 +225,10 @@ sync_path(const char *path)
 static bool
 copy_owner(const char *path, const char *like)
 {
-	struct stat about;
+	struct stat st;
 
-	return stat(like, &about) == 0 &&
-		   (geteuid() != 0 || about.st_uid == 0 || lchown(path, about.st_uid, about.st_gid) == 0);
+	return stat(like, &st) == 0 &&
+		   (geteuid() != 0 || st.st_uid == 0 || lchown(path, st.st_uid, st.st_gid) == 0);
 }
 
 static void
@@ -249,7 +249,7 @@ unused_path(const char *directory)
 
 		Check(strftime(name, sizeof(name), DATADIR_SET_ASIDE "%Y%m%dT%H%M%SZ",
 					   gmtime_r(&when, &parts)) > 0);
-		path = below(directory, name);
+		path = join_path(directory, name);
 		if (!is_present(path, AT_SYMLINK_NOFOLLOW))
 			return path;
 	}
@@ -269,11 +269,11 @@ static bool
 move_selected(void *arg, int directory, const char *name)
 {
 	const Sweep *sweep = arg;
-	const char *to = below(sweep->target, name);
+	const char *to = join_path(sweep->target, name);
 
 	/* A read of the collection would finish the interrupted move of a WAL, and delete wal.old. */
 	if (strcmp(name, WAL_FOLDER_OLD) == 0 || strcmp(name, WAL_FOLDER_NEW) == 0)
-		to = below(below(sweep->target, ".."), name);
+		to = join_path(join_path(sweep->target, ".."), name);
 	require(!sweep->selects(name) || rename_to_new(directory, name, to), "could not rename a file",
 			to);
 	return true;
@@ -290,10 +290,10 @@ move_files(const char *from, NameFilter *selects, const char *to)
 
 /* Makes the files of `source` appear in the directory `name` of the collection. */
 static void
-collect_directory(const char *folder, const char *name, const char *source)
+collect_directory(const char *base, const char *name, const char *source)
 {
-	const char *collection = below(folder, COLLECTED);
-	const char *target = below(collection, name);
+	const char *collection = join_path(base, COLLECTED);
+	const char *target = join_path(collection, name);
 
 	if (!is_present(target, AT_SYMLINK_NOFOLLOW) && has_files(source, is_wal_or_snap_name))
 	{
@@ -301,7 +301,7 @@ collect_directory(const char *folder, const char *name, const char *source)
 		const char *kept;
 
 		/* Earlier collections link to their subdirectories, so those must stay where they are. */
-		if (strcmp(source, below(folder, name)) == 0 && !is_link(source) &&
+		if (strcmp(source, join_path(base, name)) == 0 && !is_link(source) &&
 			!has_files(source, is_set_aside_name))
 		{
 			if (rename_to_new(AT_FDCWD, source, target))
@@ -310,37 +310,38 @@ collect_directory(const char *folder, const char *name, const char *source)
 		}
 		require(realpath(source, real) != NULL, "could not examine a file", source);
 		kept = unused_path(real);
-		make_owned_directory(kept, folder);
+		make_owned_directory(kept, base);
 		/* Only the WAL is looked for behind a link file. */
 		require((strcmp(name, WAL_FOLDER) == 0 ? fs_link_create(kept, AT_FDCWD, target)
 											   : symlink(kept, target)) == 0 &&
-					copy_owner(target, folder),
+					copy_owner(target, base),
 				"could not create a link", target);
 	}
 	if (is_link(target))
 	{
 		sync_path(collection);
-		move_files(below(followed(target), ".."), is_wal_or_snap_name, followed(target));
+		move_files(join_path(resolve_link(target), ".."), is_wal_or_snap_name,
+				   resolve_link(target));
 	}
 }
 
-/* Returns the WAL directory that belongs to `folder`, locked.  `given` may be "". */
+/* Returns the WAL directory that belongs to `base`, locked.  `given` may be "". */
 static const char *
-find_wal(const char *folder, const char *given)
+find_wal(const char *base, const char *given)
 {
-	const char *own = below(folder, WAL_FOLDER);
-	const char *collected = below(folder, COLLECTED "/" WAL_FOLDER);
+	const char *own = join_path(base, WAL_FOLDER);
+	const char *collected = join_path(base, COLLECTED "/" WAL_FOLDER);
 	char own_real[PATH_MAX], given_real[PATH_MAX];
 	bool is_dangling;
 
 	if (is_link(collected))
-		lock_wal(below(followed(collected), ".."));
+		lock_wal(join_path(resolve_link(collected), ".."));
 	/* A start was killed between the two renames that end the move of a WAL. */
 	if (!is_present(own, AT_SYMLINK_NOFOLLOW) && !is_present(collected, AT_SYMLINK_NOFOLLOW) &&
-		is_present(followed(below(folder, WAL_FOLDER_NEW)), 0))
-		own = below(folder, WAL_FOLDER_NEW);
-	is_dangling = is_link(own) && !is_present(followed(own), 0);
-	own = followed(own);
+		is_present(resolve_link(join_path(base, WAL_FOLDER_NEW)), 0))
+		own = join_path(base, WAL_FOLDER_NEW);
+	is_dangling = is_link(own) && !is_present(resolve_link(own), 0);
+	own = resolve_link(own);
 	require(!is_dangling || *given != '\0',
 			"the WAL directory is missing: mount it, or name it with --wal-dir if it has moved or "
 			"is lost",
@@ -362,43 +363,43 @@ find_wal(const char *folder, const char *given)
 	return own;
 }
 
-/* `folder` is "member", or the data directory itself in the layout of earlier versions. */
+/* `base` is "member", or the data directory itself in the layout of earlier versions. */
 static void
-set_folder_aside(const char *folder, const char *given_wal)
+set_member_aside(const char *base, const char *given_wal)
 {
-	const char *pending = below(folder, DATADIR_SETTING_ASIDE);
-	const char *collection = below(folder, COLLECTED);
-	const char *snap = below(folder, SNAP_FOLDER);
-	const char *own_wal = below(folder, WAL_FOLDER);
-	const char *wal = find_wal(folder, given_wal);
+	const char *pending = join_path(base, DATADIR_SETTING_ASIDE);
+	const char *collection = join_path(base, COLLECTED);
+	const char *snap = join_path(base, SNAP_FOLDER);
+	const char *own_wal = join_path(base, WAL_FOLDER);
+	const char *wal = find_wal(base, given_wal);
 	const char *result;
 
-	if (!is_present(pending, 0) && !has_files(folder, is_data_name) &&
+	if (!is_present(pending, 0) && !has_files(base, is_data_name) &&
 		!has_files(wal, is_wal_or_snap_name) && !has_files(snap, is_wal_or_snap_name))
 		return;
-	if (!is_present(folder, 0))
-		make_owned_directory(folder, config.data_dir);
-	make_owned_directory(pending, folder);
-	sync_path(folder);
-	make_owned_directory(collection, folder);
-	collect_directory(folder, WAL_FOLDER, wal);
-	collect_directory(folder, SNAP_FOLDER, snap);
+	if (!is_present(base, 0))
+		make_owned_directory(base, config.data_dir);
+	make_owned_directory(pending, base);
+	sync_path(base);
+	make_owned_directory(collection, base);
+	collect_directory(base, WAL_FOLDER, wal);
+	collect_directory(base, SNAP_FOLDER, snap);
 	/* No member starts with a link to a WAL directory that is lost. */
-	if (is_link(own_wal) && !is_present(followed(own_wal), 0))
-		require(rename_to_new(AT_FDCWD, own_wal, below(pending, "wal.lost")),
+	if (is_link(own_wal) && !is_present(resolve_link(own_wal), 0))
+		require(rename_to_new(AT_FDCWD, own_wal, join_path(pending, "wal.lost")),
 				"could not rename a file", own_wal);
-	move_files(folder, is_data_name, collection);
+	move_files(base, is_data_name, collection);
 	sync_path(pending);
 	/* Outside "member" if possible, because scripts for etcd remove that directory. */
 	result = unused_path(config.data_dir);
 	if (!rename_to_new(AT_FDCWD, pending, result))
 	{
 		require(errno == EXDEV, "could not rename a directory", pending);
-		result = unused_path(folder);
+		result = unused_path(base);
 		require(rename_to_new(AT_FDCWD, pending, result), "could not rename a directory", pending);
 	}
 	sync_path(config.data_dir);
-	sync_path(folder);
+	sync_path(base);
 	Check(result_count < lengthof(results));
 	results[result_count++] = result;
 }
@@ -412,28 +413,29 @@ datadir_set_aside(void (*report)(const char *path))
 
 	report_result = report;
 	started_at = time(NULL);
-	member = below(top, MEMBER_FOLDER);
+	member = join_path(top, MEMBER_FOLDER);
 	errno = EINVAL;
-	require(is_present(member, 0) || !is_present(below(top, SNAP_FOLDER), 0),
+	require(is_present(member, 0) || !is_present(join_path(top, SNAP_FOLDER), 0),
 			"--data-dir must be the directory that contains \"member\"", top);
 	if (!datadir_lock_pid(top))
 		exit(1);
 	/* A takeover locks "member" itself. */
 	lock_if_present(member, LOCK_SH);
-	lock_folder(member);
-	if (is_present(below(top, VERSION_FILE_NAME), 0) || is_present(below(top, CONTROL_FILE), 0) ||
-		is_present(below(top, DATADIR_SETTING_ASIDE), 0))
+	lock_member_files(member);
+	if (is_present(join_path(top, VERSION_FILE_NAME), 0) ||
+		is_present(join_path(top, CONTROL_FILE), 0) ||
+		is_present(join_path(top, DATADIR_SETTING_ASIDE), 0))
 	{
-		lock_folder(top);
+		lock_member_files(top);
 		/* This file only says that the data is outside "member". */
-		require(unlink(below(top, DATADIR_MEMBER_MARK)) == 0 || errno == ENOENT,
+		require(unlink(join_path(top, DATADIR_MEMBER_MARK)) == 0 || errno == ENOENT,
 				"could not remove a marker file", DATADIR_MEMBER_MARK);
-		set_folder_aside(top, wal_dir);
+		set_member_aside(top, wal_dir);
 		wal_dir = "";
 	}
-	set_folder_aside(member, wal_dir);
+	set_member_aside(member, wal_dir);
 	/* Scripts for etcd take these directories for data.  They stay unless they are empty. */
-	(void) rmdir(below(member, SNAP_FOLDER));
+	(void) rmdir(join_path(member, SNAP_FOLDER));
 	(void) rmdir(member);
 	finish_set_aside();
 	return result_count;

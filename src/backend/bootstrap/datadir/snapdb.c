@@ -1,13 +1,13 @@
 /*
  * snapdb.c
- *	  Installs rusd's own member/snap/db, and tells it from a file that someone else has put there.
+ *	  Installs rusd's own member/snap/db, and distinguishes it from a foreign file.
  *
- * Some Kubernetes distributions remove a member that lacks the file, and runbooks copy it as a backup.
- * So it is a complete snapshot, never a placeholder.  rusd does not read it.
+ * Some Kubernetes distributions remove a member that lacks the file, and runbooks copy it as a
+ * backup.  So it is a complete snapshot, never a placeholder.  rusd does not read it.
  *
  * Other runbooks copy a backup to this path, and rusd must not overwrite that.  A receipt has the
- * fingerprints of the new version and the previous one.  It is durable before the rename, so the file
- * is recognized after a crash at any point.
+ * fingerprints of the new version and the previous one.  It is durable before the rename, so the
+ * file is recognized after a crash at any point.
  *
  * src/backend/bootstrap/datadir/snapdb.c
  */

@@ -19,21 +19,21 @@
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/segment.h"
 
-#define FILES_OPEN 16
+#define OPEN_FILES_MAX 16
 
 static int
-remove_one(const char *path, const struct stat *about, int kind, struct FTW *place)
+remove_one(const char *path, const struct stat *st, int kind, struct FTW *position)
 {
-	(void) about;
+	(void) st;
 	(void) kind;
 	/* The directory itself stays, because it may be locked. */
-	return place->level == 0 ? 0 : remove(path);
+	return position->level == 0 ? 0 : remove(path);
 }
 
 bool
 directory_clear(const char *path)
 {
-	return nftw(path, remove_one, FILES_OPEN, FTW_DEPTH | FTW_PHYS) == 0;
+	return nftw(path, remove_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
 static bool

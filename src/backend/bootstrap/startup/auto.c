@@ -85,11 +85,10 @@ note_segment_time(void *arg, int directory, const char *name)
 {
 	uint64_t sequence, first_index;
 	time_t *newest = arg;
-	struct stat about;
+	struct stat st;
 
-	if (wal_segment_parse(name, &sequence, &first_index) &&
-		fstatat(directory, name, &about, 0) == 0)
-		*newest = Max(*newest, about.st_mtime);
+	if (wal_segment_parse(name, &sequence, &first_index) && fstatat(directory, name, &st, 0) == 0)
+		*newest = Max(*newest, st.st_mtime);
 	return true;
 }
 

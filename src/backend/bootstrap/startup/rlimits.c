@@ -21,9 +21,9 @@
 
 /* The program, stacks, and the heap that neither the frames nor --backend-memory account for. */
 #define PRIVATE_BYTES (UINT64_C(512) << 20)
-/* The applier's sorting memory and page lists take at most this part of the frames' size. */
+/* The applier's sort memory and page lists take at most this fraction of the frames' size. */
 #define PRIVATE_DIVISOR 12
-/* The slots' areas get at most this part of the address space, which leaves most of it for data. */
+/* The slots' areas get at most this fraction of the address space, to leave most for data. */
 #define SLOTS_DIVISOR 8
 /* Enough for the helpers and 128 connections with their reserves. */
 #define BACKEND_SLOTS_MIN 192
@@ -146,7 +146,7 @@ log_too_low(const Limit *limit, uint64_t needed)
 bool
 rlimits_fit(ShmLayout *layout, uint64_t frames_min)
 {
-	uint64_t frames = layout->frame_count, asked = config_quota();
+	uint64_t frames = layout->frame_count, requested = config_quota();
 	bool fits = true;
 
 	Check(frames_min <= frames);
@@ -166,7 +166,7 @@ rlimits_fit(ShmLayout *layout, uint64_t frames_min)
 		uint64_t quota = allowed * SHM_FRAME_BYTES / FRAMES_PER_QUOTA;
 
 		frames = Min(frames, allowed);
-		if (allowed == layout->frame_count || quota >= asked)
+		if (allowed == layout->frame_count || quota >= requested)
 			continue;
 		log_warn("--quota-backend-bytes is lowered to fit a process limit: for the full quota, "
 				 "raise the limit to needed-bytes",

@@ -26,7 +26,7 @@ typedef struct WaitingState
 	char response[PROBE_RESPONSE_BYTES];
 } WaitingState;
 
-/* What a responder has heard: the probe of a leader, or the hello of a member that has data. */
+/* An incoming request: the probe of a leader, or the hello of a member that has data. */
 typedef struct WaitingCall
 {
 	ProbeRequest request;  /* zeros for a hello */

@@ -1,15 +1,15 @@
 /*
  * write.c
- *	  Writes the pages of a database file, from the first one to the last.
+ *	  Writes a bbolt database file sequentially, by bulk loading its B+trees bottom-up.
  *
- * Trees grow from the bottom.  A full page is written, and becomes an element of the page above it,
- * which comes later in the file.  So only one page of each level is in memory.  The root bucket
- * comes last, because it names the roots of all others.  Its place is known from the beginning.
+ * A full page is written, and becomes an element of its parent, which comes later in the file.  So
+ * only one page per level is in memory.  The root bucket names the roots of all others, so it comes
+ * last, at an offset that is known in advance.
  *
- * A page is full at FULL_BYTES, not at 4 KiB, because readers accept pages of any length.  Long
- * pages waste little room at their ends, in whatever order the pairs come.  So the estimate of
- * tree_pages() is only a little too high.  The pair that fills a leaf may have a value of any
- * length.  Such a value goes directly from the source to the caller who takes the file.
+ * A page is full at FULL_BYTES, not at 4 KiB, because readers accept any length.  Long pages waste
+ * little space whatever the order of the pairs, which keeps the estimate of tree_pages() tight.
+ * The value that fills a leaf may have any length, and streams from the source to the caller
+ * unbuffered.
  *
  * src/backend/etcdformat/bolt/write.c
  */
@@ -42,7 +42,7 @@ typedef struct Level
 	uint32_t count;
 	uint8_t *data; /* keys and values, in their order */
 	size_t used;
-	size_t room;
+	size_t capacity;
 	Element elements[ELEMENTS_MAX];
 } Level;
 
@@ -64,18 +64,12 @@ struct BoltWriter
 	uint64_t pages; /* of the file */
 	uint64_t next_page;
 	WriterState state;
-	uint32_t bucket;  /* the bucket whose pairs are being written */
-	bool bucket_over; /* the source has no more pairs of this bucket */
-	uint64_t *roots;  /* page numbers of the roots of all finished buckets */
+	uint32_t bucket;          /* the bucket whose pairs are being written */
+	bool is_bucket_exhausted; /* the source has no more pairs of this bucket */
+	uint64_t *roots;          /* page numbers of the roots of all finished buckets */
 	Level *levels[LEVELS];
-	/*
-	 * All fields below this comment hold what is being written.  They are in the order in which
-	 * their contents go into the file.
-	 */
-	/*
-	 * The level whose page is being written.  NULL if something else is being written, for example
-	 * a meta page.
-	 */
+	/* The pending output, in file order. */
+	/* The level whose page is being written, or NULL, for example for a meta page. */
 	Level *page;
 	uint32_t page_level;
 	BoltPage head;
@@ -97,15 +91,14 @@ bolt_size_add(BoltSize *size, const BoltPair *pair)
 }
 
 /*
- * Returns the largest number of file pages that a level can need.  Sets *count to the largest
- * number of tree pages that the level can have.  `most` is an upper limit of this number that the
- * caller already knows.  Every tree page except the last one has at least FULL_BYTES, and may leave
- * a part of its last file page empty.
+ * Returns an upper bound on the file pages of a level, and sets *count to one on its tree pages, at
+ * most `count_max`.  Every tree page but the last has at least FULL_BYTES, and may leave part of
+ * its last file page empty.
  */
 static uint64_t
-level_pages(uint64_t bytes, uint64_t most, uint64_t *count)
+level_pages(uint64_t bytes, uint64_t count_max, uint64_t *count)
 {
-	*count = Min(bytes / (FULL_BYTES - sizeof(BoltPage)) + 1, most);
+	*count = Min(bytes / (FULL_BYTES - sizeof(BoltPage)) + 1, count_max);
 	return (bytes + *count * sizeof(BoltPage)) / BOLT_PAGE_SIZE + *count;
 }
 
@@ -128,9 +121,8 @@ tree_pages(const BoltSize *size)
 /* ---- filling a page ---- */
 
 /*
- * A page above the leaves must have at least two elements, even if their keys are long.  If each
- * page had only one, a level would have as many pages as the level below it, and the tree would
- * never end in a root.
+ * A branch page needs two elements even if their keys are long.  Otherwise the levels would not
+ * shrink towards a root.
  */
 static bool
 is_full(const Level *level, uint32_t number)
@@ -150,26 +142,26 @@ level_get(BoltWriter *writer, uint32_t number)
 	level = arena_alloc(writer->arena, sizeof(*level));
 	if (level == NULL)
 		return NULL;
-	level->room = FULL_BYTES;
-	level->data = arena_alloc(writer->arena, level->room);
+	level->capacity = FULL_BYTES;
+	level->data = arena_alloc(writer->arena, level->capacity);
 	level->bytes = level->used = level->count = 0;
 	writer->levels[number] = level;
 	return level->data == NULL ? NULL : level;
 }
 
 static uint8_t *
-bolt_write_reserve(const BoltWriter *writer, Level *level, size_t length)
+level_reserve(const BoltWriter *writer, Level *level, size_t length)
 {
-	if (level->used + length > level->room)
+	if (level->used + length > level->capacity)
 	{
-		size_t room = 2 * (level->used + length);
-		uint8_t *data = arena_alloc(writer->arena, room);
+		size_t capacity = 2 * (level->used + length);
+		uint8_t *data = arena_alloc(writer->arena, capacity);
 
 		if (data == NULL)
 			return NULL;
 		memcpy(data, level->data, level->used);
 		level->data = data;
-		level->room = room;
+		level->capacity = capacity;
 	}
 	return level->data + level->used;
 }
@@ -182,7 +174,7 @@ static Status
 add_element(const BoltWriter *writer, Level *level, Element element, Bytes key,
 			uint64_t value_length)
 {
-	uint8_t *at = bolt_write_reserve(writer, level, key.length);
+	uint8_t *at = level_reserve(writer, level, key.length);
 
 	if (at == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -211,7 +203,7 @@ add_pair(BoltWriter *writer, Level *level, const BoltPair *pair)
 		writer->value_left = pair->value_length;
 		return RUSD_OK;
 	}
-	at = bolt_write_reserve(writer, level, pair->value_length);
+	at = level_reserve(writer, level, pair->value_length);
 	if (at == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	level->used += pair->value_length;
@@ -231,16 +223,13 @@ fill_leaf(BoltWriter *writer, Level *leaf)
 		if (status == RUSD_OK)
 			status = add_pair(writer, leaf, &pair);
 	}
-	writer->bucket_over = status == RUSD_END;
+	writer->is_bucket_exhausted = status == RUSD_END;
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
 /* ---- writing a page ---- */
 
-/*
- * Begins to write a complete page to the next place in the file.  `number` is the level of the
- * page.
- */
+/* Starts to write the complete page of level `number` at the next file offset. */
 static Status
 begin_page(BoltWriter *writer, uint32_t number)
 {
@@ -250,12 +239,12 @@ begin_page(BoltWriter *writer, uint32_t number)
 
 	for (uint32_t i = 0; i < level->count; i++)
 	{
-		uint32_t behind = (level->count - i) * (uint32_t) sizeof(Element);
+		uint32_t data_offset = (level->count - i) * (uint32_t) sizeof(Element);
 
 		if (number == 0)
-			level->elements[i].leaf.pos += behind;
+			level->elements[i].leaf.pos += data_offset;
 		else
-			level->elements[i].branch.pos += behind;
+			level->elements[i].branch.pos += data_offset;
 	}
 	writer->page = level;
 	writer->page_level = number;
@@ -280,20 +269,20 @@ static Status
 end_page(BoltWriter *writer)
 {
 	Level *level = writer->page;
-	Level *above = level_get(writer, writer->page_level + 1);
+	Level *parent = level_get(writer, writer->page_level + 1);
 	Bytes key = {0};
 	Element element;
 
-	if (above == NULL)
+	if (parent == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	if (level->count > 0)
 		key = (Bytes){level->data, writer->page_level == 0 ? level->elements[0].leaf.key_len
 														   : level->elements[0].branch.key_len};
 	element.branch = (BoltBranch){
-		.pos = (uint32_t) above->used, .key_len = (uint32_t) key.length, .child = writer->head.id};
+		.pos = (uint32_t) parent->used, .key_len = (uint32_t) key.length, .child = writer->head.id};
 	writer->page = NULL;
 	level->bytes = level->used = level->count = 0;
-	return add_element(writer, above, element, key, 0);
+	return add_element(writer, parent, element, key, 0);
 }
 
 /* ---- what comes next ---- */
@@ -301,16 +290,15 @@ end_page(BoltWriter *writer)
 static bool
 is_top(const BoltWriter *writer, uint32_t number)
 {
-	for (uint32_t above = number + 1; above < LEVELS; above++)
-		if (writer->levels[above] != NULL && writer->levels[above]->count > 0)
+	for (uint32_t parent = number + 1; parent < LEVELS; parent++)
+		if (writer->levels[parent] != NULL && writer->levels[parent]->count > 0)
 			return false;
 	return true;
 }
 
 /*
- * To be called repeatedly when all pairs of a bucket are in leaves.  Each call begins to write the
- * unfinished page of the lowest level that has one.  Returns RUSD_END when the bucket's root is
- * written.
+ * Call it repeatedly once all pairs of a bucket are in leaves.  Each call starts to write the
+ * lowest unfinished page.  Returns RUSD_END when the bucket's root is written.
  */
 static Status
 close_bucket(BoltWriter *writer)
@@ -330,14 +318,14 @@ close_bucket(BoltWriter *writer)
 }
 
 static Status
-next_of_bucket(BoltWriter *writer)
+advance_bucket(BoltWriter *writer)
 {
 	Status status;
 
 	for (uint32_t number = 1; number < LEVELS && writer->levels[number] != NULL; number++)
 		if (is_full(writer->levels[number], number))
 			return begin_page(writer, number);
-	if (writer->bucket_over)
+	if (writer->is_bucket_exhausted)
 		return close_bucket(writer);
 	status = fill_leaf(writer, writer->levels[0]);
 	/* An empty leaf is written only if the bucket has no other leaf. */
@@ -384,7 +372,7 @@ begin_root(BoltWriter *writer)
 									.key_len = (uint32_t) name.length,
 									.value_len = sizeof(bucket)}};
 		Status status = add_element(writer, level, element, name, sizeof(bucket));
-		uint8_t *at = status == RUSD_OK ? bolt_write_reserve(writer, level, sizeof(bucket)) : NULL;
+		uint8_t *at = status == RUSD_OK ? level_reserve(writer, level, sizeof(bucket)) : NULL;
 
 		if (at == NULL)
 			return RUSD_MEMORY_EXCEEDED;
@@ -396,7 +384,7 @@ begin_root(BoltWriter *writer)
 }
 
 static Status
-bolt_write_begin_next(BoltWriter *writer)
+begin_next_output(BoltWriter *writer)
 {
 	Status status = writer->page != NULL && writer->state == BUCKETS ? end_page(writer) : RUSD_OK;
 
@@ -409,10 +397,10 @@ bolt_write_begin_next(BoltWriter *writer)
 			writer->state = writer->buckets > 0 ? BUCKETS : FREE_PAGES;
 			return RUSD_OK;
 		case BUCKETS:
-			status = next_of_bucket(writer);
+			status = advance_bucket(writer);
 			if (status != RUSD_END)
 				return status;
-			writer->bucket_over = false;
+			writer->is_bucket_exhausted = false;
 			if (++writer->bucket == writer->buckets)
 				writer->state = FREE_PAGES;
 			return RUSD_OK;
@@ -461,7 +449,7 @@ bolt_writer_length(const BoltWriter *writer)
 }
 
 static size_t
-take_ready(BoltWriter *writer, uint8_t *buffer, size_t max)
+copy_ready_bytes(BoltWriter *writer, uint8_t *buffer, size_t max)
 {
 	size_t done = 0;
 
@@ -479,7 +467,7 @@ bolt_writer_pull(BoltWriter *writer, uint8_t *buffer, size_t max, size_t *got)
 
 	for (*got = 0; status == RUSD_OK && *got < max; *got += done)
 	{
-		done = take_ready(writer, buffer + *got, max - *got);
+		done = copy_ready_bytes(writer, buffer + *got, max - *got);
 		if (done > 0)
 			continue;
 		length = Min(writer->value_left, max - *got);
@@ -494,7 +482,7 @@ bolt_writer_pull(BoltWriter *writer, uint8_t *buffer, size_t max, size_t *got)
 		memset(buffer + *got, 0, done);
 		writer->zeros -= done;
 		if (done == 0)
-			status = bolt_write_begin_next(writer);
+			status = begin_next_output(writer);
 	}
 	return (status == RUSD_END || status == RUSD_AGAIN) && *got > 0 ? RUSD_OK : status;
 }

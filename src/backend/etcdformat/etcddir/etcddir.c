@@ -39,7 +39,7 @@ etcddir_fail(EtcdDirectory *directory, const char *format, ...)
 
 /* etcd holds a record lock on each segment that it needs, also while it replaces its database. */
 static bool
-lock_segment(void *arg, int folder, const char *name)
+lock_segment(void *arg, int dir_fd, const char *name)
 {
 	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
 	const char *dot = strrchr(name, '.');
@@ -48,7 +48,7 @@ lock_segment(void *arg, int folder, const char *name)
 	(void) arg;
 	if (dot == NULL || strcmp(dot, ".wal") != 0 || strcmp(name, ETCDLOG_FENCE) == 0)
 		return true;
-	file = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	file = openat(dir_fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (file < 0)
 		return errno == ENOENT;
 	if (fcntl(file, F_OFD_SETLK, &lock) == 0)
@@ -162,12 +162,12 @@ typedef struct SnapshotSearch
 
 /* The name is TERM-INDEX.snap. */
 static bool
-note_snapshot(void *arg, int folder, const char *name)
+note_snapshot(void *arg, int dir_fd, const char *name)
 {
 	SnapshotSearch *search = arg;
 	uint64_t index;
 
-	(void) folder;
+	(void) dir_fd;
 	if (strlen(name) != 38 || name[16] != '-' || strcmp(name + 33, ".snap") != 0)
 		return true;
 	index = strtoull(name + 17, NULL, 16);

@@ -1,14 +1,12 @@
 /*
  * etcdlog.c
- *	  Reads the log of a stopped member of etcd, whose files are mapped into memory.
+ *	  Reads the WAL of a stopped etcd member from mapped files.
  *
- * A log file is a row of frames.  A frame has a length, whose highest byte tells the padding, and a
- * message with type, checksum and data.  The checksum goes on over all data of the log, and each
- * file begins with its value so far.  Zeros follow the last frame, because files are made long
- * before they are filled.
+ * A WAL file is a sequence of frames.  Each has a length, whose highest byte encodes the padding,
+ * and a message with type, CRC and data.  The CRC is cumulative over the whole WAL, and each file
+ * begins with its current value.  Files are preallocated, so zeros follow the last frame.
  *
- * A new leader may replace entries.  So an entry replaces an earlier one with the same index, and
- * all entries after that one.
+ * A new leader may overwrite entries, so an entry truncates the Raft log at its own index.
  *
  * src/backend/etcdformat/etcdlog/etcdlog.c
  */
@@ -25,18 +23,18 @@
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 
-/* A disk writes a sector whole or not at all, and etcd relies on that. */
-#define SECTOR 512
-#define ROOM_LEAST 1024
+/* etcd relies on atomic sector writes. */
+#define SECTOR_BYTES 512
+#define CAPACITY_MIN 1024
 
-/* The types of records, with the numbers that etcd's package walpb uses. */
+/* The record types of etcd's package walpb. */
 enum
 {
 	RECORD_METADATA = 1,
 	RECORD_ENTRY,
 	RECORD_HARD_STATE,
 	RECORD_CRC,
-	RECORD_STATE
+	RECORD_SNAPSHOT
 };
 
 typedef struct EtcdLogFile
@@ -58,7 +56,7 @@ etcdlog_fail(EtcdLog *log, Status status, const char *format, ...)
 	return status;
 }
 
-/* ---- what records say ---- */
+/* ---- records ---- */
 
 /*
  * A protobuf message.  numbers[n] is the value of field n.  `bytes` is the last string or message
@@ -71,7 +69,7 @@ typedef struct Message
 } Message;
 
 static bool
-etcdlog_read_message(Bytes bytes, Message *message)
+decode_message(Bytes bytes, Message *message)
 {
 	RecordField field;
 	Status status;
@@ -88,24 +86,24 @@ etcdlog_read_message(Bytes bytes, Message *message)
 }
 
 static bool
-etcdlog_make_room(EtcdLog *log)
+reserve_entry(EtcdLog *log)
 {
-	size_t room = Max(2 * log->room, ROOM_LEAST);
+	size_t capacity = Max(2 * log->capacity, CAPACITY_MIN);
 	EtcdEntry *entries;
 
-	if (log->count < log->room)
+	if (log->count < log->capacity)
 		return true;
-	entries = realloc(log->entries, room * sizeof(*entries));
+	entries = realloc(log->entries, capacity * sizeof(*entries));
 	if (entries == NULL)
 		return false;
 	log->entries = entries;
-	log->room = room;
+	log->capacity = capacity;
 	return true;
 }
 
-/* Takes an entry.  Its message is a raftpb.Entry: type, term, index, data. */
+/* The message is a raftpb.Entry: type, term, index, data. */
 static Status
-etcdlog_take_entry(EtcdLog *log, const Message *message)
+add_entry(EtcdLog *log, const Message *message)
 {
 	EtcdEntry entry = {.kind = (uint32_t) message->numbers[1],
 					   .term = message->numbers[2],
@@ -115,13 +113,13 @@ etcdlog_take_entry(EtcdLog *log, const Message *message)
 	 * No entry is missing before the first one, because read_files() begins with a file whose first
 	 * entry is at most `applied` + 1.
 	 */
-	uint64_t before = log->last != 0 ? log->last : log->applied;
+	uint64_t previous = log->last != 0 ? log->last : log->applied;
 
-	/* Only a state from another member may leave a gap.  The next entry follows that state. */
-	if (entry.index > before + 1 && entry.index != log->state + 1)
+	/* Only a Raft snapshot from another member may leave a gap, and the entry must follow it. */
+	if (entry.index > previous + 1 && entry.index != log->state + 1)
 		return etcdlog_fail(log, RUSD_DAMAGED, "entry %" PRIu64 " follows entry %" PRIu64,
-							entry.index, before);
-	if (entry.index > before + 1)
+							entry.index, previous);
+	if (entry.index > previous + 1)
 		log->count = 0;
 	log->last = entry.index;
 	if (entry.index <= log->applied)
@@ -133,18 +131,18 @@ etcdlog_take_entry(EtcdLog *log, const Message *message)
 		log->count = (size_t) (entry.index - log->entries[0].index);
 	else
 		log->count = 0;
-	if (!etcdlog_make_room(log))
+	if (!reserve_entry(log))
 		return etcdlog_fail(log, RUSD_NO_MEMORY, "out of memory for WAL entries");
 	log->entries[log->count++] = entry;
 	return RUSD_OK;
 }
 
 static Status
-etcdlog_take_record(EtcdLog *log, uint64_t type, Bytes data)
+apply_record(EtcdLog *log, uint64_t type, Bytes data)
 {
 	Message message;
 
-	if (!etcdlog_read_message(data, &message))
+	if (!decode_message(data, &message))
 		return etcdlog_fail(log, RUSD_DAMAGED, "a record after entry %" PRIu64 " cannot be decoded",
 							log->last);
 	switch (type)
@@ -154,12 +152,12 @@ etcdlog_take_record(EtcdLog *log, uint64_t type, Bytes data)
 			log->cluster_id = message.numbers[2];
 			return RUSD_OK;
 		case RECORD_ENTRY:
-			return etcdlog_take_entry(log, &message);
+			return add_entry(log, &message);
 		case RECORD_HARD_STATE: /* the fields of raftpb.HardState are term, vote and commit */
 			log->term = message.numbers[1];
 			log->committed = message.numbers[3];
 			return RUSD_OK;
-		case RECORD_STATE: /* the fields of walpb.Snapshot are index and term */
+		case RECORD_SNAPSHOT: /* the fields of walpb.Snapshot are index and term */
 			log->state = Max(log->state, message.numbers[1]);
 			return RUSD_OK;
 		default:
@@ -170,16 +168,15 @@ etcdlog_take_record(EtcdLog *log, uint64_t type, Bytes data)
 /* ---- frames ---- */
 
 /*
- * Reads a frame.  Field 1 of its message is the type of the record, and field 2 is the checksum.
- * Returns RUSD_DAMAGED, with an empty log->message, if the frame is malformed or its checksum is
- * wrong.  This happens, for example, when a crash has interrupted the writing of the frame.
+ * Field 1 of the frame's message is the record type, and field 2 the CRC.  Returns RUSD_DAMAGED
+ * with an empty log->message if the frame is malformed or fails its CRC, as after a torn write.
  */
 static Status
-etcdlog_take_frame(EtcdLog *log, Bytes frame)
+read_frame(EtcdLog *log, Bytes frame)
 {
 	Message message;
 
-	if (!etcdlog_read_message(frame, &message))
+	if (!decode_message(frame, &message))
 		return RUSD_DAMAGED;
 	if (message.numbers[1] == RECORD_CRC)
 	{
@@ -192,21 +189,18 @@ etcdlog_take_frame(EtcdLog *log, Bytes frame)
 	if (crc32c(log->crc, message.bytes.data, message.bytes.length) != message.numbers[2])
 		return RUSD_DAMAGED;
 	log->crc = (uint32_t) message.numbers[2];
-	return etcdlog_take_record(log, message.numbers[1], message.bytes);
+	return apply_record(log, message.numbers[1], message.bytes);
 }
 
-/*
- * Was this part of the file cut off by a crash?  A crash leaves at least one whole sector
- * unwritten, and such a sector contains only zeros.
- */
+/* A torn write leaves at least one sector unwritten, which reads as zeros. */
 static bool
-is_cut_off(Bytes file, uint64_t begin, uint64_t end)
+is_torn_write(Bytes file, uint64_t begin, uint64_t end)
 {
-	static const uint8_t zeros[SECTOR];
+	static const uint8_t zeros[SECTOR_BYTES];
 
 	for (uint64_t at = begin; at < end;)
 	{
-		uint64_t next = Min(end, at / SECTOR * SECTOR + SECTOR);
+		uint64_t next = Min(end, at / SECTOR_BYTES * SECTOR_BYTES + SECTOR_BYTES);
 
 		if (memcmp(file.data + at, zeros, next - at) == 0)
 			return true;
@@ -225,7 +219,7 @@ etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
 		uint64_t begin = at + sizeof(head);
 		uint64_t length;
 		uint64_t padding;
-		bool is_whole;
+		bool is_complete;
 		Status status = RUSD_DAMAGED;
 
 		memcpy(&head, file.data + at, sizeof(head));
@@ -233,13 +227,14 @@ etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
 			return RUSD_OK;
 		length = head & (UINT64_MAX >> 8);
 		padding = head >> 63 != 0 ? head >> 56 & 7 : 0;
-		is_whole = length + padding <= file.length - begin;
+		is_complete = length + padding <= file.length - begin;
 		log->message[0] = '\0';
-		if (is_whole)
-			status = etcdlog_take_frame(log, (Bytes){file.data + begin, length});
+		if (is_complete)
+			status = read_frame(log, (Bytes){file.data + begin, length});
 		if (status != RUSD_OK && log->message[0] != '\0')
 			return status;
-		if (status != RUSD_OK && is_last && (!is_whole || is_cut_off(file, begin, begin + length)))
+		if (status != RUSD_OK && is_last &&
+			(!is_complete || is_torn_write(file, begin, begin + length)))
 			return RUSD_OK;
 		if (status != RUSD_OK)
 			return etcdlog_fail(log, status, "the record after entry %" PRIu64 " is corrupt",
@@ -253,7 +248,7 @@ etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
 
 /* The name is SEQUENCE-INDEX.wal, both with 16 hex digits. */
 static bool
-first_index(const char *name, uint64_t *index)
+parse_segment_name(const char *name, uint64_t *index)
 {
 	uint64_t sequence;
 	int end = 0;
@@ -263,23 +258,24 @@ first_index(const char *name, uint64_t *index)
 }
 
 static int
-is_of_log(const struct dirent *entry)
+is_segment(const struct dirent *entry)
 {
-	return first_index(entry->d_name, &(uint64_t){0}) && strcmp(entry->d_name, ETCDLOG_FENCE) != 0;
+	return parse_segment_name(entry->d_name, &(uint64_t){0}) &&
+		   strcmp(entry->d_name, ETCDLOG_FENCE) != 0;
 }
 
-/* Maps a log file into memory.  An empty file counts as an error, because etcd never leaves one. */
+/* An empty file is an error, because etcd never leaves one. */
 static Status
-etcdlog_map_file(EtcdLog *log, const char *path, Bytes *bytes)
+map_segment(EtcdLog *log, const char *path, Bytes *bytes)
 {
 	EtcdLogFile *file = malloc(sizeof(*file));
 	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	struct stat about = {.st_size = 0};
+	struct stat st = {.st_size = 0};
 	void *mapping = MAP_FAILED;
 
-	if (file != NULL && fd >= 0 && fstat(fd, &about) == 0)
-		mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, fd, 0);
+	if (file != NULL && fd >= 0 && fstat(fd, &st) == 0)
+		mapping = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	if (mapping == MAP_FAILED)
 		(void) etcdlog_fail(log, RUSD_IO, "could not read %s: %s", path, strerror(errno));
 	if (fd >= 0)
@@ -289,35 +285,36 @@ etcdlog_map_file(EtcdLog *log, const char *path, Bytes *bytes)
 		free(file);
 		return RUSD_IO;
 	}
-	*bytes = (Bytes){mapping, (size_t) about.st_size};
+	*bytes = (Bytes){mapping, (size_t) st.st_size};
 	*file = (EtcdLogFile){.next = log->files, .bytes = *bytes};
 	log->files = file;
 	return RUSD_OK;
 }
 
-/* Reads the files of the log, but only those that may hold entries after log->applied. */
+/* Reads only the files that may hold entries after log->applied. */
 static Status
-read_files(EtcdLog *log, const char *folder, struct dirent **names, int count)
+read_files(EtcdLog *log, const char *wal_dir, struct dirent **names, int count)
 {
 	int first = count - 1;
 	uint64_t index = 0;
 	Status status = RUSD_OK;
 
-	while (first >= 0 && first_index(names[first]->d_name, &index) && index > log->applied + 1)
+	while (first >= 0 && parse_segment_name(names[first]->d_name, &index) &&
+		   index > log->applied + 1)
 		first--;
 	if (count <= 0)
-		return etcdlog_fail(log, RUSD_IO, "%s: no etcd WAL files found", folder);
+		return etcdlog_fail(log, RUSD_IO, "%s: no etcd WAL files found", wal_dir);
 	if (first < 0)
 		return etcdlog_fail(log, RUSD_DAMAGED,
 							"%s: the WAL does not reach back to the database's entry %" PRIu64,
-							folder, log->applied);
+							wal_dir, log->applied);
 	for (int i = first; i < count && status == RUSD_OK; i++)
 	{
 		char path[PATH_MAX];
 		Bytes bytes;
 
-		(void) snprintf(path, sizeof(path), "%s/%s", folder, names[i]->d_name);
-		status = etcdlog_map_file(log, path, &bytes);
+		(void) snprintf(path, sizeof(path), "%s/%s", wal_dir, names[i]->d_name);
+		status = map_segment(log, path, &bytes);
 		if (status != RUSD_OK)
 			break;
 		status = etcdlog_take(log, bytes, i == count - 1);
@@ -334,16 +331,16 @@ etcdlog_begin(EtcdLog *log, uint64_t applied)
 }
 
 Status
-etcdlog_open(EtcdLog *log, const char *folder, uint64_t applied)
+etcdlog_open(EtcdLog *log, const char *wal_dir, uint64_t applied)
 {
 	struct dirent **names = NULL;
 	int count;
 	Status status;
 
 	etcdlog_begin(log, applied);
-	count = scandir(folder, &names, is_of_log, alphasort);
-	status = count < 0 ? etcdlog_fail(log, RUSD_IO, "%s: %s", folder, strerror(errno))
-					   : read_files(log, folder, names, count);
+	count = scandir(wal_dir, &names, is_segment, alphasort);
+	status = count < 0 ? etcdlog_fail(log, RUSD_IO, "%s: %s", wal_dir, strerror(errno))
+					   : read_files(log, wal_dir, names, count);
 	for (int i = 0; i < count; i++)
 		free(names[i]);
 	free(names);

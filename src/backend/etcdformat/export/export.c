@@ -1,12 +1,11 @@
 /*
  * export.c
- *	  Supplies the pairs of all buckets, one after the other: first to measure them, then to write
- *	  them into the file.
+ *	  Supplies the pairs of all buckets in two passes: one to measure them, one to write them.
  *
- * Nearly all pairs are versions of keys.  In the file they stand in the order of their revisions.
- * Reading them in that order is slow, because neighbours lie far apart in the tree by key.  Their
- * total length does not depend on the order, so they are measured in the order of that tree.  All
- * other pairs are measured in the order in which they are written.
+ * Nearly all pairs are key versions, which the file stores in revision order.  Reading them in that
+ * order is slow, because neighbours are far apart in the key index.  Their total length does not
+ * depend on the order, so they are measured in key order.  All other pairs are measured in file
+ * order.
  *
  * Runs in backends.
  *
@@ -41,19 +40,16 @@ typedef struct ExportList
 {
 	ExportPair *pairs; /* in ascending order of their keys */
 	uint32_t count;
-	uint32_t room;
+	uint32_t capacity;
 } ExportList;
 
 /* ---- leases, users and roles as the messages that etcd stores -------------------------------- */
 
-/*
- * These functions encode the lease, the user or the role at which the walk stands.  Key and value
- * lie in the arena.
- */
+/* These functions encode the current record of the walk.  Key and value are in the arena. */
 
 /* Encodes a message into the arena. */
 static Status
-export_message(const ProtobufCMessage *message, Arena *arena, Bytes *result)
+encode_message(const ProtobufCMessage *message, Arena *arena, Bytes *result)
 {
 	size_t length = protobuf_c_message_get_packed_size(message);
 	uint8_t *buffer = arena_alloc(arena, length);
@@ -65,13 +61,13 @@ export_message(const ProtobufCMessage *message, Arena *arena, Bytes *result)
 }
 
 static ProtobufCBinaryData
-export_records_binary(Bytes bytes)
+to_protobuf_bytes(Bytes bytes)
 {
 	return (ProtobufCBinaryData){.len = bytes.length, .data = (uint8_t *) (uintptr_t) bytes.data};
 }
 
 static Status
-export_lease(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+encode_lease(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 {
 	Leasepb__Lease message = LEASEPB__LEASE__INIT;
 	uint8_t *key = arena_alloc(arena, SCHEMA_NUMBER_BYTES);
@@ -91,7 +87,7 @@ export_lease(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 	message.attached_at = lease.attached_at;
 	message.attached_by = lease.attached_by;
 	message.others_at = lease.others_at;
-	return export_message(&message.base, arena, &pair->value);
+	return encode_message(&message.base, arena, &pair->value);
 }
 
 /* protobuf needs a NUL at the end of each name, which the stored names do not have. */
@@ -114,7 +110,7 @@ names_of_roles(const AuthUser *user, Arena *arena, char ***names)
 }
 
 static Status
-export_user(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+encode_user(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 {
 	Authpb__User message = AUTHPB__USER__INIT;
 	Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
@@ -125,16 +121,16 @@ export_user(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 		status = names_of_roles(&user, arena, &message.roles);
 	if (status != RUSD_OK)
 		return status;
-	message.name = export_records_binary(pair->key);
-	message.password = export_records_binary(user.hash);
+	message.name = to_protobuf_bytes(pair->key);
+	message.password = to_protobuf_bytes(user.hash);
 	message.n_roles = user.role_count;
 	message.options = &options;
 	options.no_password = user.no_password;
-	return export_message(&message.base, arena, &pair->value);
+	return encode_message(&message.base, arena, &pair->value);
 }
 
 static Status
-export_role(const RecordWalk *walk, Arena *arena, ExportPair *pair)
+encode_role(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 {
 	Authpb__Role message = AUTHPB__ROLE__INIT;
 	Authpb__Permission *permissions;
@@ -151,47 +147,47 @@ export_role(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 	{
 		authpb__permission__init(&permissions[i]);
 		permissions[i].permtype = (Authpb__Permission__Type) role.permissions[i].type;
-		permissions[i].key = export_records_binary(role.permissions[i].key);
-		permissions[i].range_end = export_records_binary(role.permissions[i].range_end);
+		permissions[i].key = to_protobuf_bytes(role.permissions[i].key);
+		permissions[i].range_end = to_protobuf_bytes(role.permissions[i].range_end);
 		message.keypermission[i] = &permissions[i];
 	}
-	message.name = export_records_binary(pair->key);
+	message.name = to_protobuf_bytes(pair->key);
 	message.n_keypermission = role.permission_count;
-	return export_message(&message.base, arena, &pair->value);
+	return encode_message(&message.base, arena, &pair->value);
 }
 
 /* ---- buckets that have only a few pairs ------------------------------------------------------ */
 
-typedef struct Lists
+typedef struct ListBuilder
 {
 	const Snapshot *snapshot;
 	Arena *arena;
 	ExportList *lists; /* one for each bucket */
-} Lists;
+} ListBuilder;
 
 static Bytes
-export_lists_text(const char *string)
+string_bytes(const char *string)
 {
 	return (Bytes){(const uint8_t *) string, strlen(string)};
 }
 
 /* Adds a pair.  Key and value are not copied. */
 static Status
-export_lists_add(const Lists *lists, SchemaBucket bucket, Bytes key, Bytes value)
+add_pair(const ListBuilder *lists, SchemaBucket bucket, Bytes key, Bytes value)
 {
 	ExportList *list = &lists->lists[bucket];
 
-	if (list->count == list->room)
+	if (list->count == list->capacity)
 	{
-		uint32_t room = Max(2 * list->room, 16);
-		ExportPair *pairs = arena_alloc(lists->arena, room * sizeof(*pairs));
+		uint32_t capacity = Max(2 * list->capacity, 16);
+		ExportPair *pairs = arena_alloc(lists->arena, capacity * sizeof(*pairs));
 
 		if (pairs == NULL)
 			return RUSD_MEMORY_EXCEEDED;
 		if (list->count > 0)
 			memcpy(pairs, list->pairs, list->count * sizeof(*pairs));
 		list->pairs = pairs;
-		list->room = room;
+		list->capacity = capacity;
 	}
 	list->pairs[list->count++] = (ExportPair){key, value};
 	return RUSD_OK;
@@ -199,18 +195,18 @@ export_lists_add(const Lists *lists, SchemaBucket bucket, Bytes key, Bytes value
 
 /* Adds a pair with a copy of the value. */
 static Status
-add_copy(const Lists *lists, SchemaBucket bucket, const char *key, Bytes value)
+add_copy(const ListBuilder *lists, SchemaBucket bucket, const char *key, Bytes value)
 {
 	uint8_t *copy = arena_alloc(lists->arena, value.length);
 
 	if (copy == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	memcpy(copy, value.data, value.length);
-	return export_lists_add(lists, bucket, export_lists_text(key), (Bytes){copy, value.length});
+	return add_pair(lists, bucket, string_bytes(key), (Bytes){copy, value.length});
 }
 
 static Status
-export_add_number(const Lists *lists, SchemaBucket bucket, const char *key, uint64_t number)
+add_number(const ListBuilder *lists, SchemaBucket bucket, const char *key, uint64_t number)
 {
 	uint8_t value[SCHEMA_NUMBER_BYTES];
 
@@ -219,7 +215,7 @@ export_add_number(const Lists *lists, SchemaBucket bucket, const char *key, uint
 }
 
 static Status
-add_revision(const Lists *lists, const char *key, int64_t revision)
+add_revision(const ListBuilder *lists, const char *key, int64_t revision)
 {
 	uint8_t value[SCHEMA_REVISION_MAX];
 	size_t length;
@@ -234,7 +230,7 @@ add_revision(const Lists *lists, const char *key, int64_t revision)
 
 /* Makes the key of a member: its id in hex. */
 static Status
-id_key(const Lists *lists, uint64_t id, Bytes *key)
+id_key(const ListBuilder *lists, uint64_t id, Bytes *key)
 {
 	char *digits = arena_alloc(lists->arena, 17);
 
@@ -262,7 +258,7 @@ compose_member(JsonCompose *json, const StoreMember *member)
 }
 
 static Status
-export_add_member(const Lists *lists, const StoreMember *member)
+add_member(const ListBuilder *lists, const StoreMember *member)
 {
 	JsonCompose json = {0};
 	Bytes key;
@@ -274,8 +270,8 @@ export_add_member(const Lists *lists, const StoreMember *member)
 	if (status != RUSD_OK || json.buffer == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	compose_member(&json, member);
-	return export_lists_add(lists, SCHEMA_MEMBERS, key,
-							(Bytes){(const uint8_t *) json.buffer, json.length});
+	return add_pair(lists, SCHEMA_MEMBERS, key,
+					(Bytes){(const uint8_t *) json.buffer, json.length});
 }
 
 /* Adds a list with the ids of all voters, or of all learners, as numbers. */
@@ -319,7 +315,7 @@ compose_configuration(JsonCompose *json, const Snapshot *snapshot)
 }
 
 static Status
-add_configuration(const Lists *lists)
+add_configuration(const ListBuilder *lists)
 {
 	JsonCompose json = {0};
 	Status status = compose_configuration(&json, lists->snapshot);
@@ -331,14 +327,13 @@ add_configuration(const Lists *lists)
 	if (json.buffer == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	status = compose_configuration(&json, lists->snapshot);
-	return status == RUSD_OK
-			   ? export_lists_add(lists, SCHEMA_META, export_lists_text(SCHEMA_META_CONF_STATE),
-								  (Bytes){(const uint8_t *) json.buffer, json.length})
-			   : status;
+	return status == RUSD_OK ? add_pair(lists, SCHEMA_META, string_bytes(SCHEMA_META_CONF_STATE),
+										(Bytes){(const uint8_t *) json.buffer, json.length})
+							 : status;
 }
 
 static Status
-list_members(const Lists *lists)
+list_members(const ListBuilder *lists)
 {
 	StoreMember member;
 	uint64_t id = 0;
@@ -348,7 +343,7 @@ list_members(const Lists *lists)
 	while ((status = store_next_member(lists->snapshot, id, &member)) == RUSD_OK)
 	{
 		id = member.id;
-		status = member.is_witness ? RUSD_OK : export_add_member(lists, &member);
+		status = member.is_witness ? RUSD_OK : add_member(lists, &member);
 		store_member_free(&member);
 		if (status != RUSD_OK)
 			return status;
@@ -359,8 +354,7 @@ list_members(const Lists *lists)
 	{
 		status = id_key(lists, id, &key);
 		if (status == RUSD_OK)
-			status = export_lists_add(lists, SCHEMA_MEMBERS_REMOVED, key,
-									  export_lists_text(SCHEMA_REMOVED));
+			status = add_pair(lists, SCHEMA_MEMBERS_REMOVED, key, string_bytes(SCHEMA_REMOVED));
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -370,7 +364,7 @@ list_members(const Lists *lists)
 /* ---- the other buckets ---- */
 
 static Status
-export_list_alarms(const Lists *lists)
+list_alarms(const ListBuilder *lists)
 {
 	AlarmMember *alarms;
 	EntryFull *full;
@@ -396,18 +390,18 @@ export_list_alarms(const Lists *lists)
 		full[i] = (EntryFull){.member_id = alarms[i].member_id,
 							  .since = alarms[i].full_since,
 							  .state = alarms[i].full};
-		/* etcd ignores the value.  A restore needs it to judge the later entries of an archive. */
+		/* etcd ignores the value.  A restore needs it to replay the later entries of an archive. */
 		if (alarms[i].full != FULL_BY_CLIENT)
 			value = (Bytes){(const uint8_t *) &full[i], sizeof(full[i])};
-		status = export_message(&message.base, lists->arena, &key);
+		status = encode_message(&message.base, lists->arena, &key);
 		if (status == RUSD_OK)
-			status = export_lists_add(lists, SCHEMA_ALARM, key, value);
+			status = add_pair(lists, SCHEMA_ALARM, key, value);
 	}
 	return status;
 }
 
 static Status
-list_authentication(const Lists *lists)
+list_authentication(const ListBuilder *lists)
 {
 	AuthState state;
 	uint8_t enabled;
@@ -417,45 +411,41 @@ list_authentication(const Lists *lists)
 		return status;
 	enabled = state.enabled;
 	status = add_copy(lists, SCHEMA_AUTH, SCHEMA_AUTH_ENABLED, (Bytes){&enabled, 1});
-	return status == RUSD_OK
-			   ? export_add_number(lists, SCHEMA_AUTH, SCHEMA_AUTH_REVISION, state.revision)
-			   : status;
+	return status == RUSD_OK ? add_number(lists, SCHEMA_AUTH, SCHEMA_AUTH_REVISION, state.revision)
+							 : status;
 }
 
 /*
- * etcd refuses a file if the version in it is newer than etcd's own version.  If the version in the
- * file is older, etcd accepts the file and updates this version.  Exported files have nothing that
- * etcd 3.6 does not know, so they name version 3.6.
+ * etcd refuses a file with a newer version than its own, and upgrades an older one.  Exported files
+ * need nothing newer than 3.6.
  */
 static Status
-list_versions(const Lists *lists)
+list_versions(const ListBuilder *lists)
 {
 	static const char version[] = "3.6.0";
-	Status status =
-		add_copy(lists, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, export_lists_text(version));
+	Status status = add_copy(lists, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, string_bytes(version));
 
 	return status == RUSD_OK
-			   ? add_copy(lists, SCHEMA_META, SCHEMA_META_STORAGE, export_lists_text(version))
+			   ? add_copy(lists, SCHEMA_META, SCHEMA_META_STORAGE, string_bytes(version))
 			   : status;
 }
 
 /*
- * A compaction may still be removing old versions.  So the file has two revisions: that of the
- * compaction, and the one up to which everything is removed.  A server that uses the file finishes
- * the compaction.
+ * A compaction may be in progress, so the file has both its scheduled and its finished revision.
+ * The server that opens the file completes it.
  */
 static Status
-list_positions(const Lists *lists)
+list_positions(const ListBuilder *lists)
 {
 	const RootState *root = &lists->snapshot->root;
-	Status status = export_add_number(lists, SCHEMA_META, SCHEMA_META_INDEX, root->applied_index);
+	Status status = add_number(lists, SCHEMA_META, SCHEMA_META_INDEX, root->applied_index);
 
 	if (status == RUSD_OK)
-		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_TERM,
-								   term_untagged(root->applied_term));
+		status =
+			add_number(lists, SCHEMA_META, SCHEMA_META_TERM, term_untagged(root->applied_term));
 	if (status == RUSD_OK)
-		status = export_add_number(lists, SCHEMA_META, SCHEMA_META_CLUSTER,
-								   lists->snapshot->access->shm->recovered->cluster_id);
+		status = add_number(lists, SCHEMA_META, SCHEMA_META_CLUSTER,
+							lists->snapshot->access->shm->recovered->cluster_id);
 	if (status == RUSD_OK)
 		status = add_revision(lists, SCHEMA_META_SCHEDULED, root->compacted);
 	return status == RUSD_OK ? add_revision(lists, SCHEMA_META_FINISHED, root->compaction_done)
@@ -463,7 +453,7 @@ list_positions(const Lists *lists)
 }
 
 static Status
-export_add_budget(const Lists *lists, const BudgetState *budget)
+add_budget(const ListBuilder *lists, const BudgetState *budget)
 {
 	const size_t head = sizeof(SCHEMA_META_BUDGET);
 	EntryBudget entry = {.of = budget->of, .name_length = budget->length};
@@ -478,12 +468,12 @@ export_add_budget(const Lists *lists, const BudgetState *budget)
 	memcpy(entry.limits, budget->limits, sizeof(entry.limits));
 	memcpy(value, &entry, sizeof(entry));
 	memcpy(value + sizeof(entry), budget->name, budget->length);
-	return export_lists_add(lists, SCHEMA_META, (Bytes){key, head + budget->length},
-							(Bytes){value, sizeof(entry) + budget->length});
+	return add_pair(lists, SCHEMA_META, (Bytes){key, head + budget->length},
+					(Bytes){value, sizeof(entry) + budget->length});
 }
 
 static Status
-list_budgets(const Lists *lists)
+list_budgets(const ListBuilder *lists)
 {
 	BudgetState budget;
 	RecordWalk walk;
@@ -496,7 +486,7 @@ list_budgets(const Lists *lists)
 		{
 			status = budget_read(&walk, of, &budget);
 			if (status == RUSD_OK)
-				status = export_add_budget(lists, &budget);
+				status = add_budget(lists, &budget);
 			if (status == RUSD_OK)
 				status = system_next(&walk);
 		}
@@ -512,18 +502,18 @@ compare_pairs(const void *a, const void *b)
 	return compare_bytes(((const ExportPair *) a)->key, ((const ExportPair *) b)->key);
 }
 
-/* Makes the small buckets in the arena.  export.c reads the large ones pair by pair. */
+/* Builds the small buckets in the arena.  The large ones are streamed pair by pair. */
 static Status
-export_lists(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
+build_small_buckets(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
 {
-	static Status (*const makers[])(const Lists *lists) = {list_members,        export_list_alarms,
-														   list_authentication, list_versions,
-														   list_positions,      list_budgets};
-	Lists all = {.snapshot = snapshot, .arena = arena, .lists = lists};
+	static Status (*const builders[])(const ListBuilder *lists) = {
+		list_members,  list_alarms,    list_authentication,
+		list_versions, list_positions, list_budgets};
+	ListBuilder all = {.snapshot = snapshot, .arena = arena, .lists = lists};
 	Status status = RUSD_OK;
 
-	for (size_t i = 0; i < lengthof(makers) && status == RUSD_OK; i++)
-		status = makers[i](&all);
+	for (size_t i = 0; i < lengthof(builders) && status == RUSD_OK; i++)
+		status = builders[i](&all);
 	for (uint32_t bucket = 0; bucket < SCHEMA_BUCKETS; bucket++)
 		if (lists[bucket].count > 0)
 			qsort(lists[bucket].pairs, lists[bucket].count, sizeof(ExportPair), compare_pairs);
@@ -532,9 +522,7 @@ export_lists(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUC
 
 /* ---- all pairs -------------------------------------------------------------------------------- */
 
-/*
- * The number of pairs that are measured in one slice.  A slice takes some tenths of a millisecond.
- */
+/* A slice takes a few tenths of a millisecond. */
 #define PAIRS_PER_SLICE 2000
 
 struct Export
@@ -542,23 +530,20 @@ struct Export
 	BoltSource source;
 	const Snapshot *snapshot;
 	Arena *arena;
-	Arena pair_arena; /* holds the last pair, if it had to be made */
+	Arena pair_arena; /* holds the last encoded pair */
 	ExportList lists[SCHEMA_BUCKETS];
 	BoltSize sizes[SCHEMA_BUCKETS];
 	HistoryReader *history;
 	HistorySize history_size;
 	BoltWriter *writer;
-	/* The next fields say which pair the source returns next. */
+	/* The position of the source. */
 	uint32_t bucket;
 	bool begun; /* the first pair of the bucket was returned */
 	uint32_t position;
 	int64_t newest;      /* revision of the last version that was returned */
-	bool tells_revision; /* the record without content was returned (see next_key()) */
+	bool emitted_marker; /* the empty record of next_key() was returned */
 	RecordWalk records;
-	/*
-	 * The value of the pair that was returned most recently.  Either `value` has all of it, or
-	 * `record` reads it from the store in pieces.
-	 */
+	/* The value of the last pair: either complete in `value`, or streamed by `record`. */
 	Bytes value;
 	HistoryRecord record;
 	uint8_t revision[SCHEMA_REVISION_MAX];
@@ -580,7 +565,7 @@ next_listed(Export *export, BoltPair *pair)
 }
 
 static Status
-export_next_version(Export *export, BoltPair *pair)
+next_version(Export *export, BoltPair *pair)
 {
 	const HistoryRecord *record = &export->record;
 	SchemaRevision revision;
@@ -598,7 +583,7 @@ export_next_version(Export *export, BoltPair *pair)
 
 /* Is a compaction still removing versions? */
 static bool
-is_removing(const Export *export)
+is_compacting(const Export *export)
 {
 	const RootState *root = &export->snapshot->root;
 
@@ -606,20 +591,20 @@ is_removing(const Export *export)
 }
 
 /*
- * etcd takes its revision only from records and finished compactions.  After a restore with
- * --bump-revision an unfinished compaction may have the highest revision.  So the export ends with
- * a record that has this revision and no content.  etcdutl writes such a record too.
+ * etcd derives its revision only from records and finished compactions.  After a restore with
+ * --bump-revision, an unfinished compaction may have the highest revision.  So the export ends with
+ * an empty record at that revision, as etcdutl's does.
  */
 static Status
 next_key(Export *export, BoltPair *pair)
 {
-	Status status = export->tells_revision ? RUSD_END : export_next_version(export, pair);
+	Status status = export->emitted_marker ? RUSD_END : next_version(export, pair);
 	SchemaRevision revision = {.main = (uint64_t) export->snapshot->root.compacted};
 
-	if (status != RUSD_END || export->tells_revision || !is_removing(export) ||
+	if (status != RUSD_END || export->emitted_marker || !is_compacting(export) ||
 		export->newest >= export->snapshot->root.compacted)
 		return status;
-	export->tells_revision = true;
+	export->emitted_marker = true;
 	*pair = (BoltPair){.key = {export->revision, schema_put_revision(export->revision, &revision)}};
 	return RUSD_OK;
 }
@@ -631,27 +616,27 @@ typedef struct Table
 } Table;
 
 static const Table tables[SCHEMA_BUCKETS] = {
-	[SCHEMA_AUTH_ROLES] = {.first = auth_first_role, .read = export_role},
-	[SCHEMA_AUTH_USERS] = {.first = auth_first_user, .read = export_user},
-	[SCHEMA_LEASE] = {.first = lease_first_record, .read = export_lease},
+	[SCHEMA_AUTH_ROLES] = {.first = auth_first_role, .read = encode_role},
+	[SCHEMA_AUTH_USERS] = {.first = auth_first_user, .read = encode_user},
+	[SCHEMA_LEASE] = {.first = lease_first_record, .read = encode_lease},
 };
 
 static Status
-export_next_record(Export *export, BoltPair *pair)
+next_record(Export *export, BoltPair *pair)
 {
 	const Table *table = &tables[export->bucket];
-	ExportPair made;
+	ExportPair encoded;
 	Status status = export->begun ? system_next(&export->records)
 								  : table->first(&export->records, export->snapshot);
 
 	if (status != RUSD_OK)
 		return status;
 	arena_reset(&export->pair_arena);
-	status = table->read(&export->records, &export->pair_arena, &made);
+	status = table->read(&export->records, &export->pair_arena, &encoded);
 	if (status != RUSD_OK)
 		return status;
-	export->value = made.value;
-	*pair = (BoltPair){made.key, made.value.length};
+	export->value = encoded.value;
+	*pair = (BoltPair){encoded.key, encoded.value.length};
 	return RUSD_OK;
 }
 
@@ -672,7 +657,7 @@ source_next(BoltSource *source, BoltPair *pair)
 	if (export->bucket == SCHEMA_KEY)
 		status = next_key(export, pair);
 	else if (tables[export->bucket].first != NULL)
-		status = export_next_record(export, pair);
+		status = next_record(export, pair);
 	else
 		status = next_listed(export, pair);
 	export->begun = true;
@@ -686,7 +671,7 @@ source_read(BoltSource *source, uint8_t *buffer, size_t length)
 {
 	Export *export = (Export *) source;
 
-	if (export->bucket == SCHEMA_KEY && !export->tells_revision)
+	if (export->bucket == SCHEMA_KEY && !export->emitted_marker)
 		return history_read(&export->record.encoder, export->snapshot, buffer, length);
 	(void) bytes_take(&export->value, buffer, length);
 	return RUSD_OK;
@@ -710,7 +695,7 @@ export_create(const Snapshot *snapshot, Arena *arena, Export **result)
 	if (status != RUSD_OK)
 		return status;
 	*result = export;
-	return export_lists(snapshot, arena, export->lists);
+	return build_small_buckets(snapshot, arena, export->lists);
 }
 
 static Status
@@ -722,7 +707,7 @@ measure_keys(Export *export)
 
 	if (status != RUSD_END)
 		return status;
-	records = size->records + is_removing(export);
+	records = size->records + is_compacting(export);
 	export->sizes[SCHEMA_KEY] =
 		(BoltSize){.pairs = records,
 				   .key_bytes = records * (SCHEMA_REVISION_MAX - 1) + size->deletions,

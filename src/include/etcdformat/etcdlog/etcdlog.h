@@ -1,9 +1,9 @@
 /*
  * etcdlog.h
- *	  Reads the log of a stopped etcd member: the entries that its database does not contain yet.
+ *	  Reads the WAL of a stopped etcd member: the entries that its database does not contain yet.
  *
- * The data of the entries stay in the log files, which are mapped until etcdlog_close().  No file
- * is changed.
+ * Entry data points into the WAL files, which stay mapped until etcdlog_close().  No file is
+ * changed.
  *
  * src/include/etcdformat/etcdlog/etcdlog.h
  */
@@ -21,7 +21,7 @@ typedef enum EtcdEntryKind
 {
 	ETCD_ENTRY_NORMAL,
 	ETCD_ENTRY_MEMBER,
-	ETCD_ENTRY_MEMBERS /* several changes of members at one time, which no version of etcd writes */
+	ETCD_ENTRY_MEMBERS /* joint configuration changes, which no version of etcd writes */
 } EtcdEntryKind;
 
 /* raftpb.ConfChangeType */
@@ -47,32 +47,32 @@ typedef struct EtcdLog
 	uint64_t applied;
 	EtcdEntry *entries; /* with ascending indexes, without a gap */
 	size_t count;
-	/* Index of the last entry in the log, even if entries[] leaves it out.  0: there is none. */
+	/* The last index in the WAL, even if entries[] omits it, or 0. */
 	uint64_t last;
-	uint64_t committed; /* the commit index in the log's last hard state */
+	uint64_t committed; /* the commit index in the last hard state */
 	uint64_t term;      /* the term in that hard state */
-	/* The index of the newest snapshot that the log mentions, whichever member has made it. */
+	/* The index of the newest Raft snapshot that the WAL mentions, from any member. */
 	uint64_t state;
 	uint64_t cluster_id;
 	uint64_t member_id;
-	char message[200]; /* why the log cannot be read */
-	/* Only etcdlog.c uses the remaining fields. */
-	size_t room;
+	char message[200]; /* why the WAL cannot be read */
+	/* Private to etcdlog.c. */
+	size_t capacity;
 	uint32_t crc;
 	bool has_crc;
 	struct EtcdLogFile *files;
 } EtcdLog;
 
 /*
- * If this fails, log->message says why, and the caller need not call etcdlog_close().  If a crash
- * has cut off the last record, that is not an error.  The log then ends before that record.
+ * On failure, sets log->message, and etcdlog_close() is not needed.  A torn last record is not an
+ * error: the WAL ends before it.
  */
-extern Status etcdlog_open(EtcdLog *log, const char *folder, uint64_t applied);
+extern Status etcdlog_open(EtcdLog *log, const char *wal_dir, uint64_t applied);
 extern void etcdlog_close(EtcdLog *log);
 
 /*
- * For files that are in memory: call etcdlog_begin() once, then etcdlog_take() for each file in
- * order.  A record that a crash has cut off is accepted only in the last file.
+ * For files in memory: call etcdlog_begin() once, then etcdlog_take() for each file in order.  Only
+ * the last file may end with a torn record.
  */
 extern void etcdlog_begin(EtcdLog *log, uint64_t applied);
 extern Status etcdlog_take(EtcdLog *log, Bytes file, bool is_last);

@@ -1,9 +1,9 @@
 /*
  * export.h
- *	  Makes a database file from a snapshot.  etcd and its tools accept this file as one of their own.
+ *	  Streams a snapshot as a database file that etcd and its tools accept.
  *
- * Memory does not grow with the state, except for members and alarms.  Nothing is written to a
- * disk: the caller takes the bytes of the file at its own speed.
+ * Memory use is independent of the data, except for members and alarms.  Nothing is written to
+ * disk: the caller pulls the bytes at its own pace.
  *
  * src/include/etcdformat/export/export.h
  */
@@ -17,14 +17,11 @@ typedef struct Export Export;
 
 /* The snapshot must stay pinned until export_end().  All memory counts against arena->budget. */
 extern Status export_create(const Snapshot *snapshot, Arena *arena, Export **result);
-/*
- * Measures a part of the export.  Returns RUSD_AGAIN if *length is not known yet.  The caller must
- * then call this again.
- */
+/* Does one slice of the measuring pass.  Call it again while it returns RUSD_AGAIN. */
 extern Status export_measure(Export *export, uint64_t *length);
 /*
- * Call it after export_measure().  Gets between one and `max` bytes.  Returns RUSD_END if there are
- * no more, and RUSD_AGAIN if the next ones take longer to find: then call it again in a later turn.
+ * After export_measure(): gets 1 to `max` bytes.  Returns RUSD_END after the last one, and
+ * RUSD_AGAIN to yield: then call it again in a later event loop iteration.
  */
 extern Status export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got);
 /* Call it before the arena is destroyed, even if the export is not finished. */

@@ -150,6 +150,7 @@ find_window_start(const PlaceVisit *visit)
 	uint64_t intervals = 0, rest_ns = 0;
 	bool has_paused = false;
 
+	Assert(interval_ns != 0 && visit->place->keep != 0);
 	for (uint32_t i = visit->count; i > 0; i--)
 	{
 		const ArchivedFile *file = &visit->files[i - 1];

@@ -602,6 +602,7 @@ skip_to(Parts *parts, uint64_t index)
 {
 	Status status = parts->header.first_index != 0 ? finish_part(parts) : RUSD_OK;
 
+	Assert(index > parts->next_index);
 	if (status != RUSD_OK)
 		return status;
 	log_error("WAL entries are missing from this member's archive",

@@ -199,6 +199,7 @@ reap_copy(Sending *sending, uint64_t now_ns)
 	pid_t ended = waitpid(sending->pid, &wait_status, WNOHANG);
 	int status = WEXITSTATUS(wait_status);
 
+	Assert(sending->pid > 0);
 	if (ended == 0 || (ended < 0 && errno == EINTR))
 	{
 		if (now_ns < sending->limit_ns)

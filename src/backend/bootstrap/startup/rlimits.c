@@ -114,6 +114,7 @@ frames_within(const Limit *limit, const ShmLayout *layout, uint64_t fitting)
 {
 	uint64_t too_many = layout->frame_count + 1;
 
+	Assert(fitting < too_many);
 	while (too_many - fitting > 1)
 	{
 		uint64_t middle = fitting + (too_many - fitting) / 2;

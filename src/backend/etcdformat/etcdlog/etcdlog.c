@@ -198,6 +198,7 @@ is_torn_write(Bytes file, uint64_t begin, uint64_t end)
 {
 	static const uint8_t zeros[SECTOR_BYTES];
 
+	Assert(begin <= end && end <= file.length);
 	for (uint64_t at = begin; at < end;)
 	{
 		uint64_t next = Min(end, at / SECTOR_BYTES * SECTOR_BYTES + SECTOR_BYTES);

@@ -1,11 +1,11 @@
 /*
  * h2_ping.c
- *	  HTTP/2: how often a client may ping, when it is answered, and the pings to a silent client.
+ *	  HTTP/2 PING: rate limit, acknowledgements and server keepalives.
  *
- * For backends.  Go's gRPC uses pings to find out whether its window is large enough.  When it gets a DATA frame, it
- * sends one, unless the last one is still unanswered.  If those were answered at once, each answer that comes
- * alone would wake backend and client twice.  So they are answered only when so many bytes were sent that the
- * window may matter.  The client sets no time limit for them.  Its keepalives are other pings.
+ * grpc-go estimates the bandwidth-delay product (BDP) by sending a ping for each DATA frame, unless
+ * one is outstanding.  An immediate ACK that travels alone would wake the backend and the client a
+ * second time.  So these ACKs are deferred until enough data was sent for the window to matter.
+ * The client has no timeout for BDP pings, and its keepalives use a different payload.
  *
  * src/backend/network/net/h2_ping.c
  */
@@ -13,48 +13,51 @@
 
 #include "net_int.h"
 
-/* The least time between two pings while no stream is open (RPC-24). */
+/* The minimum interval between pings while no stream is open (RPC-24). */
 #define IDLE_PING_MIN_NS (7200 * NS_PER_SECOND)
 #define PING_STRIKES_MAX 2
-/* A quarter of the smallest window.  A client enlarges its window only if two thirds came during one ping. */
-#define MEASURED_BYTES 16384
-/* HTTP/2 demands an answer to each ping.  That answer takes a wake, so it has to be rarer than most clients' calls. */
-#define HELD_NS (60 * NS_PER_SECOND)
+/* 1/4 of the smallest window.  A client grows its window only if 2/3 arrive during one ping. */
+#define BDP_SAMPLE_BYTES 16384
+/*
+ * HTTP/2 requires an ACK eventually.  It costs a wakeup, so this exceeds most clients' interval
+ * between calls.
+ */
+#define ACK_DELAY_MAX_NS (60 * NS_PER_SECOND)
 
-/* The content by which Go's gRPC knows its measuring pings. */
-static const uint8_t measuring[8] = {2, 4, 16, 16, 9, 14, 7, 7};
+/* The payload that identifies grpc-go's BDP pings. */
+static const uint8_t bdp_payload[8] = {2, 4, 16, 16, 9, 14, 7, 7};
 
 static int
-answer_measuring(H2 *h2)
+ack_bdp_ping(H2 *h2)
 {
 	h2->pings.held_until_ns = 0;
 	h2->pings.unmeasured = 0;
-	return nghttp2_submit_ping(h2->ng, NGHTTP2_FLAG_ACK, measuring);
+	return nghttp2_submit_ping(h2->ng, NGHTTP2_FLAG_ACK, bdp_payload);
 }
 
-/* Only one ping is held.  If another one comes meanwhile, it is answered at once. */
+/* At most one ACK is deferred.  Further pings are acknowledged immediately. */
 static int
-answer_or_hold(NetSession *session, const uint8_t content[8])
+ack_or_defer(NetSession *session, const uint8_t payload[8])
 {
 	H2 *h2 = &session->h2;
 
-	if (memcmp(content, measuring, sizeof(measuring)) != 0 || h2->pings.held_until_ns != 0)
-		return nghttp2_submit_ping(h2->ng, NGHTTP2_FLAG_ACK, content);
-	if (h2->pings.unmeasured >= MEASURED_BYTES)
-		return answer_measuring(h2);
-	h2->pings.held_until_ns = session->now_ns + HELD_NS;
+	if (memcmp(payload, bdp_payload, sizeof(bdp_payload)) != 0 || h2->pings.held_until_ns != 0)
+		return nghttp2_submit_ping(h2->ng, NGHTTP2_FLAG_ACK, payload);
+	if (h2->pings.unmeasured >= BDP_SAMPLE_BYTES)
+		return ack_bdp_ping(h2);
+	h2->pings.held_until_ns = session->now_ns + ACK_DELAY_MAX_NS;
 	return 0;
 }
 
-/* Too many early pings end the connection (RPC-24).  The count begins again after each answer of the server. */
+/* Too many early pings close the connection (RPC-24).  Each response resets the count. */
 Status
-h2_ping_received(NetSession *session, const uint8_t content[8])
+h2_ping_received(NetSession *session, const uint8_t payload[8])
 {
 	H2 *h2 = &session->h2;
 	Pings *pings = &h2->pings;
 	uint64_t minimum = h2->open_count > 0 ? session->limits.keepalive_min_ns : IDLE_PING_MIN_NS;
 	bool is_early = pings->last_ns != 0 && session->now_ns - pings->last_ns < minimum;
-	int result = answer_or_hold(session, content);
+	int result = ack_or_defer(session, payload);
 
 	if (result == NGHTTP2_ERR_NOMEM)
 		return RUSD_NO_MEMORY;
@@ -64,7 +67,7 @@ h2_ping_received(NetSession *session, const uint8_t content[8])
 		pings->strikes++;
 	pings->are_forgiven = false;
 	pings->last_ns = session->now_ns;
-	/* nghttp2 queues no more answers for a client that has left a thousand unread. */
+	/* nghttp2 refuses to queue more than 1,000 unread ACKs. */
 	return result != 0 || pings->strikes > PING_STRIKES_MAX ? RUSD_INVALID : RUSD_OK;
 }
 
@@ -72,11 +75,11 @@ bool
 h2_ping_data_sent(H2 *h2, size_t length)
 {
 	h2->pings.unmeasured += length;
-	return likely(h2->pings.unmeasured < MEASURED_BYTES || h2->pings.held_until_ns == 0) ||
-		   answer_measuring(h2) != NGHTTP2_ERR_NOMEM;
+	return likely(h2->pings.unmeasured < BDP_SAMPLE_BYTES || h2->pings.held_until_ns == 0) ||
+		   ack_bdp_ping(h2) != NGHTTP2_ERR_NOMEM;
 }
 
-/* Pings a client that has been silent, and ends the connection if it stays so. */
+/* Pings a silent client, and closes the connection if the ping times out. */
 static uint64_t
 keep_alive(NetSession *session)
 {
@@ -111,7 +114,7 @@ h2_ping_timers(NetSession *session)
 		return next_ns;
 	if (session->now_ns < h2->pings.held_until_ns)
 		return Min(next_ns, h2->pings.held_until_ns);
-	/* A client that gets no answer for lack of memory only keeps its window as it is. */
-	(void) answer_measuring(h2);
+	/* If memory is short and the ACK is lost, the client merely keeps its window size. */
+	(void) ack_bdp_ping(h2);
 	return next_ns;
 }

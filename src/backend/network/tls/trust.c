@@ -261,17 +261,17 @@ add_subject(TlsContext *context, X509_STORE_CTX *request, const X509_NAME *name,
 bool
 trust_prepare(TlsContext *context, X509_STORE_CTX *request)
 {
-	const STACK_OF(X509) *shown = X509_STORE_CTX_get0_untrusted(request);
+	const STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(request);
 	bool ok = true;
 
 	if (context->trust.data == NULL)
 		return false;
 	if (image_of(context)->ca_count <= PARSED_MAX)
 		return true;
-	/* A certificate that the other side shows may be trusted itself. */
-	for (int i = 0; ok && i < sk_X509_num(shown); i++)
-		ok = add_subject(context, request, X509_get_subject_name(sk_X509_value(shown, i)), 0) &&
-			 add_subject(context, request, X509_get_issuer_name(sk_X509_value(shown, i)), 0);
+	/* A certificate that the peer presents may itself be trusted. */
+	for (int i = 0; ok && i < sk_X509_num(presented); i++)
+		ok = add_subject(context, request, X509_get_subject_name(sk_X509_value(presented, i)), 0) &&
+			 add_subject(context, request, X509_get_issuer_name(sk_X509_value(presented, i)), 0);
 	/* The store may now have only some CAs of a subject, so trust_trim() must empty it. */
 	if (!ok)
 		context->parsed_cas += PARSED_MAX + 1;

@@ -1,7 +1,7 @@
 /*
  * compare.c
- *	  Compares the data of the members: process compare does it while this member leads, and the startup process
- *	  before a member takes part.
+ *	  The cross-member corruption check: periodic in the compare process, and initial in the startup
+ *	  process.
  *
  * src/backend/replication/compare/compare.c
  */
@@ -33,46 +33,47 @@
 #include "storage/store/store.h"
 #include "storage/wal/recovery.h"
 
-/* ==== whose data differ ==== */
+/* ==== classifying hashes ==== */
 
 static bool
-is_comparable(const MemberHashes *hashes, uint32_t which)
+is_comparable(const MemberHashes *hashes, uint32_t index)
 {
-	return hashes->members[which].compact_revision == hashes->members[0].compact_revision;
+	return hashes->members[index].compact_revision == hashes->members[0].compact_revision;
 }
 
-/* Finds the hash that more than half of all members have. */
+/* Finds the hash that a majority of all members report. */
 static bool
 find_majority(const MemberHashes *hashes, uint32_t *hash)
 {
 	for (uint32_t i = 0; i < hashes->count; i++)
 	{
-		uint32_t alike = 0;
+		uint32_t matches = 0;
 
 		for (uint32_t k = 0; k < hashes->count; k++)
-			alike += is_comparable(hashes, k) && hashes->members[k].hash == hashes->members[i].hash;
+			matches +=
+				is_comparable(hashes, k) && hashes->members[k].hash == hashes->members[i].hash;
 		*hash = hashes->members[i].hash;
-		if (is_comparable(hashes, i) && alike > hashes->member_count / 2)
+		if (is_comparable(hashes, i) && matches > hashes->member_count / 2)
 			return true;
 	}
 	return false;
 }
 
 void
-judge_hashes(const MemberHashes *hashes, Differing *differing)
+judge_hashes(const MemberHashes *hashes, Differing *mismatches)
 {
-	uint32_t right = 0;
+	uint32_t expected = 0;
 
-	*differing = (Differing){.has_majority = find_majority(hashes, &right)};
-	if (!differing->has_majority)
-		right = hashes->members[0].hash;
+	*mismatches = (Differing){.has_majority = find_majority(hashes, &expected)};
+	if (!mismatches->has_majority)
+		expected = hashes->members[0].hash;
 	for (uint32_t i = 0; i < hashes->count; i++)
 	{
 		if (!is_comparable(hashes, i))
 			continue;
-		differing->compared++;
-		if (hashes->members[i].hash != right)
-			differing->ids[differing->count++] = hashes->members[i].id;
+		mismatches->compared++;
+		if (hashes->members[i].hash != expected)
+			mismatches->ids[mismatches->count++] = hashes->members[i].id;
 	}
 }
 
@@ -92,26 +93,22 @@ judge_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted)
 /* ==== hashes ==== */
 
 /*
- * It sends GET /members/hashkv to the peer URLs of one member after the other, so that not all of
- * them are busy at once.  Runs in process compare and in the startup process.
+ * Members are queried one at a time (GET /members/hashkv), so that they are never all busy at once.
+ * Runs in the compare and startup processes.
  */
 
 #define NS_PER_MS UINT64_C(1000000)
-/*
- * While a member computes a hash, requests of its clients have priority.  So a busy member may need
- * up to SLOWER times as long for its hash as this member.
- */
-#define SLOWER 4
+/* Client requests have priority over hashing, so a busy member may take this many times as long. */
+#define PEER_SLOWDOWN_MAX 4
 
 /* ---- this member ---- */
 
 /*
- * Puts this member's HashKV at its newest revision into hashes->members[0].  Returns
- * RUSD_SNAPSHOT_ENDED if the applier needed the pages of the snapshot, so that the hash is not
- * complete.
+ * Stores the local HashKV at the latest revision in hashes->members[0].  Returns
+ * RUSD_SNAPSHOT_ENDED if the applier reclaimed the snapshot's pages before the hash was complete.
  */
 static Status
-hashes_begin(PageAccess *access, MemberHashes *hashes, int64_t *revision)
+compute_local_hash(PageAccess *access, MemberHashes *hashes, int64_t *revision)
 {
 	Snapshot snapshot;
 	Status status = snapshot_pin(access, &snapshot);
@@ -136,48 +133,48 @@ hashes_begin(PageAccess *access, MemberHashes *hashes, int64_t *revision)
 	return status;
 }
 
-/* ---- the others ---- */
+/* ---- peers ---- */
 
-typedef struct Asked
+typedef struct HashFetch
 {
 	uint64_t cluster_id;
-	MemberHash *answer; /* has the id of the member that is asked */
-} Asked;
+	MemberHash *result; /* its id is set in advance */
+} HashFetch;
 
-/* Numbers that are 0 are missing in the JSON, and json_integer_value() returns 0 for them. */
+/* The JSON omits zeros, for which json_integer_value() returns 0. */
 static Status
-take_hash(void *taker, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+parse_hash_response(void *arg, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
 {
-	Asked *asked = taker;
-	json_t *object = json_loads(answer->body, JSON_DISABLE_EOF_CHECK, &(json_error_t){0});
+	HashFetch *fetch = arg;
+	json_t *object = json_loads(response->body, JSON_DISABLE_EOF_CHECK, &(json_error_t){0});
 	const json_t *header = json_object_get(object, "header");
-	bool is_right = answer->cluster_id == asked->cluster_id &&
-					answer->member_id == asked->answer->id && json_is_object(header);
+	bool is_valid = response->cluster_id == fetch->cluster_id &&
+					response->member_id == fetch->result->id && json_is_object(header);
 
-	if (is_right)
+	if (is_valid)
 	{
-		asked->answer->hash = (uint32_t) json_integer_value(json_object_get(object, "hash"));
-		asked->answer->compact_revision =
+		fetch->result->hash = (uint32_t) json_integer_value(json_object_get(object, "hash"));
+		fetch->result->compact_revision =
 			json_integer_value(json_object_get(object, "compact_revision"));
-		asked->answer->revision = json_integer_value(json_object_get(header, "revision"));
+		fetch->result->revision = json_integer_value(json_object_get(header, "revision"));
 	}
 	else
 		snprintf(error, PEER_ASK_ERROR_SIZE, "a different member responded at its URL");
 	json_decref(object);
-	return is_right ? RUSD_OK : RUSD_IO;
+	return is_valid ? RUSD_OK : RUSD_IO;
 }
 
 static Status
-compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_t revision,
-						  uint64_t limit_ns, MemberHash *answer)
+fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revision,
+				  uint64_t limit_ns, MemberHash *result)
 {
 	char headers[96], body[48], error[PEER_ASK_ERROR_SIZE] = "member has no URL";
-	Asked who = {.cluster_id = cluster_id, .answer = answer};
-	PeerQuestion question = {.path = "/members/hashkv",
-							 .headers = headers,
-							 .body = body,
-							 .take = take_hash,
-							 .taker = &who};
+	HashFetch fetch = {.cluster_id = cluster_id, .result = result};
+	PeerQuestion request = {.path = "/members/hashkv",
+							.headers = headers,
+							.body = body,
+							.take = parse_hash_response,
+							.taker = &fetch};
 	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + limit_ns;
 	Status status = RUSD_IO;
 
@@ -187,22 +184,22 @@ compare_hashes_ask_member(const StoreMember *member, uint64_t cluster_id, int64_
 	for (uint32_t i = 0; i < member->peer_url_count && status != RUSD_OK && !stop_requested; i++)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		/* Shares the remaining time among the URLs that are still to be asked. */
+		/* Divide the remaining time among the remaining URLs. */
 		uint64_t left_ns = (end_ns - Min(now, end_ns)) / (member->peer_url_count - i);
 		ConfigUrl url;
 
 		/* The text need not be a valid URL, because MemberUpdate accepts any text. */
 		if (config_urls(member->peer_urls[i], &url, 1) == 1 && config_allows_peer_url(&url))
-			status = peer_ask(&url, tls_contexts_get(TLS_TO_PEERS), &question,
+			status = peer_ask(&url, tls_contexts_get(TLS_TO_PEERS), &request,
 							  (int) (left_ns / NS_PER_MS) + 1, error);
 	}
 	if (status != RUSD_OK && !stop_requested)
-		log_warn("skipping a member in the corruption check", LOG_ID("remote-peer-id", answer->id),
+		log_warn("skipping a member in the corruption check", LOG_ID("remote-peer-id", result->id),
 				 LOG_INTEGER("revision", revision), LOG_TEXT("reason", error));
 	return status;
 }
 
-/* Pins the state only for this call, because it must not stay pinned while the member is asked. */
+/* Pins a snapshot only briefly, because none may stay pinned during a request to a peer. */
 static Status
 next_member(PageAccess *access, uint64_t after, StoreMember *member)
 {
@@ -219,7 +216,7 @@ next_member(PageAccess *access, uint64_t after, StoreMember *member)
 
 /* Counts the members of the cluster.  This member is counted even if it is not in the store yet. */
 static Status
-hashes_count_members(PageAccess *access, uint32_t *count)
+count_data_members(PageAccess *access, uint32_t *count)
 {
 	uint64_t after = 0;
 	StoreMember member;
@@ -236,28 +233,25 @@ hashes_count_members(PageAccess *access, uint32_t *count)
 }
 
 /*
- * Adds the hashes of the other members.  Those that do not answer in time are left out.  `took_ns`
- * is the time that this member needed for its own hash.  If this was long, the other members get
- * more time too.  `took_ns` is 0 if the members only have to look up a hash that they have kept.
- * If the members cannot be counted, returns an error and asks nobody.
+ * Adds the hashes of the peers that respond in time.  The timeout grows with `local_hash_ns`, the
+ * duration of the local hash, which is 0 if peers only look up a stored hash.  Returns an error,
+ * without any request, if the members cannot be counted.
  */
 static Status
-hashes_ask(PageAccess *access, int64_t revision, uint64_t took_ns, MemberHashes *hashes)
+fetch_peer_hashes(PageAccess *access, int64_t revision, uint64_t local_hash_ns,
+				  MemberHashes *hashes)
 {
 	const NodeRecovered *own = access->shm->recovered;
-	Status status = hashes_count_members(access, &hashes->member_count);
+	Status status = count_data_members(access, &hashes->member_count);
 	uint32_t left = hashes->member_count;
 	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + config_request_limit_ns() +
-					  (uint64_t) left * SLOWER * took_ns;
+					  (uint64_t) left * PEER_SLOWDOWN_MAX * local_hash_ns;
 	StoreMember member;
 
-	/*
-	 * If the members could not be counted, nothing is compared.  If the count were too low, a
-	 * minority with the same hash would look like a majority.
-	 */
+	/* With too low a count, a minority could pass for a majority. */
 	if (status != RUSD_OK)
 		return status;
-	/* Loads the certificate files again if they have changed. */
+	/* Reload the TLS files if they have changed. */
 	(void) tls_contexts_look();
 	hashes->count = 1;
 	for (uint64_t after = 0; !stop_requested && hashes->count < CONFIG_MEMBERS_MAX &&
@@ -265,25 +259,23 @@ hashes_ask(PageAccess *access, int64_t revision, uint64_t took_ns, MemberHashes 
 		 left -= left > 1)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		MemberHash *answer = &hashes->members[hashes->count];
+		MemberHash *result = &hashes->members[hashes->count];
 
-		after = answer->id = member.id;
+		after = result->id = member.id;
 		if (member.id != own->member_id && !member.is_witness &&
-			compare_hashes_ask_member(&member, own->cluster_id, revision,
-									  (end_ns - Min(now, end_ns)) / left, answer) == RUSD_OK)
+			fetch_member_hash(&member, own->cluster_id, revision,
+							  (end_ns - Min(now, end_ns)) / left, result) == RUSD_OK)
 			hashes->count++;
 		store_member_free(&member);
 	}
 	return RUSD_OK;
 }
 
-/* ==== questions to raft ==== */
+/* ==== requests to raft ==== */
 
-/*
- * Like a backend, process compare has rings of its own to raft, and waits for the answer.
- */
+/* Like a backend, the compare process has its own rings to raft. */
 
-#define LOOK_MS 20
+#define POLL_MS 20
 
 static Status
 wait_for_reply(ProposalWriter *writer, uint64_t sequence, Reply *reply)
@@ -301,14 +293,14 @@ wait_for_reply(ProposalWriter *writer, uint64_t sequence, Reply *reply)
 			if (reply->sequence == sequence)
 				return reply->status < RUSD_STATUS_COUNT ? (Status) reply->status : RUSD_INVALID;
 		}
-		(void) latch_wait(my_latch, LOOK_MS, WAIT_EVENT_COMPARE_RAFT);
+		(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_COMPARE_RAFT);
 	}
 	return RUSD_TIMEOUT;
 }
 
-/* Waits until this member has applied all that was committed at the time of the call. */
+/* Obtains a read index and waits until it is applied. */
 static Status
-alarms_catch_up(ProposalWriter *writer)
+wait_for_read_index(ProposalWriter *writer)
 {
 	const _Atomic uint64_t *applied = &writer->shm->positions->applied_index;
 	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + config_request_limit_ns();
@@ -322,18 +314,17 @@ alarms_catch_up(ProposalWriter *writer)
 		if (stop_requested || clock_os.monotonic_ns(&clock_os) >= end_ns)
 			return RUSD_TIMEOUT;
 		latch_reset(my_latch);
-		(void) latch_wait(my_latch, LOOK_MS, WAIT_EVENT_COMPARE_RAFT);
+		(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_COMPARE_RAFT);
 	}
 	return status;
 }
 
 /*
- * Raises the alarm CORRUPT, or takes it back.  `member_id` is 0 if it is not known which member is
- * wrong.  Returns RUSD_AGAIN if that was done already, or if earlier requests to raft still wait for
- * their answers.
+ * Raises or clears the CORRUPT alarm.  `member_id` is 0 if the corrupt member is unknown.  Returns
+ * RUSD_AGAIN if the alarm is already in that state, or if earlier requests are still pending.
  */
 static Status
-alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint64_t member_id)
+propose_alarm(ProposalWriter *writer, PageAccess *access, uint32_t action, uint64_t member_id)
 {
 	const Shm *shm = access->shm;
 	EntryHeader header = {.id = {.member_id = shm->recovered->member_id,
@@ -366,36 +357,35 @@ alarms_change(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 	piece.pages_needed = needs.pages;
 	piece.sequence = header.id.sequence = proposal_begin(writer);
 	memcpy(payload, &header, sizeof(header));
-	/* The ring may be full, if raft has not taken an earlier proposal out of it yet. */
+	/* The ring may still hold an earlier proposal. */
 	if (!proposal_put(writer, &piece, payload, &offset))
 		return RUSD_TIMEOUT;
 	return wait_for_reply(writer, piece.sequence, &reply);
 }
 
-/* ==== at the start ==== */
+/* ==== the initial check ==== */
 
 /*
- * Runs in the startup process, after recovery and before any other process begins.  So a member
- * with wrong data takes no part: it gives no client a wrong answer, and sends no other member its
- * state.  There is no pager yet, so this process reads the pages itself.  It puts them into the
- * frames where other processes find them later.
+ * Runs in the startup process, after recovery and before any other process starts, so that a
+ * corrupt member serves neither clients nor snapshots.  There is no pager process yet, so this one
+ * reads pages itself, into the shared frames where later processes find them.
  */
 
 static Status
-compare_start_read_page(PageAccess *access)
+read_page_inline(PageAccess *access)
 {
 	(void) pager_step(access->arg);
 	return RUSD_OK;
 }
 
 static Status
-compare_start_compare(PageAccess *access, uint64_t *member_id)
+run_initial_check(PageAccess *access, uint64_t *member_id)
 {
 	static MemberHashes hashes;
 	uint64_t began_ns = clock_os.monotonic_ns(&clock_os);
 	uint64_t checked = 0;
 	int64_t revision;
-	Status status = hashes_count_members(access, &hashes.member_count);
+	Status status = count_data_members(access, &hashes.member_count);
 
 	if (status == RUSD_OK && hashes.member_count == 1)
 	{
@@ -403,9 +393,10 @@ compare_start_compare(PageAccess *access, uint64_t *member_id)
 		return RUSD_OK;
 	}
 	if (status == RUSD_OK)
-		status = hashes_begin(access, &hashes, &revision);
+		status = compute_local_hash(access, &hashes, &revision);
 	if (status == RUSD_OK)
-		status = hashes_ask(access, revision, clock_os.monotonic_ns(&clock_os) - began_ns, &hashes);
+		status = fetch_peer_hashes(access, revision, clock_os.monotonic_ns(&clock_os) - began_ns,
+								   &hashes);
 	if (status != RUSD_OK)
 		return status;
 	for (uint32_t i = 1; i < hashes.count; i++)
@@ -440,10 +431,8 @@ compare_start_compare(PageAccess *access, uint64_t *member_id)
 Status
 compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 {
-	PageAccess access = {.shm = shm,
-						 .area = shm->areas[PROC_PAGER],
-						 .slot = PROC_PAGER,
-						 .wait = compare_start_read_page};
+	PageAccess access = {
+		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = read_page_inline};
 	Pager *pager = NULL;
 	Status status;
 
@@ -454,7 +443,7 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 	if (status == RUSD_OK)
 	{
 		access.arg = pager;
-		status = compare_start_compare(&access, member_id);
+		status = run_initial_check(&access, member_id);
 	}
 	pager_destroy(pager);
 	return status;
@@ -463,19 +452,19 @@ compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 /* ==== the process ==== */
 
 /*
- * There are two ways, each with an interval of its own.  The first compares the newest revision
- * (--corrupt-check-time, MAINT-70).  Every member reads all of its data for that.  The second
- * compares the hashes that members have kept of their compactions (feature gate CompactHashCheck,
- * MAINT-71).  With that gate the applier keeps whole hashes only.
+ * There are two checks, each with its own interval.  One compares the latest revision
+ * (--corrupt-check-time, MAINT-70), for which every member reads all its data.  The other compares
+ * the hashes stored at compactions (feature gate CompactHashCheck, MAINT-71).  With that gate, the
+ * applier stores only complete hashes.
  *
- * An alarm stops all writes.  So a difference at the newest revision counts only if a second
- * comparison, right after the first, finds it too.  The first one may be wrong, because a
- * compaction may have come between the hashes of two members.
+ * An alarm stops all writes, and a compaction between two members' hashes can cause a false
+ * mismatch.  So a mismatch at the latest revision counts only if an immediate second check confirms
+ * it.
  */
 
 #define SLEEP_MS (3600 * 1000)
 
-/* What the log says of a member: with a majority that agrees, and without one. */
+/* Log messages for a mismatch, with and without a majority. */
 #define DIFFERS                                                                                    \
 	"a member's data differs from the majority: unless it repairs itself, " ADVICE_REPLACE
 #define DIFFERS_FROM_LEADER                                                                        \
@@ -487,15 +476,12 @@ typedef struct Compare
 	PageAccess access;
 	ProposalWriter writer;
 	MemberHashes hashes;
-	int64_t compacted;  /* the newest compaction at which all members had the same data */
-	bool keeps_damaged; /* there is a file DAMAGED_FILE */
-	/*
-	 * When raft was last asked for another state, or 0.  That state takes the place of the data file
-	 * of `generation`.
-	 */
-	uint64_t mend_asked_ns;
+	int64_t compacted;     /* the latest compaction at which all members agreed */
+	bool has_damaged_file; /* DAMAGED_FILE exists */
+	/* When a repair of the data file of `generation` was last requested, or 0. */
+	uint64_t repair_requested_ns;
 	uint64_t generation;
-	uint64_t own_due_ns; /* when this member may compare its own data next, because of an alarm */
+	uint64_t self_check_due_ns; /* earliest next self-check after an alarm */
 } Compare;
 
 static uint64_t
@@ -506,7 +492,7 @@ compare_now_ns(void)
 
 /* Logs a failure of a step that the next check repeats. */
 static bool
-compare_step_fails(const char *step, Status status)
+step_failed(const char *step, Status status)
 {
 	if (status != RUSD_OK && status != RUSD_AGAIN && !stop_requested)
 		log_warn("a step of the corruption check failed: retrying later", LOG_TEXT("step", step),
@@ -521,50 +507,49 @@ compare_is_wanted(void)
 }
 
 /*
- * Raises the alarm CORRUPT.  `member_id` is 0 if it is not known whose data are wrong.  Returns
- * RUSD_AGAIN if the alarm is raised already, or if earlier requests to raft still wait for their
- * answers.
+ * Raises the CORRUPT alarm and logs `message`.  `member_id` and RUSD_AGAIN are as for
+ * propose_alarm().
  */
 static Status
-compare_accuse(Compare *compare, uint64_t member_id, int64_t revision, const char *verdict)
+raise_corrupt_alarm(Compare *compare, uint64_t member_id, int64_t revision, const char *message)
 {
-	Status status = alarms_change(&compare->writer, &compare->access, ALARM_ACTIVATE, member_id);
+	Status status = propose_alarm(&compare->writer, &compare->access, ALARM_ACTIVATE, member_id);
 
 	if (status == RUSD_AGAIN)
 		return status;
-	log_error(verdict, LOG_ID("member-id", member_id), LOG_INTEGER("revision", revision),
+	log_error(message, LOG_ID("member-id", member_id), LOG_INTEGER("revision", revision),
 			  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)));
 	return status;
 }
 
-/* ---- the newest revision ---- */
+/* ---- the latest revision ---- */
 
 static Status
-ask_at_newest(Compare *compare, int64_t *revision)
+collect_latest_hashes(Compare *compare, int64_t *revision)
 {
 	uint64_t began_ns = compare_now_ns();
-	Status status = hashes_begin(&compare->access, &compare->hashes, revision);
+	Status status = compute_local_hash(&compare->access, &compare->hashes, revision);
 
 	if (status != RUSD_OK)
 		return status;
-	return hashes_ask(&compare->access, *revision, compare_now_ns() - began_ns, &compare->hashes);
+	return fetch_peer_hashes(&compare->access, *revision, compare_now_ns() - began_ns,
+							 &compare->hashes);
 }
 
 static Status
-compare_newest(Compare *compare, Differing *found, int64_t *revision)
+find_latest_mismatches(Compare *compare, Differing *found, int64_t *revision)
 {
 	MemberHashes *hashes = &compare->hashes;
-	Status status = ask_at_newest(compare, revision);
+	Status status = collect_latest_hashes(compare, revision);
 	RootState root;
 	uint64_t ahead;
 
 	/*
-	 * When another member answered, it may have applied more entries than this member.  So this
-	 * member first applies all committed entries.  If the other member is still ahead after that,
-	 * its data are wrong.
+	 * [compare-2] A peer may have applied more entries than this member.  It is corrupt only if it
+	 * is still ahead after this member has applied all committed entries.
 	 */
 	if (status == RUSD_OK)
-		status = alarms_catch_up(&compare->writer);
+		status = wait_for_read_index(&compare->writer);
 	if (status != RUSD_OK)
 		return status;
 	shm_root_read(compare->access.shm, &root);
@@ -579,7 +564,7 @@ compare_newest(Compare *compare, Differing *found, int64_t *revision)
 }
 
 static bool
-compare_is_among(const Differing *found, uint64_t member_id)
+has_mismatch(const Differing *found, uint64_t member_id)
 {
 	for (uint32_t i = 0; i < found->count; i++)
 		if (found->ids[i] == member_id)
@@ -588,28 +573,30 @@ compare_is_among(const Differing *found, uint64_t member_id)
 }
 
 /*
- * `last` is the result of the previous comparison, and `found` is the result of this one.  Raises
- * an alarm for at most one member, which must differ in both.  Returns true if a member differs in
- * `found` but not in `last`.  In this case the caller has to compare once more.
+ * Raises an alarm for at most one member, which must differ in both the previous check (`last`) and
+ * this one (`found`).  Returns true if a member differs only in this one, so that the caller must
+ * check again.
  */
 static bool
-judge_newest(Compare *compare, const Differing *last, const Differing *found, int64_t revision)
+alarm_if_confirmed(Compare *compare, const Differing *last, const Differing *found,
+				   int64_t revision)
 {
 	bool is_new = false;
 
 	for (uint32_t i = 0; i < found->count; i++)
 	{
-		if (!compare_is_among(last, found->ids[i]))
+		if (!has_mismatch(last, found->ids[i]))
 			is_new = true;
-		else if (compare_accuse(compare, found->ids[i], revision,
-								found->has_majority ? DIFFERS : DIFFERS_FROM_LEADER) != RUSD_AGAIN)
+		else if (raise_corrupt_alarm(compare, found->ids[i], revision,
+									 found->has_majority ? DIFFERS : DIFFERS_FROM_LEADER) !=
+				 RUSD_AGAIN)
 			break;
 	}
 	return is_new;
 }
 
 static void
-look_at_newest(Compare *compare)
+check_latest_revision(Compare *compare)
 {
 	Differing last = {0}, found;
 	int64_t revision;
@@ -617,7 +604,7 @@ look_at_newest(Compare *compare)
 
 	for (int round = 0; round < 2 && !stop_requested; round++)
 	{
-		status = compare_newest(compare, &found, &revision);
+		status = find_latest_mismatches(compare, &found, &revision);
 		if (status != RUSD_OK)
 		{
 			if (!stop_requested)
@@ -628,7 +615,7 @@ look_at_newest(Compare *compare)
 		log_info("finished peer corruption check",
 				 LOG_UNSIGNED("number-of-peers-checked", found.compared - 1),
 				 LOG_INTEGER("revision", revision), LOG_UNSIGNED("differing", found.count));
-		if (!judge_newest(compare, &last, &found, revision))
+		if (!alarm_if_confirmed(compare, &last, &found, revision))
 			return;
 		last = found;
 	}
@@ -637,8 +624,8 @@ look_at_newest(Compare *compare)
 /* ---- compactions ---- */
 
 /*
- * Returns false if no hash differs, but some members have not kept their hashes.  In this case the
- * caller tries an older compaction.
+ * Returns false if no hash differs but some members lack one, so that the caller tries an older
+ * compaction.
  */
 static bool
 compare_compaction(Compare *compare, const KeptHash *kept)
@@ -649,8 +636,8 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 	hashes->members[0] = (MemberHash){.id = compare->access.shm->recovered->member_id,
 									  .hash = kept->hash,
 									  .compact_revision = kept->compact_revision};
-	if (compare_step_fails("collect compaction hashes",
-						   hashes_ask(&compare->access, kept->revision, 0, hashes)))
+	if (step_failed("collect compaction hashes",
+					fetch_peer_hashes(&compare->access, kept->revision, 0, hashes)))
 		return false;
 	judge_hashes(hashes, &found);
 	log_info("finished compaction hash check",
@@ -659,17 +646,17 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 	if (found.count == 0 && found.compared == hashes->member_count)
 		compare->compacted = kept->revision;
 	if (found.count > 0 && !found.has_majority)
-		(void) compare_accuse(
+		(void) raise_corrupt_alarm(
 			compare, 0, kept->revision,
 			"the members have different data, and no majority agrees: keep all data directories, "
 			"and determine which is correct (doc/disaster-recovery.md)");
 	for (uint32_t i = 0; i < found.count && found.has_majority; i++)
-		(void) compare_accuse(compare, found.ids[i], kept->revision, DIFFERS);
+		(void) raise_corrupt_alarm(compare, found.ids[i], kept->revision, DIFFERS);
 	return found.count > 0 || found.compared == hashes->member_count;
 }
 
 static void
-look_at_compactions(Compare *compare)
+check_compactions(Compare *compare)
 {
 	KeptHash kept[HASHES_KEPT];
 	uint32_t count = hashes_kept(compare->access.shm->hashes_kept, kept);
@@ -679,22 +666,22 @@ look_at_compactions(Compare *compare)
 			return;
 }
 
-/* ---- wrong data of this member ---- */
+/* ---- self-check and repair ---- */
 
 /*
- * A member with the alarm CORRUPT compares its data itself, because the alarm does not tell whether a
- * majority agrees.  If one does, the member fetches the state anew (consensus/repair.c), and takes the
- * alarm back when its data are right.  Until then the old data file has the name DAMAGED_FILE too.  Each
- * step can be repeated, so this process may be killed at any time.
+ * A member with a CORRUPT alarm runs its own check, because the alarm does not show whether a
+ * majority agrees.  If one does, the member fetches a snapshot (consensus/repair.c), and clears the
+ * alarm once its data matches.  Until then, DAMAGED_FILE is a hard link to the old data file.
+ * Every step is idempotent, so this process may be killed at any time.
  */
 
-#define OWN_LOOK_NS INT64_C(1000000000)
-#define OWN_PAUSE_NS UINT64_C(60000000000)
+#define SELF_CHECK_POLL_NS INT64_C(1000000000)
+#define SELF_CHECK_INTERVAL_NS UINT64_C(60000000000)
 /* raft keeps trying by itself, so a repeated request only repeats the warning. */
-#define MEND_AGAIN_NS UINT64_C(300000000000)
+#define REPAIR_RETRY_NS UINT64_C(300000000000)
 
 static bool
-damaged_exists(void)
+damaged_file_exists(void)
 {
 	int file = my_fs->open(my_fs, DAMAGED_FILE, O_RDONLY);
 
@@ -703,23 +690,23 @@ damaged_exists(void)
 	return file != -ENOENT;
 }
 
-/* Sets *is_wrong only if a majority agrees.  Otherwise returns RUSD_NOT_FOUND. */
+/* *differs is valid only if a majority agrees.  Otherwise returns RUSD_NOT_FOUND. */
 static Status
-compare_judge_own(Compare *compare, bool *is_wrong)
+compare_with_majority(Compare *compare, bool *differs)
 {
 	Differing found;
 	int64_t revision;
-	Status status = ask_at_newest(compare, &revision);
+	Status status = collect_latest_hashes(compare, &revision);
 
 	if (status != RUSD_OK)
 		return status;
 	judge_hashes(&compare->hashes, &found);
-	*is_wrong = compare_is_among(&found, compare->hashes.members[0].id);
+	*differs = has_mismatch(&found, compare->hashes.members[0].id);
 	return found.has_majority ? RUSD_OK : RUSD_NOT_FOUND;
 }
 
 static void
-begin_mending(Compare *compare)
+request_repair(Compare *compare)
 {
 	char name[DATA_NAME_BYTES];
 	int result;
@@ -731,7 +718,7 @@ begin_mending(Compare *compare)
 	result = my_fs->link(my_fs, name, DAMAGED_FILE);
 	if (result == 0)
 		result = my_fs->sync_dir(my_fs, ".");
-	/* If there is such a file, an earlier attempt was broken off. */
+	/* EEXIST means that an earlier attempt was interrupted. */
 	if (result != 0 && result != -EEXIST)
 	{
 		log_error("this member's data differs from the majority, and the data file cannot be "
@@ -739,95 +726,94 @@ begin_mending(Compare *compare)
 				  LOG_ERRNO(-result));
 		return;
 	}
-	compare->keeps_damaged = true;
+	compare->has_damaged_file = true;
 	if (!proposal_may_begin(&compare->writer) ||
-		compare_step_fails("request a snapshot",
-						   wait_for_reply(&compare->writer,
-										  question_put(&compare->writer, QUESTION_MEND, 0),
-										  &reply)))
+		step_failed("request a snapshot",
+					wait_for_reply(&compare->writer,
+								   question_put(&compare->writer, QUESTION_MEND, 0), &reply)))
 		return;
-	compare->mend_asked_ns = compare_now_ns();
+	compare->repair_requested_ns = compare_now_ns();
 	log_warn("data differs from the majority: restoring from a snapshot; the old data file "
 			 "is kept until the repair is verified",
 			 LOG_TEXT("file", DAMAGED_FILE));
 }
 
 /*
- * The data are right again.  The file is removed at a later look, when the alarm is gone, because it
- * tells that this member has to take the alarm back.
+ * The file records that this member must clear the alarm, so it is removed only by a later check
+ * that finds no alarm.
  */
 static void
-end_mending(Compare *compare, bool has_alarm)
+finish_repair(Compare *compare, bool has_alarm)
 {
 	if (has_alarm)
-		(void) compare_step_fails("clear the alarm",
-								  alarms_change(&compare->writer, &compare->access,
-												ALARM_DEACTIVATE, my_shm->recovered->member_id));
-	else if (!damaged_exists() ||
-			 !compare_step_fails("remove the old data file",
-								 fs_status(my_fs->unlink(my_fs, DAMAGED_FILE))))
+		(void) step_failed("clear the alarm",
+						   propose_alarm(&compare->writer, &compare->access, ALARM_DEACTIVATE,
+										 my_shm->recovered->member_id));
+	else if (!damaged_file_exists() || !step_failed("remove the old data file",
+													fs_status(my_fs->unlink(my_fs, DAMAGED_FILE))))
 	{
-		compare->keeps_damaged = false;
+		compare->has_damaged_file = false;
 		log_info("data matches the majority again");
 	}
 }
 
 static void
-look_at_own(Compare *compare)
+check_self(Compare *compare)
 {
-	bool is_wrong = true;
+	bool differs = true;
 	Snapshot snapshot;
 	bool has_alarm = false;
 	Status status = RUSD_OK;
 
-	if (compare->mend_asked_ns != 0 && compare_now_ns() - compare->mend_asked_ns < MEND_AGAIN_NS &&
+	if (compare->repair_requested_ns != 0 &&
+		compare_now_ns() - compare->repair_requested_ns < REPAIR_RETRY_NS &&
 		compare->generation ==
 			atomic_load_explicit(&my_shm->root->data_generation, memory_order_acquire))
 		return;
-	/* Another state is here, or raft has to be asked again. */
-	if (compare->mend_asked_ns != 0)
-		compare->mend_asked_ns = compare->own_due_ns = 0;
+	/* A snapshot was installed, or the request must be repeated. */
+	if (compare->repair_requested_ns != 0)
+		compare->repair_requested_ns = compare->self_check_due_ns = 0;
 	if (snapshot_pin(&compare->access, &snapshot) != RUSD_OK)
 		return;
 	if (snapshot.root.alarms != 0)
 		status = store_has_corrupt_alarm(&snapshot, my_shm->recovered->member_id, &has_alarm);
 	snapshot_unpin(&snapshot);
-	if (compare_step_fails("read the alarms", status))
+	if (step_failed("read the alarms", status))
 		return;
-	if (!has_alarm && !compare->keeps_damaged)
-		compare->own_due_ns = 0;
-	if ((!has_alarm && !compare->keeps_damaged) || compare_now_ns() < compare->own_due_ns)
+	if (!has_alarm && !compare->has_damaged_file)
+		compare->self_check_due_ns = 0;
+	if ((!has_alarm && !compare->has_damaged_file) || compare_now_ns() < compare->self_check_due_ns)
 		return;
-	/* To compare takes long, so it is not done all the time if there is no majority. */
-	compare->own_due_ns = compare_now_ns() + OWN_PAUSE_NS;
-	/* Wrong data must be found twice, as by the leader [compare-3]. */
-	for (int round = 0; round < 2 && is_wrong; round++)
-		if (compare_step_fails("find a majority hash", compare_judge_own(compare, &is_wrong)))
+	/* A check is expensive, so limit its rate while there is no majority. */
+	compare->self_check_due_ns = compare_now_ns() + SELF_CHECK_INTERVAL_NS;
+	/* [compare-3] As on the leader, a mismatch must be found twice. */
+	for (int round = 0; round < 2 && differs; round++)
+		if (step_failed("find a majority hash", compare_with_majority(compare, &differs)))
 			return;
-	if (is_wrong)
-		begin_mending(compare);
-	else if (compare->keeps_damaged)
+	if (differs)
+		request_repair(compare);
+	else if (compare->has_damaged_file)
 	{
-		end_mending(compare, has_alarm);
-		compare->own_due_ns = 0;
+		finish_repair(compare, has_alarm);
+		compare->self_check_due_ns = 0;
 	}
-	/* The data are right, so somebody has raised the alarm for another reason. */
+	/* The data matches, so the alarm was raised for another reason. */
 	else
-		compare->own_due_ns = UINT64_MAX;
+		compare->self_check_due_ns = UINT64_MAX;
 }
 
 /* ---- the process ---- */
 
 typedef struct Timer
 {
-	int64_t interval_ns; /* if this is 0 or less, the timer never runs */
-	bool is_for_all;     /* it also runs while this member does not lead */
+	int64_t interval_ns;   /* 0 or less: disabled */
+	bool runs_in_any_role; /* otherwise only on the leader */
 	uint64_t due_ns;
-	void (*look)(Compare *compare);
+	void (*run)(Compare *compare);
 } Timer;
 
 static bool
-compare_leads(void)
+is_leader(void)
 {
 	ControlState control;
 
@@ -843,8 +829,8 @@ run_timer(Compare *compare, Timer *timer)
 		return SLEEP_MS;
 	if (compare_now_ns() >= timer->due_ns)
 	{
-		if (timer->is_for_all || compare_leads())
-			timer->look(compare);
+		if (timer->runs_in_any_role || is_leader())
+			timer->run(compare);
 		timer->due_ns = compare_now_ns() + (uint64_t) timer->interval_ns;
 	}
 	return (int) Min((timer->due_ns - Min(compare_now_ns(), timer->due_ns)) / NS_PER_MS + 1,
@@ -856,12 +842,12 @@ compare_main(void)
 {
 	static Compare compare;
 	Timer timers[] = {
-		{.interval_ns = config.corrupt_check_time, .look = look_at_newest},
+		{.interval_ns = config.corrupt_check_time, .run = check_latest_revision},
 		{.interval_ns = config_gate("CompactHashCheck") ? config.compact_hash_check_time : 0,
-		 .look = look_at_compactions},
-		{.interval_ns = config.corrupt_mend ? OWN_LOOK_NS : 0,
-		 .is_for_all = true,
-		 .look = look_at_own}};
+		 .run = check_compactions},
+		{.interval_ns = config.corrupt_mend ? SELF_CHECK_POLL_NS : 0,
+		 .runs_in_any_role = true,
+		 .run = check_self}};
 
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
@@ -870,7 +856,7 @@ compare_main(void)
 	compare.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	proposal_writer_init(&compare.writer, my_shm, my_slot);
-	compare.keeps_damaged = damaged_exists();
+	compare.has_damaged_file = damaged_file_exists();
 	for (size_t i = 0; i < lengthof(timers); i++)
 		timers[i].due_ns = compare_now_ns() + (uint64_t) timers[i].interval_ns;
 	while (!stop_requested)

@@ -1,14 +1,6 @@
 /*
  * compare_int.h
- *	  Types and functions that the files of compare/ share.
- *
- *	  compare.c		the process: when to compare, and what follows
- *	  compare.c		the comparison before a member takes part
- *	  compare.c		asks raft for an index, and for alarms
- *	  compare.c		gets the hash of this member, and those of the others
- *	  compare.c		finds out whose data differ
- *
- * Each file calls only those below it.
+ *	  The classification of member hashes, which has no side effects.
  *
  * src/backend/replication/compare/compare_int.h
  */
@@ -19,20 +11,19 @@
 #include "base/ipc/ring.h"
 #include "storage/pagecache/page.h"
 
-/* ---- compare.c: functions without side effects ---- */
 /* What a member reports about its data at one revision. */
 typedef struct MemberHash
 {
 	uint64_t id;
 	uint32_t hash;
 	int64_t compact_revision; /* only hashes with the same compact_revision can be compared */
-	int64_t revision;         /* the newest revision of its store */
+	int64_t revision;         /* its latest revision */
 } MemberHash;
 
 typedef struct MemberHashes
 {
-	uint32_t member_count; /* all members of the cluster, also those that have not answered */
-	uint32_t count;        /* number of answers in members[]; the first one is this member's own */
+	uint32_t member_count; /* including members that have not responded */
+	uint32_t count;        /* entries in members[]; the first is the local one */
 	MemberHash members[CONFIG_MEMBERS_MAX];
 } MemberHashes;
 
@@ -46,11 +37,10 @@ typedef struct Differing
 	uint64_t ids[CONFIG_MEMBERS_MAX];
 } Differing;
 
-extern void judge_hashes(const MemberHashes *hashes, Differing *differing);
+extern void judge_hashes(const MemberHashes *hashes, Differing *mismatches);
 /*
- * Returns a member whose store is ahead of the leader's, or 0.  The leader must read its `revision`
- * and `compacted` after it has applied everything that was committed when the others answered.
- * Otherwise a correct member could seem to be ahead.
+ * Returns a member whose store is ahead of the leader's, or 0.  To avoid false positives, read
+ * `revision` and `compacted` after applying everything that was committed when the peers responded.
  */
 extern uint64_t judge_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted);
 

@@ -1,9 +1,9 @@
 /*
  * compare.h
- *	  Compares the data of this member with those of the others.
+ *	  The cross-member corruption check.
  *
  * Off by default.  --corrupt-check-time and the feature gates CompactHashCheck and
- * InitialCorruptCheck switch it on.
+ * InitialCorruptCheck enable it.
  *
  * src/include/replication/compare/compare.h
  */
@@ -18,9 +18,9 @@ extern bool compare_is_wanted(void);
 does_not_return extern void compare_main(void);
 
 /*
- * Compares the data of this member with those of the others, before it takes part in the cluster
- * (MAINT-72).  Returns RUSD_INVALID if the member *member_id has different data at the same
- * revision.  Members that do not answer are left out, and are not an error.
+ * The initial check, before this member joins the cluster (MAINT-72).  Returns RUSD_INVALID if
+ * member *member_id has different data at the same revision.  Members that do not respond are
+ * skipped.
  */
 extern Status compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id);
 

@@ -1,23 +1,21 @@
 /*
  * allowance.c
- *	  Slows the entries of clients down before the memory for new pages is used up.  Runs in process
- *	  raft.
+ *	  Write backpressure: throttles client entries before page memory runs out.  Runs in the raft
+ *	  process.
  *
- * New pages need frames, and frames come back as fast as the disk takes pages.  If clients write
- * faster, all writes would stop when no frame is left.  So they are slowed down before.  While
- * more than an eighth of the frames is left (ALLOWANCE_PART), nobody waits.  Below that, entries may
- * take
+ * New pages need frames, which are freed as fast as the disk writes pages.  If clients write
+ * faster, all writes would stall once no frame is free.  So when the free frames fall below a
+ * reserve of 1/8 (ALLOWANCE_PART), a token bucket limits entries to
  *
- *		left / (reserve - left)
+ *		available / (reserve - available)
  *
- * times as many frames as the disk takes pages.  So the delay begins at nothing, and when half of the
- * reserve is left, as many frames are taken as come back.  Nothing is configured, and no limit changes
- * who does the work.
+ * times the rate at which frames are freed.  The delay thus starts at zero, and the two rates are
+ * equal when half of the reserve is free.  There are no settings, and no threshold moves work to
+ * another process.
  *
- * Nobody knows in advance how many frames an entry takes.  So the frames are counted when it is
- * applied, and a large entry delays those behind it.  What a compaction takes is counted, too.
- * Entries that are not applied yet count as average ones.  Otherwise much of the log would be taken
- * in before the first of it is counted.
+ * An entry's frames are unknown in advance, so they are charged when it is applied, and a large
+ * entry delays its successors.  Compactions are charged too.  Unapplied entries count at the
+ * average cost; otherwise a long backlog would be admitted before the first charge.
  *
  * src/backend/replication/consensus/allowance.c
  */
@@ -29,90 +27,93 @@
 
 #define NS_PER_SECOND 1e9
 /*
- * What is not used within this time is lost.  So entries come in a steady stream.  It must be longer than
- * it takes to flush and apply an entry, because all that are under way count.
+ * Unused tokens expire after this time, which keeps the flow steady.  It must exceed the time to
+ * flush and apply an entry, because all entries in flight count against the bucket.
  */
-#define SAVED_NS 100e6
-/*
- * If too much was taken, entries wait no longer than this.  There are fewer frames left then, so those
- * behind are slower anyway.
- */
-#define OWED_NS UINT64_C(50000000)
-/* An average is that of about so many entries. */
+#define BURST_NS 100e6
+/* The maximum delay for a debt.  An overdraft leaves fewer frames, which lowers the rate anyway. */
+#define DEBT_MAX_NS UINT64_C(50000000)
+/* The approximate window of the moving average. */
 #define AVERAGE_ENTRIES 1000.0
-/* Less than a frame may come back between two calls. */
-#define TOKENS_A_FRAME 65536.0
+/* Less than one frame may be freed between two calls. */
+#define TOKENS_PER_FRAME 65536.0
 
 /*
- * Returns how many frames can come back in a nanosecond, or 0 if nobody knows that yet.  The disk is not
- * the only source: many pages are replaced before a checkpoint has to write them.  In a pause nothing
- * comes back, but the disk is as fast as before.
+ * Returns how many frames can be freed per nanosecond, or 0 if that is still unknown.  The observed
+ * rate can exceed the disk's, because many pages are replaced before a checkpoint writes them.  It
+ * falls to 0 while the member is idle, although the disk is as fast as before.
  */
 static double
-frames_back(const Allowance *allowance, const Shm *shm)
+estimate_free_rate(const Allowance *state, const Shm *shm)
 {
 	double speed =
 		(double) atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed) /
 		NS_PER_SECOND;
 
-	return speed == 0 ? 0 : Max(speed, allowance->back);
+	return speed == 0 ? 0 : Max(speed, state->free_rate);
 }
 
-/* Returns the frames that were taken since the last call, and counts what has come back. */
+/* Updates the moving averages, and returns the frames allocated since the last call. */
 static double
-allowance_count(Allowance *allowance, const Shm *shm, uint64_t applied, double left, double passed)
+update_averages(Allowance *state, const Shm *shm, uint64_t applied, double available,
+				double elapsed_ns)
 {
-	uint64_t all = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
-	/* After an installation the applier counts from the beginning. */
-	double taken = (double) (all - Min(allowance->taken, all));
-	double entries = (double) (applied - Min(allowance->applied, applied));
-	double back = Max(taken + left - allowance->left_then, 0.0);
+	uint64_t total = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
+	/* The applier's counter restarts when a snapshot is installed. */
+	double allocated = (double) (total - Min(state->pages_taken, total));
+	double entries = (double) (applied - Min(state->applied, applied));
+	double freed = Max(allocated + available - state->last_available, 0.0);
 
-	if (allowance->asked_ns == 0)
-		allowance->an_entry = 1;
-	else if (passed > 0)
-		allowance->back += (back / passed - allowance->back) * Min(passed / NS_PER_SECOND, 1.0);
-	allowance->left_then = left;
+	if (state->updated_ns == 0)
+		state->frames_per_entry = 1;
+	else if (elapsed_ns > 0)
+		state->free_rate +=
+			(freed / elapsed_ns - state->free_rate) * Min(elapsed_ns / NS_PER_SECOND, 1.0);
+	state->last_available = available;
 	if (entries > 0)
-		allowance->an_entry +=
-			(taken / entries - allowance->an_entry) * Min(entries / AVERAGE_ENTRIES, 1.0);
-	allowance->taken = all;
-	allowance->applied = applied;
-	return taken;
+		state->frames_per_entry +=
+			(allocated / entries - state->frames_per_entry) * Min(entries / AVERAGE_ENTRIES, 1.0);
+	state->pages_taken = total;
+	state->applied = applied;
+	return allocated;
 }
 
 uint64_t
-allowance_limit(Allowance *allowance, const Shm *shm, uint64_t now, uint64_t applied)
+allowance_limit(Allowance *state, const Shm *shm, uint64_t now, uint64_t applied)
 {
 	uint64_t held = atomic_load_explicit(&shm->positions->frames_held, memory_order_relaxed);
-	uint64_t most = frames_most(shm);
-	double reserve = (double) (most - Min(held, most)) / ALLOWANCE_PART;
-	double left = (double) frames_left(shm);
-	double passed = (double) (now - allowance->asked_ns);
-	double taken, back, rate;
-	uint64_t burst, level;
+	uint64_t capacity = frames_most(shm);
+	double reserve = (double) (capacity - Min(held, capacity)) / ALLOWANCE_PART;
+	double available = (double) frames_left(shm);
+	double elapsed_ns = (double) (now - state->updated_ns);
+	double allocated, free_rate, rate;
+	uint64_t burst, tokens;
 
-	if (applied != allowance->applied || allowance->applied_ns == 0)
-		allowance->applied_ns = now;
-	taken = allowance_count(allowance, shm, applied, left, passed);
-	back = frames_back(allowance, shm);
-	allowance->asked_ns = now;
-	/* If waiting does not help, entries may use what is reserved, and then the oldest readers are ended. */
-	if (left >= reserve || back == 0 ||
+	if (applied != state->applied || state->applied_ns == 0)
+		state->applied_ns = now;
+	allocated = update_averages(state, shm, applied, available, elapsed_ns);
+	free_rate = estimate_free_rate(state, shm);
+	state->updated_ns = now;
+	/*
+	 * If throttling cannot help, entries may use the reserve, and the oldest readers are then
+	 * cancelled.
+	 */
+	if (available >= reserve || free_rate == 0 ||
 		atomic_load_explicit(&shm->requests->frames_stuck, memory_order_relaxed) != 0)
 	{
-		bucket_take(&allowance->bucket, allowance->earned, 0, 0, 0);
+		bucket_take(&state->bucket, state->earned, 0, 0, 0);
 		return ALLOWANCE_UNLIMITED;
 	}
-	rate = TOKENS_A_FRAME * back * left / (reserve - left);
-	burst = (uint64_t) Min(rate * SAVED_NS, TOKENS_A_FRAME * left / 2);
-	bucket_take(&allowance->bucket, allowance->earned, burst, (uint64_t) (TOKENS_A_FRAME * taken),
-				(uint64_t) (rate * (double) OWED_NS));
-	allowance->earned += (uint64_t) (rate * Min(passed, SAVED_NS + (double) OWED_NS));
-	level = bucket_level(&allowance->bucket, allowance->earned, burst);
-	/* A compaction may take all that comes back.  Entries go on all the same, one by one. */
-	if (level == 0 && left >= 1 && now - allowance->applied_ns >= OWED_NS)
+	rate = TOKENS_PER_FRAME * free_rate * available / (reserve - available);
+	burst = (uint64_t) Min(rate * BURST_NS, TOKENS_PER_FRAME * available / 2);
+	bucket_take(&state->bucket, state->earned, burst, (uint64_t) (TOKENS_PER_FRAME * allocated),
+				(uint64_t) (rate * (double) DEBT_MAX_NS));
+	state->earned += (uint64_t) (rate * Min(elapsed_ns, BURST_NS + (double) DEBT_MAX_NS));
+	tokens = bucket_level(&state->bucket, state->earned, burst);
+	/* A compaction may use all freed frames.  Entries still proceed, one at a time. */
+	if (tokens == 0 && available >= 1 && now - state->applied_ns >= DEBT_MAX_NS)
 		return applied + 1;
-	/* An entry may take no frame at all. */
-	return applied + (uint64_t) ((double) level / TOKENS_A_FRAME / Max(allowance->an_entry, 0.1));
+	/* The average can be 0. */
+	return applied +
+		   (uint64_t) ((double) tokens / TOKENS_PER_FRAME / Max(state->frames_per_entry, 0.1));
 }

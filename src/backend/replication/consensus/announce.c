@@ -116,17 +116,18 @@ compactor_step(Consensus *c)
 	compactor->wait_ns = compactor->interval_ns;
 }
 
-/* ==== a member that is full ==== */
+/* ==== fullness ==== */
 
 /*
- * From the level on that ENTRY_FULL needs, each member says how full it is (store/write/quota.c), and takes it back
- * by itself.  The leader also compacts when somebody is nearly full.  reserve.c does the arithmetic.
+ * From the feature level of ENTRY_FULL, each member announces its own fullness
+ * (store/write/quota.c) and clears it again.  The leader also compacts when any member is nearly
+ * full.  reserve.c has the arithmetic.
  */
 
-/* A disk that had no room for a proposal counts as full until it has had room for so long. */
-#define DISK_RESTS_NS UINT64_C(3000000000)
-/* A member that is full counts for so long after it was lost. */
-#define AWAY_NS UINT64_C(60000000000)
+/* After rejecting a proposal, a disk counts as full until it has had free space for this long. */
+#define DISK_RECOVERY_NS UINT64_C(3000000000)
+/* How long the fullness of an unreachable member stays in effect. */
+#define UNREACHABLE_FULL_NS UINT64_C(60000000000)
 
 static uint64_t
 bytes_used(const Consensus *c)
@@ -135,11 +136,11 @@ bytes_used(const Consensus *c)
 }
 
 /*
- * A member that is away cannot take back what it has said.  So the leader does that for it after some time.
- * The member says it again when it is back, if it still holds.
+ * An unreachable member cannot clear its fullness, so the leader eventually does.  If it is still
+ * full when it reconnects, it announces that again.
  */
 static void
-forget_who_is_away(Consensus *c)
+expire_unreachable_fullness(Consensus *c)
 {
 	PeerOps *peers = c->options.peers;
 	EntryFull entry = {.member_id =
@@ -151,7 +152,7 @@ forget_who_is_away(Consensus *c)
 		c->fullness.away_ns = 0;
 	else if (c->fullness.away_ns == 0)
 		c->fullness.away_ns = c->now_ns;
-	else if (c->now_ns - c->fullness.away_ns >= AWAY_NS)
+	else if (c->now_ns - c->fullness.away_ns >= UNREACHABLE_FULL_NS)
 	{
 		c->fullness.away_ns = 0;
 		if (append_own(c, c->raft.hard_state.term, ENTRY_FULL, &entry, sizeof(entry), 0) != 0)
@@ -161,7 +162,7 @@ forget_who_is_away(Consensus *c)
 	}
 }
 
-/* Notes revisions, and finds out whether a compaction for room is due. */
+/* Samples the revision, and decides whether to compact for space. */
 void
 fullness_tick(Consensus *c)
 {
@@ -171,16 +172,16 @@ fullness_tick(Consensus *c)
 	bool is_short = (root->alarms & ROOT_FULL) != 0 || c->disk_is_full ||
 					(!c->append.is_replaying && quota_is_near(c->options.quota, bytes_used(c)));
 
-	/* Else nothing would be compacted for the first ten minutes after a restart. */
+	/* Otherwise nothing would be compacted for 10 minutes after a restart. */
 	c->reserve.old_revision =
 		atomic_load_explicit(&c->shm->root->old_revision, memory_order_relaxed);
 	oldest = reserve_note(&c->reserve, c->now_ns, root->revision);
 	if (oldest >= Max(root->compacted, 1) || c->raft.role != ROLE_LEADER)
 		fullness->passed_to = 0;
-	forget_who_is_away(c);
+	expire_unreachable_fullness(c);
 	if (c->disk_is_full && fullness->disk_refused_ns != 0)
 		fullness->disk_refused_ns = c->now_ns;
-	else if (c->now_ns - fullness->disk_refused_ns >= DISK_RESTS_NS)
+	else if (c->now_ns - fullness->disk_refused_ns >= DISK_RECOVERY_NS)
 		fullness->disk_refused_ns = 0;
 	if (oldest != 0)
 		fullness->compact_to = serves_when_full(c) && is_short && c->raft.role == ROLE_LEADER &&
@@ -221,23 +222,23 @@ fullness_step(Consensus *c)
 			 LOG_INTEGER("revision", entry.revision));
 }
 
-/* Sets *state to how full this member is.  Returns false if the log says the same. */
+/* Sets *state to this member's fullness.  Returns true if it differs from the announced one. */
 static bool
 fullness_changes(const Consensus *c, FullState *state)
 {
-	uint32_t told = atomic_load_explicit(&c->shm->root->full, memory_order_acquire);
+	uint32_t announced = atomic_load_explicit(&c->shm->root->full, memory_order_acquire);
 
 	*state = FULL_NOT;
-	if (c->level < entry_level(ENTRY_FULL) || told == FULL_BY_CLIENT || c->append.is_replaying)
+	if (c->level < entry_level(ENTRY_FULL) || announced == FULL_BY_CLIENT || c->append.is_replaying)
 		return false;
-	/* It takes back what it has said before --quota-mode=etcd. */
+	/* Clear a state that was announced before the switch to --quota-mode=etcd. */
 	if (c->options.quota == 0)
-		return told != FULL_NOT;
-	*state = reserve_state(c->options.quota, bytes_used(c), (FullState) told);
-	/* A member that does not lead needs no room for clients. */
+		return announced != FULL_NOT;
+	*state = reserve_state(c->options.quota, bytes_used(c), (FullState) announced);
+	/* Only the leader needs disk space to accept client writes. */
 	if (*state == FULL_NOT && c->raft.role == ROLE_LEADER && c->fullness.disk_refused_ns != 0)
 		*state = FULL_SERVES;
-	return *state != (FullState) told;
+	return *state != (FullState) announced;
 }
 
 /* ==== the level of the cluster, the time, points for the archive ==== */
@@ -347,7 +348,7 @@ raise_level(Consensus *c)
 }
 
 static void
-tell_point(Consensus *c, uint64_t wall_ms)
+append_archive_point(Consensus *c, uint64_t wall_ms)
 {
 	Levels *levels = &c->levels;
 	bool is_written = c->raft.last_index > levels->point_index;
@@ -409,22 +410,21 @@ levels_step(Consensus *c)
 			levels->timed_ns = c->now_ns;
 	}
 	if (c->options.archive_timeout_ns != 0 && c->level >= entry_level(ENTRY_POINT))
-		tell_point(c, clock->wall_ns(clock) / 1000000);
+		append_archive_point(c, clock->wall_ns(clock) / 1000000);
 }
 
-/* ==== learners that were added to get a vote ==== */
+/* ==== automatic promotion of learners ==== */
 
 /*
- * Such a learner has caught up when it has all that was committed a heartbeat ago.  The ids of the
- * members tell which learners these are (ids/ids.h).  So every leader knows it, and a new leader
- * goes on where the last one has ended.
+ * A learner has caught up when it has everything that was committed one heartbeat ago.  Its member
+ * ID marks it for promotion (ids/ids.h), so a new leader continues the work of its predecessor.
  */
 
-/* The entry is judged like that of an operator, and is refused if the learner lags after all. */
+/* The entry is validated like an operator's, and rejected if the learner lags after all. */
 static void
 promote(Consensus *c, uint64_t member_id)
 {
-	static const RequestId nobody;
+	static const RequestId no_request;
 	/* `name_length` is the length that stands before the name, which is empty. */
 	struct
 	{
@@ -439,7 +439,7 @@ promote(Consensus *c, uint64_t member_id)
 										   sizeof(entry.name_length)};
 
 	if (append_room(c, wal_record_bytes(piece.total_length)) &&
-		append_proposal(c, &piece, &nobody, (const uint8_t *) &entry, 0) == RUSD_OK)
+		append_proposal(c, &piece, &no_request, (const uint8_t *) &entry, 0) == RUSD_OK)
 		log_info("promoting a learner that has caught up", LOG_ID("member-id", member_id));
 }
 

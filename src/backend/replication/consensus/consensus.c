@@ -250,7 +250,7 @@ begin_turn(Consensus *c)
 	/* This comes before all decisions, so that none of them is based on old positions. */
 	append_take_in(c);
 	c->index_limit = c->raft.role == ROLE_LEADER
-						 ? allowance_limit(&c->allowance, shm, c->now_ns, c->raft.applied_index)
+						 ? allowance_limit(&c->backpressure, shm, c->now_ns, c->raft.applied_index)
 						 : ALLOWANCE_UNLIMITED;
 	compacted = atomic_load_explicit(&shm->segments->compacted, memory_order_acquire);
 	if (unlikely(compacted != c->compacted_index))

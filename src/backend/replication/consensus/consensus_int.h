@@ -1228,7 +1228,7 @@ struct Consensus
 	Handover handover;
 	Pages pages;
 	FairQueue fair;
-	Allowance allowance;
+	Allowance backpressure;
 	Reserve reserve;
 	Append append;
 	Forward forward;

@@ -1,15 +1,17 @@
 /*
  * reserve.c
- *	  What a member does when its quota is nearly used up: arithmetic and notes alone.  Runs in process raft.
+ *	  Fullness states, history retention and sharing of the reserve near the quota.  Runs in the
+ *	  raft process, and does no I/O.
  *
- * The reserve is 25% beyond the quota.  Every update leaves an old version, so the reserve must last
- * until history can be compacted.  It is shared by a dynamic threshold, as packet buffers are in
- * switches (Choudhury and Hahne): a writer may hold a multiple of the space that is still free.  A
- * heavy writer therefore reaches its limit while there is space for light ones.
+ * The reserve is 25% beyond the quota.  Every update leaves an old version, so the reserve must
+ * last until history can be compacted.  It is shared by a dynamic threshold, as packet buffers are
+ * in switches (Choudhury and Hahne): a writer may hold a multiple of the space that is still free.
+ * A heavy writer therefore reaches its limit while there is space for light ones.
  *
  * No single property identifies a writer: an API server sends everything as one user, and a client
- * can spread over keys or connections.  So a write is charged to several accounts, and the threshold
- * applies to their sum.  Any account that the heavy writer has to itself protects the others.
+ * can spread over keys or connections.  So a write is charged to several accounts, and the
+ * threshold applies to their sum.  Any account that the heavy writer has to itself protects the
+ * others.
  *
  * src/backend/replication/consensus/reserve.c
  */
@@ -19,9 +21,9 @@
 #include "reserve.h"
 
 /* The reserve is the quota divided by this. */
-#define RESERVE_PART 4
-/* A state becomes better only if this part of the quota has become free. */
-#define DISTANCE_PART 16
+#define RESERVE_DIVISOR 4
+/* A state improves only once the quota divided by this has become free. */
+#define HYSTERESIS_DIVISOR 16
 /* The accounts of a write may hold this multiple of the remaining reserve. */
 #define THRESHOLD 2
 /* Compaction does not free new keys, so they may not use the last quarter of the reserve. */
@@ -38,21 +40,21 @@ typedef enum AccountKind
 } AccountKind;
 
 FullState
-reserve_state(uint64_t quota, uint64_t used, FullState told)
+reserve_state(uint64_t quota, uint64_t used, FullState announced)
 {
-	uint64_t distance = quota / DISTANCE_PART;
+	uint64_t hysteresis = quota / HYSTERESIS_DIVISOR;
 
 	if (quota == UINT64_MAX)
 		return FULL_NOT;
-	if (used >= quota + quota / RESERVE_PART - (told == FULL_STOPS ? distance : 0))
+	if (used >= quota + quota / RESERVE_DIVISOR - (announced == FULL_STOPS ? hysteresis : 0))
 		return FULL_STOPS;
-	return used >= quota - (told != FULL_NOT ? distance : 0) ? FULL_SERVES : FULL_NOT;
+	return used >= quota - (announced != FULL_NOT ? hysteresis : 0) ? FULL_SERVES : FULL_NOT;
 }
 
 uint64_t
 reserve_left(uint64_t quota, uint64_t used)
 {
-	uint64_t reserve = quota / RESERVE_PART;
+	uint64_t reserve = quota / RESERVE_DIVISOR;
 
 	if (used <= quota)
 		return reserve;
@@ -60,23 +62,23 @@ reserve_left(uint64_t quota, uint64_t used)
 }
 
 bool
-reserve_takes_new(uint64_t whole, uint64_t left)
+reserve_takes_new(uint64_t total, uint64_t left)
 {
-	return left >= whole / UPDATES_ONLY_DIVISOR;
+	return left >= total / UPDATES_ONLY_DIVISOR;
 }
 
 int64_t
 reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision)
 {
-	uint64_t place = reserve->notes % HISTORY_NOTES;
+	uint64_t slot = reserve->sample_count % HISTORY_NOTES;
 	int64_t oldest =
-		reserve->notes < HISTORY_NOTES ? reserve->old_revision : reserve->revisions[place];
+		reserve->sample_count < HISTORY_NOTES ? reserve->old_revision : reserve->revisions[slot];
 
-	if (now_ns < reserve->next_note_ns)
+	if (now_ns < reserve->next_sample_ns)
 		return 0;
-	reserve->next_note_ns = now_ns + reserve->history_ns / HISTORY_NOTES;
-	reserve->revisions[place] = revision;
-	reserve->notes++;
+	reserve->next_sample_ns = now_ns + reserve->history_ns / HISTORY_NOTES;
+	reserve->revisions[slot] = revision;
+	reserve->sample_count++;
 	return oldest;
 }
 

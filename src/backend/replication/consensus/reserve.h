@@ -1,7 +1,6 @@
 /*
  * reserve.h
- *	  What a member does when its quota is nearly used up: how full it is, how much of its history may go,
- *	  and who may use the reserve.
+ *	  Fullness states, history retention and sharing of the reserve near the quota.
  *
  * src/backend/replication/consensus/reserve.h
  */
@@ -10,7 +9,7 @@
 
 #include "base/format/entry.h"
 
-/* Revisions are noted so often in the time that history is kept. */
+/* Revision samples per retention period. */
 #define HISTORY_NOTES 10
 #define ACCOUNT_BITS 13
 /* Until it is applied, a write is assumed to take this multiple of its size. */
@@ -18,9 +17,9 @@
 
 typedef struct Reserve
 {
-	uint64_t history_ns; /* a compaction for room keeps the history of this time */
-	uint64_t next_note_ns;
-	uint64_t notes;
+	uint64_t history_ns; /* the retention of a compaction for space */
+	uint64_t next_sample_ns;
+	uint64_t sample_count;
 	int64_t revisions[HISTORY_NOTES]; /* a ring */
 	int64_t old_revision;             /* until the ring is full: one that is old enough, or 0 */
 	uint64_t decayed_ns;
@@ -36,24 +35,23 @@ typedef struct ReserveWrite
 } ReserveWrite;
 
 /*
- * Tells how full a member is that uses so many bytes.  `told` is what it has said last.  Quota and reserve
- * must have some room again before the state becomes better, so that it does not flutter.  A quota of
- * UINT64_MAX is never used up.
+ * Returns the fullness of a member that uses `used` bytes.  Hysteresis relative to `announced`, its
+ * last state, prevents flapping.  A quota of UINT64_MAX is unlimited.
  */
-extern FullState reserve_state(uint64_t quota, uint64_t used, FullState told);
+extern FullState reserve_state(uint64_t quota, uint64_t used, FullState announced);
 
 /*
- * To be called often, with the present revision of the store.  Returns a revision that is at least
- * history_ns old, or 0 if there is none, or if the last one is not old enough for another compaction.
+ * Call it often, with the store's current revision.  Returns a revision that is at least history_ns
+ * old, or 0 if there is none or the next sample is not due yet.
  */
 extern int64_t reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision);
 
 /* Charges the write and returns true if it may use the reserve, of which `left` bytes remain. */
 extern bool reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write,
 						  uint64_t left);
-/* How much is left of quota and reserve, but at most the reserve. */
+/* Returns the unused bytes of the reserve. */
 extern uint64_t reserve_left(uint64_t quota, uint64_t used);
-/* May new keys take some of the reserve, of which so much is left? */
-extern bool reserve_takes_new(uint64_t whole, uint64_t left);
+/* May new keys use a reserve of `total` bytes, of which `left` remain? */
+extern bool reserve_takes_new(uint64_t total, uint64_t left);
 
 #endif /* RESERVE_H */

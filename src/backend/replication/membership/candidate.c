@@ -75,7 +75,7 @@ note_caller(Candidate *c, ProbeHistory history, uint64_t now_ns)
 /* ---- rounds ---- */
 
 static Sighting
-judge_report(const Candidate *c, const ProbeReport *report, const char **text)
+classify_report(const Candidate *c, const ProbeReport *report, const char **text)
 {
 	*text = "responds with another --name or --initial-cluster-token";
 	if (report->state == PROBE_MEMBER && report->leader_id != 0 && report->token != c->report.token)
@@ -129,7 +129,7 @@ void
 candidate_take_report(Candidate *c, const ProbeReport *report, const char *error)
 {
 	const char *text = "does not respond: ";
-	Sighting sighting = report == NULL ? SIGHTING_SILENCE : judge_report(c, report, &text);
+	Sighting sighting = report == NULL ? SIGHTING_SILENCE : classify_report(c, report, &text);
 
 	c->has_seen_data |= report != NULL && report->state != PROBE_EMPTY;
 	c->running[c->next] =

@@ -181,7 +181,7 @@ delete_if_held_by(FileOps *fs, uint64_t history_id)
 Status
 olddata_resume(FileOps *fs)
 {
-	int64_t bytes = 0, room;
+	int64_t bytes = 0, free_bytes;
 	int result = has_marker(fs, MARKER_PENDING, O_RDONLY);
 
 	if (result <= 0)
@@ -190,8 +190,8 @@ olddata_resume(FileOps *fs)
 	result = fs->sync_dir(fs, ".");
 	if (result >= 0)
 		result = sweep(fs, is_member_file, SUFFIX, &bytes);
-	room = result >= 0 && fs->room != NULL ? fs->room(fs) : -1;
-	if (room >= 0 && room < 2 * bytes && has_any(fs, is_history_marker) > 0)
+	free_bytes = result >= 0 && fs->room != NULL ? fs->room(fs) : -1;
+	if (free_bytes >= 0 && free_bytes < 2 * bytes && has_any(fs, is_history_marker) > 0)
 	{
 		log_warn("deleting the data from before this member's removal: the disk cannot hold them "
 				 "and a new copy");

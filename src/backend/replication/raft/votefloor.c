@@ -35,16 +35,16 @@ entry_reaches(const Raft *raft, uint64_t index, VoteFloor floor)
 }
 
 bool
-raft_floor_admits(const Raft *raft, const RaftMessage *question)
+raft_floor_admits(const Raft *raft, const RaftMessage *request)
 {
 #ifdef USE_FAULTS
 	/* A leader may lose entries that its followers have committed before its own flush. */
-	if (FAULT(floor_spares_old_leader) && question->from == raft->first_vote &&
-		question->log_term == raft->vote_floor.term)
+	if (FAULT(floor_spares_old_leader) && request->from == raft->first_vote &&
+		request->log_term == raft->vote_floor.term)
 		return true;
 #endif
 	return FAULT(floor_ignored) ||
-		   !vote_floor_is_below((VoteFloor){question->log_term, question->index}, raft->vote_floor);
+		   !vote_floor_is_below((VoteFloor){request->log_term, request->index}, raft->vote_floor);
 }
 
 void
@@ -80,9 +80,9 @@ raft_floor_hear(Raft *raft, const RaftMessage *heartbeat, RaftUpdate *update)
 }
 
 void
-raft_floor_report(const Raft *raft, RaftMessage *answer)
+raft_floor_report(const Raft *raft, RaftMessage *response)
 {
-	answer->read_id = raft_has_vote_floor(raft) ? raft->incarnation : 0;
+	response->read_id = raft_has_vote_floor(raft) ? raft->incarnation : 0;
 }
 
 uint64_t

@@ -1,14 +1,14 @@
 /*
  * witness.c
- *	  What a leader asks the witness, and how it does without it again.
+ *	  How a leader acquires the witness's vote, and how it returns to a quorum of data members.
  *
- * A leader that has lost so many members that the others are no majority asks the witness for its
- * vote, in its own term and without an election.  From the answer on it holds the witness, counts it
- * as having whatever is on its own disk, and goes on without a further message.
+ * A leader whose reachable members are no majority requests the witness's vote, in its current term
+ * and without an election.  Once granted, it holds the witness: it counts it as having everything
+ * on its own disk, and needs no further messages.
  *
- * From then on only this member knows what was acknowledged, and the witness refuses the others.  This
- * ends with a term that the members begin without the witness.  So a leader that has asked wants a new
- * term as soon as the members are back.  README tells why this is safe.
+ * From then on only this member knows what was acknowledged, so the witness rejects all others.
+ * That ends with a term that the members start without the witness.  So a leader that has requested
+ * the vote starts a new term as soon as the members are back.  README explains why this is safe.
  *
  * src/backend/replication/raft/witness.c
  */
@@ -17,40 +17,40 @@
 #include "raft_int.h"
 
 /*
- * If the leader goes back to the members again and again, it waits longer each time, up to PATIENCE_MAX
- * election timeouts.  After CALM_TIMEOUTS it begins anew.
+ * Repeated returns to the members back off exponentially, up to BACKOFF_MAX election timeouts.  The
+ * backoff is reset after BACKOFF_RESET_TIMEOUTS.
  */
-#define CALM_TIMEOUTS 60
-#define PATIENCE_MAX 30
-/* Entries have to wait for so many election timeouts before the leader asks because of them. */
-#define STILL_TIMEOUTS 2
-/* If a member has no connection to this one, it is away after so many ticks. */
-#define GONE_TICKS 2
+#define BACKOFF_RESET_TIMEOUTS 60
+#define BACKOFF_MAX 30
+/* The leader requests the vote if commits stall for this many election timeouts. */
+#define STALL_TIMEOUTS 2
+/* A disconnected member counts as unreachable after this many ticks. */
+#define DISCONNECTED_TICKS 2
 
-/* ---- who can be counted on ------------------------------------------------------------------- */
+/* ---- member liveness ------------------------------------------------------------------------- */
 
 /*
  * Taking the vote rules out failover until the next term, so a member that is connected and merely late
  * gets a whole election timeout.  Any longer, and check-quorum could depose the leader before it asks.
  */
 static bool
-witness_is_there(const Raft *raft, const RaftProgress *progress)
+is_reachable(const Raft *raft, const RaftProgress *progress)
 {
-	uint32_t limit = progress->is_gone ? GONE_TICKS : raft->options.election_ticks - 1;
+	uint32_t limit = progress->is_gone ? DISCONNECTED_TICKS : raft->options.election_ticks - 1;
 
 	return progress->id == raft->member_id || progress->silent_ticks <= limit;
 }
 
 /*
- * Would the member have all of the log soon, if nothing was added to it?  It lacks less than a window,
- * and its disk gets on.
+ * Would the member soon catch up if the Raft log stopped growing?  It must lag by less than a
+ * window, and its disk must make progress.
  */
 static bool
-is_near(const Raft *raft, const RaftProgress *progress)
+is_nearly_caught_up(const Raft *raft, const RaftProgress *progress)
 {
 	if (progress->id == raft->member_id)
 		return true;
-	return witness_is_there(raft, progress) &&
+	return is_reachable(raft, progress) &&
 		   progress->silent_ticks <= raft->options.election_ticks / 2 &&
 		   progress->state == PROGRESS_REPLICATE && !progress->has_lost_log &&
 		   (progress->match == raft->last_index ||
@@ -64,19 +64,20 @@ has_whole_log(const Raft *raft, const RaftProgress *progress)
 	return progress->id == raft->member_id || progress->match == raft->last_index;
 }
 
-/* Is a majority of voters like that, without the witness? */
+/* Do the data members that satisfy the predicate form a majority of the voters? */
 static bool
-members_suffice(const Raft *raft, bool (*is_so)(const Raft *raft, const RaftProgress *progress))
+data_majority_satisfies(const Raft *raft,
+						bool (*predicate)(const Raft *raft, const RaftProgress *progress))
 {
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-		count +=
-			raft_is_voter(raft, i) && !raft_is_witness(raft, i) && is_so(raft, &raft->progress[i]);
+		count += raft_is_voter(raft, i) && !raft_is_witness(raft, i) &&
+				 predicate(raft, &raft->progress[i]);
 	return count >= raft_majority(raft);
 }
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- requesting the vote --------------------------------------------------------------------- */
 
 void
 raft_hear_witness(Raft *raft, const RaftMessage *message, RaftUpdate *update)
@@ -97,9 +98,9 @@ raft_hear_witness(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 		raft_confirm_reads(raft, update);
 }
 
-/* A member that is only slow is no reason to ask: writes wait for it. */
+/* A slow member is no reason to request the vote: writes wait for it. */
 static bool
-witness_stands_still(Raft *raft)
+commit_is_stalled(Raft *raft)
 {
 	RaftWitness *witness = &raft->witness;
 	bool waits =
@@ -107,21 +108,21 @@ witness_stands_still(Raft *raft)
 
 	witness->seen_commit = raft->commit_index;
 	witness->still_ticks = waits ? witness->still_ticks + 1 : 0;
-	return witness->still_ticks >= STILL_TIMEOUTS * raft->options.election_ticks;
+	return witness->still_ticks >= STALL_TIMEOUTS * raft->options.election_ticks;
 }
 
 /*
- * Even if the leader does not need the witness it asks now and then.  So it finds out that the witness
- * is away.  And if it holds the witness, and somebody has set the record back, this puts it right.
+ * Polling detects an unreachable witness before it is needed.  While the leader holds the witness,
+ * it also repairs a record that was rolled back.
  */
 static void
-ask_now_and_then(Raft *raft, RaftUpdate *update)
+poll_witness(Raft *raft, RaftUpdate *update)
 {
 	const RaftWitness *witness = &raft->witness;
-	uint32_t pause =
+	uint32_t interval =
 		witness->has_answered ? raft_care_ticks(raft) : raft->options.election_ticks / 2;
 
-	if (witness->asked_ticks >= pause)
+	if (witness->asked_ticks >= interval)
 		raft_ask_witness(raft, raft_holds_witness(raft) ? MESSAGE_VOTE : MESSAGE_PRE_VOTE, update);
 }
 
@@ -139,14 +140,15 @@ raft_witness_allow_creation(Raft *raft, RaftUpdate *update)
 		raft_ask_witness(raft, MESSAGE_PRE_VOTE, update);
 }
 
-/* ---- changes of members ---------------------------------------------------------------------- */
+/* ---- membership changes ---------------------------------------------------------------------- */
 
 /*
- * A change that its new voters cannot commit would leave the cluster without a leader.  So a majority
- * of them must be near.  If the witness is needed for that, the leader must hold it before.
+ * A change that its new voters cannot commit would leave the cluster without a leader, so a
+ * majority of them must be nearly caught up.  If that takes the witness, the leader must hold it
+ * first.
  *
- * That is no way for a leader to remove itself.  Whoever is left would lack its last entries, and the
- * witness would refuse them all for ever.
+ * A leader cannot remove itself that way.  The remaining members would lack its last entries, and
+ * the witness would reject them forever.
  */
 Status
 raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
@@ -159,15 +161,15 @@ raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
 		return RUSD_UNHEALTHY;
 	for (uint32_t i = 0; i < next->member_count; i++)
 	{
-		uint32_t place = raft_configuration_find(&raft->configuration, next->members[i].id);
+		uint32_t index = raft_configuration_find(&raft->configuration, next->members[i].id);
 
 		if ((next->members[i].is_learner & MEMBER_LEARNER) != 0)
 			continue;
 		voters++;
 		if (configuration_has_witness_at(next, i))
 			may_ask = !leaves && raft->witness.votes;
-		else if (place < raft->configuration.member_count)
-			reached += is_near(raft, &raft->progress[place]);
+		else if (index < raft->configuration.member_count)
+			reached += is_nearly_caught_up(raft, &raft->progress[index]);
 	}
 	if (reached >= voters / 2 + 1)
 		return RUSD_OK;
@@ -181,35 +183,35 @@ raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
 	return RUSD_AGAIN;
 }
 
-/* ---- going back to the members --------------------------------------------------------------- */
+/* ---- returning to the data members ----------------------------------------------------------- */
 
 /*
- * The members get the leader's whole log first.  Then any of them may lead the new term.  The witness
- * is asked only if they do not answer.
+ * The members first receive the leader's whole Raft log, so that any of them can lead the new term.
+ * The witness is asked only if they do not respond.
  */
 void
 raft_go_back_to_members(Raft *raft, RaftUpdate *update)
 {
 	if (raft->role != ROLE_LEADER || !raft->witness.is_returning ||
-		!members_suffice(raft, has_whole_log))
+		!data_majority_satisfies(raft, has_whole_log))
 		return;
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
 	raft_campaign(raft, false, false, update);
 }
 
 /*
- * If a line comes and goes, each return costs an election.  So the time between two of them grows.  That
- * time may have interruptions: else a member that is often late would never take part again.
+ * On a flapping network link each return costs an election, hence the backoff.  Interruptions do
+ * not restart it, or a member that is often late would never take part again.
  */
 static void
-look_for_members(Raft *raft, RaftUpdate *update)
+plan_return_to_members(Raft *raft, RaftUpdate *update)
 {
 	RaftWitness *witness = &raft->witness;
 	uint32_t timeout = raft->options.election_ticks;
-	uint32_t since_last = CALM_TIMEOUTS * timeout - witness->calm_ticks;
+	uint32_t since_last = BACKOFF_RESET_TIMEOUTS * timeout - witness->calm_ticks;
 
 	if (witness->asked_term != raft->hard_state.term || raft->transfer_to != 0 ||
-		!members_suffice(raft, is_near))
+		!data_majority_satisfies(raft, is_nearly_caught_up))
 	{
 		witness->together_ticks = 0;
 		witness->is_returning = false;
@@ -218,7 +220,7 @@ look_for_members(Raft *raft, RaftUpdate *update)
 	witness->together_ticks++;
 	if (witness->is_returning && since_last >= timeout)
 	{
-		/* They do not get the rest of the log.  Proposals must not wait any longer. */
+		/* The members have not caught up, and proposals must not wait any longer. */
 		witness->together_ticks = 0;
 		witness->is_returning = false;
 	}
@@ -226,25 +228,25 @@ look_for_members(Raft *raft, RaftUpdate *update)
 			 since_last >= witness->patience * timeout)
 	{
 		witness->patience =
-			witness->calm_ticks > 0 ? Min(2 * witness->patience, PATIENCE_MAX) : RAFT_PATIENCE;
-		witness->calm_ticks = CALM_TIMEOUTS * timeout;
+			witness->calm_ticks > 0 ? Min(2 * witness->patience, BACKOFF_MAX) : RAFT_PATIENCE;
+		witness->calm_ticks = BACKOFF_RESET_TIMEOUTS * timeout;
 		witness->is_returning = true;
 	}
 	raft_go_back_to_members(raft, update);
 }
 
-/* ---- time ------------------------------------------------------------------------------------ */
+/* ---- ticks ----------------------------------------------------------------------------------- */
 
 void
 raft_witness_tick(Raft *raft, RaftUpdate *update)
 {
 	RaftWitness *witness = &raft->witness;
-	bool is_stuck = witness_stands_still(raft);
+	bool is_stuck = commit_is_stalled(raft);
 
 	if (witness->votes && !witness->is_held &&
-		(is_stuck || !members_suffice(raft, witness_is_there)))
+		(is_stuck || !data_majority_satisfies(raft, is_reachable)))
 		raft_need_witness(raft, update);
 	else
-		ask_now_and_then(raft, update);
-	look_for_members(raft, update);
+		poll_witness(raft, update);
+	plan_return_to_members(raft, update);
 }

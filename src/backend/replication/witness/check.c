@@ -182,10 +182,10 @@ witness_check_failed(WitnessCheck *check, bool was_denied)
 
 /* [witness-5] */
 bool
-witness_check_admits(WitnessCheck *check, const RaftMessage *question)
+witness_check_admits(WitnessCheck *check, const RaftMessage *vote_request)
 {
-	check->may_create |= question->may_create;
-	if (!question->to_learner || FAULT(witness_promoted_unconfirmed))
+	check->may_create |= vote_request->may_create;
+	if (!vote_request->to_learner || FAULT(witness_promoted_unconfirmed))
 		return true;
 	return check->health == WITNESS_USABLE && check->unconfirmed == 0 &&
 		   check->checked_index == check->configuration.index;

@@ -1,12 +1,12 @@
 /*
  * record.c
- *	  The record of a witness as text, and the rule by which it votes.
+ *	  The text format of the witness record, and the voting rule.
  *
- * The witness behaves like a voter that has the log of the member in its record, as that log was at
- * the end of the term in the record.  Nobody knows how long that log has become: the member may have
- * acknowledged entries alone.  So another member must show an entry of a later term.  It proves that a
- * majority has left the old term without the witness, and that the member's log has everything that
- * was acknowledged before.
+ * The witness acts like a voter that has the recorded member's Raft log as of the end of the
+ * recorded term.  The length of that log is unknown, because the member may have acknowledged
+ * entries alone.  So any other candidate must have an entry of a later term.  That proves that a
+ * majority has left the old term without the witness, and that the candidate has everything
+ * acknowledged before.
  *
  * src/backend/replication/witness/record.c
  */
@@ -27,9 +27,9 @@ witness_text_write(const WitnessRecord *record, char text[WITNESS_TEXT_MAX])
 							   record->term, record->member, record->log_term);
 }
 
-/* Takes "NAME=NUMBER" from the text.  Whoever calls this checks that nothing else was there. */
+/* Consumes "NAME=NUMBER".  The caller validates the text by encoding the result again. */
 static uint64_t
-take_number(const char **text, const char *name, int base)
+parse_number(const char **text, const char *name, int base)
 {
 	size_t length = strlen(name);
 	char *end;
@@ -45,69 +45,72 @@ take_number(const char **text, const char *name, int base)
 Status
 witness_text_read(const char *text, size_t length, WitnessRecord *record)
 {
-	char copy[WITNESS_TEXT_MAX], again[WITNESS_TEXT_MAX];
+	char copy[WITNESS_TEXT_MAX], canonical[WITNESS_TEXT_MAX];
 	const char *at = copy;
-	WitnessRecord read;
+	WitnessRecord parsed;
 
 	if (length >= sizeof(copy))
 		return RUSD_INVALID;
 	memcpy(copy, text, length);
 	copy[length] = '\0';
-	read.term = take_number(&at, "term=", 10);
-	read.member = take_number(&at, " member=", 16);
-	read.log_term = take_number(&at, " log-term=", 10);
-	if (witness_text_write(&read, again) != length || memcmp(again, text, length) != 0 ||
-		(read.term == 0) != (read.member == 0) || read.log_term > read.term)
+	parsed.term = parse_number(&at, "term=", 10);
+	parsed.member = parse_number(&at, " member=", 16);
+	parsed.log_term = parse_number(&at, " log-term=", 10);
+	if (witness_text_write(&parsed, canonical) != length || memcmp(canonical, text, length) != 0 ||
+		(parsed.term == 0) != (parsed.member == 0) || parsed.log_term > parsed.term)
 		return RUSD_INVALID;
-	*record = read;
+	*record = parsed;
 	return RUSD_OK;
 }
 
 /* ---- votes ----------------------------------------------------------------------------------- */
 
 bool
-witness_votes_for(const WitnessRecord *record, const RaftMessage *question)
+witness_votes_for(const WitnessRecord *record, const RaftMessage *request)
 {
-	uint64_t term = question->term, last = question->log_term;
+	uint64_t term = request->term, last_term = request->log_term;
 
-	/* It has one vote in a term, and the member may repeat its question. */
+	/* There is one vote per term, and its recipient may repeat the request. */
 	if (term == record->term)
-		return question->from == record->member ||
-			   (FAULT(witness_votes_twice) && last >= record->log_term);
+		return request->from == record->member ||
+			   (FAULT(witness_votes_twice) && last_term >= record->log_term);
 	if (term < record->term)
 		return false;
-	if (last > record->term || FAULT(witness_compares_nothing) ||
-		(FAULT(witness_same_term) && last == record->term))
+	if (last_term > record->term || FAULT(witness_compares_nothing) ||
+		(FAULT(witness_same_term) && last_term == record->term))
 		return true;
-	/* It is the member of the record, and not a copy of its directory that ends before this term. */
-	return question->from == record->member && last >= record->log_term;
+	/*
+	 * Accept the recorded member, but not a copy of its directory that ends before the recorded log
+	 * term.
+	 */
+	return request->from == record->member && last_term >= record->log_term;
 }
 
 WitnessRecord
-witness_record_after(const WitnessRecord *record, const RaftMessage *question)
+witness_record_after(const WitnessRecord *record, const RaftMessage *request)
 {
-	if (question->term == record->term && question->from == record->member)
+	if (request->term == record->term && request->from == record->member)
 		return *record;
 	return (WitnessRecord){
-		.term = question->term, .member = question->from, .log_term = question->log_term};
+		.term = request->term, .member = request->from, .log_term = request->log_term};
 }
 
 /*
- * A no tells the term of the record, so that the member asks for a later one next time.  It tells the
- * member's own term if that is higher, because the core overlooks answers of lower terms.
+ * A rejection carries the record's term, so that the member tries a later one next.  It carries the
+ * member's own term if that is higher, because the core ignores responses of lower terms.
  */
 RaftMessage
-witness_answer(const WitnessRecord *record, const RaftMessage *question)
+witness_answer(const WitnessRecord *record, const RaftMessage *request)
 {
-	bool is_vote = question->kind == MESSAGE_VOTE;
-	RaftMessage answer = {.kind = is_vote ? MESSAGE_VOTE_ANSWER : MESSAGE_PRE_VOTE_ANSWER,
-						  .from = question->to,
-						  .to = question->from,
-						  .term = question->term};
+	bool is_vote = request->kind == MESSAGE_VOTE;
+	RaftMessage response = {.kind = is_vote ? MESSAGE_VOTE_ANSWER : MESSAGE_PRE_VOTE_ANSWER,
+							.from = request->to,
+							.to = request->from,
+							.term = request->term};
 
-	if (witness_votes_for(record, question))
-		return answer;
-	answer.reject = true;
-	answer.term = Max(record->term, question->term - (is_vote ? 0 : 1));
-	return answer;
+	if (witness_votes_for(record, request))
+		return response;
+	response.reject = true;
+	response.term = Max(record->term, request->term - (is_vote ? 0 : 1));
+	return response;
 }

@@ -1,6 +1,6 @@
 /*
  * store.c
- *	  The records of witnesses in a directory.
+ *	  Stores witness records in a directory.
  *
  * src/backend/replication/witness/store.c
  */
@@ -16,7 +16,7 @@
 #include "replication/witness/store.h"
 
 /* The longest name of a link, with a null byte. */
-#define NUMBER_MAX 21
+#define LINK_NAME_BYTES 21
 
 void
 witness_name(uint64_t cluster_id, uint64_t witness_id, char name[WITNESS_NAME_MAX])
@@ -25,83 +25,83 @@ witness_name(uint64_t cluster_id, uint64_t witness_id, char name[WITNESS_NAME_MA
 }
 
 static void
-record_write_number(uint64_t number, char name[NUMBER_MAX])
+format_link_name(uint64_t number, char name[LINK_NAME_BYTES])
 {
-	snprintf(name, NUMBER_MAX, "%" PRIu64, number);
+	snprintf(name, LINK_NAME_BYTES, "%" PRIu64, number);
 }
 
-/* Other names are not ours: a file system may have its own files in any folder. */
+/* Ignores other names, because a file system may create its own files in any directory. */
 static bool
-take_higher(void *arg, int folder, const char *name)
+track_highest_version(void *arg, int record_dir, const char *name)
 {
 	uint64_t *highest = arg;
 	uint64_t number = strtoull(name, NULL, 10);
-	char again[NUMBER_MAX];
+	char canonical[LINK_NAME_BYTES];
 
-	(void) folder;
-	record_write_number(number, again);
-	if (strcmp(again, name) == 0)
+	(void) record_dir;
+	format_link_name(number, canonical);
+	if (strcmp(canonical, name) == 0)
 		*highest = Max(*highest, number);
 	return true;
 }
 
-/* Another process may have made the link a moment ago, and may have died before its sync. */
+/* Syncs, because another process may have created the link and died before its own sync. */
 static Status
-record_read_newest(int folder, WitnessStored *stored)
+read_latest_version(int record_dir, WitnessStored *stored)
 {
-	char name[NUMBER_MAX];
+	char name[LINK_NAME_BYTES];
 	ssize_t length;
 
-	if (!fs_each(folder, ".", take_higher, &stored->number))
+	if (!fs_each(record_dir, ".", track_highest_version, &stored->number))
 		return RUSD_IO;
 	if (stored->number == 0)
 		return RUSD_OK;
-	record_write_number(stored->number, name);
-	length = readlinkat(folder, name, stored->text, sizeof(stored->text));
+	format_link_name(stored->number, name);
+	length = readlinkat(record_dir, name, stored->text, sizeof(stored->text));
 	if (length < 0)
 		return RUSD_IO;
 	if ((size_t) length == sizeof(stored->text))
 		return RUSD_DAMAGED;
 	stored->text[length] = '\0';
-	return fs_sync_directory(folder) == 0 ? RUSD_OK : RUSD_IO;
+	return fs_sync_directory(record_dir) == 0 ? RUSD_OK : RUSD_IO;
 }
 
 static int
-open_folder(int directory, const char *name)
+open_record_dir(int directory, const char *name)
 {
 	return openat(directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 static void
-close_folder(int folder)
+close_keeping_errno(int record_dir)
 {
 	int error = errno;
 
-	close(folder);
+	close(record_dir);
 	errno = error;
 }
 
 Status
 witness_store_read(int directory, const char *name, WitnessStored *stored)
 {
-	int folder = open_folder(directory, name);
+	int record_dir = open_record_dir(directory, name);
 	Status status;
 
 	memset(stored, 0, sizeof(*stored));
-	if (folder < 0)
+	if (record_dir < 0)
 		return errno == ENOENT ? RUSD_OK : RUSD_IO;
-	status = record_read_newest(folder, stored);
-	close_folder(folder);
+	status = read_latest_version(record_dir, stored);
+	close_keeping_errno(record_dir);
 	return status;
 }
 
 /* Sets errno if a vote could not be stored.  A real write at every check would wear out flash. */
 static bool
-accepts_writes(int folder)
+accepts_writes(int record_dir)
 {
 	struct statvfs disk;
 
-	if (faccessat(folder, ".", W_OK, AT_EACCESS) != 0 || fstatvfs(folder, &disk) != 0)
+	if (faccessat(record_dir, ".", W_OK, AT_EACCESS) != 0 || fstatvfs(record_dir, &disk) != 0)
 		return false;
 	errno = ENOSPC;
 	/* A file system without a limit reports a total of 0. */
@@ -111,31 +111,31 @@ accepts_writes(int folder)
 Status
 witness_store_replace(int directory, const char *name, uint64_t number, const char *text)
 {
-	char old[NUMBER_MAX], next[NUMBER_MAX];
+	char old[LINK_NAME_BYTES], next[LINK_NAME_BYTES];
 	struct stat link;
 	Status status = RUSD_OK;
-	int folder;
+	int record_dir;
 
 	Check(*text != '\0' && strlen(text) < WITNESS_TEXT_MAX);
-	/* Whoever has made the folder may have died before its sync. */
+	/* The directory's creator may have died before syncing it. */
 	if (number == 0 && fs_create_directory(directory, name) != 0 &&
 		(errno != EEXIST || fs_sync_directory(directory) != 0))
 		return RUSD_IO;
-	folder = open_folder(directory, name);
-	if (folder < 0)
+	record_dir = open_record_dir(directory, name);
+	if (record_dir < 0)
 		return RUSD_IO;
-	record_write_number(number, old);
-	record_write_number(number + 1, next);
+	format_link_name(number, old);
+	format_link_name(number + 1, next);
 	if (number == WITNESS_DRY_RUN)
-		status = accepts_writes(folder) ? RUSD_AGAIN : RUSD_IO;
-	/* If somebody has deleted the links, what a member remembers must not make a new record. */
-	else if (number != 0 && fstatat(folder, old, &link, AT_SYMLINK_NOFOLLOW) != 0)
+		status = accepts_writes(record_dir) ? RUSD_AGAIN : RUSD_IO;
+	/* If the links were deleted, a member's cached version must not recreate the record. */
+	else if (number != 0 && fstatat(record_dir, old, &link, AT_SYMLINK_NOFOLLOW) != 0)
 		status = errno == ENOENT ? RUSD_AGAIN : RUSD_IO;
-	else if (symlinkat(text, folder, next) != 0)
+	else if (symlinkat(text, record_dir, next) != 0)
 		status = errno == EEXIST ? RUSD_AGAIN : RUSD_IO;
-	else if (fs_sync_directory(folder) != 0)
+	else if (fs_sync_directory(record_dir) != 0)
 		status = RUSD_IO;
-	close_folder(folder);
+	close_keeping_errno(record_dir);
 	return status;
 }
 

@@ -1,6 +1,6 @@
 /*
  * talk.c
- *	  How a member gets an answer from its witness.
+ *	  The sequence of requests that obtains one vote from the witness.
  *
  * src/backend/replication/witness/talk.c
  */
@@ -10,71 +10,68 @@
 #include "replication/witness/talk.h"
 
 static WitnessRequest
-request_for(const WitnessTalk *talk)
+make_read_request(const WitnessTalk *vote)
 {
-	WitnessRequest request = {.number = talk->known.number};
+	WitnessRequest request = {.number = vote->known.number};
 
-	memcpy(request.name, talk->name, sizeof(request.name));
+	memcpy(request.name, vote->name, sizeof(request.name));
 	return request;
 }
 
-/*
- * Returns true if the record must be replaced before the answer can be yes.  Fills in the request for
- * that.
- */
+/* Returns true, and fills in the request, if the record must be updated to grant the vote. */
 static bool
-wants_replacement(const WitnessTalk *talk, const WitnessRecord *record, WitnessRequest *request)
+prepare_update(const WitnessTalk *vote, const WitnessRecord *record, WitnessRequest *request)
 {
 	WitnessRecord next;
 
-	if (talk->question.kind != MESSAGE_VOTE || !witness_votes_for(record, &talk->question))
+	if (vote->question.kind != MESSAGE_VOTE || !witness_votes_for(record, &vote->question))
 		return false;
-	next = witness_record_after(record, &talk->question);
+	next = witness_record_after(record, &vote->question);
 	if (memcmp(&next, record, sizeof(next)) == 0)
 		return false;
-	*request = request_for(talk);
+	*request = make_read_request(vote);
 	request->replaces = true;
 	(void) witness_text_write(&next, request->text);
 	return true;
 }
 
 /*
- * What is known may be old.  So it is never an answer by itself, but the replacement of an old record
- * fails.
+ * The cached record may be stale, so it never decides a vote alone.  It is safe for a
+ * compare-and-swap, which would fail.
  */
 void
-witness_talk_ask(WitnessTalk *talk, const RaftMessage *question, WitnessRequest *request)
+witness_talk_ask(WitnessTalk *vote, const RaftMessage *vote_request, WitnessRequest *request)
 {
 	WitnessRecord record;
 
-	talk->question = *question;
-	if (talk->known.number == 0 ||
-		witness_text_read(talk->known.text, strlen(talk->known.text), &record) != RUSD_OK ||
-		!wants_replacement(talk, &record, request))
-		*request = request_for(talk);
+	vote->question = *vote_request;
+	if (vote->known.number == 0 ||
+		witness_text_read(vote->known.text, strlen(vote->known.text), &record) != RUSD_OK ||
+		!prepare_update(vote, &record, request))
+		*request = make_read_request(vote);
 }
 
-/* If this member has just replaced the record, it finds its own vote there, as if it had asked again. */
+/* After a successful update, the record holds this member's vote, as for a repeated request. */
 Status
-witness_talk_take(WitnessTalk *talk, const WitnessReply *reply, WitnessRequest *request,
-				  RaftMessage *answer)
+witness_talk_take(WitnessTalk *vote, const WitnessReply *reply, WitnessRequest *request,
+				  RaftMessage *response)
 {
 	WitnessRecord record = {0};
 
-	talk->known = reply->stored;
-	if (talk->known.number == 0)
+	vote->known = reply->stored;
+	if (vote->known.number == 0)
 	{
 		if (!FAULT(witness_forgets))
 			return RUSD_NOT_FOUND;
-		*request = request_for(talk);
+		*request = make_read_request(vote);
 		request->replaces = true;
 		(void) witness_text_write(&record, request->text);
 		return RUSD_AGAIN;
 	}
-	if (witness_text_read(talk->known.text, strlen(talk->known.text), &record) != RUSD_OK)
+	if (witness_text_read(vote->known.text, strlen(vote->known.text), &record) != RUSD_OK)
 		return RUSD_DAMAGED;
-	if (wants_replacement(talk, &record, request))
+	if (prepare_update(vote, &record, request))
 		return RUSD_AGAIN;
-	*answer = witness_answer(&record, &talk->question);
+	*response = witness_answer(&record, &vote->question);
 	return RUSD_OK;
 }

@@ -28,14 +28,14 @@ pack(const ProtobufCMessage *message, uint8_t buffer[WITNESS_MESSAGE_MAX])
 }
 
 static ProtobufCBinaryData
-wire_bytes_of(char *text)
+text_as_bytes(char *text)
 {
 	return (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *) text};
 }
 
-/* Returns false if the bytes are longer than such a text, or have a null byte. */
+/* Returns false if the bytes do not fit or contain a null byte. */
 static bool
-take_text(const ProtobufCBinaryData *bytes, char *text, size_t size)
+copy_text(const ProtobufCBinaryData *bytes, char *text, size_t size)
 {
 	if (bytes->len >= size || (bytes->len > 0 && memchr(bytes->data, '\0', bytes->len) != NULL))
 		return false;
@@ -72,10 +72,10 @@ witness_request_write(const WitnessRequest *request, uint8_t message[WITNESS_MES
 
 	write_key(request->name, key);
 	memcpy(text, request->text, sizeof(text));
-	range.key = put.key = compare.key = wire_bytes_of(key);
+	range.key = put.key = compare.key = text_as_bytes(key);
 	if (!request->replaces)
 		return pack(&range.base, message);
-	put.value = wire_bytes_of(text);
+	put.value = text_as_bytes(text);
 	compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
 	compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
 	compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
@@ -92,13 +92,13 @@ witness_request_write(const WitnessRequest *request, uint8_t message[WITNESS_MES
 }
 
 static bool
-take_name(const ProtobufCBinaryData *key, WitnessRequest *request)
+parse_key(const ProtobufCBinaryData *key, WitnessRequest *request)
 {
 	char text[KEY_MAX];
 	uint64_t cluster_id, witness_id;
 	char *end;
 
-	if (!take_text(key, text, sizeof(text)) ||
+	if (!copy_text(key, text, sizeof(text)) ||
 		strncmp(text, KEY_PREFIX, sizeof(KEY_PREFIX) - 1) != 0)
 		return false;
 	cluster_id = strtoull(text + sizeof(KEY_PREFIX) - 1, &end, 16);
@@ -108,7 +108,7 @@ take_name(const ProtobufCBinaryData *key, WitnessRequest *request)
 }
 
 static bool
-take_txn(const Etcdserverpb__TxnRequest *txn, WitnessRequest *request)
+parse_txn_request(const Etcdserverpb__TxnRequest *txn, WitnessRequest *request)
 {
 	const Etcdserverpb__RequestOp *then;
 
@@ -120,25 +120,25 @@ take_txn(const Etcdserverpb__TxnRequest *txn, WitnessRequest *request)
 	then = txn->success[0];
 	request->replaces = true;
 	request->number = (uint64_t) txn->compare[0]->mod_revision;
-	return take_name(&then->request_put->key, request) &&
-		   take_text(&then->request_put->value, request->text, sizeof(request->text)) &&
+	return parse_key(&then->request_put->key, request) &&
+		   copy_text(&then->request_put->value, request->text, sizeof(request->text)) &&
 		   request->text[0] != '\0';
 }
 
-/* What was not looked at above must be as witness_request_write() makes it. */
+/* Validates all other fields by encoding the request again. */
 static bool
-wire_is_same(const WitnessRequest *request, Bytes message)
+is_canonical(const WitnessRequest *request, Bytes message)
 {
-	uint8_t again[WITNESS_MESSAGE_MAX];
+	uint8_t canonical[WITNESS_MESSAGE_MAX];
 
-	return witness_request_write(request, again) == message.length &&
-		   memcmp(again, message.data, message.length) == 0;
+	return witness_request_write(request, canonical) == message.length &&
+		   memcmp(canonical, message.data, message.length) == 0;
 }
 
 Status
 witness_request_read(const char *path, Bytes message, WitnessRequest *request)
 {
-	bool is_good = false;
+	bool is_valid = false;
 
 	memset(request, 0, sizeof(*request));
 	if (message.length == 0 || message.length > WITNESS_MESSAGE_MAX)
@@ -148,7 +148,7 @@ witness_request_read(const char *path, Bytes message, WitnessRequest *request)
 		Etcdserverpb__RangeRequest *range =
 			etcdserverpb__range_request__unpack(NULL, message.length, message.data);
 
-		is_good = range != NULL && take_name(&range->key, request);
+		is_valid = range != NULL && parse_key(&range->key, request);
 		etcdserverpb__range_request__free_unpacked(range, NULL);
 	}
 	else if (strcmp(path, TXN_PATH) == 0)
@@ -156,10 +156,10 @@ witness_request_read(const char *path, Bytes message, WitnessRequest *request)
 		Etcdserverpb__TxnRequest *txn =
 			etcdserverpb__txn_request__unpack(NULL, message.length, message.data);
 
-		is_good = txn != NULL && take_txn(txn, request);
+		is_valid = txn != NULL && parse_txn_request(txn, request);
 		etcdserverpb__txn_request__free_unpacked(txn, NULL);
 	}
-	return is_good && wire_is_same(request, message) ? RUSD_OK : RUSD_INVALID;
+	return is_valid && is_canonical(request, message) ? RUSD_OK : RUSD_INVALID;
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
@@ -178,8 +178,8 @@ witness_reply_write(const WitnessReply *reply, const WitnessRequest *request,
 
 	write_key(request->name, key);
 	memcpy(text, reply->stored.text, sizeof(text));
-	pair.key = wire_bytes_of(key);
-	pair.value = wire_bytes_of(text);
+	pair.key = text_as_bytes(key);
+	pair.value = text_as_bytes(text);
 	pair.create_revision = 1;
 	pair.mod_revision = pair.version = header.revision = (int64_t) reply->stored.number;
 	range.kvs = (Mvccpb__KeyValue *[]){&pair};
@@ -205,20 +205,20 @@ witness_reply_write(const WitnessReply *reply, const WitnessRequest *request,
 }
 
 static bool
-take_stored(const Etcdserverpb__RangeResponse *range, WitnessStored *stored)
+parse_range_response(const Etcdserverpb__RangeResponse *range, WitnessStored *stored)
 {
 	if (range->n_kvs == 0)
 		return true;
 	if (range->n_kvs != 1 || range->kvs[0]->mod_revision <= 0)
 		return false;
 	stored->number = (uint64_t) range->kvs[0]->mod_revision;
-	return take_text(&range->kvs[0]->value, stored->text, sizeof(stored->text));
+	return copy_text(&range->kvs[0]->value, stored->text, sizeof(stored->text));
 }
 
-/* The number of the new record is the revision of the whole store. */
+/* The new version is the revision of the whole store. */
 static bool
-take_outcome(const Etcdserverpb__TxnResponse *txn, const WitnessRequest *request,
-			 WitnessReply *reply)
+parse_txn_response(const Etcdserverpb__TxnResponse *txn, const WitnessRequest *request,
+				   WitnessReply *reply)
 {
 	reply->has_replaced = txn->succeeded;
 	if (txn->succeeded)
@@ -231,13 +231,13 @@ take_outcome(const Etcdserverpb__TxnResponse *txn, const WitnessRequest *request
 	}
 	return txn->n_responses == 1 &&
 		   txn->responses[0]->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE &&
-		   take_stored(txn->responses[0]->response_range, &reply->stored);
+		   parse_range_response(txn->responses[0]->response_range, &reply->stored);
 }
 
 Status
 witness_reply_read(Bytes message, const WitnessRequest *request, WitnessReply *reply)
 {
-	bool is_good;
+	bool is_valid;
 
 	memset(reply, 0, sizeof(*reply));
 	if (request->replaces)
@@ -245,7 +245,7 @@ witness_reply_read(Bytes message, const WitnessRequest *request, WitnessReply *r
 		Etcdserverpb__TxnResponse *txn =
 			etcdserverpb__txn_response__unpack(NULL, message.length, message.data);
 
-		is_good = txn != NULL && take_outcome(txn, request, reply);
+		is_valid = txn != NULL && parse_txn_response(txn, request, reply);
 		etcdserverpb__txn_response__free_unpacked(txn, NULL);
 	}
 	else
@@ -253,8 +253,8 @@ witness_reply_read(Bytes message, const WitnessRequest *request, WitnessReply *r
 		Etcdserverpb__RangeResponse *range =
 			etcdserverpb__range_response__unpack(NULL, message.length, message.data);
 
-		is_good = range != NULL && take_stored(range, &reply->stored);
+		is_valid = range != NULL && parse_range_response(range, &reply->stored);
 		etcdserverpb__range_response__free_unpacked(range, NULL);
 	}
-	return is_good ? RUSD_OK : RUSD_INVALID;
+	return is_valid ? RUSD_OK : RUSD_INVALID;
 }

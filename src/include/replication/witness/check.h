@@ -6,7 +6,7 @@
  * named after the witness and the member.  A member that finds the confirmations of all voters
  * therefore knows that they use the same storage.  No message between members is needed.
  *
- * Like talk.h, this does no I/O.  The caller sends check.request and passes in the result:
+ * Like witness/talk.h, this does no I/O.  The caller sends check.request and passes in the result:
  *
  *		witness_check_begin(&check, &configuration);
  *		while (check.step != CHECK_IDLE)
@@ -77,7 +77,7 @@ extern void witness_check_failed(WitnessCheck *check, bool was_denied);
  * leader promotes a witness only if it responds, so a learner stays silent until all voters have
  * confirmed the record.
  */
-extern bool witness_check_admits(WitnessCheck *check, const RaftMessage *question);
+extern bool witness_check_admits(WitnessCheck *check, const RaftMessage *vote_request);
 
 /*
  * One step of fencing, which starts with a request that reads the record.  Returns RUSD_AGAIN with

@@ -1,13 +1,13 @@
 /*
  * store.h
- *	  The records of witnesses in a directory.
+ *	  Stores witness records in a directory.
  *
- * Each record has a folder of its own, CLUSTER-WITNESS.  In it are symbolic links with numbers as
- * names.  The target of the link with the highest number is the text of the record.  Making a link
- * writes name and text at once, and fails if the name exists.  So comparing and writing are one step,
- * also between machines that have mounted the directory.
+ * Each record has a subdirectory, CLUSTER-WITNESS, of symbolic links named by version number.  The
+ * target of the highest one is the record's text.  Creating a link writes name and text atomically
+ * and fails if the name exists, so it is a compare-and-swap, even between machines that mount the
+ * directory.
  *
- * Nobody deletes links.  So an outdated listing, as NFS may give it, only makes the next link fail.
+ * Links are never deleted, so a stale listing, as NFS may return, only makes the next link fail.
  *
  * src/include/replication/witness/store.h
  */
@@ -21,7 +21,7 @@
 
 typedef struct WitnessStored
 {
-	uint64_t number; /* rises with each replacement; 0: there is no record */
+	uint64_t number; /* the version, which each update raises; 0: no record */
 	char text[WITNESS_TEXT_MAX];
 } WitnessStored;
 
@@ -31,38 +31,38 @@ typedef struct WitnessStored
  */
 #define WITNESS_DRY_RUN ((uint64_t) INT64_MAX)
 
-/* What a member asks of the witness. */
+/* A read or a compare-and-swap. */
 typedef struct WitnessRequest
 {
 	char name[WITNESS_NAME_MAX];
 	bool replaces;               /* false: only reads the record */
-	uint64_t number;             /* the record that is to be replaced; 0: there is none */
+	uint64_t number;             /* the expected version; 0: no record */
 	char text[WITNESS_TEXT_MAX]; /* the new record */
 } WitnessRequest;
 
 typedef struct WitnessReply
 {
-	bool has_replaced;    /* the record is now that of the request */
-	WitnessStored stored; /* the record, as it is now */
+	bool has_replaced;    /* the compare-and-swap succeeded */
+	WitnessStored stored; /* the current record */
 } WitnessReply;
 
 extern void witness_name(uint64_t cluster_id, uint64_t witness_id, char name[WITNESS_NAME_MAX]);
 
 /*
- * What this function gives out is durable.  `directory` is a descriptor.  Returns RUSD_IO with errno if
- * the record cannot be read, and RUSD_DAMAGED if it is too long.
+ * Returns only durable data.  `directory` is a file descriptor.  Returns RUSD_IO with errno if the
+ * record cannot be read, and RUSD_DAMAGED if it is too long.
  */
 extern Status witness_store_read(int directory, const char *name, WitnessStored *stored);
 /*
- * Replaces the record with this number.  0: creates the record.  Returns RUSD_OK when the new record is
- * durable, and RUSD_AGAIN if there is another record by now.  After any other status nobody knows
- * whether it was replaced, until somebody reads it.
+ * Replaces version `number`, or creates the record if that is 0.  Returns RUSD_OK once the new
+ * record is durable, and RUSD_AGAIN if the version has changed.  After any other status, only a
+ * read can determine the outcome.
  */
 extern Status witness_store_replace(int directory, const char *name, uint64_t number,
 									const char *text);
 /*
- * Does what the request says.  If there is another record by now, the reply has that one.  After any
- * status but RUSD_OK there is no reply.
+ * Executes a request.  If the version has changed, the reply holds the current record.  The reply
+ * is valid only after RUSD_OK.
  */
 extern Status witness_store_serve(int directory, const WitnessRequest *request,
 								  WitnessReply *reply);

@@ -1,19 +1,18 @@
 /*
  * talk.h
- *	  How a member gets an answer from its witness: which requests it makes, and what their replies mean.
+ *	  The sequence of requests that obtains one vote from the witness.
  *
- * A talk belongs to one member and one witness.  It does no I/O: whoever has the connection carries the
- * requests.  It knows the record from the last reply.  So a vote usually takes one round trip.
+ * The state belongs to one member and one witness.  It caches the record from the last reply, so a
+ * vote usually takes one round trip.  The caller does all I/O:
  *
- *		witness_talk_ask(&talk, &question, &request);
+ *		witness_talk_ask(&vote, &vote_request, &request);
  *		do
  *			send the request, and wait for its reply
- *		while ((status = witness_talk_take(&talk, &reply, &request, &answer)) == RUSD_AGAIN);
- *		RUSD_OK: give the answer to raft.  Anything else: the witness counts as away
+ *		while ((status = witness_talk_take(&vote, &reply, &request, &response)) == RUSD_AGAIN);
+ *		RUSD_OK: pass the response to raft.  Otherwise the witness counts as unreachable.
  *
- * If the connection is lost, the caller drops the question, and raft asks again.  It begins the next
- * connection with a new talk: somebody may have set the witness back, and it would give the same numbers
- * to other records.
+ * If the connection is lost, the caller drops the vote request, and raft retries.  The caller must
+ * also clear the cache, because a witness that was rolled back reuses version numbers.
  *
  * src/include/replication/witness/talk.h
  */
@@ -25,18 +24,18 @@
 typedef struct WitnessTalk
 {
 	char name[WITNESS_NAME_MAX];
-	WitnessStored known; /* the record, as it was last seen */
+	WitnessStored known; /* the cached record */
 	RaftMessage question;
 } WitnessTalk;
 
-/* The question is a PRE_VOTE or a VOTE, and its log is flushed up to what it depends on. */
-extern void witness_talk_ask(WitnessTalk *talk, const RaftMessage *question,
+/* `vote_request` is a PRE_VOTE or VOTE.  The WAL must be flushed up to its depends_on. */
+extern void witness_talk_ask(WitnessTalk *vote, const RaftMessage *vote_request,
 							 WitnessRequest *request);
 /*
- * Returns RUSD_AGAIN if *request must be made next, and RUSD_OK if *answer is for raft.  Returns
- * RUSD_NOT_FOUND if the witness has lost its record, and RUSD_DAMAGED if the record is no record.
+ * Returns RUSD_AGAIN with the next *request, or RUSD_OK with the *response for raft.  Returns
+ * RUSD_NOT_FOUND if the record is missing, and RUSD_DAMAGED if it cannot be parsed.
  */
-extern Status witness_talk_take(WitnessTalk *talk, const WitnessReply *reply,
-								WitnessRequest *request, RaftMessage *answer);
+extern Status witness_talk_take(WitnessTalk *vote, const WitnessReply *reply,
+								WitnessRequest *request, RaftMessage *response);
 
 #endif /* WITNESS_TALK_H */

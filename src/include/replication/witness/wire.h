@@ -2,9 +2,9 @@
  * wire.h
  *	  The two requests to a witness, as messages of etcd's API.
  *
- * A member reads the record by a Range, and replaces it by a Txn that compares its mod_revision.  So
- * any cluster of rusd or etcd can be a witness for others, and so can rusd_witness.  These functions
- * are for both sides, and know nothing of connections.
+ * A member reads the record with a Range, and updates it with a Txn that compares its mod_revision.
+ * So any rusd or etcd cluster can be a witness, as can rusd_witness.  These functions serve both
+ * client and server, and do no I/O.
  *
  * src/include/replication/witness/wire.h
  */
@@ -28,7 +28,7 @@ extern size_t witness_reply_write(const WitnessReply *reply, const WitnessReques
  * the gRPC method.
  */
 extern Status witness_request_read(const char *path, Bytes message, WitnessRequest *request);
-/* Returns RUSD_INVALID for a message that is no answer to this request. */
+/* Returns RUSD_INVALID for a message that is not a response to this request. */
 extern Status witness_reply_read(Bytes message, const WitnessRequest *request, WitnessReply *reply);
 
 #endif /* WITNESS_WIRE_H */

@@ -1,9 +1,9 @@
 /*
  * witness.h
- *	  The record of a witness: what it has voted for last, and whom it votes for next.
+ *	  The witness record, which holds the last vote, and the voting rule.
  *
- * A witness keeps one line of text for each cluster, and knows nothing of its meaning.  The members
- * read it, decide by witness_votes_for(), and replace it if it is still the same.
+ * A witness stores one opaque line of text per cluster.  Members read it, apply
+ * witness_votes_for(), and update it by compare-and-swap.
  *
  * src/include/replication/witness/witness.h
  */
@@ -16,8 +16,8 @@
 typedef struct WitnessRecord
 {
 	uint64_t term;
-	uint64_t member;   /* who got the vote */
-	uint64_t log_term; /* the term of the last entry in that member's log when it asked */
+	uint64_t member;   /* the recipient of the vote */
+	uint64_t log_term; /* of that member's last entry at the time */
 } WitnessRecord;
 
 /* The longest text, with a null byte. */
@@ -28,11 +28,11 @@ extern uint32_t witness_text_write(const WitnessRecord *record, char text[WITNES
 /* Returns RUSD_INVALID unless witness_text_write() could have written exactly this text. */
 extern Status witness_text_read(const char *text, size_t length, WitnessRecord *record);
 
-/* Does the witness say yes to this VOTE or PRE_VOTE? */
-extern bool witness_votes_for(const WitnessRecord *record, const RaftMessage *question);
-/* The record after a yes to a VOTE. */
-extern WitnessRecord witness_record_after(const WitnessRecord *record, const RaftMessage *question);
-/* The answer of the witness, as the core takes it.  The record is the one that has decided. */
-extern RaftMessage witness_answer(const WitnessRecord *record, const RaftMessage *question);
+/* Does the witness grant this VOTE or PRE_VOTE? */
+extern bool witness_votes_for(const WitnessRecord *record, const RaftMessage *request);
+/* Returns the record after a granted VOTE. */
+extern WitnessRecord witness_record_after(const WitnessRecord *record, const RaftMessage *request);
+/* Returns the response for the Raft core, as decided by `record`. */
+extern RaftMessage witness_answer(const WitnessRecord *record, const RaftMessage *request);
 
 #endif /* WITNESS_WITNESS_H */

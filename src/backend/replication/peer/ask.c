@@ -102,9 +102,9 @@ peer_response_is_complete(const char *text, size_t length)
 	return number != NULL && strtoull(number, NULL, 10) == length - (size_t) (end + 4 - text);
 }
 
-/* If the other member refuses, the first line of its answer's body says why. */
+/* If the peer rejects the request, the first line of the body gives the reason. */
 Status
-peer_response_parse(const char *text, PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+peer_response_parse(const char *text, PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
 {
 	const char *body = strstr(text, "\r\n\r\n");
 
@@ -120,9 +120,9 @@ peer_response_parse(const char *text, PeerAnswer *answer, char error[PEER_ASK_ER
 				 (int) Min(strcspn(body, "\r\n"), 200), body);
 		return RUSD_IO;
 	}
-	answer->cluster_id = find_id(text, body - 4, "\r\nX-Etcd-Cluster-ID:");
-	answer->member_id = find_id(text, body - 4, "\r\nX-Server-From:");
-	answer->body = body;
+	response->cluster_id = find_id(text, body - 4, "\r\nX-Etcd-Cluster-ID:");
+	response->member_id = find_id(text, body - 4, "\r\nX-Server-From:");
+	response->body = body;
 	return RUSD_OK;
 }
 
@@ -130,14 +130,14 @@ static Status
 perform_http(Request *request, const char *authority)
 {
 	char *response = *LARGE_STATIC(char[RESPONSE_BYTES_MAX]);
-	const PeerQuestion *question = request->arg;
+	const PeerQuestion *spec = request->arg;
 	Stream *stream = &request->stream;
 	char text[1024];
 	size_t length = (size_t) snprintf(
 		text, sizeof(text),
 		"GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%sContent-Length: %zu\r\n\r\n%s",
-		question->path, authority, question->headers, strlen(question->body), question->body);
-	PeerAnswer answer;
+		spec->path, authority, spec->headers, strlen(spec->body), spec->body);
+	PeerAnswer parsed;
 	Status status;
 
 	Check(length < sizeof(text));
@@ -145,19 +145,19 @@ perform_http(Request *request, const char *authority)
 	/* etcd often keeps the connection open for seconds after its response. */
 	if (status != RUSD_OK && !peer_response_is_complete(response, length))
 		return RUSD_IO;
-	status = peer_response_parse(response, &answer, stream->error);
-	return status == RUSD_OK ? question->take(question->taker, &answer, stream->error) : status;
+	status = peer_response_parse(response, &parsed, stream->error);
+	return status == RUSD_OK ? spec->take(spec->taker, &parsed, stream->error) : status;
 }
 
 Status
-peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question, int timeout_ms,
+peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *spec, int timeout_ms,
 		 char error[PEER_ASK_ERROR_SIZE])
 {
 	Request request = {.protocol = "http/1.1",
-					   .connect_timeout_ms = Max(CONNECT_TIMEOUT_MS, question->reach_ms),
+					   .connect_timeout_ms = Max(CONNECT_TIMEOUT_MS, spec->reach_ms),
 					   .timeout_ms = timeout_ms,
 					   .perform = perform_http,
-					   .arg = question};
+					   .arg = spec};
 
 	return try_addresses(&request, url, context, error);
 }
@@ -222,8 +222,8 @@ perform_grpc(Request *request, const char *authority)
 }
 
 Status
-peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call, Bytes *answer, int *code,
-		  char error[PEER_ASK_ERROR_SIZE])
+peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call, Bytes *response,
+		  int *code, char error[PEER_ASK_ERROR_SIZE])
 {
 	Request request = {.protocol = "h2",
 					   .connect_timeout_ms = call->reach_ms,
@@ -232,7 +232,7 @@ peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call, Bytes
 					   .arg = call};
 	Status status = try_addresses(&request, url, context, error);
 
-	*answer = request.response;
+	*response = request.response;
 	*code = request.code;
 	return status;
 }

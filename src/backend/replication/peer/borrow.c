@@ -1,11 +1,12 @@
 /*
  * borrow.c
- *	  Uses connections that another member lends, because this one cannot connect to it.
+ *	  Relays a reverse connection, which a peer opens ("lends") because this member cannot connect
+ *	  to it.
  *
- * The process that has accepted such a connection listens at a unix socket.  A process of this node
- * that wants to connect to the lender finds it in shared memory, and connects there instead.  This
- * process then only moves bytes.  So links, fetched states and all that may come later need to know
- * nothing of it, and only this process parses what comes by TLS.
+ * The process that accepted the connection listens on a Unix socket, and publishes that in shared
+ * memory.  A local process that needs the peer connects there instead, and this one only relays
+ * bytes.  So links, snapshot transfers and any other protocol are unaware of the relay, and only
+ * this process handles the TLS.
  *
  * src/backend/replication/peer/borrow.c
  */
@@ -22,30 +23,28 @@
 #include "peer_int.h"
 #include "storage/wal/recovery.h"
 
-/* The loan must be named within this time. */
-#define LOAN_NS (UINT64_C(10000) * NS_PER_MS)
-#define FLOW_BYTES (64 * 1024)
+/* The timeout for receiving the PeerLoan. */
+#define LOAN_TIMEOUT_NS (UINT64_C(10000) * NS_PER_MS)
+#define RELAY_BYTES (64 * 1024)
 #define SLEEP_MS 1000
 
-/* Bytes on their way from one connection to the other. */
-typedef struct Flow
+/* One direction of the relay. */
+typedef struct Relay
 {
 	Stream *from;
-	Stream *to; /* NULL: nobody uses the connection yet */
+	Stream *to; /* NULL until a local process connects */
 	size_t begin;
 	size_t end;
 	bool has_ended;
-	uint8_t bytes[FLOW_BYTES];
-} Flow;
+	uint8_t bytes[RELAY_BYTES];
+} Relay;
 
-/*
- * Reads who lends the connection.  Returns 0 if that is not known, or if this member is not meant.
- */
+/* Returns the ID of the lending peer, or 0 on failure or if it addressed another member. */
 static uint64_t
 read_lender(PeerWire *wire, const char *address)
 {
 	const NodeRecovered *own = my_shm->recovered;
-	uint64_t end = clock_os.monotonic_ns(&clock_os) + LOAN_NS;
+	uint64_t end = clock_os.monotonic_ns(&clock_os) + LOAN_TIMEOUT_NS;
 	PeerLoan loan;
 	size_t length = 0;
 
@@ -73,66 +72,68 @@ read_lender(PeerWire *wire, const char *address)
 	return 0;
 }
 
-/* Reads once, and writes once.  Returns false if neither was possible. */
+/* Reads once and writes once.  Returns false if neither made progress. */
 static bool
-borrow_move_on(Flow *flow)
+relay_step(Relay *relay)
 {
-	bool did = false;
+	bool progressed = false;
 
-	if (flow->begin == flow->end)
-		flow->begin = flow->end = 0;
-	if (!flow->has_ended && flow->end < FLOW_BYTES)
+	if (relay->begin == relay->end)
+		relay->begin = relay->end = 0;
+	if (!relay->has_ended && relay->end < RELAY_BYTES)
 	{
-		ssize_t got = stream_read(flow->from, flow->bytes + flow->end, FLOW_BYTES - flow->end);
+		ssize_t got = stream_read(relay->from, relay->bytes + relay->end, RELAY_BYTES - relay->end);
 
-		did = got > 0;
-		flow->end += did ? (size_t) got : 0;
-		flow->has_ended = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
+		progressed = got > 0;
+		relay->end += progressed ? (size_t) got : 0;
+		relay->has_ended = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
 	}
-	if (flow->to != NULL && flow->begin < flow->end)
+	if (relay->to != NULL && relay->begin < relay->end)
 	{
-		ssize_t sent = stream_write(flow->to, flow->bytes + flow->begin, flow->end - flow->begin);
+		ssize_t sent =
+			stream_write(relay->to, relay->bytes + relay->begin, relay->end - relay->begin);
 
-		did = did || sent > 0;
-		flow->begin += sent > 0 ? (size_t) sent : 0;
-		/* Nobody takes the rest. */
+		progressed = progressed || sent > 0;
+		relay->begin += sent > 0 ? (size_t) sent : 0;
+		/* The destination is gone: discard the rest. */
 		if (sent < 0 && errno != EAGAIN && errno != EINTR)
 		{
-			flow->has_ended = true;
-			flow->begin = flow->end;
+			relay->has_ended = true;
+			relay->begin = relay->end;
 		}
 	}
-	return did;
+	return progressed;
 }
 
-/* Has the connection ended, and was everything passed on that could be? */
+/* Has the source ended, with nothing deliverable left in the buffer? */
 static bool
-borrow_is_over(const Flow *flow)
+relay_is_done(const Relay *relay)
 {
-	return flow->has_ended && (flow->to == NULL || flow->begin == flow->end);
+	return relay->has_ended && (relay->to == NULL || relay->begin == relay->end);
 }
 
 /*
- * What to wait for before `reads` can take more from the stream, or `writes` can give it more.  A
- * socket that has nothing to do is not looked at, even if it has ended.
+ * Returns the events on which `reads` can read from the stream or `writes` can write to it.  A
+ * socket with nothing to do is not polled, even if it is closed.
  */
 static int
-waits_of(const Stream *stream, const Flow *reads, const Flow *writes)
+wait_events(const Stream *stream, const Relay *reads, const Relay *writes)
 {
-	return (!reads->has_ended && reads->end < FLOW_BYTES ? stream->read_waits : 0) |
+	return (!reads->has_ended && reads->end < RELAY_BYTES ? stream->read_waits : 0) |
 		   (writes->begin < writes->end ? stream->write_waits : 0);
 }
 
 int
 peer_borrow_listen(uint64_t *name)
 {
-	struct addrinfo *place;
+	struct addrinfo *local_address;
 	int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	Check(getrandom(name, sizeof(*name), 0) == sizeof(*name));
 	*name |= 1; /* 0 would mean that there is no loan */
-	place = peer_loan_address(*name);
-	if (place == NULL || listener < 0 || bind(listener, place->ai_addr, place->ai_addrlen) != 0 ||
+	local_address = peer_loan_address(*name);
+	if (local_address == NULL || listener < 0 ||
+		bind(listener, local_address->ai_addr, local_address->ai_addrlen) != 0 ||
 		listen(listener, 1) != 0)
 	{
 		int error = errno;
@@ -140,16 +141,16 @@ peer_borrow_listen(uint64_t *name)
 		close(listener);
 		listener = -error;
 	}
-	resolve_free(place);
+	resolve_free(local_address);
 	return listener;
 }
 
 void
 peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 {
-	Flow *in = LARGE_STATIC(Flow);
-	Flow *out = LARGE_STATIC(Flow);
-	Stream user;
+	Relay *in = LARGE_STATIC(Relay);
+	Relay *out = LARGE_STATIC(Relay);
+	Stream local;
 	uint64_t lender = read_lender(wire, address);
 
 	if (lender == 0)
@@ -161,15 +162,15 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 	}
 	process_title("peer borrows from %" PRIx64, lender);
 	snprintf(my_area->what, sizeof(my_area->what), "borrowed from %" PRIx64, lender);
-	/* Until a process comes for the connection, its socket is the one that listens. */
-	stream_plain(&user, listener);
+	/* Until a local process connects, wait on the listening socket instead. */
+	stream_plain(&local, listener);
 	in->from = &wire->stream;
 	atomic_store_explicit(&my_area->link_lender, lender, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_loan, name, memory_order_release);
 	peer_wake_links_to(my_shm, lender);
-	while (!stop_requested && !borrow_is_over(in) && !borrow_is_over(out))
+	while (!stop_requested && !relay_is_done(in) && !relay_is_done(out))
 	{
-		bool did;
+		bool progressed;
 		int file;
 
 		latch_reset(my_latch);
@@ -178,20 +179,20 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 			close(file);
 		else if (file >= 0)
 		{
-			stream_plain(&user, file);
+			stream_plain(&local, file);
 			atomic_store_explicit(&my_area->link_loan, 0, memory_order_release);
 			close(listener);
-			in->to = out->from = &user;
+			in->to = out->from = &local;
 			out->to = &wire->stream;
 		}
-		/* Both directions get their turn, however much there is to move in one of them. */
-		did = borrow_move_on(in);
-		did |= out->from != NULL && borrow_move_on(out);
-		if (did)
+		/* Serve both directions in each iteration, so that neither starves. */
+		progressed = relay_step(in);
+		progressed |= out->from != NULL && relay_step(out);
+		if (progressed)
 			continue;
-		latch_wait_sockets(my_latch, (int[]){wire->socket, user.socket},
-						   (int[]){waits_of(&wire->stream, in, out),
-								   in->to == NULL ? WAIT_READABLE : waits_of(&user, out, in)},
+		latch_wait_sockets(my_latch, (int[]){wire->socket, local.socket},
+						   (int[]){wait_events(&wire->stream, in, out),
+								   in->to == NULL ? WAIT_READABLE : wait_events(&local, out, in)},
 						   SLEEP_MS, WAIT_EVENT_PEER_RECEIVE);
 	}
 }

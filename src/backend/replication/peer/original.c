@@ -1,14 +1,15 @@
 /*
  * original.c
- *	  Finds out whether the data directory is a copy, which may be older than the directory that this member
- *	  has used last.
+ *	  Detects that the data directory is a copy, which may be older than the one that this member
+ *	  last used.
  *
- * While the members are together, the witness learns nothing of their writes.  So it would vote for an old
- * copy, and the writes since then would be lost.  But a copy of a file is another file to the kernel, and
- * the control file is only ever overwritten in place.  So ORIGINAL_FILE names the control file as the kernel
- * knows it.  In a copy the name is wrong.  A snapshot of a whole disk is not noticed.
+ * While the members are connected, the witness learns nothing of their writes.  It would therefore
+ * vote for a stale copy, and later writes would be lost.  But the kernel gives a copied file a new
+ * identity, and the control file is only ever overwritten in place.  So ORIGINAL_FILE records the
+ * control file's identity, which does not match in a copy.  A snapshot of the whole disk is not
+ * detected.
  *
- * Only the link to the witness uses this.
+ * Only the witness link uses this.
  *
  * src/backend/replication/peer/original.c
  */
@@ -21,27 +22,27 @@
 #include "storage/pagecache/checkpoint.h"
 
 static bool
-name_control_file(char name[FS_IDENTITY_BYTES])
+read_control_identity(char identity[FS_IDENTITY_BYTES])
 {
 	int file = my_fs->open(my_fs, CONTROL_FILE, O_RDONLY);
-	bool has_name = file >= 0 && fs_identity(file, name);
+	bool has_identity = file >= 0 && fs_identity(file, identity);
 
 	if (file >= 0)
 		my_fs->close(my_fs, file);
-	return has_name;
+	return has_identity;
 }
 
 /* After a crash, or on a full disk, the file may be empty.  Returns false on an I/O error. */
 static bool
-read_noted(char noted[FS_IDENTITY_BYTES])
+read_recorded_identity(char recorded[FS_IDENTITY_BYTES])
 {
 	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
 	ssize_t length;
 
-	memset(noted, 0, FS_IDENTITY_BYTES);
+	memset(recorded, 0, FS_IDENTITY_BYTES);
 	if (file < 0)
 		return file == -ENOENT;
-	length = my_fs->pread(my_fs, file, noted, FS_IDENTITY_BYTES - 1, 0);
+	length = my_fs->pread(my_fs, file, recorded, FS_IDENTITY_BYTES - 1, 0);
 	my_fs->close(my_fs, file);
 	return length >= 0;
 }
@@ -50,22 +51,26 @@ read_noted(char noted[FS_IDENTITY_BYTES])
 bool
 original_is_another(void)
 {
-	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
+	char identity[FS_IDENTITY_BYTES], recorded[FS_IDENTITY_BYTES];
 
-	return !read_noted(noted) ||
-		   (*noted != '\0' && (!name_control_file(name) || strcmp(name, noted) != 0));
+	return !read_recorded_identity(recorded) ||
+		   (*recorded != '\0' &&
+			(!read_control_identity(identity) || strcmp(identity, recorded) != 0));
 }
 
 static bool
-write_noted(const char *name)
+write_recorded_identity(const char *identity)
 {
 	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDWR | O_CREAT | O_TRUNC);
 	ssize_t length;
 
 	if (file < 0)
 		return false;
-	/* It is not synced, because the witness may be needed now.  The next start makes up for a loss. */
-	length = my_fs->pwrite(my_fs, file, name, strlen(name), 0);
+	/*
+	 * No sync, because the witness may be needed now.  If the write is lost, the next start repeats
+	 * it.
+	 */
+	length = my_fs->pwrite(my_fs, file, identity, strlen(identity), 0);
 	my_fs->close(my_fs, file);
 	return length >= 0;
 }
@@ -73,8 +78,9 @@ write_noted(const char *name)
 bool
 original_is_this(void)
 {
-	char name[FS_IDENTITY_BYTES], noted[FS_IDENTITY_BYTES];
+	char identity[FS_IDENTITY_BYTES], recorded[FS_IDENTITY_BYTES];
 
-	return name_control_file(name) &&
-		   ((read_noted(noted) && strcmp(name, noted) == 0) || write_noted(name));
+	return read_control_identity(identity) &&
+		   ((read_recorded_identity(recorded) && strcmp(identity, recorded) == 0) ||
+			write_recorded_identity(identity));
 }

@@ -10,9 +10,9 @@
 #include "replication/peer/probe.h"
 
 static Status
-take_report(void *report, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE])
+take_report(void *report, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
 {
-	if (probe_report_decode(answer->body, report))
+	if (probe_report_decode(response->body, report))
 		return RUSD_OK;
 	snprintf(error, PEER_ASK_ERROR_SIZE, "malformed response to a probe");
 	return RUSD_IO;
@@ -24,12 +24,12 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 {
 	char value[PROBE_REQUEST_BYTES];
 	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
-	const PeerQuestion question = {.path = PROBE_PATH,
-								   .headers = header,
-								   .body = "",
-								   .take = take_report,
-								   .taker = report,
-								   .reach_ms = probe_timeout_ms()};
+	const PeerQuestion spec = {.path = PROBE_PATH,
+							   .headers = header,
+							   .body = "",
+							   .take = take_report,
+							   .taker = report,
+							   .reach_ms = probe_timeout_ms()};
 
 	if (!config_allows_peer_url(url))
 	{
@@ -44,7 +44,7 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 	/* A member may probe for longer than its certificate is valid. */
 	if (config_url_has_tls(url))
 		(void) tls_contexts_look();
-	return peer_ask(url, tls_contexts_get(TLS_TO_PEERS), &question, timeout_ms, error);
+	return peer_ask(url, tls_contexts_get(TLS_TO_PEERS), &spec, timeout_ms, error);
 }
 
 Status

@@ -1,14 +1,14 @@
 /*
  * witness.c
- *	  Process peer, for the link to the witness: asks it what raft wants to know.
+ *	  The peer process for the witness link: obtains the witness's votes for raft.
  *
- * raft puts a PRE_VOTE or a VOTE into the ring of the link, as for any other member.  This process makes
- * requests for the record of the witness of it, and puts the answer into raft's ring (witness/talk.h).
- * It has one question at a time.  A newer one takes the place of those that still wait, and a question
- * without an answer is dropped: raft asks again.
+ * Raft puts a PRE_VOTE or VOTE into the link's ring, as for any other member.  This process turns
+ * it into requests for the witness record (witness/talk.h), and puts the response into raft's ring.
+ * It handles one vote request at a time.  A newer one replaces any that is waiting, and a failed
+ * one is dropped, because raft retries.
  *
- * The record lies on a server, or in a directory that the members have mounted.  Such a directory may
- * hang for any time, and only this process with it.
+ * The record is on a server, or in a directory that all members mount.  Such a directory may hang
+ * indefinitely, which blocks only this process.
  *
  * While raft has no requests, this process checks the record (witness/check.h).  Each member thus
  * knows whether the witness could vote, and has a connection when it needs one.
@@ -47,64 +47,64 @@
 #include "storage/store/store.h"
 #include "storage/wal/recovery.h"
 
-/* A witness that has not answered a request within this time, or two election timeouts, is away. */
-#define ANSWER_LEAST_MS 2000
+/* The response timeout is two election timeouts, but at least this. */
+#define RESPONSE_TIMEOUT_MIN_MS 2000
 /* The interval between checks while the witness is healthy, and while it is not. */
-#define LOOK_MS 30000
-#define LOOK_AGAIN_MS 5000
+#define CHECK_INTERVAL_MS 30000
+#define CHECK_RETRY_MS 5000
 /* After a membership change the members need a few quick checks to see each other's writes. */
 #define QUICK_CHECK_MS 250
 #define QUICK_CHECKS 12
 #define FENCE_RETRY_MS 1000
 #define REPLAY_POLL_MS 5
 #define FENCE_WARN_EVERY 60 /* attempts */
-/* Programs of a lower level write no confirmation. */
+/* Versions below this feature level write no confirmation. */
 #define LEVEL_CONFIRMS 12
-/* While the store does not have the witness yet, this process looks there so often. */
-#define STORE_LOOK_MS 20
+/* The polling interval until the store lists the witness. */
+#define STORE_POLL_MS 20
 
-typedef struct Asker
+typedef struct WitnessClient
 {
-	uint64_t to;
+	uint64_t witness_id;
 	ConfigUrl server;
-	char directory[CONFIG_URL_SIZE]; /* the path of the directory; "": it is a server */
+	char directory[CONFIG_URL_SIZE]; /* empty if the witness is a server */
 	PageAccess access;
 	PeerRoute route;
 	PeerWire wire;
-	WitnessTalk talk;
+	WitnessTalk vote;
 	WitnessCheck check;
 	uint32_t quick_checks; /* how many remain */
 	bool is_copy; /* the data directory may lack writes that this member has acknowledged */
-	bool has_question;
-	RaftMessage question; /* the newest one of raft */
-	uint64_t look_ns;     /* when this process reads the record by itself */
-	/* The request that is under way. */
+	bool has_vote_request;
+	RaftMessage vote_request; /* raft's latest */
+	uint64_t check_due_ns;    /* when the next check is due */
+	/* The request in flight. */
 	const WitnessRequest *request;
 	WitnessReply reply;
 	bool has_reply;
 	bool has_ended;
 	bool was_denied; /* it has failed, and certainly written nothing */
-	/* What the log has been told. */
-	char error[STREAM_ERROR_SIZE]; /* why the witness has not answered last */
-	bool told_away;
-	uint64_t told_names;
-} Asker;
+	/* For logging only changes. */
+	char error[STREAM_ERROR_SIZE]; /* of the last failed request */
+	bool logged_unreachable;
+	uint64_t logged_awaited_member;
+} WitnessClient;
 
-/* ---- where the record is --------------------------------------------------------------------- */
+/* ---- locating the record --------------------------------------------------------------------- */
 
-/* Nobody can change the URL of a witness, so it is read once. */
+/* A witness's URL is immutable, so it is read only once. */
 static bool
-find_url(Asker *asker, char text[CONFIG_URL_SIZE])
+find_url(WitnessClient *client, char text[CONFIG_URL_SIZE])
 {
 	StoreMember member = {.id = 0};
 	Snapshot snapshot;
 	bool found = false;
 
-	if (snapshot_pin(&asker->access, &snapshot) != RUSD_OK)
+	if (snapshot_pin(&client->access, &snapshot) != RUSD_OK)
 		return false;
-	if (store_next_member(&snapshot, asker->to - 1, &member) == RUSD_OK)
+	if (store_next_member(&snapshot, client->witness_id - 1, &member) == RUSD_OK)
 	{
-		found = member.id == asker->to && member.peer_url_count == 1 &&
+		found = member.id == client->witness_id && member.peer_url_count == 1 &&
 				strncmp(member.peer_urls[0], WITNESS_URL, strlen(WITNESS_URL)) == 0;
 		if (found)
 			snprintf(text, CONFIG_URL_SIZE, "%s", member.peer_urls[0] + strlen(WITNESS_URL));
@@ -115,34 +115,37 @@ find_url(Asker *asker, char text[CONFIG_URL_SIZE])
 }
 
 static bool
-witness_use_url(Asker *asker, const char *url)
+set_url(WitnessClient *client, const char *url)
 {
-	witness_name(my_shm->recovered->cluster_id, asker->to, asker->talk.name);
-	peer_route_to(&asker->route, &asker->access, asker->to, "witness");
-	*asker->directory = '\0';
+	witness_name(my_shm->recovered->cluster_id, client->witness_id, client->vote.name);
+	peer_route_to(&client->route, &client->access, client->witness_id, "witness");
+	*client->directory = '\0';
 	if (strncmp(url, WITNESS_URL_FILE "/", strlen(WITNESS_URL_FILE "/")) != 0)
-		return config_urls(url, &asker->server, 1) == 1;
-	snprintf(asker->directory, sizeof(asker->directory), "%s", url + strlen(WITNESS_URL_FILE));
+		return config_urls(url, &client->server, 1) == 1;
+	snprintf(client->directory, sizeof(client->directory), "%s", url + strlen(WITNESS_URL_FILE));
 	/* While a file system hangs, only a signal without a handler ends the process. */
 	(void) signal(SIGTERM, SIG_DFL);
 	return true;
 }
 
 static bool
-witness_find(Asker *asker)
+wait_for_url(WitnessClient *client)
 {
 	char text[CONFIG_URL_SIZE];
 
-	/* The store lags behind the configuration, most of all after a start.  raft may need the witness soon. */
-	for (uint64_t waited_ms = 0; !find_url(asker, text) || !witness_use_url(asker, text);
-		 waited_ms += STORE_LOOK_MS)
+	/*
+	 * The store lags the configuration, especially at startup.  Poll often: raft may need a vote
+	 * soon.
+	 */
+	for (uint64_t waited_ms = 0; !find_url(client, text) || !set_url(client, text);
+		 waited_ms += STORE_POLL_MS)
 	{
 		if (stop_requested)
 			return false;
-		if (waited_ms == LOOK_MS)
+		if (waited_ms == CHECK_INTERVAL_MS)
 			log_warn("could not read the URL of the witness from the member list: retrying",
-					 LOG_ID("witness-id", asker->to));
-		(void) latch_wait(my_latch, STORE_LOOK_MS, WAIT_EVENT_WITNESS);
+					 LOG_ID("witness-id", client->witness_id));
+		(void) latch_wait(my_latch, STORE_POLL_MS, WAIT_EVENT_WITNESS);
 		latch_reset(my_latch);
 	}
 	return true;
@@ -151,71 +154,71 @@ witness_find(Asker *asker)
 /* ---- a request to a server ------------------------------------------------------------------- */
 
 static void
-peer_witness_on_message(void *arg, const uint8_t *data, size_t length)
+on_response(void *arg, const uint8_t *data, size_t length)
 {
-	Asker *asker = arg;
+	WitnessClient *client = arg;
 
-	asker->has_reply =
-		witness_reply_read((Bytes){data, length}, asker->request, &asker->reply) == RUSD_OK;
-	if (!asker->has_reply)
-		snprintf(asker->error, sizeof(asker->error), "invalid response");
+	client->has_reply =
+		witness_reply_read((Bytes){data, length}, client->request, &client->reply) == RUSD_OK;
+	if (!client->has_reply)
+		snprintf(client->error, sizeof(client->error), "invalid response");
 }
 
 static void
-peer_witness_on_end(void *arg, int grpc_code, const char *text)
+on_call_end(void *arg, int grpc_code, const char *text)
 {
-	Asker *asker = arg;
+	WitnessClient *client = arg;
 
-	asker->has_ended = true;
+	client->has_ended = true;
 	if (grpc_code == 0)
 		return;
-	asker->has_reply = false;
-	snprintf(asker->error, sizeof(asker->error), "%s", text);
+	client->has_reply = false;
+	snprintf(client->error, sizeof(client->error), "%s", text);
 }
 
 /* Begins a call, over a new connection if there is none. */
 static Status
-peer_witness_begin(Asker *asker)
+begin_call(WitnessClient *client)
 {
 	const NetLinkHandlers handlers = {
-		.arg = asker, .on_message = peer_witness_on_message, .on_end = peer_witness_on_end};
-	const char *path = witness_request_path(asker->request);
+		.arg = client, .on_message = on_response, .on_end = on_call_end};
+	const char *path = witness_request_path(client->request);
 	char authority[CONFIG_URL_SIZE];
 
-	config_url_authority(&asker->server, authority);
-	if (asker->wire.link != NULL)
-		return net_link_dial_again(asker->wire.link, authority, path, NULL, 0);
-	peer_route_only(&asker->route, &asker->server);
-	if (peer_reach(&asker->route, &asker->wire) != RUSD_OK)
+	config_url_authority(&client->server, authority);
+	if (client->wire.link != NULL)
+		return net_link_dial_again(client->wire.link, authority, path, NULL, 0);
+	peer_route_only(&client->route, &client->server);
+	if (peer_reach(&client->route, &client->wire) != RUSD_OK)
 	{
-		snprintf(asker->error, sizeof(asker->error), "%s", asker->route.error);
+		snprintf(client->error, sizeof(client->error), "%s", client->route.error);
 		return RUSD_IO;
 	}
-	peer_route_leads(&asker->route);
+	peer_route_leads(&client->route);
 	return net_link_dial(authority, path, NULL, 0, &handlers, WITNESS_MESSAGE_MAX,
-						 &asker->wire.link);
+						 &client->wire.link);
 }
 
 static uint64_t
-answer_limit_ns(void)
+response_timeout_ns(void)
 {
-	return (uint64_t) Max(ANSWER_LEAST_MS, 2 * config.election_timeout) * NS_PER_MS;
+	return (uint64_t) Max(RESPONSE_TIMEOUT_MIN_MS, 2 * config.election_timeout) * NS_PER_MS;
 }
 
 static Status
-ask_server(Asker *asker)
+request_from_server(WitnessClient *client)
 {
-	PeerWire *wire = &asker->wire;
+	PeerWire *wire = &client->wire;
 	uint8_t message[WITNESS_MESSAGE_MAX];
-	Bytes bytes = {message, witness_request_write(asker->request, message)};
+	Bytes bytes = {message, witness_request_write(client->request, message)};
 	uint64_t now, end;
 
-	if (peer_witness_begin(asker) != RUSD_OK || net_link_put(wire->link, &bytes, 1) != RUSD_OK)
+	if (begin_call(client) != RUSD_OK || net_link_put(wire->link, &bytes, 1) != RUSD_OK)
 		return RUSD_IO;
 	net_link_finish(wire->link);
-	snprintf(asker->error, sizeof(asker->error), "timed out or connection closed");
-	end = clock_os.monotonic_ns(&clock_os) + answer_limit_ns();
-	while (!asker->has_ended && !wire->is_lost && !stop_requested &&
+	snprintf(client->error, sizeof(client->error), "timed out or connection closed");
+	end = clock_os.monotonic_ns(&clock_os) + response_timeout_ns();
+	while (!client->has_ended && !wire->is_lost && !stop_requested &&
 		   (now = clock_os.monotonic_ns(&clock_os)) < end)
 	{
 		bool is_blocked = peer_wire_flush(wire);
@@ -224,33 +227,33 @@ ask_server(Asker *asker)
 			peer_wire_wait(wire, is_blocked, (int) ((end - now) / NS_PER_MS) + 1,
 						   WAIT_EVENT_WITNESS);
 	}
-	return asker->has_ended && asker->has_reply ? RUSD_OK : RUSD_IO;
+	return client->has_ended && client->has_reply ? RUSD_OK : RUSD_IO;
 }
 
 /* ---- any request ----------------------------------------------------------------------------- */
 
 /*
- * Until the next connection, somebody may set the witness back.  Then other records have the same numbers
- * (witness/talk.h).
+ * The witness may be rolled back before the next connection, and then reuse version numbers for
+ * other records (witness/talk.h).  So this also drops the cached record.
  */
 static void
-drop_connection(Asker *asker)
+drop_connection(WitnessClient *client)
 {
-	peer_wire_close(&asker->wire);
-	asker->talk.known = (WitnessStored){.number = 0};
+	peer_wire_close(&client->wire);
+	client->vote.known = (WitnessStored){.number = 0};
 }
 
 static Status
-ask_directory(Asker *asker)
+request_from_directory(WitnessClient *client)
 {
-	int directory = open(asker->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int directory = open(client->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	Status status = RUSD_IO;
 
 	if (directory >= 0)
-		status = witness_store_serve(directory, asker->request, &asker->reply);
-	asker->was_denied = status == RUSD_IO && (errno == EACCES || errno == EPERM || errno == EROFS);
+		status = witness_store_serve(directory, client->request, &client->reply);
+	client->was_denied = status == RUSD_IO && (errno == EACCES || errno == EPERM || errno == EROFS);
 	if (status != RUSD_OK)
-		snprintf(asker->error, sizeof(asker->error), "%s",
+		snprintf(client->error, sizeof(client->error), "%s",
 				 status == RUSD_IO ? strerror(errno) : status_text(status));
 	if (directory >= 0)
 		close(directory);
@@ -258,46 +261,47 @@ ask_directory(Asker *asker)
 }
 
 /*
- * Returns RUSD_OK with asker->reply.  After any other status the connection is closed, and nobody knows
- * whether the witness has done what the request says.
+ * Returns RUSD_OK with client->reply.  After any other status, the connection is closed and the
+ * request's outcome is unknown.
  */
 static Status
-ask_witness(Asker *asker, const WitnessRequest *request)
+perform_request(WitnessClient *client, const WitnessRequest *request)
 {
 	Status status;
 
 	count(my_area, COUNTER_WITNESS_REQUESTS, 1);
-	asker->request = request;
-	asker->has_reply = asker->has_ended = asker->was_denied = false;
-	status = *asker->directory != '\0' ? ask_directory(asker) : ask_server(asker);
+	client->request = request;
+	client->has_reply = client->has_ended = client->was_denied = false;
+	status =
+		*client->directory != '\0' ? request_from_directory(client) : request_from_server(client);
 	if (status != RUSD_OK)
-		drop_connection(asker);
+		drop_connection(client);
 	return status;
 }
 
-/* ---- what others see ------------------------------------------------------------------------- */
+/* ---- status reporting ------------------------------------------------------------------------ */
 
 /* Raises or clears a condition, and logs each change. */
 static void
-note_condition(const Asker *asker, Condition condition, bool is_raised, uint64_t detail)
+report_condition(const WitnessClient *client, Condition condition, bool is_raised, uint64_t detail)
 {
 	char text[CONDITION_TEXT_BYTES];
 
 	condition_describe(condition, detail, text);
 	if (is_raised && condition_raise(my_area, condition, detail))
-		log_warn("found a problem with the witness", LOG_ID("witness-id", asker->to),
+		log_warn("found a problem with the witness", LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("problem", text),
-				 LOG_TEXT("error", condition == CONDITION_WITNESS_READ_ONLY ? asker->error : ""));
+				 LOG_TEXT("error", condition == CONDITION_WITNESS_READ_ONLY ? client->error : ""));
 	else if (!is_raised && condition_clear(my_area, condition))
-		log_info("a problem with the witness has cleared", LOG_ID("witness-id", asker->to),
+		log_info("a problem with the witness has cleared", LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("condition", condition_name(condition)));
 }
 
 static bool
-witness_is_learner(const Asker *asker)
+witness_is_learner(const WitnessClient *client)
 {
-	const RaftConfiguration *configuration = &asker->check.configuration;
-	uint32_t position = raft_configuration_find(configuration, asker->to);
+	const RaftConfiguration *configuration = &client->check.configuration;
+	uint32_t position = raft_configuration_find(configuration, client->witness_id);
 
 	return position < configuration->member_count &&
 		   (configuration->members[position].is_learner & MEMBER_LEARNER) != 0;
@@ -309,10 +313,10 @@ witness_is_learner(const Asker *asker)
  * running: forcing a copy of a data directory must not take down the original cluster.
  */
 static void
-note_health(const Asker *asker, WitnessHealth health)
+report_health(const WitnessClient *client, WitnessHealth health)
 {
 	bool is_missing = health == WITNESS_MISSING;
-	bool is_learner = witness_is_learner(asker);
+	bool is_learner = witness_is_learner(client);
 	ControlState control;
 
 	shm_control_read(my_shm, &control);
@@ -321,144 +325,145 @@ note_health(const Asker *asker, WitnessHealth health)
 			"the witness is fenced because another member was started with --force-new-cluster: "
 			"this member stops, and may hold writes that the forced cluster lacks; to join that "
 			"cluster, run rusdctl set-aside, which keeps its data, and add it again",
-			LOG_ID("witness-id", asker->to),
+			LOG_ID("witness-id", client->witness_id),
 			LOG_UNSIGNED("local-commit-index", control.commit_index));
-	note_condition(asker, CONDITION_WITNESS_FENCED, health == WITNESS_FENCED, CONDITION_NO_DETAIL);
-	note_condition(asker, CONDITION_WITNESS_READ_ONLY, health == WITNESS_READ_ONLY,
-				   CONDITION_NO_DETAIL);
-	note_condition(asker, CONDITION_WITNESS_LOST,
-				   health == WITNESS_CORRUPT || (is_missing && !is_learner), CONDITION_NO_DETAIL);
-	note_condition(asker, CONDITION_WITNESS_NO_RECORD,
-				   is_missing && is_learner && asker->quick_checks == 0, CONDITION_NO_DETAIL);
+	report_condition(client, CONDITION_WITNESS_FENCED, health == WITNESS_FENCED,
+					 CONDITION_NO_DETAIL);
+	report_condition(client, CONDITION_WITNESS_READ_ONLY, health == WITNESS_READ_ONLY,
+					 CONDITION_NO_DETAIL);
+	report_condition(client, CONDITION_WITNESS_LOST,
+					 health == WITNESS_CORRUPT || (is_missing && !is_learner), CONDITION_NO_DETAIL);
+	report_condition(client, CONDITION_WITNESS_NO_RECORD,
+					 is_missing && is_learner && client->quick_checks == 0, CONDITION_NO_DETAIL);
 }
 
 /* During a rolling upgrade, a missing confirmation is no sign of a fault. */
 static bool
-should_have_confirmed(const Asker *asker, uint64_t member_id)
+should_have_confirmed(const WitnessClient *client, uint64_t member_id)
 {
 	const BackendArea *link = link_area_to(my_shm, member_id);
 
-	return witness_is_learner(asker) || atomic_load(&my_shm->root->level) >= LEVEL_CONFIRMS ||
+	return witness_is_learner(client) || atomic_load(&my_shm->root->level) >= LEVEL_CONFIRMS ||
 		   (link != NULL && atomic_load(&link->link_level) >= LEVEL_CONFIRMS);
 }
 
 /* `member_id` is the member that this one has to wait for, or 0. */
 static void
-note_names(Asker *asker, uint64_t member_id)
+report_awaited_member(WitnessClient *client, uint64_t member_id)
 {
 	atomic_store_explicit(&my_area->witness_names, member_id, memory_order_relaxed);
-	if (member_id != 0 && member_id != asker->told_names)
+	if (member_id != 0 && member_id != client->logged_awaited_member)
 		log_warn("waiting for a member that may have acknowledged writes which this member lacks",
-				 LOG_ID("remote-peer-id", member_id), LOG_ID("witness-id", asker->to));
-	asker->told_names = member_id;
+				 LOG_ID("remote-peer-id", member_id), LOG_ID("witness-id", client->witness_id));
+	client->logged_awaited_member = member_id;
 }
 
 static void
-note_outcome(Asker *asker, bool has_answered)
+report_reachability(WitnessClient *client, bool has_responded)
 {
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 
-	if (has_answered)
+	if (has_responded)
 	{
 		atomic_store_explicit(&my_area->link_answered_ns, now, memory_order_relaxed);
 		atomic_store_explicit(&my_area->witness_asked_ns, 0, memory_order_relaxed);
-		if (asker->told_away)
-			log_info("the witness is reachable again", LOG_ID("witness-id", asker->to));
+		if (client->logged_unreachable)
+			log_info("the witness is reachable again", LOG_ID("witness-id", client->witness_id));
 	}
-	else if (!asker->told_away && !stop_requested)
-		log_warn("the witness does not answer", LOG_ID("witness-id", asker->to),
-				 LOG_TEXT("error", asker->error));
-	asker->told_away = !has_answered;
+	else if (!client->logged_unreachable && !stop_requested)
+		log_warn("the witness does not answer", LOG_ID("witness-id", client->witness_id),
+				 LOG_TEXT("error", client->error));
+	client->logged_unreachable = !has_responded;
 }
 
 static void
-note_asking(void)
+mark_request_pending(void)
 {
 	if (atomic_load_explicit(&my_area->witness_asked_ns, memory_order_relaxed) == 0)
 		atomic_store_explicit(&my_area->witness_asked_ns, clock_os.monotonic_ns(&clock_os),
 							  memory_order_relaxed);
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
+/* ---- votes ----------------------------------------------------------------------------------- */
 
-/* Returns the member whose log this one would have to show, by the record as it was last read, or 0. */
+/* Returns the member whose entries this one may lack, according to the cached record, or 0. */
 static uint64_t
-awaited_member(const Asker *asker)
+awaited_member(const WitnessClient *client)
 {
-	const char *text = asker->talk.known.text;
+	const char *text = client->vote.known.text;
 	WitnessRecord record;
 
 	if (witness_text_read(text, strlen(text), &record) != RUSD_OK ||
-		record.member == asker->question.from || record.term < asker->question.log_term)
+		record.member == client->vote_request.from || record.term < client->vote_request.log_term)
 		return 0;
 	return record.member;
 }
 
 static void
-tell_raft(const RaftMessage *answer)
+send_to_raft(const RaftMessage *response)
 {
 	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
-	PeerMessage message = {.kind = PEER_RAFT, .raft = *answer};
+	PeerMessage message = {.kind = PEER_RAFT, .raft = *response};
 
 	Check(peer_frame_encode(&message, 0, head) == sizeof(PeerFrame));
 	peer_report((const PeerFrame *) (const void *) head, (Bytes){NULL, 0});
 }
 
 static Status
-discuss(Asker *asker, RaftMessage *answer)
+obtain_vote(WitnessClient *client, RaftMessage *response)
 {
 	WitnessRequest request;
 	Status status;
 
-	/* A directory has no connection that would end when somebody sets it back. */
-	if (*asker->directory != '\0')
-		drop_connection(asker);
-	witness_talk_ask(&asker->talk, &asker->question, &request);
+	/* A directory has no connection whose loss would reveal a rollback. */
+	if (*client->directory != '\0')
+		drop_connection(client);
+	witness_talk_ask(&client->vote, &client->vote_request, &request);
 	do
 	{
-		status = ask_witness(asker, &request);
+		status = perform_request(client, &request);
 		if (status != RUSD_OK)
 			return RUSD_IO;
-		status = witness_talk_take(&asker->talk, &asker->reply, &request, answer);
+		status = witness_talk_take(&client->vote, &client->reply, &request, response);
 	} while (status == RUSD_AGAIN && !stop_requested);
 	return status;
 }
 
 static void
-answer_question(Asker *asker)
+handle_vote_request(WitnessClient *client)
 {
-	bool was_connected = asker->wire.link != NULL;
-	RaftMessage answer;
+	bool was_connected = client->wire.link != NULL;
+	RaftMessage response;
 	Status status;
 
-	asker->has_question = false;
-	note_asking();
-	status = discuss(asker, &answer);
-	/* The witness may have closed the old connection, or may have been started again. */
+	client->has_vote_request = false;
+	mark_request_pending();
+	status = obtain_vote(client, &response);
+	/* The witness may have closed the old connection, or restarted. */
 	if (status == RUSD_IO && was_connected && !stop_requested)
-		status = discuss(asker, &answer);
-	note_outcome(asker, status != RUSD_IO);
+		status = obtain_vote(client, &response);
+	report_reachability(client, status != RUSD_IO);
 	if (status == RUSD_OK)
 	{
-		if (answer.kind == MESSAGE_VOTE_ANSWER && !answer.reject)
+		if (response.kind == MESSAGE_VOTE_ANSWER && !response.reject)
 			count(my_area, COUNTER_WITNESS_VOTES, 1);
-		atomic_store_explicit(&my_area->witness_term, answer.term, memory_order_relaxed);
-		note_names(asker, answer.reject ? awaited_member(asker) : 0);
-		tell_raft(&answer);
+		atomic_store_explicit(&my_area->witness_term, response.term, memory_order_relaxed);
+		report_awaited_member(client, response.reject ? awaited_member(client) : 0);
+		send_to_raft(&response);
 	}
 	else
-		asker->look_ns = Min(asker->look_ns, clock_os.monotonic_ns(&clock_os) +
-												 (uint64_t) LOOK_AGAIN_MS * NS_PER_MS);
+		client->check_due_ns = Min(client->check_due_ns, clock_os.monotonic_ns(&clock_os) +
+															 (uint64_t) CHECK_RETRY_MS * NS_PER_MS);
 	if (status == RUSD_NOT_FOUND || status == RUSD_DAMAGED)
 	{
-		note_names(asker, 0);
-		note_health(asker, witness_health_of(&asker->talk.known));
+		report_awaited_member(client, 0);
+		report_health(client, witness_health_of(&client->vote.known));
 	}
 }
 
-/* Keeps the newest question.  raft sends nothing else to a witness, and nothing that has entries. */
+/* Keeps the latest vote request.  Raft sends a witness nothing else, and never entries. */
 static void
-witness_take_questions(Asker *asker)
+read_vote_requests(WitnessClient *client)
 {
 	alignas(8) uint8_t bytes[LINK_PIECE_MAX];
 	PeerMessage message;
@@ -473,26 +478,29 @@ witness_take_questions(Asker *asker)
 			message.kind != PEER_RAFT ||
 			(message.raft.kind != MESSAGE_PRE_VOTE && message.raft.kind != MESSAGE_VOTE))
 			continue;
-		if (!witness_check_admits(&asker->check, &message.raft))
+		if (!witness_check_admits(&client->check, &message.raft))
 		{
-			asker->look_ns = 0;
+			client->check_due_ns = 0;
 			continue;
 		}
-		asker->question = message.raft;
-		asker->has_question = true;
+		client->vote_request = message.raft;
+		client->has_vote_request = true;
 	}
 }
 
-/* [raft-15] Has this member flushed what the question depends on?  If not, walwriter wakes this process. */
+/*
+ * [raft-15] Is the WAL flushed far enough for the vote request?  If not, the walwriter wakes this
+ * process.
+ */
 static bool
-may_ask(const Asker *asker)
+vote_request_is_durable(const WitnessClient *client)
 {
 	const _Atomic uint64_t *flushed = &my_shm->positions->flushed;
 
-	if (atomic_load_explicit(flushed, memory_order_acquire) >= asker->question.depends_on)
+	if (atomic_load_explicit(flushed, memory_order_acquire) >= client->vote_request.depends_on)
 		return true;
 	marks_set(my_shm->flush_marks, my_slot);
-	return atomic_load_explicit(flushed, memory_order_seq_cst) >= asker->question.depends_on;
+	return atomic_load_explicit(flushed, memory_order_seq_cst) >= client->vote_request.depends_on;
 }
 
 /*
@@ -500,14 +508,14 @@ may_ask(const Asker *asker)
  * has.  An operator who knows that the copy is the newest one deletes the file.
  */
 static void
-judge_directory(Asker *asker)
+check_directory_identity(WitnessClient *client)
 {
 	ControlState control;
-	bool was_copy = asker->is_copy;
+	bool was_copy = client->is_copy;
 
 	shm_control_read(my_shm, &control);
-	asker->is_copy = !control.ready && original_is_another();
-	if (!asker->is_copy)
+	client->is_copy = !control.ready && original_is_another();
+	if (!client->is_copy)
 	{
 		(void) condition_clear(my_area, CONDITION_WITNESS_COPY);
 		if (original_is_this())
@@ -529,72 +537,72 @@ judge_directory(Asker *asker)
 /* ---- checks ---------------------------------------------------------------------------------- */
 
 static void
-begin_check_if_due(Asker *asker, uint64_t now_ns)
+begin_check_if_due(WitnessClient *client, uint64_t now_ns)
 {
 	RaftConfiguration configuration;
 
 	if (!node_members(my_shm, &configuration))
 		(void) shm_configuration_read(my_shm, &configuration);
-	if (configuration.index != asker->check.configuration.index)
-		asker->quick_checks = QUICK_CHECKS;
-	else if (asker->check.step != CHECK_IDLE || now_ns < asker->look_ns)
+	if (configuration.index != client->check.configuration.index)
+		client->quick_checks = QUICK_CHECKS;
+	else if (client->check.step != CHECK_IDLE || now_ns < client->check_due_ns)
 		return;
-	witness_check_begin(&asker->check, &configuration);
-	if (witness_is_learner(asker))
+	witness_check_begin(&client->check, &configuration);
+	if (witness_is_learner(client))
 		(void) condition_raise(my_area, CONDITION_WITNESS_NOT_PROMOTED, CONDITION_NO_DETAIL);
 	else
 		(void) condition_clear(my_area, CONDITION_WITNESS_NOT_PROMOTED);
 }
 
 static void
-report_check(Asker *asker)
+report_check(WitnessClient *client)
 {
-	const WitnessCheck *check = &asker->check;
-	uint32_t pause_ms = LOOK_AGAIN_MS;
+	const WitnessCheck *check = &client->check;
+	uint32_t pause_ms = CHECK_RETRY_MS;
 	ControlState control;
 
-	note_outcome(asker, check->health != WITNESS_UNKNOWN);
+	report_reachability(client, check->health != WITNESS_UNKNOWN);
 	if (check->health != WITNESS_UNKNOWN)
 	{
-		note_health(asker, check->health);
-		if (check->unconfirmed == 0 || asker->quick_checks == 0)
-			note_condition(asker, CONDITION_WITNESS_UNCONFIRMED,
-						   check->unconfirmed != 0 &&
-							   should_have_confirmed(asker, check->unconfirmed),
-						   check->unconfirmed);
+		report_health(client, check->health);
+		if (check->unconfirmed == 0 || client->quick_checks == 0)
+			report_condition(client, CONDITION_WITNESS_UNCONFIRMED,
+							 check->unconfirmed != 0 &&
+								 should_have_confirmed(client, check->unconfirmed),
+							 check->unconfirmed);
 	}
 	shm_control_read(my_shm, &control);
 	if (control.leader_id != 0)
-		note_names(asker, 0);
+		report_awaited_member(client, 0);
 	if (check->health == WITNESS_USABLE && check->unconfirmed == 0)
-		pause_ms = LOOK_MS;
-	else if (asker->quick_checks > 0)
+		pause_ms = CHECK_INTERVAL_MS;
+	else if (client->quick_checks > 0)
 	{
-		asker->quick_checks--;
+		client->quick_checks--;
 		pause_ms = QUICK_CHECK_MS;
 	}
-	asker->look_ns = clock_os.monotonic_ns(&clock_os) + peer_jitter(pause_ms) * NS_PER_MS;
+	client->check_due_ns = clock_os.monotonic_ns(&clock_os) + peer_jitter(pause_ms) * NS_PER_MS;
 }
 
 /* Sends one request only, so that a vote never waits for a whole check. */
 static void
-continue_check(Asker *asker)
+continue_check(WitnessClient *client)
 {
-	WitnessCheck *check = &asker->check;
-	bool may_retry = asker->wire.link != NULL && check->step != CHECK_CREATE;
+	WitnessCheck *check = &client->check;
+	bool may_retry = client->wire.link != NULL && check->step != CHECK_CREATE;
 
-	note_asking();
-	if (ask_witness(asker, &check->request) == RUSD_OK)
+	mark_request_pending();
+	if (perform_request(client, &check->request) == RUSD_OK)
 	{
-		note_outcome(asker, true);
-		if (strcmp(check->request.name, asker->talk.name) == 0)
-			asker->talk.known = asker->reply.stored;
-		witness_check_take(check, &asker->reply);
+		report_reachability(client, true);
+		if (strcmp(check->request.name, client->vote.name) == 0)
+			client->vote.known = client->reply.stored;
+		witness_check_take(check, &client->reply);
 	}
 	else if (!may_retry) /* otherwise the old connection may just have been closed */
-		witness_check_failed(check, asker->was_denied);
+		witness_check_failed(check, client->was_denied);
 	if (check->step == CHECK_IDLE && !stop_requested)
-		report_check(asker);
+		report_check(client);
 }
 
 /* ---- fencing --------------------------------------------------------------------------------- */
@@ -628,56 +636,58 @@ original_is_running(PageAccess *access)
 
 /* Returns NULL on success, and otherwise the reason. */
 static const char *
-fence_record(Asker *asker)
+fence_record(WitnessClient *client)
 {
 	WitnessRequest request = {.replaces = false};
 	char url[CONFIG_URL_SIZE];
 	Status status;
 
-	if (original_is_running(&asker->access))
+	if (original_is_running(&client->access))
 	{
 		log_warn("not fencing the witness: this member is a copy, and the witness belongs to the "
 				 "original, which still runs",
-				 LOG_ID("witness-id", asker->to));
-		return fence_remove(my_fs, asker->to) == RUSD_OK ? NULL : "could not remove the file";
+				 LOG_ID("witness-id", client->witness_id));
+		return fence_remove(my_fs, client->witness_id) == RUSD_OK ? NULL
+																  : "could not remove the file";
 	}
-	if (fence_read_url(my_fs, asker->to, url) != RUSD_OK || !witness_use_url(asker, url))
+	if (fence_read_url(my_fs, client->witness_id, url) != RUSD_OK || !set_url(client, url))
 		return "could not read a URL from the file";
-	memcpy(request.name, asker->talk.name, sizeof(request.name));
+	memcpy(request.name, client->vote.name, sizeof(request.name));
 	do
 	{
-		if (ask_witness(asker, &request) != RUSD_OK)
-			return asker->error;
-		status = witness_fence_take(&asker->reply, &request);
+		if (perform_request(client, &request) != RUSD_OK)
+			return client->error;
+		status = witness_fence_take(&client->reply, &request);
 	} while (status == RUSD_AGAIN);
-	drop_connection(asker);
+	drop_connection(client);
 	if (status != RUSD_OK)
 		return "the record is missing";
-	if (fence_remove(my_fs, asker->to) != RUSD_OK)
+	if (fence_remove(my_fs, client->witness_id) != RUSD_OK)
 		return "could not remove the file";
-	log_info("fenced the former witness", LOG_ID("witness-id", asker->to), LOG_TEXT("url", url));
+	log_info("fenced the former witness", LOG_ID("witness-id", client->witness_id),
+			 LOG_TEXT("url", url));
 	return NULL;
 }
 
 /* Returns true if no witness remains to be fenced. */
 static bool
-fence_all(Asker *asker, bool warns)
+fence_all(WitnessClient *client, bool warns)
 {
 	bool is_done = true;
 	Status status;
 
-	asker->to = 0;
-	while ((status = fence_next(my_fs, &asker->to)) == RUSD_OK)
+	client->witness_id = 0;
+	while ((status = fence_next(my_fs, &client->witness_id)) == RUSD_OK)
 	{
-		const char *error = fence_record(asker);
+		const char *error = fence_record(client);
 		char name[FENCE_NAME_BYTES];
 
 		is_done &= error == NULL;
-		fence_file_name(asker->to, name);
+		fence_file_name(client->witness_id, name);
 		if (error != NULL && warns)
 			log_warn("witness not fenced: keep the former members stopped; retrying until it "
 					 "succeeds or the file is deleted",
-					 LOG_ID("witness-id", asker->to), LOG_TEXT("file", name),
+					 LOG_ID("witness-id", client->witness_id), LOG_TEXT("file", name),
 					 LOG_TEXT("error", error));
 	}
 	if (status != RUSD_END && warns)
@@ -687,13 +697,13 @@ fence_all(Asker *asker, bool warns)
 }
 
 static does_not_return void
-fence_main(Asker *asker)
+fence_main(WitnessClient *client)
 {
 	confine(CONFINE_FENCE);
 	process_title("peer fence");
 	snprintf(my_area->what, sizeof(my_area->what), "fence");
 	(void) condition_raise(my_area, CONDITION_WITNESS_NOT_FENCED, CONDITION_NO_DETAIL);
-	for (uint32_t attempt = 0; !fence_all(asker, attempt % FENCE_WARN_EVERY == 0); attempt++)
+	for (uint32_t attempt = 0; !fence_all(client, attempt % FENCE_WARN_EVERY == 0); attempt++)
 	{
 		if (stop_requested)
 			_exit(1);
@@ -706,14 +716,14 @@ fence_main(Asker *asker)
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
-/* Sleeps until there is something to do, and notices if the witness closes the connection. */
+/* Sleeps until there is work, and detects that the witness has closed the connection. */
 static void
-peer_witness_rest(Asker *asker, uint64_t now_ns)
+wait_for_work(WitnessClient *client, uint64_t now_ns)
 {
-	PeerWire *wire = &asker->wire;
-	int limit_ms = (int) ((asker->look_ns - now_ns) / NS_PER_MS) + 1;
+	PeerWire *wire = &client->wire;
+	int limit_ms = (int) ((client->check_due_ns - now_ns) / NS_PER_MS) + 1;
 
-	if (asker->is_copy)
+	if (client->is_copy)
 		limit_ms = Min(limit_ms, QUICK_CHECK_MS);
 	if (wire->link == NULL)
 	{
@@ -722,52 +732,53 @@ peer_witness_rest(Asker *asker, uint64_t now_ns)
 		return;
 	}
 	peer_wire_wait(wire, peer_wire_flush(wire), limit_ms, WAIT_EVENT_WITNESS);
-	/* The next question makes a new connection, and so it is before a certificate expires. */
+	/* Also disconnect before a certificate expires.  The next request reconnects. */
 	if (wire->is_lost || now_ns >= wire->renew_ns)
-		drop_connection(asker);
+		drop_connection(client);
 }
 
 does_not_return void
 peer_witness_main(void)
 {
-	Asker *asker = LARGE_STATIC(Asker);
+	WitnessClient *client = LARGE_STATIC(WitnessClient);
 
-	asker->to = atomic_load_explicit(&my_shm->heads[my_slot].member_id, memory_order_relaxed);
-	asker->wire.socket = -1;
+	client->witness_id =
+		atomic_load_explicit(&my_shm->heads[my_slot].member_id, memory_order_relaxed);
+	client->wire.socket = -1;
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
-	asker->access =
+	client->access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	if (atomic_load(&my_shm->heads[my_slot].link) == LINK_FENCE)
-		fence_main(asker);
-	process_title("peer witness %" PRIx64, asker->to);
-	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, asker->to);
-	asker->check = (WitnessCheck){
+		fence_main(client);
+	process_title("peer witness %" PRIx64, client->witness_id);
+	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, client->witness_id);
+	client->check = (WitnessCheck){
 		.cluster_id = my_shm->recovered->cluster_id,
-		.witness_id = asker->to,
+		.witness_id = client->witness_id,
 		.member_id = my_shm->recovered->member_id,
-		.has_created = atomic_load(&my_shm->requests->witness_link_ended) == asker->to};
-	note_asking(); /* without its URL the witness counts as unreachable */
-	if (!witness_find(asker))
+		.has_created = atomic_load(&my_shm->requests->witness_link_ended) == client->witness_id};
+	mark_request_pending(); /* without its URL the witness counts as unreachable */
+	if (!wait_for_url(client))
 		_exit(0);
-	judge_directory(asker);
-	confine(*asker->directory != '\0' ? CONFINE_WITNESS_DIRECTORY : CONFINE_WITNESS_CLIENT);
+	check_directory_identity(client);
+	confine(*client->directory != '\0' ? CONFINE_WITNESS_DIRECTORY : CONFINE_WITNESS_CLIENT);
 	while (!stop_requested)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
 
-		witness_take_questions(asker);
-		begin_check_if_due(asker, now);
-		if (asker->is_copy)
-			judge_directory(asker);
-		if (asker->is_copy || atomic_load(&my_shm->requests->member_removed) != 0)
-			asker->has_question = false;
-		if (asker->has_question && may_ask(asker))
-			answer_question(asker);
-		else if (asker->check.step != CHECK_IDLE)
-			continue_check(asker);
+		read_vote_requests(client);
+		begin_check_if_due(client, now);
+		if (client->is_copy)
+			check_directory_identity(client);
+		if (client->is_copy || atomic_load(&my_shm->requests->member_removed) != 0)
+			client->has_vote_request = false;
+		if (client->has_vote_request && vote_request_is_durable(client))
+			handle_vote_request(client);
+		else if (client->check.step != CHECK_IDLE)
+			continue_check(client);
 		else
-			peer_witness_rest(asker, now);
+			wait_for_work(client, now);
 	}
 	_exit(0);
 }

@@ -1,9 +1,8 @@
 /*
  * ask.h
- *	  Asks another member one question by HTTP, on its port for members.
+ *	  A single blocking HTTP request to another member's peer port.
  *
- * For processes that have no link: the startup process, and the one that compares the data of the
- * members.  The calling process does nothing else until the answer is there.
+ * For processes without a link, such as the startup and compare processes.
  *
  * src/include/replication/peer/ask.h
  */
@@ -19,8 +18,8 @@
 
 typedef struct PeerAnswer
 {
-	uint64_t cluster_id; /* 0: the answer does not say */
-	uint64_t member_id;  /* 0: the answer does not say */
+	uint64_t cluster_id; /* 0: the header is missing */
+	uint64_t member_id;  /* 0: the header is missing */
 	const char *body;    /* NUL-terminated */
 } PeerAnswer;
 
@@ -31,24 +30,23 @@ typedef struct PeerQuestion
 	const char *headers;
 	const char *body;
 	/*
-	 * Called for an answer with status 200.  If it returns RUSD_OK, the answer is accepted.
-	 * Otherwise peer_ask() asks the next address.
+	 * Called for a response with status 200.  Unless it returns RUSD_OK, the next address is tried.
 	 */
-	Status (*take)(void *taker, const PeerAnswer *answer, char error[PEER_ASK_ERROR_SIZE]);
+	Status (*take)(void *taker, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE]);
 	void *taker;
-	int reach_ms; /* the time to connect, if 5 seconds may be too short */
+	int reach_ms; /* a connect timeout, if 5 seconds may be too short */
 } PeerQuestion;
 
 /*
- * Asks the URL's addresses in turn, until take() accepts an answer.  Blocks while the resolver
- * works, and then for `timeout_ms` at most.  A connection must be made within 5 seconds.  `context`
- * is needed for https.  If it is NULL, an https URL fails.
+ * Tries the URL's addresses in turn, until take() accepts a response.  Blocks during name
+ * resolution, and then for at most `timeout_ms`.  The default connect timeout is 5 seconds.  An
+ * https URL fails if `context` is NULL.
  */
-extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *question,
+extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *spec,
 					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);
 
-/* The parser of peer_ask().  `text` is NUL-terminated, and answer->body points into it. */
-extern Status peer_response_parse(const char *text, PeerAnswer *answer,
+/* The parser of peer_ask().  `text` is NUL-terminated, and response->body points into it. */
+extern Status peer_response_parse(const char *text, PeerAnswer *response,
 								  char error[PEER_ASK_ERROR_SIZE]);
 /* Does the response have a Content-Length, and a body of that length? */
 extern bool peer_response_is_complete(const char *text, size_t length);

@@ -1,8 +1,7 @@
 /*
  * call.h
- *	  Calls a method of another server by gRPC, over a connection of its own.
- *
- * For the startup process, which does nothing else until the call has ended.
+ *	  A single blocking gRPC call to another server, on a dedicated connection.  For the startup
+ *	  process.
  *
  * src/include/replication/peer/call.h
  */
@@ -16,15 +15,15 @@ typedef struct PeerCall
 	const char *path;  /* the method, such as "/etcdserverpb.KV/Range" */
 	const char *token; /* the token from Authenticate; "": none */
 	Bytes request;     /* the encoded message, which must not be empty */
-	int reach_ms;      /* the most time to connect to one address */
-	int timeout_ms;    /* the most time for all addresses together */
+	int reach_ms;      /* connect timeout for each address */
+	int timeout_ms;    /* for all addresses together */
 } PeerCall;
 
 /*
- * Calls the URL's addresses in turn, until one answers.  *answer is valid until the next call of
- * this function.  *code becomes the gRPC code of the server's error, or 0.
+ * Tries the URL's addresses in turn, until one responds.  *response is valid until the next call.
+ * Sets *code to the gRPC code of the server's error, or 0.
  */
 extern Status peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call,
-						Bytes *answer, int *code, char error[PEER_ASK_ERROR_SIZE]);
+						Bytes *response, int *code, char error[PEER_ASK_ERROR_SIZE]);
 
 #endif /* PEER_CALL_H */

@@ -342,6 +342,7 @@ propose_alarm(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
 	bool is_raised, is_done;
 	Status status = snapshot_pin(access, &snapshot);
 
+	Assert(action == ALARM_ACTIVATE || action == ALARM_DEACTIVATE);
 	if (status != RUSD_OK)
 		return status;
 	status = store_has_corrupt_alarm(&snapshot, member_id, &is_raised);

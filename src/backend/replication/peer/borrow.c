@@ -78,6 +78,8 @@ relay_step(Relay *relay)
 {
 	bool progressed = false;
 
+	Assert(relay->from != NULL);
+	Assert(relay->begin <= relay->end && relay->end <= RELAY_BYTES);
 	if (relay->begin == relay->end)
 		relay->begin = relay->end = 0;
 	if (!relay->has_ended && relay->end < RELAY_BYTES)

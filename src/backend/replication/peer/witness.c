@@ -436,6 +436,7 @@ handle_vote_request(WitnessClient *client)
 	RaftMessage response;
 	Status status;
 
+	Assert(client->has_vote_request && !client->is_copy);
 	client->has_vote_request = false;
 	mark_request_pending();
 	status = obtain_vote(client, &response);
@@ -591,6 +592,7 @@ continue_check(WitnessClient *client)
 	WitnessCheck *check = &client->check;
 	bool may_retry = client->wire.link != NULL && check->step != CHECK_CREATE;
 
+	Assert(check->step != CHECK_IDLE);
 	mark_request_pending();
 	if (perform_request(client, &check->request) == RUSD_OK)
 	{

@@ -1,12 +1,12 @@
 /*
  * memory.c
- *	  What the applier does while the frames take much memory.
+ *	  Handles memory pressure in the applier.
  *
- * Process applier.  New pages need frames until a checkpoint has written them and the checkpointer
- * has let them leave (pagecache/release.c).  If clients write faster than that, nothing is
- * applied for a while.  raft takes no new proposals meanwhile, so clients wait a little longer.
+ * New pages need frames until a checkpoint has written them and the checkpointer has evicted them
+ * (pagecache/release.c).  If clients write faster than that, the applier stalls and raft admits no
+ * proposals, which clients see as latency.
  *
- * Free frames belong to the applier, so it gives back their memory itself.
+ * The applier owns the free frames, so it returns their memory to the kernel itself.
  *
  * src/backend/storage/applier/memory.c
  */
@@ -17,14 +17,14 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 
-#define SLOW_NS UINT64_C(1000000000)
-/* The last entries of a replay come in ordinary batches.  If one of them has ended the node, the log tells which. */
-#define REPLAY_LAST 5000
+#define SLOW_READ_NS UINT64_C(1000000000)
+/* The end of a replay uses ordinary batches, so the server log shows which one crashed the node. */
+#define REPLAY_TAIL_ENTRIES 5000
 
 bool
 replay_is_long(const Shm *shm, uint64_t applied_index)
 {
-	return applied_index + REPLAY_LAST < shm->recovered->hard_state.commit_index &&
+	return applied_index + REPLAY_TAIL_ENTRIES < shm->recovered->hard_state.commit_index &&
 		   !frames_are_many(shm);
 }
 
@@ -36,9 +36,9 @@ memory_is_held(const Applier *applier)
 }
 
 /*
- * Ends old reads if they hold so much memory that writes cannot go on.  When the shortage begins, a
- * new root is published.  Reads of older roots are ended after SLOW_NS.  Reads of the new root are
- * never ended.
+ * Cancels old reads that pin so much memory that writes stall.  A new root is published when the
+ * shortage begins, and reads of older roots are cancelled after SLOW_READ_NS.  Reads of the new
+ * root are never cancelled.
  */
 static void
 end_slow_readers(Applier *applier)
@@ -48,13 +48,13 @@ end_slow_readers(Applier *applier)
 	if (!frames_are_full(applier->shm))
 		applier->held_root = 0;
 	else if (!memory_is_held(applier))
-		return; /* a checkpoint is under way, and may free memory */
+		return; /* a running checkpoint may free memory */
 	else if (applier->held_root == 0)
 	{
 		applier->held_root = store_publish(applier->store);
 		applier->held_since_ns = now;
 	}
-	else if (now - applier->held_since_ns >= SLOW_NS)
+	else if (now - applier->held_since_ns >= SLOW_READ_NS)
 	{
 		store_end_snapshots(applier->store, applier->held_root);
 		applier->held_root = 0;
@@ -65,16 +65,13 @@ bool
 memory_step(Applier *applier)
 {
 	Shm *shm = applier->shm;
-	bool many = frames_are_many(shm);
+	bool under_pressure = frames_are_many(shm);
 
 	store_collect_frames(applier->store);
-	if (many && !applier->told_many)
+	if (under_pressure && !applier->told_many)
 		latch_set(&shm->latches[PROC_CHECKPOINTER]);
-	applier->told_many = many;
-	/*
-	 * Takes back the pages that the last checkpoint has released.  That may already end the
-	 * shortage of memory.
-	 */
+	applier->told_many = under_pressure;
+	/* Reclaiming the pages that the last checkpoint released may already end the shortage. */
 	if (unlikely(frames_are_full(shm)) && store_make_room(applier->store, 0))
 		store_publish_counts(applier->store);
 	end_slow_readers(applier);

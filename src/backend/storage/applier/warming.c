@@ -1,14 +1,15 @@
 /*
  * warming.c
- *	  Gives frames their memory on another core, just before the applier takes them.
+ *	  Prefaults frames on another core, just before the applier allocates them.
  *
- * A thread of process applier, which lives while many frames without memory are taken: in a long replay, and while
- * a storm of writes makes the store grow.  The applier would spend half of its time in page faults then.  It must be
- * a thread, because another process has page tables of its own.
+ * This thread of the applier runs while many cold frames are allocated: in a long replay, and while
+ * sustained writes grow the store.  The applier would otherwise spend half its time in page faults.
+ * It must be a thread, because another process has its own page tables.
  *
- * The applier takes the lowest cold frame [pagecache-15], so the thread knows which come next.  It writes nothing,
- * neither pages nor counts.  So the frames that it is ahead count as empty.  When it has ended, the applier makes
- * them so.  If there is no thread to be had, or the kernel is older than Linux 5.14, the applier only takes longer.
+ * The applier allocates the lowest cold frame [pagecache-15], so the thread knows which come next.
+ * It writes neither pages nor counters, so prefaulted frames still count as cold, and the applier
+ * releases the unused ones when the thread exits.  Without the thread, or before Linux 5.14, the
+ * applier is only slower.
  *
  * src/backend/storage/applier/warming.c
  */
@@ -21,25 +22,25 @@
 #include "base/port/madvise.h"
 #include "base/port/thread.h"
 
-/* The thread warms so many frames at a time, and is at most twice as many ahead. */
+/* Frames per step.  The thread is at most two steps ahead. */
 #define STEP_FRAMES 256
-/* The applier looks this often.  The thread begins if as many frames have got memory since the last look. */
-#define LOOK_NS UINT64_C(100000000)
-/* It ends when the applier has not come to them after so many milliseconds. */
-#define PATIENCE_MS 1000
+/* The thread starts if STEP_FRAMES frames were faulted in during this interval. */
+#define CHECK_INTERVAL_NS UINT64_C(100000000)
+/* The thread exits if the applier does not reach its frames within this time. */
+#define IDLE_TIMEOUT_MS 1000
 #define STACK_BYTES (256 * 1024)
 
-/* While the thread runs, it owns the fields up to `is_refused`. */
+/* While the thread runs, it owns the fields up to `is_unsupported`. */
 static struct
 {
-	/* Frames that were warmed, and are not taken yet, lie from `taken` to `next` - 1. */
+	/* Prefaulted frames that are still unallocated lie in [taken, next). */
 	uint64_t taken;
 	uint64_t next;
-	bool is_refused;
-	bool runs;
+	bool is_unsupported;
+	bool is_running;
 	Thread thread;
-	uint64_t filled; /* frames_with_memory() at `looked_ns` */
-	uint64_t looked_ns;
+	uint64_t filled; /* frames_with_memory() at `checked_ns` */
+	uint64_t checked_ns;
 } warming;
 
 static bool
@@ -48,32 +49,33 @@ is_cold(const Shm *shm, uint64_t frame)
 	return frame < shm->layout.frame_count && frame_state(shm, frame) == FRAME_COLD;
 }
 
-/* Have the buffers room for the frames that the thread is ahead? */
+/* Is there buffer capacity for the frames that the thread prefaults? */
 static bool
-has_room(const Shm *shm)
+may_prefault(const Shm *shm)
 {
 	return !frames_are_many(shm) && frames_with_memory(shm) + 2 * STEP_FRAMES <= frames_most(shm);
 }
 
 /*
- * Advances *first to the next cold frame before `end`.  Returns how many follow each other there, up to `most`.  It
- * looks at one frame of each kernel page, so the run consists of whole ones even if the applier is just taking one.
+ * Advances *first to the next cold frame before `end`, and returns the length of the cold run
+ * there, up to `max_frames`.  Testing one frame per kernel page keeps the run aligned even while
+ * the applier allocates from it.
  */
 static uint64_t
-cold_run(const Shm *shm, uint64_t *first, uint64_t end, uint64_t most)
+cold_run(const Shm *shm, uint64_t *first, uint64_t end, uint64_t max_frames)
 {
 	uint64_t run = 0;
 
 	while (*first < end && !is_cold(shm, *first))
 		*first = Min(*first + shm->frames_per_page, end);
-	while (run < Min(most, end - *first) && is_cold(shm, *first + run))
+	while (run < Min(max_frames, end - *first) && is_cold(shm, *first + run))
 		run += shm->frames_per_page;
 	return Min(run, end - *first);
 }
 
-/* Returns false if it cannot go on. */
+/* Returns false if the thread must exit. */
 static bool
-warm_step(const Shm *shm)
+prefault_step(const Shm *shm)
 {
 	for (uint64_t left = STEP_FRAMES; left > 0;)
 	{
@@ -86,7 +88,7 @@ warm_step(const Shm *shm)
 		left -= run;
 		if (madvise(frames, run * PAGE_BYTES, MADV_POPULATE_WRITE) != 0)
 		{
-			warming.is_refused = errno == EINVAL;
+			warming.is_unsupported = errno == EINVAL;
 			return false;
 		}
 	}
@@ -94,21 +96,21 @@ warm_step(const Shm *shm)
 }
 
 static void *
-warm(void *arg)
+prefault_main(void *arg)
 {
 	const Shm *shm = arg;
-	uint64_t before = 0; /* the end of the step before this one */
+	uint64_t previous_end = 0; /* of the previous step */
 
-	while (has_room(shm) && warm_step(shm))
+	while (may_prefault(shm) && prefault_step(shm))
 	{
-		for (int waited = 0; before > 0 && is_cold(shm, before - 1); waited++)
+		for (int waited = 0; previous_end > 0 && is_cold(shm, previous_end - 1); waited++)
 		{
-			if (waited == PATIENCE_MS)
+			if (waited == IDLE_TIMEOUT_MS)
 				return NULL;
 			(void) nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
 		}
-		warming.taken = before;
-		before = warming.next;
+		warming.taken = previous_end;
+		previous_end = warming.next;
 	}
 	return NULL;
 }
@@ -116,19 +118,19 @@ warm(void *arg)
 static void
 warming_begin(Shm *shm)
 {
-	if (warming.is_refused || !has_room(shm))
+	if (warming.is_unsupported || !may_prefault(shm))
 		return;
 	warming.taken = warming.next = 0;
-	warming.runs = thread_start(&warming.thread, STACK_BYTES, 0, warm, shm) == 0;
+	warming.is_running = thread_start(&warming.thread, STACK_BYTES, 0, prefault_main, shm) == 0;
 }
 
-/* Nobody counts the memory of frames that were warmed in vain, so it is given back. */
+/* Unused prefaulted frames are not accounted for, so their memory is released. */
 static void
 warming_end(Shm *shm)
 {
 	uint64_t run;
 
-	warming.runs = false;
+	warming.is_running = false;
 	if (!frames_are_limited(shm))
 		return;
 	for (uint64_t first = warming.taken;
@@ -141,15 +143,15 @@ warming_step(Shm *shm, uint64_t now)
 {
 	uint64_t filled, applied;
 
-	if (now - warming.looked_ns < LOOK_NS)
+	if (now - warming.checked_ns < CHECK_INTERVAL_NS)
 		return;
 	filled = frames_with_memory(shm);
 	applied = atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed);
-	if (warming.runs && thread_try_join(&warming.thread))
+	if (warming.is_running && thread_try_join(&warming.thread))
 		warming_end(shm);
-	else if (!warming.runs &&
+	else if (!warming.is_running &&
 			 (filled >= warming.filled + STEP_FRAMES || replay_is_long(shm, applied)))
 		warming_begin(shm);
 	warming.filled = filled;
-	warming.looked_ns = now;
+	warming.checked_ns = now;
 }

@@ -2,8 +2,8 @@
  * treecell.c
  *	  Encodes, decodes and validates leaf cells.
  *
- * A page may mix two layouts, told apart by TreeSlot.packed.  The fixed one begins with a LeafCell.
- * The packed one is:
+ * A page may mix two layouts, distinguished by TreeSlot.packed.  The fixed one begins with a
+ * LeafCell.  The packed one is:
  *
  *		u8			form in the low 4 bits, flags in the high 4 bits
  *		u8			with FORM_SUFFIX: number of key bytes to take from the next cell

@@ -1,6 +1,6 @@
 /*
  * treecut.c
- *	  Cuts off the beginning of a tree of records.
+ *	  Truncates the beginning of a tree of records.
  *
  * Applier only.  The leaves are freed without being read, unless their cells have overflow pages.  One
  * call frees the leaves below one inner page, and copies only the pages above them.
@@ -12,12 +12,9 @@
 #include "base/ipc/root.h"
 #include "btree_int.h"
 
-/*
- * One call frees this many leaves that have to be read, or leaves with about so many overflow pages'
- * owners.
- */
-#define LEAVES_READ_MOST 4
-#define OWNERS_MOST 64
+/* Limits per call: the leaves that must be read, and roughly the cells with overflow pages. */
+#define LEAVES_READ_MAX 4
+#define OVERFLOW_CELLS_MAX 64
 
 /* Finds the first inner page above leaves.  The root must not be a leaf. */
 static Status
@@ -37,7 +34,7 @@ first_parent(PageAccess *access, const TreePage *page, TreePath *path)
 
 /* Counts the children of the last page in the path that have only cells below the key.  NULL: all. */
 static Status
-cut_count_below(PageAccess *access, const TreePath *path, const TreeKey *key, uint32_t *count)
+count_children_below(PageAccess *access, const TreePath *path, const TreeKey *key, uint32_t *count)
 {
 	const TreePage *page = path->steps[path->depth - 1].page;
 	Status status;
@@ -48,7 +45,7 @@ cut_count_below(PageAccess *access, const TreePath *path, const TreeKey *key, ui
 	status = inner_search(access, page, key, count);
 	if (status != RUSD_OK || *count + 1u < page->header.used)
 		return status;
-	/* The last child belongs to them if the next page does not begin above the key. */
+	/* The last child counts too if the next page does not begin above the key. */
 	for (int step = path->depth - 2; step >= 0; step--)
 	{
 		uint32_t next;
@@ -63,26 +60,26 @@ cut_count_below(PageAccess *access, const TreePath *path, const TreeKey *key, ui
 	return status;
 }
 
-/* Lowers `count` so that one call does not take too long. */
+/* Lowers `count` to bound the latency of one call. */
 static uint32_t
-cut_share_of(const TreePage *parent, uint32_t count, bool all)
+limit_leaf_count(const TreePage *parent, uint32_t count, bool all)
 {
-	uint64_t owners = 0;
+	uint64_t overflow_cells = 0;
 
 	if (all)
-		return Min(count, LEAVES_READ_MOST);
+		return Min(count, LEAVES_READ_MAX);
 	for (uint32_t i = 0; i < count; i++)
 	{
-		owners += inner_cell(parent, i)->sum[2];
-		if (i > 0 && owners > OWNERS_MOST)
+		overflow_cells += inner_cell(parent, i)->sum[2];
+		if (i > 0 && overflow_cells > OVERFLOW_CELLS_MAX)
 			return i;
 	}
 	return count;
 }
 
 /*
- * Goes through the overflow pages of all cells in a leaf.  If `writer` is not NULL, frees them; else only
- * reads what that needs to know.
+ * Frees the overflow pages of all cells in a leaf.  If `writer` is NULL, only reads the pages that
+ * this will need.
  */
 static Status
 visit_chains(TreeWriter *writer, PageAccess *access, const TreePage *leaf)
@@ -122,7 +119,7 @@ visit_leaves(TreeWriter *writer, PageAccess *access, const TreePage *parent, uin
 static void
 free_leaves(TreeWriter *writer, TreePath *path, uint32_t count)
 {
-	static const TreeSum nothing;
+	static const TreeSum zero_sum;
 	const TreePage *parent = path->steps[path->depth - 1].page;
 	TreeSum freed = {{0}};
 
@@ -134,7 +131,7 @@ free_leaves(TreeWriter *writer, TreePath *path, uint32_t count)
 			freed.weight[w] += cell->sum[w];
 		space_free(writer->space, cell->child, cell->birth);
 	}
-	path_change_sums(path, &nothing, &freed);
+	path_change_sums(path, &zero_sum, &freed);
 }
 
 /* Frees the last page of a tree that is removed as a whole. */
@@ -171,13 +168,13 @@ tree_cut(TreeWriter *writer, PageAccess *access, const TreeKey *key, bool all, b
 	if (!*done)
 		status = first_parent(access, root, &path);
 	if (!*done && status == RUSD_OK)
-		status = cut_count_below(access, &path, key, &count);
+		status = count_children_below(access, &path, key, &count);
 	if (status != RUSD_OK)
 		return status;
 	*done = count == 0;
 	if (*done)
 		return RUSD_OK;
-	count = cut_share_of(path.steps[path.depth - 1].page, count, all);
+	count = limit_leaf_count(path.steps[path.depth - 1].page, count, all);
 	status = visit_leaves(NULL, access, path.steps[path.depth - 1].page, count, all);
 	if (status != RUSD_OK)
 		return status;

@@ -1,11 +1,12 @@
 /*
  * treetake.c
- *	  Takes an interval out of a tree, and makes a tree of its own from it.
+ *	  Detaches a key range from a tree, as a tree of its own.
  *
- * Applier only.  Pages whose cells all lie in the interval move as they are, unread.  Only the pages at its
- * two edges are divided.  So ten million cells cost no more than ten thousand.
+ * Applier only.  Pages that lie entirely in the range move without being read, and only those at
+ * its two edges are split.  So ten million cells cost no more than ten thousand.
  *
- * Pages at the edges may stay nearly empty.  They are merged when one of their cells is removed, or by tree_mend_edge().
+ * Edge pages may stay nearly empty until one of their cells is removed, or tree_mend_edge() merges
+ * them.
  *
  * src/backend/storage/btree/treetake.c
  */
@@ -14,62 +15,62 @@
 #include "base/ipc/root.h"
 #include "btree_int.h"
 
-/* A page with all that lies below it.  If there is none, root.page is PAGE_NONE. */
-typedef struct Part
+/* root.page is PAGE_NONE if the subtree is empty. */
+typedef struct Subtree
 {
 	TreeRoot root;
 	TreeSum sum;
-} Part;
+} Subtree;
 
-static const Part nothing = {.root = {.page = PAGE_NONE}};
+static const Subtree no_subtree = {.root = {.page = PAGE_NONE}};
 
-/* The cells that a new page gets. */
-typedef struct PartCells
+/* The cells of a new page. */
+typedef struct CellList
 {
 	CellSpan cells[PAGE_CELLS_MAX];
 	uint32_t count;
-	uint32_t used; /* bytes of `made` */
-	uint8_t made[PAGE_BYTES];
-} PartCells;
+	uint32_t used; /* bytes of `buffer` */
+	uint8_t buffer[PAGE_BYTES];
+} CellList;
 
 static void
-part_of_page(TreeWriter *writer, const TreePage *page, Part *part)
+subtree_of_page(TreeWriter *writer, const TreePage *page, Subtree *subtree)
 {
-	part->root = (TreeRoot){.page = page->header.number, .birth = page->header.birth};
-	page_sum(page, writer->weigh, &part->sum);
+	subtree->root = (TreeRoot){.page = page->header.number, .birth = page->header.birth};
+	page_sum(page, writer->weigh, &subtree->sum);
 }
 
 static void
-build_part(TreeWriter *writer, uint32_t level, const PartCells *cells, Part *part)
+build_subtree(TreeWriter *writer, uint32_t level, const CellList *cells, Subtree *subtree)
 {
 	TreePage *page = fresh_page(writer, level);
 
 	page_fill(page, level, cells->cells, cells->count);
-	part_of_page(writer, page, part);
+	subtree_of_page(writer, page, subtree);
 }
 
-/* Replaces the page by one for each list.  If one of the lists is empty, the page stays as it is. */
+/* Replaces the page by one page per list.  If either list is empty, the page is reused as it is. */
 static void
-replace_page(TreeWriter *writer, const TreePage *page, const PartCells *rest,
-			 const PartCells *inside, Part *kept, Part *taken)
+replace_page(TreeWriter *writer, const TreePage *page, const CellList *rest, const CellList *inside,
+			 Subtree *kept, Subtree *taken)
 {
-	*kept = *taken = nothing;
+	*kept = *taken = no_subtree;
 	if (rest->count == 0 || inside->count == 0)
 	{
-		part_of_page(writer, page, inside->count == 0 ? kept : taken);
+		subtree_of_page(writer, page, inside->count == 0 ? kept : taken);
 		return;
 	}
-	build_part(writer, page->level, rest, kept);
-	build_part(writer, page->level, inside, taken);
+	build_subtree(writer, page->level, rest, kept);
+	build_subtree(writer, page->level, inside, taken);
 	space_free(writer->space, page->header.number, page->header.birth);
 }
 
 static Status
-divide_leaf(TreeWriter *writer, const TreePage *leaf, const TreeKey *from, const TreeKey *to,
-			Part *kept, Part *taken)
+split_leaf(TreeWriter *writer, const TreePage *leaf, const TreeKey *from, const TreeKey *to,
+		   Subtree *kept, Subtree *taken)
 {
-	PartCells rest;
-	PartCells inside;
+	CellList rest;
+	CellList inside;
 	uint32_t low = 0;
 	uint32_t high = leaf->header.used;
 	bool equal;
@@ -84,7 +85,7 @@ divide_leaf(TreeWriter *writer, const TreePage *leaf, const TreeKey *from, const
 	rest.count = inside.count = 0;
 	for (uint32_t i = 0; i < leaf->header.used; i++)
 	{
-		PartCells *list = i >= low && i < high ? &inside : &rest;
+		CellList *list = i >= low && i < high ? &inside : &rest;
 
 		list->cells[list->count++] = page_span(leaf, i);
 	}
@@ -95,26 +96,27 @@ divide_leaf(TreeWriter *writer, const TreePage *leaf, const TreeKey *from, const
 /* ---- inner pages ---- */
 
 /*
- * Adds an entry for the part, with the key of the old one at this position.  The first entry of a page has
- * no key.
+ * Adds an entry for the subtree, with the key of the old entry at `position`.  The first entry of a
+ * page has no key.
  *
- * If a key is long, only one entry can have its overflow pages.  *owned: another one has them already.  That
- * can be so only where `to` divides the cells below the old entry.  Then `to` itself is a key for what stays.
+ * Only one entry can own the overflow pages of a long key, and *owned says that one already does.
+ * That happens only where `to` splits the old entry's subtree, so `to` itself can serve as the
+ * separator of the remainder.
  */
 static void
-add_entry(PartCells *list, const TreePage *page, uint32_t position, const Part *part,
+add_entry(CellList *list, const TreePage *page, uint32_t position, const Subtree *subtree,
 		  const TreeKey *to, bool *owned)
 {
 	uint32_t length = page->slots[position].length;
-	InnerCell *entry = (InnerCell *) (list->made + list->used);
+	InnerCell *entry = (InnerCell *) (list->buffer + list->used);
 	bool is_long;
 
-	if (part->root.page == PAGE_NONE)
+	if (subtree->root.page == PAGE_NONE)
 		return;
 	memcpy(entry, inner_cell(page, position), length);
-	entry->child = part->root.page;
-	entry->birth = part->root.birth;
-	memcpy(entry->sum, part->sum.weight, sizeof(entry->sum));
+	entry->child = subtree->root.page;
+	entry->birth = subtree->root.birth;
+	memcpy(entry->sum, subtree->sum.weight, sizeof(entry->sum));
 	is_long = (entry->form & FORM_LONG_KEY) != 0;
 	if (list->count == 0 || (is_long && *owned))
 	{
@@ -133,13 +135,13 @@ add_entry(PartCells *list, const TreePage *page, uint32_t position, const Part *
 	list->used += length;
 }
 
-static Status divide(TreeWriter *writer, const TreePage *page, const TreeKey *from,
-					 const TreeKey *to, Part *kept, Part *taken);
+static Status split_subtree(TreeWriter *writer, const TreePage *page, const TreeKey *from,
+							const TreeKey *to, Subtree *kept, Subtree *taken);
 
-/* Divides what lies below an entry.  Without an edge there, all of it is taken unread. */
+/* Splits the subtree of an entry.  If it contains no edge, it is detached whole, without a read. */
 static Status
-divide_child(TreeWriter *writer, const TreePage *page, uint32_t position, const TreeKey *from,
-			 const TreeKey *to, Part *kept, Part *taken)
+split_child(TreeWriter *writer, const TreePage *page, uint32_t position, const TreeKey *from,
+			const TreeKey *to, Subtree *kept, Subtree *taken)
 {
 	const InnerCell *entry = inner_cell(page, position);
 	const TreePage *child;
@@ -147,21 +149,21 @@ divide_child(TreeWriter *writer, const TreePage *page, uint32_t position, const 
 
 	if (from == NULL && to == NULL)
 	{
-		*kept = nothing;
+		*kept = no_subtree;
 		taken->root = (TreeRoot){.page = entry->child, .birth = entry->birth};
 		memcpy(taken->sum.weight, entry->sum, sizeof(taken->sum.weight));
 		return RUSD_OK;
 	}
 	status = tree_child(&writer->access, page, position, &child);
-	return status == RUSD_OK ? divide(writer, child, from, to, kept, taken) : status;
+	return status == RUSD_OK ? split_subtree(writer, child, from, to, kept, taken) : status;
 }
 
 static Status
-divide_inner(TreeWriter *writer, const TreePage *page, const TreeKey *from, const TreeKey *to,
-			 Part *kept, Part *taken)
+split_inner(TreeWriter *writer, const TreePage *page, const TreeKey *from, const TreeKey *to,
+			Subtree *kept, Subtree *taken)
 {
-	PartCells rest;
-	PartCells inside;
+	CellList rest;
+	CellList inside;
 	uint32_t low = 0;
 	uint32_t high = page->header.used - 1u;
 	Status status = RUSD_OK;
@@ -174,14 +176,14 @@ divide_inner(TreeWriter *writer, const TreePage *page, const TreeKey *from, cons
 	for (uint32_t i = 0; i < page->header.used && status == RUSD_OK; i++)
 	{
 		bool owned = false;
-		Part outer;
-		Part inner;
+		Subtree outer;
+		Subtree inner;
 
 		if (i >= low && i <= high)
-			status = divide_child(writer, page, i, i == low ? from : NULL, i == high ? to : NULL,
-								  &outer, &inner);
-		else /* all of it stays */
-			status = divide_child(writer, page, i, NULL, NULL, &inner, &outer);
+			status = split_child(writer, page, i, i == low ? from : NULL, i == high ? to : NULL,
+								 &outer, &inner);
+		else /* outside the range */
+			status = split_child(writer, page, i, NULL, NULL, &inner, &outer);
 		if (status != RUSD_OK)
 			return status;
 		add_entry(&inside, page, i, &inner, to, &owned);
@@ -196,29 +198,29 @@ divide_inner(TreeWriter *writer, const TreePage *page, const TreeKey *from, cons
 
 /* If `from` or `to` is NULL, there is no edge on that side. */
 static Status
-divide(TreeWriter *writer, const TreePage *page, const TreeKey *from, const TreeKey *to, Part *kept,
-	   Part *taken)
+split_subtree(TreeWriter *writer, const TreePage *page, const TreeKey *from, const TreeKey *to,
+			  Subtree *kept, Subtree *taken)
 {
-	return page_is_leaf(page) ? divide_leaf(writer, page, from, to, kept, taken)
-							  : divide_inner(writer, page, from, to, kept, taken);
+	return page_is_leaf(page) ? split_leaf(writer, page, from, to, kept, taken)
+							  : split_inner(writer, page, from, to, kept, taken);
 }
 
 Status
 tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *taken)
 {
 	const TreePage *page;
-	Part outer;
-	Part inner;
+	Subtree outer;
+	Subtree inner;
 	Status status;
 
-	*taken = nothing.root;
+	*taken = no_subtree.root;
 	if (writer->root.page == PAGE_NONE)
 		return RUSD_OK;
 	status = tree_page(&writer->access, writer->root.page, writer->root.birth, &page);
 	if (status == RUSD_OK && page->level >= TREE_DEPTH_MAX)
 		status = RUSD_DAMAGED;
 	if (status == RUSD_OK)
-		status = divide(writer, page, from, to, &outer, &inner);
+		status = split_subtree(writer, page, from, to, &outer, &inner);
 	if (status == RUSD_OK)
 		status = root_lower(writer, &outer.root);
 	if (status == RUSD_OK)
@@ -230,7 +232,7 @@ tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *
 	return RUSD_OK;
 }
 
-/* The upper pages come first, because a page is merged only with one that has the same parent. */
+/* Works top down, because a page can be merged only with a sibling. */
 Status
 tree_mend_edge(TreeWriter *writer, const TreeKey *key)
 {

@@ -160,7 +160,7 @@ page_map_file(Shm *shm)
 	if (shm->fs == NULL)
 		return RUSD_STOPPED;
 	data_file_name(name, generation);
-	/* Opens the file without the right to write, so that nobody can make the mapping writable. */
+	/* A read-only descriptor ensures that the mapping cannot be made writable. */
 	file = shm->fs->open(shm->fs, name, O_RDONLY);
 	if (file >= 0)
 	{
@@ -192,7 +192,7 @@ page_checksum(const PageHeader *page)
 const char *
 page_defect(const PageHeader *page, uint64_t number, PageIsSane is_sane)
 {
-	/* If the page is damaged, the number in it may be that of a longer one. */
+	/* A corrupt header may have the number of a longer page. */
 	if (page->crc != checksum_of(page, page_length(number)))
 		return "checksum does not match";
 	if (page->number != number)

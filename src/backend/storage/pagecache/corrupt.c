@@ -80,7 +80,7 @@ corrupt_report_holds(const Shm *shm, const PageReport *report)
 /* ---- the list ---- */
 
 static void
-corrupt_list_show(const CorruptList *list, Shm *shm)
+corrupt_list_set_condition(const CorruptList *list, Shm *shm)
 {
 	BackendArea *own = shm->areas[PROC_PAGER];
 	uint64_t newest = 0;
@@ -107,7 +107,7 @@ corrupt_list_load(CorruptList *list, Shm *shm, FileOps *fs)
 		log_error("could not read the list of corrupt pages: the data file may be corrupt",
 				  LOG_TEXT("file", CORRUPT_FILE), LOG_ERRNO((int) -got));
 	list->count = (uint32_t) ((size_t) Max(got, 0) / sizeof(CorruptPage));
-	corrupt_list_show(list, shm);
+	corrupt_list_set_condition(list, shm);
 }
 
 void
@@ -167,5 +167,5 @@ corrupt_list_publish(CorruptList *list, Shm *shm, FileOps *fs)
 				  "them only when it reads them again",
 				  LOG_TEXT("file", CORRUPT_FILE), LOG_ERRNO((int) -result));
 	list->has_changed = false;
-	corrupt_list_show(list, shm);
+	corrupt_list_set_condition(list, shm);
 }

@@ -1,12 +1,13 @@
 /*
  * frames.c
- *	  Gives new pages their frames, and takes these back.
+ *	  Allocates frames for new pages, and reclaims them.
  *
- * The kernel fills a frame with zeros when it gets memory, which costs as much as half a put.  So any
- * frame can hold any page, and a frame keeps its memory when its page is gone.
+ * The kernel zeroes a frame when it is faulted in, which costs as much as half a put.  So any frame
+ * can hold any page, and a frame keeps its memory after its page is gone.
  *
- * The applier owns all of it.  Shm.page_frames and Shm.frame_states say how things are, and FramePool is only an
- * index into them.  The checkpointer names the pages that need their frames no longer [pagecache-15].
+ * The applier owns this state.  Shm.page_frames and Shm.frame_states are authoritative, and
+ * FramePool only indexes them.  The checkpointer marks the pages that no longer need their frames
+ * [pagecache-15].
  *
  * Kernel pages of 16 or 64 KiB hold several frames, which are either all cold or all have memory [pagecache-18].
  *
@@ -17,12 +18,13 @@
 #include "base/ipc/positions.h"
 #include "pagecache_int.h"
 
-/* The most frames that lose their memory by one call of the kernel.  That takes about a millisecond. */
-#define RUN_MOST 256
+/* Frames released by one system call, which then takes about 1 ms. */
+#define SHRINK_FRAMES_MAX 256
 
 /*
- * Is the page, or one of its halves, in the frame?  Applier and checkpointer may each end one half at the same moment.  Both
- * store the state before they come here, so at least one of them sees that the frame is empty.
+ * Is the page, or one of its halves, in the frame?  The applier and the checkpointer may each
+ * release one half concurrently.  Both store the state first, so at least one sees that the frame
+ * is empty.
  */
 static bool
 needs_frame(const Shm *shm, uint64_t number)
@@ -56,7 +58,7 @@ set_state(const FramePool *pool, uint64_t frame, FrameState state)
 }
 
 static void
-tell_counts(const FramePool *pool)
+publish_counts(const FramePool *pool)
 {
 	ShmPositions *positions = pool->shm->positions;
 
@@ -66,7 +68,7 @@ tell_counts(const FramePool *pool)
 						  memory_order_relaxed);
 }
 
-/* Enters a frame without a page into its set. */
+/* Adds an unused frame to the warm or the cold set. */
 static void
 add_unused(FramePool *pool, uint64_t frame)
 {
@@ -114,7 +116,7 @@ set_use(FramePool *pool, uint64_t frame, FrameState state)
 	pool->stranded += stranded_in_kernel_page(pool->shm, frame);
 }
 
-/* The first write into a cold frame gives memory to its whole kernel page. */
+/* The first write to a cold frame faults in its whole kernel page. */
 static void
 warm_kernel_page(FramePool *pool, uint64_t frame)
 {
@@ -170,20 +172,20 @@ pool_destroy(FramePool *pool)
 void
 pool_take_back(FramePool *pool, uint64_t page)
 {
-	_Atomic uint32_t *place = &pool->shm->page_frames[page];
-	uint32_t number = atomic_load_explicit(place, memory_order_relaxed);
+	_Atomic uint32_t *mapping = &pool->shm->page_frames[page];
+	uint32_t number = atomic_load_explicit(mapping, memory_order_relaxed);
 
 	if (number != 0 && !needs_frame(pool->shm, page))
 	{
-		atomic_store_explicit(place, 0, memory_order_relaxed);
+		atomic_store_explicit(mapping, 0, memory_order_relaxed);
 		set_use(pool, number - 1, FRAME_WARM);
 		bitmap_add(&pool->warm, number - 1);
 		pool->in_use--;
 	}
-	tell_counts(pool);
+	publish_counts(pool);
 }
 
-/* The checkpointer goes round in the same direction, so the next bit is usually near. */
+/* The checkpointer sweeps in the same direction, so the next bit is usually near. */
 void
 pool_collect(FramePool *pool)
 {
@@ -209,13 +211,13 @@ pool_collect(FramePool *pool)
 }
 
 static void
-let_go_of_held(FramePool *pool)
+release_held_frames(FramePool *pool)
 {
 	while (pool->held.bits != 0)
 		add_unused(pool, neighbours_take(&pool->held));
 }
 
-/* Returns the set that the next frame comes from.  It is not empty, because there are as many frames as pages. */
+/* Returns the set to allocate from.  It is not empty, because there are as many frames as pages. */
 static Bitmap *
 next_set(FramePool *pool)
 {
@@ -226,7 +228,7 @@ next_set(FramePool *pool)
 		uint64_t end = Min(AlignUp(pool->end + 1, 64), pool->shm->layout.frame_count);
 
 		if (pool->end == end)
-			let_go_of_held(pool);
+			release_held_frames(pool);
 		while (pool->end < end)
 			add_unused(pool, pool->end++);
 	}
@@ -241,7 +243,7 @@ take_lowest(FramePool *pool)
 	uint64_t next;
 
 	bitmap_remove(set, frame);
-	/* The processor finds the next frame while the caller fills this one. */
+	/* Prefetch the next frame while the caller fills this one. */
 	next = bitmap_lowest(set);
 	if (next != PAGE_NONE)
 	{
@@ -254,15 +256,15 @@ take_lowest(FramePool *pool)
 void
 pool_give(FramePool *pool, uint64_t page, bool together)
 {
-	_Atomic uint32_t *place = &pool->shm->page_frames[page];
+	_Atomic uint32_t *mapping = &pool->shm->page_frames[page];
 	uint64_t frame;
 
-	if (atomic_load_explicit(place, memory_order_relaxed) != 0)
+	if (atomic_load_explicit(mapping, memory_order_relaxed) != 0)
 		return;
-	/* No frame gets memory beyond the buffers while a warm one is free. */
+	/* Beyond the buffer size, no cold frame is faulted in while a warm one is free. */
 	if (unlikely(pool->filled >= pool->shm->layout.buffer_count))
 	{
-		let_go_of_held(pool);
+		release_held_frames(pool);
 		together = false;
 	}
 	if (together && pool->held.bits == 0)
@@ -273,8 +275,8 @@ pool_give(FramePool *pool, uint64_t page, bool together)
 	pool->in_use++;
 	pool->pages_end = Max(pool->pages_end, page + 1);
 	set_use(pool, frame, FRAME_IN_USE);
-	atomic_store_explicit(place, (uint32_t) frame + 1, memory_order_relaxed);
-	tell_counts(pool);
+	atomic_store_explicit(mapping, (uint32_t) frame + 1, memory_order_relaxed);
+	publish_counts(pool);
 }
 
 /* Moves the hand, with wraparound, to a kernel page that has only warm frames.  There must be one. */
@@ -292,7 +294,7 @@ find_unused_kernel_page(FramePool *pool)
 	}
 }
 
-/* For each call the kernel has to look at every process.  So a run also goes over frames that have no memory. */
+/* Each system call has to visit every process, so a run also extends across cold frames. */
 bool
 pool_shrink(FramePool *pool)
 {
@@ -300,13 +302,13 @@ pool_shrink(FramePool *pool)
 	uint64_t first, count = 0;
 
 	pool_collect(pool);
-	let_go_of_held(pool);
+	release_held_frames(pool);
 	Check(pool->stranded <= pool->warm.members);
 	if (pool->warm.members == pool->stranded)
 		return false;
 	find_unused_kernel_page(pool);
 	first = pool->hand;
-	while (pool->hand < pool->end && count < RUN_MOST &&
+	while (pool->hand < pool->end && count < SHRINK_FRAMES_MAX &&
 		   count_in_kernel_page(shm, pool->hand, FRAME_IN_USE) == 0)
 	{
 		count += count_in_kernel_page(shm, pool->hand, FRAME_WARM);
@@ -323,6 +325,6 @@ pool_shrink(FramePool *pool)
 		add_unused(pool, frame);
 	}
 	pool->filled -= count;
-	tell_counts(pool);
+	publish_counts(pool);
 	return true;
 }

@@ -1,9 +1,9 @@
 /*
  * pace.c
- *	  Decides when a checkpoint is due, and how fast its pages are written.
+ *	  Schedules checkpoints and spreads their writes over time.
  *
- * Checkpointer only.  A checkpoint is due after a time, after so many bytes, entries or changes of keys in
- * the log, or when the frames take too much memory, whichever comes first.
+ * Checkpointer only.  A checkpoint is due after an interval, after a number of WAL bytes, entries
+ * or key changes, or when the frames use too much memory, whichever comes first.
  *
  * src/backend/storage/pagecache/pace.c
  */
@@ -16,36 +16,35 @@
 #include "storage/pagecache/space.h"
 
 /*
- * All pages should be written when this fraction of interval_ns has passed, or when the log has
- * grown by this fraction of what makes a checkpoint due.
+ * Like PostgreSQL's checkpoint_completion_target: all pages should be written after this fraction
+ * of interval_ns, or of the WAL growth that triggers a checkpoint.
  */
-#define DONE_BY 0.5
+#define COMPLETION_TARGET 0.5
 /*
- * If a checkpoint lacks this part of its pages to keep that pace, the disk gets larger portions: what it takes in 4 ms,
- * but at most 2 MiB.
+ * A checkpoint that is behind schedule by this fraction of its pages uses larger write batches:
+ * what the disk writes in 4 ms, up to 2 MiB.
  */
-#define LATE_BY 0.05
-#define PORTIONS_A_SECOND 250
-#define PORTION_PAGES 256
-/* When pages take this part of the buffers that the disk does not have, it gets them without rests. */
-#define HURRY_PART 2
-/* While that is so, the next checkpoint begins when this part of the buffers has new pages. */
-#define SOON_PART 16
-/* The speed of writing is that of the last second or two in which pages were written. */
-#define SPEED_NS UINT64_C(1000000000)
+#define LATE_FRACTION 0.05
+#define BATCHES_PER_SECOND 250
+#define BATCH_PAGES_MAX 256
+/* If unwritten pages exceed 1/BACKLOG_DIVISOR of the buffers, writes are not throttled. */
+#define BACKLOG_DIVISOR 2
+/* During such a backlog, a checkpoint starts once this fraction of the buffers has new pages. */
+#define EARLY_START_DIVISOR 16
+/* The write speed is averaged over the last one to two seconds of writing. */
+#define SPEED_WINDOW_NS UINT64_C(1000000000)
 /*
- * Frames keep their memory if their number is less than KEPT_TIMES the number of pages that writes have
- * taken within PERIOD_NS.  A page that a put replaces can be used again after the next checkpoint, which
- * may come a minute later.
+ * Frames keep their memory up to KEPT_FACTOR times the pages allocated within PERIOD_NS.  A page
+ * that a put replaces is reusable only after the next checkpoint, which may be a minute away.
  */
 #define PERIOD_NS UINT64_C(30000000000)
-#define KEPT_TIMES 4
+#define KEPT_FACTOR 4
 /* The time between two checkpoints while most of the data file is free. */
 #define SHRINK_INTERVAL_NS UINT64_C(10000000000)
 
-/* How much was applied since this place of the log.  At 1 a checkpoint is due. */
+/* Returns the work applied since this WAL position.  At 1 a checkpoint is due. */
 static double
-log_gone(const Checkpointer *checkpointer, const Applied *since)
+wal_fraction(const Checkpointer *checkpointer, const Applied *since)
 {
 	const ShmPositions *positions = checkpointer->shm->positions;
 	uint64_t bytes = atomic_load_explicit(&positions->applied_position, memory_order_relaxed);
@@ -61,9 +60,9 @@ log_gone(const Checkpointer *checkpointer, const Applied *since)
 }
 
 /*
- * Checkpoints follow each other faster while they free room on the disk.  Free pages that clients will
- * soon write are no such room: the copies of two checkpoints need a place.  In a storm of writes more
- * checkpoints would only write most pages more often.
+ * Checkpoints are more frequent while they free disk space.  Free pages that clients will soon
+ * reuse do not count, because the copies of two checkpoints need space.  Under sustained writes,
+ * more checkpoints would only rewrite most pages more often.
  */
 static uint64_t
 interval(const Checkpointer *checkpointer)
@@ -85,24 +84,24 @@ checkpointer_limit_log(Checkpointer *checkpointer, uint64_t log_bytes)
 	checkpointer->log_bytes = log_bytes;
 }
 
-/* Returns how many frames entries may use that readers do not hold. */
+/* Returns the number of frames available to entries, less those that readers pin. */
 static uint64_t
 usable_frames(const Shm *shm)
 {
-	uint64_t most = frames_most(shm);
+	uint64_t limit = frames_most(shm);
 
-	return most -
-		   Min(most, atomic_load_explicit(&shm->positions->frames_held, memory_order_relaxed));
+	return limit -
+		   Min(limit, atomic_load_explicit(&shm->positions->frames_held, memory_order_relaxed));
 }
 
-/* Do pages that only the memory has take much of it? */
+/* Do unwritten pages take a large part of the buffers? */
 static bool
-is_behind(const Checkpointer *checkpointer, uint64_t fresh)
+has_backlog(const Checkpointer *checkpointer, uint64_t fresh)
 {
 	uint64_t unwritten =
 		fresh + Max(checkpointer->to_write, checkpointer->written) - checkpointer->written;
 
-	return unwritten > usable_frames(checkpointer->shm) / HURRY_PART;
+	return unwritten > usable_frames(checkpointer->shm) / BACKLOG_DIVISOR;
 }
 
 static uint64_t
@@ -118,73 +117,80 @@ pace_is_due(const Checkpointer *checkpointer, uint64_t now)
 
 	return now - checkpointer->begun_ns >= interval(checkpointer) ||
 		   release_needs_checkpoint(checkpointer) ||
-		   (is_behind(checkpointer, fresh) &&
-			fresh > usable_frames(checkpointer->shm) / SOON_PART) ||
-		   log_gone(checkpointer, &checkpointer->durable_applied) > 1;
+		   (has_backlog(checkpointer, fresh) &&
+			fresh > usable_frames(checkpointer->shm) / EARLY_START_DIVISOR) ||
+		   wal_fraction(checkpointer, &checkpointer->durable_applied) > 1;
 }
 
 /*
- * Writes wait long before the frames are full, because raft slows them down.  A rest would also delay the search
- * for pages that may leave (release.c), which takes many steps in a large file.
+ * Backpressure delays writes long before the frames are full.  Sleeping would also delay the
+ * eviction sweep (release.c), which takes many steps in a large file.
  */
 static bool
-somebody_waits(const Checkpointer *checkpointer)
+is_urgent(const Checkpointer *checkpointer)
 {
 	const ShmRequests *requests = checkpointer->shm->requests;
 
 	return atomic_load_explicit(&requests->checkpoint_wanted, memory_order_acquire) !=
 			   atomic_load_explicit(&requests->checkpoint_done, memory_order_relaxed) ||
 		   generation_is_wanted(checkpointer) || shm_disk_is_full(checkpointer->shm) ||
-		   is_behind(checkpointer, fresh_pages(checkpointer->shm)) ||
+		   has_backlog(checkpointer, fresh_pages(checkpointer->shm)) ||
 		   frames_are_many(checkpointer->shm) || blocks_are_short(checkpointer);
 }
 
-/* Returns how much of the time, or of the log, is gone that this checkpoint may take.  At 1 it should be done. */
+/*
+ * Returns the fraction of its time or WAL allowance that this checkpoint has used.  At 1 it is due
+ * to end.
+ */
 static double
-share_gone(const Checkpointer *checkpointer)
+target_progress(const Checkpointer *checkpointer)
 {
 	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
-	double time_gone = (double) (now - checkpointer->begun_ns) / (double) interval(checkpointer);
+	double time_fraction =
+		(double) (now - checkpointer->begun_ns) / (double) interval(checkpointer);
 
-	return Max(time_gone, log_gone(checkpointer, &checkpointer->root_applied)) / DONE_BY;
+	return Max(time_fraction, wal_fraction(checkpointer, &checkpointer->root_applied)) /
+		   COMPLETION_TARGET;
 }
 
 bool
 checkpointer_may_rest(const Checkpointer *checkpointer)
 {
-	return checkpointer->phase == PHASE_WRITE && !somebody_waits(checkpointer) &&
-		   share_gone(checkpointer) * (double) checkpointer->to_write <
+	return checkpointer->phase == PHASE_WRITE && !is_urgent(checkpointer) &&
+		   target_progress(checkpointer) * (double) checkpointer->to_write <
 			   (double) checkpointer->written;
 }
 
 /*
- * The next sync of the log waits for all that the disk was given, so portions are small.  But after each one
- * this process waits for the disk, and then for a core.  In a storm it would fall behind by that.
+ * The next WAL sync waits for all submitted writes, so batches are small.  But after each batch
+ * this process waits for the disk and then for a core, and would fall behind under sustained
+ * writes.
  */
 uint64_t
 pace_portion(const Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
 	uint64_t speed = atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed);
-	bool is_late = (share_gone(checkpointer) - LATE_BY) * (double) checkpointer->to_write >
-				   (double) checkpointer->written;
+	bool is_late =
+		(target_progress(checkpointer) - LATE_FRACTION) * (double) checkpointer->to_write >
+		(double) checkpointer->written;
 
-	if (!is_late && !is_behind(checkpointer, fresh_pages(shm)))
+	if (!is_late && !has_backlog(checkpointer, fresh_pages(shm)))
 		return RUN_BYTES;
-	return Max(Min(speed / PORTIONS_A_SECOND, PORTION_PAGES), RUN_PAGES) * PAGE_BYTES;
+	return Max(Min(speed / BATCHES_PER_SECOND, BATCH_PAGES_MAX), RUN_PAGES) * PAGE_BYTES;
 }
 
 void
-pace_wrote(Checkpointer *checkpointer, uint64_t pages, uint64_t took_ns)
+pace_wrote(Checkpointer *checkpointer, uint64_t pages, uint64_t elapsed_ns)
 {
 	DiskPace *pace = &checkpointer->pace;
 
 	pace->written += pages;
-	pace->written_ns += took_ns;
-	if (pace->written_ns >= 2 * SPEED_NS)
+	pace->written_ns += elapsed_ns;
+	if (pace->written_ns >= 2 * SPEED_WINDOW_NS)
 	{
-		pace->written = pace->written * SPEED_NS / pace->written_ns;
-		pace->written_ns = SPEED_NS;
+		pace->written = pace->written * SPEED_WINDOW_NS / pace->written_ns;
+		pace->written_ns = SPEED_WINDOW_NS;
 	}
 	if (pace->written_ns > 0)
 		atomic_store_explicit(&checkpointer->shm->positions->write_speed,
@@ -199,7 +205,7 @@ pace_look(Checkpointer *checkpointer, uint64_t now)
 	DiskPace *pace = &checkpointer->pace;
 	uint64_t taken = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
 
-	/* An applier that has installed a snapshot counts from the beginning. */
+	/* The counter restarts when a snapshot is installed. */
 	pace->taken = Min(pace->taken, taken);
 	if (now - pace->period_ns >= PERIOD_NS)
 	{
@@ -208,7 +214,7 @@ pace_look(Checkpointer *checkpointer, uint64_t now)
 		pace->period_ns = now;
 	}
 	atomic_store_explicit(&shm->positions->frames_kept,
-						  Max(KEPT_TIMES * Max(pace->last_taken, taken - pace->taken),
+						  Max(KEPT_FACTOR * Max(pace->last_taken, taken - pace->taken),
 							  shm->layout.buffer_count / KEPT_LEAST_PART),
 						  memory_order_relaxed);
 }

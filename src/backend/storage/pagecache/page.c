@@ -1,9 +1,9 @@
 /*
  * page.c
- *	  Gives readers the pages that page_get() does not find at once.
+ *	  The slow path of page_get().
  *
- * Runs in any process.  A page that nobody has checked since the start is checked by the pager
- * first (pageread.c).  This process sleeps meanwhile.
+ * Runs in any process.  A page that has not been validated since startup is first validated by the
+ * pager (pageread.c), while this process sleeps.
  *
  * src/backend/storage/pagecache/page.c
  */
@@ -25,26 +25,23 @@
 #include "pagecache_int.h"
 
 #define WAIT_TICK_MS 100
-/* Together with the page that is wanted, the pager reads so many in one call. */
-#define PAGES_GUESSED 15
+/* The pager reads this many in one call with the requested page. */
+#define PREFETCH_PAGES 15
 
 Status
 page_wait_latch(PageAccess *access)
 {
 	Latch *latch = &access->shm->latches[access->slot];
 
-	/* The result does not matter, because the caller also looks again after a time-out. */
+	/* The caller checks again after a timeout too. */
 	(void) latch_wait(latch, WAIT_TICK_MS, WAIT_EVENT_PAGE_WANTED);
 	latch_reset(latch);
 	return RUSD_OK;
 }
 
-/*
- * Asks the pager for the page.  A faulty backend may clear the mark that this function sets.  So
- * page_fault() calls the function again and again until the page is there.
- */
+/* A faulty backend may clear the mark, so page_fault() repeats the request until it is served. */
 static void
-ask_pager(PageAccess *access, uint64_t number)
+request_page(PageAccess *access, uint64_t number)
 {
 	atomic_store_explicit(&access->area->page_wanted, number + 1, memory_order_relaxed);
 	marks_set(access->shm->page_marks, access->slot);
@@ -86,18 +83,15 @@ page_expect(PageAccess *access, const uint64_t *numbers, uint32_t count)
 void
 page_expect_run(PageAccess *access, uint64_t first, uint64_t count)
 {
-	uint64_t next[PAGES_GUESSED];
+	uint64_t next[PREFETCH_PAGES];
 
-	count = Min(count, PAGES_GUESSED);
+	count = Min(count, PREFETCH_PAGES);
 	for (uint64_t i = 0; i < count; i++)
 		next[i] = first + i;
 	page_expect(access, next, (uint32_t) count);
 }
 
-/*
- * Finds the page without waiting for it.  Returns RUSD_AGAIN if the pager has to check the page
- * first.
- */
+/* Does not wait.  Returns RUSD_AGAIN if the pager must validate the page first. */
 static Status
 find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 		  const PageHeader **page)
@@ -120,7 +114,7 @@ find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 }
 
 static void
-ask_no_more(PageAccess *access)
+clear_request(PageAccess *access)
 {
 	atomic_store_explicit(&access->area->page_wanted, 0, memory_order_relaxed);
 	page_expect(access, NULL, 0);
@@ -130,7 +124,7 @@ Status
 page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 		   const PageHeader **page)
 {
-	bool asked = false;
+	bool requested = false;
 	Status status;
 
 	if (page_whole(number) >= access->shm->layout.frame_count)
@@ -145,14 +139,14 @@ page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 			access->missed->numbers[access->missed->count++] = number;
 			break;
 		}
-		ask_pager(access, number);
-		asked = true;
+		request_page(access, number);
+		requested = true;
 		status = access->wait(access);
 		if (status != RUSD_OK)
 			break;
 	}
-	if (asked && status != RUSD_AGAIN)
-		ask_no_more(access);
+	if (requested && status != RUSD_AGAIN)
+		clear_request(access);
 	return status;
 }
 
@@ -174,11 +168,11 @@ page_fetch_missed(PageAccess *access, PagesMissed *missed)
 		while (status == RUSD_OK && needs_pager(access->shm, missed->numbers[i]))
 		{
 			page_expect(access, missed->numbers + i + 1, missed->count - i - 1);
-			ask_pager(access, missed->numbers[i]);
+			request_page(access, missed->numbers[i]);
 			status = access->wait(access);
 		}
 	}
-	ask_no_more(access);
+	clear_request(access);
 	missed->count = 0;
 }
 
@@ -194,12 +188,12 @@ page_is_awaited(PageAccess *access)
 		return false;
 	if (needs_pager(access->shm, wanted - 1))
 		return true;
-	ask_no_more(access);
+	clear_request(access);
 	return false;
 }
 
 static void
-page_is_stored(Shm *shm, uint64_t number)
+mark_stored(Shm *shm, uint64_t number)
 {
 	PageMeta *meta = page_meta_of(shm, number);
 	uint32_t state = PAGE_FREE;
@@ -223,12 +217,12 @@ pages_are_stored(Shm *shm, const uint64_t *map, uint64_t pages)
 		uint32_t halves = map_halves(map, pages, page);
 
 		if (map_has(map, page))
-			page_is_stored(shm, page);
+			mark_stored(shm, page);
 		else if (halves != 0)
 			atomic_store_explicit(&shm->page_meta[page].state, PAGE_SPLIT, memory_order_relaxed);
 		for (uint64_t half = 0; half < 2; half++)
 			if ((halves >> half & 1) != 0)
-				page_is_stored(shm, PAGE_HALF + 2 * page + half);
+				mark_stored(shm, PAGE_HALF + 2 * page + half);
 	}
 }
 

@@ -1,11 +1,11 @@
 /*
  * pageread.c
- *	  Reads pages of the data file that processes want, and checks them before anybody uses them.
+ *	  Reads and validates the pages of the data file that other processes request.
  *
  * Pager only.  It may block on the data file and on nothing else.  It reads a page into a buffer of
- * its own.  The page is then in the kernel's file cache, where the other processes find it through
- * their mapping of the file.  Readers verify their own copies (copies.c).  The pager schedules the
- * disk reads, validates the structure of pages, and decides whether a page is corrupt.
+ * its own.  The page is then in the OS page cache, where the other processes find it through their
+ * mapping of the file.  Readers verify their own copies (copies.c).  The pager schedules the disk
+ * reads, validates the structure of pages, and decides whether a page is corrupt.
  *
  * src/backend/storage/pagecache/pageread.c
  */
@@ -24,28 +24,31 @@
 #include "base/utils/log.h"
 #include "pagecache_int.h"
 
-/* The most pages that are read together. */
+/* The maximum number of pages per read. */
 #define READ_AHEAD 16
-/* So many pages of a replay are checked in one step.  The disk is told of so many more beforehand. */
+/* Pages of a replay that one step validates, and that are prefetched beyond those. */
 #define REPLAY_STEP 256
 #define REPLAY_AHEAD 1024
-/* That begins when one in so many of them was read on request, because a replay may also change only a few keys. */
+/*
+ * Prefetching starts once this fraction of them was requested, because a replay may change few
+ * keys.
+ */
 #define REPLAY_SAMPLE 16
 
-/* Pages, or halves, that follow each other in the file. */
+/* Consecutive pages, or half pages, of the file. */
 typedef struct Run
 {
 	uint64_t first;
 	uint32_t count;
 } Run;
 
-/* What a process needs: first the page that it waits for, and then those that it has named. */
-typedef struct Wish
+/* The page that a process waits for, followed by its prefetch hints. */
+typedef struct ReadRequest
 {
 	uint32_t slot;
 	uint32_t count;
 	Run runs[1 + PAGES_NEXT];
-} Wish;
+} ReadRequest;
 
 struct Pager
 {
@@ -54,19 +57,19 @@ struct Pager
 	PageIsSane is_sane;
 	int file; /* -1: the file could not be opened */
 	uint64_t generation;
-	uint64_t hand;      /* the page at which the next forget_checks() begins */
-	uint64_t hand_rest; /* what its division has left over */
-	uint64_t entered; /* pages that had come from the frames into the file cache at the last step */
-	uint64_t displaced_rest; /* bytes that serve_and_count() has not counted yet */
-	bool is_scarce;          /* page_cache_is_scarce(), as of this step */
-	bool was_idle;           /* nobody had asked for a page in the last step */
-	Wish wishes[64];         /* those of the word of marks that was served last */
-	uint32_t wish_count;
-	bool has_lost; /* a page is damaged that no checkpoint has */
+	uint64_t hand;           /* where forget_checks() resumes */
+	uint64_t hand_remainder; /* of its division */
+	uint64_t entered; /* frames_vacated at the last step: pages evicted to the OS page cache */
+	uint64_t displaced_remainder; /* bytes that serve_and_count() has not counted yet */
+	bool is_scarce;               /* page_cache_is_scarce(), as of this step */
+	bool was_idle;                /* the last step had no requests */
+	ReadRequest requests[64];     /* from the word of marks that was served last */
+	uint32_t request_count;
+	bool has_lost_page; /* a corrupt page is in no checkpoint */
 	CorruptList corrupt;
-	/* The pages of a replay: below these numbers they are checked, and the disk knows of them. */
+	/* The pages of a replay below these numbers are validated and prefetched, respectively. */
 	uint64_t replay_checked;
-	uint64_t replay_announced;
+	uint64_t replay_prefetched;
 	int64_t replay_ahead; /* how many lie between the two */
 	uint64_t requested;   /* pages that were read for other processes during the replay */
 
@@ -80,15 +83,15 @@ fits_file(const Shm *shm, uint64_t number)
 }
 
 /*
- * Claims up to `most` absent pages that follow each other, or as many halves.  The first of them is
- * `first`.  While the pages are claimed, only this process changes them.
+ * Claims up to `max_pages` consecutive absent pages or half pages, starting at `first`.  Only this
+ * process changes a claimed page.
  */
 static uint32_t
-claim_run(Shm *shm, uint64_t first, uint32_t most)
+claim_run(Shm *shm, uint64_t first, uint32_t max_pages)
 {
 	uint32_t count = 0;
 
-	while (count < most && fits_file(shm, first + count))
+	while (count < max_pages && fits_file(shm, first + count))
 	{
 		uint32_t state = PAGE_ABSENT;
 
@@ -200,7 +203,7 @@ finish_check(Pager *pager, uint64_t number, const PageHeader *page, const char *
 
 	if (defect != NULL || (known != 0 && known != page->birth))
 	{
-		pager->has_lost |= known > atomic_load(&pager->shm->positions->durable_root);
+		pager->has_lost_page |= known > atomic_load(&pager->shm->positions->durable_root);
 		mark_broken(pager, number, defect != NULL ? defect : DEFECT_STALE,
 					defect != NULL ? 0 : page->birth);
 		return;
@@ -235,7 +238,7 @@ check_run(Pager *pager, uint64_t first, uint32_t count)
 
 /* Raises a counter that is odd while the pager reads pages.  Only the pager writes it. */
 static void
-count_service(Shm *shm)
+toggle_busy(Shm *shm)
 {
 	_Atomic uint64_t *service = &shm->positions->page_service;
 
@@ -268,13 +271,13 @@ check_again(Pager *pager, uint64_t number, uint64_t birth, uint64_t stale_birth)
 	const PageHeader *page = (const PageHeader *) pager->run;
 	const char *defect;
 
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 	defect = read_defect(pager, number, page, read_pages(pager, number, 1));
 	if (defect == NULL && (page->birth == stale_birth || (birth != 0 && page->birth != birth)))
 		mark_broken(pager, number, DEFECT_STALE, page->birth);
 	else
 		finish_check(pager, number, page, defect);
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 }
 
 static void
@@ -318,68 +321,68 @@ review_corrupt(Pager *pager)
 				corrupt_list_remove(list, i);
 	if (likely(!list->has_changed))
 		return;
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 	corrupt_list_publish(list, pager->shm, pager->fs);
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 }
 
 /* ---- requests ---- */
 
-/* The disk reads these pages while the pager checks others.  The call blocks if the disk's queue is full. */
+/* Starts an asynchronous read.  Blocks if the disk's queue is full. */
 static void
-announce(Pager *pager, Run run)
+prefetch_run(Pager *pager, Run run)
 {
 	FileOps *fs = pager->fs;
 
 	if (run.count == 0 || fs->expect == NULL || pager->file < 0)
 		return;
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 	fs->expect(fs, pager->file, page_offset(run.first), run.count * page_length(run.first));
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 }
 
 /*
  * Reads each word only once, because a backend can write anything there at any time.
  *
- * If the file cache can hold all data, somebody will need the neighbours of the page, too.  Otherwise they
- * would only displace other pages.
+ * If the OS page cache can hold all data, the neighbours of the page will be needed too.  Otherwise
+ * they would only displace other pages.
  */
 static void
-hear_wish(const Pager *pager, uint32_t slot, Wish *wish)
+collect_request(const Pager *pager, uint32_t slot, ReadRequest *request)
 {
 	const BackendArea *area = pager->shm->areas[slot];
 	uint64_t wanted = atomic_load_explicit(&area->page_wanted, memory_order_acquire);
-	uint32_t most = pager->is_scarce ? 1 : READ_AHEAD;
-	Run *last = wish->runs;
+	uint32_t max_pages = pager->is_scarce ? 1 : READ_AHEAD;
+	Run *last = request->runs;
 
 	/* If no page is wanted, this is PAGE_NONE, which has no frame. */
 	*last = (Run){.first = wanted - 1};
-	while (last->count < most && page_is_absent(pager->shm, last->first + last->count))
+	while (last->count < max_pages && page_is_absent(pager->shm, last->first + last->count))
 		last->count++;
 	for (uint32_t i = 0; i < PAGES_NEXT; i++)
 	{
-		uint64_t named = atomic_load_explicit(&area->pages_next[i], memory_order_relaxed);
+		uint64_t hint = atomic_load_explicit(&area->pages_next[i], memory_order_relaxed);
 
-		if (named-- == 0)
+		if (hint-- == 0)
 			break;
-		if (!page_is_absent(pager->shm, named) || named - last->first < last->count)
+		if (!page_is_absent(pager->shm, hint) || hint - last->first < last->count)
 			continue;
-		if (named == last->first + last->count && last->count < READ_AHEAD)
+		if (hint == last->first + last->count && last->count < READ_AHEAD)
 			last->count++;
 		else
-			*++last = (Run){.first = named, .count = 1};
+			*++last = (Run){.first = hint, .count = 1};
 	}
-	wish->slot = slot;
-	wish->count = (uint32_t) (last - wish->runs) + 1;
+	request->slot = slot;
+	request->count = (uint32_t) (last - request->runs) + 1;
 }
 
-/* Skips the pages that were read for another process meanwhile.  Returns how many bytes it has read. */
+/* Skips pages that were read for another process meanwhile.  Returns the number of bytes read. */
 static uint64_t
 serve_run(Pager *pager, Run run)
 {
 	uint32_t pages = 0;
 
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 	for (uint32_t at = 0; at < run.count;)
 	{
 		uint32_t count = claim_run(pager->shm, run.first + at, run.count - at);
@@ -389,12 +392,14 @@ serve_run(Pager *pager, Run run)
 		pages += count;
 		at += Max(count, 1);
 	}
-	count_service(pager->shm);
+	toggle_busy(pager->shm);
 	pager->requested += pages;
 	return pages * page_length(run.first);
 }
 
-/* Advances *first to the next page of the replay before `end`.  Returns how many follow each other there. */
+/*
+ * Advances *first to the next page of the replay before `end`, and returns the length of its run.
+ */
 static uint32_t
 replay_run(const Shm *shm, uint64_t *first, uint64_t end)
 {
@@ -408,19 +413,19 @@ replay_run(const Shm *shm, uint64_t *first, uint64_t end)
 }
 
 static void
-announce_replay(Pager *pager, uint64_t end)
+prefetch_replay(Pager *pager, uint64_t end)
 {
-	while (pager->replay_ahead < REPLAY_AHEAD && pager->replay_announced < end)
+	while (pager->replay_ahead < REPLAY_AHEAD && pager->replay_prefetched < end)
 	{
-		uint32_t count = replay_run(pager->shm, &pager->replay_announced, end);
+		uint32_t count = replay_run(pager->shm, &pager->replay_prefetched, end);
 
-		announce(pager, (Run){pager->replay_announced, count});
-		pager->replay_announced += count;
+		prefetch_run(pager, (Run){pager->replay_prefetched, count});
+		pager->replay_prefetched += count;
 		pager->replay_ahead += count;
 	}
 }
 
-/* Checks some of the pages that the applier has named for its replay.  Returns false if there is no need. */
+/* Validates some of the pages that the applier listed for its replay.  Returns false if idle. */
 static bool
 check_replay(Pager *pager)
 {
@@ -434,18 +439,18 @@ check_replay(Pager *pager)
 		pager->requested * REPLAY_SAMPLE <
 			atomic_load_explicit(&positions->replay_pages_count, memory_order_relaxed))
 		return false;
-	announce_replay(pager, end);
+	prefetch_replay(pager, end);
 	for (uint32_t pages = 0; pages < REPLAY_STEP && pager->replay_checked < end;)
 	{
 		uint32_t count = replay_run(shm, &pager->replay_checked, end);
 		uint32_t claimed = claim_run(shm, pager->replay_checked, count);
 
-		count_service(shm);
+		toggle_busy(shm);
 		if (claimed > 0)
 			check_run(pager, pager->replay_checked, claimed);
 		else
-			claimed = Min(count, 1); /* somebody has asked for it already */
-		count_service(shm);
+			claimed = Min(count, 1); /* already requested */
+		toggle_busy(shm);
 		pager->replay_checked += claimed;
 		pager->replay_ahead -= claimed;
 		pages += claimed;
@@ -457,17 +462,18 @@ check_replay(Pager *pager)
 static bool
 is_unseen(const Pager *pager, uint64_t number)
 {
-	for (const Wish *wish = pager->wishes; wish < pager->wishes + pager->wish_count; wish++)
-		if (wish->runs[0].first == number &&
-			atomic_load_explicit(&pager->shm->areas[wish->slot]->page_wanted,
+	for (const ReadRequest *request = pager->requests;
+		 request < pager->requests + pager->request_count; request++)
+		if (request->runs[0].first == number &&
+			atomic_load_explicit(&pager->shm->areas[request->slot]->page_wanted,
 								 memory_order_relaxed) == number + 1)
 			return true;
 	return false;
 }
 
-/* [pager-3] If one wish fills the cache, its reader would otherwise ask for ever. */
+/* [pager-3] Spares unseen pages, or a request that fills the cache would be repeated forever. */
 static void
-forget_check(const Pager *pager, uint64_t number)
+invalidate_page(const Pager *pager, uint64_t number)
 {
 	uint32_t state = PAGE_STORED;
 
@@ -477,43 +483,43 @@ forget_check(const Pager *pager, uint64_t number)
 }
 
 /*
- * The kernel may drop a checked page from its file cache, and a reader would then wait for the disk
- * one page at a time.  So some pages become unchecked for each one that `comes` into the cache.  If the cache holds N
- * pages, the whole file is unchecked after N of them.
+ * The kernel may evict a validated page from the OS page cache, and readers would then wait for the
+ * disk one page at a time.  So each page `added` to the cache invalidates some pages, at a rate
+ * that covers the whole file once per cache size.
  */
 static void
-forget_checks(Pager *pager, uint64_t pages_end, uint64_t comes)
+forget_checks(Pager *pager, uint64_t pages_end, uint64_t added)
 {
 	Shm *shm = pager->shm;
 	uint64_t cached = shm->layout.cached_count;
-	uint64_t due = pager->hand_rest + Min(comes, cached) * pages_end;
+	uint64_t due = pager->hand_remainder + Min(added, cached) * pages_end;
 
 	if (cached == 0 || pages_end <= cached)
 		return;
-	pager->hand_rest = due % cached;
+	pager->hand_remainder = due % cached;
 	for (uint64_t left = due / cached; left > 0; left--)
 	{
 		pager->hand = pager->hand + 1 < pages_end ? pager->hand + 1 : 0;
 		if (atomic_load_explicit(&shm->page_meta[pager->hand].state, memory_order_relaxed) ==
 			PAGE_SPLIT)
 		{
-			forget_check(pager, PAGE_HALF + 2 * pager->hand);
-			forget_check(pager, PAGE_HALF + 2 * pager->hand + 1);
+			invalidate_page(pager, PAGE_HALF + 2 * pager->hand);
+			invalidate_page(pager, PAGE_HALF + 2 * pager->hand + 1);
 		}
 		else
-			forget_check(pager, pager->hand);
+			invalidate_page(pager, pager->hand);
 	}
 }
 
 /*
- * Hears all of these slots first, so that the disk reads for them at the same time.  Returns how many
- * bytes it has checked.
+ * Collects the requests of all these slots first, so that their reads overlap.  Returns the number
+ * of bytes validated.
  */
 static uint64_t
 serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 {
 	Shm *shm = pager->shm;
-	Wish *end = pager->wishes;
+	ReadRequest *end = pager->requests;
 	uint64_t bytes = 0;
 
 	for (; bits != 0; bits &= bits - 1)
@@ -523,37 +529,37 @@ serve_slots(Pager *pager, uint32_t word, uint64_t bits)
 		if (slot < shm->layout.slot_count)
 		{
 			confirm_report(pager, slot);
-			hear_wish(pager, slot, end++);
+			collect_request(pager, slot, end++);
 		}
 	}
-	pager->wish_count = (uint32_t) (end - pager->wishes);
+	pager->request_count = (uint32_t) (end - pager->requests);
 	/*
-	 * What is waited for comes first.  The run that is read first is not announced.  Only then does the kernel
-	 * notice a reader who goes through the file in its order, and reads ahead of him.
+	 * Awaited pages come first.  The first run is not prefetched, because only then does the kernel
+	 * detect a sequential reader and read ahead.
 	 */
-	for (const Wish *wish = pager->wishes + 1; wish < end; wish++)
-		announce(pager, wish->runs[0]);
-	for (const Wish *wish = pager->wishes; wish < end; wish++)
-		for (uint32_t i = 1; i < wish->count; i++)
-			announce(pager, wish->runs[i]);
-	for (const Wish *wish = pager->wishes; wish < end; wish++)
+	for (const ReadRequest *request = pager->requests + 1; request < end; request++)
+		prefetch_run(pager, request->runs[0]);
+	for (const ReadRequest *request = pager->requests; request < end; request++)
+		for (uint32_t i = 1; i < request->count; i++)
+			prefetch_run(pager, request->runs[i]);
+	for (const ReadRequest *request = pager->requests; request < end; request++)
 	{
-		bytes += serve_run(pager, wish->runs[0]);
-		latch_set(&shm->latches[wish->slot]);
+		bytes += serve_run(pager, request->runs[0]);
+		latch_set(&shm->latches[request->slot]);
 	}
-	for (const Wish *wish = pager->wishes; wish < end; wish++)
-		for (uint32_t i = 1; i < wish->count; i++)
-			bytes += serve_run(pager, wish->runs[i]);
+	for (const ReadRequest *request = pager->requests; request < end; request++)
+		for (uint32_t i = 1; i < request->count; i++)
+			bytes += serve_run(pager, request->runs[i]);
 	return bytes;
 }
 
 /*
- * Serves the slots, and returns how many pages that has displaced from the file cache: as many as the disk
- * has read.  If the data may fit, a wish displaces one at most.
+ * Serves the slots, and returns the number of pages that this displaced from the OS page cache,
+ * which is the number read from disk.  If the data may fit, a request displaces at most one.
  *
- * [pager-4] If a page that was in the cache counted in full, each check would undo another one.  But it must
- * count, because the pager does not see what the disk reads for backends.  It counts half, as cached_count is
- * half of the cache.  So checks go on for ever just if the pages that are read do not fit.
+ * [pager-4] If a cache hit counted in full, each validation would undo another.  But it must count,
+ * because the pager does not see the disk reads of backends.  It counts half, as cached_count is
+ * half of the cache.  So validation continues indefinitely only if the working set does not fit.
  */
 static uint64_t
 serve_and_count(Pager *pager, uint32_t word, uint64_t bits)
@@ -562,10 +568,10 @@ serve_and_count(Pager *pager, uint32_t word, uint64_t bits)
 	uint64_t before = fs->fetched != NULL ? fs->fetched(fs) : 0;
 	uint64_t checked = serve_slots(pager, word, bits);
 	uint64_t fetched = fs->fetched != NULL ? fs->fetched(fs) - before : checked;
-	uint64_t bytes = pager->displaced_rest + Max(fetched, checked / 2);
+	uint64_t bytes = pager->displaced_remainder + Max(fetched, checked / 2);
 
-	pager->displaced_rest = bytes % PAGE_BYTES;
-	return pager->is_scarce ? bytes / PAGE_BYTES : Min(bytes / PAGE_BYTES, pager->wish_count);
+	pager->displaced_remainder = bytes % PAGE_BYTES;
+	return pager->is_scarce ? bytes / PAGE_BYTES : Min(bytes / PAGE_BYTES, pager->request_count);
 }
 
 Status
@@ -573,7 +579,7 @@ pager_step(Pager *pager)
 {
 	Shm *shm = pager->shm;
 	uint64_t entered = atomic_load_explicit(&shm->positions->frames_vacated, memory_order_relaxed);
-	uint64_t comes;
+	uint64_t added;
 	uint32_t word = 0;
 	uint64_t bits;
 	RootState root;
@@ -581,19 +587,19 @@ pager_step(Pager *pager)
 
 	shm_root_read(shm, &root);
 	pager->is_scarce = page_cache_is_scarce(shm, root.pages_end);
-	comes = pager->is_scarce ? entered - pager->entered : 0;
+	added = pager->is_scarce ? entered - pager->entered : 0;
 	pager->entered = entered;
 	for (; marks_take(shm->page_marks, &word, &bits); word++)
 	{
-		comes += serve_and_count(pager, word, bits);
+		added += serve_and_count(pager, word, bits);
 		status = RUSD_OK;
 	}
-	/* Other programs fill the cache, too.  So the checks of a quiet node are forgotten in the end. */
-	comes += status == RUSD_AGAIN && pager->was_idle;
+	/* Other programs fill the cache too, so even an idle node eventually invalidates its pages. */
+	added += status == RUSD_AGAIN && pager->was_idle;
 	pager->was_idle = status == RUSD_AGAIN;
-	forget_checks(pager, root.pages_end, comes);
+	forget_checks(pager, root.pages_end, added);
 	if (check_replay(pager))
 		status = RUSD_OK;
 	review_corrupt(pager);
-	return pager->has_lost ? RUSD_DAMAGED : status;
+	return pager->has_lost_page ? RUSD_DAMAGED : status;
 }

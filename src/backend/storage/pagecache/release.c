@@ -1,15 +1,14 @@
 /*
  * release.c
- *	  Lets pages that are in the data file leave their frames.
+ *	  Buffer eviction: frees the frames of pages that are in the data file.
  *
- * Checkpointer only.  It goes round over all pages, a window at a time, while somebody needs frames.
+ * Checkpointer only.  While frames are needed, it sweeps all pages in rounds, a window at a time.
  *
- * Pages that the last checkpoint has are in the file.  So are those of the checkpoint under way that
- * the disk has received.  A write alone is not enough, because it may still get lost.  These pages
- * become LEAVING: from then on readers take them from the file.  But a process may have got a pointer
- * into the frame before that.  So the frame is given up only when nobody can have such a pointer any
- * more: each process that had a pin at that time was seen without it, and the applier was seen
- * between two turns [pagecache-12].
+ * A page can be evicted if the last checkpoint contains it, or if the running one does and the disk
+ * has received it.  A write alone is not enough, because it may still be lost.  The page first
+ * becomes LEAVING, which sends new readers to the file.  An earlier reader may still point into the
+ * frame, so the frame is freed only after a grace period: each pin of that time has been released,
+ * and the applier has been seen between two iterations [pagecache-12].
  *
  *		reader							checkpointer
  *		stores its pin					stores LEAVING
@@ -19,9 +18,8 @@
  * One of the two fences comes first.  So either the reader sees LEAVING, or the checkpointer sees
  * the pin.
  *
- * A pinned root reaches no page that was born after it.  So a slow reader keeps only the memory of
- * pages that are older than its root.  The checkpointer waits a short time for it, once.  After that
- * it leaves those pages alone until the reader is done.
+ * A pinned root reaches no page that was born after it, so a slow reader retains only older pages.
+ * The checkpointer waits for it briefly, once, and then skips those pages until it is done.
  *
  * src/backend/storage/pagecache/release.c
  */
@@ -35,30 +33,32 @@
 #include "checkpoint_int.h"
 
 /*
- * A window ends when this part of the buffers, or LEAVING_LEAST pages, are leaving.  It must not be
- * much larger than needed, because all its written pages leave the memory, also those that are used
- * all the time.  But each window costs a look at all pins, and often a wait for readers.  So a
- * window must not be small where few pages of a large data file have memory.
+ * A window ends when 1/LEAVING_DIVISOR of the buffers, and at least LEAVING_MIN pages, are LEAVING.
+ * It must not be much larger than needed, because it evicts hot pages too.  But each window costs a
+ * scan of all pins and often a wait for readers, so it must not be small where few pages of a large
+ * data file are resident.
  */
-#define LEAVING_PART 16
-#define LEAVING_LEAST 1024
-#define WINDOW_PAGES 65536 /* the most pages that a window has */
-#define EMPTY_PAGES 4096   /* the same if none of them leaves */
+#define LEAVING_DIVISOR 16
+#define LEAVING_MIN 1024
+#define WINDOW_PAGES 65536      /* the maximum size of a window */
+#define EMPTY_WINDOW_PAGES 4096 /* the same if it evicts nothing */
 /* How long the checkpointer waits for a reader. */
-#define PATIENCE_NS UINT64_C(50000000)
+#define READER_TIMEOUT_NS UINT64_C(50000000)
 /*
- * How long the checkpointer waits if readers keep all frames.  By then these readers are gone,
- * because the applier ends reads that take more than a second (applier/memory.c).
+ * The timeout if readers pin all frames.  They are gone by then, because the applier cancels reads
+ * that take more than a second (applier/memory.c).
  */
-#define PATIENCE_STUCK_NS UINT64_C(3000000000)
-/* This part of the frames with memory should be ready for new pages. */
-#define WARM_PART 16
-/* A round looks at all pages.  So unless frames are short, it waits until this part of them was written anew. */
-#define WRITTEN_PART 32
-/* A round that waits for written pages begins after this time all the same. */
+#define STUCK_READER_TIMEOUT_NS UINT64_C(3000000000)
+/* This fraction of the frames with memory should be free for new pages. */
+#define WARM_DIVISOR 16
+/*
+ * A round scans all pages, so unless frames are short it waits until this fraction was rewritten.
+ */
+#define WRITTEN_DIVISOR 32
+/* The longest that a round waits for that. */
 #define ROUND_NS UINT64_C(1000000000)
 
-/* If the page is split, its halves leave the memory one by one.  Returns how many numbers there are. */
+/* The halves of a split page are evicted separately.  Returns how many numbers it has set. */
 static uint32_t
 parts_of(const Checkpointer *checkpointer, uint64_t page, uint64_t numbers[2])
 {
@@ -70,7 +70,7 @@ parts_of(const Checkpointer *checkpointer, uint64_t page, uint64_t numbers[2])
 	return is_split ? 2 : 1;
 }
 
-/* ---- who is reading ---------------------------------------------------------------------------- */
+/* ---- pins ---- */
 
 static bool
 still_holds(const Shm *shm, const Holder *holder)
@@ -87,17 +87,17 @@ still_holds(const Shm *shm, const Holder *holder)
 
 /*
  * This holder can read only pages that were born in a root below the returned number.  For a result
- * pin the function returns UINT64_MAX, because an answer may come from a newer root than the pinned
- * one.
+ * pin the function returns UINT64_MAX, because a response may come from a newer root than the
+ * pinned one.
  */
 static uint64_t
-kept_below(const Holder *holder)
+pinned_below(const Holder *holder)
 {
 	return holder->pin == SNAPSHOT_PINS ? UINT64_MAX : holder->root + 1;
 }
 
 static void
-note_holder(Checkpointer *checkpointer, Holder holder)
+add_holder(Checkpointer *checkpointer, Holder holder)
 {
 	Release *release = &checkpointer->release;
 
@@ -111,9 +111,9 @@ note_holder(Checkpointer *checkpointer, Holder holder)
 	release->holders[release->holder_count++] = holder;
 }
 
-/* Notes every pin, and whether the applier is in the middle of a turn. */
+/* Records every pin, and whether the applier is in the middle of an iteration. */
 static void
-note_holders(Checkpointer *checkpointer)
+collect_holders(Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
 	Release *release = &checkpointer->release;
@@ -142,18 +142,18 @@ note_holders(Checkpointer *checkpointer)
 		 */
 		results = atomic_load_explicit(&area->result_pin, memory_order_acquire);
 		if ((results & 0xffff) != 0)
-			note_holder(checkpointer, (Holder){slot, SNAPSHOT_PINS, results >> 16});
+			add_holder(checkpointer, (Holder){slot, SNAPSHOT_PINS, results >> 16});
 		for (uint32_t pin = 0; pin < SNAPSHOT_PINS; pin++)
 		{
 			uint64_t number = atomic_load_explicit(&area->snapshot_pins[pin], memory_order_acquire);
 
 			if (number != 0)
-				note_holder(checkpointer, (Holder){slot, pin, number});
+				add_holder(checkpointer, (Holder){slot, pin, number});
 		}
 	}
 }
 
-/* Is the applier still in the turn in which the window began? */
+/* Is the applier still in the iteration in which the window began? */
 static bool
 applier_may_read(const Checkpointer *checkpointer)
 {
@@ -168,7 +168,7 @@ applier_may_read(const Checkpointer *checkpointer)
  * later root.
  */
 static uint64_t
-nobody_reads_from(Checkpointer *checkpointer)
+first_unpinned_birth(Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
 	Release *release = &checkpointer->release;
@@ -184,9 +184,9 @@ nobody_reads_from(Checkpointer *checkpointer)
 		if (!still_holds(shm, &holder))
 			continue;
 		release->holders[kept++] = holder;
-		if (kept_below(&holder) > from)
+		if (pinned_below(&holder) > from)
 		{
-			from = kept_below(&holder);
+			from = pinned_below(&holder);
 			release->slowest = holder;
 		}
 	}
@@ -220,9 +220,9 @@ is_used(const Checkpointer *checkpointer, uint64_t number)
 }
 
 /*
- * Does the disk have the page, for the last checkpoint or for the one under way, and does that one need
- * it?  Then the page does not become free before the last checkpoint is replaced, or before the next
- * root is handed over [pagecache-3].  No page is LEAVING then.
+ * Is the page on disk, and used by the last or the running checkpoint?  Then it is not freed before
+ * the last checkpoint is replaced, or before the next root is handed over [pagecache-3].  No page
+ * is LEAVING at those times.
  */
 static bool
 is_kept_in_file(const Checkpointer *checkpointer, uint64_t number)
@@ -232,19 +232,19 @@ is_kept_in_file(const Checkpointer *checkpointer, uint64_t number)
 	return page_offset(number) < checkpointer->received_end && is_used(checkpointer, number);
 }
 
-/* The end of the pages that may leave. */
+/* The end of the evictable pages. */
 static uint64_t
 pages_end(const Checkpointer *checkpointer)
 {
 	return Max(checkpointer->bits, checkpointer->durable_bits);
 }
 
-/* Ends the leaving of the pages whose frames nobody can read any more. */
+/* Completes the eviction of the pages whose frames no reader can still access. */
 static void
-vacate_unread(Checkpointer *checkpointer)
+evict_unpinned(Checkpointer *checkpointer)
 {
 	Release *release = &checkpointer->release;
-	uint64_t from = nobody_reads_from(checkpointer);
+	uint64_t from = first_unpinned_birth(checkpointer);
 
 	for (uint64_t page = release->begin; page < release->end && from != UINT64_MAX; page++)
 	{
@@ -267,11 +267,11 @@ vacate_unread(Checkpointer *checkpointer)
 }
 
 /*
- * Lets a page or a half leave, if it may.  `kept` is as in kept_below(), of the slow reader.  Returns true if it
- * stays only because of a reader.
+ * Marks a page or half page as LEAVING if possible.  `kept` is pinned_below() of the slow reader.
+ * Returns true if only a reader prevents the eviction.
  */
 static bool
-begin_leaving(Checkpointer *checkpointer, uint64_t number, uint64_t kept)
+begin_eviction(Checkpointer *checkpointer, uint64_t number, uint64_t kept)
 {
 	PageMeta *meta = page_meta_of(checkpointer->shm, number);
 
@@ -295,8 +295,10 @@ static void
 begin_window(Checkpointer *checkpointer, uint64_t now)
 {
 	Release *release = &checkpointer->release;
-	uint64_t kept = still_holds(checkpointer->shm, &release->slow) ? kept_below(&release->slow) : 0;
-	uint64_t most = Max(checkpointer->shm->layout.buffer_count / LEAVING_PART, LEAVING_LEAST);
+	uint64_t kept =
+		still_holds(checkpointer->shm, &release->slow) ? pinned_below(&release->slow) : 0;
+	uint64_t leaving_max =
+		Max(checkpointer->shm->layout.buffer_count / LEAVING_DIVISOR, LEAVING_MIN);
 	uint64_t last = Min(release->end + WINDOW_PAGES, pages_end(checkpointer));
 
 	if (release->end == 0)
@@ -305,22 +307,22 @@ begin_window(Checkpointer *checkpointer, uint64_t now)
 		release->written = pages_written(checkpointer);
 	}
 	release->begin = release->end;
-	while (release->end < last && release->leaving < most &&
-		   (release->leaving > 0 || release->end - release->begin < EMPTY_PAGES))
+	while (release->end < last && release->leaving < leaving_max &&
+		   (release->leaving > 0 || release->end - release->begin < EMPTY_WINDOW_PAGES))
 	{
 		uint64_t numbers[2];
 		uint32_t count = parts_of(checkpointer, release->end++, numbers);
 		bool is_held = false;
 
 		for (uint32_t i = 0; i < count; i++)
-			is_held |= begin_leaving(checkpointer, numbers[i], kept);
+			is_held |= begin_eviction(checkpointer, numbers[i], kept);
 		release->held += is_held;
 	}
 	if (release->leaving == 0)
 		return;
-	note_holders(checkpointer);
+	collect_holders(checkpointer);
 	release->since_ns = now;
-	vacate_unread(checkpointer);
+	evict_unpinned(checkpointer);
 }
 
 uint64_t
@@ -411,7 +413,7 @@ release_needs_checkpoint(const Checkpointer *checkpointer)
  * Wakes the applier and raft if there are free frames again.
  */
 static void
-tell(Checkpointer *checkpointer)
+publish_pressure(Checkpointer *checkpointer)
 {
 	Shm *shm = checkpointer->shm;
 	Release *release = &checkpointer->release;
@@ -438,44 +440,47 @@ static bool
 is_due(Checkpointer *checkpointer, uint64_t now)
 {
 	Release *release = &checkpointer->release;
-	bool has_let_go = !still_holds(checkpointer->shm, &release->slow);
-	bool is_worth =
+	bool is_unpinned = !still_holds(checkpointer->shm, &release->slow);
+	bool is_worthwhile =
 		frames_are_many(checkpointer->shm) ||
-		pages_written(checkpointer) - release->written >= pages_end(checkpointer) / WRITTEN_PART;
+		pages_written(checkpointer) - release->written >= pages_end(checkpointer) / WRITTEN_DIVISOR;
 
-	if (has_let_go)
+	if (is_unpinned)
 		release->slow = (Holder){0};
-	return has_let_go || (is_worth && !nothing_is_left(checkpointer)) ||
+	return is_unpinned || (is_worthwhile && !nothing_is_left(checkpointer)) ||
 		   now - release->round_ns >= ROUND_NS || release->end > 0;
 }
 
 static uint64_t
-patience(const Checkpointer *checkpointer)
+reader_timeout(const Checkpointer *checkpointer)
 {
 	const _Atomic uint32_t *stuck = &checkpointer->shm->requests->frames_stuck;
 
-	return atomic_load_explicit(stuck, memory_order_relaxed) == STUCK_BY_READERS ? PATIENCE_STUCK_NS
-																				 : PATIENCE_NS;
+	return atomic_load_explicit(stuck, memory_order_relaxed) == STUCK_BY_READERS
+			   ? STUCK_READER_TIMEOUT_NS
+			   : READER_TIMEOUT_NS;
 }
 
 /*
- * Pages leave if frames run short, or if writes have needed much less memory for a while.  They also leave
- * before a storm takes more memory from the kernel, because the file cache has them too.  But not if the disk is tight: a
- * checkpoint that fails can give back only the blocks of pages that have not left.
+ * Pages are evicted if frames are short, or if writes have needed much less memory for a while.
+ * They are also evicted before sustained writes take more memory from the kernel, because the OS
+ * page cache has them too.  That is skipped if disk space is short: a failed checkpoint can release
+ * only the blocks of pages that are still resident.
  */
 static bool
-somebody_needs_frames(const Checkpointer *checkpointer)
+needs_eviction(const Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
 	uint64_t needed = frames_with_pages(shm);
 	uint64_t filled = frames_with_memory(shm);
-	/* These can lose their memory only after their neighbours' pages have left. */
+	/* Their memory can be released only after their neighbours' pages are evicted. */
 	uint64_t stranded =
 		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
-	uint64_t plenty = Max(filled - filled / WARM_PART, shm->layout.buffer_count / KEPT_LEAST_PART);
+	uint64_t threshold =
+		Max(filled - filled / WARM_DIVISOR, shm->layout.buffer_count / KEPT_LEAST_PART);
 
 	return frames_are_many(shm) || needed + stranded > frames_kept(shm) ||
-		   (needed > plenty && frames_are_limited(shm) && !shm_disk_is_full(shm) &&
+		   (needed > threshold && frames_are_limited(shm) && !shm_disk_is_full(shm) &&
 			checkpointer->failures == 0);
 }
 
@@ -484,23 +489,23 @@ release_step(Checkpointer *checkpointer)
 {
 	Release *release = &checkpointer->release;
 	uint64_t now = checkpointer->clock->monotonic_ns(checkpointer->clock);
-	/* A long turn of the applier ends by itself, and is no slow reader. */
-	bool is_patient =
-		applier_may_read(checkpointer) || now - release->since_ns < patience(checkpointer);
-	bool did = false;
+	/* A long iteration of the applier ends by itself, so it is not treated as a slow reader. */
+	bool may_wait =
+		applier_may_read(checkpointer) || now - release->since_ns < reader_timeout(checkpointer);
+	bool progressed = false;
 
-	/* The applier may have filled the last frame, and sleep, since tell() looked. */
+	/* The applier may have filled the last frame and gone to sleep since publish_pressure(). */
 	release->was_full |= frames_are_full(checkpointer->shm);
 	if (release->leaving > 0 && may_release(checkpointer))
-		vacate_unread(checkpointer);
-	if (release->leaving > 0 && !is_patient)
+		evict_unpinned(checkpointer);
+	if (release->leaving > 0 && !may_wait)
 	{
 		release->slow = release->slowest;
 		release->held += release_end_window(checkpointer);
 	}
-	if (release->leaving == 0 && !somebody_needs_frames(checkpointer))
+	if (release->leaving == 0 && !needs_eviction(checkpointer))
 	{
-		/* Rounds stop, so nobody would notice that a reader has let go. */
+		/* Without further rounds, a released pin would go unnoticed. */
 		release->held = 0;
 		atomic_store_explicit(&checkpointer->shm->positions->frames_held, 0, memory_order_relaxed);
 	}
@@ -510,10 +515,10 @@ release_step(Checkpointer *checkpointer)
 			end_round(checkpointer, now);
 		else
 			begin_window(checkpointer, now);
-		did = release->leaving == 0;
+		progressed = release->leaving == 0;
 	}
-	tell(checkpointer);
-	return did;
+	publish_pressure(checkpointer);
+	return progressed;
 }
 
 bool

@@ -122,7 +122,7 @@ is_durable_page(const Checkpointer *checkpointer, uint64_t page)
 
 /* The condition lasts as long as the generation, because later writes can hide the fault. */
 static void
-give_up_file(Checkpointer *checkpointer, const char *defect)
+mark_file_corrupt(Checkpointer *checkpointer, const char *defect)
 {
 	char name[DATA_NAME_BYTES];
 
@@ -138,7 +138,7 @@ give_up_file(Checkpointer *checkpointer, const char *defect)
 }
 
 static bool
-file_is_given_up(const Checkpointer *checkpointer)
+file_is_marked_corrupt(const Checkpointer *checkpointer)
 {
 	const BackendArea *own = checkpointer->shm->areas[PROC_CHECKPOINTER];
 
@@ -169,9 +169,9 @@ check_data_file(Checkpointer *checkpointer)
 	data_file_name(name, checkpointer->record.generation);
 	is_named = fs->is_named == NULL ? 1 : fs->is_named(fs, checkpointer->file, name);
 	if (is_named == 0 || is_named == -ENOENT)
-		give_up_file(checkpointer, "the file was deleted or replaced");
+		mark_file_corrupt(checkpointer, "the file was deleted or replaced");
 	else if (size >= 0 && file_is_truncated(checkpointer, (uint64_t) size))
-		give_up_file(checkpointer, "the file is truncated");
+		mark_file_corrupt(checkpointer, "the file is truncated");
 }
 
 void
@@ -245,7 +245,7 @@ scrub_suspect(Checkpointer *checkpointer, int file, uint64_t number)
 	if (defect == NULL)
 		return RUSD_OK;
 	check_data_file(checkpointer);
-	if (file_is_given_up(checkpointer))
+	if (file_is_marked_corrupt(checkpointer))
 		return RUSD_END;
 	if (!find_intact_copy(checkpointer, number, page))
 	{
@@ -262,7 +262,7 @@ scrub_suspect(Checkpointer *checkpointer, int file, uint64_t number)
 		return RUSD_IO;
 	if (scrub_read_page(checkpointer, fs_uncached(fs), file, number, page) != NULL)
 	{
-		give_up_file(checkpointer, "a corrupt page could not be rewritten");
+		mark_file_corrupt(checkpointer, "a corrupt page could not be rewritten");
 		return RUSD_END;
 	}
 	repairs_count_found(shm, REPAIR_DATA);
@@ -332,7 +332,7 @@ checkpoint_scrub_pages(Checkpointer *checkpointer, uint64_t *next, uint64_t *byt
 		return RUSD_AGAIN;
 	while (*next < end && !is_durable_page(checkpointer, *next))
 		++*next;
-	if (*next >= end || file_is_given_up(checkpointer))
+	if (*next >= end || file_is_marked_corrupt(checkpointer))
 		return RUSD_END;
 	for (uint64_t i = 0; i < RUN_PAGES && *next + i < end; i++)
 	{

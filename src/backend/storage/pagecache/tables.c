@@ -3,9 +3,9 @@
  *	  Bounds the page tables that a process needs for shared memory and for the data file.
  *
  * The kernel needs 8 bytes of page tables for each 4 kB that a process has read, and at least 4 kB
- * for each 2 MB in which it has read anything.  It does not give them back by itself.  So a process
- * that has read all of 20 GB would keep 40 MB, and there can be 10,000 processes.  With larger
- * kernel pages there are fewer tables, but each takes a whole page.
+ * for each 2 MB in which it has read anything.  It does not free them by itself.  So a process that
+ * has read all of 20 GB would keep 40 MB, and there can be 10,000 processes.  With larger kernel
+ * pages there are fewer tables, but each takes a whole page.
  *
  * A new mapping has no page tables.  So each mapping is replaced by a new one of the same memory at
  * the same address.  Pointers into it stay valid.
@@ -25,7 +25,7 @@
 #include "storage/pagecache/page.h"
 
 /* page_trim_tables() looks at the number of page faults only once in this many calls. */
-#define VISITS 16
+#define CHECK_INTERVAL_CALLS 16
 /*
  * A process needs up to this many tables whatever their size, because its mappings lie far apart.
  * What they take beyond 4 kB each is a fixed cost (startup/sizing.c), and does not count here.
@@ -54,12 +54,11 @@ page_tables_share(const Shm *shm)
 }
 
 /*
- * The number of page faults shows only how large the page tables may be: a process that writes many
- * pages close together has many faults and small tables.  So this function asks the kernel for the
- * size.  Returns true if the kernel does not answer.
+ * The fault count is only an upper bound: writing many adjacent pages causes many faults but needs
+ * few tables.  So this reads the actual size from the kernel.  Returns true if that fails.
  */
 static bool
-tables_exceed(uint64_t most)
+tables_exceed(uint64_t limit)
 {
 	char text[4096] = "";
 	uint64_t bytes = 0;
@@ -67,21 +66,19 @@ tables_exceed(uint64_t most)
 	page_tables_open();
 	if (pread(status_file, text, sizeof(text) - 1, 0) > 0)
 		bytes = proc_kilobytes(text, "\nVmPTE:");
-	return bytes == 0 || bytes >= most;
+	return bytes == 0 || bytes >= limit;
 }
 
-/*
- * With an old length of 0, mremap() makes a second mapping of the same memory.  Its rights are those
- * of the first one.
- */
+/* With an old length of 0, mremap() duplicates a mapping, with the same permissions. */
 static void
-table_page_renew(const void *mapping, uint64_t bytes)
+remap_in_place(const void *mapping, uint64_t bytes)
 {
 	void *old = (void *) (uintptr_t) mapping;
-	void *again = old == NULL || bytes == 0 ? MAP_FAILED : mremap(old, 0, bytes, MREMAP_MAYMOVE);
+	void *duplicate =
+		old == NULL || bytes == 0 ? MAP_FAILED : mremap(old, 0, bytes, MREMAP_MAYMOVE);
 
-	if (again != MAP_FAILED)
-		Check(mremap(again, bytes, bytes, MREMAP_MAYMOVE | MREMAP_FIXED, old) == old);
+	if (duplicate != MAP_FAILED)
+		Check(mremap(duplicate, bytes, bytes, MREMAP_MAYMOVE | MREMAP_FIXED, old) == old);
 }
 
 void
@@ -89,23 +86,23 @@ page_drop_tables(const Shm *shm)
 {
 	uint64_t bytes = shm->layout.frame_count * PAGE_BYTES;
 
-	table_page_renew(shm->file_pages, bytes);
-	table_page_renew(shm->frames, bytes);
+	remap_in_place(shm->file_pages, bytes);
+	remap_in_place(shm->frames, bytes);
 	for (size_t i = 0; i < lengthof(shm->readonly); i++)
-		table_page_renew(shm->readonly[i].data, shm->readonly[i].length);
+		remap_in_place(shm->readonly[i].data, shm->readonly[i].length);
 }
 
 void
-page_trim_tables(const Shm *shm, uint64_t most)
+page_trim_tables(const Shm *shm, uint64_t limit)
 {
-	static uint32_t visits;
+	static uint32_t calls;
 	static long faults;
 	struct rusage usage;
 
-	if (likely(++visits % VISITS != 0) || getrusage(RUSAGE_SELF, &usage) != 0 ||
-		(uint64_t) (usage.ru_minflt - faults) < most / shm_machine_page())
+	if (likely(++calls % CHECK_INTERVAL_CALLS != 0) || getrusage(RUSAGE_SELF, &usage) != 0 ||
+		(uint64_t) (usage.ru_minflt - faults) < limit / shm_machine_page())
 		return;
 	faults = usage.ru_minflt;
-	if (tables_exceed(most + TABLES_FIXED * (shm_machine_page() - 4096)))
+	if (tables_exceed(limit + TABLES_FIXED * (shm_machine_page() - 4096)))
 		page_drop_tables(shm);
 }

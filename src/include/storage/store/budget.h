@@ -2,7 +2,7 @@
  * budget.h
  *	  Reads budgets from the system tree, for any process with a snapshot.
  *
- * Who checks a request uses the table in shared memory instead (ipc/budgets.h).
+ * Request admission uses the table in shared memory instead (ipc/budgets.h).
  *
  * src/include/storage/store/budget.h
  */
@@ -13,8 +13,8 @@
 #include "storage/store/system.h"
 
 /*
- * Walk over all budgets of this kind, in ascending order of names.  system_next() goes to the next one,
- * and budget_read() reads the one that the walk has reached.
+ * Iterate over the budgets of this kind in name order.  system_next() advances, and budget_read()
+ * reads the current one.
  */
 extern Status budget_first(RecordWalk *walk, const Snapshot *snapshot, BudgetOf of);
 extern Status budget_read(const RecordWalk *walk, BudgetOf of, BudgetState *budget);

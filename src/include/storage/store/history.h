@@ -1,9 +1,8 @@
 /*
  * history.h
- *	  All versions of all keys in etcd's own form: a KeyValue for each version, only the key for a deletion (MAINT-32).
+ *	  Encodes all versions as etcd does: a KeyValue each, or the key for a deletion (MAINT-32).
  *
- * Copies of the whole store are made with these functions.  store/events.h finds the changes, in
- * the order of revisions; the functions here encode the versions.
+ * For full copies of the store.  store/events.h finds the changes in revision order.
  *
  * src/include/storage/store/history.h
  */
@@ -22,7 +21,7 @@ typedef struct HistorySize
 
 /* Goes through all versions twice: first to measure them, then to copy them. */
 typedef struct HistoryReader HistoryReader;
-/* The reader lies in the arena.  It may be used until history_close(). */
+/* The reader is allocated in the arena.  It may be used until history_close(). */
 extern Status history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result);
 extern void history_close(HistoryReader *reader);
 /*
@@ -40,10 +39,7 @@ typedef struct HistoryRecord
 	ItemEncoder encoder; /* for history_read() */
 } HistoryRecord;
 
-/*
- * Finds the next record, in the order of revisions.  Returns RUSD_AGAIN if that takes longer: the next call
- * goes on.
- */
+/* Finds the next record in revision order.  After RUSD_AGAIN, call it again to continue. */
 extern Status history_next(HistoryReader *reader, HistoryRecord *record);
 
 /* Begins the record of one change.  *length becomes the length of the record. */

@@ -1,20 +1,18 @@
 /*
  * usage.h
- *	  What fills the store: counts keys and bytes by groups of keys, in steps, and finds the largest ones.
+ *	  Counts keys and bytes by key group, in steps, and finds the largest groups and keys.
  *
  * A group has the keys that begin with the same components.  A component ends with the separator.
- * UsageQuestion.depth is the most components that a group can have.  Each key counts only in the
- * longest group that it fits into.  With depth 2, "a/b/c/d" counts in the group "a/b/", and "a/x"
- * in "a/".  "y" has no component, so it counts in the group whose name is only the question's
- * prefix.
+ * UsageQuestion.depth limits the number of components.  Each key counts only in the longest group
+ * that it fits into.  With depth 2, "a/b/c/d" counts in the group "a/b/", and "a/x" in "a/".  "y"
+ * has no component, so it counts in the group whose name is only the query's prefix.
  *
- * There are two ways to count.  The short one counts only the newest versions, by the sums of the
- * inner pages (btree/treesum.c), and looks at one key of each group.  The long one looks at every
- * version.
+ * With `live_only`, the count uses the sums in the inner pages (btree/treesum.c) and reads one key
+ * per group.  Otherwise it reads every version.
  *
- * Nothing is held between two steps: no pin, and no pointer into a page.  Each step gets a snapshot
- * of its own, and goes on after the last key.  So counting may take as long as it likes, and keys
- * that change meanwhile are counted as they were at one moment or another.
+ * No pin or page pointer is held between steps.  Each step has its own snapshot and resumes after
+ * the last key.  So a count may take any time, but is not a consistent snapshot of keys that change
+ * meanwhile.
  *
  * src/include/storage/store/usage.h
  */
@@ -25,7 +23,7 @@
 #include "storage/btree/btree.h"
 #include "storage/store/snapshot.h"
 
-/* If a key is longer than this, only its first USAGE_KEY_MAX bytes are looked at. */
+/* Longer keys are truncated. */
 #define USAGE_KEY_MAX 1024
 #define USAGE_DEPTH_MAX 16
 #define USAGE_ROWS_MAX 1000
@@ -58,7 +56,7 @@ typedef struct UsageRow
 typedef struct UsageTop
 {
 	UsageRow **rows;
-	uint32_t room;
+	uint32_t capacity;
 	uint32_t count; /* valid after top_finish() */
 } UsageTop;
 
@@ -66,11 +64,10 @@ typedef struct UsageQuestion
 {
 	Bytes prefix;    /* only keys that begin with it; at most USAGE_KEY_MAX bytes */
 	Bytes separator; /* empty: each byte is a component */
-	/* The most components that a group's name has after the prefix; at most USAGE_DEPTH_MAX. */
+	/* The maximum number of components after the prefix; at most USAGE_DEPTH_MAX. */
 	uint32_t depth;
 	/*
-	 * The answer has at most this number of groups and this number of keys, the largest ones.  The
-	 * number is at most USAGE_ROWS_MAX.
+	 * How many of the largest groups, and of the largest keys, to report; at most USAGE_ROWS_MAX.
 	 */
 	uint32_t rows;
 	int64_t since;  /* UsageSize.new_... counts versions above this revision */
@@ -99,20 +96,20 @@ typedef struct Usage
 	UsageTop keys; /* the largest single keys; only if all versions are counted */
 	/* Only with live_only: there were too many groups, so the last ones were not counted. */
 	bool gave_up;
-	/* What follows is for usage.c alone. */
+	/* Private to usage.c. */
 	Arena *arena;
 	uint8_t end[USAGE_KEY_MAX]; /* the first key after all keys with the prefix */
 	size_t end_length;          /* 0: there is none */
-	uint8_t *last;              /* the latest key that was looked at, in its full length */
-	size_t last_room;
-	TreeKey next;      /* where the next step begins; its bytes are in `last` */
-	UsageSize of_last; /* what was counted of the last key so far */
-	UsageSize *group;  /* the group of the last key; NULL: there was no key yet */
+	uint8_t *last;              /* the last key read, untruncated */
+	size_t last_capacity;
+	TreeKey next;        /* where the next step begins; its bytes are in `last` */
+	UsageSize last_size; /* what was counted of the last key so far */
+	UsageSize *group;    /* the group of the last key; NULL: there was no key yet */
 	uint32_t steps;
 } Usage;
 
-/* The bytes that the question points to must stay valid as long as the arena. */
-extern Status usage_begin(Usage *usage, const UsageQuestion *question, Arena *arena);
+/* The bytes that the query points to must live as long as the arena. */
+extern Status usage_begin(Usage *usage, const UsageQuestion *query, Arena *arena);
 /*
  * Returns RUSD_AGAIN if the caller must call it again.  After RUSD_OK the count has ended, and
  * `total`, `groups.top` and `keys` can be used.
@@ -122,7 +119,7 @@ extern Status usage_begin(Usage *usage, const UsageQuestion *question, Arena *ar
  * is right.
  */
 extern Status usage_step(Usage *usage, const Snapshot *snapshot);
-/* Counts the newest versions of all keys that begin with the prefix, at once and in some microseconds. */
+/* Counts the live versions with this prefix in one call, which takes microseconds. */
 extern Status usage_live(const Snapshot *snapshot, Bytes prefix, UsageSize *size);
 
 /* ---- usage.c ---- */
@@ -131,7 +128,7 @@ extern Status usage_live(const Snapshot *snapshot, Bytes prefix, UsageSize *size
  * bytes, and then at most `depth` components.
  */
 extern size_t group_name_length(Bytes key, size_t from, Bytes separator, uint32_t depth);
-extern Status groups_begin(KeyGroups *groups, const UsageQuestion *question, Arena *arena);
+extern Status groups_begin(KeyGroups *groups, const UsageQuestion *query, Arena *arena);
 /*
  * Finds the group of a key, and returns the size of the group.  The caller must add the size of the
  * key to it.  Keys must come in ascending order.
@@ -143,7 +140,7 @@ extern UsageSize *groups_enter(KeyGroups *groups, Bytes key);
  */
 extern bool groups_is_whole(const KeyGroups *groups, Bytes *prefix);
 extern void groups_end(KeyGroups *groups);
-extern Status top_begin(UsageTop *top, uint32_t room, Arena *arena);
+extern Status top_begin(UsageTop *top, uint32_t capacity, Arena *arena);
 extern void top_offer(UsageTop *top, const UsageSize *size, Bytes key);
 /* Puts the rows in order, the largest first. */
 extern void top_finish(UsageTop *top);

@@ -7,7 +7,7 @@
  *		u8			which of the following parts are present
  *		i64			HAS_LEASE: the lease
  *		varints		HAS_PAST: revisions since the key's creation, and the version number
- *		varints		HAS_RUNGS: VersionHead.ordinal and the length of the skip pointers, which follow
+ *		varints		HAS_SKIPS: VersionHead.ordinal and the length of the skip pointers, which follow
  *		bytes		the client's value
  *
  * A packed record is empty if it replaced nothing.  Otherwise it has the replaced version's flags
@@ -23,7 +23,7 @@
 
 #define HAS_LEASE 1
 #define HAS_PAST 2
-#define HAS_RUNGS 4
+#define HAS_SKIPS 4
 
 /* Like the other take_ functions, consumes the front of *rest, and fails if that is too short. */
 static inline bool
@@ -99,14 +99,14 @@ version_head(const TreeCell *version, VersionHead *head)
 	*head = (VersionHead){.record = {(int64_t) ~version->hi, 1, 0}, .rungs.data = rest.data};
 	if (!version->packed)
 		return fixed_version_head(version, head);
-	if (!take_fixed_bytes(&rest, &parts, 1) || parts > (HAS_LEASE | HAS_PAST | HAS_RUNGS))
+	if (!take_fixed_bytes(&rest, &parts, 1) || parts > (HAS_LEASE | HAS_PAST | HAS_SKIPS))
 		return RUSD_DAMAGED;
 	if ((parts & HAS_LEASE) != 0 && !take_fixed_bytes(&rest, &head->record.lease, sizeof(int64_t)))
 		return RUSD_DAMAGED;
 	if ((parts & HAS_PAST) != 0 &&
 		!(take_packed_number(&rest, &age) && take_packed_number(&rest, &number)))
 		return RUSD_DAMAGED;
-	if ((parts & HAS_RUNGS) != 0 &&
+	if ((parts & HAS_SKIPS) != 0 &&
 		!(take_packed_number(&rest, &head->ordinal) && take_packed_number(&rest, &rungs) &&
 		  rungs <= Min(rest.length, RUNGS_BYTES_MAX)))
 		return RUSD_DAMAGED;
@@ -138,7 +138,7 @@ version_head_pack(uint8_t *out, uint64_t main, const VersionHead *head)
 	}
 	if (head->rungs.length > 0)
 	{
-		*parts |= HAS_RUNGS;
+		*parts |= HAS_SKIPS;
 		out = put_varint(put_varint(out, head->ordinal), head->rungs.length);
 		out = mempcpy(out, head->rungs.data, head->rungs.length);
 	}

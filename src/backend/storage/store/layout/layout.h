@@ -58,7 +58,7 @@ layout_published(const Shm *shm)
 
 StaticAssert(VERSION_HEAD_MAX <= TREE_HEAD_MAX, "the head of a version is always inline");
 
-/* A place in the order of changes. */
+/* A position in the order of changes. */
 typedef struct __attribute__((packed)) Place
 {
 	uint64_t main;
@@ -125,7 +125,7 @@ typedef enum VersionPlace
 	VERSION_BEHIND /* it is in a later cell of the key index */
 } VersionPlace;
 
-/* Does the view see the change at (hi, lo)?  All four are as in the tree by key (view_first()). */
+/* Does the view see the change at (hi, lo)?  All four are encoded as by view_first(). */
 static inline bool
 version_is_seen(uint64_t view_hi, uint64_t view_lo, uint64_t hi, uint64_t lo)
 {
@@ -137,7 +137,7 @@ version_is_seen(uint64_t view_hi, uint64_t view_lo, uint64_t hi, uint64_t lo)
  * the view sees exactly the cells at or after this place.
  */
 extern void view_first(int64_t view_main, uint64_t view_sub, uint64_t *hi, uint64_t *lo);
-/* Goes from a version to the newest one that the view sees.  That may be a tombstone. */
+/* Steps back from a version to the newest one that the view sees, which may be a tombstone. */
 extern Status version_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi,
 							  uint64_t view_lo, TreeCell *version, VersionPlace *place);
 /*

@@ -2,15 +2,14 @@
  * lookup.c
  *	  Finds versions of keys, wherever their layout keeps them.
  *
- * For any process with a snapshot, and the applier.  The tree by key has the newest version.  The
- * record of the change that wrote it has the version before, and so on.  A version also knows some
- * earlier changes of its key, its rungs, so that a search need not look at every record [store-12].
+ * For any process with a snapshot, and the applier.  The key index has the newest version.  The
+ * record of the change that wrote it has the previous one, and so on.  A version also has skip
+ * pointers to earlier changes of its key, so that a search need not read every record [store-12].
  *
- * Versions from a time when the cluster had a lower level than LEVEL_LINKED are not linked like this.
- * They stand behind the newest one in the tree by key.
+ * Versions written below LEVEL_LINKED are unlinked: they follow the newest one in the key index.
  *
- * If a key was deleted together with many others since the view, its versions are in another tree
- * (clearings.c), and all else is the same there.
+ * If a bulk delete has removed the key since the view, its versions are in a detached subtree
+ * (clearings.c), which is searched in the same way.
  *
  * src/backend/storage/store/layout/lookup.c
  */
@@ -34,12 +33,10 @@ view_first(int64_t view_main, uint64_t view_sub, uint64_t *hi, uint64_t *lo)
 		*hi += 1;
 }
 
-/*
- * Sets *hi and *lo to the place of the earliest change that this version knows and that the view does not
- * see.
- */
+/* Sets *hi and *lo to the earliest change that the version points to and the view does not see. */
 static Status
-farthest(const TreeCell *version, uint64_t view_hi, uint64_t view_lo, uint64_t *hi, uint64_t *lo)
+find_earliest_unseen(const TreeCell *version, uint64_t view_hi, uint64_t view_lo, uint64_t *hi,
+					 uint64_t *lo)
 {
 	Place last_seen = {.main = ~view_hi, .sub = (uint32_t) Min(~view_lo, UINT32_MAX)};
 	Place place = version_place(version);
@@ -68,7 +65,7 @@ seek_record(PageAccess *access, TreeRoot history, uint64_t main, uint64_t sub, T
 	return record_check(record);
 }
 
-/* Goes from a version to the one before. */
+/* Steps back to the previous version. */
 static Status
 version_step_back(PageAccess *access, TreeRoot history, TreeCell *version, VersionPlace *place)
 {
@@ -84,10 +81,10 @@ version_step_back(PageAccess *access, TreeRoot history, TreeCell *version, Versi
 	return status;
 }
 
-/* *hi and *lo become the place of the earliest change that the view does not see, if it is linked. */
+/* Sets *hi and *lo to the earliest change that the view does not see, if it is linked. */
 static Status
-versions_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t view_lo,
-				 TreeCell *version, VersionPlace *place, uint64_t *hi, uint64_t *lo)
+rewind_to_view(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t view_lo,
+			   TreeCell *version, VersionPlace *place, uint64_t *hi, uint64_t *lo)
 {
 	*place = VERSION_SEEN;
 	while (!version_is_seen(view_hi, view_lo, version->hi, version->lo))
@@ -98,7 +95,7 @@ versions_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_
 		*place = VERSION_BEHIND;
 		if ((version->flags & RECORD_LINKED) == 0)
 			return RUSD_OK;
-		status = farthest(version, view_hi, view_lo, hi, lo);
+		status = find_earliest_unseen(version, view_hi, view_lo, hi, lo);
 		if (status == RUSD_OK)
 			status = seek_record(access, history, ~*hi, ~*lo, &record);
 		if (status != RUSD_OK)
@@ -117,10 +114,10 @@ version_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t
 	uint64_t hi;
 	uint64_t lo;
 
-	return versions_go_back(access, history, view_hi, view_lo, version, place, &hi, &lo);
+	return rewind_to_view(access, history, view_hi, view_lo, version, place, &hi, &lo);
 }
 
-/* Finds the first cell of this key at or after a place in the tree by key. */
+/* Finds the first cell of this key at or after a position in the key index. */
 static Status
 seek_cell(PageAccess *access, TreeRoot keys, const TreeKey *key, TreeCell *cell)
 {
@@ -137,8 +134,9 @@ seek_cell(PageAccess *access, TreeRoot keys, const TreeKey *key, TreeCell *cell)
 }
 
 /*
- * Below LEVEL_LINKED all versions stand in the tree by key, so one search finds any of them.  The level is
- * stored before the first root with linked versions.  It is 0 until the applier runs: then any may be linked.
+ * Below LEVEL_LINKED all versions are in the key index, so one search finds any of them.  The level
+ * is stored before the first root with linked versions.  It is 0, for unknown, until the applier
+ * runs.
  */
 static bool
 may_be_linked(const Snapshot *snapshot)
@@ -213,11 +211,12 @@ range_get(const Snapshot *snapshot, Bytes key, int64_t view_main, uint64_t view_
 }
 
 /*
- * In the tree by key, the next newer version stands in the cell before this place.  Returns RUSD_NOT_FOUND
- * if there is none that is not linked.
+ * The next newer unlinked version is in the preceding cell of the key index.  Returns
+ * RUSD_NOT_FOUND if there is none.
  */
 static Status
-next_beside(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t revision, TreeCell *version)
+next_unlinked(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t revision,
+			  TreeCell *version)
 {
 	TreeCursor cursor;
 	int order;
@@ -234,7 +233,7 @@ next_beside(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t revision
 	return RUSD_OK;
 }
 
-/* *version becomes the first one in this tree that the view does not see. */
+/* Finds the first version in this tree that the view does not see. */
 static Status
 next_in_piece(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view_main,
 			  uint64_t view_sub, TreeCell *version)
@@ -251,23 +250,23 @@ next_in_piece(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view_m
 	view_first(view_main, view_sub, &view_hi, &view_lo);
 	if (status != RUSD_OK || version_is_seen(view_hi, view_lo, earlier.hi, earlier.lo))
 		return status == RUSD_OK ? RUSD_NOT_FOUND : status;
-	status = versions_go_back(access, snapshot->root.revisions, view_hi, view_lo, &earlier, &place,
-							  &hi, &lo);
+	status = rewind_to_view(access, snapshot->root.revisions, view_hi, view_lo, &earlier, &place,
+							&hi, &lo);
 	if (status != RUSD_OK)
 		return status;
 	if (place != VERSION_BEHIND)
 		return version_find(snapshot, key, (int64_t) ~hi, ~lo + 1, version);
-	/* This one is not linked, and others may stand before the view, too. */
+	/* This version is unlinked, and there may be others between it and the view. */
 	*version = earlier;
-	status = next_beside(snapshot, keys, key, view_main - 1, &earlier);
+	status = next_unlinked(snapshot, keys, key, view_main - 1, &earlier);
 	if (status == RUSD_OK)
 		*version = earlier;
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
-/* *version becomes the first one after `revision`.  That may be a tombstone. */
+/* Finds the first version after `revision`, which may be a tombstone. */
 static Status
-next_after(const Snapshot *snapshot, Bytes key, int64_t revision, TreeCell *version)
+next_version_after(const Snapshot *snapshot, Bytes key, int64_t revision, TreeCell *version)
 {
 	int64_t view_main = revision + 1;
 	uint64_t view_sub = 0;
@@ -281,7 +280,7 @@ next_after(const Snapshot *snapshot, Bytes key, int64_t revision, TreeCell *vers
 			status = next_in_piece(snapshot, piece.keys, key, view_main, view_sub, version);
 		if (status != RUSD_NOT_FOUND || piece.main == 0)
 			return status;
-		/* The next change may be the one that has deleted all of the piece. */
+		/* The next change may be the bulk delete that detached the piece. */
 		status = seek_cell(snapshot->access, piece.keys, &(TreeKey){.bytes = key}, version);
 		if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 			return status;
@@ -296,9 +295,9 @@ next_after(const Snapshot *snapshot, Bytes key, int64_t revision, TreeCell *vers
 }
 
 /*
- * Where versions are linked, only the last one of those that are compacted counts.  So the answer does not
- * depend on how far the removal has come.  An observer of an election that lags behind a compaction may miss
- * what a leader said before it.
+ * Of the compacted linked versions only the last counts, so the result does not depend on the
+ * progress of the removal.  An election observer that lags behind a compaction may miss a leader's
+ * earlier proclamations.
  */
 static Status
 versions_next_linked(const Snapshot *snapshot, Bytes key, int64_t revision, TreeCell *version)
@@ -312,8 +311,9 @@ versions_next_linked(const Snapshot *snapshot, Bytes key, int64_t revision, Tree
 		if (status == RUSD_OK && (int64_t) ~version->hi <= revision)
 			status = RUSD_NOT_FOUND;
 	}
-	return status == RUSD_NOT_FOUND ? next_after(snapshot, key, Max(revision, compacted), version)
-									: status;
+	return status == RUSD_NOT_FOUND
+			   ? next_version_after(snapshot, key, Max(revision, compacted), version)
+			   : status;
 }
 
 Status
@@ -322,7 +322,7 @@ range_get_next(const Snapshot *snapshot, Bytes key, int64_t revision, RangeItem 
 	TreeCell version;
 	Status status = may_be_linked(snapshot)
 						? versions_next_linked(snapshot, key, revision, &version)
-						: next_beside(snapshot, snapshot->root.keys, key, revision, &version);
+						: next_unlinked(snapshot, snapshot->root.keys, key, revision, &version);
 
 	if (status != RUSD_OK)
 		return status;
@@ -332,11 +332,11 @@ range_get_next(const Snapshot *snapshot, Bytes key, int64_t revision, RangeItem 
 /* ==== versions of a change ==== */
 
 /*
- * Looks for the version of an unlinked change in the tree by key.  Older versions stand behind it there.
- * Returns RUSD_NOT_FOUND if the version has been replaced by a linked one.
+ * Finds the version of an unlinked change in the key index, where older versions follow it.
+ * Returns RUSD_NOT_FOUND if a linked version has replaced it.
  */
 static Status
-seek_beside(const Snapshot *snapshot, const Change *change, TreeCursor *cursor)
+seek_unlinked(const Snapshot *snapshot, const Change *change, TreeCursor *cursor)
 {
 	TreeKey seek = {.hi = ~(uint64_t) change->main, .lo = ~change->sub};
 	uint8_t *copy;
@@ -374,7 +374,7 @@ change_version(VersionSource *source, const Snapshot *snapshot, const Change *ch
 	if (is_linked && record_written(&change->cell, version))
 		return RUSD_OK;
 	if (!is_linked)
-		status = seek_beside(snapshot, change, &source->cursor);
+		status = seek_unlinked(snapshot, change, &source->cursor);
 	if (status == RUSD_OK)
 	{
 		source->is_beside = true;
@@ -383,7 +383,7 @@ change_version(VersionSource *source, const Snapshot *snapshot, const Change *ch
 	if (status != RUSD_NOT_FOUND)
 		return status;
 	status = version_find_same(snapshot, &change->cell, change->main, change->sub + 1, version);
-	/* The history never has a change without its version, so a missing one is damage. */
+	/* Every change in the history has a version, so a missing one means corruption. */
 	if (status == RUSD_NOT_FOUND || (status == RUSD_OK && ((int64_t) ~version->hi != change->main ||
 														   ~version->lo != change->sub)))
 		return RUSD_DAMAGED;
@@ -391,11 +391,11 @@ change_version(VersionSource *source, const Snapshot *snapshot, const Change *ch
 }
 
 /*
- * Older versions stand behind this one.  A transaction may have changed the key several times, so this
- * skips older cells of the same revision.
+ * Older versions follow the cursor.  A transaction may have changed the key several times, so this
+ * skips cells of the same revision.
  */
 static Status
-previous_beside(TreeCursor *cursor, TreeCell *previous)
+previous_unlinked(TreeCursor *cursor, TreeCell *previous)
 {
 	TreeCell version = cursor->cell;
 	Status status;
@@ -424,7 +424,7 @@ change_previous(VersionSource *source, TreeCell *previous)
 	uint64_t lo;
 
 	if (source->is_beside)
-		return previous_beside(&source->cursor, previous);
+		return previous_unlinked(&source->cursor, previous);
 	if (change->is_cleared && (int64_t) ~change->cell.hi < change->main)
 	{
 		*previous = change->cell;
@@ -461,7 +461,7 @@ change_has_created(const Snapshot *snapshot, const Change *change, bool *result)
 	RangeItem item;
 	Status status;
 
-	/* Other linked changes have no weight, and were passed by. */
+	/* Other linked changes have no weight, and were skipped. */
 	*result = (change->cell.flags & RECORD_LINKED) != 0;
 	if (*result)
 		return RUSD_OK;
@@ -491,8 +491,8 @@ next_cell(TreeCursor *cursor, bool *same)
 }
 
 /*
- * Goes from a version to the one before it, or to the newest one of the next key.  The cursor is at the last
- * cell of this key that was read.  What the last compaction removes does not count any more.
+ * Advances to the previous version, or to the newest one of the next key.  The cursor is at the
+ * last cell of this key that was read.  Versions that the last compaction removes are skipped.
  */
 static Status
 next_version(const Snapshot *snapshot, TreeCursor *cursor, TreeCell *version)

@@ -16,17 +16,16 @@
 /* ==== moving pages ==== */
 
 /*
- * Defragmentation: fills the leaves of the tree by key, and moves pages of all trees to lower places, some leaves at a time.
- *
- * Applier only, between batches.
+ * Defragmentation fills the leaves of the key index and moves the pages of all trees to lower page
+ * numbers, a few leaves at a time.  Applier only, between batches.
  */
 
-/* A step of the defragmentation ends after this time, or after so many leaves. */
+/* The limits of one step. */
 #define STEP_NS UINT64_C(300000)
 #define MOVE_LEAVES 32
 
 /*
- * Moves one leaf after the other, because the long values of a single one can take some time.
+ * Moves one leaf at a time, because the long values of a single leaf can take a while.
  *
  * Returns RUSD_AGAIN only if it has to wait for the pager and has changed nothing.  A leaf may have to
  * wait after some of its values have moved.  Such a change must be published like any other, because a
@@ -37,7 +36,7 @@ move_leaves(Store *store, TreeWriter *tree, const TreeMoveBounds *bounds, bool *
 {
 	const ClockOps *clock = store->clock;
 	bool is_appended = tree->is_appended;
-	uint64_t began = clock->monotonic_ns(clock);
+	uint64_t start_ns = clock->monotonic_ns(clock);
 	Status status = RUSD_OK;
 
 	*done = false;
@@ -45,7 +44,8 @@ move_leaves(Store *store, TreeWriter *tree, const TreeMoveBounds *bounds, bool *
 	tree->is_appended = false;
 	for (uint32_t i = 0;
 		 i < MOVE_LEAVES && status == RUSD_OK && !*done && !tree_move_is_used_up(bounds) &&
-		 (i == 0 || (clock->monotonic_ns(clock) - began < STEP_NS && !frames_are_full(store->shm)));
+		 (i == 0 ||
+		  (clock->monotonic_ns(clock) - start_ns < STEP_NS && !frames_are_full(store->shm)));
 		 i++)
 	{
 		status = tree_move_down(tree, store->moving, bounds, done);
@@ -55,7 +55,7 @@ move_leaves(Store *store, TreeWriter *tree, const TreeMoveBounds *bounds, bool *
 	return status == RUSD_AGAIN && tree->root.birth == space_root(store->space) ? RUSD_OK : status;
 }
 
-/* Versions that are not linked have to stay together (btree/treepath.c). */
+/* The unlinked versions of a key must stay together (btree/treepath.c). */
 static bool
 all_are_linked(const Store *store)
 {
@@ -63,11 +63,11 @@ all_are_linked(const Store *store)
 }
 
 /*
- * A filled leaf is a copy, and the old one stays until the next checkpoint.  If the disk had no room for both, no
- * checkpoint would succeed any more.
+ * A filled leaf is a copy, and the original stays until the next checkpoint.  Without disk space
+ * for both, no checkpoint could succeed again.
  */
 static bool
-disk_has_copies(const Store *store, uint64_t kept_back)
+has_space_for_copies(const Store *store, uint64_t kept_back)
 {
 	return !shm_disk_is_full(store->shm) &&
 		   store_pages_free(store) >= kept_back + MOVE_LEAVES * tree_insert_pages(&store->keys);
@@ -113,8 +113,8 @@ move_restart(Store *store)
 }
 
 /*
- * Like store_defragment_step(), but copies not many more than *overflow_pages overflow pages, and
- * counts down.  NULL: any number.
+ * Like store_defragment_step(), but copies at most about *overflow_pages overflow pages and
+ * subtracts them.  NULL means no limit.
  */
 static Status
 move_step(Store *store, uint64_t promised, uint64_t *overflow_pages, bool *done)
@@ -142,7 +142,7 @@ move_step(Store *store, uint64_t promised, uint64_t *overflow_pages, bool *done)
 	}
 	bounds.limit = store->moving_limit;
 	bounds.fills = store->defragments && store->moving_tree == 0 && all_are_linked(store) &&
-				   disk_has_copies(store, bounds.kept_back);
+				   has_space_for_copies(store, bounds.kept_back);
 	status = move_next(store, &bounds, &tree_done);
 	if (status == RUSD_END)
 	{
@@ -185,17 +185,17 @@ store_defragment_step(Store *store, uint64_t promised, bool *done)
  * Follows up on a compaction: shrinks the data file and dbSize, and finds space that is still held.
  *
  * Applier only, between batches.  The pages that a compaction has freed can be used when the next
- * checkpoint is durable.  Then pages are moved from the end of the file into the gaps.  The checkpoint
- * after that frees their old places, and the checkpointer cuts the file.
+ * checkpoint is durable.  Then pages are moved from the end of the file into the gaps.  The
+ * checkpoint after that frees their old locations, and the checkpointer truncates the file.
  *
  * While clients write so fast that they will soon fill the gaps, nothing moves.  The file would grow again at once,
  * and the moved pages would be written for nothing.
  */
 
-/* Nobody has asked for it, so a step copies at most about so many overflow pages. */
+/* Shrinking is background work, so a step copies at most about this many overflow pages. */
 #define OVERFLOW_PER_STEP 512
-/* Gaps are soon filled if that takes no more than so many checkpoints. */
-#define SOON_CHECKPOINTS 16
+/* Nothing moves if writes would fill the gaps within this many checkpoints. */
+#define REFILL_CHECKPOINTS 16
 /* A bulk delete leaves at least this much, counting each key with DELETION_BYTES of overhead. */
 #define BULK_BYTES (32 * 1024)
 #define DELETION_BYTES 32
@@ -274,11 +274,11 @@ shrink_is_due(const Store *store)
 }
 
 /*
- * On a full disk even a few pages at the end of the file count.  The reserve lies behind the last one, and the member
- * stays full until the disk has room for it.
+ * On a full disk even a few pages at the end of the file matter.  The reserve follows the last
+ * page, and the member stays full until the disk has space for it.
  */
 static bool
-is_too_long(const Store *store, uint64_t end, uint64_t used)
+should_shrink(const Store *store, uint64_t end, uint64_t used)
 {
 	return file_is_loose(end, used) || (shm_disk_is_full(store->shm) && end > used + used / 4);
 }
@@ -299,12 +299,12 @@ shrink_step(Store *store, uint64_t promised)
 		space_reclaim(store->space);
 		end = space_pages_end(store->space);
 		/* The last pass may have gained nothing, for example because of a slow reader. */
-		if (end >= shrink->end || !is_too_long(store, end, used))
+		if (end >= shrink->end || !should_shrink(store, end, used))
 		{
 			shrink->after_root = 0;
 			return RUSD_OK;
 		}
-		if (used > shrink->used + (end - used) / SOON_CHECKPOINTS)
+		if (used > shrink->used + (end - used) / REFILL_CHECKPOINTS)
 		{
 			shrink_begin(store);
 			return RUSD_OK;

@@ -1,10 +1,10 @@
 /*
  * pace.c
- *	  Leaves most of the applier's time to writes while a compaction goes on.
+ *	  Throttles compaction with token buckets, to leave most of the applier's time to writes.
  *
- * Applier only.  While clients write, a compaction may use one part in `share` of the time.  It saves
- * some time up, so that it comes forward even if the applier wakes seldom.  While memory is short, it may
- * also take only a part of the pages.
+ * Applier only.  While clients write, a compaction may use 1/share of the time.  It can accumulate
+ * a burst, so that it progresses even if the applier rarely wakes.  While memory is short, its page
+ * allocations are limited too.
  *
  * src/backend/storage/store/maintenance/pace.c
  */
@@ -12,16 +12,13 @@
 
 #include "../store_int.h"
 
-#define SAVED_MOST_NS UINT64_C(20000000)
-/*
- * If a slice seems to have taken longer than this, other processes have run in the meantime.  Only
- * this much time is counted for the slice.
- */
-#define SLICE_MOST_NS UINT64_C(2000000)
-#define SAVED_MOST_PAGES UINT64_C(1000)
+#define BURST_NS UINT64_C(20000000)
+/* A longer slice was probably preempted, so it is charged only this much. */
+#define SLICE_MAX_NS UINT64_C(2000000)
+#define BURST_PAGES UINT64_C(1000)
 /* While memory is short, entries take this many pages for each one that a compaction takes. */
-#define PAGES_SHARE 4
-/* If no entry was applied for this time, compactions need not rest, because they delay nobody. */
+#define PAGES_DIVISOR 4
+/* After this long without an entry, compaction delays no writes and is not throttled. */
 #define QUIET_NS UINT64_C(100000000)
 
 bool
@@ -38,13 +35,13 @@ pace_rests(Pace *pace, uint64_t now, uint64_t applied_index, uint32_t share)
 void
 pace_count(Pace *pace, uint64_t taken, bool for_compaction)
 {
-	uint64_t more = taken - Min(pace->taken, taken);
+	uint64_t new_pages = taken - Min(pace->taken, taken);
 
 	pace->taken = taken;
 	if (for_compaction)
-		bucket_take(&pace->pages, pace->earned_pages, SAVED_MOST_PAGES, more, INT64_MAX);
+		bucket_take(&pace->pages, pace->earned_pages, BURST_PAGES, new_pages, INT64_MAX);
 	else
-		pace->earned_pages += more / PAGES_SHARE;
+		pace->earned_pages += new_pages / PAGES_DIVISOR;
 }
 
 bool
@@ -54,8 +51,7 @@ pace_lacks_pages(const Pace *pace, uint64_t now)
 }
 
 void
-pace_spend(Pace *pace, uint64_t took_ns)
+pace_spend(Pace *pace, uint64_t elapsed_ns)
 {
-	bucket_take(&pace->time, pace->earned_ns, SAVED_MOST_NS, Min(took_ns, SLICE_MOST_NS),
-				SAVED_MOST_NS);
+	bucket_take(&pace->time, pace->earned_ns, BURST_NS, Min(elapsed_ns, SLICE_MAX_NS), BURST_NS);
 }

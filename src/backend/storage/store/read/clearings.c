@@ -13,31 +13,28 @@
 /* ==== clearings ==== */
 
 /*
- * Finds keys that were deleted together with many others.
+ * For any process with a snapshot, and the applier.  A clearing is the subtree that a range delete
+ * has detached from the key index (clear.c).  To an earlier view, the keys are thus spread over
+ * several trees.  Each key is in exactly one [store-15], usually the same as its neighbours.
  *
- * For any process with a snapshot, and the applier.  A clearing is a range of keys that one change has
- * deleted as a whole (clear.c).  What stood in the tree by key has become a tree of its own.  So to a view
- * from before, the keys are in several trees.  For each key it is one of them [store-15], and neighbours are
- * mostly in the same one.
- *
- * The tree by key begins with the clearings, the newest one first.  They are cells without a key, which no
+ * The key index begins with the clearings, newest first.  Their cells have an empty key, which no
  * client can write.
  */
 
-/* Each clearing adds to the index that readers of past revisions build (clearings.c). */
-#define CLEARINGS_MOST 32
+/* Each clearing enlarges the ClearingIndex that readers of past revisions build. */
+#define CLEARINGS_MAX 32
 /*
- * But so many keys always become one.  When their deletion was estimated, there may have been fewer clearings,
- * here or on another member, and no pages were set aside to delete the keys one by one.
+ * A range with this many keys is detached regardless.  Its estimate, here or on another member, may
+ * have seen fewer clearings and reserved no pages for deleting the keys one by one.
  */
-#define KEYS_ALWAYS 10000
-/* With the name of its table before it, a bound also divides the keys of a lease. */
-#define BOUND_MOST (TREE_TAKE_BOUND_MAX - LEASE_TABLE_BYTES)
+#define ALWAYS_DETACH_KEYS 10000
+/* A bound also splits the keys of a lease, and is then prefixed with the name of that table. */
+#define BOUND_BYTES_MAX (TREE_TAKE_BOUND_MAX - LEASE_TABLE_BYTES)
 /*
- * So many leases are searched for the keys of any range, and one more for so many of its keys.  That still takes
- * less time than to delete these one by one.
+ * A range delete may search LEASES_BASE leases for its keys, and one more per KEYS_PER_LEASE keys.
+ * That is still faster than deleting them one by one.
  */
-#define LEASES_ALWAYS 1000
+#define LEASES_BASE 1000
 #define KEYS_PER_LEASE 8
 
 uint64_t clear_keys_least = 1000;
@@ -144,7 +141,7 @@ store_tree(const Snapshot *snapshot, uint32_t number, TreeRoot *root)
 	return status;
 }
 
-/* ---- may there be another one? ---- */
+/* ---- conditions for a new clearing ---- */
 
 Status
 clearings_measure(const Snapshot *snapshot, uint32_t *count, uint64_t *keys)
@@ -175,33 +172,33 @@ clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 	Status status;
 
 	*result = false;
-	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > BOUND_MOST ||
-		end.length > BOUND_MOST)
+	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > BOUND_BYTES_MAX ||
+		end.length > BOUND_BYTES_MAX)
 		return RUSD_OK;
-	*result = keys >= KEYS_ALWAYS;
+	*result = keys >= ALWAYS_DETACH_KEYS;
 	if (*result)
 		return RUSD_OK;
 	status = clearings_measure(snapshot, &count, &cleared);
-	*result = status == RUSD_OK && count < CLEARINGS_MOST;
+	*result = status == RUSD_OK && count < CLEARINGS_MAX;
 	return status;
 }
 
 uint64_t
 clear_leases_most(uint64_t keys)
 {
-	return LEASES_ALWAYS + keys / KEYS_PER_LEASE;
+	return LEASES_BASE + keys / KEYS_PER_LEASE;
 }
 
 Status
 clear_is_possible(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys, uint64_t changes,
-				  uint64_t most, bool *result)
+				  uint64_t leases_max, bool *result)
 {
 	const LeaseTable *leases = snapshot->access->shm->leases;
 
 	*result = false;
 	/* The entry's own puts may have attached keys.  Its deletions may be many more, but attach none. */
 	if (keys == 0 || atomic_load_explicit(&leases->with_keys, memory_order_relaxed) >
-						 most + Min(changes, LEASES_ALWAYS))
+						 leases_max + Min(changes, LEASES_BASE))
 		return RUSD_OK;
 	return clear_is_allowed(snapshot, from, end, keys + changes, result);
 }
@@ -363,15 +360,15 @@ index_span(const Snapshot *snapshot, const Clearing *oldest, const IndexedCleari
 	return status == RUSD_END ? RUSD_DAMAGED : status;
 }
 
-/* Is this bound of a clearing at or below the place?  An empty bound is the end of all keys. */
+/* Is this bound of a clearing at or below `search_key`?  An empty bound is the end of all keys. */
 static bool
-is_below(Bytes bound, Bytes place, bool before)
+is_below(Bytes bound, Bytes search_key, bool before)
 {
 	int order;
 
-	if (bound.length == 0 || (before && place.length == 0))
+	if (bound.length == 0 || (before && search_key.length == 0))
 		return bound.length > 0;
-	order = compare_bytes(bound, place);
+	order = compare_bytes(bound, search_key);
 	return before ? order < 0 : order <= 0;
 }
 
@@ -382,9 +379,9 @@ set_key_bound(KeyBound *bound, Bytes key)
 	memmove(bound->data, key.data, key.length);
 }
 
-/* Limits the piece to the bounds next to `place`, and returns the number of bounds below. */
+/* Limits the piece to the bounds next to `search_key`, and returns the number of bounds below. */
 static uint32_t
-index_rank(const ClearingIndex *index, Bytes place, bool before, Piece *piece)
+index_rank(const ClearingIndex *index, Bytes search_key, bool before, Piece *piece)
 {
 	uint32_t low = 0;
 	uint32_t high = index->bound_count;
@@ -393,7 +390,7 @@ index_rank(const ClearingIndex *index, Bytes place, bool before, Piece *piece)
 	{
 		uint32_t middle = low + (high - low) / 2;
 
-		if (is_below(index->bounds[middle].key, place, before))
+		if (is_below(index->bounds[middle].key, search_key, before))
 			low = middle + 1;
 		else
 			high = middle;
@@ -406,11 +403,12 @@ index_rank(const ClearingIndex *index, Bytes place, bool before, Piece *piece)
 }
 
 /*
- * Advances *clearing to the first one that covers `place`, or returns RUSD_END.  Sets the bounds of
- * the piece in both cases.
+ * Advances *clearing to the first one that covers `search_key`, or returns RUSD_END.  Sets the
+ * bounds of the piece in both cases.
  */
 static Status
-find_covering(const Snapshot *snapshot, Bytes place, bool before, Clearing *clearing, Piece *piece)
+find_covering(const Snapshot *snapshot, Bytes search_key, bool before, Clearing *clearing,
+			  Piece *piece)
 {
 	const IndexedClearing *entry = NULL;
 	const IndexedClearing *last = NULL;
@@ -419,7 +417,7 @@ find_covering(const Snapshot *snapshot, Bytes place, bool before, Clearing *clea
 
 	if (status != RUSD_OK)
 		return status;
-	rank = index_rank(clearing_index, place, before, piece);
+	rank = index_rank(clearing_index, search_key, before, piece);
 	/* Unsigned wraparound tests both ranks with one well-predicted branch. */
 	for (; entry <= last; entry++)
 		if (entry->end_rank - rank < entry->end_rank - entry->from_rank)
@@ -429,7 +427,7 @@ find_covering(const Snapshot *snapshot, Bytes place, bool before, Clearing *clea
 
 /* Does the view see all clearings?  This saves most readers the search for them. */
 static bool
-sees_clearings(const Snapshot *snapshot, int64_t view_main)
+sees_all_clearings(const Snapshot *snapshot, int64_t view_main)
 {
 	int64_t cleared =
 		atomic_load_explicit(&snapshot->access->shm->root->cleared, memory_order_relaxed);
@@ -438,8 +436,8 @@ sees_clearings(const Snapshot *snapshot, int64_t view_main)
 }
 
 Status
-piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub, Bytes place, bool before,
-		   Piece *piece)
+piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub, Bytes search_key,
+		   bool before, Piece *piece)
 {
 	Clearing clearing;
 	Status status;
@@ -447,17 +445,17 @@ piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t view_sub, Bytes
 	piece->keys = snapshot->root.keys;
 	piece->from.length = piece->end.length = 0;
 	piece->main = piece->next_sub = 0;
-	if (sees_clearings(snapshot, view_main))
+	if (sees_all_clearings(snapshot, view_main))
 		return RUSD_OK;
 	status = clearing_after_view(snapshot, view_main, view_sub, &clearing);
-	if (status == RUSD_OK && is_below(key_bound_bytes(&clearing.from), place, before) &&
-		!is_below(key_bound_bytes(&clearing.end), place, before))
+	if (status == RUSD_OK && is_below(key_bound_bytes(&clearing.from), search_key, before) &&
+		!is_below(key_bound_bytes(&clearing.end), search_key, before))
 	{
 		set_key_bound(&piece->from, key_bound_bytes(&clearing.from));
 		set_key_bound(&piece->end, key_bound_bytes(&clearing.end));
 	}
 	else if (status == RUSD_OK)
-		status = find_covering(snapshot, place, before, &clearing, piece);
+		status = find_covering(snapshot, search_key, before, &clearing, piece);
 	if (status != RUSD_OK)
 		return status == RUSD_END ? RUSD_OK : status;
 	piece->keys = clearing.tree;

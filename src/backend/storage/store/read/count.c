@@ -106,18 +106,18 @@ counts_add(const Snapshot *snapshot, int64_t view_main, KeyInterval interval, in
  * the creations and deletions since then, or walk over the keys.  The walk is cheap unless many keys
  * need a history lookup, which shows only as it proceeds, so it may give way to the other method.
  *
- * A later page of a list counts only the keys between its bound and an earlier page's (count.c).
+ * A later page of a list counts only the keys between its bound and an earlier page's.
  *
  * For backends, and any other process with a snapshot.
  */
 
-/* Finding out about one change takes about as long as looking at so many keys in a row. */
+/* Examining one change takes about as long as reading this many consecutive keys. */
 #define KEYS_PER_CHANGE 16
 /* A history lookup takes about as long as reading this many adjacent changes. */
 #define CHANGES_PER_LOOKUP 16
 /* The walk compares the costs again after this many keys. */
 #define KEYS_PER_SAMPLE 256
-/* A slice ends after it has waited so long for pages from the disk. */
+/* A slice ends after waiting this long for the disk. */
 #define WAIT_PER_SLICE_NS UINT64_C(5000000)
 
 static Status
@@ -140,12 +140,12 @@ requested_interval(const RangeSpec *spec)
 }
 
 /*
- * Can and should the count at an earlier view begin with the newest one?  The snapshot of a reply has
- * neither the sums nor the changes.  Without a limit, or to sort all keys, the reader has to walk over
- * them anyway.
+ * Is it possible and useful to derive the count at an earlier view from the current one?  The
+ * snapshot of a reply has neither the sums nor the changes.  Without a limit, or to sort all keys,
+ * the reader has to scan them anyway.
  */
 static bool
-may_go_back(const Snapshot *snapshot, const RangeSpec *spec)
+may_count_by_undo(const Snapshot *snapshot, const RangeSpec *spec)
 {
 	return snapshot->newest_main != INT64_MAX && spec->view_sub == 0 &&
 		   (is_zero_byte(spec->range_end) || compare_bytes(spec->key, spec->range_end) < 0) &&
@@ -205,7 +205,7 @@ count_begin(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
 	Status status;
 
 	count->state = is_newest ? COUNT_KNOWN : COUNT_UNKNOWN;
-	if (!is_newest && !may_go_back(snapshot, spec))
+	if (!is_newest && !may_count_by_undo(snapshot, spec))
 		return RUSD_OK;
 	status = sum_interval(snapshot, snapshot->root.keys, spec->key, spec->range_end, &count->now);
 	count->keys = is_newest ? (int64_t) count->now.weight[0] : 0;
@@ -257,7 +257,7 @@ count_walk_step(KeyCount *count, uint64_t *left)
 }
 
 static Status
-take_back(KeyCount *count, const Snapshot *snapshot)
+undo_change(KeyCount *count, const Snapshot *snapshot)
 {
 	const Change *change = &count->changes->change;
 	KeyInterval counted = count->counted;
@@ -294,7 +294,7 @@ count_undo_step(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec
 	count->has_change = true;
 	if (status == RUSD_OK)
 		status = changes_of_keys(count->changes);
-	return status == RUSD_OK ? take_back(count, snapshot) : status;
+	return status == RUSD_OK ? undo_change(count, snapshot) : status;
 }
 
 static Status

@@ -14,18 +14,16 @@
 /* ==== live versions below the compaction revision ==== */
 
 /*
- * Sorts old versions that still live by their revisions.
+ * Sorts the live versions below the compaction revision by revision, for hashes and full copies.
+ * With linked versions the history has no records there, so they are found by a scan of all keys.
  *
- * For hashes and copies of the whole store.  Where versions are linked, the history has no record below the
- * compaction point.  So what is older and still lives has to be found by a walk over all keys.
- *
- * A heap keeps the oldest versions that the walk has met, with the youngest of them on top.  If there are
- * too many, further walks find the rest.  All works in steps that hold up nobody, and a step may see a
- * later root than the one before: these versions do not change.
+ * A max-heap keeps the oldest versions seen.  If they do not all fit, further scans find the rest.
+ * The work is done in short steps, and each may see a newer root, because these versions never
+ * change.
  */
 
-/* One walk keeps so many versions, if nobody has said another number. */
-#define LIVING_MOST (LIVING_BYTES / sizeof(OldVersion))
+/* The capacity of the heap, unless the caller has set one. */
+#define HEAP_VERSIONS_DEFAULT (LIVING_BYTES / sizeof(OldVersion))
 
 static bool
 is_older(const Living *living, const OldVersion *a, const OldVersion *b)
@@ -37,7 +35,9 @@ is_older(const Living *living, const OldVersion *a, const OldVersion *b)
 /* The youngest version is on top. */
 DEFINE_HEAP(versions, OldVersion, const Living *, is_older)
 
-/* Each further walk reads all keys again.  With the buffers of a node of 2 GiB, one is enough for 1.4 million. */
+/*
+ * Each further scan reads all keys again.  On a 2 GiB node, one scan handles 1.4 million versions.
+ */
 uint64_t
 store_sorting_bytes(uint64_t buffer_bytes)
 {
@@ -71,14 +71,14 @@ static bool
 living_grow(Living *living)
 {
 	size_t bytes = ((size_t) living->most + SORTED_MOST) * sizeof(OldVersion);
-	size_t more = living->is_lent ? bytes : SORTED_MOST * sizeof(OldVersion);
+	size_t added_bytes = living->is_lent ? bytes : SORTED_MOST * sizeof(OldVersion);
 	uint8_t *data;
 
 	/* Once a walk has dropped a version, a larger heap would have a gap. */
 	if (living->is_over || living->most > INT32_MAX - SORTED_MOST ||
-		!budget_take_spare(living->budget, more))
+		!budget_take_spare(living->budget, added_bytes))
 		return false;
-	living->spare_bytes += more;
+	living->spare_bytes += added_bytes;
 	data = realloc(living->memory.data, bytes);
 	if (data == NULL)
 		return false;
@@ -99,7 +99,7 @@ living_begin(Living *living, int64_t revision, int64_t newest)
 	living->revision = revision;
 	living->newest = newest;
 	if (living->most == 0)
-		living->most = LIVING_MOST;
+		living->most = HEAP_VERSIONS_DEFAULT;
 	living->any = false;
 	living->is_over = false;
 	living->count = 0;
@@ -107,13 +107,13 @@ living_begin(Living *living, int64_t revision, int64_t newest)
 	living->floor = (OldVersion){.main = 0};
 }
 
-/* To be called before living_begin(), if the memory for the versions is not to be allocated. */
+/* Supplies the heap's memory, which is otherwise allocated.  Call it before living_begin(). */
 static void
-living_lend(Living *living, OldVersion *versions, uint32_t most)
+living_use_buffer(Living *living, OldVersion *versions, uint32_t capacity)
 {
 	living->is_lent = true;
 	living->versions = versions;
-	living->most = most;
+	living->most = capacity;
 }
 
 void
@@ -127,11 +127,11 @@ living_end(Living *living)
 }
 
 /*
- * The next step begins at this key, or behind it.  If it cannot be read, the old place stays, and the next
- * step finds some versions again.
+ * Makes the next step resume at this key, or after it.  If the key cannot be read, the old position
+ * stays, and the next step finds some versions again.
  */
 static Status
-note_key(Living *living, const TreeCell *cell, bool behind)
+save_resume_key(Living *living, const TreeCell *cell, bool after)
 {
 	Bytes key;
 	uint8_t *copy;
@@ -143,7 +143,7 @@ note_key(Living *living, const TreeCell *cell, bool behind)
 	{
 		memcpy(living->key.data, key.data, key.length);
 		living->key.data[key.length] = 0;
-		living->key_length = key.length + behind;
+		living->key_length = key.length + after;
 	}
 	free(copy);
 	return status;
@@ -162,7 +162,7 @@ living_resume(Living *living, const Snapshot *snapshot, uint64_t *keys)
 }
 
 static void
-note_last(Living *living, const TreeCell *cell)
+save_last_cell(Living *living, const TreeCell *cell)
 {
 	cell_assign(&living->last, cell);
 	living->has_last = true;
@@ -173,7 +173,7 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 {
 	/* The caller is done with the version that the last call has found. */
 	if (living->has_found)
-		note_last(living, &living->found);
+		save_last_cell(living, &living->found);
 	living->has_found = false;
 	for (;;)
 	{
@@ -194,23 +194,23 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 		}
 		if (living->has_found)
 			return RUSD_OK;
-		note_last(living, &item->cell);
+		save_last_cell(living, &item->cell);
 	}
 }
 
 Status
 living_pause(Living *living, Status status)
 {
-	Status noted = RUSD_OK;
+	Status saved = RUSD_OK;
 
 	if (status == RUSD_END)
 		living->key_length = 0;
 	else if (living->walk.rests)
-		noted = note_key(living, &living->walk.cursor.cell, false);
+		saved = save_resume_key(living, &living->walk.cursor.cell, false);
 	else if (living->has_last)
-		noted = note_key(living, &living->last, true);
-	if (noted != RUSD_OK)
-		return noted;
+		saved = save_resume_key(living, &living->last, true);
+	if (saved != RUSD_OK)
+		return saved;
 	living->moves += living->walk.rests || living->has_last || status == RUSD_END;
 	return status;
 }
@@ -230,11 +230,11 @@ living_take(Living *living, OldVersion *youngest)
 bool
 living_goes_on(Living *living, const OldVersion *youngest)
 {
-	bool goes_on = living->is_over;
+	bool has_more = living->is_over;
 
 	living->is_over = false;
 	living->floor = *youngest;
-	return goes_on;
+	return has_more;
 }
 
 /* ==== versions of consecutive changes ==== */
@@ -422,20 +422,20 @@ lookahead_version(Lookahead *ahead, const Snapshot *snapshot, const Change *chan
  *
  * For backends, and any other process with a snapshot.
  *
- * Where versions are linked, the history begins at the compaction point.  Older versions that still live
- * come before it (history.c).  So the copy is that of a store whose last compaction is finished.
+ * With linked versions, the history begins at the compaction revision, and older live versions are
+ * copied before it.  So the copy equals that of a store whose last compaction has finished.
  */
 
-#define SORTED_LEAST 1024
-/* history_next() looks at so many keys before it returns. */
+#define SORTED_MIN 1024
+/* The number of keys that one call of history_next() examines. */
 #define KEYS_PER_CALL 2000
 
 typedef enum ReaderStage
 {
-	READER_WALKS, /* over all keys */
-	READER_SORTS, /* what it has found */
-	READER_COPIES,
-	READER_CHANGES
+	STAGE_SCAN, /* of all keys */
+	STAGE_SORT, /* of the versions found */
+	STAGE_COPY_OLD,
+	STAGE_COPY_CHANGES
 } ReaderStage;
 
 struct HistoryReader
@@ -445,7 +445,7 @@ struct HistoryReader
 	/* Versions below it come from the key index.  0: the history lists them all. */
 	int64_t compacted;
 	ReaderStage stage;
-	bool begun; /* `cursor` or `changes` has its place */
+	bool begun; /* `cursor` or `changes` is positioned */
 	TreeCursor cursor;
 	ChangeWalk changes;
 	Living living;
@@ -459,7 +459,7 @@ static void
 history_rewind(HistoryReader *reader)
 {
 	reader->begun = reader->keys_measured = false;
-	reader->stage = reader->compacted > 0 ? READER_WALKS : READER_CHANGES;
+	reader->stage = reader->compacted > 0 ? STAGE_SCAN : STAGE_COPY_CHANGES;
 	/* The changes of the compaction point itself are in the history. */
 	living_begin(&reader->living, reader->compacted, reader->compacted - 1);
 }
@@ -472,7 +472,7 @@ history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result)
 	TreeSum changes;
 	Status status =
 		tree_sum(snapshot->access, snapshot->root.keys, store_weigh_keys, NULL, NULL, &keys);
-	uint32_t most;
+	uint32_t capacity;
 	uint32_t clearings;
 	uint64_t cleared;
 
@@ -487,19 +487,19 @@ history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result)
 		status = level_layout(snapshot, &reader->layout);
 	if (status != RUSD_OK)
 		return status;
-	/* Keys that were deleted since the compaction point lived there. */
-	most = (uint32_t) Min(Max(keys.weight[0] + changes.weight[0] + cleared, SORTED_LEAST),
-						  SORTED_MOST);
+	/* Keys deleted since the compaction revision were live at that revision. */
+	capacity =
+		(uint32_t) Min(Max(keys.weight[0] + changes.weight[0] + cleared, SORTED_MIN), SORTED_MOST);
 	reader->snapshot = reader->ahead.snapshot = snapshot;
 	reader->ahead.budget = arena->budget;
 	reader->compacted = reader->layout.links ? Max(snapshot->root.compacted, 0) : 0;
 	if (reader->layout.links)
 	{
-		OldVersion *versions = arena_alloc(arena, most * sizeof(OldVersion));
+		OldVersion *versions = arena_alloc(arena, capacity * sizeof(OldVersion));
 
 		if (versions == NULL)
 			return RUSD_MEMORY_EXCEEDED;
-		living_lend(&reader->living, versions, most);
+		living_use_buffer(&reader->living, versions, capacity);
 		reader->living.budget = arena->budget;
 	}
 	history_rewind(reader);
@@ -536,8 +536,8 @@ is_kept(const HistoryReader *reader, bool *kept)
 	if (status != RUSD_NOT_FOUND)
 		return status;
 	/*
-	 * A clearing leaves no tombstone, and takes along one that the same transaction has made before.  It may
-	 * also have deleted what this change has put.
+	 * A clearing leaves no tombstone, and detaches any that the same transaction wrote earlier.  It
+	 * may also have deleted the version that this change put.
 	 */
 	*kept = change->is_delete;
 	return RUSD_OK;
@@ -645,9 +645,11 @@ history_measure(HistoryReader *reader, uint32_t records, HistorySize *size)
 
 /* ---- copying ---- */
 
-/* Looks at some more keys, and remembers where their cells are.  Returns RUSD_END after the last one. */
+/*
+ * Scans some more keys and records the locations of their cells.  Returns RUSD_END after the last.
+ */
 static Status
-find_old(Living *living, const Snapshot *snapshot)
+scan_old_versions(Living *living, const Snapshot *snapshot)
 {
 	uint64_t keys = KEYS_PER_CALL;
 	RangeItem item;
@@ -672,9 +674,9 @@ find_old(Living *living, const Snapshot *snapshot)
 	return living_pause(living, status);
 }
 
-/* The youngest version leaves the heap, and takes the place that it leaves free. */
+/* Heapsort: the newest version moves to the slot that the shrinking heap frees. */
 static void
-sort_some(HistoryReader *reader)
+sort_step(HistoryReader *reader)
 {
 	Living *living = &reader->living;
 	OldVersion youngest;
@@ -683,7 +685,7 @@ sort_some(HistoryReader *reader)
 	{
 		if (!living_take(living, &youngest))
 		{
-			reader->stage = READER_COPIES;
+			reader->stage = STAGE_COPY_OLD;
 			reader->copied = 0;
 			return;
 		}
@@ -708,7 +710,7 @@ record_of(const TreeCell *version, HistoryRecord *record)
 }
 
 static Status
-copy_old(HistoryReader *reader, HistoryRecord *record)
+copy_old_version(HistoryReader *reader, HistoryRecord *record)
 {
 	const Snapshot *snapshot = reader->snapshot;
 	Living *living = &reader->living;
@@ -720,7 +722,7 @@ copy_old(HistoryReader *reader, HistoryRecord *record)
 	if (reader->copied == reader->sorted)
 	{
 		reader->stage =
-			reader->sorted > 0 && living_goes_on(living, old - 1) ? READER_WALKS : READER_CHANGES;
+			reader->sorted > 0 && living_goes_on(living, old - 1) ? STAGE_SCAN : STAGE_COPY_CHANGES;
 		return RUSD_AGAIN;
 	}
 	status = tree_cell_at(snapshot->access, old->page, old->birth, old->position, &cell);
@@ -755,19 +757,19 @@ history_next(HistoryReader *reader, HistoryRecord *record)
 
 	switch (reader->stage)
 	{
-		case READER_WALKS:
-			status = find_old(&reader->living, reader->snapshot);
+		case STAGE_SCAN:
+			status = scan_old_versions(&reader->living, reader->snapshot);
 			if (status != RUSD_END)
 				return status == RUSD_OK ? RUSD_AGAIN : status;
 			reader->sorted = reader->living.count;
-			reader->stage = READER_SORTS;
+			reader->stage = STAGE_SORT;
 			return RUSD_AGAIN;
-		case READER_SORTS:
-			sort_some(reader);
+		case STAGE_SORT:
+			sort_step(reader);
 			return RUSD_AGAIN;
-		case READER_COPIES:
-			return copy_old(reader, record);
-		case READER_CHANGES:
+		case STAGE_COPY_OLD:
+			return copy_old_version(reader, record);
+		case STAGE_COPY_CHANGES:
 			break;
 	}
 	return copy_change(reader, record);

@@ -15,7 +15,7 @@
 /* ==== Kubernetes key names ==== */
 
 /*
- * Knows how Kubernetes names its keys, for counts of them.
+ * Parses Kubernetes keys, so that they can be grouped by resource.
  *
  * The API server keeps an object of a built-in API group at /registry/pods/NAMESPACE/NAME, and an
  * object of any other group at /registry/cert-manager.io/certificates/NAMESPACE/NAME.  The name of
@@ -49,14 +49,11 @@ begins_with(Bytes key, const char *text)
 	return key.length >= length && memcmp(key.data, text, length) == 0;
 }
 
-/* Returns the length of the root with which the key begins, or 0 if it is no key of Kubernetes. */
+/* Returns the length of the root with which the key begins, or 0 if it is not a Kubernetes key. */
 static size_t
 root_length(Bytes key)
 {
-	/*
-	 * This function is called for each key that a client reads or writes.  For most keys that do
-	 * not belong to Kubernetes, it returns here.
-	 */
+	/* This runs for every key that a client reads or writes, so most other keys return early. */
 	if (key.length == 0 || key.data[0] != '/')
 		return 0;
 	for (size_t i = 0; i < lengthof(roots); i++)
@@ -149,38 +146,40 @@ kubernetes_name(Bytes key, char name[KUBERNETES_NAME_BYTES])
 /* ---- the largest rows ---- */
 
 static uint64_t
-bytes_of_size(const UsageSize *size)
+total_bytes(const UsageSize *size)
 {
 	return size->live_bytes + size->old_bytes;
 }
 
 static bool
-stands_before(const UsageSize *a, Bytes a_key, const UsageRow *b)
+ranks_before(const UsageSize *a, Bytes a_key, const UsageRow *b)
 {
-	uint64_t of_a = bytes_of_size(a);
-	uint64_t of_b = bytes_of_size(&b->size);
+	uint64_t a_bytes = total_bytes(a);
+	uint64_t b_bytes = total_bytes(&b->size);
 
-	return of_a != of_b ? of_a > of_b : compare_bytes(a_key, (Bytes){b->key, b->length}) < 0;
+	return a_bytes != b_bytes ? a_bytes > b_bytes
+							  : compare_bytes(a_key, (Bytes){b->key, b->length}) < 0;
 }
 
 static bool
-row_stands_before(const UsageTop *top, UsageRow *const *a, UsageRow *const *b)
+row_ranks_before(const UsageTop *top, UsageRow *const *a, UsageRow *const *b)
 {
 	(void) top;
-	return stands_before(&(*a)->size, (Bytes){(*a)->key, (*a)->length}, *b);
+	return ranks_before(&(*a)->size, (Bytes){(*a)->key, (*a)->length}, *b);
 }
 
 /* The smallest row is on top. */
-DEFINE_HEAP(rows, UsageRow *, const UsageTop *, row_stands_before)
+DEFINE_HEAP(rows, UsageRow *, const UsageTop *, row_ranks_before)
 
 /* Fills the list with empty rows.  They are the smallest, so they are replaced first. */
 Status
-top_begin(UsageTop *top, uint32_t room, Arena *arena)
+top_begin(UsageTop *top, uint32_t capacity, Arena *arena)
 {
-	*top = (UsageTop){.room = room, .rows = arena_alloc(arena, room * sizeof(UsageRow *))};
+	*top =
+		(UsageTop){.capacity = capacity, .rows = arena_alloc(arena, capacity * sizeof(UsageRow *))};
 	if (top->rows == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	for (uint32_t i = 0; i < room; i++)
+	for (uint32_t i = 0; i < capacity; i++)
 	{
 		top->rows[i] = arena_zalloc(arena, sizeof(UsageRow));
 		if (top->rows[i] == NULL)
@@ -192,39 +191,39 @@ top_begin(UsageTop *top, uint32_t room, Arena *arena)
 void
 top_offer(UsageTop *top, const UsageSize *size, Bytes key)
 {
-	UsageRow *row = top->room == 0 ? NULL : top->rows[0];
+	UsageRow *row = top->capacity == 0 ? NULL : top->rows[0];
 
 	key.length = Min(key.length, USAGE_KEY_MAX);
-	if (row == NULL || !stands_before(size, key, row))
+	if (row == NULL || !ranks_before(size, key, row))
 		return;
 	row->size = *size;
 	row->length = (uint32_t) key.length;
 	if (key.length > 0)
 		memcpy(row->key, key.data, key.length);
-	rows_replace(top, top->rows, top->room, row);
+	rows_replace(top, top->rows, top->capacity, row);
 }
 
 void
 top_finish(UsageTop *top)
 {
-	rows_sort(top, top->rows, top->room);
-	for (top->count = top->room;
-		 top->count > 0 && bytes_of_size(&top->rows[top->count - 1]->size) == 0;)
+	rows_sort(top, top->rows, top->capacity);
+	for (top->count = top->capacity;
+		 top->count > 0 && total_bytes(&top->rows[top->count - 1]->size) == 0;)
 		top->count--;
 }
 
 /* ---- groups ---- */
 
 Status
-groups_begin(KeyGroups *groups, const UsageQuestion *question, Arena *arena)
+groups_begin(KeyGroups *groups, const UsageQuestion *query, Arena *arena)
 {
-	*groups = (KeyGroups){.separator = question->separator,
-						  .depth = question->depth,
-						  .ends = {question->prefix.length},
+	*groups = (KeyGroups){.separator = query->separator,
+						  .depth = query->depth,
+						  .ends = {query->prefix.length},
 						  .open = 1};
-	if (question->prefix.length > 0)
-		memcpy(groups->key, question->prefix.data, question->prefix.length);
-	return top_begin(&groups->top, question->rows, arena);
+	if (query->prefix.length > 0)
+		memcpy(groups->key, query->prefix.data, query->prefix.length);
+	return top_begin(&groups->top, query->rows, arena);
 }
 
 static bool
@@ -245,13 +244,13 @@ static size_t
 component_end(Bytes key, size_t at, Bytes separator)
 {
 	const uint8_t *found;
-	size_t of_resource;
+	size_t resource_end;
 
 	if (separator.length == 0)
 		return at < key.length ? at + 1 : 0;
 	if (separator.length == 1 && separator.data[0] == '/' &&
-		kubernetes_resource(key, &of_resource) && (of_resource == 0 || at < of_resource))
-		return of_resource;
+		kubernetes_resource(key, &resource_end) && (resource_end == 0 || at < resource_end))
+		return resource_end;
 	while (is_at(key, at, separator))
 		at += separator.length;
 	/* memchr() is much faster than memmem(), and most separators are one byte. */
@@ -278,7 +277,7 @@ close_group(KeyGroups *groups)
 {
 	const UsageSize *size = &groups->sizes[--groups->open];
 
-	if (bytes_of_size(size) == 0)
+	if (total_bytes(size) == 0)
 		return;
 	groups->count++;
 	top_offer(&groups->top, size, (Bytes){groups->key, groups->ends[groups->open]});
@@ -331,11 +330,7 @@ groups_end(KeyGroups *groups)
 
 /* ==== counting ==== */
 
-/*
- * Counts keys and bytes by groups of keys, in steps that hold up nobody.
- *
- * For backends.
- */
+/* Runs in backends, in steps of bounded length. */
 
 /* How many cells one step reads when every version is counted.  They lie in a few dozen pages. */
 #define CELLS_PER_STEP 1024
@@ -345,20 +340,17 @@ groups_end(KeyGroups *groups)
  * level of the tree.
  */
 #define SUMS_PER_STEP 128
-/*
- * If this many steps are not enough for the sums of all groups, there are too many groups.  In that
- * case the count ends, and usage->gave_up is set.
- */
-#define SHORT_STEPS_MAX 128
+/* With more groups than these steps can sum, the count ends and sets usage->gave_up. */
+#define LIVE_STEPS_MAX 128
 
-#define KEY_ROOM_MIN 256
+#define KEY_CAPACITY_MIN 256
 
 /*
  * Changes the prefix into the first key after all keys that begin with it.  Returns the length of
  * this key, or 0 if there is no such key.
  */
 static size_t
-behind_prefix(uint8_t *prefix, size_t length)
+prefix_successor(uint8_t *prefix, size_t length)
 {
 	while (length > 0 && prefix[length - 1] == UINT8_MAX)
 		length--;
@@ -368,22 +360,21 @@ behind_prefix(uint8_t *prefix, size_t length)
 }
 
 Status
-usage_begin(Usage *usage, const UsageQuestion *question, Arena *arena)
+usage_begin(Usage *usage, const UsageQuestion *query, Arena *arena)
 {
 	Status status;
 
-	Check(question->prefix.length <= USAGE_KEY_MAX && question->depth <= USAGE_DEPTH_MAX &&
-		  question->rows <= USAGE_ROWS_MAX);
-	*usage = (Usage){.question = *question,
+	Check(query->prefix.length <= USAGE_KEY_MAX && query->depth <= USAGE_DEPTH_MAX &&
+		  query->rows <= USAGE_ROWS_MAX);
+	*usage = (Usage){.question = *query,
 					 .arena = arena,
-					 .next = {.bytes = question->prefix.length > 0 ? question->prefix : FIRST_KEY}};
-	if (question->prefix.length > 0)
-		memcpy(usage->end, question->prefix.data, question->prefix.length);
-	usage->end_length = behind_prefix(usage->end, question->prefix.length);
-	status = groups_begin(&usage->groups, question, arena);
-	return status == RUSD_OK
-			   ? top_begin(&usage->keys, question->live_only ? 0 : question->rows, arena)
-			   : status;
+					 .next = {.bytes = query->prefix.length > 0 ? query->prefix : FIRST_KEY}};
+	if (query->prefix.length > 0)
+		memcpy(usage->end, query->prefix.data, query->prefix.length);
+	usage->end_length = prefix_successor(usage->end, query->prefix.length);
+	status = groups_begin(&usage->groups, query, arena);
+	return status == RUSD_OK ? top_begin(&usage->keys, query->live_only ? 0 : query->rows, arena)
+							 : status;
 }
 
 /*
@@ -395,10 +386,10 @@ remember_key(Usage *usage, PageAccess *access, const TreeCell *cell)
 {
 	TreeHint hint = {0};
 
-	if (cell->key_length > usage->last_room)
+	if (cell->key_length > usage->last_capacity)
 	{
-		usage->last_room = Max(2 * cell->key_length, KEY_ROOM_MIN);
-		usage->last = arena_alloc(usage->arena, usage->last_room);
+		usage->last_capacity = Max(2 * cell->key_length, KEY_CAPACITY_MIN);
+		usage->last = arena_alloc(usage->arena, usage->last_capacity);
 	}
 	if (usage->last == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -418,7 +409,7 @@ check_inside(const Usage *usage, PageAccess *access, const TreeCell *cell)
 	return status == RUSD_OK && order >= 0 ? RUSD_END : status;
 }
 
-/* ---- the short way: counts only the newest versions, with the sums of the tree ---- */
+/* ---- live versions only, from the sums in the tree ---- */
 
 static void
 add_sum(UsageSize *size, const TreeSum *sum)
@@ -456,15 +447,15 @@ usage_live(const Snapshot *snapshot, Bytes prefix, UsageSize *size)
 	Check(prefix.length > 0 && prefix.length <= sizeof(end));
 	*size = (UsageSize){.keys = 0};
 	memcpy(end, prefix.data, prefix.length);
-	return sum_between(snapshot, prefix, (Bytes){end, behind_prefix(end, prefix.length)}, size);
+	return sum_between(snapshot, prefix, (Bytes){end, prefix_successor(end, prefix.length)}, size);
 }
 
-/* Adds the sums of all keys with this prefix to usage->group.  Moves the cursor behind them. */
+/* Adds the sums of all keys with this prefix to usage->group.  Moves the cursor past them. */
 static Status
-take_group(Usage *usage, TreeCursor *cursor, Bytes prefix)
+sum_group(Usage *usage, TreeCursor *cursor, Bytes prefix)
 {
 	const TreeKey from = {.bytes = prefix};
-	size_t length = behind_prefix(usage->last, prefix.length);
+	size_t length = prefix_successor(usage->last, prefix.length);
 	TreeSum sum;
 	Status status;
 
@@ -478,7 +469,7 @@ take_group(Usage *usage, TreeCursor *cursor, Bytes prefix)
 }
 
 static Status
-look_at_live(Usage *usage, TreeCursor *cursor)
+count_live_group(Usage *usage, TreeCursor *cursor)
 {
 	Bytes prefix;
 	TreeSum sum;
@@ -492,14 +483,14 @@ look_at_live(Usage *usage, TreeCursor *cursor)
 		return status;
 	usage->group = groups_enter(&usage->groups, usage->next.bytes);
 	if (groups_is_whole(&usage->groups, &prefix))
-		return take_group(usage, cursor, prefix);
+		return sum_group(usage, cursor, prefix);
 	store_weigh_keys(&cursor->cell, &sum);
 	add_sum(usage->group, &sum);
 	usage->next.hi = usage->next.lo = UINT64_MAX; /* after all versions of the key */
 	return tree_next(cursor);
 }
 
-/* ---- the long way: counts every version ---- */
+/* ---- all versions ---- */
 
 static void
 add_size(UsageSize *sum, const UsageSize *size)
@@ -518,10 +509,10 @@ end_key(Usage *usage)
 {
 	if (usage->group == NULL)
 		return;
-	add_size(usage->group, &usage->of_last);
-	add_size(&usage->total, &usage->of_last);
-	top_offer(&usage->keys, &usage->of_last, usage->next.bytes);
-	usage->of_last = (UsageSize){.keys = 0};
+	add_size(usage->group, &usage->last_size);
+	add_size(&usage->total, &usage->last_size);
+	top_offer(&usage->keys, &usage->last_size, usage->next.bytes);
+	usage->last_size = (UsageSize){.keys = 0};
 }
 
 static Status
@@ -541,7 +532,7 @@ begin_key(Usage *usage, PageAccess *access, const TreeCell *cell)
 static Status
 add_version(Usage *usage, const TreeCell *cell)
 {
-	UsageSize *size = &usage->of_last;
+	UsageSize *size = &usage->last_size;
 	RangeItem item;
 	Status status = item_from_version(cell, &item);
 	uint64_t bytes;
@@ -567,9 +558,9 @@ add_version(Usage *usage, const TreeCell *cell)
 	return RUSD_OK;
 }
 
-/* Counts a version.  The next step goes on behind it. */
+/* Counts a version.  The next step resumes after it. */
 static Status
-look_at_version(Usage *usage, PageAccess *access, const TreeCell *version)
+count_version(Usage *usage, PageAccess *access, const TreeCell *version)
 {
 	int order = 1;
 	Status status = RUSD_OK;
@@ -588,7 +579,7 @@ look_at_version(Usage *usage, PageAccess *access, const TreeCell *version)
 }
 
 static Status
-look_at_all(Usage *usage, const Snapshot *snapshot, uint32_t versions)
+count_all_step(Usage *usage, const Snapshot *snapshot, uint32_t versions)
 {
 	VersionScan scan;
 	Layout layout;
@@ -599,7 +590,7 @@ look_at_all(Usage *usage, const Snapshot *snapshot, uint32_t versions)
 	for (; status == RUSD_OK && versions > 0; versions--)
 	{
 		if (!version_scan_is_removed(&scan))
-			status = look_at_version(usage, snapshot->access, &scan.version);
+			status = count_version(usage, snapshot->access, &scan.version);
 		if (status == RUSD_OK)
 			status = version_scan_next(&scan);
 	}
@@ -619,7 +610,7 @@ usage_finish(Usage *usage)
 }
 
 static Status
-look_at_some(Usage *usage, const Snapshot *snapshot)
+count_live_step(Usage *usage, const Snapshot *snapshot)
 {
 	TreeCursor cursor;
 	Status status = usage->steps == 0 ? sum_all(usage, snapshot) : RUSD_OK;
@@ -627,19 +618,19 @@ look_at_some(Usage *usage, const Snapshot *snapshot)
 	if (status == RUSD_OK)
 		status = tree_seek(&cursor, snapshot->access, snapshot->root.keys, &usage->next);
 	for (uint32_t left = SUMS_PER_STEP; status == RUSD_OK && left > 0; left--)
-		status = look_at_live(usage, &cursor);
+		status = count_live_group(usage, &cursor);
 	return status;
 }
 
 Status
 usage_step(Usage *usage, const Snapshot *snapshot)
 {
-	bool is_short = usage->question.live_only;
-	Status status =
-		is_short ? look_at_some(usage, snapshot) : look_at_all(usage, snapshot, CELLS_PER_STEP);
+	bool live_only = usage->question.live_only;
+	Status status = live_only ? count_live_step(usage, snapshot)
+							  : count_all_step(usage, snapshot, CELLS_PER_STEP);
 
 	usage->steps++;
-	if (status == RUSD_OK && (!is_short || usage->steps < SHORT_STEPS_MAX))
+	if (status == RUSD_OK && (!live_only || usage->steps < LIVE_STEPS_MAX))
 		return RUSD_AGAIN;
 	usage->gave_up = status == RUSD_OK;
 	return status == RUSD_OK || status == RUSD_END ? usage_finish(usage) : status;

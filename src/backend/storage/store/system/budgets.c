@@ -1,6 +1,6 @@
 /*
  * budgets.c
- *	  Budgets as records of the system tree: what users and prefixes may have.
+ *	  Stores the budgets (quotas and rate limits) of users and prefixes in the system tree.
  *
  * Each kind has a table, with a record of its limits for each name.
  *
@@ -85,7 +85,7 @@ budgets_load(Store *store)
 	return status;
 }
 
-/* Finds the limits that there are.  Returns RUSD_NOT_FOUND if the name has no budget. */
+/* Returns RUSD_NOT_FOUND, and no limits, if the name has no budget. */
 static Status
 find_limits(const Snapshot *snapshot, BudgetOf of, Bytes name, uint64_t limits[BUDGET_LIMITS])
 {
@@ -124,15 +124,15 @@ budget_forget_user(Store *store, Bytes name)
 static bool
 change_limits(const EntryBudget *entry, uint64_t limits[BUDGET_LIMITS])
 {
-	bool is_left = false;
+	bool has_limit = false;
 
 	for (uint32_t i = 0; i < BUDGET_LIMITS; i++)
 	{
 		if (entry->limits[i] != 0)
 			limits[i] = entry->limits[i];
-		is_left |= limits[i] != BUDGET_NONE;
+		has_limit |= limits[i] != BUDGET_NONE;
 	}
-	return entry->of == BUDGET_OF_PREFIX ? limits[BUDGET_BYTES] != BUDGET_NONE : is_left;
+	return entry->of == BUDGET_OF_PREFIX ? limits[BUDGET_BYTES] != BUDGET_NONE : has_limit;
 }
 
 static Status

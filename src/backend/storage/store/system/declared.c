@@ -71,7 +71,7 @@ declared_add(DeclaredList *list, char *name, char *error)
 	char *url = strchr(name, '=');
 	DeclaredMember *member;
 	ConfigUrl parsed;
-	int place;
+	int index;
 
 	if (url == NULL)
 		return declared_refuse(error, "\"%s\" is not of the form NAME=URL", name);
@@ -83,15 +83,15 @@ declared_add(DeclaredList *list, char *name, char *error)
 	memcpy(url, parsed.text, strlen(parsed.text) + 1);
 	if (declared_find_url(list, url) != DECLARED_NONE)
 		return declared_refuse(error, "duplicate peer URL \"%s\"", url);
-	place = declared_find_name(list, name);
-	if (place == DECLARED_NONE && list->count == CONFIG_MEMBERS_MAX)
+	index = declared_find_name(list, name);
+	if (index == DECLARED_NONE && list->count == CONFIG_MEMBERS_MAX)
 		return declared_refuse(error, "more than %d members", CONFIG_MEMBERS_MAX);
-	if (place == DECLARED_NONE)
+	if (index == DECLARED_NONE)
 	{
-		place = (int) list->count++;
-		list->members[place] = (DeclaredMember){.name = name};
+		index = (int) list->count++;
+		list->members[index] = (DeclaredMember){.name = name};
 	}
-	member = &list->members[place];
+	member = &list->members[index];
 	if (member->url_count == MEMBER_URLS_MAX)
 		return declared_refuse(error, "more than %d URLs for \"%s\"", MEMBER_URLS_MAX, name);
 	member->urls[member->url_count++] = url;
@@ -201,16 +201,16 @@ roster_assign(Roster *roster, uint32_t member, int declared)
 }
 
 static void
-roster_match_urls(Roster *roster, uint32_t place, const StoreMember *stored)
+roster_match_urls(Roster *roster, uint32_t index, const StoreMember *stored)
 {
-	RosterMember *member = &roster->members[place];
+	RosterMember *member = &roster->members[index];
 	uint32_t same = 0;
 
 	for (uint32_t i = 0; i < stored->peer_url_count; i++)
 	{
 		int declared = declared_find_url(&roster->list, stored->peer_urls[i]);
 
-		roster_assign(roster, place, declared);
+		roster_assign(roster, index, declared);
 		same += declared != DECLARED_NONE && declared == member->declared;
 	}
 	member->has_declared_urls = same > 0 && same == stored->peer_url_count &&

@@ -1,10 +1,10 @@
 /*
  * clear.c
- *	  Deletes a range of many keys at once, whatever their number.
+ *	  Deletes a large key range in a time that does not depend on the number of keys.
  *
- * Applier only.  The part of the tree by key that has the range becomes a tree of its own, a clearing.  So
- * no key is written, and nobody waits.  Readers of earlier revisions, and watches, find the keys there
- * (clearings.c).  The first compaction above the deletion removes the clearing, some pages at a time.
+ * Applier only.  The range is detached from the key index as a tree of its own, called a clearing,
+ * so no key is written and the applier does not stall.  Watches and reads of earlier revisions find
+ * the keys there (clearings.c).  The first compaction above the deletion frees it incrementally.
  *
  * The deletions are numbered in the order of keys, like those of a small range (KV-3).  The history has one
  * record for all of them.
@@ -17,13 +17,13 @@
 #include "base/activity/metrics.h"
 #include "base/ipc/leases.h"
 
-/* A step that looks for values looks at so many keys. */
+/* The number of keys that one step of clear_forget_values() examines. */
 #define KEYS_PER_STEP 200
-/* The end of a lease makes so many clearings at most, because some readers look at all of them. */
-#define RUNS_MOST 16
+/* Limits the clearings per revoked lease, because some readers scan all clearings. */
+#define LEASE_CLEARINGS_MAX 16
 
 static void
-tell_cleared(Store *store, int64_t revision)
+publish_cleared(Store *store, int64_t revision)
 {
 	atomic_store_explicit(&store->shm->root->cleared, revision, memory_order_relaxed);
 }
@@ -40,10 +40,11 @@ clearings_load(Store *store)
 	store_building(store, &snapshot);
 	status = clearings_first(&cursor, &snapshot, &newest);
 	/*
-	 * The first leaf has them, and also keys.  If it is damaged, the node still serves all other keys.  Who
-	 * reads an earlier revision looks for clearings, and meets the damage himself.
+	 * The first leaf holds the clearings, and also keys.  If it is corrupt, the node still serves
+	 * all other keys.  A read of an earlier revision then looks for clearings, and fails on that
+	 * leaf.
 	 */
-	tell_cleared(store, status == RUSD_DAMAGED ? 0 : Max((int64_t) newest.main, 1));
+	publish_cleared(store, status == RUSD_DAMAGED ? 0 : Max((int64_t) newest.main, 1));
 	return status == RUSD_END || status == RUSD_DAMAGED ? RUSD_OK : status;
 }
 
@@ -60,7 +61,7 @@ write_clearing(Store *store, Bytes from, Bytes end, TreeRoot tree, uint64_t keys
 	uint8_t bounds[2 * TREE_TAKE_BOUND_MAX];
 	Status status;
 
-	tell_cleared(store, store->main);
+	publish_cleared(store, store->main);
 	hash_marks_forget(store);
 	memcpy(bounds, from.data, from.length);
 	if (end.length > 0)
@@ -78,9 +79,9 @@ static Status
 clear_keys(Store *store, Bytes from, Bytes end, uint64_t keys)
 {
 	TreeKey first = {.bytes = from};
-	TreeKey behind = {.bytes = end};
+	TreeKey to = {.bytes = end};
 	TreeRoot tree;
-	Status status = tree_take(&store->keys, &first, end.length > 0 ? &behind : NULL, &tree);
+	Status status = tree_take(&store->keys, &first, end.length > 0 ? &to : NULL, &tree);
 
 	if (status == RUSD_OK)
 		status = write_clearing(store, from, end, tree, keys);
@@ -109,9 +110,9 @@ clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted)
 	return status == RUSD_OK ? clear_keys(store, from, end, keys) : status;
 }
 
-/* Do so many keys of the lease follow each other, after the first `done`? */
+/* Are the next `keys` keys of the lease, after the first `done`, adjacent in the key index? */
 static Status
-is_run(Store *store, int64_t id, uint64_t done, uint64_t keys, bool *result)
+is_contiguous(Store *store, int64_t id, uint64_t done, uint64_t keys, bool *result)
 {
 	Bytes from;
 	Bytes end;
@@ -124,22 +125,24 @@ is_run(Store *store, int64_t id, uint64_t done, uint64_t keys, bool *result)
 	return status;
 }
 
-/* Finds out how many of them do, by bisection.  If these are fewer than `least`, *run becomes 0. */
+/* Finds the length of that run by bisection.  Sets *run to 0 if it is below `min_keys`. */
 static Status
-measure_run(Store *store, int64_t id, uint64_t done, uint64_t least, uint64_t most, uint64_t *run)
+measure_run(Store *store, int64_t id, uint64_t done, uint64_t min_keys, uint64_t max_keys,
+			uint64_t *run)
 {
 	*run = 0;
-	for (uint64_t tried = least; tried <= most && tried > *run; tried = most - (most - *run) / 2)
+	for (uint64_t tried = min_keys; tried <= max_keys && tried > *run;
+		 tried = max_keys - (max_keys - *run) / 2)
 	{
-		bool holds;
-		Status status = is_run(store, id, done, tried, &holds);
+		bool contiguous;
+		Status status = is_contiguous(store, id, done, tried, &contiguous);
 
-		if (status != RUSD_OK || (!holds && *run == 0))
+		if (status != RUSD_OK || (!contiguous && *run == 0))
 			return status;
-		if (holds)
+		if (contiguous)
 			*run = tried;
 		else
-			most = tried - 1;
+			max_keys = tried - 1;
 	}
 	return RUSD_OK;
 }
@@ -147,11 +150,11 @@ measure_run(Store *store, int64_t id, uint64_t done, uint64_t least, uint64_t mo
 Status
 clear_lease(Store *store, const LeaseState *lease, uint64_t done, uint64_t *run, bool *cleared)
 {
-	uint64_t least = Max(clear_keys_least, lease->keys / RUNS_MOST + 1);
+	uint64_t min_keys = Max(clear_keys_least, lease->keys / LEASE_CLEARINGS_MAX + 1);
 	Snapshot snapshot;
 	Bytes from;
 	Bytes end;
-	Status status = measure_run(store, lease->id, done, least, lease->keys - done, run);
+	Status status = measure_run(store, lease->id, done, min_keys, lease->keys - done, run);
 
 	*cleared = false;
 	if (status != RUSD_OK || *run == 0)
@@ -206,9 +209,12 @@ clear_remove(Store *store, PageAccess *access, int64_t revision)
 	return tree_delete(&store->keys, &(TreeKey){.hi = ~clearing.main, .lo = ~clearing.sub});
 }
 
-/* Finds the clearing of this revision with the first deletion at or behind *sub, and moves *sub there. */
+/*
+ * Finds the clearing of this revision with the first deletion at or after *sub, and advances *sub.
+ */
 static Status
-find_last(PageAccess *access, TreeRoot keys, int64_t revision, uint64_t *sub, Clearing *clearing)
+find_clearing_at(PageAccess *access, TreeRoot keys, int64_t revision, uint64_t *sub,
+				 Clearing *clearing)
 {
 	for (uint32_t i = 0;; i++)
 	{
@@ -223,8 +229,8 @@ find_last(PageAccess *access, TreeRoot keys, int64_t revision, uint64_t *sub, Cl
 }
 
 /*
- * Is this a value that nobody reads any more?  A transaction may have put the key before it deleted it.  The
- * watch that begins there finds the value only here.
+ * Is the value unreachable?  If the deleting transaction put the key first, a watch that starts at
+ * that revision finds the value only here.
  */
 static bool
 has_old_value(const RangeItem *item, int64_t revision)
@@ -232,7 +238,7 @@ has_old_value(const RangeItem *item, int64_t revision)
 	return item->mod_revision < revision && item->value_length > 0;
 }
 
-/* A leaf that has become shorter may be merged with the next one.  Nobody may have read that for long. */
+/* A shortened leaf may be merged with the next one, which may not be in memory. */
 static Status
 read_next_leaf(const TreeCursor *cursor)
 {
@@ -246,8 +252,8 @@ read_next_leaf(const TreeCursor *cursor)
 }
 
 static Status
-forget_value(Store *store, PageAccess *access, const Clearing *clearing, const TreeCursor *cursor,
-			 size_t kept)
+drop_value(Store *store, PageAccess *access, const Clearing *clearing, const TreeCursor *cursor,
+		   size_t kept)
 {
 	const TreeCell *cell = &cursor->cell;
 	TreeWriter writer = clear_writer(store, clearing);
@@ -271,12 +277,12 @@ clear_forget_values(Store *store, PageAccess *access, int64_t revision, uint64_t
 {
 	Clearing clearing;
 	TreeCursor cursor;
-	Status status = find_last(access, store->keys.root, revision, sub, &clearing);
+	Status status = find_clearing_at(access, store->keys.root, revision, sub, &clearing);
 
 	if (status == RUSD_OK)
 		status =
 			tree_seek_weight(&cursor, access, clearing.tree, store_weigh_keys, *sub - clearing.sub);
-	for (uint32_t looked = 0; status == RUSD_OK && looked < KEYS_PER_STEP; looked++)
+	for (uint32_t scanned = 0; status == RUSD_OK && scanned < KEYS_PER_STEP; scanned++)
 	{
 		RangeItem item;
 		bool has_value;
@@ -284,7 +290,7 @@ clear_forget_values(Store *store, PageAccess *access, int64_t revision, uint64_t
 		status = item_from_cell(&cursor.cell, &item);
 		has_value = status == RUSD_OK && has_old_value(&item, revision);
 		if (has_value)
-			status = forget_value(store, access, &clearing, &cursor, item.value_offset);
+			status = drop_value(store, access, &clearing, &cursor, item.value_offset);
 		*sub += status == RUSD_OK;
 		if (status != RUSD_OK || has_value)
 			return status;

@@ -16,55 +16,44 @@
 /* ==== leases of the source ==== */
 
 /*
- * Leases of the cluster that this one follows.
- *
- * A key may come before the TTL of its lease.  Then the lease is created with a remaining time
- * above 0 (LEASE-60).  When its TTL comes, the remaining time is set to 0.  So the remaining time
- * shows whether the TTL has come.
+ * A key may arrive before the TTL of its lease.  The lease is then created with a remaining time
+ * above 0 (LEASE-60), which marks it as a placeholder.  When the TTL arrives, that is set to 0.
  */
 
 /*
- * A lease has this TTL (in seconds) until its own TTL is received from the followed cluster.  If
- * that cluster is lost earlier, the lease keeps this TTL.  It is long enough for a client to renew
- * the lease.
+ * A placeholder keeps this TTL if the source is lost, so it is long enough for a client to renew.
  */
-#define UNTOLD_S 3600
+#define PLACEHOLDER_TTL_S 3600
 
-/*
- * Call this for a key that names the lease `id`.  If there is no such lease, creates it and adds 1
- * to *provided.
- */
+/* Creates a placeholder for a key's lease if that does not exist, and then increments *created. */
 static Status
-follow_provide_lease(Store *store, int64_t id, uint64_t *provided)
+ensure_lease(Store *store, int64_t id, uint64_t *created)
 {
 	LeaseState lease = {.id = id,
-						.ttl = UNTOLD_S,
-						.remaining = UNTOLD_S,
+						.ttl = PLACEHOLDER_TTL_S,
+						.remaining = PLACEHOLDER_TTL_S,
 						.granted_at = store->index,
 						.applied_ns = store->clock->monotonic_ns(store->clock)};
 	LeaseState known;
-	uint32_t place;
+	uint32_t slot;
 	Status status;
 
-	if (id == 0 || leases_find(store->shm, id, &place, &known) == RUSD_OK)
+	if (id == 0 || leases_find(store->shm, id, &slot, &known) == RUSD_OK)
 		return RUSD_OK;
-	(*provided)++;
+	(*created)++;
 	status = lease_put_record(store, &lease);
 	return status == RUSD_OK ? lease_tell(store, &lease) : status;
 }
 
-/*
- * Detaches the key from the lease.  If follow_provide_lease() has created the lease, and it has no
- * more keys, removes the lease.
- */
+/* Detaches the key, and removes a placeholder lease that has no keys left. */
 static Status
-follow_leave_lease(Store *store, int64_t id, Bytes key)
+detach_from_lease(Store *store, int64_t id, Bytes key)
 {
 	LeaseState lease;
-	uint32_t place;
+	uint32_t slot;
 	Status status = lease_detach(store, id, key);
 
-	if (status != RUSD_OK || id == 0 || leases_find(store->shm, id, &place, &lease) != RUSD_OK ||
+	if (status != RUSD_OK || id == 0 || leases_find(store->shm, id, &slot, &lease) != RUSD_OK ||
 		lease.keys > 0 || lease.remaining == 0)
 		return status;
 	leases_remove(store->shm, id);
@@ -72,13 +61,12 @@ follow_leave_lease(Store *store, int64_t id, Bytes key)
 }
 
 /*
- * The follow command sends all leases again and again.  Each time, this function sets `granted_at`
- * of a lease to the index of the entry.  A lease that has ended is not sent again, so its
- * `granted_at` stays low.  This is how follow_prune() recognizes the leases that have ended.
- * Sets result->value to the index of the entry.
+ * Mark and sweep: rusdctl follow sends all leases periodically, and this sets their `granted_at` to
+ * the index of the entry.  An expired lease is not sent again, so follow_prune() recognizes it by
+ * its old `granted_at`.  Sets result->value to the index of the entry.
  */
 static Status
-follow_take_leases(Store *store, const EntryFollow *follow, ApplyResult *result)
+import_leases(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
 	const EntryLeaseGrant *grants = (const EntryLeaseGrant *) (const void *) (follow + 1);
 	Status status = RUSD_OK;
@@ -88,12 +76,12 @@ follow_take_leases(Store *store, const EntryFollow *follow, ApplyResult *result)
 	for (uint32_t i = 0; i < follow->count && status == RUSD_OK && result->status == RUSD_OK; i++)
 	{
 		LeaseState lease;
-		uint32_t place;
+		uint32_t slot;
 
-		status = follow_provide_lease(store, grants[i].id, &(uint64_t){0});
+		status = ensure_lease(store, grants[i].id, &(uint64_t){0});
 		if (status != RUSD_OK)
 			break;
-		Check(leases_find(store->shm, grants[i].id, &place, &lease) == RUSD_OK);
+		Check(leases_find(store->shm, grants[i].id, &slot, &lease) == RUSD_OK);
 		lease.ttl = Min(grants[i].granted, LEASE_TTL_MAX);
 		lease.remaining = 0;
 		lease.granted_at = store->index;
@@ -122,19 +110,19 @@ find_ended(const Store *store, uint64_t since, int64_t *ids, uint32_t *count)
 		 status = system_next(&walk))
 	{
 		LeaseState lease;
-		uint32_t place;
+		uint32_t slot;
 
 		status = lease_read_record(&walk, &lease);
 		if (status != RUSD_OK)
 			return status;
-		Check(leases_find(store->shm, lease.id, &place, &lease) == RUSD_OK);
+		Check(leases_find(store->shm, lease.id, &slot, &lease) == RUSD_OK);
 		if (lease.granted_at < since && lease.keys == 0)
 			ids[(*count)++] = lease.id;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
-/* Removes leases that have ended in the followed cluster.  Sets result->value to their number. */
+/* Removes leases that have expired in the source cluster.  Sets result->value to their number. */
 static Status
 follow_prune(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
@@ -154,25 +142,21 @@ follow_prune(Store *store, const EntryFollow *follow, ApplyResult *result)
 /* ==== entries ==== */
 
 /*
- * Applies the data of another cluster that this one follows, until this one takes its place.
+ * Applies the data of the source cluster until this cluster replaces it.
  *
- * The record "follow" of the system tree says which cluster that is.  While it is there, RootState
- * has ROOT_FOLLOWS, and store_apply() refuses what clients ask for.  So this cluster has no
- * revisions, leases or users of its own that could collide with the copied ones.
+ * The record "follow" of the system tree identifies the source.  While it exists, RootState has
+ * ROOT_FOLLOWS and store_apply() rejects client requests.  So this cluster has no revisions, leases
+ * or users of its own that could collide with the copied ones.
  *
- * After an interruption, the other cluster may be asked for the same data again.  Changes that were
- * taken before are skipped.
+ * After an interruption the same data may be sent again.  Changes already applied are skipped.
  */
 
-#define RECORD "follow"
+#define FOLLOW_RECORD_NAME "follow"
 
 typedef struct FollowRecord
 {
 	uint64_t source;
-	/*
-	 * The auth revision of the followed cluster when its users were copied, or 0 if not all of them
-	 * are copied.
-	 */
+	/* The source's auth revision when its users were copied, or 0 if that copy is incomplete. */
 	uint64_t auth_revision;
 	uint32_t auth_enabled;
 	uint32_t reserved;
@@ -189,7 +173,7 @@ follow_read_record(const Store *store, FollowRecord *record)
 	Status status;
 
 	store_building(store, &snapshot);
-	status = system_find(&snapshot, RECORD, (Bytes){0}, &cell);
+	status = system_find(&snapshot, FOLLOW_RECORD_NAME, (Bytes){0}, &cell);
 	if (status == RUSD_OK && cell.value_length != sizeof(*record))
 		return RUSD_DAMAGED;
 	return status == RUSD_OK
@@ -200,15 +184,14 @@ follow_read_record(const Store *store, FollowRecord *record)
 static Status
 write_record(Store *store, const FollowRecord *record)
 {
-	return system_put(store, RECORD, (Bytes){0},
+	return system_put(store, FOLLOW_RECORD_NAME, (Bytes){0},
 					  (Bytes){(const uint8_t *) record, sizeof(*record)});
 }
 
-/* ---- the beginning ---- */
+/* ---- start ---- */
 
 /*
- * Makes this cluster follow the other one.  If it already does, only sets result->value to
- * FollowRecord.auth_revision.
+ * Starts the migration.  If it is running, only sets result->value to FollowRecord.auth_revision.
  */
 static Status
 follow_begin_copy(Store *store, const EntryFollow *follow, ApplyResult *result)
@@ -244,7 +227,7 @@ follow_begin_copy(Store *store, const EntryFollow *follow, ApplyResult *result)
  * has removed it.
  */
 static Status
-find_last(Store *store, int64_t *main, uint64_t *sub)
+find_last_change(Store *store, int64_t *main, uint64_t *sub)
 {
 	TreeCursor cursor;
 	Status status = tree_seek_before(&cursor, &store->access, store->revisions.root, NULL);
@@ -254,9 +237,9 @@ find_last(Store *store, int64_t *main, uint64_t *sub)
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
-/* If the lease of the key is not known yet, creates the lease and adds 1 to *provided. */
+/* If the lease of the key is not known yet, creates the lease and adds 1 to *created. */
 static Status
-follow_take_version(Store *store, const EntryVersion *item, uint64_t *provided)
+import_one_version(Store *store, const EntryVersion *item, uint64_t *created)
 {
 	ImportedVersion version = {.main = item->main,
 							   .sub = item->sub,
@@ -271,9 +254,9 @@ follow_take_version(Store *store, const EntryVersion *item, uint64_t *provided)
 
 	if (status != RUSD_OK || old_lease == item->lease)
 		return status;
-	status = follow_leave_lease(store, old_lease, version.key);
+	status = detach_from_lease(store, old_lease, version.key);
 	if (status == RUSD_OK)
-		status = follow_provide_lease(store, item->lease, provided);
+		status = ensure_lease(store, item->lease, created);
 	return status == RUSD_OK ? lease_attach(store, item->lease, version.key) : status;
 }
 
@@ -282,13 +265,13 @@ follow_take_version(Store *store, const EntryVersion *item, uint64_t *provided)
  * lease, and counts it in result->value.
  */
 static Status
-take_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
+import_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
 	const EntryVersion *version = follow_versions(follow);
 	int64_t revision = store->state.revision;
 	int64_t main;
 	uint64_t sub;
-	Status status = find_last(store, &main, &sub);
+	Status status = find_last_change(store, &main, &sub);
 
 	if (leases_count(store->shm) + (uint64_t) follow->count > LEASES_MAX)
 	{
@@ -301,7 +284,7 @@ take_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
 		if (version->main < revision ||
 			(version->main == revision && (version->main != main || version->sub <= sub)))
 			continue;
-		status = follow_take_version(store, version, &result->value);
+		status = import_one_version(store, version, &result->value);
 		revision = main = version->main;
 		sub = version->sub;
 	}
@@ -318,7 +301,7 @@ take_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
 
 /* Removes some users, or some roles if there are no users.  result->value is their number. */
 static Status
-forget(Store *store, ApplyResult *result)
+remove_users_and_roles(Store *store, ApplyResult *result)
 {
 	static const struct
 	{
@@ -348,7 +331,7 @@ forget(Store *store, ApplyResult *result)
 }
 
 static Status
-note_users(Store *store, uint64_t revision, bool enabled)
+save_auth_state(Store *store, uint64_t revision, bool enabled)
 {
 	FollowRecord record;
 	Status status = follow_read_record(store, &record);
@@ -363,10 +346,10 @@ note_users(Store *store, uint64_t revision, bool enabled)
  * permissions for empty ranges.
  */
 static bool
-is_harmless(AuthAction action, Status verdict)
+is_harmless(AuthAction action, Status outcome)
 {
-	return verdict == RUSD_ROLE_EXISTS || verdict == RUSD_USER_EXISTS ||
-		   (action == AUTH_ROLE_PERMIT && verdict == RUSD_INVALID_AUTH_MANAGEMENT);
+	return outcome == RUSD_ROLE_EXISTS || outcome == RUSD_USER_EXISTS ||
+		   (action == AUTH_ROLE_PERMIT && outcome == RUSD_INVALID_AUTH_MANAGEMENT);
 }
 
 /*
@@ -378,7 +361,7 @@ is_harmless(AuthAction action, Status verdict)
  * have the same data.
  */
 static Status
-take_users(Store *store, const EntryFollow *follow, ApplyResult *result)
+import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
 	const EntryAuth *item = (const EntryAuth *) (const void *) (follow + 1);
 	Status refusal = RUSD_OK;
@@ -388,26 +371,26 @@ take_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 		 i++, item = auth_item_next(item))
 	{
 		AuthEntry entry = entry_auth(&(EntryBody){.data = (const uint8_t *) item});
-		Status verdict = RUSD_OK;
+		Status outcome = RUSD_OK;
 
-		status = auth_apply(store, &entry, &verdict);
-		if (is_harmless(entry.action, verdict))
+		status = auth_apply(store, &entry, &outcome);
+		if (is_harmless(entry.action, outcome))
 			continue;
 		if (entry.action == AUTH_ROLE_PERMIT)
-			refusal = verdict != RUSD_OK ? verdict : refusal;
+			refusal = outcome != RUSD_OK ? outcome : refusal;
 		else
-			result->status = verdict;
+			result->status = outcome;
 	}
 	if (status != RUSD_OK || result->status != RUSD_OK)
 		return status;
 	result->status = refusal;
-	return note_users(store, follow->number, follow->enabled != 0);
+	return save_auth_state(store, follow->number, follow->enabled != 0);
 }
 
-/* ---- the end ---- */
+/* ---- switchover ---- */
 
 static Status
-end(Store *store, ApplyResult *result)
+finish_migration(Store *store, ApplyResult *result)
 {
 	FollowRecord record;
 	Status status = follow_read_record(store, &record);
@@ -419,7 +402,7 @@ end(Store *store, ApplyResult *result)
 		result->status = RUSD_COPY_UNFINISHED;
 		return RUSD_OK;
 	}
-	status = system_remove(store, RECORD, (Bytes){0});
+	status = system_remove(store, FOLLOW_RECORD_NAME, (Bytes){0});
 	if (status == RUSD_OK)
 		status = store_import_auth(store, record.auth_enabled != 0, record.auth_revision);
 	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
@@ -432,26 +415,23 @@ end(Store *store, ApplyResult *result)
 
 /* ---- entries ---- */
 
-/* Sets *verdict to an error if this cluster does not follow the one that the entry names. */
+/* Sets *outcome to an error unless the entry names the source of this cluster's migration. */
 static Status
-check_source(Store *store, const EntryFollow *follow, Status *verdict)
+check_source(Store *store, const EntryFollow *follow, Status *outcome)
 {
 	FollowRecord record;
 	Status status;
 
 	if ((store->state.alarms & ROOT_FOLLOWS) == 0)
 	{
-		*verdict = follow->action == FOLLOW_BEGIN ? RUSD_OK : RUSD_NOT_FOLLOWING;
+		*outcome = follow->action == FOLLOW_BEGIN ? RUSD_OK : RUSD_NOT_FOLLOWING;
 		return RUSD_OK;
 	}
 	status = follow_read_record(store, &record);
-	/*
-	 * In an entry FOLLOW_END, the source may be 0.  If the followed cluster was lost, its id may be
-	 * unknown.
-	 */
+	/* FOLLOW_END may have source 0, because the ID of a lost cluster may be unknown. */
 	if (status == RUSD_OK && record.source != follow->source &&
 		(follow->action != FOLLOW_END || follow->source != 0))
-		*verdict = RUSD_FOLLOWS_ANOTHER;
+		*outcome = RUSD_FOLLOWS_ANOTHER;
 	return status;
 }
 
@@ -469,9 +449,9 @@ apply_follow(Store *store, const EntryBody *body, ApplyResult *result)
 		case FOLLOW_BEGIN:
 			return follow_begin_copy(store, follow, result);
 		case FOLLOW_VERSIONS:
-			return take_versions(store, follow, result);
+			return import_versions(store, follow, result);
 		case FOLLOW_LEASES:
-			return follow_take_leases(store, follow, result);
+			return import_leases(store, follow, result);
 		case FOLLOW_PRUNE:
 			return follow_prune(store, follow, result);
 		case FOLLOW_COMPACT:
@@ -479,12 +459,12 @@ apply_follow(Store *store, const EntryBody *body, ApplyResult *result)
 				return RUSD_OK;
 			return apply_compact(store, &(EntryBody){.data = (const uint8_t *) &compact}, result);
 		case FOLLOW_FORGET:
-			status = note_users(store, 0, false);
-			return status == RUSD_OK ? forget(store, result) : status;
+			status = save_auth_state(store, 0, false);
+			return status == RUSD_OK ? remove_users_and_roles(store, result) : status;
 		case FOLLOW_USERS:
-			return take_users(store, follow, result);
+			return import_users(store, follow, result);
 		case FOLLOW_END:
-			return end(store, result);
+			return finish_migration(store, result);
 		case FOLLOW_ACTION_END:
 			break;
 	}

@@ -15,34 +15,37 @@
 /* ==== full members ==== */
 
 /*
- * Judges puts while members are full: what exists goes on, new data and real growth are refused.
+ * Degraded mode while members are full: existing keys remain writable, but new data and substantial
+ * growth are rejected.
  *
- * The judgement follows from the entry, the trees and the compaction point alone, so all members agree
- * [store-5].  A compaction removes versions on each member at another time.  So nothing may depend on a
- * version that is compacted, except the newest one at the compaction point.
+ * The decision depends only on the entry, the trees and the compaction revision, so all members
+ * agree [store-5].  They remove compacted versions at different times, so nothing may depend on
+ * such a version, except the newest one at the compaction revision.
  */
 
 /*
- * A value may grow by this much.  It is enough for what Kubernetes writes into an object before it deletes
- * it, and for a new condition in its status.
+ * Enough for what Kubernetes adds to an object before deleting it, and for a new status condition.
  */
-#define GROWTH_MOST 4096
+#define GROWTH_MAX 4096
 /*
- * Key and value of a new key may have so many bytes in all.  Hardly any object of Kubernetes is so small.  It also
- * creates events by comparing, and they would use up what is left for new keys.
+ * For the key and value of a new key together.  Few Kubernetes objects are this small.  That
+ * matters because events are also created with a comparison, and would use up the reserve.
  */
-#define NEW_MOST 256
-/* The same for a key with a lease that is put without a comparison.  So servers and services say where they are. */
-#define REGISTERED_MOST 1024
-/* Among so many keys of its directory a lease is looked for. */
-#define NEIGHBOURS 16
+#define NEW_KEY_BYTES_MAX 256
+/*
+ * The same for an unconditional put with a lease, which is how services register their addresses.
+ */
+#define REGISTRATION_BYTES_MAX 1024
+/* The number of keys that directory_has_lease() examines. */
+#define LEASE_SEARCH_KEYS 16
 
 /*
- * A key that was deleted may come back, because the key of a leader is deleted with its lease.  But it may
- * do so only as long as the history knows it.
+ * A deleted key may be recreated, because a leader's key is deleted with its lease, but only while
+ * the history still has the deletion.
  */
 static Status
-most_of_deleted(const Snapshot *snapshot, Bytes key, const TreeCell *deletion, uint64_t *most)
+limit_for_deleted(const Snapshot *snapshot, Bytes key, const TreeCell *deletion,
+				  uint64_t *limit_bytes)
 {
 	int64_t main = (int64_t) ~deletion->hi;
 	RangeItem item;
@@ -52,13 +55,13 @@ most_of_deleted(const Snapshot *snapshot, Bytes key, const TreeCell *deletion, u
 		return RUSD_NOT_FOUND;
 	status = range_get(snapshot, key, main, ~deletion->lo, &item);
 	if (status == RUSD_OK)
-		*most = Max(item.value_length, GROWTH_MOST);
+		*limit_bytes = Max(item.value_length, GROWTH_MAX);
 	return status;
 }
 
-/* The same for a key that was deleted together with many others (clearings.c). */
+/* The same for a key that a bulk delete removed (clearings.c). */
 static Status
-most_of_cleared(const Snapshot *snapshot, Bytes key, uint64_t *most)
+limit_for_cleared(const Snapshot *snapshot, Bytes key, uint64_t *limit_bytes)
 {
 	TreeCursor cursor;
 	Clearing clearing;
@@ -72,11 +75,11 @@ most_of_cleared(const Snapshot *snapshot, Bytes key, uint64_t *most)
 
 		status = version_find(snapshot, key, (int64_t) clearing.main, clearing.sub, &last);
 		if (status == RUSD_OK && (last.flags & RECORD_TOMBSTONE) != 0)
-			return most_of_deleted(snapshot, key, &last, most);
+			return limit_for_deleted(snapshot, key, &last, limit_bytes);
 		if (status == RUSD_OK)
 			status = item_from_cell(&last, &item);
 		if (status == RUSD_OK)
-			*most = Max(item.value_length, GROWTH_MOST);
+			*limit_bytes = Max(item.value_length, GROWTH_MAX);
 		if (status != RUSD_NOT_FOUND)
 			return status;
 	}
@@ -84,12 +87,11 @@ most_of_cleared(const Snapshot *snapshot, Bytes key, uint64_t *most)
 }
 
 /*
- * If each write could add GROWTH_MOST bytes to the one before, a value would grow without end.  So the
- * length counts that the value had when the first member became full.  If the value is younger, or its old
- * versions may be removed, a later length counts.
+ * A limit per write would let a value grow without bound.  So the baseline is its length when the
+ * first member became full, or a later length if the key is newer or that version is compacted.
  */
 static Status
-most_of_living(const Snapshot *snapshot, Bytes key, const TreeCell *newest, uint64_t *most)
+limit_for_live(const Snapshot *snapshot, Bytes key, const TreeCell *newest, uint64_t *limit_bytes)
 {
 	RangeItem item;
 	RangeItem before;
@@ -104,22 +106,22 @@ most_of_living(const Snapshot *snapshot, Bytes key, const TreeCell *newest, uint
 	before = item;
 	if (since < item.mod_revision)
 		status = range_get(snapshot, key, since + 1, 0, &before);
-	*most = Max(item.value_length, before.value_length + GROWTH_MOST);
+	*limit_bytes = Max(item.value_length, before.value_length + GROWTH_MAX);
 	return status;
 }
 
-/* Has one of the first keys of this directory, which means up to the last "/", a lease? */
+/* Does one of the first keys with the same prefix, up to the last "/", have a lease? */
 static Status
-directory_has_lease(const Snapshot *snapshot, Bytes key, bool *has)
+directory_has_lease(const Snapshot *snapshot, Bytes key, bool *found)
 {
 	const uint8_t *slash = memrchr(key.data, '/', key.length);
-	uint8_t end[NEW_MOST];
+	uint8_t end[NEW_KEY_BYTES_MAX];
 	Bytes directory = {.data = key.data};
 	RangeWalk walk;
 	RangeItem item;
 	Status status = RUSD_OK;
 
-	*has = false;
+	*found = false;
 	if (slash == NULL)
 		return RUSD_OK;
 	Assert(key.length <= sizeof(end));
@@ -128,54 +130,55 @@ directory_has_lease(const Snapshot *snapshot, Bytes key, bool *has)
 	end[directory.length - 1]++;
 	walk_begin(&walk, snapshot, directory, (Bytes){end, directory.length}, INT64_MAX, 0, true,
 			   false);
-	for (int i = 0; i < NEIGHBOURS && !*has && status == RUSD_OK; i++)
+	for (int i = 0; i < LEASE_SEARCH_KEYS && !*found && status == RUSD_OK; i++)
 	{
 		status = walk_next_item(&walk, &item);
-		*has = status == RUSD_OK && item.lease != 0;
+		*found = status == RUSD_OK && item.lease != 0;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
 /*
- * Who elects a leader, takes a lock, joins a cluster or agrees on a compaction creates a small key for it.
- * Without that, what exists would not go on for long.  Such a key is created by a transaction that compares,
- * or a lease keeps it, or one beside it.  Any other new key is refused, however small.
- * Sets *verdict to FULL_CREATES if the put writes a coordination key, and otherwise leaves it.
+ * Elections, locks, cluster membership and compaction agreements create small coordination keys,
+ * without which existing workloads would soon fail.  Such a key is created by a transaction that
+ * compares, or it or a sibling has a lease.  Any other new key is rejected, however small.  Sets
+ * *decision to FULL_CREATES for a coordination key, and otherwise leaves it unchanged.
  */
 static Status
-full_judge_new(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
+admit_new_key(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *decision)
 {
 	bool has_lease = op->header->number != 0;
-	bool coordinates = compares || has_lease;
+	bool is_coordination = compares || has_lease;
 	Status status = RUSD_OK;
 
-	if (op->key.length + op->value.length > (has_lease && !compares ? REGISTERED_MOST : NEW_MOST))
+	if (op->key.length + op->value.length >
+		(has_lease && !compares ? REGISTRATION_BYTES_MAX : NEW_KEY_BYTES_MAX))
 		return RUSD_OK;
-	if (!coordinates)
-		status = directory_has_lease(snapshot, op->key, &coordinates);
-	if (coordinates)
-		*verdict = FULL_CREATES;
+	if (!is_coordination)
+		status = directory_has_lease(snapshot, op->key, &is_coordination);
+	if (is_coordination)
+		*decision = FULL_CREATES;
 	return status;
 }
 
 Status
-full_judge_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *verdict)
+full_judge_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *decision)
 {
-	uint64_t most = 0;
+	uint64_t limit_bytes = 0;
 	TreeCell newest;
 	Status status = version_find(snapshot, op->key, INT64_MAX, 0, &newest);
 
-	*verdict = FULL_REFUSES;
+	*decision = FULL_REFUSES;
 	if (status == RUSD_NOT_FOUND)
-		status = most_of_cleared(snapshot, op->key, &most);
+		status = limit_for_cleared(snapshot, op->key, &limit_bytes);
 	else if (status == RUSD_OK)
 		status = (newest.flags & RECORD_TOMBSTONE) != 0
-					 ? most_of_deleted(snapshot, op->key, &newest, &most)
-					 : most_of_living(snapshot, op->key, &newest, &most);
+					 ? limit_for_deleted(snapshot, op->key, &newest, &limit_bytes)
+					 : limit_for_live(snapshot, op->key, &newest, &limit_bytes);
 	if (status == RUSD_NOT_FOUND)
-		return full_judge_new(snapshot, op, compares, verdict);
-	if (status == RUSD_OK && op->value.length <= most)
-		*verdict = FULL_GOES_ON;
+		return admit_new_key(snapshot, op, compares, decision);
+	if (status == RUSD_OK && op->value.length <= limit_bytes)
+		*decision = FULL_GOES_ON;
 	return status;
 }
 
@@ -208,7 +211,7 @@ store_quota_used(const Shm *shm)
  * counts the writes that were in flight on any member.  The result must therefore depend only on
  * replicated state [store-5] [store-14], and changing a rule here needs a new feature level.
  *
- * Like the quota, a budget has a reserve in which locks and elections continue (quota.c).
+ * Like the quota, a budget has a reserve in which locks and elections continue.
  */
 
 /* What a new key takes besides its key and value: revisions, lease and lengths. */
@@ -298,13 +301,13 @@ static Status
 check_excess(const Snapshot *snapshot, const Op *op, bool compares, const RangeItem *current,
 			 bool in_reserve)
 {
-	FullVerdict verdict = FULL_REFUSES;
+	FullVerdict decision = FULL_REFUSES;
 	Status status = RUSD_OK;
 
 	if (in_reserve && op->value.length <= RECREATED_MAX)
-		status = current == NULL ? full_judge_put(snapshot, op, compares, &verdict)
-								 : full_judge_new(snapshot, op, compares, &verdict);
-	if (status != RUSD_OK || verdict != FULL_REFUSES)
+		status = current == NULL ? full_judge_put(snapshot, op, compares, &decision)
+								 : admit_new_key(snapshot, op, compares, &decision);
+	if (status != RUSD_OK || decision != FULL_REFUSES)
 		return status;
 	return current == NULL ? RUSD_BUDGET_EXCEEDED : check_heartbeat(snapshot, op, current);
 }

@@ -1,21 +1,19 @@
 /*
  * transfer.h
- *	  Transfers the state of one member to another: cuts it into chunks and puts them together
- *	  again.
+ *	  Sends a Raft snapshot to another member in chunks, and reassembles it there.
  *
  * A snapshot consists of the pages that one root reaches, with their numbers, and the data of a
  * control record.  It is sent as a stream of bytes: a TransferHeader, a map of the pages, and the
  * pages in the order of their numbers, as they are on disk (doc/formats/transfer.md).  The stream
  * is cut into chunks, and each chunk has its offset and a checksum.
  *
- * A published page never changes.  So a page with a given number and birth is the same in every
- * root that reaches it.  A receiver that has got a part of a stream can use those pages for any
- * later root of the same sender.  It tells the sender which ones it has (TransferBase), and they
- * are not sent again.  The sender has to remember nothing for that, so another process of its node
- * can send the rest.
+ * A published page never changes, so its number and birth identify it in every root.  A receiver
+ * can therefore reuse a partial stream for any later root of the same sender.  It reports which
+ * pages it has (TransferBase), and they are not sent again.  The sender keeps no state for this, so
+ * another process of its node can send the rest.
  *
- * Received data is in the folder incoming/. It counts when the file incoming/snapshot exists.  The
- * applier installs it when raft gives the order (ShmRequests).  Only one snapshot is received at a
+ * Data is received into the directory incoming/, and is complete once incoming/snapshot exists.
+ * The applier installs it at raft's request (ShmRequests).  Only one snapshot is received at a
  * time.
  *
  * src/include/storage/transfer/transfer.h
@@ -34,8 +32,8 @@
 #define TRANSFER_VERSION_HALVES 3
 
 /*
- * What the receiver has from an earlier stream that broke off: the pages of `root` whose numbers
- * are lower than `below`.  If all fields are 0, it has none.
+ * What the receiver has from an interrupted stream: the pages of `root` whose numbers are lower
+ * than `below`.  If all fields are 0, it has none.
  */
 typedef struct TransferBase
 {
@@ -82,7 +80,7 @@ typedef struct TransferChunk
 
 StaticAssert(sizeof(TransferChunk) == 40, "format of the stream");
 
-/* Room for one page, one block of the map, or the header. */
+/* Space for one page, one block of the map, or the header. */
 #define TRANSFER_CHUNK_BYTES_MIN (sizeof(TransferChunk) + PAGE_BYTES)
 
 /* ---- sending: any process with a slot; it may have to wait for pages ---------------- */
@@ -105,27 +103,26 @@ extern const TransferHeader *transfer_send_header(const TransferSend *send);
 /* The number of pages that the receiver has already.  It is right only after the first chunk. */
 extern uint64_t transfer_send_spared(const TransferSend *send);
 /*
- * Writes the next chunk.  `room` must be at least TRANSFER_CHUNK_BYTES_MIN.  Returns RUSD_AGAIN if
- * there is no chunk yet.  The caller must then call the function again.  Returns RUSD_END when
+ * Writes the next chunk.  `capacity` must be at least TRANSFER_CHUNK_BYTES_MIN.  Returns
+ * RUSD_AGAIN if there is no chunk yet, and must then be called again.  Returns RUSD_END when
  * everything was sent.  Returns RUSD_SNAPSHOT_ENDED if the applier needed the pages of this
  * snapshot.  The caller must then begin again with a new one.
  */
-extern Status transfer_send_next(TransferSend *send, void *chunk, size_t room, size_t *length);
+extern Status transfer_send_next(TransferSend *send, void *chunk, size_t capacity, size_t *length);
 extern void transfer_send_destroy(TransferSend *send);
 
 /* ---- receiving: a process that may block on the data file -------------------- */
 typedef struct TransferReceive TransferReceive;
 
-/* Empties the folder incoming/.  Returns RUSD_AGAIN if the snapshot in it is being installed. */
+/* Empties the directory incoming/.  Returns RUSD_AGAIN if the snapshot in it is being installed. */
 extern Status transfer_receive_create(Shm *shm, FileOps *fs, TransferReceive **result);
 /* Begins a new stream.  *base says what this member has, and must be sent to the sender. */
 extern void transfer_receive_begin(TransferReceive *receive, TransferBase *base);
 /*
- * Checks and writes a chunk.  Ignores a chunk that was taken before.
+ * Checks and writes a chunk.  Ignores a duplicate chunk.
  *
- * Returns RUSD_DAMAGED if the chunk is damaged, and RUSD_INVALID if it is not the next one.  In
- * both cases nothing was taken.  The caller must call transfer_receive_begin() and go on with a new
- * stream.
+ * Returns RUSD_DAMAGED if the chunk is corrupt, and RUSD_INVALID if it is out of order.  In both
+ * cases nothing is written, and the caller must start a new stream with transfer_receive_begin().
  *
  * Returns RUSD_NOT_CAPABLE if the snapshot is from another cluster, or if this member has too few
  * frames.

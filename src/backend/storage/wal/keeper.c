@@ -60,7 +60,7 @@ wal_keeper_count_repair(WalKeeper *keeper)
 }
 
 static void
-follow_members(WalKeeper *keeper)
+update_members(WalKeeper *keeper)
 {
 	uint64_t changes = atomic_load(&keeper->shm->configuration->change_count);
 	uint32_t flags = keeper->state.body.flags;
@@ -105,7 +105,7 @@ wal_keeper_collect(WalKeeper *keeper)
 		body->flags ^= WAL_STATE_REPAIRING_DATA;
 		keeper->is_dirty = true;
 	}
-	follow_members(keeper);
+	update_members(keeper);
 	return keeper->is_dirty;
 }
 
@@ -140,7 +140,7 @@ wal_keeper_write(WalKeeper *keeper, uint64_t flushed)
 	const WalStateBody *body = &keeper->state.body;
 	int result;
 
-	/* The update would overwrite a fault, and nobody would learn of the bad disk. */
+	/* The update would overwrite a fault, and so hide the bad disk. */
 	verify_file(keeper);
 	result = keeper->is_dirty ? wal_state_write_both(keeper->fs, &keeper->state, flushed)
 							  : wal_state_write(keeper->fs, &keeper->state, flushed);

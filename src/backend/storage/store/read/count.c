@@ -33,6 +33,7 @@ counts_remove(uint32_t index)
 {
 	CachedCount *entry = cached_counts[index];
 
+	Assert(index < cached_counts_used);
 	cached_counts_used--;
 	for (uint32_t i = index; i < cached_counts_used; i++)
 		cached_counts[i] = cached_counts[i + 1];

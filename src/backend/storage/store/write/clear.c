@@ -130,6 +130,7 @@ static Status
 measure_run(Store *store, int64_t id, uint64_t done, uint64_t min_keys, uint64_t max_keys,
 			uint64_t *run)
 {
+	Assert(min_keys > 0);
 	*run = 0;
 	for (uint64_t tried = min_keys; tried <= max_keys && tried > *run;
 		 tried = max_keys - (max_keys - *run) / 2)

@@ -107,6 +107,7 @@ queue_range_end(Store *store, Bytes prefix, Bytes *end)
 {
 	Status status = scratch_reserve(&store->value, prefix.length);
 
+	Assert(prefix.length > 0);
 	if (status != RUSD_OK)
 		return status;
 	memcpy(store->value.data, prefix.data, prefix.length);

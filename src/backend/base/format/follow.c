@@ -1,8 +1,8 @@
 /*
  * follow.c
- *	  Checks entries of the kind FOLLOW, which hold data of another cluster.
+ *	  Validates FOLLOW entries, which carry data replicated from another cluster.
  *
- * The functions are pure.  Any process and the tools may call them.
+ * The functions are pure, so any process or tool may call them.
  *
  * src/backend/base/format/follow.c
  */
@@ -11,34 +11,34 @@
 #include "base/format/follow.h"
 
 /* Returns the length of the item with its padding, or 0 if the item is malformed. */
-typedef uint64_t ItemCheck(const void *item, size_t left);
+typedef uint64_t ItemCheck(const void *item, size_t remaining);
 
 static uint64_t
-follow_check_key_version(const void *item, size_t left)
+check_key_version(const void *item, size_t remaining)
 {
 	const EntryVersion *version = item;
-	bool is_sound;
+	bool is_valid;
 
-	if (left < sizeof(*version))
+	if (remaining < sizeof(*version))
 		return 0;
-	is_sound = version->main > 0 && version->main < INT64_MAX && version->key_length > 0 &&
+	is_valid = version->main > 0 && version->main < INT64_MAX && version->key_length > 0 &&
 			   (version->is_tombstone == 0 ||
 				(version->value_length == 0 && version->lease == 0 && version->version == 0));
-	return is_sound ? sizeof(*version) +
+	return is_valid ? sizeof(*version) +
 						  AlignUp((uint64_t) version->key_length + version->value_length, 8)
 					: 0;
 }
 
 static uint64_t
-check_lease(const void *item, size_t left)
+check_lease(const void *item, size_t remaining)
 {
 	const EntryLeaseGrant *grant = item;
 
-	return left >= sizeof(*grant) && grant->id != 0 && grant->granted > 0 ? sizeof(*grant) : 0;
+	return remaining >= sizeof(*grant) && grant->id != 0 && grant->granted > 0 ? sizeof(*grant) : 0;
 }
 
 static uint64_t
-follow_check_auth(const void *item, size_t left)
+check_auth(const void *item, size_t remaining)
 {
 	const EntryAuth *auth = item;
 
@@ -46,7 +46,8 @@ follow_check_auth(const void *item, size_t left)
 	 * AUTH_ENABLE and AUTH_DISABLE are not allowed here, because EntryFollow.enabled says whether
 	 * authentication is on.
 	 */
-	return left >= sizeof(*auth) && auth->action > AUTH_DISABLE && auth->action < AUTH_ACTION_END
+	return remaining >= sizeof(*auth) && auth->action > AUTH_DISABLE &&
+				   auth->action < AUTH_ACTION_END
 			   ? AlignUp(auth_item_length(auth), 8)
 			   : 0;
 }
@@ -57,11 +58,11 @@ static const struct
 	ItemCheck *check; /* NULL if an entry with this action has no items */
 } actions[FOLLOW_ACTION_END] = {
 	[FOLLOW_BEGIN] = {"begin", NULL},
-	[FOLLOW_VERSIONS] = {"versions", .check = follow_check_key_version},
+	[FOLLOW_VERSIONS] = {"versions", .check = check_key_version},
 	[FOLLOW_LEASES] = {"leases", .check = check_lease},
 	[FOLLOW_COMPACT] = {"compact", NULL},
 	[FOLLOW_FORGET] = {"forget", NULL},
-	[FOLLOW_USERS] = {"users", .check = follow_check_auth},
+	[FOLLOW_USERS] = {"users", .check = check_auth},
 	[FOLLOW_END] = {"end", NULL},
 	[FOLLOW_PRUNE] = {"prune", NULL},
 };

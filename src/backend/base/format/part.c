@@ -1,8 +1,8 @@
 /*
  * part.c
- *	  Makes and checks parts of the archive.
+ *	  Builds and validates WAL archive parts.
  *
- * The functions are pure.  The archiver, a restore and the tools call them.
+ * The functions are pure.  The archiver, restore and the tools call them.
  *
  * src/backend/base/format/part.c
  */
@@ -12,7 +12,7 @@
 #include "base/format/part.h"
 #include "base/port/crc32c.h"
 
-#define DIGITS 16
+#define INDEX_DIGITS 16
 
 static const uint8_t zeros[8];
 
@@ -57,31 +57,31 @@ backup_name(char name[PART_NAME_BYTES], uint64_t index)
 	(void) snprintf(name, PART_NAME_BYTES, "%016" PRIx64 ".db", index);
 }
 
-/* strtoull() accepts more than part_name() writes, so the name is made again and compared. */
+/* strtoull() accepts more than part_name() writes, so compare with the canonical name. */
 bool
 part_parse(const char *name, uint64_t *first_index, uint64_t *last_index)
 {
-	char again[PART_NAME_BYTES];
+	char canonical[PART_NAME_BYTES];
 
-	if (strlen(name) < 2 * DIGITS + 1)
+	if (strlen(name) < 2 * INDEX_DIGITS + 1)
 		return false;
 	*first_index = strtoull(name, NULL, 16);
-	*last_index = strtoull(name + DIGITS + 1, NULL, 16);
-	part_name(again, *first_index, *last_index);
-	return strcmp(name, again) == 0;
+	*last_index = strtoull(name + INDEX_DIGITS + 1, NULL, 16);
+	part_name(canonical, *first_index, *last_index);
+	return strcmp(name, canonical) == 0;
 }
 
 bool
 backup_parse(const char *name, uint64_t *index)
 {
-	char again[PART_NAME_BYTES];
+	char canonical[PART_NAME_BYTES];
 
 	*index = strtoull(name, NULL, 16);
-	backup_name(again, *index);
-	return strcmp(name, again) == 0;
+	backup_name(canonical, *index);
+	return strcmp(name, canonical) == 0;
 }
 
-/* ---- making ---- */
+/* ---- building ---- */
 
 void
 part_begin(PartHeader *header, uint64_t cluster_id)
@@ -91,7 +91,7 @@ part_begin(PartHeader *header, uint64_t cluster_id)
 
 /* Updates the indexes, terms, times and revisions of the header for one more entry. */
 static void
-part_note(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload)
+update_header(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload)
 {
 	EntryPoint point;
 
@@ -119,7 +119,7 @@ part_add(PartHeader *header, const WalRecordHeader *record, const uint8_t *paylo
 {
 	size_t padding = AlignUp((size_t) record->length, 8) - record->length;
 
-	part_note(header, record, payload);
+	update_header(header, record, payload);
 	header->records_bytes += wal_record_bytes(record->length);
 	header->records_crc = crc32c(header->records_crc, record, sizeof(*record));
 	header->records_crc = crc32c(header->records_crc, payload, record->length);
@@ -138,7 +138,7 @@ part_seal(PartHeader *header)
 	header->crc = part_header_crc(header);
 }
 
-/* ---- checking ---- */
+/* ---- validation ---- */
 
 const WalRecordHeader *
 part_first(const PartHeader *header)
@@ -174,49 +174,50 @@ part_header_fault(const PartHeader *header, size_t length)
 }
 
 /*
- * Returns what is wrong with the entries, or NULL.  Fills *seen with the header that fits the
- * entries, so that the caller can compare it with the part's header.
+ * Returns an error message, or NULL.  Fills *computed with the header that the entries imply, for
+ * comparison with the stored one.
  */
 static const char *
-records_fault(PartHeader *seen, Bytes records)
+validate_records(PartHeader *computed, Bytes records)
 {
-	const uint8_t *at = records.data;
-	size_t left = records.length;
+	const uint8_t *cursor = records.data;
+	size_t remaining = records.length;
 
-	while (left > 0)
+	while (remaining > 0)
 	{
-		const WalRecordHeader *record = (const WalRecordHeader *) (const void *) at;
+		const WalRecordHeader *record = (const WalRecordHeader *) (const void *) cursor;
 
-		if (left < sizeof(*record) || wal_record_bytes(record->length) > left ||
-			record->index == 0 || (seen->last_index != 0 && record->index != seen->last_index + 1))
+		if (remaining < sizeof(*record) || wal_record_bytes(record->length) > remaining ||
+			record->index == 0 ||
+			(computed->last_index != 0 && record->index != computed->last_index + 1))
 			return "entries are not consecutive";
-		if (entry_check(record->kind, at + sizeof(*record), record->length) != RUSD_OK)
+		if (entry_check(record->kind, cursor + sizeof(*record), record->length) != RUSD_OK)
 			return "entry type is unknown to this version of rusd";
-		part_note(seen, record, at + sizeof(*record));
-		at += wal_record_bytes(record->length);
-		left -= wal_record_bytes(record->length);
+		update_header(computed, record, cursor + sizeof(*record));
+		cursor += wal_record_bytes(record->length);
+		remaining -= wal_record_bytes(record->length);
 	}
-	return seen->last_index == 0 ? "file has no entries" : NULL;
+	return computed->last_index == 0 ? "file has no entries" : NULL;
 }
 
 const char *
 part_fault(Bytes bytes)
 {
 	const PartHeader *header = (const PartHeader *) (const void *) bytes.data;
-	const char *fault = part_header_fault(header, bytes.length);
+	const char *error = part_header_fault(header, bytes.length);
 	Bytes records = {bytes.data + sizeof(*header), bytes.length - sizeof(*header)};
-	PartHeader seen;
+	PartHeader computed;
 
-	if (fault != NULL)
-		return fault;
+	if (error != NULL)
+		return error;
 	if (crc32c(0, records.data, records.length) != header->records_crc)
 		return "entries are corrupt";
-	part_begin(&seen, header->cluster_id);
-	fault = records_fault(&seen, records);
-	if (fault != NULL)
-		return fault;
-	seen.records_bytes = header->records_bytes;
-	seen.records_crc = header->records_crc;
-	part_seal(&seen);
-	return seen.crc == header->crc ? NULL : "header does not match the entries";
+	part_begin(&computed, header->cluster_id);
+	error = validate_records(&computed, records);
+	if (error != NULL)
+		return error;
+	computed.records_bytes = header->records_bytes;
+	computed.records_crc = header->records_crc;
+	part_seal(&computed);
+	return computed.crc == header->crc ? NULL : "header does not match the entries";
 }

@@ -1,20 +1,19 @@
 /*
  * follow.h
- *	  Entries of the kind FOLLOW: the data of another cluster, as a cluster that follows it takes
- *	  them.
+ *	  FOLLOW entries, which replicate the data of another cluster during a live migration.
  *
  * An entry has one action.  The EntryFollow is followed by `count` items, each padded to 8 bytes:
- *	  BEGIN		nothing: the cluster, which must be empty, follows the cluster `source` from now on
+ *	  BEGIN		no items: the cluster, which must be empty, starts to replicate from `source`
  *	  VERSIONS	EntryVersion, key, value: versions of keys in the order of revisions.  With this
- *				entry, all changes up to the revision `number` have come
- *	  LEASES	EntryLeaseGrant: leases that exist there
- *	  PRUNE		nothing: removes leases that have not come again since the entry with the
- *				index `number`, some at a time
- *	  COMPACT	nothing: `number` is the revision to which the source is compacted
- *	  FORGET	nothing: removes users and roles, some at a time
- *	  USERS		EntryAuth and its strings: changes that make the users and roles of the source.
+ *				entry, all changes up to the revision `number` are present
+ *	  LEASES	EntryLeaseGrant: leases that exist in the source
+ *	  PRUNE		no items: removes leases that have not been resent since the entry with the
+ *				index `number`, in batches
+ *	  COMPACT	no items: `number` is the revision to which the source is compacted
+ *	  FORGET	no items: removes users and roles, in batches
+ *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
- *	  END		nothing: the cluster serves clients from now on
+ *	  END		no items: the cluster serves clients from now on
  *
  * rusdctl encodes these entries, and a backend checks them.
  *
@@ -38,9 +37,9 @@ typedef enum FollowAction
 	FOLLOW_ACTION_END
 } FollowAction;
 
-/* The most users or roles that one FORGET entry removes. */
+/* Maximum number of users or roles that one FORGET entry removes. */
 #define FOLLOW_FORGOTTEN 64
-/* The most leases that one PRUNE entry removes. */
+/* Maximum number of leases that one PRUNE entry removes. */
 #define FOLLOW_PRUNED 256
 
 /*
@@ -53,7 +52,7 @@ typedef struct EntryFollow
 {
 	uint32_t action; /* FollowAction */
 	uint32_t count;  /* how many items follow this struct */
-	uint64_t source; /* id of the cluster that is followed */
+	uint64_t source; /* ID of the source cluster */
 	/*
 	 * In VERSIONS, COMPACT and USERS, a revision of the source.  In PRUNE, the index of an entry.
 	 * Otherwise 0.
@@ -69,20 +68,17 @@ typedef struct EntryFollow
 
 StaticAssert(sizeof(EntryFollow) == 32, "disk format");
 
-/* A version of a key, with the revision that it has in the cluster that is followed. */
+/* A version of a key, with its revision in the source cluster. */
 typedef struct EntryVersion
 {
 	int64_t main;
-	uint64_t sub; /* place among the changes of that revision */
+	uint64_t sub; /* position among the changes of that revision */
 	int64_t create_revision;
 	int64_t version;
 	int64_t lease;
 	uint32_t key_length;
 	uint32_t value_length;
-	/*
-	 * This field is 1 if the version is the deletion of the key.  In that case value_length,
-	 * version and lease are 0.
-	 */
+	/* 1 if this version deletes the key; value_length, version and lease are then 0. */
 	uint32_t is_tombstone;
 	uint32_t reserved;
 } EntryVersion;

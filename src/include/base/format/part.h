@@ -1,11 +1,10 @@
 /*
  * part.h
- *	  A part of the archive: committed entries of the log in the order of their indexes, in a file
- *	  of its own.
+ *	  A WAL archive part: a file of consecutive committed Raft log entries.
  *
- * Everything in it follows from the entries and the cluster, so the same part is the same file,
- * whichever member has made it.  After the header come the records, as in a batch of the log:
- * WalRecordHeader, payload, padding to 8 bytes.  doc/formats/archive.md describes the file.
+ * Its bytes depend only on the entries and the cluster, so every member produces an identical file.
+ * The header is followed by records as in a WAL batch: WalRecordHeader, payload, padding to 8
+ * bytes.  doc/formats/archive.md describes the format.
  *
  * src/include/base/format/part.h
  */
@@ -18,16 +17,16 @@
 #define PART_VERSION 1
 
 /*
- * Room for the name of a file.  A part is called <first index>-<last index>.part, and a backup
- * <last index>.db.  Indexes have 16 hex digits.
+ * Buffer size for a file name.  A part is named <first index>-<last index>.part, and a backup <last
+ * index>.db.  Indexes have 16 hex digits.
  */
 #define PART_NAME_BYTES 40
-/* With its cluster ID, the name of the empty file that another history leaves in an archive. */
+/* A cluster with a conflicting history leaves an empty file: this prefix and its cluster ID. */
 #define ARCHIVE_REFUSED "refused-"
 
 typedef struct PartHeader
 {
-	uint32_t crc; /* of all that follows in this struct */
+	uint32_t crc; /* of the rest of this struct */
 	uint32_t magic;
 	uint32_t version;
 	uint32_t records_crc;
@@ -55,18 +54,12 @@ extern void part_add(PartHeader *header, const WalRecordHeader *record, const ui
 /* Fills in the checksum of the header.  Call this after the last part_add(). */
 extern void part_seal(PartHeader *header);
 
-/*
- * Returns NULL if the file is sound.  Otherwise returns a human-readable text that says what is
- * wrong.  bytes.data must be 8-aligned.
- */
+/* Returns NULL if the file is valid, or else an error message.  bytes.data must be 8-aligned. */
 extern const char *part_fault(Bytes bytes);
 /* Like part_fault(), but checks only the header and the length of the file, which is fast. */
 extern const char *part_header_fault(const PartHeader *header, size_t length);
 
-/*
- * Both functions are only for a part that has passed part_fault().  They return NULL if there are
- * no more records.
- */
+/* The part must have passed part_fault().  Both return NULL after the last record. */
 extern const WalRecordHeader *part_first(const PartHeader *header);
 extern const WalRecordHeader *part_next(const PartHeader *header, const WalRecordHeader *record);
 

@@ -1,10 +1,10 @@
 /*
  * budgets.c
- *	  The table of budgets.  The applier writes it; any process may read it.
+ *	  The shared table of budgets (quotas and rate limits).
  *
- * All of it changes under one count, by the rules of publish.c.  A reader loads the count again after
- * its search, and begins anew if the count has changed.  What it has met meanwhile may be nonsense, so
- * each place and length is bounded.
+ * The applier writes it; any process may read it.  One sequence lock protects the whole table
+ * (publish.c).  A reader repeats its search if the counter has changed.  Until then it may see torn
+ * data, so every index and length is clamped.
  *
  * src/backend/base/ipc/budgets.c
  */
@@ -17,8 +17,8 @@
 
 StaticAssert(sizeof(BudgetState) % sizeof(uint64_t) == 0, "BudgetState is whole words");
 
-/* The name begins with this word. */
-#define NAME_AT (offsetof(BudgetState, name) / sizeof(uint64_t))
+/* Index of the word at which the name begins. */
+#define NAME_WORD (offsetof(BudgetState, name) / sizeof(uint64_t))
 StaticAssert(offsetof(BudgetState, name) % sizeof(uint64_t) == 0, "read_budget");
 
 /* ---- any process ---- */
@@ -40,24 +40,24 @@ copy_words(const _Atomic uint64_t *words, size_t from, size_t to, BudgetState *b
 	}
 }
 
-/* Copies no more of the name than there is. */
+/* Copies only the used part of the name. */
 static void
-read_budget(const BudgetTable *table, uint32_t place, BudgetState *budget)
+read_budget(const BudgetTable *table, uint32_t index, BudgetState *budget)
 {
-	const _Atomic uint64_t *words = table->words[place];
+	const _Atomic uint64_t *words = table->words[index];
 
-	copy_words(words, 0, NAME_AT, budget);
+	copy_words(words, 0, NAME_WORD, budget);
 	budget->length = Min(budget->length, BUDGET_NAME_MAX);
-	copy_words(words, NAME_AT,
-			   NAME_AT + AlignUp(budget->length, sizeof(uint64_t)) / sizeof(uint64_t), budget);
+	copy_words(words, NAME_WORD,
+			   NAME_WORD + AlignUp(budget->length, sizeof(uint64_t)) / sizeof(uint64_t), budget);
 }
 
 /*
- * Finds the last budget in [from, to) whose name is not above `name`.  Returns its place, or `to` if
- * there is none.
+ * Binary search for the last budget in [from, to) whose name is <= `name`.  Returns its index, or
+ * `to` if there is none.
  */
 static uint32_t
-last_up_to(const BudgetTable *table, uint32_t from, uint32_t to, Bytes name, BudgetState *budget)
+find_floor(const BudgetTable *table, uint32_t from, uint32_t to, Bytes name, BudgetState *budget)
 {
 	uint32_t low = from;
 	uint32_t high = to;
@@ -81,20 +81,21 @@ last_up_to(const BudgetTable *table, uint32_t from, uint32_t to, Bytes name, Bud
 static size_t
 common_length(Bytes a, Bytes b)
 {
-	size_t most = Min(a.length, b.length);
+	size_t limit = Min(a.length, b.length);
 	size_t common = 0;
 
-	while (common < most && a.data[common] == b.data[common])
+	while (common < limit && a.data[common] == b.data[common])
 		common++;
 	return common;
 }
 
 /*
- * The prefixes of a key come before it.  So the last name up to the key is the longest prefix, or has
- * all prefixes in common with the key.  In that case only what both have in common is looked for next.
+ * A key's prefixes sort before it.  So the last name <= the key either is its longest prefix, or
+ * starts with every prefix of the key in the table.  In the latter case the search is repeated for
+ * their common prefix.
  */
 static bool
-longest_prefix(const BudgetTable *table, Bytes key, BudgetState *budget, uint32_t *place)
+longest_prefix(const BudgetTable *table, Bytes key, BudgetState *budget, uint32_t *index)
 {
 	uint32_t end = load_count(&table->prefixes);
 
@@ -102,24 +103,24 @@ longest_prefix(const BudgetTable *table, Bytes key, BudgetState *budget, uint32_
 	{
 		size_t common;
 
-		*place = last_up_to(table, 0, end, key, budget);
-		if (*place == end)
+		*index = find_floor(table, 0, end, key, budget);
+		if (*index == end)
 			return false;
 		common = common_length((Bytes){budget->name, budget->length}, key);
 		if (common == budget->length)
 			return true;
 		key.length = common;
-		end = *place;
+		end = *index;
 	}
 	return false;
 }
 
-/* Has the table stayed as it was when its count was `before`?  If not, gives way to the applier. */
+/* Validates a read that began at `sequence`.  On failure, yields the CPU to the applier. */
 static bool
-has_stayed(const BudgetTable *table, uint64_t before)
+read_is_consistent(const BudgetTable *table, uint64_t sequence)
 {
-	if ((before & 1) == 0 &&
-		atomic_load_explicit(&table->change_count, memory_order_relaxed) == before)
+	if ((sequence & 1) == 0 &&
+		atomic_load_explicit(&table->change_count, memory_order_relaxed) == sequence)
 		return true;
 	sched_yield();
 	return false;
@@ -129,16 +130,16 @@ bool
 budget_of_key(const Shm *shm, Bytes key, BudgetState *budget, uint64_t *id)
 {
 	const BudgetTable *table = shm->budgets;
-	uint64_t before;
-	uint32_t place = 0;
+	uint64_t sequence;
+	uint32_t index = 0;
 	bool found;
 
 	do
 	{
-		before = atomic_load_explicit(&table->change_count, memory_order_acquire);
-		found = longest_prefix(table, key, budget, &place);
-	} while (!has_stayed(table, before));
-	*id = before * BUDGETS_MAX + place;
+		sequence = atomic_load_explicit(&table->change_count, memory_order_acquire);
+		found = longest_prefix(table, key, budget, &index);
+	} while (!read_is_consistent(table, sequence));
+	*id = sequence * BUDGETS_MAX + index;
 	return found;
 }
 
@@ -146,19 +147,19 @@ bool
 budget_of_user(const Shm *shm, Bytes name, BudgetState *budget)
 {
 	const BudgetTable *table = shm->budgets;
-	uint64_t before;
+	uint64_t sequence;
 	bool found;
 
 	do
 	{
 		uint32_t end;
 
-		before = atomic_load_explicit(&table->change_count, memory_order_acquire);
+		sequence = atomic_load_explicit(&table->change_count, memory_order_acquire);
 		end = load_count(&table->count);
 		found =
-			last_up_to(table, Min(load_count(&table->prefixes), end), end, name, budget) < end &&
+			find_floor(table, Min(load_count(&table->prefixes), end), end, name, budget) < end &&
 			compare_bytes((Bytes){budget->name, budget->length}, name) == 0;
-	} while (!has_stayed(table, before));
+	} while (!read_is_consistent(table, sequence));
 	return found;
 }
 
@@ -169,38 +170,38 @@ budgets_changes(const Shm *shm)
 }
 
 bool
-budget_at(const Shm *shm, uint32_t place, BudgetState *budget)
+budget_at(const Shm *shm, uint32_t index, BudgetState *budget)
 {
-	uint64_t before = budgets_changes(shm);
+	uint64_t sequence = budgets_changes(shm);
 
-	if ((before & 1) != 0 || place >= load_count(&shm->budgets->count))
+	if ((sequence & 1) != 0 || index >= load_count(&shm->budgets->count))
 		return false;
-	read_budget(shm->budgets, place, budget);
-	return atomic_load_explicit(&shm->budgets->change_count, memory_order_relaxed) == before;
+	read_budget(shm->budgets, index, budget);
+	return atomic_load_explicit(&shm->budgets->change_count, memory_order_relaxed) == sequence;
 }
 
 /* ---- applier ---- */
 
 static void
-add_to_counts(BudgetTable *table, int by, bool is_prefix)
+add_to_counts(BudgetTable *table, int delta, bool is_prefix)
 {
 	uint32_t count = atomic_load_explicit(&table->count, memory_order_relaxed);
 	uint32_t prefixes = atomic_load_explicit(&table->prefixes, memory_order_relaxed);
 
-	atomic_store_explicit(&table->count, count + (uint32_t) by, memory_order_release);
+	atomic_store_explicit(&table->count, count + (uint32_t) delta, memory_order_release);
 	if (is_prefix)
-		atomic_store_explicit(&table->prefixes, prefixes + (uint32_t) by, memory_order_release);
+		atomic_store_explicit(&table->prefixes, prefixes + (uint32_t) delta, memory_order_release);
 }
 
 static void
-write_budget(BudgetTable *table, uint32_t place, const BudgetState *budget)
+write_budget(BudgetTable *table, uint32_t index, const BudgetState *budget)
 {
-	for (size_t i = 0; i < lengthof(table->words[place]); i++)
+	for (size_t i = 0; i < lengthof(table->words[index]); i++)
 	{
 		uint64_t word;
 
 		memcpy(&word, (const uint8_t *) budget + i * sizeof(word), sizeof(word));
-		atomic_store_explicit(&table->words[place][i], word, memory_order_release);
+		atomic_store_explicit(&table->words[index][i], word, memory_order_release);
 	}
 }
 
@@ -213,22 +214,22 @@ move_budget(BudgetTable *table, uint32_t from, uint32_t to)
 	write_budget(table, to, &budget);
 }
 
-/* Finds the place of a budget.  If there is none with this name, returns false and the place for it. */
+/* Finds the index of a budget.  If it does not exist, returns false and the insertion point. */
 static bool
-find_place(const BudgetTable *table, uint32_t of, Bytes name, uint32_t *place)
+find_index(const BudgetTable *table, uint32_t of, Bytes name, uint32_t *index)
 {
 	uint32_t prefixes = load_count(&table->prefixes);
 	uint32_t from = of == BUDGET_OF_PREFIX ? 0 : prefixes;
 	uint32_t end = of == BUDGET_OF_PREFIX ? prefixes : load_count(&table->count);
-	BudgetState before;
+	BudgetState nearest;
 
-	*place = last_up_to(table, from, end, name, &before);
-	if (*place == end)
-		*place = from;
-	else if (compare_bytes((Bytes){before.name, before.length}, name) == 0)
+	*index = find_floor(table, from, end, name, &nearest);
+	if (*index == end)
+		*index = from;
+	else if (compare_bytes((Bytes){nearest.name, nearest.length}, name) == 0)
 		return true;
 	else
-		*place += 1;
+		*index += 1;
 	return false;
 }
 
@@ -236,8 +237,8 @@ void
 budgets_put(Shm *shm, const BudgetState *budget)
 {
 	BudgetTable *table = shm->budgets;
-	uint32_t place;
-	bool exists = find_place(table, budget->of, (Bytes){budget->name, budget->length}, &place);
+	uint32_t index;
+	bool exists = find_index(table, budget->of, (Bytes){budget->name, budget->length}, &index);
 
 	table_begin_change(&table->change_count);
 	if (!exists)
@@ -245,11 +246,11 @@ budgets_put(Shm *shm, const BudgetState *budget)
 		uint32_t count = load_count(&table->count);
 
 		Check(count < BUDGETS_MAX);
-		for (uint32_t i = count; i > place; i--)
+		for (uint32_t i = count; i > index; i--)
 			move_budget(table, i - 1, i);
 		add_to_counts(table, 1, budget->of == BUDGET_OF_PREFIX);
 	}
-	write_budget(table, place, budget);
+	write_budget(table, index, budget);
 	table_end_change(&table->change_count);
 }
 
@@ -257,12 +258,12 @@ void
 budgets_remove(Shm *shm, BudgetOf of, Bytes name)
 {
 	BudgetTable *table = shm->budgets;
-	uint32_t place;
+	uint32_t index;
 
-	if (!find_place(table, of, name, &place))
+	if (!find_index(table, of, name, &index))
 		return;
 	table_begin_change(&table->change_count);
-	for (uint32_t i = place + 1; i < load_count(&table->count); i++)
+	for (uint32_t i = index + 1; i < load_count(&table->count); i++)
 		move_budget(table, i, i - 1);
 	add_to_counts(table, -1, of == BUDGET_OF_PREFIX);
 	table_end_change(&table->change_count);

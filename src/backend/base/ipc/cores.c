@@ -9,18 +9,18 @@
 #include "base/ipc/cores.h"
 
 /* Shared cache lines are written only after this much work, or this long after the last time. */
-#define PAY_NS UINT64_C(1000000)
-#define NOTE_NS UINT64_C(100000000)
+#define CHARGE_MIN_NS UINT64_C(1000000)
+#define CONTENTION_INTERVAL_NS UINT64_C(100000000)
 /* Lets a few concurrent lists pass unthrottled. */
 #define BURST_NS UINT64_C(20000000)
 /* The essential processes and light clients need no more cores, however large the machine is. */
-#define CORES_LEFT_MAX 4
+#define RESERVED_CORES_MAX 4
 
 uint32_t
 cores_of_user(uint32_t cores)
 {
 	Assert(cores > 0);
-	return cores - Min(cores / 2, CORES_LEFT_MAX);
+	return cores - Min(cores / 2, RESERVED_CORES_MAX);
 }
 
 uint64_t
@@ -29,12 +29,13 @@ cores_pay(CoreAccounts *accounts, CoreUse *use, ClientId client, uint32_t cores,
 	TokenBucket *bucket = &accounts->buckets[client % CORES_ACCOUNTS];
 	uint64_t worked_ns = use->worked_ns, cost_ns = worked_ns / cores;
 
-	if (likely(worked_ns < PAY_NS && (!use->has_asked || now_ns - use->noted_ns < NOTE_NS)))
+	if (likely(worked_ns < CHARGE_MIN_NS &&
+			   (!use->has_asked || now_ns - use->noted_ns < CONTENTION_INTERVAL_NS)))
 		return 0;
 	contention_note(&accounts->contention, client, now_ns);
 	use->noted_ns = now_ns;
 	use->has_asked = false;
-	if (worked_ns < PAY_NS)
+	if (worked_ns < CHARGE_MIN_NS)
 		return 0;
 	use->worked_ns = 0;
 	if (!is_contended(&accounts->contention, now_ns, CORES_ALONE_NS))

@@ -36,17 +36,18 @@ lock_key_prefix(Bytes key, int64_t lease)
 /* ==== entries ==== */
 
 /*
- * Each place has a sequence lock, and the chains have none.  A reader that races with the applier may
- * stray into another chain and miss its entry.  That is safe, because any key may lack an entry.
+ * Each node has a sequence lock, and the chains have none.  A reader that races with the applier
+ * may stray into another chain and miss its entry.  That is safe, because any key may lack an
+ * entry.
  */
 
 StaticAssert(sizeof(LockEntry) % sizeof(uint64_t) == 0, "LockEntry is whole words");
 StaticAssert(offsetof(LockEntry, revision) == 0, "revision_at");
 
 static int64_t
-revision_at(const LockPlace *place)
+revision_at(const LockPlace *node)
 {
-	return (int64_t) atomic_load_explicit(&place->words[0], memory_order_acquire);
+	return (int64_t) atomic_load_explicit(&node->words[0], memory_order_acquire);
 }
 
 static _Atomic uint32_t *
@@ -62,13 +63,13 @@ locks_find(const Shm *shm, int64_t revision, LockEntry *entry)
 
 	for (uint32_t steps = locks_capacity(&shm->layout); link != 0 && steps > 0; steps--)
 	{
-		const LockPlace *place = &shm->locks->places[link - 1];
+		const LockPlace *node = &shm->locks->places[link - 1];
 
-		if (revision_at(place) == revision &&
-			try_read_words(&place->change_count, place->words, entry, sizeof(*entry)) &&
+		if (revision_at(node) == revision &&
+			try_read_words(&node->change_count, node->words, entry, sizeof(*entry)) &&
 			entry->revision == revision)
 			return link - 1;
-		link = atomic_load_explicit(&place->next, memory_order_acquire);
+		link = atomic_load_explicit(&node->next, memory_order_acquire);
 	}
 	return LOCK_NO_PLACE;
 }
@@ -82,47 +83,47 @@ locks_clear(Shm *shm)
 }
 
 void
-locks_read(const Shm *shm, uint32_t place, LockEntry *entry)
+locks_read(const Shm *shm, uint32_t index, LockEntry *entry)
 {
-	const LockPlace *found = &shm->locks->places[place];
+	const LockPlace *node = &shm->locks->places[index];
 
-	Check(try_read_words(&found->change_count, found->words, entry, sizeof(*entry)));
+	Check(try_read_words(&node->change_count, node->words, entry, sizeof(*entry)));
 }
 
 void
-locks_update(Shm *shm, uint32_t place, const LockEntry *entry)
+locks_update(Shm *shm, uint32_t index, const LockEntry *entry)
 {
-	LockPlace *found = &shm->locks->places[place];
+	LockPlace *node = &shm->locks->places[index];
 
-	Assert(place < locks_capacity(&shm->layout));
-	publish_words(&found->change_count, found->words, entry, sizeof(*entry));
+	Assert(index < locks_capacity(&shm->layout));
+	publish_words(&node->change_count, node->words, entry, sizeof(*entry));
 }
 
 void
-locks_insert(Shm *shm, uint32_t place, const LockEntry *entry)
+locks_insert(Shm *shm, uint32_t index, const LockEntry *entry)
 {
 	_Atomic uint32_t *chain = chain_of(shm, entry->revision);
 
 	shm->locks->is_used = true;
-	locks_update(shm, place, entry);
-	atomic_store_explicit(&shm->locks->places[place].next,
+	locks_update(shm, index, entry);
+	atomic_store_explicit(&shm->locks->places[index].next,
 						  atomic_load_explicit(chain, memory_order_relaxed), memory_order_release);
-	atomic_store_explicit(chain, place + 1, memory_order_release);
+	atomic_store_explicit(chain, index + 1, memory_order_release);
 }
 
 void
-locks_remove(Shm *shm, uint32_t place)
+locks_remove(Shm *shm, uint32_t index)
 {
-	static const LockEntry nothing;
+	static const LockEntry empty_entry;
 	LockPlace *places = shm->locks->places;
-	_Atomic uint32_t *link = chain_of(shm, revision_at(&places[place]));
+	_Atomic uint32_t *link = chain_of(shm, revision_at(&places[index]));
 	uint32_t linked;
 
-	while ((linked = atomic_load_explicit(link, memory_order_relaxed)) != place + 1)
+	while ((linked = atomic_load_explicit(link, memory_order_relaxed)) != index + 1)
 		link = &places[linked - 1].next;
-	atomic_store_explicit(link, atomic_load_explicit(&places[place].next, memory_order_relaxed),
+	atomic_store_explicit(link, atomic_load_explicit(&places[index].next, memory_order_relaxed),
 						  memory_order_release);
-	locks_update(shm, place, &nothing);
+	locks_update(shm, index, &empty_entry);
 }
 
 /* ==== waits ==== */

@@ -1,9 +1,9 @@
 /*
  * budgets.h
- *	  The table of all budgets at the applied index: what users and prefixes may have.
+ *	  The table of all budgets (quotas and rate limits of users and prefixes) at the applied index.
  *
- * Only the applier writes it, from the records of the system tree (store/system/budgets.c).  Any process may
- * read it.
+ * Only the applier writes it, from the records of the system tree (store/system/budgets.c).  Any
+ * process may read it.
  *
  * src/include/base/ipc/budgets.h
  */
@@ -18,9 +18,9 @@
 
 typedef struct BudgetState
 {
-	uint64_t limits[BUDGET_LIMITS]; /* BUDGET_NONE: there is none */
+	uint64_t limits[BUDGET_LIMITS]; /* BUDGET_NONE: unlimited */
 	uint32_t of;                    /* BudgetOf */
-	uint32_t user;                  /* AuthUser.number; 0: it is a prefix */
+	uint32_t user;                  /* AuthUser.number; 0 for a prefix */
 	uint32_t length;
 	uint32_t reserved;
 	uint8_t name[BUDGET_NAME_MAX];
@@ -36,7 +36,7 @@ typedef struct BudgetTable
 } BudgetTable;
 
 /* ---- any process ---- */
-/* All that it costs a request if nobody has a budget. */
+/* The only cost to a request if no budget exists. */
 static inline bool
 budgets_exist(const Shm *shm)
 {
@@ -44,20 +44,18 @@ budgets_exist(const Shm *shm)
 }
 
 /*
- * Finds the longest prefix of the key that has a budget.  A shorter one may have another: to find it,
- * leave out the last byte of the prefix that was found.
- *
- * *id becomes a number that names this budget until any budget changes.
+ * Finds the longest prefix of the key that has a budget.  To find the next shorter one, search
+ * again with that prefix minus its last byte.  *id identifies the budget until any budget changes.
  */
 extern bool budget_of_key(const Shm *shm, Bytes key, BudgetState *budget, uint64_t *id);
 extern bool budget_of_user(const Shm *shm, Bytes name, BudgetState *budget);
-/* Returns a number that is different after each change. */
+/* Returns a counter that changes with every update. */
 extern uint64_t budgets_changes(const Shm *shm);
 /*
- * Reads the budget in this place, from 0 on.  Returns false if there is none, or if budgets are being
- * changed: then budgets_changes() differs from what it was before.
+ * Reads the budget at a zero-based index.  Returns false past the end, or during a concurrent
+ * update, which the caller detects with budgets_changes().
  */
-extern bool budget_at(const Shm *shm, uint32_t place, BudgetState *budget);
+extern bool budget_at(const Shm *shm, uint32_t index, BudgetState *budget);
 
 /* ---- applier ---- */
 static inline bool
@@ -66,7 +64,7 @@ budgets_have_room(const Shm *shm)
 	return atomic_load_explicit(&shm->budgets->count, memory_order_relaxed) < BUDGETS_MAX;
 }
 
-/* Adds a budget, or replaces the one with the same name.  There must be room for it. */
+/* Adds a budget, or replaces the one with the same name.  Adding requires budgets_have_room(). */
 extern void budgets_put(Shm *shm, const BudgetState *budget);
 extern void budgets_remove(Shm *shm, BudgetOf of, Bytes name);
 extern void budgets_clear(Shm *shm);

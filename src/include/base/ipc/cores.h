@@ -25,7 +25,9 @@
 #define CORES_OWN_PART 50
 #define CORES_PAUSE_MAX_NS UINT64_C(250000000)
 
-/* Owner: any backend.  Raft notes the writes of other members, because applying them takes cores. */
+/*
+ * Owner: any backend.  Raft records the writes of other members, because applying them costs CPU.
+ */
 typedef struct CoreAccounts
 {
 	Contention contention;

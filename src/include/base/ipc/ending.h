@@ -1,11 +1,10 @@
 /*
  * ending.h
- *	  Orders to end a request or a connection: from the backend of an administrator to that of the
- *	  client.
+ *	  Requests from an administrator's backend to terminate another backend's call or connection.
  *
- * A backend can write only to its own area, so it cannot reach another one.  It writes the order
- * there, sets its mark, and wakes the postmaster.  The postmaster checks that the connection still
- * is the one that is meant, and writes an EndNotice into the SlotHead of that backend.
+ * A backend can write only to its own area, so the postmaster relays the request.  The sender
+ * writes it to its area, sets its mark, and wakes the postmaster.  The postmaster checks that the
+ * slot still holds the intended connection, and writes an EndNotice into the target's SlotHead.
  *
  * src/include/base/ipc/ending.h
  */
@@ -15,16 +14,10 @@
 #include "base/ipc/area.h"
 #include "base/ipc/slot.h"
 
-/*
- * This request number stands for the whole connection: all its requests are ended, and then the
- * connection.
- */
+/* As a request number: terminates all requests of the connection, and then the connection. */
 #define END_CONNECTION UINT64_MAX
 
-/*
- * With this request number a process that serves several connections gives the slot of one of them
- * back, because that connection is over.
- */
+/* As a request number: a pooled backend releases the slot of a connection that has closed. */
 #define END_OVER (UINT64_MAX - 1)
 
 typedef struct EndOrder
@@ -41,30 +34,23 @@ typedef struct EndNotice
 	uint32_t by_generation;
 } EndNotice;
 
-/* ---- the backend of the administrator ---- */
-/*
- * The process in `slot` gives an order, which replaces the previous order that it gave.  Wakes the
- * postmaster.
- */
+/* ---- the administrator's backend ---- */
+/* Submits a request from `slot`, replacing its previous one, and wakes the postmaster. */
 extern void end_order_give(Shm *shm, uint32_t slot, const EndOrder *order);
 
 /* ---- the postmaster ---- */
-/*
- * Finds the next order.  *slot must be 0 at first.  Each call sets it to the slot that gave the
- * order.
- */
+/* Finds the next request, and sets *slot to its sender.  *slot must be 0 for the first call. */
 extern bool end_order_next(Shm *shm, uint32_t *slot, EndOrder *order);
 /*
- * Passes an order to the backend in order->slot, which must be alive.  `by` is the slot that gave
- * the order.  Returns false if the same order was passed before.
+ * Forwards a request from slot `by` to the backend in order->slot, which must be alive.  Returns
+ * false if the same request was already forwarded.
  */
 extern bool end_order_pass(Shm *shm, const EndOrder *order, uint32_t by);
 
-/* ---- the backend of the client ---- */
+/* ---- the target backend ---- */
 /*
- * Reads the latest order for the backend in this slot.  Call this when SlotHead.end_change_count
- * has changed.  Returns false if the postmaster is writing an order at this moment.  The postmaster
- * sets the backend's latch when it has finished.
+ * Reads the latest notice for this slot.  Call this when SlotHead.end_change_count has changed.
+ * Returns false while the postmaster is writing one; it sets the backend's latch afterwards.
  */
 extern bool end_notice_read(const Shm *shm, uint32_t slot, EndNotice *notice);
 

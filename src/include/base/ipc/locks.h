@@ -62,7 +62,7 @@ typedef struct LockPlace
 {
 	_Atomic uint64_t change_count;
 	_Atomic uint64_t words[sizeof(LockEntry) / sizeof(uint64_t)];
-	_Atomic uint32_t next; /* the next place of the hash chain, + 1; 0: none */
+	_Atomic uint32_t next; /* index of the next node in the hash chain, + 1; 0: none */
 } LockPlace;
 
 #define LOCK_BUCKETS 256
@@ -101,18 +101,18 @@ locks_bitmap_words(const ShmLayout *layout)
 }
 
 /*
- * Finds the entry of the key with this create revision.  Returns its place, or LOCK_NO_PLACE.  Never
- * waits, so a reader may miss an entry while the applier changes the table.
+ * Finds the entry of the key with this create revision.  Returns its index, or LOCK_NO_PLACE.
+ * Never waits, so a reader may miss an entry while the applier changes the table.
  */
 extern uint32_t locks_find(const Shm *shm, int64_t revision, LockEntry *entry);
 
-/* ---- applier, which allocates the places ---- */
+/* ---- applier, which allocates the nodes ---- */
 extern void locks_clear(Shm *shm);
-extern void locks_read(const Shm *shm, uint32_t place, LockEntry *entry);
-extern void locks_insert(Shm *shm, uint32_t place, const LockEntry *entry);
+extern void locks_read(const Shm *shm, uint32_t index, LockEntry *entry);
+extern void locks_insert(Shm *shm, uint32_t index, const LockEntry *entry);
 /* The revision must stay the same. */
-extern void locks_update(Shm *shm, uint32_t place, const LockEntry *entry);
-extern void locks_remove(Shm *shm, uint32_t place);
+extern void locks_update(Shm *shm, uint32_t index, const LockEntry *entry);
+extern void locks_remove(Shm *shm, uint32_t index);
 
 /* ==== waits ==== */
 

@@ -1,25 +1,25 @@
 /*
  * shown.h
- *	  What a backend shows others of its client: who it is, and which of its requests are under way.
+ *	  The activity that a backend publishes: its client's identity and its requests in progress.
  *
- * A backend writes this into its own area, and may die at any instruction.  A reader takes a copy,
- * and sees whether the backend has changed it meanwhile.  The backend may be hostile [ipc-2].  So
- * texts in a copy always end, but numbers may mean anything.
+ * A backend writes this to its own area, and may die at any instruction.  A reader takes a copy and
+ * checks for concurrent changes.  The backend may be compromised [ipc-2], so strings in a copy are
+ * always terminated, but numbers are untrusted.
  *
  * src/include/base/ipc/shown.h
  */
 #ifndef IPC_SHOWN_H
 #define IPC_SHOWN_H
 
-/* ---- who the client is ---- */
+/* ---- client identity ---- */
 
-/* Longer texts are cut.  Each ends with a NUL. */
+/* The strings are NUL-terminated, and truncated if necessary. */
 typedef struct ClientFacts
 {
 	char address[64];
 	char protocol[16]; /* "h2" or "http/1.1"; "": the client has not sent anything yet */
-	char agent[128];   /* the latest value of the header user-agent */
-	char user[128];    /* the user of the latest request that had a user; "": there was none */
+	char agent[128];   /* the latest user-agent header */
+	char user[128];    /* of the latest request that had a user; "": none so far */
 	/* `user` has changed, for example because the client is a proxy. */
 	uint64_t has_several_users;
 } ClientFacts;
@@ -32,12 +32,9 @@ typedef struct ShownClient
 	_Atomic uint64_t words[CLIENT_FACTS_WORDS];
 } ShownClient;
 
-/* ---- its requests ---- */
+/* ---- requests ---- */
 
-/*
- * How many requests of a kind can be shown at once.  The two kinds are requests with a single
- * answer, and streams.
- */
+/* How many requests of each kind, unary or streaming, can be published at once. */
 #define SHOWN_OF_A_KIND 16
 #define SHOWN_CALLS (2 * SHOWN_OF_A_KIND)
 #define SHOWN_KEY_BYTES 64
@@ -50,15 +47,15 @@ typedef enum KeyScope
 } KeyScope;
 
 /*
- * The backend sets `number` to 0 before it changes the rest, and stores the new number last.  No
- * number is used twice.  So a copy is whole if `number` was the same before and after.
+ * The backend zeroes `number` before it changes the rest, and stores the new number last.  Numbers
+ * are never reused, so a copy is consistent if `number` was the same before and after.
  */
 typedef struct ShownCall
 {
-	_Atomic uint64_t number; /* counts the requests of the connection; 0: the place is free */
+	_Atomic uint64_t number; /* the request's number in its connection; 0: unused */
 	_Atomic uint64_t begun_ns;
 	_Atomic uint32_t method;
-	_Atomic uint32_t state; /* changes while the request goes on */
+	_Atomic uint32_t state; /* changes as the request progresses */
 	/*
 	 * KeyScope << 32 | length of the key, stored after `key`.  0: there is no key, or it is not
 	 * known yet.
@@ -71,17 +68,17 @@ typedef struct CallFacts
 {
 	uint64_t number;
 	uint64_t begun_ns; /* by the monotonic clock */
-	uint32_t method;   /* a MethodNumber, unless the backend is hostile */
+	uint32_t method;   /* a MethodNumber, unless the backend is compromised */
 	uint32_t state;
 	KeyScope scope;
-	uint32_t key_length; /* length of the whole key; `key` has only the beginning of a long key */
+	uint32_t key_length; /* full length; `key` may be truncated */
 	uint8_t key[SHOWN_KEY_BYTES];
 } CallFacts;
 
 /* ---- the backend ---- */
 extern void shown_client_write(ShownClient *shown, const ClientFacts *facts);
 extern void shown_call_begin(ShownCall *shown, uint64_t number, uint64_t begun_ns, uint32_t method);
-/* To be called once at most for each request. */
+/* Call this at most once per request. */
 extern void shown_call_key(ShownCall *shown, const uint8_t *key, size_t length, KeyScope scope);
 
 static inline void
@@ -91,12 +88,9 @@ shown_call_end(ShownCall *shown)
 }
 
 /* ---- any process ---- */
-/*
- * Returns false if the backend is changing its texts, or has died while it changed them.  All texts
- * are empty then.
- */
+/* Returns false, with all strings empty, if the backend is updating them or died while doing so. */
 extern bool shown_client_read(const ShownClient *shown, ClientFacts *facts);
-/* Returns false if the place is free, or if its request has just ended. */
+/* Returns false if the entry is unused, or if its request has just ended. */
 extern bool shown_call_read(const ShownCall *shown, CallFacts *facts);
 
 #endif /* IPC_SHOWN_H */

@@ -1,20 +1,19 @@
 /*
  * traffic.h
- *	  Who reads and writes how much: tables of fixed size that keep the heaviest names.
+ *	  Fixed-size tables of the heaviest readers and writers.
  *
- * A name is a prefix of keys, a client, or both.  A table has a row for each name, until it is
- * full.  Then a new name takes the row of the lightest one, and inherits its cost (Space-Saving, by
- * Metwally, Agrawal and El Abbadi).  So costs[] is never too low, and too high by at most 1/room of
- * all that was added.  A name whose cost is more than 1/room of everything is always in the table.
- * The sums of a row are never too high: they begin at 0 when a name gets the row.
+ * A row's name is a key prefix, a client, or both.  In a full table, a new name evicts the row with
+ * the lowest cost and inherits that cost (Space-Saving, by Metwally, Agrawal and El Abbadi).  With
+ * N rows, costs[] never underestimates, and overestimates by at most 1/N of the total.  A name with
+ * more than 1/N of the total cost is always present.  A row's sums never overestimate, because they
+ * restart at 0 on eviction.
  *
- * Each backend counts for its client in the TrafficTable of its area.  The collector adds up what
- * is new there.  When a process has ended, the postmaster puts its table into the ring
+ * Each backend counts its client's traffic in the TrafficTable of its area, and the collector
+ * aggregates the deltas.  When a process exits, the postmaster copies its table to the ring
  * ended_traffic before it clears the area [collector-1].
  *
- * The writer of a row sets its hash to 0 while it changes the name.  A reader copies the row and
- * computes the hash of the copy (traffic_copy_row).  So it never takes a name that is half written,
- * whoever has written it.
+ * A writer zeroes a row's hash while it changes the name.  A reader copies the row and hashes the
+ * copy (traffic_copy_row), so it never accepts a torn name, whichever process wrote it.
  *
  * src/include/base/ipc/traffic.h
  */
@@ -24,9 +23,8 @@
 #include "base/ipc/shmem.h"
 
 /*
- * A row is named after a client, a prefix of keys, or both.  If the name consists of both, the
- * client is first, and a NUL separates them.  A client is written as its address without the port.
- * If the client is a known user, a blank and the user's name follow.
+ * A combined name is the client, a NUL and the prefix.  A client is its address without the port,
+ * followed by a space and the user name if that is known.
  */
 #define TRAFFIC_CLIENT_BYTES 64
 #define TRAFFIC_PREFIX_BYTES 108
@@ -57,10 +55,7 @@ typedef struct TrafficRow
 		TrafficRow rows[rows_max];                                                                 \
 	}
 
-/*
- * Pointers to the arrays of a table.  The functions below take this, because the tables have
- * different sizes.
- */
+/* A view of a table's arrays, so that the functions below work on tables of any size. */
 typedef struct Traffic
 {
 	uint32_t room;
@@ -74,7 +69,7 @@ typedef struct Traffic
 
 typedef struct TrafficTable
 {
-	TrafficSum total; /* includes the traffic of names that have lost their rows */
+	TrafficSum total; /* includes the traffic of evicted rows */
 	char client[TRAFFIC_CLIENT_BYTES];
 	TRAFFIC_ARRAYS(TRAFFIC_ROWS) prefixes;
 } TrafficTable;
@@ -91,7 +86,7 @@ typedef struct EndedTable
 
 typedef struct EndedTraffic
 {
-	/* How many tables were ever put in.  The newest one is at (head - 1) % ENDED_TRAFFIC. */
+	/* Total number of tables added.  The newest is at (head - 1) % ENDED_TRAFFIC. */
 	_Atomic uint64_t head;
 	EndedTable places[ENDED_TRAFFIC];
 } EndedTraffic;
@@ -99,13 +94,13 @@ typedef struct EndedTraffic
 /* ---- taken_traffic: written by the collector; if it dies, the next collector reads it ---- */
 typedef struct TakenTable
 {
-	uint32_t generation; /* generation of the process that `table` is about; 0: none */
-	TrafficTable table;  /* what the collector has added up already */
+	uint32_t generation; /* of the process that `table` belongs to; 0: none */
+	TrafficTable table;  /* what the collector has already aggregated */
 } TakenTable;
 
 typedef struct TakenTraffic
 {
-	uint64_t ended; /* how many tables of ended_traffic the collector has taken */
+	uint64_t ended; /* number of tables consumed from ended_traffic */
 	TakenTable slots[];
 } TakenTraffic;
 
@@ -120,8 +115,8 @@ traffic_sum_add(TrafficSum *to, const TrafficSum *sum)
 }
 
 /*
- * Returns `now` - `before`.  If a number in `now` is lower than the same number in `before`, the
- * process has begun to count again at 0.  In that case this returns `now`.
+ * Returns `now` - `before`.  If any counter has decreased, the process has restarted from 0, so
+ * this returns `now`.
  */
 extern TrafficSum traffic_sum_since(const TrafficSum *now, const TrafficSum *before);
 /* A write weighs as much as 16 reads, because every member logs and stores it. */
@@ -131,8 +126,7 @@ extern void traffic_add(const Traffic *table, Bytes name, const TrafficSum *sum)
 /* Like traffic_add(), but for a caller that already knows the row of the name. */
 extern void traffic_add_to(const Traffic *table, uint32_t row, const TrafficSum *sum);
 /*
- * Returns the row of this name.  If the table is full, a new name takes the row of the name that
- * has the lowest cost.
+ * Returns the row of this name.  In a full table, a new name evicts the row with the lowest cost.
  */
 extern uint32_t traffic_row_of(const Traffic *table, Bytes name);
 /*

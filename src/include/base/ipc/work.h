@@ -1,6 +1,6 @@
 /*
  * work.h
- *	  How far a process is with work that takes long, for operators.
+ *	  Progress reporting for long-running operations.
  *
  * src/include/base/ipc/work.h
  */
@@ -20,17 +20,14 @@ typedef enum WorkKind
 	WORK_KIND_COUNT
 } WorkKind;
 
-/*
- * The unit of `done` and `all` depends on the kind.  If `all` is 0, nobody knows yet how much there
- * is to do.
- */
+/* The unit of `done` and `total` depends on the kind.  `total` is 0 while it is unknown. */
 static inline void
-work_show(BackendArea *area, WorkKind kind, uint64_t now_ns, uint64_t done, uint64_t all)
+work_show(BackendArea *area, WorkKind kind, uint64_t now_ns, uint64_t done, uint64_t total)
 {
 	if (atomic_load_explicit(&area->work, memory_order_relaxed) != (uint32_t) kind)
 		atomic_store_explicit(&area->work_begun_ns, now_ns, memory_order_relaxed);
 	atomic_store_explicit(&area->work_done, done, memory_order_relaxed);
-	atomic_store_explicit(&area->work_all, all, memory_order_relaxed);
+	atomic_store_explicit(&area->work_all, total, memory_order_relaxed);
 	atomic_store_explicit(&area->work, kind, memory_order_release);
 }
 

@@ -1,12 +1,12 @@
 /*
  * absent.c
- *	  Functions that need shared libraries at run time, for programs that are linked without any.
+ *	  Stubs for libc functions that need shared libraries at run time, for static programs.
  *
- * OpenSSL and c-ares contain calls of them.  rusd gets to none of these calls: c-ares finds names
- * without them, and ports are numbers.  If a configuration file of OpenSSL names a module, dlopen()
+ * OpenSSL and c-ares reference them, but rusd does not reach those calls: c-ares resolves names
+ * without them, and ports are numeric.  If an OpenSSL configuration file names a module, dlopen()
  * is called, and OpenSSL reports that the module could not be loaded.
  *
- * The linker puts these functions in the place of the C library's (ABSENT in src/Makefile.global).
+ * The linker substitutes these functions for the C library's (ABSENT in src/Makefile.global).
  *
  * src/backend/base/port/absent.c
  */

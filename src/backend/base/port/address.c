@@ -27,16 +27,16 @@ typedef struct Address
 static struct addrinfo *
 make_address(const void *address, socklen_t length)
 {
-	Address *made = calloc(1, sizeof(*made));
+	Address *entry = calloc(1, sizeof(*entry));
 
-	if (made == NULL)
+	if (entry == NULL)
 		return NULL;
-	memcpy(&made->address, address, length);
-	made->info = (struct addrinfo){.ai_family = made->address.ss_family,
-								   .ai_socktype = SOCK_STREAM,
-								   .ai_addrlen = length,
-								   .ai_addr = (struct sockaddr *) &made->address};
-	return &made->info;
+	memcpy(&entry->address, address, length);
+	entry->info = (struct addrinfo){.ai_family = entry->address.ss_family,
+									.ai_socktype = SOCK_STREAM,
+									.ai_addrlen = length,
+									.ai_addr = (struct sockaddr *) &entry->address};
+	return &entry->info;
 }
 
 /* ---- IP addresses ---- */
@@ -119,7 +119,7 @@ address_parse(const char *text, IpAddress *address)
 	return address->in6.sin6_scope_id != 0;
 }
 
-/* A port that is no number becomes 0, to which nobody can connect. */
+/* A non-numeric port becomes 0, so connecting fails. */
 bool
 address_append(struct addrinfo **list, IpAddress address, const char *port)
 {

@@ -73,7 +73,7 @@ typedef struct Resolver
 	NameServer servers[SERVERS_MAX];
 	int server_count;
 	char *search; /* domains, separated by blanks; may be NULL */
-	bool lacks_memory;
+	bool out_of_memory;
 	int ndots;
 	int timeout_s;
 	int attempts;
@@ -84,13 +84,13 @@ typedef struct Resolver
 } Resolver;
 
 static void
-parse_number(const char *option, const char *name, int least, int most, int *value)
+parse_number(const char *option, const char *name, int minimum, int maximum, int *value)
 {
 	if (strncmp(option, name, strlen(name)) == 0)
 	{
 		long number = strtol(option + strlen(name), NULL, 10);
 
-		*value = (int) Min(Max(number, least), most);
+		*value = (int) Min(Max(number, minimum), maximum);
 	}
 }
 
@@ -129,7 +129,7 @@ set_search(Resolver *resolver, const char *domains, size_t length)
 {
 	free(resolver->search);
 	resolver->search = strndup(domains, length);
-	resolver->lacks_memory |= resolver->search == NULL;
+	resolver->out_of_memory |= resolver->search == NULL;
 }
 
 static void
@@ -345,7 +345,7 @@ channels_process(Resolver *resolver, int timeout_ms)
 
 /* ==== queries: one absolute name and record type, for all servers ==== */
 
-/* A query's dealings with one server. */
+/* The state of a query at one server. */
 typedef struct Exchange
 {
 	struct Query *query;
@@ -368,29 +368,29 @@ typedef struct Query
 } Query;
 
 static void
-query_take_response(void *arg, int status, int timeouts, unsigned char *message, int length)
+query_on_response(void *arg, int status, int timeouts, unsigned char *message, int length)
 {
 	Exchange *exchange = arg;
 	Query *query = exchange->query;
 	const char *error = status == ARES_ETIMEOUT ? TIMED_OUT : ares_strerror(status);
-	DnsVerdict verdict = DNS_FAILED;
+	DnsVerdict result = DNS_FAILED;
 
 	(void) timeouts;
 	exchange->open--;
 	if (message != NULL && length > 0)
 	{
 		exchange->server->is_silent = false;
-		verdict = dns_parse((Bytes){message, (size_t) length}, query->type, NULL, NULL, &error);
+		result = dns_parse((Bytes){message, (size_t) length}, query->type, NULL, NULL, &error);
 	}
 	else if (status == ARES_ETIMEOUT)
 		exchange->server->is_silent = true;
 	/* c-ares does not send a name that is invalid or ends in .onion. */
 	else if (status == ARES_EBADNAME || status == ARES_ENOTFOUND)
-		verdict = DNS_NOT_FOUND;
-	exchange->is_negative |= verdict == DNS_NOT_FOUND;
-	if (verdict == DNS_FAILED && (query->error == NULL || message != NULL))
+		result = DNS_NOT_FOUND;
+	exchange->is_negative |= result == DNS_NOT_FOUND;
+	if (result == DNS_FAILED && (query->error == NULL || message != NULL))
 		query->error = error;
-	if (verdict != DNS_FOUND || query->response != NULL)
+	if (result != DNS_FOUND || query->response != NULL)
 		return;
 	query->length = (size_t) length;
 	query->response = malloc(query->length);
@@ -422,9 +422,9 @@ query_send(Resolver *resolver, Query *query, const char *name, int server)
 	if (*channel == NULL)
 		status = channel_open(resolver, exchange->server, has_edns, channel);
 	if (status == ARES_SUCCESS)
-		ares_query(*channel, name, ns_c_in, query->type, query_take_response, exchange);
+		ares_query(*channel, name, ns_c_in, query->type, query_on_response, exchange);
 	else
-		query_take_response(exchange, status, 0, NULL, 0);
+		query_on_response(exchange, status, 0, NULL, 0);
 	/* Otherwise the next send() would consume an ICMP error, and this query would time out. */
 	channels_process(resolver, 0);
 }
@@ -544,7 +544,7 @@ search_begin(const Resolver *resolver, Search *search)
 	for (const char *at = domains; (length = next_word(&at)) > 0; at += length)
 		count++;
 	search->began_ns = resolver->now_ns;
-	search->candidates = resolver->lacks_memory ? NULL : calloc(count, sizeof(Candidate));
+	search->candidates = resolver->out_of_memory ? NULL : calloc(count, sizeof(Candidate));
 	if (search->candidates == NULL)
 		return false;
 	if (dots >= resolver->ndots)
@@ -655,14 +655,14 @@ resolve_stop(void)
 	is_stopped = 1;
 }
 
-static bool (*gives_up)(void *arg);
-static void *gives_up_arg;
+static bool (*should_cancel)(void *arg);
+static void *cancel_arg;
 
 void
 resolve_give_up_if(bool (*condition)(void *arg), void *arg)
 {
-	gives_up = condition;
-	gives_up_arg = arg;
+	should_cancel = condition;
+	cancel_arg = arg;
 }
 
 static void
@@ -670,7 +670,7 @@ searches_run(Resolver *resolver, Search *searches, size_t count, uint64_t deadli
 			 const bool *is_done)
 {
 	while ((resolver->now_ns = clock_os.monotonic_ns(&clock_os)) < deadline_ns &&
-		   (gives_up == NULL || !gives_up(gives_up_arg)))
+		   (should_cancel == NULL || !should_cancel(cancel_arg)))
 	{
 		uint64_t sent = resolver->sent;
 		size_t unfinished = 0, young = 0;

@@ -1,6 +1,6 @@
 /*
  * filelock.c
- *	  Finds out by flock() whether a member is stopped, and keeps it from starting.
+ *	  Uses flock() to check that a member is stopped, and to keep it from starting.
  *
  * src/backend/base/port/filelock.c
  */

@@ -20,12 +20,12 @@
 /* ==== filters that return an error ==== */
 
 /*
- * The filter of a container allows a list of system calls.  Some filters are older than the calls
- * that glibc prefers, and answer those with EPERM; that of Docker before 20.10.10 does so.  Only
- * after ENOSYS does glibc use the older call.  After EPERM no thread and no program can be started.
+ * A container's seccomp filter is an allowlist.  Some filters, such as Docker's before 20.10.10,
+ * predate the calls that glibc prefers and fail them with EPERM.  glibc falls back to the older
+ * call only after ENOSYS, so after EPERM no thread or program can be started.
  *
- * So the process gets one more filter, which answers ENOSYS.  If several filters answer with an
- * error, the kernel takes the answer of the one that was added last.
+ * We therefore add a filter that returns ENOSYS.  If several filters return an error, the kernel
+ * uses that of the most recent one.
  */
 
 /* With these arguments, each call fails before it does anything. */
@@ -38,7 +38,7 @@ is_forbidden(long call)
 void
 forbidden_calls_hide(void)
 {
-	/* Both calls have the same number on all processors, and for 32-bit programs. */
+	/* Both calls have the same number on all architectures, and for 32-bit programs. */
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_clone3, 1, 0),

@@ -118,15 +118,15 @@ typedef struct Addresses
 {
 	const char *port;
 	struct addrinfo *list;
-	bool lacks_memory;
+	bool out_of_memory;
 } Addresses;
 
 static void
-take_address(void *arg, const DnsRecord *record)
+collect_address(void *arg, const DnsRecord *record)
 {
 	Addresses *found = arg;
 
-	found->lacks_memory |= !address_append(&found->list, record->address, found->port);
+	found->out_of_memory |= !address_append(&found->list, record->address, found->port);
 }
 
 struct addrinfo *
@@ -135,7 +135,7 @@ resolve_until(const char *host, const char *port, uint64_t deadline_ns,
 {
 	Addresses found = {.port = port, .list = resolve_known(host, port)};
 	DnsLookup lookup = {
-		.name = host, .types = {ns_t_a, ns_t_aaaa}, .visit = take_address, .arg = &found};
+		.name = host, .types = {ns_t_a, ns_t_aaaa}, .visit = collect_address, .arg = &found};
 	bool is_dns_first;
 
 	if (found.list != NULL)
@@ -145,11 +145,11 @@ resolve_until(const char *host, const char *port, uint64_t deadline_ns,
 		dns_lookup(&lookup, 1, deadline_ns, NULL);
 	if (is_dns_first && lookup.error != NULL)
 		(void) hosts_lookup(&lookup);
-	if (found.list != NULL && !found.lacks_memory)
+	if (found.list != NULL && !found.out_of_memory)
 		return address_sort(found.list);
 	resolve_free(found.list);
 	snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", host,
-			 found.lacks_memory ? strerror(ENOMEM) : lookup.error);
+			 found.out_of_memory ? strerror(ENOMEM) : lookup.error);
 	return NULL;
 }
 
@@ -161,19 +161,19 @@ resolve(const char *host, const char *port, char error[RESOLVE_ERROR_BYTES])
 
 /* ==== the names of an address ==== */
 
-typedef struct Asker
+typedef struct AddressCheck
 {
 	IpAddress address;
-	bool (*fits)(void *arg, const char *name);
+	bool (*matches)(void *arg, const char *name);
 	void *arg;
 	bool has_name;
 	bool is_confirmed;
-} Asker;
+} AddressCheck;
 
 static bool
-is_asked_address(const Asker *asker, const IpAddress *address)
+is_checked_address(const AddressCheck *check, const IpAddress *address)
 {
-	Bytes own = address_bytes(&asker->address), other = address_bytes(address);
+	Bytes own = address_bytes(&check->address), other = address_bytes(address);
 
 	return own.length == other.length && memcmp(own.data, other.data, own.length) == 0;
 }
@@ -181,30 +181,30 @@ is_asked_address(const Asker *asker, const IpAddress *address)
 static void
 check_name(void *arg, const DnsRecord *record)
 {
-	Asker *asker = arg;
+	AddressCheck *check = arg;
 
-	asker->has_name = true;
-	asker->is_confirmed = asker->is_confirmed || asker->fits(asker->arg, record->name);
+	check->has_name = true;
+	check->is_confirmed = check->is_confirmed || check->matches(check->arg, record->name);
 }
 
 static void
 check_address(void *arg, const DnsRecord *record)
 {
-	Asker *asker = arg;
+	AddressCheck *check = arg;
 
-	asker->is_confirmed |= is_asked_address(asker, &record->address);
+	check->is_confirmed |= is_checked_address(check, &record->address);
 }
 
 static void
-hosts_match_address(void *asker, const char *address, char *name)
+hosts_match_address(void *check, const char *address, char *name)
 {
 	DnsRecord record = {.name = name};
 
 	if (name[strlen(name) - 1] == '.')
 		name[strlen(name) - 1] = '\0';
 	if (*name != '\0' && address_parse(address, &record.address) &&
-		is_asked_address(asker, &record.address))
-		check_name(asker, &record);
+		is_checked_address(check, &record.address))
+		check_name(check, &record);
 }
 
 /* RFC 1035, section 3.5, and RFC 3596, section 2.5. */
@@ -223,72 +223,72 @@ reverse_name(const IpAddress *address, char name[REVERSE_NAME_BYTES])
 
 /* Checks a host that needs no lookup.  Returns false for any other. */
 static bool
-check_known(Asker *asker, const char *host)
+check_known(AddressCheck *check, const char *host)
 {
 	struct addrinfo *known = resolve_known(host, "0");
 
 	if (known == NULL)
 		return false;
 	for (const struct addrinfo *at = known; at != NULL; at = at->ai_next)
-		asker->is_confirmed |= is_asked_address(asker, (const void *) at->ai_addr);
+		check->is_confirmed |= is_checked_address(check, (const void *) at->ai_addr);
 	resolve_free(known);
 	return true;
 }
 
 /* `lookups` has space for all hosts and the reverse lookup, whose error is returned. */
 static const char *
-confirm_address(Asker *asker, const char *const *hosts, size_t host_count, DnsLookup *lookups,
-				uint64_t deadline_ns)
+confirm_address(AddressCheck *check, const char *const *hosts, size_t host_count,
+				DnsLookup *lookups, uint64_t deadline_ns)
 {
-	int type = asker->address.any.sa_family == AF_INET ? ns_t_a : ns_t_aaaa;
+	int type = check->address.any.sa_family == AF_INET ? ns_t_a : ns_t_aaaa;
 	bool is_dns_first = dns_precedes_hosts();
 	char reverse[REVERSE_NAME_BYTES];
 	size_t count = 0;
 
-	reverse_name(&asker->address, reverse);
+	reverse_name(&check->address, reverse);
 	if (!is_dns_first)
-		hosts_each(hosts_match_address, asker);
-	if (!asker->has_name)
+		hosts_each(hosts_match_address, check);
+	if (!check->has_name)
 		lookups[count++] =
-			(DnsLookup){.name = reverse, .types = {ns_t_ptr}, .visit = check_name, .arg = asker};
-	for (size_t i = 0; i < host_count && !asker->is_confirmed; i++)
+			(DnsLookup){.name = reverse, .types = {ns_t_ptr}, .visit = check_name, .arg = check};
+	for (size_t i = 0; i < host_count && !check->is_confirmed; i++)
 	{
 		lookups[count] =
-			(DnsLookup){.name = hosts[i], .types = {type}, .visit = check_address, .arg = asker};
-		if (!check_known(asker, hosts[i]) && (is_dns_first || !hosts_lookup(&lookups[count])))
+			(DnsLookup){.name = hosts[i], .types = {type}, .visit = check_address, .arg = check};
+		if (!check_known(check, hosts[i]) && (is_dns_first || !hosts_lookup(&lookups[count])))
 			count++;
 	}
-	if (!asker->is_confirmed && count > 0)
-		dns_lookup(lookups, count, deadline_ns, &asker->is_confirmed);
-	for (size_t i = 0; is_dns_first && i < count && !asker->is_confirmed; i++)
+	if (!check->is_confirmed && count > 0)
+		dns_lookup(lookups, count, deadline_ns, &check->is_confirmed);
+	for (size_t i = 0; is_dns_first && i < count && !check->is_confirmed; i++)
 	{
 		if (lookups[i].error != NULL && i == 0)
-			hosts_each(hosts_match_address, asker);
+			hosts_each(hosts_match_address, check);
 		else if (lookups[i].error != NULL)
 			(void) hosts_lookup(&lookups[i]);
 	}
-	return asker->has_name || asker->is_confirmed ? NULL : lookups[0].error;
+	return check->has_name || check->is_confirmed ? NULL : lookups[0].error;
 }
 
 bool
-resolve_names(const char *address, bool (*fits)(void *arg, const char *name), void *arg,
+resolve_names(const char *address, bool (*matches)(void *arg, const char *name), void *arg,
 			  const char *const *hosts, size_t host_count, uint64_t deadline_ns,
 			  char error[RESOLVE_ERROR_BYTES])
 {
-	Asker asker = {.fits = fits, .arg = arg};
+	AddressCheck check = {.matches = matches, .arg = arg};
 	DnsLookup *lookups;
-	const char *why;
+	const char *reason;
 
 	error[0] = '\0';
-	if (!address_parse(address, &asker.address))
+	if (!address_parse(address, &check.address))
 		return false;
 	lookups = calloc(host_count + 1, sizeof(*lookups));
-	why = lookups == NULL ? strerror(ENOMEM)
-						  : confirm_address(&asker, hosts, host_count, lookups, deadline_ns);
+	reason = lookups == NULL ? strerror(ENOMEM)
+							 : confirm_address(&check, hosts, host_count, lookups, deadline_ns);
 	free(lookups);
-	if (why != NULL)
-		snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", address, why);
-	return asker.is_confirmed;
+	if (reason != NULL)
+		snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", address, reason);
+	return check.is_confirmed;
 }
 
 /* ==== SRV records ==== */
@@ -301,7 +301,7 @@ typedef struct SrvRecords
 } SrvRecords;
 
 static void
-take_record(void *arg, const DnsRecord *record)
+collect_srv_record(void *arg, const DnsRecord *record)
 {
 	SrvRecords *found = arg;
 
@@ -317,7 +317,8 @@ int
 srv_lookup(const char *name, SrvRecord *records, int max, char error[SRV_ERROR_BYTES])
 {
 	SrvRecords found = {.records = records, .max = max};
-	DnsLookup lookup = {.name = name, .types = {ns_t_srv}, .visit = take_record, .arg = &found};
+	DnsLookup lookup = {
+		.name = name, .types = {ns_t_srv}, .visit = collect_srv_record, .arg = &found};
 
 	dns_lookup(&lookup, 1, clock_os.monotonic_ns(&clock_os) + RESOLVE_WAIT_NS, NULL);
 	if (lookup.error == NULL && found.count <= max)

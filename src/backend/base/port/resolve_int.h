@@ -65,7 +65,7 @@ typedef enum DnsVerdict
 {
 	DNS_FOUND,
 	DNS_NOT_FOUND,
-	DNS_FAILED /* another server may know better */
+	DNS_FAILED /* another server may succeed */
 } DnsVerdict;
 
 /* Visits a response's records of one type.  `visit` may be NULL.  Sets *error for DNS_FAILED. */

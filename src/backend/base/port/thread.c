@@ -1,8 +1,8 @@
 /*
  * thread.c
- *	  Starts and ends threads.
+ *	  Starts and joins threads.
  *
- * For any process but the postmaster, whose children would inherit locks that the thread holds.
+ * Not for the postmaster, whose children would inherit locks that the thread holds.
  *
  * src/backend/base/port/thread.c
  */
@@ -13,14 +13,14 @@
 
 #include "base/port/thread.h"
 
-/* Many pages, so that a function with a large frame does not jump over them. */
+/* Large enough that a function with a large frame cannot skip the guard pages. */
 #define GUARD_BYTES (256 * 1024)
 
 static int
-start_on_stack(Thread *thread, unsigned flags, void *(*work)(void *arg), void *arg)
+start_on_stack(Thread *thread, unsigned flags, void *(*routine)(void *arg), void *arg)
 {
 	pthread_attr_t attributes;
-	sigset_t blocked, before;
+	sigset_t blocked, saved_mask;
 	int error = pthread_attr_init(&attributes);
 
 	if (error != 0)
@@ -34,19 +34,19 @@ start_on_stack(Thread *thread, unsigned flags, void *(*work)(void *arg), void *a
 	sigdelset(&blocked, SIGILL);
 	sigdelset(&blocked, SIGFPE);
 	sigdelset(&blocked, SIGSYS); /* if it is blocked, a sandbox denial kills the process */
-	/* The new thread inherits the mask.  If it set that itself, a signal could come first. */
-	pthread_sigmask(SIG_BLOCK, &blocked, &before);
+	/* The new thread inherits the mask.  If it set the mask itself, a signal could arrive first. */
+	pthread_sigmask(SIG_BLOCK, &blocked, &saved_mask);
 	error = pthread_attr_setstack(&attributes, thread->memory + GUARD_BYTES,
 								  thread->bytes - GUARD_BYTES);
 	if (error == 0)
-		error = pthread_create(&thread->id, &attributes, work, arg);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+		error = pthread_create(&thread->id, &attributes, routine, arg);
+	pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
 	pthread_attr_destroy(&attributes);
 	return error;
 }
 
 int
-thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*work)(void *arg),
+thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*routine)(void *arg),
 			 void *arg)
 {
 	int error;
@@ -62,7 +62,7 @@ thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*work)(v
 	if ((flags & THREAD_IS_SECRET) != 0)
 		(void) madvise(thread->memory, thread->bytes, MADV_DONTDUMP);
 	error = mprotect(thread->memory + GUARD_BYTES, stack_bytes, PROT_READ | PROT_WRITE) == 0
-				? start_on_stack(thread, flags, work, arg)
+				? start_on_stack(thread, flags, routine, arg)
 				: errno;
 	if (error != 0)
 		(void) munmap(thread->memory, thread->bytes);

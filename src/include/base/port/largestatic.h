@@ -2,9 +2,9 @@
  * largestatic.h
  *	  Large static variables that most processes do not use.
  *
- * Each new process inherits all static variables, and the kernel promises it memory for all of them,
- * used or not.  There may be 10,000 backends, and a machine may promise no more memory than it has.
- * So a large variable that few backends use gets its memory when it is first used:
+ * The kernel commits memory for all static variables in every new process, used or not.  There may
+ * be 10,000 backends, and overcommit may be disabled.  So a large variable that few backends use is
+ * allocated on first use:
  *
  *	  Copying *copying = LARGE_STATIC(Copying);
  *	  char *piece = *LARGE_STATIC(char[PIECE_BYTES]);
@@ -16,7 +16,7 @@
 #ifndef PORT_LARGESTATIC_H
 #define PORT_LARGESTATIC_H
 
-/* Returns a pointer to the variable, which is filled with zeros at first. */
+/* Returns a pointer to the variable, which is initially zeroed. */
 #define LARGE_STATIC(type)                                                                         \
 	__extension__({                                                                                \
 		static __typeof__(type) *variable;                                                         \

@@ -1,6 +1,6 @@
 /*
  * madvise.h
- *	  Requests about memory that older C libraries have no names for.  Older kernels refuse them with EINVAL.
+ *	  madvise() constants that older C libraries lack.  Older kernels reject them with EINVAL.
  *
  * src/include/base/port/madvise.h
  */

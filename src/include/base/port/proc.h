@@ -1,6 +1,6 @@
 /*
  * proc.h
- *	  What the kernel tells of processes: in /proc, and of control groups.
+ *	  Process information from /proc, and cgroup limits.
  *
  * src/include/base/port/proc.h
  */
@@ -10,13 +10,13 @@
 #include <sys/types.h>
 
 /*
- * Reads the file `name` of a process as a text.  The text ends at size - 1 bytes.  Returns false if
- * the process is gone or the kernel does not answer.
+ * Reads /proc/PID/`name` as a string, truncated to size - 1 bytes.  Returns false if the process is
+ * gone or the read fails.
  */
 extern bool proc_read(pid_t pid, const char *name, char *text, size_t size);
 /*
- * Returns the value of a line like "VmRSS:  123 kB" in bytes, or 0 if there is no such line.  `name`
- * must begin with the end of the line before, as in "\nVmRSS:".
+ * Returns the value of a line like "VmRSS:  123 kB" in bytes, or 0 if there is no such line.
+ * `name` must include the preceding newline, as in "\nVmRSS:".
  */
 extern uint64_t proc_kilobytes(const char *text, const char *name);
 
@@ -28,9 +28,8 @@ typedef enum CgroupLimit
 } CgroupLimit;
 
 /*
- * Returns the lowest limit among this process's control group and all groups around it, or
- * UINT64_MAX if there is none.  `root` is the folder in which /proc and /sys are.  It is "" except
- * in tests.
+ * Returns the lowest limit of this process's cgroup and its ancestors, or UINT64_MAX if there is
+ * none.  `root` is the directory that contains /proc and /sys.  It is "" except in tests.
  */
 extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 
@@ -38,7 +37,7 @@ extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 extern uint32_t proc_millicores(void);
 /* The same, rounded up to whole cores. */
 extern uint32_t proc_cores(void);
-/* For the postmaster.  From now on these two also heed the cgroup limit, in children too. */
+/* For the postmaster.  Afterwards both functions also apply the cgroup limit, in children too. */
 extern void proc_read_core_limit(void);
 
 /*

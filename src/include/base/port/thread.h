@@ -1,9 +1,9 @@
 /*
  * thread.h
- *	  Starts and ends the few threads that processes have beside their first one.
+ *	  Starts and joins the few auxiliary threads of a process.
  *
- * Each has a stack of its own, which goes back to the kernel with the thread.  One of the C library would stay, and
- * count against the memory that the kernel promises.
+ * Each thread gets its own stack mapping, which is unmapped when it is joined.  The C library would
+ * cache the stack, which would keep counting against the kernel's commit limit.
  *
  * src/include/base/port/thread.h
  */
@@ -12,24 +12,24 @@
 
 #include <pthread.h>
 
-/* The thread has the same signals blocked as its maker.  Without this flag no signal reaches it. */
+/* The thread inherits its creator's signal mask.  Without this flag it receives no signals. */
 #define THREAD_HEARS 1
-/* Core dumps leave the stack out. */
+/* Excludes the stack from core dumps. */
 #define THREAD_IS_SECRET 2
 
 typedef struct Thread
 {
 	pthread_t id;
-	uint8_t *memory; /* pages that guard the stack, and the stack */
+	uint8_t *memory; /* guard pages, followed by the stack */
 	size_t bytes;
 } Thread;
 
 /* `stack_bytes` is a multiple of 64 KiB, and at least 128 KiB, as arm64 demands.  Returns 0, or an error number. */
 must_check extern int thread_start(Thread *thread, size_t stack_bytes, unsigned flags,
-								   void *(*work)(void *arg), void *arg);
-/* Waits for the end of the thread, and frees what it had. */
+								   void *(*routine)(void *arg), void *arg);
+/* Waits for the thread to exit, and frees its stack. */
 extern void thread_join(Thread *thread);
-/* The same if the thread has ended already.  Otherwise returns false. */
+/* Like thread_join(), but returns false if the thread is still running. */
 extern bool thread_try_join(Thread *thread);
 
 #endif /* PORT_THREAD_H */

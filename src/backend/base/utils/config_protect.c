@@ -16,13 +16,13 @@
 
 /* Would the member be less protected with another value than this one? */
 static bool
-asks_for_protection(const Param *param, const Config *of)
+asks_for_protection(const Param *param, const Config *settings)
 {
 	ParamRole role = param_role(param);
 
 	if (role == PARAM_RELAXES)
-		return param_is_default(param, of);
-	return role == PARAM_RESTRICTS && !param_is_default(param, of);
+		return param_is_default(param, settings);
+	return role == PARAM_RESTRICTS && !param_is_default(param, settings);
 }
 
 static bool

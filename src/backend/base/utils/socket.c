@@ -1,6 +1,6 @@
 /*
  * socket.c
- *	  Sets the options of sockets that connections use; passes descriptors between processes.
+ *	  Socket options for connections, and descriptor passing between processes.
  *
  * Runs in any process that has a connection.
  *
@@ -33,46 +33,46 @@ socket_set_up(int socket)
 	socket_set(socket, IPPROTO_TCP, TCP_NODELAY, 1);
 }
 
-/* Room for descriptors beside a message. */
-typedef union Passed
+/* Ancillary data buffer for SCM_RIGHTS. */
+typedef union ControlBuffer
 {
 	struct cmsghdr header; /* for the alignment */
 	char bytes[CMSG_SPACE(SOCKET_PASSED_MAX * sizeof(int))];
-} Passed;
+} ControlBuffer;
 
 bool
 socket_pass(int socket, const void *message, size_t length, const int *descriptors, int count,
 			int flags)
 {
 	size_t bytes = (size_t) count * sizeof(int);
-	struct iovec part = {.iov_base = (void *) (uintptr_t) message, .iov_len = length};
-	struct msghdr whole = {.msg_iov = &part, .msg_iovlen = 1};
-	Passed passed = {.bytes = {0}};
+	struct iovec iov = {.iov_base = (void *) (uintptr_t) message, .iov_len = length};
+	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	ControlBuffer control = {.bytes = {0}};
 
 	Check(count <= SOCKET_PASSED_MAX);
 	if (count > 0)
 	{
-		whole.msg_control = passed.bytes;
-		whole.msg_controllen = CMSG_SPACE(bytes);
-		passed.header = (struct cmsghdr){
+		msg.msg_control = control.bytes;
+		msg.msg_controllen = CMSG_SPACE(bytes);
+		control.header = (struct cmsghdr){
 			.cmsg_len = CMSG_LEN(bytes), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-		memcpy(CMSG_DATA(&passed.header), descriptors, bytes);
+		memcpy(CMSG_DATA(&control.header), descriptors, bytes);
 	}
-	return sendmsg(socket, &whole, flags | MSG_NOSIGNAL) == (ssize_t) length;
+	return sendmsg(socket, &msg, flags | MSG_NOSIGNAL) == (ssize_t) length;
 }
 
 ssize_t
 socket_receive_passed(int socket, void *message, size_t length,
 					  int descriptors[static SOCKET_PASSED_MAX], int *count)
 {
-	struct iovec part = {.iov_base = message, .iov_len = length};
-	Passed passed;
-	struct msghdr whole = {.msg_iov = &part,
-						   .msg_iovlen = 1,
-						   .msg_control = passed.bytes,
-						   .msg_controllen = sizeof(passed.bytes)};
-	ssize_t got = recvmsg(socket, &whole, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-	const struct cmsghdr *header = got < 0 ? NULL : CMSG_FIRSTHDR(&whole);
+	struct iovec iov = {.iov_base = message, .iov_len = length};
+	ControlBuffer control;
+	struct msghdr msg = {.msg_iov = &iov,
+						 .msg_iovlen = 1,
+						 .msg_control = control.bytes,
+						 .msg_controllen = sizeof(control.bytes)};
+	ssize_t received = recvmsg(socket, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	const struct cmsghdr *header = received < 0 ? NULL : CMSG_FIRSTHDR(&msg);
 
 	*count = 0;
 	if (header != NULL && header->cmsg_level == SOL_SOCKET && header->cmsg_type == SCM_RIGHTS)
@@ -82,5 +82,5 @@ socket_receive_passed(int socket, void *message, size_t length,
 		memcpy(descriptors, CMSG_DATA(header), bytes);
 		*count = (int) (bytes / sizeof(int));
 	}
-	return got;
+	return received;
 }

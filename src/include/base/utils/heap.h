@@ -1,14 +1,14 @@
 /*
  * heap.h
- *	  Heaps in arrays.  The entry that stands last in their order is on top.
+ *	  Binary max-heaps in arrays: the entry that sorts last is on top.
  *
  * DEFINE_HEAP(name, Entry, Order, comes_before) defines the functions of a heap of entries of this
  * type.  comes_before(order, a, b) gets pointers to two entries.
  *
- *		name_add(order, entries, count, entry)		there is room for entries[count]
- *		name_replace(order, entries, count, entry)	the entry takes the place of the top one
- *		name_pop(order, entries, count)				the top one leaves the heap, to entries[count - 1]
- *		name_sort(order, entries, count)			the heap becomes an array in its order
+ *		name_add(order, entries, count, entry)		entries[count] must be allocated
+ *		name_replace(order, entries, count, entry)	replaces the top entry
+ *		name_pop(order, entries, count)				moves the top entry to entries[count - 1]
+ *		name_sort(order, entries, count)			sorts the heap in place (heapsort)
  *
  * src/include/base/utils/heap.h
  */
@@ -18,28 +18,28 @@
 #define DEFINE_HEAP(name, Entry, Order, comes_before)                                              \
 	may_be_unused static void name##_add(Order order, Entry *entries, uint32_t count, Entry entry) \
 	{                                                                                              \
-		uint32_t place = count;                                                                    \
+		uint32_t hole = count;                                                                     \
                                                                                                    \
-		for (; place > 0 && comes_before(order, &entries[(place - 1) / 2], &entry);                \
-			 place = (place - 1) / 2)                                                              \
-			entries[place] = entries[(place - 1) / 2];                                             \
-		entries[place] = entry;                                                                    \
+		for (; hole > 0 && comes_before(order, &entries[(hole - 1) / 2], &entry);                  \
+			 hole = (hole - 1) / 2)                                                                \
+			entries[hole] = entries[(hole - 1) / 2];                                               \
+		entries[hole] = entry;                                                                     \
 	}                                                                                              \
                                                                                                    \
 	static void name##_replace(Order order, Entry *entries, uint32_t count, Entry entry)           \
 	{                                                                                              \
-		uint32_t place = 0;                                                                        \
+		uint32_t hole = 0;                                                                         \
                                                                                                    \
-		for (uint32_t child = 1; child < count; child = 2 * place + 1)                             \
+		for (uint32_t child = 1; child < count; child = 2 * hole + 1)                              \
 		{                                                                                          \
 			if (child + 1 < count && comes_before(order, &entries[child], &entries[child + 1]))    \
 				child++;                                                                           \
 			if (!comes_before(order, &entry, &entries[child]))                                     \
 				break;                                                                             \
-			entries[place] = entries[child];                                                       \
-			place = child;                                                                         \
+			entries[hole] = entries[child];                                                        \
+			hole = child;                                                                          \
 		}                                                                                          \
-		entries[place] = entry;                                                                    \
+		entries[hole] = entry;                                                                     \
 	}                                                                                              \
                                                                                                    \
 	static void name##_pop(Order order, Entry *entries, uint32_t count)                            \

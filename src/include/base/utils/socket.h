@@ -1,6 +1,6 @@
 /*
  * socket.h
- *	  Sets the options of sockets that connections use; passes descriptors between processes.
+ *	  Socket options for connections, and descriptor passing between processes.
  *
  * src/include/base/utils/socket.h
  */
@@ -9,7 +9,7 @@
 
 /* A failure is only logged, because the connection works without the option. */
 extern void socket_set(int socket, int level, int name, int value);
-/* Makes the socket non-blocking, and lets TCP send small writes at once. */
+/* Sets O_NONBLOCK and TCP_NODELAY. */
 extern void socket_set_up(int socket);
 
 #define SOCKET_PASSED_MAX 2
@@ -21,8 +21,8 @@ extern void socket_set_up(int socket);
 extern bool socket_pass(int socket, const void *message, size_t length, const int *descriptors,
 						int count, int flags);
 /*
- * Receives such a message, and returns its length.  Sets *count to the number of descriptors that came
- * with it, at most SOCKET_PASSED_MAX.  Returns 0 at the end, and -1 with errno.  Does not wait.
+ * Receives such a message without blocking.  Sets *count to the number of descriptors received, at
+ * most SOCKET_PASSED_MAX.  Returns the length, 0 at end of file, or -1 with errno.
  */
 extern ssize_t socket_receive_passed(int socket, void *message, size_t length,
 									 int descriptors[static SOCKET_PASSED_MAX], int *count);

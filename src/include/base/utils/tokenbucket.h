@@ -42,10 +42,10 @@ static inline void
 bucket_take(TokenBucket *bucket, uint64_t earned, uint64_t burst, uint64_t cost, uint64_t debt_max)
 {
 	uint64_t before = atomic_load_explicit(&bucket->empty_at, memory_order_relaxed);
-	uint64_t full = earned - Min(earned, burst), most = earned + debt_max, after;
+	uint64_t full = earned - Min(earned, burst), limit = earned + debt_max, after;
 
 	do
-		after = Min(Min(Max(before, full), most) + cost, most);
+		after = Min(Min(Max(before, full), limit) + cost, limit);
 	while (!atomic_compare_exchange_weak_explicit(&bucket->empty_at, &before, after,
 												  memory_order_relaxed, memory_order_relaxed));
 }

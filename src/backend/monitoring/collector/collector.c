@@ -1,6 +1,6 @@
 /*
  * collector.c
- *	  Process collector: adds up who reads and writes how much, takes samples, and keeps them hour by hour.
+ *	  The collector process: aggregates client traffic and health samples into hourly statistics.
  *
  * src/backend/monitoring/collector/collector.c
  */
@@ -25,50 +25,50 @@
 #include "monitoring/collector/collector.h"
 #include "storage/pagecache/page.h"
 
-/* ==== the file of figures ==== */
+/* ==== the statistics file ==== */
 
 /*
- * Nothing waits for this file, so it is never synced.  After a power cut some minutes may be
- * missing.  doc/formats/figures.md describes the bytes.
+ * Nothing depends on this file, so it is never synced, and a power failure may lose some minutes.
+ * doc/formats/figures.md describes the format.
  */
 
 #define MAGIC "rusd figures 1\n"
-#define HEAD_BYTES 4096
-#define PLACE_BYTES AlignUp(sizeof(FiguresHour), HEAD_BYTES)
+#define HEADER_BYTES 4096
+#define SLOT_BYTES AlignUp(sizeof(FiguresHour), HEADER_BYTES)
 /*
- * The file has one place for each hour, and a spare place.  The record of the present hour is
- * written alternately to its own place and to the spare one.
+ * The file has one slot per hour, and a spare slot.  The current hour is written alternately to its
+ * own slot and to the spare.
  */
-#define SPARE_PLACE FIGURES_HOURS
-#define FILE_BYTES (HEAD_BYTES + (FIGURES_HOURS + 1) * PLACE_BYTES)
+#define SPARE_SLOT FIGURES_HOURS
+#define FILE_BYTES (HEADER_BYTES + (FIGURES_HOURS + 1) * SLOT_BYTES)
 
-typedef struct FileHead
+typedef struct FileHeader
 {
 	char magic[16];
 	uint64_t hours;
 	uint64_t hour_bytes;
-} FileHead;
+} FileHeader;
 
-static const FileHead good_head = {
+static const FileHeader expected_header = {
 	.magic = MAGIC, .hours = FIGURES_HOURS, .hour_bytes = sizeof(FiguresHour)};
 
 static uint64_t
-offset_of(uint64_t place)
+slot_offset(uint64_t file_slot)
 {
-	return HEAD_BYTES + place * PLACE_BYTES;
+	return HEADER_BYTES + file_slot * SLOT_BYTES;
 }
 
 static uint64_t
-checksum_of(const FiguresHour *hour)
+hour_checksum(const FiguresHour *hour)
 {
 	size_t from = sizeof(hour->checksum);
 
 	return crc32c(0, (const uint8_t *) hour + from, sizeof(*hour) - from);
 }
 
-/* Logs the first error, and then nothing until a write has succeeded or another error comes. */
+/* Logs an error once, until a write succeeds or a different error occurs. */
 static void
-figures_file_complain(FiguresFile *file, Status status)
+report_status(FiguresFile *file, Status status)
 {
 	if (status == file->complaint)
 		return;
@@ -86,12 +86,9 @@ close_file(FiguresFile *file)
 	file->file = -1;
 }
 
-/*
- * Makes an empty file that already has its full size.  The record of an hour takes no room on the
- * disk before it is written.
- */
+/* Creates a sparse file of the full size, so a slot uses no disk space until it is written. */
 static Status
-figures_file_begin_file(FiguresFile *file)
+create_file(FiguresFile *file)
 {
 	FileOps *fs = file->fs;
 	int64_t result;
@@ -101,7 +98,7 @@ figures_file_begin_file(FiguresFile *file)
 		return fs_status(file->file);
 	result = fs->truncate(fs, file->file, FILE_BYTES);
 	if (result >= 0)
-		result = fs->pwrite(fs, file->file, &good_head, sizeof(good_head), 0);
+		result = fs->pwrite(fs, file->file, &expected_header, sizeof(expected_header), 0);
 	if (result < 0)
 	{
 		close_file(file);
@@ -111,13 +108,13 @@ figures_file_begin_file(FiguresFile *file)
 }
 
 static bool
-has_good_head(const FiguresFile *file)
+header_is_valid(const FiguresFile *file)
 {
-	FileHead head;
+	FileHeader head;
 
 	return file->fs->size(file->fs, file->file) == (int64_t) FILE_BYTES &&
 		   file->fs->pread(file->fs, file->file, &head, sizeof(head), 0) == sizeof(head) &&
-		   memcmp(&head, &good_head, sizeof(head)) == 0;
+		   memcmp(&head, &expected_header, sizeof(head)) == 0;
 }
 
 static bool
@@ -127,66 +124,67 @@ is_newer(const FiguresHour *a, const FiguresHour *b)
 }
 
 static Status
-write_to(const FiguresFile *file, FiguresHour *hour, uint64_t place)
+write_slot(const FiguresFile *file, FiguresHour *hour, uint64_t file_slot)
 {
 	hour->saved++;
-	hour->checksum = checksum_of(hour);
-	return fs_status(file->fs->pwrite(file->fs, file->file, hour, sizeof(*hour), offset_of(place)));
+	hour->checksum = hour_checksum(hour);
+	return fs_status(
+		file->fs->pwrite(file->fs, file->file, hour, sizeof(*hour), slot_offset(file_slot)));
 }
 
 /*
- * Returns false if the place is damaged.  `is_counted` marks the hours whose records are already in
- * memory.  Such a record is newer than its copy in the file.
+ * Returns false if the slot is corrupt.  `is_in_memory` marks the hours that already have a record
+ * in memory, which is newer than the file's copy.
  */
 static bool
-load_place(FiguresFile *file, uint64_t place, const bool is_counted[FIGURES_HOURS],
-		   Figures *figures)
+load_slot(FiguresFile *file, uint64_t file_slot, const bool is_in_memory[FIGURES_HOURS],
+		  Figures *figures)
 {
 	FiguresHour *hour = LARGE_STATIC(FiguresHour);
-	FiguresHour *known;
+	FiguresHour *in_memory;
 
-	if (file->fs->pread(file->fs, file->file, hour, sizeof(*hour), offset_of(place)) !=
+	if (file->fs->pread(file->fs, file->file, hour, sizeof(*hour), slot_offset(file_slot)) !=
 		sizeof(*hour))
 		return false;
 	if (hour->hour == 0 && hour->checksum == 0)
 		return true;
-	if (hour->checksum != checksum_of(hour))
+	if (hour->checksum != hour_checksum(hour))
 		return false;
-	known = &figures->hours[hour->hour % FIGURES_HOURS];
-	if (is_counted[hour->hour % FIGURES_HOURS] && known->hour == hour->hour)
-		known->saved = Max(known->saved, hour->saved);
-	if (!is_newer(hour, known))
+	in_memory = &figures->hours[hour->hour % FIGURES_HOURS];
+	if (is_in_memory[hour->hour % FIGURES_HOURS] && in_memory->hour == hour->hour)
+		in_memory->saved = Max(in_memory->saved, hour->saved);
+	if (!is_newer(hour, in_memory))
 		return true;
-	memcpy(known, hour, sizeof(*hour));
-	/* Copies the hour to its own place, because the next hour will overwrite the spare place. */
-	if (place == SPARE_PLACE)
-		figures_file_complain(file, write_to(file, known, hour->hour % FIGURES_HOURS));
+	memcpy(in_memory, hour, sizeof(*hour));
+	/* Copy the record to its own slot, because the next hour will overwrite the spare. */
+	if (file_slot == SPARE_SLOT)
+		report_status(file, write_slot(file, in_memory, hour->hour % FIGURES_HOURS));
 	return true;
 }
 
-/* A file that cannot be opened may be good, so it stays as it is. */
+/* A file that cannot be opened may still be valid, so it is left alone. */
 static Status
-figures_file_open_file(FiguresFile *file, Figures *figures)
+open_file(FiguresFile *file, Figures *figures)
 {
 	file->file = file->fs->open(file->fs, FIGURES_FILE, O_RDWR);
 	if (file->file < 0 && file->file != -ENOENT)
 		return fs_status(file->file);
-	if (file->file >= 0 && has_good_head(file))
+	if (file->file >= 0 && header_is_valid(file))
 	{
-		bool is_counted[FIGURES_HOURS];
-		uint64_t damaged = 0;
+		bool is_in_memory[FIGURES_HOURS];
+		uint64_t corrupt = 0;
 
-		for (uint64_t place = 0; place < FIGURES_HOURS; place++)
-			is_counted[place] = figures->hours[place].hour != 0;
-		for (uint64_t place = 0; place <= SPARE_PLACE; place++)
-			damaged += !load_place(file, place, is_counted, figures);
+		for (uint64_t file_slot = 0; file_slot < FIGURES_HOURS; file_slot++)
+			is_in_memory[file_slot] = figures->hours[file_slot].hour != 0;
+		for (uint64_t file_slot = 0; file_slot <= SPARE_SLOT; file_slot++)
+			corrupt += !load_slot(file, file_slot, is_in_memory, figures);
 		/*
-		 * One damaged place is not reported, because an interrupted write can cause it.  The other
-		 * copy of that hour is whole.
+		 * An interrupted write can tear one slot, so that is not reported.  The other copy of that
+		 * hour is intact.
 		 */
-		if (damaged > 1)
+		if (corrupt > 1)
 			log_warn("skipping corrupt hourly statistics", LOG_TEXT("file", FIGURES_FILE),
-					 LOG_UNSIGNED("hours", damaged));
+					 LOG_UNSIGNED("hours", corrupt));
 		return RUSD_OK;
 	}
 	if (file->file >= 0)
@@ -195,44 +193,41 @@ figures_file_open_file(FiguresFile *file, Figures *figures)
 				 LOG_TEXT("file", FIGURES_FILE));
 		close_file(file);
 	}
-	return figures_file_begin_file(file);
+	return create_file(file);
 }
 
 void
 figures_load(FiguresFile *file, Figures *figures)
 {
-	figures_file_complain(file, figures_file_open_file(file, figures));
+	report_status(file, open_file(file, figures));
 }
 
 void
-figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_over)
+figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_final)
 {
-	Status status = file->file >= 0 ? RUSD_OK : figures_file_open_file(file, figures);
-	bool is_spare_next = hour->saved % 2 != 0; /* write_to() adds 1 to `saved` */
+	Status status = file->file >= 0 ? RUSD_OK : open_file(file, figures);
+	bool is_spare_next = hour->saved % 2 != 0; /* write_slot() increments `saved` */
 
-	if (status == RUSD_OK && (is_over || is_spare_next))
-		status = write_to(file, hour, SPARE_PLACE);
-	if (status == RUSD_OK && (is_over || !is_spare_next))
-		status = write_to(file, hour, hour->hour % FIGURES_HOURS);
+	if (status == RUSD_OK && (is_final || is_spare_next))
+		status = write_slot(file, hour, SPARE_SLOT);
+	if (status == RUSD_OK && (is_final || !is_spare_next))
+		status = write_slot(file, hour, hour->hour % FIGURES_HOURS);
 	if (status == RUSD_OK && file->complaint != RUSD_OK)
 	{
-		/*
-		 * Write all other hours again, because the file may lack some of them after a failed write.
-		 */
-		for (uint64_t place = 0; place < FIGURES_HOURS && status == RUSD_OK; place++)
-			if (figures->hours[place].hour != 0 && &figures->hours[place] != hour)
-				status = write_to(file, &figures->hours[place], place);
+		/* After a failed write the file may lack other hours, so rewrite them all. */
+		for (uint64_t file_slot = 0; file_slot < FIGURES_HOURS && status == RUSD_OK; file_slot++)
+			if (figures->hours[file_slot].hour != 0 && &figures->hours[file_slot] != hour)
+				status = write_slot(file, &figures->hours[file_slot], file_slot);
 	}
-	figures_file_complain(file, status);
+	report_status(file, status);
 }
 
-/* ==== what clients read and write ==== */
+/* ==== client traffic ==== */
 
 /*
- * The numbers in the table of a connection only grow.  So the collector keeps a copy of each table
- * as it has last seen it, in its own region of shared memory, and adds the difference.  If the
- * collector is killed, the next one goes on with these copies.  For one connection, what was being
- * added at that moment may then be missing or be counted twice.
+ * A connection's counters only increase.  The collector keeps the last seen copy of each table in
+ * its own shared memory region, and adds the difference.  If it is killed, its successor continues
+ * from these copies, and may lose or double-count the one delta that was being added.
  */
 
 FiguresHour *
@@ -248,9 +243,9 @@ figures_hour(Figures *figures, uint64_t number)
 	return hour;
 }
 
-/* Returns what is new in a row of a client's table.  `before` is the table as it was last seen. */
+/* Returns the increase of a row since `before`, the last seen copy of its table. */
 static TrafficSum
-new_in_row(const TrafficRow *now, const TrafficTable *before, uint32_t row)
+row_delta(const TrafficRow *now, const TrafficTable *before, uint32_t row)
 {
 	const TrafficRow *old = &before->prefixes.rows[row];
 
@@ -260,15 +255,12 @@ new_in_row(const TrafficRow *now, const TrafficTable *before, uint32_t row)
 	return traffic_sum_since(&now->sum, &old->sum);
 }
 
-/*
- * Adds the traffic that is in the table `now`, but not yet in taken->table.  Then copies `now` to
- * taken->table.
- */
+/* Adds the difference between `now` and taken->table, and then copies `now` to taken->table. */
 static void
 add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, TakenTable *taken)
 {
-	static const TrafficTable nothing;
-	const TrafficTable *before = taken->generation == generation ? &taken->table : &nothing;
+	static const TrafficTable empty_table;
+	const TrafficTable *before = taken->generation == generation ? &taken->table : &empty_table;
 	Traffic prefixes = TRAFFIC_OF(&hour->prefixes), clients = TRAFFIC_OF(&hour->clients);
 	Traffic both = TRAFFIC_OF(&hour->both);
 	TrafficSum sum = traffic_sum_since(&now->total, &before->total);
@@ -285,11 +277,11 @@ add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, Taken
 
 		if (now->prefixes.hashes[i] == 0)
 			continue;
-		sum = new_in_row(row, before, i);
+		sum = row_delta(row, before, i);
 		if (traffic_cost(&sum) == 0)
 			continue;
 		traffic_add(&prefixes, (Bytes){row->name, row->length}, &sum);
-		/* Add the sum to the row for this pair of a client and a prefix. */
+		/* Also count it for the pair of client and prefix. */
 		memcpy(name, now->client, length);
 		memcpy(name + length, row->name, rest);
 		traffic_add(&both, (Bytes){name, length + rest}, &sum);
@@ -300,60 +292,59 @@ add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, Taken
 }
 
 static bool
-take_ended(Shm *shm, FiguresHour *hour)
+collect_exited(Shm *shm, FiguresHour *hour)
 {
 	const EndedTraffic *ended = shm->ended_traffic;
 	TakenTraffic *taken = shm->taken_traffic;
 	uint64_t head = atomic_load_explicit(&ended->head, memory_order_acquire);
-	bool any = taken->ended != head;
+	bool has_traffic = taken->ended != head;
 
 	/*
-	 * The postmaster does not wait for the collector.  If the ring is full, each new table
-	 * overwrites the oldest table.  So this function skips the tables that were overwritten.  It
-	 * also skips the oldest table in the ring, because the postmaster may be overwriting it now.
+	 * The postmaster never waits for the collector, and overwrites the oldest table if the ring is
+	 * full.  Skip the overwritten tables, and also the oldest, which it may be overwriting now.
 	 */
 	if (head - taken->ended >= ENDED_TRAFFIC)
 		taken->ended = head - ENDED_TRAFFIC + 1;
 	for (; taken->ended != head; taken->ended++)
 	{
-		const EndedTable *place = &ended->places[taken->ended % ENDED_TRAFFIC];
+		const EndedTable *entry = &ended->places[taken->ended % ENDED_TRAFFIC];
 		TrafficTable copy;
-		uint32_t slot = place->slot, generation = place->generation;
-		bool is_whole;
+		uint32_t slot = entry->slot, generation = entry->generation;
+		bool is_intact;
 
-		traffic_copy(&place->table, &copy);
+		traffic_copy(&entry->table, &copy);
 		/* The postmaster may have overwritten the table while it was copied. */
 		atomic_thread_fence(memory_order_acquire);
-		is_whole =
+		is_intact =
 			atomic_load_explicit(&ended->head, memory_order_relaxed) - taken->ended < ENDED_TRAFFIC;
-		if (is_whole && slot < shm->layout.slot_count)
+		if (is_intact && slot < shm->layout.slot_count)
 			add_table(hour, &copy, generation, &taken->slots[slot]);
 	}
-	return any;
+	return has_traffic;
 }
 
 static bool
-take_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
+collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 {
 	TrafficTable copy;
-	const SlotHead *head = &shm->heads[slot];
+	const SlotHead *slot_head = &shm->heads[slot];
 	TakenTable *taken = &shm->taken_traffic->slots[slot];
-	uint32_t generation = atomic_load_explicit(&head->generation, memory_order_acquire);
+	uint32_t generation = atomic_load_explicit(&slot_head->generation, memory_order_acquire);
 
-	if (atomic_load_explicit(&head->state, memory_order_acquire) == SLOT_FREE)
+	if (atomic_load_explicit(&slot_head->state, memory_order_acquire) == SLOT_FREE)
 		return false;
 	if (taken->generation == generation &&
 		memcmp(&shm->areas[slot]->traffic.total, &taken->table.total, sizeof(TrafficSum)) == 0)
 		return false;
 	traffic_copy(&shm->areas[slot]->traffic, &copy);
 	/*
-	 * If the process has ended meanwhile, the postmaster may have cleared the table.  take_ended()
-	 * then finds the whole table in shm->ended_traffic.
+	 * If the process has exited meanwhile, the postmaster may have cleared the table.
+	 * collect_exited() then finds the complete table in shm->ended_traffic.
 	 */
 	atomic_thread_fence(memory_order_acquire);
 	if (atomic_load_explicit(&shm->ended_traffic->head, memory_order_relaxed) !=
 			shm->taken_traffic->ended ||
-		atomic_load_explicit(&head->generation, memory_order_relaxed) != generation ||
+		atomic_load_explicit(&slot_head->generation, memory_order_relaxed) != generation ||
 		traffic_cost(&copy.total) == 0)
 		return false;
 	add_table(hour, &copy, generation, taken);
@@ -363,18 +354,15 @@ take_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 bool
 take_traffic(Shm *shm, FiguresHour *hour)
 {
-	bool any = false;
+	bool has_traffic = false;
 
 	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm->layout.slot_count; slot++)
 	{
-		/*
-		 * take_slot() skips a slot if the ring has new tables.  So take_ended() must empty the ring
-		 * before each call of take_slot().
-		 */
-		any |= take_ended(shm, hour);
-		any |= take_slot(shm, slot, hour);
+		/* collect_slot() skips its slot if the ring is not empty, so drain the ring each time. */
+		has_traffic |= collect_exited(shm, hour);
+		has_traffic |= collect_slot(shm, slot, hour);
 	}
-	return any;
+	return has_traffic;
 }
 
 /* ==== samples ==== */
@@ -387,53 +375,47 @@ StaticAssert(HISTOGRAM_BOUNDS_WAL_FSYNC + 1 <= lengthof(((Sampler *) 0)->syncs),
 StaticAssert(LOG_MESSAGE_BYTES <= sizeof(((FiguresWarning *) 0)->message), "a message fits");
 
 static uint64_t
-figures_sample_load(const _Atomic uint64_t *word)
+load_counter(const _Atomic uint64_t *word)
 {
 	return atomic_load_explicit(word, memory_order_relaxed);
 }
 
-/* Returns how much a counter has grown since *before, and sets *before to the new value. */
+/* Returns the increase of a counter since *before, and updates *before. */
 static uint64_t
-grown(uint64_t *before, uint64_t now)
+counter_delta(uint64_t *before, uint64_t now)
 {
-	uint64_t more = now - Min(*before, now);
+	uint64_t delta = now - Min(*before, now);
 
 	*before = now;
-	return more;
+	return delta;
 }
 
-/*
- * raft counts each leader that this member learns of.  The first leader after a start does not
- * count as a change.
- */
+/* Raft counts each leader that this member learns of.  The first after a start is not a change. */
 static uint64_t
-changes_of_leader(Sampler *sampler, uint64_t now)
+leader_change_delta(Sampler *sampler, uint64_t now)
 {
-	bool knew_one = sampler->leader_changes != 0;
-	uint64_t more = grown(&sampler->leader_changes, now);
+	bool had_leader = sampler->leader_changes != 0;
+	uint64_t delta = counter_delta(&sampler->leader_changes, now);
 
 	if (!sampler->has_begun)
 		return 0;
-	return knew_one ? more : more - Min(more, 1);
+	return had_leader ? delta : delta - Min(delta, 1);
 }
 
-/*
- * Each place of the histogram counts the syncs that took at most as long as the bound of the place.
- * Their real durations are not known, so the bound is used instead.
- */
+/* The histogram does not keep exact durations, so each sync counts as its bucket's upper bound. */
 static void
 add_syncs(Sampler *sampler, const Shm *shm, FiguresSample *sample)
 {
-	const _Atomic uint64_t *places = &shm->areas[PROC_WALWRITER]->counters[HISTOGRAM_WAL_FSYNC];
+	const _Atomic uint64_t *buckets = &shm->areas[PROC_WALWRITER]->counters[HISTOGRAM_WAL_FSYNC];
 	uint64_t bound = HISTOGRAM_FIRST_WAL_FSYNC;
 
 	for (uint32_t i = 0; i <= HISTOGRAM_BOUNDS_WAL_FSYNC; i++, bound *= 2)
 	{
-		uint64_t more = grown(&sampler->syncs[i], figures_sample_load(&places[i]));
+		uint64_t delta = counter_delta(&sampler->syncs[i], load_counter(&buckets[i]));
 
-		if (more == 0 || !sampler->has_begun)
+		if (delta == 0 || !sampler->has_begun)
 			continue;
-		sample->syncs += more;
+		sample->syncs += delta;
 		sample->slowest_sync_ns = Max(sample->slowest_sync_ns, bound);
 	}
 }
@@ -483,10 +465,10 @@ sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns, const TrafficSum
 	traffic_sum_add(&sample->traffic, traffic);
 	add_syncs(sampler, shm, sample);
 	add_warnings(hour, sample, wall_ns / NS_PER_MS);
-	sample->leader_changes += changes_of_leader(
-		sampler, figures_sample_load(&shm->areas[PROC_RAFT]->counters[COUNTER_LEADER_CHANGES]));
+	sample->leader_changes += leader_change_delta(
+		sampler, load_counter(&shm->areas[PROC_RAFT]->counters[COUNTER_LEADER_CHANGES]));
 	sample->leads = control.role == ROLE_LEADER;
-	sample->data_bytes = figures_sample_load(&shm->positions->size_pages) * PAGE_BYTES;
+	sample->data_bytes = load_counter(&shm->positions->size_pages) * PAGE_BYTES;
 	sample->used_bytes = root.pages_used * PAGE_BYTES;
 	for (uint32_t slot = shm_first_backend(&shm->layout); slot < shm_end_of_backends(&shm->layout);
 		 slot++)
@@ -509,37 +491,37 @@ figures_activity(const FiguresHour *hour)
 /* ==== the process ==== */
 
 #define COLLECTOR_NS_PER_MS UINT64_C(1000000)
-#define TAKE_MS 5000
-#define SAVE_NS (60 * 1000 * COLLECTOR_NS_PER_MS)
+#define COLLECT_INTERVAL_MS 5000
+#define SAVE_INTERVAL_NS (60 * 1000 * COLLECTOR_NS_PER_MS)
 
 typedef struct Collector
 {
 	FiguresFile file;
 	Sampler sampler;
-	FiguresHour *hour;       /* the present hour */
-	uint64_t saved_ns;       /* when it was last saved, by the monotonic clock */
-	uint64_t saved_activity; /* figures_activity() at that time */
-	uint32_t quota_told;     /* see quota_stage() */
+	FiguresHour *hour;           /* the current hour */
+	uint64_t saved_ns;           /* when it was last saved, by the monotonic clock */
+	uint64_t saved_activity;     /* figures_activity() at that time */
+	uint32_t logged_quota_stage; /* see quota_stage() */
 } Collector;
 
 static void
-save(Collector *collector, bool is_over)
+save(Collector *collector, bool is_final)
 {
-	figures_save(&collector->file, my_shm->figures, collector->hour, is_over);
-	collector->saved_activity = is_over ? 0 : figures_activity(collector->hour);
+	figures_save(&collector->file, my_shm->figures, collector->hour, is_final);
+	collector->saved_activity = is_final ? 0 : figures_activity(collector->hour);
 	collector->saved_ns = clock_os.monotonic_ns(&clock_os);
 }
 
 static void
-collector_collect(Collector *collector)
+collect(Collector *collector)
 {
 	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
 	TrafficSum before, traffic;
 	uint64_t now = wall_ns / NS_PER_HOUR;
 
 	/*
-	 * If a new hour has begun, save the record of the old hour, and continue with the record of the
-	 * new one.  `now` can also be an earlier hour, because the clock may be set back.
+	 * When the hour changes, save the old record and switch to the new one.  `now` may be an
+	 * earlier hour if the clock was set back.
 	 */
 	if (collector->hour == NULL || collector->hour->hour != now)
 	{
@@ -551,8 +533,8 @@ collector_collect(Collector *collector)
 	(void) take_traffic(my_shm, collector->hour);
 	traffic = traffic_sum_since(&collector->hour->total, &before);
 	sample_take(&collector->sampler, my_shm, wall_ns, &traffic, collector->hour);
-	quota_tell(&collector->quota_told, my_shm, &my_shm->figures->hours[(now - 1) % FIGURES_HOURS],
-			   collector->hour);
+	quota_tell(&collector->logged_quota_stage, my_shm,
+			   &my_shm->figures->hours[(now - 1) % FIGURES_HOURS], collector->hour);
 }
 
 does_not_return void
@@ -578,16 +560,16 @@ collector_main(void)
 			latch_reset(my_latch);
 			procinfo_publish(my_shm, getppid());
 		}
-		collector_collect(&collector);
+		collect(&collector);
 		/* An idle node saves only at the end of each hour, to spare flash storage. */
-		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_NS &&
+		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_INTERVAL_NS &&
 			(figures_activity(collector.hour) != collector.saved_activity ||
 			 collector.file.complaint != RUSD_OK))
 			save(&collector, false);
 		if (!stop_requested)
-			is_woken = latch_wait(my_latch, TAKE_MS, WAIT_EVENT_COLLECTOR_MAIN);
+			is_woken = latch_wait(my_latch, COLLECT_INTERVAL_MS, WAIT_EVENT_COLLECTOR_MAIN);
 	}
-	collector_collect(&collector);
+	collect(&collector);
 	save(&collector, true);
 	_exit(0);
 }

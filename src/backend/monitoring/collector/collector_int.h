@@ -12,26 +12,21 @@
 
 /* ---- collector.c ---- */
 /*
- * Returns the record of an hour.  `number` is the number of hours since 1970.  If the place of this
- * hour has the record of another hour, clears the place first.
+ * Returns the record for `number`, in hours since 1970.  Clears its slot first if that holds
+ * another hour.
  */
 extern FiguresHour *figures_hour(Figures *figures, uint64_t number);
 /* Adds the traffic of clients since the last call.  Returns false if there was none. */
 extern bool take_traffic(Shm *shm, FiguresHour *hour);
-/*
- * The values of the counters when the last sample was taken.  The next sample gets the difference.
- */
+/* Counter values at the last sample, from which the next sample's deltas are computed. */
 typedef struct Sampler
 {
 	bool has_begun;
-	uint64_t syncs[16]; /* the histogram of syncs of the log */
+	uint64_t syncs[16]; /* histogram of WAL sync durations */
 	uint64_t leader_changes;
 } Sampler;
 
-/*
- * Finds out what has happened since the last call, and adds it to the sample of those five minutes
- * in which `wall_ns` lies.
- */
+/* Adds the changes since the last call to the five-minute sample that contains `wall_ns`. */
 extern void sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns,
 						const TrafficSum *traffic, FiguresHour *hour);
 /* Grows with traffic, warnings and leader changes, but not with the samples of an idle node. */
@@ -46,28 +41,33 @@ typedef struct FiguresFile
 } FiguresFile;
 
 /*
- * If the file is missing or damaged, begins a new one.  If that fails, the figures are in memory
- * only, and figures_save() tries again.
+ * Creates a new file if it is missing or corrupt.  If that fails, statistics stay in memory, and
+ * figures_save() retries.
  */
 extern void figures_load(FiguresFile *file, Figures *figures);
 /*
- * Writes the record alternately to its own place and to the spare one, so that one copy is whole if
- * a write is interrupted.  If `is_over` is set, writes both copies, because the hour or the process
- * ends.  After failed writes, also writes all other hours.
+ * Writes the record alternately to its own slot and to the spare, so that one copy survives an
+ * interrupted write.  `is_final` writes both, for the end of the hour or of the process.  After a
+ * failed write, also rewrites all other hours.
  */
-extern void figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_over);
+extern void figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_final);
 
 /* ---- quota.c ---- */
 #define QUOTA_PREFIXES 3
-/* A stage ends when so many sixtieths of the quota have become free. */
+/* Hysteresis: a stage ends when usage is this many sixtieths of the quota below its start. */
 #define QUOTA_DISTANCE 3
 
-/* Returns 1 if three quarters of the quota are used, 2 for nine tenths, else 0.  `told` is the last result. */
-extern uint32_t quota_stage(uint64_t quota, uint64_t used, uint32_t told);
-/* Writes the names of the prefixes below which most was written in this hour, the heaviest one first. */
+/*
+ * Returns 1 if 75% of the quota is used, 2 for 90%, else 0.  `previous_stage` is the last result.
+ */
+extern uint32_t quota_stage(uint64_t quota, uint64_t used, uint32_t previous_stage);
+/* Lists the prefixes with the most bytes written in this hour, in descending order. */
 extern void quota_describe(const FiguresHour *hour, char *text, size_t size);
-/* Logs it when the quota comes to its next stage.  `before` is the record of the hour before, if there is one. */
-extern void quota_tell(uint32_t *told, const Shm *shm, const FiguresHour *before,
+/*
+ * Logs a warning when usage reaches a higher stage, and updates *previous_stage.  `previous_hour`
+ * is the preceding hour's record, if there is one.
+ */
+extern void quota_tell(uint32_t *previous_stage, const Shm *shm, const FiguresHour *previous_hour,
 					   const FiguresHour *hour);
 
 #endif /* COLLECTOR_INT_H */

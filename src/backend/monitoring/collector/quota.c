@@ -1,9 +1,9 @@
 /*
  * quota.c
- *	  Tells the log early that the quota will be used up, and below which prefixes most is written.
+ *	  Warns before the quota is exhausted, and names the most written prefixes.
  *
- * What fills a store is nearly always what was written most lately: it leaves old versions, or new keys.
- * "rusdctl usage" counts what is there, but that takes a while, and nobody waits for it here.
+ * A store is nearly always filled by recent writes, which leave old versions or new keys.  "rusdctl
+ * usage" counts the actual contents, but is too slow to run here.
  *
  * src/backend/monitoring/collector/quota.c
  */
@@ -15,7 +15,7 @@
 #include "collector_int.h"
 #include "storage/store/store.h"
 
-/* Each stage begins at so many sixtieths of the quota. */
+/* Each stage's threshold, in sixtieths of the quota. */
 static const struct
 {
 	uint32_t sixtieths;
@@ -27,21 +27,22 @@ static const struct
 };
 
 uint32_t
-quota_stage(uint64_t quota, uint64_t used, uint32_t told)
+quota_stage(uint64_t quota, uint64_t used, uint32_t previous_stage)
 {
 	uint32_t stage = lengthof(stages) - 1;
 
 	if (quota == UINT64_MAX)
 		return 0;
 	while (stage > 0 &&
-		   used < quota / 60 * (stages[stage].sixtieths - (stage <= told ? QUOTA_DISTANCE : 0)))
+		   used < quota / 60 *
+					  (stages[stage].sixtieths - (stage <= previous_stage ? QUOTA_DISTANCE : 0)))
 		stage--;
 	return stage;
 }
 
-/* The name comes from clients, and may have any bytes. */
+/* The name comes from clients, and may contain any bytes. */
 static size_t
-add_name(const TrafficRow *row, char *text, size_t size)
+format_prefix(const TrafficRow *row, char *text, size_t size)
 {
 	size_t length = 0;
 
@@ -60,44 +61,45 @@ add_name(const TrafficRow *row, char *text, size_t size)
 void
 quota_describe(const FiguresHour *hour, char *text, size_t size)
 {
-	bool named[lengthof(hour->prefixes.rows)] = {false};
+	bool is_listed[lengthof(hour->prefixes.rows)] = {false};
 	size_t at = 0;
 
 	text[0] = '\0';
 	for (int i = 0; i < QUOTA_PREFIXES; i++)
 	{
-		const TrafficRow *most = NULL;
+		const TrafficRow *heaviest = NULL;
 
-		for (size_t row = 0; row < lengthof(named); row++)
-			if (!named[row] && atomic_load(&hour->prefixes.hashes[row]) != 0 &&
+		for (size_t row = 0; row < lengthof(is_listed); row++)
+			if (!is_listed[row] && atomic_load(&hour->prefixes.hashes[row]) != 0 &&
 				hour->prefixes.rows[row].sum.written_bytes >
-					(most == NULL ? 0 : most->sum.written_bytes))
-				most = &hour->prefixes.rows[row];
-		if (most == NULL)
+					(heaviest == NULL ? 0 : heaviest->sum.written_bytes))
+				heaviest = &hour->prefixes.rows[row];
+		if (heaviest == NULL)
 			return;
-		named[most - hour->prefixes.rows] = true;
+		is_listed[heaviest - hour->prefixes.rows] = true;
 		if (at > 0 && at + 2 < size)
 			at += (size_t) snprintf(text + at, size - at, ", ");
-		at += add_name(most, text + at, size - at);
+		at += format_prefix(heaviest, text + at, size - at);
 	}
 }
 
 void
-quota_tell(uint32_t *told, const Shm *shm, const FiguresHour *before, const FiguresHour *hour)
+quota_tell(uint32_t *previous_stage, const Shm *shm, const FiguresHour *previous_hour,
+		   const FiguresHour *hour)
 {
 	bool is_replaying = atomic_load_explicit(&shm->root->is_replaying, memory_order_acquire) != 0;
 	uint64_t quota = config_quota();
 	uint64_t used = is_replaying ? 0 : store_quota_used(shm);
-	uint32_t stage = quota_stage(quota, used, *told);
+	uint32_t stage = quota_stage(quota, used, *previous_stage);
 	char names[QUOTA_PREFIXES * (TRAFFIC_NAME_BYTES + 2) + 1];
-	bool is_young =
-		before->hour + 1 == hour->hour && before->total.written_bytes > hour->total.written_bytes;
+	bool use_previous_hour = previous_hour->hour + 1 == hour->hour &&
+							 previous_hour->total.written_bytes > hour->total.written_bytes;
 
-	if (stage > *told)
+	if (stage > *previous_stage)
 	{
-		quota_describe(is_young ? before : hour, names, sizeof(names));
+		quota_describe(use_previous_hour ? previous_hour : hour, names, sizeof(names));
 		log_warn(stages[stage].message, LOG_UNSIGNED("used-bytes", used),
 				 LOG_UNSIGNED("quota-bytes", quota), LOG_TEXT("most-written", names));
 	}
-	*told = stage;
+	*previous_stage = stage;
 }

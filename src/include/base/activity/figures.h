@@ -1,9 +1,9 @@
 /*
  * figures.h
- *	  What a node knows of its own last days: a record for each hour.
+ *	  A node's statistics for the last week, with one record per hour.
  *
- * The collector writes the records in shared memory, and keeps them in the file FIGURES_FILE
- * (doc/formats/figures.md).  Backends read them to answer operators.
+ * The collector writes the records in shared memory, and saves them in FIGURES_FILE
+ * (doc/formats/figures.md).  Backends read them for admin requests.
  *
  * src/include/base/activity/figures.h
  */
@@ -16,22 +16,22 @@
 #define FIGURES_HOURS 168 /* a week */
 #define NS_PER_HOUR (UINT64_C(3600) * 1000000000)
 
-#define FIGURES_SAMPLES 12 /* how many samples an hour has */
+#define FIGURES_SAMPLES 12 /* samples per hour */
 #define FIGURES_WARNINGS 16
 
-/* What has happened in five minutes, and the state at the end of that time. */
+/* Activity during five minutes, and the state at their end. */
 typedef struct FiguresSample
 {
 	uint64_t wall_ms; /* when the sample ended; 0: the node did not run */
 	TrafficSum traffic;
-	uint64_t syncs; /* how often the log was synced */
+	uint64_t syncs; /* number of WAL syncs */
 	/*
-	 * The slowest sync took at most this time, and usually more than half of it.  But a value above
-	 * 8.192 s says only that the sync took longer than 8.192 s.
+	 * An upper bound for the slowest sync, usually less than twice its duration.  A value above
+	 * 8.192 s means only that the sync took longer than 8.192 s.
 	 */
 	uint64_t slowest_sync_ns;
 	uint64_t leader_changes;
-	uint64_t warnings; /* lines of the log of the levels warn and error */
+	uint64_t warnings; /* server log lines at levels warn and error */
 	uint64_t leads;    /* 1: this member is the leader */
 	uint64_t data_bytes;
 	uint64_t used_bytes;
@@ -40,18 +40,18 @@ typedef struct FiguresSample
 
 typedef struct FiguresWarning
 {
-	uint64_t lines;   /* 0: the place is free */
+	uint64_t lines;   /* 0: unused entry */
 	uint64_t wall_ms; /* when the latest of these lines was logged */
 	char message[120];
 } FiguresWarning;
 
-/* What a node knows of one hour. */
+/* The statistics of one hour. */
 typedef struct FiguresHour
 {
 	uint64_t checksum; /* CRC-32C of everything after this field; used only in the file */
-	uint64_t hour;     /* hours since 1970; 0: this place is empty */
+	uint64_t hour;     /* hours since 1970; 0: unused slot */
 	uint64_t saved;    /* how often this hour was written to the file */
-	TrafficSum total;  /* includes the traffic of names that have lost their rows */
+	TrafficSum total;  /* includes the traffic of evicted rows */
 	TRAFFIC_ARRAYS(96) prefixes;
 	TRAFFIC_ARRAYS(48) clients;
 	TRAFFIC_ARRAYS(96) both;
@@ -70,8 +70,8 @@ typedef struct ProcSample
 } ProcSample;
 
 /*
- * The place of an hour is its number modulo FIGURES_HOURS.  If the clock is set back, an hour may
- * come a second time.  Its new figures are then added to the old ones.
+ * An hour's slot is its number modulo FIGURES_HOURS.  If the clock is set back, a repeated hour
+ * adds to its existing record.
  */
 typedef struct Figures
 {

@@ -1,6 +1,6 @@
 /*
  * collector.h
- *	  The process "collector", which keeps the node's figures of its last days.
+ *	  The collector process, which keeps a week of the node's statistics.
  *
  * src/include/monitoring/collector/collector.h
  */

@@ -161,7 +161,7 @@ responder_wait(const Responder *responder, int waits)
 }
 
 static bool
-responder_secure(Responder *responder)
+responder_handshake(Responder *responder)
 {
 	const Connection *connection = responder->connection;
 	bool is_peer = connection->listener == LISTENER_PEER;
@@ -199,13 +199,13 @@ responder_flush(Responder *responder, NetSession *net)
 	{
 		for (size_t sent = 0; sent < length;)
 		{
-			ssize_t taken = stream_write(&responder->stream, buffer + sent, length - sent);
+			ssize_t written = stream_write(&responder->stream, buffer + sent, length - sent);
 
-			if (taken < 0 && errno != EAGAIN && errno != EINTR)
+			if (written < 0 && errno != EAGAIN && errno != EINTR)
 				_exit(0);
-			if (taken < 0)
+			if (written < 0)
 				responder_wait(responder, responder->stream.write_waits);
-			sent += (size_t) Max(taken, 0);
+			sent += (size_t) Max(written, 0);
 		}
 	}
 }
@@ -214,12 +214,13 @@ responder_flush(Responder *responder, NetSession *net)
 static size_t
 responder_read(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX])
 {
-	ssize_t got;
+	ssize_t received;
 
-	while ((got = stream_read(&responder->stream, buffer, REQUEST_BYTES_MAX)) < 0 &&
+	while ((received = stream_read(&responder->stream, buffer, REQUEST_BYTES_MAX)) < 0 &&
 		   (errno == EAGAIN || errno == EINTR))
 		responder_wait(responder, responder->stream.read_waits);
-	return clock_os.monotonic_ns(&clock_os) < responder->deadline_ns ? (size_t) Max(got, 0) : 0;
+	return clock_os.monotonic_ns(&clock_os) < responder->deadline_ns ? (size_t) Max(received, 0)
+																	 : 0;
 }
 
 /* ---- peer links ---- */
@@ -247,7 +248,7 @@ link_on_end(void *arg, int grpc_code, const char *text)
 
 /* A member that connects is a sign of an earlier cluster.  Its link ends after the hello. */
 static void
-responder_hear_hello(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX], size_t length)
+responder_read_hello(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX], size_t length)
 {
 	const NetLinkHandlers handlers = {.on_open = link_on_open, .on_end = link_on_end};
 	NetLink *link;
@@ -351,7 +352,7 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	responder->state = state;
 	responder->deadline_ns = clock_os.monotonic_ns(&clock_os) +
 							 Max(CONNECTION_LIMIT_NS, (uint64_t) probe_timeout_ms() * NS_PER_MS);
-	if (responder_secure(responder))
+	if (responder_handshake(responder))
 	{
 		tls_contexts_keep(TLS_NO_SIDE);
 		if (resolves)
@@ -359,7 +360,7 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 		length = responder_read(responder, buffer);
 		if (is_peer && length >= strlen(HTTP2_PREFIX) &&
 			memcmp(buffer, HTTP2_PREFIX, strlen(HTTP2_PREFIX)) == 0)
-			responder_hear_hello(responder, buffer, length);
+			responder_read_hello(responder, buffer, length);
 		else
 			responder_serve(responder, buffer, length);
 	}
@@ -368,7 +369,7 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 
 /* Returns an unused entry, or else that of the oldest process. */
 static ResponderProcess *
-responder_to_use(Listener listener)
+responder_choose(Listener listener)
 {
 	ResponderProcess *oldest = &responders[listener][0];
 
@@ -385,7 +386,7 @@ responder_to_use(Listener listener)
 bool
 responder_is_available(Listener listener, uint64_t now_ns)
 {
-	const ResponderProcess *process = responder_to_use(listener);
+	const ResponderProcess *process = responder_choose(listener);
 
 	return process->pid == 0 || now_ns >= process->started_ns + DISPLACE_NS;
 }
@@ -395,7 +396,7 @@ responder_start(const Connection *connection)
 {
 	/* After accept(), so that the response is no older than the request. */
 	const WaitingState *state = waiting_receive();
-	ResponderProcess *process = responder_to_use(connection->listener);
+	ResponderProcess *process = responder_choose(connection->listener);
 	pid_t parent = getpid();
 
 	if (state != NULL)

@@ -87,6 +87,7 @@ locks_read(const Shm *shm, uint32_t index, LockEntry *entry)
 {
 	const LockPlace *node = &shm->locks->places[index];
 
+	Assert(index < locks_capacity(&shm->layout));
 	Check(try_read_words(&node->change_count, node->words, entry, sizeof(*entry)));
 }
 
@@ -149,6 +150,7 @@ locks_await(Shm *shm, uint32_t slot, uint32_t bucket, int64_t awaited)
 	_Atomic uint64_t *word = &bitmap_of(shm, bucket)[slot / 64];
 	uint64_t bit = UINT64_C(1) << (slot % 64);
 
+	Assert(bucket < LOCK_BUCKETS);
 	if (awaited == 0)
 		atomic_fetch_and(word, ~bit);
 	else

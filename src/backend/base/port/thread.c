@@ -51,6 +51,7 @@ thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*routine
 {
 	int error;
 
+	Assert(stack_bytes >= 128 * 1024 && stack_bytes % (64 * 1024) == 0);
 #ifdef __SANITIZE_THREAD__
 	stack_bytes += 1024 * 1024; /* TSan has 770 KiB of thread-local data, which lie in the stack */
 #endif

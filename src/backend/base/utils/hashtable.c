@@ -79,6 +79,7 @@ hash_table_remove(HashTable *table, HashNode *node)
 {
 	HashNode **link = &table->buckets[node->hash & (table->size - 1)];
 
+	Assert(table->count > 0);
 	while (*link != node)
 		link = &(*link)->next;
 	*link = node->next;

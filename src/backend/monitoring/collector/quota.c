@@ -64,6 +64,7 @@ quota_describe(const FiguresHour *hour, char *text, size_t size)
 	bool is_listed[lengthof(hour->prefixes.rows)] = {false};
 	size_t at = 0;
 
+	Assert(size > 0);
 	text[0] = '\0';
 	for (int i = 0; i < QUOTA_PREFIXES; i++)
 	{

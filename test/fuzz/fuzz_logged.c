@@ -74,7 +74,7 @@ make_store(void)
 
 /* As restore/log.c puts it together. */
 static void
-apply_logged(const LoggedEntry *entry)
+apply_logged(const TranslatedEntry *entry)
 {
 	size_t length = sizeof(EntryHeader) + entry->body.length;
 	uint8_t *payload;
@@ -102,7 +102,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	uint8_t *copy = malloc(size + 1);
 	Arena arena = {0};
-	LoggedEntry entry;
+	TranslatedEntry entry;
 	Snapshot snapshot;
 	uint32_t field;
 
@@ -111,9 +111,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (store == NULL)
 		make_store();
 	store_import_snapshot(store, &snapshot);
-	if (logged_translate(&snapshot, (Bytes){copy, size}, &arena, &entry, &field) == RUSD_OK)
+	if (etcd_request_translate(&snapshot, (Bytes){copy, size}, &arena, &entry, &field) == RUSD_OK)
 	{
-		Check(entry.kind == ENTRY_EMPTY || logged_changes_data((Bytes){copy, size}));
+		Check(entry.kind == ENTRY_EMPTY || etcd_request_changes_data((Bytes){copy, size}));
 		if (entry.kind != ENTRY_EMPTY)
 			apply_logged(&entry);
 	}

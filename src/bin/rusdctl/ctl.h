@@ -667,7 +667,7 @@ extern size_t budget_rows(const Rusdpb__Budget *budget, BudgetRow rows[BUDGET_RO
 /* ==== usage.c, for report.c ==== */
 
 /* Asks all members, and complains of each one that does not answer. */
-extern Answers ask_for_traffic(const Rusdpb__UsageRequest *usage);
+extern Answers fetch_traffic(const Rusdpb__UsageRequest *usage);
 /*
  * Adds up all answers.  `groups` and `clients` get a Rusdpb__TrafficSize for each name, and the
  * names with the most traffic come first.  Returns the first answer, or NULL if no member has

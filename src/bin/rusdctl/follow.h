@@ -74,7 +74,7 @@ extern Rpc *follow_hash_begin(Client *client, int64_t revision);
 extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *call,
 														   const char **why);
 
-/* ---- followtake.c: the new cluster ---- */
+/* ---- followtarget.c: the new cluster ---- */
 
 typedef struct Target
 {

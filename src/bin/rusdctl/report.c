@@ -491,7 +491,7 @@ print_busiest(void)
 	usage.depth = 1;
 	usage.limit = ROWS_SHOWN;
 	usage.since_ms = (uint64_t) Max(wall_ms() - options.since / NS_PER_MS, 1);
-	responses = ask_for_traffic(&usage);
+	responses = fetch_traffic(&usage);
 	(void) add_traffic(&responses, &total, &groups, &clients);
 	print_traffic_table(&groups, "Busiest prefixes", "prefix", ROWS_SHOWN);
 	print_traffic_table(&clients, "Busiest clients", "client", ROWS_SHOWN);

@@ -588,7 +588,7 @@ add_traffic(const Answers *responses, Rusdpb__TrafficSize *total, List *groups, 
 }
 
 Answers
-ask_for_traffic(const Rusdpb__UsageRequest *usage)
+fetch_traffic(const Rusdpb__UsageRequest *usage)
 {
 	Rusdpb__TrafficRequest request = RUSDPB__TRAFFIC_REQUEST__INIT;
 	size_t count;
@@ -611,7 +611,7 @@ static int
 run_writers(const Rusdpb__UsageRequest *usage)
 {
 	Rusdpb__TrafficSize total = RUSDPB__TRAFFIC_SIZE__INIT;
-	Answers responses = ask_for_traffic(usage);
+	Answers responses = fetch_traffic(usage);
 	int status = responses.failed ? EXIT_ERROR : 0;
 	List groups = {0}, clients = {0};
 	const Rusdpb__TrafficResponse *first;

@@ -78,7 +78,7 @@ call_deliver(RpcCall *call)
 	{
 		count_ended(call, call->answer.code);
 		if (unlikely(call->shown.waits))
-			show_answered(call);
+			activity_call_responded(call);
 	}
 	if (call->sink.deliver(call->sink.asker, &call->answer))
 		call_gone(call, 0);
@@ -373,7 +373,7 @@ front_obey(Rpc *rpc, uint64_t change_count)
 	(void) snprintf(text, sizeof(text), "%s by %s; a change may have been made all the same",
 					notice.request == END_CONNECTION ? "connection terminated"
 													 : "request cancelled",
-					connection_client(rpc->shm, notice.by, notice.by_generation, client));
+					connection_describe_client(rpc->shm, notice.by, notice.by_generation, client));
 	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
 	{
 		newer = call->newer;
@@ -547,7 +547,7 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 	propose_waiting(rpc);
 	secrets_turn(rpc);
 	if (unlikely(rpc->lock_waits != NULL))
-		lock_waits_turn(rpc);
+		lock_waits_resume(rpc);
 	watches_turn(rpc);
 	while ((call = watches_next_woken(rpc)) != NULL)
 		if (call->stage == CALL_STREAMS)
@@ -626,7 +626,7 @@ front_rest(Rpc *rpc)
 	read_index_begin(rpc);
 	proposal_wake(&rpc->writer);
 	watches_rest(rpc);
-	accounts_tidy(rpc);
+	accounts_free_idle(rpc);
 	identities_tidy(rpc);
 	snapshot_turn_end(rpc);
 	/* For the requests of the next read. */
@@ -684,7 +684,7 @@ take_http(Rpc *rpc, NetHttp *http)
 	const char *path;
 	RpcCall *call;
 
-	show_agent(rpc, net_http_header(http, "user-agent"));
+	activity_set_agent(rpc, net_http_header(http, "user-agent"));
 	/*
 	 * Refuse a host that is not on --host-whitelist (HTTP-5).  Otherwise the author of a web page
 	 * could make a visitor's browser send requests to a server in the visitor's private network,
@@ -715,7 +715,7 @@ take_grpc(Rpc *rpc, NetCall *net)
 	RpcCall *call;
 	int code;
 
-	show_agent(rpc, net->user_agent);
+	activity_set_agent(rpc, net->user_agent);
 	call = grpc_call(rpc, net);
 	if (likely(call != NULL))
 	{
@@ -855,7 +855,7 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 	(void) shown_client_read(&rpc->area->client, &rpc->client);
 	rpc->free_places[0] = rpc->free_places[1] = (UINT32_C(1) << SHOWN_OF_A_KIND) - 1;
 	proposal_writer_init(&rpc->writer, shm, slot);
-	name_client(rpc);
+	traffic_set_client(rpc);
 	*result = rpc;
 	return RUSD_OK;
 }

@@ -34,10 +34,10 @@ handle_method(RpcCall *call)
 	Status status;
 
 	/*
-	 * This step may run more than once for the same call.  Only the first run calls show_begin().
+	 * This step may run more than once for the same call.  Only the first run calls activity_call_begin().
 	 */
 	if (likely(call->shown.number == 0))
-		show_begin(call);
+		activity_call_begin(call);
 	call->term = rpc_control(call->rpc)->term;
 	status = intercept(call, rpc_control(call->rpc));
 	if (status == RUSD_OK && unlikely(call->rpc->audited != 0))

@@ -209,7 +209,7 @@ account_is_idle(const Rpc *rpc, const Account *account)
 
 /* An idle account is kept for a while, or alternating between users would clear the CPU debt. */
 void
-accounts_tidy(Rpc *rpc)
+accounts_free_idle(Rpc *rpc)
 {
 	Account *account;
 

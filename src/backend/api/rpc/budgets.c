@@ -135,7 +135,7 @@ budgets_admit_connection(RpcCall *call, Bytes name)
 }
 
 Status
-budgets_judge_watch(const RpcCall *call, bool is_final)
+budgets_admit_watch(const RpcCall *call, bool is_final)
 {
 	BudgetState budget;
 

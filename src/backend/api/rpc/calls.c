@@ -264,7 +264,7 @@ call_drop(RpcCall *call, uint8_t hold)
 	if (hold == HOLD_ASKER)
 	{
 		if (call->shown.number != 0)
-			show_end(call);
+			activity_call_end(call);
 		arena_destroy(&call->messages);
 		call->rpc->live_count--;
 		call->rpc->timed_count -= call->timed;

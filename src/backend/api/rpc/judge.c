@@ -352,7 +352,7 @@ judge_account(RpcCall *call, const Identity *who, const ProtobufCMessage *reques
 		request->descriptor != &etcdserverpb__lease_keep_alive_request__descriptor)
 		status = budgets_admit_connection(call, who->name);
 	if (status == RUSD_OK)
-		show_user(call->rpc, who->name);
+		activity_set_user(call->rpc, who->name);
 	return status;
 }
 

@@ -102,7 +102,7 @@ lock_wait_end(LockWait *wait)
 }
 
 void
-lock_waits_turn(Rpc *rpc)
+lock_waits_resume(Rpc *rpc)
 {
 	const LockTable *table = rpc->shm->locks;
 	LockWaits *waits = rpc->lock_waits;

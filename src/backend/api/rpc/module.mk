@@ -13,6 +13,6 @@ SERVER_OBJS += src/backend/api/rpc/methods.o
 SERVER_OBJS += src/backend/api/rpc/permissions.o
 SERVER_OBJS += src/backend/api/rpc/propose.o
 SERVER_OBJS += src/backend/api/rpc/readindex.o
-SERVER_OBJS += src/backend/api/rpc/showing.o
+SERVER_OBJS += src/backend/api/rpc/activity.o
 SERVER_OBJS += src/backend/api/rpc/snapshots.o
 SERVER_OBJS += src/backend/api/rpc/limiter.o

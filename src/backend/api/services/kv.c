@@ -136,7 +136,7 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 		call->found = 1;
 	}
 	length = (size_t) (at - scratch);
-	traffic_read(call->rpc, range->key, length);
+	traffic_count_read(call->rpc, range->key, length);
 	return call_answer(call, scratch, length);
 }
 
@@ -199,7 +199,7 @@ answer_keys(RpcCall *call)
 			status = call_answer(call, scratch, length);
 	}
 	if (status == RUSD_OK)
-		traffic_read(call->rpc, request->key, length);
+		traffic_count_read(call->rpc, request->key, length);
 	return status;
 }
 
@@ -462,7 +462,7 @@ answer_stream(RpcCall *call)
 			status = call_answer(call, scratch, put_head_before(scratch, length));
 	}
 	if (status == RUSD_OK)
-		traffic_read(call->rpc, request->key, length);
+		traffic_count_read(call->rpc, request->key, length);
 	return status;
 }
 
@@ -603,7 +603,7 @@ put_replied(RpcCall *call, const Reply *reply)
 	const Etcdserverpb__PutRequest *put = call->request;
 
 	count(call->rpc->area, COUNTER_PUTS, 1);
-	traffic_wrote(call->rpc, put->key, put->key.len + put->value.len);
+	traffic_count_write(call->rpc, put->key, put->key.len + put->value.len);
 	if (put->prev_kv)
 		return answer_with_previous(call, reply, NULL, 0, bytes_of_data(put->key), (Bytes){NULL, 0},
 									TAG_PREV_KV);
@@ -638,7 +638,7 @@ delete_replied(RpcCall *call, const Reply *reply)
 	size_t length = (size_t) (put_varint_field(deleted, 2, reply->value) - deleted);
 
 	count(call->rpc->area, COUNTER_DELETES, 1);
-	traffic_wrote(call->rpc, request->key, request->key.len + request->range_end.len);
+	traffic_count_write(call->rpc, request->key, request->key.len + request->range_end.len);
 	call->found = (int64_t) reply->value;
 	if (request->prev_kv && reply->value > 0)
 		return answer_with_previous(call, reply, deleted, length, bytes_of_data(request->key),

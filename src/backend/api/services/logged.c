@@ -38,7 +38,7 @@ typedef struct Translation
 	const Snapshot *snapshot;
 	const EtcdRequest *parsed;
 	Arena *arena;
-	LoggedEntry *entry;
+	TranslatedEntry *entry;
 } Translation;
 
 typedef Status Translate(const Translation *translation, const void *request);
@@ -196,7 +196,7 @@ translate_alarm(const Translation *translation, const void *request)
 static Status
 translate_auth(const Translation *translation, const void *request)
 {
-	LoggedEntry *entry = translation->entry;
+	TranslatedEntry *entry = translation->entry;
 	char salt[PASSWORD_SALT_BYTES] = "";
 	AuthChange change;
 	EntryAuth body;
@@ -325,7 +325,7 @@ read_request(Bytes request, EtcdRequest *parsed)
 }
 
 bool
-logged_changes_data(Bytes request)
+etcd_request_changes_data(Bytes request)
 {
 	EtcdRequest parsed;
 
@@ -355,7 +355,7 @@ count_txn_operations(Bytes txn, uint32_t depth_left)
 }
 
 uint64_t
-logged_operations(Bytes request)
+etcd_request_operations(Bytes request)
 {
 	EtcdRequest parsed;
 
@@ -385,8 +385,8 @@ decode_copy(const ProtobufCMessageDescriptor *descriptor, Bytes encoded, Arena *
 }
 
 Status
-logged_translate(const Snapshot *snapshot, Bytes request, Arena *arena, LoggedEntry *entry,
-				 uint32_t *field)
+etcd_request_translate(const Snapshot *snapshot, Bytes request, Arena *arena,
+					   TranslatedEntry *entry, uint32_t *field)
 {
 	EtcdRequest parsed;
 	Translation translation = {
@@ -395,7 +395,7 @@ logged_translate(const Snapshot *snapshot, Bytes request, Arena *arena, LoggedEn
 	const RequestType *kind = request_types;
 	Status status = read_request(request, &parsed);
 
-	*entry = (LoggedEntry){.kind = ENTRY_EMPTY};
+	*entry = (TranslatedEntry){.kind = ENTRY_EMPTY};
 	*field = parsed.request.number;
 	if (status != RUSD_OK || *field == 0)
 		return status;

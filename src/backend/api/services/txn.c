@@ -284,20 +284,20 @@ count_nodes(const Walk *walk)
 		if (op->request_case == CASE(RANGE))
 		{
 			count(rpc->area, COUNTER_RANGES, 1);
-			traffic_read(rpc, op->request_range->key, node->length);
+			traffic_count_read(rpc, op->request_range->key, node->length);
 		}
 		else if (op->request_case == CASE(PUT))
 		{
 			count(rpc->area, COUNTER_PUTS, 1);
-			traffic_wrote(rpc, op->request_put->key,
-						  op->request_put->key.len + op->request_put->value.len);
+			traffic_count_write(rpc, op->request_put->key,
+								op->request_put->key.len + op->request_put->value.len);
 		}
 		else if (op->request_case == CASE(DELETE_RANGE))
 		{
 			count(rpc->area, COUNTER_DELETES, 1);
-			traffic_wrote(rpc, op->request_delete_range->key,
-						  op->request_delete_range->key.len +
-							  op->request_delete_range->range_end.len);
+			traffic_count_write(rpc, op->request_delete_range->key,
+								op->request_delete_range->key.len +
+									op->request_delete_range->range_end.len);
 		}
 	}
 	if (operations > 1)

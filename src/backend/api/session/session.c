@@ -475,7 +475,7 @@ session_receive(Session *session)
 		session->titled = net_session_protocol(session->net);
 		if (!session->is_pooled)
 			process_title("backend %s %s", session->from->peer, session->titled);
-		show_protocol(session->rpc, session->titled);
+		activity_set_protocol(session->rpc, session->titled);
 		if (strcmp(session->titled, "http/1.1") == 0)
 			line_limit_input(&session->line, session->memory.gate.window);
 	}

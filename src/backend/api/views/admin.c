@@ -101,7 +101,7 @@ is_throttled(const Shm *shm, uint32_t slot, const CallFacts *facts)
 }
 
 static Status
-fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
+fill_call(RpcCall *call, const ConnectionId *name, const CallFacts *facts,
 		  Rusdpb__ActivityCall *message)
 {
 	const BackendArea *area = call->rpc->shm->areas[name->slot];
@@ -110,7 +110,7 @@ fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
 	uint32_t wait_event = atomic_load(&area->wait_event);
 	size_t length = Min(facts->key_length, SHOWN_KEY_BYTES);
 	const char *waits_for = wait_names[state];
-	char id[CONNECTION_NAME_BYTES];
+	char id[CONNECTION_ID_BYTES];
 
 	/* A long read is throttled, or the process waits for a page in the middle of a step. */
 	if ((wait_event == WAIT_EVENT_CORES && (state == LIST_SLICE || state == STATE_ANSWERED)) ||
@@ -129,7 +129,7 @@ fill_call(RpcCall *call, const ConnectionName *name, const CallFacts *facts,
 			 facts->method != METHOD_RANGE_STREAM && facts->method != METHOD_SNAPSHOT)
 		waits_for = "news";
 	rusdpb__activity_call__init(message);
-	connection_name_write(name, facts->number, id);
+	connection_id_format(name, facts->number, id);
 	message->id = copy_text(call, id);
 	message->method = (char *) (uintptr_t) method->method;
 	message->waits_for = (char *) (uintptr_t) waits_for;
@@ -162,7 +162,7 @@ read_calls(const BackendArea *area, CallFacts facts[SHOWN_CALLS])
 }
 
 static Status
-fill_calls(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConnection *message)
+fill_calls(RpcCall *call, const ConnectionId *name, Rusdpb__ActivityConnection *message)
 {
 	CallFacts facts[SHOWN_CALLS];
 	uint32_t count = read_calls(call->rpc->shm->areas[name->slot], facts);
@@ -185,18 +185,18 @@ fill_calls(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConnection
 /* ---- connections ---- */
 
 static Status
-fill_connection(RpcCall *call, const ConnectionName *name, Rusdpb__ActivityConnection *message)
+fill_connection(RpcCall *call, const ConnectionId *name, Rusdpb__ActivityConnection *message)
 {
 	const Rpc *rpc = call->rpc;
 	const BackendArea *area = rpc->shm->areas[name->slot];
 	const SlotHead *head = &rpc->shm->heads[name->slot];
 	const RingTails *tails = &rpc->shm->ring_tails[name->slot];
 	uint64_t held_since = atomic_load(&tails->held_since_ns);
-	char id[CONNECTION_NAME_BYTES];
+	char id[CONNECTION_ID_BYTES];
 	ClientFacts facts;
 
 	rusdpb__activity_connection__init(message);
-	connection_name_write(name, 0, id);
+	connection_id_format(name, 0, id);
 	message->id = copy_text(call, id);
 	message->wait_event = (char *) (uintptr_t) wait_event_name(atomic_load(&area->wait_event));
 	message->wait_ms = ms_since(atomic_load(&area->state_since_ns), rpc->now_ns);
@@ -235,10 +235,10 @@ fill_connections(RpcCall *call, Rusdpb__ActivityResponse *response)
 	for (uint32_t slot = first; slot < end; slot++)
 	{
 		Rusdpb__ActivityConnection *message;
-		ConnectionName name;
+		ConnectionId name;
 		Status status;
 
-		if (!connection_of_slot(shm, slot, &name))
+		if (!connection_id_of_slot(shm, slot, &name))
 			continue;
 		message = arena_alloc(&call->arena, sizeof(*message));
 		status = message != NULL ? fill_connection(call, &name, message) : RUSD_MEMORY_EXCEEDED;
@@ -456,8 +456,8 @@ cancel_step(RpcCall *call)
 		log_info(is_connection ? "connection terminated by an administrator"
 							   : "request canceled by an administrator",
 				 LOG_TEXT("id", cancel->id),
-				 LOG_TEXT("by", connection_client(shm, call->rpc->slot, call->rpc->generation,
-												  requester)));
+				 LOG_TEXT("by", connection_describe_client(shm, call->rpc->slot,
+														   call->rpc->generation, requester)));
 	cancel->is_sent = true;
 	end_order_give(call->rpc->shm, call->rpc->slot, order);
 	return RUSD_AGAIN;
@@ -467,12 +467,12 @@ static Status
 cancel_begin(RpcCall *call, const char *id, bool is_connection)
 {
 	CancelState *cancel = arena_zalloc(&call->arena, sizeof(*cancel));
-	ConnectionName name;
+	ConnectionId name;
 	uint64_t request;
 
 	if (cancel == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	if (!connection_name_read(id, &name, &request))
+	if (!connection_id_parse(id, &name, &request))
 		return call_answer_failure(call, INVALID_ARGUMENT,
 								   "this is not the id of a request or connection");
 	if (!is_connection && request == 0)

@@ -65,7 +65,7 @@ static Status
 add_table_entry(RpcCall *call, Rusdpb__LockKey *message)
 {
 	const Rpc *rpc = call->rpc;
-	char id[CONNECTION_NAME_BYTES];
+	char id[CONNECTION_ID_BYTES];
 	LockEntry entry;
 
 	if (locks_find(rpc->shm, message->create_revision, &entry) == LOCK_NO_PLACE)
@@ -79,10 +79,10 @@ add_table_entry(RpcCall *call, Rusdpb__LockKey *message)
 	message->advanced_ms = (rpc->now_ns - Min(rpc->now_ns, entry.advanced_ns)) / NS_PER_MS;
 	if (entry.slot == 0)
 		return RUSD_OK;
-	connection_name_write(&(ConnectionName){.incarnation = (uint32_t) rpc->shm->incarnation,
-											.slot = entry.slot,
-											.generation = entry.generation},
-						  0, id);
+	connection_id_format(&(ConnectionId){.incarnation = (uint32_t) rpc->shm->incarnation,
+										 .slot = entry.slot,
+										 .generation = entry.generation},
+						 0, id);
 	message->connection = escape_text(call, id);
 	message->address = escape_text(call, entry.address);
 	message->user = escape_text(call, entry.user);

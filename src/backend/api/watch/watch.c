@@ -140,7 +140,7 @@ watch_admit(WatchStream *stream)
 		return RUSD_AGAIN;
 	status = snapshot_in_time(call, snapshot_that_allows(call, true, &shared));
 	if (status == RUSD_OK)
-		status = budgets_judge_watch(call, is_retry);
+		status = budgets_admit_watch(call, is_retry);
 	if (status == RUSD_BUDGET_BUSY && !is_retry)
 	{
 		stream->retry_ns = call->rpc->now_ns + BUDGET_WAIT_NS;
@@ -249,7 +249,7 @@ take_request(RpcCall *call)
 	switch (request->request_union_case)
 	{
 		case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
-			show_keys(call);
+			activity_set_keys(call);
 			return watch_create_one(stream, request->create_request);
 		case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
 			return watch_cancel(stream, request->cancel_request->watch_id);

@@ -97,14 +97,14 @@ static Status
 apply_request(Restore *restore, const EtcdEntry *entry)
 {
 	Arena arena = {0};
-	LoggedEntry logged;
+	TranslatedEntry logged;
 	Snapshot snapshot;
 	Status verdict;
 	uint32_t field;
 	Status status;
 
 	store_import_snapshot(restore->store, &snapshot);
-	status = logged_translate(&snapshot, entry->data, &arena, &logged, &field);
+	status = etcd_request_translate(&snapshot, entry->data, &arena, &logged, &field);
 	if (status == RUSD_INVALID)
 		(void) restore_fail(restore, status,
 							"WAL entry %" PRIu64 " is an unsupported request (field %" PRIu32
@@ -137,7 +137,7 @@ restore_log(Restore *restore)
 				status = apply_request(restore, entry);
 			applied++;
 		}
-		else if (entry->kind == ETCD_ENTRY_NORMAL && logged_changes_data(entry->data))
+		else if (entry->kind == ETCD_ENTRY_NORMAL && etcd_request_changes_data(entry->data))
 			return restore_fail(
 				restore, RUSD_INVALID,
 				"WAL entries from %" PRIu64

@@ -101,7 +101,7 @@ frames_for(const Restore *restore)
 	for (size_t i = 0; i < restore->log.count; i++)
 	{
 		Bytes request = restore->log.entries[i].data;
-		uint64_t count = logged_operations(request);
+		uint64_t count = etcd_request_operations(request);
 
 		bytes += request.length;
 		operations += count;

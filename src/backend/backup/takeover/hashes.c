@@ -96,7 +96,8 @@ find_current_range(const TakeoverPaths *paths, const EtcdDirectory *etcd, CopySu
 	if (etcdlog_open(&log, paths->wal, etcd->snapshot_index) != RUSD_OK)
 		return hashing_failed(paths, log.message);
 	for (size_t i = 0; i < log.count && log.entries[i].index <= etcd->last_index; i++)
-		if (log.entries[i].kind == ETCD_ENTRY_NORMAL && logged_changes_data(log.entries[i].data))
+		if (log.entries[i].kind == ETCD_ENTRY_NORMAL &&
+			etcd_request_changes_data(log.entries[i].data))
 			from = log.entries[i].index;
 	etcdlog_close(&log);
 	summary->current_from = from <= etcd->applied ? from : 0;

@@ -188,7 +188,7 @@ typedef struct Verdict
 
 /* ---- what some files note of each call; nobody else needs it ---- */
 
-/* For showing.c, which shows the call to other processes. */
+/* For activity.c, which shows the call to other processes. */
 typedef struct CallShown
 {
 	uint64_t number;  /* counts the requests of the client; 0: the call is not shown */

@@ -13,30 +13,30 @@
 
 #include "base/ipc/shmem.h"
 
-#define CONNECTION_NAME_BYTES 64
+#define CONNECTION_ID_BYTES 64
 
-typedef struct ConnectionName
+typedef struct ConnectionId
 {
 	uint32_t incarnation; /* the lower half of Shm.incarnation */
 	uint32_t slot;
 	uint32_t generation;
-} ConnectionName;
+} ConnectionId;
 
 /* Returns false if the slot has no live backend. */
-extern bool connection_of_slot(const Shm *shm, uint32_t slot, ConnectionName *name);
+extern bool connection_id_of_slot(const Shm *shm, uint32_t slot, ConnectionId *name);
 /* Formats the ID of a request, or of the connection if `request` is 0. */
-extern void connection_name_write(const ConnectionName *name, uint64_t request,
-								  char text[static CONNECTION_NAME_BYTES]);
+extern void connection_id_format(const ConnectionId *name, uint64_t request,
+								 char text[static CONNECTION_ID_BYTES]);
 
 /* Parses an ID, and sets *request to 0 for a connection.  Returns false if it is malformed. */
-extern bool connection_name_read(const char *text, ConnectionName *name, uint64_t *request);
+extern bool connection_id_parse(const char *text, ConnectionId *name, uint64_t *request);
 
 #define CONNECTION_CLIENT_BYTES 640
 /*
  * Describes the administrator connected to this backend, such as "root at 127.0.0.1:41234", or says
  * that the connection has ended.  Returns `text`.
  */
-extern const char *connection_client(const Shm *shm, uint32_t slot, uint32_t generation,
-									 char text[static CONNECTION_CLIENT_BYTES]);
+extern const char *connection_describe_client(const Shm *shm, uint32_t slot, uint32_t generation,
+											  char text[static CONNECTION_CLIENT_BYTES]);
 
 #endif /* RPC_CONNECTION_H */

@@ -88,7 +88,7 @@ typedef enum AccountList
 	ACCOUNTS_UNCHARGED, /* has run since accounts_charge() */
 	ACCOUNTS_THROTTLED,
 	ACCOUNTS_WAITING,  /* has calls in LIST_SHARE; least recently served first */
-	ACCOUNTS_RELEASED, /* may have become idle since accounts_tidy() */
+	ACCOUNTS_RELEASED, /* may have become idle since accounts_free_idle() */
 	ACCOUNTS_IDLE,     /* in the order of Account.idle_ns */
 	ACCOUNT_LISTS
 } AccountList;
@@ -183,7 +183,7 @@ struct Rpc
 	Hasher *hasher;        /* NULL until there is a password to hash */
 	Identities identities; /* the users that the client's last tokens have named (identity.c) */
 	/*
-	 * These fields are for showing.c.  The arrays have an element for requests with one answer, and
+	 * These fields are for activity.c.  The arrays have an element for requests with one answer, and
 	 * one for streams.
 	 */
 	ClientFacts client;      /* what area->client shows */
@@ -209,7 +209,7 @@ struct Rpc
 	char exceeded[BUDGET_TEXT_BYTES]; /* says which budget was exceeded most recently */
 	ReadRounds reads;
 	/*
-	 * The row of area->traffic to which showing.c has added most recently, and the length of its
+	 * The row of area->traffic to which activity.c has added most recently, and the length of its
 	 * name.
 	 */
 	uint32_t traffic_row;
@@ -297,7 +297,7 @@ extern NetMethod rpc_find_method(void *arg, const char *path);
  */
 extern const char *rpc_unknown_method(void *arg, const char *path, char *buffer, size_t size);
 
-/* ---- showing.c ---- */
+/* ---- activity.c ---- */
 /* Shows in which list the call is, or that it is answered. */
 static inline void
 show_state(const RpcCall *call)
@@ -309,33 +309,33 @@ show_state(const RpcCall *call)
 }
 
 /* Notes the protocol of the client, so that other processes can see it. */
-extern void show_protocol(Rpc *rpc, const char *protocol);
+extern void activity_set_protocol(Rpc *rpc, const char *protocol);
 /*
  * These two functions show which program the client runs, and which user it names.  An empty
  * `agent` changes nothing.
  */
-extern void show_agent(Rpc *rpc, Bytes agent);
-extern void show_user(Rpc *rpc, Bytes name);
+extern void activity_set_agent(Rpc *rpc, Bytes agent);
+extern void activity_set_user(Rpc *rpc, Bytes name);
 /*
- * Makes the request visible to administrators until show_end().  If call->request names keys, they
+ * Makes the request visible to administrators until activity_call_end().  If call->request names keys, they
  * are visible too.
  */
-extern void show_begin(RpcCall *call);
-/* Shows the keys of a request if they were not known yet when show_begin() was called. */
-extern void show_keys(const RpcCall *call);
+extern void activity_call_begin(RpcCall *call);
+/* Shows the keys of a request if they were not known yet when activity_call_begin() was called. */
+extern void activity_set_keys(const RpcCall *call);
 /* Call it when the request is answered.  A request that waits for a place needs none from then on. */
-extern void show_answered(RpcCall *call);
-extern void show_end(RpcCall *call);
+extern void activity_call_responded(RpcCall *call);
+extern void activity_call_end(RpcCall *call);
 
 /* Call it when rpc->client has changed.  Tells by which name traffic is counted. */
-extern void name_client(Rpc *rpc);
+extern void traffic_set_client(Rpc *rpc);
 /*
  * Call one of these two functions once for each operation that has succeeded.  Each operation of a
  * transaction counts, too.  For a read, `bytes` is the size of the answer.  For a write, it is the
  * size of the keys and the value in the request.
  */
-extern void traffic_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
-extern void traffic_wrote(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
+extern void traffic_count_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
+extern void traffic_count_write(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes);
 
 /* ---- calls.c ---- */
 #define HEADER_MAX 64 /* a whole header field, with its tag and length */
@@ -393,7 +393,7 @@ extern void accounts_stop_clock(Rpc *rpc, uint64_t now_ns);
 extern void account_switch(Rpc *rpc, Account *account);
 /* Throttles the accounts that are over their share.  `cores` is the result of cores_of_user(). */
 extern void accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns);
-extern void accounts_tidy(Rpc *rpc);
+extern void accounts_free_idle(Rpc *rpc);
 extern void accounts_free(Rpc *rpc);
 
 static inline bool
@@ -438,7 +438,7 @@ typedef struct LockWait
 extern Status lock_wait_begin(LockWait *wait, RpcCall *call, int64_t revision);
 extern void lock_wait_end(LockWait *wait);
 /* Resumes the calls whose key may have been deleted.  Rpc.lock_waits must not be NULL. */
-extern void lock_waits_turn(Rpc *rpc);
+extern void lock_waits_resume(Rpc *rpc);
 
 /* ---- readindex.c ---- */
 /*
@@ -735,7 +735,7 @@ extern uint64_t budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit);
  * and RUSD_BUDGET_BUSY if it takes those of other calls, which may be about to end.  The latter counts
  * as a refusal only if `is_final`.
  */
-extern Status budgets_judge_watch(const RpcCall *call, bool is_final);
+extern Status budgets_admit_watch(const RpcCall *call, bool is_final);
 /* Moves a write to LIST_SHARE and returns RUSD_AGAIN, or RUSD_BUDGET_BUSY if that is full. */
 extern Status budgets_queue_write(RpcCall *call);
 /*

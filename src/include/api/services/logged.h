@@ -16,12 +16,12 @@
 #include "storage/store/snapshot.h"
 
 /* A log entry without its EntryHeader: the body, then its strings. */
-typedef struct LoggedEntry
+typedef struct TranslatedEntry
 {
 	uint32_t kind; /* ENTRY_EMPTY: the request changes nothing */
 	Bytes body;
 	Bytes strings[3];
-} LoggedEntry;
+} TranslatedEntry;
 
 /*
  * Translates `request`, an encoded etcdserverpb.InternalRaftRequest, into *entry, which points into
@@ -31,11 +31,11 @@ typedef struct LoggedEntry
  * Sets *field to the number of the field that holds the change, such as `put`, or to 0 if none
  * does.
  */
-extern Status logged_translate(const Snapshot *snapshot, Bytes request, Arena *arena,
-							   LoggedEntry *entry, uint32_t *field);
+extern Status etcd_request_translate(const Snapshot *snapshot, Bytes request, Arena *arena,
+									 TranslatedEntry *entry, uint32_t *field);
 /* Does the request change data?  Also true for an unknown request type. */
-extern bool logged_changes_data(Bytes request);
+extern bool etcd_request_changes_data(Bytes request);
 /* Counts the operations of the request, in all branches if it is a transaction. */
-extern uint64_t logged_operations(Bytes request);
+extern uint64_t etcd_request_operations(Bytes request);
 
 #endif /* SERVICES_LOGGED_H */

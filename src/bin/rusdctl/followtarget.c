@@ -1,8 +1,8 @@
 /*
- * followtake.c
+ * followtarget.c
  *	  follow: copies the old cluster's keys, users and leases to the new cluster.
  *
- * src/bin/rusdctl/followtake.c
+ * src/bin/rusdctl/followtarget.c
  */
 #include "rusd_fe.h"
 

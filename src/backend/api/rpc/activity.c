@@ -1,8 +1,8 @@
 /*
- * showing.c
+ * activity.c
  *	  Publishes a connection's client and calls in shared memory, and counts its traffic.
  *
- * src/backend/api/rpc/showing.c
+ * src/backend/api/rpc/activity.c
  */
 #include "rusd.h"
 
@@ -24,27 +24,26 @@
 /* ==== names of connections and requests ==== */
 
 bool
-connection_of_slot(const Shm *shm, uint32_t slot, ConnectionName *name)
+connection_id_of_slot(const Shm *shm, uint32_t slot, ConnectionId *name)
 {
 	const SlotHead *head = &shm->heads[slot];
 
-	*name = (ConnectionName){.incarnation = (uint32_t) shm->incarnation,
-							 .slot = slot,
-							 .generation =
-								 atomic_load_explicit(&head->generation, memory_order_acquire)};
+	*name =
+		(ConnectionId){.incarnation = (uint32_t) shm->incarnation,
+					   .slot = slot,
+					   .generation = atomic_load_explicit(&head->generation, memory_order_acquire)};
 	return atomic_load_explicit(&head->state, memory_order_acquire) == SLOT_LIVE;
 }
 
 void
-connection_name_write(const ConnectionName *name, uint64_t request,
-					  char text[static CONNECTION_NAME_BYTES])
+connection_id_format(const ConnectionId *name, uint64_t request,
+					 char text[static CONNECTION_ID_BYTES])
 {
-	int length = snprintf(text, CONNECTION_NAME_BYTES, "%08" PRIx32 ".%" PRIu32 ".%" PRIu32,
+	int length = snprintf(text, CONNECTION_ID_BYTES, "%08" PRIx32 ".%" PRIu32 ".%" PRIu32,
 						  name->incarnation, name->slot, name->generation);
 
 	if (request != 0)
-		(void) snprintf(text + length, CONNECTION_NAME_BYTES - (size_t) length, ".%" PRIu64,
-						request);
+		(void) snprintf(text + length, CONNECTION_ID_BYTES - (size_t) length, ".%" PRIu64, request);
 }
 
 /*
@@ -68,7 +67,7 @@ parse_id_component(const char *text, int base, uint64_t max, uint64_t *number)
 }
 
 bool
-connection_name_read(const char *text, ConnectionName *name, uint64_t *request)
+connection_id_parse(const char *text, ConnectionId *name, uint64_t *request)
 {
 	uint64_t incarnation, slot, generation;
 
@@ -77,9 +76,9 @@ connection_name_read(const char *text, ConnectionName *name, uint64_t *request)
 	text = parse_id_component(text, 10, UINT32_MAX, &generation);
 	if (text == NULL)
 		return false;
-	*name = (ConnectionName){.incarnation = (uint32_t) incarnation,
-							 .slot = (uint32_t) slot,
-							 .generation = (uint32_t) generation};
+	*name = (ConnectionId){.incarnation = (uint32_t) incarnation,
+						   .slot = (uint32_t) slot,
+						   .generation = (uint32_t) generation};
 	*request = 0;
 	if (*text == '\0')
 		return true;
@@ -88,8 +87,8 @@ connection_name_read(const char *text, ConnectionName *name, uint64_t *request)
 }
 
 const char *
-connection_client(const Shm *shm, uint32_t slot, uint32_t generation,
-				  char text[static CONNECTION_CLIENT_BYTES])
+connection_describe_client(const Shm *shm, uint32_t slot, uint32_t generation,
+						   char text[static CONNECTION_CLIENT_BYTES])
 {
 	char user[UTF8_SHOWN_BYTES(sizeof(((ClientFacts *) NULL)->user))];
 	ClientFacts facts;
@@ -229,7 +228,7 @@ range_scope(const RequestRange *range)
 #define KEY_SEPARATOR '/'
 
 void
-name_client(Rpc *rpc)
+traffic_set_client(Rpc *rpc)
 {
 	const ClientFacts *client = &rpc->client;
 	TrafficTable *table = &rpc->area->traffic;
@@ -282,13 +281,13 @@ count_traffic(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
 }
 
 void
-traffic_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
+traffic_count_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
 	count_traffic(rpc, key, &(TrafficSum){.reads = 1, .read_bytes = bytes});
 }
 
 void
-traffic_wrote(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
+traffic_count_write(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
 	count_traffic(rpc, key, &(TrafficSum){.writes = 1, .written_bytes = bytes});
 }
@@ -321,24 +320,24 @@ publish_client_field(Rpc *rpc, char *field, size_t size, Bytes text)
 	memset(field, 0, size);
 	memcpy(field, text.data, length);
 	shown_client_write(&rpc->area->client, &rpc->client);
-	name_client(rpc);
+	traffic_set_client(rpc);
 }
 
 void
-show_agent(Rpc *rpc, Bytes agent)
+activity_set_agent(Rpc *rpc, Bytes agent)
 {
 	if (agent.length > 0)
 		publish_client_field(rpc, rpc->client.agent, sizeof(rpc->client.agent), agent);
 }
 
 void
-show_user(Rpc *rpc, Bytes name)
+activity_set_user(Rpc *rpc, Bytes name)
 {
 	publish_client_field(rpc, rpc->client.user, sizeof(rpc->client.user), name);
 }
 
 void
-show_protocol(Rpc *rpc, const char *protocol)
+activity_set_protocol(Rpc *rpc, const char *protocol)
 {
 	publish_client_field(rpc, rpc->client.protocol, sizeof(rpc->client.protocol),
 						 (Bytes){(const uint8_t *) protocol, strlen(protocol)});
@@ -353,7 +352,7 @@ call_kind(const RpcCall *call)
 }
 
 void
-show_keys(const RpcCall *call)
+activity_set_keys(const RpcCall *call)
 {
 	RequestRange range;
 
@@ -374,7 +373,7 @@ publish_call(RpcCall *call, uint32_t entry)
 	rpc->free_places[call_kind(call)] &= ~(UINT32_C(1) << entry);
 	call->shown.place = &rpc->area->calls[call_kind(call) * SHOWN_OF_A_KIND + entry];
 	shown_call_begin(call->shown.place, call->shown.number, call->begun_ns, call->method->number);
-	show_keys(call);
+	activity_set_keys(call);
 }
 
 static void
@@ -396,14 +395,14 @@ dequeue_unpublished(RpcCall *call)
 }
 
 void
-show_answered(RpcCall *call)
+activity_call_responded(RpcCall *call)
 {
 	if (call->shown.waits)
 		dequeue_unpublished(call);
 }
 
 void
-show_begin(RpcCall *call)
+activity_call_begin(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
 	uint32_t free_entries = rpc->free_places[call_kind(call)];
@@ -426,7 +425,7 @@ show_begin(RpcCall *call)
 }
 
 void
-show_end(RpcCall *call)
+activity_call_end(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
 	uint32_t kind = call_kind(call);
@@ -435,7 +434,7 @@ show_end(RpcCall *call)
 
 	if (call->shown.place == NULL)
 	{
-		show_answered(call);
+		activity_call_responded(call);
 		return;
 	}
 	shown_call_end(call->shown.place);

@@ -20,7 +20,7 @@ read_file(Bytes file, uint64_t applied)
 	volatile uint8_t sink = 0;
 
 	etcdlog_begin(&log, applied);
-	(void) etcdlog_take(&log, file, true);
+	(void) etcdlog_read_segment(&log, file, true);
 	for (size_t i = 0; i < log.count; i++)
 	{
 		const EtcdEntry *entry = &log.entries[i];

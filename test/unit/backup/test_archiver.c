@@ -85,10 +85,10 @@ end_of_parts(SimDisk *disk)
 static void
 begin_parts(Node *node, Parts **parts)
 {
-	Waiting waiting;
+	ArchiveQueue waiting;
 
-	assert_int_equal(waiting_open(node->fs), RUSD_OK);
-	assert_int_equal(waiting_look(node->fs, &waiting), RUSD_OK);
+	assert_int_equal(archive_queue_open(node->fs), RUSD_OK);
+	assert_int_equal(archive_queue_scan(node->fs, &waiting), RUSD_OK);
 	assert_int_equal(parts_create(node->shm, node->fs, waiting.next_index, parts), RUSD_OK);
 }
 
@@ -148,7 +148,7 @@ no_entry_is_lost_by_a_crash(void **state)
 	bool finished = false;
 
 	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
-	assert_int_equal(waiting_open(node->fs), RUSD_OK);
+	assert_int_equal(archive_queue_open(node->fs), RUSD_OK);
 	node_stop(node);
 	sim_disk_kill(pair->disks[0]);
 	for (uint64_t calls = 0; !finished; calls += 5)
@@ -182,7 +182,7 @@ what_was_copied_is_removed(void **state)
 {
 	Pair *pair = *state;
 	Node *node = &pair->source;
-	Waiting waiting;
+	ArchiveQueue waiting;
 	Parts *parts;
 
 	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
@@ -191,12 +191,12 @@ what_was_copied_is_removed(void **state)
 	assert_int_equal(write_and_archive(node, parts, 3), RUSD_OK);
 	for (uint32_t left = 3; left > 0; left--)
 	{
-		assert_int_equal(waiting_look(node->fs, &waiting), RUSD_OK);
+		assert_int_equal(archive_queue_scan(node->fs, &waiting), RUSD_OK);
 		assert_int_equal(waiting.files, left);
 		assert_int_equal(waiting.next_index, node->index + 1);
-		assert_int_equal(waiting_remove(node->fs, waiting.oldest), RUSD_OK);
+		assert_int_equal(archive_queue_remove(node->fs, waiting.oldest), RUSD_OK);
 	}
-	assert_int_equal(waiting_look(node->fs, &waiting), RUSD_OK);
+	assert_int_equal(archive_queue_scan(node->fs, &waiting), RUSD_OK);
 	assert_int_equal(waiting.files, 0);
 	assert_int_equal(waiting.bytes, 0);
 	assert_int_equal(waiting.next_index, node->index + 1);
@@ -238,8 +238,8 @@ a_copy_that_hangs_is_given_up(void **state)
 	config.archive_command = "exec sleep 1000";
 	assert_true(sending_begin(&sending, "part", 0, 64000000));
 	pid = sending.pid;
-	assert_int_equal(sending_look(&sending, UINT64_C(1239000000000)), SEND_RUNNING);
-	assert_int_equal(sending_look(&sending, UINT64_C(1241000000000)), SEND_FAILED);
+	assert_int_equal(sending_poll(&sending, UINT64_C(1239000000000)), SEND_RUNNING);
+	assert_int_equal(sending_poll(&sending, UINT64_C(1241000000000)), SEND_FAILED);
 	assert_int_equal(sending.failures, 1);
 	assert_int_equal(sending.pid, 0);
 	assert_int_equal(waitpid(pid, &ended, 0), pid);

@@ -30,7 +30,7 @@ static char own_name[PART_NAME_BYTES];
 
 static HistoryIdentity own_identity;
 static char archive[64];
-static Place own_place;
+static Destination own_place;
 
 static void
 read_identity(HistoryIdentity *identity)
@@ -77,13 +77,13 @@ set_up(void **state)
 	(void) state;
 	backup_name(own_name, OWN_INDEX);
 	own_identity = (HistoryIdentity){.history.id = 3, .is_member = true};
-	own_place = (Place){.directory = archive,
-						.cluster_id = 1,
-						.member_id = 2,
-						.read_identity = read_identity,
-						.index = OWN_INDEX,
-						.term = 2,
-						.interval_ns = 24 * HOUR * NS_PER_S};
+	own_place = (Destination){.directory = archive,
+							  .cluster_id = 1,
+							  .member_id = 2,
+							  .read_identity = read_identity,
+							  .index = OWN_INDEX,
+							  .term = 2,
+							  .interval_ns = 24 * HOUR * NS_PER_S};
 	memcpy(strchr(directory, '.') + 1, "XXXXXX", 6);
 	if (mkdtemp(directory) == NULL || mkdir(path_of(""), 0700) != 0)
 		return -1;
@@ -112,7 +112,7 @@ static bool
 copy_backup(bool is_wanted)
 {
 	own_place.is_wanted = is_wanted;
-	return place_copy(&own_place, own_path, own_name) == SEND_DONE;
+	return destination_copy(&own_place, own_path, own_name) == SEND_DONE;
 }
 
 typedef struct Case
@@ -308,7 +308,7 @@ copy_part(uint64_t first, uint64_t last, uint64_t fork)
 
 	part_name(name, first, last);
 	write_part(own_path, part_make_behind(own_place.cluster_id, first, last, fork, 0));
-	return place_copy(&own_place, own_path, name);
+	return destination_copy(&own_place, own_path, name);
 }
 
 static void
@@ -324,7 +324,7 @@ a_copy_with_the_same_ids_is_refused(void **state)
 	own_place.index = 27;
 	own_place.term = 1;
 	assert_false(copy_backup(true));
-	assert_int_equal(place_check(&own_place), SEND_FOREIGN);
+	assert_int_equal(destination_check(&own_place), SEND_FOREIGN);
 }
 
 static void
@@ -356,14 +356,14 @@ static void
 a_gap_is_found(void **state)
 {
 	(void) state;
-	assert_int_equal(place_check(&own_place), SEND_GAP);
+	assert_int_equal(destination_check(&own_place), SEND_GAP);
 	make_file(path_of(backup_at(5)), 0);
 	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
-	assert_int_equal(place_check(&own_place), SEND_DONE);
+	assert_int_equal(destination_check(&own_place), SEND_DONE);
 	assert_int_equal(copy_part(12, 20, UINT64_MAX), SEND_DONE);
-	assert_int_equal(place_check(&own_place), SEND_GAP);
+	assert_int_equal(destination_check(&own_place), SEND_GAP);
 	make_file(path_of(backup_at(11)), 0);
-	assert_int_equal(place_check(&own_place), SEND_DONE);
+	assert_int_equal(destination_check(&own_place), SEND_DONE);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -97,7 +97,7 @@ static char verdict[COPIES_TEXT_BYTES];
 static TakeoverCopy copies[3];
 
 /* Member 1 wins. */
-static CopiesVerdict
+static CopiesResult
 compare(Database first, Database second, Database third)
 {
 	const Database databases[] = {first, second, third};

@@ -151,7 +151,7 @@ a_later_entry_replaces_all_from_its_index_on(void **state)
 	write_entry(&file, 3, 2, "C", 1);
 	write_numbers(&file, HARD_STATE, 2, 0xa, 3);
 	etcdlog_begin(&log, 1);
-	assert_int_equal(etcdlog_take(&log, whole(&file), true), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&file), true), RUSD_OK);
 	assert_string_equal(texts(&log), "2:b 3:C");
 	assert_int_equal(log.entries[1].term, 2);
 	assert_int_equal(log.last, 3);
@@ -162,7 +162,7 @@ a_later_entry_replaces_all_from_its_index_on(void **state)
 
 	/* Entries that the database has are left out. */
 	etcdlog_begin(&log, 3);
-	assert_int_equal(etcdlog_take(&log, whole(&file), true), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&file), true), RUSD_OK);
 	assert_string_equal(texts(&log), "");
 	assert_int_equal(log.last, 3);
 	etcdlog_close(&log);
@@ -181,14 +181,14 @@ files_follow_each_other(void **state)
 	second = begin_file(first.crc);
 	write_entry(&second, 2, 1, "b", 1);
 	etcdlog_begin(&log, 0);
-	assert_int_equal(etcdlog_take(&log, whole(&first), false), RUSD_OK);
-	assert_int_equal(etcdlog_take(&log, whole(&second), true), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&first), false), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&second), true), RUSD_OK);
 	assert_string_equal(texts(&log), "1:a 2:b");
 	etcdlog_close(&log);
 
 	etcdlog_begin(&log, 0);
-	assert_int_equal(etcdlog_take(&log, whole(&first), false), RUSD_OK);
-	assert_int_equal(etcdlog_take(&log, whole(&other), true), RUSD_DAMAGED);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&first), false), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&other), true), RUSD_DAMAGED);
 	assert_string_equal(log.message, "the record after entry 1 is corrupt");
 	etcdlog_close(&log);
 }
@@ -205,14 +205,14 @@ entries_go_on_behind_a_state_only(void **state)
 	gap = file;
 	write_entry(&gap, 9, 1, "x", 1);
 	etcdlog_begin(&log, 0);
-	assert_int_equal(etcdlog_take(&log, whole(&gap), true), RUSD_DAMAGED);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&gap), true), RUSD_DAMAGED);
 	assert_string_equal(log.message, "entry 9 follows entry 1");
 	etcdlog_close(&log);
 
 	write_numbers(&file, STATE, 8, 1, 0);
 	write_entry(&file, 9, 1, "x", 1);
 	etcdlog_begin(&log, 0);
-	assert_int_equal(etcdlog_take(&log, whole(&file), true), RUSD_OK);
+	assert_int_equal(etcdlog_read_segment(&log, whole(&file), true), RUSD_OK);
 	assert_string_equal(texts(&log), "9:x");
 	assert_int_equal(log.state, 8);
 	etcdlog_close(&log);
@@ -247,12 +247,12 @@ a_record_that_was_cut_off_ends_the_log(void **state)
 
 		memset(torn.bytes + sector * SECTOR, 0, sizeof(torn.bytes) - sector * SECTOR);
 		etcdlog_begin(&log, 0);
-		assert_int_equal(etcdlog_take(&log, whole(&torn), true), RUSD_OK);
+		assert_int_equal(etcdlog_read_segment(&log, whole(&torn), true), RUSD_OK);
 		assert_string_equal(texts(&log), "1:a 2:b");
 		etcdlog_close(&log);
 		/* Another file follows, so a crash cannot have cut this one. */
 		etcdlog_begin(&log, 0);
-		assert_int_equal(etcdlog_take(&log, whole(&torn), false), RUSD_DAMAGED);
+		assert_int_equal(etcdlog_read_segment(&log, whole(&torn), false), RUSD_DAMAGED);
 		etcdlog_close(&log);
 	}
 }
@@ -277,7 +277,7 @@ nothing_else_is_ever_read(void **state)
 		assert_non_null(copy);
 		memcpy(copy, file.bytes, length);
 		etcdlog_begin(&log, 0);
-		assert_int_equal(etcdlog_take(&log, (Bytes){copy, length}, true), RUSD_OK);
+		assert_int_equal(etcdlog_read_segment(&log, (Bytes){copy, length}, true), RUSD_OK);
 		found = texts(&log);
 		assert_memory_equal(found, "1:a 2:b 3:lll", strlen(found));
 		etcdlog_close(&log);
@@ -289,7 +289,7 @@ nothing_else_is_ever_read(void **state)
 
 		file.bytes[bit / 8] ^= (uint8_t) (1 << bit % 8);
 		etcdlog_begin(&log, 0);
-		(void) etcdlog_take(&log, whole(&file), true);
+		(void) etcdlog_read_segment(&log, whole(&file), true);
 		found = texts(&log);
 		assert_memory_equal(found, "1:a 2:b 3:lll", strlen(found));
 		etcdlog_close(&log);

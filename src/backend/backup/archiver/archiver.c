@@ -71,7 +71,7 @@ typedef struct Archiver
 {
 	PageAccess access;
 	Parts *parts;
-	Waiting queue;
+	ArchiveQueue queue;
 	Sending sending;
 	uint64_t reported_bytes; /* the current value of GAUGE_ARCHIVE_WAITING */
 	uint64_t backup_ns;      /* when the last backup was taken, by the wall clock */
@@ -113,7 +113,7 @@ archiver_fail(const char *message, Status status)
 static void
 scan_queue(Archiver *archiver)
 {
-	Status status = waiting_look(my_fs, &archiver->queue);
+	Status status = archive_queue_scan(my_fs, &archiver->queue);
 
 	archiver->fails[TASK_LIST] = status != RUSD_OK;
 	if (status != RUSD_OK)
@@ -146,8 +146,8 @@ must_discard(const Archiver *archiver)
 static void
 request_backup(Archiver *archiver)
 {
-	archiver->backup_ns = BACKUP_IS_WANTED;
-	waiting_put_backup_time(my_fs, BACKUP_IS_WANTED);
+	archiver->backup_ns = BACKUP_IS_REQUESTED;
+	backup_time_save(my_fs, BACKUP_IS_REQUESTED);
 }
 
 static void
@@ -155,7 +155,7 @@ discard_excess(Archiver *archiver)
 {
 	while (must_discard(archiver) && !stop_requested)
 	{
-		char name[WAITING_NAME_BYTES];
+		char name[QUEUE_NAME_BYTES];
 
 		/* Without failures, only the slow copy blocks the queue. */
 		(void) snprintf(name, sizeof(name), "%s",
@@ -170,7 +170,7 @@ discard_excess(Archiver *archiver)
 		count(my_area, COUNTER_ARCHIVE_LOST, 1);
 		archiver->discard_at_ns = archiver_now_ns() + DISCARD_PAUSE_NS;
 		request_backup(archiver);
-		if (waiting_remove(my_fs, name) != RUSD_OK)
+		if (archive_queue_remove(my_fs, name) != RUSD_OK)
 			return;
 		scan_queue(archiver);
 	}
@@ -225,14 +225,14 @@ on_copy_done(Archiver *archiver)
 		 * A requested backup closes the gap only once it is copied.  A newer request may stand for
 		 * a newer gap, and so may any request found after a restart.
 		 */
-		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_WANTED)
-			waiting_put_backup_time(my_fs, archiver->backup_ns);
+		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_REQUESTED)
+			backup_time_save(my_fs, archiver->backup_ns);
 		archiver->sending.is_wanted = false;
 		archiver->backlog_index = 0;
 	}
-	if (*config.archive_dir != '\0' && !waiting_was_claimed(my_fs, archiver->sending.history_id))
-		waiting_put_claimed(my_fs, archiver->sending.history_id);
-	if (waiting_remove(my_fs, archiver->sending.name) != RUSD_OK)
+	if (*config.archive_dir != '\0' && !archive_claim_exists(my_fs, archiver->sending.history_id))
+		archive_claim_save(my_fs, archiver->sending.history_id);
+	if (archive_queue_remove(my_fs, archiver->sending.name) != RUSD_OK)
 		log_warn("could not remove an archived file: it will be archived again",
 				 LOG_TEXT("file", archiver->sending.name));
 	scan_queue(archiver);
@@ -245,7 +245,7 @@ on_copy_done(Archiver *archiver)
 static const char *
 next_file(const Archiver *archiver)
 {
-	const Waiting *queue = &archiver->queue;
+	const ArchiveQueue *queue = &archiver->queue;
 	bool parts_first = stop_requested || archiver->sending.failures > 0;
 
 	if (defers_parts(archiver))
@@ -256,7 +256,7 @@ next_file(const Archiver *archiver)
 static bool
 needs_backup(const Archiver *archiver)
 {
-	return archiver->backup_ns == BACKUP_IS_WANTED || archiver->sending.is_wanted;
+	return archiver->backup_ns == BACKUP_IS_REQUESTED || archiver->sending.is_wanted;
 }
 
 /* Another member may be about to fill a gap, so only one that two checks have seen counts. */
@@ -304,7 +304,7 @@ send_files(Archiver *archiver)
 
 	if (sending->pid == 0 && !begin_sending(archiver))
 		return false;
-	result = sending_look(sending, archiver_now_ns());
+	result = sending_poll(sending, archiver_now_ns());
 	if (result == SEND_RUNNING || result == SEND_UNDECIDED)
 		return false;
 	task = *sending->name == '\0'                ? TASK_CHECK
@@ -386,14 +386,15 @@ backup_is_due(const Archiver *archiver, uint64_t wall_ns)
 	if (!control.ready)
 		return false;
 	/* A gap arises without an operator, so it is closed without one too. */
-	if (config.backup_interval == 0 && last_ns != BACKUP_IS_WANTED && !lacks_first_backup(archiver))
+	if (config.backup_interval == 0 && last_ns != BACKUP_IS_REQUESTED &&
+		!lacks_first_backup(archiver))
 		return false;
 	if (archiver_now_ns() < archiver->backup_at_ns || archiver->queue.has_backup ||
 		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
 		return false;
 	if (lacks_first_backup(archiver))
 		return true;
-	if (last_ns == BACKUP_IS_WANTED)
+	if (last_ns == BACKUP_IS_REQUESTED)
 		return archiver->queue.files == 0;
 	/* A clock that is set forward must not bring a backup forward, which would expire another. */
 	if (archiver->has_taken_backup &&
@@ -431,13 +432,13 @@ take_backup(Archiver *archiver)
 			archiver_fail("could not take a backup: retrying later", status);
 		return;
 	}
-	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_WANTED;
+	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_REQUESTED;
 	archiver->backup_ns = wall_ns;
 	archiver->since_ns = began_ns;
 	archiver->has_taken_backup = true;
 	/* If the backup is lost before it is copied, another one is still wanted. */
 	if (!archiver->sending.is_wanted)
-		waiting_put_backup_time(my_fs, wall_ns);
+		backup_time_save(my_fs, wall_ns);
 	scan_queue(archiver);
 }
 
@@ -616,7 +617,7 @@ archiver_finish(Archiver *archiver)
 static Status
 archiver_begin(Archiver *archiver)
 {
-	Status status = waiting_open(my_fs);
+	Status status = archive_queue_open(my_fs);
 
 	if (status != RUSD_OK)
 		return status;
@@ -627,9 +628,9 @@ archiver_begin(Archiver *archiver)
 		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
 	}
 	scan_queue(archiver);
-	archiver->backup_ns = waiting_backup_time(my_fs);
+	archiver->backup_ns = backup_time_load(my_fs);
 	archiver->since_ns = archiver_now_ns();
-	archiver->sending.is_wanted = archiver->backup_ns == BACKUP_IS_WANTED;
+	archiver->sending.is_wanted = archiver->backup_ns == BACKUP_IS_REQUESTED;
 	/* Without an earlier part, no index would reveal the gap. */
 	if (archiver->queue.next_index == 0 && has_lost_wal())
 		request_backup(archiver);

@@ -15,7 +15,7 @@
 #include "storage/pagecache/page.h"
 
 /* The longest file name in archive/, including its NUL. */
-#define WAITING_NAME_BYTES 48
+#define QUEUE_NAME_BYTES 48
 
 /* ---- parts.c ---- */
 typedef struct Parts Parts;
@@ -40,7 +40,7 @@ extern Status parts_finish(Parts *parts);
 extern bool parts_take_gap(Parts *parts);
 /* The space that a backup must leave free on the data disk, so that the WAL can still grow. */
 static inline uint64_t
-backup_leaves_free(const Shm *shm)
+backup_reserve_bytes(const Shm *shm)
 {
 	return 4 * shm->layout.wal_segment_bytes;
 }
@@ -52,33 +52,33 @@ backup_leaves_free(const Shm *shm)
  * fit.
  */
 extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db);
-typedef struct Waiting
+typedef struct ArchiveQueue
 {
-	char oldest[WAITING_NAME_BYTES];      /* "" if nothing waits */
-	char oldest_part[WAITING_NAME_BYTES]; /* "" if no part waits */
-	char backup[WAITING_NAME_BYTES];      /* "" if no backup waits */
+	char oldest[QUEUE_NAME_BYTES];      /* "" if nothing waits */
+	char oldest_part[QUEUE_NAME_BYTES]; /* "" if no part waits */
+	char backup[QUEUE_NAME_BYTES];      /* "" if no backup waits */
 	uint32_t files;
 	bool has_backup; /* one of the files is a backup */
 	uint64_t bytes;
 	/* The index of the first entry that is in no part yet, or 0 if no part was ever made here. */
 	uint64_t next_index;
-} Waiting;
+} ArchiveQueue;
 
 /* Creates archive/, and removes unfinished files. */
-extern Status waiting_open(FileOps *fs);
-extern Status waiting_look(FileOps *fs, Waiting *waiting);
+extern Status archive_queue_open(FileOps *fs);
+extern Status archive_queue_scan(FileOps *fs, ArchiveQueue *waiting);
 /* Dequeues a file that was copied or is discarded. */
-extern Status waiting_remove(FileOps *fs, const char *name);
+extern Status archive_queue_remove(FileOps *fs, const char *name);
 /*
  * Returns the wall clock time in ns of this member's last backup in this archive, 0 if it is
- * unknown, or BACKUP_IS_WANTED if a gap in the archive requires a new backup.
+ * unknown, or BACKUP_IS_REQUESTED if a gap in the archive requires a new backup.
  */
-#define BACKUP_IS_WANTED 1
-extern uint64_t waiting_backup_time(FileOps *fs);
-extern void waiting_put_backup_time(FileOps *fs, uint64_t wall_ns);
+#define BACKUP_IS_REQUESTED 1
+extern uint64_t backup_time_load(FileOps *fs);
+extern void backup_time_save(FileOps *fs, uint64_t wall_ns);
 /* Has this member stored a file in the current archive under this history ID? */
-extern bool waiting_was_claimed(FileOps *fs, uint64_t history_id);
-extern void waiting_put_claimed(FileOps *fs, uint64_t history_id);
+extern bool archive_claim_exists(FileOps *fs, uint64_t history_id);
+extern void archive_claim_save(FileOps *fs, uint64_t history_id);
 
 /* ---- sending.c ---- */
 /* The outcome of a copy or a check.  With --archive-dir, it is the exit status of the child. */
@@ -107,9 +107,9 @@ typedef struct RemoteState
 
 typedef struct Sending
 {
-	pid_t pid;                     /* of the child that copies, or 0 if there is none */
-	char name[WAITING_NAME_BYTES]; /* "" for a check of the directory */
-	uint64_t history_id;           /* when the child began */
+	pid_t pid;                   /* of the child that copies, or 0 if there is none */
+	char name[QUEUE_NAME_BYTES]; /* "" for a check of the directory */
+	uint64_t history_id;         /* when the child began */
 	/* Place.index and term.  Frozen while is_foreign, so that the conflict is found again. */
 	uint64_t index;
 	uint64_t term;
@@ -130,7 +130,7 @@ typedef struct Sending
  */
 extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
 /* Call it after sending_begin() while it returns SEND_RUNNING.  Logs failures. */
-extern SendResult sending_look(Sending *sending, uint64_t now_ns);
+extern SendResult sending_poll(Sending *sending, uint64_t now_ns);
 static inline bool
 sending_is_slow(const Sending *sending, uint64_t now_ns)
 {
@@ -143,8 +143,8 @@ extern void sending_stop(Sending *sending);
 /* Place.read_identity of a running member. */
 extern void owner_read_identity(HistoryIdentity *identity);
 
-/* ---- place.c ---- */
-typedef struct Place
+/* ---- destination.c ---- */
+typedef struct Destination
 {
 	const char *directory; /* --archive-dir, or a subdirectory of --archive-remote */
 	uint64_t cluster_id;
@@ -153,7 +153,7 @@ typedef struct Place
 	/* An entry that this member has applied.  The archive must not have another one there. */
 	uint64_t index;
 	uint64_t term;
-	bool was_claimed; /* see waiting_was_claimed() */
+	bool was_claimed; /* see archive_claim_exists() */
 	/*
 	 * The backup interval.  A backup is skipped if another one was stored later than half an
 	 * interval before it was taken.
@@ -166,20 +166,20 @@ typedef struct Place
 	bool is_wanted;
 	uint32_t keep; /* --backup-keep */
 	/* The space that a backup must leave free if the directory is on the data disk. */
-	uint64_t leaves_free;
-} Place;
+	uint64_t disk_reserve_bytes;
+} Destination;
 
 /*
  * Does nothing if the directory already has the same part.  Also removes this member's leftovers
  * from interrupted copies.  Logs failures.
  */
-extern SendResult place_copy(const Place *place, const char *path, const char *name);
+extern SendResult destination_copy(const Destination *place, const char *path, const char *name);
 /* Checks whether a copy would be accepted, and whether the archive has a gap. */
-extern SendResult place_check(const Place *place);
+extern SendResult destination_check(const Destination *place);
 
 /* ---- upload.c ---- */
-/* place_copy() for --archive-remote, or place_check() if `name` is "".  Updates *state. */
-extern SendResult upload_send(Place *place, uint64_t history_id, const char *name,
+/* destination_copy() for --archive-remote, or destination_check() if `name` is "".  Updates *state. */
+extern SendResult upload_send(Destination *place, uint64_t history_id, const char *name,
 							  RemoteState *state);
 
 #endif /* ARCHIVER_INT_H */

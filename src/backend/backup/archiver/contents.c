@@ -9,9 +9,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "destination_int.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
-#include "place_int.h"
 
 static bool
 note_file(void *files, int directory, const char *name)
@@ -21,7 +21,7 @@ note_file(void *files, int directory, const char *name)
 }
 
 bool
-contents_read(PlaceVisit *visit)
+contents_read(DestinationVisit *visit)
 {
 	ArchivedFiles found = {.count = 0};
 	bool good = visit->rclone != NULL
@@ -33,12 +33,12 @@ contents_read(PlaceVisit *visit)
 	visit->files = found.files;
 	visit->count = found.count;
 	visit->has_refusal = found.refusal[0] != '\0';
-	return good || place_fail(visit, visit->rclone != NULL ? visit->rclone->message
-														   : "could not read the directory");
+	return good || destination_fail(visit, visit->rclone != NULL ? visit->rclone->message
+																 : "could not read the directory");
 }
 
 int
-contents_open_part(const PlaceVisit *visit, const char *name)
+contents_open_part(const DestinationVisit *visit, const char *name)
 {
 	return visit->rclone != NULL
 			   ? rclone_read_to_memory(visit->rclone, visit->place->directory, name)
@@ -46,7 +46,7 @@ contents_open_part(const PlaceVisit *visit, const char *name)
 }
 
 uint64_t
-contents_newest_backup(const PlaceVisit *visit)
+contents_newest_backup(const DestinationVisit *visit)
 {
 	for (uint32_t i = visit->count; i > 0; i--)
 		if (visit->files[i - 1].is_backup)
@@ -55,7 +55,7 @@ contents_newest_backup(const PlaceVisit *visit)
 }
 
 bool
-contents_have_gap(const PlaceVisit *visit)
+contents_have_gap(const DestinationVisit *visit)
 {
 	uint64_t reached = contents_newest_backup(visit);
 
@@ -83,7 +83,7 @@ is_backup_size(uint64_t bytes)
 
 /* Returns -1 if the backup is unreadable or truncated. */
 static int
-open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *st)
+open_backup(const DestinationVisit *visit, const ArchivedFile *file, struct stat *st)
 {
 	char name[PART_NAME_BYTES];
 	int backup = openat(visit->directory, archived_name(file, name), O_RDONLY | O_CLOEXEC);
@@ -95,7 +95,7 @@ open_backup(const PlaceVisit *visit, const ArchivedFile *file, struct stat *st)
 }
 
 bool
-contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file, uint64_t *stored_ns)
+contents_backup_time(const DestinationVisit *visit, const ArchivedFile *file, uint64_t *stored_ns)
 {
 	struct stat st;
 	int backup;
@@ -114,7 +114,7 @@ contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file, uint64_t
 }
 
 static bool
-backup_is_intact(const PlaceVisit *visit, const ArchivedFile *file)
+backup_is_intact(const DestinationVisit *visit, const ArchivedFile *file)
 {
 	char name[PART_NAME_BYTES];
 	struct stat st = {.st_size = (off_t) file->bytes};
@@ -143,7 +143,7 @@ backup_is_intact(const PlaceVisit *visit, const ArchivedFile *file)
  * all.  Later ones do, or a member that often misses its schedule would never expire anything.
  */
 static uint64_t
-find_window_start(const PlaceVisit *visit)
+find_window_start(const DestinationVisit *visit)
 {
 	uint64_t interval_ns = visit->place->interval_ns;
 	uint64_t earliest_ns = 0, stored_ns;
@@ -179,7 +179,7 @@ is_expired(const ArchivedFile *file, const void *start)
 }
 
 static void
-expire_remotely(const PlaceVisit *visit, uint64_t start)
+expire_remotely(const DestinationVisit *visit, uint64_t start)
 {
 	char *names = archived_names(visit->files, visit->count, is_expired, &start);
 
@@ -191,7 +191,7 @@ expire_remotely(const PlaceVisit *visit, uint64_t start)
 }
 
 bool
-contents_expire(const PlaceVisit *visit)
+contents_expire(const DestinationVisit *visit)
 {
 	uint64_t start;
 

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "base/ipc/process.h"
-#include "place_int.h"
+#include "destination_int.h"
 
 /* Prefixes of the marker files.  An ID of 16 hexadecimal digits follows. */
 #define CLUSTER_OWNER "cluster-"
@@ -41,15 +41,15 @@ typedef struct Markers
 } Markers;
 
 static SendResult
-owner_failed(const PlaceVisit *visit, const char *why)
+owner_failed(const DestinationVisit *visit, const char *why)
 {
-	(void) place_fail(visit, why);
+	(void) destination_fail(visit, why);
 	return SEND_FAILED;
 }
 
 /* Leaves a file from which a restore learns that there are writes that this archive lacks. */
 static SendResult
-owner_refused(const PlaceVisit *visit, const char *why)
+owner_refused(const DestinationVisit *visit, const char *why)
 {
 	char name[sizeof(ARCHIVE_REFUSED) + 16];
 	int file;
@@ -60,7 +60,7 @@ owner_refused(const PlaceVisit *visit, const char *why)
 	if (visit->rclone != NULL)
 	{
 		if (!rclone_touch(visit->rclone, visit->place->directory, name))
-			(void) place_fail(visit, visit->rclone->message);
+			(void) destination_fail(visit, visit->rclone->message);
 		return SEND_FOREIGN;
 	}
 	file = openat(visit->directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -88,17 +88,17 @@ note_marker(void *arg, int directory, const char *name)
 }
 
 static bool
-read_markers(const PlaceVisit *visit, const char *prefix, uint64_t id, Markers *markers)
+read_markers(const DestinationVisit *visit, const char *prefix, uint64_t id, Markers *markers)
 {
 	*markers = (Markers){.prefix = prefix};
 	(void) snprintf(markers->own, sizeof(markers->own), "%s%016" PRIx64, prefix, id);
 	return fs_each(visit->directory, ".", note_marker, markers) ||
-		   place_fail(visit, "could not read the directory");
+		   destination_fail(visit, "could not read the directory");
 }
 
 /* Checks again afterwards, because two clusters may start at once.  Both may then be refused. */
 static SendResult
-create_marker(const PlaceVisit *visit, Markers *markers, uint64_t id, const char *refusal)
+create_marker(const DestinationVisit *visit, Markers *markers, uint64_t id, const char *refusal)
 {
 	int file;
 
@@ -151,7 +151,7 @@ part_contains(const PartHeader *part, uint64_t index)
 
 /* `own` is the part that is about to be copied, or NULL. */
 static const char *
-find_conflict(const Place *place, const PartHeader *own, const PartHeader *other)
+find_conflict(const Destination *place, const PartHeader *own, const PartHeader *other)
 {
 	uint64_t term = part_contains(other, place->index) ? part_term_at(other, place->index) : 0;
 
@@ -166,7 +166,7 @@ find_conflict(const Place *place, const PartHeader *own, const PartHeader *other
 }
 
 static SendResult
-compare_part(const PlaceVisit *visit, const PartHeader *own, const ArchivedFile *other)
+compare_part(const DestinationVisit *visit, const PartHeader *own, const ArchivedFile *other)
 {
 	char name[PART_NAME_BYTES];
 	int file = contents_open_part(visit, archived_name(other, name));
@@ -188,7 +188,7 @@ compare_part(const PlaceVisit *visit, const PartHeader *own, const ArchivedFile 
 
 /* Reads the parts that have entries in common with this member, or all if no marker vouches for them. */
 static SendResult
-compare_parts(const PlaceVisit *visit, const PartHeader *own, bool is_marked)
+compare_parts(const DestinationVisit *visit, const PartHeader *own, bool is_marked)
 {
 	uint64_t index = visit->place->index;
 	SendResult result = SEND_DONE;
@@ -207,7 +207,7 @@ compare_parts(const PlaceVisit *visit, const PartHeader *own, bool is_marked)
 }
 
 SendResult
-owner_compare(const PlaceVisit *visit)
+owner_compare(const DestinationVisit *visit)
 {
 	return compare_parts(visit, NULL, true);
 }
@@ -223,9 +223,9 @@ owner_read_identity(HistoryIdentity *identity)
 }
 
 static SendResult
-check_ownership(PlaceVisit *visit, const PartHeader *part, bool claims)
+check_ownership(DestinationVisit *visit, const PartHeader *part, bool claims)
 {
-	const Place *place = visit->place;
+	const Destination *place = visit->place;
 	Markers clusters, histories;
 	HistoryIdentity own;
 	SendResult result;
@@ -269,13 +269,13 @@ check_ownership(PlaceVisit *visit, const PartHeader *part, bool claims)
 }
 
 SendResult
-owner_check(PlaceVisit *visit)
+owner_check(DestinationVisit *visit)
 {
 	return check_ownership(visit, NULL, false);
 }
 
 SendResult
-owner_claim(PlaceVisit *visit, int from)
+owner_claim(DestinationVisit *visit, int from)
 {
 	const PartHeader *part = NULL;
 	uint64_t first, last;

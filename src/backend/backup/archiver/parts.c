@@ -33,14 +33,14 @@
  */
 
 #define DONE_SUFFIX ".done"
-#define PATH_BYTES (sizeof(ARCHIVE_FOLDER) + WAITING_NAME_BYTES)
+#define PATH_BYTES (sizeof(ARCHIVE_FOLDER) + QUEUE_NAME_BYTES)
 #define BACKUP_TIME "backup-time"
 #define CLAIMED "claimed"
 
 typedef struct QueueScan
 {
 	FileOps *fs;
-	Waiting *queue;
+	ArchiveQueue *queue;
 } QueueScan;
 
 static const char *
@@ -54,7 +54,7 @@ queue_path(char path[PATH_BYTES], const char *name)
 static bool
 parse_done(const char *name, uint64_t *last_index)
 {
-	char part[WAITING_NAME_BYTES];
+	char part[QUEUE_NAME_BYTES];
 	size_t length = strlen(name);
 	uint64_t first_index;
 
@@ -79,7 +79,7 @@ remove_unfinished(void *arg, const char *name)
 }
 
 Status
-waiting_open(FileOps *fs)
+archive_queue_open(FileOps *fs)
 {
 	int result = fs->mkdir(fs, ARCHIVE_FOLDER);
 
@@ -90,17 +90,17 @@ waiting_open(FileOps *fs)
 }
 
 static void
-keep_oldest(char oldest[WAITING_NAME_BYTES], const char *name)
+keep_oldest(char oldest[QUEUE_NAME_BYTES], const char *name)
 {
 	if (oldest[0] == '\0' || strcmp(name, oldest) < 0)
-		(void) snprintf(oldest, WAITING_NAME_BYTES, "%s", name);
+		(void) snprintf(oldest, QUEUE_NAME_BYTES, "%s", name);
 }
 
 static void
 scan_file(void *arg, const char *name)
 {
 	const QueueScan *scan = arg;
-	Waiting *queue = scan->queue;
+	ArchiveQueue *queue = scan->queue;
 	uint64_t first, last;
 	bool is_part = part_parse(name, &first, &last);
 
@@ -126,12 +126,12 @@ scan_file(void *arg, const char *name)
 }
 
 Status
-waiting_look(FileOps *fs, Waiting *queue)
+archive_queue_scan(FileOps *fs, ArchiveQueue *queue)
 {
 	QueueScan scan = {.fs = fs, .queue = queue};
 	int result;
 
-	*queue = (Waiting){.files = 0};
+	*queue = (ArchiveQueue){.files = 0};
 	result = fs->list(fs, ARCHIVE_FOLDER, scan_file, &scan);
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
@@ -168,7 +168,7 @@ remove_older_marker(void *arg, const char *name)
 }
 
 Status
-waiting_remove(FileOps *fs, const char *name)
+archive_queue_remove(FileOps *fs, const char *name)
 {
 	char path[PATH_BYTES];
 	uint64_t first, last;
@@ -239,7 +239,7 @@ write_small_file(FileOps *fs, const char *path, const void *bytes, size_t length
 }
 
 void
-waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
+backup_time_save(FileOps *fs, uint64_t wall_ns)
 {
 	BackupTime time = {.wall_ns = wall_ns, .archive_id = current_archive_id()};
 	int result = write_small_file(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, &time, sizeof(time));
@@ -250,7 +250,7 @@ waiting_put_backup_time(FileOps *fs, uint64_t wall_ns)
 }
 
 uint64_t
-waiting_backup_time(FileOps *fs)
+backup_time_load(FileOps *fs)
 {
 	int file = fs->open(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, O_RDONLY);
 	BackupTime time = {.wall_ns = 0};
@@ -263,14 +263,14 @@ waiting_backup_time(FileOps *fs)
 	if (got < (ssize_t) sizeof(time.wall_ns))
 		return 0;
 	/* Another archive lacks what was written since it was last in use, if it ever was. */
-	return got == sizeof(time) && time.archive_id != current_archive_id() ? BACKUP_IS_WANTED
+	return got == sizeof(time) && time.archive_id != current_archive_id() ? BACKUP_IS_REQUESTED
 																		  : time.wall_ns;
 }
 
 /* ---- the archive last written, to distinguish an unmounted one from a new one ---- */
 
 bool
-waiting_was_claimed(FileOps *fs, uint64_t history_id)
+archive_claim_exists(FileOps *fs, uint64_t history_id)
 {
 	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED, O_RDONLY);
 	uint64_t claimed[2];
@@ -284,7 +284,7 @@ waiting_was_claimed(FileOps *fs, uint64_t history_id)
 }
 
 void
-waiting_put_claimed(FileOps *fs, uint64_t history_id)
+archive_claim_save(FileOps *fs, uint64_t history_id)
 {
 	uint64_t claimed[2] = {current_archive_id(), history_id};
 	int result = write_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED, claimed, sizeof(claimed));
@@ -337,7 +337,7 @@ static Status
 check_free_space(const Backup *backup)
 {
 	FileOps *fs = backup->fs;
-	uint64_t needed = backup->left + backup_leaves_free(backup->snapshot.access->shm);
+	uint64_t needed = backup->left + backup_reserve_bytes(backup->snapshot.access->shm);
 	int64_t free_bytes = fs->room == NULL ? -1 : fs->room(fs);
 
 	if (free_bytes < 0 || (uint64_t) free_bytes >= needed)

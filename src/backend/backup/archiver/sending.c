@@ -105,16 +105,16 @@ does_not_return static void
 copy_child_main(const Sending *sending, pid_t parent)
 {
 	const char *name = sending->name;
-	Place place = {.directory = config.archive_dir,
-				   .cluster_id = my_shm->recovered->cluster_id,
-				   .member_id = my_shm->recovered->member_id,
-				   .read_identity = owner_read_identity,
-				   .index = sending->index,
-				   .term = sending->term,
-				   .interval_ns = (uint64_t) config.backup_interval,
-				   .is_wanted = sending->is_wanted,
-				   .keep = (uint32_t) config.backup_keep,
-				   .leaves_free = backup_leaves_free(my_shm)};
+	Destination place = {.directory = config.archive_dir,
+						 .cluster_id = my_shm->recovered->cluster_id,
+						 .member_id = my_shm->recovered->member_id,
+						 .read_identity = owner_read_identity,
+						 .index = sending->index,
+						 .term = sending->term,
+						 .interval_ns = (uint64_t) config.backup_interval,
+						 .is_wanted = sending->is_wanted,
+						 .keep = (uint32_t) config.backup_keep,
+						 .disk_reserve_bytes = backup_reserve_bytes(my_shm)};
 	char path[PATH_MAX];
 
 	/* The process group lets sending_stop() kill a whole pipeline. */
@@ -123,7 +123,7 @@ copy_child_main(const Sending *sending, pid_t parent)
 		_exit(SEND_FAILED);
 	if (*config.archive_command != '\0')
 		command_run(config.archive_command, name);
-	place.was_claimed = waiting_was_claimed(my_fs, sending->history_id);
+	place.was_claimed = archive_claim_exists(my_fs, sending->history_id);
 	/*
 	 * This process is unkillable while a file server is down, so it must not hold the locks of a
 	 * node that has exited.
@@ -132,7 +132,7 @@ copy_child_main(const Sending *sending, pid_t parent)
 	if (*config.archive_remote != '\0')
 		_exit((int) upload_send(&place, sending->history_id, name, child_state));
 	(void) snprintf(path, sizeof(path), "%s/" ARCHIVE_FOLDER "/%s", my_folder, name);
-	_exit((int) (*name == '\0' ? place_check(&place) : place_copy(&place, path, name)));
+	_exit((int) (*name == '\0' ? destination_check(&place) : destination_copy(&place, path, name)));
 }
 
 /* Returns false if this member is replaying or joining, and so does not know its history yet. */
@@ -223,7 +223,7 @@ reap_copy(Sending *sending, uint64_t now_ns)
 }
 
 SendResult
-sending_look(Sending *sending, uint64_t now_ns)
+sending_poll(Sending *sending, uint64_t now_ns)
 {
 	/* Without a child, the fork has failed. */
 	SendResult result = sending->pid == 0 ? SEND_FAILED : reap_copy(sending, now_ns);

@@ -18,7 +18,7 @@
 #include "base/utils/config.h"
 #include "base/utils/units.h"
 #include "bootstrap/datadir/datadir.h"
-#include "place_int.h"
+#include "destination_int.h"
 
 /* With a check per minute, the directory is listed once an hour. */
 #define CHECKS_PER_LISTING 60
@@ -30,7 +30,7 @@
 
 typedef struct Upload
 {
-	PlaceVisit visit;
+	DestinationVisit visit;
 	RemoteState *state;
 	Catalog catalog;
 	CatalogHistory own;
@@ -41,7 +41,7 @@ typedef struct Upload
 static SendResult
 upload_failed(const Upload *upload)
 {
-	(void) place_fail(&upload->visit, upload->visit.rclone->message);
+	(void) destination_fail(&upload->visit, upload->visit.rclone->message);
 	return SEND_FAILED;
 }
 
@@ -72,7 +72,7 @@ upload_find_directory(Upload *upload, uint64_t history_id)
 
 /* Returns the highest index of a backup that is not truncated, or 0. */
 static uint64_t
-upload_newest_backup(const PlaceVisit *visit)
+upload_newest_backup(const DestinationVisit *visit)
 {
 	uint64_t stored_ns;
 
@@ -86,7 +86,7 @@ upload_newest_backup(const PlaceVisit *visit)
 static SendResult
 upload_list_directory(Upload *upload)
 {
-	PlaceVisit *visit = &upload->visit;
+	DestinationVisit *visit = &upload->visit;
 
 	if (upload->own_exists && !contents_read(visit))
 		return SEND_FAILED;
@@ -187,8 +187,8 @@ upload_expire_older(const Upload *upload)
 	for (uint32_t i = 0;
 		 i < upload->catalog.history_count && histories[i].sequence < upload->own.sequence; i++)
 	{
-		Place place = *upload->visit.place;
-		PlaceVisit visit = {.place = &place, .name = "", .rclone = upload->visit.rclone};
+		Destination place = *upload->visit.place;
+		DestinationVisit visit = {.place = &place, .name = "", .rclone = upload->visit.rclone};
 
 		place.directory = histories[i].name;
 		place.keep = 1;
@@ -203,13 +203,13 @@ upload_expire_older(const Upload *upload)
 static SendResult
 upload_backup(Upload *upload, int from, uint64_t index)
 {
-	PlaceVisit *visit = &upload->visit;
+	DestinationVisit *visit = &upload->visit;
 	SendResult result = upload_list_directory(upload);
 
 	if (result != SEND_DONE)
 		return result;
 	upload->state->has_backup = true;
-	if (upload_newest_backup(visit) > index || place_is_covered(visit, from, index))
+	if (upload_newest_backup(visit) > index || destination_has_recent_backup(visit, from, index))
 		return SEND_DONE;
 	if (!upload_file(upload, true))
 		return upload_failed(upload);
@@ -225,7 +225,7 @@ upload_backup(Upload *upload, int from, uint64_t index)
 static SendResult
 upload_part(const Upload *upload, int from)
 {
-	const PlaceVisit *visit = &upload->visit;
+	const DestinationVisit *visit = &upload->visit;
 	Rclone first_attempt;
 	const PartHeader *own = NULL, *other = NULL;
 	SendResult result = SEND_FAILED;
@@ -236,14 +236,14 @@ upload_part(const Upload *upload, int from)
 	first_attempt = *visit->rclone;
 	there = contents_open_part(visit, visit->name);
 	if (there < 0 || !owner_map_part(there, &other) || !owner_map_part(from, &own) || own == NULL)
-		(void) place_fail(visit, first_attempt.message);
+		(void) destination_fail(visit, first_attempt.message);
 	else if (other == NULL || part_fault((Bytes){(const uint8_t *) other,
 												 sizeof(*other) + other->records_bytes}) != NULL)
 		result = upload_file(upload, true) ? SEND_DONE : upload_failed(upload);
 	else if (memcmp(own, other, sizeof(*own)) == 0)
 		result = SEND_DONE;
 	else
-		(void) place_fail(visit, "a different file with this name exists");
+		(void) destination_fail(visit, "a different file with this name exists");
 	owner_unmap_part(own);
 	owner_unmap_part(other);
 	if (there >= 0)
@@ -257,7 +257,7 @@ static SendResult
 upload_staged(Upload *upload, uint64_t history_id)
 {
 	const char *name = upload->visit.name;
-	char path[PATH_MAX + WAITING_NAME_BYTES];
+	char path[PATH_MAX + QUEUE_NAME_BYTES];
 	SendResult result;
 	uint64_t index;
 	int from;
@@ -267,7 +267,7 @@ upload_staged(Upload *upload, uint64_t history_id)
 	from = open(path, O_RDONLY | O_CLOEXEC);
 	if (from < 0)
 	{
-		(void) place_fail(&upload->visit, strerror(errno));
+		(void) destination_fail(&upload->visit, strerror(errno));
 		return SEND_FAILED;
 	}
 	if (!backup_parse(name, &index))
@@ -281,7 +281,7 @@ upload_staged(Upload *upload, uint64_t history_id)
 }
 
 SendResult
-upload_send(Place *place, uint64_t history_id, const char *name, RemoteState *state)
+upload_send(Destination *place, uint64_t history_id, const char *name, RemoteState *state)
 {
 	Rclone rclone = {.program = config.rclone_program, .remote = config.archive_remote};
 	Upload upload = {.visit = {.place = place, .name = name, .directory = -1, .rclone = &rclone},

@@ -566,7 +566,7 @@ measure_entries(Archive *archive, const PartHeader *header)
 		uint64_t count = 0;
 		Op op;
 
-		archive->entry_longest = Max(archive->entry_longest, record->length);
+		archive->longest_entry_bytes = Max(archive->longest_entry_bytes, record->length);
 		/* Skip an invalid entry, which the replay will reject. */
 		if ((record->kind != ENTRY_PUT && record->kind != ENTRY_TXN) ||
 			entry_check(record->kind, payload, record->length) != RUSD_OK)
@@ -580,7 +580,7 @@ measure_entries(Archive *archive, const PartHeader *header)
 				op.header->kind == OP_PUT && (op.header->flags & OP_IGNORE_VALUE) != 0;
 			count++;
 		}
-		archive->operations_most = Max(archive->operations_most, count);
+		archive->txn_operations_max = Max(archive->txn_operations_max, count);
 	}
 }
 

@@ -68,16 +68,16 @@ longest_record(BoltFile *file)
 /*
  * Counts the frames for puts that keep the old value (ignore_value).  Such a put is short in the
  * log, but writes the whole value again.  Nobody knows yet how long that is, so each put gets room
- * for the longest value.  `entry_longest` is the length of the longest entry in the log.
+ * for the longest value.  `longest_entry_bytes` is the length of the longest entry in the log.
  */
 static uint64_t
-frames_for_kept(const Restore *restore, uint64_t puts, uint64_t entry_longest)
+frames_for_kept(const Restore *restore, uint64_t puts, uint64_t longest_entry_bytes)
 {
 	uint64_t longest;
 
 	if (puts == 0)
 		return 0;
-	longest = Max(entry_longest, longest_record(restore->plan->file));
+	longest = Max(longest_entry_bytes, longest_record(restore->plan->file));
 	return Min(puts * (longest / TREE_OVERFLOW_BYTES + 1), FRAMES_KEPT_MOST);
 }
 
@@ -89,14 +89,14 @@ frames_for(const Restore *restore)
 	const Archive *archive = restore->plan->archive != NULL ? restore->plan->archive : &none;
 	uint64_t bytes = restore->plan->file->bytes.length + archive->bytes;
 	uint64_t operations = 0;
-	uint64_t most = archive->operations_most;
-	uint64_t longest = archive->entry_longest;
+	uint64_t most = archive->txn_operations_max;
+	uint64_t longest = archive->longest_entry_bytes;
 	const RestoreFeed *feed = restore->plan->feed;
 
 	if (feed != NULL)
 	{
 		bytes += feed->bytes + FEED_SPARE_BYTES;
-		most = feed->entry_longest / sizeof(OpHeader);
+		most = feed->longest_entry_bytes / sizeof(OpHeader);
 	}
 	for (size_t i = 0; i < restore->log.count; i++)
 	{

@@ -82,7 +82,7 @@ journal_add_entry(Journal *journal, const WalRecordHeader *record, bool follows)
 	const uint8_t *payload = (const uint8_t *) (record + 1);
 
 	extend_runs(journal, record, follows);
-	journal->entry_longest = Max(journal->entry_longest, record->length);
+	journal->longest_entry_bytes = Max(journal->longest_entry_bytes, record->length);
 	if (record->kind == ENTRY_MEMBER &&
 		entry_check(record->kind, payload, record->length) == RUSD_OK)
 		*(MemberEntry *) array_append(&journal->changes, &journal->change_count,

@@ -242,7 +242,7 @@ merge_take_cell(CellSink *sink, Checkpoint *source, TreeKind tree, const TreeCel
 		return take_system_record(merger, source, cell);
 	if (tree == TREE_HISTORY)
 		return take_history_record(merger, source, cell);
-	if (tree == TREE_CLEARING)
+	if (tree == TREE_DETACHED)
 		return take_detached_cell(merger, source, cell, subtree, rank);
 	return take_version(merger, source, cell,
 						(cell->flags & RECORD_LIVE) != 0 ? root_of(source)->revision + 1 : 0);

@@ -355,7 +355,7 @@ prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
 							   .applied_index = base->index,
 							   .alarms = root->alarms},
 					  .bytes = root->pages_used * PAGE_BYTES + sort_bytes(journal->entries),
-					  .entry_longest = journal->entry_longest,
+					  .longest_entry_bytes = journal->longest_entry_bytes,
 					  .next = next_entry,
 					  /* The archive must never be replayed on a lossy backup. */
 					  .cluster_id = salvage->is_lossy ? 0 : salvage->cluster_id};

@@ -50,7 +50,7 @@ typedef struct MemberEntry
 typedef struct Journal
 {
 	Sort *entries; /* by index and term */
-	uint64_t entry_longest;
+	uint64_t longest_entry_bytes;
 	EntryRun *runs;
 	size_t run_count;
 	TermSpan *terms; /* ascending */

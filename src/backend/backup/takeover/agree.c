@@ -444,7 +444,7 @@ choose_winner(ReportCollector *collector, Decision *decision)
 {
 	const EtcdMembers *members = &collector->etcd->members;
 	TakeoverReport reports[CONFIG_MEMBERS_MAX];
-	CopiesVerdict result;
+	CopiesResult result;
 
 	for (uint32_t i = 0; i < members->count; i++)
 		reports[i] = collector->copies[i].report;

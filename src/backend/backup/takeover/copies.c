@@ -131,7 +131,7 @@ explain_difference(const TakeoverCopy *copies, uint32_t count, const TakeoverCop
 					with_dissenter, dissenter->report.revision, consequence);
 }
 
-static CopiesVerdict
+static CopiesResult
 compare_with(const TakeoverCopy *copies, uint32_t count, const TakeoverCopy *winner,
 			 char text[COPIES_TEXT_BYTES])
 {
@@ -165,7 +165,7 @@ compare_with(const TakeoverCopy *copies, uint32_t count, const TakeoverCopy *win
 	return *text != '\0' ? COPIES_USABLE : COPIES_AGREE;
 }
 
-CopiesVerdict
+CopiesResult
 copies_compare(const TakeoverCopy *copies, uint32_t count, uint64_t winner,
 			   char text[COPIES_TEXT_BYTES])
 {

@@ -236,7 +236,7 @@ scan_take_cell(TreeVerifier *verifier, const TreeCell *cell, uint64_t rank)
 		scan->subtrees++;
 		status = scan_clearing(cell, &subtree);
 		if (status == RUSD_OK)
-			return scan_tree(scan, TREE_CLEARING, subtree.tree, &subtree);
+			return scan_tree(scan, TREE_DETACHED, subtree.tree, &subtree);
 	}
 	else if (scan->sink != NULL)
 		status =
@@ -253,7 +253,7 @@ scan_tree(Scan *scan, TreeKind tree, TreeRoot root, const ScannedClearing *subtr
 	static const TreeWeigh weights[] = {[TREE_SYSTEM] = store_weigh_count,
 										[TREE_HISTORY] = store_weigh_changes,
 										[TREE_KEYS] = store_weigh_keys,
-										[TREE_CLEARING] = store_weigh_keys};
+										[TREE_DETACHED] = store_weigh_keys};
 	TreeScan walk = {.verifier = {.access = &scan->checkpoint->access,
 								  .weigh = weights[tree],
 								  .read = scan_read_page,
@@ -279,7 +279,7 @@ static TreeKind
 tree_of_cell(const TreeCell *cell)
 {
 	if (cell->hi >> 63 != 0)
-		return cell->key_length == 0 ? TREE_CLEARING : TREE_KEYS;
+		return cell->key_length == 0 ? TREE_DETACHED : TREE_KEYS;
 	return cell->hi != 0 ? TREE_HISTORY : TREE_SYSTEM;
 }
 
@@ -307,7 +307,7 @@ adopt_leaves(Scan *scan, TreeKind kind, Orphans *orphans)
 			tree_of_cell(&cell) != kind)
 			continue;
 		orphans->leaves++;
-		status = scan_tree(scan, kind == TREE_CLEARING ? TREE_KEYS : kind, leaf, NULL);
+		status = scan_tree(scan, kind == TREE_DETACHED ? TREE_KEYS : kind, leaf, NULL);
 	}
 	return status;
 }
@@ -324,7 +324,7 @@ subtrees_are_reached(const Scan *scan)
 	{
 		const Gap *gap = &checkpoint->gaps[i];
 
-		if (gap->tree == TREE_CLEARING)
+		if (gap->tree == TREE_DETACHED)
 			return false;
 		start_is_lost |= gap->tree == TREE_KEYS && gap->from.bytes.length == 0;
 		history_is_whole &= gap->tree != TREE_HISTORY || gap->is_bridged;
@@ -343,7 +343,7 @@ bridge_gaps(Scan *scan, TreeKind tree)
 	for (size_t i = 0; i < checkpoint->gap_count; i++)
 		is_needed |= checkpoint->gaps[i].tree == tree && checkpoint->gaps[i].may_be_inner;
 	if (is_needed && tree == TREE_KEYS)
-		status = adopt_leaves(scan, TREE_CLEARING, &orphans);
+		status = adopt_leaves(scan, TREE_DETACHED, &orphans);
 	if (status != RUSD_OK || !is_needed || (tree == TREE_KEYS && !subtrees_are_reached(scan)))
 		return status;
 	status = adopt_leaves(scan, tree, &orphans);
@@ -425,7 +425,7 @@ checkpoint_report(const Checkpoint *checkpoint)
 	static const char *const trees[] = {[TREE_SYSTEM] = "the system tree",
 										[TREE_HISTORY] = "the history",
 										[TREE_KEYS] = "the key index",
-										[TREE_CLEARING] = "a range of deleted keys"};
+										[TREE_DETACHED] = "a range of deleted keys"};
 	uint64_t differences = checkpoint->map_is_corrupt ? 0 : count_map_differences(checkpoint);
 	char name[DATA_NAME_BYTES];
 	Finding finding;

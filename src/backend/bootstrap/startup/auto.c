@@ -210,7 +210,7 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 	ProbeRequest joined = {0};
 
 	prepare_candidate(candidate, orders);
-	sign_in_memory(call_sign);
+	sign_in_marker(call_sign);
 	update_signs(candidate, call_sign);
 	waiting_publish(&candidate->report, candidate->reason);
 	if (candidate_is_seed(candidate))

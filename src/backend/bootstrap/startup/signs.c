@@ -40,7 +40,7 @@ sign_remember(void)
 }
 
 void
-sign_in_memory(char sign[CANDIDATE_REASON_BYTES])
+sign_in_marker(char sign[CANDIDATE_REASON_BYTES])
 {
 	int file = my_fs->open(my_fs, SIGN_FILE, O_RDONLY);
 

@@ -209,7 +209,7 @@ check_founder(Shm *shm, const InitialCluster *cluster, const NodeBootstrap *star
 	Founders founders;
 	Status status;
 
-	sign_in_memory(sign);
+	sign_in_marker(sign);
 	/* Before asking, because founders that start meanwhile fill the archive. */
 	sign_in_archive(sign);
 	archive_helper_look(sign);

@@ -211,7 +211,7 @@ is_torn_write(Bytes file, uint64_t begin, uint64_t end)
 }
 
 Status
-etcdlog_take(EtcdLog *log, Bytes file, bool is_last)
+etcdlog_read_segment(EtcdLog *log, Bytes file, bool is_last)
 {
 	uint64_t head;
 
@@ -318,7 +318,7 @@ read_files(EtcdLog *log, const char *wal_dir, struct dirent **names, int count)
 		status = map_segment(log, path, &bytes);
 		if (status != RUSD_OK)
 			break;
-		status = etcdlog_take(log, bytes, i == count - 1);
+		status = etcdlog_read_segment(log, bytes, i == count - 1);
 		/* Only the last few entries are read again. */
 		(void) madvise((void *) (uintptr_t) bytes.data, bytes.length, MADV_DONTNEED);
 	}

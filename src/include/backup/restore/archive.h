@@ -32,10 +32,10 @@ typedef struct Archive
 	uint32_t part_count;
 	uint64_t *backups; /* indexes of the last entries that the backups hold, ascending */
 	uint32_t backup_count;
-	uint64_t bytes;           /* length of all needed parts together */
-	uint64_t operations_most; /* operations in the largest transaction of the needed parts */
-	uint64_t entry_longest;   /* length of the longest entry of the needed parts */
-	uint64_t values_kept;     /* puts in the needed parts that rewrite the old value */
+	uint64_t bytes;               /* length of all needed parts together */
+	uint64_t txn_operations_max;  /* operations in the largest transaction of the needed parts */
+	uint64_t longest_entry_bytes; /* length of the longest entry of the needed parts */
+	uint64_t values_kept;         /* puts in the needed parts that rewrite the old value */
 	/* The last entry before the time of the target; UINT64_MAX: there is no such limit. */
 	uint64_t stop_index;
 	bool ends_early; /* nothing in the archive is later than the time of the target */

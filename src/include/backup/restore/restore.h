@@ -20,8 +20,8 @@ struct RestoreFeed
 	/* If set, it replaces the file: it imports into a new store that begins with `root`. */
 	Status (*fill)(RestoreFeed *self, Store *store);
 	RootState root;
-	uint64_t bytes;         /* about how much it and the entries add */
-	uint64_t entry_longest; /* in bytes */
+	uint64_t bytes;               /* about how much it and the entries add */
+	uint64_t longest_entry_bytes; /* in bytes */
 	/* Gets the entry after the store's applied index, or returns RUSD_END. */
 	Status (*next)(RestoreFeed *self, const Store *store, const WalRecordHeader **record);
 	/* If set, authentication is enabled at the end, and the only user is root with this hash. */

@@ -49,16 +49,16 @@ extern bool copy_common_point(const TakeoverCopy *a, const TakeoverCopy *b, Keys
 /* Returns NULL if the member has published no hash for this point. */
 extern const KeysHash *copy_find_hash(const TakeoverCopy *copy, const KeysHash *point);
 
-typedef enum CopiesVerdict
+typedef enum CopiesResult
 {
 	COPIES_AGREE,
 	COPIES_PENDING, /* a hash is still missing */
 	COPIES_USABLE,  /* the winner's copy may be used, but a member differs or was not compared */
 	COPIES_REFUSED
-} CopiesVerdict;
+} CopiesResult;
 
 /* May the copy of the member `winner` replace the others?  `text` explains all but COPIES_AGREE. */
-extern CopiesVerdict copies_compare(const TakeoverCopy *copies, uint32_t count, uint64_t winner,
-									char text[COPIES_TEXT_BYTES]);
+extern CopiesResult copies_compare(const TakeoverCopy *copies, uint32_t count, uint64_t winner,
+								   char text[COPIES_TEXT_BYTES]);
 
 #endif /* TAKEOVER_COPIES_H */

@@ -55,7 +55,7 @@ typedef enum TreeKind
 	TREE_SYSTEM,
 	TREE_HISTORY,
 	TREE_KEYS,
-	TREE_CLEARING
+	TREE_DETACHED
 } TreeKind;
 
 /* A range of a tree in which cells are missing. */
@@ -96,7 +96,7 @@ typedef struct Checkpoint
 typedef struct CellSink CellSink;
 struct CellSink
 {
-	/* `subtree` is set in a TREE_CLEARING, and `rank` is as in TreeVerifier. */
+	/* `subtree` is set in a TREE_DETACHED, and `rank` is as in TreeVerifier. */
 	Status (*cell)(CellSink *self, Checkpoint *checkpoint, TreeKind tree, const TreeCell *cell,
 				   const ScannedClearing *subtree, uint64_t rank);
 };

@@ -17,7 +17,7 @@
 /* A member that falls silent still has its data, so what it has shown must outlast a restart. */
 extern void sign_remember(void);
 /* An earlier start has called sign_remember(). */
-extern void sign_in_memory(char sign[CANDIDATE_REASON_BYTES]);
+extern void sign_in_marker(char sign[CANDIDATE_REASON_BYTES]);
 /* --archive-dir has backups or WAL parts, or cannot be read. */
 extern void sign_in_archive(char sign[CANDIDATE_REASON_BYTES]);
 /* A member or leader has called that probes of --initial-cluster cannot account for.  Remembers that. */

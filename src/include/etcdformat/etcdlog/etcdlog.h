@@ -71,10 +71,10 @@ extern Status etcdlog_open(EtcdLog *log, const char *wal_dir, uint64_t applied);
 extern void etcdlog_close(EtcdLog *log);
 
 /*
- * For files in memory: call etcdlog_begin() once, then etcdlog_take() for each file in order.  Only
+ * For files in memory: call etcdlog_begin() once, then etcdlog_read_segment() for each file in order.  Only
  * the last file may end with a torn record.
  */
 extern void etcdlog_begin(EtcdLog *log, uint64_t applied);
-extern Status etcdlog_take(EtcdLog *log, Bytes file, bool is_last);
+extern Status etcdlog_read_segment(EtcdLog *log, Bytes file, bool is_last);
 
 #endif /* ETCDLOG_ETCDLOG_H */

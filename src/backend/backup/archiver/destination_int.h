@@ -1,11 +1,11 @@
 /*
- * place_int.h
+ * destination_int.h
  *	  Declarations for the code that accesses the archive, in a child of the archiver.
  *
- * src/backend/backup/archiver/place_int.h
+ * src/backend/backup/archiver/destination_int.h
  */
-#ifndef PLACE_INT_H
-#define PLACE_INT_H
+#ifndef DESTINATION_INT_H
+#define DESTINATION_INT_H
 
 #include <sys/stat.h>
 
@@ -14,20 +14,20 @@
 #include "base/utils/log.h"
 
 /* One copy into the directory, or one check of it. */
-typedef struct PlaceVisit
+typedef struct DestinationVisit
 {
-	const Place *place;
+	const Destination *place;
 	const char *name; /* of the file to copy; "" for a check */
 	int directory;
 	Rclone *rclone;      /* replaces `directory` for --archive-remote; else NULL */
 	bool has_refusal;    /* from the last contents_read() */
 	ArchivedFile *files; /* from the last contents_read(), sorted by first_index */
 	uint32_t count;
-} PlaceVisit;
+} DestinationVisit;
 
 /* Logs the reason, and returns false. */
 static inline bool
-place_fail(const PlaceVisit *visit, const char *why)
+destination_fail(const DestinationVisit *visit, const char *why)
 {
 	if (*visit->name == '\0')
 		log_warn("cannot use the archive directory", LOG_TEXT("directory", visit->place->directory),
@@ -47,32 +47,32 @@ written_ns(const struct stat *st)
 
 /* ---- contents.c ---- */
 /* Lists all parts and backups, or logs why it cannot.  The other functions use that list. */
-extern bool contents_read(PlaceVisit *visit);
+extern bool contents_read(DestinationVisit *visit);
 /* Opens a part for mapping.  Returns -1 with errno, or with the message of visit->rclone. */
-extern int contents_open_part(const PlaceVisit *visit, const char *name);
+extern int contents_open_part(const DestinationVisit *visit, const char *name);
 /* Returns the highest index of a backup, or 0. */
-extern uint64_t contents_newest_backup(const PlaceVisit *visit);
+extern uint64_t contents_newest_backup(const DestinationVisit *visit);
 /* Gets the time at which a backup was stored.  Returns false if it is unreadable or truncated. */
-extern bool contents_backup_time(const PlaceVisit *visit, const ArchivedFile *file,
+extern bool contents_backup_time(const DestinationVisit *visit, const ArchivedFile *file,
 								 uint64_t *stored_ns);
 /* Would a restore of the latest state fail for lack of a part, or of a scheduled backup? */
-extern bool contents_have_gap(const PlaceVisit *visit);
+extern bool contents_have_gap(const DestinationVisit *visit);
 /* Removes what lies before the recovery window [archive-7].  Returns false if it is not full yet. */
-extern bool contents_expire(const PlaceVisit *visit);
+extern bool contents_expire(const DestinationVisit *visit);
 
 /* ---- owner.c ---- */
 /* Returns SEND_DONE if this member may use the directory [archive-6].  Calls contents_read(). */
-extern SendResult owner_check(PlaceVisit *visit);
+extern SendResult owner_check(DestinationVisit *visit);
 /* The same for the open file visit->name.  Also marks the directory as this history's. */
-extern SendResult owner_claim(PlaceVisit *visit, int from);
+extern SendResult owner_claim(DestinationVisit *visit, int from);
 /* For a directory whose name shows its owner: compares only the entries that contents_read() listed. */
-extern SendResult owner_compare(const PlaceVisit *visit);
+extern SendResult owner_compare(const DestinationVisit *visit);
 /* Returns false with errno if the file is unreadable.  *header is NULL if it is corrupt. */
 extern bool owner_map_part(int file, const PartHeader **header);
 extern void owner_unmap_part(const PartHeader *header);
 
-/* ---- place.c ---- */
+/* ---- destination.c ---- */
 /* Does the directory have a backup that makes the open one with this index unnecessary? */
-extern bool place_is_covered(const PlaceVisit *visit, int from, uint64_t index);
+extern bool destination_has_recent_backup(const DestinationVisit *visit, int from, uint64_t index);
 
-#endif /* PLACE_INT_H */
+#endif /* DESTINATION_INT_H */

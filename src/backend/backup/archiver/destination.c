@@ -1,11 +1,11 @@
 /*
- * place.c
+ * destination.c
  *	  Copies a file into --archive-dir.  Runs in a child of the archiver, and logs failures.
  *
  * Several members may copy into one directory concurrently.  Each writes under its own temporary
  * name, and renames the file once it is complete and synced.
  *
- * src/backend/backup/archiver/place.c
+ * src/backend/backup/archiver/destination.c
  */
 #include "rusd.h"
 
@@ -15,13 +15,13 @@
 
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
-#include "place_int.h"
+#include "destination_int.h"
 
 #define CHUNK_BYTES (256 * 1024)
 
 typedef struct FileCopy
 {
-	PlaceVisit visit;
+	DestinationVisit visit;
 	uint8_t chunk[CHUNK_BYTES];
 	uint8_t other[CHUNK_BYTES];
 } FileCopy;
@@ -110,13 +110,13 @@ store_file(FileCopy *copy, int from)
 					temp_suffix(copy, suffix));
 	to = openat(directory, temp_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (to < 0)
-		return place_fail(&copy->visit, strerror(errno));
+		return destination_fail(&copy->visit, strerror(errno));
 	good = copy_bytes(copy, from, to) &&
 		   renameat(directory, temp_name, directory, copy->visit.name) == 0 &&
 		   fs_sync_directory(directory) == 0;
 	if (!good)
 	{
-		(void) place_fail(&copy->visit, strerror(errno));
+		(void) destination_fail(&copy->visit, strerror(errno));
 		(void) unlinkat(directory, temp_name, 0);
 	}
 	close(to);
@@ -130,13 +130,14 @@ store_part(FileCopy *copy, int from)
 	bool equal;
 
 	if (existing < 0)
-		return errno == ENOENT ? store_file(copy, from) : place_fail(&copy->visit, strerror(errno));
+		return errno == ENOENT ? store_file(copy, from)
+							   : destination_fail(&copy->visit, strerror(errno));
 	equal = files_are_equal(copy, from, existing);
 	close(existing);
 	/* An earlier attempt may have failed between the rename and the sync. */
 	if (equal && fs_sync_directory(copy->visit.directory) != 0)
-		return place_fail(&copy->visit, strerror(errno));
-	return equal || place_fail(&copy->visit, "a different file with this name exists");
+		return destination_fail(&copy->visit, strerror(errno));
+	return equal || destination_fail(&copy->visit, "a different file with this name exists");
 }
 
 /* ---- leftovers of interrupted copies ---- */
@@ -159,9 +160,9 @@ remove_temp_file(void *own_suffix, int directory, const char *name)
  * nor do files from the future, which a wrong clock has stamped.
  */
 bool
-place_is_covered(const PlaceVisit *visit, int from, uint64_t index)
+destination_has_recent_backup(const DestinationVisit *visit, int from, uint64_t index)
 {
-	const Place *place = visit->place;
+	const Destination *place = visit->place;
 	uint64_t now_ns = clock_os.wall_ns(&clock_os);
 	uint64_t after_ns, stored_ns;
 	struct stat own;
@@ -192,9 +193,9 @@ has_free_space(const FileCopy *copy, int from)
 	if (fstat(from, &source) != 0 || fstat(copy->visit.directory, &target) != 0 || free_bytes < 0)
 		return true;
 	needed = (uint64_t) source.st_size +
-			 (source.st_dev == target.st_dev ? copy->visit.place->leaves_free : 0);
+			 (source.st_dev == target.st_dev ? copy->visit.place->disk_reserve_bytes : 0);
 	return (uint64_t) free_bytes >= needed ||
-		   place_fail(&copy->visit, "not enough disk space for the backup");
+		   destination_fail(&copy->visit, "not enough disk space for the backup");
 }
 
 /*
@@ -204,15 +205,15 @@ has_free_space(const FileCopy *copy, int from)
 static bool
 store_backup(FileCopy *copy, int from, uint64_t index)
 {
-	PlaceVisit *visit = &copy->visit;
+	DestinationVisit *visit = &copy->visit;
 
 	if (!contents_read(visit))
 		return false;
-	if (place_is_covered(visit, from, index))
-		return fs_sync_directory(visit->directory) == 0 || place_fail(visit, strerror(errno));
+	if (destination_has_recent_backup(visit, from, index))
+		return fs_sync_directory(visit->directory) == 0 || destination_fail(visit, strerror(errno));
 	if (contents_newest_backup(visit) > index)
-		return place_fail(visit, "the directory has a later backup of this cluster: if the "
-								 "cluster was restored since then, use a new --archive-dir");
+		return destination_fail(visit, "the directory has a later backup of this cluster: if the "
+									   "cluster was restored since then, use a new --archive-dir");
 	if (!has_free_space(copy, from) || !store_file(copy, from))
 		return false;
 	if (contents_read(visit))
@@ -232,14 +233,14 @@ is_different_file(const FileCopy *copy, int from)
 		fstatat(copy->visit.directory, copy->visit.name, &existing, 0) != 0 ||
 		source.st_dev != existing.st_dev || source.st_ino != existing.st_ino)
 		return true;
-	return place_fail(&copy->visit,
-					  "this is the archive staging directory: choose another --archive-dir");
+	return destination_fail(&copy->visit,
+							"this is the archive staging directory: choose another --archive-dir");
 }
 
 static SendResult
 copy_file(FileCopy *copy, int from)
 {
-	PlaceVisit *visit = &copy->visit;
+	DestinationVisit *visit = &copy->visit;
 	uint64_t index;
 	char own_suffix[TEMP_SUFFIX_BYTES];
 	SendResult result = is_different_file(copy, from) ? owner_claim(visit, from) : SEND_FAILED;
@@ -257,15 +258,15 @@ copy_file(FileCopy *copy, int from)
 }
 
 static bool
-begin_visit(PlaceVisit *visit, const Place *place, const char *name)
+begin_visit(DestinationVisit *visit, const Destination *place, const char *name)
 {
-	*visit = (PlaceVisit){.place = place, .name = name};
+	*visit = (DestinationVisit){.place = place, .name = name};
 	visit->directory = open(place->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return visit->directory >= 0 || place_fail(visit, strerror(errno));
+	return visit->directory >= 0 || destination_fail(visit, strerror(errno));
 }
 
 static SendResult
-end_visit(PlaceVisit *visit, SendResult result)
+end_visit(DestinationVisit *visit, SendResult result)
 {
 	free(visit->files);
 	close(visit->directory);
@@ -273,7 +274,7 @@ end_visit(PlaceVisit *visit, SendResult result)
 }
 
 SendResult
-place_copy(const Place *place, const char *path, const char *name)
+destination_copy(const Destination *place, const char *path, const char *name)
 {
 	FileCopy *copy = LARGE_STATIC(FileCopy);
 	SendResult result = SEND_FAILED;
@@ -283,7 +284,7 @@ place_copy(const Place *place, const char *path, const char *name)
 		return SEND_FAILED;
 	from = open(path, O_RDONLY | O_CLOEXEC);
 	if (from < 0)
-		(void) place_fail(&copy->visit, strerror(errno));
+		(void) destination_fail(&copy->visit, strerror(errno));
 	else
 	{
 		result = copy_file(copy, from);
@@ -293,9 +294,9 @@ place_copy(const Place *place, const char *path, const char *name)
 }
 
 SendResult
-place_check(const Place *place)
+destination_check(const Destination *place)
 {
-	PlaceVisit visit;
+	DestinationVisit visit;
 	SendResult result;
 
 	if (!begin_visit(&visit, place, ""))
@@ -305,7 +306,7 @@ place_check(const Place *place)
 		return end_visit(&visit, result);
 	if (faccessat(visit.directory, ".", W_OK | X_OK, AT_EACCESS) != 0)
 	{
-		(void) place_fail(&visit, strerror(errno));
+		(void) destination_fail(&visit, strerror(errno));
 		return end_visit(&visit, SEND_FAILED);
 	}
 	return end_visit(&visit, contents_have_gap(&visit) ? SEND_GAP : SEND_DONE);

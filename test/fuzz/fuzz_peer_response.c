@@ -1,6 +1,6 @@
 /*
  * fuzz_peer_response.c
- *	  Any bytes as the HTTP response of another member (peer/ask.c).
+ *	  Any bytes as the HTTP response of another member (peer/request.c).
  *
  * Only status 200 is accepted, the body cannot supply a header, and an error is one line.
  *
@@ -8,17 +8,17 @@
  */
 #include "rusd.h"
 
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Cuts the body off. */
 static void
-check_accepted(char *text, size_t size, const PeerAnswer *answer)
+check_accepted(char *text, size_t size, const PeerHttpResponse *answer)
 {
 	size_t head = (size_t) (answer->body - text);
-	char error[PEER_ASK_ERROR_SIZE];
-	PeerAnswer again;
+	char error[PEER_ERROR_SIZE];
+	PeerHttpResponse again;
 
 	Check(strncmp(text, "HTTP/1.1 200 ", 13) == 0 && head <= size);
 	if (peer_response_is_complete(text, size) && head < size)
@@ -35,8 +35,8 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = calloc(1, size + 1);
-	char error[PEER_ASK_ERROR_SIZE] = "";
-	PeerAnswer answer;
+	char error[PEER_ERROR_SIZE] = "";
+	PeerHttpResponse answer;
 
 	Check(text != NULL);
 	memcpy(text, data, size);

@@ -719,7 +719,7 @@ carry_request(Model *model, Witness *witness, Talk *talk)
 		*talk = (Talk){.is_open = false};
 		return;
 	}
-	status = witness_talk_take(&talk->talk, &reply, &talk->request, &answer);
+	status = witness_vote_step(&talk->talk, &reply, &talk->request, &answer);
 	if (status == RUSD_AGAIN)
 		return;
 	talk->is_open = false;
@@ -742,7 +742,7 @@ take_question(Witness *witness, size_t place)
 
 	if (talk->is_open)
 		return;
-	witness_talk_ask(&talk->talk, question, &talk->request);
+	witness_vote_begin(&talk->talk, question, &talk->request);
 	talk->is_open = true;
 	free(list_take(&witness->inbox, place));
 }

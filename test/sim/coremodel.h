@@ -26,7 +26,7 @@
 
 #include "base/port/fault.h"
 #include "replication/raft/raft.h"
-#include "replication/witness/talk.h"
+#include "replication/witness/vote.h"
 #include "simrandom.h"
 
 #define MEMBERS 7
@@ -150,7 +150,7 @@ typedef struct Member
 /* A member that talks to a witness. */
 typedef struct Talk
 {
-	WitnessTalk talk;
+	WitnessVote talk;
 	bool is_open; /* the request waits for the witness */
 	WitnessRequest request;
 } Talk;

@@ -30,7 +30,7 @@ $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
 CORE_OBJS := $(addprefix $(BUILD)/,test/sim/coremodel.o test/sim/corecheck.o test/sim/corelease.o test/sim/corelog.o test/sim/coretell.o \
-	test/unit/fixtures/check_failed.o src/backend/replication/witness/record.o src/backend/replication/witness/talk.o $(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/base/format/membership.c)))
+	test/unit/fixtures/check_failed.o src/backend/replication/witness/record.o src/backend/replication/witness/vote.o $(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/base/format/membership.c)))
 
 $(BUILD)/test/sim/test_raft_core: $(BUILD)/test/sim/test_raft_core.o $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^

@@ -239,7 +239,7 @@ witness_take(World *world, SimParcel *parcel)
 		free(parcel);
 		return;
 	}
-	*answer = witness_answer(seen, &question);
+	*answer = witness_vote_response(seen, &question);
 	if (question.kind == MESSAGE_VOTE && !answer->reject)
 	{
 		WitnessRecord next = witness_record_after(seen, &question);

@@ -3,7 +3,7 @@
  *	  A file:// witness on a network share that members may fail to mount.
  *
  * Runs with disasters add and promote this witness while the cluster runs.  Each member creates,
- * confirms, votes and fences with the server's own state machines (witness/check.h and talk.h), one
+ * confirms, votes and fences with the server's own state machines (witness/check.h and vote.h), one
  * request per step.  A member without the mount sees an empty directory of its own.
  *
  * test/sim/share.c
@@ -123,7 +123,7 @@ step_vote(Member *member)
 	Status status = RUSD_IO;
 
 	if (serve(member, &asker->request, &reply))
-		status = witness_talk_take(&asker->talk, &reply, &asker->request, &answer);
+		status = witness_vote_step(&asker->talk, &reply, &asker->request, &answer);
 	else
 		asker->talk.known = (WitnessStored){0};
 	asker->is_asking = status == RUSD_AGAIN;
@@ -212,7 +212,7 @@ share_ask(Member *member, const RaftMessage *question)
 		asker->check_at = 0;
 		return;
 	}
-	witness_talk_ask(&asker->talk, question, &asker->request);
+	witness_vote_begin(&asker->talk, question, &asker->request);
 	asker->is_asking = true;
 }
 

@@ -37,7 +37,7 @@
 #include "replication/consensus/peers.h"
 #include "replication/history/identity.h"
 #include "replication/witness/check.h"
-#include "replication/witness/talk.h"
+#include "replication/witness/vote.h"
 #include "simdisk.h"
 #include "simterm.h"
 #include "storage/applier/applier.h"
@@ -604,7 +604,7 @@ typedef struct SimAsker
 	uint64_t started_at;
 	WitnessCheck check;
 	uint64_t check_at;
-	WitnessTalk talk;
+	WitnessVote talk;
 	bool is_asking;
 	WitnessRequest request;
 	WitnessRequest fence;

@@ -21,7 +21,7 @@
 #include "bootstrap/startup/startup.h"
 #include "monitoring/audit/audit.h"
 #include "postmaster/postmaster.h"
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
 /* ---- listen.c ---- */
 typedef struct ListenSocket

@@ -1,7 +1,7 @@
-UNIT_TESTS += test_allowance
-test_allowance_OBJS := src/backend/replication/consensus/allowance.o $(patsubst %.c,%.o,$(wildcard src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c))
+UNIT_TESTS += test_write_backpressure
+test_write_backpressure_OBJS := src/backend/replication/consensus/backpressure.o $(patsubst %.c,%.o,$(wildcard src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c))
 UNIT_TESTS += test_ask
-test_ask_OBJS := src/backend/replication/peer/ask.o src/backend/network/outbound/outbound.o src/backend/network/net/link.o $(RESOLVE_OBJS) src/backend/base/utils/config_urls.o
+test_ask_OBJS := src/backend/replication/peer/request.o src/backend/network/outbound/outbound.o src/backend/network/net/link.o $(RESOLVE_OBJS) src/backend/base/utils/config_urls.o
 test_ask_EXTRA := test/unit/fixtures/check_failed.o
 UNIT_TESTS += test_compare
 UNIT_TESTS += test_consensus test_consensus_full

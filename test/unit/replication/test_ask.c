@@ -12,7 +12,7 @@
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
 #include "network/tls/stream.h"
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
 #include "../fixtures/cmocka_all.h"
 
@@ -21,7 +21,7 @@
 
 static uint64_t now_ns = 1000 * NS_PER_S;
 
-/* ---- what ask.c calls ---- */
+/* ---- what request.c calls ---- */
 
 /* Lets two seconds pass between two looks at the clock. */
 static uint64_t
@@ -88,9 +88,9 @@ ask_silent(const char *scheme)
 	static int context;
 	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t length = sizeof(address);
-	PeerQuestion question = {.path = "/", .headers = "", .body = ""};
+	PeerHttpRequest question = {.path = "/", .headers = "", .body = ""};
 	ConfigUrl url = {.host = "127.0.0.1"};
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	uint64_t began_ns = now_ns;
 	int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -100,7 +100,7 @@ ask_silent(const char *scheme)
 	snprintf(url.scheme, sizeof(url.scheme), "%s", scheme);
 	snprintf(url.port, sizeof(url.port), "%d", ntohs(address.sin_port));
 	assert_int_equal(
-		peer_ask(&url, (TlsContext *) (void *) &context, &question, TIMEOUT_S * 1000, error),
+		peer_http_get(&url, (TlsContext *) (void *) &context, &question, TIMEOUT_S * 1000, error),
 		RUSD_IO);
 	assert_string_equal(error, "request timed out");
 	close(server);

@@ -28,9 +28,9 @@ told(uint32_t members, const uint32_t *hashes)
 static void
 expect(const MemberHashes *hashes, bool has_majority, uint32_t count, uint64_t first)
 {
-	Differing found;
+	HashMismatches found;
 
-	judge_hashes(hashes, &found);
+	find_hash_mismatches(hashes, &found);
 	assert_int_equal(found.has_majority, has_majority);
 	assert_int_equal(found.count, count);
 	if (count > 0)
@@ -75,12 +75,12 @@ static void
 other_compaction_points_are_not_compared(void **state)
 {
 	MemberHashes hashes = told(3, (uint32_t[]){7, 8, 7});
-	Differing found;
+	HashMismatches found;
 
 	(void) state;
 	hashes.members[1].compact_revision = COMPACTED + 1;
 	expect(&hashes, true, 0, 0);
-	judge_hashes(&hashes, &found);
+	find_hash_mismatches(&hashes, &found);
 	assert_int_equal(found.compared, 2);
 	/* Hashes at another compaction point do not count for a majority either. */
 	hashes = told(3, (uint32_t[]){7, 8, 8});
@@ -94,11 +94,11 @@ nobody_is_ahead_of_the_leader(void **state)
 	MemberHashes hashes = told(3, (uint32_t[]){7, 7, 7});
 
 	(void) state;
-	assert_int_equal(judge_ahead(&hashes, 10, COMPACTED), 0);
-	assert_int_equal(judge_ahead(&hashes, 9, COMPACTED), 2);
+	assert_int_equal(find_member_ahead(&hashes, 10, COMPACTED), 0);
+	assert_int_equal(find_member_ahead(&hashes, 9, COMPACTED), 2);
 	hashes.members[2].compact_revision = COMPACTED + 1;
-	assert_int_equal(judge_ahead(&hashes, 10, COMPACTED), 3);
-	assert_int_equal(judge_ahead(&hashes, 10, COMPACTED + 1), 0);
+	assert_int_equal(find_member_ahead(&hashes, 10, COMPACTED), 3);
+	assert_int_equal(find_member_ahead(&hashes, 10, COMPACTED + 1), 0);
 }
 
 int

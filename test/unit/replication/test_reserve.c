@@ -50,7 +50,7 @@ the_last_minutes_stay(void **state)
 	(void) state;
 	for (uint64_t now = 1; now < 7200; now += 1 + now % 7)
 	{
-		int64_t oldest = reserve_note(&reserve, now * SECOND, (int64_t) now);
+		int64_t oldest = reserve_sample_revision(&reserve, now * SECOND, (int64_t) now);
 
 		found += oldest != 0;
 		if (oldest != 0)
@@ -60,8 +60,8 @@ the_last_minutes_stay(void **state)
 	/* After a restart, one of before is known, and serves until the notes are old enough. */
 	reserve = (Reserve){.history_ns = 10 * MINUTE, .old_revision = 7};
 	for (uint64_t now = 1; now < 600; now += 60)
-		assert_int_equal(reserve_note(&reserve, now * SECOND, (int64_t) now + 1000), 7);
-	assert_int_equal(reserve_note(&reserve, 601 * SECOND, 2000), 1001);
+		assert_int_equal(reserve_sample_revision(&reserve, now * SECOND, (int64_t) now + 1000), 7);
+	assert_int_equal(reserve_sample_revision(&reserve, 601 * SECOND, 2000), 1001);
 }
 
 /* A heavy writer.  Its keys are prefix, number and suffix. */
@@ -151,8 +151,8 @@ what_is_left(void **state)
 	assert_int_equal(reserve_left(QUOTA, QUOTA + 1), QUOTA / 4 - 1);
 	assert_int_equal(reserve_left(QUOTA, 2 * QUOTA), 0);
 	/* New keys may not take the last quarter. */
-	assert_true(reserve_takes_new(400, 100));
-	assert_false(reserve_takes_new(400, 99));
+	assert_true(reserve_allows_new_keys(400, 100));
+	assert_false(reserve_allows_new_keys(400, 99));
 	assert_false(quota_is_near(QUOTA, QUOTA / 8 * 7 - 1));
 	assert_true(quota_is_near(QUOTA, QUOTA / 8 * 7));
 	assert_false(quota_is_near(UINT64_MAX, UINT64_C(1) << 60));

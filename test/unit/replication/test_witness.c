@@ -12,7 +12,7 @@
 
 #include "replication/witness/check.h"
 #include "replication/witness/store.h"
-#include "replication/witness/talk.h"
+#include "replication/witness/vote.h"
 
 #include "../fixtures/cmocka_all.h"
 
@@ -116,7 +116,7 @@ an_answer_is_one_that_the_core_takes(void **state)
 {
 	const WitnessRecord record = {.term = 7, .member = A, .log_term = 6};
 	RaftMessage question = {.kind = MESSAGE_VOTE, .from = B, .to = 0x77, .term = 9, .log_term = 7};
-	RaftMessage answer = witness_answer(&record, &question);
+	RaftMessage answer = witness_vote_response(&record, &question);
 	WitnessRecord next;
 
 	(void) state;
@@ -127,14 +127,14 @@ an_answer_is_one_that_the_core_takes(void **state)
 	assert_true(answer.reject);
 	assert_int_equal(answer.term, 9);
 	question.kind = MESSAGE_PRE_VOTE;
-	answer = witness_answer(&record, &question);
+	answer = witness_vote_response(&record, &question);
 	assert_int_equal(answer.kind, MESSAGE_PRE_VOTE_ANSWER);
 	assert_int_equal(answer.term, 8);
 	/* It learns of a higher one. */
 	question.term = 5;
-	assert_int_equal(witness_answer(&record, &question).term, 7);
+	assert_int_equal(witness_vote_response(&record, &question).term, 7);
 	question = (RaftMessage){.kind = MESSAGE_VOTE, .from = B, .term = 9, .log_term = 8};
-	answer = witness_answer(&record, &question);
+	answer = witness_vote_response(&record, &question);
 	assert_false(answer.reject);
 	assert_int_equal(answer.term, 9);
 	next = witness_record_after(&record, &question);
@@ -350,18 +350,18 @@ keep(WitnessStored *stored, const WitnessRequest *request)
 
 /* Returns the number of round trips.  *answer stays as it is if there is none. */
 static int
-talk_to(WitnessTalk *talk, WitnessStored *stored, const RaftMessage *question, RaftMessage *answer,
+talk_to(WitnessVote *talk, WitnessStored *stored, const RaftMessage *question, RaftMessage *answer,
 		Status *status)
 {
 	WitnessRequest request;
 	int trips = 0;
 
-	witness_talk_ask(talk, question, &request);
+	witness_vote_begin(talk, question, &request);
 	do
 	{
 		WitnessReply reply = keep(stored, &request);
 
-		*status = witness_talk_take(talk, &reply, &request, answer);
+		*status = witness_vote_step(talk, &reply, &request, answer);
 		trips++;
 	} while (*status == RUSD_AGAIN);
 	return trips;
@@ -370,7 +370,7 @@ talk_to(WitnessTalk *talk, WitnessStored *stored, const RaftMessage *question, R
 static void
 a_vote_takes_one_round_trip(void **state)
 {
-	WitnessTalk talk = {.name = NAME};
+	WitnessVote talk = {.name = NAME};
 	WitnessStored stored = {.number = 1, .text = "term=0 member=0 log-term=0"};
 	RaftMessage question = {.kind = MESSAGE_PRE_VOTE, .from = A, .term = 3, .log_term = 2};
 	RaftMessage answer;
@@ -396,7 +396,7 @@ a_vote_takes_one_round_trip(void **state)
 static void
 of_two_who_ask_at_once_one_is_refused(void **state)
 {
-	WitnessTalk talks[2] = {{.name = NAME}, {.name = NAME}};
+	WitnessVote talks[2] = {{.name = NAME}, {.name = NAME}};
 	WitnessStored stored = {.number = 7, .text = "term=0 member=0 log-term=0"};
 	RaftMessage questions[2] = {{.kind = MESSAGE_VOTE, .from = A, .term = 3, .log_term = 2},
 								{.kind = MESSAGE_VOTE, .from = B, .term = 3, .log_term = 2}};
@@ -408,13 +408,13 @@ of_two_who_ask_at_once_one_is_refused(void **state)
 	talks[0].known = talks[1].known = stored;
 	for (int i = 0; i < 2; i++)
 	{
-		witness_talk_ask(&talks[i], &questions[i], &requests[i]);
+		witness_vote_begin(&talks[i], &questions[i], &requests[i]);
 		assert_true(requests[i].replaces);
 	}
 	for (int i = 0; i < 2; i++)
 	{
 		reply = keep(&stored, &requests[i]);
-		assert_int_equal(witness_talk_take(&talks[i], &reply, &requests[i], &answer), RUSD_OK);
+		assert_int_equal(witness_vote_step(&talks[i], &reply, &requests[i], &answer), RUSD_OK);
 		assert_int_equal(answer.reject, i == 1);
 	}
 }
@@ -422,7 +422,7 @@ of_two_who_ask_at_once_one_is_refused(void **state)
 static void
 a_witness_without_its_record_does_not_vote(void **state)
 {
-	WitnessTalk talk = {.name = NAME};
+	WitnessVote talk = {.name = NAME};
 	WitnessStored stored = {0};
 	RaftMessage question = {.kind = MESSAGE_VOTE, .from = A, .term = 3, .log_term = 2};
 	RaftMessage answer;
@@ -574,7 +574,7 @@ only_a_written_fence_counts(void **state)
 	WitnessStored stored = {0};
 	WitnessRequest request = {.name = NAME};
 	WitnessReply reply = keep(&stored, &request);
-	WitnessTalk talk = {.name = NAME};
+	WitnessVote talk = {.name = NAME};
 	RaftMessage answer, question = {.kind = MESSAGE_VOTE, .from = A, .term = 9, .log_term = 8};
 	Status status;
 

@@ -99,12 +99,12 @@ explain_wait(char reason[WAITING_REASON_BYTES], const EtcdMember *member, const 
 typedef struct ProbeResult
 {
 	ProbeReport response;
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 } ProbeResult;
 
 /* No sandbox could allow all that a conversion does, so a child parses the network input. */
 static bool
-probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_ASK_ERROR_SIZE])
+probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_ERROR_SIZE])
 {
 	ProbeResult *result =
 		mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -127,12 +127,12 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 						result->error) != RUSD_OK);
 	}
 	if (pid < 0)
-		(void) snprintf(error, PEER_ASK_ERROR_SIZE, "could not fork: %s", strerror(errno));
+		(void) snprintf(error, PEER_ERROR_SIZE, "could not fork: %s", strerror(errno));
 	else
 	{
 		while (waitpid(pid, &wait_status, 0) < 0)
 			Check(errno == EINTR);
-		(void) snprintf(error, PEER_ASK_ERROR_SIZE, "%.*s", PEER_ASK_ERROR_SIZE - 1, result->error);
+		(void) snprintf(error, PEER_ERROR_SIZE, "%.*s", PEER_ERROR_SIZE - 1, result->error);
 		*response = result->response;
 		response->extra[sizeof(response->extra) - 1] = '\0';
 	}
@@ -143,17 +143,17 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 
 /* Returns the member's response, which is valid until the next call, or NULL and an explanation. */
 static const ProbeReport *
-probe_member(const EtcdMember *member, char error[PEER_ASK_ERROR_SIZE])
+probe_member(const EtcdMember *member, char error[PEER_ERROR_SIZE])
 {
 	ProbeReport *response = LARGE_STATIC(ProbeReport);
 
 	if (!probe_confined(member, response, error))
 		return NULL;
 	if (response->state != PROBE_ETCD && response->state != PROBE_MEMBER)
-		(void) snprintf(error, PEER_ASK_ERROR_SIZE,
+		(void) snprintf(error, PEER_ERROR_SIZE,
 						"it has no data: check its --data-dir, or remove it in etcd first");
 	else if (response->member_id != member->id)
-		(void) snprintf(error, PEER_ASK_ERROR_SIZE,
+		(void) snprintf(error, PEER_ERROR_SIZE,
 						"member %" PRIx64 " of cluster %" PRIx64 " responds instead",
 						response->member_id, response->cluster_id);
 	else
@@ -279,7 +279,7 @@ probe_listed(ReportCollector *collector, const DeclaredMember *listed, Decision 
 	const EtcdMembers *members = &collector->etcd->members;
 	ProbeReport *response = LARGE_STATIC(ProbeReport);
 	EtcdMember address = {.id = 0};
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	const EtcdMember *member;
 	const char *why;
 
@@ -315,8 +315,8 @@ static Round
 probe_recorded(ReportCollector *collector, uint32_t position, Decision *decision)
 {
 	const EtcdMember *member = &collector->etcd->members.members[position];
-	char error[PEER_ASK_ERROR_SIZE] = "no member in --initial-cluster has its data: check the "
-									  "volumes and the list, or remove it in etcd first";
+	char error[PEER_ERROR_SIZE] = "no member in --initial-cluster has its data: check the "
+								  "volumes and the list, or remove it in etcd first";
 	const ProbeReport *response =
 		collector->addresses.has_moved ? NULL : probe_member(member, error);
 
@@ -556,7 +556,7 @@ agree_confirm(const EtcdDirectory *etcd, const char *decision)
 
 		while (member->id != etcd->member_id)
 		{
-			char error[PEER_ASK_ERROR_SIZE], reason[WAITING_REASON_BYTES];
+			char error[PEER_ERROR_SIZE], reason[WAITING_REASON_BYTES];
 			const ProbeReport *response = probe_member(member, error);
 
 			if (response != NULL && has_accepted(response, etcd, decision_origin(decision)))

@@ -133,7 +133,7 @@ probe_next(Candidate *candidate)
 {
 	const DeclaredMember *target = &candidate->list->members[candidate->next];
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	Status status =
 		probe_any(target->urls, target->url_count, NULL, probe_timeout_ms(), report, error);
 

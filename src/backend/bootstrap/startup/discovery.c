@@ -16,8 +16,8 @@
 #include "bootstrap/startup/discovery.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/consensus/consensus.h"
-#include "replication/peer/ask.h"
 #include "replication/peer/call.h"
+#include "replication/peer/request.h"
 #include "rpc.pb-c.h"
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -248,7 +248,7 @@ add_server(const char *endpoint, size_t length)
 }
 
 static Status
-load_certificates(char error[PEER_ASK_ERROR_SIZE])
+load_certificates(char error[PEER_ERROR_SIZE])
 {
 	const TlsOptions options = {.cert_file = config.discovery_cert,
 								.key_file = config.discovery_key,
@@ -265,8 +265,8 @@ load_certificates(char error[PEER_ASK_ERROR_SIZE])
 	{
 		if (!config_url_has_tls(&servers.urls[i]))
 			continue;
-		if (tls_read_pipes(&options, NULL, error, PEER_ASK_ERROR_SIZE) != RUSD_OK ||
-			tls_context_create(&options, &servers.context, error, PEER_ASK_ERROR_SIZE) != RUSD_OK)
+		if (tls_read_pipes(&options, NULL, error, PEER_ERROR_SIZE) != RUSD_OK ||
+			tls_context_create(&options, &servers.context, error, PEER_ERROR_SIZE) != RUSD_OK)
 			return RUSD_INVALID;
 		if (*error != '\0')
 			log_warn("skipped a malformed PEM block", LOG_TEXT("for", "discovery"),
@@ -281,7 +281,7 @@ load_certificates(char error[PEER_ASK_ERROR_SIZE])
 static void
 registry_kv_tell(const char *why)
 {
-	static char told[PEER_ASK_ERROR_SIZE];
+	static char told[PEER_ERROR_SIZE];
 
 	if (strcmp(told, why) == 0)
 		return;
@@ -293,13 +293,13 @@ registry_kv_tell(const char *why)
 
 static Status
 ask_once(const char *path, const ProtobufCMessage *request, Bytes *answer, int *code,
-		 char error[PEER_ASK_ERROR_SIZE])
+		 char error[PEER_ERROR_SIZE])
 {
 	uint8_t *buffer = malloc(protobuf_c_message_get_packed_size(request));
 	PeerCall call = {
 		.path = path,
 		.token = servers.token,
-		.reach_ms = (int) Min(config.discovery_dial_timeout / (int64_t) NS_PER_MS, INT_MAX),
+		.connect_limit_ms = (int) Min(config.discovery_dial_timeout / (int64_t) NS_PER_MS, INT_MAX),
 		.timeout_ms = (int) Min(config.discovery_request_timeout / (int64_t) NS_PER_MS, INT_MAX)};
 	Status status;
 
@@ -320,7 +320,7 @@ registry_kv_go_on(void)
 }
 
 static Status
-log_in(char error[PEER_ASK_ERROR_SIZE])
+log_in(char error[PEER_ERROR_SIZE])
 {
 	Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
 	Etcdserverpb__AuthenticateResponse *response;
@@ -366,7 +366,7 @@ log_in(char error[PEER_ASK_ERROR_SIZE])
 static Bytes
 registry_kv_ask(const char *path, const ProtobufCMessage *request)
 {
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	Bytes answer;
 	int code;
 
@@ -388,7 +388,7 @@ registry_kv_ask(const char *path, const ProtobufCMessage *request)
 
 /* Finds the servers, and logs in if there is a --discovery-user. */
 static Status
-registry_open(char error[PEER_ASK_ERROR_SIZE])
+registry_open(char error[PEER_ERROR_SIZE])
 {
 	const char *list = config.discovery_endpoints;
 	Status status;
@@ -398,7 +398,7 @@ registry_open(char error[PEER_ASK_ERROR_SIZE])
 		length = strcspn(list, ",");
 		if (!add_server(list, length))
 		{
-			snprintf(error, PEER_ASK_ERROR_SIZE, "--discovery-endpoints: no URL, or too many: %.*s",
+			snprintf(error, PEER_ERROR_SIZE, "--discovery-endpoints: no URL, or too many: %.*s",
 					 (int) length, list);
 			return RUSD_INVALID;
 		}
@@ -649,7 +649,7 @@ wait_for_founders(const Entry *own, const char **error)
 Status
 register_as_founder(void)
 {
-	char why[PEER_ASK_ERROR_SIZE] = "";
+	char why[PEER_ERROR_SIZE] = "";
 	const char *error = why;
 	const char *list = NULL;
 	Entry own;

@@ -64,7 +64,7 @@ static bool
 waits_for_takeover(const ConfigUrl *url, int timeout_ms)
 {
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 
 	return probe_send(url, NULL, timeout_ms, report, error) == RUSD_OK &&
 		   report->state == PROBE_ETCD;
@@ -95,7 +95,7 @@ remote_read_member(const json_t *object, RemoteMember *member)
 }
 
 static Status
-take_members(void *taker, const PeerAnswer *answer, char *error)
+take_members(void *taker, const PeerHttpResponse *answer, char *error)
 {
 	RemoteCluster *result = taker;
 	json_error_t where;
@@ -209,12 +209,12 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 
 	for (int i = 0; i < count && status == RUSD_IO; i++)
 	{
-		const PeerQuestion question = {.path = "/members",
-									   .headers = "",
-									   .body = "",
-									   .take = take_members,
-									   .taker = cluster,
-									   .reach_ms = probe_timeout_ms()};
+		const PeerHttpRequest question = {.path = "/members",
+										  .headers = "",
+										  .body = "",
+										  .take = take_members,
+										  .taker = cluster,
+										  .connect_limit_ms = probe_timeout_ms()};
 
 		if (!config_allows_peer_url(&urls[i]))
 			continue;
@@ -222,7 +222,7 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 		 * Ask the member at that URL which members its cluster has.  Blocks while names are looked
 		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.
 		 */
-		status = peer_ask(&urls[i], context, &question, timeout_ms, error);
+		status = peer_http_get(&urls[i], context, &question, timeout_ms, error);
 		if (status == RUSD_IO && strstr(error, WAITING_PEER_TEXT) != NULL &&
 			waits_for_takeover(&urls[i], ASK_MS))
 			status = remote_has_etcd_data(error);
@@ -350,7 +350,7 @@ remote_ask_founders(const InitialCluster *initial, const NodeBootstrap *start, F
 		for (int i = 0; i < peer->url_count && status == RUSD_AGAIN; i++)
 			if (probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error) == RUSD_OK)
 				status = RUSD_OK;
-		if (status != RUSD_OK && strcmp(error, PEER_ASK_TIMED_OUT) == 0)
+		if (status != RUSD_OK && strcmp(error, PEER_ERROR_TIMED_OUT) == 0)
 			founders->stalled = peer;
 		if (status != RUSD_OK)
 			continue;

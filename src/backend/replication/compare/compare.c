@@ -27,7 +27,7 @@
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/store.h"
@@ -60,11 +60,11 @@ find_majority(const MemberHashes *hashes, uint32_t *hash)
 }
 
 void
-judge_hashes(const MemberHashes *hashes, Differing *mismatches)
+find_hash_mismatches(const MemberHashes *hashes, HashMismatches *mismatches)
 {
 	uint32_t expected = 0;
 
-	*mismatches = (Differing){.has_majority = find_majority(hashes, &expected)};
+	*mismatches = (HashMismatches){.has_majority = find_majority(hashes, &expected)};
 	if (!mismatches->has_majority)
 		expected = hashes->members[0].hash;
 	for (uint32_t i = 0; i < hashes->count; i++)
@@ -78,7 +78,7 @@ judge_hashes(const MemberHashes *hashes, Differing *mismatches)
 }
 
 uint64_t
-judge_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted)
+find_member_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted)
 {
 	for (uint32_t i = 1; i < hashes->count; i++)
 	{
@@ -143,7 +143,7 @@ typedef struct HashFetch
 
 /* The JSON omits zeros, for which json_integer_value() returns 0. */
 static Status
-parse_hash_response(void *arg, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
+parse_hash_response(void *arg, const PeerHttpResponse *response, char error[PEER_ERROR_SIZE])
 {
 	HashFetch *fetch = arg;
 	json_t *object = json_loads(response->body, JSON_DISABLE_EOF_CHECK, &(json_error_t){0});
@@ -159,7 +159,7 @@ parse_hash_response(void *arg, const PeerAnswer *response, char error[PEER_ASK_E
 		fetch->result->revision = json_integer_value(json_object_get(header, "revision"));
 	}
 	else
-		snprintf(error, PEER_ASK_ERROR_SIZE, "a different member responded at its URL");
+		snprintf(error, PEER_ERROR_SIZE, "a different member responded at its URL");
 	json_decref(object);
 	return is_valid ? RUSD_OK : RUSD_IO;
 }
@@ -168,13 +168,13 @@ static Status
 fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revision,
 				  uint64_t limit_ns, MemberHash *result)
 {
-	char headers[96], body[48], error[PEER_ASK_ERROR_SIZE] = "member has no URL";
+	char headers[96], body[48], error[PEER_ERROR_SIZE] = "member has no URL";
 	HashFetch fetch = {.cluster_id = cluster_id, .result = result};
-	PeerQuestion request = {.path = "/members/hashkv",
-							.headers = headers,
-							.body = body,
-							.take = parse_hash_response,
-							.taker = &fetch};
+	PeerHttpRequest request = {.path = "/members/hashkv",
+							   .headers = headers,
+							   .body = body,
+							   .take = parse_hash_response,
+							   .taker = &fetch};
 	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + limit_ns;
 	Status status = RUSD_IO;
 
@@ -190,8 +190,8 @@ fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revisi
 
 		/* The text need not be a valid URL, because MemberUpdate accepts any text. */
 		if (config_urls(member->peer_urls[i], &url, 1) == 1 && config_allows_peer_url(&url))
-			status = peer_ask(&url, tls_contexts_get(TLS_TO_PEERS), &request,
-							  (int) (left_ns / NS_PER_MS) + 1, error);
+			status = peer_http_get(&url, tls_contexts_get(TLS_TO_PEERS), &request,
+								   (int) (left_ns / NS_PER_MS) + 1, error);
 	}
 	if (status != RUSD_OK && !stop_requested)
 		log_warn("skipping a member in the corruption check", LOG_ID("remote-peer-id", result->id),
@@ -538,7 +538,7 @@ collect_latest_hashes(Compare *compare, int64_t *revision)
 }
 
 static Status
-find_latest_mismatches(Compare *compare, Differing *found, int64_t *revision)
+find_latest_mismatches(Compare *compare, HashMismatches *found, int64_t *revision)
 {
 	MemberHashes *hashes = &compare->hashes;
 	Status status = collect_latest_hashes(compare, revision);
@@ -554,8 +554,8 @@ find_latest_mismatches(Compare *compare, Differing *found, int64_t *revision)
 	if (status != RUSD_OK)
 		return status;
 	shm_root_read(compare->access.shm, &root);
-	judge_hashes(hashes, found);
-	ahead = judge_ahead(hashes, root.revision, root.compacted);
+	find_hash_mismatches(hashes, found);
+	ahead = find_member_ahead(hashes, root.revision, root.compacted);
 	if (ahead != 0)
 	{
 		found->count = 1;
@@ -565,7 +565,7 @@ find_latest_mismatches(Compare *compare, Differing *found, int64_t *revision)
 }
 
 static bool
-has_mismatch(const Differing *found, uint64_t member_id)
+has_mismatch(const HashMismatches *found, uint64_t member_id)
 {
 	for (uint32_t i = 0; i < found->count; i++)
 		if (found->ids[i] == member_id)
@@ -579,7 +579,7 @@ has_mismatch(const Differing *found, uint64_t member_id)
  * check again.
  */
 static bool
-alarm_if_confirmed(Compare *compare, const Differing *last, const Differing *found,
+alarm_if_confirmed(Compare *compare, const HashMismatches *last, const HashMismatches *found,
 				   int64_t revision)
 {
 	bool is_new = false;
@@ -599,7 +599,7 @@ alarm_if_confirmed(Compare *compare, const Differing *last, const Differing *fou
 static void
 check_latest_revision(Compare *compare)
 {
-	Differing last = {0}, found;
+	HashMismatches last = {0}, found;
 	int64_t revision;
 	Status status;
 
@@ -632,7 +632,7 @@ static bool
 compare_compaction(Compare *compare, const KeptHash *kept)
 {
 	MemberHashes *hashes = &compare->hashes;
-	Differing found;
+	HashMismatches found;
 
 	hashes->members[0] = (MemberHash){.id = compare->access.shm->recovered->member_id,
 									  .hash = kept->hash,
@@ -640,7 +640,7 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 	if (step_failed("collect compaction hashes",
 					fetch_peer_hashes(&compare->access, kept->revision, 0, hashes)))
 		return false;
-	judge_hashes(hashes, &found);
+	find_hash_mismatches(hashes, &found);
 	log_info("finished compaction hash check",
 			 LOG_UNSIGNED("number-of-peers-checked", found.compared - 1),
 			 LOG_INTEGER("revision", kept->revision), LOG_UNSIGNED("differing", found.count));
@@ -695,13 +695,13 @@ damaged_file_exists(void)
 static Status
 compare_with_majority(Compare *compare, bool *differs)
 {
-	Differing found;
+	HashMismatches found;
 	int64_t revision;
 	Status status = collect_latest_hashes(compare, &revision);
 
 	if (status != RUSD_OK)
 		return status;
-	judge_hashes(&compare->hashes, &found);
+	find_hash_mismatches(&compare->hashes, &found);
 	*differs = has_mismatch(&found, compare->hashes.members[0].id);
 	return found.has_majority ? RUSD_OK : RUSD_NOT_FOUND;
 }

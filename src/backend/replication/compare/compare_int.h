@@ -27,7 +27,7 @@ typedef struct MemberHashes
 	MemberHash members[CONFIG_MEMBERS_MAX];
 } MemberHashes;
 
-typedef struct Differing
+typedef struct HashMismatches
 {
 	uint32_t compared; /* members whose hashes could be compared, this one included */
 	/* More than half of all members have the same hash. */
@@ -35,13 +35,13 @@ typedef struct Differing
 	/* How many members differ from the majority, or from this member if there is no majority. */
 	uint32_t count;
 	uint64_t ids[CONFIG_MEMBERS_MAX];
-} Differing;
+} HashMismatches;
 
-extern void judge_hashes(const MemberHashes *hashes, Differing *mismatches);
+extern void find_hash_mismatches(const MemberHashes *hashes, HashMismatches *mismatches);
 /*
  * Returns a member whose store is ahead of the leader's, or 0.  To avoid false positives, read
  * `revision` and `compacted` after applying everything that was committed when the peers responded.
  */
-extern uint64_t judge_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted);
+extern uint64_t find_member_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacted);
 
 #endif /* COMPARE_INT_H */

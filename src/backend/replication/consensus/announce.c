@@ -175,7 +175,7 @@ fullness_tick(Consensus *c)
 	/* Otherwise nothing would be compacted for 10 minutes after a restart. */
 	c->reserve.old_revision =
 		atomic_load_explicit(&c->shm->root->old_revision, memory_order_relaxed);
-	oldest = reserve_note(&c->reserve, c->now_ns, root->revision);
+	oldest = reserve_sample_revision(&c->reserve, c->now_ns, root->revision);
 	if (oldest >= Max(root->compacted, 1) || c->raft.role != ROLE_LEADER)
 		fullness->passed_to = 0;
 	expire_unreachable_fullness(c);

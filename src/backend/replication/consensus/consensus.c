@@ -249,9 +249,10 @@ begin_turn(Consensus *c)
 
 	/* This comes before all decisions, so that none of them is based on old positions. */
 	append_take_in(c);
-	c->index_limit = c->raft.role == ROLE_LEADER
-						 ? allowance_limit(&c->backpressure, shm, c->now_ns, c->raft.applied_index)
-						 : ALLOWANCE_UNLIMITED;
+	c->index_limit =
+		c->raft.role == ROLE_LEADER
+			? backpressure_index_limit(&c->backpressure, shm, c->now_ns, c->raft.applied_index)
+			: BACKPRESSURE_UNLIMITED;
 	compacted = atomic_load_explicit(&shm->segments->compacted, memory_order_acquire);
 	if (unlikely(compacted != c->compacted_index))
 	{
@@ -359,8 +360,8 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 	did |= tell_control(c);
 	pages_publish(c);
 	*sleep_ns = c->next_tick_ns - c->now_ns;
-	if (c->index_limit != ALLOWANCE_UNLIMITED)
-		*sleep_ns = Min(*sleep_ns, ALLOWANCE_TICK_NS);
+	if (c->index_limit != BACKPRESSURE_UNLIMITED)
+		*sleep_ns = Min(*sleep_ns, BACKPRESSURE_TICK_NS);
 	*sleep_ns = Min(*sleep_ns, fairqueue_sleep_ns(c));
 	if (turn_ends.holds_news)
 		*sleep_ns = Min(*sleep_ns, c->outbox.news_ns + NEWS_NS - c->now_ns);

@@ -12,7 +12,7 @@
 #ifndef CONSENSUS_INT_H
 #define CONSENSUS_INT_H
 
-#include "allowance.h"
+#include "backpressure.h"
 #include "base/ipc/assembly.h"
 #include "base/ipc/budgets.h"
 #include "base/ipc/control.h"
@@ -1201,8 +1201,9 @@ struct Consensus
 	 */
 	bool frames_are_full;
 	bool data_is_corrupt; /* shm_data_is_corrupt() */
-	uint64_t index_limit; /* entries of clients behind this index wait for memory (allowance.h) */
-	uint32_t level; /* the cluster's level: which kinds of entries all members know (RUSD_LEVEL) */
+	uint64_t
+		index_limit; /* entries of clients behind this index wait for memory (backpressure.h) */
+	uint32_t level;  /* the cluster's level: which kinds of entries all members know (RUSD_LEVEL) */
 	uint64_t next_tick_ns;
 	/*
 	 * The value of ShmWalSegments.compacted that the core knows.  The log may lack entries up to
@@ -1228,7 +1229,7 @@ struct Consensus
 	Handover handover;
 	Pages pages;
 	FairQueue fair;
-	Allowance backpressure;
+	BackpressureState backpressure;
 	Reserve reserve;
 	Append append;
 	Forward forward;

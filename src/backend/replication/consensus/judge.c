@@ -560,7 +560,7 @@ left_on_disk(const Consensus *c, uint64_t used, bool *takes_new)
 
 	if (end == 0)
 		return UINT64_MAX;
-	*takes_new &= reserve_takes_new((end - Min(begin, end)) * SHM_FRAME_BYTES, left);
+	*takes_new &= reserve_allows_new_keys((end - Min(begin, end)) * SHM_FRAME_BYTES, left);
 	return left;
 }
 
@@ -583,7 +583,7 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const RequestId *id, cons
 	if (least != 0)
 		quota = Min(quota, least * SHM_FRAME_BYTES);
 	left = reserve_left(quota, c->append.is_replaying ? 0 : used);
-	takes_new = reserve_takes_new(reserve_left(quota, 0), left);
+	takes_new = reserve_allows_new_keys(reserve_left(quota, 0), left);
 	left = Min(left, left_on_disk(c, used, &takes_new));
 	if ((piece->flags & PROPOSAL_CREATES) != 0 && !takes_new)
 		return RUSD_NOSPACE;

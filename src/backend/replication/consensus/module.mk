@@ -1,4 +1,4 @@
-SERVER_OBJS += src/backend/replication/consensus/allowance.o
+SERVER_OBJS += src/backend/replication/consensus/backpressure.o
 SERVER_OBJS += src/backend/replication/consensus/announce.o
 SERVER_OBJS += src/backend/replication/consensus/append.o
 SERVER_OBJS += src/backend/replication/consensus/carrier.o

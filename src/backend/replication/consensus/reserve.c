@@ -62,21 +62,21 @@ reserve_left(uint64_t quota, uint64_t used)
 }
 
 bool
-reserve_takes_new(uint64_t total, uint64_t left)
+reserve_allows_new_keys(uint64_t total, uint64_t left)
 {
 	return left >= total / UPDATES_ONLY_DIVISOR;
 }
 
 int64_t
-reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision)
+reserve_sample_revision(Reserve *reserve, uint64_t now_ns, int64_t revision)
 {
-	uint64_t slot = reserve->sample_count % HISTORY_NOTES;
+	uint64_t slot = reserve->sample_count % HISTORY_SAMPLES;
 	int64_t oldest =
-		reserve->sample_count < HISTORY_NOTES ? reserve->old_revision : reserve->revisions[slot];
+		reserve->sample_count < HISTORY_SAMPLES ? reserve->old_revision : reserve->revisions[slot];
 
 	if (now_ns < reserve->next_sample_ns)
 		return 0;
-	reserve->next_sample_ns = now_ns + reserve->history_ns / HISTORY_NOTES;
+	reserve->next_sample_ns = now_ns + reserve->history_ns / HISTORY_SAMPLES;
 	reserve->revisions[slot] = revision;
 	reserve->sample_count++;
 	return oldest;
@@ -119,7 +119,7 @@ reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write, uint
 	double held = 0;
 
 	/* All accounts decay together, so that their order does not depend on how often each is used. */
-	if (periods >= 1.0 / HISTORY_NOTES)
+	if (periods >= 1.0 / HISTORY_SAMPLES)
 	{
 		for (size_t i = 0; i < lengthof(reserve->accounts); i++)
 			reserve->accounts[i] =

@@ -10,7 +10,7 @@
 #include "base/format/entry.h"
 
 /* Revision samples per retention period. */
-#define HISTORY_NOTES 10
+#define HISTORY_SAMPLES 10
 #define ACCOUNT_BITS 13
 /* Until it is applied, a write is assumed to take this multiple of its size. */
 #define RESERVE_OVERHEAD 2
@@ -20,8 +20,8 @@ typedef struct Reserve
 	uint64_t history_ns; /* the retention of a compaction for space */
 	uint64_t next_sample_ns;
 	uint64_t sample_count;
-	int64_t revisions[HISTORY_NOTES]; /* a ring */
-	int64_t old_revision;             /* until the ring is full: one that is old enough, or 0 */
+	int64_t revisions[HISTORY_SAMPLES]; /* a ring */
+	int64_t old_revision;               /* until the ring is full: one that is old enough, or 0 */
 	uint64_t decayed_ns;
 	uint64_t accounts[1 << ACCOUNT_BITS]; /* bytes recently admitted, by hash */
 } Reserve;
@@ -44,7 +44,7 @@ extern FullState reserve_state(uint64_t quota, uint64_t used, FullState announce
  * Call it often, with the store's current revision.  Returns a revision that is at least history_ns
  * old, or 0 if there is none or the next sample is not due yet.
  */
-extern int64_t reserve_note(Reserve *reserve, uint64_t now_ns, int64_t revision);
+extern int64_t reserve_sample_revision(Reserve *reserve, uint64_t now_ns, int64_t revision);
 
 /* Charges the write and returns true if it may use the reserve, of which `left` bytes remain. */
 extern bool reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write,
@@ -52,6 +52,6 @@ extern bool reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite 
 /* Returns the unused bytes of the reserve. */
 extern uint64_t reserve_left(uint64_t quota, uint64_t used);
 /* May new keys use a reserve of `total` bytes, of which `left` remain? */
-extern bool reserve_takes_new(uint64_t total, uint64_t left);
+extern bool reserve_allows_new_keys(uint64_t total, uint64_t left);
 
 #endif /* RESERVE_H */

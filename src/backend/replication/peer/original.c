@@ -49,7 +49,7 @@ read_recorded_identity(char recorded[FS_IDENTITY_BYTES])
 
 /* A directory that cannot be verified counts as a copy. */
 bool
-original_is_another(void)
+data_directory_is_copy(void)
 {
 	char identity[FS_IDENTITY_BYTES], recorded[FS_IDENTITY_BYTES];
 
@@ -76,7 +76,7 @@ write_recorded_identity(const char *identity)
 }
 
 bool
-original_is_this(void)
+record_directory_identity(void)
 {
 	char identity[FS_IDENTITY_BYTES], recorded[FS_IDENTITY_BYTES];
 

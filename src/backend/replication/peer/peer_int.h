@@ -163,10 +163,10 @@ does_not_return extern void peer_lend_main(void);
 
 /* ---- original.c ---- */
 
-/* Is the data directory a copy of the one that original_is_this() has seen last?  False if nobody knows. */
-extern bool original_is_another(void);
+/* Is the data directory a copy of the one that record_directory_identity() has seen last?  False if nobody knows. */
+extern bool data_directory_is_copy(void);
 /* If this fails, a later copy is not noticed. */
-extern bool original_is_this(void);
+extern bool record_directory_identity(void);
 
 /* ---- witness.c ---- */
 /* The main function for LINK_WITNESS. */

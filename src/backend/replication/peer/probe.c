@@ -10,30 +10,30 @@
 #include "replication/peer/probe.h"
 
 static Status
-take_report(void *report, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
+take_report(void *report, const PeerHttpResponse *response, char error[PEER_ERROR_SIZE])
 {
 	if (probe_report_decode(response->body, report))
 		return RUSD_OK;
-	snprintf(error, PEER_ASK_ERROR_SIZE, "malformed response to a probe");
+	snprintf(error, PEER_ERROR_SIZE, "malformed response to a probe");
 	return RUSD_IO;
 }
 
 Status
 probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, ProbeReport *report,
-		   char error[PEER_ASK_ERROR_SIZE])
+		   char error[PEER_ERROR_SIZE])
 {
 	char value[PROBE_REQUEST_BYTES];
 	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
-	const PeerQuestion spec = {.path = PROBE_PATH,
-							   .headers = header,
-							   .body = "",
-							   .take = take_report,
-							   .taker = report,
-							   .reach_ms = probe_timeout_ms()};
+	const PeerHttpRequest spec = {.path = PROBE_PATH,
+								  .headers = header,
+								  .body = "",
+								  .take = take_report,
+								  .taker = report,
+								  .connect_limit_ms = probe_timeout_ms()};
 
 	if (!config_allows_peer_url(url))
 	{
-		snprintf(error, PEER_ASK_ERROR_SIZE, "--peer-secret-file needs an https peer URL");
+		snprintf(error, PEER_ERROR_SIZE, "--peer-secret-file needs an https peer URL");
 		return RUSD_IO;
 	}
 	if (request != NULL)
@@ -44,16 +44,16 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 	/* A member may probe for longer than its certificate is valid. */
 	if (config_url_has_tls(url))
 		(void) tls_contexts_look();
-	return peer_ask(url, tls_contexts_get(TLS_TO_PEERS), &spec, timeout_ms, error);
+	return peer_http_get(url, tls_contexts_get(TLS_TO_PEERS), &spec, timeout_ms, error);
 }
 
 Status
 probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, int timeout_ms,
-		  ProbeReport *report, char error[PEER_ASK_ERROR_SIZE])
+		  ProbeReport *report, char error[PEER_ERROR_SIZE])
 {
 	ConfigUrl url;
 
-	snprintf(error, PEER_ASK_ERROR_SIZE, "no valid peer URL");
+	snprintf(error, PEER_ERROR_SIZE, "no valid peer URL");
 	for (uint32_t i = 0; i < count; i++)
 		if (config_urls(urls[i], &url, 1) == 1 &&
 			probe_send(&url, request, timeout_ms, report, error) == RUSD_OK)

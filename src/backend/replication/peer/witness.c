@@ -3,7 +3,7 @@
  *	  The peer process for the witness link: obtains the witness's votes for raft.
  *
  * Raft puts a PRE_VOTE or VOTE into the link's ring, as for any other member.  This process turns
- * it into requests for the witness record (witness/talk.h), and puts the response into raft's ring.
+ * it into requests for the witness record (witness/vote.h), and puts the response into raft's ring.
  * It handles one vote request at a time.  A newer one replaces any that is waiting, and a failed
  * one is dropped, because raft retries.
  *
@@ -42,7 +42,7 @@
 #include "replication/history/identity.h"
 #include "replication/peer/probe.h"
 #include "replication/witness/check.h"
-#include "replication/witness/talk.h"
+#include "replication/witness/vote.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/store.h"
 #include "storage/wal/recovery.h"
@@ -71,7 +71,7 @@ typedef struct WitnessClient
 	PageAccess access;
 	PeerRoute route;
 	PeerWire wire;
-	WitnessTalk vote;
+	WitnessVote vote;
 	WitnessCheck check;
 	uint32_t quick_checks; /* how many remain */
 	bool is_copy; /* the data directory may lack writes that this member has acknowledged */
@@ -234,7 +234,7 @@ request_from_server(WitnessClient *client)
 
 /*
  * The witness may be rolled back before the next connection, and then reuse version numbers for
- * other records (witness/talk.h).  So this also drops the cached record.
+ * other records (witness/vote.h).  So this also drops the cached record.
  */
 static void
 drop_connection(WitnessClient *client)
@@ -418,13 +418,13 @@ obtain_vote(WitnessClient *client, RaftMessage *response)
 	/* A directory has no connection whose loss would reveal a rollback. */
 	if (*client->directory != '\0')
 		drop_connection(client);
-	witness_talk_ask(&client->vote, &client->vote_request, &request);
+	witness_vote_begin(&client->vote, &client->vote_request, &request);
 	do
 	{
 		status = perform_request(client, &request);
 		if (status != RUSD_OK)
 			return RUSD_IO;
-		status = witness_talk_take(&client->vote, &client->reply, &request, response);
+		status = witness_vote_step(&client->vote, &client->reply, &request, response);
 	} while (status == RUSD_AGAIN && !stop_requested);
 	return status;
 }
@@ -515,11 +515,11 @@ check_directory_identity(WitnessClient *client)
 	bool was_copy = client->is_copy;
 
 	shm_control_read(my_shm, &control);
-	client->is_copy = !control.ready && original_is_another();
+	client->is_copy = !control.ready && data_directory_is_copy();
 	if (!client->is_copy)
 	{
 		(void) condition_clear(my_area, CONDITION_WITNESS_COPY);
-		if (original_is_this())
+		if (record_directory_identity())
 			return;
 		/* The sandbox forbids recreating a deleted file.  The next process does it at its start. */
 		if (was_copy)
@@ -615,7 +615,7 @@ original_is_running(PageAccess *access)
 {
 	PeerPlaces *places = LARGE_STATIC(PeerPlaces);
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	RootHistory history;
 
 	/* The fork and this member's URLs are known once the WAL is replayed. */

@@ -182,7 +182,7 @@ raft_receive_heartbeat(Raft *raft, const RaftMessage *message, RaftUpdate *updat
 
 	hear(raft, message, update);
 	raft_adopt_commit(raft, message->commit_index, message->commit_term, update);
-	raft_floor_hear(raft, message, update);
+	raft_floor_handle_heartbeat(raft, message, update);
 	answer = raft_message(raft, update, MESSAGE_HEARTBEAT_ANSWER, message->from);
 	raft_floor_report(raft, answer);
 	answer->round = message->round;

@@ -308,7 +308,7 @@ raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *u
 	{
 		move_on(raft, progress, message->index, update);
 		if (unlikely(raft->witness.is_returning))
-			raft_go_back_to_members(raft, update);
+			raft_return_to_members(raft, update);
 	}
 	else if (has_lost_log(raft, progress, message, message->refused_at, update))
 		return;

@@ -290,7 +290,7 @@ step_receive(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		case MESSAGE_PRE_VOTE_ANSWER:
 		case MESSAGE_VOTE_ANSWER:
 			if (raft->role == ROLE_LEADER)
-				raft_hear_witness(raft, message, update);
+				raft_handle_witness_response(raft, message, update);
 			else
 				raft_receive_vote_answer(raft, message, update);
 			break;
@@ -353,7 +353,7 @@ raft_propose_change(Raft *raft, const RaftChange *change, RaftUpdate *update)
 			return RUSD_AGAIN;
 	}
 	if (raft->witness.id != 0)
-		status = raft_judge_voters(raft, &next, update);
+		status = raft_validate_voters(raft, &next, update);
 	if (status == RUSD_OK)
 		raft_note_change(raft, &numbered);
 	if (status == RUSD_OK && change->kind == CHANGE_ADD_WITNESS)

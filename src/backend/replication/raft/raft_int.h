@@ -131,7 +131,8 @@ extern bool raft_floor_admits(const Raft *raft, const RaftMessage *question);
 /* Ends the vote floor if this entry, which is durable here, reaches it. */
 extern void raft_floor_reach(Raft *raft, uint64_t index, RaftUpdate *update);
 /* Takes what a heartbeat of the current leader says about the vote floor. */
-extern void raft_floor_hear(Raft *raft, const RaftMessage *heartbeat, RaftUpdate *update);
+extern void raft_floor_handle_heartbeat(Raft *raft, const RaftMessage *heartbeat,
+										RaftUpdate *update);
 /* Tells the receiver of an answer whether this member has a vote floor. */
 extern void raft_floor_report(const Raft *raft, RaftMessage *answer);
 extern void raft_floor_fill_heartbeat(const Raft *raft, const RaftProgress *progress,
@@ -197,17 +198,18 @@ extern void raft_receive_read(Raft *raft, const RaftMessage *message, RaftUpdate
 extern void raft_confirm_reads(Raft *raft, RaftUpdate *update);
 
 /* ---- witness.c: what a leader asks the witness, and when it does without it again ------------- */
-extern void raft_hear_witness(Raft *raft, const RaftMessage *message, RaftUpdate *update);
+extern void raft_handle_witness_response(Raft *raft, const RaftMessage *message,
+										 RaftUpdate *update);
 extern void raft_witness_tick(Raft *raft, RaftUpdate *update);
 /* Call it on each tick of a member that does not lead. */
 extern void raft_witness_allow_creation(Raft *raft, RaftUpdate *update);
 /* Begins the new term that the leader wants, if enough members have its whole log. */
-extern void raft_go_back_to_members(Raft *raft, RaftUpdate *update);
+extern void raft_return_to_members(Raft *raft, RaftUpdate *update);
 /*
  * May a leader that has a witness change the members to these?  Returns RUSD_UNHEALTHY if too few of
  * the voters can be reached, and RUSD_AGAIN if the witness has to vote first.
  */
-extern Status raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update);
+extern Status raft_validate_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update);
 
 /* ---- leader.c: answers, time, handing leadership over --------------------------------------- */
 extern void raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *update);

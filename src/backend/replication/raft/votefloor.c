@@ -60,7 +60,7 @@ raft_floor_reach(Raft *raft, uint64_t index, RaftUpdate *update)
  * So would the last index in a heartbeat from before the loss, which the echo rules out.
  */
 void
-raft_floor_hear(Raft *raft, const RaftMessage *heartbeat, RaftUpdate *update)
+raft_floor_handle_heartbeat(Raft *raft, const RaftMessage *heartbeat, RaftUpdate *update)
 {
 	VoteFloor lost = {heartbeat->term, heartbeat->index};
 	VoteFloor bound = {heartbeat->term, FAULT(floor_lowered_to_commit) ? heartbeat->commit_index

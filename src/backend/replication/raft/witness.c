@@ -80,7 +80,7 @@ data_majority_satisfies(const Raft *raft,
 /* ---- requesting the vote --------------------------------------------------------------------- */
 
 void
-raft_hear_witness(Raft *raft, const RaftMessage *message, RaftUpdate *update)
+raft_handle_witness_response(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 {
 	RaftWitness *witness = &raft->witness;
 
@@ -151,7 +151,7 @@ raft_witness_allow_creation(Raft *raft, RaftUpdate *update)
  * the witness would reject them forever.
  */
 Status
-raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
+raft_validate_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
 {
 	bool leaves = raft_configuration_find(next, raft->member_id) == next->member_count;
 	bool may_ask = false;
@@ -190,7 +190,7 @@ raft_judge_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update)
  * The witness is asked only if they do not respond.
  */
 void
-raft_go_back_to_members(Raft *raft, RaftUpdate *update)
+raft_return_to_members(Raft *raft, RaftUpdate *update)
 {
 	if (raft->role != ROLE_LEADER || !raft->witness.is_returning ||
 		!data_majority_satisfies(raft, has_whole_log))
@@ -232,7 +232,7 @@ plan_return_to_members(Raft *raft, RaftUpdate *update)
 		witness->calm_ticks = BACKOFF_RESET_TIMEOUTS * timeout;
 		witness->is_returning = true;
 	}
-	raft_go_back_to_members(raft, update);
+	raft_return_to_members(raft, update);
 }
 
 /* ---- ticks ----------------------------------------------------------------------------------- */

@@ -93,7 +93,7 @@ static bool
 check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, ForceCheck *check)
 {
 	ProbeReport *peer = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	bool has_data;
 
 	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL,
@@ -101,7 +101,7 @@ check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, Forc
 	{
 		check->has_silence = true;
 		/* A member that is paused, overloaded or still recovering may have the newest Raft log. */
-		if (strcmp(error, PEER_ASK_TIMED_OUT) == 0 && check->objecting == 0)
+		if (strcmp(error, PEER_ERROR_TIMED_OUT) == 0 && check->objecting == 0)
 		{
 			check->has_stalled = true;
 			(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES,
@@ -255,7 +255,7 @@ static void
 carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
 {
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 	Status status =
 		probe_any(action->target->urls, action->target->url_count,
 				  action->is_call ? &action->request : NULL, probe_timeout_ms(), report, error);

@@ -50,7 +50,7 @@ survey_probe(const ProbeReport *own, const StoreMember *member, CensusMember *en
 {
 	ProbeReport *peer = LARGE_STATIC(ProbeReport);
 	const ProbeReport *report = member->id == own->member_id ? own : peer;
-	char error[PEER_ASK_ERROR_SIZE];
+	char error[PEER_ERROR_SIZE];
 
 	if (report == peer && probe_any((const char *const *) member->peer_urls, member->peer_url_count,
 									NULL, probe_timeout_ms(), peer, error) != RUSD_OK)

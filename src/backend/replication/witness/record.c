@@ -100,7 +100,7 @@ witness_record_after(const WitnessRecord *record, const RaftMessage *request)
  * member's own term if that is higher, because the core ignores responses of lower terms.
  */
 RaftMessage
-witness_answer(const WitnessRecord *record, const RaftMessage *request)
+witness_vote_response(const WitnessRecord *record, const RaftMessage *request)
 {
 	bool is_vote = request->kind == MESSAGE_VOTE;
 	RaftMessage response = {.kind = is_vote ? MESSAGE_VOTE_ANSWER : MESSAGE_PRE_VOTE_ANSWER,

@@ -10,9 +10,9 @@
 #include "base/utils/config.h"
 #include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/startup.h"
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
-#define REMOTE_ERROR_SIZE PEER_ASK_ERROR_SIZE
+#define REMOTE_ERROR_SIZE PEER_ERROR_SIZE
 
 /* What the other founders have said. */
 typedef struct Founders

@@ -8,15 +8,15 @@
 #ifndef PEER_CALL_H
 #define PEER_CALL_H
 
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
 typedef struct PeerCall
 {
-	const char *path;  /* the method, such as "/etcdserverpb.KV/Range" */
-	const char *token; /* the token from Authenticate; "": none */
-	Bytes request;     /* the encoded message, which must not be empty */
-	int reach_ms;      /* connect timeout for each address */
-	int timeout_ms;    /* for all addresses together */
+	const char *path;     /* the method, such as "/etcdserverpb.KV/Range" */
+	const char *token;    /* the token from Authenticate; "": none */
+	Bytes request;        /* the encoded message, which must not be empty */
+	int connect_limit_ms; /* connect timeout for each address */
+	int timeout_ms;       /* for all addresses together */
 } PeerCall;
 
 /*
@@ -24,6 +24,6 @@ typedef struct PeerCall
  * Sets *code to the gRPC code of the server's error, or 0.
  */
 extern Status peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call,
-						Bytes *response, int *code, char error[PEER_ASK_ERROR_SIZE]);
+						Bytes *response, int *code, char error[PEER_ERROR_SIZE]);
 
 #endif /* PEER_CALL_H */

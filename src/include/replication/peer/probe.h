@@ -8,17 +8,17 @@
 #define PEER_PROBE_H
 
 #include "replication/membership/probe.h"
-#include "replication/peer/ask.h"
+#include "replication/peer/request.h"
 
 /*
- * Blocks like peer_ask(), and makes the same TLS checks as a link.  `request` may be NULL.  Returns
+ * Blocks like peer_http_get(), and makes the same TLS checks as a link.  `request` may be NULL.  Returns
  * RUSD_IO and fills `error` if there is no valid response.
  */
 extern Status probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms,
-						 ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
+						 ProbeReport *report, char error[PEER_ERROR_SIZE]);
 /* Tries the URLs of a member until one responds. */
 extern Status probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
-						int timeout_ms, ProbeReport *report, char error[PEER_ASK_ERROR_SIZE]);
+						int timeout_ms, ProbeReport *report, char error[PEER_ERROR_SIZE]);
 
 /* Blocks while the resolver works. */
 extern bool probe_url_resolves(const ConfigUrl *url);

@@ -6,7 +6,7 @@
  * named after the witness and the member.  A member that finds the confirmations of all voters
  * therefore knows that they use the same storage.  No message between members is needed.
  *
- * Like witness/talk.h, this does no I/O.  The caller sends check.request and passes in the result:
+ * Like witness/vote.h, this does no I/O.  The caller sends check.request and passes in the result:
  *
  *		witness_check_begin(&check, &configuration);
  *		while (check.step != CHECK_IDLE)

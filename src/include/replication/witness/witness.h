@@ -33,6 +33,6 @@ extern bool witness_votes_for(const WitnessRecord *record, const RaftMessage *re
 /* Returns the record after a granted VOTE. */
 extern WitnessRecord witness_record_after(const WitnessRecord *record, const RaftMessage *request);
 /* Returns the response for the Raft core, as decided by `record`. */
-extern RaftMessage witness_answer(const WitnessRecord *record, const RaftMessage *request);
+extern RaftMessage witness_vote_response(const WitnessRecord *record, const RaftMessage *request);
 
 #endif /* WITNESS_WITNESS_H */

@@ -1,54 +1,54 @@
 /*
- * ask.h
+ * request.h
  *	  A single blocking HTTP request to another member's peer port.
  *
  * For processes without a link, such as the startup and compare processes.
  *
- * src/include/replication/peer/ask.h
+ * src/include/replication/peer/request.h
  */
-#ifndef PEER_ASK_H
-#define PEER_ASK_H
+#ifndef PEER_REQUEST_H
+#define PEER_REQUEST_H
 
 #include "base/utils/config.h"
 #include "network/outbound/outbound.h"
 
-#define PEER_ASK_ERROR_SIZE 512
+#define PEER_ERROR_SIZE 512
 /* The error if the other side has accepted the connection, but has not responded in time. */
-#define PEER_ASK_TIMED_OUT OUTBOUND_TIMED_OUT
+#define PEER_ERROR_TIMED_OUT OUTBOUND_TIMED_OUT
 
-typedef struct PeerAnswer
+typedef struct PeerHttpResponse
 {
 	uint64_t cluster_id; /* 0: the header is missing */
 	uint64_t member_id;  /* 0: the header is missing */
 	const char *body;    /* NUL-terminated */
-} PeerAnswer;
+} PeerHttpResponse;
 
-typedef struct PeerQuestion
+typedef struct PeerHttpRequest
 {
 	const char *path;
-	/* Header lines that end with "\r\n".  peer_ask() adds Host, Connection and Content-Length. */
+	/* Header lines that end with "\r\n".  peer_http_get() adds Host, Connection and Content-Length. */
 	const char *headers;
 	const char *body;
 	/*
 	 * Called for a response with status 200.  Unless it returns RUSD_OK, the next address is tried.
 	 */
-	Status (*take)(void *taker, const PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE]);
+	Status (*take)(void *taker, const PeerHttpResponse *response, char error[PEER_ERROR_SIZE]);
 	void *taker;
-	int reach_ms; /* a connect timeout, if 5 seconds may be too short */
-} PeerQuestion;
+	int connect_limit_ms; /* a connect timeout, if 5 seconds may be too short */
+} PeerHttpRequest;
 
 /*
  * Tries the URL's addresses in turn, until take() accepts a response.  Blocks during name
  * resolution, and then for at most `timeout_ms`.  The default connect timeout is 5 seconds.  An
  * https URL fails if `context` is NULL.
  */
-extern Status peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *spec,
-					   int timeout_ms, char error[PEER_ASK_ERROR_SIZE]);
+extern Status peer_http_get(const ConfigUrl *url, TlsContext *context, const PeerHttpRequest *spec,
+							int timeout_ms, char error[PEER_ERROR_SIZE]);
 
-/* The parser of peer_ask().  `text` is NUL-terminated, and response->body points into it. */
-extern Status peer_response_parse(const char *text, PeerAnswer *response,
-								  char error[PEER_ASK_ERROR_SIZE]);
+/* The parser of peer_http_get().  `text` is NUL-terminated, and response->body points into it. */
+extern Status peer_response_parse(const char *text, PeerHttpResponse *response,
+								  char error[PEER_ERROR_SIZE]);
 /* Does the response have a Content-Length, and a body of that length? */
 extern bool peer_response_is_complete(const char *text, size_t length);
 
-#endif /* PEER_ASK_H */
+#endif /* PEER_REQUEST_H */

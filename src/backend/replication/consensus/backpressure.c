@@ -1,11 +1,11 @@
 /*
- * allowance.c
+ * backpressure.c
  *	  Write backpressure: throttles client entries before page memory runs out.  Runs in the raft
  *	  process.
  *
  * New pages need frames, which are freed as fast as the disk writes pages.  If clients write
  * faster, all writes would stall once no frame is free.  So when the free frames fall below a
- * reserve of 1/8 (ALLOWANCE_PART), a token bucket limits entries to
+ * reserve of 1/8 (BACKPRESSURE_RESERVE_DIVISOR), a token bucket limits entries to
  *
  *		available / (reserve - available)
  *
@@ -17,11 +17,11 @@
  * entry delays its successors.  Compactions are charged too.  Unapplied entries count at the
  * average cost; otherwise a long backlog would be admitted before the first charge.
  *
- * src/backend/replication/consensus/allowance.c
+ * src/backend/replication/consensus/backpressure.c
  */
 #include "rusd.h"
 
-#include "allowance.h"
+#include "backpressure.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 
@@ -44,7 +44,7 @@
  * falls to 0 while the member is idle, although the disk is as fast as before.
  */
 static double
-estimate_free_rate(const Allowance *state, const Shm *shm)
+estimate_free_rate(const BackpressureState *state, const Shm *shm)
 {
 	double speed =
 		(double) atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed) /
@@ -55,7 +55,7 @@ estimate_free_rate(const Allowance *state, const Shm *shm)
 
 /* Updates the moving averages, and returns the frames allocated since the last call. */
 static double
-update_averages(Allowance *state, const Shm *shm, uint64_t applied, double available,
+update_averages(BackpressureState *state, const Shm *shm, uint64_t applied, double available,
 				double elapsed_ns)
 {
 	uint64_t total = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
@@ -79,11 +79,11 @@ update_averages(Allowance *state, const Shm *shm, uint64_t applied, double avail
 }
 
 uint64_t
-allowance_limit(Allowance *state, const Shm *shm, uint64_t now, uint64_t applied)
+backpressure_index_limit(BackpressureState *state, const Shm *shm, uint64_t now, uint64_t applied)
 {
 	uint64_t held = atomic_load_explicit(&shm->positions->frames_held, memory_order_relaxed);
 	uint64_t capacity = frames_most(shm);
-	double reserve = (double) (capacity - Min(held, capacity)) / ALLOWANCE_PART;
+	double reserve = (double) (capacity - Min(held, capacity)) / BACKPRESSURE_RESERVE_DIVISOR;
 	double available = (double) frames_left(shm);
 	double elapsed_ns = (double) (now - state->updated_ns);
 	double allocated, free_rate, rate;
@@ -102,7 +102,7 @@ allowance_limit(Allowance *state, const Shm *shm, uint64_t now, uint64_t applied
 		atomic_load_explicit(&shm->requests->frames_stuck, memory_order_relaxed) != 0)
 	{
 		bucket_take(&state->bucket, state->earned, 0, 0, 0);
-		return ALLOWANCE_UNLIMITED;
+		return BACKPRESSURE_UNLIMITED;
 	}
 	rate = TOKENS_PER_FRAME * free_rate * available / (reserve - available);
 	burst = (uint64_t) Min(rate * BURST_NS, TOKENS_PER_FRAME * available / 2);

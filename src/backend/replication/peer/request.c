@@ -1,8 +1,8 @@
 /*
- * ask.c
+ * request.c
  *	  Single HTTP or gRPC requests from a process that has no link and can afford to block.
  *
- * src/backend/replication/peer/ask.c
+ * src/backend/replication/peer/request.c
  */
 #include "rusd.h"
 
@@ -18,7 +18,7 @@
 /* For connecting and the handshake.  It is short, because a machine that is off never responds. */
 #define CONNECT_TIMEOUT_MS 5000
 
-StaticAssert(PEER_ASK_ERROR_SIZE == STREAM_ERROR_SIZE, "errors are written to the stream");
+StaticAssert(PEER_ERROR_SIZE == STREAM_ERROR_SIZE, "errors are written to the stream");
 
 typedef struct Request
 {
@@ -38,7 +38,7 @@ typedef struct Request
 /* Tries the URL's addresses in turn until one succeeds.  Otherwise reports the last failure. */
 static Status
 try_addresses(Request *request, const ConfigUrl *url, TlsContext *context,
-			  char error[PEER_ASK_ERROR_SIZE])
+			  char error[PEER_ERROR_SIZE])
 {
 	struct addrinfo *found = config_url_resolve(url, error);
 	int64_t deadline = outbound_now() + request->timeout_ms * NS_PER_MS;
@@ -61,7 +61,7 @@ try_addresses(Request *request, const ConfigUrl *url, TlsContext *context,
 		status = status == RUSD_OK ? request->perform(request, config_url_authority(url, authority))
 								   : RUSD_IO;
 		if (status != RUSD_OK)
-			snprintf(error, PEER_ASK_ERROR_SIZE, "%s", stream->error);
+			snprintf(error, PEER_ERROR_SIZE, "%s", stream->error);
 		outbound_close(stream);
 	}
 	resolve_free(found);
@@ -104,19 +104,19 @@ peer_response_is_complete(const char *text, size_t length)
 
 /* If the peer rejects the request, the first line of the body gives the reason. */
 Status
-peer_response_parse(const char *text, PeerAnswer *response, char error[PEER_ASK_ERROR_SIZE])
+peer_response_parse(const char *text, PeerHttpResponse *response, char error[PEER_ERROR_SIZE])
 {
 	const char *body = strstr(text, "\r\n\r\n");
 
 	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
 	{
-		snprintf(error, PEER_ASK_ERROR_SIZE, "connection closed without a response");
+		snprintf(error, PEER_ERROR_SIZE, "connection closed without a response");
 		return RUSD_IO;
 	}
 	body += 4;
 	if (strncmp(text + 9, "200 ", 4) != 0)
 	{
-		snprintf(error, PEER_ASK_ERROR_SIZE, "unexpected response \"%.*s\"",
+		snprintf(error, PEER_ERROR_SIZE, "unexpected response \"%.*s\"",
 				 (int) Min(strcspn(body, "\r\n"), 200), body);
 		return RUSD_IO;
 	}
@@ -130,14 +130,14 @@ static Status
 perform_http(Request *request, const char *authority)
 {
 	char *response = *LARGE_STATIC(char[RESPONSE_BYTES_MAX]);
-	const PeerQuestion *spec = request->arg;
+	const PeerHttpRequest *spec = request->arg;
 	Stream *stream = &request->stream;
 	char text[1024];
 	size_t length = (size_t) snprintf(
 		text, sizeof(text),
 		"GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%sContent-Length: %zu\r\n\r\n%s",
 		spec->path, authority, spec->headers, strlen(spec->body), spec->body);
-	PeerAnswer parsed;
+	PeerHttpResponse parsed;
 	Status status;
 
 	Check(length < sizeof(text));
@@ -150,11 +150,11 @@ perform_http(Request *request, const char *authority)
 }
 
 Status
-peer_ask(const ConfigUrl *url, TlsContext *context, const PeerQuestion *spec, int timeout_ms,
-		 char error[PEER_ASK_ERROR_SIZE])
+peer_http_get(const ConfigUrl *url, TlsContext *context, const PeerHttpRequest *spec,
+			  int timeout_ms, char error[PEER_ERROR_SIZE])
 {
 	Request request = {.protocol = "http/1.1",
-					   .connect_timeout_ms = Max(CONNECT_TIMEOUT_MS, spec->reach_ms),
+					   .connect_timeout_ms = Max(CONNECT_TIMEOUT_MS, spec->connect_limit_ms),
 					   .timeout_ms = timeout_ms,
 					   .perform = perform_http,
 					   .arg = spec};
@@ -182,7 +182,7 @@ complete_call(Request *request, NetLink *link, LinkCall *call, Bytes message)
 
 		/* A server that never pauses must not keep this process busy. */
 		if (is_late || stop_requested)
-			return outbound_fail(stream, RUSD_IO, PEER_ASK_TIMED_OUT);
+			return outbound_fail(stream, RUSD_IO, PEER_ERROR_TIMED_OUT);
 		is_late = outbound_now() >= request->wait.deadline;
 		status = outbound_exchange(stream, link, &request->wait);
 		if (status == RUSD_END)
@@ -223,10 +223,10 @@ perform_grpc(Request *request, const char *authority)
 
 Status
 peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call, Bytes *response,
-		  int *code, char error[PEER_ASK_ERROR_SIZE])
+		  int *code, char error[PEER_ERROR_SIZE])
 {
 	Request request = {.protocol = "h2",
-					   .connect_timeout_ms = call->reach_ms,
+					   .connect_timeout_ms = call->connect_limit_ms,
 					   .timeout_ms = call->timeout_ms,
 					   .perform = perform_grpc,
 					   .arg = call};

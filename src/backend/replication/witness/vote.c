@@ -1,16 +1,16 @@
 /*
- * talk.c
+ * vote.c
  *	  The sequence of requests that obtains one vote from the witness.
  *
- * src/backend/replication/witness/talk.c
+ * src/backend/replication/witness/vote.c
  */
 #include "rusd.h"
 
 #include "base/port/fault.h"
-#include "replication/witness/talk.h"
+#include "replication/witness/vote.h"
 
 static WitnessRequest
-make_read_request(const WitnessTalk *vote)
+make_read_request(const WitnessVote *vote)
 {
 	WitnessRequest request = {.number = vote->known.number};
 
@@ -20,7 +20,7 @@ make_read_request(const WitnessTalk *vote)
 
 /* Returns true, and fills in the request, if the record must be updated to grant the vote. */
 static bool
-prepare_update(const WitnessTalk *vote, const WitnessRecord *record, WitnessRequest *request)
+prepare_update(const WitnessVote *vote, const WitnessRecord *record, WitnessRequest *request)
 {
 	WitnessRecord next;
 
@@ -40,7 +40,7 @@ prepare_update(const WitnessTalk *vote, const WitnessRecord *record, WitnessRequ
  * compare-and-swap, which would fail.
  */
 void
-witness_talk_ask(WitnessTalk *vote, const RaftMessage *vote_request, WitnessRequest *request)
+witness_vote_begin(WitnessVote *vote, const RaftMessage *vote_request, WitnessRequest *request)
 {
 	WitnessRecord record;
 
@@ -53,7 +53,7 @@ witness_talk_ask(WitnessTalk *vote, const RaftMessage *vote_request, WitnessRequ
 
 /* After a successful update, the record holds this member's vote, as for a repeated request. */
 Status
-witness_talk_take(WitnessTalk *vote, const WitnessReply *reply, WitnessRequest *request,
+witness_vote_step(WitnessVote *vote, const WitnessReply *reply, WitnessRequest *request,
 				  RaftMessage *response)
 {
 	WitnessRecord record = {0};
@@ -72,6 +72,6 @@ witness_talk_take(WitnessTalk *vote, const WitnessReply *reply, WitnessRequest *
 		return RUSD_DAMAGED;
 	if (prepare_update(vote, &record, request))
 		return RUSD_AGAIN;
-	*response = witness_answer(&record, &vote->question);
+	*response = witness_vote_response(&record, &vote->question);
 	return RUSD_OK;
 }

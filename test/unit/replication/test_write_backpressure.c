@@ -1,15 +1,15 @@
 /*
- * test_allowance.c
+ * test_write_backpressure.c
  *	  Entries of clients are slowed down smoothly before the memory for new pages is used up.
  *
  * A model takes the place of clients, applier and checkpointer.  Its clock is simulated, in steps of a
  * millisecond.  Each entry takes one frame, which comes back when the disk has the page.
  *
- * test/unit/replication/test_allowance.c
+ * test/unit/replication/test_write_backpressure.c
  */
 #include "rusd.h"
 
-#include "../../../src/backend/replication/consensus/allowance.h"
+#include "../../../src/backend/replication/consensus/backpressure.h"
 #include "../fixtures/cmocka_all.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
@@ -24,7 +24,7 @@ typedef struct World
 	Shm shm;
 	ShmPositions positions;
 	ShmRequests requests;
-	Allowance allowance;
+	BackpressureState allowance;
 	uint64_t now;
 	uint64_t under_way; /* entries that clients have under way at any time */
 	uint64_t disk;      /* pages that the disk takes within a millisecond */
@@ -62,7 +62,7 @@ world_begin(World *world, uint64_t under_way, uint64_t disk, uint64_t held)
 static uint64_t
 limit(World *world)
 {
-	return allowance_limit(&world->allowance, &world->shm, world->now, world->applied);
+	return backpressure_index_limit(&world->allowance, &world->shm, world->now, world->applied);
 }
 
 static void
@@ -120,7 +120,7 @@ a_fast_disk_slows_nobody(void **state)
 static void
 assert_keeps_pace(uint64_t under_way, uint64_t disk, uint64_t held)
 {
-	uint64_t reserve = (FRAMES - held) / ALLOWANCE_PART;
+	uint64_t reserve = (FRAMES - held) / BACKPRESSURE_RESERVE_DIVISOR;
 	World world;
 	Seen seen;
 
@@ -197,7 +197,7 @@ an_unknown_disk_slows_nobody(void **state)
 	atomic_store(&world.positions.write_speed, 0);
 	atomic_store(&world.positions.frames_given, FRAMES - 1);
 	for (int i = 0; i < 100; i++, world.now += MS)
-		assert_int_equal(limit(&world), ALLOWANCE_UNLIMITED);
+		assert_int_equal(limit(&world), BACKPRESSURE_UNLIMITED);
 }
 
 /* Readers hold all memory.  Only further entries make the applier end them. */
@@ -211,7 +211,7 @@ nobody_waits_where_it_does_not_help(void **state)
 	atomic_store(&world.positions.frames_given, FRAMES);
 	assert_int_equal(limit(&world), world.applied);
 	atomic_store(&world.requests.frames_stuck, STUCK_BY_READERS);
-	assert_int_equal(limit(&world), ALLOWANCE_UNLIMITED);
+	assert_int_equal(limit(&world), BACKPRESSURE_UNLIMITED);
 }
 
 int

@@ -692,7 +692,7 @@ run_applier(Member *member)
 	Status status;
 
 	/* Members may store the deletion of a range in different ways. */
-	clear_keys_least = member->number % 2 == 0 ? 2 : UINT64_MAX;
+	clear_keys_min = member->number % 2 == 0 ? 2 : UINT64_MAX;
 	status = applier_step(member->applier);
 	world_wake(member, PROC_APPLIER,
 			   after(member, status == RUSD_OK ? 20 * SIM_US : APPLIER_TICK_NS));

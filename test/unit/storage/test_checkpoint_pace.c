@@ -120,10 +120,10 @@ assert_no_rest_while_memory_is_short(Shm *shm, const Checkpointer *checkpointer)
 	uint64_t others;
 
 	shm->layout.buffer_count = shm->layout.frame_count - 1;
-	assert_true(checkpointer_may_rest(checkpointer));
+	assert_true(checkpointer_may_sleep(checkpointer));
 	others = make_memory_short(shm);
 	assert_false(frames_are_full(shm));
-	assert_false(checkpointer_may_rest(checkpointer));
+	assert_false(checkpointer_may_sleep(checkpointer));
 	atomic_fetch_sub(&shm->positions->frames_given, others);
 	shm->layout.buffer_count = buffers;
 }
@@ -147,27 +147,27 @@ a_checkpoint_takes_its_time(void **state)
 	}
 	node_publish(&node);
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	node_hand_over(&node, 0);
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
 	/* It has written nothing yet. */
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	assert_int_equal(checkpointer_step(timed), RUSD_OK);
-	assert_true(checkpointer_may_rest(timed));
+	assert_true(checkpointer_may_sleep(timed));
 	assert_no_rest_while_memory_is_short(node.shm, timed);
 	test_now_ns += 500;
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	test_now_ns -= 500;
 	atomic_store(&node.shm->positions->applied_position, 250);
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	atomic_store(&node.shm->positions->applied_position, 0);
 	atomic_fetch_add(&node.shm->positions->applied_index, CHECKPOINT_ENTRIES);
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	atomic_fetch_sub(&node.shm->positions->applied_index, CHECKPOINT_ENTRIES);
-	assert_true(checkpointer_may_rest(timed));
+	assert_true(checkpointer_may_sleep(timed));
 	atomic_fetch_add(&node.shm->requests->checkpoint_wanted, 1);
-	assert_false(checkpointer_may_rest(timed));
+	assert_false(checkpointer_may_sleep(timed));
 	checkpointer_destroy(timed);
 	node_stop(&node);
 	memory_files_destroy(files);

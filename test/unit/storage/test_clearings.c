@@ -84,7 +84,7 @@ count_clearings_of(Node *node)
 static void
 put_and_delete(Node *node, uint64_t seed, bool clears)
 {
-	clear_keys_least = clears ? 1 : UINT64_MAX;
+	clear_keys_min = clears ? 1 : UINT64_MAX;
 	assert_int_equal(put_many(node, 0, 70, seed), RUSD_OK);
 	assert_int_equal(delete_all(node), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
@@ -161,7 +161,7 @@ a_removal_goes_on_after_a_crash(void **state)
 			atomic_fetch_add(&source->shm->requests->checkpoint_wanted, 1);
 			assert_int_equal(node_turn(source, &did), RUSD_OK);
 		}
-		clear_keys_least = 1;
+		clear_keys_min = 1;
 		restart(source, 1);
 		/* The log may not have had the entry yet. */
 		assert_int_equal(compact(source, revision), RUSD_OK);

@@ -731,10 +731,10 @@ test_pace(void **state)
 	uint64_t end = now + UINT64_C(10000000000);
 
 	(void) state;
-	(void) pace_rests(&pace, now, 1, 4);
+	(void) pace_is_throttled(&pace, now, 1, 4);
 	for (uint64_t applied = 2; now < end; applied++)
 	{
-		if (pace_rests(&pace, now, applied, 4))
+		if (pace_is_throttled(&pace, now, applied, 4))
 		{
 			now += 50000;
 			continue;
@@ -749,11 +749,11 @@ test_pace(void **state)
 	now += 100000000;
 	for (int i = 0; i < 1000; i++)
 	{
-		assert_false(pace_rests(&pace, now, pace.applied_index, 4));
+		assert_false(pace_is_throttled(&pace, now, pace.applied_index, 4));
 		pace_spend(&pace, slice);
 		now += slice;
 	}
-	assert_true(pace_rests(&pace, now, pace.applied_index + 1, 4));
+	assert_true(pace_is_throttled(&pace, now, pace.applied_index + 1, 4));
 }
 
 int

@@ -58,7 +58,7 @@ world_create(int32_t leases, uint64_t seed)
 	world->fixture = fixture_create(65536, -1);
 	world->fixture->seed += seed;
 	world->leases = leases;
-	clear_keys_least = 1000;
+	clear_keys_min = 1000;
 	for (int32_t lease = 1; lease <= leases; lease++)
 	{
 		EntryLeaseGrant grant = {.id = id_of(lease), .ttl = 5, .granted = 5};

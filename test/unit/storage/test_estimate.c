@@ -82,7 +82,7 @@ test_delete_from_full_leaves(void **state)
 		(void) store_publish(fixture->store);
 		(void) store_make_room(fixture->store, 0);
 		snapshot = fixture_snapshot(fixture);
-		clear_keys_least = UINT64_MAX;
+		clear_keys_min = UINT64_MAX;
 		pages = pages_to_delete(fixture, &snapshot, "key/", "key0");
 		before = store_root(fixture->store)->pages_free;
 		(void) fixture_entry(
@@ -123,7 +123,7 @@ delete_many(bool clears)
 	(void) store_make_room(fixture->store, 0);
 	snapshot = fixture_snapshot(fixture);
 	assert_int_equal(numbered_count(&snapshot), 30000);
-	clear_keys_least = clears ? 1000 : UINT64_MAX;
+	clear_keys_min = clears ? 1000 : UINT64_MAX;
 	pages = pages_to_delete(fixture, &snapshot, "key/", "key0");
 	/* Only the leaves of the range count, not all pages of the store. */
 	if (!clears)
@@ -198,9 +198,9 @@ delete_after_others(uint32_t attached)
 		(void) numbered_put_leased(fixture, i, 16, i < attached);
 	(void) store_publish(fixture->store);
 	snapshot = fixture_snapshot(fixture);
-	clear_keys_least = 1000;
+	clear_keys_min = 1000;
 	pages = pages_to_delete(fixture, &snapshot, "key/", "key0");
-	clear_keys_least = 1;
+	clear_keys_min = 1;
 	for (uint32_t i = 0; i < 40; i++)
 	{
 		(void) numbered_put(fixture, 20000, 16);
@@ -209,7 +209,7 @@ delete_after_others(uint32_t attached)
 	}
 	(void) store_publish(fixture->store);
 	before = store_root(fixture->store)->pages_free;
-	clear_keys_least = 1000;
+	clear_keys_min = 1000;
 	delete_between(fixture, "key/", "key0");
 	(void) store_publish(fixture->store);
 	assert_in_range(before - store_root(fixture->store)->pages_free, 1, pages);

@@ -266,7 +266,7 @@ static const Number numbers[] = {
 	/* Kinds that later versions have added. */
 	IS(FORM_RECORD, 8),
 	IS(RECORD_LINKED, 4),
-	IS(RECORD_RUNGS_SHIFT, 4),
+	IS(RECORD_SKIPS_SHIFT, 4),
 	IS(ENTRY_AUTH, 15),
 	IS(ENTRY_TOKEN, 16),
 	IS(AUTH_ENABLE, 1),

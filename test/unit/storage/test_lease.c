@@ -215,7 +215,7 @@ revoke_many(bool clears)
 
 	assert_int_equal(grant(fixture, 77, 5, 5), RUSD_OK);
 	attach_many(fixture, 77);
-	clear_keys_least = clears ? 1000 : UINT64_MAX;
+	clear_keys_min = clears ? 1000 : UINT64_MAX;
 	(void) store_publish(fixture->store);
 	(void) store_make_room(fixture->store, 0);
 	snapshot = fixture_snapshot(fixture); /* the snapshot keeps all pages that are replaced */

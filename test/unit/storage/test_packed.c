@@ -244,7 +244,8 @@ decode_leaf(const TreePage *leaf)
 			version_head(&version, &head) != RUSD_OK)
 			continue;
 		assert_in_range(head.length, head.rungs.length, version.value_inline.length);
-		(void) rungs_skip(&head.rungs, version.packed, UINT32_MAX, (Place){0}, &(Place){100, 0});
+		(void) skip_pointers_follow(&head.rungs, version.packed, UINT32_MAX, (Place){0},
+									&(Place){100, 0});
 	}
 }
 

@@ -506,6 +506,6 @@ main(void)
 	int failed = fixture_run("scans", results, lengthof(results));
 
 	fixture_links_after = fixture_packs_after = 0;
-	clear_keys_least = 2; /* fixture_op() has left an arbitrary value */
+	clear_keys_min = 2; /* fixture_op() has left an arbitrary value */
 	return failed + cmocka_run_group_tests(work, NULL, NULL);
 }

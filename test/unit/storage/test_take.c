@@ -184,7 +184,8 @@ take_one(Run *run)
 		high = Max(model_place(&run->model, &to, &equal), low);
 	if (has_end && compare_bytes(from.bytes, to.bytes) >= 0)
 		return;
-	assert_int_equal(tree_take(&run->writer, &from, has_end ? &to : NULL, &other.root), RUSD_OK);
+	assert_int_equal(tree_detach_range(&run->writer, &from, has_end ? &to : NULL, &other.root),
+					 RUSD_OK);
 	model_take(&run->model, low, high, &taken);
 	check_tree(run, &run->model, run->writer.root, &pages);
 	check_tree(run, &taken, other.root, &pages);
@@ -254,9 +255,10 @@ whole_pages_go_unread(void **state)
 	assert_int_equal(status, RUSD_OK);
 	assert_true(leaves > 100);
 	before = space_pages_free(run->space);
-	assert_int_equal(tree_take(&run->writer, &(TreeKey){.bytes = {(const uint8_t *) "001000", 6}},
-							   &(TreeKey){.bytes = {(const uint8_t *) "039000", 6}}, &taken),
-					 RUSD_OK);
+	assert_int_equal(
+		tree_detach_range(&run->writer, &(TreeKey){.bytes = {(const uint8_t *) "001000", 6}},
+						  &(TreeKey){.bytes = {(const uint8_t *) "039000", 6}}, &taken),
+		RUSD_OK);
 	assert_in_range(before - space_pages_free(run->space), 1, 12);
 	run_destroy(run);
 }

@@ -428,7 +428,7 @@ a_broken_transfer_goes_on(void **state)
 		status = move_chunks(send, receive, (node_is_newest ? 4 : 3) + round);
 		header = transfer_send_header(send);
 		sent += status == RUSD_END ? header->page_count : round + 1;
-		spared = transfer_send_spared(send);
+		spared = transfer_send_skipped_pages(send);
 		pages = header->page_count + spared;
 		assert_true(round == 0 ? spared == 0 : round < 4 || spared > 0);
 		transfer_send_destroy(send);
@@ -495,7 +495,7 @@ what_is_there_counts_for_its_sender_only(void **state)
 			wrong.root = UINT64_MAX;
 		assert_int_equal(transfer_send_create(&source->transfer, &wrong, &send), RUSD_OK);
 		assert_int_equal(next_chunk(send, TRANSFER_CHUNK_BYTES_MIN, &length), RUSD_OK);
-		assert_int_equal(transfer_send_spared(send), 0);
+		assert_int_equal(transfer_send_skipped_pages(send), 0);
 		transfer_send_destroy(send);
 	}
 	/* The source restarts. */
@@ -505,7 +505,7 @@ what_is_there_counts_for_its_sender_only(void **state)
 	assert_int_equal(settle(source), RUSD_OK);
 	send = send_lacking(source, receive, &base);
 	assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_END);
-	assert_int_equal(transfer_send_spared(send), 0);
+	assert_int_equal(transfer_send_skipped_pages(send), 0);
 	transfer_send_destroy(send);
 	transfer_receive_destroy(receive);
 	assert_int_equal(receive_from(source, target, &index, &term), RUSD_OK);

@@ -43,7 +43,7 @@ model_resource(Bytes key)
 
 /* How many bytes of the key tell its group. */
 static size_t
-model_group(Bytes key, const UsageQuestion *question)
+model_group(Bytes key, const UsageQuery *question)
 {
 	size_t at = question->prefix.length;
 	size_t group = at;
@@ -156,7 +156,7 @@ expect_rows(Rows *rows, const UsageTop *top, uint32_t wanted)
 
 /* Counts with a snapshot of its own for each step. */
 static void
-count_usage(Fixture *fixture, const UsageQuestion *question, Arena *arena, Usage *usage)
+count_usage(Fixture *fixture, const UsageQuery *question, Arena *arena, Usage *usage)
 {
 	Status status = usage_begin(usage, question, arena);
 
@@ -172,7 +172,7 @@ count_usage(Fixture *fixture, const UsageQuestion *question, Arena *arena, Usage
 }
 
 static void
-expect_usage(Fixture *fixture, const UsageQuestion *question)
+expect_usage(Fixture *fixture, const UsageQuery *question)
 {
 	static Rows groups, keys;
 	const Model *model = &fixture->model;
@@ -296,7 +296,7 @@ test_against_model(void **state)
 		}
 		for (int i = 0; i < 60; i++)
 		{
-			const UsageQuestion question = {
+			const UsageQuery question = {
 				.prefix = random_prefix(fixture),
 				.separator = bytes_of(separators[random_below(fixture, lengthof(separators))]),
 				.depth = (uint32_t) random_below(fixture, 5),
@@ -326,11 +326,11 @@ expect_groups(Fixture *fixture, const char *prefix, const char *separator, uint3
 		Usage usage;
 
 		count_usage(fixture,
-					&(UsageQuestion){.prefix = bytes_of(prefix),
-									 .separator = bytes_of(separator),
-									 .depth = depth,
-									 .rows = 10,
-									 .live_only = live_only != 0},
+					&(UsageQuery){.prefix = bytes_of(prefix),
+								  .separator = bytes_of(separator),
+								  .depth = depth,
+								  .rows = 10,
+								  .live_only = live_only != 0},
 					&arena, &usage);
 		at = 0;
 		for (uint32_t i = 0; i < usage.groups.top.count; i++)
@@ -408,7 +408,7 @@ test_keys_change_meanwhile(void **state)
 {
 	Fixture *fixture = fixture_create(20000, -1);
 	Arena arena = {0};
-	const UsageQuestion question = {.separator = bytes_of("/"), .depth = 1, .rows = 5};
+	const UsageQuery question = {.separator = bytes_of("/"), .depth = 1, .rows = 5};
 	int steps = 0;
 	Usage usage;
 	Status status;

@@ -657,12 +657,12 @@ admin_usage(RpcCall *call)
 		return RUSD_MEMORY_EXCEEDED;
 	scan->since = since;
 	status = usage_begin(&scan->usage,
-						 &(UsageQuestion){.prefix = bytes_of_data(request->prefix),
-										  .separator = bytes_of_data(request->separator),
-										  .depth = request->depth,
-										  .rows = request->limit,
-										  .since = since.revision,
-										  .live_only = request->live_only},
+						 &(UsageQuery){.prefix = bytes_of_data(request->prefix),
+									   .separator = bytes_of_data(request->separator),
+									   .depth = request->depth,
+									   .rows = request->limit,
+									   .since = since.revision,
+									   .live_only = request->live_only},
 						 &call->arena);
 	if (status != RUSD_OK)
 		return status;

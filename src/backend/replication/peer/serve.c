@@ -102,7 +102,7 @@ send_chunks(Serve *serve)
 			log_info("sending a snapshot to a peer", LOG_ID("remote-peer-id", serve->to),
 					 LOG_UNSIGNED("index", header->root.applied_index),
 					 LOG_UNSIGNED("pages", header->page_count),
-					 LOG_UNSIGNED("pages-spared", transfer_send_spared(serve->send)));
+					 LOG_UNSIGNED("pages-spared", transfer_send_skipped_pages(serve->send)));
 		serve->bytes += length;
 		serve->packed += packed.length;
 		now = clock_os.monotonic_ns(&clock_os);

@@ -430,7 +430,7 @@ extern Status path_take_cells(TreeWriter *writer, TreePath *path, uint32_t count
  * If the path's leaf has no space for the cell, tries to move other cells to its siblings.  Without
  * `may_copy`, it uses only siblings that are already writable.
  */
-extern Status path_make_room(TreeWriter *writer, TreePath *path, CellSpan cell, bool may_copy);
+extern Status path_make_space(TreeWriter *writer, TreePath *path, CellSpan cell, bool may_copy);
 
 static inline TreePage *
 fresh_page(TreeWriter *writer, uint32_t level)

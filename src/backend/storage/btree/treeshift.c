@@ -195,7 +195,7 @@ may_shift_to(const TreeWriter *writer, const TreePage *parent, int64_t position,
 }
 
 Status
-path_make_room(TreeWriter *writer, TreePath *path, CellSpan cell, bool may_copy)
+path_make_space(TreeWriter *writer, TreePath *path, CellSpan cell, bool may_copy)
 {
 	int last = path->depth - 1;
 	const TreePage *leaf = path->steps[last].page;

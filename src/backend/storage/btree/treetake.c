@@ -5,7 +5,7 @@
  * Applier only.  Pages that lie entirely in the range move without being read, and only those at
  * its two edges are split.  So ten million cells cost no more than ten thousand.
  *
- * Edge pages may stay nearly empty until one of their cells is removed, or tree_mend_edge() merges
+ * Edge pages may stay nearly empty until one of their cells is removed, or tree_merge_edge() merges
  * them.
  *
  * src/backend/storage/btree/treetake.c
@@ -206,7 +206,7 @@ split_subtree(TreeWriter *writer, const TreePage *page, const TreeKey *from, con
 }
 
 Status
-tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *taken)
+tree_detach_range(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *taken)
 {
 	const TreePage *page;
 	Subtree outer;
@@ -234,7 +234,7 @@ tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to, TreeRoot *
 
 /* Works top down, because a page can be merged only with a sibling. */
 Status
-tree_mend_edge(TreeWriter *writer, const TreeKey *key)
+tree_merge_edge(TreeWriter *writer, const TreeKey *key)
 {
 	uint64_t levels;
 	Status status = tree_depth(&writer->access, writer->root, &levels);

@@ -415,7 +415,7 @@ tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 		page_drop(leaf, position);
 	/* A deletion has reserved no pages for siblings. */
 	if (writer->packs)
-		status = path_make_room(writer, &path, built, plus.weight[0] > 0);
+		status = path_make_space(writer, &path, built, plus.weight[0] > 0);
 	return status == RUSD_OK ? path_put(writer, &path, built) : status;
 }
 

@@ -72,7 +72,7 @@ checkpointer_work(Checkpointer *checkpointer, Scrubber *scrubber)
 		status = checkpointer_step(checkpointer);
 		checkpointer_show_work(checkpointer);
 		page_trim_tables(my_shm, TABLES_MOST);
-		if (status == RUSD_OK && !stop_requested && checkpointer_may_rest(checkpointer))
+		if (status == RUSD_OK && !stop_requested && checkpointer_may_sleep(checkpointer))
 			(void) latch_wait(my_latch, REST_MS, WAIT_EVENT_CHECKPOINTER_MAIN);
 	} while (status == RUSD_OK);
 	if (status == RUSD_NO_ROOM)

@@ -301,7 +301,7 @@ checkpointer_step(Checkpointer *checkpointer)
 	bool released;
 	Status status;
 
-	pace_look(checkpointer, checkpointer->clock->monotonic_ns(checkpointer->clock));
+	pace_update_frames_kept(checkpointer, checkpointer->clock->monotonic_ns(checkpointer->clock));
 	released = release_step(checkpointer);
 	status = turn(checkpointer);
 

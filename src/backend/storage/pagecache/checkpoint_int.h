@@ -199,11 +199,11 @@ extern Status blocks_give_back(Checkpointer *checkpointer);
 /* ---- pace.c ---- */
 extern bool pace_is_due(const Checkpointer *checkpointer, uint64_t now);
 /* Returns how many bytes the disk gets at once. */
-extern uint64_t pace_portion(const Checkpointer *checkpointer);
+extern uint64_t pace_batch_bytes(const Checkpointer *checkpointer);
 /* Notes that writing so many pages took so long, and tells others how fast it goes. */
-extern void pace_wrote(Checkpointer *checkpointer, uint64_t pages, uint64_t took_ns);
+extern void pace_record_write(Checkpointer *checkpointer, uint64_t pages, uint64_t took_ns);
 /* Tells how many frames should stay warm. */
-extern void pace_look(Checkpointer *checkpointer, uint64_t now);
+extern void pace_update_frames_kept(Checkpointer *checkpointer, uint64_t now);
 
 /* ---- newpages.c: one step each of the phases COUNT, WRITE and SYNC ---- */
 extern Status newpages_count(Checkpointer *checkpointer);

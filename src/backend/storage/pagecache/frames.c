@@ -170,7 +170,7 @@ pool_destroy(FramePool *pool)
 }
 
 void
-pool_take_back(FramePool *pool, uint64_t page)
+pool_reclaim_frame(FramePool *pool, uint64_t page)
 {
 	_Atomic uint32_t *mapping = &pool->shm->page_frames[page];
 	uint32_t number = atomic_load_explicit(mapping, memory_order_relaxed);
@@ -205,7 +205,7 @@ pool_collect(FramePool *pool)
 		for (uint64_t bits = atomic_exchange(word, 0); bits != 0; bits &= bits - 1)
 		{
 			pool->collected++;
-			pool_take_back(pool, pool->vacated_word * 64 + (uint64_t) __builtin_ctzll(bits));
+			pool_reclaim_frame(pool, pool->vacated_word * 64 + (uint64_t) __builtin_ctzll(bits));
 		}
 	}
 }
@@ -254,7 +254,7 @@ take_lowest(FramePool *pool)
 }
 
 void
-pool_give(FramePool *pool, uint64_t page, bool together)
+pool_allocate_frame(FramePool *pool, uint64_t page, bool together)
 {
 	_Atomic uint32_t *mapping = &pool->shm->page_frames[page];
 	uint64_t frame;

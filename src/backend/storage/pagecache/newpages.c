@@ -184,7 +184,7 @@ newpages_write(Checkpointer *checkpointer)
 	uint32_t pages = 0;
 	Status status = RUSD_OK;
 
-	checkpointer->portion = pace_portion(checkpointer);
+	checkpointer->portion = pace_batch_bytes(checkpointer);
 	while (status == RUSD_OK && checkpointer->next < end && pages < PAGES_PER_STEP)
 	{
 		uint64_t numbers[2];
@@ -208,8 +208,8 @@ newpages_write(Checkpointer *checkpointer)
 			/* The pages from run_begin on are not written yet. */
 			release_received(checkpointer, checkpointer->run_begin);
 	}
-	pace_wrote(checkpointer, checkpointer->written - written,
-			   checkpointer->clock->monotonic_ns(checkpointer->clock) - began);
+	pace_record_write(checkpointer, checkpointer->written - written,
+					  checkpointer->clock->monotonic_ns(checkpointer->clock) - began);
 	return status;
 }
 

@@ -154,7 +154,7 @@ target_progress(const Checkpointer *checkpointer)
 }
 
 bool
-checkpointer_may_rest(const Checkpointer *checkpointer)
+checkpointer_may_sleep(const Checkpointer *checkpointer)
 {
 	return checkpointer->phase == PHASE_WRITE && !is_urgent(checkpointer) &&
 		   target_progress(checkpointer) * (double) checkpointer->to_write <
@@ -167,7 +167,7 @@ checkpointer_may_rest(const Checkpointer *checkpointer)
  * writes.
  */
 uint64_t
-pace_portion(const Checkpointer *checkpointer)
+pace_batch_bytes(const Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
 	uint64_t speed = atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed);
@@ -181,7 +181,7 @@ pace_portion(const Checkpointer *checkpointer)
 }
 
 void
-pace_wrote(Checkpointer *checkpointer, uint64_t pages, uint64_t elapsed_ns)
+pace_record_write(Checkpointer *checkpointer, uint64_t pages, uint64_t elapsed_ns)
 {
 	DiskPace *pace = &checkpointer->pace;
 
@@ -199,7 +199,7 @@ pace_wrote(Checkpointer *checkpointer, uint64_t pages, uint64_t elapsed_ns)
 }
 
 void
-pace_look(Checkpointer *checkpointer, uint64_t now)
+pace_update_frames_kept(Checkpointer *checkpointer, uint64_t now)
 {
 	const Shm *shm = checkpointer->shm;
 	DiskPace *pace = &checkpointer->pace;

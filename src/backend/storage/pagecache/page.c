@@ -210,7 +210,7 @@ mark_stored(Shm *shm, uint64_t number)
 }
 
 void
-pages_are_stored(Shm *shm, const uint64_t *map, uint64_t pages)
+pages_mark_stored(Shm *shm, const uint64_t *map, uint64_t pages)
 {
 	for (uint64_t page = 0; page < Min(pages, shm->layout.frame_count); page++)
 	{
@@ -247,7 +247,7 @@ checkpoint_mark_stored(Shm *shm, FileOps *fs)
 	if (status == RUSD_OK)
 		status = checkpoint_read_used(fs, &record, &used, &bits);
 	if (status == RUSD_OK)
-		pages_are_stored(shm, used, bits);
+		pages_mark_stored(shm, used, bits);
 	free(used);
 	return status;
 }

@@ -82,9 +82,9 @@ typedef struct FramePool
 extern Status pool_create(FramePool *pool, Shm *shm, uint64_t pages_end);
 extern void pool_destroy(FramePool *pool);
 /* Gives the page a frame, unless it has one.  `together` is as in space_allocate_together(). */
-extern void pool_give(FramePool *pool, uint64_t page, bool together);
+extern void pool_allocate_frame(FramePool *pool, uint64_t page, bool together);
 /* Takes back the frame of the page, unless its state, or that of a half, says that it is needed. */
-extern void pool_take_back(FramePool *pool, uint64_t page);
+extern void pool_reclaim_frame(FramePool *pool, uint64_t page);
 /* Does that for the pages that the checkpointer has named. */
 extern void pool_collect(FramePool *pool);
 /* See space_give_back(). */

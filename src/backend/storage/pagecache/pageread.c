@@ -57,7 +57,7 @@ struct Pager
 	PageIsSane is_sane;
 	int file; /* -1: the file could not be opened */
 	uint64_t generation;
-	uint64_t hand;           /* where forget_checks() resumes */
+	uint64_t hand;           /* where invalidate_pages() resumes */
 	uint64_t hand_remainder; /* of its division */
 	uint64_t entered; /* frames_vacated at the last step: pages evicted to the OS page cache */
 	uint64_t displaced_remainder; /* bytes that serve_and_count() has not counted yet */
@@ -488,7 +488,7 @@ invalidate_page(const Pager *pager, uint64_t number)
  * that covers the whole file once per cache size.
  */
 static void
-forget_checks(Pager *pager, uint64_t pages_end, uint64_t added)
+invalidate_pages(Pager *pager, uint64_t pages_end, uint64_t added)
 {
 	Shm *shm = pager->shm;
 	uint64_t cached = shm->layout.cached_count;
@@ -597,7 +597,7 @@ pager_step(Pager *pager)
 	/* Other programs fill the cache too, so even an idle node eventually invalidates its pages. */
 	added += status == RUSD_AGAIN && pager->was_idle;
 	pager->was_idle = status == RUSD_AGAIN;
-	forget_checks(pager, root.pages_end, added);
+	invalidate_pages(pager, root.pages_end, added);
 	if (check_replay(pager))
 		status = RUSD_OK;
 	review_corrupt(pager);

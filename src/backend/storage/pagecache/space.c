@@ -279,7 +279,7 @@ space_create(Shm *shm, uint64_t root, const uint64_t *used, uint64_t end, PageSp
 		return status;
 	}
 	if (end > 0)
-		pages_are_stored(shm, used, pages);
+		pages_mark_stored(shm, used, pages);
 	for (uint64_t page = 0; page < end; page++)
 	{
 		if (map_has(used, page))
@@ -451,7 +451,7 @@ begin_life(PageSpace *space, uint64_t number, PageKind kind)
 static PageHeader *
 use_page(PageSpace *space, uint64_t page, PageKind kind, bool together)
 {
-	pool_give(&space->pool, page, together);
+	pool_allocate_frame(&space->pool, page, together);
 	space->used[page / 64] |= UINT64_C(1) << (page % 64);
 	space->used_count++;
 	return begin_life(space, page, kind);
@@ -501,7 +501,7 @@ space_allocate_half(PageSpace *space, PageKind kind)
 	else
 		bitmap_remove(&space->halves, half);
 	use_half(space, half);
-	pool_give(&space->pool, half / 2, false);
+	pool_allocate_frame(&space->pool, half / 2, false);
 	return begin_life(space, PAGE_HALF + half, kind);
 }
 
@@ -515,7 +515,7 @@ forget_page(PageSpace *space, uint64_t number)
 	_Atomic uint32_t *place = &page_meta_of(space->shm, number)->state;
 	uint32_t state = atomic_load_explicit(place, memory_order_acquire);
 
-	/* Pairs with claim_run() and forget_checks() of the pager. */
+	/* Pairs with claim_run() and invalidate_pages() of the pager. */
 	while (state == PAGE_ABSENT || state == PAGE_STORED)
 	{
 		if (atomic_compare_exchange_strong(place, &state, PAGE_FREE))
@@ -540,7 +540,7 @@ make_free(PageSpace *space, uint64_t number)
 
 	if (!forget_page(space, number))
 		return false;
-	pool_take_back(&space->pool, page);
+	pool_reclaim_frame(&space->pool, page);
 	if (page_is_half(number))
 	{
 		uint64_t half = number - PAGE_HALF;
@@ -700,7 +700,7 @@ space_empty_frames(PageSpace *space)
 													forget_page(space, PAGE_HALF + 2 * page + 1));
 
 		done &= is_whole && forget_page(space, page);
-		pool_take_back(&space->pool, page);
+		pool_reclaim_frame(&space->pool, page);
 	}
 	return done;
 }

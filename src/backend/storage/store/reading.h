@@ -145,7 +145,7 @@ extern Status piece_find(const Snapshot *snapshot, int64_t view_main, uint64_t v
 						 Bytes place, bool before, Piece *piece);
 
 /* Returns how many leases may have keys while so many keys are deleted as a whole. */
-extern uint64_t clear_leases_most(uint64_t keys);
+extern uint64_t clear_leases_max(uint64_t keys);
 /*
  * Can the entry delete [from, end) as a whole, with so many keys in it?  If `end` is empty, there is no end.
  * `changes` is how many changes the entry has made before, and `most` how many leases may have had keys then.  If the
@@ -369,7 +369,7 @@ extern bool living_take(Living *living, OldVersion *youngest);
  * After that: returns true if another walk has to find more versions.  `youngest` is the first one that was
  * taken after the last walk.
  */
-extern bool living_goes_on(Living *living, const OldVersion *youngest);
+extern bool living_next_scan(Living *living, const OldVersion *youngest);
 
 /* ---- hash.c: HashKV in steps, between which later revisions may be written ---- */
 typedef enum HashStage

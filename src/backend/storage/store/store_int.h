@@ -236,7 +236,7 @@ extern void lock_table_applied(Store *store);
 /* For a bulk delete of [from, end).  If `end` is empty, there is no end. */
 extern void lock_table_delete_range(Store *store, Bytes from, Bytes end);
 /* Notes that lock keys up to this revision may have no entry. */
-extern void lock_table_is_incomplete(Store *store, int64_t revision);
+extern void lock_table_mark_incomplete(Store *store, int64_t revision);
 
 /* ---- kv.c: functions return RUSD_OK, or an error of reading a page ---- */
 /*
@@ -249,7 +249,7 @@ extern Status store_put(Store *store, const Op *op);
 extern Status store_delete_range(Store *store, Bytes key, Bytes range_end, uint64_t *deleted);
 /*
  * Checks that there is room for the put, and that its lease exists.  If the put has ignore_value or
- * ignore_lease, also checks that the key exists (KV-71, TXN-30).  `compares` as in full_judge_put().
+ * ignore_lease, also checks that the key exists (KV-71, TXN-30).  `compares` as in full_admit_put().
  */
 extern Status store_check_put(Store *store, const Snapshot *snapshot, const Op *op, bool compares,
 							  Status *verdict);
@@ -287,8 +287,7 @@ extern Status clear_remove(Store *store, PageAccess *access, int64_t revision);
  * Removes a value from the clearings at `revision`, whose keys watches may still read.  Begins with the
  * deletion *sub, and moves *sub on.  Returns RUSD_END after the last one.
  */
-extern Status clear_forget_values(Store *store, PageAccess *access, int64_t revision,
-								  uint64_t *sub);
+extern Status clear_drop_values(Store *store, PageAccess *access, int64_t revision, uint64_t *sub);
 /* A writer for the tree of a clearing.  clear_keep_root() must be called after changes. */
 extern TreeWriter clear_writer(const Store *store, const Clearing *clearing);
 extern Status clear_keep_root(Store *store, const Clearing *clearing, TreeRoot root);
@@ -312,7 +311,7 @@ extern Status shrink_step(Store *store, uint64_t promised);
  * whether clients have written since the previous call.  The compaction may use one part in `share`
  * of the time.
  */
-extern bool pace_rests(Pace *pace, uint64_t now, uint64_t applied_index, uint32_t share);
+extern bool pace_is_throttled(Pace *pace, uint64_t now, uint64_t applied_index, uint32_t share);
 /* Call it after each slice of a compaction.  `took_ns` is how long the slice took. */
 extern void pace_spend(Pace *pace, uint64_t took_ns);
 /*
@@ -536,7 +535,7 @@ typedef enum FullVerdict
  * Judges a put while RootState.alarms has ROOT_FULL_SERVES.  `compares`: it belongs to a transaction that has
  * compared something.
  */
-extern Status full_judge_put(const Snapshot *snapshot, const Op *op, bool compares,
+extern Status full_admit_put(const Snapshot *snapshot, const Op *op, bool compares,
 							 FullVerdict *verdict);
 
 /* The sizes of the prefixes that an entry has touched so far.  Only `count` needs initializing. */

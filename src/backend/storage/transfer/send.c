@@ -157,7 +157,7 @@ transfer_send_destroy(TransferSend *send)
 }
 
 uint64_t
-transfer_send_spared(const TransferSend *send)
+transfer_send_skipped_pages(const TransferSend *send)
 {
 	return send->spared;
 }

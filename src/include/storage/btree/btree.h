@@ -359,10 +359,10 @@ extern Status tree_cut(TreeWriter *writer, PageAccess *access, const TreeKey *ke
  * If `to` is NULL, there is no end.  Else it has no numbers, and at most TREE_TAKE_BOUND_MAX bytes.
  */
 #define TREE_TAKE_BOUND_MAX 256
-extern Status tree_take(TreeWriter *writer, const TreeKey *from, const TreeKey *to,
-						TreeRoot *taken);
+extern Status tree_detach_range(TreeWriter *writer, const TreeKey *from, const TreeKey *to,
+								TreeRoot *taken);
 /* Merges the pages on the way to `key` with their neighbours, where a take has left them nearly empty. */
-extern Status tree_mend_edge(TreeWriter *writer, const TreeKey *key);
+extern Status tree_merge_edge(TreeWriter *writer, const TreeKey *key);
 /* Copies the root page if it is older than TREE_ROOT_AGE_MAX roots. */
 #define TREE_ROOT_AGE_MAX (UINT32_MAX / 2)
 extern Status tree_renew_root(TreeWriter *writer);

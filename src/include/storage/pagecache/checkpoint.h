@@ -191,7 +191,7 @@ extern Status checkpointer_step(Checkpointer *checkpointer);
  * necessary to finish in time.  The caller should then make a pause, because writing without pauses
  * slows down every sync of the log.
  */
-extern bool checkpointer_may_rest(const Checkpointer *checkpointer);
+extern bool checkpointer_may_sleep(const Checkpointer *checkpointer);
 /*
  * Returns true if readers still hold frames.  They wake nobody when they are done, so the caller
  * must call checkpointer_step() again soon.

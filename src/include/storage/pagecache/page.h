@@ -419,7 +419,7 @@ extern void pager_destroy(Pager *pager);
  * Changes the states of pages and halves from PAGE_FREE to PAGE_ABSENT, because the recovered checkpoint
  * has them.  The map (space.h) is for `pages` pages.
  */
-extern void pages_are_stored(Shm *shm, const uint64_t *map, uint64_t pages);
+extern void pages_mark_stored(Shm *shm, const uint64_t *map, uint64_t pages);
 
 /* Computes the checksum that the page has on disk. */
 extern uint32_t page_checksum(const PageHeader *page);

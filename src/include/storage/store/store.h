@@ -264,7 +264,7 @@ extern Status store_judge_full(const Snapshot *snapshot, uint32_t kind, const ui
 typedef struct Store Store;
 
 /* Only a deletion of at least so many keys is made as a whole (store/write/clear.c).  Tests change it. */
-extern uint64_t clear_keys_least;
+extern uint64_t clear_keys_min;
 /*
  * The whole hash of a compaction needs all keys that live.  The applier reads them only if the store has at most so
  * many bytes in use.  It raises the number if members compare these hashes.

@@ -3,7 +3,7 @@
  *	  Counts keys and bytes by key group, in steps, and finds the largest groups and keys.
  *
  * A group has the keys that begin with the same components.  A component ends with the separator.
- * UsageQuestion.depth limits the number of components.  Each key counts only in the longest group
+ * UsageQuery.depth limits the number of components.  Each key counts only in the longest group
  * that it fits into.  With depth 2, "a/b/c/d" counts in the group "a/b/", and "a/x" in "a/".  "y"
  * has no component, so it counts in the group whose name is only the query's prefix.
  *
@@ -36,7 +36,7 @@ typedef struct UsageSize
 	/* versions that a later one has replaced, and deletions: all that a compaction may remove */
 	uint64_t old_versions;
 	uint64_t old_bytes;
-	/* Versions above the revision UsageQuestion.since, both live and old ones. */
+	/* Versions above the revision UsageQuery.since, both live and old ones. */
 	uint64_t new_versions;
 	uint64_t new_bytes;
 } UsageSize;
@@ -60,7 +60,7 @@ typedef struct UsageTop
 	uint32_t count; /* valid after top_finish() */
 } UsageTop;
 
-typedef struct UsageQuestion
+typedef struct UsageQuery
 {
 	Bytes prefix;    /* only keys that begin with it; at most USAGE_KEY_MAX bytes */
 	Bytes separator; /* empty: each byte is a component */
@@ -72,7 +72,7 @@ typedef struct UsageQuestion
 	uint32_t rows;
 	int64_t since;  /* UsageSize.new_... counts versions above this revision */
 	bool live_only; /* counts only the newest versions; faster, because the tree has their sums */
-} UsageQuestion;
+} UsageQuery;
 
 /* Divides ascending keys into groups.  The groups of the last key are open: they may grow. */
 typedef struct KeyGroups
@@ -90,7 +90,7 @@ typedef struct KeyGroups
 
 typedef struct Usage
 {
-	UsageQuestion question;
+	UsageQuery question;
 	UsageSize total;
 	KeyGroups groups;
 	UsageTop keys; /* the largest single keys; only if all versions are counted */
@@ -109,7 +109,7 @@ typedef struct Usage
 } Usage;
 
 /* The bytes that the query points to must live as long as the arena. */
-extern Status usage_begin(Usage *usage, const UsageQuestion *query, Arena *arena);
+extern Status usage_begin(Usage *usage, const UsageQuery *query, Arena *arena);
 /*
  * Returns RUSD_AGAIN if the caller must call it again.  After RUSD_OK the count has ended, and
  * `total`, `groups.top` and `keys` can be used.
@@ -128,7 +128,7 @@ extern Status usage_live(const Snapshot *snapshot, Bytes prefix, UsageSize *size
  * bytes, and then at most `depth` components.
  */
 extern size_t group_name_length(Bytes key, size_t from, Bytes separator, uint32_t depth);
-extern Status groups_begin(KeyGroups *groups, const UsageQuestion *query, Arena *arena);
+extern Status groups_begin(KeyGroups *groups, const UsageQuery *query, Arena *arena);
 /*
  * Finds the group of a key, and returns the size of the group.  The caller must add the size of the
  * key to it.  Keys must come in ascending order.

@@ -101,7 +101,7 @@ extern Status transfer_may_repair(PageAccess *access, uint64_t index);
 /* The header of the snapshot.  page_count and crc are right only after the first chunk. */
 extern const TransferHeader *transfer_send_header(const TransferSend *send);
 /* The number of pages that the receiver has already.  It is right only after the first chunk. */
-extern uint64_t transfer_send_spared(const TransferSend *send);
+extern uint64_t transfer_send_skipped_pages(const TransferSend *send);
 /*
  * Writes the next chunk.  `capacity` must be at least TRANSFER_CHUNK_BYTES_MIN.  Returns
  * RUSD_AGAIN if there is no chunk yet, and must then be called again.  Returns RUSD_END when

@@ -78,7 +78,7 @@ fixed_version_head(const TreeCell *version, VersionHead *head)
 	Bytes value = inline_value(version);
 	size_t record = (version->flags & RECORD_TOMBSTONE) != 0 ? 0 : sizeof(KeyRecord);
 
-	head->rungs.length = (version->flags >> RECORD_RUNGS_SHIFT) * sizeof(Place);
+	head->rungs.length = (version->flags >> RECORD_SKIPS_SHIFT) * sizeof(Place);
 	head->length = (uint32_t) (head->rungs.length + record);
 	if (unlikely(value.length < head->length))
 		return RUSD_DAMAGED;
@@ -108,7 +108,7 @@ version_head(const TreeCell *version, VersionHead *head)
 		return RUSD_DAMAGED;
 	if ((parts & HAS_SKIPS) != 0 &&
 		!(take_packed_number(&rest, &head->ordinal) && take_packed_number(&rest, &rungs) &&
-		  rungs <= Min(rest.length, RUNGS_BYTES_MAX)))
+		  rungs <= Min(rest.length, SKIP_POINTER_BYTES_MAX)))
 		return RUSD_DAMAGED;
 	head->record.create_revision = (int64_t) (~version->hi - age);
 	head->record.version = (int64_t) number;
@@ -124,7 +124,7 @@ version_head_pack(uint8_t *out, uint64_t main, const VersionHead *head)
 	uint64_t age = main - (uint64_t) record->create_revision;
 	uint8_t *parts = out++;
 
-	Assert(head->rungs.length <= RUNGS_BYTES_MAX);
+	Assert(head->rungs.length <= SKIP_POINTER_BYTES_MAX);
 	*parts = 0;
 	if (record->lease != 0)
 	{
@@ -149,12 +149,12 @@ size_t
 version_lease_offset(const TreeCell *version)
 {
 	return version->packed ? 1
-						   : (version->flags >> RECORD_RUNGS_SHIFT) * sizeof(Place) +
+						   : (version->flags >> RECORD_SKIPS_SHIFT) * sizeof(Place) +
 								 offsetof(KeyRecord, lease);
 }
 
 Status
-rungs_skip(Bytes *rungs, bool packed, uint32_t count, Place floor, Place *place)
+skip_pointers_follow(Bytes *rungs, bool packed, uint32_t count, Place floor, Place *place)
 {
 	Bytes rest = *rungs;
 	Place next = *place;
@@ -185,7 +185,7 @@ record_head(const TreeCell *record, RecordHead *head, size_t *replaced_offset)
 	if (!record->packed)
 		is_valid =
 			take_fixed_bytes(&rest, head, sizeof(*head)) &&
-			rest.length >= head->new_length + (head->flags >> RECORD_RUNGS_SHIFT) * sizeof(Place);
+			rest.length >= head->new_length + (head->flags >> RECORD_SKIPS_SHIFT) * sizeof(Place);
 	else if (rest.length > 0)
 	{
 		is_valid = take_fixed_bytes(&rest, &head->flags, 1) && take_packed_place(&rest, &place);

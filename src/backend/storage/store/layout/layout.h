@@ -53,8 +53,8 @@ layout_published(const Shm *shm)
 /* In the key index: the previous version is in the history.  In the history: the record has it. */
 #define RECORD_LINKED 4
 
-#define RUNGS_BYTES_MAX ((size_t) 512)
-#define VERSION_HEAD_MAX (RUNGS_BYTES_MAX + 48)
+#define SKIP_POINTER_BYTES_MAX ((size_t) 512)
+#define VERSION_HEAD_MAX (SKIP_POINTER_BYTES_MAX + 48)
 
 StaticAssert(VERSION_HEAD_MAX <= TREE_HEAD_MAX, "the head of a version is always inline");
 
@@ -120,9 +120,9 @@ record_weighs_overflow(const TreeCell *record)
 /* ---- lookup.c: versions, wherever their layout keeps them ---- */
 typedef enum VersionPlace
 {
-	VERSION_SEEN,  /* the version was found */
-	VERSION_NONE,  /* the key had no version then */
-	VERSION_BEHIND /* it is in a later cell of the key index */
+	VERSION_SEEN,         /* the version was found */
+	VERSION_NONE,         /* the key had no version then */
+	VERSION_IN_LATER_CELL /* it is in a later cell of the key index */
 } VersionPlace;
 
 /* Does the view see the change at (hi, lo)?  All four are encoded as by view_first(). */
@@ -138,8 +138,8 @@ version_is_seen(uint64_t view_hi, uint64_t view_lo, uint64_t hi, uint64_t lo)
  */
 extern void view_first(int64_t view_main, uint64_t view_sub, uint64_t *hi, uint64_t *lo);
 /* Steps back from a version to the newest one that the view sees, which may be a tombstone. */
-extern Status version_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi,
-							  uint64_t view_lo, TreeCell *version, VersionPlace *place);
+extern Status version_rewind(PageAccess *access, TreeRoot history, uint64_t view_hi,
+							 uint64_t view_lo, TreeCell *version, VersionPlace *place);
 /*
  * Finds the version of a key that the view sees.  That may be a tombstone.  Returns RUSD_NOT_FOUND if
  * there is none.

@@ -10,8 +10,8 @@
 #include "layout.h"
 
 /* The upper four bits of a fixed version's flags: how many skip pointers its value begins with. */
-#define RECORD_RUNGS_SHIFT 4
-#define RUNGS_MAX 15
+#define RECORD_SKIPS_SHIFT 4
+#define SKIP_POINTERS_MAX 15
 #define PACKED_PLACE_MAX ((size_t) 15)
 
 /* The head of a linked record, as an unpacked cell stores it.  Both versions follow, the new one first. */
@@ -33,7 +33,8 @@ extern size_t version_lease_offset(const TreeCell *version);
  * Consumes up to `count` skip pointers that are later than `floor`, and sets *place to the last of
  * them.  On entry *place is the previous pointer, or the version's own place.
  */
-extern Status rungs_skip(Bytes *rungs, bool packed, uint32_t count, Place floor, Place *place);
+extern Status skip_pointers_follow(Bytes *rungs, bool packed, uint32_t count, Place floor,
+								   Place *place);
 /* Both return the end of what they wrote. */
 extern uint8_t *version_head_pack(uint8_t *out, uint64_t main, const VersionHead *head);
 extern uint8_t *place_pack(uint8_t *out, uint64_t later_main, Place place);

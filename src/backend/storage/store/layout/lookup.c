@@ -44,7 +44,7 @@ find_earliest_unseen(const TreeCell *version, uint64_t view_hi, uint64_t view_lo
 	Status status = version_head(version, &head);
 
 	if (status == RUSD_OK)
-		status = rungs_skip(&head.rungs, version->packed, UINT32_MAX, last_seen, &place);
+		status = skip_pointers_follow(&head.rungs, version->packed, UINT32_MAX, last_seen, &place);
 	*hi = ~place.main;
 	*lo = ~(uint64_t) place.sub;
 	return status;
@@ -72,7 +72,7 @@ version_step_back(PageAccess *access, TreeRoot history, TreeCell *version, Versi
 	TreeCell record;
 	Status status;
 
-	*place = VERSION_BEHIND;
+	*place = VERSION_IN_LATER_CELL;
 	if ((version->flags & RECORD_LINKED) == 0)
 		return RUSD_OK;
 	status = seek_record(access, history, ~version->hi, ~version->lo, &record);
@@ -92,7 +92,7 @@ rewind_to_view(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t 
 		TreeCell record;
 		Status status;
 
-		*place = VERSION_BEHIND;
+		*place = VERSION_IN_LATER_CELL;
 		if ((version->flags & RECORD_LINKED) == 0)
 			return RUSD_OK;
 		status = find_earliest_unseen(version, view_hi, view_lo, hi, lo);
@@ -108,8 +108,8 @@ rewind_to_view(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t 
 }
 
 Status
-version_go_back(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t view_lo,
-				TreeCell *version, VersionPlace *place)
+version_rewind(PageAccess *access, TreeRoot history, uint64_t view_hi, uint64_t view_lo,
+			   TreeCell *version, VersionPlace *place)
 {
 	uint64_t hi;
 	uint64_t lo;
@@ -162,7 +162,7 @@ version_find_in(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view
 	status = seek_cell(access, keys, &(TreeKey){.bytes = key}, version);
 	if (status == RUSD_OK)
 		status =
-			version_go_back(access, snapshot->root.revisions, seek.hi, seek.lo, version, &place);
+			version_rewind(access, snapshot->root.revisions, seek.hi, seek.lo, version, &place);
 	if (status != RUSD_OK || place == VERSION_SEEN)
 		return status;
 	return place == VERSION_NONE ? RUSD_NOT_FOUND : seek_cell(access, keys, &seek, version);
@@ -254,7 +254,7 @@ next_in_piece(const Snapshot *snapshot, TreeRoot keys, Bytes key, int64_t view_m
 							&hi, &lo);
 	if (status != RUSD_OK)
 		return status;
-	if (place != VERSION_BEHIND)
+	if (place != VERSION_IN_LATER_CELL)
 		return version_find(snapshot, key, (int64_t) ~hi, ~lo + 1, version);
 	/* This version is unlinked, and there may be others between it and the view. */
 	*version = earlier;
@@ -418,7 +418,7 @@ change_previous(VersionSource *source, TreeCell *previous)
 {
 	const Snapshot *snapshot = source->snapshot;
 	const Change *change = source->change;
-	VersionPlace place = VERSION_BEHIND;
+	VersionPlace place = VERSION_IN_LATER_CELL;
 	Status status = RUSD_OK;
 	uint64_t hi;
 	uint64_t lo;
@@ -436,7 +436,7 @@ change_previous(VersionSource *source, TreeCell *previous)
 	{
 		view_first(change->main, 0, &hi, &lo);
 		status =
-			version_go_back(snapshot->access, snapshot->root.revisions, hi, lo, previous, &place);
+			version_rewind(snapshot->access, snapshot->root.revisions, hi, lo, previous, &place);
 	}
 	/* If the same transaction has cleared the key before, no record leads further back. */
 	if (status != RUSD_OK || place == VERSION_SEEN)
@@ -532,11 +532,11 @@ first_version(const TreeKey *from, const Snapshot *snapshot, TreeCursor *cursor,
 	/* A compaction may have removed the rest of this key meanwhile. */
 	if (~from->hi >= (uint64_t) Max(snapshot->root.compacted, 0))
 		status =
-			version_go_back(access, snapshot->root.revisions, from->hi, from->lo, version, &place);
+			version_rewind(access, snapshot->root.revisions, from->hi, from->lo, version, &place);
 	if (status != RUSD_OK || place == VERSION_SEEN)
 		return status;
-	key =
-		place == VERSION_BEHIND ? *from : (TreeKey){key.bytes, .hi = UINT64_MAX, .lo = UINT64_MAX};
+	key = place == VERSION_IN_LATER_CELL ? *from
+										 : (TreeKey){key.bytes, .hi = UINT64_MAX, .lo = UINT64_MAX};
 	status = tree_seek(cursor, access, snapshot->root.keys, &key);
 	*version = cursor->cell;
 	return status;

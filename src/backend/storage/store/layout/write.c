@@ -44,14 +44,15 @@ record_level_of(Place place)
 
 	mixed ^= mixed >> 29;
 	mixed *= UINT64_C(0xbf58476d1ce4e5b9);
-	return mixed >> (64 - 2 * RUNGS_MAX) == 0 ? RUNGS_MAX : (uint32_t) __builtin_clzll(mixed) / 2;
+	return mixed >> (64 - 2 * SKIP_POINTERS_MAX) == 0 ? SKIP_POINTERS_MAX
+													  : (uint32_t) __builtin_clzll(mixed) / 2;
 }
 
 /* Returns the number of rungs of the version that replaces `old`. */
 static uint32_t
-build_rungs(const TreeCell *old, int64_t compacted, Place rungs[RUNGS_MAX])
+build_rungs(const TreeCell *old, int64_t compacted, Place rungs[SKIP_POINTERS_MAX])
 {
-	uint32_t count = old->flags >> RECORD_RUNGS_SHIFT;
+	uint32_t count = old->flags >> RECORD_SKIPS_SHIFT;
 	Place place = version_place(old);
 	uint32_t level = record_level_of(place);
 
@@ -73,7 +74,7 @@ link_fixed(Store *store, Bytes key, const TreeCell *replaced, ChangeCells *chang
 	TreeValue *version = &change->version;
 	size_t length = version->head.length + version->body.length;
 	RecordHead head = {.main = 0};
-	Place rungs[RUNGS_MAX];
+	Place rungs[SKIP_POINTERS_MAX];
 	uint32_t count = 0;
 	uint8_t *next;
 
@@ -96,7 +97,7 @@ link_fixed(Store *store, Bytes key, const TreeCell *replaced, ChangeCells *chang
 	next = mempcpy(store->version_head, rungs, count * sizeof(Place));
 	if (version->head.length > 0)
 		next = mempcpy(next, version->head.data, version->head.length);
-	version->flags |= (uint8_t) (count << RECORD_RUNGS_SHIFT);
+	version->flags |= (uint8_t) (count << RECORD_SKIPS_SHIFT);
 	version->head = (Bytes){store->version_head, (size_t) (next - store->version_head)};
 }
 
@@ -132,10 +133,10 @@ carry_rungs(const Store *store, Place place, VersionHead *old, VersionHead *next
 	Place oldest = place;
 	uint32_t carried = 0;
 	uint8_t *end;
-	Status status = rungs_skip(&rest, true, UINT32_MAX, no_floor, &oldest);
+	Status status = skip_pointers_follow(&rest, true, UINT32_MAX, no_floor, &oldest);
 
 	if (status != RUSD_OK || (int64_t) oldest.main <= store->state.compacted ||
-		old->rungs.length + PACKED_PLACE_MAX > RUNGS_BYTES_MAX)
+		old->rungs.length + PACKED_PLACE_MAX > SKIP_POINTER_BYTES_MAX)
 		return status;
 	next->ordinal = old->ordinal + 1;
 	for (uint64_t n = next->ordinal; n > 0 && n % RUNGS_BASE == 0; n /= RUNGS_BASE)
@@ -144,10 +145,10 @@ carry_rungs(const Store *store, Place place, VersionHead *old, VersionHead *next
 	/* The replaced version itself is the first of the carried changes. */
 	rest = old->rungs;
 	if (carried > 0)
-		status = rungs_skip(&rest, true, carried - 1, no_floor, &place);
+		status = skip_pointers_follow(&rest, true, carried - 1, no_floor, &place);
 	old->rungs.length -= rest.length;
 	if (carried > 0 && status == RUSD_OK)
-		status = rungs_skip(&rest, true, 1, no_floor, &place);
+		status = skip_pointers_follow(&rest, true, 1, no_floor, &place);
 	end = mempcpy(place_pack(buffer, (uint64_t) store->main, place), rest.data, rest.length);
 	next->rungs = (Bytes){buffer, (size_t) (end - buffer)};
 	return status;
@@ -157,7 +158,7 @@ static Status
 link_packed(Store *store, const TreeCell *replaced, ChangeCells *change)
 {
 	VersionHead head = {.record = {.create_revision = store->main, .version = 1}};
-	uint8_t rungs[RUNGS_BYTES_MAX];
+	uint8_t rungs[SKIP_POINTER_BYTES_MAX];
 	uint8_t *end;
 
 	if ((change->version.flags & RECORD_TOMBSTONE) == 0)
@@ -440,7 +441,7 @@ layout_drop_replaced(Store *store, const TreeCell *record)
 		return RUSD_DAMAGED;
 	if (head.main >= key.hi || record->value_length <= kept)
 		return RUSD_OK;
-	head.flags &= (1 << RECORD_RUNGS_SHIFT) - 1;
+	head.flags &= (1 << RECORD_SKIPS_SHIFT) - 1;
 	if (!record->packed)
 		status = tree_overwrite(&store->revisions, &key, 0,
 								(Bytes){(const uint8_t *) &head, sizeof(head)});

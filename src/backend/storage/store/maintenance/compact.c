@@ -276,7 +276,7 @@ cut_step(Store *store, PageAccess *access, int64_t revision)
 			status = cut_history(store, access, revision);
 			break;
 		case CUT_VALUES:
-			status = clear_forget_values(store, access, revision, &cut->next_sub);
+			status = clear_drop_values(store, access, revision, &cut->next_sub);
 			break;
 		case CUT_LAST:
 			return forget_replaced(store, access, revision);
@@ -573,8 +573,8 @@ rests(Store *store)
 
 	if (now - compaction->worked_ns < PAGER_NS && page_is_awaited(&store->access))
 		return true;
-	has_time = !pace_rests(&compaction->pace, now, store->state.applied_index,
-						   compaction->count > 1 ? 2 : 4);
+	has_time = !pace_is_throttled(&compaction->pace, now, store->state.applied_index,
+								  compaction->count > 1 ? 2 : 4);
 	pace_count(&compaction->pace, pages_taken(store), false);
 	if (frames_are_many(store->shm) && pace_lacks_pages(&compaction->pace, now))
 		return true;

@@ -22,7 +22,7 @@
 #define QUIET_NS UINT64_C(100000000)
 
 bool
-pace_rests(Pace *pace, uint64_t now, uint64_t applied_index, uint32_t share)
+pace_is_throttled(Pace *pace, uint64_t now, uint64_t applied_index, uint32_t share)
 {
 	pace->earned_ns += (now - pace->looked_ns) / share;
 	pace->looked_ns = now;

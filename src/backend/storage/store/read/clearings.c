@@ -37,7 +37,7 @@
 #define LEASES_BASE 1000
 #define KEYS_PER_LEASE 8
 
-uint64_t clear_keys_least = 1000;
+uint64_t clear_keys_min = 1000;
 
 Status
 read_clearing(const TreeCell *cell, Clearing *clearing)
@@ -172,7 +172,7 @@ clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 	Status status;
 
 	*result = false;
-	if (level < LEVEL_CLEARED || keys < clear_keys_least || from.length > BOUND_BYTES_MAX ||
+	if (level < LEVEL_CLEARED || keys < clear_keys_min || from.length > BOUND_BYTES_MAX ||
 		end.length > BOUND_BYTES_MAX)
 		return RUSD_OK;
 	*result = keys >= ALWAYS_DETACH_KEYS;
@@ -184,7 +184,7 @@ clear_is_allowed(const Snapshot *snapshot, Bytes from, Bytes end, uint64_t keys,
 }
 
 uint64_t
-clear_leases_most(uint64_t keys)
+clear_leases_max(uint64_t keys)
 {
 	return LEASES_BASE + keys / KEYS_PER_LEASE;
 }

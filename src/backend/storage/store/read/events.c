@@ -457,7 +457,7 @@ changed_in_chain(ChangedScan *scan, const Snapshot *snapshot, const TreeCell *ce
 
 		view_first(below, 0, &hi, &lo);
 		status =
-			version_go_back(snapshot->access, snapshot->root.revisions, hi, lo, &version, &place);
+			version_rewind(snapshot->access, snapshot->root.revisions, hi, lo, &version, &place);
 		if (status != RUSD_OK || place != VERSION_SEEN || (int64_t) ~version.hi < scan->from)
 			return status;
 		below = (int64_t) ~version.hi;

@@ -164,7 +164,7 @@ choose_next(HashJob *job)
 
 	linked->stage = HASH_LIVING;
 	if ((int64_t) linked->youngest.main <= job->compacted &&
-		living_goes_on(&linked->living, &linked->youngest))
+		living_next_scan(&linked->living, &linked->youngest))
 		return;
 	if (linked->living.any || job->keep_any)
 		linked->stage = HASH_CHANGES;

@@ -228,7 +228,7 @@ living_take(Living *living, OldVersion *youngest)
 }
 
 bool
-living_goes_on(Living *living, const OldVersion *youngest)
+living_next_scan(Living *living, const OldVersion *youngest)
 {
 	bool has_more = living->is_over;
 
@@ -721,8 +721,9 @@ copy_old_version(HistoryReader *reader, HistoryRecord *record)
 
 	if (reader->copied == reader->sorted)
 	{
-		reader->stage =
-			reader->sorted > 0 && living_goes_on(living, old - 1) ? STAGE_SCAN : STAGE_COPY_CHANGES;
+		reader->stage = reader->sorted > 0 && living_next_scan(living, old - 1)
+							? STAGE_SCAN
+							: STAGE_COPY_CHANGES;
 		return RUSD_AGAIN;
 	}
 	status = tree_cell_at(snapshot->access, old->page, old->birth, old->position, &cell);

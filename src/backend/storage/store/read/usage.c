@@ -215,7 +215,7 @@ top_finish(UsageTop *top)
 /* ---- groups ---- */
 
 Status
-groups_begin(KeyGroups *groups, const UsageQuestion *query, Arena *arena)
+groups_begin(KeyGroups *groups, const UsageQuery *query, Arena *arena)
 {
 	*groups = (KeyGroups){.separator = query->separator,
 						  .depth = query->depth,
@@ -360,7 +360,7 @@ prefix_successor(uint8_t *prefix, size_t length)
 }
 
 Status
-usage_begin(Usage *usage, const UsageQuestion *query, Arena *arena)
+usage_begin(Usage *usage, const UsageQuery *query, Arena *arena)
 {
 	Status status;
 

@@ -208,7 +208,7 @@ next_newest(RangeWalk *walk, RangeItem *item)
 
 /*
  * `first` is the newest version of a key.  If it is linked, and the view does not see it, looks for the
- * version that the view sees.  Sets *place to VERSION_BEHIND if that one is not linked.
+ * version that the view sees.  Sets *place to VERSION_IN_LATER_CELL if that one is not linked.
  */
 static Status
 look_in_history(RangeWalk *walk, const TreeCell *first, TreeCell *version, VersionPlace *place)
@@ -222,8 +222,8 @@ look_in_history(RangeWalk *walk, const TreeCell *first, TreeCell *version, Versi
 		item_from_cell(first, &item) == RUSD_OK && item.create_revision < walk->view_main)
 		return RUSD_OK;
 	walk->lookups += version_has_record(first) && !is_seen(walk->view_hi, walk->view_lo, first);
-	return version_go_back(walk->access, walk->snapshot->root.revisions, walk->view_hi,
-						   walk->view_lo, version, place);
+	return version_rewind(walk->access, walk->snapshot->root.revisions, walk->view_hi,
+						  walk->view_lo, version, place);
 }
 
 /* The cursor is at the newest version of a key. */
@@ -235,7 +235,7 @@ take_forward(RangeWalk *walk, TreeCell *visible, bool *found)
 
 	*found = place == VERSION_SEEN;
 	walk->passed = true;
-	if (status != RUSD_OK || place != VERSION_BEHIND)
+	if (status != RUSD_OK || place != VERSION_IN_LATER_CELL)
 		return status;
 	status = skip_forward(walk, walk->view_hi, walk->view_lo, found);
 	walk->passed = *found;
@@ -333,7 +333,7 @@ take_backward(RangeWalk *walk, TreeCell *visible, bool *found)
 	walk->ended = status == RUSD_END;
 	if (status == RUSD_OK || status == RUSD_END)
 		status = look_in_history(walk, &first, &version, &place);
-	if (status != RUSD_OK || place == VERSION_BEHIND)
+	if (status != RUSD_OK || place == VERSION_IN_LATER_CELL)
 		return status;
 	*found = place == VERSION_SEEN;
 	cell_assign(visible, &version);

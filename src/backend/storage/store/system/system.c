@@ -226,15 +226,15 @@ system_remove_between(Store *store, const char *table, Bytes from, Bytes end, ui
 	Status status = name_interval(table, from, end, &first, &behind);
 
 	if (status == RUSD_OK)
-		status = tree_take(&store->system, &(TreeKey){.bytes = first.bytes},
-						   &(TreeKey){.bytes = behind.bytes}, &records.root);
+		status = tree_detach_range(&store->system, &(TreeKey){.bytes = first.bytes},
+								   &(TreeKey){.bytes = behind.bytes}, &records.root);
 	while (status == RUSD_OK && records.root.page != PAGE_NONE)
 		status = tree_cut(&records, &records.access, NULL, has_overflow, &done);
 	/* The estimates take the pages of the tables for half full (growth.c). */
 	if (status == RUSD_OK)
-		status = tree_mend_edge(&store->system, &(TreeKey){.bytes = first.bytes});
+		status = tree_merge_edge(&store->system, &(TreeKey){.bytes = first.bytes});
 	if (status == RUSD_OK)
-		status = tree_mend_edge(&store->system, &(TreeKey){.bytes = behind.bytes});
+		status = tree_merge_edge(&store->system, &(TreeKey){.bytes = behind.bytes});
 	free(first.allocated);
 	free(behind.allocated);
 	return status;

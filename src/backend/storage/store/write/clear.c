@@ -17,7 +17,7 @@
 #include "base/activity/metrics.h"
 #include "base/ipc/leases.h"
 
-/* The number of keys that one step of clear_forget_values() examines. */
+/* The number of keys that one step of clear_drop_values() examines. */
 #define KEYS_PER_STEP 200
 /* Limits the clearings per revoked lease, because some readers scan all clearings. */
 #define LEASE_CLEARINGS_MAX 16
@@ -81,7 +81,7 @@ clear_keys(Store *store, Bytes from, Bytes end, uint64_t keys)
 	TreeKey first = {.bytes = from};
 	TreeKey to = {.bytes = end};
 	TreeRoot tree;
-	Status status = tree_take(&store->keys, &first, end.length > 0 ? &to : NULL, &tree);
+	Status status = tree_detach_range(&store->keys, &first, end.length > 0 ? &to : NULL, &tree);
 
 	if (status == RUSD_OK)
 		status = write_clearing(store, from, end, tree, keys);
@@ -101,7 +101,7 @@ clear_range(Store *store, Bytes from, Bytes end, uint64_t *deleted)
 
 	store_building(store, &snapshot);
 	if (status == RUSD_OK)
-		status = clear_is_possible(&snapshot, from, end, keys, store->sub, clear_leases_most(keys),
+		status = clear_is_possible(&snapshot, from, end, keys, store->sub, clear_leases_max(keys),
 								   &possible);
 	if (status != RUSD_OK || !possible)
 		return status;
@@ -151,7 +151,7 @@ measure_run(Store *store, int64_t id, uint64_t done, uint64_t min_keys, uint64_t
 Status
 clear_lease(Store *store, const LeaseState *lease, uint64_t done, uint64_t *run, bool *cleared)
 {
-	uint64_t min_keys = Max(clear_keys_least, lease->keys / LEASE_CLEARINGS_MAX + 1);
+	uint64_t min_keys = Max(clear_keys_min, lease->keys / LEASE_CLEARINGS_MAX + 1);
 	Snapshot snapshot;
 	Bytes from;
 	Bytes end;
@@ -274,7 +274,7 @@ drop_value(Store *store, PageAccess *access, const Clearing *clearing, const Tre
 }
 
 Status
-clear_forget_values(Store *store, PageAccess *access, int64_t revision, uint64_t *sub)
+clear_drop_values(Store *store, PageAccess *access, int64_t revision, uint64_t *sub)
 {
 	Clearing clearing;
 	TreeCursor cursor;

@@ -174,10 +174,10 @@ static Status
 add_deleted_keys(Estimate *estimate, uint64_t keys)
 {
 	estimate->changes += keys;
-	if (keys == 0 || estimate->changes < clear_keys_least)
+	if (keys == 0 || estimate->changes < clear_keys_min)
 		return RUSD_OK;
 	estimate->work +=
-		WORK_SEARCHED * Min(leases_count(estimate->snapshot->access->shm), clear_leases_most(keys));
+		WORK_SEARCHED * Min(leases_count(estimate->snapshot->access->shm), clear_leases_max(keys));
 	return count_work(estimate, WORK_OF_RANGE);
 }
 
@@ -189,7 +189,7 @@ add_deleted_keys(Estimate *estimate, uint64_t keys)
 static uint64_t
 leases_most(const Estimate *estimate, uint64_t keys, bool is_first)
 {
-	return clear_leases_most(is_first ? keys : 0) / (estimate->limits != NULL ? 2 : 1);
+	return clear_leases_max(is_first ? keys : 0) / (estimate->limits != NULL ? 2 : 1);
 }
 
 /* The pages that it takes to delete these keys one by one. */

@@ -42,7 +42,7 @@ store_change(Store *store, Bytes key, const TreeCell *live, uint8_t flags, Bytes
 		lock_table_delete(store, key, item.create_revision);
 	/* An imported version may belong to a lock key, and may replace a key without a tombstone. */
 	if (unlikely((flags & RECORD_LIVE) != 0))
-		lock_table_is_incomplete(store, store->main);
+		lock_table_mark_incomplete(store, store->main);
 	status = layout_write(store, key, live, &(TreeValue){flags, head, body});
 	interests_match(store->interests, key, store->main);
 	count_change(store);
@@ -80,7 +80,7 @@ store_check_put(Store *store, const Snapshot *snapshot, const Op *op, bool compa
 	*verdict = RUSD_OK;
 	if (unlikely((store->state.alarms & ROOT_FULL_SERVES) != 0))
 	{
-		status = full_judge_put(snapshot, op, compares, &room);
+		status = full_admit_put(snapshot, op, compares, &room);
 		if (room == FULL_REFUSES)
 			*verdict = RUSD_NOSPACE;
 		if (status != RUSD_OK || room == FULL_REFUSES)
@@ -458,7 +458,7 @@ store_judge_full(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload
 	while (verdict != FULL_REFUSES && (status = path_next(&walk, &op)) == RUSD_OK)
 	{
 		if (op.header->kind == OP_PUT)
-			status = full_judge_put(snapshot, &op, walk.compares, &verdict);
+			status = full_admit_put(snapshot, &op, walk.compares, &verdict);
 		if (status != RUSD_OK)
 			return status;
 		if (verdict == FULL_CREATES)

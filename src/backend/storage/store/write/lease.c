@@ -90,7 +90,7 @@ delete_keys(Store *store, const LeaseState *lease)
 
 		status = clear_lease(store, lease, done, &run, &cleared);
 		if (run == 0)
-			run = Min(lease->keys - done, Min(KEYS_PER_LOOK, clear_keys_least));
+			run = Min(lease->keys - done, Min(KEYS_PER_LOOK, clear_keys_min));
 		if (status == RUSD_OK && !cleared)
 			status = delete_singly(store, lease->id, done, run);
 		done += run;

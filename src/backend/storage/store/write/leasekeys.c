@@ -147,7 +147,7 @@ lease_forget_keys(Store *store, const LeaseState *lease)
 {
 	char table[LEASE_TABLE_BYTES];
 
-	if (store->level < LEVEL_CLEARED || lease->keys < Min(DETACHED_SINGLY, clear_keys_least))
+	if (store->level < LEVEL_CLEARED || lease->keys < Min(DETACHED_SINGLY, clear_keys_min))
 		return detach_singly(store, lease->id, (Bytes){0}, lease->keys);
 	lease_name_table(table, lease->id);
 	return system_remove_between(store, table, (Bytes){0}, (Bytes){0}, lease->longest_key);

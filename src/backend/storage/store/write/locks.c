@@ -117,7 +117,7 @@ queue_range_end(Store *store, Bytes prefix, Bytes *end)
 }
 
 void
-lock_table_is_incomplete(Store *store, int64_t revision)
+lock_table_mark_incomplete(Store *store, int64_t revision)
 {
 	atomic_store_explicit(&store->shm->locks->complete_after, revision, memory_order_release);
 }
@@ -451,7 +451,7 @@ lock_table_put(Store *store, Bytes key, int64_t lease)
 	if (queue != NULL)
 		append_node(store, queue, lease, keys - 1);
 	else
-		lock_table_is_incomplete(store, store->main);
+		lock_table_mark_incomplete(store, store->main);
 	return RUSD_OK;
 }
 
@@ -549,7 +549,8 @@ lock_table_delete_range(Store *store, Bytes from, Bytes end)
 
 		next = LIST_NEXT(queue, link);
 		if (lies_inside(from, prefix) || lies_inside(end, prefix))
-			lock_table_is_incomplete(store, store->main); /* some keys may survive their entries */
+			lock_table_mark_incomplete(store,
+									   store->main); /* some keys may survive their entries */
 		else if (compare_bytes(from, prefix) > 0 ||
 				 (end.length > 0 && compare_bytes(end, prefix) <= 0))
 			continue;
@@ -563,7 +564,7 @@ void
 lock_table_open(Store *store)
 {
 	locks_clear(store->shm);
-	lock_table_is_incomplete(store, store->state.revision);
+	lock_table_mark_incomplete(store, store->state.revision);
 	locks_release_all(&store->lock_releases);
 	if (store->access.area != NULL)
 		atomic_store_explicit(&store->access.area->gauges[GAUGE_LOCK_WAITERS], 0,

@@ -162,7 +162,7 @@ admit_new_key(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict
 }
 
 Status
-full_judge_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *decision)
+full_admit_put(const Snapshot *snapshot, const Op *op, bool compares, FullVerdict *decision)
 {
 	uint64_t limit_bytes = 0;
 	TreeCell newest;
@@ -305,7 +305,7 @@ check_excess(const Snapshot *snapshot, const Op *op, bool compares, const RangeI
 	Status status = RUSD_OK;
 
 	if (in_reserve && op->value.length <= RECREATED_MAX)
-		status = current == NULL ? full_judge_put(snapshot, op, compares, &decision)
+		status = current == NULL ? full_admit_put(snapshot, op, compares, &decision)
 								 : admit_new_key(snapshot, op, compares, &decision);
 	if (status != RUSD_OK || decision != FULL_REFUSES)
 		return status;

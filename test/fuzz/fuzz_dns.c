@@ -28,7 +28,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	{
 		const char *error = NULL;
 		int count = 0;
-		DnsVerdict verdict = dns_parse((Bytes){data, size}, types[i], count_record, &count, &error);
+		DnsParseResult verdict =
+			dns_parse((Bytes){data, size}, types[i], count_record, &count, &error);
 
 		Check(verdict != DNS_FOUND || count > 0);
 		Check(verdict != DNS_FAILED || error != NULL);

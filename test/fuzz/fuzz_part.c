@@ -20,7 +20,7 @@ read_part(const uint8_t *bytes, size_t size)
 	const PartHeader *header = (const PartHeader *) (const void *) bytes;
 	uint64_t index;
 
-	if (part_fault((Bytes){bytes, size}) != NULL)
+	if (part_validate((Bytes){bytes, size}) != NULL)
 		return;
 	index = header->first_index;
 	for (const WalRecordHeader *record = part_first(header); record != NULL;

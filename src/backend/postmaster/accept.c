@@ -416,9 +416,9 @@ may_begin(const Queued *entry, HandshakeLimit *limit, uint64_t now_ns)
 		return true;
 	if (limit->is_for_all || entry->origin == limit->origin)
 		return false;
-	if (handshakes_have_room(entry->origin))
+	if (handshakes_can_admit(entry->origin))
 		return true;
-	*limit = (HandshakeLimit){entry->origin, !handshakes_have_room(ORIGIN_OF_NOBODY)};
+	*limit = (HandshakeLimit){entry->origin, !handshakes_can_admit(ORIGIN_OF_NOBODY)};
 	if (is_time_to_tell(&told_ns, now_ns))
 		log_info("--max-handshakes reached: further TLS connections wait",
 				 LOG_INTEGER("max-handshakes", config.max_handshakes));
@@ -451,7 +451,7 @@ static uint32_t
 room_for_clients(uint64_t now_ns)
 {
 	static uint64_t told_ns;
-	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_room(now_ns);
+	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_available(now_ns);
 
 	if (clients_waiting() <= room)
 		return room;

@@ -115,7 +115,7 @@ adapt_limit(bool is_slow, uint64_t now_ns)
 
 /* A backend that reports falsely can only delay new connections until its own have aged. */
 uint32_t
-newcomers_room(uint64_t now_ns)
+newcomers_available(uint64_t now_ns)
 {
 	uint32_t kept = 0, in_progress = 0;
 	bool is_slow = false;
@@ -169,7 +169,7 @@ prune_handshakes(uint32_t closed)
 }
 
 bool
-handshakes_have_room(uint64_t origin)
+handshakes_can_admit(uint64_t origin)
 {
 	uint32_t limit = (uint32_t) config.max_handshakes;
 	uint32_t reserve = Max(limit / HANDSHAKES_RESERVE_DIVISOR, 1), own = 0;

@@ -12,10 +12,10 @@
 
 #include "base/activity/metrics.h"
 #include "base/ipc/area.h"
-#include "base/ipc/ending.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/terminate.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "postmaster/postmaster.h"
@@ -34,15 +34,15 @@
 void
 orders_pass(void)
 {
-	EndOrder order;
+	TerminateRequest order;
 
 	if (node.shm == NULL || node.state != NODE_RUN)
 		return;
-	for (uint32_t by = 0; end_order_next(node.shm, &by, &order); by++)
+	for (uint32_t by = 0; terminate_request_next(node.shm, &by, &order); by++)
 	{
 		const Child *child;
 
-		if (order.request == END_OVER)
+		if (order.request == TERMINATE_RELEASE_SLOT)
 		{
 			if (order.slot == by)
 				pool_release(order.slot, order.generation);
@@ -50,7 +50,7 @@ orders_pass(void)
 		}
 		child = child_of_slot(PROC_BACKEND, order.slot, order.generation);
 		if (child != NULL)
-			(void) end_order_pass(node.shm, &order, by);
+			(void) terminate_request_forward(node.shm, &order, by);
 	}
 }
 

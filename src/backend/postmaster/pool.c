@@ -276,9 +276,9 @@ pass(PooledBackend *backend, const Connection *connection, uint32_t *slot)
 	passed.generation = atomic_load(&node.shm->heads[*slot].generation);
 	slot_set_pid(node.shm, *slot, backend->pid);
 	logging_make_badge(*slot, connection->peer, &passed.badge);
-	is_sent = socket_pass(backend->channel, &passed, sizeof(passed),
-						  (const int[]){connection->socket, tls_export}, updates_tls ? 2 : 1,
-						  MSG_DONTWAIT);
+	is_sent = socket_send_fds(backend->channel, &passed, sizeof(passed),
+							  (const int[]){connection->socket, tls_export}, updates_tls ? 2 : 1,
+							  MSG_DONTWAIT);
 	explicit_bzero(&passed.badge, sizeof(passed.badge));
 	if (!is_sent)
 	{
@@ -444,9 +444,9 @@ static bool
 take_back(PooledBackend *backend)
 {
 	PassedConnection passed;
-	int descriptors[SOCKET_PASSED_MAX], count;
+	int descriptors[SOCKET_FDS_MAX], count;
 
-	if (socket_receive_passed(backend->its_end, &passed, sizeof(passed), descriptors, &count) <= 0)
+	if (socket_receive_fds(backend->its_end, &passed, sizeof(passed), descriptors, &count) <= 0)
 		return false;
 	explicit_bzero(&passed.badge, sizeof(passed.badge));
 	pool_release(passed.slot, passed.generation);
@@ -510,7 +510,7 @@ push_tls(PooledBackend *backend)
 		backend->is_retired || backend->is_stalled || !export_tls(ping.tls_version))
 		return;
 	ping.sent_ns = pool_now();
-	if (!socket_pass(backend->channel, &ping, sizeof(ping), &tls_export, 1, MSG_DONTWAIT))
+	if (!socket_send_fds(backend->channel, &ping, sizeof(ping), &tls_export, 1, MSG_DONTWAIT))
 		return;
 	backend->tls_pushed = ping.tls_version;
 	backend->has_queued = true;

@@ -139,9 +139,9 @@ extern void admission_leave(uint32_t slot);
 /* May wrongly return true. */
 extern bool admission_has_connection(uint64_t origin);
 /* Returns true if a client at this address may begin a handshake now. */
-extern bool handshakes_have_room(uint64_t origin);
+extern bool handshakes_can_admit(uint64_t origin);
 /* Returns how many more connections the backends can take on at the moment. */
-extern uint32_t newcomers_room(uint64_t now_ns);
+extern uint32_t newcomers_available(uint64_t now_ns);
 
 /* ---- responder.c ---- */
 /* Returns true if responder_start() may be called for a connection to this listener. */
@@ -318,7 +318,7 @@ extern void node_note_progress(void);
 extern void endings_reap(void);
 extern void endings_kill_named(void);
 extern void endings_see_removal(void);
-/* Passes on the orders of administrators to end requests and connections (ipc/ending.h). */
+/* Passes on the orders of administrators to end requests and connections (ipc/terminate.h). */
 extern void orders_pass(void);
 
 /* ---- logging.c: the loggers, for log files that are rotated and for the audit log ---- */

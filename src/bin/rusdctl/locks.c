@@ -298,7 +298,7 @@ name_of(const Row *row)
 
 	if (name.len <= COLUMN_NAME_BYTES || ctl.format == OUTPUT_JSON || ctl.format == OUTPUT_FIELDS)
 		return escaped(name);
-	name.len = utf8_whole(name.data, COLUMN_NAME_BYTES);
+	name.len = utf8_complete_length(name.data, COLUMN_NAME_BYTES);
 	return ctl_printf("%s...", escaped(name));
 }
 

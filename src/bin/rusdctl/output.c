@@ -110,8 +110,8 @@ write_quoted(FILE *out, const void *data, size_t length)
 			fprintf(out, "\\%c", names[*s - 7]);
 		else if (n == 0 || (n == 1 && is_hidden(*s)))
 			fprintf(out, "\\x%02x", *s);
-		else if (is_hidden(utf8_number(s, n)))
-			fprintf(out, n == 4 ? "\\U%08x" : "\\u%04x", utf8_number(s, n));
+		else if (is_hidden(utf8_code_point(s, n)))
+			fprintf(out, n == 4 ? "\\U%08x" : "\\u%04x", utf8_code_point(s, n));
 		else
 			fwrite(s, 1, n, out);
 		n = Max(n, 1);
@@ -495,7 +495,7 @@ one_line(const void *data, size_t length, bool hex)
 	for (size_t i = 0; i < length;)
 	{
 		size_t n = utf8_length(bytes + i, length - i);
-		bool plain = n > 0 && !utf8_is_unruly(bytes + i, n);
+		bool plain = n > 0 && !utf8_is_unprintable(bytes + i, n);
 
 		n = Max(n, 1);
 		for (size_t k = 0; k < n; k++, i++)

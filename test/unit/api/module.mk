@@ -23,7 +23,7 @@ UNIT_TESTS += test_rpc_limiter
 test_rpc_limiter_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_rpc_costs
 test_rpc_costs_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
-test_rpc_costs_LIBS := -Wl,--wrap=cores_pay,--wrap=auth_find_user,--wrap=auth_read_permission
+test_rpc_costs_LIBS := -Wl,--wrap=cpu_throttle_charge,--wrap=auth_find_user,--wrap=auth_read_permission
 UNIT_TESTS += test_rpc_accounts
 test_rpc_accounts_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_rpc_bounded

@@ -83,7 +83,7 @@ cpu_throttling_delays_only_its_user(void **state)
 	(void) state;
 	put_now("k", 100000);
 	list = begin_range("k", "", true);
-	assert_int_equal(overdraw()->resume_ns, now_ns + CORES_PAUSE_MAX_NS);
+	assert_int_equal(overdraw()->resume_ns, now_ns + CPU_THROTTLE_MAX_NS);
 	get = begin_range("k0", "", true);
 	denied = begin_range("z", "", true);
 	assert_int_equal(list->source->pull(list->source, piece, sizeof(piece), &got), RUSD_AGAIN);
@@ -96,10 +96,10 @@ cpu_throttling_delays_only_its_user(void **state)
 	call_end(other);
 	put_now("k1", 1);
 	assert_false(get->answered || denied->answered || list->resumed);
-	assert_int_equal(front_next_due(rpc), now_ns + CORES_PAUSE_MAX_NS);
+	assert_int_equal(front_next_due(rpc), now_ns + CPU_THROTTLE_MAX_NS);
 
 	ask_as("a");
-	later(CORES_PAUSE_MAX_NS);
+	later(CPU_THROTTLE_MAX_NS);
 	assert_true(get->answered && get->code == 0 && list->resumed);
 	expect_failure(denied, RUSD_PERMISSION_DENIED);
 	call_pull(list);

@@ -8,7 +8,7 @@
 
 #include "../fixtures/rpc_fixture.h"
 #include "admin.pb-c.h"
-#include "base/ipc/ending.h"
+#include "base/ipc/terminate.h"
 
 #include "../fixtures/cmocka_all.h"
 
@@ -96,7 +96,7 @@ a_write_that_is_held_back_is_shown(void **state)
 static void
 the_oldest_requests_have_places(void **state)
 {
-	Client *puts[SHOWN_OF_A_KIND + 5];
+	Client *puts[PUBLISHED_CALLS_PER_KIND + 5];
 	Rusdpb__ActivityResponse *response;
 	char key[16];
 
@@ -110,8 +110,8 @@ the_oldest_requests_have_places(void **state)
 	for (size_t i = 0; i < 3; i++)
 		call_end(puts[i]);
 	response = ask_activity();
-	assert_int_equal(response->connections[0]->n_calls, SHOWN_OF_A_KIND);
-	for (size_t i = 0; i < SHOWN_OF_A_KIND; i++)
+	assert_int_equal(response->connections[0]->n_calls, PUBLISHED_CALLS_PER_KIND);
+	for (size_t i = 0; i < PUBLISHED_CALLS_PER_KIND; i++)
 	{
 		snprintf(key, sizeof(key), "k%zu", i + 3);
 		expect_call(response->connections[0]->calls[i], "Put", "commit", key, "key");
@@ -161,19 +161,19 @@ only_the_named_request_is_cancelled(void **state)
 {
 	Client *first = begin_put("a", 1);
 	Client *second = begin_put("b", 1);
-	EndOrder order = {.slot = fixture->slot, .generation = rpc->generation, .request = 2};
-	EndOrder taken;
+	TerminateRequest order = {.slot = fixture->slot, .generation = rpc->generation, .request = 2};
+	TerminateRequest taken;
 	uint32_t by = 0;
 
 	(void) state;
-	end_order_give(fixture->shm, fixture->slot, &order);
-	assert_true(end_order_next(fixture->shm, &by, &taken));
+	terminate_request_submit(fixture->shm, fixture->slot, &order);
+	assert_true(terminate_request_next(fixture->shm, &by, &taken));
 	assert_int_equal(by, fixture->slot);
 	assert_memory_equal(&taken, &order, sizeof(order));
 	by++;
-	assert_false(end_order_next(fixture->shm, &by, &taken));
-	assert_true(end_order_pass(fixture->shm, &taken, fixture->slot));
-	assert_false(end_order_pass(fixture->shm, &taken, fixture->slot));
+	assert_false(terminate_request_next(fixture->shm, &by, &taken));
+	assert_true(terminate_request_forward(fixture->shm, &taken, fixture->slot));
+	assert_false(terminate_request_forward(fixture->shm, &taken, fixture->slot));
 	turn();
 	assert_false(first->answered);
 	assert_true(second->answered);
@@ -195,9 +195,9 @@ an_answer_that_nobody_takes_is_cancelled(void **state)
 	(void) state;
 	assert_true(range->answered);
 	assert_int_equal(range->code, 0);
-	assert_true(end_order_pass(fixture->shm,
-							   &(EndOrder){.slot = fixture->slot, .request = rpc->begun_count},
-							   fixture->slot));
+	assert_true(terminate_request_forward(
+		fixture->shm, &(TerminateRequest){.slot = fixture->slot, .request = rpc->begun_count},
+		fixture->slot));
 	turn();
 	assert_int_equal(range->code, 1);
 	call_end(range);
@@ -210,7 +210,7 @@ an_answer_that_nobody_takes_is_cancelled(void **state)
 static void
 the_right_administrator_is_named(void **state)
 {
-	static const ClientFacts root = {.address = "127.0.0.1:7", .user = "root"};
+	static const ClientDetails root = {.address = "127.0.0.1:7", .user = "root"};
 	static const char *const expected[] = {
 		"request cancelled by root at 127.0.0.1:7; a change may have been made all the same",
 		"request cancelled by an administrator whose connection has ended; a change may have been "
@@ -219,13 +219,13 @@ the_right_administrator_is_named(void **state)
 
 	(void) state;
 	assert_true(slot_allocate(fixture->shm, &administrator));
-	shown_client_write(&fixture->shm->areas[administrator]->client, &root);
+	published_client_write(&fixture->shm->areas[administrator]->client, &root);
 	for (size_t i = 0; i < lengthof(expected); i++)
 	{
 		Client *put = begin_put("a", 1);
-		EndOrder order = {.slot = fixture->slot, .request = rpc->begun_count};
+		TerminateRequest order = {.slot = fixture->slot, .request = rpc->begun_count};
 
-		assert_true(end_order_pass(fixture->shm, &order, administrator));
+		assert_true(terminate_request_forward(fixture->shm, &order, administrator));
 		if (i == 1)
 			atomic_fetch_add(&fixture->shm->heads[administrator].generation, 1);
 		turn();
@@ -247,9 +247,9 @@ a_cancelled_put_does_not_begin(void **state)
 	for (size_t i = 0; i < lengthof(puts); i++)
 		puts[i] = begin_put("k", 40000);
 	assert_int_equal(rpc->lists[LIST_PUT].last->shown.number, lengthof(puts));
-	assert_true(end_order_pass(fixture->shm,
-							   &(EndOrder){.slot = fixture->slot, .request = lengthof(puts)},
-							   fixture->slot));
+	assert_true(terminate_request_forward(
+		fixture->shm, &(TerminateRequest){.slot = fixture->slot, .request = lengthof(puts)},
+		fixture->slot));
 	turn();
 	assert_int_equal(puts[lengthof(puts) - 1]->code, 1);
 	for (size_t i = 0; i < lengthof(puts); i++)
@@ -265,13 +265,13 @@ a_cancelled_put_does_not_begin(void **state)
 static void
 half_an_order_is_none(void **state)
 {
-	EndOrder order = {.slot = fixture->slot, .generation = rpc->generation, .request = 1};
+	TerminateRequest order = {.slot = fixture->slot, .generation = rpc->generation, .request = 1};
 	uint32_t by = 0;
 
 	(void) state;
-	end_order_give(fixture->shm, fixture->slot, &order);
+	terminate_request_submit(fixture->shm, fixture->slot, &order);
 	atomic_fetch_add(&fixture->shm->areas[fixture->slot]->end_change_count, 1);
-	assert_false(end_order_next(fixture->shm, &by, &order));
+	assert_false(terminate_request_next(fixture->shm, &by, &order));
 }
 
 int

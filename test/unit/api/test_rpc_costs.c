@@ -22,15 +22,16 @@ static uint64_t charges, user_reads, permission_reads;
 
 /* ---- counting ---- */
 
-extern __typeof__(cores_pay) __real_cores_pay, __wrap_cores_pay;
+extern __typeof__(cpu_throttle_charge) __real_cpu_throttle_charge, __wrap_cpu_throttle_charge;
 extern __typeof__(auth_find_user) __real_auth_find_user, __wrap_auth_find_user;
 extern __typeof__(auth_read_permission) __real_auth_read_permission, __wrap_auth_read_permission;
 
 uint64_t
-__wrap_cores_pay(CoreAccounts *accounts, CoreUse *use, ClientId client, uint32_t cores, uint64_t ns)
+__wrap_cpu_throttle_charge(CpuAccounts *accounts, ClientCpuUsage *use, ClientId client,
+						   uint32_t cores, uint64_t ns)
 {
 	charges++;
-	return __real_cores_pay(accounts, use, client, cores, ns);
+	return __real_cpu_throttle_charge(accounts, use, client, cores, ns);
 }
 
 Status

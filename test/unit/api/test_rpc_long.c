@@ -178,7 +178,7 @@ test_defragmentation_takes_its_time(void **state)
 	call = call_begin("/etcdserverpb.Maintenance/Defragment", &request);
 	control.leader_id = 0;
 	set_control();
-	work_show(rpc->shm->areas[PROC_APPLIER], WORK_DEFRAGMENTATION, rpc->now_ns, 1, 0);
+	work_report_progress(rpc->shm->areas[PROC_APPLIER], WORK_DEFRAGMENTATION, rpc->now_ns, 1, 0);
 	later(10 * SECOND);
 	assert_false(call->answered);
 	(void) refuse_proposal(ENTRY_DEFRAGMENT, RUSD_OK, bytes);

@@ -77,7 +77,7 @@ collect(void)
 	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
 
 	atomic_store(&rpc->shm->heads[rpc->slot].state, SLOT_LIVE);
-	assert_true(take_traffic(rpc->shm, figures_hour(rpc->shm->figures, now)));
+	assert_true(collector_add_traffic(rpc->shm, figures_hour(rpc->shm->figures, now)));
 }
 
 static Rusdpb__TrafficRequest

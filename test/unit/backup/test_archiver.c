@@ -62,7 +62,7 @@ look_at(void *arg, const char *name)
 	(void) snprintf(path, sizeof(path), ARCHIVE_FOLDER "/%s", name);
 	inode = sim_disk_inode(found->disk, path);
 	assert_non_null(inode);
-	assert_null(part_fault((Bytes){inode->live, inode->live_size}));
+	assert_null(part_validate((Bytes){inode->live, inode->live_size}));
 	if (first == found->next)
 		found->next = last + 1;
 }

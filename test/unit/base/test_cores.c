@@ -7,7 +7,7 @@
 #include "rusd.h"
 
 #include "../fixtures/cmocka_all.h"
-#include "base/ipc/cores.h"
+#include "base/ipc/cputhrottle.h"
 
 #define MS UINT64_C(1000000)
 #define SECOND (1000 * MS)
@@ -20,7 +20,7 @@ typedef struct Backend
 	uint32_t user;
 	uint64_t turn_ns; /* processor time that each of its turns needs */
 	uint64_t idle_ns; /* it waits for its client so long after each turn */
-	CoreUse use;
+	ClientCpuUsage use;
 	uint64_t left_ns; /* of the present turn */
 	uint64_t wakes_ns;
 	uint64_t ran_ns;
@@ -31,7 +31,7 @@ typedef struct Machine
 {
 	uint32_t cores;
 	uint64_t now_ns;
-	CoreAccounts accounts;
+	CpuAccounts accounts;
 	Backend backends[256];
 	uint32_t count;
 } Machine;
@@ -65,8 +65,8 @@ work(Backend *backend, uint64_t gets_ns)
 	if (backend->left_ns > 0)
 		return;
 	backend->use.has_asked = true;
-	pause_ns = cores_pay(&machine.accounts, &backend->use, backend->user,
-						 cores_of_user(machine.cores), machine.now_ns);
+	pause_ns = cpu_throttle_charge(&machine.accounts, &backend->use, backend->user,
+								   cpu_share_cores(machine.cores), machine.now_ns);
 	backend->longest_pause_ns = Max(backend->longest_pause_ns, pause_ns);
 	backend->wakes_ns = machine.now_ns + Max(pause_ns, backend->idle_ns);
 	backend->left_ns = backend->turn_ns;
@@ -175,7 +175,7 @@ others_count_only_for_a_while(void **state)
 	first = add_backends(12, GREEDY, 3 * MS, 0);
 	run(SECOND);
 	contention_note(&machine.accounts.contention, CLIENT_UNKNOWN, machine.now_ns);
-	run(CORES_ALONE_NS);
+	run(CPU_CONTENTION_WINDOW_NS);
 	assert_true(first->longest_pause_ns > 0);
 	run(SECOND);
 	assert_int_equal(first->longest_pause_ns, 0);
@@ -197,7 +197,7 @@ no_pause_is_long(void **state)
 		machine.accounts.buckets[GREEDY].empty_at = UINT64_MAX - below;
 		run(SECOND);
 		for (uint32_t i = 0; i < 12; i++)
-			assert_in_range(first[i].longest_pause_ns, 1, CORES_PAUSE_MAX_NS);
+			assert_in_range(first[i].longest_pause_ns, 1, CPU_THROTTLE_MAX_NS);
 	}
 }
 

@@ -13,7 +13,7 @@
 static const char *
 fault_of(const PartBytes *part, size_t length)
 {
-	return part_fault((Bytes){part->data, length});
+	return part_validate((Bytes){part->data, length});
 }
 
 static void
@@ -77,7 +77,7 @@ no_cut_part_is_accepted(void **state)
 
 		assert_non_null(copy);
 		memcpy(copy, part.data, length);
-		assert_non_null(part_fault((Bytes){copy, length}));
+		assert_non_null(part_validate((Bytes){copy, length}));
 		free(copy);
 	}
 	free(part.data);

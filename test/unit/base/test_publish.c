@@ -169,17 +169,17 @@ log_times_are_found_by_position(void **state)
 	Shm *shm = fixture_shm(1, false);
 	LogTimes *times = shm->log_times;
 	const uint64_t first = UINT32_MAX - UINT64_C(100000);
-	const uint64_t steps = 3 * LOG_TIME_PLACES;
+	const uint64_t steps = 3 * LOG_TIME_ENTRIES;
 	uint64_t seed = 7;
 
 	(void) state;
 	assert_int_equal(log_time_find(times, (uint32_t) first), UINT64_MAX);
 	/* Four notes in the time of one place, each 512 bytes further. */
 	for (uint64_t i = 1; i <= 4 * steps; i++)
-		log_time_note(times, first + i * 512, i * LOG_TIME_STEP_NS / 4);
+		log_time_record(times, first + i * 512, i * LOG_TIME_STEP_NS / 4);
 	for (int i = 0; i < 1000; i++)
 	{
-		uint64_t wanted = 4 * steps - fixture_random(&seed) % (3 * LOG_TIME_PLACES);
+		uint64_t wanted = 4 * steps - fixture_random(&seed) % (3 * LOG_TIME_ENTRIES);
 		uint64_t found = log_time_find(times, (uint32_t) (first + wanted * 512));
 
 		assert_in_range(found, wanted * LOG_TIME_STEP_NS / 4, (wanted + 4) * LOG_TIME_STEP_NS / 4);
@@ -187,8 +187,8 @@ log_times_are_found_by_position(void **state)
 	assert_int_equal(log_time_find(times, (uint32_t) (first + 4 * steps * 512 + 1)), UINT64_MAX);
 	/* What is too old has the oldest time that is known. */
 	assert_in_range(log_time_find(times, (uint32_t) first),
-					(steps - LOG_TIME_PLACES) * LOG_TIME_STEP_NS,
-					(steps - LOG_TIME_PLACES + 2) * LOG_TIME_STEP_NS);
+					(steps - LOG_TIME_ENTRIES) * LOG_TIME_STEP_NS,
+					(steps - LOG_TIME_ENTRIES + 2) * LOG_TIME_STEP_NS);
 	shm_destroy(shm);
 }
 
@@ -199,7 +199,7 @@ static void *
 note_times(void *times)
 {
 	for (uint64_t n = 1; n <= NOTES; n++)
-		log_time_note(times, n * 8, n * LOG_TIME_STEP_NS);
+		log_time_record(times, n * 8, n * LOG_TIME_STEP_NS);
 	return NULL;
 }
 
@@ -219,12 +219,12 @@ old_log_times_are_not_mixed_with_new_ones(void **state)
 		uint64_t wanted, found;
 
 		newest = atomic_load(&times->last);
-		wanted = newest - Min(newest, LOG_TIME_PLACES - 4);
+		wanted = newest - Min(newest, LOG_TIME_ENTRIES - 4);
 		found = log_time_find(times, (uint32_t) (wanted * 8));
 		newest = atomic_load(&times->last);
 		if (found != UINT64_MAX || wanted > 0)
 			assert_in_range(found / LOG_TIME_STEP_NS, wanted,
-							Max(wanted + 1, newest - Min(newest, LOG_TIME_PLACES - 2)));
+							Max(wanted + 1, newest - Min(newest, LOG_TIME_ENTRIES - 2)));
 	} while (newest < NOTES);
 	pthread_join(writer, NULL);
 	shm_destroy(shm);

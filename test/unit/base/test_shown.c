@@ -11,15 +11,15 @@
 #include <pthread.h>
 #include <sched.h>
 
-#include "base/ipc/shown.h"
+#include "base/ipc/published.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/ipc_fixture.h"
 
 #define WRITES (UNDER_TSAN ? 20000 : 2000000)
 
-static ShownCall place;
-static ShownClient client;
+static PublishedCall place;
+static PublishedClient client;
 static _Atomic bool is_over;
 static _Atomic bool has_failed;
 static _Atomic uint64_t last_read; /* the number of a request */
@@ -28,17 +28,17 @@ static _Atomic uint64_t last_read; /* the number of a request */
 static void
 show_request(uint64_t n)
 {
-	uint8_t key[SHOWN_KEY_BYTES];
+	uint8_t key[PUBLISHED_KEY_BYTES];
 	size_t length = n % (sizeof(key) + 1);
 
 	memset(key, (int) (n & 0xff), sizeof(key));
-	shown_call_begin(&place, n, n * 3, (uint32_t) n * 5);
+	published_call_begin(&place, n, n * 3, (uint32_t) n * 5);
 	if (length > 0)
-		shown_call_key(&place, key, length, SCOPE_PREFIX);
+		published_call_set_key(&place, key, length, SCOPE_PREFIX);
 }
 
 static bool
-is_whole(const CallFacts *facts)
+is_whole(const CallDetails *facts)
 {
 	uint64_t n = facts->number;
 
@@ -47,7 +47,7 @@ is_whole(const CallFacts *facts)
 	/* The key comes after the rest. */
 	if (facts->key_length == 0)
 		return true;
-	if (facts->key_length != n % (SHOWN_KEY_BYTES + 1) || facts->scope != SCOPE_PREFIX)
+	if (facts->key_length != n % (PUBLISHED_KEY_BYTES + 1) || facts->scope != SCOPE_PREFIX)
 		return false;
 	for (uint32_t i = 0; i < facts->key_length; i++)
 		if (facts->key[i] != (n & 0xff))
@@ -58,10 +58,10 @@ is_whole(const CallFacts *facts)
 static void *
 read_calls(void *arg)
 {
-	CallFacts facts;
+	CallDetails facts;
 
 	while (!atomic_load(&is_over))
-		if (shown_call_read(&place, &facts))
+		if (published_call_read(&place, &facts))
 		{
 			if (!is_whole(&facts))
 				atomic_store(&has_failed, true);
@@ -80,7 +80,7 @@ no_request_is_torn(void **state)
 	for (uint64_t n = 1; n <= WRITES; n++)
 	{
 		show_request(n);
-		shown_call_end(&place);
+		published_call_end(&place);
 	}
 	/* The last request stays until the reader has seen it, or has failed. */
 	show_request(WRITES + 1);
@@ -94,37 +94,37 @@ no_request_is_torn(void **state)
 static void
 a_key_is_shown_to_its_end(void **state)
 {
-	CallFacts facts;
-	uint8_t key[SHOWN_KEY_BYTES + 10];
+	CallDetails facts;
+	uint8_t key[PUBLISHED_KEY_BYTES + 10];
 
 	(void) state;
 	memset(key, 'k', sizeof(key));
-	shown_call_begin(&place, 7, 1, 2);
-	assert_true(shown_call_read(&place, &facts));
+	published_call_begin(&place, 7, 1, 2);
+	assert_true(published_call_read(&place, &facts));
 	assert_int_equal(facts.key_length, 0);
-	shown_call_key(&place, key, sizeof(key), SCOPE_RANGE);
-	assert_true(shown_call_read(&place, &facts));
+	published_call_set_key(&place, key, sizeof(key), SCOPE_RANGE);
+	assert_true(published_call_read(&place, &facts));
 	assert_int_equal(facts.key_length, sizeof(key));
 	assert_int_equal(facts.scope, SCOPE_RANGE);
-	assert_memory_equal(facts.key, key, SHOWN_KEY_BYTES);
-	shown_call_end(&place);
-	assert_false(shown_call_read(&place, &facts));
+	assert_memory_equal(facts.key, key, PUBLISHED_KEY_BYTES);
+	published_call_end(&place);
+	assert_false(published_call_read(&place, &facts));
 }
 
 /* A backend died between two words, or never stops changing them: a reader gives up. */
 static void
 half_a_client_is_none(void **state)
 {
-	ClientFacts facts = {.address = "127.0.0.1:4711", .agent = "program", .user = "somebody"};
+	ClientDetails facts = {.address = "127.0.0.1:4711", .agent = "program", .user = "somebody"};
 
 	(void) state;
-	shown_client_write(&client, &facts);
+	published_client_write(&client, &facts);
 	memset(&facts, 0xff, sizeof(facts));
-	assert_true(shown_client_read(&client, &facts));
+	assert_true(published_client_read(&client, &facts));
 	assert_string_equal(facts.address, "127.0.0.1:4711");
 	assert_string_equal(facts.user, "somebody");
 	atomic_fetch_add(&client.change_count, 1);
-	assert_false(shown_client_read(&client, &facts));
+	assert_false(published_client_read(&client, &facts));
 	assert_string_equal(facts.address, "");
 	assert_string_equal(facts.user, "");
 }
@@ -133,18 +133,18 @@ half_a_client_is_none(void **state)
 static void
 nonsense_stays_within_bounds(void **state)
 {
-	ClientFacts facts;
-	CallFacts call;
+	ClientDetails facts;
+	CallDetails call;
 
 	(void) state;
 	memset(&client, 0xfe, sizeof(client));
-	assert_true(shown_client_read(&client, &facts));
+	assert_true(published_client_read(&client, &facts));
 	assert_int_equal(strnlen(facts.address, sizeof(facts.address)), sizeof(facts.address) - 1);
 	assert_int_equal(strnlen(facts.protocol, sizeof(facts.protocol)), sizeof(facts.protocol) - 1);
 	assert_int_equal(strnlen(facts.agent, sizeof(facts.agent)), sizeof(facts.agent) - 1);
 	assert_int_equal(strnlen(facts.user, sizeof(facts.user)), sizeof(facts.user) - 1);
 	memset(&place, 0xff, sizeof(place));
-	assert_true(shown_call_read(&place, &call));
+	assert_true(published_call_read(&place, &call));
 	assert_int_equal(call.scope, SCOPE_RANGE);
 }
 

@@ -36,8 +36,9 @@ signals_reach_only_a_thread_that_hears(void **state)
 	pthread_sigmask(SIG_SETMASK, &own, NULL);
 	for (unsigned hears = 0; hears < 2; hears++)
 	{
-		assert_int_equal(
-			thread_start(&thread, STACK_BYTES, hears ? THREAD_HEARS : 0, note_mask, &theirs), 0);
+		assert_int_equal(thread_start(&thread, STACK_BYTES, hears ? THREAD_INHERIT_SIGMASK : 0,
+									  note_mask, &theirs),
+						 0);
 		thread_join(&thread);
 		assert_int_equal(sigismember(&theirs, SIGURG), 1);
 		assert_int_equal(sigismember(&theirs, SIGTERM), !hears);
@@ -88,7 +89,7 @@ the_stack_lasts_as_long_as_the_thread(void **state)
 	assert_int_equal(sem_init(&word, 0, 0), 0);
 	for (unsigned is_secret = 0; is_secret < 2; is_secret++)
 	{
-		assert_int_equal(thread_start(&thread, STACK_BYTES, is_secret ? THREAD_IS_SECRET : 0,
+		assert_int_equal(thread_start(&thread, STACK_BYTES, is_secret ? THREAD_NO_CORE_DUMP : 0,
 									  wait_for_word, &word),
 						 0);
 		assert_false(thread_try_join(&thread));

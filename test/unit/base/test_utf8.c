@@ -54,9 +54,9 @@ a_cut_character_is_left_out(void **state)
 
 	(void) state;
 	for (size_t length = 0; length < lengthof(whole); length++)
-		assert_int_equal(utf8_whole(text, length), whole[length]);
+		assert_int_equal(utf8_complete_length(text, length), whole[length]);
 	/* Bytes that are no UTF-8 stay. */
-	assert_int_equal(utf8_whole((const uint8_t *) "\x80\x80\x80\x80", 4), 4);
+	assert_int_equal(utf8_complete_length((const uint8_t *) "\x80\x80\x80\x80", 4), 4);
 }
 
 int

@@ -229,7 +229,7 @@ lost_lines_are_told(void **state)
 static void
 each_connection_has_its_own_voice(void **state)
 {
-	static AuditVoice voices[2];
+	static AuditSource voices[2];
 	json_t *lines;
 
 	(void) state;
@@ -237,7 +237,7 @@ each_connection_has_its_own_voice(void **state)
 		audit_make_badge("5f3a91c0.133.4", i == 0 ? "first" : "second", &voices[i].badge);
 	for (int i = 0; i < 4; i++)
 	{
-		audit_speak_with(&voices[i % 2]);
+		audit_set_source(&voices[i % 2]);
 		put(bytes_of("key"), bytes_of(""));
 	}
 	assert_true(audit_send());
@@ -256,12 +256,12 @@ each_connection_has_its_own_voice(void **state)
 		put(bytes_of("key"), bytes_of(""));
 	while (audit_send());
 	/* The first one loses a line although it has not sent it itself. */
-	audit_speak_with(&voices[0]);
+	audit_set_source(&voices[0]);
 	put(bytes_of("key"), bytes_of(""));
-	audit_speak_with(&voices[1]);
+	audit_set_source(&voices[1]);
 	assert_int_equal(audit_lost(), 1);
 	assert_true(audit_send());
-	audit_speak_with(&voices[0]);
+	audit_set_source(&voices[0]);
 	assert_int_equal(audit_lost(), 1);
 	assert_false(audit_send());
 	assert_true(audit_send());

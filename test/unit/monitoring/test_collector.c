@@ -160,7 +160,7 @@ nothing_is_lost_when_backends_end(void **state)
 		bool is_live = atomic_load(&shm->heads[slot].state) == SLOT_LIVE;
 
 		if (word % 100 < 3)
-			(void) take_traffic(shm, hour);
+			(void) collector_add_traffic(shm, hour);
 		else if (word % 100 < 10 && is_live)
 			end_backend(shm, slot);
 		else if (!is_live)
@@ -172,8 +172,8 @@ nothing_is_lost_when_backends_end(void **state)
 			total += word >> 48;
 		}
 	}
-	(void) take_traffic(shm, hour);
-	(void) take_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
 	assert_int_equal(hour->total.written_bytes, total);
 	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < lengthof(written); slot++)
 	{
@@ -182,7 +182,7 @@ nothing_is_lost_when_backends_end(void **state)
 		(void) snprintf(client, sizeof(client), "10.0.0.%u", slot);
 		assert_int_equal(written_by(hour, client), written[slot]);
 	}
-	assert_false(take_traffic(shm, hour));
+	assert_false(collector_add_traffic(shm, hour));
 	shm_destroy(shm);
 }
 
@@ -197,10 +197,10 @@ a_client_without_news_gets_no_row(void **state)
 	(void) state;
 	assert_true(slot_allocate(shm, &slot));
 	write_some(shm, slot, 1);
-	(void) take_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
 	end_backend(shm, slot);
 	hour = figures_hour(shm->figures, HOUR + 1);
-	(void) take_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
 	for (uint32_t i = 0; i < lengthof(hour->clients.hashes); i++)
 		assert_int_equal(hour->clients.hashes[i], 0);
 	shm_destroy(shm);
@@ -215,15 +215,15 @@ only_the_last_tables_wait_for_the_collector(void **state)
 	uint32_t slot;
 
 	(void) state;
-	for (int i = 0; i < 3 * ENDED_TRAFFIC; i++)
+	for (int i = 0; i < 3 * ENDED_TRAFFIC_CAPACITY; i++)
 	{
 		assert_true(slot_allocate(shm, &slot));
 		write_some(shm, slot, 1);
 		end_backend(shm, slot);
 	}
-	(void) take_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
 	/* The postmaster may be overwriting the oldest one. */
-	assert_int_equal(hour->total.written_bytes, ENDED_TRAFFIC - 1);
+	assert_int_equal(hour->total.written_bytes, ENDED_TRAFFIC_CAPACITY - 1);
 	shm_destroy(shm);
 }
 
@@ -244,12 +244,12 @@ a_hostile_table_does_no_harm(void **state)
 
 		for (size_t at = 0; at < sizeof(TrafficTable); at++)
 			bytes[at] = (uint8_t) (fixture_random(&seed) >> 56);
-		(void) take_traffic(shm, hour);
+		(void) collector_add_traffic(shm, hour);
 	}
 	end_backend(shm, slot);
 	write_some(shm, other, 77);
-	(void) take_traffic(shm, hour);
-	(void) take_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
+	(void) collector_add_traffic(shm, hour);
 	for (uint32_t i = 0; i < lengthof(hour->prefixes.rows); i++)
 		assert_true(hour->prefixes.rows[i].length <= TRAFFIC_NAME_BYTES);
 	assert_int_equal(written_by(hour, shm->areas[other]->traffic.client), 77);
@@ -274,7 +274,7 @@ samples_tell_what_is_new(void **state)
 	observe(walwriter, WAL_FSYNC, 900000000);
 	count(shm->areas[PROC_RAFT], COUNTER_LEADER_CHANGES, 1);
 	log_warn("a message");
-	sample_take(&sampler, shm, at_ns, &traffic, hour);
+	collector_take_sample(&sampler, shm, at_ns, &traffic, hour);
 	assert_int_equal(sample->syncs, 0);
 	assert_int_equal(sample->leader_changes, 0);
 	observe(walwriter, WAL_FSYNC, 3000000);
@@ -283,7 +283,7 @@ samples_tell_what_is_new(void **state)
 	log_warn("a message");
 	log_error("another message");
 	log_info("no warning");
-	sample_take(&sampler, shm, at_ns + 5000000000, &traffic, hour);
+	collector_take_sample(&sampler, shm, at_ns + 5000000000, &traffic, hour);
 	assert_int_equal(sample->wall_ms, at_ns / 1000000 + 5000);
 	assert_int_equal(sample->syncs, 2);
 	assert_int_equal(sample->slowest_sync_ns, 4000000);
@@ -306,12 +306,12 @@ the_first_leader_after_a_start_is_no_change(void **state)
 	Sampler sampler = {0};
 
 	(void) state;
-	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
 	count(shm->areas[PROC_RAFT], COUNTER_LEADER_CHANGES, 1);
-	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
 	assert_int_equal(hour->samples[0].leader_changes, 0);
 	count(shm->areas[PROC_RAFT], COUNTER_LEADER_CHANGES, 1);
-	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
 	assert_int_equal(hour->samples[0].leader_changes, 1);
 	shm_destroy(shm);
 }
@@ -326,13 +326,13 @@ idle_samples_need_no_save(void **state)
 	uint64_t activity;
 
 	(void) state;
-	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
 	activity = figures_activity(hour);
 	for (uint64_t ns = 0; ns < NS_PER_HOUR; ns += NS_PER_HOUR / 60)
-		sample_take(&sampler, shm, HOUR * NS_PER_HOUR + ns, &nothing, hour);
+		collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR + ns, &nothing, hour);
 	assert_int_equal(figures_activity(hour), activity);
 	log_warn("a message");
-	sample_take(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
+	collector_take_sample(&sampler, shm, HOUR * NS_PER_HOUR, &nothing, hour);
 	assert_int_equal(figures_activity(hour), activity + 1);
 	hour->total.reads++;
 	assert_true(figures_activity(hour) > activity + 1);

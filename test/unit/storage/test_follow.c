@@ -364,17 +364,17 @@ broken_entries_are_refused(void **state)
 	(void) state;
 	memcpy(body, &follow, sizeof(follow));
 	memcpy(body + sizeof(follow), &version, sizeof(version));
-	assert_true(follow_is_sound(body, sizeof(body)));
+	assert_true(follow_entry_is_valid(body, sizeof(body)));
 	for (size_t length = 0; length < sizeof(body); length++)
-		assert_false(follow_is_sound(body, length));
+		assert_false(follow_entry_is_valid(body, length));
 	version.value_length = UINT32_MAX;
 	memcpy(body + sizeof(follow), &version, sizeof(version));
-	assert_false(follow_is_sound(body, sizeof(body)));
+	assert_false(follow_entry_is_valid(body, sizeof(body)));
 	for (uint32_t action = 0; action < 20; action++)
 	{
 		follow = (EntryFollow){.action = action};
 		memcpy(body, &follow, sizeof(follow));
-		assert_int_equal(follow_is_sound(body, sizeof(follow)),
+		assert_int_equal(follow_entry_is_valid(body, sizeof(follow)),
 						 action >= FOLLOW_BEGIN && action < FOLLOW_ACTION_END);
 	}
 }

@@ -95,7 +95,7 @@ check_entries(const World *world, const bool *is_live)
 		bool is_lock = is_live[revision] && world->joined[revision].lease != 0;
 		LockEntry entry;
 
-		if (locks_find(shm, revision, &entry) == LOCK_NO_PLACE)
+		if (locks_find(shm, revision, &entry) == LOCK_NO_INDEX)
 		{
 			assert_true(!is_lock || revision <= atomic_load(&shm->locks->complete_after));
 			continue;
@@ -139,7 +139,7 @@ check_waiters(const World *world, const bool *is_live)
 		free(keys);
 		for (int64_t revision = model->revision; revision > oldest; revision--)
 			waiters += is_live[revision] && world->joined[revision].name == name &&
-					   locks_find(shm, revision, &entry) != LOCK_NO_PLACE;
+					   locks_find(shm, revision, &entry) != LOCK_NO_INDEX;
 	}
 	assert_int_equal(atomic_load(&shm->areas[PROC_APPLIER]->gauges[GAUGE_LOCK_WAITERS]), waiters);
 }
@@ -261,8 +261,8 @@ test_full_table(void **state)
 		snprintf(key, sizeof(key), "%" PRIu32 "/1", i);
 		revision = join(fixture, key, 1).revision;
 	}
-	assert_int_not_equal(locks_find(fixture->shm, revision - 1, &entry), LOCK_NO_PLACE);
-	assert_int_equal(locks_find(fixture->shm, revision, &entry), LOCK_NO_PLACE);
+	assert_int_not_equal(locks_find(fixture->shm, revision - 1, &entry), LOCK_NO_INDEX);
+	assert_int_equal(locks_find(fixture->shm, revision, &entry), LOCK_NO_INDEX);
 	assert_int_equal(atomic_load(&fixture->shm->locks->complete_after), revision);
 	fixture_delete(fixture, "0/1", "");
 	revision = join(fixture, "again/1", 1).revision;

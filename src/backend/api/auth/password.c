@@ -504,7 +504,7 @@ begin_first(Hasher *hasher)
 	hasher->streak++;
 	hasher->cost = password_cost();
 	atomic_store_explicit(&hasher->finished, false, memory_order_relaxed);
-	error = thread_start(&hasher->thread, STACK_BYTES, THREAD_IS_SECRET, hash, hasher);
+	error = thread_start(&hasher->thread, STACK_BYTES, THREAD_NO_CORE_DUMP, hash, hasher);
 	if (error != 0)
 	{
 		hasher->job = NULL;

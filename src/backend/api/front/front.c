@@ -17,9 +17,9 @@
 #include "base/activity/metrics.h"
 #include "base/ipc/area.h"
 #include "base/ipc/control.h"
-#include "base/ipc/ending.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/terminate.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "front_int.h"
@@ -361,18 +361,18 @@ front_stop(Rpc *rpc)
 static void
 front_obey(Rpc *rpc, uint64_t change_count)
 {
-	EndNotice notice;
+	TerminateNotice notice;
 	char client[CONNECTION_CLIENT_BYTES];
 	char text[CONNECTION_CLIENT_BYTES + 80];
 	RpcCall *newer;
 
-	if (!end_notice_read(rpc->shm, rpc->slot, &notice))
+	if (!terminate_notice_read(rpc->shm, rpc->slot, &notice))
 		return;
 	rpc->end_seen = change_count;
-	rpc->is_terminated |= notice.request == END_CONNECTION;
+	rpc->is_terminated |= notice.request == TERMINATE_CONNECTION;
 	(void) snprintf(text, sizeof(text), "%s by %s; a change may have been made all the same",
-					notice.request == END_CONNECTION ? "connection terminated"
-													 : "request cancelled",
+					notice.request == TERMINATE_CONNECTION ? "connection terminated"
+														   : "request cancelled",
 					connection_describe_client(rpc->shm, notice.by, notice.by_generation, client));
 	for (RpcCall *call = rpc->oldest; call != NULL; call = newer)
 	{
@@ -382,7 +382,7 @@ front_obey(Rpc *rpc, uint64_t change_count)
 		 * already.
 		 */
 		if (call->shown.number == 0 || (call->holds & HOLD_ASKER) == 0 ||
-			(notice.request != END_CONNECTION && call->shown.number != notice.request))
+			(notice.request != TERMINATE_CONNECTION && call->shown.number != notice.request))
 			continue;
 		/* A call that waits is answered at once.  A reply that still comes for it is dropped. */
 		if (call->stage == CALL_ASKED && is_waiting(call))
@@ -852,8 +852,8 @@ front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget, 
 	rpc->now_ns = clock_os.monotonic_ns(&clock_os);
 	rpc->keys_left = KEYS_PER_SLICE;
 	work_begin_batch(rpc);
-	(void) shown_client_read(&rpc->area->client, &rpc->client);
-	rpc->free_places[0] = rpc->free_places[1] = (UINT32_C(1) << SHOWN_OF_A_KIND) - 1;
+	(void) published_client_read(&rpc->area->client, &rpc->client);
+	rpc->free_places[0] = rpc->free_places[1] = (UINT32_C(1) << PUBLISHED_CALLS_PER_KIND) - 1;
 	proposal_writer_init(&rpc->writer, shm, slot);
 	traffic_set_client(rpc);
 	*result = rpc;

@@ -5,7 +5,7 @@
  * A proxy multiplexes many users over one connection, so a limit must never block the connection.
  * Each client has an Account with its own queues:
  *
- *	LIST_CPU	new calls while the client is over its CPU share (ipc/cores.h)
+ *	LIST_CPU	new calls while the client is over its CPU share (ipc/cputhrottle.h)
  *	LIST_SHARE	writes while the client holds its share of the connection's reply slots
  *
  * The cost of a call does not grow with the number of accounts: a hash table finds them, and each loop
@@ -222,7 +222,7 @@ accounts_free_idle(Rpc *rpc)
 		}
 	/* An account that is in use again will come back through ACCOUNTS_RELEASED. */
 	while ((account = TAILQ_FIRST(&rpc->account_lists[ACCOUNTS_IDLE])) != NULL &&
-		   rpc->now_ns >= account->idle_ns + CORES_ALONE_NS)
+		   rpc->now_ns >= account->idle_ns + CPU_CONTENTION_WINDOW_NS)
 		if (account_is_idle(rpc, account) && account != rpc->running)
 			free_account(rpc, account);
 		else
@@ -248,7 +248,7 @@ accounts_free(Rpc *rpc)
 
 /*
  * A throttled account pays after its calls have run again.  Otherwise they could starve.  Throttling
- * takes a millisecond of work and lasts CORES_PAUSE_MAX_NS at most, which keeps ACCOUNTS_THROTTLED short.
+ * takes a millisecond of work and lasts CPU_THROTTLE_MAX_NS at most, which keeps ACCOUNTS_THROTTLED short.
  */
 void
 accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns)
@@ -263,7 +263,8 @@ accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns)
 
 		if (account_is_throttled(rpc, account))
 			continue;
-		pause_ns = cores_pay(rpc->shm->cores, &account->cpu, account->client, cores, now_ns);
+		pause_ns =
+			cpu_throttle_charge(rpc->shm->cores, &account->cpu, account->client, cores, now_ns);
 		if (likely(pause_ns == 0))
 			continue;
 		account->resume_ns = now_ns + pause_ns;

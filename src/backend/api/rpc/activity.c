@@ -13,7 +13,7 @@
 #include "api/rpc/methods.h"
 #include "api/rpc/rpc.h"
 #include "base/ipc/area.h"
-#include "base/ipc/shown.h"
+#include "base/ipc/published.h"
 #include "base/ipc/slot.h"
 #include "base/utils/utf8.h"
 #include "rpc.pb-c.h"
@@ -90,10 +90,10 @@ const char *
 connection_describe_client(const Shm *shm, uint32_t slot, uint32_t generation,
 						   char text[static CONNECTION_CLIENT_BYTES])
 {
-	char user[UTF8_SHOWN_BYTES(sizeof(((ClientFacts *) NULL)->user))];
-	ClientFacts facts;
+	char user[UTF8_SHOWN_BYTES(sizeof(((ClientDetails *) NULL)->user))];
+	ClientDetails facts;
 
-	(void) shown_client_read(&shm->areas[slot]->client, &facts);
+	(void) published_client_read(&shm->areas[slot]->client, &facts);
 	/* Check after reading: if the slot has been reused, the data may describe another backend. */
 	if (!slot_is_live(shm, slot, generation))
 		(void) snprintf(text, CONNECTION_CLIENT_BYTES,
@@ -101,7 +101,8 @@ connection_describe_client(const Shm *shm, uint32_t slot, uint32_t generation,
 	else
 	{
 		(void) utf8_show((const uint8_t *) facts.user,
-						 utf8_whole((const uint8_t *) facts.user, strlen(facts.user)), user);
+						 utf8_complete_length((const uint8_t *) facts.user, strlen(facts.user)),
+						 user);
 		(void) snprintf(text, CONNECTION_CLIENT_BYTES, "%s at %s",
 						*user != '\0' ? user : "an administrator", facts.address);
 	}
@@ -230,7 +231,7 @@ range_scope(const RequestRange *range)
 void
 traffic_set_client(Rpc *rpc)
 {
-	const ClientFacts *client = &rpc->client;
+	const ClientDetails *client = &rpc->client;
 	TrafficTable *table = &rpc->area->traffic;
 	size_t capacity = sizeof(table->client) - 1;
 	size_t length = strlen(client->address);
@@ -295,7 +296,7 @@ traffic_count_write(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 /* ==== the client and its calls ==== */
 
 /*
- * At most SHOWN_OF_A_KIND unary calls and as many streams are published at a time.  Further calls
+ * At most PUBLISHED_CALLS_PER_KIND unary calls and as many streams are published at a time.  Further calls
  * are served as usual, and the oldest gets the next free entry.  A stuck call therefore becomes
  * visible eventually, however many others come and go.
  *
@@ -319,7 +320,7 @@ publish_client_field(Rpc *rpc, char *field, size_t size, Bytes text)
 		rpc->client.has_several_users = true;
 	memset(field, 0, size);
 	memcpy(field, text.data, length);
-	shown_client_write(&rpc->area->client, &rpc->client);
+	published_client_write(&rpc->area->client, &rpc->client);
 	traffic_set_client(rpc);
 }
 
@@ -361,7 +362,8 @@ activity_set_keys(const RpcCall *call)
 		return;
 	range = request_range(call->method->number, call->request);
 	if (range.key.data != NULL)
-		shown_call_key(call->shown.place, range.key.data, range.key.length, range_scope(&range));
+		published_call_set_key(call->shown.place, range.key.data, range.key.length,
+							   range_scope(&range));
 }
 
 static void
@@ -371,8 +373,9 @@ publish_call(RpcCall *call, uint32_t entry)
 
 	Assert((rpc->free_places[call_kind(call)] & (UINT32_C(1) << entry)) != 0);
 	rpc->free_places[call_kind(call)] &= ~(UINT32_C(1) << entry);
-	call->shown.place = &rpc->area->calls[call_kind(call) * SHOWN_OF_A_KIND + entry];
-	shown_call_begin(call->shown.place, call->shown.number, call->begun_ns, call->method->number);
+	call->shown.place = &rpc->area->calls[call_kind(call) * PUBLISHED_CALLS_PER_KIND + entry];
+	published_call_begin(call->shown.place, call->shown.number, call->begun_ns,
+						 call->method->number);
 	activity_set_keys(call);
 }
 
@@ -437,8 +440,8 @@ activity_call_end(RpcCall *call)
 		activity_call_responded(call);
 		return;
 	}
-	shown_call_end(call->shown.place);
-	entry = (uint32_t) (call->shown.place - rpc->area->calls) - kind * SHOWN_OF_A_KIND;
+	published_call_end(call->shown.place);
+	entry = (uint32_t) (call->shown.place - rpc->area->calls) - kind * PUBLISHED_CALLS_PER_KIND;
 	call->shown.place = NULL;
 	rpc->free_places[kind] |= UINT32_C(1) << entry;
 	if (likely(next == NULL))

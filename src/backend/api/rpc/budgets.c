@@ -103,7 +103,7 @@ is_exhausted(const Rpc *rpc, Bytes name, BudgetLimit limit, BudgetState *budget)
 static void
 read_write_budget(const Rpc *rpc, Account *account, Bytes name)
 {
-	uint64_t changes = budgets_changes(rpc->shm);
+	uint64_t changes = budgets_change_count(rpc->shm);
 	BudgetState budget;
 
 	if (likely(changes == account->budgets_seen))

@@ -351,7 +351,7 @@ find_ahead_in_table(RpcCall *call, const Snapshot *snapshot)
 	uint64_t keys;
 	Status status;
 
-	if (locks_find(call->rpc->shm, place->own.revision, &entry) == LOCK_NO_PLACE ||
+	if (locks_find(call->rpc->shm, place->own.revision, &entry) == LOCK_NO_INDEX ||
 		entry.lease != place->lease)
 		return RUSD_END;
 	if (entry.ahead_revision != 0)

@@ -72,8 +72,8 @@ low_priority_start(void)
 	 */
 	(void) mallopt(M_ARENA_MAX, 1);
 	return sem_init(&low_priority.begin, 0, 0) == 0 && sem_init(&low_priority.end, 0, 0) == 0 &&
-		   thread_start(&low_priority.thread, STACK_BYTES, THREAD_HEARS, low_priority_main, NULL) ==
-			   0;
+		   thread_start(&low_priority.thread, STACK_BYTES, THREAD_INHERIT_SIGMASK,
+						low_priority_main, NULL) == 0;
 }
 
 /* Stops the thread once it has been idle for THREAD_IDLE_NS. */
@@ -110,9 +110,10 @@ should_yield(const Session *session)
 		return false;
 	account = session->rpc->running;
 	is_greedy =
-		(account->resume_ns != 0 && session->now_ns < account->resume_ns + CORES_ALONE_NS) ||
+		(account->resume_ns != 0 &&
+		 session->now_ns < account->resume_ns + CPU_CONTENTION_WINDOW_NS) ||
 		(front_serves_crowd(session->rpc) &&
-		 is_contended(&my_shm->cores->contention, session->now_ns, CORES_ALONE_NS));
+		 is_contended(&my_shm->cores->contention, session->now_ns, CPU_CONTENTION_WINDOW_NS));
 	return unlikely(is_greedy) && my_shm->layout.threads_are_spare &&
 		   front_may_give_way(session->rpc, session->unsent_length > 0 || session->more);
 }

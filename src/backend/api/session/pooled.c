@@ -17,9 +17,9 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/ipc/ending.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
+#include "base/ipc/terminate.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
@@ -41,7 +41,7 @@ typedef struct PooledConnection
 	uint32_t index;      /* in Pool.served */
 	Session session;
 	PassedConnection passed;
-	AuditVoice voice;
+	AuditSource voice;
 } PooledConnection;
 
 typedef struct Pool
@@ -65,15 +65,15 @@ switch_to_connection(PooledConnection *served)
 {
 	process_act_for(served->passed.slot, served->passed.generation);
 	my_listener = served->passed.connection.listener;
-	audit_speak_with(&served->voice);
+	audit_set_source(&served->voice);
 }
 
 static void
 switch_to_pool(Pool *pool)
 {
-	static AuditVoice no_client;
+	static AuditSource no_client;
 
-	audit_speak_with(&no_client);
+	audit_set_source(&no_client);
 	my_latch = &pool->latch;
 	my_area = NULL;
 }
@@ -98,12 +98,12 @@ watch_socket(const Pool *pool, PooledConnection *served, int wanted)
 static void
 release(const PassedConnection *passed)
 {
-	const EndOrder order = {
-		.slot = passed->slot, .generation = passed->generation, .request = END_OVER};
+	const TerminateRequest order = {
+		.slot = passed->slot, .generation = passed->generation, .request = TERMINATE_RELEASE_SLOT};
 
 	if (passed->connection.socket >= 0)
 		close(passed->connection.socket);
-	end_order_give(my_shm, passed->slot, &order);
+	terminate_request_submit(my_shm, passed->slot, &order);
 }
 
 static void
@@ -155,10 +155,10 @@ static void
 receive_connections(Pool *pool)
 {
 	PassedConnection passed;
-	int descriptors[SOCKET_PASSED_MAX], count;
+	int descriptors[SOCKET_FDS_MAX], count;
 
 	while (!stop_requested &&
-		   socket_receive_passed(pool->channel, &passed, sizeof(passed), descriptors, &count) > 0)
+		   socket_receive_fds(pool->channel, &passed, sizeof(passed), descriptors, &count) > 0)
 	{
 		int sockets = passed.slot != 0 ? 1 : 0;
 

@@ -26,13 +26,13 @@
 #include "base/activity/metrics.h"
 #include "base/ipc/area.h"
 #include "base/ipc/control.h"
-#include "base/ipc/ending.h"
 #include "base/ipc/inject.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/terminate.h"
 #include "base/port/proc.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -268,7 +268,7 @@ open_connection(Session *session)
 static void
 opening_turn(Session *session)
 {
-	EndNotice notice;
+	TerminateNotice notice;
 	Status status;
 
 	(void) session_read_clock(session);
@@ -279,7 +279,8 @@ opening_turn(Session *session)
 		session->wanted = 0;
 	}
 	else if (status != RUSD_AGAIN || stop_requested ||
-			 (end_notice_read(my_shm, my_slot, &notice) && notice.request == END_CONNECTION))
+			 (terminate_notice_read(my_shm, my_slot, &notice) &&
+			  notice.request == TERMINATE_CONNECTION))
 	{
 		/* Lingering lets a refused client read the TLS alert. */
 		stream_shutdown(&session->stream);
@@ -800,15 +801,15 @@ session_hear(Session *session, int happened)
 void
 session_begin(Session *session, const Connection *connection, const Stream *secured)
 {
-	ClientFacts client = {.address = ""};
+	ClientDetails client = {.address = ""};
 
 	session->from = connection;
 	session->clock = &clock_os;
-	session->cores = cores_of_user(proc_cores());
+	session->cores = cpu_share_cores(proc_cores());
 	session->give_back_ns = UINT64_MAX;
 	session->titled = "";
 	snprintf(client.address, sizeof(client.address), "%s", connection->peer);
-	shown_client_write(&my_area->client, &client);
+	published_client_write(&my_area->client, &client);
 	line_set_up(&session->line, connection->socket, config.grpc_keepalive_timeout / NS_PER_MS);
 	line_limit_output(&session->line, session->is_pooled ? POOLED_OUTPUT_BYTES / 2 : BUFFER_BYTES);
 	INJECT("backend-start");

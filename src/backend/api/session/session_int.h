@@ -19,7 +19,7 @@
 #include "api/rpc/rpc.h"
 #include "api/session/memory.h"
 #include "api/session/session.h"
-#include "base/ipc/cores.h"
+#include "base/ipc/cputhrottle.h"
 #include "base/ipc/waitevent.h"
 #include "line.h"
 #include "network/net/net.h"

@@ -10,9 +10,9 @@
 #include "api/rpc/connection.h"
 #include "api/services/services.h"
 #include "base/activity/figures.h"
-#include "base/ipc/ending.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/terminate.h"
 #include "base/ipc/waitevent.h"
 #include "base/ipc/work.h"
 #include "base/utils/config.h"
@@ -41,7 +41,7 @@ static const RpcMethod methods[METHOD_COUNT] = {
 #undef RUSD_METHOD
 };
 
-/* What a request waits for.  The index is ShownCall.state. */
+/* What a request waits for.  The index is PublishedCall.state. */
 static const char *const wait_names[] = {
 	[LIST_NONE] = "running",      [LIST_READY] = "running",      [LIST_RETRY] = "state",
 	[LIST_PUT] = "room",          [LIST_REPLY] = "commit",       [LIST_SLICE] = "running",
@@ -79,9 +79,9 @@ copy_text(RpcCall *call, const char *text)
 static char *
 escape_bytes(RpcCall *call, const void *data, size_t length, bool is_truncated)
 {
-	char text[UTF8_SHOWN_BYTES(sizeof(ClientFacts))];
+	char text[UTF8_SHOWN_BYTES(sizeof(ClientDetails))];
 
-	(void) utf8_show(data, is_truncated ? utf8_whole(data, length) : length, text);
+	(void) utf8_show(data, is_truncated ? utf8_complete_length(data, length) : length, text);
 	return copy_text(call, text);
 }
 
@@ -92,7 +92,7 @@ escape_bytes(RpcCall *call, const void *data, size_t length, bool is_truncated)
  * writes will complete shortly.  Control requests are never throttled.
  */
 static bool
-is_throttled(const Shm *shm, uint32_t slot, const CallFacts *facts)
+is_throttled(const Shm *shm, uint32_t slot, const CallDetails *facts)
 {
 	return (facts->state == LIST_SHARE || facts->state == LIST_REPLY) &&
 		   facts->method != METHOD_LEASE_KEEP_ALIVE && facts->method != METHOD_LEASE_TIME_TO_LIVE &&
@@ -101,14 +101,14 @@ is_throttled(const Shm *shm, uint32_t slot, const CallFacts *facts)
 }
 
 static Status
-fill_call(RpcCall *call, const ConnectionId *name, const CallFacts *facts,
+fill_call(RpcCall *call, const ConnectionId *name, const CallDetails *facts,
 		  Rusdpb__ActivityCall *message)
 {
 	const BackendArea *area = call->rpc->shm->areas[name->slot];
 	const RpcMethod *method = &methods[facts->method];
 	uint32_t state = Min(facts->state, STATE_ANSWERED);
 	uint32_t wait_event = atomic_load(&area->wait_event);
-	size_t length = Min(facts->key_length, SHOWN_KEY_BYTES);
+	size_t length = Min(facts->key_length, PUBLISHED_KEY_BYTES);
 	const char *waits_for = wait_names[state];
 	char id[CONNECTION_ID_BYTES];
 
@@ -142,16 +142,16 @@ fill_call(RpcCall *call, const ConnectionId *name, const CallFacts *facts,
 }
 
 static uint32_t
-read_calls(const BackendArea *area, CallFacts facts[SHOWN_CALLS])
+read_calls(const BackendArea *area, CallDetails facts[PUBLISHED_CALLS_MAX])
 {
 	uint32_t count = 0;
 
-	for (uint32_t i = 0; i < SHOWN_CALLS; i++)
+	for (uint32_t i = 0; i < PUBLISHED_CALLS_MAX; i++)
 	{
-		CallFacts next;
+		CallDetails next;
 		uint32_t position = count;
 
-		if (!shown_call_read(&area->calls[i], &next) || next.method >= METHOD_COUNT)
+		if (!published_call_read(&area->calls[i], &next) || next.method >= METHOD_COUNT)
 			continue;
 		for (; position > 0 && facts[position - 1].number > next.number; position--)
 			facts[position] = facts[position - 1];
@@ -164,7 +164,7 @@ read_calls(const BackendArea *area, CallFacts facts[SHOWN_CALLS])
 static Status
 fill_calls(RpcCall *call, const ConnectionId *name, Rusdpb__ActivityConnection *message)
 {
-	CallFacts facts[SHOWN_CALLS];
+	CallDetails facts[PUBLISHED_CALLS_MAX];
 	uint32_t count = read_calls(call->rpc->shm->areas[name->slot], facts);
 	Rusdpb__ActivityCall *calls = arena_alloc(&call->arena, count * sizeof(*calls));
 
@@ -193,7 +193,7 @@ fill_connection(RpcCall *call, const ConnectionId *name, Rusdpb__ActivityConnect
 	const RingTails *tails = &rpc->shm->ring_tails[name->slot];
 	uint64_t held_since = atomic_load(&tails->held_since_ns);
 	char id[CONNECTION_ID_BYTES];
-	ClientFacts facts;
+	ClientDetails facts;
 
 	rusdpb__activity_connection__init(message);
 	connection_id_format(name, 0, id);
@@ -210,7 +210,7 @@ fill_connection(RpcCall *call, const ConnectionId *name, Rusdpb__ActivityConnect
 	message->leases = (uint64_t) atomic_load(&area->leases);
 	message->held_ms = atomic_load(&tails->held_ns) / NS_PER_MS +
 					   (held_since != 0 ? ms_since(held_since, rpc->now_ns) : 0);
-	(void) shown_client_read(&area->client, &facts);
+	(void) published_client_read(&area->client, &facts);
 	message->address = escape_bytes(call, facts.address, strlen(facts.address), false);
 	message->user = escape_bytes(call, facts.user, strlen(facts.user), true);
 	message->program = escape_bytes(call, facts.agent, strlen(facts.agent), true);
@@ -262,8 +262,8 @@ static const struct
 	[WORK_CHECKPOINT] = {"checkpoint", "bytes", NULL},
 	[WORK_COMPACTION] = {"compaction", "revisions", "steps"},
 	[WORK_DEFRAGMENTATION] = {"defragmentation", "passes", NULL},
-	[WORK_STATE_SENT] = {"state sent", "bytes", NULL},
-	[WORK_STATE_FETCHED] = {"state fetched", "bytes", NULL},
+	[WORK_SNAPSHOT_SEND] = {"state sent", "bytes", NULL},
+	[WORK_SNAPSHOT_FETCH] = {"state fetched", "bytes", NULL},
 };
 
 /* Only essential processes and links run such tasks. */
@@ -413,13 +413,13 @@ admin_figures(RpcCall *call)
 /* ==== Cancel and Terminate ==== */
 
 /*
- * A backend keeps only the last EndOrder, so concurrent ones for a connection may overwrite each
+ * A backend keeps only the last TerminateRequest, so concurrent ones for a connection may overwrite each
  * other.  That is harmless: each call repeats its order until the request or connection has ended.
  */
 
 typedef struct CancelState
 {
-	EndOrder order;
+	TerminateRequest order;
 	const char *id;
 	bool is_sent;
 } CancelState;
@@ -430,17 +430,17 @@ cancel_step(RpcCall *call)
 	Rusdpb__EndResponse response = RUSDPB__END_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 	CancelState *cancel = call->state;
-	const EndOrder *order = &cancel->order;
-	bool is_connection = order->request == END_CONNECTION;
+	const TerminateRequest *order = &cancel->order;
+	bool is_connection = order->request == TERMINATE_CONNECTION;
 	const Shm *shm = call->rpc->shm;
 	char requester[CONNECTION_CLIENT_BYTES];
-	CallFacts facts;
+	CallDetails facts;
 	/* Does the target still exist? */
 	bool is_live = slot_is_live(shm, order->slot, order->generation);
 	bool exists = is_live && is_connection;
 
-	for (uint32_t i = 0; i < SHOWN_CALLS && is_live && !exists; i++)
-		exists = shown_call_read(&shm->areas[order->slot]->calls[i], &facts) &&
+	for (uint32_t i = 0; i < PUBLISHED_CALLS_MAX && is_live && !exists; i++)
+		exists = published_call_read(&shm->areas[order->slot]->calls[i], &facts) &&
 				 facts.number == order->request;
 	if (!exists && !cancel->is_sent)
 		return call_answer_failure(call, NOT_FOUND,
@@ -459,7 +459,7 @@ cancel_step(RpcCall *call)
 				 LOG_TEXT("by", connection_describe_client(shm, call->rpc->slot,
 														   call->rpc->generation, requester)));
 	cancel->is_sent = true;
-	end_order_give(call->rpc->shm, call->rpc->slot, order);
+	terminate_request_submit(call->rpc->shm, call->rpc->slot, order);
 	return RUSD_AGAIN;
 }
 
@@ -485,9 +485,9 @@ cancel_begin(RpcCall *call, const char *id, bool is_connection)
 								   "this id was given out by another member, or by "
 								   "this one before its last start");
 	cancel->id = id;
-	cancel->order = (EndOrder){.slot = name.slot,
-							   .generation = name.generation,
-							   .request = is_connection ? END_CONNECTION : request};
+	cancel->order = (TerminateRequest){.slot = name.slot,
+									   .generation = name.generation,
+									   .request = is_connection ? TERMINATE_CONNECTION : request};
 	call->state = cancel;
 	return call_go_on(call, cancel_step);
 }

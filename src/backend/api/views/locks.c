@@ -53,7 +53,7 @@ typedef struct Listing
 static char *
 escape_text(RpcCall *call, const char *text)
 {
-	size_t length = utf8_whole((const uint8_t *) text, strlen(text));
+	size_t length = utf8_complete_length((const uint8_t *) text, strlen(text));
 	char *shown = arena_alloc(&call->arena, UTF8_SHOWN_BYTES(length));
 
 	if (shown != NULL)
@@ -68,7 +68,7 @@ add_table_entry(RpcCall *call, Rusdpb__LockKey *message)
 	char id[CONNECTION_ID_BYTES];
 	LockEntry entry;
 
-	if (locks_find(rpc->shm, message->create_revision, &entry) == LOCK_NO_PLACE)
+	if (locks_find(rpc->shm, message->create_revision, &entry) == LOCK_NO_INDEX)
 		return RUSD_OK;
 	message->in_table = true;
 	message->member_id = entry.member_id;

@@ -136,7 +136,7 @@ owner_map_part(int file, const PartHeader **header)
 	bytes = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
 	if (bytes == MAP_FAILED)
 		return false;
-	if (part_header_fault(bytes, (size_t) st.st_size) == NULL)
+	if (part_validate_header(bytes, (size_t) st.st_size) == NULL)
 		*header = bytes;
 	else
 		(void) munmap(bytes, (size_t) st.st_size);

@@ -237,8 +237,8 @@ upload_part(const Upload *upload, int from)
 	there = contents_open_part(visit, visit->name);
 	if (there < 0 || !owner_map_part(there, &other) || !owner_map_part(from, &own) || own == NULL)
 		(void) destination_fail(visit, first_attempt.message);
-	else if (other == NULL || part_fault((Bytes){(const uint8_t *) other,
-												 sizeof(*other) + other->records_bytes}) != NULL)
+	else if (other == NULL || part_validate((Bytes){(const uint8_t *) other,
+													sizeof(*other) + other->records_bytes}) != NULL)
 		result = upload_file(upload, true) ? SEND_DONE : upload_failed(upload);
 	else if (memcmp(own, other, sizeof(*own)) == 0)
 		result = SEND_DONE;

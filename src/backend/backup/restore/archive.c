@@ -175,7 +175,7 @@ map_part(const char *path, const ArchivePart *part, PartFile *file)
 		close(descriptor);
 	}
 	if (fault == NULL)
-		fault = part_header_fault(file->header, file->length);
+		fault = part_validate_header(file->header, file->length);
 	if (fault == NULL && (file->header->first_index != part->first_index ||
 						  file->header->last_index != part->last_index))
 		fault = "file name does not match its content";
@@ -194,7 +194,7 @@ path_of_part(const Archive *archive, const ArchivePart *part, char path[PATH_MAX
 static const char *
 body_fault(const PartFile *file)
 {
-	return part_fault((Bytes){(const uint8_t *) file->header, file->length});
+	return part_validate((Bytes){(const uint8_t *) file->header, file->length});
 }
 
 Status

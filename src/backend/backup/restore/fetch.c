@@ -84,7 +84,7 @@ fetch_note_part(FetchHistory *history, const ArchivedFile *part)
 	if (file < 0)
 		return;
 	if (read(file, &header, sizeof(header)) == sizeof(header) &&
-		part_header_fault(&header, part->bytes) == NULL)
+		part_validate_header(&header, part->bytes) == NULL)
 	{
 		fetch->highest_revision = Max(fetch->highest_revision, header.last_revision);
 		history->newest_ms = Max(history->newest_ms, header.last_ms);

@@ -474,7 +474,7 @@ describe_budget(Line *line, const EntryBody *body)
 static bool
 check_follow(const EntryBody *body)
 {
-	return follow_is_sound(body->data, body->length);
+	return follow_entry_is_valid(body->data, body->length);
 }
 
 static void

@@ -68,7 +68,7 @@ static const struct
 };
 
 bool
-follow_is_sound(const uint8_t *body, size_t length)
+follow_entry_is_valid(const uint8_t *body, size_t length)
 {
 	const EntryFollow *follow = (const EntryFollow *) (const void *) body;
 	size_t offset = sizeof(*follow);

@@ -26,7 +26,7 @@ part_term_at(const PartHeader *header, uint64_t index)
 	Assert(header->first_index <= index && index <= header->last_index);
 	if (index == header->last_index || header->first_term == header->last_term)
 		return header->last_term;
-	if (part_fault((Bytes){(const uint8_t *) header, sizeof(*header) + header->records_bytes}) !=
+	if (part_validate((Bytes){(const uint8_t *) header, sizeof(*header) + header->records_bytes}) !=
 		NULL)
 		return 0;
 	while (record->index < index)
@@ -156,7 +156,7 @@ part_next(const PartHeader *header, const WalRecordHeader *record)
 }
 
 const char *
-part_header_fault(const PartHeader *header, size_t length)
+part_validate_header(const PartHeader *header, size_t length)
 {
 	if (length < sizeof(*header))
 		return "header is truncated";
@@ -201,10 +201,10 @@ validate_records(PartHeader *computed, Bytes records)
 }
 
 const char *
-part_fault(Bytes bytes)
+part_validate(Bytes bytes)
 {
 	const PartHeader *header = (const PartHeader *) (const void *) bytes.data;
-	const char *error = part_header_fault(header, bytes.length);
+	const char *error = part_validate_header(header, bytes.length);
 	Bytes records = {bytes.data + sizeof(*header), bytes.length - sizeof(*header)};
 	PartHeader computed;
 

@@ -164,7 +164,7 @@ budget_of_user(const Shm *shm, Bytes name, BudgetState *budget)
 }
 
 uint64_t
-budgets_changes(const Shm *shm)
+budgets_change_count(const Shm *shm)
 {
 	return atomic_load_explicit(&shm->budgets->change_count, memory_order_acquire);
 }
@@ -172,7 +172,7 @@ budgets_changes(const Shm *shm)
 bool
 budget_at(const Shm *shm, uint32_t index, BudgetState *budget)
 {
-	uint64_t sequence = budgets_changes(shm);
+	uint64_t sequence = budgets_change_count(shm);
 
 	if ((sequence & 1) != 0 || index >= load_count(&shm->budgets->count))
 		return false;

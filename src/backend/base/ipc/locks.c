@@ -45,7 +45,7 @@ StaticAssert(sizeof(LockEntry) % sizeof(uint64_t) == 0, "LockEntry is whole word
 StaticAssert(offsetof(LockEntry, revision) == 0, "revision_at");
 
 static int64_t
-revision_at(const LockPlace *node)
+revision_at(const LockTableNode *node)
 {
 	return (int64_t) atomic_load_explicit(&node->words[0], memory_order_acquire);
 }
@@ -63,7 +63,7 @@ locks_find(const Shm *shm, int64_t revision, LockEntry *entry)
 
 	for (uint32_t steps = locks_capacity(&shm->layout); link != 0 && steps > 0; steps--)
 	{
-		const LockPlace *node = &shm->locks->places[link - 1];
+		const LockTableNode *node = &shm->locks->places[link - 1];
 
 		if (revision_at(node) == revision &&
 			try_read_words(&node->change_count, node->words, entry, sizeof(*entry)) &&
@@ -71,7 +71,7 @@ locks_find(const Shm *shm, int64_t revision, LockEntry *entry)
 			return link - 1;
 		link = atomic_load_explicit(&node->next, memory_order_acquire);
 	}
-	return LOCK_NO_PLACE;
+	return LOCK_NO_INDEX;
 }
 
 void
@@ -85,7 +85,7 @@ locks_clear(Shm *shm)
 void
 locks_read(const Shm *shm, uint32_t index, LockEntry *entry)
 {
-	const LockPlace *node = &shm->locks->places[index];
+	const LockTableNode *node = &shm->locks->places[index];
 
 	Assert(index < locks_capacity(&shm->layout));
 	Check(try_read_words(&node->change_count, node->words, entry, sizeof(*entry)));
@@ -94,7 +94,7 @@ locks_read(const Shm *shm, uint32_t index, LockEntry *entry)
 void
 locks_update(Shm *shm, uint32_t index, const LockEntry *entry)
 {
-	LockPlace *node = &shm->locks->places[index];
+	LockTableNode *node = &shm->locks->places[index];
 
 	Assert(index < locks_capacity(&shm->layout));
 	publish_words(&node->change_count, node->words, entry, sizeof(*entry));
@@ -116,7 +116,7 @@ void
 locks_remove(Shm *shm, uint32_t index)
 {
 	static const LockEntry empty_entry;
-	LockPlace *places = shm->locks->places;
+	LockTableNode *places = shm->locks->places;
 	_Atomic uint32_t *link = chain_of(shm, revision_at(&places[index]));
 	uint32_t linked;
 

@@ -10,5 +10,5 @@ SERVER_OBJS += src/backend/base/ipc/process.o
 SERVER_OBJS += src/backend/base/ipc/inject.o
 SERVER_OBJS += src/backend/base/ipc/interest.o
 SERVER_OBJS += src/backend/base/ipc/interests.o
-SERVER_OBJS += src/backend/base/ipc/cores.o
+SERVER_OBJS += src/backend/base/ipc/cputhrottle.o
 SERVER_OBJS += src/backend/base/ipc/condition.o

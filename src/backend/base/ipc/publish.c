@@ -11,14 +11,14 @@
 #include <unistd.h>
 
 #include "base/ipc/control.h"
-#include "base/ipc/ending.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/logtimes.h"
 #include "base/ipc/marks.h"
 #include "base/ipc/positions.h"
+#include "base/ipc/published.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
-#include "base/ipc/shown.h"
+#include "base/ipc/terminate.h"
 #include "shmem_int.h"
 
 /* ==== states under a change count ==== */
@@ -318,17 +318,17 @@ marks_exist(const Marks *marks)
 /* A writer needs less than a microsecond.  If it takes longer, it has been stopped or has died. */
 #define TRIES_MAX 1000
 
-StaticAssert(sizeof(ClientFacts) % sizeof(uint64_t) == 0, "ClientFacts is whole words");
-StaticAssert(SHOWN_KEY_BYTES % sizeof(uint64_t) == 0, "a shown key is whole words");
+StaticAssert(sizeof(ClientDetails) % sizeof(uint64_t) == 0, "ClientDetails is whole words");
+StaticAssert(PUBLISHED_KEY_BYTES % sizeof(uint64_t) == 0, "a shown key is whole words");
 
 void
-shown_client_write(ShownClient *shown, const ClientFacts *facts)
+published_client_write(PublishedClient *shown, const ClientDetails *facts)
 {
 	publish_words(&shown->change_count, shown->words, facts, sizeof(*facts));
 }
 
 bool
-shown_client_read(const ShownClient *shown, ClientFacts *facts)
+published_client_read(const PublishedClient *shown, ClientDetails *facts)
 {
 	int tries = 0;
 
@@ -346,7 +346,7 @@ shown_client_read(const ShownClient *shown, ClientFacts *facts)
 }
 
 void
-shown_call_begin(ShownCall *shown, uint64_t number, uint64_t begun_ns, uint32_t method)
+published_call_begin(PublishedCall *shown, uint64_t number, uint64_t begun_ns, uint32_t method)
 {
 	atomic_store_explicit(&shown->begun_ns, begun_ns, memory_order_release);
 	atomic_store_explicit(&shown->method, method, memory_order_release);
@@ -356,9 +356,9 @@ shown_call_begin(ShownCall *shown, uint64_t number, uint64_t begun_ns, uint32_t 
 }
 
 void
-shown_call_key(ShownCall *shown, const uint8_t *key, size_t length, KeyScope scope)
+published_call_set_key(PublishedCall *shown, const uint8_t *key, size_t length, KeyScope scope)
 {
-	size_t most = Min(length, SHOWN_KEY_BYTES);
+	size_t most = Min(length, PUBLISHED_KEY_BYTES);
 	_Atomic uint64_t *to = shown->key;
 	uint64_t word;
 
@@ -378,7 +378,7 @@ shown_call_key(ShownCall *shown, const uint8_t *key, size_t length, KeyScope sco
 }
 
 bool
-shown_call_read(const ShownCall *shown, CallFacts *facts)
+published_call_read(const PublishedCall *shown, CallDetails *facts)
 {
 	uint64_t number = atomic_load_explicit(&shown->number, memory_order_acquire);
 	uint64_t form, word;
@@ -402,11 +402,13 @@ shown_call_read(const ShownCall *shown, CallFacts *facts)
 
 /* ==== orders to end requests and connections ==== */
 
-StaticAssert(sizeof(EndOrder) == END_ORDER_WORDS * sizeof(uint64_t), "an order is whole words");
-StaticAssert(sizeof(EndNotice) == END_NOTICE_WORDS * sizeof(uint64_t), "a notice is whole words");
+StaticAssert(sizeof(TerminateRequest) == END_ORDER_WORDS * sizeof(uint64_t),
+			 "an order is whole words");
+StaticAssert(sizeof(TerminateNotice) == END_NOTICE_WORDS * sizeof(uint64_t),
+			 "a notice is whole words");
 
 void
-end_order_give(Shm *shm, uint32_t slot, const EndOrder *order)
+terminate_request_submit(Shm *shm, uint32_t slot, const TerminateRequest *order)
 {
 	BackendArea *area = shm->areas[slot];
 
@@ -420,7 +422,7 @@ end_order_give(Shm *shm, uint32_t slot, const EndOrder *order)
  * It does not use Marks.some, where such a backend could set bits again and again.
  */
 bool
-end_order_next(Shm *shm, uint32_t *slot, EndOrder *order)
+terminate_request_next(Shm *shm, uint32_t *slot, TerminateRequest *order)
 {
 	for (; *slot < shm->layout.slot_count; ++*slot)
 	{
@@ -442,12 +444,12 @@ end_order_next(Shm *shm, uint32_t *slot, EndOrder *order)
 }
 
 bool
-end_order_pass(Shm *shm, const EndOrder *order, uint32_t by)
+terminate_request_forward(Shm *shm, const TerminateRequest *order, uint32_t by)
 {
 	SlotHead *head = &shm->heads[order->slot];
-	EndNotice notice;
+	TerminateNotice notice;
 
-	if (end_notice_read(shm, order->slot, &notice) && notice.request == order->request)
+	if (terminate_notice_read(shm, order->slot, &notice) && notice.request == order->request)
 		return false;
 	notice.request = order->request;
 	notice.by = by;
@@ -458,7 +460,7 @@ end_order_pass(Shm *shm, const EndOrder *order, uint32_t by)
 }
 
 bool
-end_notice_read(const Shm *shm, uint32_t slot, EndNotice *notice)
+terminate_notice_read(const Shm *shm, uint32_t slot, TerminateNotice *notice)
 {
 	const SlotHead *head = &shm->heads[slot];
 
@@ -474,13 +476,13 @@ log_time_find(const LogTimes *times, uint32_t position)
 
 	for (uint64_t at = atomic_load_explicit(&times->last, memory_order_acquire); at > 0; at--)
 	{
-		const LogTime *place = &times->places[at % LOG_TIME_PLACES];
+		const LogTime *place = &times->places[at % LOG_TIME_ENTRIES];
 		uint64_t reached = atomic_load_explicit(&place->position, memory_order_acquire);
 		uint64_t time_ns = atomic_load_explicit(&place->time_ns, memory_order_acquire);
 		uint64_t last = atomic_load_explicit(&times->last, memory_order_relaxed);
 
 		/* The writer may be using this place again. */
-		if (unlikely(last - at >= LOG_TIME_PLACES - 1))
+		if (unlikely(last - at >= LOG_TIME_ENTRIES - 1))
 		{
 			if (found != UINT64_MAX)
 				break;

@@ -14,7 +14,7 @@
 #include "base/ipc/area.h"
 #include "base/ipc/budgets.h"
 #include "base/ipc/control.h"
-#include "base/ipc/cores.h"
+#include "base/ipc/cputhrottle.h"
 #include "base/ipc/inject.h"
 #include "base/ipc/interest.h"
 #include "base/ipc/latch.h"

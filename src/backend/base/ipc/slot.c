@@ -141,7 +141,7 @@ traffic_keep_ended(Shm *shm, uint32_t slot)
 	TrafficTable *table = &shm->areas[slot]->traffic;
 	EndedTraffic *ended = shm->ended_traffic;
 	uint64_t head = atomic_load_explicit(&ended->head, memory_order_relaxed);
-	EndedTable *place = &ended->places[head % ENDED_TRAFFIC];
+	EndedTable *place = &ended->places[head % ENDED_TRAFFIC_CAPACITY];
 
 	if (traffic_cost(&table->total) != 0)
 	{
@@ -156,7 +156,7 @@ traffic_keep_ended(Shm *shm, uint32_t slot)
 		 * The collector reads the ring every few seconds without being woken.  But the ring may be
 		 * full before that.
 		 */
-		if (shm->layout.collector_slots != 0 && head % (ENDED_TRAFFIC / 4) == 0)
+		if (shm->layout.collector_slots != 0 && head % (ENDED_TRAFFIC_CAPACITY / 4) == 0)
 			latch_set(&shm->latches[shm_collector_slot(&shm->layout)]);
 	}
 	/*

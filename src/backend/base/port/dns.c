@@ -373,7 +373,7 @@ query_on_response(void *arg, int status, int timeouts, unsigned char *message, i
 	Exchange *exchange = arg;
 	Query *query = exchange->query;
 	const char *error = status == ARES_ETIMEOUT ? TIMED_OUT : ares_strerror(status);
-	DnsVerdict result = DNS_FAILED;
+	DnsParseResult result = DNS_FAILED;
 
 	(void) timeouts;
 	exchange->open--;

@@ -101,7 +101,7 @@ rcode_error(unsigned rcode)
  * Like Go, this trusts the server to have followed any CNAME, and takes all answers of the right
  * type, whatever their names and order.  It keeps those that precede a malformed record.
  */
-DnsVerdict
+DnsParseResult
 dns_parse(Bytes message, int type, DnsVisitor *visit, void *arg, const char **error)
 {
 	size_t at = NS_HFIXEDSZ;

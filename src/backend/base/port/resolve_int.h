@@ -61,15 +61,15 @@ extern void dns_lookup(DnsLookup *lookups, size_t count, uint64_t deadline_ns, c
 
 /* ---- dnsparse.c ---- */
 
-typedef enum DnsVerdict
+typedef enum DnsParseResult
 {
 	DNS_FOUND,
 	DNS_NOT_FOUND,
 	DNS_FAILED /* another server may succeed */
-} DnsVerdict;
+} DnsParseResult;
 
 /* Visits a response's records of one type.  `visit` may be NULL.  Sets *error for DNS_FAILED. */
-extern DnsVerdict dns_parse(Bytes message, int type, DnsVisitor *visit, void *arg,
-							const char **error);
+extern DnsParseResult dns_parse(Bytes message, int type, DnsVisitor *visit, void *arg,
+								const char **error);
 
 #endif /* PORT_RESOLVE_INT_H */

@@ -25,7 +25,7 @@ start_on_stack(Thread *thread, unsigned flags, void *(*routine)(void *arg), void
 
 	if (error != 0)
 		return error;
-	if ((flags & THREAD_HEARS) != 0)
+	if ((flags & THREAD_INHERIT_SIGMASK) != 0)
 		sigemptyset(&blocked);
 	else
 		sigfillset(&blocked);
@@ -60,7 +60,7 @@ thread_start(Thread *thread, size_t stack_bytes, unsigned flags, void *(*routine
 						  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
 	if (thread->memory == MAP_FAILED)
 		return errno;
-	if ((flags & THREAD_IS_SECRET) != 0)
+	if ((flags & THREAD_NO_CORE_DUMP) != 0)
 		(void) madvise(thread->memory, thread->bytes, MADV_DONTDUMP);
 	error = mprotect(thread->memory + GUARD_BYTES, stack_bytes, PROT_READ | PROT_WRITE) == 0
 				? start_on_stack(thread, flags, routine, arg)

@@ -37,19 +37,19 @@ socket_set_up(int socket)
 typedef union ControlBuffer
 {
 	struct cmsghdr header; /* for the alignment */
-	char bytes[CMSG_SPACE(SOCKET_PASSED_MAX * sizeof(int))];
+	char bytes[CMSG_SPACE(SOCKET_FDS_MAX * sizeof(int))];
 } ControlBuffer;
 
 bool
-socket_pass(int socket, const void *message, size_t length, const int *descriptors, int count,
-			int flags)
+socket_send_fds(int socket, const void *message, size_t length, const int *descriptors, int count,
+				int flags)
 {
 	size_t bytes = (size_t) count * sizeof(int);
 	struct iovec iov = {.iov_base = (void *) (uintptr_t) message, .iov_len = length};
 	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
 	ControlBuffer control = {.bytes = {0}};
 
-	Check(count <= SOCKET_PASSED_MAX);
+	Check(count <= SOCKET_FDS_MAX);
 	if (count > 0)
 	{
 		msg.msg_control = control.bytes;
@@ -62,8 +62,8 @@ socket_pass(int socket, const void *message, size_t length, const int *descripto
 }
 
 ssize_t
-socket_receive_passed(int socket, void *message, size_t length,
-					  int descriptors[static SOCKET_PASSED_MAX], int *count)
+socket_receive_fds(int socket, void *message, size_t length, int descriptors[static SOCKET_FDS_MAX],
+				   int *count)
 {
 	struct iovec iov = {.iov_base = message, .iov_len = length};
 	ControlBuffer control;

@@ -62,7 +62,7 @@ utf8_put(uint8_t *out, uint32_t character)
 }
 
 uint32_t
-utf8_number(const uint8_t *at, size_t size)
+utf8_code_point(const uint8_t *at, size_t size)
 {
 	uint32_t number = size == 1 ? at[0] : at[0] & (0x7fu >> size);
 
@@ -72,7 +72,7 @@ utf8_number(const uint8_t *at, size_t size)
 }
 
 bool
-utf8_is_unruly(const uint8_t *at, size_t size)
+utf8_is_unprintable(const uint8_t *at, size_t size)
 {
 	if (size == 1)
 		return *at < 0x20 || *at == 0x7f;
@@ -93,7 +93,7 @@ utf8_show(const uint8_t *data, size_t length, char *text)
 	for (size_t i = 0; i < length;)
 	{
 		size_t size = utf8_length(data + i, length - i);
-		bool is_plain = size > 0 && data[i] != '\\' && !utf8_is_unruly(data + i, size);
+		bool is_plain = size > 0 && data[i] != '\\' && !utf8_is_unprintable(data + i, size);
 
 		for (size_t end = i + Max(size, 1); i < end; i++)
 		{
@@ -113,7 +113,7 @@ utf8_show(const uint8_t *data, size_t length, char *text)
 }
 
 size_t
-utf8_whole(const uint8_t *data, size_t length)
+utf8_complete_length(const uint8_t *data, size_t length)
 {
 	size_t lead = length;
 

@@ -271,8 +271,8 @@ static struct
 } sender = {.pipe = -1};
 
 /* Used by a process that serves a single connection. */
-static AuditVoice default_source;
-static AuditVoice *source = &default_source;
+static AuditSource default_source;
+static AuditSource *source = &default_source;
 
 void
 audit_set_pipe(int pipe)
@@ -288,7 +288,7 @@ audit_set_badge(const AuditBadge *badge)
 	 * inherit.
 	 */
 	explicit_bzero(sender.packet, sizeof(sender.packet));
-	*source = (AuditVoice){.badge = *badge};
+	*source = (AuditSource){.badge = *badge};
 }
 
 uint64_t
@@ -354,7 +354,7 @@ audit_send(void)
 }
 
 void
-audit_speak_with(AuditVoice *next)
+audit_set_source(AuditSource *next)
 {
 	send_packet();
 	source = next;
@@ -382,7 +382,8 @@ audit_put(AuditRecord *record, const Bytes texts[AUDIT_TEXTS])
 		bool is_cut = texts[i].length > AUDIT_TEXT_MAX;
 
 		record->lengths[i] =
-			(uint16_t) (is_cut ? utf8_whole(texts[i].data, AUDIT_TEXT_MAX) : texts[i].length);
+			(uint16_t) (is_cut ? utf8_complete_length(texts[i].data, AUDIT_TEXT_MAX)
+							   : texts[i].length);
 		record->is_cut |= is_cut;
 	}
 	/*

@@ -257,7 +257,7 @@ row_delta(const TrafficRow *now, const TrafficTable *before, uint32_t row)
 
 /* Adds the difference between `now` and taken->table, and then copies `now` to taken->table. */
 static void
-add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, TakenTable *taken)
+add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, CollectedTable *taken)
 {
 	static const TrafficTable empty_table;
 	const TrafficTable *before = taken->generation == generation ? &taken->table : &empty_table;
@@ -295,7 +295,7 @@ static bool
 collect_exited(Shm *shm, FiguresHour *hour)
 {
 	const EndedTraffic *ended = shm->ended_traffic;
-	TakenTraffic *taken = shm->taken_traffic;
+	CollectedTraffic *taken = shm->taken_traffic;
 	uint64_t head = atomic_load_explicit(&ended->head, memory_order_acquire);
 	bool has_traffic = taken->ended != head;
 
@@ -303,11 +303,11 @@ collect_exited(Shm *shm, FiguresHour *hour)
 	 * The postmaster never waits for the collector, and overwrites the oldest table if the ring is
 	 * full.  Skip the overwritten tables, and also the oldest, which it may be overwriting now.
 	 */
-	if (head - taken->ended >= ENDED_TRAFFIC)
-		taken->ended = head - ENDED_TRAFFIC + 1;
+	if (head - taken->ended >= ENDED_TRAFFIC_CAPACITY)
+		taken->ended = head - ENDED_TRAFFIC_CAPACITY + 1;
 	for (; taken->ended != head; taken->ended++)
 	{
-		const EndedTable *entry = &ended->places[taken->ended % ENDED_TRAFFIC];
+		const EndedTable *entry = &ended->places[taken->ended % ENDED_TRAFFIC_CAPACITY];
 		TrafficTable copy;
 		uint32_t slot = entry->slot, generation = entry->generation;
 		bool is_intact;
@@ -315,8 +315,8 @@ collect_exited(Shm *shm, FiguresHour *hour)
 		traffic_copy(&entry->table, &copy);
 		/* The postmaster may have overwritten the table while it was copied. */
 		atomic_thread_fence(memory_order_acquire);
-		is_intact =
-			atomic_load_explicit(&ended->head, memory_order_relaxed) - taken->ended < ENDED_TRAFFIC;
+		is_intact = atomic_load_explicit(&ended->head, memory_order_relaxed) - taken->ended <
+					ENDED_TRAFFIC_CAPACITY;
 		if (is_intact && slot < shm->layout.slot_count)
 			add_table(hour, &copy, generation, &taken->slots[slot]);
 	}
@@ -328,7 +328,7 @@ collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 {
 	TrafficTable copy;
 	const SlotHead *slot_head = &shm->heads[slot];
-	TakenTable *taken = &shm->taken_traffic->slots[slot];
+	CollectedTable *taken = &shm->taken_traffic->slots[slot];
 	uint32_t generation = atomic_load_explicit(&slot_head->generation, memory_order_acquire);
 
 	if (atomic_load_explicit(&slot_head->state, memory_order_acquire) == SLOT_FREE)
@@ -352,7 +352,7 @@ collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 }
 
 bool
-take_traffic(Shm *shm, FiguresHour *hour)
+collector_add_traffic(Shm *shm, FiguresHour *hour)
 {
 	bool has_traffic = false;
 
@@ -452,8 +452,8 @@ add_warnings(FiguresHour *hour, FiguresSample *sample, uint64_t wall_ms)
 }
 
 void
-sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns, const TrafficSum *traffic,
-			FiguresHour *hour)
+collector_take_sample(Sampler *sampler, const Shm *shm, uint64_t wall_ns, const TrafficSum *traffic,
+					  FiguresHour *hour)
 {
 	FiguresSample *sample = &hour->samples[wall_ns % NS_PER_HOUR / SAMPLE_NS];
 	ControlState control;
@@ -530,11 +530,11 @@ collect(Collector *collector)
 		collector->hour = figures_hour(my_shm->figures, now);
 	}
 	before = collector->hour->total;
-	(void) take_traffic(my_shm, collector->hour);
+	(void) collector_add_traffic(my_shm, collector->hour);
 	traffic = traffic_sum_since(&collector->hour->total, &before);
-	sample_take(&collector->sampler, my_shm, wall_ns, &traffic, collector->hour);
-	quota_tell(&collector->logged_quota_stage, my_shm,
-			   &my_shm->figures->hours[(now - 1) % FIGURES_HOURS], collector->hour);
+	collector_take_sample(&collector->sampler, my_shm, wall_ns, &traffic, collector->hour);
+	quota_warn_on_new_stage(&collector->logged_quota_stage, my_shm,
+							&my_shm->figures->hours[(now - 1) % FIGURES_HOURS], collector->hour);
 }
 
 does_not_return void

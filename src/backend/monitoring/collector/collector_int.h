@@ -17,7 +17,7 @@
  */
 extern FiguresHour *figures_hour(Figures *figures, uint64_t number);
 /* Adds the traffic of clients since the last call.  Returns false if there was none. */
-extern bool take_traffic(Shm *shm, FiguresHour *hour);
+extern bool collector_add_traffic(Shm *shm, FiguresHour *hour);
 /* Counter values at the last sample, from which the next sample's deltas are computed. */
 typedef struct Sampler
 {
@@ -27,8 +27,8 @@ typedef struct Sampler
 } Sampler;
 
 /* Adds the changes since the last call to the five-minute sample that contains `wall_ns`. */
-extern void sample_take(Sampler *sampler, const Shm *shm, uint64_t wall_ns,
-						const TrafficSum *traffic, FiguresHour *hour);
+extern void collector_take_sample(Sampler *sampler, const Shm *shm, uint64_t wall_ns,
+								  const TrafficSum *traffic, FiguresHour *hour);
 /* Grows with traffic, warnings and leader changes, but not with the samples of an idle node. */
 extern uint64_t figures_activity(const FiguresHour *hour);
 
@@ -55,7 +55,7 @@ extern void figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour,
 /* ---- quota.c ---- */
 #define QUOTA_PREFIXES 3
 /* Hysteresis: a stage ends when usage is this many sixtieths of the quota below its start. */
-#define QUOTA_DISTANCE 3
+#define QUOTA_HYSTERESIS 3
 
 /*
  * Returns 1 if 75% of the quota is used, 2 for 90%, else 0.  `previous_stage` is the last result.
@@ -67,7 +67,7 @@ extern void quota_describe(const FiguresHour *hour, char *text, size_t size);
  * Logs a warning when usage reaches a higher stage, and updates *previous_stage.  `previous_hour`
  * is the preceding hour's record, if there is one.
  */
-extern void quota_tell(uint32_t *previous_stage, const Shm *shm, const FiguresHour *previous_hour,
-					   const FiguresHour *hour);
+extern void quota_warn_on_new_stage(uint32_t *previous_stage, const Shm *shm,
+									const FiguresHour *previous_hour, const FiguresHour *hour);
 
 #endif /* COLLECTOR_INT_H */

@@ -35,7 +35,7 @@ quota_stage(uint64_t quota, uint64_t used, uint32_t previous_stage)
 		return 0;
 	while (stage > 0 &&
 		   used < quota / 60 *
-					  (stages[stage].sixtieths - (stage <= previous_stage ? QUOTA_DISTANCE : 0)))
+					  (stages[stage].sixtieths - (stage <= previous_stage ? QUOTA_HYSTERESIS : 0)))
 		stage--;
 	return stage;
 }
@@ -85,8 +85,8 @@ quota_describe(const FiguresHour *hour, char *text, size_t size)
 }
 
 void
-quota_tell(uint32_t *previous_stage, const Shm *shm, const FiguresHour *previous_hour,
-		   const FiguresHour *hour)
+quota_warn_on_new_stage(uint32_t *previous_stage, const Shm *shm, const FiguresHour *previous_hour,
+						const FiguresHour *hour)
 {
 	bool is_replaying = atomic_load_explicit(&shm->root->is_replaying, memory_order_acquire) != 0;
 	uint64_t quota = config_quota();

@@ -107,7 +107,7 @@ append_finish(Consensus *c)
 	c->append.last_append_ns = c->now_ns;
 	end = wal_batch_end(wal, logged_commit(c), c->raft.commit_term);
 	tell_core(c, end);
-	log_time_note(&c->shm->log_times[LOG_STEP_APPENDED], wal->position, c->now_ns);
+	log_time_record(&c->shm->log_times[LOG_STEP_APPENDED], wal->position, c->now_ns);
 	INJECT("raft-after-append");
 }
 

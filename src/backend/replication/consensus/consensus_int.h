@@ -511,7 +511,7 @@ typedef struct Flow
 	TokenBucket deficit;    /* filled by FairQueue.earned */
 	TokenBucket budget;     /* filled by time */
 	uint64_t write_ns;      /* what a write takes from `budget`; 0: there is no limit */
-	uint64_t budgets_seen;  /* budgets_changes() when write_ns was read */
+	uint64_t budgets_seen;  /* budgets_change_count() when write_ns was read */
 	uint64_t remote_writes; /* through other members, and not charged to `deficit` yet */
 	uint32_t backlog;       /* number of tickets */
 	Ticket *first;

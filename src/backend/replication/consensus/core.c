@@ -193,7 +193,7 @@ publish_commit(const Consensus *c)
 	if (position <= positions_committed(shm->positions))
 		return;
 	atomic_store_explicit(&shm->positions->committed_by_peers, position, memory_order_release);
-	log_time_note(&shm->log_times[LOG_STEP_COMMITTED_BY_PEERS], position, c->now_ns);
+	log_time_record(&shm->log_times[LOG_STEP_COMMITTED_BY_PEERS], position, c->now_ns);
 	latch_set(&shm->latches[PROC_APPLIER]);
 }
 

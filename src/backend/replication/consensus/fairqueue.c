@@ -19,7 +19,7 @@
 #include "rusd.h"
 
 #include "base/activity/metrics.h"
-#include "base/ipc/cores.h"
+#include "base/ipc/cputhrottle.h"
 #include "consensus_int.h"
 
 /* About 40 puts of 1,000 bytes.  Half of that costs a heavy writer a fifth of its throughput. */
@@ -81,7 +81,7 @@ is_exempt(ClientId client, uint32_t kind)
 static void
 read_budget(const Consensus *c, Flow *flow)
 {
-	uint64_t changes = budgets_changes(c->shm), write_ns = 0;
+	uint64_t changes = budgets_change_count(c->shm), write_ns = 0;
 	uint32_t user = client_user(flow->client);
 	BudgetState budget;
 
@@ -90,7 +90,7 @@ read_budget(const Consensus *c, Flow *flow)
 	for (uint32_t place = 0; budget_at(c->shm, place, &budget); place++)
 		if (budget.of == BUDGET_OF_USER && budget.user == user && budget.limits[BUDGET_WRITES] > 0)
 			write_ns = SECOND_NS / budget.limits[BUDGET_WRITES];
-	if (budgets_changes(c->shm) != changes)
+	if (budgets_change_count(c->shm) != changes)
 		return;
 	flow->budgets_seen = changes;
 	flow->write_ns = write_ns;

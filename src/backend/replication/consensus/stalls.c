@@ -52,7 +52,7 @@ receives_snapshot(const Shm *shm, const RaftProgress *progress)
 	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT);
 		 slot < shm_first_backend(&shm->layout); slot = slot_next_live(shm, slot + 1))
 		if (atomic_load(&shm->areas[slot]->link_member) == progress->id &&
-			atomic_load(&shm->areas[slot]->work) == WORK_STATE_SENT)
+			atomic_load(&shm->areas[slot]->work) == WORK_SNAPSHOT_SEND)
 			return true;
 	return false;
 }

@@ -157,8 +157,8 @@ peer_fetch_on_message(void *arg, const uint8_t *data, size_t length)
 	fetch->status = transfer_receive_chunk(fetch->receive, chunk.data, chunk.length);
 	if (fetch->status != RUSD_OK)
 		return;
-	work_show(my_area, WORK_STATE_FETCHED, clock_os.monotonic_ns(&clock_os),
-			  transfer_receive_offset(fetch->receive), 0);
+	work_report_progress(my_area, WORK_SNAPSHOT_FETCH, clock_os.monotonic_ns(&clock_os),
+						 transfer_receive_offset(fetch->receive), 0);
 	fetch->status = transfer_receive_finish(fetch->receive, &header);
 	fetch->is_whole = fetch->status == RUSD_OK;
 	if (fetch->status == RUSD_AGAIN)

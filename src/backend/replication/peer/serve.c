@@ -106,7 +106,8 @@ send_chunks(Serve *serve)
 		serve->bytes += length;
 		serve->packed += packed.length;
 		now = clock_os.monotonic_ns(&clock_os);
-		work_show(my_area, WORK_STATE_SENT, now, serve->bytes, header->page_count * PAGE_BYTES);
+		work_report_progress(my_area, WORK_SNAPSHOT_SEND, now, serve->bytes,
+							 header->page_count * PAGE_BYTES);
 		if (rate > 0)
 			bucket_take(&serve->bucket, now, BURST_NS,
 						Max(packed.length, length / PACKED_LEAST) * UINT64_C(1000000000) / rate,

@@ -410,10 +410,12 @@ applier_show_work(const Applier *applier)
 	uint64_t done, all;
 
 	if (unlikely(applier->defragment != DEFRAGMENT_NONE))
-		work_show(area, WORK_DEFRAGMENTATION, applier->clock->monotonic_ns(applier->clock),
-				  applier->defragment_passes, 0);
+		work_report_progress(area, WORK_DEFRAGMENTATION,
+							 applier->clock->monotonic_ns(applier->clock),
+							 applier->defragment_passes, 0);
 	else if (store_compaction_progress(applier->store, &done, &all))
-		work_show(area, WORK_COMPACTION, applier->clock->monotonic_ns(applier->clock), done, all);
+		work_report_progress(area, WORK_COMPACTION, applier->clock->monotonic_ns(applier->clock),
+							 done, all);
 	else
 		work_end(area);
 }

@@ -46,8 +46,8 @@ checkpointer_show_work(const Checkpointer *checkpointer)
 	uint64_t written = checkpointer_written(checkpointer, &all);
 
 	if (all > 0)
-		work_show(my_area, WORK_CHECKPOINT, clock_os.monotonic_ns(&clock_os), written * PAGE_BYTES,
-				  all * PAGE_BYTES);
+		work_report_progress(my_area, WORK_CHECKPOINT, clock_os.monotonic_ns(&clock_os),
+							 written * PAGE_BYTES, all * PAGE_BYTES);
 	else
 		work_end(my_area);
 }

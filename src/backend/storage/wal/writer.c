@@ -232,8 +232,8 @@ wal_writer_publish_commit(WalWriter *writer)
 		writer->committed = Min(writer->flushed, ceiling);
 		atomic_store_explicit(&positions->committed_by_flush, writer->committed,
 							  memory_order_release);
-		log_time_note(&shm->log_times[LOG_STEP_COMMITTED_BY_FLUSH], writer->committed,
-					  writer->now_ns);
+		log_time_record(&shm->log_times[LOG_STEP_COMMITTED_BY_FLUSH], writer->committed,
+						writer->now_ns);
 		if (is_news)
 			latch_set(&shm->latches[PROC_APPLIER]);
 	}
@@ -393,7 +393,7 @@ write_range(WalWriter *writer, uint64_t end)
 	 * then reads flush_wanted and ceiling.  So at least one of the two sees the other's new value.
 	 */
 	atomic_store_explicit(&shm->positions->flushed, end, memory_order_seq_cst);
-	log_time_note(&shm->log_times[LOG_STEP_FLUSHED], end, writer->now_ns);
+	log_time_record(&shm->log_times[LOG_STEP_FLUSHED], end, writer->now_ns);
 	return RUSD_OK;
 }
 

@@ -36,8 +36,8 @@
 #define RPC_CALL_H
 
 #include "api/rpc/methods.h"
+#include "base/ipc/published.h"
 #include "base/ipc/ring.h"
-#include "base/ipc/shown.h"
 #include "network/net/net.h"
 #include "storage/store/store.h"
 
@@ -136,7 +136,7 @@ typedef enum CallList
 	LIST_COUNT
 } CallList;
 
-/* ShownCall.state is a CallList, or this value once the client has got an answer or a part of it. */
+/* PublishedCall.state is a CallList, or this value once the client has got an answer or a part of it. */
 #define STATE_ANSWERED LIST_COUNT
 
 typedef struct CallQueue
@@ -191,10 +191,10 @@ typedef struct Verdict
 /* For activity.c, which shows the call to other processes. */
 typedef struct CallShown
 {
-	uint64_t number;  /* counts the requests of the client; 0: the call is not shown */
-	ShownCall *place; /* NULL: the call is not shown */
-	bool waits;       /* for a free place, in Rpc.unshown */
-	RpcCall *before;  /* neighbours there */
+	uint64_t number;      /* counts the requests of the client; 0: the call is not shown */
+	PublishedCall *place; /* NULL: the call is not shown */
+	bool waits;           /* for a free place, in Rpc.unshown */
+	RpcCall *before;      /* neighbours there */
 	RpcCall *after;
 } CallShown;
 

@@ -19,7 +19,7 @@
 #include "base/ipc/area.h"
 #include "base/ipc/budgets.h"
 #include "base/ipc/control.h"
-#include "base/ipc/cores.h"
+#include "base/ipc/cputhrottle.h"
 #include "base/ipc/question.h"
 #include "base/ipc/ring.h"
 #include "base/utils/hashtable.h"
@@ -104,12 +104,12 @@ struct Account
 	uint32_t calls;
 	uint32_t watches;
 	UserUsage *usage; /* NULL: the connection does not count towards the user's budgets */
-	CoreUse cpu;
+	ClientCpuUsage cpu;
 	uint64_t resume_ns; /* the end of CPU throttling */
 	CallQueue for_cpu;
 	uint32_t writes;       /* calls for which call_is_writing() */
 	uint32_t writes_max;   /* derived from the write budget; 0: there is none */
-	uint64_t budgets_seen; /* budgets_changes() when writes_max was set */
+	uint64_t budgets_seen; /* budgets_change_count() when writes_max was set */
 	CallQueue for_share;
 	uint64_t queued_bytes; /* approximate memory of the calls in for_share */
 };
@@ -186,7 +186,7 @@ struct Rpc
 	 * These fields are for activity.c.  The arrays have an element for requests with one answer, and
 	 * one for streams.
 	 */
-	ClientFacts client;      /* what area->client shows */
+	ClientDetails client;    /* what area->client shows */
 	uint64_t begun_count;    /* how many requests of the client have begun */
 	uint32_t free_places[2]; /* bits: the free places of area->calls */
 	uint64_t end_seen;       /* SlotHead.end_change_count at the last order of an administrator */
@@ -391,7 +391,7 @@ extern uint64_t accounts_due(const Rpc *rpc);
 extern void accounts_start_clock(Rpc *rpc, uint64_t now_ns);
 extern void accounts_stop_clock(Rpc *rpc, uint64_t now_ns);
 extern void account_switch(Rpc *rpc, Account *account);
-/* Throttles the accounts that are over their share.  `cores` is the result of cores_of_user(). */
+/* Throttles the accounts that are over their share.  `cores` is the result of cpu_share_cores(). */
 extern void accounts_charge(Rpc *rpc, uint32_t cores, uint64_t now_ns);
 extern void accounts_free_idle(Rpc *rpc);
 extern void accounts_free(Rpc *rpc);

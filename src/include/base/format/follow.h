@@ -38,9 +38,9 @@ typedef enum FollowAction
 } FollowAction;
 
 /* Maximum number of users or roles that one FORGET entry removes. */
-#define FOLLOW_FORGOTTEN 64
+#define FOLLOW_FORGET_MAX 64
 /* Maximum number of leases that one PRUNE entry removes. */
-#define FOLLOW_PRUNED 256
+#define FOLLOW_PRUNE_MAX 256
 
 /*
  * Added to the auth revision in the result of BEGIN if authentication was on in the source.  Older
@@ -97,7 +97,7 @@ version_value(const EntryVersion *version)
 	return (Bytes){(const uint8_t *) (version + 1) + version->key_length, version->value_length};
 }
 
-/* The entry must have passed follow_is_sound(). */
+/* The entry must have passed follow_entry_is_valid(). */
 static inline const EntryVersion *
 follow_versions(const EntryFollow *follow)
 {
@@ -126,7 +126,7 @@ auth_item_next(const EntryAuth *auth)
 											   AlignUp(auth_item_length(auth), 8));
 }
 
-extern bool follow_is_sound(const uint8_t *body, size_t length);
+extern bool follow_entry_is_valid(const uint8_t *body, size_t length);
 extern const char *follow_action_name(uint32_t action);
 
 #endif /* FORMAT_FOLLOW_H */

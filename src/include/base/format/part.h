@@ -55,17 +55,17 @@ extern void part_add(PartHeader *header, const WalRecordHeader *record, const ui
 extern void part_seal(PartHeader *header);
 
 /* Returns NULL if the file is valid, or else an error message.  bytes.data must be 8-aligned. */
-extern const char *part_fault(Bytes bytes);
-/* Like part_fault(), but checks only the header and the length of the file, which is fast. */
-extern const char *part_header_fault(const PartHeader *header, size_t length);
+extern const char *part_validate(Bytes bytes);
+/* Like part_validate(), but checks only the header and the length of the file, which is fast. */
+extern const char *part_validate_header(const PartHeader *header, size_t length);
 
-/* The part must have passed part_fault().  Both return NULL after the last record. */
+/* The part must have passed part_validate().  Both return NULL after the last record. */
 extern const WalRecordHeader *part_first(const PartHeader *header);
 extern const WalRecordHeader *part_next(const PartHeader *header, const WalRecordHeader *record);
 
 /*
  * Returns the term of an entry that lies in the part, or 0 if the part is corrupt.  The part must
- * have passed part_header_fault().
+ * have passed part_validate_header().
  */
 extern uint64_t part_term_at(const PartHeader *header, uint64_t index);
 /*

@@ -14,8 +14,8 @@
 #include "base/ipc/condition.h"
 #include "base/ipc/interest.h"
 #include "base/ipc/locks.h"
+#include "base/ipc/published.h"
 #include "base/ipc/shmem.h"
-#include "base/ipc/shown.h"
 #include "base/ipc/traffic.h"
 
 #define SNAPSHOT_PINS 16 /* how many snapshots a process can hold at once */
@@ -73,7 +73,7 @@ typedef enum ConnectionProgress
 } ConnectionProgress;
 
 #define LINK_URLS_BYTES 1024
-#define END_ORDER_WORDS 2 /* of an EndOrder */
+#define END_ORDER_WORDS 2 /* of an TerminateRequest */
 
 typedef struct BackendArea
 {
@@ -179,16 +179,16 @@ typedef struct BackendArea
 	_Atomic uint64_t work_begun_ns;
 	_Atomic uint64_t work_done;
 	_Atomic uint64_t work_all;
-	/* -- The latest EndOrder of the client, if it is an administrator: see ipc/ending.h. -- */
+	/* -- The latest TerminateRequest of the client, if it is an administrator: see ipc/terminate.h. -- */
 	_Atomic uint64_t end_change_count;
 	_Atomic uint64_t end_words[END_ORDER_WORDS];
-	/* -- The client of a backend: see ipc/shown.h. -- */
-	cache_aligned ShownClient client;
+	/* -- The client of a backend: see ipc/published.h. -- */
+	cache_aligned PublishedClient client;
 	_Atomic uint64_t requests; /* how many requests the client has made over this connection */
 	/* Leases that the client was granted over this connection, less those that it has revoked. */
 	_Atomic int64_t leases;
 	_Atomic uint32_t user_count; /* only this many of `users` are valid */
-	ShownCall calls[SHOWN_CALLS];
+	PublishedCall calls[PUBLISHED_CALLS_MAX];
 	_Atomic uint64_t gauges[SLOT_GAUGES];
 	_Atomic uint64_t counted_member; /* the member that peer_counters are about; 0: none */
 	_Atomic uint64_t peer_counters[PEER_COUNTERS];

@@ -50,21 +50,21 @@ budgets_exist(const Shm *shm)
 extern bool budget_of_key(const Shm *shm, Bytes key, BudgetState *budget, uint64_t *id);
 extern bool budget_of_user(const Shm *shm, Bytes name, BudgetState *budget);
 /* Returns a counter that changes with every update. */
-extern uint64_t budgets_changes(const Shm *shm);
+extern uint64_t budgets_change_count(const Shm *shm);
 /*
  * Reads the budget at a zero-based index.  Returns false past the end, or during a concurrent
- * update, which the caller detects with budgets_changes().
+ * update, which the caller detects with budgets_change_count().
  */
 extern bool budget_at(const Shm *shm, uint32_t index, BudgetState *budget);
 
 /* ---- applier ---- */
 static inline bool
-budgets_have_room(const Shm *shm)
+budgets_have_capacity(const Shm *shm)
 {
 	return atomic_load_explicit(&shm->budgets->count, memory_order_relaxed) < BUDGETS_MAX;
 }
 
-/* Adds a budget, or replaces the one with the same name.  Adding requires budgets_have_room(). */
+/* Adds a budget, or replaces the one with the same name.  Adding requires budgets_have_capacity(). */
 extern void budgets_put(Shm *shm, const BudgetState *budget);
 extern void budgets_remove(Shm *shm, BudgetOf of, Bytes name);
 extern void budgets_clear(Shm *shm);

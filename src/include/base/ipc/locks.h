@@ -20,8 +20,8 @@
 #ifndef IPC_LOCKS_H
 #define IPC_LOCKS_H
 
+#include "base/ipc/published.h"
 #include "base/ipc/shmem.h"
-#include "base/ipc/shown.h"
 
 /* ==== keys ==== */
 
@@ -35,7 +35,7 @@ extern size_t lock_key_prefix(Bytes key, int64_t lease);
 
 /* ==== entries ==== */
 
-#define LOCK_NO_PLACE UINT32_MAX
+#define LOCK_NO_INDEX UINT32_MAX
 
 typedef struct LockEntry
 {
@@ -53,17 +53,17 @@ typedef struct LockEntry
 	uint64_t advanced_ns; /* when the last key directly ahead was deleted, or queued_ns */
 	uint32_t slot;
 	uint32_t generation;
-	char address[sizeof(((ClientFacts *) NULL)->address)];
-	char user[sizeof(((ClientFacts *) NULL)->user)];
+	char address[sizeof(((ClientDetails *) NULL)->address)];
+	char user[sizeof(((ClientDetails *) NULL)->user)];
 	bool is_user_unknown;
 } LockEntry;
 
-typedef struct LockPlace
+typedef struct LockTableNode
 {
 	_Atomic uint64_t change_count;
 	_Atomic uint64_t words[sizeof(LockEntry) / sizeof(uint64_t)];
 	_Atomic uint32_t next; /* index of the next node in the hash chain, + 1; 0: none */
-} LockPlace;
+} LockTableNode;
 
 #define LOCK_BUCKETS 256
 #define LOCK_ANY INT64_C(-1)
@@ -76,7 +76,7 @@ typedef struct LockTable
 	/* These rise after deletions were published: for all buckets, and for each of them. */
 	cache_aligned _Atomic uint64_t all_releases;
 	_Atomic uint64_t releases[LOCK_BUCKETS];
-	LockPlace places[];
+	LockTableNode places[];
 } LockTable;
 
 typedef struct LockWaiters
@@ -101,7 +101,7 @@ locks_bitmap_words(const ShmLayout *layout)
 }
 
 /*
- * Finds the entry of the key with this create revision.  Returns its index, or LOCK_NO_PLACE.
+ * Finds the entry of the key with this create revision.  Returns its index, or LOCK_NO_INDEX.
  * Never waits, so a reader may miss an entry while the applier changes the table.
  */
 extern uint32_t locks_find(const Shm *shm, int64_t revision, LockEntry *entry);

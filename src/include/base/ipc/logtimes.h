@@ -14,7 +14,7 @@
 #include "base/ipc/shmem.h"
 
 #define LOG_TIME_STEP_NS UINT64_C(2000000)
-#define LOG_TIME_PLACES 4096 /* a power of two; enough for at least 8 s */
+#define LOG_TIME_ENTRIES 4096 /* a power of two; enough for at least 8 s */
 
 /* The steps that a log entry goes through.  Each step has a single writer. */
 typedef enum LogStep
@@ -34,10 +34,10 @@ typedef struct LogTime
 
 typedef struct LogTimes
 {
-	/* The newest entry is places[last % LOG_TIME_PLACES]. */
+	/* The newest entry is places[last % LOG_TIME_ENTRIES]. */
 	cache_aligned _Atomic uint64_t last;
 	uint64_t next_ns; /* writer only: when to advance to the next entry */
-	LogTime places[LOG_TIME_PLACES];
+	LogTime places[LOG_TIME_ENTRIES];
 } LogTimes;
 
 /*
@@ -49,7 +49,7 @@ typedef struct LogTimes
  * the time.
  */
 static inline void
-log_time_note(LogTimes *times, uint64_t position, uint64_t now_ns)
+log_time_record(LogTimes *times, uint64_t position, uint64_t now_ns)
 {
 	uint64_t last = atomic_load_explicit(&times->last, memory_order_relaxed);
 	LogTime *entry;
@@ -59,7 +59,7 @@ log_time_note(LogTimes *times, uint64_t position, uint64_t now_ns)
 		times->next_ns = now_ns + LOG_TIME_STEP_NS;
 		last++;
 	}
-	entry = &times->places[last % LOG_TIME_PLACES];
+	entry = &times->places[last % LOG_TIME_ENTRIES];
 	atomic_store_explicit(&entry->time_ns, now_ns, memory_order_release);
 	atomic_store_explicit(&entry->position, position, memory_order_release);
 	atomic_store_explicit(&times->last, last, memory_order_release);

@@ -47,7 +47,7 @@ typedef struct InterestLine InterestLine;
 typedef struct LinkRing LinkRing;
 typedef struct EndedPeer EndedPeer;
 typedef struct EndedTraffic EndedTraffic;
-typedef struct TakenTraffic TakenTraffic;
+typedef struct CollectedTraffic CollectedTraffic;
 typedef struct Latch Latch;
 typedef struct Marks Marks;
 typedef struct BackendArea BackendArea;

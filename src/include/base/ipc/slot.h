@@ -66,7 +66,7 @@ typedef enum LinkKind
 	LINK_FENCE    /* fences former witnesses, then exits with status 0 */
 } LinkKind;
 
-#define END_NOTICE_WORDS 2 /* of an EndNotice */
+#define END_NOTICE_WORDS 2 /* of an TerminateNotice */
 
 typedef struct SlotHead
 {
@@ -76,7 +76,7 @@ typedef struct SlotHead
 	_Atomic uint32_t link;       /* LinkKind */
 	_Atomic uint64_t started_ns; /* wall clock */
 	_Atomic uint64_t member_id;  /* the member at the other end of a link; 0: not known */
-	/* An administrator's order to this backend: an EndNotice (ipc/ending.h). */
+	/* An administrator's order to this backend: an TerminateNotice (ipc/terminate.h). */
 	_Atomic uint64_t end_change_count; /* 0: there is none */
 	_Atomic uint64_t end_words[END_NOTICE_WORDS];
 	/* The process that has a group of slots from this one on, even while it has no connection; else 0. */

@@ -75,7 +75,7 @@ typedef struct TrafficTable
 } TrafficTable;
 
 /* ---- ended_traffic: written by the postmaster ---- */
-#define ENDED_TRAFFIC 128 /* how many tables the ring holds */
+#define ENDED_TRAFFIC_CAPACITY 128 /* how many tables the ring holds */
 
 typedef struct EndedTable
 {
@@ -86,23 +86,23 @@ typedef struct EndedTable
 
 typedef struct EndedTraffic
 {
-	/* Total number of tables added.  The newest is at (head - 1) % ENDED_TRAFFIC. */
+	/* Total number of tables added.  The newest is at (head - 1) % ENDED_TRAFFIC_CAPACITY. */
 	_Atomic uint64_t head;
-	EndedTable places[ENDED_TRAFFIC];
+	EndedTable places[ENDED_TRAFFIC_CAPACITY];
 } EndedTraffic;
 
 /* ---- taken_traffic: written by the collector; if it dies, the next collector reads it ---- */
-typedef struct TakenTable
+typedef struct CollectedTable
 {
 	uint32_t generation; /* of the process that `table` belongs to; 0: none */
 	TrafficTable table;  /* what the collector has already aggregated */
-} TakenTable;
+} CollectedTable;
 
-typedef struct TakenTraffic
+typedef struct CollectedTraffic
 {
 	uint64_t ended; /* number of tables consumed from ended_traffic */
-	TakenTable slots[];
-} TakenTraffic;
+	CollectedTable slots[];
+} CollectedTraffic;
 
 /* ---- slot.c ---- */
 static inline void

@@ -15,14 +15,15 @@ typedef enum WorkKind
 	WORK_CHECKPOINT,
 	WORK_COMPACTION,
 	WORK_DEFRAGMENTATION,
-	WORK_STATE_SENT,
-	WORK_STATE_FETCHED,
+	WORK_SNAPSHOT_SEND,
+	WORK_SNAPSHOT_FETCH,
 	WORK_KIND_COUNT
 } WorkKind;
 
 /* The unit of `done` and `total` depends on the kind.  `total` is 0 while it is unknown. */
 static inline void
-work_show(BackendArea *area, WorkKind kind, uint64_t now_ns, uint64_t done, uint64_t total)
+work_report_progress(BackendArea *area, WorkKind kind, uint64_t now_ns, uint64_t done,
+					 uint64_t total)
 {
 	if (atomic_load_explicit(&area->work, memory_order_relaxed) != (uint32_t) kind)
 		atomic_store_explicit(&area->work_begun_ns, now_ns, memory_order_relaxed);

@@ -13,9 +13,9 @@
 #include <pthread.h>
 
 /* The thread inherits its creator's signal mask.  Without this flag it receives no signals. */
-#define THREAD_HEARS 1
+#define THREAD_INHERIT_SIGMASK 1
 /* Excludes the stack from core dumps. */
-#define THREAD_IS_SECRET 2
+#define THREAD_NO_CORE_DUMP 2
 
 typedef struct Thread
 {

@@ -12,12 +12,12 @@ extern size_t utf8_length(const uint8_t *data, size_t length);
 /* Writes the UTF-8 form of the character, at most four bytes.  Returns its length. */
 extern size_t utf8_put(uint8_t *out, uint32_t character);
 /* Decodes a well-formed character of `size` bytes to its code point. */
-extern uint32_t utf8_number(const uint8_t *at, size_t size);
+extern uint32_t utf8_code_point(const uint8_t *at, size_t size);
 /*
  * Could the character disturb a terminal or a line of output?  True for control characters, line
  * separators and bidirectional marks.
  */
-extern bool utf8_is_unruly(const uint8_t *at, size_t size);
+extern bool utf8_is_unprintable(const uint8_t *at, size_t size);
 /* Surrogates, overlong forms and numbers above U+10FFFF are not valid. */
 extern bool utf8_is_valid(const uint8_t *data, size_t length);
 
@@ -25,10 +25,10 @@ extern bool utf8_is_valid(const uint8_t *data, size_t length);
 #define UTF8_SHOWN_BYTES(length) (4 * (length) + 1)
 /*
  * Escapes arbitrary bytes for a terminal, a table or JSON.  Invalid UTF-8, backslashes and
- * characters that match utf8_is_unruly() become \xNN.  Returns the length.
+ * characters that match utf8_is_unprintable() become \xNN.  Returns the length.
  */
 extern size_t utf8_show(const uint8_t *data, size_t length, char *text);
 /* Returns the length of the text without a truncated final character. */
-extern size_t utf8_whole(const uint8_t *data, size_t length);
+extern size_t utf8_complete_length(const uint8_t *data, size_t length);
 
 #endif /* UTILS_UTF8_H */

@@ -24,13 +24,13 @@ typedef struct AuditBadge
 } AuditBadge;
 
 /* Per-connection state of the sending process. */
-typedef struct AuditVoice
+typedef struct AuditSource
 {
 	AuditBadge badge;
 	uint64_t lines;  /* number of records so far */
 	uint64_t lost;   /* lost lines that no record has reported yet */
 	bool has_failed; /* lines were lost since the last call of audit_send() */
-} AuditVoice;
+} AuditSource;
 
 typedef struct AuditPacket
 {
@@ -106,7 +106,7 @@ must_check extern bool audit_send(void);
  * For a process that serves several connections.  Flushes the packet, and attributes later records
  * to `next`, which must stay valid until the next call.
  */
-extern void audit_speak_with(AuditVoice *next);
+extern void audit_set_source(AuditSource *next);
 /* Returns the number of this connection's lost lines that no record has reported yet. */
 extern uint64_t audit_lost(void);
 

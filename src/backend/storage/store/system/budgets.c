@@ -174,7 +174,7 @@ apply_budget(Store *store, const EntryBody *body, ApplyResult *result)
 									 RUSD_USER_NOT_FOUND, &result->status);
 	else if (store->checks_budgets)
 		status = set_baseline(&snapshot, &budget); /* a restore supplies its own */
-	if (found == RUSD_NOT_FOUND && !budgets_have_room(store->shm))
+	if (found == RUSD_NOT_FOUND && !budgets_have_capacity(store->shm))
 		result->status = RUSD_TOO_MANY_BUDGETS;
 	if (status != RUSD_OK || result->status != RUSD_OK)
 		return status;

@@ -518,9 +518,9 @@ pages_follow(Estimate *estimate, const EntryBody *body)
 	else if (follow->action == FOLLOW_USERS)
 		estimate->pages += follow->count * growth_auth(&estimate->depths, 0, body->length);
 	else if (follow->action == FOLLOW_FORGET)
-		estimate->pages += FOLLOW_FORGOTTEN * growth_auth(&estimate->depths, 0, 0);
+		estimate->pages += FOLLOW_FORGET_MAX * growth_auth(&estimate->depths, 0, 0);
 	else if (follow->action == FOLLOW_PRUNE)
-		estimate->pages += FOLLOW_PRUNED * growth_insert(estimate->depths.system);
+		estimate->pages += FOLLOW_PRUNE_MAX * growth_insert(estimate->depths.system);
 	return RUSD_OK;
 }
 

@@ -106,8 +106,8 @@ find_ended(const Store *store, uint64_t since, int64_t *ids, uint32_t *count)
 
 	*count = 0;
 	store_building(store, &snapshot);
-	for (status = lease_first_record(&walk, &snapshot); status == RUSD_OK && *count < FOLLOW_PRUNED;
-		 status = system_next(&walk))
+	for (status = lease_first_record(&walk, &snapshot);
+		 status == RUSD_OK && *count < FOLLOW_PRUNE_MAX; status = system_next(&walk))
 	{
 		LeaseState lease;
 		uint32_t slot;
@@ -126,7 +126,7 @@ find_ended(const Store *store, uint64_t since, int64_t *ids, uint32_t *count)
 static Status
 follow_prune(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
-	int64_t ids[FOLLOW_PRUNED];
+	int64_t ids[FOLLOW_PRUNE_MAX];
 	uint32_t count;
 	Status status = find_ended(store, follow->number, ids, &count);
 
@@ -320,7 +320,7 @@ remove_users_and_roles(Store *store, ApplyResult *result)
 
 		store_building(store, &snapshot);
 		status = kinds[i].names(&snapshot, &arena, &names, &count);
-		count = Min(count, FOLLOW_FORGOTTEN);
+		count = Min(count, FOLLOW_FORGET_MAX);
 		for (uint32_t k = 0; k < count && status == RUSD_OK; k++)
 			status = auth_apply(store, &(AuthEntry){.action = kinds[i].action, .name = names[k]},
 								&result->status);

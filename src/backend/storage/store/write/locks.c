@@ -205,7 +205,7 @@ search_holder(Store *store, const LockQueue *queue, LockEntry *holder)
 		if (item.create_revision < oldest.create_revision)
 			oldest = item;
 	if (status == RUSD_END &&
-		locks_find(store->shm, oldest.create_revision, holder) == LOCK_NO_PLACE)
+		locks_find(store->shm, oldest.create_revision, holder) == LOCK_NO_INDEX)
 		*holder = (LockEntry){.revision = oldest.create_revision, .lease = oldest.lease};
 }
 
@@ -359,7 +359,7 @@ describe_client(const Store *store, LockEntry *entry)
 {
 	const Shm *shm = store->shm;
 	const RequestId *id = &store->request;
-	ClientFacts facts;
+	ClientDetails facts;
 
 	entry->member_id = id->member_id;
 	if (id->member_id != store->member_id || id->incarnation != shm->incarnation ||
@@ -367,7 +367,7 @@ describe_client(const Store *store, LockEntry *entry)
 		return;
 	entry->queued_ns = entry->advanced_ns = store->clock->monotonic_ns(store->clock);
 	/* The slot is checked afterwards, because it may have a new client by now. */
-	if (!shown_client_read(&shm->areas[id->slot]->client, &facts) ||
+	if (!published_client_read(&shm->areas[id->slot]->client, &facts) ||
 		!slot_is_live(shm, id->slot, id->generation))
 		return;
 	entry->slot = id->slot;
@@ -517,7 +517,7 @@ lock_table_delete(Store *store, Bytes key, int64_t create_revision)
 	if (likely(store->locks == NULL || store->locks->by_prefix == NULL))
 		return;
 	place = locks_find(store->shm, create_revision, &entry);
-	if (place != LOCK_NO_PLACE)
+	if (place != LOCK_NO_INDEX)
 		own = remove_entry(store, place, &entry);
 	/* Any older key with the prefix blocks a lock, even a key of another lock (LOCK-10). */
 	for (size_t length = 1; length <= key.length; length++)

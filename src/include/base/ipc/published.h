@@ -1,20 +1,20 @@
 /*
- * shown.h
+ * published.h
  *	  The activity that a backend publishes: its client's identity and its requests in progress.
  *
  * A backend writes this to its own area, and may die at any instruction.  A reader takes a copy and
  * checks for concurrent changes.  The backend may be compromised [ipc-2], so strings in a copy are
  * always terminated, but numbers are untrusted.
  *
- * src/include/base/ipc/shown.h
+ * src/include/base/ipc/published.h
  */
-#ifndef IPC_SHOWN_H
-#define IPC_SHOWN_H
+#ifndef IPC_PUBLISHED_H
+#define IPC_PUBLISHED_H
 
 /* ---- client identity ---- */
 
 /* The strings are NUL-terminated, and truncated if necessary. */
-typedef struct ClientFacts
+typedef struct ClientDetails
 {
 	char address[64];
 	char protocol[16]; /* "h2" or "http/1.1"; "": the client has not sent anything yet */
@@ -22,22 +22,22 @@ typedef struct ClientFacts
 	char user[128];    /* of the latest request that had a user; "": none so far */
 	/* `user` has changed, for example because the client is a proxy. */
 	uint64_t has_several_users;
-} ClientFacts;
+} ClientDetails;
 
-#define CLIENT_FACTS_WORDS (sizeof(ClientFacts) / sizeof(uint64_t))
+#define CLIENT_DETAILS_WORDS (sizeof(ClientDetails) / sizeof(uint64_t))
 
-typedef struct ShownClient
+typedef struct PublishedClient
 {
 	_Atomic uint64_t change_count;
-	_Atomic uint64_t words[CLIENT_FACTS_WORDS];
-} ShownClient;
+	_Atomic uint64_t words[CLIENT_DETAILS_WORDS];
+} PublishedClient;
 
 /* ---- requests ---- */
 
 /* How many requests of each kind, unary or streaming, can be published at once. */
-#define SHOWN_OF_A_KIND 16
-#define SHOWN_CALLS (2 * SHOWN_OF_A_KIND)
-#define SHOWN_KEY_BYTES 64
+#define PUBLISHED_CALLS_PER_KIND 16
+#define PUBLISHED_CALLS_MAX (2 * PUBLISHED_CALLS_PER_KIND)
+#define PUBLISHED_KEY_BYTES 64
 
 typedef enum KeyScope
 {
@@ -50,7 +50,7 @@ typedef enum KeyScope
  * The backend zeroes `number` before it changes the rest, and stores the new number last.  Numbers
  * are never reused, so a copy is consistent if `number` was the same before and after.
  */
-typedef struct ShownCall
+typedef struct PublishedCall
 {
 	_Atomic uint64_t number; /* the request's number in its connection; 0: unused */
 	_Atomic uint64_t begun_ns;
@@ -61,10 +61,10 @@ typedef struct ShownCall
 	 * known yet.
 	 */
 	_Atomic uint64_t key_form;
-	_Atomic uint64_t key[SHOWN_KEY_BYTES / sizeof(uint64_t)];
-} ShownCall;
+	_Atomic uint64_t key[PUBLISHED_KEY_BYTES / sizeof(uint64_t)];
+} PublishedCall;
 
-typedef struct CallFacts
+typedef struct CallDetails
 {
 	uint64_t number;
 	uint64_t begun_ns; /* by the monotonic clock */
@@ -72,25 +72,27 @@ typedef struct CallFacts
 	uint32_t state;
 	KeyScope scope;
 	uint32_t key_length; /* full length; `key` may be truncated */
-	uint8_t key[SHOWN_KEY_BYTES];
-} CallFacts;
+	uint8_t key[PUBLISHED_KEY_BYTES];
+} CallDetails;
 
 /* ---- the backend ---- */
-extern void shown_client_write(ShownClient *shown, const ClientFacts *facts);
-extern void shown_call_begin(ShownCall *shown, uint64_t number, uint64_t begun_ns, uint32_t method);
+extern void published_client_write(PublishedClient *shown, const ClientDetails *facts);
+extern void published_call_begin(PublishedCall *shown, uint64_t number, uint64_t begun_ns,
+								 uint32_t method);
 /* Call this at most once per request. */
-extern void shown_call_key(ShownCall *shown, const uint8_t *key, size_t length, KeyScope scope);
+extern void published_call_set_key(PublishedCall *shown, const uint8_t *key, size_t length,
+								   KeyScope scope);
 
 static inline void
-shown_call_end(ShownCall *shown)
+published_call_end(PublishedCall *shown)
 {
 	atomic_store_explicit(&shown->number, 0, memory_order_relaxed);
 }
 
 /* ---- any process ---- */
 /* Returns false, with all strings empty, if the backend is updating them or died while doing so. */
-extern bool shown_client_read(const ShownClient *shown, ClientFacts *facts);
+extern bool published_client_read(const PublishedClient *shown, ClientDetails *facts);
 /* Returns false if the entry is unused, or if its request has just ended. */
-extern bool shown_call_read(const ShownCall *shown, CallFacts *facts);
+extern bool published_call_read(const PublishedCall *shown, CallDetails *facts);
 
-#endif /* IPC_SHOWN_H */
+#endif /* IPC_PUBLISHED_H */

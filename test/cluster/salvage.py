@@ -606,6 +606,22 @@ def test_interrupt_leaves_nothing(world: World) -> None:
     check(os.listdir(os.path.dirname(output)) == [], "an interrupt leaves a file")
 
 
+@pytest.mark.parametrize("number", [signal.SIGABRT, signal.SIGXCPU, signal.SIGKILL])
+def test_crash_leaves_nothing(world: World, number: int) -> None:
+    """SIGKILL cannot be caught, so the next run reuses its file."""
+    pipe, output = world.path(), world.path()
+    os.mkfifo(pipe)
+    words = [world.ctl, "salvage", "--data-dir", world.single, output]
+    with subprocess.Popen([*words, "--root-password-file", pipe], stderr=subprocess.PIPE, cwd=os.path.dirname(pipe)) as process, open(pipe, "wb"):
+        process.send_signal(number)
+        error = process.communicate(timeout=5 * PATIENCE)[1]
+    check(process.returncode == -number and (b"process crashed" in error) == (number == signal.SIGABRT), "%s: %r" % (process.returncode, error))
+    if number == signal.SIGKILL:
+        subprocess.run(words, capture_output=True, check=True, timeout=5 * PATIENCE)
+        os.unlink(output)
+    check(os.listdir(os.path.dirname(output)) == [], "a file is left")
+
+
 def corrupt_at_random(directory: str, chooser: random.Random) -> bool:
     """Returns True if corruption may now pass unnoticed: after a forged checksum, or without wal/state."""
     path = file_of(directory, chooser.choice(["data.*"] * 6 + ["wal/0*"] * 3 + ["control", "map.*", "wal/state", "RUSD_VERSION"]))

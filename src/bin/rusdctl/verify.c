@@ -245,6 +245,33 @@ on_interrupt(int number)
 	_exit(EXIT_INTERRUPTED);
 }
 
+static struct sigaction previous_actions[NSIG];
+
+/* The previous action logs a backtrace, or just ends the process. */
+static void
+on_fatal_signal(int number)
+{
+	snapshot_discard(); /* NOLINT(bugprone-signal-handler,cert-sig30-c): it only calls unlink() */
+	(void) sigaction(number, &previous_actions[number], NULL);
+	(void) raise(number);
+}
+
+/* Corrupt input may crash salvage.  spill.c handles SIGBUS. */
+static void
+discard_output_on_crash(void)
+{
+	static const int signals[] = {SIGQUIT, SIGXCPU, SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGTRAP};
+	const struct sigaction action = {.sa_handler = on_fatal_signal, .sa_flags = SA_ONSTACK};
+
+	for (size_t i = 0; i < lengthof(signals); i++)
+	{
+		struct sigaction *previous = &previous_actions[signals[i]];
+
+		if (sigaction(signals[i], NULL, previous) == 0 && previous->sa_handler != SIG_IGN)
+			(void) sigaction(signals[i], &action, NULL);
+	}
+}
+
 static FILE *
 begin_output(const char *path)
 {
@@ -288,6 +315,7 @@ salvage_into(const char *path)
 	}
 	plan.output = begin_output(path);
 	offline_begin("salvage", QUIET_LOG_LEVEL, (const char *const[]){password_flag, NULL});
+	discard_output_on_crash();
 	return salvage_members(&plan);
 }
 

@@ -34,6 +34,25 @@ count_fault(WalScanner *scanner, const WalFault *fault)
 	++*(int *) scanner->arg;
 }
 
+/* Reads as verify does.  Returns the number of faults, and the last one in *fault. */
+static int
+verify_faults(Fixture *f, WalFault *fault)
+{
+	int faults = 0;
+	WalScanner verify = {.fs = &f->disk->ops,
+						 .resumes = true,
+						 .has_checkpoint = true,
+						 .arg = &faults,
+						 .on_fault = count_fault};
+
+	assert_int_equal(wal_scanner_open(&verify), RUSD_OK);
+	assert_int_equal(wal_scanner_run(&verify, UINT64_MAX), RUSD_OK);
+	assert_int_equal(wal_scanner_finish(&verify), RUSD_OK);
+	wal_scanner_close(&verify);
+	*fault = verify.fault;
+	return faults;
+}
+
 /* Reads as verify does, as rusd_waldump does, and last, because it writes, as recovery does. */
 static bool
 is_corrupt_for_all(Fixture *f)
@@ -118,6 +137,71 @@ foreign_prepared_segment_is_refused(void **state)
 	assert_string_equal(f->shm->recovered->corruption, "");
 }
 
+/* Nothing in it was acknowledged, so the member need not stop. */
+static void
+foreign_prepared_segment_beyond_state_is_discarded(void **state)
+{
+	Fixture *f = *state;
+	WalSegmentHeader *header = (void *) inode_of(f, 2 * SEGMENT + 1)->live;
+	WalState stored;
+
+	append_until(f, flushed(f) + 1);
+	end(f);
+	assert_int_equal(wal_state_read(&f->disk->ops, 0, 0, &stored), 0);
+	stored.body.cluster_level = stored.body.directory_version = LEVEL_REPAIR;
+	stored.body.segment_bytes = SEGMENT;
+	assert_int_equal(wal_state_write_both(&f->disk->ops, &stored, stored.flushed), 0);
+	header->member_id++;
+	wal_header_seal(header);
+	assert_int_equal(recover(f, 0), RUSD_OK);
+	assert_true(f->shm->recovered->replaced_segment);
+	assert_int_equal(f->shm->recovered->last_index, f->index);
+	assert_false(is_corrupt_for_all(f));
+}
+
+static void
+segment_of_another_size_is_foreign(void **state)
+{
+	Fixture *f = *state;
+	WalFault fault;
+	SimInode *inode;
+
+	append_until(f, 2 * SEGMENT + SEGMENT / 2);
+	end(f);
+	assert_int_equal(verify_faults(f, &fault), 0);
+	inode = inode_of(f, 3 * SEGMENT + 1);
+	((WalSegmentHeader *) (void *) inode->live)->segment_bytes = 2 * SEGMENT;
+	wal_header_seal((void *) inode->live);
+	/* The file is also too short for that size. */
+	assert_int_equal(verify_faults(f, &fault), 2);
+	assert_int_equal(fault.kind, WAL_FAULT_FOREIGN);
+	assert_int_equal(fault.sequence, 3);
+	assert_true(is_corrupt_for_all(f));
+}
+
+/* Only the record has that commit index, not its batch. */
+static void
+hard_state_must_not_commit_beyond_the_end(void **state)
+{
+	Fixture *f = *state;
+	HardState stored = {.term = 1, .commit_term = 1};
+	WalFault fault;
+
+	append_until(f, flushed(f) + 1);
+	assert_int_equal(verify_faults(f, &fault), 0);
+	stored.commit_index = f->index + 1;
+	assert_int_equal(wal_batch_begin(&f->appender, wal_record_bytes(sizeof(stored))), RUSD_OK);
+	memcpy(wal_batch_add(&f->appender, ENTRY_HARD_STATE, 0, 0, sizeof(stored)), &stored,
+		   sizeof(stored));
+	(void) wal_batch_end(&f->appender, 0, 0);
+	settle(f);
+	end(f);
+	assert_int_equal(verify_faults(f, &fault), 1);
+	assert_non_null(strstr(fault.text, "is committed"));
+	assert_int_equal(recover(f, 0), RUSD_DAMAGED);
+	assert_non_null(strstr(f->message, fault.text));
+}
+
 /* [wal-14] The snapshot conflicts with an entry that is more terms back than Raft is told. */
 static void
 unknown_snapshot_is_found_after_many_terms(void **state)
@@ -178,6 +262,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		WAL_TEST(readers_agree_on_every_sector),
 		WAL_TEST(foreign_prepared_segment_is_refused),
+		WAL_TEST(foreign_prepared_segment_beyond_state_is_discarded),
+		WAL_TEST(segment_of_another_size_is_foreign),
+		WAL_TEST(hard_state_must_not_commit_beyond_the_end),
 		WAL_TEST(unknown_snapshot_is_found_after_many_terms),
 		WAL_TEST(concurrent_writes_are_not_corruption),
 	};

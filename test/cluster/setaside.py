@@ -184,7 +184,10 @@ def test_interrupted() -> None:
         for call in ("mkdirat", "/^symlink", "/^rename"):
             for count in itertools.count(1):
                 before = inodes(node)
-                done = content.run("strace", "-e", "inject=%s:signal=KILL:when=%d" % (call, count), CTL, "set-aside", "--data-dir", node.data, "-w", "json")
+                # LeakSanitizer fails in a traced process.
+                done = content.run("strace", "-E", "LSAN_OPTIONS=detect_leaks=0", "-e", "inject=%s:signal=KILL:when=%d" % (call, count),
+                                   CTL, "set-aside", "--data-dir", node.data, "-w", "json")
+                check(done.returncode in (0, -signal.SIGKILL), "set-aside: " + done.stderr)
                 if done.returncode != 0 and os.path.exists(os.path.join(node.stored, "setting-aside")):
                     node.launch()
                     check(node.wait() == 1 and "set-aside did not finish" in node.log()[-2], "it starts after %s %d" % (call, count))

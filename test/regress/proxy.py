@@ -64,7 +64,9 @@ def mock_proxy(*responses, target=None):
 
 def run(ctl, endpoint, *words, prefix=(), **variables):
     environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
-    done = subprocess.run([*prefix, ctl, "--endpoints", endpoint, *(words or ("put", "a", "1"))], stdin=subprocess.DEVNULL,
+    # The tests count requests, and a timeout on a loaded machine would add one.
+    timeouts = ["--%s-timeout=%ds" % (name, PATIENCE) for name in ("dial", "command")]
+    done = subprocess.run([*prefix, ctl, *timeouts, "--endpoints", endpoint, *(words or ("put", "a", "1"))], stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, env={**environment, **variables}, timeout=2 * PATIENCE)
     return done.returncode, done.stdout + done.stderr
 

@@ -15,6 +15,7 @@ import time
 import pytest
 
 from auto import AUTO, Pods, lose_volume, waits
+from cluster import STEADY_MS
 from node import PATIENCE, Client, error_of, missing, wait_until
 
 pytestmark = pytest.mark.slow
@@ -32,10 +33,11 @@ exec {1} "$@"
 
 
 class Site(Pods):
-    def __init__(self, options, top, count, flags):
+    def __init__(self, options, top, count, flags, election_ms=None):
         self.top, self.archive = top, top / "archive"
         self.remote = ["--archive-remote=%s" % self.archive, "--rclone-program=%s" % (top / "rclone")]
-        super().__init__(options, count, [AUTO, *self.remote, "--archive-timeout=1s", "--bcrypt-cost=4", *flags], election_ms=1000)
+        super().__init__(options, count, [AUTO, *self.remote, "--archive-timeout=1s", "--bcrypt-cost=4", *flags],
+                         election_ms=election_ms or (1000 if count == 1 else STEADY_MS))
         self.seed = self.all[0]
 
     def hold(self, pattern=""):
@@ -78,6 +80,9 @@ class Site(Pods):
     def lose_all(self):
         for m in self.all:
             lose_volume(m)
+        self.drop_incomplete()
+
+    def drop_incomplete(self):
         for path in [*self.archive.glob("*/*.db"), *self.archive.glob("*/*.part")]:
             if not is_complete(path):
                 path.unlink()
@@ -228,7 +233,7 @@ def test_target_holds_once(site):
 def test_target_time_expires(site):
     pods = started(site, RESTORE)
     pods.save(b"key-1")
-    second = int(time.time())
+    second = int(time.time()) + 1
     wait_until(lambda: time.time() > second + 1, "the next second")
     pods.save(b"key-2")
     moment = datetime.datetime.fromtimestamp(second, datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -314,7 +319,8 @@ def test_rehearsal_and_commands(site):
     pods.save(b"key-2")
     wait_until(lambda: seed.metrics()["rusd_archive_rehearsal_timestamp_seconds"] > 0, "the first use is exported")
     assert seed.metrics()["rusd_archive_current_timestamp_seconds"] > 0
-    # Only backups and a few checks list the history.
+    # Only backups and a few checks list the history.  The first check after the backup is one of them.
+    wait_until(lambda: any(call.startswith("lsf") and pods.histories()[0].name in call for call in pods.calls()), "the history is listed", every=0.1)
     calls = len(pods.calls())
     pods.save(b"key-3")
     assert not [call for call in pods.calls()[calls:] if call.startswith("lsf") and pods.histories()[0].name in call]

@@ -16,7 +16,7 @@ import pytest
 
 from auto import AUTO, Pods, lose_volume, waits
 from cluster import STEADY_MS
-from node import PATIENCE, Client, error_of, missing, wait_until
+from node import PATIENCE, Client, children_of, error_of, missing, title_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -185,6 +185,12 @@ def test_lost_again_before_the_first_backup(site):
     pods.backed_up(2)
     pods.save(b"key-new")
     assert pods.come_back()[0] == [b"key-new", b"key-old"]
+
+
+def test_uploads_keep_their_priority(site):
+    pods = started(site)
+    archiver = next(pid for pid in children_of(pods.seed.pid) if "archiver" in title_of(pid))
+    assert os.getpriority(os.PRIO_PROCESS, archiver) == os.getpriority(os.PRIO_PROCESS, pods.seed.pid)
 
 
 def test_interrupted_installation_with_wal_dir(site, top):

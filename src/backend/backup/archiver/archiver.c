@@ -658,7 +658,9 @@ archiver_main(void)
 	static Archiver archiver;
 	Status status;
 
-	process_yields();
+	/* rclone would inherit the low priority, and a busy machine would starve each upload. */
+	if (!is_remote())
+		process_yields();
 	archiver.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	if (!config_archives())

@@ -193,6 +193,16 @@ def test_uploads_keep_their_priority(site):
     assert os.getpriority(os.PRIO_PROCESS, archiver) == os.getpriority(os.PRIO_PROCESS, pods.seed.pid)
 
 
+def test_lost_before_any_backup(site):
+    pods = site(1, RESTORE)
+    pods.hold("ignore-times")
+    pods.begin(1)
+    wait_until(lambda: list(pods.archive.glob("begun-*")), "the first use is recorded")
+    pods.lose_all()
+    pods.launch(pods.seed)
+    waits(pods.seed, "records an earlier cluster")
+
+
 def test_interrupted_installation_with_wal_dir(site, top):
     pods = started(site, RESTORE)
     pods.save(b"key-kept")

@@ -320,6 +320,9 @@ recover_classify(const Catalog *catalog, ArchiveReply *reply)
 			   "or restore them with rusdctl snapshot restore --archive-remote";
 	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
 		text = "--archive-remote records an earlier restore, but its backups are gone";
+	else if (catalog->history_count == 0 && catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0)
+		text = "--archive-remote records an earlier cluster, but has no backup of it: check that "
+			   "the volume is mounted";
 	else if (catalog->history_count == 0)
 		reply->state = ARCHIVE_EMPTY;
 	else if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)

@@ -129,7 +129,7 @@ prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 }
 
 static void
-probe_next(Candidate *candidate)
+probe_next(Candidate *candidate, const char *call_sign)
 {
 	const DeclaredMember *target = &candidate->list->members[candidate->next];
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
@@ -142,8 +142,9 @@ probe_next(Candidate *candidate)
 		candidate->has_obstacle |=
 			!probe_found_no_process(target->urls[target->url_count - 1], error);
 	/* [membership-9] The file may shrink, so that the seed no longer probes that member. */
-	if (candidate->has_seen_data && candidate_is_seed(candidate) && *config.members_file != '\0')
-		sign_remember();
+	if (candidate->has_seen_data && candidate_is_seed(candidate) && *config.members_file != '\0' &&
+		*call_sign == '\0')
+		sign_remember_list();
 }
 
 static void
@@ -235,7 +236,7 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 					 ? candidate_take_request(candidate, &call.request, now_ns)
 					 : candidate_step(candidate, now_ns);
 		if (action == CANDIDATE_PROBE)
-			probe_next(candidate);
+			probe_next(candidate, call_sign);
 		joined = call.request;
 		if (action == CANDIDATE_ASK)
 			joined.history_id = candidate->running[candidate->led].history_id;

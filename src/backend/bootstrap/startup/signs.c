@@ -13,24 +13,22 @@
 
 #include "base/format/part.h"
 #include "base/ipc/process.h"
+#include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/signs.h"
 #include "replication/membership/force.h"
 #include "storage/wal/recovery.h"
 
-void
-sign_remember(void)
+/* If `list` is not stored, the file is empty, and so holds for any list. */
+static void
+sign_write(const char *list)
 {
-	static bool is_done;
-	int result;
+	int result = my_fs->open(my_fs, SIGN_FILE, O_WRONLY | O_CREAT | O_TRUNC);
 
-	if (is_done)
-		return;
-	is_done = true;
-	result = my_fs->open(my_fs, SIGN_FILE, O_WRONLY | O_CREAT);
 	if (result >= 0)
 	{
+		(void) my_fs->pwrite(my_fs, result, list, strlen(list), 0);
 		my_fs->close(my_fs, result);
 		result = my_fs->sync_dir(my_fs, ".");
 	}
@@ -40,18 +38,69 @@ sign_remember(void)
 }
 
 void
+sign_remember(void)
+{
+	static bool is_done;
+
+	if (!is_done)
+		sign_write("");
+	is_done = true;
+}
+
+void
+sign_remember_list(void)
+{
+	static bool is_done;
+
+	if (!is_done)
+		sign_write(config.initial_cluster);
+	is_done = true;
+}
+
+/* Is `text` a list whose URLs are all in --members-file? */
+static bool
+is_still_listed(const char *text)
+{
+	DeclaredList *then = LARGE_STATIC(DeclaredList);
+	DeclaredList *now = LARGE_STATIC(DeclaredList);
+	char error[DECLARED_ERROR_BYTES];
+
+	if (*config.members_file == '\0' || !declared_parse(text, then, error) ||
+		!declared_parse(config.initial_cluster, now, error))
+		return false;
+	for (uint32_t i = 0; i < then->count; i++)
+		if (declared_find_url(now, then->members[i].urls[0]) == DECLARED_NONE)
+			return false;
+	return true;
+}
+
+/* A sign also prevents a restore, and "rusdctl bootstrap" does not lead to one. */
+static const char *
+sign_advice(void)
+{
+	return config.restore_from_archive
+			   ? "; to restore --archive-remote if that cluster is lost, stop this member, and "
+				 "remove its file " SIGN_FILE SIGN_OVERRIDE_ADVICE
+			   : SIGN_OVERRIDE_ADVICE;
+}
+
+void
 sign_in_marker(char sign[CANDIDATE_REASON_BYTES])
 {
 	int file = my_fs->open(my_fs, SIGN_FILE, O_RDONLY);
+	char list[DECLARED_BYTES] = "";
 
 	if (file >= 0)
+	{
+		(void) my_fs->pread(my_fs, file, list, sizeof(list) - 1, 0);
 		my_fs->close(my_fs, file);
-	if (file != -ENOENT)
+	}
+	if (file != -ENOENT && !is_still_listed(list))
 		(void) snprintf(
 			sign, CANDIDATE_REASON_BYTES,
 			"this member has no data, but has seen an earlier cluster at a previous start: "
-			"check that the volume is mounted, or start that cluster and rejoin "
-			"it" SIGN_OVERRIDE_ADVICE);
+			"check that the volume is mounted, or start that cluster and rejoin it%s",
+			sign_advice());
 }
 
 /* Stops at the first backup or WAL part, and then sets *arg. */
@@ -124,8 +173,9 @@ sign_in_call(const WaitingCall *call, char sign[CANDIDATE_REASON_BYTES])
 	(void) snprintf(sign, CANDIDATE_REASON_BYTES,
 					"this member has no data, but %s%s, which is not in --initial-cluster, has "
 					"called it: check that the volume is mounted, or list all members of that "
-					"cluster and rejoin it" SIGN_OVERRIDE_ADVICE,
-					is_leader ? "a leader" : "a member with data at ", call->member_urls);
+					"cluster and rejoin it%s",
+					is_leader ? "a leader" : "a member with data at ", call->member_urls,
+					sign_advice());
 }
 
 void

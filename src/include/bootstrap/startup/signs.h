@@ -16,7 +16,9 @@
 
 /* A member that falls silent still has its data, so what it has shown must outlast a restart. */
 extern void sign_remember(void);
-/* An earlier start has called sign_remember(). */
+/* A member of --members-file has data.  That is a sign only for a list that lacks one of them. */
+extern void sign_remember_list(void);
+/* An earlier start has called one of these two. */
 extern void sign_in_marker(char sign[CANDIDATE_REASON_BYTES]);
 /* --archive-dir has backups or WAL parts, or cannot be read. */
 extern void sign_in_archive(char sign[CANDIDATE_REASON_BYTES]);

@@ -1,0 +1,66 @@
+"""The flags that the chart sets, all at once: members file, shutdown wait, peer secret, authentication, takeover and restore.
+
+test/cluster/unattended.py
+"""
+import contextlib
+import signal
+
+import pytest
+
+from adoption import mount
+from auto import lose_volume, page, waits
+from membersfile import ALLOW, WAIT, FilePods
+from node import Client, error_of, wait_until
+from recovery import BUMP, RESTORE, Site, site, top  # noqa: F401
+from takeover import programs, stopped_cluster  # noqa: F401
+
+pytestmark = pytest.mark.slow
+
+
+class Chart(Site, FilePods):
+    def __init__(self, options, directory, count, election_ms=None):
+        (directory / "secret").write_text("s" * 32)
+        (directory / "password").write_text("secret")
+        super().__init__(options, directory, count, [
+            WAIT, RESTORE, "--backup-interval=6h", "--backup-keep=8", "--take-over-etcd", "--initial-cluster-token=chart",
+            "--peer-secret-file=%s" % (directory / "secret"), "--root-password-file=%s" % (directory / "password"), "--auto-enable-auth"],
+            election_ms)
+        self.login = ["--user=root:secret"]
+        for m in self.all:
+            m.scheme = "https"
+
+    def url(self, member):
+        return "https://127.0.0.1:%d" % member.peer
+
+    def check_closed(self):
+        for m in self.all[:self.size]:
+            with contextlib.closing(Client(m.endpoint)) as client:
+                assert "user name is empty" in error_of(client.range, b"key", serializable=True)[1]
+
+
+@pytest.fixture
+def chart(options, top, site):  # noqa: F811
+    with contextlib.ExitStack() as stack:
+        yield lambda *arguments: stack.enter_context(Chart(options, top, *arguments))
+
+
+def test_survivor_outside_the_list(chart):
+    """A survivor may have later writes than the archive.  The advice leads to a restore once it is lost too."""
+    pods = chart(2)
+    seed, second = pods.all
+    pods.begin(2)
+    pods.backed_up(1)
+    pods.save(b"key-1")
+    lose_volume(seed)
+    pods.size = 1
+    pods.launch(seed)
+    waits(seed, "has called it")
+    lose_volume(second)
+    seed.stop()
+    pods.drop_incomplete()
+    pods.launch(seed)
+    waits(seed, "remove its file earlier-cluster")
+    seed.stop()
+    (pods.top / seed.stored / "earlier-cluster").unlink()
+    pods.begin(1)
+    assert pods.state()[0] == [b"key-1"]

@@ -64,3 +64,14 @@ def test_survivor_outside_the_list(chart):
     (pods.top / seed.stored / "earlier-cluster").unlink()
     pods.begin(1)
     assert pods.state()[0] == [b"key-1"]
+
+
+def test_rolling_update_corrects_the_archive(chart):
+    """The corrected member must pass the readiness probe, or the others are never replaced [membership-12]."""
+    pods = chart(2, 1000)
+    seed, second = pods.all
+    seed.flags.append("--archive-remote=%s" % (pods.top / "typo"))
+    pods.launch(seed, second)
+    waits(second, "m0 has seen a sign")
+    wait_until(lambda: page(second, ALLOW)[0] == 200, "m1 lets a rolling update continue", every=0.2)
+    assert page(seed, ALLOW)[0] == 503

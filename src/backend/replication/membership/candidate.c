@@ -177,7 +177,8 @@ end_round(Candidate *c, uint64_t now_ns)
 		c->empty_rounds = 0;
 	else
 		c->empty_rounds = c->has_changed ? 1 : c->empty_rounds + 1;
-	if (c->sighting > SIGHTING_SILENCE || c->has_obstacle)
+	/* Another member's sign may be a wrong flag, which the rolling update is about to correct. */
+	if (c->sighting > SIGHTING_SIGN || c->has_obstacle)
 		c->quiet_ns = 0;
 	else if (c->quiet_ns == 0)
 		c->quiet_ns = now_ns;

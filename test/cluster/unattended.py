@@ -44,6 +44,46 @@ def chart(options, top, site):  # noqa: F811
         yield lambda *arguments: stack.enter_context(Chart(options, top, *arguments))
 
 
+def test_from_takeover_to_total_loss(chart):
+    pods = chart(3)
+    seed, second, third = pods.all
+    with stopped_cluster() as (_, *volumes):
+        for volume, m in zip(volumes, pods.all):
+            mount(volume, m)
+    # The first list is too short, and is corrected without a restart.
+    pods.size = 2
+    pods.launch(seed, second)
+    waits(seed, "no member in --initial-cluster has its data")
+    pods.grow(3)
+    pods.check_closed()
+    pods.backed_up(1)
+    revision = pods.save(b"key-1")
+    expected = pods.state()[0]
+    assert b"acknowledged" in expected
+
+    # The seed is lost first, and sees a survivor.  It is restarted after that one is lost too.
+    lose_volume(seed)
+    lose_volume(third)
+    pods.launch(seed)
+    waits(seed, "m1 has data but no leader")
+    lose_volume(second)
+    seed.stop(signal.SIGKILL)
+    pods.drop_incomplete()
+    pods.begin(3)
+    keys, header = pods.state()
+    assert keys == expected and header.revision == revision + BUMP
+    pods.check_closed()
+
+    # The second loss follows a resize at once.
+    pods.backed_up(2)
+    pods.save(b"key-2")
+    pods.size = 1
+    pods.deliver(*pods.all)
+    pods.settle()
+    assert pods.come_back()[0] == sorted([*expected, b"key-2"])
+    pods.check_closed()
+
+
 def test_survivor_outside_the_list(chart):
     """A survivor may have later writes than the archive.  The advice leads to a restore once it is lost too."""
     pods = chart(2)

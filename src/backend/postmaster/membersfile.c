@@ -54,7 +54,7 @@ members_file_read(char text[DECLARED_BYTES])
 	return NULL;
 }
 
-void
+bool
 members_file_load(void)
 {
 	static char logged[DECLARED_ERROR_BYTES];
@@ -64,7 +64,7 @@ members_file_load(void)
 	const char *error;
 
 	if (*config.members_file == '\0')
-		return;
+		return false;
 	/* Even if it is empty: the default list would let an empty member bootstrap alone. */
 	config.initial_cluster = current;
 	error = members_file_read(text);
@@ -76,10 +76,11 @@ members_file_load(void)
 	(void) snprintf(logged, sizeof(logged), "%s", error != NULL ? error : "");
 	digest = error == NULL ? declared_digest(list) : 0;
 	if (error != NULL || strcmp(list->text, current) == 0)
-		return;
+		return false;
 	log_info("read --members-file", LOG_TEXT("list", list->text));
 	memcpy(current, list->text, strlen(list->text) + 1);
 	children_are_stale = node.shm != NULL;
+	return true;
 }
 
 void
@@ -93,7 +94,7 @@ members_file_look(void)
 	if (now_ns >= due_ns)
 	{
 		due_ns = now_ns + MEMBERS_FILE_LOOK_MS * NS_PER_MS;
-		members_file_load();
+		(void) members_file_load();
 	}
 	/* Each time, because recovery replaces the memory. */
 	atomic_store(&node.shm->requests->members_file_digest, digest);

@@ -465,7 +465,7 @@ postmaster_main(void)
 {
 	int exit_status;
 
-	members_file_load();
+	(void) members_file_load();
 	exit_status = logging_begin() ? run_node() : 1;
 	/* Scripts that start a server and follow its log see by this line that nothing more comes. */
 	if (exit_status != 0 && exit_status != EXIT_QUIT)

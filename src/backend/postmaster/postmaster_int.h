@@ -303,8 +303,11 @@ extern void node_free_dead_slots(void);
 /* ---- membersfile.c: both functions do nothing without --members-file ---- */
 #define MEMBERS_FILE_LOOK_MS 1000
 
-/* Sets config.initial_cluster.  An unusable file is logged, and leaves the last list or "". */
-extern void members_file_load(void);
+/*
+ * Sets config.initial_cluster, and returns true if that has changed.  An unusable file is logged, and
+ * leaves the last list or "".
+ */
+extern bool members_file_load(void);
 /* Repeats that when it is due, and passes a change on.  Call it after every wait. */
 extern void members_file_look(void);
 

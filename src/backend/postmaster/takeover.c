@@ -95,6 +95,8 @@ run_listener(pid_t parent)
 {
 	int wait_status = 0;
 	pid_t takeover, ended;
+	uint64_t look_ns = 0;
+	bool is_outdated = false;
 
 	if (!ends_with(parent) || !tls_contexts_open() || !listen_open() || !confine_prepare() ||
 		!waiting_channel_open())
@@ -110,6 +112,13 @@ run_listener(pid_t parent)
 			responder_ended(ended);
 		else
 			accept_for_responders();
+		if (clock_os.monotonic_ns(&clock_os) < look_ns)
+			continue;
+		look_ns = clock_os.monotonic_ns(&clock_os) + MEMBERS_FILE_LOOK_MS * NS_PER_MS;
+		/* It may be waiting in vain with a wrong list.  takeover_if_due() starts over. */
+		is_outdated |= members_file_load();
+		if (is_outdated)
+			(void) kill(takeover, SIGKILL);
 	}
 	/* A responder that was just forked still has the ports, which the postmaster is about to open. */
 	responders_kill();
@@ -117,11 +126,11 @@ run_listener(pid_t parent)
 	while (wait(NULL) > 0)
 		continue;
 	listen_close();
-	return has_succeeded(wait_status);
+	return !is_outdated && has_succeeded(wait_status);
 }
 
-bool
-takeover_if_due(void)
+static bool
+attempt_takeover(void)
 {
 	TakeoverNeed need = takeover_check();
 	struct sigaction hangup;
@@ -141,4 +150,16 @@ takeover_if_due(void)
 		Check(errno == EINTR);
 	(void) sigaction(SIGHUP, &hangup, NULL);
 	return listener > 0 && has_succeeded(wait_status);
+}
+
+bool
+takeover_if_due(void)
+{
+	while (!attempt_takeover())
+	{
+		if (!members_file_load())
+			return false;
+		takeover_unlock();
+	}
+	return true;
 }

@@ -115,3 +115,11 @@ def test_rolling_update_corrects_the_archive(chart):
     waits(second, "m0 has seen a sign")
     wait_until(lambda: page(second, ALLOW)[0] == 200, "m1 lets a rolling update continue", every=0.2)
     assert page(seed, ALLOW)[0] == 503
+
+
+def test_plain_url_in_members_file(chart):
+    pods = chart(2)
+    seed, second = pods.all
+    pods.deliver(seed, text="m0=%s,m1=%s" % (pods.url(seed), pods.url(second).replace("https:", "http:")))
+    seed.launch()
+    assert seed.wait() == 1 and seed.logged("--peer-secret-file needs https")

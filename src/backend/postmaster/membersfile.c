@@ -54,6 +54,20 @@ members_file_read(char text[DECLARED_BYTES])
 	return NULL;
 }
 
+/* Members would refuse to connect to such a URL, so declaring it would cut its member off. */
+static bool
+lacks_required_tls(const DeclaredList *list)
+{
+	ConfigUrl url;
+
+	for (uint32_t i = 0; i < list->count; i++)
+		for (uint32_t k = 0; k < list->members[i].url_count; k++)
+			if (config_urls(list->members[i].urls[k], &url, 1) == 1 &&
+				!config_allows_peer_url(&url))
+				return true;
+	return false;
+}
+
 bool
 members_file_load(void)
 {
@@ -70,6 +84,8 @@ members_file_load(void)
 	error = members_file_read(text);
 	if (error == NULL && !declared_parse(text, list, invalid))
 		error = invalid;
+	if (error == NULL && lacks_required_tls(list))
+		error = "--peer-secret-file needs https in all URLs";
 	if (error != NULL && strcmp(error, logged) != 0)
 		log_warn("cannot use --members-file: the declared list stays as it is",
 				 LOG_TEXT("path", config.members_file), LOG_TEXT("error", error));

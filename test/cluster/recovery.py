@@ -33,11 +33,11 @@ exec {1} "$@"
 
 
 class Site(Pods):
-    def __init__(self, options, top, count, flags, election_ms=None):
+    def __init__(self, options, top, count, flags):
         self.top, self.archive = top, top / "archive"
         self.remote = ["--archive-remote=%s" % self.archive, "--rclone-program=%s" % (top / "rclone")]
         super().__init__(options, count, [AUTO, *self.remote, "--archive-timeout=1s", "--bcrypt-cost=4", *flags],
-                         election_ms=election_ms or (1000 if count == 1 else STEADY_MS))
+                         election_ms=1000 if count == 1 else STEADY_MS)
         self.seed = self.all[0]
 
     def hold(self, pattern=""):

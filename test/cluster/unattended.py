@@ -8,9 +8,9 @@ import signal
 import pytest
 
 from adoption import mount
-from auto import lose_volume, page, waits
-from membersfile import ALLOW, WAIT, FilePods
-from node import Client, error_of, wait_until
+from auto import lose_volume, waits
+from membersfile import WAIT, FilePods
+from node import Client, error_of
 from recovery import BUMP, RESTORE, Site, site, top  # noqa: F401
 from takeover import programs, stopped_cluster  # noqa: F401
 
@@ -18,13 +18,12 @@ pytestmark = pytest.mark.slow
 
 
 class Chart(Site, FilePods):
-    def __init__(self, options, directory, count, election_ms=None):
+    def __init__(self, options, directory, count):
         (directory / "secret").write_text("s" * 32)
         (directory / "password").write_text("secret")
         super().__init__(options, directory, count, [
             WAIT, RESTORE, "--backup-interval=6h", "--backup-keep=8", "--take-over-etcd", "--initial-cluster-token=chart",
-            "--peer-secret-file=%s" % (directory / "secret"), "--root-password-file=%s" % (directory / "password"), "--auto-enable-auth"],
-            election_ms)
+            "--peer-secret-file=%s" % (directory / "secret"), "--root-password-file=%s" % (directory / "password"), "--auto-enable-auth"])
         self.login = ["--user=root:secret"]
         for m in self.all:
             m.scheme = "https"
@@ -41,7 +40,7 @@ class Chart(Site, FilePods):
 @pytest.fixture
 def chart(options, top, site):  # noqa: F811
     with contextlib.ExitStack() as stack:
-        yield lambda *arguments: stack.enter_context(Chart(options, top, *arguments))
+        yield lambda count: stack.enter_context(Chart(options, top, count))
 
 
 def test_from_takeover_to_total_loss(chart):
@@ -104,17 +103,6 @@ def test_survivor_outside_the_list(chart):
     (pods.top / seed.stored / "earlier-cluster").unlink()
     pods.begin(1)
     assert pods.state()[0] == [b"key-1"]
-
-
-def test_rolling_update_corrects_the_archive(chart):
-    """The corrected member must pass the readiness probe, or the others are never replaced [membership-12]."""
-    pods = chart(2, 1000)
-    seed, second = pods.all
-    seed.flags.append("--archive-remote=%s" % (pods.top / "typo"))
-    pods.launch(seed, second)
-    waits(second, "m0 has seen a sign")
-    wait_until(lambda: page(second, ALLOW)[0] == 200, "m1 lets a rolling update continue", every=0.2)
-    assert page(seed, ALLOW)[0] == 503
 
 
 def test_plain_url_in_members_file(chart):

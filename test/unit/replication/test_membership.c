@@ -308,6 +308,7 @@ static void
 only_a_member_without_a_cluster_awaits_bootstrap(void **state)
 {
 	static const ProbeReport running = {.state = PROBE_MEMBER, .cluster_id = 1};
+	static const ProbeReport with_sign = {.member_id = 5, .name = "a", .flags = PROBE_SAW_CLUSTER};
 	static DeclaredList list;
 	static Candidate seed = {.list = &list, .report = {.member_id = 5, .name = "a"}};
 	static Candidate other = {.list = &list, .report = {.member_id = 6, .name = "b"}};
@@ -330,10 +331,13 @@ only_a_member_without_a_cluster_awaits_bootstrap(void **state)
 	assert_false(candidate_awaits_bootstrap(&other, 3 * minute));
 	run_round(&other, NULL, 3 * minute);
 	assert_true(candidate_awaits_bootstrap(&other, 4 * minute));
+	/* The seed still has the wrong archive flags, and must be replaced too. */
+	run_round(&other, &with_sign, 4 * minute);
+	assert_true(candidate_awaits_bootstrap(&other, 5 * minute));
 	/* A member with data is not forgotten when it stops. */
-	run_round(&other, &running, 4 * minute);
-	run_round(&other, NULL, 5 * minute);
-	assert_false(candidate_awaits_bootstrap(&other, 6 * minute));
+	run_round(&other, &running, 5 * minute);
+	run_round(&other, NULL, 6 * minute);
+	assert_false(candidate_awaits_bootstrap(&other, 7 * minute));
 }
 
 /*

@@ -1,6 +1,6 @@
 # doc/kubernetes.md describes installation, scaling, backup and recovery.
 
-# Number of members. Change it with "helm upgrade", never with "kubectl scale".
+# Number of members. Change it here, never with "kubectl scale".
 replicas: 3
 
 image:
@@ -11,24 +11,45 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Default: the release name, followed by "-rusd" unless it contains that word.
+global:
+  # Replaces the registry of image.repository and s3.image, such as mirror.example.com/docker.
+  imageRegistry: ""
+  # Added to imagePullSecrets. Each is a name, or {name: NAME}.
+  imagePullSecrets: []
+
+# Default: the release name, followed by "-rusd" unless it contains that word. If a release has
+# this chart as a dependency more than once, each instance needs its own name.
 fullnameOverride: ""
 # Part of the peer URLs, so it cannot be changed after installation.
 clusterDomain: cluster.local
 
-# Storage quota in bytes.
+# For all objects and pods, except volume claims.
+commonLabels: {}
+commonAnnotations: {}
+
+# Storage quota, in bytes or as a quantity such as 8Gi.
 quotaBytes: 2147483648
-# Further server flags and variables, such as --auto-compaction-retention=1h.
+
+# Further flags, variables and mounts of the server, such as --auto-compaction-retention=1h.
 extraArgs: []
 extraEnv: []
+extraEnvFrom: []
+extraVolumeMounts: []
+# Further parts of the members' pods. Containers default to securityContext below.
+extraVolumes: []
+extraContainers: []
+extraInitContainers: []
 
 persistence:
-  # About four times the quota (doc/hardware.md). Neither value can be changed by an upgrade.
+  # About four times the quota (doc/hardware.md). To change it, see doc/kubernetes.md#growing-volumes.
   size: 10Gi
-  # Default: the cluster's default class.
+  # Default: the cluster's default class. Cannot be changed after installation.
   storageClass: ""
+  # Convert the etcd data on the existing claims data-NAME-N, where NAME is fullnameOverride, and
+  # never start an empty cluster. See doc/kubernetes.md#migrating-from-etcd.
+  takeOverEtcd: false
 
-# rusd sizes its buffers from the memory limit.
+# rusd sizes its buffers from the memory limit. A lower limit also lowers the default request.
 resources:
   requests:
     cpu: 100m
@@ -37,19 +58,33 @@ resources:
     memory: 512Mi
 
 auth:
-  # Secret with the root password. It turns authentication on in a new, empty cluster.
+  # Secret with the root password. It turns authentication on, also for existing data.
   existingSecret: ""
   passwordKey: password
 
+# An existingSecret needs ca.crt, tls.crt and tls.key. The certificate must allow server and client
+# use, and have the name *.NAME-peers.NAMESPACE.svc.CLUSTERDOMAIN. That for clients also needs
+# NAME.NAMESPACE.svc.CLUSTERDOMAIN, and any other name that they use.
 tls:
   peer:
-    # Cannot be changed after installation.
+    # Cannot be changed after installation. Without existingSecret or certManager, members derive
+    # their certificate from the Secret NAME-peer-secret, which Kubernetes fills.
     enabled: true
-    # Secret with ca.crt, tls.crt and tls.key. Default: the chart generates one.
     existingSecret: ""
+    certManager:
+      enabled: false
+      # {name, kind, group} of an issuer that signs nothing else. Default: a CA for this purpose.
+      issuerRef: {}
+  # With existingSecret or certManager, clients must use TLS.
   client:
-    # Secret with ca.crt, tls.crt and tls.key. If set, clients must use TLS.
     existingSecret: ""
+    certManager:
+      enabled: false
+      # Default: a new CA, whose Issuer NAME-client-ca can also sign your clients' certificates.
+      # Another issuer must provide ca.crt.
+      issuerRef: {}
+      # In addition to the names of the Service and the members.
+      dnsNames: []
     # Require a client certificate from that CA.
     clientCertAuth: false
 
@@ -57,6 +92,22 @@ service:
   type: ClusterIP
   # "None" makes the client Service headless.
   clusterIP: ""
+  annotations: {}
+
+# Admits only members to the peer port. Outgoing connections are not restricted.
+networkPolicy:
+  enabled: false
+  # NetworkPolicy peers, such as {podSelector: {matchLabels: {app: web}}}.
+  # Default: the pods of this namespace.
+  clients: []
+  # Default: any source.
+  metrics: []
+
+# For members and Jobs. It needs no permissions, and its token is not mounted.
+serviceAccount:
+  create: false
+  # Default: NAME with create, and otherwise the namespace's default account.
+  name: ""
   annotations: {}
 
 # "hard" requires a node for each member, and "soft" prefers one. affinity replaces both.
@@ -71,12 +122,17 @@ startupTimeoutSeconds: 600
 # Pause between the pods of a rolling update. It must cover DNS caches, because each new pod has a
 # new address, and all members must know it before the next one stops.
 minReadySeconds: 30
+# How long a stopping member whose exit would cost the quorum waits for its removal, or for the
+# others. It must cover the time that a changed ConfigMap takes to reach a pod, usually up to 90 s.
+shutdownWaitSeconds: 150
 
 # These apply to members and Jobs.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podLabels: {}
+# Omit runAsUser, runAsGroup and fsGroup, so that OpenShift assigns them.
+openshift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 2379
@@ -91,7 +147,7 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# Resources of the Jobs and of the containers that restore a backup.
+# Resources of the Jobs and of the chart's init containers.
 jobResources:
   requests:
     cpu: 50m
@@ -100,7 +156,8 @@ jobResources:
     memory: 512Mi
 
 declareHook:
-  # The Job that declares the members before each upgrade and rollback.
+  # A Job that declares the members before an upgrade. It exists only for members that do not read
+  # the mounted list: with an image.tag before rusd 0.16, or if the upgrade from it changes replicas.
   enabled: true
   timeoutSeconds: 240
 
@@ -127,20 +184,44 @@ s3:
   # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become variables of
   # rclone, so it can hold further RCLONE_ options.
   existingSecret: ""
-  # Alternatively, a service account with a workload identity.
+  # Alternatively, a service account with a workload identity, for the pods that use the bucket.
   serviceAccountName: ""
   image: docker.io/rclone/rclone:1.73.3
 
+# Continuous archiving of the WAL and of full backups to the directory NAME.NAMESPACE in s3.path.
+# Releases with the same name and namespace in different Kubernetes clusters need different paths.
+archive:
+  enabled: false
+  # How long a write may wait to be archived. A member uploads at most one object in this time.
+  timeout: 5s
+  backupInterval: 6h
+  # Older backups and their WAL are deleted; 0 keeps all. The defaults reach back 42 hours.
+  backupKeep: 8
+  # If all members are empty and the archive is not, restore its latest state. Otherwise they wait.
+  autoRestore: true
+  # A CronJob that restores the archive, into ephemeral storage of about three times the data.
+  # The alert RusdBackupUnproven expects it at least daily.
+  rehearsal:
+    enabled: true
+    schedule: "17 3 * * *"
+    timeoutSeconds: 3000
+
+# Scheduled snapshots in etcd's format, named after the pod that made them. The pod needs ephemeral
+# storage for one. Give each namespace its own s3.path.
 backup:
   enabled: false
   schedule: "0 * * * *"
-  # After each successful backup, delete this release's backups older than this, such as 14d.
+  # After each upload, delete this release's scheduled snapshots older than this, such as 14d.
   # Empty: keep all.
   maxAge: ""
   timeoutSeconds: 3000
 
 restore:
+  # Members that are all empty restore the archive to this time, such as "2026-12-21T13:03:20Z", or
+  # to this revision. Either applies once.
+  toTime: ""
+  toRevision: 0
   # A snapshot file in s3.path with which a new release starts. Requires replicas: 1.
   snapshot: ""
-  # Raise the revision and mark it as compacted, so that clients reload their caches.
+  # Raise the snapshot's revision and mark it as compacted, so that clients reload their caches.
   bumpRevision: 0

@@ -1,25 +1,106 @@
+{{/* Names, labels and addresses. */}}
+
 {{/* At most 45 characters, because the name of a CronJob is limited to 52. */}}
 {{- define "rusd.name" -}}
 {{- $default := ternary .Release.Name (printf "%s-rusd" .Release.Name) (contains "rusd" .Release.Name) -}}
 {{- .Values.fullnameOverride | default $default | trunc 45 | trimSuffix "-" -}}
 {{- end -}}
 
+{{/* It also identifies the cluster in the archive. */}}
+{{- define "rusd.token" -}}
+{{ include "rusd.name" . }}.{{ .Release.Namespace }}
+{{- end -}}
+
+{{/* Whether image.tag names a version that has no --members-file, as an older release's may. */}}
+{{- define "rusd.oldImage" -}}
+{{- if regexMatch `-rusd\.0\.(1[0-5]|[0-9])\.` (.Values.image.tag | default "") }}true{{ end -}}
+{{- end -}}
+
+{{/* ---- labels ---- */}}
+
 {{- define "rusd.instance" -}}
 app.kubernetes.io/name: rusd
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{/* Selects the members, but not the pods of Jobs. */}}
+{{/*
+The StatefulSet's selector, which is immutable. It also matches the members of other stores in the
+release, but a StatefulSet manages only pods that have its name.
+*/}}
 {{- define "rusd.selector" -}}
 {{ include "rusd.instance" . }}
 app.kubernetes.io/component: member
 {{- end -}}
 
-{{- define "rusd.labels" -}}
-{{ include "rusd.instance" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{/*
+Selects this store's members. Pods of earlier charts lack the label rusd/store, and would drop out
+of the Services during an upgrade, so only a release with several stores selects by it.
+*/}}
+{{- define "rusd.serviceSelector" -}}
+{{ include "rusd.selector" . }}
+{{- if gt (len .Release.rusdStores) 1 }}
+rusd/store: {{ include "rusd.name" . | quote }}
+{{- end }}
+{{- end -}}
+
+{{/* An object's metadata. Takes a dict with root, and optionally suffix, labels and annotations. */}}
+{{- define "rusd.metadata" -}}
+{{- $root := .root -}}
+{{- $own := merge (include "rusd.instance" $root | fromYaml) (dict
+  "rusd/store" (include "rusd.name" $root)
+  "app.kubernetes.io/version" $root.Chart.AppVersion
+  "app.kubernetes.io/managed-by" $root.Release.Service
+  "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_")) -}}
+name: {{ print (include "rusd.name" $root) (.suffix | default "") | quote }}
+namespace: {{ quote $root.Release.Namespace }}
+labels: {{- merge $own (.labels | default dict) ($root.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- with merge (dict) (.annotations | default dict) ($root.Values.commonAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes (list $ COMPONENT).  No versions here: a new chart alone must not restart the members. */}}
+{{- define "rusd.podMetadata" -}}
+{{- $values := (first .).Values -}}
+{{- $own := merge (include "rusd.instance" (first .) | fromYaml) (dict "app.kubernetes.io/component" (last .) "rusd/store" (include "rusd.name" (first .))) -}}
+labels: {{- merge $own ($values.podLabels | default dict) ($values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- with merge (dict) (ternary $values.podAnnotations nil (eq (last .) "member") | default dict) ($values.commonAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* ---- Secrets ---- */}}
+
+{{/* The Secret with the certificate for clients, or nothing without TLS. */}}
+{{- define "rusd.clientSecret" -}}
+{{- if .Values.tls.client.certManager.enabled -}}
+{{ include "rusd.name" . }}-client-cert
+{{- else -}}
+{{ .Values.tls.client.existingSecret | default "" }}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Where members get their certificate: none, existing, certManager, derived, or generated. Earlier
+charts generated one. A release keeps it, because a member with another could not join the rest.
+*/}}
+{{- define "rusd.peerSource" -}}
+{{- $name := include "rusd.name" . -}}
+{{- $secret := printf "%s-peer-tls" $name -}}
+{{- if not .Values.tls.peer.enabled -}}
+none
+{{- else if .Values.tls.peer.existingSecret -}}
+existing
+{{- else if .Values.tls.peer.certManager.enabled -}}
+certManager
+{{- else -}}
+{{- $volumes := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "template" "spec" "volumes" list -}}
+{{- if or (contains (quote $secret) (toJson $volumes)) (and (not $volumes) (lookup "v1" "Secret" .Release.Namespace $secret)) -}}
+generated
+{{- else -}}
+derived
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* ---- addresses ---- */}}
@@ -30,7 +111,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
 {{- define "rusd.clientScheme" -}}
-{{ if .Values.tls.client.existingSecret }}https{{ else }}http{{ end }}
+{{ if include "rusd.clientSecret" . }}https{{ else }}http{{ end }}
 {{- end -}}
 
 {{- define "rusd.serviceURL" -}}
@@ -59,99 +140,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
-{{/* ---- parts of pods ---- */}}
-
-{{/* Takes (list $ COMPONENT).  No versions here: a new chart alone must not restart the members. */}}
-{{- define "rusd.podLabels" -}}
-{{- $own := include "rusd.instance" (first .) | fromYaml -}}
-{{ merge (dict "app.kubernetes.io/component" (last .)) $own (first .).Values.podLabels | toYaml }}
-{{- end -}}
-
-{{- define "rusd.pod" -}}
-automountServiceAccountToken: false
-{{- /* A Service named rusd or etcd would add variables that look like flags of the server. */}}
-enableServiceLinks: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-{{- with get $.Values $key }}
-{{ dict $key . | toYaml }}
-{{- end }}
-{{- end }}
-{{- end -}}
-
-{{- define "rusd.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
-{{- end -}}
-
-{{/* What rusdctl needs to reach the cluster as root.  Takes (list $ ENDPOINTS). */}}
-{{- define "rusd.clientEnv" -}}
-{{- $values := (first .).Values -}}
-- {name: RUSDCTL_ENDPOINTS, value: {{ last . | quote }}}
-{{- if $values.tls.client.existingSecret }}
-- {name: RUSDCTL_CACERT, value: /etc/rusd/client/ca.crt}
-{{- end }}
-{{- if $values.tls.client.clientCertAuth }}
-- {name: RUSDCTL_CERT, value: /etc/rusd/client/tls.crt}
-- {name: RUSDCTL_KEY, value: /etc/rusd/client/tls.key}
-{{- end }}
-{{- if $values.auth.existingSecret }}
-- {name: RUSDCTL_USER, value: root}
-- {name: RUSDCTL_PASSWORD_FILE, value: /etc/rusd/auth/password}
-{{- end }}
-{{- end -}}
-
-{{- define "rusd.clientMounts" -}}
-{{- if .Values.tls.client.existingSecret }}
-- {name: client-tls, mountPath: /etc/rusd/client, readOnly: true}
-{{- end }}
-{{- if .Values.auth.existingSecret }}
-- {name: auth, mountPath: /etc/rusd/auth, readOnly: true}
-{{- end }}
-{{- end -}}
-
-{{- define "rusd.clientVolumes" -}}
-{{- with .Values.tls.client.existingSecret }}
-- name: client-tls
-  secret: {secretName: {{ quote . }}, defaultMode: 0440}
-{{- end }}
-{{- with .Values.auth.existingSecret }}
-- name: auth
-  secret:
-    secretName: {{ quote . }}
-    defaultMode: 0440
-    items: [{key: {{ quote $.Values.auth.passwordKey }}, path: password}]
-{{- end }}
-{{- end -}}
-
-{{/* ---- rclone ---- */}}
-
+{{/* s3.path and the archive, as rclone names them. */}}
 {{- define "rusd.remote" -}}
-:s3:{{ required "s3.path is required for backup and restore" (trimAll "/" .Values.s3.path) }}
+:s3:{{ required "s3.path is required for backup, archive and restore" (trimAll "/" .Values.s3.path) }}
 {{- end -}}
 
-{{- define "rusd.rclone" -}}
-image: {{ quote .Values.s3.image }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
-resources: {{- toYaml .Values.jobResources | nindent 2 }}
-volumeMounts:
-  - {name: scratch, mountPath: /scratch}
-{{- with .Values.s3.existingSecret }}
-envFrom:
-  - secretRef: {name: {{ quote . }}}
-{{- end }}
-env:
-  - name: POD
-    valueFrom: {fieldRef: {fieldPath: metadata.name}}
-  - {name: HOME, value: /scratch}
-  - {name: RCLONE_CONFIG, value: /dev/null}
-  - {name: RCLONE_S3_ENV_AUTH, value: "true"}
-  - {name: RCLONE_S3_NO_CHECK_BUCKET, value: "true"}
-  {{- range $key := list "provider" "endpoint" "region" }}
-  {{- with get $.Values.s3 $key }}
-  - {name: RCLONE_S3_{{ upper $key }}, value: {{ quote . }}}
-  {{- end }}
-  {{- end }}
+{{- define "rusd.archive" -}}
+{{ include "rusd.remote" . }}/{{ include "rusd.token" . }}
 {{- end -}}

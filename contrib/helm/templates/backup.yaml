@@ -3,9 +3,7 @@
 {{- $remote := include "rusd.remote" . }}
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: {{ $name }}
-  labels: {{- include "rusd.labels" . | nindent 4 }}
+metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-backup") | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -14,19 +12,15 @@ spec:
       activeDeadlineSeconds: {{ int .Values.backup.timeoutSeconds }}
       backoffLimit: 3
       template:
-        metadata:
-          labels: {{- include "rusd.podLabels" (list . "backup") | nindent 12 }}
+        metadata: {{- include "rusd.podMetadata" (list . "backup") | nindent 10 }}
         spec:
-          {{- include "rusd.pod" . | nindent 10 }}
-          {{- with .Values.s3.serviceAccountName }}
-          serviceAccountName: {{ quote . }}
-          {{- end }}
+          {{- include "rusd.pod" (list . true) | nindent 10 }}
           restartPolicy: Never
           # Each step runs only if the previous one succeeded, so the last backup never expires.
           initContainers:
             - name: save
               {{- include "rusd.container" . | nindent 14 }}
-              resources: {{- toYaml .Values.jobResources | nindent 16 }}
+              {{- include "rusd.resources" (list . "jobResources") | nindent 14 }}
               command: [rusdctl, snapshot, save, /scratch/snapshot.db]
               env: {{- include "rusd.clientEnv" (list . (include "rusd.serviceURL" .)) | nindent 16 }}
               volumeMounts:

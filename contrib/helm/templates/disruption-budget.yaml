@@ -1,11 +1,9 @@
 {{- if .Values.podDisruptionBudget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "rusd.name" . }}
-  labels: {{- include "rusd.labels" . | nindent 4 }}
+metadata: {{- include "rusd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "rusd.selector" . | nindent 6 }}
+    matchLabels: {{- include "rusd.serviceSelector" . | nindent 6 }}
 {{- end }}

@@ -1,13 +1,10 @@
-{{- $labels := include "rusd.labels" . | fromYaml }}
 {{- if .Values.metrics.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ include "rusd.name" . }}
-  labels: {{- merge (dict) $labels .Values.metrics.serviceMonitor.labels | toYaml | nindent 4 }}
+metadata: {{- include "rusd.metadata" (dict "root" . "labels" .Values.metrics.serviceMonitor.labels) | nindent 2 }}
 spec:
   selector:
-    matchLabels: {{- include "rusd.selector" . | nindent 6 }}
+    matchLabels: {{- include "rusd.serviceSelector" . | nindent 6 }}
   endpoints:
     - port: metrics
       interval: {{ quote .Values.metrics.serviceMonitor.interval }}
@@ -19,8 +16,6 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ include "rusd.name" . }}
-  labels: {{- merge (dict) $labels .Values.metrics.prometheusRule.labels | toYaml | nindent 4 }}
+metadata: {{- include "rusd.metadata" (dict "root" . "labels" .Values.metrics.prometheusRule.labels) | nindent 2 }}
 spec: {{- .Files.Get "files/alerts.yml" | required "files/alerts.yml is missing" | nindent 2 }}
 {{- end }}

@@ -1,13 +1,26 @@
-{{- if and .Values.tls.peer.enabled (not .Values.tls.peer.existingSecret) }}
-{{- $name := printf "%s-peer-tls" (include "rusd.name" .) }}
+{{- $name := include "rusd.name" . }}
+{{- $source := include "rusd.peerSource" . }}
+{{- if eq $source "derived" }}
+# A rendering cannot hold a random secret and be repeatable, so Kubernetes supplies one: the token of
+# an account that has no permissions and that no pod runs as.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-secret") | nindent 2 }}
+automountServiceAccountToken: false
+---
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ $name }}
-  labels: {{- include "rusd.labels" . | nindent 4 }}
+{{- $account := dict "kubernetes.io/service-account.name" (printf "%s-peer-secret" $name) }}
+metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-secret" "annotations" $account) | nindent 2 }}
+type: kubernetes.io/service-account-token
+{{- else if eq $source "generated" }}
+# Only in a release of an earlier chart. Deleting it before an upgrade renews it.
+apiVersion: v1
+kind: Secret
+metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-tls") | nindent 2 }}
 type: kubernetes.io/tls
 data:
-  {{- with (lookup "v1" "Secret" .Release.Namespace $name).data }}
+  {{- with (lookup "v1" "Secret" .Release.Namespace (printf "%s-peer-tls" $name)).data }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
   {{- /* The CA's key is discarded, so this is the only certificate that members accept. */}}

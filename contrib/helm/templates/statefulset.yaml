@@ -1,15 +1,17 @@
 {{- $name := include "rusd.name" . }}
+{{- $peerSource := include "rusd.peerSource" . }}
+{{- $oldImage := include "rusd.oldImage" . }}
+{{- $restore := .Values.restore }}
+{{- $archive := .Values.archive }}
 {{- $clientURL := include "rusd.clientURL" (list . "$(POD)") }}
 {{- $identity := list
   "--name=$(POD)"
   "--data-dir=/var/lib/rusd/data"
   (printf "--initial-advertise-peer-urls=%s" (include "rusd.peerURL" (list . "$(POD)")))
-  (printf "--initial-cluster-token=%s.%s" $name .Release.Namespace) -}}
+  (printf "--initial-cluster-token=%s" (include "rusd.token" .)) -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  labels: {{- include "rusd.labels" . | nindent 4 }}
+metadata: {{- include "rusd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-peers
@@ -19,14 +21,10 @@ spec:
   selector:
     matchLabels: {{- include "rusd.selector" . | nindent 6 }}
   template:
-    metadata:
-      labels: {{- include "rusd.podLabels" (list . "member") | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+    metadata: {{- include "rusd.podMetadata" (list . "member") | nindent 6 }}
     spec:
-      {{- include "rusd.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 60
+      {{- include "rusd.pod" (list . (or $archive.enabled $restore.snapshot)) | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.shutdownWaitSeconds 60 }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -38,7 +36,7 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {{- include "rusd.selector" . | nindent 18 }}
+                matchLabels: {{- include "rusd.serviceSelector" . | nindent 18 }}
         {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -46,13 +44,15 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {{- include "rusd.selector" . | nindent 20 }}
+                  matchLabels: {{- include "rusd.serviceSelector" . | nindent 20 }}
         {{- end }}
-      {{- if .Values.restore.snapshot }}
-      {{- with .Values.s3.serviceAccountName }}
-      serviceAccountName: {{ quote . }}
-      {{- end }}
+      {{- if or .Values.extraInitContainers $archive.enabled $restore.snapshot }}
       initContainers:
+        {{- include "rusd.extraContainers" (list . .Values.extraInitContainers) | nindent 8 }}
+        {{- if $archive.enabled }}
+        {{- include "rusd.installRclone" . | nindent 8 }}
+        {{- end }}
+        {{- if $restore.snapshot }}
         - name: download
           {{- include "rusd.rclone" . | nindent 10 }}
           command:
@@ -62,11 +62,11 @@ spec:
             - --error-on-no-transfer
             - --ignore-times
             - --verbose
-            - {{ printf "%s/%s" (include "rusd.remote" .) .Values.restore.snapshot | quote }}
+            - {{ printf "%s/%s" (include "rusd.remote" .) $restore.snapshot | quote }}
             - /scratch/snapshot.db
         - name: restore
           {{- include "rusd.container" . | nindent 10 }}
-          resources: {{- toYaml .Values.jobResources | nindent 12 }}
+          {{- include "rusd.resources" (list . "jobResources") | nindent 10 }}
           command:
             - rusdctl
             - snapshot
@@ -74,7 +74,7 @@ spec:
             - /scratch/snapshot.db
             - --skip-existing
             {{- toYaml $identity | nindent 12 }}
-            {{- with int64 .Values.restore.bumpRevision }}
+            {{- with int64 $restore.bumpRevision }}
             - --bump-revision={{ . }}
             - --mark-compacted
             {{- end }}
@@ -84,31 +84,38 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/rusd}
             - {name: scratch, mountPath: /scratch}
+        {{- end }}
       {{- end }}
       containers:
         - name: rusd
           {{- include "rusd.container" . | nindent 10 }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          {{- include "rusd.resources" (list . "resources") | nindent 10 }}
           command:
             - rusd
             {{- toYaml $identity | nindent 12 }}
             - --initial-cluster-state=auto
+            {{- if not $oldImage }}
+            - --members-file=/etc/rusd/members/list
+            - --shutdown-quorum-wait={{ int .Values.shutdownWaitSeconds }}s
+            {{- end }}
             - --advertise-client-urls={{ $clientURL }}
             - --listen-client-urls={{ include "rusd.clientScheme" . }}://0.0.0.0:2379
             - --listen-peer-urls={{ ternary "https" "http" .Values.tls.peer.enabled }}://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
-            - --quota-backend-bytes={{ int64 .Values.quotaBytes }}
-            {{- if .Values.tls.peer.enabled }}
+            - --quota-backend-bytes={{ include "rusd.quota" . }}
+            {{- if eq $peerSource "derived" }}
+            - --peer-secret-file=/etc/rusd/peer/token
+            {{- else if ne $peerSource "none" }}
             - --peer-cert-file=/etc/rusd/peer/tls.crt
             - --peer-key-file=/etc/rusd/peer/tls.key
             - --peer-trusted-ca-file=/etc/rusd/peer/ca.crt
             - --peer-client-cert-auth
-            {{- if not .Values.tls.peer.existingSecret }}
-            # The generated CA has signed nothing else, so there is no need to wait for reverse DNS.
+            {{- if not (or .Values.tls.peer.existingSecret .Values.tls.peer.certManager.issuerRef) }}
+            # The chart's CA has signed nothing else, so there is no need to wait for reverse DNS.
             - --peer-skip-client-san-verification
             {{- end }}
             {{- end }}
-            {{- if .Values.tls.client.existingSecret }}
+            {{- if include "rusd.clientSecret" . }}
             - --cert-file=/etc/rusd/client/tls.crt
             - --key-file=/etc/rusd/client/tls.key
             {{- end }}
@@ -118,15 +125,50 @@ spec:
             {{- end }}
             {{- if .Values.auth.existingSecret }}
             - --root-password-file=/etc/rusd/auth/password
+            {{- if not $oldImage }}
+            - --auto-enable-auth
+            {{- end }}
+            {{- end }}
+            {{- if .Values.persistence.takeOverEtcd }}
+            - --take-over-etcd
+            - --allow-bootstrap=false
+            {{- end }}
+            {{- if $archive.enabled }}
+            - {{ printf "--archive-remote=%s" (include "rusd.archive" .) | quote }}
+            - --rclone-program=/opt/rclone/rclone
+            - --archive-timeout={{ $archive.timeout }}
+            - --backup-interval={{ $archive.backupInterval }}
+            - --backup-keep={{ int $archive.backupKeep }}
+            {{- if or $archive.autoRestore $restore.toTime $restore.toRevision }}
+            - --restore-from-archive
+            {{- end }}
+            {{- with $restore.toTime }}
+            - --restore-to-time={{ . }}
+            {{- end }}
+            {{- with int64 $restore.toRevision }}
+            - --restore-to-revision={{ . }}
+            {{- end }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          {{- if or $oldImage (and $archive.enabled .Values.s3.existingSecret) .Values.extraEnvFrom }}
           envFrom:
-            - configMapRef: {name: {{ $name }}}
+            {{- if $oldImage }}
+            - configMapRef: {name: {{ quote $name }}}
+            {{- else if $archive.enabled }}
+            {{- include "rusd.rcloneEnvFrom" . | nindent 12 }}
+            {{- end }}
+            {{- with .Values.extraEnvFrom }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- end }}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if $archive.enabled }}
+            {{- include "rusd.rcloneEnv" . | nindent 12 }}
+            {{- end }}
             {{- include "rusd.clientEnv" (list . $clientURL) | nindent 12 }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
@@ -147,26 +189,50 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            # The parameter lets an update replace the pods of an installation that never started.
+            httpGet: {path: "/readyz?allow=bootstrap", port: metrics}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
           volumeMounts:
             - {name: data, mountPath: /var/lib/rusd}
             - {name: scratch, mountPath: /var/tmp}
+            - {name: members, mountPath: /etc/rusd/members, readOnly: true}
+            {{- if $archive.enabled }}
+            - {name: rclone, mountPath: /opt/rclone, readOnly: true}
+            {{- end }}
             {{- if .Values.tls.peer.enabled }}
             - {name: peer-tls, mountPath: /etc/rusd/peer, readOnly: true}
             {{- end }}
             {{- include "rusd.clientMounts" . | nindent 12 }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+        {{- include "rusd.extraContainers" (list . .Values.extraContainers) | nindent 8 }}
       volumes:
         - {name: scratch, emptyDir: {}}
+        - name: members
+          configMap:
+            name: {{ quote $name }}
+            items: [{key: ETCD_INITIAL_CLUSTER, path: list}]
+        {{- if $archive.enabled }}
+        - {name: rclone, emptyDir: {}}
+        {{- end }}
         {{- if .Values.tls.peer.enabled }}
         - name: peer-tls
           secret:
-            secretName: {{ .Values.tls.peer.existingSecret | default (printf "%s-peer-tls" $name) | quote }}
+            {{- $suffix := get (dict "derived" "secret" "certManager" "cert" "generated" "tls") $peerSource }}
+            secretName: {{ .Values.tls.peer.existingSecret | default (printf "%s-peer-%s" $name $suffix) | quote }}
             defaultMode: 0440
+            {{- if eq $peerSource "derived" }}
+            items: [{key: token, path: token}]
+            {{- end }}
         {{- end }}
         {{- include "rusd.clientVolumes" . | nindent 8 }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  # Immutable: nothing may be added here, not even a label.
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -176,4 +242,4 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ quote .Values.persistence.size }}}
+          requests: {storage: {{ toString .Values.persistence.size | quote }}}

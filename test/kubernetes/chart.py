@@ -5,30 +5,34 @@ test/kubernetes/chart.py
 from __future__ import annotations
 
 import functools
+import json
 import os
 import re
 import shutil
 import subprocess
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
+from kube import extract_released_chart
 
 from node import SLOW_DISK, TOP, check, missing
 
 pytestmark = [pytest.mark.quick, pytest.mark.plain]
 
 CHART = TOP + "/contrib/helm"
-# With these values, the chart prints every object and container that it has.
+# With these values, the chart prints nearly every object and container that it has.
 EVERYTHING = ",".join((
-    "replicas=1", "auth.existingSecret=root", "tls.client.existingSecret=tls", "tls.client.clientCertAuth=true", "tls.peer.existingSecret=peer",
+    "replicas=1", "auth.existingSecret=root", "tls.client.certManager.enabled=true", "tls.client.clientCertAuth=true", "archive.enabled=true",
     "metrics.serviceMonitor.enabled=true", "metrics.prometheusRule.enabled=true", "s3.path=bucket", "backup.enabled=true", "backup.maxAge=7d",
-    "restore.snapshot=old.db", "restore.bumpRevision=1000000000", "antiAffinity=hard", "podLabels.team=a", "nodeSelector.disk=ssd"))
-# Generating RSA keys takes a second.
-NO_KEYS = "tls.peer.existingSecret=peer"
+    "restore.snapshot=old.db", "restore.bumpRevision=1000000000", "antiAffinity=hard", "podLabels.team=a", "nodeSelector.disk=ssd",
+    "networkPolicy.enabled=true", "serviceAccount.create=true", "commonLabels.owner=b", "commonAnnotations.note=c",
+    "global.imageRegistry=mirror.example.com/all", "global.imagePullSecrets={pull}", "imagePullSecrets[0].name=own"))
+RECOVERY = "archive.enabled=true,s3.path=bucket,restore.toTime=2026-12-21T13:03:20Z,persistence.takeOverEtcd=true,tls.peer.certManager.enabled=true"
+DEFAULT = "replicas=3"
+OLD_IMAGE = "image.tag=3.7.1-rusd.0.15.0,tls.peer.existingSecret=peer"
 
 
 def helm():
@@ -47,10 +51,20 @@ def output(*words: str) -> str:
     return done.stdout
 
 
+def template(*words: str, release: str = "kv", chart: str = CHART) -> list[str]:
+    return [helm(), "template", release, chart, "--kube-version=1.34.0", *words]
+
+
+def parse(printed: str) -> dict[str, Any]:
+    found = [one for one in yaml.load_all(printed, getattr(yaml, "CSafeLoader", yaml.SafeLoader)) if one]
+    objects = {"%s/%s" % (one["kind"], one["metadata"]["name"]): one for one in found}
+    check(len(objects) == len(found), "no two objects have the same name")
+    return objects
+
+
 @functools.cache
 def render(values: str, release: str = "kv", chart: str = CHART) -> dict[str, Any]:
-    printed = output(helm(), "template", release, chart, "--kube-version=1.34.0", "--set", values)
-    return {"%s/%s" % (one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(printed) if one}
+    return parse(output(*template("--set", values, release=release, chart=chart)))
 
 
 def pods(objects: dict[str, Any]) -> Iterator[dict[str, Any]]:
@@ -64,21 +78,21 @@ def containers(pod: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def test_lint() -> None:
-    for values in ("replicas=3", EVERYTHING):
+    for values in (DEFAULT, EVERYTHING):
         output(helm(), "lint", "--strict", CHART, "--kube-version=1.34.0", "--set", values)
 
 
 def test_versions() -> None:
     """The chart and the Compose file name the image that make image builds from these sources."""
     image = re.search(r" -t (\S+) ", output("make", "-C", TOP, "-n", "image")).group(1)
-    check(containers(next(pods(render(NO_KEYS))))[0]["image"] == image, "appVersion in contrib/helm/Chart.yaml: the image is " + image)
+    check(containers(next(pods(render(DEFAULT))))[0]["image"] == image, "appVersion in contrib/helm/Chart.yaml: the image is " + image)
     check(image.endswith("-rusd." + yaml.safe_load(Path(CHART, "Chart.yaml").read_text())["version"]), "version in contrib/helm/Chart.yaml")
     check(":-%s}" % image in Path(TOP, "contrib/compose/compose.yaml").read_text(), "the image in contrib/compose/compose.yaml")
 
 
 def test_restricted() -> None:
-    found = list(pods(render(EVERYTHING)))
-    check([len(containers(pod)) for pod in found] == [3, 3, 1], "members, backup and hook")
+    found = [*pods(render(EVERYTHING)), *pods(render(OLD_IMAGE))]
+    check([len(containers(pod)) for pod in found] == [4, 3, 2, 1, 1], "members, backup and rehearsal; old members and their hook")
     for pod in found:
         spec = pod["spec"]
         check(spec["securityContext"]["runAsNonRoot"] and spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}, str(spec))
@@ -91,7 +105,7 @@ def test_restricted() -> None:
 
 def test_commands(server: str, ctl: str) -> None:
     """Both programs parse all flags before they act on --help."""
-    for pod in pods(render(EVERYTHING)):
+    for pod in (pod for values in (EVERYTHING, RECOVERY, OLD_IMAGE) for pod in pods(render(values))):
         for program, *words in (container["command"] for container in containers(pod)):
             if program != "rclone":
                 printed = output(server if program == "rusd" else ctl, *words, "--help")
@@ -109,11 +123,13 @@ def test_selectors() -> None:
 
 
 def test_scaling() -> None:
-    three, five = (render("%s,replicas=%d" % (NO_KEYS, count)) for count in (3, 5))
+    three, five = (render("replicas=%d" % count) for count in (3, 5))
     check(next(pods(three)) == next(pods(five)), "scaling restarts no pod")
     members = five["ConfigMap/kv-rusd"]["data"]["ETCD_INITIAL_CLUSTER"]
     check(members.split(",") == ["kv-rusd-%d=https://kv-rusd-%d.kv-rusd-peers.default.svc.cluster.local:2380" % (n, n) for n in range(5)], members)
-    check(containers(five["Job/kv-rusd-declare"]["spec"]["template"])[0]["command"][-1] == members, "the hook declares the same list")
+    old = render(OLD_IMAGE + ",replicas=5")
+    check(containers(old["Job/kv-rusd-declare"]["spec"]["template"])[0]["command"][-1] == members, "for an old image, a hook declares the same list")
+    check("Job/kv-rusd-declare" not in render(OLD_IMAGE + ",declareHook.enabled=false"), "the hook can be turned off")
 
 
 def test_long_name() -> None:
@@ -121,18 +137,133 @@ def test_long_name() -> None:
         check(len(one["metadata"]["name"]) <= (52 if one["kind"] in ("StatefulSet", "CronJob") else 63), name)
 
 
-def test_packaged_alerts() -> None:
-    """The chart has only a link to them."""
-    with tempfile.TemporaryDirectory() as scratch:
-        output(helm(), "package", CHART, "--destination", scratch)
-        rules = render(EVERYTHING, chart=str(next(Path(scratch).iterdir())))["PrometheusRule/kv-rusd"]["spec"]
+def test_pure() -> None:
+    """What helm template and kubectl apply need.  The names would be a number and a Boolean without quotes."""
+    for values in (DEFAULT, EVERYTHING):
+        first, second = (output(*template("--set", values, "--set-string=fullnameOverride=on", "--namespace=123", *words)) for words in ([], ["--is-upgrade"]))
+        check(first == second, "two renderings are identical")
+        check("helm.sh/hook" not in first and not re.search(r": (on|123)\}?$", first, re.M), "no hook, and names are quoted")
+        for name, one in parse(first).items():
+            check(one["metadata"]["namespace"] == "123" and one["kind"] != "Job", name)
+            check(one["kind"] != "Secret" or "data" not in one, name + " has no fixed key")
+
+
+def test_copied_directory(tmp_path: Path) -> None:
+    copy = shutil.copytree(CHART, tmp_path / "copy", symlinks=True)
+    rules = render(EVERYTHING, chart=str(copy))["PrometheusRule/kv-rusd"]["spec"]
     check(rules == yaml.safe_load(Path(TOP, "contrib/monitoring/alerts.yml").read_text()), "the rules of contrib/monitoring/alerts.yml")
 
 
-def test_mistakes() -> None:
-    for values, message in (("replicas=0", "replicas"), ("replicaCount=3", "replicaCount"), ("auth.rootPassword=x", "rootPassword"),
-                            ("backup.maxAge=0d", "maxAge"), ("backup.enabled=true", "s3.path is required"),
-                            ("s3.path=bucket,restore.snapshot=old.db", "requires replicas=1"),
-                            ("tls.client.clientCertAuth=true", "requires tls.client.existingSecret")):
-        done = run(helm(), "template", CHART, "--kube-version=1.34.0", "--set", NO_KEYS + "," + values)
-        check(done.returncode != 0 and message in done.stderr, "%s: %s" % (values, done.stderr))
+def test_earlier_release(tmp_path: Path) -> None:
+    """With --reuse-values, Helm replaces values.yaml with that of the installed chart."""
+    earlier = extract_released_chart(str(tmp_path))
+    reused = str(shutil.copytree(CHART, tmp_path / "reused"))
+    shutil.copy(earlier + "/values.yaml", reused)
+    for values in (DEFAULT, EVERYTHING, RECOVERY + ",archive.autoRestore=false,archive.rehearsal.enabled=false,archive.backupKeep=0"):
+        check(render(values, chart=reused) == render(values), "new values have their defaults with " + values)
+    values = "tls.peer.existingSecret=peer,fullnameOverride=store,persistence.storageClass=fast,podLabels.team=a"
+    old, new = render(values, chart=earlier), render(values + ",commonLabels.owner=b,commonAnnotations.note=c")
+    for field in ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"):
+        check(old["StatefulSet/store"]["spec"][field] == new["StatefulSet/store"]["spec"][field], field + " is immutable")
+    for name in ("Service/store", "Service/store-peers"):
+        check(old[name]["spec"] == new[name]["spec"], name + " still selects the old pods")
+    check(old["ConfigMap/store"]["data"] == new["ConfigMap/store"]["data"], "old pods can still restart")
+
+
+def test_several_stores(tmp_path: Path) -> None:
+    """One is a plain dependency, one has an alias, and one belongs to another dependency."""
+    def parent(path: Path, *dependencies: dict[str, str]) -> None:
+        shutil.copytree(CHART, path / "charts/rusd")
+        (path / "Chart.yaml").write_text(json.dumps({"apiVersion": "v2", "name": path.name, "version": "1.0.0",
+                                                     "dependencies": [{"version": "*", **one} for one in dependencies]}))
+    app = tmp_path / "app"
+    parent(app, {"name": "rusd"}, {"name": "rusd", "alias": "events", "condition": "events.enabled"}, {"name": "inner", "condition": "inner.enabled"})
+    parent(app / "charts/inner", {"name": "rusd"})
+    values = ",".join("%s.%s" % (store, value) for store in ("rusd", "events", "inner.rusd")
+                      for value in ("networkPolicy.enabled=true", "metrics.serviceMonitor.enabled=true", "antiAffinity=hard"))
+    objects = render(values + ",events.fullnameOverride=events,inner.rusd.fullnameOverride=inner", chart=str(app))
+    stores = ("kv-rusd", "events", "inner")
+    for store in stores:
+        spec = {name.split("/")[0] + name.partition(store)[2]: one.get("spec") for name, one in objects.items() if name.split("/")[1].startswith(store)}
+        affinity, = spec["StatefulSet"]["template"]["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+        for selector in (spec["Service"]["selector"], spec["Service-peers"]["selector"], spec["PodDisruptionBudget"]["selector"], affinity["labelSelector"],
+                         spec["NetworkPolicy"]["podSelector"], spec["NetworkPolicy"]["ingress"][0]["from"][0]["podSelector"], spec["ServiceMonitor"]["selector"]):
+            wanted = selector.get("matchLabels", selector).items()
+            check([other for other in stores if wanted <= objects["StatefulSet/" + other]["spec"]["template"]["metadata"]["labels"].items()] == [store],
+                  "%s selects only %s" % (selector, store))
+    alone = render("events.enabled=false,inner.enabled=false", chart=str(app))
+    check(alone["Service/kv-rusd-peers"]["spec"] == render(DEFAULT)["Service/kv-rusd-peers"]["spec"], "a single store keeps the selector of earlier charts")
+    check("its own fullnameOverride" in run(*template(chart=str(app))).stderr, "equal names are refused")
+
+
+def test_common_settings() -> None:
+    objects = render(EVERYTHING + ",openshift=true")
+    for metadata in (one["metadata"] for one in (*objects.values(), *pods(objects))):
+        check(metadata["labels"]["owner"] == "b" and metadata["annotations"]["note"] == "c", str(metadata))
+    for pod in pods(objects):
+        spec = pod["spec"]
+        check(spec["serviceAccountName"] == "kv-rusd" and spec["imagePullSecrets"] == [{"name": "own"}, {"name": "pull"}], str(spec))
+        check(spec["securityContext"].keys() == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}, "OpenShift assigns the IDs")
+        for container in containers(pod):
+            check(container["image"].split(":")[0] in ("mirror.example.com/all/rusd/etcd", "mirror.example.com/all/rclone/rclone"), container["image"])
+
+
+def test_cert_manager() -> None:
+    objects = render("tls.peer.certManager.enabled=true,tls.client.certManager.enabled=true,tls.client.certManager.dnsNames={kv.example.com}")
+    mounted = {volume["name"]: volume["secret"]["secretName"] for volume in next(pods(objects))["spec"]["volumes"] if "secret" in volume}
+    issued = {one["spec"]["secretName"]: one["spec"] for one in objects.values() if one["kind"] == "Certificate"}
+    peer, client = issued[mounted["peer-tls"]], issued[mounted["client-tls"]]
+    authorities = {objects["Issuer/" + spec["issuerRef"]["name"]]["spec"]["ca"]["secretName"] for spec in (peer, client)}
+    check(len(authorities) == 2 and all(issued[name]["isCA"] for name in authorities), "peers and clients have different CAs")
+    check({*peer["dnsNames"], "kv-rusd.default.svc.cluster.local", "kv.example.com"} <= set(client["dnsNames"]), str(client))
+
+
+def test_extras() -> None:
+    text = 'a: "b" #c\n{{ .d }}, 0123'
+    values = {"extraArgs": ["--log-outputs=" + text], "extraEnv": [{"name": "TEXT", "value": text}], "extraEnvFrom": [{"secretRef": {"name": "more"}}],
+              "extraVolumes": [{"name": "more", "emptyDir": {}}], "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
+              "extraContainers": [{"name": "beside", "image": "a"}], "extraInitContainers": [{"name": "before", "image": "b", "securityContext": {}}],
+              "commonAnnotations": {"text": text}, "commonLabels": {"number": "1e3"}, "archive": {"enabled": True}, "s3": {"path": "bucket/a: #b", "region": "no"}}
+    pod = next(pods(parse(output(*template("--set-json=" + json.dumps(values))))))
+    before, _, server, beside = containers(pod)
+    for key, items in (("extraArgs", server["command"]), ("extraEnv", server["env"]), ("extraEnvFrom", server["envFrom"]),
+                       ("extraVolumes", pod["spec"]["volumes"]), ("extraVolumeMounts", server["volumeMounts"]), ("extraInitContainers", [before])):
+        check(items[-1:] == values[key], "%s: %s" % (key, items))
+    check(beside["securityContext"] == server["securityContext"], "a container is restricted by default")
+    check(pod["metadata"]["annotations"] == {"text": text} and pod["metadata"]["labels"]["number"] == "1e3", str(pod["metadata"]))
+    check("--archive-remote=:s3:bucket/a: #b/kv-rusd.default" in server["command"] and {"name": "RCLONE_S3_REGION", "value": "no"} in server["env"], str(server))
+
+
+def test_quantities() -> None:
+    for limit, request in (("256Mi", "256Mi"), ("0.25Gi", "0.25Gi"), ("268435456", 268435456), ("4G", "512Mi")):
+        server, = containers(next(pods(render("quotaBytes=1.5Gi,resources.limits.memory=" + limit))))
+        check(server["resources"]["requests"]["memory"] == request and "--quota-backend-bytes=1610612736" in server["command"], str(server))
+
+
+ARCHIVE = "archive.enabled=true,s3.path=bucket,"
+
+
+@pytest.mark.parametrize("values, message", [
+    ("replicas=0", "replicas"), ("replicaCount=3", "replicaCount"), ("auth.rootPassword=x", "rootPassword"), ("backup.maxAge=0d", "maxAge"),
+    ("quotaBytes=8", "means 8 bytes"), ("quotaBytes=8GB", "not a quantity"), ("quotaBytes=10Gi", "does not fit"), ("persistence.size=1Gi", "does not fit"),
+    ("persistence.size=10", "means 10 bytes"), ("persistence.size=1.2.3Gi", "not a quantity"),
+    ("resources.limits.memory=512m", "means 0.512 bytes"), ("jobResources.requests.memory=64", "means 64 bytes"), ("resources.requests.cpu=500M", "cores"),
+    ("resources.requests.memory=1Gi", "exceeds"), ("resources.limit.memory=1Gi", "limit"), ("resources.limits.mem=1Gi", "no such resource"),
+    (ARCHIVE + "resources.limits.memory=128Mi", "at least 256M"), (ARCHIVE + "archive.timeout=5", "timeout"), (ARCHIVE + "archive.timeout=25h", "at most 24h"),
+    ("backup.enabled=true", "s3.path is required"), ("archive.enabled=true", "s3.path is required"), ("s3.path=s3://bucket", "without a scheme"),
+    ("s3.path=remote:bucket", "BUCKET/PREFIX"), ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path"),
+    ("s3.endpoint=s3://bucket", "endpoint"), ("backup.schedule=hourly", "schedule"),
+    ("s3.path=bucket,restore.snapshot=old.db", "requires replicas=1"), ("restore.toRevision=7", "require archive.enabled"),
+    (ARCHIVE + "restore.toTime=2026-12-21T13:03:20", "with a zone"), (RECOVERY + ",restore.toRevision=7", "set either"),
+    ("tls.client.clientCertAuth=true", "requires tls.client.existingSecret"), ("tls.peer.existingSecret=a,tls.peer.certManager.enabled=true", "set either"),
+    (",".join("tls.%s.certManager.%s" % (side, value) for side in ("peer", "client") for value in ("enabled=true", "issuerRef.name=ca")), "different issuers"),
+    ("fullnameOverride=a--", "not a valid name"), ("auth.existingSecret=My_Secret", "existingSecret"), ("commonLabels.owner=a b", "owner"),
+    ("image.repository=example.com/etcd:1", "without a scheme or tag"), ("global.imageRegistry=https://example.com", "without a scheme or tag"),
+    ("image.tag=3.7.1-rusd.0.15.0", "too old"), ("service.clusterIP=None,service.type=NodePort", "requires service.type"),
+    ("extraArgs={--data-dir=/tmp}", "not on the volume"), ("extraArgs={--name=a}", "conflicts"), ("extraEnv[0].name=A,extraEnv[0].value=1", "value"),
+    ("extraVolumes[0].name=data", "is taken"), ("extraContainers[0].name=rusd", "is taken"),
+    ("extraVolumeMounts[0].name=none,extraVolumeMounts[0].mountPath=/a", "no volume"),
+    ("extraVolumeMounts[0].name=scratch,extraVolumeMounts[0].mountPath=/var/lib/rusd/data", "the chart uses")])
+def test_mistake(values: str, message: str) -> None:
+    done = run(*template("--set", values))
+    check(done.returncode != 0 and message in done.stderr, done.stderr)

@@ -4,15 +4,18 @@ test/kubernetes/kube.py
 """
 from __future__ import annotations
 
+import io
 import json
 import os
 import subprocess
+import tarfile
 import tempfile
 import time
 import uuid
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
+import pytest
 import yaml
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -27,6 +30,10 @@ with open(os.path.join(TOP, "contrib/helm/Chart.yaml")) as chart:
 IMAGE = "%s/etcd:%s" % (REPOSITORY, TAG)
 LIMIT = 600                             # seconds for any one step, on an overloaded machine
 
+# The node has no kube-proxy, no cache for names in DNS, and perhaps only two cores.
+NODE_VALUES = ("service.clusterIP=None", "minReadySeconds=0", "resources.requests.cpu=10m", "jobResources.requests.cpu=10m")
+RELEASED = "c6ff8e1"                    # the last commit whose chart needs a hook
+
 T = TypeVar("T")
 
 
@@ -39,6 +46,15 @@ def script(name: str, *words: str, **options: Any) -> str:
     done = attempt(name, *words, **options)
     check(done.returncode == 0, "%s %s: %s" % (name, " ".join(words), (done.stdout + done.stderr)[-3000:]))
     return done.stdout
+
+
+def extract_released_chart(directory: str) -> str:
+    """Returns the chart's path."""
+    done = subprocess.run(["git", "-C", TOP, "archive", RELEASED, "contrib/helm", "contrib/monitoring"], capture_output=True)
+    if done.returncode != 0:
+        pytest.skip("needs the history of the sources")
+    tarfile.open(fileobj=io.BytesIO(done.stdout)).extractall(directory)
+    return directory + "/contrib/helm"
 
 
 def until(condition: Callable[[], T | None], what: str) -> T:
@@ -83,11 +99,16 @@ class Writer:
         times = [when for when in self.times() if when >= since]
         return max(later - earlier for earlier, later in zip(times, times[1:]))
 
+    def lost(self, ctl: Callable[..., str]) -> list[int]:
+        """The numbers of the acknowledged writes that the member behind ctl lacks."""
+        acknowledged = len(self.times())
+        check(acknowledged, "no write was acknowledged")
+        keys = set(ctl("get", "--prefix", "--keys-only", self.prefix).split())
+        return [number for number in range(acknowledged) if "%s/%d" % (self.prefix, number) not in keys]
+
     def verify(self, ctl: Callable[..., str]) -> None:
-        """Checks that the member behind ctl has every acknowledged write."""
-        acknowledged = {"%s/%d" % (self.prefix, number) for number in range(len(self.times()))}
-        lost = acknowledged - set(ctl("get", "--prefix", "--keys-only", self.prefix).split())
-        check(acknowledged and not lost, "%d of %d acknowledged writes are lost: %s" % (len(lost), len(acknowledged), sorted(lost)[:5]))
+        lost = self.lost(ctl)
+        check(not lost, "%d acknowledged writes are lost: %s" % (len(lost), lost[:5]))
 
 
 class Namespace:
@@ -153,11 +174,11 @@ def is_ready(pod: dict[str, Any]) -> bool:
 
 
 class Release:
-    """The chart as release "rusd"."""
+    """The chart as release "rusd", with this full name."""
 
-    def __init__(self, space: Namespace) -> None:
-        self.space = space
-        self.domain = "rusd-peers.%s.svc.cluster.local" % space.name
+    def __init__(self, space: Namespace, name: str = "rusd") -> None:
+        self.space, self.name = space, name
+        self.domain = "%s-peers.%s.svc.cluster.local" % (name, space.name)
         space.add_volumes(5)
 
     def helm(self, *words: str) -> subprocess.CompletedProcess[str]:
@@ -167,9 +188,23 @@ class Release:
         done = self.helm(*words)
         check(done.returncode == 0, "helm %s: %s" % (" ".join(words), done.stderr))
 
-    def install(self, *values: str) -> None:
-        # The node has no kube-proxy, no cache for names in DNS, and perhaps only two cores.
-        self.succeeds("install", "rusd", CHART, "--set=" + ",".join(("service.clusterIP=None", "minReadySeconds=0", "resources.requests.cpu=10m", *values)))
+    def install(self, *values: str, chart: str = CHART) -> None:
+        self.succeeds("install", "rusd", chart, "--set=" + ",".join((*NODE_VALUES, *values)))
+
+    def apply(self, *values: str) -> None:
+        """As a GitOps tool does it: the rendering sees no cluster."""
+        printed = script("in", "env", "KUBECONFIG=/dev/null", "helm", "-n", self.space.name, "template", "rusd", CHART, "--set=" + ",".join((*NODE_VALUES, *values)))
+        script("in", "kubectl", "apply", "-f", "-", stdin=printed)
+
+    def resize(self, count: int, *values: str) -> None:
+        """A changed annotation makes the kubelet update the mounted list now, instead of within 90 s."""
+        self.upgrade("replicas=%d" % count, *values)
+        # This fails for a pod that has just gone.
+        attempt("in", "kubectl", "-n", self.space.name, "annotate", "--overwrite", "pod", "--all", "resized=%f" % time.time())
+
+    def uninstall(self) -> None:
+        self.succeeds("uninstall", "rusd")
+        until(lambda: not self.pods(), "the pods are gone")
 
     def upgrade(self, *values: str) -> None:
         self.succeeds("upgrade", "rusd", CHART, "--reuse-values", "--set=" + ",".join(values))
@@ -182,23 +217,24 @@ class Release:
         return self.space.get("pods", "-l", "app.kubernetes.io/component=member")
 
     def ctl(self, number: int) -> Callable[..., str]:
-        return self.space.ctl("rusd-%d" % number)
+        return self.space.ctl("%s-%d" % (self.name, number))
 
     def members(self, number: int = 0) -> dict[str, Any]:
         return {member.get("name", ""): member for member in json.loads(self.ctl(number)("member", "list", "-w", "json"))["members"]}
 
     def settles(self, count: int) -> None:
         """Waits until exactly so many pods are up to date and ready, and checks that they are the voters and have never crashed."""
-        names = {"rusd-%d" % number for number in range(count)}
-        self.space.kubectl("rollout", "status", "statefulset/rusd", "--timeout=%ds" % LIMIT)
+        names = {"%s-%d" % (self.name, number) for number in range(count)}
+        self.space.kubectl("rollout", "status", "statefulset/" + self.name, "--timeout=%ds" % LIMIT)
         pods = until(lambda: (now := self.pods()).keys() == names and all(map(is_ready, now.values())) and now, "%d pods are ready" % count)
         restarts = {name: pod["status"]["containerStatuses"][0]["restartCount"] for name, pod in pods.items()}
         check(not any(restarts.values()), "containers were restarted: %s" % restarts)
-        members = self.members()
-        check(members.keys() == names and not any(member.get("isLearner") for member in members.values()), "the pods are the voters: %s" % members)
+        # Surplus pods may have gone before their removal, because the quorum did not need them.
+        members = until(lambda: (now := self.members()).keys() == names and now, "the pods are the members")
+        check(not any(member.get("isLearner") for member in members.values()), "the members are voters: %s" % members)
 
     def writer(self, count: int, *options: str) -> Writer:
-        return Writer(["rusd-%d.%s:2379" % (number, self.domain) for number in range(count)], *options)
+        return Writer(["%s-%d.%s:2379" % (self.name, number, self.domain) for number in range(count)], *options)
 
     def holds(self, count: int, *writers: Writer) -> None:
         for number in range(count):
@@ -209,7 +245,9 @@ class Release:
         """Returns once new pods exist, with the time at which the old ones were gone."""
         old = self.pods()
         names = ["rusd-%d" % number for number in numbers]
-        self.space.kubectl("delete", "--wait=false", *("pvc/data-" + name for name in names), *("pod/" + name for name in names))
+        self.space.kubectl("delete", "--wait=false", *("pvc/data-" + name for name in names))
+        # With more time, members would wait until their data has been replicated again.
+        self.space.kubectl("delete", "--wait=false", "--grace-period=1", *("pod/" + name for name in names))
 
         def replaced() -> bool:
             now = self.pods()

@@ -11,6 +11,8 @@ import shutil
 
 import pytest
 
+import adoption
+import backups
 import images
 import kubeadm
 import releases
@@ -19,9 +21,11 @@ from node import missing
 
 pytestmark = [pytest.mark.manual, pytest.mark.busy, pytest.mark.xdist_group("kubelet")]
 
-CASES = {"scale": releases.scale, "one-lost": releases.one_volume_lost, "restarts": releases.rolling_restarts, "two-lost": releases.two_volumes_lost,
-         "backup": releases.backup_and_restore, "full": releases.full_store, "reinstall": releases.reinstall, "compose": images.compose,
-         "image": images.containerfile}
+CASES = {"scale": releases.scale, "gitops": releases.gitops, "wrong-image": releases.wrong_image, "one-lost": releases.one_volume_lost,
+         "restarts": releases.rolling_restarts, "two-lost": releases.two_volumes_lost, "full": releases.full_store, "reinstall": releases.reinstall,
+         "backup": backups.backup_and_restore, "all-lost": backups.all_volumes_lost, "point-in-time": backups.point_in_time,
+         "compose": images.compose, "image": images.containerfile}
+ETCD = os.environ.get("ETCD") or "etcd"
 
 
 def start(tarball: str, reuse: bool) -> None:
@@ -57,6 +61,14 @@ def test_case(name):
     CASES[name]()
 
 
+def test_earlier_chart(ctl):
+    adoption.earlier_chart(ctl)
+
+
+def test_bitnami():
+    adoption.bitnami(ETCD)
+
+
 def test_takeover(ctl):
     """Comes last, because it replaces the node."""
-    kubeadm.takeover(ctl, os.environ.get("ETCD") or "etcd")
+    kubeadm.takeover(ctl, ETCD)

@@ -186,6 +186,7 @@ s3:
   existingSecret: ""
   # Alternatively, a service account with a workload identity, for the pods that use the bucket.
   serviceAccountName: ""
+  # With archive.enabled, its program runs in rusd's container, so it must be statically linked.
   image: docker.io/rclone/rclone:1.73.3
 
 # Continuous archiving of the WAL and of full backups to the directory NAME.NAMESPACE in s3.path.

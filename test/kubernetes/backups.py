@@ -13,6 +13,7 @@ from kube import CHART, LIMIT, Namespace, Release, Writer, check, measured, scri
 from releases import PASSWORD, check_closed, check_not_serving, tls_secret
 
 S3 = ("s3.image=localhost/rclone:local", "s3.path=backups/kv", "s3.provider=Minio", "s3.endpoint=http://minio:9000", "s3.existingSecret=s3")
+ARCHIVE = (*S3, "archive.enabled=true", "image.repository=localhost/rusd/loader")
 
 
 def revision(release: Release) -> int:
@@ -109,7 +110,7 @@ def all_volumes_lost() -> None:
         start_minio(space)
         space.add_volumes(4)
         space.secret("root", {"password": PASSWORD})
-        release.install(*S3, "archive.enabled=true", "auth.existingSecret=root", "serviceAccount.create=true", "networkPolicy.enabled=true",
+        release.install(*ARCHIVE, "auth.existingSecret=root", "serviceAccount.create=true", "networkPolicy.enabled=true",
                         "podSecurityContext.runAsUser=1000680000", "podSecurityContext.runAsGroup=0", "podSecurityContext.fsGroup=1000680000")
         release.settles(3)
         for _ in range(2):
@@ -139,7 +140,7 @@ def point_in_time() -> None:
         release = Release(space)
         start_minio(space)
         space.add_volumes(1)
-        values = (*S3, "archive.enabled=true", "archive.autoRestore=false")
+        values = (*ARCHIVE, "archive.autoRestore=false")
         release.install(*values)
         release.settles(3)
         with release.writer(3) as client:

@@ -230,7 +230,7 @@ def test_extras() -> None:
                        ("extraVolumes", pod["spec"]["volumes"]), ("extraVolumeMounts", server["volumeMounts"]), ("extraInitContainers", [before])):
         check(items[-1:] == values[key], "%s: %s" % (key, items))
     check(beside["securityContext"] == server["securityContext"], "a container is restricted by default")
-    check(pod["metadata"]["annotations"] == {"text": text} and pod["metadata"]["labels"]["number"] == "1e3", str(pod["metadata"]))
+    check(pod["metadata"]["annotations"]["text"] == text and pod["metadata"]["labels"]["number"] == "1e3", str(pod["metadata"]))
     check("--archive-remote=:s3:bucket/a: #b/kv-rusd.default" in server["command"] and {"name": "RCLONE_S3_REGION", "value": "no"} in server["env"], str(server))
 
 

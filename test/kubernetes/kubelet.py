@@ -34,6 +34,7 @@ def start(tarball: str, reuse: bool) -> None:
     if not reuse:
         script("down")
     script("image", "rusd/etcd:" + TAG, "tarball", tarball)
+    script("image", "rusd/loader:" + TAG, "loader", tarball)
     if not reuse:
         script("up", REPOSITORY, TAG, timeout=3 * LIMIT)
 

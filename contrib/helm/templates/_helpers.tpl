@@ -64,7 +64,11 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- $values := (first .).Values -}}
 {{- $own := merge (include "rusd.instance" (first .) | fromYaml) (dict "app.kubernetes.io/component" (last .) "rusd/store" (include "rusd.name" (first .))) -}}
 labels: {{- merge $own ($values.podLabels | default dict) ($values.commonLabels | default dict) | toYaml | nindent 2 }}
-{{- with merge (dict) (ternary $values.podAnnotations nil (eq (last .) "member") | default dict) ($values.commonAnnotations | default dict) }}
+{{- $annotations := dict }}
+{{- if eq (last .) "member" }}
+{{- $annotations = merge (dict) ($values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "rusd") }}
+{{- end }}
+{{- with merge $annotations ($values.commonAnnotations | default dict) }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}

@@ -148,16 +148,16 @@ def test_pure() -> None:
             check(one["kind"] != "Secret" or "data" not in one, name + " has no fixed key")
 
 
-def test_copied_directory(tmp_path: Path) -> None:
-    copy = shutil.copytree(CHART, tmp_path / "copy", symlinks=True)
+def test_copied_directory(directory: str) -> None:
+    copy = shutil.copytree(CHART, Path(directory, "copy"), symlinks=True)
     rules = render(EVERYTHING, chart=str(copy))["PrometheusRule/kv-rusd"]["spec"]
     check(rules == yaml.safe_load(Path(TOP, "contrib/monitoring/alerts.yml").read_text()), "the rules of contrib/monitoring/alerts.yml")
 
 
-def test_earlier_release(tmp_path: Path) -> None:
+def test_earlier_release(directory: str) -> None:
     """With --reuse-values, Helm replaces values.yaml with that of the installed chart."""
-    earlier = extract_released_chart(str(tmp_path))
-    reused = str(shutil.copytree(CHART, tmp_path / "reused"))
+    earlier = extract_released_chart(directory)
+    reused = str(shutil.copytree(CHART, Path(directory, "reused")))
     shutil.copy(earlier + "/values.yaml", reused)
     for values in (DEFAULT, EVERYTHING, RECOVERY + ",archive.autoRestore=false,archive.rehearsal.enabled=false,archive.backupKeep=0"):
         check(render(values, chart=reused) == render(values), "new values have their defaults with " + values)
@@ -170,13 +170,13 @@ def test_earlier_release(tmp_path: Path) -> None:
     check(old["ConfigMap/store"]["data"] == new["ConfigMap/store"]["data"], "old pods can still restart")
 
 
-def test_several_stores(tmp_path: Path) -> None:
+def test_several_stores(directory: str) -> None:
     """One is a plain dependency, one has an alias, and one belongs to another dependency."""
     def parent(path: Path, *dependencies: dict[str, str]) -> None:
         shutil.copytree(CHART, path / "charts/rusd")
         (path / "Chart.yaml").write_text(json.dumps({"apiVersion": "v2", "name": path.name, "version": "1.0.0",
                                                      "dependencies": [{"version": "*", **one} for one in dependencies]}))
-    app = tmp_path / "app"
+    app = Path(directory, "app")
     parent(app, {"name": "rusd"}, {"name": "rusd", "alias": "events", "condition": "events.enabled"}, {"name": "inner", "condition": "inner.enabled"})
     parent(app / "charts/inner", {"name": "rusd"})
     values = ",".join("%s.%s" % (store, value) for store in ("rusd", "events", "inner.rusd")

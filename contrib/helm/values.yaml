@@ -191,6 +191,7 @@ s3:
 
 # Continuous archiving of the WAL and of full backups to the directory NAME.NAMESPACE in s3.path.
 # Releases with the same name and namespace in different Kubernetes clusters need different paths.
+# rclone takes about 100 MiB of each member's memory limit.
 archive:
   enabled: false
   # How long a write may wait to be archived. A member uploads at most one object in this time.

@@ -135,13 +135,15 @@ def all_volumes_lost() -> None:
 
 
 def point_in_time() -> None:
-    """The procedure of doc/kubernetes.md.  Before it, the empty members are not allowed to restore."""
+    """The procedure of doc/kubernetes.md.  The first installation names a wrong bucket, and the second must not restore."""
     with Namespace("point-in-time") as space:
         release = Release(space)
         start_minio(space)
         space.add_volumes(1)
         values = (*ARCHIVE, "archive.autoRestore=false")
-        release.install(*values)
+        release.install(*values, "s3.path=mistyped")
+        check_not_serving(release, 0, 1, 2)
+        release.upgrade(*values)
         release.settles(3)
         with release.writer(3) as client:
             release.ctl(0)("put", "precious", "kept")

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-import archive
+import tarpack
 
 MEDIA_TYPE = "application/vnd.oci.image."
 
@@ -61,13 +61,13 @@ def document(kind: str, **fields: Any) -> bytes:
 
 
 def add_image(layout: Path, architecture: str, root: Path, config: dict[str, Any], epoch: int) -> dict[str, Any]:
-    layer = archive.pack(root, epoch)
+    layer = tarpack.pack(root, epoch)
     platform = {"os": "linux", "architecture": architecture}
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(epoch))
     image = {**platform, "created": created, "config": config, "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
              "history": [{"created": created, "created_by": "contrib/container/make-root"}]}
     manifest = document("manifest.v1+json", config=add_blob(layout, "config.v1+json", encode(image)),
-                        layers=[add_blob(layout, "layer.v1.tar+gzip", archive.compress(layer))])
+                        layers=[add_blob(layout, "layer.v1.tar+gzip", tarpack.compress(layer))])
     return {**add_blob(layout, "manifest.v1+json", manifest), "platform": platform}
 
 
@@ -81,4 +81,4 @@ def image_archive(name: str, roots: dict[str, Path], config: dict[str, Any], ann
         index["annotations"] = {"org.opencontainers.image.ref.name": name.rpartition(":")[2], "io.containerd.image.name": name}
         (layout / "index.json").write_bytes(document("index.v1+json", manifests=[index]))
         (layout / "oci-layout").write_bytes(encode({"imageLayoutVersion": "1.0.0"}))
-        return archive.pack(layout, epoch)
+        return tarpack.pack(layout, epoch)

@@ -11,7 +11,7 @@ import shutil
 
 import pytest
 
-import adoption
+import migrate
 import backups
 import images
 import kubeadm
@@ -63,11 +63,11 @@ def test_case(name):
 
 
 def test_earlier_chart(ctl):
-    adoption.earlier_chart(ctl)
+    migrate.earlier_chart(ctl)
 
 
 def test_bitnami():
-    adoption.bitnami(ETCD)
+    migrate.bitnami(ETCD)
 
 
 def test_takeover(ctl):

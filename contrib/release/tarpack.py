@@ -1,6 +1,6 @@
 """Tar files that depend only on the names, contents and permissions of their members.
 
-contrib/release/archive.py
+contrib/release/tarpack.py
 """
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Cases in which the chart takes over what another chart has installed.
 
-test/kubernetes/adoption.py
+test/kubernetes/migrate.py
 """
 from __future__ import annotations
 

@@ -265,4 +265,8 @@ def cells():
 @pytest.mark.parametrize("cell", cells())
 def test_cell(server, ctl, cell):
     with contextlib.ExitStack() as stack:
-        print("# %s: healed in %.1f s" % ("/".join(cell), run_cell(Site(server, cell.cluster, stack), cell, ctl)))
+        site = Site(server, cell.cluster, stack)
+        # A new member that loses its checkpoint replays its whole WAL, as after an early crash, and counts no fault.
+        if cell[2:4] == ("stopped", "control"):
+            run_cell(site, cell._replace(file="leaf", fault="bit"), ctl)
+        print("# %s: healed in %.1f s" % ("/".join(cell), run_cell(site, cell, ctl)))

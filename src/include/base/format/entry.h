@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 16
+#define RUSD_LEVEL 17
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
@@ -74,6 +74,8 @@ typedef enum EntryKind
 #define LEVEL_REPAIR 15
 /* The level from which an empty declared list removes the list. */
 #define LEVEL_UNDECLARE 16
+/* The level from which values are compressed, and long and leased keys are stored densely. */
+#define LEVEL_DENSE 17
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write

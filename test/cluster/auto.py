@@ -21,7 +21,7 @@ import pytest
 
 from certs import Authority
 from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
-from node import PATIENCE, Client, check, error_of, wait_until
+from node import PATIENCE, Client, check, error_of, wait_bootstrapped, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -67,8 +67,11 @@ class Pods(Cluster):
 
     def begin(self, size: int) -> None:
         self.size = size
+        is_bootstrap = all(m.is_empty() for m in self.all[:size])
         self.launch(*self.all[:size])
         self.settle()
+        if is_bootstrap:
+            wait_bootstrapped(*self.all[:size])
 
     def ctl(self, *words: str, at: Iterable[Member] | None = None) -> subprocess.CompletedProcess[str]:
         endpoints = ",".join(m.endpoint for m in at or reversed(self.all[:self.size]))

@@ -29,15 +29,6 @@ Row = dict[str, Any]
 pytestmark = [pytest.mark.slow, pytest.mark.cluster(flags=FLAGS)]
 
 
-@pytest.fixture
-def cluster(cluster):
-    """Reports name the members, which publish their names only after they have begun to serve."""
-    for member in cluster.members.values():
-        with contextlib.closing(Client(member.endpoint)) as client:
-            client.members()
-    return cluster
-
-
 def ctl_of(node: Node) -> str:
     return os.path.join(os.path.dirname(node.program), "rusdctl")
 

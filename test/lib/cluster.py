@@ -20,7 +20,7 @@ import tempfile
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
-from node import PATIENCE, Client, Failure, Node, Tls, change_members, check, error_of, free_ports, has_failed, longer, wait_until
+from node import PATIENCE, Client, Failure, Node, Tls, change_members, check, error_of, free_ports, has_failed, longer, wait_bootstrapped, wait_until
 from router import Router
 
 HEARTBEAT_MS = 50
@@ -113,13 +113,16 @@ class Cluster:
                 m.explain()
 
     def start(self, members: Collection[Member] | None = None) -> None:
-        """Starts all members at once, or those given.  Returns when each of them serves."""
+        """Starts all members at once, or those given.  Returns when each of them serves, and a new cluster has finished its bootstrap."""
         members = list(self.members.values()) if members is None else members
+        is_bootstrap = members and all(m.is_empty() and m.everybody.keys() == {other.name for other in members} for m in members)
         for m in members:
             m.launch()
         self.know()
         for m in members:
             m.wait_ready()
+        if is_bootstrap:
+            wait_bootstrapped(*members)
 
     def start_with_learners(self, count: int, flags: Iterable[str] = ()) -> list[Member]:
         """Starts the first members as voters, then adds and starts the last ones as learners, so many and with these flags besides.  Returns the learners;

@@ -299,6 +299,10 @@ class Node:
         """The folder with the data.  A directory of an earlier version has them at its top."""
         return self.data if os.path.exists(os.path.join(self.data, "RUSD_VERSION")) else os.path.join(self.data, "member")
 
+    def is_empty(self) -> bool:
+        """Whether it has no data of rusd or etcd."""
+        return not any(os.path.exists(os.path.join(self.stored, name)) for name in ("RUSD_VERSION", "snap"))
+
     def order_bootstrap(self) -> None:
         """Does what "rusdctl bootstrap" does."""
         os.makedirs(self.stored, mode=0o700, exist_ok=True)
@@ -401,6 +405,24 @@ class Node:
     def is_held(self) -> bool:
         """Whether a process waits at an injection point, or has waited there since the last inject()."""
         return os.path.exists(os.path.join(self.stored, "inject.waits"))
+
+
+def wait_bootstrapped(*nodes: Node) -> None:
+    """Waits until all members of a new cluster have applied the entries that it writes by itself.
+
+    A member serves once its own attributes are applied.  Those of other members, the feature level and the history ID may follow.
+    The history ID comes last.  etcd and releases without one are not waited for.
+    """
+    if not all("rusd_history_info" in node.get("/metrics")[1] for node in nodes):
+        return
+
+    def committed(node: Node) -> float | None:
+        metrics = node.metrics()
+        has_id = any(re.match('rusd_history_info{history_id="(?!0")', name) for name in metrics)
+        return metrics["etcd_server_proposals_committed_total"] if has_id else None
+    last = max(wait_until(lambda node=node: committed(node), "a new cluster gets its history ID") for node in nodes)
+    for node in nodes:
+        wait_until(lambda node=node: node.metrics()["etcd_server_proposals_applied_total"] >= last, "all members apply the first entries")
 
 
 # ---- failures ----

@@ -245,6 +245,10 @@ class Node:
                 raise Failure("the server ended with status %s: %s" % (self.process.returncode, " | ".join(self.log()[-3:])[:1000]))
             return self.healthy(timeout)
         wait_until(longer(ready, 2), "the server becomes healthy", limit)
+        # A node can serve before all its processes have run, and processes() finds them by their titles.
+        if self.of_kind("raft"):
+            children, inherited = children_of(self.pid), title_of(self.pid)
+            wait_until(lambda: not any(alive(pid) and title_of(pid) == inherited for pid in children), "all processes have their titles", limit)
 
     def healthy(self, timeout: float = 2) -> bool:
         try:

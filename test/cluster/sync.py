@@ -10,7 +10,7 @@ import signal
 import pytest
 
 from cluster import Cluster
-from node import Client, Node, check, error_of, standing_still, wait_until
+from node import SLOW_WRITES, Client, Node, check, error_of, standing_still, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
@@ -20,7 +20,7 @@ HELD_FOR = 1.0                  # seconds that each write waits in vain
 @pytest.mark.smoke
 def test_held(program: str) -> None:
     """While fdatasync is held, no write is answered, but reads are.  Then all writes are answered, with revisions in their order."""
-    with Node(program, ["--log-level=warn"]) as server:
+    with Node(program, ["--log-level=warn", SLOW_WRITES]) as server:
         client = Client(server.endpoint)
         first = client.put(b"a", b"1")
         server.inject("wal-before-sync=wait")

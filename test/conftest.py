@@ -8,6 +8,7 @@ import argparse
 import collections
 import contextlib
 import os
+import pathlib
 import random
 import resource
 import shutil
@@ -155,7 +156,7 @@ def descendants(pid):
 @pytest.fixture(autouse=True)
 def directory(request, monkeypatch):
     """The test's TMPDIR, which is kept if it fails.  Nothing else that the test has started or changed outlives it."""
-    # tmp_path is too long for Unix sockets, and other users cannot enter it.
+    # pytest's tmp_path is too long for Unix sockets, and other users cannot enter it.
     path = tempfile.mkdtemp(prefix="rusd-test.")
     os.chmod(path, 0o1777)
     environment, files = dict(os.environ), resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -195,6 +196,12 @@ def directory(request, monkeypatch):
     if nodes.FAILED not in nodes.problems:
         pytest.fail("\n".join(nodes.problems), pytrace=False)
     sys.stdout.writelines(problem + "\n" for problem in nodes.problems if problem != nodes.FAILED)
+
+
+@pytest.fixture
+def tmp_path(directory):
+    """Replaces pytest's fixture.  Without xdist, that one creates the session's base directory in the first test's TMPDIR, which is then removed."""
+    return pathlib.Path(tempfile.mkdtemp(dir=directory))
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -56,7 +56,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
-         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past, "large": large.large,
+         "compaction": compaction.compaction, "list": listing.few, "list-many": listing.many, "past": past.past, "large": large.large, "written": large.written,
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,

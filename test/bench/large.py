@@ -10,9 +10,11 @@ import argparse
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from common import ETCD, Writing, load, sized
+from common import ETCD, Writing, load, pause, sized
 from group import Group, Grouped
 from node import Client, check
+from scale import device_bytes
+from sustained import KEY
 from table import Row, beside
 
 MEMORY = 256 << 20
@@ -30,6 +32,14 @@ class Shape(NamedTuple):
 
 
 SHAPES = (Shape(400000, 1500, 500), Shape(10000, 60000, 20))
+
+# For written(): data files of three times the limit.  etcd's key index must fit it, at up to 500 bytes per key.
+WRITTEN_MEMORY = 192 << 20
+WRITTEN_KEYS = 300000
+WRITTEN_VALUE = 1900
+WRITTEN_SECONDS = 10
+# With FEW_ENTRIES, etcd's frequent snapshots would add to the bytes that it writes.
+SOME_ENTRIES = ["--snapshot-count=2000", "--snapshot-catchup-entries=1000"]
 
 
 def grow_old(args: argparse.Namespace, server: Grouped, shape: Shape) -> int:
@@ -95,3 +105,29 @@ def large(args: argparse.Namespace) -> Iterator[Row]:
         ours, theirs = (measured(args, name, program, shape) for name, program in (("rusd", args.server), (ETCD, args.etcd)))
         for what, rate in ours.items():
             yield beside("values of %d bytes on the disk: %s a second" % (shape.value, what), rate, theirs[what], least=1)
+
+
+def random_puts(args: argparse.Namespace, program: str, flags: list[str]) -> dict[str, float]:
+    """The limit applies from the start, so rusd derives its default buffer sizes from it."""
+    options = {"c": 4, "m": 100, "k": sized(args, WRITTEN_KEYS), "v": WRITTEN_VALUE}
+    with Group("written") as group:
+        check(group.path is not None, "cannot create a cgroup: that needs root")
+        group.limit(WRITTEN_MEMORY)
+        with Grouped(group, program, FLAGS + flags) as server:
+            load(args, server, "fill", **options)
+            before = device_bytes(server)
+            client = Writing(args, server, **options)
+            pause(sized(args, WRITTEN_SECONDS))
+            found = client.stop()
+            total = device_bytes(server) - before
+    return {"puts per second": found["requests"] / found["seconds"],
+            "bytes written per byte put": total / found["requests"] / (KEY + WRITTEN_VALUE)}
+
+
+def written(args: argparse.Namespace) -> Iterator[Row]:
+    """Rate and write amplification of random puts.  The device counts the writes of the whole machine."""
+    print("Random puts to %d keys with values of %d bytes, in %d MiB" % (sized(args, WRITTEN_KEYS), WRITTEN_VALUE, WRITTEN_MEMORY >> 20))
+    ours = random_puts(args, args.server, [])
+    theirs = random_puts(args, args.etcd, [] if args.rival_part == 1 else SOME_ENTRIES)
+    for what, goal in (("puts per second", {"least": 1}), ("bytes written per byte put", {"most": 1})):
+        yield beside(what, ours[what], theirs[what], **goal)

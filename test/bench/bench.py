@@ -19,6 +19,7 @@ import traceback
 import access
 import common                          # noqa: F401 - where node.py is
 import compaction
+import corpus
 import cost
 import crowd
 import elections
@@ -60,7 +61,8 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
-         "locks": locking.handoffs, "overload": overload.overload, "short": short.short}
+         "locks": locking.handoffs, "overload": overload.overload, "short": short.short,
+         "corpus-quota": corpus.quota, "corpus-cpu": corpus.cpu}
 WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 
 

@@ -36,7 +36,7 @@ typedef struct Shape
 	bool ascending;
 	uint32_t deletes; /* per cent */
 	bool halves;      /* overflow pages may be halves */
-	bool mixes;       /* cells are packed or not at random */
+	bool mixes;       /* cells have the layouts of all levels, at random */
 } Shape;
 
 static const Shape shapes[] = {
@@ -53,6 +53,8 @@ static const Shape shapes[] = {
 	{"long keys in halves of pages", 1500, 120, 5000, 9000, 2000, 2, false, 40, true, false},
 	{"tiny cells in both layouts", 8000, 4000, 0, 4, 3, 3, false, 25, false, true},
 	{"large cells in both layouts", 4000, 600, 5, 1300, 4000, 3, false, 40, true, true},
+	{"long keys in their cells", 2500, 300, 0, 12000, 3000, 2, false, 40, true, true},
+	{"inline keys that differ late", 2500, 300, 1000, 2000, 600, 2, false, 40, true, true},
 };
 
 typedef struct Snapshot
@@ -155,6 +157,7 @@ operate(Run *run)
 	TreeKey key = random_key(run);
 
 	run->writer.packs = run->shape->mixes && random_below(&run->random, 8) > 0;
+	run->writer.inlines_keys = run->shape->mixes && dice % 4 > 0;
 	if (run->model.count > 0 && random_below(&run->random, 3) == 0)
 	{
 		key = existing_key(run);
@@ -868,6 +871,8 @@ main(int argc, char **argv)
 		WITH(random_work, 10),
 		WITH(random_work, 11),
 		WITH(random_work, 12),
+		WITH(random_work, 13),
+		WITH(random_work, 14),
 		WITH(leaves_are_filled, 0),
 		WITH(leaves_are_filled, 1),
 		WITH(leaves_are_filled, 2),
@@ -878,16 +883,19 @@ main(int argc, char **argv)
 		WITH(leaves_are_filled, 9),
 		WITH(leaves_are_filled, 10),
 		WITH(leaves_are_filled, 12),
+		WITH(leaves_are_filled, 13),
+		WITH(leaves_are_filled, 14),
 		cmocka_unit_test(filled_leaves_have_little_room_left),
 		WITH(pages_move_down, 0),
 		WITH(pages_move_down, 4),
 		WITH(pages_move_down, 6),
 		WITH(pages_move_down, 9),
 		WITH(pages_move_down, 12),
+		WITH(pages_move_down, 13),
 		cmocka_unit_test(moving_leaves_frames_free),
 	};
 
-	StaticAssert(lengthof(shapes) == 13, "a shape is not run");
+	StaticAssert(lengthof(shapes) == 15, "a shape is not run");
 	if (argc == 3 && strcmp(argv[1], "--corpus") == 0)
 		return write_corpus(argv[2]);
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
  * test_packed.c
- *	  LEVEL_PACKED: space per put, stored bytes, and stores that mix layouts.
+ *	  LEVEL_PACKED and long keys: space per put, stored bytes, and stores that mix layouts.
  *
  * test/unit/storage/test_packed.c
  */
@@ -225,6 +225,108 @@ shifts_keep_the_model_and_the_page_bound(void **state)
 	fixture_destroy(fixture);
 }
 
+static void
+raise_level(Fixture *fixture, uint32_t level)
+{
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = level}, sizeof(EntryLevel));
+	assert_int_equal(fixture->store->level, level);
+}
+
+static Bytes
+incompressible(Fixture *fixture, size_t length)
+{
+	static uint8_t bytes[1 << 18];
+
+	if (bytes[0] == 0)
+		for (size_t i = 0; i < sizeof(bytes); i++)
+			bytes[i] = (uint8_t) (1 + random_below(fixture, 255));
+	return (Bytes){bytes + random_below(fixture, sizeof(bytes) - length), length};
+}
+
+static uint64_t
+compacted_bytes(uint32_t level, uint32_t puts, size_t key_length, size_t value_length)
+{
+	Fixture *fixture = create_packed_after(UINT64_MAX);
+	uint64_t pages;
+
+	raise_level(fixture, level);
+	for (uint32_t i = 0; i < puts; i++)
+		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT,
+											 .key = incompressible(fixture, key_length),
+											 .value = incompressible(fixture, value_length)});
+	(void) fixture_compact(fixture, fixture->model.revision, true);
+	fixture_finish_background(fixture);
+	pages = space_pages_used(fixture->store->space);
+	fixture_destroy(fixture);
+	return pages * PAGE_BYTES;
+}
+
+static void
+long_keys_fit_nine_tenths_as_often_as_in_etcd(void **state)
+{
+	static const size_t shapes[][2] = {{1025, 16},   {1100, 16},   {1500, 16},   {2000, 16},
+									   {2600, 16},   {4000, 16},   {4500, 16},   {6000, 16},
+									   {9000, 16},   {16000, 16},  {100000, 16}, {1100, 1000},
+									   {2000, 4000}, {1100, 16000}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(shapes); i++)
+	{
+		size_t key = shapes[i][0];
+		size_t value = shapes[i][1];
+		uint32_t puts = (uint32_t) Min(8000000 / (key + value), 800);
+
+		assert_in_range(compacted_bytes(LEVEL_DENSE, puts, key, value),
+						puts * (key + value) * 9 / 10, etcd_bytes(puts, key, value) * 10 / 9);
+	}
+	/* Below the level, each key still has its half page. */
+	assert_true(compacted_bytes(LEVEL_DENSE - 1, 100, 1100, 16) > 90 * HALF_BYTES);
+}
+
+/* The lengths straddle the limits of a cell, both for a whole key and for what a chain leaves over. */
+static void
+long_keys_keep_the_model_and_the_page_bound_across_levels(void **state)
+{
+	static const size_t lengths[] = {1000, 1800, 2560, 4250, 6600, 8350, 10700};
+	static uint8_t key[11000];
+	Fixture *fixture = create_packed_after(UINT64_MAX);
+
+	(void) state;
+	raise_level(fixture, LEVEL_PACKED - 1);
+	(void) store_publish(fixture->store);
+	for (uint32_t i = 1; i <= 2000; i++)
+	{
+		size_t number = random_below(fixture, 140);
+		TestOp op = {.kind = i % 6 == 0 ? OP_DELETE : OP_PUT,
+					 .key = {key, lengths[number % lengthof(lengths)] + number}};
+		uint64_t before = atomic_load(&fixture->shm->positions->pages_taken);
+		Snapshot now;
+		Depths depths;
+
+		/* Half of the keys are prefixes of each other. */
+		memset(key, number % 2 == 0 ? 'k' : (int) number, op.key.length);
+		if (op.kind == OP_PUT)
+			op.value = incompressible(fixture, random_below(fixture, i % 2 == 0 ? 40 : 6000));
+		store_building(fixture->store, &now);
+		assert_int_equal(estimate_depths(&now, &depths), RUSD_OK);
+		(void) fixture_op(fixture, &op);
+		(void) store_publish(fixture->store);
+		assert_in_range(atomic_load(&fixture->shm->positions->pages_taken) - before, 0,
+						growth_put(&depths, op.key.length, op.value.length));
+		if (i % 250 != 0)
+			continue;
+		fixture_check(fixture);
+		fixture_check_reads(fixture, fixture->model.revision - 50);
+		(void) fixture_compact(fixture, fixture->model.revision - 100, true);
+		fixture_finish_background(fixture);
+		if (i <= 500)
+			raise_level(fixture, i == 250 ? LEVEL_DENSE - 1 : LEVEL_DENSE);
+		(void) store_publish(fixture->store);
+	}
+	fixture_check(fixture);
+	fixture_destroy(fixture);
+}
+
 /* Decodes everything that a reader would from a leaf that has passed validation. */
 static void
 decode_leaf(const TreePage *leaf)
@@ -294,6 +396,8 @@ main(void)
 		cmocka_unit_test(nothing_is_packed_below_the_level),
 		cmocka_unit_test(values_at_the_inline_limits_survive_the_upgrade),
 		cmocka_unit_test(shifts_keep_the_model_and_the_page_bound),
+		cmocka_unit_test(long_keys_fit_nine_tenths_as_often_as_in_etcd),
+		cmocka_unit_test(long_keys_keep_the_model_and_the_page_bound_across_levels),
 		cmocka_unit_test(corrupt_cells_are_rejected_or_stay_within_the_page),
 	};
 

@@ -55,7 +55,8 @@ weigh_record(const TreeCell *cell, TreeSum *sum)
 static Bytes
 key_of(Run *run, uint32_t number)
 {
-	size_t length = number % 6 == 0 ? 4000 : number % 6 == 1 ? 1000 : 10;
+	static const size_t lengths[] = {4000, 1000, 2500, 10, 10, 10};
+	size_t length = lengths[number % lengthof(lengths)];
 
 	memset(run->key, 'k', length);
 	(void) snprintf((char *) run->key + length, 8, "%u", number);
@@ -225,6 +226,7 @@ replaced_values_are_records_until_they_are_cut_off(void **state)
 	while (run->count < CHANGES)
 	{
 		run->newest.packs = run->records.packs = run->count > CHANGES / 2;
+		run->newest.inlines_keys = run->records.inlines_keys = run->count > CHANGES * 3 / 4;
 		change_one(run);
 		if (random_below(&run->random, 20) == 0)
 			publish(run);

@@ -55,7 +55,7 @@ StaticAssert(sizeof(TreeSlot) == 8, "disk format");
 /* The size of a packed cell without chains, key and value. */
 #define PACKED_HEAD_MIN 4
 #define PACKED_HEAD_MAX 23
-/* The cell of a key longer than TREE_KEY_INLINE_MAX holds this many of its first bytes. */
+/* A key with overflow pages has at least this many of its first bytes in its cell. */
 #define TREE_LONG_KEY_PREFIX 256
 /* The inline bytes of a long key must include the prefix and the four bytes of TreeSlot.head. */
 #define TREE_PREFIX_MAX (TREE_LONG_KEY_PREFIX - 4)
@@ -246,6 +246,19 @@ common_length(const uint8_t *a, size_t a_length, const uint8_t *b, size_t b_leng
 }
 
 /*
+ * Returns the length of the shortest separator between two keys, or 0 if their inline bytes do not
+ * differ.
+ */
+static inline uint32_t
+inline_separator_length(const CellKey *left, const CellKey *right)
+{
+	uint32_t shared =
+		common_length(left->bytes, left->inline_length, right->bytes, right->inline_length);
+
+	return shared < Min(left->inline_length, right->inline_length) ? shared + 1 : 0;
+}
+
+/*
  * Roots and each level below them have their own set of page copies, and overflow pages use set 0.  So
  * a function may read anything below a page, and a sibling, without evicting it [btree-9].
  */
@@ -359,6 +372,8 @@ extern Status chain_write(TreeWriter *writer, Bytes bytes, uint64_t *page, uint6
 extern Status chain_step(PageAccess *access, uint64_t *page, uint64_t *birth, uint64_t *left);
 /* Returns how many of these bytes should lie in a chain, so that its pages are full.  `room` more fit elsewhere. */
 extern uint64_t chain_share(const TreeWriter *writer, uint64_t length, uint64_t room);
+/* Returns the size of the pages that a chain of this length takes. */
+extern uint64_t chain_bytes(const TreeWriter *writer, uint64_t length);
 extern Status chain_free(TreeWriter *writer, uint64_t page, uint64_t birth, uint64_t length);
 extern Status chain_read(PageAccess *access, uint64_t page, uint64_t birth, uint8_t *buffer,
 						 uint64_t length);
@@ -422,8 +437,9 @@ extern Status path_drop_children(TreeWriter *writer, TreePath *path, uint32_t co
 extern Status root_lower(TreeWriter *writer, TreeRoot *root);
 
 /* ---- treeshift.c: the path must be writable, and stays valid ---- */
-/* Can the separator at this position be replaced by one for a leaf that begins with `right`? */
-extern bool separator_fits(const TreePage *parent, uint32_t position, CellSpan right);
+/* Can the separator at this position be replaced by one between these two leaf cells? */
+extern bool separator_fits(const TreePage *parent, uint32_t position, CellSpan left,
+						   CellSpan right);
 /* Moves the first cells of the next sibling, but not all, into the path's leaf. */
 extern Status path_take_cells(TreeWriter *writer, TreePath *path, uint32_t count);
 /*

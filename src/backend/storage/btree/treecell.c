@@ -213,7 +213,7 @@ leaf_cell_is_sane(CellSpan cell, uint32_t *following)
 	if ((form & ~(FORM_LONG_KEY | FORM_LONG_VALUE | FORM_RECORD)) != 0 &&
 		(form != (FORM_RECORD | FORM_SUFFIX) || leaf_omitted(cell) == 0 ||
 		 leaf_omitted(cell) > *following || view.value_length > 0 ||
-		 view.key_length > TREE_KEY_INLINE_MAX))
+		 leaf_omitted(cell) + view.key_length > LEAF_CELL_MAX))
 		return false;
 	*following = leaf_omitted(cell) + view.key_inline.length;
 	if ((form & FORM_LONG_KEY) != 0 &&

@@ -45,6 +45,15 @@ begins_with_half(const TreeWriter *writer, uint64_t length)
 }
 
 uint64_t
+chain_bytes(const TreeWriter *writer, uint64_t length)
+{
+	if (length == 0)
+		return 0;
+	return (length - 1) / TREE_OVERFLOW_BYTES * PAGE_BYTES +
+		   (begins_with_half(writer, length) ? HALF_BYTES : PAGE_BYTES);
+}
+
+uint64_t
 chain_share(const TreeWriter *writer, uint64_t length, uint64_t room)
 {
 	uint64_t rest = length % TREE_OVERFLOW_BYTES;

@@ -217,10 +217,11 @@ separator_build(TreeWriter *writer, CellSpan left_cell, CellSpan right_cell, con
 
 	leaf_key(left_cell, &left);
 	leaf_key(right_cell, &right);
-	if (likely(left.page == PAGE_NONE && right.page == PAGE_NONE))
+	if (likely(left.page == PAGE_NONE && right.page == PAGE_NONE) ||
+		inline_separator_length(&left, &right) > 0)
 	{
-		key = shortest_between((Bytes){left.bytes, left.length}, (Bytes){right.bytes, right.length},
-							   &right);
+		key = shortest_between((Bytes){left.bytes, left.inline_length},
+							   (Bytes){right.bytes, right.inline_length}, &right);
 		*length = build_inner(writer, child, sum, &key, buffer);
 		return RUSD_OK;
 	}

@@ -22,14 +22,20 @@ page_free_bytes(const TreePage *page)
 }
 
 bool
-separator_fits(const TreePage *parent, uint32_t position, CellSpan right)
+separator_fits(const TreePage *parent, uint32_t position, CellSpan left, CellSpan right)
 {
-	CellKey key;
+	CellKey before;
+	CellKey after;
+	uint64_t length;
 
+	leaf_key(left, &before);
+	leaf_key(right, &after);
+	length = inline_separator_length(&before, &after);
 	/* No separator is longer than the key after it.  A long one would need overflow pages. */
-	leaf_key(right, &key);
-	return key.length <= TREE_KEY_INLINE_MAX &&
-		   sizeof(InnerCell) + 2 * sizeof(uint64_t) + key.length <=
+	if (length == 0)
+		length = after.length;
+	return length <= TREE_KEY_INLINE_MAX &&
+		   sizeof(InnerCell) + 2 * sizeof(uint64_t) + length <=
 			   page_free_bytes(parent) + parent->slots[position].length;
 }
 
@@ -92,7 +98,7 @@ shift_cells(TreeWriter *writer, const Shift *shift, uint32_t count, CellSpan kep
 	TreeSum sum;
 	Status status;
 
-	if (!separator_fits(shift->parent, right, leftwards ? kept : moved))
+	if (!separator_fits(shift->parent, right, leftwards ? moved : kept, leftwards ? kept : moved))
 		return RUSD_OK;
 	memcpy(sum.weight, inner_cell(shift->parent, right)->sum, sizeof(sum.weight));
 	status = separator_build(writer, leftwards ? moved : kept, leftwards ? kept : moved,

@@ -37,39 +37,76 @@ key_chain_of(const TreeCell *cell)
 	return (ChainRef){cell->key_length, cell->key_overflow_page, cell->key_overflow_birth};
 }
 
-/* Moves the end of a long key to a chain, or takes over that of the replaced cell, if any. */
-static void
-spill_key(TreeWriter *writer, const TreeCell *replaced, LeafParts *parts)
+/* Returns the space that a key and a value's body take, if the cell has `room` for both. */
+static uint64_t
+split_bytes(const TreeWriter *writer, size_t key_length, size_t key_inline, size_t body_length,
+			size_t room)
 {
-	Bytes key = parts->key.bytes;
+	uint64_t in_chain =
+		key_inline + body_length <= room ? 0 : chain_share(writer, body_length, room - key_inline);
 
-	if (likely(key.length <= TREE_KEY_INLINE_MAX))
-		return;
-	parts->key.bytes.length = TREE_LONG_KEY_PREFIX;
-	if (replaced != NULL)
-		parts->key_chain = key_chain_of(replaced);
-	else
-		parts->key_chain = write_chain_ref(
-			writer, key.length,
-			(Bytes){key.data + TREE_LONG_KEY_PREFIX, key.length - TREE_LONG_KEY_PREFIX});
+	return key_inline + chain_bytes(writer, key_length - key_inline) + body_length - in_chain +
+		   chain_bytes(writer, in_chain);
 }
 
 /*
- * Builds a leaf cell in `buffer`.  Long keys and values go into chains.  If `replaced` is not NULL,
- * it is the cell of the same key that the new one replaces.
+ * Returns how many bytes of a long key stay in a cell that has `room` for the key, the value's body
+ * and their ChainRefs.  Keeping all of the key, or the part that would not fill an overflow page,
+ * saves such a page.  But it can displace the value into one, so the smaller total wins.
  */
+static size_t
+long_key_inline(const TreeWriter *writer, size_t key_length, size_t body_length, size_t room)
+{
+	const size_t least = TREE_LONG_KEY_PREFIX;
+	size_t most = key_length;
+
+	if (!writer->inlines_keys || room < least + 2 * sizeof(ChainRef))
+		return least;
+	if (key_length + body_length <= room)
+		return key_length;
+	room -= 2 * sizeof(ChainRef);
+	if (key_length > room)
+		most -= chain_share(writer, key_length - least, room - least);
+	return split_bytes(writer, key_length, most, body_length, room) <
+				   split_bytes(writer, key_length, least, body_length, room)
+			   ? most
+			   : least;
+}
+
+/* Moves the end of a long key to a chain, unless it is better kept in the cell. */
+static void
+spill_key(TreeWriter *writer, LeafParts *parts, size_t body_length, size_t room)
+{
+	Bytes key = parts->key.bytes;
+	size_t kept;
+
+	if (likely(key.length <= TREE_KEY_INLINE_MAX))
+		return;
+	kept = long_key_inline(writer, key.length, body_length, room);
+	parts->key.bytes.length = kept;
+	if (kept < key.length)
+		parts->key_chain =
+			write_chain_ref(writer, key.length, (Bytes){key.data + kept, key.length - kept});
+}
+
+/* Returns how many bytes a cell has for its key, its value and their ChainRefs. */
+static size_t
+leaf_room(const LeafParts *parts)
+{
+	return leaf_cell_max(parts->packed, parts->is_record) -
+		   (parts->packed ? PACKED_HEAD_MAX : sizeof(LeafCell));
+}
+
+/* Builds a leaf cell in `buffer`.  Long keys and values go into chains. */
 static CellSpan
-build_leaf(TreeWriter *writer, const TreeKey *key, const TreeValue *value, const TreeCell *replaced,
-		   uint8_t *buffer)
+build_leaf(TreeWriter *writer, const TreeKey *key, const TreeValue *value, uint8_t *buffer)
 {
 	LeafParts parts = {.key = *key, .value = *value, .packed = writer->packs};
 	Bytes *body = &parts.value.body;
-	size_t room =
-		leaf_cell_max(parts.packed, false) - (parts.packed ? PACKED_HEAD_MAX : sizeof(LeafCell));
+	size_t room = leaf_room(&parts) - value->head.length;
 
-	spill_key(writer, replaced, &parts);
-	room -= parts.key.bytes.length + (parts.key_chain.length > 0 ? sizeof(ChainRef) : 0) +
-			value->head.length;
+	spill_key(writer, &parts, body->length, room);
+	room -= parts.key.bytes.length + (parts.key_chain.length > 0 ? sizeof(ChainRef) : 0);
 	if (body->length > room)
 	{
 		/* A long value has its first bytes here, so that its overflow pages are full. */
@@ -133,7 +170,7 @@ tree_insert(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, B
 			return status;
 		page_drop(leaf, position);
 	}
-	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, buffer);
 	leaf_weigh(built, writer->weigh, &plus);
 	path_change_sums(&path, &plus, &minus);
 	return path_put(writer, &path, built);
@@ -192,7 +229,7 @@ tree_append(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, B
 	if (status != RUSD_OK)
 		return status;
 	return append_end(writer, &path,
-					  build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer));
+					  build_leaf(writer, key, &(TreeValue){flags, head, body}, buffer));
 }
 
 /*
@@ -247,7 +284,19 @@ tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *valu
 
 	if (status != RUSD_OK)
 		return status;
-	spill_key(writer, NULL, &parts);
+	if (from == NULL)
+	{
+		size_t room = leaf_room(&parts);
+
+		spill_key(writer, &parts, 0, room - Min(room, value->head.length + value->body.length));
+	}
+	else
+	{
+		/* The key stays divided as it was, so the inline value still fits beside it. */
+		Check(from->key_length == key->bytes.length);
+		parts.key.bytes.length = from->key_inline.length;
+		parts.key_chain = key_chain_of(from);
+	}
 	if (from != NULL && from->value_overflow_page != PAGE_NONE)
 		parts.value_chain = (ChainRef){value->head.length + value->body.length +
 										   from->value_length - from->value_inline.length,
@@ -317,7 +366,7 @@ tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t flags, TreeSu
 	/*
 	 * The new cell is built first, because `head` and `body` may lie in the page that changes next.
 	 */
-	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, NULL, buffer);
+	built = build_leaf(writer, key, &(TreeValue){flags, head, body}, buffer);
 	leaf_weigh(built, writer->weigh, &plus);
 	if (replaced.cell != NULL)
 	{
@@ -401,7 +450,7 @@ tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 		return status;
 	Check(value.head.length <= TREE_HEAD_MAX);
 	/* The new cell is built first, because the value may lie in the page that changes next. */
-	built = build_leaf(writer, key, &value, replaced.cell != NULL ? &view : NULL, buffer);
+	built = build_leaf(writer, key, &value, buffer);
 	leaf_weigh(built, writer->weigh, &plus);
 	path_change_sums(&path, &plus, &minus);
 	leaf = path.steps[path.depth - 1].page;

@@ -34,8 +34,8 @@ typedef struct TreeSum
 } TreeSum;
 
 /*
- * If a key has more bytes than this, a part of it lies in overflow pages.  Each of these pages
- * holds TREE_OVERFLOW_BYTES of the key.
+ * If a key has more bytes than this, a part of it lies in overflow pages, unless it was written with
+ * TreeWriter.inlines_keys and fits its leaf cell.  Each of these pages holds TREE_OVERFLOW_BYTES.
  */
 #define TREE_KEY_INLINE_MAX 1024
 #define TREE_OVERFLOW_BYTES (PAGE_BYTES - sizeof(PageHeader) - 16)
@@ -287,6 +287,8 @@ typedef struct TreeWriter
 	bool halves;
 	/* Write packed cells, which older programs cannot read, and keep leaves full. */
 	bool packs;
+	/* Keep as much of a long key in its leaf cell as saves space. */
+	bool inlines_keys;
 	bool is_appended; /* most changes come at the end */
 } TreeWriter;
 
@@ -322,7 +324,7 @@ extern Status tree_insert_newest(TreeWriter *writer, const TreeKey *key, uint8_t
  * none.  The numbers of the new cell must be lower.  renew() sees the replaced cell, or NULL, and sets
  * the new value.
  *
- * The overflow pages of the replaced value are not freed: renew() has to give them to another cell, by
+ * The overflow pages of the replaced cell are not freed: renew() has to give them to another cell, by
  * tree_append_record().
  *
  * With `packs`, a cell whose weight[0] is above 0 may also copy up to TREE_SHIFT_REACH sibling leaves.
@@ -334,9 +336,10 @@ extern Status tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew ren
  * Appends a record: a cell that only its numbers order.  Its key may have bytes, but they do not count.
  * So a search for a record needs only the numbers.
  *
- * The value consists of head and body, and then of the overflow pages of `from`'s value, which belong to
- * the record from now on.  `from` may be NULL.  Head and body lie in the leaf.  A record may be so much
- * longer than other cells that it has room for any of them, and for TREE_RECORD_MORE bytes.
+ * The value consists of head and body, and then of the overflow pages of `from`'s value.  `from` is NULL
+ * or a cell with the same key bytes, and all its overflow pages belong to the record from now on.  Head
+ * and body lie in the leaf.  A record may be so much longer than other cells that it has room for any of
+ * them, and for TREE_RECORD_MORE bytes.
  */
 #define TREE_RECORD_MORE 32
 extern Status tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *value,

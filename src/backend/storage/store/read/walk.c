@@ -6,7 +6,7 @@
  * subtrees without a live cell (RECORD_LIVE).  At an older view the walk goes back from the newest
  * version of each key (layout/lookup.c).  If older versions stand behind it, the walk steps over them, or
  * searches if there are many.  A search needs the key in one piece, so for a key with overflow pages
- * (above TREE_KEY_INLINE_MAX) it always steps.  The walk allocates nothing [store-4].
+ * it always steps.  The walk allocates nothing [store-4].
  *
  * If many keys were deleted at once since the view, it finds them in other trees (clearings.c).  So it goes
  * from one piece of the interval to the next.

@@ -40,6 +40,8 @@ choose_layout(Store *store)
 	store->layout = layout_at_level(store->level);
 	store->keys.halves = store->revisions.halves = store->system.halves = store->layout.halves;
 	store->keys.packs = store->revisions.packs = store->layout.packs;
+	store->keys.inlines_keys = store->revisions.inlines_keys = store->system.inlines_keys =
+		store->level >= LEVEL_DENSE;
 }
 
 Status

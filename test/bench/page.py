@@ -61,14 +61,15 @@ def ratio(ours: float, other: float) -> str:
 
 
 def capacity(rows: list[Any]) -> str:
-    """A row per value size and a column per workload."""
-    cells: dict[str, dict[str, str]] = {}
+    """The quota tables.  A result is named "row, column: table"."""
+    tables: dict[str, dict[str, dict[str, str]]] = {}
     for what, ours, other in rows:
-        value, workload = what.partition(":")[0].split(", ")
+        cell, title = what.split(": ")
+        row, column = cell.rsplit(", ", 1)
         shown = ratio(ours, other) if ours >= other else "**%s**" % ratio(ours, other)
-        cells.setdefault(value, {})[workload.capitalize()] = "%s / %s = %s" % (number(ours), number(other), shown)
-    return table(["Puts per MiB of quota, rusd / etcd", *next(iter(cells.values()))],
-                 [[value, *row.values()] for value, row in cells.items()])
+        tables.setdefault(title, {}).setdefault(row, {})[column.capitalize()] = "%s / %s = %s" % (number(ours), number(other), shown)
+    return "\n\n".join(table([title[0].upper() + title[1:] + ", rusd / etcd", *next(iter(cells.values()))],
+                             [[row, *columns.values()] for row, columns in cells.items()]) for title, cells in tables.items())
 
 
 def comparison(parts: dict[str, Any]) -> tuple[str, str]:

@@ -167,7 +167,7 @@ def fill(client: Client) -> None:
     put_all(client, [(b"bulk/%04d" % n, b"b") for n in range(1000)])
     client.put(b"large", b"." * 20000 + b"<large:good>" + b"." * 20000)
     put_all(client, [(b"deep/" + b"." * 900 + b"%03d" % n, b"") for n in range(80)])     # three levels
-    client.put(b"long" * 500, b"a long key")
+    client.put(b"long" * 1000, b"a long key")
     call(client, "Lease/LeaseGrant", "LeaseGrantRequest", ID=7, TTL=100000)
     call(client, "KV/Put", "PutRequest", key=b"leased", lease=7)
     call(client, "Auth/RoleAdd", "AuthRoleAddRequest", name="root")

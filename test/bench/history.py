@@ -145,7 +145,7 @@ def items_per_mib(args: argparse.Namespace, program: str, shape: Shape) -> list[
         loader = Loader(args, client)
         empty = loader.bytes_in_use()
         items = shape(loader)
-        return [items * MIB / max(loader.bytes_in_use(compact) - empty, 1) for compact in (False, True)]
+        return [items * MIB / max(loader.bytes_in_use(compact) - empty, 4096) for compact in (False, True)]
 
 
 def shape_rows(args: argparse.Namespace, shape: Shape, names: Iterable[str]) -> Iterator[Row]:

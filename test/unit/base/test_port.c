@@ -45,6 +45,14 @@ crc_has_the_known_answers(void **state)
 									 crc32c(0, &"123456789"[part], 9 - part), 9 - part),
 						 0xe3069283);
 	assert_int_equal(crc32c(0, "", 0), 0);
+	/* Joining n zero bytes one at a time, or in two parts, is the same as joining them at once. */
+	for (uint32_t n = 1, moved = 1; n < 70000; n++)
+	{
+		moved = crc32c_join(moved, 0, 1);
+		assert_int_equal(crc32c_join(1, 0, n), moved);
+	}
+	for (uint64_t n = 3; n < UINT64_MAX / 3; n += n / 2)
+		assert_int_equal(crc32c_join(crc32c_join(1, 0, n), 0, n / 2), crc32c_join(1, 0, n + n / 2));
 }
 
 /* Computes the checksum bit by bit, without the code under test. */

@@ -184,8 +184,8 @@ select_implementation(void)
 /* tables[k][b] is the checksum of the byte b followed by k zero bytes. */
 static uint32_t tables[8][256];
 
-/* moves[k] moves a checksum over 2^k bytes: it is x^(8 * 2^k - added_power) modulo the polynomial. */
-static uint32_t moves[64];
+/* moves[k][d] moves a checksum over n = d * 256^k bytes: it is x^(8n - added_power), for d > 0. */
+static uint32_t moves[8][256];
 
 uint32_t
 crc32c(uint32_t before, const void *data, size_t length)
@@ -196,10 +196,10 @@ crc32c(uint32_t before, const void *data, size_t length)
 uint32_t
 crc32c_join(uint32_t a, uint32_t b, uint64_t length)
 {
-	for (int k = 0; length != 0; k++, length >>= 1)
+	for (int k = 0; length != 0; k++, length >>= 8)
 	{
-		if ((length & 1) != 0)
-			a = selected.times(a, moves[k]);
+		if ((length & 0xff) != 0)
+			a = selected.times(a, moves[k][length & 0xff]);
 	}
 	return a ^ b;
 }
@@ -210,11 +210,14 @@ make_tables(void)
 	uint32_t power = 1u << 23; /* x^8 */
 
 	select_implementation();
-	for (int k = 0; k < 64; k++, power = multiply(power, power))
+	for (int i = 0; i < selected.added_power; i++)
+		power = power >> 31 != 0 ? (power ^ POLYNOMIAL) << 1 | 1 : power << 1;
+	for (int k = 0; k < 8; k++)
 	{
-		moves[k] = power;
-		for (int i = 0; i < selected.added_power; i++)
-			moves[k] = moves[k] >> 31 != 0 ? (moves[k] ^ POLYNOMIAL) << 1 | 1 : moves[k] << 1;
+		moves[k][1] = power;
+		for (int d = 2; d < 256; d++)
+			moves[k][d] = selected.times(moves[k][d - 1], power);
+		power = selected.times(moves[k][255], power);
 	}
 	for (uint32_t b = 0; b < 256; b++)
 	{

@@ -437,6 +437,48 @@ test_several_walks(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Windows end anywhere in a transaction or a bulk delete, and at a gap in the revisions. */
+static void
+test_small_windows(void **state)
+{
+	Fixture *fixture = fixture_create(20000, -1);
+	Model *model = &fixture->model;
+	Snapshot snapshot;
+
+	(void) state;
+	fixture_history(fixture, 100);
+	/* As after a restore with --bump-revision. */
+	fixture->store->state.revision = model->revision += 1000000;
+	fixture_history(fixture, 100);
+	snapshot = fixture_snapshot(fixture);
+	for (uint32_t most = 1; most < 1000; most += 1 + most / 2)
+	{
+		int64_t revision = model->revision - most % 7;
+		PageAccess access = fixture->reader;
+		Snapshot slow = snapshot;
+		HashJob job;
+		Status status;
+
+		hash_job_begin(&job, fixture->links, revision, model->compacted, true);
+		job.linked.window.most = most;
+		access.wait = read_later;
+		slow.access = &access;
+		fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
+		while ((status = hash_job_step(&job, &slow, 1 + most % 5)) == RUSD_AGAIN)
+		{
+			if (random_below(fixture, 64) == 0)
+				fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
+		}
+		assert_int_equal(status, RUSD_OK);
+		assert_in_range(job.linked.window.capacity, fixture->links, most);
+		assert_int_equal(job.crc, model_hash(model, revision, model->compacted, true));
+		hash_job_end(&job);
+		fixture_change_overflow(fixture, PAGE_ABSENT, PAGE_RESIDENT);
+	}
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 /* A step may end at the first or the last of many keys that were deleted together since the hashed revision. */
 static void
 test_steps_among_clearings(void **state)
@@ -526,6 +568,7 @@ main(void)
 		cmocka_unit_test(test_changes_are_not_read_again),
 		cmocka_unit_test(test_large_store_is_not_read),
 		cmocka_unit_test(test_several_walks),
+		cmocka_unit_test(test_small_windows),
 		cmocka_unit_test(test_steps_among_clearings),
 	};
 

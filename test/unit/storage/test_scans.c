@@ -478,11 +478,18 @@ full_reads_do_not_search_for_replaced_versions(void **state)
 	for (uint32_t i = 0; i < puts; i++)
 		(void) numbered_put(fixture, i % 100 == 0 ? i % 50000 : i % 100, 1);
 	snapshot = fixture_snapshot(fixture);
-	assert_in_range(work_of_hash(&snapshot, budget_refusing(1), &expected), 4 * puts, 6 * puts);
-	assert_in_range(work_of_hash(&snapshot, budget_refusing(0), &found), puts,
-					2 * puts + puts / 10);
-	assert_int_equal(found, expected);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(1), &expected), puts, puts + puts / 10);
+	assert_in_range(work_of_copy(&snapshot, budget_refusing(1), puts), 4 * puts, 6 * puts);
 	assert_in_range(work_of_copy(&snapshot, budget_refusing(0), puts), puts, 2 * puts + puts / 10);
+	snapshot_unpin(&snapshot);
+	/* With old versions a hash has a smaller window, which these changes outgrow. */
+	fixture->model.revision = puts + 1;
+	assert_int_equal(fixture_compact(fixture, 2, false).status, RUSD_OK);
+	snapshot = fixture_snapshot(fixture);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(1), &expected), puts, puts + puts / 10);
+	assert_in_range(work_of_hash(&snapshot, budget_refusing(0), &found), puts, puts + puts / 10);
+	assert_int_equal(spare_requests, 1);
+	assert_int_equal(found, expected);
 	assert_int_equal(taken_bytes, 0);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);

@@ -279,29 +279,6 @@ typedef struct Scratch
 	uint64_t bytes;
 } Scratch;
 
-/* ---- history.c: the versions of consecutive changes ---- */
-typedef struct LookaheadSlot LookaheadSlot;
-
-/* Zero at first, except for the first two fields. */
-typedef struct Lookahead
-{
-	const Snapshot *snapshot; /* NULL disables it, for readers whose snapshot changes */
-	MemoryBudget *budget;     /* NULL: the cache is not accounted */
-	bool started;
-	bool is_charged; /* to the budget */
-	LookaheadSlot *slots;
-	TreeCursor cursor;
-	int64_t distance; /* records between the reader and the cursor */
-	Piece piece;      /* of the last search */
-} Lookahead;
-
-/* Call this once for each change, in revision order. */
-extern Status lookahead_advance(Lookahead *ahead, const Change *change);
-/* Like change_version(), for the change that was last passed to lookahead_advance(). */
-extern Status lookahead_version(Lookahead *ahead, const Snapshot *snapshot, const Change *change,
-								TreeCell *version);
-extern void lookahead_end(Lookahead *ahead);
-
 /* ---- history.c: old versions that still live, sorted by their revisions ---- */
 typedef struct OldVersion
 {
@@ -325,12 +302,13 @@ typedef struct OldVersion
 /* For a client's call, so many old versions are sorted at once: 4 MiB. */
 #define SORTED_MOST (128 * 1024)
 
-/* The user may read `any`, and sort what living_take() has given in `versions`. */
+/* The user may read `any`, set `finds_newer`, and sort what living_take() has given in `versions`. */
 typedef struct Living
 {
 	int64_t revision; /* the versions live at this one */
 	int64_t newest;   /* and are not newer than this one */
 	bool any;         /* some key lives at `revision` */
+	bool finds_newer; /* living_find() also returns those above `newest`, which must not be kept */
 	bool is_over;     /* there are more versions than the heap takes */
 	bool is_lent;     /* `versions` belongs to the caller */
 	uint32_t most;    /* that the heap takes; 0 at first: LIVING_BYTES of them */
@@ -374,10 +352,36 @@ extern bool living_next_scan(Living *living, const OldVersion *youngest);
 /* ---- hash.c: HashKV in steps, between which later revisions may be written ---- */
 typedef enum HashStage
 {
+	HASH_CHANGES,
+	HASH_LATER,
 	HASH_LIVING,
-	HASH_JOINS, /* what was found */
-	HASH_CHANGES
+	HASH_JOINS,
+	HASH_WINDOW
 } HashStage;
+
+typedef struct ChangePlace
+{
+	uint64_t main;
+	uint64_t sub;
+} ChangePlace;
+
+typedef struct WindowEntry WindowEntry;
+
+/* The checksums of consecutive changes. */
+typedef struct Window
+{
+	WindowEntry *entries;
+	uint32_t capacity;
+	uint32_t most;        /* the capacity that needs no spare memory */
+	MemoryBudget *budget; /* NULL: there is no spare memory */
+	size_t spare_bytes;   /* taken from it */
+	ChangePlace start;    /* of the first entry */
+	uint32_t count;
+	uint32_t revisions;
+	uint32_t missing; /* entries without a checksum, until HASH_WINDOW */
+	uint32_t joined;  /* entries that are part of the hash */
+	uint32_t joined_revision;
+} Window;
 
 /* The checksum of all changes from revision `from` up to the one before `to`.  Both are 0 if none is known. */
 typedef struct HashedPart
@@ -393,12 +397,16 @@ typedef struct HashLinked
 {
 	HashStage stage;
 	HashedPart known; /* these changes are not read */
+	bool has_old;     /* the hash covers live versions up to the compaction revision */
+	bool is_past_keys;
+	bool is_last_window;
+	Window window;
+	ChangePlace later;   /* where HASH_LATER continues */
+	uint32_t later_left; /* records that it may still read */
+	uint64_t steps;      /* rises with the progress of HASH_LATER and HASH_WINDOW */
 	Living living;
-	Lookahead ahead;
 	OldVersion youngest; /* that the last walk has found */
 	OldVersion last;     /* that was joined */
-	uint32_t sorted;     /* how many the last walk has found; after HASH_JOINS they are in order */
-	uint32_t next;       /* the first of them that may belong to the next change */
 	uint32_t behind;     /* the checksum of those that are joined */
 	uint64_t behind_length;
 	uint64_t changes_length; /* of those that are hashed */

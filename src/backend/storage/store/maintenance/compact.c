@@ -492,7 +492,8 @@ place_of(const Compaction *compaction)
 {
 	return compaction->hashing
 			   ? (TreeKey){.hi = compaction->hash.next_main,
-						   .lo = compaction->hash.next_sub + compaction->hash.linked.living.moves}
+						   .lo = compaction->hash.next_sub + compaction->hash.linked.living.moves +
+								 compaction->hash.linked.steps}
 			   : (TreeKey){.hi = compaction->next_main,
 						   .lo = compaction->next_sub + compaction->cut.steps};
 }

@@ -184,16 +184,20 @@ living_find(Living *living, RangeItem *item, OldVersion *version)
 		living->any = true;
 		*version =
 			(OldVersion){.main = (uint64_t) item->mod_revision, .sub = (uint32_t) ~item->cell.lo};
-		if (item->mod_revision <= living->newest && is_older(living, &living->floor, version))
+		if (item->mod_revision > living->newest)
+			living->has_found = living->finds_newer;
+		else if (is_older(living, &living->floor, version))
 		{
 			bool is_full = living->count == living->most && !living_grow(living);
 
 			living->is_over |= is_full;
-			cell_assign(&living->found, &item->cell);
 			living->has_found = !is_full || is_older(living, version, &living->versions[0]);
 		}
 		if (living->has_found)
+		{
+			cell_assign(&living->found, &item->cell);
 			return RUSD_OK;
+		}
 		save_last_cell(living, &item->cell);
 	}
 }
@@ -240,7 +244,7 @@ living_next_scan(Living *living, const OldVersion *youngest)
 /* ==== versions of consecutive changes ==== */
 
 /*
- * Finds the version of each change for readers that scan the history of one snapshot.
+ * Finds the version of each change for a full copy, which scans the history of one snapshot.
  *
  * A packed record holds only the version that it replaced, so a put's own version takes several tree
  * searches to find.  Here a second cursor runs ahead of the reader and enters the location of each
@@ -255,13 +259,26 @@ living_next_scan(Living *living, const OldVersion *youngest)
 #define WINDOW_RECORDS (SLOT_COUNT / 4)
 #define BATCH_RECORDS 64
 
-struct LookaheadSlot
+typedef struct LookaheadSlot
 {
 	uint64_t birth;
 	uint32_t page;
 	uint16_t position;
 	uint16_t tag; /* 0: empty */
-};
+} LookaheadSlot;
+
+/* Zero at first, except for the first two fields. */
+typedef struct Lookahead
+{
+	const Snapshot *snapshot;
+	MemoryBudget *budget; /* NULL: the cache is not accounted */
+	bool started;
+	bool is_charged; /* to the budget */
+	LookaheadSlot *slots;
+	TreeCursor cursor;
+	int64_t distance; /* records between the reader and the cursor */
+	Piece piece;      /* of the last search */
+} Lookahead;
 
 /* Fibonacci hashing spreads consecutive revisions evenly.  A transaction uses adjacent slots. */
 static LookaheadSlot *
@@ -295,7 +312,7 @@ lookahead_start(Lookahead *ahead, const Change *change)
 					 &(TreeKey){.hi = (uint64_t) change->main, .lo = change->sub});
 }
 
-void
+static void
 lookahead_end(Lookahead *ahead)
 {
 	free(ahead->slots);
@@ -329,17 +346,18 @@ lookahead_read(Lookahead *ahead, uint64_t oldest)
 }
 
 static bool
-lookahead_applies(const Lookahead *ahead, const Change *change)
+lookahead_applies(const Change *change)
 {
-	return ahead->snapshot != NULL && !change->is_cleared && record_lacks_version(&change->cell);
+	return !change->is_cleared && record_lacks_version(&change->cell);
 }
 
-Status
+/* Call this once for each change, in revision order. */
+static Status
 lookahead_advance(Lookahead *ahead, const Change *change)
 {
 	Status status = RUSD_OK;
 
-	if (!lookahead_applies(ahead, change) || --ahead->distance >= WINDOW_RECORDS)
+	if (!lookahead_applies(change) || --ahead->distance >= WINDOW_RECORDS)
 		return RUSD_OK;
 	if (!ahead->started)
 		status = lookahead_start(ahead, change);
@@ -401,16 +419,15 @@ lookahead_search(Lookahead *ahead, const Change *change, TreeCell *version)
 	return status;
 }
 
-Status
-lookahead_version(Lookahead *ahead, const Snapshot *snapshot, const Change *change,
-				  TreeCell *version)
+/* Like change_version(), for the change that was last passed to lookahead_advance(). */
+static Status
+lookahead_version(Lookahead *ahead, const Change *change, TreeCell *version)
 {
 	VersionSource source;
 	Status status;
 
-	if (change->is_delete || !lookahead_applies(ahead, change))
-		return change_version(&source, snapshot, change, version);
-	Assert(snapshot == ahead->snapshot);
+	if (change->is_delete || !lookahead_applies(change))
+		return change_version(&source, ahead->snapshot, change, version);
 	status = ahead->slots != NULL ? lookahead_cached(ahead, change, version) : RUSD_NOT_FOUND;
 	return status == RUSD_NOT_FOUND ? lookahead_search(ahead, change, version) : status;
 }
@@ -746,8 +763,7 @@ copy_change(HistoryReader *reader, HistoryRecord *record)
 	if (status == RUSD_OK)
 		status = lookahead_advance(&reader->ahead, &reader->changes.change);
 	if (status == RUSD_OK)
-		status =
-			lookahead_version(&reader->ahead, reader->snapshot, &reader->changes.change, &version);
+		status = lookahead_version(&reader->ahead, &reader->changes.change, &version);
 	return status == RUSD_OK ? record_of(&version, record) : status;
 }
 

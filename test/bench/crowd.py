@@ -53,7 +53,7 @@ def used_mb(group: Group, server: Node) -> float:
     return (group.without_files() if group.path is not None else sum(memory["Pss"] for memory in memories(server).values())) / 1e6
 
 
-def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> dict[str, float]:
+def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls, idle: float) -> dict[str, float]:
     group, found = Group("bench"), {}
     if group.path is not None:
         group.limit(MEMORY)
@@ -68,7 +68,7 @@ def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> 
             found["MB"] = used_mb(group, server)
             found["kB each"] = (found["MB"] - empty) * 1e3 / found["clients"]
             before, began = server.cpu(), time.monotonic()
-            pause(IDLE / args.divide)
+            pause(idle / args.divide)
             found["idle"] = (server.cpu() - before) / (time.monotonic() - began)
             began = time.monotonic()
             put = client.begin("KV/Put", client.message("PutRequest", key=b"crowd"))
@@ -85,13 +85,13 @@ def meet(args: argparse.Namespace, program: str, flags: list[str], tls: Tls) -> 
     return found
 
 
-def crowd(args: argparse.Namespace) -> Iterator[Row]:
+def crowd(args: argparse.Namespace, idle: float = IDLE) -> Iterator[Row]:
     count, found = sized(args, CLIENTS), {}
     print("%d clients with certificates, each with %d watches, at a node that may use 4 GB:" % (count, WATCHES))
     with tempfile.TemporaryDirectory(prefix="rusd-bench.") as directory:
         tls, flags = certified(directory, P256)
         for name, program in (("rusd", args.server), (ETCD, args.etcd)):
-            found[name] = meet(args, program, flags, tls)
+            found[name] = meet(args, program, flags, tls, idle)
             print("    %-12s" % name + " %(clients)d served   %(MB).0f MB   idle %(idle).3f cores   a change reaches all in %(heard).3f s   after a restart %(returned)d are back in %(back).1f s" % found[name])
             check(found[name]["clients"] == found[name]["returned"] == count, "%s did not serve all clients" % name)
     ours, theirs = found["rusd"], found[ETCD]

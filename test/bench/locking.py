@@ -25,11 +25,11 @@ def rate(args: argparse.Namespace, name: str, waiters: int) -> float:
         return found_by("handoff", done.returncode, done.stdout, done.stderr)["rate"]
 
 
-def handoffs(args: argparse.Namespace) -> Iterator[Row]:
+def handoffs(args: argparse.Namespace, rounds: int = RUNS) -> Iterator[Row]:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     best = {}
     for waiters in (FEW, MANY):
-        runs = [{name: rate(args, name, waiters) for name in ("rusd", ETCD)} for _ in range(RUNS)]
+        runs = [{name: rate(args, name, waiters) for name in ("rusd", ETCD)} for _ in range(rounds)]
         print("lock handoffs per second, %d waiters:" % waiters)
         for name in ("rusd", ETCD):
             best[name, waiters] = max(run[name] for run in runs)

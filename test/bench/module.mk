@@ -26,14 +26,9 @@ BENCH ?=
 bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff)
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
-# The baseline is 0.11.0, the last version that did not verify pages on every read.
-BENCH_BASELINE := build/baseline/rusd-5079c60
-build/baseline/rusd-%:
-	$(call build_release,$(CFLAGS))
-bench-report: $(BUILD)/rusd $(if $(filter --only,$(BENCH)),,$(BENCH_BASELINE)) \
-		$(addprefix $(BUILD)/test/bench/,load listen crowd flood)
+bench-report: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
 	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
-		--load $(BUILD)/test/bench/load --baseline $(BENCH_BASELINE) $(BENCH)
+		--load $(BUILD)/test/bench/load $(BENCH)
 .PHONY: bench bench-report
 
 # Wakes, rings and the start of a backend, without the rest of the node.

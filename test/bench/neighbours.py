@@ -5,11 +5,11 @@ test/bench/neighbours.py
 from __future__ import annotations
 
 import argparse
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from access import Found, log_in, log_in_other, start
 from common import ETCD, KEYS, Writing, load, pause, sized
-from table import Row, alone
+from table import Row, alone, beside
 
 SECONDS = 10
 EVENT = 1000                    # bytes
@@ -21,9 +21,9 @@ BESIDE = (("storm", "a storm"), ("storm lists", "a storm and lists"))
 Scenes = dict[str, dict[str, Found]]
 
 
-def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]]) -> Scenes:
+def play(args: argparse.Namespace, name: str, begin: dict[str, Callable[[], Writing]], chosen: Sequence[str] = SCENES) -> Scenes:
     scenes = {}
-    for scene in SCENES:
+    for scene in chosen:
         running = {who: begin[who]() for who in scene.split()}
         pause(sized(args, SECONDS))
         scenes[scene] = {who: writing.stop() for who, writing in running.items()}
@@ -43,16 +43,25 @@ def rows(both: list[Scenes]) -> Iterator[Row]:
         yield alone("the storm meanwhile, part of its rate without him", *(found["other " + busy]["storm"]["rate"] / found[busy]["storm"]["rate"] for found in both))
 
 
-def measured(args: argparse.Namespace, name: str) -> Scenes:
+def measured(args: argparse.Namespace, name: str, chosen: Sequence[str] = SCENES) -> Scenes:
     with start(args, name, QUOTA) as server:
         greedy, modest = log_in(server), log_in_other(server)
         load(args, server, "fill", c=4, m=50, v=EVENT, t=greedy)
         return play(args, name,
                     {"storm": lambda: Writing(args, server, c=10, m=100, v=EVENT, t=greedy),
                      "lists": lambda: Writing(args, server, "list", c=10, m=1, l=KEYS, t=greedy),
-                     "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)})
+                     "other": lambda: Writing(args, server, "renew", c=1, m=1, t=modest)}, chosen)
 
 
 def neighbours(args: argparse.Namespace) -> Iterator[Row]:
     print("a storm of puts of 1,000 bytes, 1,000 at once; ten clients that list 10,000 such keys; another user's transactions:")
     yield from rows([measured(args, name) for name in ("rusd", ETCD)])
+
+
+def published(args: argparse.Namespace) -> Iterator[Row]:
+    """The shorter form for the benchmark page."""
+    both = [measured(args, name, ("storm", "other storm", "other storm lists")) for name in ("rusd", ETCD)]
+    yield beside("p99 next to writes, ms", *(other_ms(found, "storm") for found in both))
+    yield beside("p99 next to writes and lists, ms", *(other_ms(found, "storm lists") for found in both))
+    yield beside("heavy writer, alone", *(found["storm"]["storm"]["rate"] for found in both))
+    yield beside("heavy writer, shared", *(found["other storm"]["storm"]["rate"] for found in both))

@@ -1,4 +1,4 @@
-"""Selects the published figures from the results of report.py, and renders the benchmark page.
+"""Selects the published figures from the results of report.py, and renders the benchmark page and the headline of the README.
 
 test/bench/page.py
 """
@@ -6,15 +6,18 @@ from __future__ import annotations
 
 import math
 import re
+import textwrap
+from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import chart
 from overload import LEASES, MULTIPLES, RECOVERY_LIMIT
 from table import number
 
 MORE, LESS = True, False        # which is better
-CHART = "images/benchmarks.svg"
+PAGE, CHART = "doc/benchmarks.md", "images/benchmarks.svg"
+HEADLINE = "Measured against etcd"      # in the README, before the generated list
 
 # Label, direction, part, and the name of the part's row.
 SECTIONS = {
@@ -47,6 +50,35 @@ SECTIONS = {
         ("Memory with 10,000 clients of 5 watches each (MB)", LESS, "clients", "the same: memory of the node, MB"),
         ("10,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
 }
+NEIGHBOURS = (
+    ("Second user's p99 (ms)", LESS, "neighbours", "p99 next to writes, ms"),
+    ("The same while the first also lists all keys (ms)", LESS, "neighbours", "p99 next to writes and lists, ms"),
+    ("First user's puts/s", MORE, "neighbours", "heavy writer, shared"),
+    ("The same when alone", MORE, "neighbours", "heavy writer, alone"))
+LOCKS = (
+    ("10 waiters", MORE, "locks", "lock handoffs/s, 10 waiters"),
+    ("1,000 waiters", MORE, "locks", "lock handoffs/s, 1000 waiters"))
+
+
+class Figure(NamedTuple):
+    label: str
+    more_is_better: bool
+    ours: float
+    other: float
+
+    def advantage(self) -> float | None:
+        """Above 1 if rusd is better."""
+        if not (self.ours and self.other):
+            return None
+        return self.ours / self.other if self.more_is_better else self.other / self.ours
+
+
+def selected(parts: dict[str, Any], wanted: Iterable[tuple[str, bool, str, str]]) -> list[Figure]:
+    figures = []
+    for label, more_is_better, part, name in wanted:
+        values, = [values for what, *values in parts[part] if what == name]
+        figures.append(Figure(label, more_is_better, *values))
+    return figures
 
 
 def table(head: list[str], rows: list[list[str]], align: str = "--:") -> str:
@@ -72,29 +104,18 @@ def capacity(rows: list[Any]) -> str:
                              [[row, *columns.values()] for row, columns in cells.items()]) for title, cells in tables.items())
 
 
+def compared(heading: str, figures: Iterable[Figure]) -> str:
+    return table([heading, "rusd", "etcd", "Ratio"],
+                 [[f.label, number(f.ours), number(f.other), ("**%s**" if (f.advantage() or 1) < 1 else "%s") % ratio(f.ours, f.other)] for f in figures])
+
+
 def comparison(parts: dict[str, Any]) -> tuple[str, str]:
     """Returns the tables and their chart."""
-    blocks, groups = ["![The ratios of the following tables](%s)" % CHART], {}
-    for heading, figures in SECTIONS.items():
-        rows = []
-        for label, more_is_better, part, name in figures:
-            (ours, other), = [values for what, *values in parts[part] if what == name]
-            shown = ratio(ours, other)
-            if ours and other:
-                factor = ours / other if more_is_better else other / ours
-                groups.setdefault(heading, []).append((re.sub(r" \(.*\)$", "", label), factor))
-                if factor < 1:
-                    shown = "**%s**" % shown
-            rows.append([label, number(ours), number(other), shown])
-        blocks.append(table([heading, "rusd", "etcd", "Ratio"], rows))
+    sections = {heading: selected(parts, wanted) for heading, wanted in SECTIONS.items()}
+    bars = {heading: [(re.sub(r" \(.*\)$", "", f.label), advantage) for f in figures if (advantage := f.advantage())] for heading, figures in sections.items()}
+    blocks = ["![The ratios of the following tables](%s)" % CHART, *(compared(*section) for section in sections.items())]
     blocks.append(capacity(parts["quota"]))
-    return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", groups)
-
-
-def verification(rows: list[Any]) -> str:
-    return table(["Server CPU time per request (µs), 1,000,000 keys", "rusd", "Baseline", "Difference", "Ratio"],
-                 [[what.partition(":")[0].capitalize(), number(ours), number(other), "%+.1f" % (ours - other), ratio(ours, other)]
-                  for what, ours, other in rows])
+    return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", bars)
 
 
 def scaling(rows: list[Any]) -> str:
@@ -138,29 +159,47 @@ def short(rows: list[Any]) -> str:
                  [[what, ("**%s**" if ours > other else "%s") % number(ours), number(other)] for what, ours, other in rows])
 
 
-# These parts can be measured without the others, so each table names its version and hardware.
-SEPARATE = {"overload": overload, "short": short}
+def span(rows: Iterable[Any]) -> str:
+    """The range of the ratios of rows that end with rusd's and etcd's value."""
+    ratios = [ours / other for *_, ours, other in rows if other]
+    low, high = ("%.*f" % (2 if value < 1 else 1, value) for value in (min(ratios), max(ratios)))
+    return low if low == high else "%s to %s" % (low, high)
 
 
-def render(results: dict[str, Any], template: Path, directory: Path) -> list[Path]:
-    """Writes the chart to directory, and the template with the text between its markers replaced.  Returns the files written."""
-    setup, parts, written = results["setup"], results["parts"], [directory / template.name]
-    caption = "rusd %s, %s." % (setup["rusd"].partition(",")[0], setup["CPU"].rpartition(",")[0])
-    blocks = {name: "%s\n\n%s" % (block(parts[name]), caption) for name, block in SEPARATE.items() if name in parts}
-    svg = None
-    if parts.keys() - SEPARATE.keys():
-        tables, svg = comparison(parts)
-        blocks.update(setup=table(["Setup", "Value"], [list(item) for item in setup.items()], "---"), results=tables,
-                      scaling=scaling(parts["scaling"]), verification=verification(parts["verification"]))
-    text = template.read_text("utf-8")
+def headline(parts: dict[str, Any]) -> str:
+    """The README's list.  Its wording must hold for any results."""
+    sustained = [row for row in parts["scale-10x"] if row[0] == "sustained puts per second"]
+    full_reads = [row for row in parts["scaling"] if re.search(r": (HashKV|snapshot).*CPU ms$", row[0])]
+    retained = [ours for what, ours, _ in parts["overload"] if re.match(r"(reconnect|put|list),.*% of peak", what) and not math.isnan(ours)]
+    lines = ["Gets, puts, lists and watch events: %s times etcd's throughput." % span(selected(parts, SECTIONS["Throughput"])),
+             "Sustained puts on a million keys: %s times etcd's rate." % span(sustained),
+             "A quota holds %s times as much incompressible data." % span(parts["quota"]),
+             "HashKV and snapshots take %s times etcd's CPU time." % span(full_reads),
+             "Reconnects, puts and lists keep at least %d%% of their peak rate at ten times the load." % min(retained, default=0)]
+    return "\n".join(textwrap.fill(line, 100, initial_indent="* ", subsequent_indent="  ") for line in lines)
+
+
+def replaced(text: str, before: str, after: str, block: str) -> str:
+    """Replaces the paragraphs between two regular expressions."""
+    text, count = re.subn("(%s).*?(%s)" % (before, after), lambda found: found[1] + block + found[2], text, flags=re.S)
+    if count != 1:
+        raise ValueError("expected one %r followed by %r, found %d" % (before, after, count))
+    return text
+
+
+def render(results: dict[str, Any], top: Path) -> dict[str, str]:
+    """Returns the new text of each file, by its path below top."""
+    parts = results["parts"]
+    tables, svg = comparison(parts)
+    blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
+              "results": tables,
+              "scaling": scaling(parts["scaling"]),
+              "overload": overload(parts["overload"]),
+              "short": short(parts["short"]),
+              "neighbours": compared("Two users", selected(parts, NEIGHBOURS)),
+              "locks": compared("Handoffs/s", selected(parts, LOCKS))}
+    text = (top / PAGE).read_text("utf-8")
     for name, block in blocks.items():
-        text, count = re.subn("(<!-- begin %s -->).*(<!-- end %s -->)" % (name, name),
-                              lambda found: "\n\n".join((found[1], block, found[2])), text, flags=re.S)
-        if count != 1:
-            raise ValueError("%s lacks the markers for %s" % (template, name))
-    if svg is not None:
-        (directory / CHART).parent.mkdir(exist_ok=True)
-        (directory / CHART).write_text(svg, "utf-8")
-        written.append(directory / CHART)
-    (directory / template.name).write_text(text, "utf-8")
-    return written
+        text = replaced(text, "<!-- begin %s -->" % name, "<!-- end %s -->" % name, "\n\n%s\n\n" % block)
+    readme = replaced((top / "README").read_text("utf-8"), HEADLINE + "[^\n]*\n\n", "\n\n", headline(parts))
+    return {PAGE: text, "doc/" + CHART: svg, "README": readme}

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the published benchmarks, and writes the tables and the chart of doc/benchmarks.md.
+"""Runs the published benchmarks, and writes the tables and chart of doc/benchmarks.md and the figures of the README.
 
 test/bench/report.py
 """
@@ -15,7 +15,7 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +23,8 @@ import common                          # noqa: F401 - puts test/lib on the path
 import crowd
 import elections
 import history
+import locking
+import neighbours
 import overload
 import overtls
 import page
@@ -33,35 +35,44 @@ import short
 import single
 import table
 import three
-import verification
 import watching
 from node import POOLED, TOP, check, problems
 
-PAGE = Path(TOP, "doc", "benchmarks.md")
+Part = Callable[[argparse.Namespace], Iterator[table.Row]]
 
 
-def changed(args: argparse.Namespace, **values: Any) -> argparse.Namespace:
-    return argparse.Namespace(**{**vars(args), **values})
+def shortened(part: Part, divisor: int) -> Part:
+    return lambda args: part(argparse.Namespace(**{**vars(args), "divide": args.divide * divisor}))
 
 
 def handshakes(args: argparse.Namespace) -> Iterator[table.Row]:
     with overtls.Rivals(args) as rivals:
-        yield rivals.compare("connect", "handshakes per second", 1, 1000, a=1, A=1)
+        yield rivals.compare("connect", "handshakes per second", 1, 400, a=1, A=1)
     with overtls.Rivals(args, environment=POOLED) as rivals:
-        yield rivals.compare("connect", "handshakes per second, pooled", 1, 1000, a=1, A=1)
+        yield rivals.compare("connect", "handshakes per second, pooled", 1, 400, a=1, A=1)
 
 
 def cluster_puts(args: argparse.Namespace) -> Iterator[table.Row]:
     with three.Rivals(args) as rivals:
-        yield from three.compare_rates(rivals, "put", "leader", 8.0, 100000)
+        yield from three.compare_rates(rivals, "put", "leader", 8.0, 60000)
 
 
-PARTS = {"scale-1x": scale.small, "scale-10x": scale.large, "cluster-put": cluster_puts,
-         "latency": lambda args: single.latency(changed(args, divide=args.divide * 2)),
-         "failover": lambda args: elections.failover(changed(args, divide=args.divide * 4)),
-         "fanout": watching.fanout, "quota": history.quota, "scaling": scaling.scaling, "handshakes": handshakes,
-         "clients": crowd.crowd, "overload": overload.overload, "short": short.short,
-         "verification": lambda args: verification.verification(changed(args, etcd=args.baseline))}
+PARTS: dict[str, Part] = {
+    "scale-1x": scale.small,
+    "scale-10x": scale.large,
+    "cluster-put": cluster_puts,
+    "latency": shortened(single.latency, 5),
+    "failover": shortened(elections.failover, 5),
+    "fanout": watching.fanout,
+    "quota": history.quota,
+    "scaling": scaling.scaling,
+    "handshakes": handshakes,
+    "clients": lambda args: crowd.crowd(args, idle=1),      # the page omits the idle CPU time
+    "short": short.short,
+    "neighbours": shortened(neighbours.published, 2),
+    "locks": shortened(lambda args: locking.handoffs(args, rounds=2), 4),
+    "overload": overload.overload,
+}
 
 
 def output(*command: str) -> str:
@@ -77,8 +88,6 @@ def describe(args: argparse.Namespace) -> dict[str, str]:
     ours, etcd = (fields(program, "--version") for program in (args.server, args.etcd))
     if "rusd Version" in etcd or etcd["etcd Version"] != rival.BUILT:
         sys.exit("the report needs etcd %s: install Go, or give its path with --etcd" % rival.BUILT)
-    if not args.only and "rusd Version" not in fields(args.baseline, "--version"):
-        sys.exit("--baseline must be rusd 0.11.0")
     cpu = fields("lscpu")
     return {"Date": time.strftime("%Y-%m-%d", time.gmtime()),
             "CPU": "%s, %d %scores" % (cpu["Model name"], len(os.sched_getaffinity(0)), "virtual " if "Hypervisor vendor" in cpu else ""),
@@ -105,15 +114,15 @@ def measure(args: argparse.Namespace, path: Path) -> None:
         saved = json.loads(path.read_text())
         if saved["setup"] != results["setup"]:
             sys.exit("cannot resume: the date, machine or versions differ from those in %s" % path)
-        results = saved
+        results["parts"] = {name: rows for name, rows in saved["parts"].items() if name not in args.redo}
     save(results, path)
-    for name in args.only or PARTS:
+    for name, part in PARTS.items():
         if name in results["parts"]:
             continue
         began = time.monotonic()
         problems.clear()
         try:
-            rows = list(PARTS[name](args))
+            rows = list(part(args))
             check(not problems, "; ".join(problems))
         except Exception:                           # keep measuring; main() fails on the missing part
             traceback.print_exc()
@@ -129,20 +138,20 @@ def options() -> argparse.Namespace:
     p.add_argument("--server", help="rusd")
     p.add_argument("--cflags", default="unknown flags", help="the flags that it was compiled with")
     p.add_argument("--load", type=os.path.abspath, help="the load generator")
-    p.add_argument("--baseline", help="rusd 0.11.0, for the cost of page verification")
     p.add_argument("--etcd", help="etcd %s (default: build it)" % rival.BUILT)
     p.add_argument("--divide", type=int, default=1, metavar="N", help="smoke test: do 1/N of the work, and write only under build/")
-    p.add_argument("--only", nargs="+", choices=page.SEPARATE, help="run only these parts, and leave the other tables unchanged")
     mode = p.add_mutually_exclusive_group()
     mode.add_argument("--resume", action="store_true", help="run only the parts that have no saved results")
+    mode.add_argument("--redo", nargs="+", default=[], choices=PARTS, metavar="PART", help="discard the saved results of these parts, then resume: %(choices)s")
     mode.add_argument("--render", action="store_true", help="write the page from saved results without measuring")
     p.set_defaults(rival_part=4)
     args = p.parse_args()
+    args.resume |= bool(args.redo)
     if args.divide < 1:
         p.error("--divide must be at least 1")
     if os.environ.get(overload.SELECTION):
         p.error("%s would leave the table incomplete: use it with make bench" % overload.SELECTION)
-    for name in () if args.render else ("server", "load") if args.only else ("server", "load", "baseline"):
+    for name in () if args.render else ("server", "load"):
         if not os.access(getattr(args, name) or "", os.X_OK):
             p.error("--%s must name an executable" % name)
     return args
@@ -151,17 +160,20 @@ def options() -> argparse.Namespace:
 def main() -> None:
     args = options()
     is_smoke = args.divide > 1
-    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "-".join(["results", *sorted(args.only or ())]) + ".json")
+    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "results.json")
     if (args.render or args.resume) and not path.exists():
         sys.exit("no saved results in %s" % path)
     if not args.render:
         measure(args, path)
     results = json.loads(path.read_text())
-    missing = [name for name in args.only or PARTS if name not in results["parts"]]
+    missing = [name for name in PARTS if name not in results["parts"]]
     if missing:
         sys.exit("the page is unchanged, because these parts failed or did not run (see --resume): " + " ".join(missing))
-    directory = path.parent if is_smoke else PAGE.parent
-    print("wrote " + " and ".join(map(str, page.render(results, PAGE, directory))))
+    for name, text in page.render(results, Path(TOP)).items():
+        target = Path(path.parent if is_smoke else TOP, name)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(text, "utf-8")
+        print("wrote %s" % target)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from sustained import KEY, QUOTA, compact, written_to
 from table import Row, beside
 
 SMALL, LARGE = 100000, 1000000
-RUN_SECONDS = 2
+RUN_SECONDS = 1
 SUSTAINED_SECONDS = 30
 FLAGS = ["--log-level=error", QUOTA]
 
@@ -29,7 +29,7 @@ def rates(args: argparse.Namespace, servers: list[Node], mode: str, **options: i
     """Median requests per second of each server, over interleaved runs of equal duration."""
     def run(server: Node) -> float:
         client = Writing(args, server, mode, **options)
-        pause(sized(args, RUN_SECONDS))
+        pause(RUN_SECONDS)
         found = client.stop()
         return found["requests"] / found["seconds"]
     rounds = [[run(server) for server in servers] for _ in range(sized(args, RUNS))]

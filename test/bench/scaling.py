@@ -226,11 +226,11 @@ def leases(store: Store, size: int) -> Workloads:
 Scenario = Callable[[Store, int], Workloads]
 # With the size at 1x.
 SCENARIOS: dict[str, tuple[Scenario, int]] = {
-    "keys": (many_keys, 20000),
-    "overwrites of 5,000 keys": (overwrites, 30000),
-    "keys replaced by others": (churn, 10000),
-    "range deletes of 10,000 keys": (range_deletes, 5),
-    "leases with one key": (leases, 3000),
+    "keys": (many_keys, 10000),
+    "overwrites of 5,000 keys": (overwrites, 15000),
+    "keys replaced by others": (churn, 5000),
+    "range deletes of 10,000 keys": (range_deletes, 2),
+    "leases with one key": (leases, 2000),
 }
 
 

@@ -234,7 +234,7 @@ def test_any_one_may_go(options, rounds) -> None:
 @pytest.mark.plain
 @pytest.mark.parametrize("seed", range(0, 10000, 1000))
 def test_failover_times(options) -> None:
-    """Prints the times that doc/benchmarks.md quotes (pytest -rP).  Clients pause after each write, so that several of these can run at once."""
+    """Prints the failover times (pytest -rP).  Clients pause after each write, so that several of these can run at once."""
     any_one_may_go(options, 100, 0.05, ELECTION_MS)
 
 

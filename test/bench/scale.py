@@ -47,9 +47,8 @@ def device_bytes(server: Node) -> int:
 def write_until_crash(args: argparse.Namespace, server: Node, keys: int) -> dict[str, float]:
     """Measures one compaction cycle after a warm-up of the same length, so each server also removes its history.
 
-    All servers must be stopped, because the device counts the writes of the whole machine.
+    Leaves the server stopped.  No other may run, because the device counts the writes of the whole machine.
     """
-    server.start()
     client = Writing(args, server, c=10, m=100, k=keys)
     pause(sized(args, SUSTAINED_SECONDS))
     written, cpu = device_bytes(server), server.cpu()
@@ -91,9 +90,10 @@ def at_size(args: argparse.Namespace, size: int) -> Iterator[Row]:
         yield beside("gets per second", *rates(args, servers, "get", **concurrent))
         yield beside("puts per second", *rates(args, servers, "put", **concurrent))
         if size == LARGE:
-            for server in servers:
-                server.stop()
-            rusd, etcd = (write_until_crash(args, server, keys) for server in servers)
+            ours.stop()                 # etcd goes first, because it is slow to restart
+            etcd = write_until_crash(args, other, keys)
+            ours.start()
+            rusd = write_until_crash(args, ours, keys)
             for what in rusd:
                 yield beside(what, rusd[what], etcd[what])
 

@@ -200,7 +200,7 @@ def churn(store: Store, size: int) -> Workloads:
 
 def range_deletes(store: Store, size: int) -> Workloads:
     prefixes = [key(i) + b"/" for i in range(size)]
-    keys = [key(i, prefix) for prefix in prefixes for i in range(sized(store.args, 10000))]
+    keys = [key(i, prefix) for prefix in prefixes for i in range(sized(store.args, 5000))]
     old = store.put(keys)
     yield "the deletes", lambda: [store.call("KV/DeleteRange", "DeleteRangeRequest", key=k, range_end=end) for k, end in map(prefix_range, prefixes)]
     yield "%d gets at the old revision" % CALLS, lambda: store.gets(keys, old)
@@ -227,10 +227,10 @@ Scenario = Callable[[Store, int], Workloads]
 # With the size at 1x.
 SCENARIOS: dict[str, tuple[Scenario, int]] = {
     "keys": (many_keys, 10000),
-    "overwrites of 5,000 keys": (overwrites, 15000),
+    "overwrites of 5,000 keys": (overwrites, 10000),
     "keys replaced by others": (churn, 5000),
-    "range deletes of 10,000 keys": (range_deletes, 2),
-    "leases with one key": (leases, 2000),
+    "range deletes of 5,000 keys": (range_deletes, 2),
+    "leases with one key": (leases, 1000),
 }
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import chart
+from large import WRITTEN_KEYS, WRITTEN_MEMORY, WRITTEN_VALUE
 from overload import LEASES, MULTIPLES, RECOVERY_LIMIT
 from table import number
 
@@ -47,8 +48,8 @@ SECTIONS = {
     "Connections with mTLS": (
         ("Handshakes/s, P-256, dedicated backends", MORE, "handshakes", "handshakes per second"),
         ("Handshakes/s, P-256, pooled backends", MORE, "handshakes", "handshakes per second, pooled"),
-        ("Memory with 10,000 clients of 5 watches each (MB)", LESS, "clients", "the same: memory of the node, MB"),
-        ("10,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
+        ("Memory with 5,000 clients of 5 watches each (MB)", LESS, "clients", "the same: memory of the node, MB"),
+        ("5,000 clients reconnect after a restart (s)", LESS, "clients", "the same: from a restart until they are back, s")),
 }
 NEIGHBOURS = (
     ("Second user's p99 (ms)", LESS, "neighbours", "p99 next to writes, ms"),
@@ -79,6 +80,14 @@ def selected(parts: dict[str, Any], wanted: Iterable[tuple[str, bool, str, str]]
         values, = [values for what, *values in parts[part] if what == name]
         figures.append(Figure(label, more_is_better, *values))
     return figures
+
+
+def every_row(results: dict[str, Any], part: str) -> list[Figure]:
+    """The goal of a row shows which direction is better.  A unit that all rows name after a colon is left to the heading."""
+    rows = results["parts"][part]
+    has_one_unit = len({what.partition(": ")[2] for what, _, _ in rows}) == 1
+    return [Figure(what[0].upper() + (what.partition(": ")[0] if has_one_unit else what)[1:], goal[0] == ">=", ours, other)
+            for (what, ours, other), goal in zip(rows, results["goals"][part])]
 
 
 def table(head: list[str], rows: list[list[str]], align: str = "--:") -> str:
@@ -125,10 +134,9 @@ def scaling(rows: list[Any]) -> str:
         scenario, workload, _ = small[0].split(": ")
         cells = [workload[0].upper() + workload[1:]]
         for _, ours, other in (small, large):
-            cells += [("**%s**" if ours > other else "%s") % number(ours), number(other)]
-        scenarios.setdefault(scenario, []).append(cells + ["%.1f" % value for value in growth[1:]])
-    head = ["rusd 1x", "etcd 1x", "rusd 10x", "etcd 10x", "rusd growth", "etcd growth"]
-    return "\n\n".join(table(["1x: " + scenario, *head], lines) for scenario, lines in scenarios.items())
+            cells.append(("**%s**/%s" if ours > other else "%s/%s") % (number(ours), number(other)))
+        scenarios.setdefault(scenario, []).append([*cells, "%.1f/%.1f" % tuple(growth[1:])])
+    return "\n\n".join(table(["1x: " + scenario, "1x", "10x", "Growth"], lines) for scenario, lines in scenarios.items())
 
 
 def overload(rows: list[Any]) -> str:
@@ -166,14 +174,16 @@ def span(rows: Iterable[Any]) -> str:
     return low if low == high else "%s to %s" % (low, high)
 
 
-def headline(parts: dict[str, Any]) -> str:
+def headline(results: dict[str, Any]) -> str:
     """The README's list.  Its wording must hold for any results."""
+    parts = results["parts"]
+    objects = [figure for figure in every_row(results, "corpus-quota") if figure.more_is_better]
     sustained = [row for row in parts["scale-10x"] if row[0] == "sustained puts per second"]
     full_reads = [row for row in parts["scaling"] if re.search(r": (HashKV|snapshot).*CPU ms$", row[0])]
     retained = [ours for what, ours, _ in parts["overload"] if re.match(r"(reconnect|put|list),.*% of peak", what) and not math.isnan(ours)]
     lines = ["Gets, puts, lists and watch events: %s times etcd's throughput." % span(selected(parts, SECTIONS["Throughput"])),
              "Sustained puts on a million keys: %s times etcd's rate." % span(sustained),
-             "A quota holds %s times as much incompressible data." % span(parts["quota"]),
+             "A quota holds %s times as many Kubernetes objects, and %s times as much incompressible data." % (span(objects), span(parts["quota"])),
              "HashKV and snapshots take %s times etcd's CPU time." % span(full_reads),
              "Reconnects, puts and lists keep at least %d%% of their peak rate at ten times the load." % min(retained, default=0)]
     return "\n".join(textwrap.fill(line, 100, initial_indent="* ", subsequent_indent="  ") for line in lines)
@@ -193,6 +203,9 @@ def render(results: dict[str, Any], top: Path) -> dict[str, str]:
     tables, svg = comparison(parts)
     blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
               "results": tables,
+              "corpus": "\n\n".join(compared(heading, every_row(results, part))
+                                    for heading, part in (("Space", "corpus-quota"), ("Server CPU time per object (µs)", "corpus-cpu"))),
+              "written": compared(f"{WRITTEN_KEYS:,} values of {WRITTEN_VALUE:,} bytes in {WRITTEN_MEMORY >> 20} MiB", every_row(results, "written")),
               "scaling": scaling(parts["scaling"]),
               "overload": overload(parts["overload"]),
               "short": short(parts["short"]),
@@ -201,5 +214,5 @@ def render(results: dict[str, Any], top: Path) -> dict[str, str]:
     text = (top / PAGE).read_text("utf-8")
     for name, block in blocks.items():
         text = replaced(text, "<!-- begin %s -->" % name, "<!-- end %s -->" % name, "\n\n%s\n\n" % block)
-    readme = replaced((top / "README").read_text("utf-8"), HEADLINE + "[^\n]*\n\n", "\n\n", headline(parts))
+    readme = replaced((top / "README").read_text("utf-8"), HEADLINE + "[^\n]*\n\n", "\n\n", headline(results))
     return {PAGE: text, "doc/" + CHART: svg, "README": readme}

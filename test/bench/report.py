@@ -16,13 +16,17 @@ import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
 import common                          # noqa: F401 - puts test/lib on the path
+import corpus
 import crowd
 import elections
 import history
+import large
 import locking
 import neighbours
 import overload
@@ -45,6 +49,15 @@ def shortened(part: Part, divisor: int) -> Part:
     return lambda args: part(argparse.Namespace(**{**vars(args), "divide": args.divide * divisor}))
 
 
+def together(*parts: Part) -> Part:
+    """Runs parts at the same time.  They must measure only sizes, never times."""
+    def run(args: argparse.Namespace) -> Iterator[table.Row]:
+        with ThreadPoolExecutor(len(parts)) as pool:
+            for rows in pool.map(lambda part: list(part(args)), parts):
+                yield from rows
+    return run
+
+
 def handshakes(args: argparse.Namespace) -> Iterator[table.Row]:
     with overtls.Rivals(args) as rivals:
         yield rivals.compare("connect", "handshakes per second", 1, 400, a=1, A=1)
@@ -62,15 +75,18 @@ PARTS: dict[str, Part] = {
     "scale-10x": scale.large,
     "cluster-put": cluster_puts,
     "latency": shortened(single.latency, 5),
-    "failover": shortened(elections.failover, 5),
-    "fanout": watching.fanout,
-    "quota": history.quota,
+    "failover": shortened(elections.failover, 8),
+    "fanout": lambda args: islice(watching.fanout(args), 1),
+    "quota": together(history.values, history.key_lengths, history.other_shapes),
+    "corpus-quota": corpus.quota,
+    "corpus-cpu": corpus.cpu,
+    "written": large.written,
     "scaling": scaling.scaling,
     "handshakes": handshakes,
-    "clients": lambda args: crowd.crowd(args, idle=1),      # the page omits the idle CPU time
-    "short": short.short,
-    "neighbours": shortened(neighbours.published, 2),
-    "locks": shortened(lambda args: locking.handoffs(args, rounds=2), 4),
+    "clients": shortened(lambda args: crowd.crowd(args, idle=1), 2),        # the page omits the idle CPU time
+    "short": shortened(short.short, 2),
+    "neighbours": shortened(neighbours.published, 3),
+    "locks": shortened(lambda args: locking.handoffs(args, rounds=1), 4),
     "overload": overload.overload,
 }
 
@@ -109,12 +125,14 @@ def save(results: dict[str, Any], path: Path) -> None:
 
 def measure(args: argparse.Namespace, path: Path) -> None:
     args.etcd, _ = rival.find_etcd(args.etcd)
-    results = {"setup": describe(args), "parts": {}}
+    results = {"setup": describe(args), "parts": {}, "goals": {}}
     if args.resume:
         saved = json.loads(path.read_text())
         if saved["setup"] != results["setup"]:
             sys.exit("cannot resume: the date, machine or versions differ from those in %s" % path)
-        results["parts"] = {name: rows for name, rows in saved["parts"].items() if name not in args.redo}
+        results = saved
+    for name in args.redo:
+        results["parts"].pop(name, None)
     save(results, path)
     for name, part in PARTS.items():
         if name in results["parts"]:
@@ -128,6 +146,7 @@ def measure(args: argparse.Namespace, path: Path) -> None:
             traceback.print_exc()
             continue
         results["parts"][name] = [(row.what, row.rusd, row.etcd) for row in rows]
+        results["goals"][name] = [row.goal for row in rows]
         save(results, path)
         table.show([(name, row) for row in rows])
         print("%s took %.0f s\n" % (name, time.monotonic() - began), flush=True)

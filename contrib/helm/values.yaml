@@ -41,7 +41,9 @@ extraContainers: []
 extraInitContainers: []
 
 persistence:
-  # About four times the quota (doc/hardware.md). To change it, see doc/kubernetes.md#growing-volumes.
+  # About four times the quota (doc/hardware.md), plus one snapshot if archive.enabled. Snapshots are
+  # not compressed: allow three times the data for Kubernetes objects, and at most 16 times.
+  # To change the size, see doc/kubernetes.md#growing-volumes.
   size: 10Gi
   # Default: the cluster's default class. Cannot be changed after installation.
   storageClass: ""
@@ -201,7 +203,7 @@ archive:
   backupKeep: 8
   # If all members are empty and the archive is not, restore its latest state. Otherwise they wait.
   autoRestore: true
-  # A CronJob that restores the archive, into ephemeral storage of about three times the data.
+  # A CronJob that restores the archive, into ephemeral storage of about three times a snapshot.
   # The alert RusdBackupUnproven expects it at least daily.
   rehearsal:
     enabled: true
@@ -209,7 +211,7 @@ archive:
     timeoutSeconds: 3000
 
 # Scheduled snapshots in etcd's format, named after the pod that made them. The pod needs ephemeral
-# storage for one. Give each namespace its own s3.path.
+# storage for one, which can exceed the quota. Give each namespace its own s3.path.
 backup:
   enabled: false
   schedule: "0 * * * *"

@@ -18,9 +18,9 @@ docs: $(BUILD)/test/lint/docs
 # The flags with which the checks parse the sources.
 $(BUILD)/lint-flags: $(FLAGS_FILE)
 	@echo '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' >$@
-lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H)
+lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H) $(DICTIONARY_INC)
 
-shape: $(PROTO_H) $(COMPLETIONS_H) $(GITSHA)
+shape: $(PROTO_H) $(COMPLETIONS_H) $(GITSHA) $(DICTIONARY_INC)
 	@test/lint/shape '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' $(CC)
 
 lint-update:

@@ -461,6 +461,7 @@ typedef struct Save
 	const char *part; /* name of the unfinished file; NULL: there is none */
 	int fd;
 	uint64_t size;
+	uint64_t database_bytes; /* without the digest */
 	const char *version;
 } Save;
 
@@ -570,6 +571,7 @@ snapshot_finish(const char *path, bool may_replace)
 	if (file.digest == NULL)
 		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
 	revision = schema_newest_revision(&file);
+	save.database_bytes = file.meta.end * file.meta.page_size;
 	bolt_close(&file);
 	if (!may_replace && access(path, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
@@ -671,6 +673,20 @@ static Flag save_flags[] = {{"data-dir", FLAG_TEXT, &from_data_dir,
 							 "data directory of a stopped rusd member, instead of an endpoint"},
 							{0}};
 
+/* The snapshot's values are not compressed, so it can exceed the quota.  Standard output is etcdctl's. */
+static int
+report_saved(const char *path)
+{
+	printf("Snapshot saved at %s\n", path);
+	if (save.version != NULL)
+		printf("Server version %s\n", save.version);
+	fflush(stdout);
+	fprintf(stderr,
+			"To restore it, etcd would need a --quota-backend-bytes above %" PRIu64 " (%s)\n",
+			save.database_bytes, human_bytes(save.database_bytes));
+	return 0;
+}
+
 static int
 run_save(int argc, char **argv)
 {
@@ -686,8 +702,7 @@ run_save(int argc, char **argv)
 	{
 		data_export(from_data_dir, snapshot_begin(argv[0]));
 		snapshot_finish(argv[0], true);
-		printf("Snapshot saved at %s\n", argv[0]);
-		return 0;
+		return report_saved(argv[0]);
 	}
 	if (ctl.endpoint_count != 1)
 		ctl_fail(EXIT_INTERRUPTED,
@@ -698,10 +713,7 @@ run_save(int argc, char **argv)
 	client_close(client);
 	if (status != 0)
 		ctl_fail(status, "%s", why);
-	printf("Snapshot saved at %s\n", argv[0]);
-	if (save.version != NULL)
-		printf("Server version %s\n", save.version);
-	return 0;
+	return report_saved(argv[0]);
 }
 
 const Command snapshot_group[] = {

@@ -525,6 +525,7 @@ session_trim_process(void)
 	page_drop_tables(my_shm);
 	page_drop_copies(my_shm);
 	store_drop_clearing_index();
+	store_drop_decoder();
 	(void) malloc_trim(0);
 	give_pages_back(rpc_scratch, sizeof(rpc_scratch));
 	give_pages_back(in_buffer, sizeof(in_buffer));

@@ -241,6 +241,8 @@ scan_take_cell(TreeVerifier *verifier, const TreeCell *cell, uint64_t rank)
 	else if (scan->sink != NULL)
 		status =
 			scan->sink->cell(scan->sink, scan->checkpoint, tree->tree, cell, tree->subtree, rank);
+	else if (tree->tree != TREE_SYSTEM)
+		status = scan_check_value(verifier->access, cell, tree->tree == TREE_HISTORY);
 	if (status != RUSD_DAMAGED)
 		return status;
 	return scan_note_fault(verifier,

@@ -1,4 +1,5 @@
 SERVER_OBJS += src/backend/storage/store/layout/cells.o
+SERVER_OBJS += src/backend/storage/store/layout/compress.o
 SERVER_OBJS += src/backend/storage/store/layout/lookup.o
 SERVER_OBJS += src/backend/storage/store/layout/unlinked.o
 SERVER_OBJS += src/backend/storage/store/layout/write.o
@@ -38,3 +39,10 @@ SERVER_OBJS += src/backend/storage/store/write/leasekeys.o
 SERVER_OBJS += src/backend/storage/store/write/locks.o
 SERVER_OBJS += src/backend/storage/store/write/quota.o
 SERVER_OBJS += src/backend/storage/store/system/declared.o
+
+# The compression dictionary as the initializer of a byte array.
+DICTIONARY_INC := $(BUILD)/gen/dictionary-1.inc
+$(DICTIONARY_INC): src/backend/storage/store/layout/dictionary-1.bin
+	@mkdir -p $(@D)
+	od -An -v -tu1 $< | sed 's/[0-9][0-9]*/&,/g' > $@
+$(BUILD)/src/backend/storage/store/layout/compress.o: $(DICTIONARY_INC)

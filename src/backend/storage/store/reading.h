@@ -30,7 +30,7 @@ extern Status item_from_version(const TreeCell *cell, RangeItem *item);
 extern uint64_t item_length(const RangeItem *item, ItemForm form);
 /* Returns the length of the whole field, which has a tag, a length and the KeyValue. */
 extern uint64_t item_field_length(const RangeItem *item, ItemForm form);
-/* Is the whole item in the leaf?  If not, item_put() must not be called. */
+/* Is the whole item in the leaf, and uncompressed?  If not, item_put() must not be called. */
 extern bool item_is_inline(const RangeItem *item, ItemForm form);
 /* Writes the whole field and returns its end.  If `tag` is 0, writes only the KeyValue. */
 extern uint8_t *item_put(const RangeItem *item, ItemForm form, uint8_t tag, uint8_t *out);
@@ -68,9 +68,19 @@ extern uint8_t *put_string(uint8_t *out, Bytes string);
 extern Status cell_key(PageAccess *access, const TreeCell *cell, Bytes *key, uint8_t **copy);
 /* Do two cells have the same key bytes? */
 extern Status same_key(PageAccess *access, const TreeCell *a, const TreeCell *b, bool *same);
-/* Compares the value of the cell, without its first `from` bytes, with `bytes`. */
-extern Status compare_value(PageAccess *access, const TreeCell *cell, uint64_t from, Bytes bytes,
-							int *order);
+/* Compares the client's value with `bytes`. */
+extern Status compare_value(PageAccess *access, const RangeItem *item, Bytes bytes, int *order);
+
+/* ---- compare.c ---- */
+/* The most bytes of each compressed value that the comparison decodes. */
+extern uint64_t compare_decoded_max(const Op *compare);
+
+/* ---- scan.c ---- */
+/*
+ * Finds the version with a compressed value in a cell of the key index or the history.  Returns
+ * RUSD_NOT_FOUND if there is none.
+ */
+extern Status scan_compressed(const TreeCell *cell, bool is_record, RangeItem *item);
 
 /* ---- events.c ---- */
 /*

@@ -126,6 +126,7 @@ store_destroy(Store *store)
 	free(store->compaction.cut.key.data);
 	free(store->key.data);
 	free(store->value.data);
+	compressor_destroy(store->compressor);
 	free(store);
 }
 

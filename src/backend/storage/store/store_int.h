@@ -174,6 +174,7 @@ struct Store
 	bool imports_compacted; /* the version being imported needs no history record */
 	Scratch key;
 	Scratch value;
+	Compressor *compressor; /* NULL until a value is compressed */
 	/* Rungs and KeyRecord of the version that is being written (layout/write.c). */
 	uint8_t version_head[VERSION_HEAD_MAX];
 	Compaction compaction;

@@ -94,8 +94,8 @@ extern Status range_measure(RangeReader *reader, int64_t *count, uint64_t *bytes
  */
 extern Status range_pull(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got);
 /*
- * Returns only whole items.  Stops before an item that does not fit or lies partly in overflow
- * pages, and sets *length to the length of that item.  The caller must read it with range_pull().
+ * Returns only whole items.  Stops before an item that does not fit, or is uncompressed and lies partly
+ * in overflow pages, and sets *length to its length.  The caller must read it with range_pull().
  */
 extern Status range_pull_whole(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got,
 							   uint64_t *length);

@@ -29,6 +29,8 @@ typedef struct ScannedRecord
 extern Status scan_clearing(const TreeCell *cell, ScannedClearing *clearing);
 /* For a cell of the history. */
 extern Status scan_record(const TreeCell *cell, ScannedRecord *record);
+/* Decodes the compressed value in a cell of the key index or the history, if there is one. */
+extern Status scan_check_value(PageAccess *access, const TreeCell *cell, bool is_record);
 /* These copy into the arena.  scan_version() is for a version that is not a tombstone. */
 extern Status scan_key(PageAccess *access, const TreeCell *cell, Arena *arena, Bytes *key);
 extern Status scan_value(PageAccess *access, const TreeCell *cell, Arena *arena, Bytes *value);

@@ -8,7 +8,8 @@
  *		i64			HAS_LEASE: the lease
  *		varints		HAS_PAST: revisions since the key's creation, and the version number
  *		varints		HAS_SKIPS: VersionHead.ordinal and the length of the skip pointers, which follow
- *		bytes		the client's value
+ *		u8, varint	HAS_FRAMES: the number of the dictionary, and the original length of the value
+ *		bytes		the client's value, or its frames (compress.c)
  *
  * A packed record is empty if it replaced nothing.  Otherwise it has the replaced version's flags
  * and place, and then that version.  Each place is stored as its distance from the previous one.
@@ -24,6 +25,9 @@
 #define HAS_LEASE 1
 #define HAS_PAST 2
 #define HAS_SKIPS 4
+#define HAS_FRAMES 8
+
+#define DICTIONARY_NUMBER 1
 
 /* Like the other take_ functions, consumes the front of *rest, and fails if that is too short. */
 static inline bool
@@ -87,6 +91,28 @@ fixed_version_head(const TreeCell *version, VersionHead *head)
 	return RUSD_OK;
 }
 
+/*
+ * Continues a head after its skip pointers.  The bound on the length also bounds what readers
+ * allocate.  A compaction may have removed the frames, which leaves an empty value (clear.c).
+ */
+static Status
+take_compression(const TreeCell *version, VersionHead *head)
+{
+	Bytes rest = {inline_value(version).data + head->length,
+				  version->value_inline.length - head->length};
+	uint64_t stored;
+	uint8_t dictionary;
+
+	if (!take_fixed_bytes(&rest, &dictionary, 1) || dictionary != DICTIONARY_NUMBER ||
+		!take_packed_number(&rest, &head->original_length) || head->original_length == 0)
+		return RUSD_DAMAGED;
+	head->length = (uint32_t) (version->value_inline.length - rest.length);
+	stored = version->value_length - head->length;
+	if (stored == 0)
+		head->original_length = 0;
+	return head->original_length <= stored * COMPRESSION_RATIO_MAX ? RUSD_OK : RUSD_DAMAGED;
+}
+
 Status
 version_head(const TreeCell *version, VersionHead *head)
 {
@@ -99,7 +125,8 @@ version_head(const TreeCell *version, VersionHead *head)
 	*head = (VersionHead){.record = {(int64_t) ~version->hi, 1, 0}, .rungs.data = rest.data};
 	if (!version->packed)
 		return fixed_version_head(version, head);
-	if (!take_fixed_bytes(&rest, &parts, 1) || parts > (HAS_LEASE | HAS_PAST | HAS_SKIPS))
+	if (!take_fixed_bytes(&rest, &parts, 1) ||
+		parts > (HAS_LEASE | HAS_PAST | HAS_SKIPS | HAS_FRAMES))
 		return RUSD_DAMAGED;
 	if ((parts & HAS_LEASE) != 0 && !take_fixed_bytes(&rest, &head->record.lease, sizeof(int64_t)))
 		return RUSD_DAMAGED;
@@ -114,7 +141,7 @@ version_head(const TreeCell *version, VersionHead *head)
 	head->record.version = (int64_t) number;
 	head->rungs = (Bytes){rest.data, rungs};
 	head->length = (uint32_t) (version->value_inline.length - rest.length + rungs);
-	return RUSD_OK;
+	return (parts & HAS_FRAMES) != 0 ? take_compression(version, head) : RUSD_OK;
 }
 
 uint8_t *
@@ -141,6 +168,12 @@ version_head_pack(uint8_t *out, uint64_t main, const VersionHead *head)
 		*parts |= HAS_SKIPS;
 		out = put_varint(put_varint(out, head->ordinal), head->rungs.length);
 		out = mempcpy(out, head->rungs.data, head->rungs.length);
+	}
+	if (head->original_length > 0)
+	{
+		*parts |= HAS_FRAMES;
+		*out++ = DICTIONARY_NUMBER;
+		out = put_varint(out, head->original_length);
 	}
 	return out;
 }
@@ -262,6 +295,35 @@ record_replaced_place(const TreeCell *record, Place *place)
 
 	*place = (Place){.main = head.main, .sub = head.sub};
 	return is_valid;
+}
+
+bool
+cell_compressed_version(const TreeCell *cell, bool is_record, TreeCell *version)
+{
+	RecordHead head;
+	size_t offset = 0;
+
+	/* The cells that describe a bulk delete have no key. */
+	if (!cell->packed || cell->key_length == 0 || (is_record && !record_head(cell, &head, &offset)))
+		return false;
+	if (offset >= cell->value_inline.length || (inline_value(cell).data[offset] & HAS_FRAMES) == 0)
+		return false;
+	if (is_record)
+		return record_replaced(cell, version);
+	cell_assign(version, cell);
+	return true;
+}
+
+size_t
+cell_uncompressed_head(const TreeCell *cell, const RangeItem *item, uint8_t out[TREE_INLINE_MAX])
+{
+	size_t offset = cell->value_length - item->cell.value_length;
+	size_t length = offset + item->value_offset - 1 - varint_size(item->value_length);
+
+	Assert(item->is_compressed);
+	memcpy(out, inline_value(cell).data, length);
+	out[offset] &= (uint8_t) ~HAS_FRAMES;
+	return length;
 }
 
 void

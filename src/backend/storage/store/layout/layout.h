@@ -8,6 +8,7 @@
  *	fixed     levels 6 to 12  The key index holds the newest version.  A history record holds the
  *	                          version that it replaced and, if that fits, the new one.
  *	packed    from level 13   A record holds only the replaced version, and numbers are varints.
+ *	                          From level 17, a version's value may be compressed.
  *
  * Nothing is converted, so one tree may mix all three.  Each cell names its own layout, and code
  * outside this directory never inspects that (test/lint/layers).
@@ -32,6 +33,7 @@ typedef struct Layout
 	bool links;  /* replaced versions move to the history */
 	bool halves; /* overflow pages may be half pages */
 	bool packs;
+	bool compresses; /* values may be compressed */
 } Layout;
 
 static inline Layout
@@ -39,7 +41,8 @@ layout_at_level(uint32_t level)
 {
 	return (Layout){.links = level >= LEVEL_LINKED,
 					.halves = level >= LEVEL_HALVES,
-					.packs = level >= LEVEL_PACKED};
+					.packs = level >= LEVEL_PACKED,
+					.compresses = level >= LEVEL_DENSE};
 }
 
 /* The layout in which the applier writes the next entry, for any process. */
@@ -54,7 +57,7 @@ layout_published(const Shm *shm)
 #define RECORD_LINKED 4
 
 #define SKIP_POINTER_BYTES_MAX ((size_t) 512)
-#define VERSION_HEAD_MAX (SKIP_POINTER_BYTES_MAX + 48)
+#define VERSION_HEAD_MAX (SKIP_POINTER_BYTES_MAX + 56)
 
 StaticAssert(VERSION_HEAD_MAX <= TREE_HEAD_MAX, "the head of a version is always inline");
 
@@ -69,9 +72,10 @@ typedef struct __attribute__((packed)) Place
 typedef struct VersionHead
 {
 	KeyRecord record;
-	Bytes rungs;      /* encoded skip pointers, newest first; points into the cell */
-	uint64_t ordinal; /* changes of the key since its last skip pointer (write.c) */
-	uint32_t length;  /* of the stored head */
+	Bytes rungs;              /* encoded skip pointers, newest first; points into the cell */
+	uint64_t ordinal;         /* changes of the key since its last skip pointer (write.c) */
+	uint64_t original_length; /* of a compressed value; otherwise 0 */
+	uint32_t length;          /* of the stored head */
 } VersionHead;
 
 static inline Place
@@ -116,6 +120,38 @@ record_weighs_overflow(const TreeCell *record)
 {
 	return (record->flags & (RECORD_LINKED | RECORD_CLEARED)) != 0;
 }
+
+/*
+ * Does a cell of the key index or the history hold a compressed version?  Then sets *version to it.
+ * The version is not validated.
+ */
+extern bool cell_compressed_version(const TreeCell *cell, bool is_record, TreeCell *version);
+/*
+ * Writes what would precede the client's value in that cell without compression, and returns its
+ * length.  `item` is the cell's version.
+ */
+extern size_t cell_uncompressed_head(const TreeCell *cell, const RangeItem *item,
+									 uint8_t out[TREE_INLINE_MAX]);
+
+/* ---- compress.c: compressed values; item.h declares value_read() ---- */
+/* The original bytes in each frame but the last. */
+#define FRAME_BYTES ((size_t) 32 * 1024)
+
+typedef struct Compressor Compressor;
+
+extern Bytes compression_dictionary(void);
+/* Does this member compress new values? */
+extern bool compression_is_enabled(Layout layout);
+/* A quick test.  If it fails, value_compress() fails too. */
+extern bool value_may_compress(Bytes value);
+/*
+ * Sets *stored, which is shorter than the value and valid until the next call.  Returns false if the
+ * value is to be stored as it is, which includes a lack of memory.  *state is NULL at first.
+ */
+extern bool value_compress(Compressor **state, Bytes value, Bytes *stored);
+extern void compressor_destroy(Compressor *compressor);
+/* Extends *crc by the client's value. */
+extern Status value_checksum(PageAccess *access, const RangeItem *item, uint32_t *crc);
 
 /* ---- lookup.c: versions, wherever their layout keeps them ---- */
 typedef enum VersionPlace

@@ -3,7 +3,8 @@
  *	  Writes a change into the key index and the history, in the layout of the feature level.
  *
  * Applier only.  A change takes RECORD_LIVE from the version that it replaces [store-1].
- * A long value is not copied: its overflow pages move from the replaced cell to the record.
+ * A long value is not copied: its overflow pages move from the replaced cell to the record.  A value
+ * is compressed once, after it is hashed, and moves to the history in that form.
  *
  * From LEVEL_PACKED on, a record holds only the replaced version, so a reader of the history has to
  * search for the new one.  Skip pointers (rungs) keep that search short.  They work like a counter
@@ -158,11 +159,15 @@ static Status
 link_packed(Store *store, const TreeCell *replaced, ChangeCells *change)
 {
 	VersionHead head = {.record = {.create_revision = store->main, .version = 1}};
+	Bytes original = change->version.body;
 	uint8_t rungs[SKIP_POINTER_BYTES_MAX];
 	uint8_t *end;
 
 	if ((change->version.flags & RECORD_TOMBSTONE) == 0)
 		memcpy(&head.record, change->version.head.data, sizeof(head.record));
+	if (compression_is_enabled(store->layout) &&
+		value_compress(&store->compressor, original, &change->version.body))
+		head.original_length = original.length;
 	if (replaced != NULL)
 	{
 		Place place = version_place(replaced);
@@ -243,12 +248,10 @@ static Status
 copy_value(Store *store, const RangeItem *item, Bytes *value)
 {
 	uint64_t length = item->value_length;
-	TreeHint hint = {0};
 	Status status = scratch_reserve(&store->value, length);
 
 	if (status == RUSD_OK && length > 0)
-		status = tree_read_value(&store->access, &item->cell, item->value_offset, store->value.data,
-								 length, &hint);
+		status = value_read(&store->access, item, 0, store->value.data, length, &(ValueReader){0});
 	*value = (Bytes){.data = store->value.data, .length = length};
 	return status;
 }

@@ -54,12 +54,46 @@ compare_numbers(int64_t a, int64_t b)
 	return a < b ? -1 : a > b;
 }
 
+static bool
+tests_equality(const Op *compare)
+{
+	uint32_t result = compare->header->target >> 8;
+
+	return result == RESULT_EQUAL || result == RESULT_NOT_EQUAL;
+}
+
+uint64_t
+compare_decoded_max(const Op *compare)
+{
+	if ((compare->header->target & 0xff) != TARGET_VALUE)
+		return 0;
+	return tests_equality(compare) ? compare->value.length
+								   : AlignUp(compare->value.length, FRAME_BYTES);
+}
+
+/* Decodes nothing if the lengths decide.  Otherwise the decoding counts against *left. */
+static Status
+compare_compressed(PageAccess *access, const Op *compare, const RangeItem *item, uint64_t *left,
+				   int *order)
+{
+	uint64_t work = access->work;
+	Status status = RUSD_OK;
+
+	if (tests_equality(compare) && item->value_length != compare->value.length)
+		*order = 1;
+	else
+		status = compare_value(access, item, compare->value, order);
+	limit_spend(left, access->work - work);
+	return status;
+}
+
 /*
  * `item` is the version of the key that is compared.  It is NULL if the key does not exist
  * (TXN-23).
  */
 static Status
-compare_item(PageAccess *access, const Op *compare, const RangeItem *item, bool *holds)
+compare_item(PageAccess *access, const Op *compare, const RangeItem *item, uint64_t *left,
+			 bool *holds)
 {
 	static const RangeItem missing;
 	uint32_t target = compare->header->target & 0xff;
@@ -90,7 +124,8 @@ compare_item(PageAccess *access, const Op *compare, const RangeItem *item, bool 
 			order = compare_numbers(item->lease, operand);
 			break;
 		case TARGET_VALUE:
-			status = compare_value(access, &item->cell, item->value_offset, compare->value, &order);
+			status = item->is_compressed ? compare_compressed(access, compare, item, left, &order)
+										 : compare_value(access, item, compare->value, &order);
 			break;
 		default:
 			break;
@@ -127,25 +162,26 @@ compare_interval(IntervalCompare *state, const Snapshot *snapshot, const Op *com
 	{
 		state->any = true;
 		limit_spend(left, Min(item.value_length, compare->value.length) / BYTES_PER_LOOK);
-		status = compare_item(snapshot->access, compare, &item, holds);
+		status = compare_item(snapshot->access, compare, &item, left, holds);
 		if (status != RUSD_OK)
 			return status;
 	}
 	state->is_walking = status == RUSD_AGAIN;
 	if (status != RUSD_END)
 		return status;
-	return state->any ? RUSD_OK : compare_item(snapshot->access, compare, NULL, holds);
+	return state->any ? RUSD_OK : compare_item(snapshot->access, compare, NULL, left, holds);
 }
 
 static Status
-compare_key(const Snapshot *snapshot, const Op *compare, int64_t view_main, bool *holds)
+compare_key(const Snapshot *snapshot, const Op *compare, int64_t view_main, uint64_t *left,
+			bool *holds)
 {
 	RangeItem item;
 	Status status = range_get(snapshot, compare->key, view_main, 0, &item);
 
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
-	return compare_item(snapshot->access, compare, status == RUSD_OK ? &item : NULL, holds);
+	return compare_item(snapshot->access, compare, status == RUSD_OK ? &item : NULL, left, holds);
 }
 
 Status
@@ -164,7 +200,7 @@ store_compare(const Snapshot *snapshot, const uint8_t *ops, const Op *txn, int64
 
 		op_at(ops, offset, &compare);
 		status = compare.range_end.length == 0
-					 ? compare_key(snapshot, &compare, view_main, holds)
+					 ? compare_key(snapshot, &compare, view_main, NULL, holds)
 					 : compare_interval(&interval, snapshot, &compare, view_main, NULL, holds);
 		if (status != RUSD_OK)
 			return status;
@@ -214,7 +250,7 @@ branches_compare(Branches *branches, const Snapshot *snapshot, const Op *compare
 		return RUSD_AGAIN;
 	limit_spend(left, KEYS_PER_LOOKUP);
 	if (compare->range_end.length == 0)
-		return compare_key(snapshot, compare, view_main, holds);
+		return compare_key(snapshot, compare, view_main, left, holds);
 	if (branches->interval == NULL)
 		branches->interval = arena_zalloc(branches->arena, sizeof(*branches->interval));
 	if (branches->interval == NULL)

@@ -66,7 +66,9 @@ item_from_cell(const TreeCell *cell, RangeItem *item)
 	item->version = head.record.version;
 	item->lease = head.record.lease;
 	item->value_offset = head.length;
-	item->value_length = cell->value_length - head.length;
+	item->is_compressed = head.original_length > 0;
+	item->value_length =
+		item->is_compressed ? head.original_length : cell->value_length - head.length;
 	return RUSD_OK;
 }
 
@@ -78,6 +80,7 @@ item_from_version(const TreeCell *cell, RangeItem *item)
 	cell_assign(&item->cell, cell);
 	item->create_revision = item->mod_revision = item->version = item->lease = 0;
 	item->value_length = item->value_offset = 0;
+	item->is_compressed = false;
 	return RUSD_OK;
 }
 
@@ -142,7 +145,8 @@ item_is_inline(const RangeItem *item, ItemForm form)
 	const TreeCell *cell = &item->cell;
 
 	return cell->key_inline.length == cell->key_length &&
-		   (form != ITEM_FULL || cell->value_inline.length == cell->value_length);
+		   (form != ITEM_FULL ||
+			(cell->value_inline.length == cell->value_length && !item->is_compressed));
 }
 
 /* Writes what stands before the bytes of the key. */
@@ -238,8 +242,11 @@ next_part(ItemEncoder *encoder)
 
 	encoder->part++;
 	encoder->offset = 0;
-	encoder->hint = (TreeHint){0};
-	if (encoder->part == PART_MIDDLE)
+	if (encoder->part == PART_KEY)
+		encoder->hint = (TreeHint){0};
+	else if (encoder->part == PART_VALUE)
+		encoder->value = (ValueReader){0};
+	else if (encoder->part == PART_MIDDLE)
 		encoder->small_length =
 			(uint32_t) (put_middle(&encoder->item, encoder->form, small) - small);
 	else if (encoder->part == PART_TAIL)
@@ -270,8 +277,8 @@ read_part(ItemEncoder *encoder, PageAccess *access, uint8_t *buffer, size_t leng
 		case PART_KEY:
 			return tree_read_key(access, cell, encoder->offset, buffer, length, &encoder->hint);
 		case PART_VALUE:
-			return tree_read_value(access, cell, encoder->item.value_offset + encoder->offset,
-								   buffer, length, &encoder->hint);
+			return value_read(access, &encoder->item, encoder->offset, buffer, length,
+							  &encoder->value);
 		default:
 			memcpy(buffer, encoder->small + encoder->offset, length);
 			return RUSD_OK;
@@ -365,22 +372,24 @@ same_key(PageAccess *access, const TreeCell *a, const TreeCell *b, bool *same)
 }
 
 Status
-compare_value(PageAccess *access, const TreeCell *cell, uint64_t from, Bytes bytes, int *order)
+compare_value(PageAccess *access, const RangeItem *item, Bytes bytes, int *order)
 {
-	uint64_t value_length = cell->value_length - from;
+	const TreeCell *cell = &item->cell;
+	uint64_t value_length = item->value_length;
 	uint64_t common = Min(value_length, (uint64_t) bytes.length);
-	TreeHint hint = {0};
+	ValueReader reader = {0};
 
-	if (likely(cell->value_inline.length == cell->value_length))
+	if (likely(cell->value_inline.length == cell->value_length && !item->is_compressed))
 	{
-		*order = compare_bytes((Bytes){inline_value(cell).data + from, value_length}, bytes);
+		*order = compare_bytes((Bytes){inline_value(cell).data + item->value_offset, value_length},
+							   bytes);
 		return RUSD_OK;
 	}
 	for (uint64_t offset = 0; offset < common;)
 	{
 		uint8_t part[1024];
 		uint64_t length = Min(common - offset, sizeof(part));
-		Status status = tree_read_value(access, cell, from + offset, part, length, &hint);
+		Status status = value_read(access, item, offset, part, length, &reader);
 
 		if (status != RUSD_OK)
 			return status;

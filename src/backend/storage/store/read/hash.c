@@ -781,14 +781,36 @@ feed_all(HashAll *hash, ReadPart read, const TreeCell *cell, Bytes in_leaf, uint
 }
 
 static Status
-feed_cell(HashAll *hash, const TreeCell *cell)
+feed_key(HashAll *hash, const TreeCell *cell, uint64_t value_length)
 {
-	uint64_t numbers[6] = {hash->tree, cell->key_length,   cell->hi,
-						   cell->lo,   cell->value_length, cell->flags};
-	Status status;
+	uint64_t numbers[6] = {hash->tree, cell->key_length, cell->hi,
+						   cell->lo,   value_length,     cell->flags};
 
 	hash->crc = crc32c(hash->crc, numbers, sizeof(numbers));
-	status = feed_all(hash, tree_read_key, cell, inline_key(cell), cell->key_length);
+	return feed_all(hash, tree_read_key, cell, inline_key(cell), cell->key_length);
+}
+
+/* Hashes the cell as if it were not compressed, so that restores agree on their origin [store-16]. */
+static Status
+feed_compressed(HashAll *hash, const TreeCell *cell, const RangeItem *item)
+{
+	uint8_t head[TREE_INLINE_MAX];
+	size_t length = cell_uncompressed_head(cell, item, head);
+	Status status = feed_key(hash, cell, length + item->value_length);
+
+	hash->crc = crc32c(hash->crc, head, length);
+	return status == RUSD_OK ? value_checksum(hash->snapshot.access, item, &hash->crc) : status;
+}
+
+static Status
+feed_cell(HashAll *hash, const TreeCell *cell)
+{
+	RangeItem item;
+	Status status = hash->tree < 2 ? scan_compressed(cell, hash->tree == 1, &item) : RUSD_NOT_FOUND;
+
+	if (status != RUSD_NOT_FOUND)
+		return status == RUSD_OK ? feed_compressed(hash, cell, &item) : status;
+	status = feed_key(hash, cell, cell->value_length);
 	if (status == RUSD_OK)
 		status = feed_all(hash, tree_read_value, cell, inline_value(cell), cell->value_length);
 	return status;

@@ -100,14 +100,28 @@ sorter_grow(Sorter *sorter)
 	sorter->capacity += (uint32_t) more;
 }
 
+static uint64_t
+number_of_compressed(Sorter *sorter, const RangeItem *item)
+{
+	uint8_t first[sizeof(uint64_t)] = {0};
+	uint64_t number = 0;
+
+	if (sorter->status == RUSD_OK)
+		sorter->status = value_read(sorter->access, item, 0, first,
+									Min(item->value_length, sizeof(first)), &(ValueReader){0});
+	for (size_t i = 0; i < sizeof(first); i++)
+		number = number << 8 | first[i];
+	return number;
+}
+
 /* Revisions are below 2^63 and not negative, so they compare as unsigned numbers. */
 static uint64_t
-number_of(SortTarget target, const RangeItem *item)
+number_of(Sorter *sorter, const RangeItem *item)
 {
 	const TreeCell *cell = &item->cell;
 	uint64_t number = 0;
 
-	switch (target)
+	switch (sorter->target)
 	{
 		case SORT_VERSION:
 			return (uint64_t) item->version;
@@ -116,6 +130,8 @@ number_of(SortTarget target, const RangeItem *item)
 		case SORT_MOD:
 			return (uint64_t) item->mod_revision;
 		default:
+			if (item->is_compressed)
+				return number_of_compressed(sorter, item);
 			/*
 			 * The number is made from the first bytes of the value, as far as they are in the leaf.
 			 * If two numbers are equal, compare_values() decides.
@@ -142,8 +158,8 @@ static int
 compare_values(Sorter *sorter, const RangeItem *a, const RangeItem *b)
 {
 	uint64_t common = Min(a->value_length, b->value_length);
-	TreeHint hint_a = {0};
-	TreeHint hint_b = {0};
+	ValueReader reader_a = {0};
+	ValueReader reader_b = {0};
 
 	for (uint64_t offset = 0; offset < common;)
 	{
@@ -153,11 +169,9 @@ compare_values(Sorter *sorter, const RangeItem *a, const RangeItem *b)
 		int order;
 
 		if (sorter->status == RUSD_OK)
-			sorter->status = tree_read_value(sorter->access, &a->cell, a->value_offset + offset,
-											 bytes_a, length, &hint_a);
+			sorter->status = value_read(sorter->access, a, offset, bytes_a, length, &reader_a);
 		if (sorter->status == RUSD_OK)
-			sorter->status = tree_read_value(sorter->access, &b->cell, b->value_offset + offset,
-											 bytes_b, length, &hint_b);
+			sorter->status = value_read(sorter->access, b, offset, bytes_b, length, &reader_b);
 		if (sorter->status != RUSD_OK)
 			return 0;
 		order = memcmp(bytes_a, bytes_b, length);
@@ -224,7 +238,7 @@ DEFINE_HEAP(entries, SortEntry, Sorter *, comes_before)
 static void
 sorter_offer(Sorter *sorter, const RangeItem *item)
 {
-	SortEntry entry = {.number = number_of(sorter->target, item), .offered = sorter->offered++};
+	SortEntry entry = {.number = number_of(sorter, item), .offered = sorter->offered++};
 
 	tree_bookmark(&item->cell, &entry.cell);
 	if (sorter->has_floor && !comes_before(sorter, &sorter->floor, &entry))
@@ -762,6 +776,25 @@ put_held(RangeReader *reader, uint8_t *buffer, size_t max)
 	return item_put(&reader->item, reader->form, reader->spec.field_tag, buffer);
 }
 
+/* Like put_held(), for a compressed value.  Adds the length of the item to *got. */
+static Status
+decode_held(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got)
+{
+	size_t length = 0;
+	Status status;
+
+	if (!reader->item.is_compressed || item_field_length(&reader->item, reader->form) > max)
+		return RUSD_OK;
+	encoder_begin(&reader->encoder, &reader->item, reader->form, reader->spec.field_tag);
+	status = encoder_pull(&reader->encoder, reader->snapshot.access, buffer, max, &length);
+	if (status != RUSD_OK)
+		return status;
+	reader->holding = false;
+	reader->emitted++;
+	*got += length;
+	return RUSD_OK;
+}
+
 Status
 range_pull(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got)
 {
@@ -820,6 +853,8 @@ range_pull_whole(RangeReader *reader, uint8_t *buffer, size_t max, size_t *got, 
 		uint8_t *from = buffer + *got;
 
 		*got = (size_t) (put_held(reader, from, max - *got) - buffer);
+		if (reader->holding)
+			status = decode_held(reader, from, max - *got, got);
 		if (reader->holding)
 			break;
 	}

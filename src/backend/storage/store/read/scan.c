@@ -39,6 +39,28 @@ scan_record(const TreeCell *cell, ScannedRecord *record)
 }
 
 Status
+scan_compressed(const TreeCell *cell, bool is_record, RangeItem *item)
+{
+	TreeCell version;
+	Status status = cell_compressed_version(cell, is_record, &version)
+						? item_from_cell(&version, item)
+						: RUSD_NOT_FOUND;
+
+	return status == RUSD_OK && !item->is_compressed ? RUSD_NOT_FOUND : status;
+}
+
+Status
+scan_check_value(PageAccess *access, const TreeCell *cell, bool is_record)
+{
+	RangeItem item;
+	Status status = scan_compressed(cell, is_record, &item);
+
+	if (status == RUSD_NOT_FOUND)
+		return RUSD_OK;
+	return status == RUSD_OK ? value_checksum(access, &item, &(uint32_t){0}) : status;
+}
+
+Status
 scan_key(PageAccess *access, const TreeCell *cell, Arena *arena, Bytes *key)
 {
 	uint8_t *bytes = arena_alloc(arena, cell->key_length);
@@ -62,16 +84,20 @@ Status
 scan_version(PageAccess *access, const TreeCell *cell, Arena *arena, ImportedVersion *version)
 {
 	RangeItem item;
-	Bytes stored;
+	uint8_t *value;
 	Status status = item_from_cell(cell, &item);
 
-	if (status == RUSD_OK)
-		status = scan_value(access, cell, arena, &stored);
+	if (status != RUSD_OK)
+		return status;
+	value = arena_alloc(arena, item.value_length);
+	status = value == NULL
+				 ? RUSD_NO_MEMORY
+				 : value_read(access, &item, 0, value, item.value_length, &(ValueReader){0});
 	if (status != RUSD_OK)
 		return status;
 	*version = (ImportedVersion){.main = item.mod_revision,
 								 .sub = ~cell->lo,
 								 .record = {item.create_revision, item.version, item.lease},
-								 .value = {stored.data + item.value_offset, item.value_length}};
+								 .value = {value, item.value_length}};
 	return scan_key(access, cell, arena, &version->key);
 }

@@ -43,6 +43,8 @@
 #define WORK_SEARCHED 256
 /* The work for an edge of the keys that a lease loses at once. */
 #define WORK_DIVIDED 1024
+/* The work for each byte that is compressed.  Decoding one takes 1. */
+#define WORK_COMPRESSED 4
 /* So much work counts as one operation of a transaction. */
 #define WORK_OF_OP (256 * 1024)
 /* A range counts at least so much, because it may get more keys until the entry is applied. */
@@ -150,15 +152,35 @@ count_work(Estimate *estimate, uint64_t work)
 	return RUSD_OK;
 }
 
+/*
+ * Adds the work of compressing or decoding, assuming that all members have this one's setting.  While
+ * a member is full, raft takes work for bytes of history, and rations writes anyway (judge_ration()).
+ */
+static void
+add_codec_work(Estimate *estimate, uint64_t work)
+{
+	if ((estimate->snapshot->root.alarms & ROOT_FULL_SERVES) == 0)
+		estimate->work += work;
+}
+
+static bool
+counts_compression(const Estimate *estimate)
+{
+	return estimate->limits != NULL && compression_is_enabled(estimate->depths.layout);
+}
+
 /* The applier may stop at the first key.  But it looks at all of them if the compare holds (TXN-24). */
 static Status
 add_compare(Estimate *estimate, const Op *op)
 {
 	TreeSum sum;
 	Bytes end;
+	uint64_t decoded = counts_compression(estimate) ? compare_decoded_max(op) : 0;
 	uint64_t work;
 	Status status;
 
+	if (op->range_end.length == 0)
+		add_codec_work(estimate, decoded);
 	if (estimate->limits == NULL || !has_range(op, &end))
 		return RUSD_OK;
 	status = sum_keys(estimate->snapshot, op->key, end, &sum);
@@ -166,7 +188,9 @@ add_compare(Estimate *estimate, const Op *op)
 		return status;
 	work = sum.weight[0] * (WORK_COMPARED + op->value.length / 8);
 	estimate->work += work;
-	return count_work(estimate, Max(work, WORK_OF_RANGE));
+	decoded = Min(sum.weight[0] * decoded, sum.weight[1] - sum.weight[2]);
+	add_codec_work(estimate, decoded);
+	return count_work(estimate, Max(work + decoded, WORK_OF_RANGE));
 }
 
 /* After many changes of the same entry, even a range of few keys becomes a clearing (clearings.c). */
@@ -337,6 +361,7 @@ add_put(Estimate *estimate, const Op *op)
 	if ((op->header->flags & OP_IGNORE_VALUE) != 0)
 	{
 		RangeItem item;
+		uint64_t recoding = 0;
 		Status status = range_get(estimate->snapshot, op->key, INT64_MAX, 0, &item);
 
 		if (status != RUSD_OK && status != RUSD_NOT_FOUND)
@@ -345,11 +370,16 @@ add_put(Estimate *estimate, const Op *op)
 		if (estimate->limits != NULL && length < estimate->limits->value_max)
 			estimate->grown +=
 				growth_overflow(estimate->limits->value_max) - growth_overflow(length);
+		if (status == RUSD_OK && item.is_compressed && counts_compression(estimate))
+			recoding = (1 + WORK_COMPRESSED) * length;
 		estimate->work += length;
-		status = count_work(estimate, length);
+		add_codec_work(estimate, recoding);
+		status = count_work(estimate, length + recoding);
 		if (status != RUSD_OK)
 			return status;
 	}
+	else if (counts_compression(estimate) && value_may_compress(op->value))
+		add_codec_work(estimate, WORK_COMPRESSED * length);
 	estimate->changes++;
 	pages = growth_put(&estimate->depths, op->key.length, length) + detach(estimate, 1);
 	if (op->header->number != 0)

@@ -8,6 +8,9 @@
  * linked, a tombstone takes the place of the version, and so splits no leaf.  But the versions move to
  * the history, where a page is at least three quarters full.  If a key was attached to a lease, the deletion also removes a cell of the system tree.
  *
+ * Lengths are those of the original values.  Compression only shortens a cell's value, and the pages of
+ * an insert allow for a cell of any size, so a value that becomes inline needs no more.
+ *
  * src/backend/storage/store/write/growth.c
  */
 #include "rusd.h"

@@ -18,6 +18,7 @@ Acts = list[tuple[int, list[Step]]]             # steps that may come next, and 
 
 KEYS = ["a", "ab", "b", "c", "c\0", "k/1", "k/2", "\0", "\xff", "\xff\xff"]         # not above 12, for equal ones are sorted in any order (D48)
 ENDS = ["b", "c", "d", "k0", "\0\0", "\xff", "\xff\xff\xff"]
+COMPRESSIBLE = [{"repeat": ["x", 5000]}, {"repeat": ["xxxxxxxxxy", 500]}, {"repeat": ["xxxxxxxxxz", 4500]}]     # the last has two frames
 LEASES = [1, 2, -3]
 TTL = 6000              # nothing runs out during a conversation
 NOW = {"let": {"now": "header.revision"}}
@@ -94,7 +95,7 @@ class Talk:
                 **self.maybe(0.4, sort_target=self.pick("VERSION", "CREATE", "MOD", "VALUE"))}
 
     def put(self) -> Message:
-        value = self.pick("", "1", "2", "10", "\0", "\xff", {"repeat": ["x", 5000]})
+        value = self.pick("", "1", "2", "10", "\0", "\xff", *COMPRESSIBLE)
         return {"key": self.pick(*self.keys), **self.pick({"value": value}, {"value": value}, {"value": value}, {"ignore_value": True}),
                 **self.pick({}, {}, {}, {"lease": self.pick(*LEASES, *LEASES, 404)}, {"ignore_lease": True}), **self.maybe(0.3, prev_kv=True)}
 
@@ -104,7 +105,7 @@ class Talk:
     def compare(self) -> Message:
         target, field, value = self.pick(
             ("VERSION", "version", self.pick(0, 1, 2)), ("CREATE", "create_revision", self.revision()), ("MOD", "mod_revision", self.revision()),
-            ("VALUE", "value", self.pick("", "1", "2")), ("LEASE", "lease", self.pick(0, *LEASES)))
+            ("VALUE", "value", self.pick("", "1", "2", *COMPRESSIBLE)), ("LEASE", "lease", self.pick(0, *LEASES)))
         return {**self.interval("\0"), "target": target, field: value, "result": self.pick("EQUAL", "GREATER", "LESS", "NOT_EQUAL")}
 
     def operation(self, depth: int) -> Message:

@@ -489,6 +489,11 @@ def kill_together(nodes: Iterable[Node], chooser: random.Random) -> None:
     wait_until(lambda: not any(alive(pid) for pid in families), "all processes of killed nodes end")
 
 
+def noise(length: int, seed: int | bytes = 0) -> bytes:
+    """Returns bytes that depend only on the seed, and that compression does not shorten: for tests that need pages filled."""
+    return random.Random(seed).randbytes(length)
+
+
 def check(condition: object, text: str) -> None:
     if not condition:
         raise Failure(text)

@@ -107,6 +107,11 @@ def fill(client: Client) -> None:
     client.put(bytes(range(256)), bytes(range(255, -1, -1)))
     client.put(b"long/" + b"key" * 1000, b"")
     client.put(b"long/value", bytes(range(250)) * 240)
+    # Compressed: with matches in the dictionary, padded, and in several frames of which one is raw.  The first is replaced.
+    for name in (b"old", b"new"):
+        client.put(b"compressed/object", b'{"f:metadata":{"f:labels":{".":{},"f:%s":{}}},"f:spec":{"f:containers":{}}}kube-controller-manager' % name * 5)
+    client.put(b"compressed/zeros", bytes(5000))
+    client.put(b"compressed/frames", b"".join(b"%07d " % n for n in range(4096)) + bytes(range(256)) * 128 + b"end" * 100)
     client.call("KV/Put", m("PutRequest", key=b"k/002", ignore_value=True))
     transactions(client)
     leases(client)

@@ -228,7 +228,6 @@ check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t k
 	char value[sizeof(client->ops[0].payload)];
 	size_t length = 0;
 	RangeItem item;
-	TreeHint hint = {0};
 	uint64_t number;
 	Status status;
 
@@ -237,8 +236,7 @@ check_value(Client *client, Member *member, const Snapshot *snapshot, uint32_t k
 	if (status == RUSD_OK)
 	{
 		length = Min(item.value_length, sizeof(value) - 1);
-		status = tree_read_value(&client->access, &item.cell, item.value_offset, (uint8_t *) value,
-								 length, &hint);
+		status = value_read(&client->access, &item, 0, value, length, &(ValueReader){0});
 	}
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 	{

@@ -17,6 +17,7 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/utils/config.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/startup.h"
 #include "bootstrap/startup/walrepair.h"
@@ -691,7 +692,9 @@ run_applier(Member *member)
 {
 	Status status;
 
-	/* Members may store the deletion of a range in different ways. */
+	/* Members may store values and the deletion of a range in different ways. */
+	config.value_compression = member->number % 3 != 0;
+	config.quota_mode = "serve";
 	clear_keys_min = member->number % 2 == 0 ? 2 : UINT64_MAX;
 	status = applier_step(member->applier);
 	world_wake(member, PROC_APPLIER,

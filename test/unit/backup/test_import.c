@@ -275,5 +275,7 @@ main(void)
 		cmocka_unit_test(sort_yields_the_first_of_the_highest_rank),
 	};
 
-	return fixture_run("import", tests, lengthof(tests));
+	int failed = fixture_run("import", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("import", tests, lengthof(tests));
 }

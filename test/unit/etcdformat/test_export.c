@@ -362,5 +362,7 @@ main(void)
 		cmocka_unit_test(has_leases_users_and_roles),
 	};
 
-	return fixture_run("export", tests, lengthof(tests));
+	int failed = fixture_run("export", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("export", tests, lengthof(tests));
 }

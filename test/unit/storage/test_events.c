@@ -566,5 +566,7 @@ main(void)
 		cmocka_unit_test(test_slow_ones_are_told),
 	};
 
-	return fixture_run("events", tests, lengthof(tests));
+	int failed = fixture_run("events", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("events", tests, lengthof(tests));
 }

@@ -131,5 +131,7 @@ main(void)
 		cmocka_unit_test(test_deletion_before_others),
 	};
 
-	return fixture_run("history", tests, lengthof(tests));
+	int failed = fixture_run("history", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("history", tests, lengthof(tests));
 }

@@ -698,5 +698,7 @@ main(void)
 		cmocka_unit_test(test_next_versions), cmocka_unit_test(test_counts_at_earlier_views),
 	};
 
-	return fixture_run("range", tests, lengthof(tests));
+	int failed = fixture_run("range", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("range", tests, lengthof(tests));
 }

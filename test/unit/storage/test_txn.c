@@ -429,5 +429,7 @@ main(void)
 		cmocka_unit_test(test_random_txns),  cmocka_unit_test(test_a_put_after_deletes),
 	};
 
-	return fixture_run("txn", tests, lengthof(tests));
+	int failed = fixture_run("txn", tests, lengthof(tests));
+
+	return failed + fixture_run_compressed("txn", tests, lengthof(tests));
 }

@@ -1,0 +1,123 @@
+"""Compressed values: members with different settings, the restore of a full store, and a corrupt frame.
+
+test/cluster/compression.py
+"""
+import contextlib
+import itertools
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+from cluster import Cluster
+from node import SLOW_DISK, Client, Node, check, error_of, noise, wait_until
+from salvage import CORRUPT, PAGE, overwrite, reseal
+
+pytestmark = pytest.mark.smoke
+
+QUOTA = 2 << 20
+VALUE, GREATER = 3, 1
+
+
+def connect(node):
+    return contextlib.closing(Client(node.endpoint))
+
+
+def text(number, length):
+    """About 25% of it remains after compression."""
+    return b"%08d" % number + noise(length // 4, number) + b"." * (length - length // 4 - 8)
+
+
+def in_use(client):
+    return client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
+
+
+def await_compression(node):
+    """A new cluster raises its feature level shortly after it starts."""
+    wait_until(lambda: ctl(node, "finish-upgrade").returncode == 0, "the feature level has risen")
+
+
+def ctl(node, *words):
+    return subprocess.run([node.program + "ctl", "--endpoints", node.endpoint, *words], capture_output=True, text=True, timeout=SLOW_DISK)
+
+
+def test_mixed_members(server):
+    with Cluster(server, 3, flags=["--feature-gates=InitialCorruptCheck=true"]) as cluster:
+        compressing, *plain = cluster.members.values()
+        plain[0].flags.append("--value-compression=false")
+        plain[1].flags.append("--quota-mode=etcd")
+        cluster.start()
+        await_compression(compressing)
+        values = {b"k%03d" % n: text(1000 - n, 5000) for n in range(100)} | {b"large": (text(0, 10000) * 30)}
+        with connect(compressing) as client:
+            for key, value in values.items():
+                client.put(key, value[::-1])
+                revision = client.put(key, value).header.revision
+            kept = client.message("TxnRequest", compare=[{"key": b"large", "target": VALUE, "value": values[b"large"]},
+                                                         {"key": b"k", "range_end": b"l", "target": VALUE, "result": GREATER, "value": b"000009"}],
+                                  success=[{"request_put": {"key": b"large", "ignore_value": True, "prev_kv": True}}])
+            check(client.call("KV/Txn", kept).responses[0].response_put.prev_kv.value == values[b"large"], "prev_kv is wrong")
+
+        def check_member(member):
+            with connect(member) as client:
+                found = client.range(b"k", b"m", sort_order=1, sort_target=4).kvs
+                check([kv.value for kv in found] == sorted(values.values()), "%s returns other values" % member.name)
+                check(client.range(b"large", revision=revision - 1).kvs[0].value == values[b"large"][::-1], "an old version is wrong")
+                return in_use(client)
+        small, *large = map(check_member, cluster.members.values())
+        check(small < min(large) / 2, "%d bytes with compression, %s without" % (small, large))
+        cluster.hashes_agree()
+
+        # Its start compares its hash with the others'.
+        compressing.stop()
+        compressing.flags.append("--quota-mode=etcd")
+        cluster.start([compressing])
+        check(check_member(compressing) < min(large) / 2, "the values are no longer compressed")
+        cluster.hashes_agree()
+
+
+def test_full_store_restores_into_its_quota(server):
+    flags = ["--quota-backend-bytes=%d" % QUOTA]
+    with Node(server, flags) as old, Node(server, flags, start=False) as new, connect(old) as client:
+        await_compression(old)
+        numbers = itertools.count()
+        while in_use(client) < QUOTA * 0.93:
+            puts = [{"request_put": {"key": b"k%06d" % (n * 7919 % 100003), "value": text(n, 4000)}} for n in itertools.islice(numbers, 20)]
+            client.call("KV/Txn", client.message("TxnRequest", success=puts))
+        backup = new.directory + "/backup"
+        saved = ctl(old, "snapshot", "save", backup)
+        needed = int(re.search(r"--quota-backend-bytes above (\d+)", saved.stderr).group(1))
+        check(2 * QUOTA < needed == os.path.getsize(backup) - 32, "%d bytes: %s" % (os.path.getsize(backup), saved.stderr))
+        restored = ctl(new, "snapshot", "restore", backup, "--data-dir", new.data, "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % new.peer)
+        check(restored.returncode == 0, restored.stderr)
+        new.start()
+        with connect(new) as other:
+            check(in_use(other) <= in_use(client), "%d bytes became %d" % (in_use(client), in_use(other)))
+            check(other.hash().hash == client.hash().hash, "the hashes differ")
+            other.put(b"new", text(0, 4000))
+
+
+def test_corrupt_frame_in_a_valid_page(server):
+    """This is what a fault in memory leaves, before the page gets its checksum."""
+    value = text(1, 2000)
+    with Node(server) as node:
+        await_compression(node)
+        with connect(node) as client:
+            client.put(b"victim", value)
+            client.put(b"intact", text(2, 2000))
+        node.stop()
+        check(ctl(node, "verify", "--data-dir", node.data).returncode == 0, "intact values are reported")
+        (path,) = pathlib.Path(node.stored).glob("data.*")
+        for found in re.finditer(re.escape(value[100:120]), path.read_bytes()):
+            overwrite(path, found.start())
+            reseal(path, found.start() // PAGE)
+        verified = ctl(node, "verify", "--data-dir", node.data)
+        check(verified.returncode == CORRUPT and "invalid cell" in verified.stdout, verified.stdout + verified.stderr)
+        node.start()
+        with connect(node) as client:
+            for error in error_of(client.range, b"victim"), error_of(client.hash):
+                check(error is not None and error[0] == "DATA_LOSS", "expected DATA_LOSS, got %s" % (error,))
+            check(client.range(b"victim", keys_only=True).count == 1, "a read without the value decodes it")
+            check(client.range(b"intact").kvs[0].value == text(2, 2000), "an intact value is unreadable")

@@ -20,7 +20,7 @@ import pytest
 from certs import Authority
 from frames import Frames
 from group import Group, Grouped
-from node import PATIENCE, SLOW_WRITES, Client, Node, Tls, check, standing_still, wait_until
+from node import PATIENCE, SLOW_WRITES, Client, Node, Tls, check, noise, standing_still, wait_until
 
 MIB = 1 << 20
 POD = 256 * MIB
@@ -48,7 +48,7 @@ def group():
 def begin_puts(clients: list[Client], each: int, size: int) -> list[Any]:
     for client in clients:
         client.connect()
-    request = clients[0].message("PutRequest", key=b"key", value=b"v" * size)
+    request = clients[0].message("PutRequest", key=b"key", value=noise(size))
     return [client.begin("KV/Put", request, timeout=TIMEOUT) for _ in range(each) for client in clients]
 
 

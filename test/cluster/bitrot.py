@@ -19,7 +19,7 @@ import pytest
 
 from cluster import TIMERS_MS, Cluster, Member
 from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
-from node import Client, Node, check, error_of, standing_still, wait_until
+from node import Client, Node, check, error_of, noise, standing_still, wait_until
 from witness import two, wait_well
 
 pytestmark = [pytest.mark.slow, pytest.mark.dedicated]
@@ -37,7 +37,8 @@ def connect(node: Node) -> contextlib.closing[Client]:
 
 
 def value_of(key: bytes) -> bytes:
-    return b"<%s:good>" % key + b"." * 400
+    """It is stored compressed, but zstd leaves its first half as it is, so the faults find the marker."""
+    return b"<%s:good>" % key + noise(400, key) + b"." * 400
 
 
 def fill(node: Node) -> None:
@@ -46,7 +47,7 @@ def fill(node: Node) -> None:
         for first in range(0, KEYS, 100):
             puts = [{"request_put": {"key": key, "value": value}} for key, value in values[first:first + 100]]
             client.call("KV/Txn", client.message("TxnRequest", success=puts))
-        client.put(b"large", b"." * 50000 + value_of(b"large") + b"." * 50000)
+        client.put(b"large", noise(50000, 1) + value_of(b"large") + noise(50000, 2))
 
 
 def read_all(node: Node) -> None:
@@ -95,7 +96,7 @@ def rot_inner_pages(node: Node) -> None:
 
 def truncate(node: Node) -> None:
     with open(data_file(node), "r+b") as file:
-        file.truncate(file.read().index(value_of(VICTIM)) // PAGE_BYTES * PAGE_BYTES)
+        file.truncate(file.read().index(b"<%s:good>" % VICTIM) // PAGE_BYTES * PAGE_BYTES)
 
 
 # ---- expectations ----

@@ -19,7 +19,7 @@ from certs import Authority
 from cluster import Cluster, Member
 from crc import crc32c
 from membership import Joiner, add, url
-from node import PATIENCE, Client, check, error_of, wait_until
+from node import PATIENCE, Client, check, error_of, noise, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -237,7 +237,7 @@ def test_a_large_store_is_read_only_to_compare(program: str) -> None:
         gated, other = cluster.members["m0"], cluster.members["m1"]
         gated.flags += COMPACTIONS
         cluster.start()
-        revisions = [write(gated, b"large%d" % n, bytes([n]) * (1 << 20)) for n in range(72)][-3:]
+        revisions = [write(gated, b"large%d" % n, noise(1 << 20, n)) for n in range(72)][-3:]
         with contextlib.closing(Client(other.endpoint)) as client:
             client.range(b"a")              # waits until it has applied these revisions: HashKV fails for a future one
         for revision in revisions:

@@ -16,7 +16,7 @@ from typing import BinaryIO
 import pytest
 
 from cluster import Cluster
-from node import PATIENCE, Client, Node, check, error_of, missing, wait_until
+from node import PATIENCE, Client, Node, check, error_of, missing, noise, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -73,14 +73,14 @@ def test_disk_full(program: str, place: str) -> None:
         client = Client(server.endpoint)
         written, error = 0, None
         while written < 20000 and error is None:
-            error = error_of(client.put, b"k%05d" % written, b"x" * 8000)
+            error = error_of(client.put, b"k%05d" % written, noise(8000))
             written += error is None
         check(error is not None, "%d writes of 8 kB went into %d MiB" % (written, SIZE_MIB))
         print("# after %d writes: %s" % (written, error))
         check(error[0] in CLEAR, "the error of a full disk is %s" % (error,))
         check(server.process.poll() is None, "the node ended")
         answer = client.range(b"k00000")
-        check(answer.count == 1 and answer.kvs[0].value == b"x" * 8000, "a read fails")
+        check(answer.count == 1 and answer.kvs[0].value == noise(8000), "a read fails")
         check(client.range(b"k", b"l", count_only=True).count >= written, "an answered write is lost")
         for i in range(0, written, 2):          # half of it
             error = error_of(client.call, "KV/DeleteRange", client.message("DeleteRangeRequest", key=b"k%05d" % i))
@@ -94,7 +94,7 @@ def test_disk_full(program: str, place: str) -> None:
 
         def resumes() -> bool:
             disarm(client)
-            return error_of(client.put, b"again", b"y" * 8000, timeout=5) is None
+            return error_of(client.put, b"again", noise(8000, 1), timeout=5) is None
         wait_until(resumes, "writes resume when there is room")
         client.close()
         server.stop()

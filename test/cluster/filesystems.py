@@ -13,7 +13,7 @@ import sys
 import pytest
 
 import filtered
-from node import PATIENCE, Node, check, wait_until
+from node import PATIENCE, Node, check, noise, wait_until
 from restoring import get, put
 from waldir import Mover, files
 
@@ -46,8 +46,8 @@ def test_ramfs(program, directory):
             node.start()
             wait_until(lambda: glob.glob(disk + "/archive/*.db"), "a backup is archived")
             for i in range(20):
-                put(node, b"key%d" % i, bytes(1 << 20))
-            check(get(node, b"key19") == bytes(1 << 20) and not node.logged("disk space"), "the disk counts as full")
+                put(node, b"key%d" % i, noise(1 << 20))
+            check(get(node, b"key19") == noise(1 << 20) and not node.logged("disk space"), "the disk counts as full")
     finally:
         subprocess.run(["umount", "-l", disk], check=True)
 

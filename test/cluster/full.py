@@ -18,7 +18,7 @@ import pytest
 
 from cluster import Cluster, Member
 from disk_full import error_of_write, tmpfs
-from node import PATIENCE, Client, Node, check, error_of, kill_together, send, wait_until
+from node import PATIENCE, Client, Node, check, error_of, kill_together, noise, send, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -56,7 +56,7 @@ def writes_without_end(client: Client) -> None:
 def goes_on(client: Client) -> None:
     """Heartbeats, and a leader whose key goes with its lease and comes back."""
     for number in range(HEARTBEATS):
-        client.put(b"/nodes/a", b"%0500d" % number)
+        client.put(b"/nodes/a", noise(500, number))
     lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=60)).ID
     client.call("KV/Put", client.message("PutRequest", key=b"/service/leader", value=b"b", lease=lease))
     client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease))

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +31,7 @@ def compact(client: Client, revision: int) -> None:
 def write_three_times_the_buffers(client: Client, letter: bytes) -> int:
     """None of these puts is refused.  Returns the last revision."""
     for i in range(3 * 16 * MIB // VALUE + 1):
-        revision = client.put(b"k%02d" % (i % KEYS), letter * VALUE).header.revision
+        revision = client.put(b"k%02d" % (i % KEYS), noise(VALUE, letter)).header.revision
     return revision
 
 
@@ -48,7 +48,7 @@ def test_replay(program: str) -> None:
         server.start()
         client = Client(server.endpoint)
         read = client.range(b"k", b"l")
-        check(read.header.revision == before and [kv.value for kv in read.kvs] == [b"x" * VALUE] * KEYS, "what was acknowledged is not there")
+        check(read.header.revision == before and [kv.value for kv in read.kvs] == [noise(VALUE, b"x")] * KEYS, "what was acknowledged is not there")
         client.close()
 
 
@@ -76,12 +76,12 @@ def test_kept_values(program: str) -> None:
     with Node(program, BUFFERS + [SLOW_WRITES]) as server:
         client = Client(server.endpoint)
         client.put(b"k", b"small")
-        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"x" * 1400000), 2 * PATIENCE)]
+        calls = [client.begin("KV/Put", client.message("PutRequest", key=b"k", value=noise(1400000)), 2 * PATIENCE)]
         calls += [client.begin("KV/Put", client.message("PutRequest", key=b"k", ignore_value=True), 2 * PATIENCE) for _ in range(200)]
         refused = [call.exception() for call in calls if call.exception() is not None]
         check(not refused, "%d writes were refused: %s" % (len(refused), refused[:1]))
         read, = client.range(b"k").kvs
-        check((read.version, read.value) == (202, b"x" * 1400000), "the value is wrong in version %d" % read.version)
+        check((read.version, read.value) == (202, noise(1400000)), "the value is wrong in version %d" % read.version)
         client.close()
 
 
@@ -96,7 +96,7 @@ def test_stopped_reader(program: str) -> None:
             compact(client, write_three_times_the_buffers(client, letter))
         parts += answer
         judge_snapshot(parts)
-        check([kv.value for kv in client.range(b"k", b"l").kvs] == [b"z" * VALUE] * KEYS, "the newest values are wrong")
+        check([kv.value for kv in client.range(b"k", b"l").kvs] == [noise(VALUE, b"z")] * KEYS, "the newest values are wrong")
         client.close()
 
 
@@ -106,7 +106,7 @@ def test_many_stopped_readers(program: str) -> None:
         client, readers = Client(server.endpoint), []
         write_three_times_the_buffers(client, b"x")
         for i in range(100):
-            client.put(b"k%02d" % (i % KEYS), b"y" * VALUE)
+            client.put(b"k%02d" % (i % KEYS), noise(VALUE, b"y"))
             readers.append(Client(server.endpoint, window=65535))
             answer = readers[-1].stream("KV/RangeStream", client.message("RangeRequest", key=b"k", range_end=b"l"))
             error_of(next, answer)
@@ -123,4 +123,4 @@ def read_values(client: Client) -> Any:
 def judge_snapshot(parts: list[Any]) -> None:
     content = b"".join(part.blob for part in parts)
     check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the snapshot does not have the hash that it ends with")
-    check(content.count(b"x" * VALUE) >= KEYS and b"y" * 100 not in content, "the snapshot shows what was written later")
+    check(content.count(noise(VALUE, b"x")) >= KEYS and noise(VALUE, b"y")[:100] not in content, "the snapshot shows what was written later")

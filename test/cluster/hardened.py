@@ -14,7 +14,7 @@ import sys
 import pytest
 
 from cluster import TIMERS_MS, Cluster
-from node import PATIENCE, TOP, Client, Node, check, error_of, send, standing_still, wait_until
+from node import PATIENCE, TOP, Client, Node, check, error_of, noise, send, standing_still, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -132,7 +132,7 @@ def test_full_under_limit(program):
     with Node(program, ["--quota-backend-bytes=-1"], start=False) as node:
         start_at_minimum(node, "--as")
         client, count = Client(node.endpoint), 0
-        while not (error := error_of(client.put, b"key%d" % count, bytes(1000000))):
+        while not (error := error_of(client.put, b"key%d" % count, noise(1000000))):
             count += 1
         check("database space exceeded" in error[1] and count > 40, "after %d puts: %s" % (count, error))
         node.stop(signal.SIGKILL)

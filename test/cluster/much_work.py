@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from cluster import Cluster
-from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise
 from txns import compare_all, deletion, keeping, put, transaction
 
 pytestmark = pytest.mark.slow
@@ -127,7 +127,7 @@ def test_kept_values(program: str) -> None:
         client = logged_in(server, "tenant")
         keys = [b"key%d" % n for n in range(34)]
         for key in keys:
-            client.put(key, b"v" * (1 << 20))
+            client.put(key, noise(1 << 20))
         client.call("KV/Txn", transaction(client, [keeping(client, key) for key in keys[:33]]), 2 * PATIENCE)
         refused_unless_allowed(server, transaction(client, [keeping(client, key) for key in keys]))
         client.close()
@@ -141,7 +141,7 @@ def test_kept_values_leave_the_reserve(program: str) -> None:
         leader = cluster.wait_leader()
         client = Client(next(member for name, member in cluster.members.items() if name != leader).endpoint)
         keep = transaction(client, [keeping(client, b"/large/0")])
-        for attempts in ((error_of(client.put, b"/large/%d" % n, b"v" * 200000) for n in range(1000)),
+        for attempts in ((error_of(client.put, b"/large/%d" % n, noise(200000)) for n in range(1000)),
                          (error_of(client.call, "KV/Txn", keep) for _ in range(1000))):
             error = next(filter(None, attempts), None)
             check(error == NO_SPACE, "they are answered with %s" % (error,))
@@ -172,7 +172,7 @@ def test_what_is_refused_ends_no_reader(program: str) -> None:
     with Node(program, QUIET) as server:
         client, reader = Client(server.endpoint), Client(server.endpoint, window=65535)
         keys = [b"key%d" % n for n in range(1000)]
-        fill(client, keys, b"x" * 10000)
+        fill(client, keys, noise(10000))
         backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"))
         parts = [next(backup)]
         fill(client, keys, b"y")

@@ -16,11 +16,12 @@ import pytest
 
 from cluster import Cluster
 from disk_full import tmpfs
-from node import PATIENCE, Client, Node, check, error_of, wait_until
+from node import PATIENCE, Client, Node, check, error_of, noise, wait_until
 
 pytestmark = pytest.mark.slow
 
 QUOTA = 4 << 20
+FILLER = noise(1900)
 SMALL = "--quota-backend-bytes=%d" % QUOTA
 FULL = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
 
@@ -62,7 +63,7 @@ def test_interleaved_leases(server: str) -> None:
         for lease in (1, 2):
             client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=lease, TTL=3600))
         numbers = itertools.count()
-        while put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": b"v" * 1500, "lease": 1 if i % 4 else 2}):
+        while put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": FILLER[:1500], "lease": 1 if i % 4 else 2}):
             pass
         backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"))
         first = next(backup)
@@ -85,7 +86,7 @@ def test_lease_without_quota(program: str) -> None:
             client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=1, TTL=3600))
             numbers = itertools.count()
             for _ in range(600):
-                check(put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": b"v" * 1900, "lease": 1 if i % 4 else 0}), "the disk is full")
+                check(put_batch(client, numbers, lambda i: {"key": b"k%07d" % i, "value": FILLER, "lease": 1 if i % 4 else 0}), "the disk is full")
             error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=1))
             check(error is None or "timed out" in error[1], "revoking the lease: %s" % (error,))
             wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 15000, "the keys are deleted", 2 * PATIENCE)
@@ -169,7 +170,7 @@ def test_emptied_disk(program: str) -> None:
             check(client.range(b"none", revision=revision).header.revision == revision, "a store with space compacts further")
 
             def is_compacted() -> bool:
-                while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": b"v" * 1000}):
+                while put_batch(client, numbers, lambda i: {"key": b"/more/%07d" % i, "value": FILLER[:1000]}):
                     pass
                 return "has been compacted" in str(error_of(client.range, b"none", revision=revision))
             wait_until(is_compacted, "the deleted keys are compacted", 2 * PATIENCE)
@@ -186,14 +187,14 @@ def test_heavy_writer(server: str) -> None:
         keys = [b"/%d/value" % i for i in range(200)]
         numbers = itertools.cycle(range(len(keys)))
         while status(client).dbSizeInUse < 4 * QUOTA:
-            put_batch(client, numbers, lambda i: {"key": keys[i], "value": b"v" * 1500})
+            put_batch(client, numbers, lambda i: {"key": keys[i], "value": FILLER[:1500]})
         wait_until(lambda: alarms(client), "the store is full")
         for leader in ("m0", "m1"):
             cluster.lead(leader)
             await_leader(client)
             errors: set[object] = {None}
             while None in errors:
-                calls = [client.begin("KV/Put", client.message("PutRequest", key=key, value=b"v" * 1500)) for key in keys]
+                calls = [client.begin("KV/Put", client.message("PutRequest", key=key, value=FILLER[:1500])) for key in keys]
                 client.put(b"/service/leader", b"b")
                 errors = {error_of(call.result) for call in calls}
             check(errors == {FULL}, errors)

@@ -19,7 +19,7 @@ from contextlib import closing
 import pytest
 
 from cluster import Cluster
-from node import SLOW_DISK, SLOW_WRITES, Client, Node, check, wait_until
+from node import SLOW_DISK, SLOW_WRITES, Client, Node, check, noise, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -99,7 +99,7 @@ def test_memory_is_bounded(program: str) -> None:
             Node(program, ["--archive-dir=" + archive, "--archive-timeout=1s", SLOW_WRITES]) as old, closing(Client(old.endpoint)) as client:
         ctl(old, "snapshot", "save", "empty")
         for i in range(250):
-            put_all(client, ((b"%d/%d" % (k, i), bytes([i]) * 100000) for k in range(10)))
+            put_all(client, ((b"%d/%d" % (k, i), noise(100000, i)) for k in range(10)))
         archive_up_to_now(old, archive)
         expected = client.hash(timeout=SLOW_DISK).hash
         old.stop(signal.SIGKILL)

@@ -30,7 +30,7 @@ import pytest
 
 from cluster import Cluster
 from crc import crc32c
-from node import PATIENCE, Client, Node, check, error_of, kill_together, wait_until
+from node import PATIENCE, Client, Node, check, error_of, kill_together, noise, wait_until
 from tiers import amounts
 
 pytestmark = pytest.mark.slow
@@ -163,9 +163,10 @@ def call(client: Client, method: str, request: str, **fields: Any) -> Any:
 
 
 def fill(client: Client) -> None:
-    put_all(client, [(key_of(n), b"<%04d:good>" % n + b"." * 300) for n in range(KEYS)])
+    """The values are stored compressed, but zstd leaves the markers among random bytes as they are."""
+    put_all(client, [(key_of(n), b"<%04d:good>" % n + noise(300, n) + b"." * 300) for n in range(KEYS)])
     put_all(client, [(b"bulk/%04d" % n, b"b") for n in range(1000)])
-    client.put(b"large", b"." * 20000 + b"<large:good>" + b"." * 20000)
+    client.put(b"large", b"." * 20000 + noise(8000, 1) + b"<large:good>" + noise(32000, 2))
     put_all(client, [(b"deep/" + b"." * 900 + b"%03d" % n, b"") for n in range(80)])     # three levels
     client.put(b"long" * 1000, b"a long key")
     call(client, "Lease/LeaseGrant", "LeaseGrantRequest", ID=7, TTL=100000)

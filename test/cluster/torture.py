@@ -29,7 +29,7 @@ from typing import Any
 
 import pytest
 
-from node import PATIENCE, TOP, Client, Failure, Node, alive, check, children_of, wait_until
+from node import PATIENCE, TOP, Client, Failure, Node, alive, check, children_of, noise, wait_until
 from tiers import amounts
 
 pytestmark = [pytest.mark.inject, pytest.mark.busy]
@@ -39,6 +39,7 @@ REPLAY = 15 * PATIENCE          # seconds that the log of a long run may take on
 CONNECTIONS = 4
 KEYS = 24                       # per connection
 ESSENTIAL = ["raft", "walwriter", "applier", "pager", "checkpointer"]
+NOISE = noise(150000)
 
 
 def injection_points() -> list[str]:
@@ -57,7 +58,9 @@ class Write:
 
     @property
     def puts(self) -> dict[bytes, bytes]:
-        return {key: (b"%d:%s" % (self.number, key)).ljust(self.size, b"v") for key in self.keys}
+        """Every second write has compressible values."""
+        heads = {key: b"%d:%s" % (self.number, key) for key in self.keys}
+        return {key: head.ljust(self.size, b"v") if self.number % 2 else head + NOISE[len(head):self.size] for key, head in heads.items()}
 
 
 class History:

@@ -222,6 +222,7 @@ def test_leader_changes(cluster: Cluster) -> None:
     lagging.arrives()
 
 
+@pytest.mark.cluster(flags=[*FLAGS, "--value-compression=false"])
 def test_state_is_compressed(cluster: Cluster) -> None:
     """The limit holds for the bytes that go over the wire, which are compressed."""
     first = cluster.wait_leader()

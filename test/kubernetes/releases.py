@@ -4,6 +4,7 @@ test/kubernetes/releases.py
 """
 from __future__ import annotations
 
+import os
 import tempfile
 import time
 from pathlib import Path
@@ -205,7 +206,7 @@ def full_store() -> None:
         release.settles(3)
 
         def refused() -> bool:
-            done = attempt("in", "kubectl", "-n", space.name, "exec", "-i", "rusd-0", "--", "rusdctl", "put", "large/%f" % time.time(), stdin="x" * 1000000)
+            done = attempt("in", "kubectl", "-n", space.name, "exec", "-i", "rusd-0", "--", "rusdctl", "put", "large/%f" % time.time(), stdin=os.urandom(500000).hex())
             return "database space exceeded" in done.stderr
         until(refused, "the quota is reached")
         check("NOSPACE" in release.ctl(0)("alarm", "list"), "the alarm is raised")

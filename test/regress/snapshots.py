@@ -24,7 +24,7 @@ import pytest
 
 from cluster import STEADY_MS
 from content import ENVIRONMENT, ROOT, compare, permit_in_parts, questions, run, told, use_both_parts
-from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, wait_until
+from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, noise, wait_until
 
 pytestmark = pytest.mark.quick
 
@@ -186,7 +186,7 @@ def test_kept_values(place: Place, etcd: str) -> None:
     """A log of etcd with short puts that each write a long value again."""
     with Node(etcd, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"]) as node:
         client = Client(node.endpoint)
-        client.put(b"large", b"x" * 1_500_000)
+        client.put(b"large", noise(1_500_000))
         # A snapshot makes etcd write its database, so the value is not in the part of the log that counts.
         told(place.ctl, "--endpoints", node.endpoint, "snapshot", "save", place.path("unused.db"))
         for _ in range(400):

@@ -31,7 +31,10 @@ static const uint8_t dictionary[] = {
 #include "dictionary-1.inc"
 };
 
-/* Level 3 gains 1% on Kubernetes objects. */
+/*
+ * Not part of the format.  On Kubernetes objects, level 3 saves 2% more.  Level -1 decodes twice as
+ * fast, but takes 12% more space.
+ */
 #define COMPRESSION_LEVEL 1
 /* Shorter values save too little for the fixed cost of a frame. */
 #define COMPRESSED_LENGTH_MIN 320

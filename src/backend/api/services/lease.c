@@ -437,8 +437,13 @@ static Status
 add_next_key(RpcCall *call)
 {
 	KeyList *state = call->state;
+	uint64_t length = state->keys.key_length;
+	uint8_t *out;
+	Status status = list_add(&state->list, framed_size(length), &out);
 
-	return list_add_record_key(&state->list, FIELD_KEYS, &state->keys.walk);
+	if (status == RUSD_OK)
+		status = lease_keys_read(&state->keys, put_frame(out, FIELD_KEYS, length));
+	return status == RUSD_OK ? lease_keys_next(&state->keys) : status;
 }
 
 /* call->state is the LeaseTime whenever this step begins. */

@@ -23,6 +23,7 @@ SERVER_OBJS += src/backend/storage/store/system/auth.o
 SERVER_OBJS += src/backend/storage/store/system/authchanges.o
 SERVER_OBJS += src/backend/storage/store/system/budgets.o
 SERVER_OBJS += src/backend/storage/store/system/cluster.o
+SERVER_OBJS += src/backend/storage/store/system/leaseindex.o
 SERVER_OBJS += src/backend/storage/store/system/leases.o
 SERVER_OBJS += src/backend/storage/store/system/members.o
 SERVER_OBJS += src/backend/storage/store/system/system.o

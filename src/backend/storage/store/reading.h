@@ -82,6 +82,9 @@ extern uint64_t compare_decoded_max(const Op *compare);
  */
 extern Status scan_compressed(const TreeCell *cell, bool is_record, RangeItem *item);
 
+/* The flags of a cell in the system tree whose first value byte counts entries of the lease index. */
+#define RECORD_LEASE_BLOCK 1
+
 /* ---- events.c ---- */
 /*
  * Stays at the present change, or moves on, until a change may have created or deleted a key.  Passes all

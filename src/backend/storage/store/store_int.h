@@ -331,6 +331,11 @@ typedef struct TableSize
 	uint64_t overflow; /* overflow pages of keys and values */
 } TableSize;
 
+/*
+ * Like system_put(), for tables with many records: from LEVEL_DENSE on, it packs the cell and keeps
+ * leaves full.  That may copy TREE_SHIFT_REACH more pages, unless the record exists and does not grow.
+ */
+extern Status system_put_packed(Store *store, const char *table, Bytes key, Bytes value);
 /* Copies the key and the record at the present place of the walk into the arena. */
 extern Status system_take(const RecordWalk *walk, Arena *arena, Bytes *key, Bytes *record);
 /*
@@ -368,6 +373,8 @@ extern uint64_t growth_long_key(uint64_t length);
 /* Returns the most pages needed to insert one cell into a tree of this depth. */
 extern uint64_t growth_insert(uint64_t depth);
 extern uint64_t growth_put(const Depths *depths, uint64_t key_length, uint64_t value_length);
+/* Returns the most pages needed to add an entry to the lease index, or to lengthen one. */
+extern uint64_t growth_lease_entry(const Depths *depths, uint64_t key_length);
 /* Returns the most pages needed to attach a key to a lease. */
 extern uint64_t growth_attach(const Depths *depths, uint64_t key_length);
 /*
@@ -419,18 +426,31 @@ struct LeaseKeys;
 extern Status lease_keys_nth(struct LeaseKeys *keys, const Snapshot *snapshot, int64_t lease,
 							 uint64_t before);
 /*
- * Moves *id, which is 0 at first, to the next lease that has keys.  Counts those of them in [from, end).  If `end`
- * is empty, there is no end.  *count may be LEASE_ALL_KEYS instead, if the lease has no others.
+ * Shortens *key to its shortest prefix above all lower live keys.  As a bound, this divides the
+ * entries of the lease index as *key divides their keys [store-17].  An empty key stays empty.
+ */
+extern Status lease_bound(const Snapshot *snapshot, Bytes *key);
+
+/* Visits the leases that have a table of keys, and then those in the lease index.  Zero at first. */
+typedef struct LeaseScan
+{
+	int64_t id;
+	bool is_indexed;
+} LeaseScan;
+
+/*
+ * Moves to the next lease that has keys, and counts those in [from, end).  Both are results of lease_bound().  If
+ * `end` is empty, there is no end.  *count may be LEASE_ALL_KEYS instead, if the lease has no others.
  */
 #define LEASE_ALL_KEYS UINT64_MAX
-extern Status lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, int64_t *id,
+extern Status lease_count_next(const Snapshot *snapshot, Bytes from, Bytes end, LeaseScan *scan,
 							   uint64_t *count);
 
 /* Zero at first. */
 typedef struct LeaseEdges
 {
 	uint64_t edges;
-	int64_t id;      /* the last lease that was counted */
+	LeaseScan scan;  /* at the last lease that was counted */
 	uint64_t before; /* its result of lease_count_next() */
 } LeaseEdges;
 
@@ -444,6 +464,8 @@ extern Status lease_count_edges(const Snapshot *snapshot, Bytes from, Bytes end,
 /* ---- leasekeys.c: the id 0 means that there is no lease ---- */
 extern Status lease_attach(Store *store, int64_t id, Bytes key);
 extern Status lease_detach(Store *store, int64_t id, Bytes key);
+/* To be called when any key has become live, before it is attached [store-17]. */
+extern Status lease_key_created(Store *store, Bytes key);
 struct LeaseKeys;
 /* Copies the key at which the walk stands.  A zero byte follows the copy. */
 extern Status lease_copy_key(const struct LeaseKeys *keys, Scratch *scratch, Bytes *key);

@@ -38,11 +38,38 @@ extern Status lease_hands(const Snapshot *snapshot, int64_t lease, uint32_t user
 extern Status lease_first_record(RecordWalk *walk, const Snapshot *snapshot);
 extern Status lease_read_record(const RecordWalk *walk, LeaseState *lease);
 
+#define LEASE_BLOCK_ENTRIES 64
+
+/* A decoded entry of the lease index (store/system/leaseindex.c). */
+typedef struct LeaseEntry
+{
+	uint64_t lease;
+	uint32_t key_length;
+	uint32_t shared; /* leading bytes of its prefix that are those of the previous entry */
+	uint16_t suffix; /* the other bytes are at [suffix, end) of the block */
+	uint16_t end;
+} LeaseEntry;
+
+typedef struct LeaseCursor
+{
+	TreeCursor tree; /* at a block */
+	uint32_t count;
+	uint32_t at;                                 /* from 1 to count */
+	LeaseEntry entries[LEASE_BLOCK_ENTRIES + 1]; /* [0] is the block's fence */
+} LeaseCursor;
+
 /* Do not move or copy this struct: `walk` points to `table`. */
 typedef struct LeaseKeys
 {
+	int64_t lease;
+	bool is_indexed; /* its keys are in the lease index, not in a table of their own */
 	char table[LEASE_TABLE_BYTES];
-	RecordWalk walk;
+	union
+	{
+		RecordWalk walk;
+		LeaseCursor cursor;
+	};
+	TreeRoot key_index; /* has the bytes that the lease index omits */
 	uint64_t key_length;
 } LeaseKeys;
 

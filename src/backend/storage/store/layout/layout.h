@@ -229,8 +229,8 @@ extern Status version_scan_next(VersionScan *scan);
 extern bool version_scan_is_removed(const VersionScan *scan);
 
 /* ---- write.c: applier only ---- */
-/* Writes a put as the change (store->main, store->sub), and reports the key's old and new lease. */
-extern Status layout_put(Store *store, const Op *op, int64_t *old_lease, int64_t *new_lease);
+/* Writes a put as the change (store->main, store->sub), and reports the old lease and the new record. */
+extern Status layout_put(Store *store, const Op *op, int64_t *old_lease, KeyRecord *written);
 /* The same for a given version.  `live` is what store_find_live() has found, or NULL. */
 extern Status layout_write(Store *store, Bytes key, const TreeCell *live, const TreeValue *version);
 /* Sets the lease to 0 in every copy of the newest version at the cursor, which stays there. */

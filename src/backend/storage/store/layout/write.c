@@ -381,7 +381,7 @@ write_unlinked(Store *store, const TreeKey *by_key, const TreeCell *live, const 
 /* ==== the interface ==== */
 
 Status
-layout_put(Store *store, const Op *op, int64_t *old_lease, int64_t *new_lease)
+layout_put(Store *store, const Op *op, int64_t *old_lease, KeyRecord *written)
 {
 	TreeKey by_key = {.bytes = op->key, .hi = ~(uint64_t) store->main, .lo = ~store->sub};
 	Put put = {
@@ -393,7 +393,7 @@ layout_put(Store *store, const Op *op, int64_t *old_lease, int64_t *new_lease)
 										: put_unlinked(store, &put, &by_key);
 
 	*old_lease = put.old_lease;
-	*new_lease = put.record.lease;
+	*written = put.record;
 	return status;
 }
 

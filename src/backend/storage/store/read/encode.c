@@ -133,10 +133,12 @@ store_weigh_keys(const TreeCell *cell, TreeSum *sum)
 void
 store_weigh_count(const TreeCell *cell, TreeSum *sum)
 {
-	(void) cell;
-	sum->weight[0] = 1;
-	sum->weight[1] = 0;
-	sum->weight[2] = 0;
+	*sum = (TreeSum){{1, 0, 0}};
+	if (cell->flags != RECORD_LEASE_BLOCK || cell->value_inline.length == 0)
+		return;
+	sum->weight[0] = inline_value(cell).data[0];
+	sum->weight[1] = cell->key_inline.length + cell->value_inline.length;
+	sum->weight[2] = cell->key_overflow_page != PAGE_NONE; /* for tree_cut() */
 }
 
 bool

@@ -298,7 +298,8 @@ user_put(Store *store, Bytes name, const AuthUser *user)
 	out = put_string(store->value.data + sizeof(head), user->hash);
 	for (uint32_t i = 0; i < user->role_count; i++)
 		out = put_string(out, user->roles[i]);
-	return system_put(store, USERS, name, (Bytes){.data = store->value.data, .length = length});
+	return system_put_packed(store, USERS, name,
+							 (Bytes){.data = store->value.data, .length = length});
 }
 
 /* There are more numbers than users, so one is always free. */
@@ -328,7 +329,7 @@ user_add(Store *store, Bytes name, AuthUser *user)
 	Status status = give_number(store, &user->number);
 
 	if (status == RUSD_OK)
-		status = system_put(store, NUMBERS, record_id(digits, user->number), name);
+		status = system_put_packed(store, NUMBERS, record_id(digits, user->number), name);
 	if (status != RUSD_OK)
 		return status;
 	store->auth.last_user = user->number;
@@ -549,7 +550,8 @@ role_put(Store *store, Bytes name, const AuthRole *role)
 		out = put_string(out + sizeof(permission->type), permission->key);
 		out = put_string(out, permission->range_end);
 	}
-	return system_put(store, ROLES, name, (Bytes){.data = store->value.data, .length = length});
+	return system_put_packed(store, ROLES, name,
+							 (Bytes){.data = store->value.data, .length = length});
 }
 
 Status

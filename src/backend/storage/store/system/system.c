@@ -67,14 +67,79 @@ system_put(Store *store, const char *table, Bytes key, Bytes value)
 	return status;
 }
 
+/* Finds the cell with this name, whatever its numbers are. */
+static Status
+find_cell(PageAccess *access, TreeRoot root, Bytes name, TreeCell *cell)
+{
+	TreeCursor cursor;
+	int order = 0;
+	Status status = tree_seek(&cursor, access, root, &(TreeKey){.bytes = name});
+
+	if (status == RUSD_OK)
+		status = tree_cell_compare(access, &cursor.cell, name, &order);
+	if (status == RUSD_END || order != 0)
+		return RUSD_NOT_FOUND;
+	if (status == RUSD_OK)
+		cell_assign(cell, &cursor.cell);
+	return status;
+}
+
+static Status
+give_value(void *arg, const TreeCell *replaced, TreeValue *value)
+{
+	Check(replaced == NULL);
+	*value = (TreeValue){.body = *(const Bytes *) arg};
+	return RUSD_OK;
+}
+
+/* A packed cell stores its numbers inverted, so it has the highest ones instead of 0. */
+static Status
+put_packed(TreeWriter *writer, Bytes name, Bytes value)
+{
+	TreeCell old;
+	Status status = find_cell(&writer->access, writer->root, name, &old);
+
+	if (status == RUSD_OK && value.length <= old.value_length)
+	{
+		writer->packs = old.hi != 0;
+		return tree_insert(writer, &(TreeKey){name, old.hi, old.lo}, 0, (Bytes){0}, value);
+	}
+	if (status == RUSD_OK)
+		status = tree_delete(writer, &(TreeKey){name, old.hi, old.lo});
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	/* Unlike tree_insert(), this uses the free space of sibling leaves before it splits one. */
+	writer->packs = true;
+	return tree_replace(writer, &(TreeKey){name, UINT64_MAX, UINT64_MAX}, give_value, &value);
+}
+
+Status
+system_put_packed(Store *store, const char *table, Bytes key, Bytes value)
+{
+	Name name;
+	Status status;
+
+	if (store->level < LEVEL_DENSE)
+		return system_put(store, table, key, value);
+	status = name_make(&name, table, key.length > 0, key);
+	if (status == RUSD_OK)
+		status = put_packed(&store->system, name.bytes, value);
+	store->system.packs = false;
+	free(name.allocated);
+	return status;
+}
+
 Status
 system_remove(Store *store, const char *table, Bytes key)
 {
+	TreeCell cell;
 	Name name;
 	Status status = name_make(&name, table, key.length > 0, key);
 
 	if (status == RUSD_OK)
-		status = tree_delete(&store->system, &(TreeKey){.bytes = name.bytes});
+		status = find_cell(&store->access, store->system.root, name.bytes, &cell);
+	if (status == RUSD_OK)
+		status = tree_delete(&store->system, &(TreeKey){name.bytes, cell.hi, cell.lo});
 	free(name.allocated);
 	return status;
 }
@@ -89,20 +154,12 @@ seek(TreeCursor *cursor, const Snapshot *snapshot, Bytes name)
 Status
 system_find(const Snapshot *snapshot, const char *table, Bytes key, TreeCell *cell)
 {
-	TreeCursor cursor;
-	int order = 0;
 	Name name;
 	Status status = name_make(&name, table, key.length > 0, key);
 
 	if (status == RUSD_OK)
-		status = seek(&cursor, snapshot, name.bytes);
-	if (status == RUSD_OK)
-		status = tree_cell_compare(snapshot->access, &cursor.cell, name.bytes, &order);
+		status = find_cell(snapshot->access, snapshot->root.system, name.bytes, cell);
 	free(name.allocated);
-	if (status == RUSD_END || order != 0)
-		return RUSD_NOT_FOUND;
-	if (status == RUSD_OK)
-		*cell = cursor.cell;
 	return status;
 }
 

@@ -30,7 +30,7 @@
  * A put takes at most this many pages, besides those for the bytes of its key and value.  A put
  * with ignore_value may take more, because it writes the old value again.
  */
-#define PUT_PAGES_MAX (11 * TREE_DEPTH_MAX + 15)
+#define PUT_PAGES_MAX (15 * TREE_DEPTH_MAX + 24)
 
 /* For so many keys a deletion takes few pages, even if each of them is in a leaf of its own. */
 #define KEYS_UNCOUNTED 16
@@ -65,6 +65,9 @@ typedef struct Estimate
 	uint32_t ranges;
 	uint64_t in_ranges;
 	uint64_t changes; /* keys that the operations so far put or delete */
+	bool attaches;    /* one of them has a lease */
+	/* The size of the lease index, whose fences may be longer than the keys that remain. */
+	uint64_t block_bytes;
 	uint64_t work;
 	/* The work that counts against the limit of operations, and the largest part of it. */
 	uint64_t counted;
@@ -112,9 +115,32 @@ detach(const Estimate *estimate, uint64_t keys)
 {
 	const LeaseTable *leases = estimate->snapshot->access->shm->leases;
 
-	return growth_detach(&estimate->depths, keys,
-						 atomic_load_explicit(&leases->keys, memory_order_relaxed),
-						 atomic_load_explicit(&leases->key_bytes, memory_order_relaxed));
+	return growth_detach(
+		&estimate->depths, keys, atomic_load_explicit(&leases->keys, memory_order_relaxed),
+		atomic_load_explicit(&leases->key_bytes, memory_order_relaxed) + estimate->block_bytes);
+}
+
+/* A put either detaches its key, or creates it and may lengthen an entry of the lease index. */
+static uint64_t
+detach_or_create(const Estimate *estimate, uint64_t key_length)
+{
+	if (!estimate->attaches && detach(estimate, 1) == 0)
+		return 0;
+	return growth_lease_entry(&estimate->depths, key_length);
+}
+
+static Status
+measure_lease_index(Estimate *estimate)
+{
+	const Snapshot *snapshot = estimate->snapshot;
+	TreeSum sum = {{0}};
+	Status status = RUSD_OK;
+
+	if (detach(estimate, 1) > 0)
+		status =
+			tree_sum(snapshot->access, snapshot->root.system, store_weigh_count, NULL, NULL, &sum);
+	estimate->block_bytes = sum.weight[1];
+	return status;
 }
 
 /* Is the operation about a range that is not empty?  Then sets *end, which is empty if the range has no end. */
@@ -337,6 +363,8 @@ add_delete(Estimate *estimate, const Op *op)
 	estimate->pages += estimate->put;
 	estimate->put = 0; /* a key that was put can be deleted only once */
 	status = add_deleted_keys(estimate, sum.weight[0]);
+	if (status == RUSD_OK)
+		status = measure_lease_index(estimate);
 	if (status != RUSD_OK)
 		return status;
 	/* Earlier changes of the same entry may let a clearing become possible, but never impossible. */
@@ -381,9 +409,11 @@ add_put(Estimate *estimate, const Op *op)
 	else if (counts_compression(estimate) && value_may_compress(op->value))
 		add_codec_work(estimate, WORK_COMPRESSED * length);
 	estimate->changes++;
-	pages = growth_put(&estimate->depths, op->key.length, length) + detach(estimate, 1);
+	pages = growth_put(&estimate->depths, op->key.length, length) +
+			detach_or_create(estimate, op->key.length);
 	if (op->header->number != 0)
 		pages += growth_attach(&estimate->depths, op->key.length);
+	estimate->attaches |= op->header->number != 0;
 	estimate->pages += pages;
 	estimate->put += pages;
 	return RUSD_OK;
@@ -507,27 +537,41 @@ pages_lease_revoke(Estimate *estimate, const EntryBody *body)
 	return status;
 }
 
-/* Records keep their length, so no leaf splits.  At worst each record is in a leaf of its own. */
+/*
+ * A record does not grow unless the remaining time exceeds the TTL, so no leaf splits.  At worst each
+ * record is in a leaf of its own.
+ */
 static Status
 pages_lease_remaining(Estimate *estimate, const EntryBody *body)
 {
-	estimate->pages =
-		growth_insert(estimate->depths.system) + 2 * (body->length / sizeof(EntryLeaseRemaining));
+	const EntryLeaseRemaining *entries = (const EntryLeaseRemaining *) (const void *) body->data;
+	uint64_t insert = growth_insert(estimate->depths.system);
+
+	estimate->pages = insert;
+	for (size_t i = 0; i < body->length / sizeof(entries[0]); i++)
+	{
+		LeaseState lease;
+		uint32_t place;
+		bool grows = leases_find(estimate->snapshot->access->shm, entries[i].id, &place, &lease) ==
+						 RUSD_OK &&
+					 (uint64_t) entries[i].remaining > (uint64_t) lease.ttl;
+
+		estimate->pages += grows ? insert + TREE_SHIFT_REACH : 2;
+	}
 	return RUSD_OK;
 }
 
 /*
  * A version of a key that is copied from another cluster needs as many pages as a put.  It needs
- * more pages if it creates a lease, or if the key must be detached from its old lease.
+ * more pages if it creates a lease.  Those for the old lease also suffice to remove its record.
  */
 static uint64_t
 pages_version(const Estimate *estimate, const EntryVersion *version)
 {
 	const Depths *depths = &estimate->depths;
-	uint64_t old_lease = detach(estimate, 1);
+	uint64_t old_lease = detach_or_create(estimate, version->key_length);
 
-	return growth_put(depths, version->key_length, version->value_length) +
-		   (old_lease == 0 ? 0 : old_lease + growth_insert(depths->system)) +
+	return growth_put(depths, version->key_length, version->value_length) + old_lease +
 		   (version->lease == 0
 				? 0
 				: growth_attach(depths, version->key_length) + 2 * growth_insert(depths->system));
@@ -542,9 +586,13 @@ pages_follow(Estimate *estimate, const EntryBody *body)
 	estimate->pages = 4 * growth_insert(estimate->depths.system);
 	if (follow->action == FOLLOW_VERSIONS)
 		for (uint32_t i = 0; i < follow->count; i++, version = version_next(version))
+		{
 			estimate->pages += pages_version(estimate, version);
+			estimate->attaches |= version->lease != 0;
+		}
 	else if (follow->action == FOLLOW_LEASES)
-		estimate->pages += follow->count * growth_insert(estimate->depths.system);
+		estimate->pages +=
+			follow->count * (growth_insert(estimate->depths.system) + TREE_SHIFT_REACH);
 	else if (follow->action == FOLLOW_USERS)
 		estimate->pages += follow->count * growth_auth(&estimate->depths, 0, body->length);
 	else if (follow->action == FOLLOW_FORGET)
@@ -768,7 +816,7 @@ store_pages_needed(Store *store, uint32_t kind, const uint8_t *payload, size_t l
 	uint64_t reserve = find_takes(kind)->may_use_reserve ? 0 : compaction_reserve(store);
 	Status status;
 
-	*pages = reserve + PUT_PAGES_MAX + 4 * (length / TREE_OVERFLOW_BYTES + 1);
+	*pages = reserve + PUT_PAGES_MAX + 8 * (length / TREE_OVERFLOW_BYTES + 1);
 	if (likely(kind == ENTRY_PUT && *pages <= store_pages_free(store)))
 	{
 		Op op;

@@ -60,11 +60,22 @@ growth_put(const Depths *depths, uint64_t key_length, uint64_t value_length)
 		   growth_long_key(key_length) + growth_overflow(value_length);
 }
 
+/*
+ * A block may become three, which are adjacent and so lie in at most two leaves.  The spare pages of
+ * both inserts cover the overflow pages of their fences, except for a very long one of this key.
+ */
+uint64_t
+growth_lease_entry(const Depths *depths, uint64_t key_length)
+{
+	return 2 * growth_insert(depths->system) + growth_long_key(key_length);
+}
+
 /* If authentication is on, the record of the lease is written too. */
 uint64_t
 growth_attach(const Depths *depths, uint64_t key_length)
 {
-	return 2 * growth_insert(depths->system) + growth_long_key(key_length);
+	return growth_lease_entry(depths, key_length) + growth_insert(depths->system) +
+		   TREE_SHIFT_REACH;
 }
 
 /*
@@ -74,8 +85,9 @@ growth_attach(const Depths *depths, uint64_t key_length)
 uint64_t
 growth_auth(const Depths *depths, uint64_t name_length, uint64_t record_length)
 {
-	return 3 * growth_insert(depths->system) + growth_long_key(name_length) +
-		   growth_overflow(name_length) + growth_overflow(record_length);
+	return 3 * growth_insert(depths->system) + 2 * (uint64_t) TREE_SHIFT_REACH +
+		   growth_long_key(name_length) + growth_overflow(name_length) +
+		   growth_overflow(record_length);
 }
 
 /* Returns how many pages this number of leaves takes, together with the inner pages above them. */

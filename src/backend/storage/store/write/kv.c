@@ -44,6 +44,8 @@ store_change(Store *store, Bytes key, const TreeCell *live, uint8_t flags, Bytes
 	if (unlikely((flags & RECORD_LIVE) != 0))
 		lock_table_mark_incomplete(store, store->main);
 	status = layout_write(store, key, live, &(TreeValue){flags, head, body});
+	if (status == RUSD_OK && live == NULL && (flags & RECORD_LIVE) != 0)
+		status = lease_key_created(store, key);
 	interests_match(store->interests, key, store->main);
 	count_change(store);
 	return status;
@@ -53,15 +55,17 @@ Status
 store_put(Store *store, const Op *op)
 {
 	int64_t old_lease;
-	int64_t new_lease;
-	Status status = layout_put(store, op, &old_lease, &new_lease);
+	KeyRecord written;
+	Status status = layout_put(store, op, &old_lease, &written);
 
 	interests_match(store->interests, op->key, store->main);
-	if (status == RUSD_OK && unlikely(old_lease != new_lease))
+	if (status == RUSD_OK && written.version == 1)
+		status = lease_key_created(store, op->key);
+	if (status == RUSD_OK && unlikely(old_lease != written.lease))
 	{
 		status = lease_detach(store, old_lease, op->key);
 		if (status == RUSD_OK)
-			status = lease_attach(store, new_lease, op->key);
+			status = lease_attach(store, written.lease, op->key);
 	}
 	count_change(store);
 	return status;

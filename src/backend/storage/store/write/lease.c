@@ -12,6 +12,7 @@
 #include "rusd.h"
 
 #include "../store_int.h"
+#include "../system/leaseindex.h"
 #include "base/activity/metrics.h"
 #include "base/ipc/leases.h"
 #include "storage/store/lease.h"
@@ -62,6 +63,7 @@ delete_singly(Store *store, int64_t id, uint64_t done, uint64_t count)
 		TreeCell live;
 		Bytes key;
 
+		keys.key_index = store->keys.root; /* each deletion may change it */
 		status = lease_copy_key(&keys, &store->key, &key);
 		if (status == RUSD_OK)
 			status = store_find_live(store, key, &live);
@@ -147,8 +149,23 @@ apply_lease_remaining(Store *store, const EntryBody *body, ApplyResult *result)
 
 /* ---- at the start, and after an installed state ---- */
 
+static void
+count_key(LeaseState *lease, uint64_t length)
+{
+	lease->keys++;
+	lease->key_bytes += length;
+	lease->longest_key = Max(lease->longest_key, length);
+}
+
+/* The lease index has the order of the records, so one pass over it counts all of its keys. */
+typedef struct IndexPass
+{
+	LeaseCursor cursor;
+	Status status; /* of its last move */
+} IndexPass;
+
 static Status
-load_lease(Store *store, const Snapshot *snapshot, const RecordWalk *walk)
+load_lease(Store *store, const Snapshot *snapshot, const RecordWalk *walk, IndexPass *pass)
 {
 	LeaseState lease;
 	LeaseKeys keys;
@@ -157,13 +174,17 @@ load_lease(Store *store, const Snapshot *snapshot, const RecordWalk *walk)
 	if (status != RUSD_OK)
 		return status;
 	lease.applied_ns = store->clock->monotonic_ns(store->clock);
+	for (;
+		 pass->status == RUSD_OK && lease_index_entry(&pass->cursor)->lease == (uint64_t) lease.id;
+		 pass->status = lease_index_next(&pass->cursor))
+		count_key(&lease, lease_index_entry(&pass->cursor)->key_length);
+	if (pass->status != RUSD_OK && pass->status != RUSD_END)
+		return pass->status;
+	if (lease.keys > 0)
+		return lease_tell(store, &lease);
 	for (status = lease_keys_first(&keys, snapshot, lease.id); status == RUSD_OK;
 		 status = lease_keys_next(&keys))
-	{
-		lease.keys++;
-		lease.key_bytes += keys.key_length;
-		lease.longest_key = Max(lease.longest_key, keys.key_length);
-	}
+		count_key(&lease, keys.key_length);
 	return status == RUSD_END ? lease_tell(store, &lease) : status;
 }
 
@@ -172,14 +193,16 @@ leases_load(Store *store)
 {
 	Snapshot snapshot;
 	RecordWalk walk;
+	IndexPass pass;
 	Status status;
 
 	leases_clear(store->shm);
 	store_building(store, &snapshot);
+	pass.status = lease_index_seek(&pass.cursor, &snapshot, (LeasePosition){.lease = 0});
 	for (status = lease_first_record(&walk, &snapshot); status == RUSD_OK;
 		 status = system_next(&walk))
 	{
-		status = load_lease(store, &snapshot, &walk);
+		status = load_lease(store, &snapshot, &walk, &pass);
 		if (status != RUSD_OK)
 			return status;
 	}

@@ -30,6 +30,10 @@
  * leaves.
  */
 #define FANOUT_LEAST 16
+/* The head of a packed tombstone is at most this much longer than that of the version. */
+#define TOMBSTONE_GROWTH_MAX 32
+/* Cutting out the attachments of a lease takes no more pages than removing so many. */
+#define DETACHED_BY_CUT 16
 
 uint64_t
 growth_overflow(uint64_t length)
@@ -106,6 +110,17 @@ growth_rewrite(const Depths *depths, const TableSize *table)
 		   table->overflow;
 }
 
+/*
+ * A key cannot both split its leaf and move a long value to the history: its cell grows only if the
+ * value has fewer bytes than a tombstone adds.  A split takes a page, and a record at most half of one.
+ */
+static uint64_t
+splits_or_moves(uint64_t leaves, uint64_t keys, uint64_t key_bytes)
+{
+	return leaves + (keys - leaves) / 2 +
+		   (2 * key_bytes + keys * TOMBSTONE_GROWTH_MAX) / (PAGE_BYTES * 5 / 8) + 1;
+}
+
 uint64_t
 growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key_bytes)
 {
@@ -123,7 +138,10 @@ growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key
 	added = 2 * (2 * (key_bytes + keys * CELL_BYTES) / PAGE_BYTES + 1);
 	/* Packed cells only move or get a longer head, but that can split each full leaf. */
 	if (depths->layout.packs)
-		added = 2 * (keys * CELL_BYTES / PAGE_BYTES + 1) + Min(leaves, 2 * leaves - more);
+	{
+		added = 2 * (keys * CELL_BYTES / PAGE_BYTES + 1);
+		more = Min(more + Min(leaves, 2 * leaves - more), splits_or_moves(leaves, keys, key_bytes));
+	}
 	return Min(keys * one,
 			   with_parents(leaves + more + added) + keys * growth_long_key(key_bytes / keys));
 }
@@ -168,10 +186,12 @@ uint64_t
 growth_revoke(const Depths *depths, uint64_t pages_used, DeleteSpan span, uint64_t keys,
 			  uint64_t key_bytes)
 {
+	uint64_t detached = depths->layout.packs ? Min(keys, DETACHED_BY_CUT) : keys;
+
 	/* Unlinked versions have their keys in the history too, which thus takes half of the pages. */
 	span.leaves = Min(span.leaves, depths->layout.links ? pages_used : pages_used / 2);
 	return growth_insert(depths->system) + Min(growth_delete(depths, span, keys, key_bytes) +
-												   growth_detach(depths, keys, keys, key_bytes),
+												   growth_detach(depths, detached, keys, key_bytes),
 											   growth_delete_all(depths, pages_used));
 }
 

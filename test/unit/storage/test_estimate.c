@@ -181,6 +181,50 @@ delete_between(Fixture *fixture, const char *from, const char *to)
 		op_encode((uint8_t *) body, &header, bytes_of(from), bytes_of(to), (Bytes){0}));
 }
 
+/* The mean length says nothing about overflow pages: here it is under 512 bytes. */
+static void
+delete_mixed_lengths(bool upgrades, int long_length, uint32_t every)
+{
+	Fixture *fixture = fixture_create(8192, -1);
+	Snapshot snapshot;
+	uint64_t before;
+	uint64_t pages;
+
+	for (uint32_t i = 0; i < 900; i++)
+	{
+		char key[5000];
+
+		(void) snprintf(key, sizeof(key), "key/%0*u", i % every == 0 ? long_length : 8, i);
+		(void) fixture_put(fixture, key, "v");
+	}
+	/* Then tombstones keep keys inline that had overflow pages. */
+	if (upgrades)
+		(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_DENSE},
+							 sizeof(EntryLevel));
+	(void) store_publish(fixture->store);
+	snapshot = fixture_snapshot(fixture);
+	clear_keys_min = UINT64_MAX;
+	pages = pages_to_delete(fixture, &snapshot, "key/", "key0");
+	before = store_root(fixture->store)->pages_free;
+	delete_between(fixture, "key/", "key0");
+	(void) store_publish(fixture->store);
+	assert_in_range(before - store_root(fixture->store)->pages_free, 1, pages);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
+static void
+test_delete_long_keys_among_short_ones(void **state)
+{
+	(void) state;
+	for (int upgrades = 0; upgrades <= 1; upgrades++)
+	{
+		delete_mixed_lengths(upgrades, 1030, 3);
+		delete_mixed_lengths(upgrades, 2600, 6);
+		delete_mixed_lengths(upgrades, 4400, 10);
+	}
+}
+
 /*
  * Many clients may delete at once.  So other deletions may be applied between the estimate of one and its
  * turn.  It must not take more pages then, however many keys it has.
@@ -367,6 +411,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_delete_from_full_leaves),
 		cmocka_unit_test(test_delete_many),
+		cmocka_unit_test(test_delete_long_keys_among_short_ones),
 		cmocka_unit_test(test_deletions_at_once),
 		cmocka_unit_test(test_estimate),
 		cmocka_unit_test(test_estimate_of_ranges_that_overlap),

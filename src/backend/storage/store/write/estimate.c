@@ -37,6 +37,9 @@
 /* The same for a lease, whose keys may span the whole key index. */
 #define LEASE_KEYS_UNCOUNTED 500
 
+/* A key's third weight is its size in a response: the key, two tags and lengths, and three numbers. */
+#define KEY_FRAMING_MIN 10
+
 /* The work for a key that is compared.  Its unit is what a byte of a large entry takes. */
 #define WORK_COMPARED 16
 /* The work for a key that is deleted by itself, or for a lease among whose keys a deletion has to look. */
@@ -248,13 +251,14 @@ pages_by_key(const Estimate *estimate, Bytes from, Bytes end, const TreeSum *sum
 {
 	const Snapshot *snapshot = estimate->snapshot;
 	uint64_t leaves = sum->weight[0];
+	uint64_t key_bytes = sum->weight[2] - Min(sum->weight[2], KEY_FRAMING_MIN * sum->weight[0]);
 	Status status = RUSD_OK;
 
 	if (leaves > KEYS_UNCOUNTED)
 		status = tree_count_leaves(snapshot->access, snapshot->root.keys, &(TreeKey){.bytes = from},
 								   end.length > 0 ? &(TreeKey){.bytes = end} : NULL, &leaves);
 	*pages = growth_delete(&estimate->depths, (DeleteSpan){leaves, sum->weight[1]}, sum->weight[0],
-						   sum->weight[2]) +
+						   key_bytes) +
 			 detach(estimate, sum->weight[0]);
 	return status;
 }

@@ -121,6 +121,20 @@ splits_or_moves(uint64_t leaves, uint64_t keys, uint64_t key_bytes)
 		   (2 * key_bytes + keys * TOMBSTONE_GROWTH_MAX) / (PAGE_BYTES * 5 / 8) + 1;
 }
 
+/*
+ * Returns the pages for the long keys of a deletion.  Only the total length is known, so any part of it
+ * may belong to keys that barely need an overflow page, however short the others are.  Such a key is
+ * written for its tombstone, and for an unlinked record.  The pages counted for the short keys, which
+ * take none, cover the separators of leaves that split.
+ */
+static uint64_t
+deleted_long_keys(const Depths *depths, uint64_t keys, uint64_t key_bytes)
+{
+	uint64_t copy = key_bytes / TREE_KEY_INLINE_MAX / (depths->layout.halves ? 2 : 1);
+
+	return Max(keys * growth_long_key(key_bytes / keys), depths->layout.links ? copy : 2 * copy);
+}
+
 uint64_t
 growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key_bytes)
 {
@@ -143,7 +157,7 @@ growth_delete(const Depths *depths, DeleteSpan span, uint64_t keys, uint64_t key
 		more = Min(more + Min(leaves, 2 * leaves - more), splits_or_moves(leaves, keys, key_bytes));
 	}
 	return Min(keys * one,
-			   with_parents(leaves + more + added) + keys * growth_long_key(key_bytes / keys));
+			   with_parents(leaves + more + added) + deleted_long_keys(depths, keys, key_bytes));
 }
 
 /* On each level, the pages at both edges are divided in two.  Two records are written. */

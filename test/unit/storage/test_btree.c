@@ -55,6 +55,7 @@ static const Shape shapes[] = {
 	{"large cells in both layouts", 4000, 600, 5, 1300, 4000, 3, false, 40, true, true},
 	{"long keys in their cells", 2500, 300, 0, 12000, 3000, 2, false, 40, true, true},
 	{"inline keys that differ late", 2500, 300, 1000, 2000, 600, 2, false, 40, true, true},
+	{"long separators on many levels", 6000, 2500, 950, 700, 600, 2, false, 25, true, true},
 };
 
 typedef struct Snapshot
@@ -873,6 +874,7 @@ main(int argc, char **argv)
 		WITH(random_work, 12),
 		WITH(random_work, 13),
 		WITH(random_work, 14),
+		WITH(random_work, 15),
 		WITH(leaves_are_filled, 0),
 		WITH(leaves_are_filled, 1),
 		WITH(leaves_are_filled, 2),
@@ -895,7 +897,7 @@ main(int argc, char **argv)
 		cmocka_unit_test(moving_leaves_frames_free),
 	};
 
-	StaticAssert(lengthof(shapes) == 15, "a shape is not run");
+	StaticAssert(lengthof(shapes) == 16, "a shape is not run");
 	if (argc == 3 && strcmp(argv[1], "--corpus") == 0)
 		return write_corpus(argv[2]);
 	return cmocka_run_group_tests(tests, NULL, NULL);

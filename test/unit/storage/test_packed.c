@@ -283,6 +283,109 @@ long_keys_fit_nine_tenths_as_often_as_in_etcd(void **state)
 	assert_true(compacted_bytes(LEVEL_DENSE - 1, 100, 1100, 16) > 90 * HALF_BYTES);
 }
 
+static Bytes
+padded_key(uint64_t number, int length)
+{
+	static char key[LEAF_CELL_MAX];
+
+	(void) snprintf(key, sizeof(key), "%0*" PRIu64, length, number * 2654435761u % 1000003);
+	return bytes_of(key);
+}
+
+static uint64_t
+bytes_used(Fixture *fixture, bool compacts)
+{
+	if (compacts)
+		(void) fixture_compact(fixture, fixture_put(fixture, "!", "").revision, true);
+	fixture_finish_background(fixture);
+	return space_pages_used(fixture->store->space) * PAGE_BYTES;
+}
+
+/* Records omit the prefix, and separators keep it inline. */
+static void
+long_shared_prefixes_take_little_more_than_in_etcd(void **state)
+{
+	static const int lengths[] = {300, 1000, 1100, 1500, 2000};
+	const uint32_t puts = 1500;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(lengths); i++)
+	{
+		Fixture *fixture = create_packed_after(UINT64_MAX);
+		uint64_t etcd = etcd_bytes(puts, (size_t) lengths[i], 16);
+
+		raise_level(fixture, LEVEL_DENSE);
+		for (uint32_t key = 0; key < puts; key++)
+			(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT,
+												 .key = padded_key(key, lengths[i]),
+												 .value = incompressible(fixture, 16)});
+		assert_in_range(bytes_used(fixture, false), 0, etcd * 5 / 4);
+		fixture_check(fixture);
+		assert_in_range(bytes_used(fixture, true), 0, etcd * 8 / 7);
+		fixture_destroy(fixture);
+	}
+}
+
+/* Leaves that lose half of their cells are still over 1/3 full. */
+static void
+half_empty_leaves_merge(void **state)
+{
+	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Bytes keys[2000];
+
+	(void) state;
+	raise_level(fixture, LEVEL_DENSE);
+	for (size_t i = 0; i < lengthof(keys); i++)
+	{
+		keys[i] = incompressible(fixture, 1100);
+		(void) fixture_op(
+			fixture,
+			&(TestOp){.kind = OP_PUT, .key = keys[i], .value = incompressible(fixture, 100)});
+	}
+	for (size_t i = 0; i < lengthof(keys); i += 2)
+		(void) fixture_op(fixture, &(TestOp){.kind = OP_DELETE, .key = keys[i]});
+	assert_in_range(bytes_used(fixture, true), 0, etcd_bytes(lengthof(keys) / 2, 1100, 100));
+	fixture_check(fixture);
+	fixture_destroy(fixture);
+}
+
+/* Rollback and the bound on a tree's depth depend on this. */
+static void
+long_prefixes_need_the_level_and_a_shallow_tree(void **state)
+{
+	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Store *store = fixture->store;
+	TreeWriter *keys = &store->keys;
+	const TreeRoot *history = &store->revisions.root;
+	const TreePage *page;
+	TreePage *root;
+
+	(void) state;
+	raise_level(fixture, LEVEL_DENSE - 1);
+	for (uint32_t key = 0; key < 3; key++)
+	{
+		assert_false(separator_stays_inline(keys, TREE_KEY_INLINE_MAX + 1));
+		if (key == 2)
+			raise_level(fixture, LEVEL_DENSE);
+		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT, .key = padded_key(key, 606)});
+	}
+	assert_int_equal(tree_page(&fixture->applier, history->page, history->birth, &page), RUSD_OK);
+	assert_true(tree_page_is_sane(&page->header));
+	assert_memory_equal(page_cell(page, 0), "\x4c\xff", 2);
+	assert_memory_equal(page_cell(page, 1), "\x4c\0\x58\2\6", 5);
+
+	assert_int_equal(tree_page(&fixture->applier, keys->root.page, keys->root.birth, &page),
+					 RUSD_OK);
+	root = (TreePage *) (uintptr_t) page;
+	root->header.kind = PAGE_INNER;
+	root->level = SEPARATOR_INLINE_DEPTH - 1;
+	assert_true(separator_stays_inline(keys, SEPARATOR_INLINE_MAX));
+	assert_false(separator_stays_inline(keys, SEPARATOR_INLINE_MAX + 1));
+	root->level++;
+	assert_false(separator_stays_inline(keys, TREE_KEY_INLINE_MAX + 1));
+	fixture_destroy(fixture);
+}
+
 /* The lengths straddle the limits of a cell, both for a whole key and for what a chain leaves over. */
 static void
 long_keys_keep_the_model_and_the_page_bound_across_levels(void **state)
@@ -333,7 +436,7 @@ decode_leaf(const TreePage *leaf)
 {
 	for (uint32_t i = 0; i < leaf->header.used; i++)
 	{
-		uint8_t prefix[UINT8_MAX];
+		uint8_t prefix[LEAF_CELL_MAX];
 		TreeCell cell;
 		TreeCell version;
 		VersionHead head;
@@ -362,6 +465,12 @@ corrupt_cells_are_rejected_or_stay_within_the_page(void **state)
 	uint32_t rejected = 0;
 
 	(void) state;
+	for (uint32_t i = 0; i < 8; i++)
+	{
+		if (i == 4)
+			raise_level(fixture, LEVEL_DENSE);
+		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT, .key = padded_key(i, 300)});
+	}
 	for (uint32_t i = 0; i < 40; i++)
 		(void) numbered_put(fixture, i % 4 < 2 ? 0 : i, i == 8 ? 5000 : 1);
 	assert_int_equal(tree_page(&fixture->applier, root->page, root->birth, &leaf), RUSD_OK);
@@ -397,6 +506,9 @@ main(void)
 		cmocka_unit_test(values_at_the_inline_limits_survive_the_upgrade),
 		cmocka_unit_test(shifts_keep_the_model_and_the_page_bound),
 		cmocka_unit_test(long_keys_fit_nine_tenths_as_often_as_in_etcd),
+		cmocka_unit_test(long_shared_prefixes_take_little_more_than_in_etcd),
+		cmocka_unit_test(half_empty_leaves_merge),
+		cmocka_unit_test(long_prefixes_need_the_level_and_a_shallow_tree),
 		cmocka_unit_test(long_keys_keep_the_model_and_the_page_bound_across_levels),
 		cmocka_unit_test(corrupt_cells_are_rejected_or_stay_within_the_page),
 	};

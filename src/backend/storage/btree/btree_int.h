@@ -59,6 +59,14 @@ StaticAssert(sizeof(TreeSlot) == 8, "disk format");
 #define TREE_LONG_KEY_PREFIX 256
 /* The inline bytes of a long key must include the prefix and the four bytes of TreeSlot.head. */
 #define TREE_PREFIX_MAX (TREE_LONG_KEY_PREFIX - 4)
+/*
+ * With TreeWriter.inlines_keys, a separator stays inline if its cell takes at most 1/5 of a page.  A
+ * split may then leave an inner page three children instead of four, which could exhaust
+ * TREE_DEPTH_MAX.  So trees with more than SEPARATOR_INLINE_DEPTH levels get no such separators.
+ */
+#define SEPARATOR_INLINE_DEPTH 10
+#define SEPARATOR_INLINE_MAX                                                                       \
+	(TREE_PAGE_ROOM / 5 - sizeof(TreeSlot) - sizeof(InnerCell) - 2 * sizeof(uint64_t))
 
 /* ---- cells: all numbers are little-endian and unaligned ---- */
 #define FORM_LONG_KEY 1
@@ -184,8 +192,11 @@ leaf_form(CellSpan cell)
 static inline uint32_t
 leaf_omitted(CellSpan cell)
 {
-	return cell.packed && (leaf_form(cell) & FORM_SUFFIX) != 0 ? ((const uint8_t *) cell.cell)[1]
-															   : 0;
+	const uint8_t *bytes = cell.cell;
+
+	if (!cell.packed || (leaf_form(cell) & FORM_SUFFIX) == 0)
+		return 0;
+	return bytes[1] != 0 ? bytes[1] : bytes[2] | (uint32_t) bytes[3] << 8;
 }
 
 static inline uint32_t
@@ -298,7 +309,7 @@ typedef struct LeafParts
 	TreeValue value;
 	ChainRef key_chain; /* length 0: none */
 	ChainRef value_chain;
-	uint8_t omitted; /* see leaf_omitted() */
+	uint16_t omitted; /* see leaf_omitted() */
 	bool is_record;
 	bool packed;
 } LeafParts;
@@ -421,6 +432,7 @@ extern Status path_settle(TreeWriter *writer, TreePath *path);
  */
 extern Status path_merge(TreeWriter *writer, TreePath *path, int step, const TreePage *neighbour,
 						 uint32_t left_position);
+extern bool separator_stays_inline(TreeWriter *writer, uint64_t length);
 /*
  * Builds the inner cell for a leaf `child` that begins with `right_cell`, behind one that ends with `left_cell`.
  * `buffer` has room for half a page.
@@ -438,8 +450,8 @@ extern Status root_lower(TreeWriter *writer, TreeRoot *root);
 
 /* ---- treeshift.c: the path must be writable, and stays valid ---- */
 /* Can the separator at this position be replaced by one between these two leaf cells? */
-extern bool separator_fits(const TreePage *parent, uint32_t position, CellSpan left,
-						   CellSpan right);
+extern bool separator_fits(TreeWriter *writer, const TreePage *parent, uint32_t position,
+						   CellSpan left, CellSpan right);
 /* Moves the first cells of the next sibling, but not all, into the path's leaf. */
 extern Status path_take_cells(TreeWriter *writer, TreePath *path, uint32_t count);
 /*

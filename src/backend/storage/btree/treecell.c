@@ -7,6 +7,7 @@
  *
  *		u8			form in the low 4 bits, flags in the high 4 bits
  *		u8			with FORM_SUFFIX: number of key bytes to take from the next cell
+ *		u16			if that u8 is 0: the number, which exceeds 255
  *		ChainRef	with FORM_LONG_KEY; another with FORM_LONG_VALUE
  *		varints		inline key length, hi, lo
  *		bytes		the key, then the value up to the end of the cell
@@ -36,7 +37,7 @@ chains_length(uint8_t form)
 }
 
 /* Returns the inline key.  Reads at most LEAF_HEAD_READ_MAX bytes, whatever they contain. */
-#define LEAF_HEAD_READ_MAX (2 + 2 * sizeof(ChainRef) + 3 * VARINT_MAX)
+#define LEAF_HEAD_READ_MAX (4 + 2 * sizeof(ChainRef) + 3 * VARINT_MAX)
 static inline __attribute__((always_inline)) const uint8_t *
 read_leaf_head(CellSpan cell, LeafCell *head)
 {
@@ -51,7 +52,11 @@ read_leaf_head(CellSpan cell, LeafCell *head)
 	head->form = leaf_form(cell);
 	head->flags = begin[0] >> PACKED_FLAGS_SHIFT;
 	if (unlikely((head->form & ~FORM_RECORD) != 0))
-		next += ((head->form & FORM_SUFFIX) != 0) + chains_length(head->form);
+	{
+		if ((head->form & FORM_SUFFIX) != 0)
+			next += *next != 0 ? 1 : 1 + sizeof(uint16_t);
+		next += chains_length(head->form);
+	}
 	head->key_inline = (uint16_t) varint_take(&next, VARINT_MAX);
 	head->hi = varint_take(&next, VARINT_MAX) ^ number_mask(head->form);
 	head->lo = varint_take(&next, VARINT_MAX) ^ number_mask(head->form);
@@ -130,8 +135,13 @@ leaf_cell_encode(const LeafParts *parts, uint8_t *buffer)
 	Bytes key = parts->key.bytes;
 	size_t value_inline = parts->value.head.length + parts->value.body.length;
 
-	if (parts->omitted > 0)
-		*next++ = parts->omitted;
+	if (parts->omitted > UINT8_MAX)
+	{
+		*next++ = 0;
+		next = mempcpy(next, &parts->omitted, sizeof(uint16_t));
+	}
+	else if (parts->omitted > 0)
+		*next++ = (uint8_t) parts->omitted;
 	if ((form & FORM_LONG_KEY) != 0)
 		next = mempcpy(next, &parts->key_chain, sizeof(ChainRef));
 	if ((form & FORM_LONG_VALUE) != 0)

@@ -130,10 +130,11 @@ fill_leaf(TreeWriter *writer, TreePath *path, const TreeMoveBounds *bounds)
 			return status;
 		count = cells_that_fit(path->steps[last].page, right);
 		/* A root has two children at least [btree-3]. */
-		if (count == 0 || (count == right->header.used
-							   ? parent->header.used == 2
-							   : !separator_fits(parent, position + 1, page_span(right, count - 1),
-												 page_span(right, count))))
+		if (count == 0 ||
+			(count == right->header.used
+				 ? parent->header.used == 2
+				 : !separator_fits(writer, parent, position + 1, page_span(right, count - 1),
+								   page_span(right, count))))
 			return RUSD_OK;
 		path_make_writable(writer, path);
 		if (count < right->header.used)

@@ -20,11 +20,16 @@
  */
 #define MERGE_BELOW (TREE_PAGE_ROOM / 3)
 #define MERGE_FILL (TREE_PAGE_ROOM * 5 / 6)
+/* Packed trees merge sooner: their full leaves shift cells, so a merge rarely causes a split. */
+#define PACKED_MERGE_BELOW (TREE_PAGE_ROOM / 2)
+#define PACKED_MERGE_FILL (TREE_PAGE_ROOM * 15 / 16)
 /*
  * Keys that come in their order fill a leaf up to this.  Their cells get longer by some bytes when they are
  * replaced, and then each full leaf would become two half empty ones.  Packed trees shift cells instead.
  */
 #define ORDERED_FILL (TREE_PAGE_ROOM * 7 / 8)
+/* An inner page that is full with fewer children first shares them with a sibling. */
+#define SHARE_BELOW 16
 
 static void
 tree_path_copy_content(TreePage *to, const TreePage *from)
@@ -133,6 +138,18 @@ path_change_sums(TreePath *path, const TreeSum *plus, const TreeSum *minus)
 
 /* ---- separators ---- */
 
+bool
+separator_stays_inline(TreeWriter *writer, uint64_t length)
+{
+	uint64_t depth;
+
+	if (likely(length <= TREE_KEY_INLINE_MAX))
+		return true;
+	return writer->inlines_keys && length <= SEPARATOR_INLINE_MAX &&
+		   tree_depth(&writer->access, writer->root, &depth) == RUSD_OK &&
+		   depth <= SEPARATOR_INLINE_DEPTH;
+}
+
 /* Builds the inner cell for a child and returns its length.  A long key goes into a chain. */
 static uint32_t
 build_inner(TreeWriter *writer, const TreePage *child, const TreeSum *sum, const TreeKey *key,
@@ -153,7 +170,7 @@ build_inner(TreeWriter *writer, const TreePage *child, const TreeSum *sum, const
 		memcpy(next + sizeof(uint64_t), &key->lo, sizeof(uint64_t));
 		next += 2 * sizeof(uint64_t);
 	}
-	if (inline_length > TREE_KEY_INLINE_MAX)
+	if (!separator_stays_inline(writer, inline_length))
 	{
 		ChainRef chain = {.length = inline_length};
 		uint64_t page;
@@ -261,6 +278,51 @@ graft_key(const InnerCell *from, uint32_t from_length, const InnerCell *value, u
 	return from_length;
 }
 
+/*
+ * If `keep_chain` is set, does not free the overflow pages of the key, because another cell has
+ * taken them over.
+ */
+static Status
+drop_entry(TreeWriter *writer, TreePage *page, uint32_t position, bool keep_chain)
+{
+	Status status = RUSD_OK;
+
+	if (!keep_chain)
+		status = inner_free_chain(writer, inner_cell(page, position));
+	if (status != RUSD_OK)
+		return status;
+	page_drop(page, position);
+	if (position == 0 && page->header.used > 0)
+	{
+		InnerCell first;
+
+		/* The next cell becomes the first one of the page, so it loses its key. */
+		status = inner_free_chain(writer, inner_cell(page, 0));
+		strip_key(inner_cell(page, 0), &first);
+		page_drop(page, 0);
+		page_put(page, 0, inner_span(&first, sizeof(first)));
+	}
+	return status;
+}
+
+/* Makes the page at this step the only child in place of itself and its neighbour, which is freed. */
+static Status
+join_entries(TreeWriter *writer, TreePath *path, int step, const TreePage *neighbour,
+			 uint32_t left_position)
+{
+	const TreePage *page = path->steps[step].page;
+	TreePage *parent = path->steps[step - 1].page;
+	InnerCell *left_entry = inner_cell(parent, left_position);
+	const InnerCell *right_entry = inner_cell(parent, left_position + 1);
+
+	left_entry->child = page->header.number;
+	left_entry->birth = page->header.birth;
+	for (int w = 0; w < TREE_WEIGHTS; w++)
+		left_entry->sum[w] += right_entry->sum[w];
+	space_free(writer->space, neighbour->header.number, neighbour->header.birth);
+	return drop_entry(writer, parent, left_position + 1, !page_is_leaf(page));
+}
+
 /* ---- splitting ---- */
 
 static bool
@@ -327,7 +389,68 @@ typedef struct SplitWork
 	TreeSum moved;   /* the new page's sum */
 	InnerCell first; /* the first cell of the right page, without its key */
 	CellSpan cells[PAGE_CELLS_MAX];
+	/* For absorb_sibling(): the sibling, and the right page's first cell with its separator. */
+	uint8_t sibling[PAGE_BYTES];
+	uint8_t pulled[TREE_CELL_MAX];
 } SplitWork;
+
+static bool
+inner_split_fits(const CellSpan *cells, uint32_t count)
+{
+	uint32_t place = split_place(cells, count, 0, false, 0);
+	size_t bytes[2] = {0, 0};
+
+	for (uint32_t i = 0; i < count; i++)
+		bytes[i >= place] += (i == place ? sizeof(InnerCell) : cells[i].length) + sizeof(TreeSlot);
+	return Max(bytes[0], bytes[1]) <= TREE_PAGE_ROOM;
+}
+
+/*
+ * Adds the children of a sibling to those of an inner page that is about to split, if two pages can
+ * hold them all.  The split then only redistributes them, as in a B*-tree.  That matters for long
+ * separators, whose pages are a large part of the tree.
+ */
+static Status
+absorb_sibling(TreeWriter *writer, TreePath *path, int step, SplitWork *work, uint32_t *count)
+{
+	const TreePage *parent = path->steps[step - 1].page;
+	uint32_t position = path->steps[step - 1].position;
+
+	for (uint32_t side = 0; side < 2; side++)
+	{
+		CellSpan cells[2 * SHARE_BELOW];
+		uint32_t other = side == 0 ? position + 1 : position - 1;
+		uint32_t right = Max(position, other);
+		const TreePage *sibling;
+		CellSpan *first;
+		uint32_t more;
+		Status status;
+
+		if (other >= parent->header.used ||
+			page_is_absent(writer->access.shm, inner_cell(parent, other)->child))
+			continue;
+		status = tree_child(&writer->access, parent, other, &sibling);
+		if (status != RUSD_OK)
+			return status;
+		more = sibling->header.used;
+		if (*count + more > lengthof(cells))
+			continue;
+		memcpy(work->sibling, sibling, PAGE_BYTES);
+		(void) page_spans((TreePage *) work->sibling, cells + (side == 0 ? *count : 0));
+		memcpy(cells + (side == 0 ? 0 : more), work->cells, *count * sizeof(CellSpan));
+		first = &cells[side == 0 ? *count : more];
+		*first = inner_span(work->pulled,
+							graft_key(inner_cell(parent, right), parent->slots[right].length,
+									  first->cell, work->pulled));
+		if (!inner_split_fits(cells, *count + more))
+			continue;
+		*count += more;
+		memcpy(work->cells, cells, *count * sizeof(CellSpan));
+		path->steps[step - 1].position = right - 1;
+		return join_entries(writer, path, step, sibling, right - 1);
+	}
+	return RUSD_OK;
+}
 
 static Status put_above(TreeWriter *writer, TreePath *path, int step, const TreePage *page,
 						const SplitWork *work);
@@ -352,6 +475,13 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, CellSpan cell)
 			(count - position) * sizeof(CellSpan));
 	work.cells[position] = cell;
 	count++;
+	if (writer->packs && !page_is_leaf(page) && step > 0 && !appended && count <= SHARE_BELOW)
+	{
+		Status status = absorb_sibling(writer, path, step, &work, &count);
+
+		if (status != RUSD_OK)
+			return status;
+	}
 	place = split_place(work.cells, count, position, page_is_leaf(page), appended ? kept : 0);
 	Check(place > 0 && place < count); /* no page is empty */
 
@@ -432,33 +562,6 @@ path_put(TreeWriter *writer, TreePath *path, CellSpan cell)
 
 /* ---- merging ---- */
 
-/*
- * If `keep_chain` is set, does not free the overflow pages of the key, because another cell has
- * taken them over.
- */
-static Status
-drop_entry(TreeWriter *writer, TreePage *page, uint32_t position, bool keep_chain)
-{
-	Status status = RUSD_OK;
-
-	if (!keep_chain)
-		status = inner_free_chain(writer, inner_cell(page, position));
-	if (status != RUSD_OK)
-		return status;
-	page_drop(page, position);
-	if (position == 0 && page->header.used > 0)
-	{
-		InnerCell first;
-
-		/* The next cell becomes the first one of the page, so it loses its key. */
-		status = inner_free_chain(writer, inner_cell(page, 0));
-		strip_key(inner_cell(page, 0), &first);
-		page_drop(page, 0);
-		page_put(page, 0, inner_span(&first, sizeof(first)));
-	}
-	return status;
-}
-
 Status
 root_lower(TreeWriter *writer, TreeRoot *root)
 {
@@ -507,8 +610,7 @@ path_merge(TreeWriter *writer, TreePath *path, int step, const TreePage *neighbo
 	TreePage *parent = path->steps[step - 1].page;
 	bool page_is_left = left_position == path->steps[step - 1].position;
 	const TreePage *old = (TreePage *) work.old;
-	InnerCell *left_entry = inner_cell(parent, left_position);
-	InnerCell *right_entry = inner_cell(parent, left_position + 1);
+	const InnerCell *right_entry = inner_cell(parent, left_position + 1);
 	uint32_t left_count;
 	uint32_t count;
 
@@ -525,12 +627,7 @@ path_merge(TreeWriter *writer, TreePath *path, int step, const TreePage *neighbo
 		first->cell = work.pulled;
 	}
 	page_fill(page, page->level, work.cells, count);
-	left_entry->child = page->header.number;
-	left_entry->birth = page->header.birth;
-	for (int w = 0; w < TREE_WEIGHTS; w++)
-		left_entry->sum[w] += right_entry->sum[w];
-	space_free(writer->space, neighbour->header.number, neighbour->header.birth);
-	return drop_entry(writer, parent, left_position + 1, !page_is_leaf(page));
+	return join_entries(writer, path, step, neighbour, left_position);
 }
 
 static Status
@@ -545,17 +642,22 @@ try_merge(TreeWriter *writer, TreePath *path, int step, bool *done)
 	{
 		const TreePage *neighbour;
 		uint32_t left_position = side == 0 ? position : position - 1;
+		uint32_t other = side == 0 ? position + 1 : position - 1;
 		uint32_t extra;
 		Status status;
 
 		if (side == 0 ? position + 1 >= parent->header.used : position == 0)
 			continue;
-		status = tree_child(&writer->access, parent, side == 0 ? position + 1 : position - 1,
-							&neighbour);
+		/* Only a nearly empty page is worth waiting for the pager. */
+		if (page_filled(page) >= MERGE_BELOW &&
+			page_is_absent(writer->access.shm, inner_cell(parent, other)->child))
+			continue;
+		status = tree_child(&writer->access, parent, other, &neighbour);
 		if (status != RUSD_OK)
 			return status;
 		extra = page_is_leaf(page) ? 0 : parent->slots[left_position + 1].length;
-		if (page_filled(page) + page_filled(neighbour) + extra > MERGE_FILL)
+		if (page_filled(page) + page_filled(neighbour) + extra >
+			(writer->packs ? PACKED_MERGE_FILL : MERGE_FILL))
 			continue;
 		*done = true;
 		return path_merge(writer, path, step, neighbour, left_position);
@@ -578,7 +680,7 @@ path_settle(TreeWriter *writer, TreePath *path)
 			status = drop_entry(writer, path->steps[step - 1].page, path->steps[step - 1].position,
 								false);
 		}
-		else if (page_filled(page) >= MERGE_BELOW)
+		else if (page_filled(page) >= (writer->packs ? PACKED_MERGE_BELOW : MERGE_BELOW))
 			return RUSD_OK;
 		else
 		{

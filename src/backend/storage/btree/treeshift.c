@@ -22,7 +22,8 @@ page_free_bytes(const TreePage *page)
 }
 
 bool
-separator_fits(const TreePage *parent, uint32_t position, CellSpan left, CellSpan right)
+separator_fits(TreeWriter *writer, const TreePage *parent, uint32_t position, CellSpan left,
+			   CellSpan right)
 {
 	CellKey before;
 	CellKey after;
@@ -34,7 +35,7 @@ separator_fits(const TreePage *parent, uint32_t position, CellSpan left, CellSpa
 	/* No separator is longer than the key after it.  A long one would need overflow pages. */
 	if (length == 0)
 		length = after.length;
-	return length <= TREE_KEY_INLINE_MAX &&
+	return separator_stays_inline(writer, length) &&
 		   sizeof(InnerCell) + 2 * sizeof(uint64_t) + length <=
 			   page_free_bytes(parent) + parent->slots[position].length;
 }
@@ -98,7 +99,8 @@ shift_cells(TreeWriter *writer, const Shift *shift, uint32_t count, CellSpan kep
 	TreeSum sum;
 	Status status;
 
-	if (!separator_fits(shift->parent, right, leftwards ? moved : kept, leftwards ? kept : moved))
+	if (!separator_fits(writer, shift->parent, right, leftwards ? moved : kept,
+						leftwards ? kept : moved))
 		return RUSD_OK;
 	memcpy(sum.weight, inner_cell(shift->parent, right)->sum, sizeof(sum.weight));
 	status = separator_build(writer, leftwards ? moved : kept, leftwards ? kept : moved,

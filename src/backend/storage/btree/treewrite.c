@@ -126,7 +126,7 @@ parts_without_value(CellSpan cell, const TreeCell *view)
 	return (LeafParts){.key = {inline_key(view), view->hi, view->lo},
 					   .value.flags = view->flags,
 					   .key_chain = key_chain_of(view),
-					   .omitted = (uint8_t) leaf_omitted(cell),
+					   .omitted = (uint16_t) leaf_omitted(cell),
 					   .is_record = (leaf_form(cell) & FORM_RECORD) != 0,
 					   .packed = cell.packed};
 }
@@ -237,10 +237,11 @@ tree_append(TreeWriter *writer, const TreeKey *key, uint8_t flags, Bytes head, B
  * about to be appended [btree-10].
  */
 static void
-front_code_last(TreePage *leaf, Bytes next_key, uint32_t next_length)
+front_code_last(const TreeWriter *writer, TreePage *leaf, Bytes next_key, uint32_t next_length)
 {
 	uint8_t buffer[LEAF_CELL_MAX];
 	uint32_t position = leaf->header.used - 1u;
+	size_t omitted_max = writer->inlines_keys ? UINT16_MAX : UINT8_MAX;
 	CellSpan last;
 	TreeCell view;
 	LeafParts parts;
@@ -253,8 +254,8 @@ front_code_last(TreePage *leaf, Bytes next_key, uint32_t next_length)
 	if (!last.packed || leaf_form(last) != FORM_RECORD || view.value_length > 0)
 		return;
 	parts = parts_without_value(last, &view);
-	parts.omitted = (uint8_t) common_length(parts.key.bytes.data, Min(view.key_length, UINT8_MAX),
-											next_key.data, next_key.length);
+	parts.omitted = (uint16_t) common_length(
+		parts.key.bytes.data, Min(view.key_length, omitted_max), next_key.data, next_key.length);
 	parts.key.bytes.data += parts.omitted;
 	parts.key.bytes.length -= parts.omitted;
 	last = leaf_cell_encode(&parts, buffer);
@@ -302,7 +303,7 @@ tree_append_record(TreeWriter *writer, const TreeKey *key, const TreeValue *valu
 										   from->value_length - from->value_inline.length,
 									   from->value_overflow_page, from->value_overflow_birth};
 	built = leaf_cell_encode(&parts, buffer);
-	front_code_last(path.steps[path.depth - 1].page, parts.key.bytes, built.length);
+	front_code_last(writer, path.steps[path.depth - 1].page, parts.key.bytes, built.length);
 	return append_end(writer, &path, built);
 }
 

@@ -430,6 +430,41 @@ long_keys_keep_the_model_and_the_page_bound_across_levels(void **state)
 	fixture_destroy(fixture);
 }
 
+/* A separator between the long keys would take more pages than the put of a short key reserves. */
+static void
+short_keys_do_not_split_a_leaf_between_long_ones(void **state)
+{
+	static uint8_t key[250000];
+
+	(void) state;
+	memset(key, 'm', sizeof(key));
+	for (const char *side = "az"; *side != 0; side++)
+	{
+		Fixture *fixture = create_packed_after(0);
+
+		for (uint32_t i = 0; i < 60; i++)
+		{
+			TestOp op = {.kind = OP_PUT, .key = {key, sizeof(key) - i}, .value = bytes_of("v")};
+			uint64_t before = atomic_load(&fixture->shm->positions->pages_taken);
+			char name[101];
+			Snapshot now;
+			Depths depths;
+
+			(void) snprintf(name, sizeof(name), "%c%099u", *side, i);
+			if (i >= 20)
+				op.key = bytes_of(name);
+			store_building(fixture->store, &now);
+			assert_int_equal(estimate_depths(&now, &depths), RUSD_OK);
+			(void) fixture_op(fixture, &op);
+			(void) store_publish(fixture->store);
+			assert_in_range(atomic_load(&fixture->shm->positions->pages_taken) - before, 0,
+							growth_put(&depths, op.key.length, op.value.length));
+		}
+		fixture_check(fixture);
+		fixture_destroy(fixture);
+	}
+}
+
 /* Decodes everything that a reader would from a leaf that has passed validation. */
 static void
 decode_leaf(const TreePage *leaf)
@@ -510,6 +545,7 @@ main(void)
 		cmocka_unit_test(half_empty_leaves_merge),
 		cmocka_unit_test(long_prefixes_need_the_level_and_a_shallow_tree),
 		cmocka_unit_test(long_keys_keep_the_model_and_the_page_bound_across_levels),
+		cmocka_unit_test(short_keys_do_not_split_a_leaf_between_long_ones),
 		cmocka_unit_test(corrupt_cells_are_rejected_or_stay_within_the_page),
 	};
 

@@ -381,6 +381,30 @@ split_place(const CellSpan *cells, uint32_t count, uint32_t position, bool is_le
 	return place;
 }
 
+/*
+ * A change reserves overflow pages for a separator as long as its own key, or of one page.  Moves the
+ * split of a leaf towards the new cell until the separator cannot be longer.  The other page then gets
+ * only old cells, so they fit.
+ */
+static uint32_t
+avoid_long_separator(const CellSpan *cells, uint32_t position, uint32_t place)
+{
+	CellKey added;
+
+	leaf_key(cells[position], &added);
+	for (;; place = position < place ? place - 1 : place + 1)
+	{
+		CellKey left;
+		CellKey right;
+
+		leaf_key(cells[place - 1], &left);
+		leaf_key(cells[place], &right);
+		if (Min(left.length, right.length) <= Max(added.length, TREE_OVERFLOW_BYTES) ||
+			inline_separator_length(&left, &right) > 0)
+			return place;
+	}
+}
+
 typedef struct SplitWork
 {
 	uint8_t old[PAGE_BYTES];
@@ -484,6 +508,8 @@ split_and_put(TreeWriter *writer, TreePath *path, int step, CellSpan cell)
 	}
 	place = split_place(work.cells, count, position, page_is_leaf(page), appended ? kept : 0);
 	Check(place > 0 && place < count); /* no page is empty */
+	if (page_is_leaf(page))
+		place = avoid_long_separator(work.cells, position, place);
 
 	if (!appended || place < position)
 		page_fill(page, page->level, work.cells, place);

@@ -12,6 +12,7 @@ SERVER_OBJS += src/backend/storage/store/read/count.o
 SERVER_OBJS += src/backend/storage/store/read/encode.o
 SERVER_OBJS += src/backend/storage/store/read/events.o
 SERVER_OBJS += src/backend/storage/store/read/hash.o
+SERVER_OBJS += src/backend/storage/store/read/hashlinked.o
 SERVER_OBJS += src/backend/storage/store/read/history.o
 SERVER_OBJS += src/backend/storage/store/read/range.o
 SERVER_OBJS += src/backend/storage/store/read/scan.o

@@ -299,7 +299,7 @@ typedef struct OldVersion
 	uint32_t sub;
 	union
 	{
-		uint32_t crc;      /* for hash.c: what hash_version() has found */
+		uint32_t crc;      /* for hashlinked.c: what hash_version() has found */
 		uint32_t position; /* for history.c: the place of a cell of the key in the tree by key */
 	};
 	union
@@ -405,7 +405,7 @@ typedef struct HashedPart
 	uint32_t crc;
 } HashedPart;
 
-/* For hash.c. */
+/* For hashlinked.c. */
 typedef struct HashLinked
 {
 	HashStage stage;
@@ -458,11 +458,16 @@ extern void hash_job_begin(HashJob *job, bool is_linked, int64_t revision, int64
 /* Returns RUSD_AGAIN if there is more to do. */
 extern Status hash_job_step(HashJob *job, const Snapshot *snapshot, uint32_t records);
 extern void hash_job_end(HashJob *job);
+/* The applier calls this to store the hash of a finished compaction. */
+extern void hash_keep(HashKept *kept, const KeptHash *hash);
+
+/* ---- hashlinked.c: the part of a HashJob for linked versions ---- */
+extern void hash_linked_begin(HashJob *job);
+extern Status hash_linked_step(HashJob *job, const Snapshot *snapshot, uint32_t records);
+extern void hash_linked_end(HashJob *job);
 /* May be called before the first step. */
 extern void hash_linked_know(HashJob *job, HashedPart part);
 /* The same.  The job leaves out the versions up to the compaction point, and all that stands before them. */
 extern void hash_linked_changes_only(HashJob *job);
-/* The applier calls this to store the hash of a finished compaction. */
-extern void hash_keep(HashKept *kept, const KeptHash *hash);
 
 #endif /* STORE_READING_H */

@@ -479,6 +479,53 @@ test_small_windows(void **state)
 	fixture_destroy(fixture);
 }
 
+/*
+ * The applier's trees change between two steps: keys are replaced and deleted, singly or in bulk,
+ * and pages move.  A version that one stage has missed is then elsewhere in the next.
+ */
+static void
+test_writes_between_steps(void **state)
+{
+	(void) state;
+	for (uint32_t most = 1; most < 200; most *= 3)
+	{
+		Fixture *fixture = fixture_create(20000, -1);
+		Model *model = &fixture->model;
+		HashJob job;
+		uint32_t wanted;
+		Status status = RUSD_AGAIN;
+
+		fixture->seed = most;
+		fixture_history(fixture, 150);
+		if (most != 9)
+		{
+			assert_int_equal(fixture_compact(fixture, model->revision, false).status, RUSD_OK);
+			fixture_finish_background(fixture);
+		}
+		fixture_history(fixture, 50);
+		wanted = model_hash(model, model->revision, model->compacted, true);
+		hash_job_begin(&job, fixture->links, model->revision, model->compacted, true);
+		job.linked.living.most = 4 + most;
+		job.linked.window.most = most;
+		for (uint32_t steps = 0; status == RUSD_AGAIN; steps++)
+		{
+			Snapshot snapshot = fixture_snapshot(fixture);
+			bool done;
+
+			status = hash_job_step(&job, &snapshot, 3);
+			snapshot_unpin(&snapshot);
+			if (steps < 300)
+				fixture_history(fixture, 1);
+			if (steps % 16 == 0)
+				assert_int_equal(store_defragment_step(fixture->store, 0, &done), RUSD_OK);
+		}
+		assert_int_equal(status, RUSD_OK);
+		assert_int_equal(job.crc, wanted);
+		hash_job_end(&job);
+		fixture_destroy(fixture);
+	}
+}
+
 /* A step may end at the first or the last of many keys that were deleted together since the hashed revision. */
 static void
 test_steps_among_clearings(void **state)
@@ -569,8 +616,15 @@ main(void)
 		cmocka_unit_test(test_large_store_is_not_read),
 		cmocka_unit_test(test_several_walks),
 		cmocka_unit_test(test_small_windows),
+		cmocka_unit_test(test_writes_between_steps),
 		cmocka_unit_test(test_steps_among_clearings),
 	};
+	const struct CMUnitTest with_compression[] = {
+		cmocka_unit_test(test_several_walks),
+		cmocka_unit_test(test_small_windows),
+		cmocka_unit_test(test_writes_between_steps),
+	};
+	int failed = fixture_run("hash", tests, lengthof(tests));
 
-	return fixture_run("hash", tests, lengthof(tests));
+	return failed + fixture_run_compressed("hash", with_compression, lengthof(with_compression));
 }

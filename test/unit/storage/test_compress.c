@@ -407,6 +407,49 @@ compression_is_charged_to_the_writer(void **state)
 	fixture_destroy(fixture);
 }
 
+/* A put with ignore_value and an ordering comparison of all keys, each repeated `count` times. */
+static Status
+estimate_repeated(Fixture *fixture, uint32_t count, uint64_t ops_max)
+{
+	static uint64_t payload[2000];
+	uint8_t *body = (uint8_t *) payload + sizeof(EntryHeader);
+	OpHeader compare = {.kind = OP_COMPARE, .target = 3 | 1 << 8}; /* VALUE, GREATER */
+	Snapshot snapshot = fixture_snapshot(fixture);
+	uint32_t length = 0;
+	Status status;
+
+	for (uint32_t i = 0; i < count; i++)
+	{
+		length += op_encode(body + length, &compare, bytes_of("a"), bytes_of("z"), bytes_of("v"));
+		length += op_encode(body + length, &(OpHeader){.kind = OP_PUT, .flags = OP_IGNORE_VALUE},
+							bytes_of("k"), (Bytes){0}, (Bytes){0});
+	}
+	status =
+		store_estimate(&snapshot, ENTRY_TXN, (uint8_t *) payload, sizeof(EntryHeader) + length,
+					   &(EntryLimits){.value_max = LONGEST, .ops_max = ops_max}, &(EntryNeeds){0});
+	snapshot_unpin(&snapshot);
+	return status;
+}
+
+/* [store-16] Each repetition counts as half an operation, less the largest part once. */
+static void
+the_work_limit_does_not_depend_on_compression(void **state)
+{
+	(void) state;
+	for (int compresses = 0; compresses < 2; compresses++)
+	{
+		Fixture *fixture = create_at_level(LEVEL_DENSE);
+		Bytes value = make_value(fixture, 0, 65536, 4);
+
+		config.value_compression = compresses;
+		for (char key[] = "b"; key[0] <= 'k'; key[0]++)
+			assert_int_equal(put(fixture, key, value).is_compressed, compresses);
+		assert_int_equal(estimate_repeated(fixture, 8, 4), RUSD_OK);
+		assert_int_equal(estimate_repeated(fixture, 9, 4), RUSD_TOO_MANY_OPS);
+		fixture_destroy(fixture);
+	}
+}
+
 int
 main(void)
 {
@@ -422,6 +465,7 @@ main(void)
 		cmocka_unit_test(hashes_do_not_depend_on_compression),
 		cmocka_unit_test(compaction_drops_compressed_values_of_a_bulk_delete),
 		cmocka_unit_test(compression_is_charged_to_the_writer),
+		cmocka_unit_test(the_work_limit_does_not_depend_on_compression),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

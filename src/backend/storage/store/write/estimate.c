@@ -184,6 +184,7 @@ count_work(Estimate *estimate, uint64_t work)
 /*
  * Adds the work of compressing or decoding, assuming that all members have this one's setting.  While
  * a member is full, raft takes work for bytes of history, and rations writes anyway (judge_ration()).
+ * It is never passed to count_work(): a refusal must not depend on the stored form [store-16].
  */
 static void
 add_codec_work(Estimate *estimate, uint64_t work)
@@ -219,7 +220,7 @@ add_compare(Estimate *estimate, const Op *op)
 	estimate->work += work;
 	decoded = Min(sum.weight[0] * decoded, sum.weight[1] - sum.weight[2]);
 	add_codec_work(estimate, decoded);
-	return count_work(estimate, Max(work + decoded, WORK_OF_RANGE));
+	return count_work(estimate, Max(work, WORK_OF_RANGE));
 }
 
 /* After many changes of the same entry, even a range of few keys becomes a clearing (clearings.c). */
@@ -393,7 +394,6 @@ add_put(Estimate *estimate, const Op *op)
 	if ((op->header->flags & OP_IGNORE_VALUE) != 0)
 	{
 		RangeItem item;
-		uint64_t recoding = 0;
 		Status status = range_get(estimate->snapshot, op->key, INT64_MAX, 0, &item);
 
 		if (status != RUSD_OK && status != RUSD_NOT_FOUND)
@@ -403,10 +403,9 @@ add_put(Estimate *estimate, const Op *op)
 			estimate->grown +=
 				growth_overflow(estimate->limits->value_max) - growth_overflow(length);
 		if (status == RUSD_OK && item.is_compressed && counts_compression(estimate))
-			recoding = (1 + WORK_COMPRESSED) * length;
+			add_codec_work(estimate, (1 + WORK_COMPRESSED) * length);
 		estimate->work += length;
-		add_codec_work(estimate, recoding);
-		status = count_work(estimate, length + recoding);
+		status = count_work(estimate, length);
 		if (status != RUSD_OK)
 			return status;
 	}

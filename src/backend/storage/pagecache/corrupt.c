@@ -5,6 +5,9 @@
  * A reader that finds a bad page fails its request and reports the page.  Backends are untrusted,
  * so the pager reads the page itself before it declares the member corrupt [pagecache-16].
  *
+ * The pager cannot confirm a bad value in valid pages.  Such a report only raises a warning, so that
+ * a backend cannot start a repair.
+ *
  * The list is also kept in a file, so that a restart does not hide known corruption.  The file needs
  * no checksum, because the pager verifies each listed page again.
  *
@@ -31,10 +34,28 @@
 static uint64_t
 report_seal(const Shm *shm, uint64_t number, uint64_t birth)
 {
-	uint64_t words[] = {number, birth, atomic_load(&page_meta_of(shm, number)->birth),
-						atomic_load(&shm->root->data_generation)};
+	uint64_t use = birth == REPORT_OF_VALUE ? 0 : atomic_load(&page_meta_of(shm, number)->birth);
+	uint64_t words[] = {number, birth, use, atomic_load(&shm->root->data_generation)};
 
 	return (uint64_t) crc32c(0, words, sizeof(words)) + 1;
+}
+
+static void
+report_send(PageAccess *access, uint64_t number, uint64_t birth)
+{
+	Shm *shm = access->shm;
+
+	atomic_store(&access->area->bad_page, number);
+	atomic_store(&access->area->bad_page_birth, birth);
+	atomic_store(&access->area->bad_page_seal, report_seal(shm, number, birth));
+	marks_set(shm->page_marks, access->slot);
+	latch_set(&shm->latches[PROC_PAGER]);
+}
+
+void
+page_report_value(PageAccess *access)
+{
+	report_send(access, 0, REPORT_OF_VALUE);
 }
 
 Status
@@ -49,13 +70,7 @@ corrupt_report(PageAccess *access, uint64_t number, uint64_t birth, const char *
 		log_warn("a page of the data file failed verification", LOG_TEXT("file", name),
 				 LOG_UNSIGNED("page", page_whole(number)), LOG_TEXT("defect", defect));
 	if (access->area != NULL && page_whole(number) < shm->layout.frame_count)
-	{
-		atomic_store(&access->area->bad_page, number);
-		atomic_store(&access->area->bad_page_birth, birth);
-		atomic_store(&access->area->bad_page_seal, report_seal(shm, number, birth));
-		marks_set(shm->page_marks, access->slot);
-		latch_set(&shm->latches[PROC_PAGER]);
-	}
+		report_send(access, number, birth);
 	return RUSD_DAMAGED;
 }
 

@@ -125,11 +125,13 @@ extern Status page_copy(PageAccess *access, uint32_t set, uint64_t number, uint6
 
 /* ---- corrupt.c ---- */
 #define DEFECT_STALE "stale page: a write was lost"
+/* No page has this birth.  It marks the report of page_report_value(), which names no page. */
+#define REPORT_OF_VALUE UINT64_MAX
 
 typedef struct PageReport
 {
 	uint64_t number;
-	uint64_t birth; /* that the reader expected */
+	uint64_t birth; /* that the reader expected, or REPORT_OF_VALUE */
 	uint64_t seal;
 } PageReport;
 

@@ -288,7 +288,10 @@ confirm_report(Pager *pager, uint32_t slot)
 
 	if (likely(!corrupt_report_read(shm, slot, &report)))
 		return;
-	if (is_broken(shm, report.number))
+	if (report.birth == REPORT_OF_VALUE)
+		(void) condition_raise(shm->areas[PROC_PAGER], CONDITION_VALUE_CORRUPT,
+							   atomic_load(&shm->root->data_generation));
+	else if (is_broken(shm, report.number))
 		corrupt_list_add(&pager->corrupt, (CorruptPage){pager->generation, report.number, 0});
 	/* The page can be reused until it is claimed, so the report is validated again. */
 	else if (claim_again(shm, report.number))
@@ -308,11 +311,24 @@ is_still_corrupt(Pager *pager, CorruptPage page)
 	return is_broken(shm, page.number);
 }
 
+/* The condition ends when a snapshot replaces the data file.  Its detail is the file's generation. */
+static void
+review_corrupt_value(Shm *shm)
+{
+	BackendArea *own = shm->areas[PROC_PAGER];
+	const ConditionState *state = &own->conditions[CONDITION_VALUE_CORRUPT];
+
+	if (unlikely(atomic_load(&state->until_ns) != 0) &&
+		atomic_load(&state->detail) != atomic_load(&shm->root->data_generation))
+		(void) condition_clear(own, CONDITION_VALUE_CORRUPT);
+}
+
 static void
 review_corrupt(Pager *pager)
 {
 	CorruptList *list = &pager->corrupt;
 
+	review_corrupt_value(pager->shm);
 	/* Until the applier has opened the store, all pages appear to be free. */
 	if (list->count > 0 && atomic_load(&pager->shm->positions->applier_turn) > 0 &&
 		!shm_store_is_missing(pager->shm))

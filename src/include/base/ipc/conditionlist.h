@@ -18,6 +18,7 @@
 RUSD_CONDITION(DATA_CORRUPT, "data-corrupt", CORRUPT, PAGE, "the data file is corrupt: see the server log")
 RUSD_CONDITION(WAL_CORRUPT, "wal-corrupt", CORRUPT, SEGMENT, "the WAL is corrupt or unreadable: see the server log")
 RUSD_CONDITION(METADATA_CORRUPT, "metadata-corrupt", CORRUPT, NONE, "a metadata file is corrupt and could not be rewritten: see the server log")
+RUSD_CONDITION(VALUE_CORRUPT, "value-corrupt", WARNING, NONE, "a stored value is corrupt, and is not repaired automatically: see the server log")
 RUSD_CONDITION(REPAIRING_DATA, "repairing-data", UNREADY, MEMBER, "repairing the data file from another member")
 RUSD_CONDITION(REPAIRING_WAL, "repairing-wal", UNREADY, NONE, "repairing the WAL: this member cannot be elected until it has caught up with a leader")
 RUSD_CONDITION(REPAIR_NO_SOURCE, "repair-no-source", UNREADY, NONE, "the repair is waiting for a member with intact data: start one, or run rusdctl salvage")

@@ -223,6 +223,12 @@ extern Status page_wait_latch(PageAccess *access);
 extern Status page_fault(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 						 const PageHeader **page);
 
+/*
+ * Asks the pager to raise CONDITION_VALUE_CORRUPT for a bad value in valid pages.  The access must
+ * have an area.
+ */
+extern void page_report_value(PageAccess *access);
+
 #define PAGE_COPY_WAYS 4
 /* Visiting a page, usually for a binary search, counts this much in PageAccess.work. */
 #define PAGE_WORK 3

@@ -24,6 +24,7 @@
 
 #include "base/port/crc32c.h"
 #include "base/utils/config.h"
+#include "base/utils/log.h"
 #include "layout_int.h"
 
 /* Raw content.  It is part of the format, and never changes. */
@@ -374,22 +375,37 @@ read_frames(PageAccess *access, const RangeItem *item, uint64_t offset, uint8_t 
 	return RUSD_OK;
 }
 
+static void
+report_bad_frame(PageAccess *access, const RangeItem *item)
+{
+	log_error("a compressed value is corrupt although its pages are valid: check this machine's "
+			  "memory, and replace the member or, if it is the only one, run rusdctl salvage",
+			  LOG_INTEGER("mod-revision", item->mod_revision));
+	page_report_value(access);
+}
+
 Status
 value_read(PageAccess *access, const RangeItem *item, uint64_t offset, void *buffer,
 		   uint64_t length, ValueReader *reader)
 {
 	ValueReader advanced;
+	uint64_t page_failures;
 	Status status;
 
 	if (!item->is_compressed)
 		return tree_read_value(access, &item->cell, item->value_offset + offset, buffer, length,
 							   &reader->frame.hint);
 	advanced = *reader;
+	/* Offline tools have no area, and report corruption themselves. */
+	page_failures = access->area != NULL ? access->shm->page_failures : 0;
 	status = decoder_prepare();
 	if (status == RUSD_OK)
 		status = read_frames(access, item, offset, buffer, length, &advanced);
 	if (status == RUSD_OK)
 		*reader = advanced;
+	else if (status == RUSD_DAMAGED && access->area != NULL &&
+			 access->shm->page_failures == page_failures)
+		report_bad_frame(access, item);
 	return status;
 }
 

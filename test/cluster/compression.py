@@ -1,4 +1,4 @@
-"""Compressed values: members with different settings, the restore of a full store, and a corrupt frame.
+"""Compressed values: members with different settings, backups and restores of a full store, and a corrupt frame.
 
 test/cluster/compression.py
 """
@@ -12,13 +12,14 @@ import subprocess
 import pytest
 
 from cluster import Cluster
-from node import SLOW_DISK, Client, Node, check, error_of, noise, wait_until
+from node import PATIENCE, SLOW_DISK, Client, Node, check, error_of, noise, wait_until
 from salvage import CORRUPT, PAGE, overwrite, reseal
 
 pytestmark = pytest.mark.smoke
 
 QUOTA = 2 << 20
 VALUE, GREATER = 3, 1
+VALUE_CORRUPT = 'rusd_condition{condition="value-corrupt"}'
 
 
 def connect(node):
@@ -121,3 +122,29 @@ def test_corrupt_frame_in_a_valid_page(server):
                 check(error is not None and error[0] == "DATA_LOSS", "expected DATA_LOSS, got %s" % (error,))
             check(client.range(b"victim", keys_only=True).count == 1, "a read without the value decodes it")
             check(client.range(b"intact").kvs[0].value == text(2, 2000), "an intact value is unreadable")
+            wait_until(lambda: node.metrics()[VALUE_CORRUPT] == 1, "the condition is raised")
+            errors = client.call("Maintenance/Status", client.message("StatusRequest")).errors
+            check(len(errors) == 1 and "a stored value is corrupt" in errors[0], "the Status errors are %s" % errors)
+            node.tells("a compressed value is corrupt", "the server log does not explain the condition")
+            check(node.healthy(PATIENCE), "a backend's report has made the member unready")
+
+
+def test_backup_larger_than_the_archive_backlog(server):
+    """The quota no longer bounds a backup.  One that exceeds --archive-keep-size must outlast a failed copy."""
+    with Node(server, start=False) as node:
+        place = pathlib.Path(node.directory, "archive")
+        place.mkdir()
+        # Every part succeeds, and a backup at the third attempt.
+        command = "case %f in *.db) mkdir {0}/first || mkdir {0}/second || exec cp %p {0}/%f; false;; esac".format(place)
+        node.flags = ["--quota-backend-bytes=16MiB", "--archive-command=" + command, "--archive-timeout=1s", "--archive-keep-size=64MiB"]
+        node.start()
+        await_compression(node)
+        with connect(node) as client:
+            for n in range(65):
+                client.put(b"k%d" % n, bytes(1 << 20))
+        wait_until(lambda: node.metrics()['rusd_archive_files_total{result="archived"}'] > 0, "a part is copied", SLOW_DISK, every=0.1)
+        node.stop()
+        node.flags.append("--backup-interval=1h")
+        node.start()
+        wait_until(lambda: any(path.stat().st_size > 64 << 20 for path in place.glob("*.db")), "the backup is copied", SLOW_DISK, every=0.1)
+        check(not node.logged("discarding a file"), "a file was discarded")

@@ -136,7 +136,8 @@ must_discard(const Archiver *archiver)
 		return false;
 	if (archiver->sending.failures == 0)
 		return is_full && sending_is_slow(&archiver->sending, archiver_now_ns());
-	return is_full || archiver->queue.bytes > (uint64_t) config.archive_keep_size;
+	/* A backup can exceed any limit that suits the quota.  One failed copy must not cause a gap. */
+	return is_full || archiver->queue.part_bytes > (uint64_t) config.archive_keep_size;
 }
 
 /*

@@ -60,6 +60,7 @@ typedef struct ArchiveQueue
 	uint32_t files;
 	bool has_backup; /* one of the files is a backup */
 	uint64_t bytes;
+	uint64_t part_bytes; /* `bytes` without the backup */
 	/* The index of the first entry that is in no part yet, or 0 if no part was ever made here. */
 	uint64_t next_index;
 } ArchiveQueue;

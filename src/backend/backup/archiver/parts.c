@@ -115,7 +115,10 @@ scan_file(void *arg, const char *name)
 
 		if (file >= 0)
 		{
-			queue->bytes += (uint64_t) Max(fs->size(fs, file), 0);
+			uint64_t bytes = (uint64_t) Max(fs->size(fs, file), 0);
+
+			queue->bytes += bytes;
+			queue->part_bytes += is_part ? bytes : 0;
 			fs->close(fs, file);
 		}
 		/* An unreadable file stays in the queue, so that its copy fails loudly. */

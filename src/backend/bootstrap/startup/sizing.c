@@ -67,8 +67,8 @@
 /* The memory budget of doc/memory.md: typical costs under load, including kernel memory. */
 typedef struct MemoryCosts
 {
-	uint64_t node;       /* auxiliary processes, peer links, small shared regions */
-	uint64_t backend;    /* stack, I/O buffers, page copies, a long proposal ring */
+	uint64_t node;       /* auxiliary processes, compressor, peer links, small shared regions */
+	uint64_t backend;    /* stack, I/O buffers, page copies, decoder, a long proposal ring */
 	uint64_t connection; /* slot, socket, and the resident part of MEMORY_FREE */
 } MemoryCosts;
 
@@ -81,10 +81,10 @@ static MemoryCosts
 memory_costs(void)
 {
 	if (shm_machine_page() <= 4096)
-		return (MemoryCosts){24 * MIB, 768 * 1024, 152 * 1024};
+		return (MemoryCosts){25 * MIB, 928 * 1024, 152 * 1024};
 	if (shm_machine_page() <= 16384)
-		return (MemoryCosts){30 * MIB, 1232 * 1024, 224 * 1024};
-	return (MemoryCosts){48 * MIB, 2688 * 1024, 336 * 1024};
+		return (MemoryCosts){31 * MIB, 1424 * 1024, 224 * 1024};
+	return (MemoryCosts){49 * MIB, 2944 * 1024, 336 * 1024};
 }
 
 static uint64_t

@@ -585,6 +585,19 @@ test_defragment_waits(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Fills a string with bytes from 1 to `symbols`.  With 255, compression saves no page. */
+static void
+fill_random(char *text, size_t length, uint64_t symbols)
+{
+	uint64_t state = 1;
+
+	for (size_t i = 0; i < length; i++)
+	{
+		state = state * UINT64_C(6364136223846793005) + 1;
+		text[i] = (char) (1 + (state >> 33) % symbols);
+	}
+}
+
 /*
  * After a compaction that frees most of the file, pages are moved away from its end, as soon as a
  * checkpoint has given back the free ones.  If little is free, nothing is moved.
@@ -598,7 +611,7 @@ test_shrinking(void **state)
 	const RootState *root = store_root(fixture->store);
 
 	(void) state;
-	memset(value, 'v', sizeof(value) - 1);
+	fill_random(value, sizeof(value) - 1, 255);
 	for (int i = 0; i < 4000; i++)
 	{
 		char key[16];
@@ -637,7 +650,7 @@ test_shrinking_on_a_full_disk(void **state)
 	static char value[8100];
 
 	(void) state;
-	memset(value, 'v', sizeof(value) - 1);
+	fill_random(value, sizeof(value) - 1, 255);
 	for (int is_full = 0; is_full < 2; is_full++)
 	{
 		Fixture *fixture = fixture_create(6000, -1);
@@ -668,7 +681,7 @@ test_no_shrinking_in_a_storm(void **state)
 	uint64_t end;
 
 	(void) state;
-	memset(value, 'v', sizeof(value) - 1);
+	fill_random(value, sizeof(value) - 1, 255);
 	for (int i = 0; i < 5000; i++)
 		(void) fixture_put(fixture, "key", value);
 	(void) fixture_put(fixture, "last", value);
@@ -697,7 +710,9 @@ test_shrinking_moves_large_values(void **state)
 	const RootState *root = store_root(fixture->store);
 
 	(void) state;
-	memset(value, 'v', sizeof(value) - 1);
+	/* The first frame saves just enough for the value to be compressed. */
+	fill_random(value, sizeof(value) - 1, 255);
+	fill_random(value, FRAME_BYTES, 100);
 	for (int i = 0; i < 70; i++)
 	{
 		char key[16];
@@ -781,6 +796,7 @@ main(void)
 		cmocka_unit_test(test_shrinking_moves_large_values),
 		cmocka_unit_test(test_defragment_waits),
 	};
+	int failed = fixture_run("compact", tests, lengthof(tests));
 
-	return fixture_run("compact", tests, lengthof(tests));
+	return failed + fixture_run_compressed("compact", tests, lengthof(tests));
 }

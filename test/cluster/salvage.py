@@ -413,6 +413,31 @@ def test_lost_auth_records_keep_authentication_on(world: World) -> None:
         check(client.range(b"large").kvs, "a key is missing")
 
 
+def test_system_leaves_without_a_parent(world: World) -> None:
+    """Leases and roles fill several leaves with packed cells, which must not pass for keys."""
+    def records(client: Client) -> tuple[list[int], list[str], dict[bytes, Any]]:
+        leases = call(client, "Lease/LeaseLeases", "LeaseLeasesRequest").leases
+        return sorted(lease.ID for lease in leases), list(call(client, "Auth/RoleList", "AuthRoleListRequest").roles), keys_of(client)
+
+    backup = world.path()
+    with world.restored(world.seed_backup) as node, connect(node) as client:
+        calls = [client.begin("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=n, TTL=100000)) for n in range(100, 700)]
+        calls += [client.begin("Auth/RoleAdd", client.message("AuthRoleAddRequest", name="%0200d" % n)) for n in range(100)]
+        for pending in calls:
+            pending.result()
+        call(client, "KV/Txn", "TxnRequest", success=[{"request_put": {"key": b"%d/tail" % n, "lease": n}} for n in range(100, 700, 5)])
+        expected = records(client)
+        world.must("--endpoints", node.endpoint, "snapshot", "save", backup)
+    with world.restored(backup) as node:
+        node.stop()
+        directory = world.copy(node.data)
+    for faults in ([bad_root(SYSTEM)], [bad_root(SYSTEM), bad_root(KEY_INDEX)]):
+        report = world.salvage([world.copy(directory, *faults)])
+        check(report["status"] == "lossless", str(report))
+        with world.restored(report["backup"]) as node, connect(node) as client:
+            check(records(client) == expected, "leases, roles or keys differ")
+
+
 def test_three_members(world: World) -> None:
     """Each has another checkpoint, and only the last one has that of the compaction."""
     with Cluster(world.server, 3, flags=FLAGS) as cluster:

@@ -276,13 +276,18 @@ typedef struct Orphans
 	bool some_are_corrupt;
 } Orphans;
 
-/* The numbers of a cell show its tree (doc/formats/pages.md).  Detached subtrees sort first. */
+/*
+ * The numbers of a cell show its tree (doc/formats/pages.md).  A packed system record has those of
+ * revision 0, which no version has.  Detached subtrees sort first.
+ */
 static TreeKind
 tree_of_cell(const TreeCell *cell)
 {
+	if (cell->hi == 0 || cell->hi == UINT64_MAX)
+		return TREE_SYSTEM;
 	if (cell->hi >> 63 != 0)
 		return cell->key_length == 0 ? TREE_DETACHED : TREE_KEYS;
-	return cell->hi != 0 ? TREE_HISTORY : TREE_SYSTEM;
+	return TREE_HISTORY;
 }
 
 /* Scans the leaves of one kind that are in the map, but were not reached. */

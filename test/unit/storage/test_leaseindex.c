@@ -372,6 +372,33 @@ random_changes_of_similar_keys(void **state)
 	free(world);
 }
 
+/* An import replaces the key without detaching it.  The entry of the short key is complete. */
+static void
+revocation_refuses_a_key_without_the_lease(void **state)
+{
+	static const char *const keys[] = {"a", "a key whose end is omitted"};
+	struct
+	{
+		EntryHeader header;
+		EntryLeaseRevoke revoke;
+	} entry = {.revoke.id = 1};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(keys); i++)
+	{
+		Fixture *fixture = fixture_create(1000, -1);
+
+		raise_level(fixture, LEVEL_DENSE);
+		grant(fixture, 1);
+		apply_op(fixture, OP_PUT, bytes_of(keys[i]), (Bytes){0}, 1);
+		import_key(fixture, bytes_of(keys[i]));
+		assert_int_equal(store_apply(fixture->store, ENTRY_LEASE_REVOKE, ++fixture->index, 1,
+									 (const uint8_t *) &entry, sizeof(entry), &(ApplyResult){0}),
+						 RUSD_DAMAGED);
+		fixture_destroy(fixture);
+	}
+}
+
 /* ==== space ==== */
 
 typedef struct Shape
@@ -449,6 +476,32 @@ leases_take_no_more_than_etcd_has_to_spare(void **state)
 	}
 }
 
+/* Each new key of the first lease lands before the entries of the second, or behind them. */
+static void
+interleaved_leases_fill_their_blocks(void **state)
+{
+	(void) state;
+	for (int32_t variant = 0; variant < 4; variant++)
+	{
+		Fixture *fixture = fixture_create(16384, -1);
+		int32_t order = variant % 2 == 0 ? 1 : -1;
+		int64_t busy = 1 + variant / 2;
+
+		raise_level(fixture, LEVEL_DENSE);
+		grant(fixture, 1);
+		grant(fixture, 2);
+		for (int32_t i = 0; i < SHAPE_KEYS; i++)
+		{
+			char digits[RECORD_ID_BYTES];
+
+			apply_op(fixture, OP_PUT, record_id(digits, (uint64_t) (SHAPE_KEYS + order * i)),
+					 (Bytes){0}, i < LEASE_BLOCK_ENTRIES - 1 ? 3 - busy : busy);
+		}
+		assert_in_range(system_tree_bytes(fixture) / SHAPE_KEYS, 1, 20);
+		fixture_destroy(fixture);
+	}
+}
+
 int
 main(void)
 {
@@ -457,7 +510,9 @@ main(void)
 		cmocka_unit_test(a_lease_keeps_its_table_until_that_is_empty),
 		cmocka_unit_test(records_have_the_documented_format),
 		cmocka_unit_test(random_changes_of_similar_keys),
+		cmocka_unit_test(revocation_refuses_a_key_without_the_lease),
 		cmocka_unit_test(leases_take_no_more_than_etcd_has_to_spare),
+		cmocka_unit_test(interleaved_leases_fill_their_blocks),
 	};
 
 	fixture_links_after = 0;

@@ -490,6 +490,22 @@ split_block(Store *store, const LeaseCursor *cursor, const Gap *gap, LeasePositi
 	return status == RUSD_OK ? write_block(store, &tail) : status;
 }
 
+/*
+ * Ends the block with the new entry, and gives the entries after it a block of their own.  If many of
+ * them moved along instead, ascending keys would leave nearly empty blocks behind.
+ */
+static Status
+split_off_tail(Store *store, const LeaseCursor *cursor, const Gap *gap, Builder *head)
+{
+	Builder tail;
+	Status status;
+
+	build_begin(&tail, gap->after);
+	build_tail(&tail, cursor, cursor->at, gap->after);
+	status = write_block(store, head);
+	return status == RUSD_OK ? write_block(store, &tail) : status;
+}
+
 Status
 lease_index_add(Store *store, LeasePosition position, size_t key_length)
 {
@@ -498,6 +514,7 @@ lease_index_add(Store *store, LeasePosition position, size_t key_length)
 	PrefixBuffer buffer;
 	LeasePosition fence;
 	Builder builder;
+	Builder head;
 	Gap gap;
 	Status status;
 
@@ -515,9 +532,13 @@ lease_index_add(Store *store, LeasePosition position, size_t key_length)
 		build_copy(&builder, &cursor, 0, cursor.at - 1);
 		builder.last = gap.before;
 		build_entry(&builder, position, key_length);
+		head = builder;
 		build_tail(&builder, &cursor, cursor.at, gap.after);
 		if (build_fits(&builder))
 			return write_block(store, &builder);
+		if (head.length < builder.length / 2 && head.longest_prefix <= SHARED_PREFIX_MAX &&
+			build_fits(&head))
+			return split_off_tail(store, &cursor, &gap, &head);
 	}
 	return status == RUSD_OK ? split_block(store, &cursor, &gap, position, key_length) : status;
 }

@@ -61,6 +61,7 @@ delete_singly(Store *store, int64_t id, uint64_t done, uint64_t count)
 		 status = lease_keys_next(&keys))
 	{
 		TreeCell live;
+		RangeItem item;
 		Bytes key;
 
 		keys.key_index = store->keys.root; /* each deletion may change it */
@@ -68,6 +69,11 @@ delete_singly(Store *store, int64_t id, uint64_t done, uint64_t count)
 		if (status == RUSD_OK)
 			status = store_find_live(store, key, &live);
 		Check(status != RUSD_NOT_FOUND); /* [store-9] */
+		if (status == RUSD_OK)
+			status = item_from_cell(&live, &item);
+		/* A wrong attachment must stop this member rather than delete a key of another lease. */
+		if (status == RUSD_OK && item.lease != id)
+			status = RUSD_DAMAGED;
 		if (status == RUSD_OK)
 			status = store_change(store, key, &live, RECORD_TOMBSTONE, (Bytes){0}, (Bytes){0});
 		if (status != RUSD_OK || --count == 0)

@@ -446,6 +446,11 @@ the_work_limit_does_not_depend_on_compression(void **state)
 			assert_int_equal(put(fixture, key, value).is_compressed, compresses);
 		assert_int_equal(estimate_repeated(fixture, 8, 4), RUSD_OK);
 		assert_int_equal(estimate_repeated(fixture, 9, 4), RUSD_TOO_MANY_OPS);
+		/* The first frames of 32 values make each comparison count as half an operation. */
+		for (char key[] = "ka"; key[1] <= 'v'; key[1]++)
+			assert_int_equal(put(fixture, key, value).is_compressed, compresses);
+		assert_int_equal(estimate_repeated(fixture, 6, 4), RUSD_OK);
+		assert_int_equal(estimate_repeated(fixture, 7, 4), RUSD_TOO_MANY_OPS);
 		fixture_destroy(fixture);
 	}
 }

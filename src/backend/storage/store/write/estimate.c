@@ -42,6 +42,8 @@
 
 /* The work for a key that is compared.  Its unit is what a byte of a large entry takes. */
 #define WORK_COMPARED 16
+/* Comparing this many bytes of a value adds 1. */
+#define BYTES_COMPARED 8
 /* The work for a key that is deleted by itself, or for a lease among whose keys a deletion has to look. */
 #define WORK_SEARCHED 256
 /* The work for an edge of the keys that a lease loses at once. */
@@ -205,22 +207,24 @@ add_compare(Estimate *estimate, const Op *op)
 {
 	TreeSum sum;
 	Bytes end;
-	uint64_t decoded = counts_compression(estimate) ? compare_decoded_max(op) : 0;
+	uint64_t decoded = estimate->depths.layout.compresses ? compare_decoded_max(op) : 0;
 	uint64_t work;
 	Status status;
 
-	if (op->range_end.length == 0)
+	if (op->range_end.length == 0 && counts_compression(estimate))
 		add_codec_work(estimate, decoded);
 	if (estimate->limits == NULL || !has_range(op, &end))
 		return RUSD_OK;
 	status = sum_keys(estimate->snapshot, op->key, end, &sum);
 	if (status != RUSD_OK)
 		return status;
-	work = sum.weight[0] * (WORK_COMPARED + op->value.length / 8);
+	work = sum.weight[0] * (WORK_COMPARED + op->value.length / BYTES_COMPARED);
 	estimate->work += work;
 	decoded = Min(sum.weight[0] * decoded, sum.weight[1] - sum.weight[2]);
-	add_codec_work(estimate, decoded);
-	return count_work(estimate, Max(work, WORK_OF_RANGE));
+	if (counts_compression(estimate))
+		add_codec_work(estimate, decoded);
+	/* A short operand can make any member decode a frame per key, whatever this one stores. */
+	return count_work(estimate, Max(Max(work, decoded / BYTES_COMPARED), WORK_OF_RANGE));
 }
 
 /* After many changes of the same entry, even a range of few keys becomes a clearing (clearings.c). */

@@ -348,6 +348,8 @@ extern void page_fill(TreePage *page, uint32_t level, const CellSpan *cells, uin
 extern uint32_t page_spans(const TreePage *page, CellSpan *cells);
 /* Adds a cell.  If it does not fit, returns false and changes nothing. */
 extern bool page_put(TreePage *page, uint32_t position, CellSpan cell);
+/* Replaces a leaf cell by one with the same key bytes.  If the gap is too small, returns false. */
+extern bool page_replace(TreePage *page, uint32_t position, CellSpan cell);
 extern void page_drop(TreePage *page, uint32_t position);
 /* Lengthens the prefix, if cells have left that kept it short. */
 extern void page_extend_prefix(TreePage *page);

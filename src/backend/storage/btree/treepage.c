@@ -204,6 +204,31 @@ page_put(TreePage *page, uint32_t position, CellSpan cell)
 	return true;
 }
 
+bool
+page_replace(TreePage *page, uint32_t position, CellSpan cell)
+{
+	uint8_t *bytes = (uint8_t *) page;
+	TreeSlot *slot = &page->slots[position];
+	int growth = (int) cell.length - slot->length;
+	uint16_t offset = slot->offset;
+
+	Check(position < page->header.used && cell.length <= leaf_cell_max(cell.packed, false));
+	if (growth > (int) page_gap(page))
+		return false;
+	/* Moving the lower cells leaves no garbage, which would soon force page_compact(). */
+	if (growth != 0)
+	{
+		memmove(bytes + page->bottom - growth, bytes + page->bottom, offset - page->bottom);
+		for (uint32_t i = 0; i < page->header.used; i++)
+			page->slots[i].offset -= (uint16_t) ((page->slots[i].offset <= offset) * growth);
+		page->bottom = (uint16_t) (page->bottom - growth);
+	}
+	slot->length = cell.length & 0x7fff;
+	slot->packed = cell.packed;
+	memmove(bytes + slot->offset, cell.cell, cell.length);
+	return true;
+}
+
 void
 page_drop(TreePage *page, uint32_t position)
 {

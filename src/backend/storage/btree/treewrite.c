@@ -456,11 +456,8 @@ tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 	path_change_sums(&path, &plus, &minus);
 	leaf = path.steps[path.depth - 1].page;
 	position = path.steps[path.depth - 1].position;
-	if (replaced.cell != NULL && replaced.length == built.length && replaced.packed == built.packed)
-	{
-		memcpy((uint8_t *) leaf + leaf->slots[position].offset, buffer, built.length);
+	if (replaced.cell != NULL && page_replace(leaf, position, built))
 		return RUSD_OK;
-	}
 	if (replaced.cell != NULL)
 		page_drop(leaf, position);
 	/* A deletion has reserved no pages for siblings. */

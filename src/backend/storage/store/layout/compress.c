@@ -33,10 +33,10 @@ static const uint8_t dictionary[] = {
 };
 
 /*
- * Not part of the format.  On Kubernetes objects, level 3 saves 2% more.  Level -1 decodes twice as
- * fast, but takes 12% more space.
+ * Not part of the format.  On Kubernetes objects, level 1 saves 10% more, but decodes half as fast,
+ * which makes lists as expensive as etcd's.
  */
-#define COMPRESSION_LEVEL 1
+#define COMPRESSION_LEVEL (-1)
 /* Shorter values save too little for the fixed cost of a frame. */
 #define COMPRESSED_LENGTH_MIN 320
 /* The first frame must save this fraction of its length. */

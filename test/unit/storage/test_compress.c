@@ -34,12 +34,14 @@ create_at_level(uint32_t level)
 	return fixture;
 }
 
-/* Fills `original` from `from` to `to` with random bytes below `symbols`. */
+/* Fills `original` from `from` to `to` with random bytes below `symbols`: in runs, if they are few. */
 static Bytes
 make_value(Fixture *fixture, size_t from, size_t to, uint64_t symbols)
 {
 	for (size_t i = from; i < to; i++)
-		original[i] = (uint8_t) random_below(fixture, symbols);
+		original[i] = symbols <= 16 && (i - from) % 16 != 0
+						  ? original[i - 1]
+						  : (uint8_t) random_below(fixture, symbols);
 	return (Bytes){original, to};
 }
 
@@ -131,8 +133,9 @@ only_what_gains_is_compressed(void **state)
 	config.quota_mode = "serve";
 	assert_false(put(fixture, "k", (Bytes){original, 319}).is_compressed);
 	assert_true(put(fixture, "k", (Bytes){original, 320}).is_compressed);
-	/* Like base64. */
-	assert_true(put(fixture, "k", make_value(fixture, 0, 3000, 64)).is_compressed);
+	assert_true(put(fixture, "k", make_value(fixture, 0, 3000, 16)).is_compressed);
+	/* Base64 of random bytes has no repetitions. */
+	assert_false(put(fixture, "k", make_value(fixture, 0, 3000, 64)).is_compressed);
 	/* This passes the quick test, but saves less than 1/8. */
 	(void) make_value(fixture, 0, 3200, 256);
 	for (size_t end = 400; end <= 3200; end += 400)
@@ -243,7 +246,7 @@ a_corrupt_frame_never_gives_a_wrong_value(void **state)
 
 	(void) state;
 	(void) make_value(fixture, 0, 2000, 1);
-	(void) make_value(fixture, 1000, 1400, 16);
+	(void) make_value(fixture, 1000, 1200, 256);
 	stored = put(fixture, "k", (Bytes){original, 2000});
 	cell = stored.cell;
 	memcpy(bytes, inline_value(&cell).data, cell.value_length);

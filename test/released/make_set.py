@@ -106,6 +106,9 @@ def fill(client: Client) -> None:
     client.put(b"k/001", b"newer")
     client.put(bytes(range(256)), bytes(range(255, -1, -1)))
     client.put(b"long/" + b"key" * 1000, b"")
+    # Long separators, and history records that omit a long prefix.
+    for n in range(14):
+        client.put(b"long/" + b"prefix" * 200 + b"%02d" % n, b"shared")
     client.put(b"long/value", bytes(range(250)) * 240)
     # Compressed: with matches in the dictionary, padded, and in several frames of which one is raw.  The first is replaced.
     for name in (b"old", b"new"):

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -29,7 +29,6 @@ from plan import Plan, generate
 from shrink import shrink
 from world import Options, World
 
-CONFIRMING_SLOWDOWN = 5
 NOT_STARTED = "the first cluster did not start"
 
 
@@ -39,9 +38,11 @@ class Outcome:
     violation: Violation | None
     summary: str
     logs: str | None
+    slowdown: int
 
     def report(self) -> str:
-        return "%s: %s\nlogs: %s\n--replay '%s'" % (self.violation.kind, self.violation.text, self.logs, self.plan)
+        hint = " (a starved server can cause this: replay with a larger --slowdown)" * self.violation.is_timed
+        return "%s: %s%s\nlogs: %s\n--slowdown %d --replay '%s'" % (self.violation.kind, self.violation.text, hint, self.logs, self.slowdown, self.plan)
 
 
 def clear_environment() -> None:
@@ -50,8 +51,8 @@ def clear_environment() -> None:
         del os.environ[name]
 
 
-def options_for(server: str, old: str | None) -> Options:
-    return Options(os.path.dirname(os.path.abspath(server)), os.path.dirname(os.path.abspath(old)) if old else None)
+def options_for(server: str, old: str | None, slowdown: int) -> Options:
+    return Options(os.path.dirname(os.path.abspath(server)), os.path.dirname(os.path.abspath(old)) if old else None, slowdown)
 
 
 def plan_for(seed: int, options: Options) -> Plan:
@@ -74,11 +75,11 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
         invariants.check_retention(world, archive)
 
 
-def in_worker(function: Callable[..., Outcome], options: Options, plan: Plan, keep: str | None) -> Outcome:
+def in_worker(options: Options, plan: Plan, keep: str | None) -> Outcome:
     """On a signal, a busy worker stops its servers first.  It must not return to the pool, whose queue may stay locked."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        return function(options, plan, keep)
+        return run(options, plan, keep)
     except KeyboardInterrupt:
         os._exit(1)
     finally:
@@ -105,21 +106,10 @@ def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
             if violation:
                 shutil.move(world.storage, logs)
     summary = "%d steps, %d writes, %.0f s" % (len(done), len(world.acknowledged), time.monotonic() - world.began)
-    return Outcome(Plan(plan.setup, done), violation, summary, logs)
+    return Outcome(Plan(plan.setup, done), violation, summary, logs, options.slowdown)
 
 
-def judge(options: Options, plan: Plan, keep: str | None) -> Outcome:
-    outcome = run(options, plan, keep)
-    if not outcome.violation or not outcome.violation.is_timed:
-        return outcome
-    # The writes at the end give the slower cluster time to reach the same state.
-    again = run(dataclasses.replace(options, slowdown=CONFIRMING_SLOWDOWN), Plan(plan.setup, outcome.plan.steps + ["write"]), keep)
-    if not again.violation:
-        again.summary += "; %s did not recur with longer timeouts, logs in %s" % (outcome.violation.kind, outcome.logs)
-    return again
-
-
-def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options) -> Iterator[tuple[str, Outcome]]:
+def run_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options) -> Iterator[tuple[str, Outcome]]:
     if arguments.replay:
         plans = iter([("replay", Plan.parse(arguments.replay))])
     else:
@@ -130,7 +120,7 @@ def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, 
     while True:
         if time.monotonic() < deadline:
             for name, plan in itertools.islice(plans, arguments.jobs - len(pending)):
-                pending[pool.submit(in_worker, judge, options, plan, arguments.keep)] = name
+                pending[pool.submit(in_worker, options, plan, arguments.keep)] = name
         if not pending:
             return
         for future in concurrent.futures.wait(pending, return_when=concurrent.futures.FIRST_COMPLETED).done:
@@ -139,7 +129,7 @@ def judge_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, 
 
 def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, options: Options, outcome: Outcome) -> Plan:
     def first_failing(plans: list[Plan]) -> int | None:
-        results = list(pool.map(in_worker, itertools.repeat(run), itertools.repeat(options), plans, itertools.repeat(None)))
+        results = list(pool.map(in_worker, itertools.repeat(options), plans, itertools.repeat(None)))
         return next((i for i, result in enumerate(results) if result.violation and result.violation.kind == outcome.violation.kind), None)
     return shrink(outcome.plan, first_failing, arguments.jobs, arguments.shrink)
 
@@ -152,6 +142,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, help="start seeds for this long instead")
     parser.add_argument("--replay", metavar="PLAN", help="run this plan, as a failure prints it")
+    parser.add_argument("--slowdown", type=int, default=1, help="multiplies the election timeout and the operator's waits")
     parser.add_argument("--jobs", type=int, default=1, help="how many plans run at once")
     parser.add_argument("--shrink", type=float, default=0, metavar="SECONDS", help="time for shrinking one failure of each kind")
     parser.add_argument("--keep", default=os.path.join(tempfile.gettempdir(), "rusd-operator-logs"), help="directory for the logs of failures")
@@ -161,10 +152,10 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> int:
     arguments = parse_arguments()
     clear_environment()
-    options = options_for(arguments.server, arguments.old)
+    options = options_for(arguments.server, arguments.old, arguments.slowdown)
     count, shortest = 0, {}
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
-        for count, (name, outcome) in enumerate(judge_all(pool, arguments, options), 1):
+        for count, (name, outcome) in enumerate(run_all(pool, arguments, options), 1):
             violation = outcome.violation
             skip = "" if violation or outcome.plan.steps else " # SKIP " + NOT_STARTED
             print("%s %d - %s (%s)%s" % ("not ok" if violation else "ok", count, name, outcome.summary, skip))

@@ -24,7 +24,7 @@ POLL_SECONDS = 0.15
 
 
 class Violation(Exception):
-    """is_timed: a starved server could cause it, so it counts only if it recurs with longer timeouts."""
+    """is_timed: a starved server could cause it."""
 
     def __init__(self, kind: str, text: str, is_timed: bool = False) -> None:
         super().__init__(kind, text, is_timed)

@@ -15,12 +15,14 @@ from tiers import seed_ranges
 
 pytestmark = pytest.mark.plain
 
+SLOWDOWN = 5                    # these seeds share their core with other tests
+
 
 @pytest.mark.parametrize("seeds", seed_ranges(1, slow=6))
 def test_seed(program, directory, seeds):
     fuzz.clear_environment()
-    options = fuzz.options_for(program, os.environ.get("OLD"))
-    outcome = fuzz.judge(options, fuzz.plan_for(seeds[0], options), directory)
+    options = fuzz.options_for(program, os.environ.get("OLD"), SLOWDOWN)
+    outcome = fuzz.run(options, fuzz.plan_for(seeds[0], options), directory)
     print(outcome.summary)
     check(not outcome.violation, outcome.violation and outcome.report())
     if not outcome.plan.steps:

@@ -25,7 +25,7 @@ SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that d
 class Options:
     programs: str               # the directory with rusd and its tools
     old_programs: str | None
-    slowdown: int = 1           # multiplies the election timeout and the operator's waits
+    slowdown: int               # multiplies the election timeout and the operator's waits
 
 
 @dataclass

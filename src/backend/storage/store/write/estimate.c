@@ -185,7 +185,7 @@ count_work(Estimate *estimate, uint64_t work)
 
 /*
  * Adds the work of compressing or decoding, assuming that all members have this one's setting.  While
- * a member is full, raft takes work for bytes of history, and rations writes anyway (judge_ration()).
+ * a member is full, raft treats work as bytes of history, and limits writes anyway (judge_ration()).
  * It is never passed to count_work(): a refusal must not depend on the stored form [store-16].
  */
 static void

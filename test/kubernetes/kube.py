@@ -7,6 +7,7 @@ from __future__ import annotations
 import io
 import json
 import os
+import shutil
 import subprocess
 import tarfile
 import tempfile
@@ -19,7 +20,7 @@ import pytest
 import yaml
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-from node import TOP, Failure, check, wait_until
+from node import TOP, Failure, check, missing, wait_until
 
 DIR = os.path.realpath(os.environ.get("KUBE_DIR") or os.path.join(TOP, "build", "kubernetes"))
 ROOT = DIR + "/run/root"                # the node's root directory
@@ -50,7 +51,8 @@ def script(name: str, *words: str, **options: Any) -> str:
 
 def extract_released_chart(directory: str) -> str:
     """Returns the chart's path."""
-    done = subprocess.run(["git", "-C", TOP, "archive", RELEASED, "contrib/helm", "contrib/monitoring"], capture_output=True)
+    git = shutil.which("git") or missing("git")
+    done = subprocess.run([git, "-C", TOP, "archive", RELEASED, "contrib/helm", "contrib/monitoring"], capture_output=True)
     if done.returncode != 0:
         pytest.skip("needs the history of the sources")
     tarfile.open(fileobj=io.BytesIO(done.stdout)).extractall(directory)

@@ -15,6 +15,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tarfile
 import tempfile
 
 import pytest
@@ -29,6 +30,10 @@ from node import PATIENCE, TOP, Client, Node, alive, children_of, free_ports, mi
 pytest_plugins = ["tiers"]
 # Programs that tests run as clients.
 collect_ignore = ["clients/etcd3_script.py", "clients/survive_etcd3.py", "clients/survive_etcdctl.py", "kubernetes/writer.py"]
+
+# Python 3.14's default.  Debian 13 warns at each extraction without it.
+if hasattr(tarfile, "data_filter"):
+    tarfile.TarFile.extraction_filter = staticmethod(tarfile.data_filter)
 
 totals = collections.Counter()
 

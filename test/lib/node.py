@@ -9,6 +9,7 @@ test/lib/node.py
 from __future__ import annotations
 
 import contextlib
+import errno
 import http.client
 import os
 import queue
@@ -528,6 +529,15 @@ class Tls:
         return grpc.ssl_channel_credentials(content(self.authority), content(self.key), content(self.cert))
 
 
+CONNECT_ERRORS = {errno.ECONNREFUSED, errno.ECONNRESET, errno.ECONNABORTED, errno.EPIPE, errno.ETIMEDOUT, errno.ENETUNREACH, errno.ENETDOWN,
+                  errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EACCES, errno.EPERM, errno.EMFILE, errno.ENFILE}
+
+
+def is_stale_errno(details: str) -> bool:
+    """Debian's grpc reads errno too late after connect(), so it can report any unrelated error.  It has sent nothing then."""
+    found = re.fullmatch(r"failed to connect .* ipv[46]:\S+ (.*)", details)
+    return found is not None and found[1] in {os.strerror(code) for code in errno.errorcode.keys() - CONNECT_ERRORS}
+
 
 class Client:
     """gRPC over one connection of its own; messages are made from test/conformance/etcd-fields.tsv.  window: bytes of a stream that may be on
@@ -587,8 +597,7 @@ class Client:
             return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
         except self.grpc.RpcError as error:
             error.time_remaining = lambda: max(deadline - time.monotonic(), 0)          # as a future has it, for error_of()
-            # connect() has no such error for an IP address.  Debian's grpc reads errno too late, and has sent nothing.
-            if not re.search(r"^failed to connect .* ipv[46]:\S+ No such file or directory$", error.details() or ""):
+            if not is_stale_errno(error.details() or ""):
                 raise
         return self.connect(timeout).unary(method)(request, timeout=timeout, metadata=self.metadata)
 

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from node import TOP
+from node import TOP, is_stale_errno
 
 pytestmark = [pytest.mark.quick, pytest.mark.plain]
 
@@ -71,3 +71,11 @@ def test_shards(directory):
         return re.findall(r"::.*", run_pytest(directory, "--collect-only", "-m", "quick", "--shard", shard).stdout)
     everything = collected("1/1")
     assert len(everything) == 7 and sorted(collected("1/2") + collected("2/2")) == sorted(everything)
+
+
+def test_real_connection_errors_are_not_retried():
+    prefix = "failed to connect to all addresses; last error: UNKNOWN: ipv4:127.0.0.1:27406: "
+    for text in ("Invalid argument", "No such file or directory"):
+        assert is_stale_errno(prefix + text)
+    for text in ("Connection refused", "Failed to connect to remote host: Connection refused", "Network is unreachable", "Socket closed"):
+        assert not is_stale_errno(prefix + text)

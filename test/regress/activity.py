@@ -8,6 +8,7 @@ import base64
 import http.client
 import json
 import os
+import pathlib
 import signal
 import subprocess
 from typing import Any
@@ -216,17 +217,22 @@ def test_busy_user(ctl: str, server: str) -> None:
 
         def puts_begun() -> float:
             return sum(value for name, value in own.metrics().items() if name.startswith("grpc_server_started_total") and '"Put"' in name)
-        before = puts_begun()
-        applier, = own.of_kind("applier")
-        os.kill(applier, signal.SIGSTOP)
-        try:
+
+        def unapplied() -> float:
+            metrics = own.metrics()
+            return metrics["etcd_server_proposals_committed_total"] - metrics["etcd_server_proposals_applied_total"]
+        with node.standing_still(*own.of_kind("applier")):
+            # Until an entry waits for the applier, the fair queue takes the delay for a slow disk and admits more.
+            first = storm[0].begin("KV/Put", storm[0].message("PutRequest", key=b"k", value=b"v"))
+            node.wait_until(lambda: unapplied() > 0, "an entry waits for the applier")
+            before = puts_begun()
             puts = [client.begin("KV/Put", client.message("PutRequest", key=b"k", value=b"v")) for _ in range(each) for client in storm]
             node.wait_until(lambda: puts_begun() == before + connected * each, "the server has all puts")
             node.wait_until(lambda: own.metrics()["rusd_connections_held"] >= connected - 1, "the storm is held back")
-            last = quiet.begin("KV/Put", quiet.message("PutRequest", key=b"k", value=b"v"))
-            node.wait_until(lambda: puts_begun() == before + connected * each + 1, "the server has the other user's put")
-        finally:
-            os.kill(applier, signal.SIGCONT)
+            last = quiet.begin("KV/Put", quiet.message("PutRequest", key=b"k", value=b"of the other user"))
+            node.wait_until(lambda: any(b"of the other user" in segment.read_bytes() for segment in pathlib.Path(own.stored, "wal").glob("0*")),
+                            "the other user's put is in the WAL")
+        first.result()
         revisions = [put.result().header.revision for put in puts]
         earlier = sum(revision < last.result().header.revision for revision in revisions)
         node.check(earlier <= connected * each / 2, "%d puts of the storm came before that of the other user" % earlier)

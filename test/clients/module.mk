@@ -10,6 +10,11 @@ $(CLIENTS)/survive: $(wildcard test/clients/go/*)
 	@mkdir -p $(@D)
 	cd test/clients/go && $(GO) build -mod=readonly -o $(abspath $@) .
 
+$(CLIENTS)/etcd: test/clients/go/go.mod
+	@mkdir -p $(@D)
+	cd test/clients/go && $(GO) build -mod=readonly -o $(abspath $@)utl go.etcd.io/etcd/etcdutl/v3 && \
+		$(GO) build -mod=readonly -o $(abspath $@) go.etcd.io/etcd/server/v3
+
 $(CLIENTS)/npm/survive.js: $(wildcard test/clients/npm/*)
 	@mkdir -p $(@D)
 	cp $^ $(@D) && cd $(@D) && $(NPM) ci --ignore-scripts --no-audit --no-fund --loglevel=error
@@ -22,5 +27,5 @@ $(CLIENTS)/patroni/bin/patroni: test/clients/patroni.txt
 	$(CLIENTS)/patroni/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
-client-programs: $(PATRONI) $(if $(GO),$(CLIENTS)/survive) $(if $(NPM),$(CLIENTS)/npm/survive.js)
+client-programs: $(PATRONI) $(if $(GO),$(CLIENTS)/survive $(CLIENTS)/etcd) $(if $(NPM),$(CLIENTS)/npm/survive.js)
 .PHONY: client-programs

@@ -19,7 +19,7 @@ import pytest
 
 from cluster import Cluster
 from content import ROOT, fill, permit_in_parts, questions, use_both_parts
-from node import PATIENCE, Client, Node, check, children_of, error_of, standing_still, wait_until
+from node import PATIENCE, TOP, Client, Node, check, children_of, error_of, missing, standing_still, wait_until
 from running import Running
 from writers import Writers, hashes_agree
 
@@ -75,7 +75,7 @@ def tools(request, server, ctl):
         return Tools(server, ctl, server)
     found = Tools(server, ctl, request.getfixturevalue("etcd"))
     if has_to_be_upgraded(found):
-        pytest.skip("this etcd is older than 3.5")
+        found.old = shutil.which(os.path.join(TOP, "build/clients/etcd")) or missing("etcd 3.5 or later")
     return found
 
 

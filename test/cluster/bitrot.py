@@ -60,6 +60,15 @@ def restart(node: Node) -> None:
     node.start()
 
 
+def start_corrupt(node: Node) -> None:
+    """Does not wait for health, because the pager's read-ahead may find the bad page before any client does."""
+    def serves() -> bool:
+        with connect(node) as client:
+            return not error_of(client.range, b"key/0001")
+    node.launch()
+    wait_until(serves, "the member serves an intact key")
+
+
 @contextlib.contextmanager
 def stored(program: str) -> Iterator[Node]:
     """Yields a single member whose pages are all in the data file, and have been read once."""
@@ -158,7 +167,7 @@ def test_while_stopped(program: str) -> None:
     with stored(program) as node:
         node.stop()
         rot_value(node)
-        node.start()
+        start_corrupt(node)
         expect_failed_get(node)
         expect_report(node)
         node.stop()
@@ -280,7 +289,7 @@ def corrupt_member(cluster: Cluster, leads: bool, stopped: bool = False) -> tupl
     victim.stop()
     if stopped:
         rot_value(victim)
-    victim.start()
+    start_corrupt(victim)
     cluster.lead(victim.name if leads else other.name)
     if not stopped:
         read_all(victim)

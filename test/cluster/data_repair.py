@@ -18,7 +18,7 @@ from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_fa
 from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
 from node import Node, check, error_of, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.plain]
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.plain, pytest.mark.dedicated]
 
 FLAGS = ["--log-level=info"]
 WITHOUT_STORE = "starting without a store"
@@ -41,11 +41,18 @@ def has_condition(node: Node, name: str) -> bool:
     return False
 
 
+def rot_unnoticed(member: Member, key: bytes = VICTIM) -> None:
+    """Reads the leaf first, because the pager's read-ahead could otherwise find it at any time and start a repair."""
+    with connect(member) as client:
+        client.range(key, serializable=True)
+    rot_value(member, key)
+
+
 def rotten(member: Member, key: bytes = VICTIM) -> None:
     """Restarts the member with a bad leaf that it has not found yet."""
     member.stop()
-    rot_value(member, key)
     member.start()
+    rot_unnoticed(member, key)
 
 
 def expect_repair(member: Member, old_file: str) -> None:
@@ -250,11 +257,13 @@ def test_killed_at_each_step(program: str) -> None:
                 if needs_fault:
                     victim.stop()
                     old_file = data_file(victim)
-                    rot_value(victim) if has_store else os.truncate(old_file, 4096)
+                    if not has_store:
+                        os.truncate(old_file, 4096)
                 inject(victim, step + "=wait")
                 victim.launch()
                 if needs_fault and has_store:
                     victim.wait_ready()
+                    rot_unnoticed(victim)
                     expect_failed_get(victim)
                 wait_until(lambda: os.path.exists(os.path.join(victim.stored, "inject.waits")), "the repair reaches " + step)
                 if step.startswith(("transfer", "install")):

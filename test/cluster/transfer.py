@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from cluster import Cluster, Member
-from node import Client, Failure, Node, alive, check, defined, error_of, title_of, wait_until
+from node import Client, Failure, Node, alive, check, children_of, defined, error_of, standing_still, title_of, wait_until
 
 # Little of the log is kept, the buffers are smaller than the data, and a transfer is slowed down so that it goes on for some seconds when BROKEN_AT is reached.
 FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
@@ -197,6 +197,28 @@ def test_raft_is_late(cluster: Cluster) -> None:
         os.kill(raft, signal.SIGCONT)
     lagging.arrives()
     check(len(lagging.all_streams()) == 1, "the state was sent %d times" % len(lagging.all_streams()))
+
+
+@pytest.mark.inject
+def test_offer_is_outdated(cluster: Cluster) -> None:
+    """The postmaster acts on a repeated offer only after the installation, of which raft has not heard yet."""
+    lagging = Lagging(cluster, 8)
+    member = lagging.member
+    (raft,), (fetches,) = member.of_kind("raft"), member.of_kind("transfer")
+    member.inject("install-before-control=wait")
+    with standing_still(member.pid):
+        # The leader repeats its offer to a member that has been silent.
+        with standing_still(raft):
+            before = received(member)
+            wait_until(lambda: received(member) > before + BROKEN_AT / 2 or member.logged("fetched a snapshot"), "more of the snapshot arrives")
+        wait_until(member.is_held, "the installation begins")
+    with standing_still(raft):
+        member.inject("")
+        wait_until(lambda: member.logged("a received snapshot was installed") and fetches not in children_of(member.pid), "the first transfer ends")
+        member.inject("")       # waits for an iteration of the postmaster
+        wait_until(lambda: not member.of_kind("transfer") or len(lagging.all_streams()) > 1, "no transfer runs")
+    lagging.arrives()
+    check(len(lagging.all_streams()) == 1, "the snapshot was sent %d times" % len(lagging.all_streams()))
 
 
 def test_disk_fails_at_the_end(cluster: Cluster) -> None:

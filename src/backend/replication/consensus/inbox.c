@@ -292,7 +292,10 @@ begin_takeover(Consensus *c)
 	/* A repair has begun to overwrite incoming/. */
 	takeover->is_frozen = !applier_is_paused(c) && core_step(c, &event)->propose_status == RUSD_OK;
 	takeover->is_ordered = false;
-	if (!takeover->is_frozen)
+	/* A repeated offer that the postmaster has not acted on would start a second transfer. */
+	if (takeover->is_frozen)
+		atomic_store_explicit(&c->shm->requests->fetch_index, 0, memory_order_relaxed);
+	else
 		log_info("discarding a received snapshot that is no longer needed",
 				 LOG_UNSIGNED("index", takeover->index),
 				 LOG_UNSIGNED("commit-index", c->raft.commit_index));

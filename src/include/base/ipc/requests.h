@@ -181,7 +181,7 @@ typedef struct ShmRequests
 	_Atomic uint64_t generation_wanted;
 	/*
 	 * An order of raft to fetch the state of the member `fetch_from`, at `fetch_index` or later.
-	 * fetch_count rises with each order, and is stored last.
+	 * fetch_count rises with each order, and is stored last.  A fetch_index of 0 withdraws it.
 	 */
 	_Atomic uint64_t fetch_count;
 	_Atomic uint64_t fetch_from;

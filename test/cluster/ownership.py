@@ -91,7 +91,8 @@ def test_restored_beside_survivor(options) -> None:
         check(glob.glob(survivor.data + "/**/set-aside.*", recursive=True), "the survivor's data are gone")
 
 
-def test_former_machine(options) -> None:
+@pytest.mark.parametrize("is_restarting", [False, True], ids=["running", "restarting"])
+def test_former_machine(options, is_restarting: bool) -> None:
     """The former machine of a moved member does not evict it."""
     with Pods(options, 4) as pods:
         pods.begin(3)
@@ -104,11 +105,31 @@ def test_former_machine(options) -> None:
         moved.launch()
         pods.settle()
         pods.lead("m0")
+        if is_restarting:
+            moved.stop()
         former.everybody = moved.everybody
         former.launch()
         waits(former, "the leader of cluster")
-        wait_until(lambda: any(m.logged("m2 is not at its declared URLs") for m in pods.all), "the leader reports the URL", 2 * PATIENCE)
+        wait_until(lambda: any(m.logged("the empty member there will replace it") for m in pods.all), "the leader warns", 2 * PATIENCE)
+        if is_restarting:
+            moved.launch()
         check(pods.settle() == before, "the healthy voter was replaced")
+
+
+def test_new_machine(options) -> None:
+    """An empty member at a new declared URL replaces the unreachable member of that name."""
+    with Pods(options, 4, election_ms=TIMERS_MS) as pods:
+        pods.begin(3)
+        before = pods.settle()
+        pods.lead("m0")
+        lost, new = pods.all.pop(2), pods.all[2]
+        lose_volume(lost)
+        new.name = lost.name
+        pods.must("member", "declare", pods.listed(3))
+        pods.launch(new)
+        wait_until(lambda: new.logged("joining a cluster"), "30 election timeouts pass", 4 * PATIENCE)
+        after = pods.settle()
+        check([name for name in after if after[name] != before[name]] == [lost.name], "wrong IDs: %s after %s" % (after, before))
 
 
 def test_added_by_hand(options) -> None:

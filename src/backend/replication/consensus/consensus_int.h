@@ -974,6 +974,7 @@ typedef struct Tell
 	/* For ControlState, as of the last tick.  They hold only for that term and configuration. */
 	uint64_t responsive;
 	uint64_t up_to_date;
+	uint64_t unreachable;
 	uint64_t progress_term;
 	uint64_t progress_configuration;
 	uint64_t progress_commit;

@@ -178,7 +178,7 @@ tell_progress(Consensus *c)
 	/* A new leader's commit index may be behind until it has committed an entry of its own. */
 	uint64_t committed = Max(tell->progress_commit, raft->term_first_index);
 
-	tell->responsive = tell->up_to_date = 0;
+	tell->responsive = tell->up_to_date = tell->unreachable = 0;
 	tell->progress_term = raft->hard_state.term;
 	tell->progress_configuration = raft->configuration.index;
 	tell->progress_commit = raft->commit_index;
@@ -190,6 +190,8 @@ tell_progress(Consensus *c)
 		bool responds = progress->match > 0 && !progress->is_gone && !progress->has_lost_log &&
 						progress->silent_ticks <= RESPONSIVE_TICKS;
 		bool is_current = responds && progress->match >= committed;
+		bool is_unreachable =
+			progress->silent_ticks / raft->options.election_ticks >= UNREACHABLE_TIMEOUTS;
 
 		if (progress->id == raft->member_id)
 			responds = is_current = true;
@@ -197,6 +199,7 @@ tell_progress(Consensus *c)
 			responds = is_current = raft_learner_is_ready(raft, progress->id);
 		tell->responsive |= (uint64_t) responds << i;
 		tell->up_to_date |= (uint64_t) is_current << i;
+		tell->unreachable |= (uint64_t) (is_unreachable && !responds) << i;
 	}
 }
 
@@ -259,6 +262,7 @@ tell_control(Consensus *c)
 	{
 		control.responsive = tell->responsive;
 		control.up_to_date = tell->up_to_date;
+		control.unreachable = tell->unreachable;
 	}
 	if (memcmp(&control, &tell->control, sizeof(control)) == 0)
 		return false;

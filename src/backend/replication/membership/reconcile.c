@@ -271,10 +271,18 @@ plan_arrival(Reconciler *r, uint32_t declared, Claim claim, ReconcileAction *act
 	}
 	if (finding->kind != FOUND_CANDIDATE || claim != CLAIM_VALID)
 		return false;
-	/* After "member update" it runs elsewhere, and the candidate may be its former machine. */
-	if (member != NULL && has_bit(r, r->control.responsive, member))
+	/*
+	 * [membership-3] Only a new candidate at a member's own URL proves that the member will not return.
+	 * After "member update" it runs elsewhere, and the candidate may be its former machine.
+	 */
+	if (member != NULL && !member->has_declared_urls && !has_bit(r, r->control.unreachable, member))
+	{
+		note_problem(r,
+					 "%s is not at its declared URLs, and the empty member there will replace it "
+					 "if it is unreachable for %d election timeouts: to keep it, declare its URLs",
+					 wanted->name, UNREACHABLE_TIMEOUTS);
 		return false;
-	/* [membership-3] Only a new candidate id proves that the old member will not return. */
+	}
 	if (member != NULL)
 		return may_remove(r, member) &&
 			   propose_removal(r, member, "replacing a member that has restarted without its data",

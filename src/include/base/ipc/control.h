@@ -53,7 +53,11 @@ typedef struct ControlState
 	 */
 	uint64_t responsive;
 	uint64_t up_to_date;
+	uint64_t unreachable; /* likewise: this leader has not heard it for UNREACHABLE_TIMEOUTS */
 } ControlState;
+
+/* In election timeouts.  Long enough for a member to restart. */
+#define UNREACHABLE_TIMEOUTS 30
 
 #define ILL_FLUSH 1
 #define ILL_APPLY 2

@@ -81,8 +81,10 @@ def test_last_copy_is_kept(program):
 
 
 def test_foreign_file_is_kept(program):
+    """The file is a backup, and also identical to the version before the current one."""
     with Node(program, OFTEN) as node:
-        put(node, b"key", b"old")
+        revision = put(node, b"key", b"old")
+        wait_until(lambda: copy_has(node, revision), "the file is written", every=0.5)
         ctl(node, "snapshot", "save", "backup")
         revision = put(node, b"key", b"new")
         wait_until(lambda: copy_has(node, revision), "the file is refreshed", every=0.5)

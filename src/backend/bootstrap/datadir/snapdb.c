@@ -6,8 +6,8 @@
  * backup.  So it is a complete snapshot, never a placeholder.  rusd does not read it.
  *
  * Other runbooks copy a backup to this path, and rusd must not overwrite that.  A receipt has the
- * fingerprints of the new version and the previous one.  It is durable before the rename, so the
- * file is recognized after a crash at any point.
+ * file's fingerprint.  During a replacement it has those of both versions, so the file is recognized
+ * after a crash at any point.
  *
  * src/backend/bootstrap/datadir/snapdb.c
  */
@@ -148,7 +148,11 @@ snapdb_install(FileOps *fs, int file, uint64_t index)
 		result = write_receipt(fs, &receipt);
 	if (result == 0)
 		result = fs->rename(fs, SNAPDB_NEXT, SNAPDB_FILE);
-	return fs_status(result < 0 ? result : fs->sync_dir(fs, SNAP_FOLDER));
+	if (result == 0)
+		result = fs->sync_dir(fs, SNAP_FOLDER);
+	/* If the previous version reappears, somebody has copied it here. */
+	receipt.versions[1] = (Version){0};
+	return fs_status(result < 0 ? result : write_receipt(fs, &receipt));
 }
 
 Status

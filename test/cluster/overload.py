@@ -128,7 +128,9 @@ def test_departed_clients(server, certified, stack):
     plain, = free_ports(1)
     with Node(server, flags, tls=tls, start=False) as node:
         node.flags.append("--listen-client-urls=https://127.0.0.1:%d,http://127.0.0.1:%d" % (node.client, plain))
-        node.start()
+        # start() gives up slow probes, which would count as departed clients.
+        node.launch()
+        wait_until(lambda: node.healthy(PATIENCE), "the server becomes healthy")
         before = node.metrics()
         with standing_still(node.pid):
             wait_until(lambda: state_of(node.pid) == "T", "the postmaster stops")

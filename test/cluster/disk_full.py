@@ -16,7 +16,7 @@ from typing import BinaryIO
 import pytest
 
 from cluster import Cluster
-from node import PATIENCE, Client, Node, check, error_of, missing, noise, wait_until
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, missing, noise, standing_still, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -201,6 +201,28 @@ def from_inside(program: str, place: str) -> None:
 @pytest.mark.parametrize("size", INSIDE_MIB)
 def test_from_inside(program: str, size: int) -> None:
     with_tmpfs(program, from_inside, size)
+
+
+def test_checkpointer_is_late(program: str) -> None:
+    """A WAL segment takes all free space while the checkpointer does not look.  Writes must leave the reserve for deletions."""
+    with tmpfs() as place:
+        ballast = os.open(os.path.join(place, "ballast"), os.O_CREAT | os.O_WRONLY)
+        os.posix_fallocate(ballast, 0, (SIZE_MIB - 43) << 20)
+        with Node(program, ["--quota-mode=etcd", "--wal-segment-size=8MiB", "--checkpoint-interval=1s", SLOW_WRITES], directory=place) as server:
+            client = Client(server.endpoint)
+            wait_until(lambda: shutil.disk_usage(place).free < 16 << 20, "less than two segments are free")
+            client.put(b"first", b"")
+            root = server.metrics()["rusd_root_number"]
+            wait_until(lambda: server.metrics()["rusd_checkpoint_root"] >= root, "the checkpointer has seen that")
+            with standing_still(*server.of_kind("checkpointer")):
+                os.posix_fallocate(ballast, os.fstat(ballast).st_size, shutil.disk_usage(place).free - (64 << 10))
+                written = 0
+                while not error_of(client.put, b"k%05d" % written, os.urandom(100000), timeout=2):
+                    written += 1
+            written += fill(client)
+            error = error_of(client.call, "KV/DeleteRange", client.message("DeleteRangeRequest", key=b"k00000"))
+            check(error is None, "one key cannot be deleted after %d puts: %s" % (written, error))
+        os.close(ballast)
 
 
 @pytest.mark.parametrize("place", [CLUSTER_MIB], indirect=True)

@@ -290,7 +290,7 @@ room_of_100_pages(FileOps *self)
 	return 100 * PAGE_BYTES;
 }
 
-/* Writes stop before they take the reserve.  Half of the free room may go to the log. */
+/* Writes stop before they take the reserve, even if the next WAL segment takes all free space. */
 static void
 it_tells_how_much_may_be_written(void **state)
 {
@@ -310,7 +310,7 @@ it_tells_how_much_may_be_written(void **state)
 	node.fs->room = room_of_100_pages;
 	assert_int_equal(checkpointer_step(node.checkpointer), RUSD_AGAIN);
 	assert_non_null(memory_files_bytes(files, "data.0", &bytes));
-	assert_int_equal(atomic_load(room), bytes / PAGE_BYTES + 50 - 30);
+	assert_int_equal(atomic_load(room), bytes / PAGE_BYTES - 30);
 	assert_int_equal(atomic_load(&node.shm->requests->data_most), bytes / PAGE_BYTES + 50);
 	assert_int_equal(atomic_load(&node.shm->requests->data_for_deletions), 15);
 	/* The next segment of the log may need all that is free. */

@@ -271,20 +271,25 @@ blocks_are_short(const Checkpointer *checkpointer)
 		   checkpointer->grown < pages_to_have(checkpointer, reserve_of(checkpointer));
 }
 
+/* The walwriter may be making the next segment and a spare one, and may take half of the rest. */
+static uint64_t
+room_beside_wal(const Shm *shm, int64_t room)
+{
+	return (uint64_t) Max(room - 2 * (int64_t) shm->layout.wal_segment_bytes, 0) / 2;
+}
+
 uint64_t
 blocks_within_reach(const Shm *shm, FileOps *fs, int64_t file_bytes)
 {
 	int64_t room = fs->room == NULL ? -1 : fs->room(fs);
-	/* The walwriter may be making the next segment, and a spare one. */
-	int64_t log = 2 * (int64_t) shm->layout.wal_segment_bytes;
 
 	return room < 0 || file_bytes < 0
 			   ? 0
-			   : ((uint64_t) file_bytes + (uint64_t) Max(room - log, 0) / 2) / PAGE_BYTES;
+			   : ((uint64_t) file_bytes + room_beside_wal(shm, room)) / PAGE_BYTES;
 }
 
 /*
- * Tells how many pages may be in use before the next look.  The log may take half of the free room until then.
+ * Tells how many pages may be in use before the next look, whatever the WAL takes until then.
  * Otherwise the fastest writers would use up the reserve before anybody finds the disk full.
  */
 static void
@@ -296,7 +301,7 @@ blocks_tell_room(const Checkpointer *checkpointer)
 	int64_t room = is_known ? fs->room(fs) : -1;
 	int64_t size = fs->size(fs, checkpointer->file);
 	uint64_t more = (uint64_t) Max(room, 0) / 2 / PAGE_BYTES;
-	uint64_t pages = checkpointer->grown + more;
+	uint64_t pages = checkpointer->grown + room_beside_wal(checkpointer->shm, room) / PAGE_BYTES;
 	uint64_t left = (uint64_t) (LEFT_WHEN_FULL * (double) reserve_of(checkpointer));
 
 	uint64_t reach = room < 0 || checkpointer->failures >= FAILURES_HOPELESS

@@ -569,6 +569,17 @@ def same(want: Any, got: Any) -> bool:
     return want == got
 
 
+def start(server: Server, step: dict[str, Any], names: Names) -> Any:
+    """Later steps rely on the key of a waiting lock or campaign, and a slow disk may take longer than any "quiet" to write it."""
+    def revision() -> int:
+        return begin(server, {"call": "KV/Range", "send": {"key": "-", "serializable": True}}, names).result().header.revision
+    queues = step.get("call") in ("Lock/Lock", "Election/Campaign") or "/lock/lock" in step.get("http", "")
+    before = revision() if queues else 0
+    call = PAGES.submit(page, server, step, names) if "http" in step else begin(server, step, names)
+    call.is_under_way = lambda: not queues or call.done() or revision() > before
+    return call
+
+
 def perform(server: Server, streams: dict[str, Any], step: dict[str, Any], names: Names) -> dict[str, Any] | None:
     if "at" in step:
         server = server.places[step["at"]]
@@ -595,8 +606,10 @@ def perform(server: Server, streams: dict[str, Any], step: dict[str, Any], names
         s = streams[step["cancel"]]
         getattr(s, "call", s).cancel()
     elif "start" in step:
-        streams[step["start"]] = PAGES.submit(page, server, step, names) if "http" in step else begin(server, step, names)
+        streams[step["start"]] = start(server, step, names)
     elif "join" in step:
+        if "quiet" in step:
+            wait_until(streams[step["join"]].is_under_way, "the waiter's key is written")
         return finish(server, streams[step["join"]], step, names)
     elif "http" in step:
         return page(server, step, names)

@@ -371,6 +371,7 @@ tests:
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-not-fenced"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-read-only"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="peer-refused"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="peer-cannot-reconnect"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="helper-failing"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-stopped"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-failing"}', values: '0x9 1x29 0x60'}
@@ -449,6 +450,13 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: tls-reload-failed, severity: warning}
             exp_annotations: {summary: "m cannot use its new TLS files", runbook: doc/alerts.md#rusdtlsreloadfailed}
       - {eval_time: 41m, alertname: RusdTlsReloadFailed, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdPeerCannotReconnect, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdPeerCannotReconnect
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: peer-cannot-reconnect, severity: critical}
+            exp_annotations: {summary: "m depends on a peer link that it could not reopen", runbook: doc/alerts.md#rusdpeercannotreconnect}
+      - {eval_time: 41m, alertname: RusdPeerCannotReconnect, exp_alerts: []}
       - {eval_time: 24m, alertname: RusdInitialClusterStale, exp_alerts: []}
       - eval_time: 25m
         alertname: RusdInitialClusterStale

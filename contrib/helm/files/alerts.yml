@@ -136,6 +136,14 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new TLS files"
           runbook: doc/alerts.md#rusdtlsreloadfailed
 
+      - alert: RusdPeerCannotReconnect
+        expr: rusd_condition{condition="peer-cannot-reconnect"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} depends on a peer link that it could not reopen"
+          runbook: doc/alerts.md#rusdpeercannotreconnect
+
       - alert: RusdHelperFailing
         expr: rusd_condition{condition="helper-failing"} == 1
         for: 5m
@@ -162,7 +170,7 @@ groups:
 
       - alert: RusdMemberCondition
         expr: >-
-          rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*",
+          rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*|peer-cannot-reconnect",
           condition!~"archive-.*|helper-failing|tls-reload-failed|initial-cluster-stale",
           condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
         for: 15m

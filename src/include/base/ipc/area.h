@@ -152,6 +152,8 @@ typedef struct BackendArea
 	 * or must not.  Written before link_is_up.
 	 */
 	char link_urls[LINK_URLS_BYTES];
+	uint8_t link_serials[256];     /* of the peer's certificate chain: see peer/revocation.c */
+	_Atomic uint64_t link_revoked; /* digest of some link's link_serials that a CRL lists, or 0 */
 	/* -- Fields of LINK_WITNESS.  link_answered_ns is about the newest question that was answered. -- */
 	/* When the oldest question came that the witness has not answered; 0: it has answered all. */
 	_Atomic uint64_t witness_asked_ns;

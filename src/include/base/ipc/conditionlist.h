@@ -39,6 +39,7 @@ RUSD_CONDITION(REPLICATION_STALLED, "replication-stalled", WARNING, MEMBER, "rep
 RUSD_CONDITION(FOLLOWER_LOST_LOG, "follower-lost-log", WARNING, MEMBER, "a follower has lost acknowledged entries: remove it, run rusdctl set-aside on it, and add it again")
 RUSD_CONDITION(NOT_REPLICATING, "not-replicating", UNREADY, NONE, "the leader cannot replicate to this member")
 RUSD_CONDITION(PEER_REFUSED, "peer-refused", WARNING, MEMBER, "a peer link was refused: see the server log")
+RUSD_CONDITION(PEER_CANNOT_RECONNECT, "peer-cannot-reconnect", WARNING, MEMBER, "a peer link is open, but new connections to that peer fail: see the server log before restarting a member")
 RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", WARNING, NONE, "an entry is too large for this member: raise --max-request-bytes")
 RUSD_CONDITION(AWAITING_SNAPSHOT, "awaiting-snapshot", UNREADY, NONE, "waiting for a snapshot from the leader")
 RUSD_CONDITION(SNAPSHOT_FAILING, "snapshot-failing", WARNING, MEMBER, "a snapshot transfer has failed: see the server log")

@@ -478,7 +478,8 @@ run_inspect(int argc, char **argv)
 
 Flag set_aside_flags[] = {
 	{"data-dir", FLAG_TEXT, &data_dir, "data directory of the stopped member"},
-	{"wal-dir", FLAG_TEXT, &wal_dir, "its WAL directory, if the data directory has no link to it"},
+	{"wal-dir", FLAG_TEXT, &wal_dir,
+	 "the member's WAL directory, if the data directory has no link to it"},
 	{0}};
 
 static bool

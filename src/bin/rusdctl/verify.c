@@ -172,10 +172,10 @@ directory_list(const char *text)
 static const char *data_dir;
 static const char *wal_dir;
 
-Flag verify_flags[] = {
-	{"data-dir", FLAG_LIST, &data_dir, "data directory of the stopped member"},
-	{"wal-dir", FLAG_LIST, &wal_dir, "its WAL directory, if that has moved since the last start"},
-	{0}};
+Flag verify_flags[] = {{"data-dir", FLAG_LIST, &data_dir, "data directory of the stopped member"},
+					   {"wal-dir", FLAG_LIST, &wal_dir,
+						"the member's WAL directory, if it has moved since the last start"},
+					   {0}};
 
 int
 run_verify(int argc, char **argv)

@@ -21,7 +21,8 @@ HELD = 60                       # revisions that are written while a slow reader
 KEPT = 300                      # revisions that a compaction leaves
 COMPACTED = ("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted")
 # A read that was ended to make room, before its answer had begun and after that.
-ENDED = [("RESOURCE_EXHAUSTED", "rusd: the read was ended to make room: its snapshot was the oldest"), ("INTERNAL", "Received RST_STREAM with error code 2")]
+ENDED = [("RESOURCE_EXHAUSTED", "rusd: a slow read was canceled to free memory or disk space: retry it with fewer keys per request"),
+         ("INTERNAL", "Received RST_STREAM with error code 2")]
 GONE = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED")        # a process was killed, or stands still
 
 

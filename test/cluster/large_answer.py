@@ -32,7 +32,8 @@ def test_refused_beyond_the_limit(program: str) -> None:
         client.put(b"piece", b"x" * PIECE)
         before = wait_until(lambda: (lambda found: len(found) == 1 and found)(server.of_kind("backend")), "that of the first health check has ended")
         error = error_of(ask(client, LIMIT // PIECE + 1).result)
-        check(error == ("RESOURCE_EXHAUSTED", "rusd: answer is larger than 2147483647 bytes"), "the answer was: %s" % (error,))
+        check(error == ("RESOURCE_EXHAUSTED", "rusd: the response is larger than 2147483647 bytes: request fewer keys at a time"),
+          "the answer was: %s" % (error,))
         # Nothing of the answer was sent, and the connections can still be used.
         got = ask(client, 20).result()
         check(len(got.responses) == 20 and all(r.response_range.kvs[0].value == b"x" * PIECE for r in got.responses), "a smaller answer is not right")

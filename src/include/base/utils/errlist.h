@@ -9,6 +9,9 @@
  * fourth block has statuses that were added later, and clients see them like those of the first
  * two.
  *
+ * rusdctl recognizes LEVEL_TOO_LOW by its whole text, and NOT_FOLLOWING, FOLLOWS_ANOTHER and
+ * NOT_EMPTY by a phrase (rusdctl/followtarget.c), also in the responses of other versions.
+ *
  * Members send each other the numbers of statuses.  So a new status goes to the end, where it does
  * not change the other numbers.  There is no include guard, because this file is included several
  * times.
@@ -68,9 +71,9 @@ RUSD_STATUS(UNKNOWN_METHOD, 2, "etcdserver: unknown method")
 RUSD_STATUS(TRANSFER_TIMEOUT, 2, "etcdserver: request timed out, leader transfer took too long")
 RUSD_STATUS(CONTEXT_CANCELED, 1, "context canceled")
 RUSD_STATUS(DEADLINE_EXCEEDED, 4, "context deadline exceeded")
-RUSD_STATUS(MEMORY_EXCEEDED, 8, "rusd: out of the memory granted to requests (see --backend-memory)")
-RUSD_STATUS(SNAPSHOT_ENDED, 8, "rusd: the read was ended to make room: its snapshot was the oldest")
-RUSD_STATUS(ANSWER_TOO_LARGE, 8, "rusd: answer is larger than 2147483647 bytes")
+RUSD_STATUS(MEMORY_EXCEEDED, 8, "rusd: out of the memory granted to requests (see --backend-memory): retry later, or request less at a time")
+RUSD_STATUS(SNAPSHOT_ENDED, 8, "rusd: a slow read was canceled to free memory or disk space: retry it with fewer keys per request")
+RUSD_STATUS(ANSWER_TOO_LARGE, 8, "rusd: the response is larger than 2147483647 bytes: request fewer keys at a time")
 
 /* ---- used only inside of rusd ---- */
 /* not done yet: the caller must call the function again; the comment on the function says when */
@@ -87,8 +90,8 @@ RUSD_STATUS(INVALID, 13, "invalid encoding")		/* bytes that do not decode */
 
 /* ---- statuses that were added later: users and roles, and errors of rusd's own ---- */
 RUSD_STATUS(LEVEL_TOO_LOW, 9, "rusd: the cluster does not take this kind of request yet: start and upgrade all members, then call rusdctl finish-upgrade or wait for --level-delay")
-RUSD_STATUS(TOO_MANY_LEASES, 8, "rusd: the cluster has as many leases as it can have")
-RUSD_STATUS(WATCH_ENDED, 14, "rusd: the watches of this stream were ended to make room: they can go on after their last revisions")
+RUSD_STATUS(TOO_MANY_LEASES, 8, "rusd: lease limit reached: existing leases still work; revoke some, or let keys share a lease")
+RUSD_STATUS(WATCH_ENDED, 14, "rusd: this watch stream was closed to free memory or disk space: resume each watch after the last revision received")
 /* Users and roles: first the errors that etcd declares, then other texts of etcd. */
 RUSD_STATUS(ROOT_USER_NOT_EXIST, 9, "etcdserver: root user does not exist")
 RUSD_STATUS(ROOT_ROLE_NOT_EXIST, 9, "etcdserver: root user does not have root role")
@@ -112,24 +115,24 @@ RUSD_STATUS(TOKEN_VERIFY_ONLY, 2, "auth: token signing attempted with verify-onl
 RUSD_STATUS(PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")
 /* Users or roles have changed since the check.  The server tries again; no client sees this. */
 RUSD_STATUS(RIGHTS_CHANGED, 14, "rusd: users or roles have changed")
-RUSD_STATUS(TOO_MANY_USERS, 8, "rusd: the cluster has as many users as it can have")
-RUSD_STATUS(PASSWORD_HAS_NUL, 3, "rusd: a password cannot have a NUL byte in it")
+RUSD_STATUS(TOO_MANY_USERS, 8, "rusd: user limit reached: delete a user before adding another")
+RUSD_STATUS(PASSWORD_HAS_NUL, 3, "rusd: a password cannot contain a NUL byte")
 /* For a cluster that follows another one (rusdctl follow). */
-RUSD_STATUS(FOLLOWING, 14, "rusd: this cluster follows another one and serves nobody before the switch: rusdctl follow --switch")
+RUSD_STATUS(FOLLOWING, 14, "rusd: this cluster follows another one as a standby or migration target: use the source cluster, or switch over with rusdctl follow --switch")
 /* etcd's clients repeat a failed write at another endpoint only after this text (CLIENT-2). */
 RUSD_STATUS(NOT_CONNECTED, 14, "there is no connection available")
-RUSD_STATUS(NOT_FOLLOWING, 9, "rusd: this cluster follows no other one")
-RUSD_STATUS(FOLLOWS_ANOTHER, 9, "rusd: this cluster follows another cluster, and takes data only from that one")
-RUSD_STATUS(NOT_EMPTY, 9, "rusd: only an empty cluster can follow another one, and this one has data of its own")
-RUSD_STATUS(COPY_UNFINISHED, 9, "rusd: the copy of the other cluster is not complete")
+RUSD_STATUS(NOT_FOLLOWING, 9, "rusd: this cluster follows no other one: no live migration has begun, or it has already switched over")
+RUSD_STATUS(FOLLOWS_ANOTHER, 9, "rusd: this cluster follows another cluster, and takes data only from that one: check --from and --endpoints")
+RUSD_STATUS(NOT_EMPTY, 9, "rusd: only an empty cluster can follow another one, and this one has data of its own: check that --endpoints names the new cluster")
+RUSD_STATUS(COPY_UNFINISHED, 9, "rusd: the copy of the source cluster is not complete: let rusdctl follow finish it before switching over")
 /* Used only if --audit-log-on-failure is "refuse". */
-RUSD_STATUS(AUDIT_FAILS, 14, "rusd: the audit log cannot be written, and no request goes on without it")
+RUSD_STATUS(AUDIT_FAILS, 14, "rusd: the audit log cannot be written, so this member refuses audited requests: use another member, and see the server log")
 RUSD_STATUS(HAS_WITNESS, 9, "rusd: the cluster has a witness already: remove that one first")
-RUSD_STATUS(WITNESS_STAYS, 9, "rusd: a witness cannot have another URL, where its record is not: remove it, and add a new one")
+RUSD_STATUS(WITNESS_STAYS, 9, "rusd: a witness cannot have another URL, because its record would not move: remove the witness, and add one at the new URL")
 /* Clients get a text that names the budget, but not at the end of a stream (rpc/budgets.c). */
-RUSD_STATUS(BUDGET_EXCEEDED, 8, "rusd: a budget is used up")
-RUSD_STATUS(BUDGET_NOT_FOUND, 5, "rusd: there is no such budget")
-RUSD_STATUS(TOO_MANY_BUDGETS, 8, "rusd: the cluster has as many budgets as it can have")
-RUSD_STATUS(MEMBER_NOT_DECLARED, 9, "rusd: the leader would remove this voter again: run rusdctl member declare first")
-RUSD_STATUS(BUDGET_BUSY, 14, "rusd: the user's budget of watches or connections is used up for now")
+RUSD_STATUS(BUDGET_EXCEEDED, 8, "rusd: a budget (quota or rate limit) is used up: see rusdctl budget list")
+RUSD_STATUS(BUDGET_NOT_FOUND, 5, "rusd: there is no such budget: see rusdctl budget list")
+RUSD_STATUS(TOO_MANY_BUDGETS, 8, "rusd: budget limit reached: remove a budget before adding another")
+RUSD_STATUS(MEMBER_NOT_DECLARED, 9, "rusd: this voter is not in the declared list, so the leader would remove it again: run rusdctl member declare first")
+RUSD_STATUS(BUDGET_BUSY, 14, "rusd: the user's budget of watches or connections is used up for now: close some, or retry later")
 RUSD_STATUS(DATA_CORRUPT, 15, "rusd: the data file is corrupt, and writes are refused until it is repaired: see rusdctl verify and rusdctl salvage")

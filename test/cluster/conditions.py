@@ -170,7 +170,8 @@ def test_snapshot_transfer(program: str) -> None:
                 error_of(client.put, b"k", bytes(60000))
                 return int(min(n for n in os.listdir(os.path.join(leader.stored, "wal")) if n[0] == "0")[:16], 16) > 20
             wait_until(is_truncated, "the leader has dropped the entries that the follower lacks", every=0.005)
-        shows(follower, "ill", "waiting for a snapshot from the leader, a snapshot transfer has failed")
+        shows(follower, "ill", "waiting for a snapshot from the leader; use other members until this one has caught up: "
+              "rusdctl activity shows the progress, a snapshot transfer has failed")
         raises(leader, "replication-stalled")
         raises(follower, "not-replicating", "awaiting-snapshot", "snapshot-failing")
         is_unready(follower, "the leader cannot replicate")

@@ -668,9 +668,11 @@ unfit_condition(Client *client)
 	const Etcdserverpb__StatusResponse *reply =
 		ctl_try(client, &status_method, &request.base, &(const char *){NULL});
 
+	/* The advice after a semicolon differs between versions. */
 	for (size_t i = 0; reply != NULL && i < reply->n_errors; i++)
 		for (size_t k = 0; k < lengthof(texts); k++)
-			if (texts[k] != NULL && strncmp(reply->errors[i], texts[k], strlen(texts[k])) == 0)
+			if (texts[k] != NULL &&
+				strncmp(reply->errors[i], texts[k], strcspn(texts[k], ";")) == 0)
 				return reply->errors[i];
 	return NULL;
 }

@@ -103,6 +103,17 @@ no_text_is_truncated(void **state)
 	}
 }
 
+static void
+advice_follows_the_detail(void **state)
+{
+	static const char start[] = "the data file is corrupt: see the server log (page 17); a cluster";
+	char text[CONDITION_TEXT_BYTES];
+
+	(void) state;
+	condition_describe(CONDITION_DATA_CORRUPT, 17, text);
+	assert_memory_equal(text, start, strlen(start));
+}
+
 int
 main(void)
 {
@@ -111,6 +122,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(only_reports_outlive_their_process, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(backends_are_ignored, set_up, tear_down),
 		cmocka_unit_test(no_text_is_truncated),
+		cmocka_unit_test(advice_follows_the_detail),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

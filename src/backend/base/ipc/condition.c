@@ -160,24 +160,26 @@ void
 condition_describe(Condition condition, uint64_t detail, char text[CONDITION_TEXT_BYTES])
 {
 	const char *what = condition_table[condition].text;
+	int advice_at = (int) strcspn(what, ";");
+	char shown[32] = "";
 
 	switch (detail == CONDITION_NO_DETAIL ? DETAIL_NONE : condition_table[condition].detail)
 	{
 		case DETAIL_MEMBER:
-			snprintf(text, CONDITION_TEXT_BYTES, "%s (member %" PRIx64 ")", what, detail);
+			snprintf(shown, sizeof(shown), " (member %" PRIx64 ")", detail);
 			break;
 		case DETAIL_PAGE:
-			snprintf(text, CONDITION_TEXT_BYTES, "%s (page %" PRIu64 ")", what, detail);
+			snprintf(shown, sizeof(shown), " (page %" PRIu64 ")", detail);
 			break;
 		case DETAIL_SEGMENT:
-			snprintf(text, CONDITION_TEXT_BYTES, "%s (segment %016" PRIx64 ")", what, detail);
+			snprintf(shown, sizeof(shown), " (segment %016" PRIx64 ")", detail);
 			break;
 		case DETAIL_PROCESS:
-			snprintf(text, CONDITION_TEXT_BYTES, "%s (%s)", what,
+			snprintf(shown, sizeof(shown), " (%s)",
 					 detail < lengthof(process_names) ? process_names[detail] : "unknown");
 			break;
 		default:
-			snprintf(text, CONDITION_TEXT_BYTES, "%s", what);
 			break;
 	}
+	snprintf(text, CONDITION_TEXT_BYTES, "%.*s%s%s", advice_at, what, shown, what + advice_at);
 }

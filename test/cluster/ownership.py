@@ -83,7 +83,7 @@ def test_restored_beside_survivor(options) -> None:
         pods.launch(restored, empty)
         wait_until(lambda: pods.poll("member", "declare", pods.listed(3), at=[restored]).returncode == 0, "the list is declared")
         wait_until(lambda: restored.logged("no members are added while m2 runs"), "the leader reports the survivor", 2 * PATIENCE)
-        waits(empty, "two histories are in reach")
+        waits(empty, "two clusters with different histories")
         survivor.stop()
         pods.must("set-aside", "--data-dir", survivor.data)
         pods.launch(survivor)
@@ -208,6 +208,7 @@ def test_forgotten_flag(options) -> None:
         before = pods.settle()
         survivor.stop()
         refuses_to_start(pods, survivor, "is still set from the previous start")
+        check(survivor.logged("invalid configuration or data directory"), "the refusal has a misleading error field")
         survivor.flags.remove(FORCE)
         pods.launch(survivor)
         check(pods.settle() == before, "the members have changed")
@@ -233,10 +234,10 @@ def test_grown_seed(options) -> None:
         wait_until(lambda: third.told_status().leader == 0, "the survivor knows no leader")
         pods.size = 1
         seed.flags += ["--initial-cluster-state=new", LISTENS_LONG]
-        refuses_to_start(pods, seed, "which is not in --initial-cluster, has called it")
+        refuses_to_start(pods, seed, "which is not in --initial-cluster, has connected to it")
         seed.flags.append(AUTO)
         pods.launch(seed)
-        waits(seed, "which is not in --initial-cluster, has called it")
+        waits(seed, "which is not in --initial-cluster, has connected to it")
         for m in third, seed:
             m.stop(signal.SIGKILL)
         pods.launch(seed)
@@ -260,12 +261,12 @@ def test_beside_archive(options) -> None:
         for m in pods.all:
             lose_volume(m)
         pods.launch(*pods.all)
-        waits(second, "--archive-dir has those of an earlier cluster")
+        waits(second, "--archive-dir has backups or WAL of an earlier cluster")
         waits(seed, "m1 has seen a sign of an earlier cluster")
         for m in pods.all:
             m.stop()
         second.flags.append("--initial-cluster-state=new")
-        refuses_to_start(pods, second, "--archive-dir has those of an earlier cluster")
+        refuses_to_start(pods, second, "--archive-dir has backups or WAL of an earlier cluster")
         pods.must("bootstrap", "--data-dir", second.data)
         pods.launch(second)
         second.tells("starting a new cluster", "the order has no effect")
@@ -306,7 +307,7 @@ def test_beside_restored(options) -> None:
             pods.launch(restored)
             wait_until(lambda: restored.of_kind("peer"), "the restored member runs")
             empty.flags = [LISTENS_LONG]
-            refuses_to_start(pods, empty, "has those of an earlier cluster")
+            refuses_to_start(pods, empty, "has the data of an earlier cluster")
 
 
 def test_unreachable_survivor(options) -> None:
@@ -323,7 +324,7 @@ def test_unreachable_survivor(options) -> None:
         wait_until(lambda: survivor.of_kind("peer"), "the survivor runs")
         empty.flags = [LISTENS_LONG]
         pods.launch(empty)
-        empty.tells("has data and calls this one", "the survivor's calls are ignored")
+        empty.tells("has data and connects to this member", "the survivor's calls are ignored")
         for m in empty, survivor:
             m.stop(signal.SIGKILL)
         empty.flags = []

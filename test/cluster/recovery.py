@@ -277,7 +277,7 @@ def test_never_starts_empty(site):
     (pods.top / "leaky").write_text("#!/bin/sh\necho \"Failed to list with $RCLONE_S3_SECRET_ACCESS_KEY\" >&2; exit 1\n")
     (pods.top / "leaky").chmod(0o755)
     seed.environment = {**seed.environment, "RCLONE_S3_SECRET_ACCESS_KEY": "very-secret"}
-    for more, reason in (([], "--archive-remote has those of an earlier cluster"),
+    for more, reason in (([], "--archive-remote has backups or WAL of an earlier cluster"),
                          ([RESTORE, "--initial-cluster-token=other"], "another --initial-cluster-token"),
                          ([RESTORE, "--archive-remote=%s" % (pods.top / "missing")], "directory not found"),
                          ([RESTORE, "--archive-remote=%s" % pods.histories()[0]], "of an unknown cluster"),

@@ -93,7 +93,7 @@ def test_survivor_outside_the_list(chart):
     lose_volume(seed)
     pods.size = 1
     pods.launch(seed)
-    waits(seed, "has called it")
+    waits(seed, "has connected to it")
     lose_volume(second)
     seed.stop()
     pods.drop_incomplete()

@@ -306,20 +306,22 @@ recover_install(Recovery *recovery, const Catalog *catalog, const char *members,
 static void
 recover_classify(const Catalog *catalog, ArchiveReply *reply)
 {
-	const char *text = "--archive-remote has those of an earlier cluster: check that the volume is "
-					   "mounted, or start all members with --initial-cluster-state=auto and "
-					   "--restore-from-archive";
+	const char *text =
+		"--archive-remote has backups or WAL of an earlier cluster: check that the volume is "
+		"mounted, or start all members with --initial-cluster-state=auto and "
+		"--restore-from-archive";
 	uint64_t index;
 
 	reply->state = ARCHIVE_OBSTACLE;
 	if (catalog->history_count == 0 && catalog->has_other_token)
-		text = "--archive-remote has those of a cluster with another --initial-cluster-token: "
-			   "correct the token or the path";
+		text = "--archive-remote has backups or WAL of a cluster with another "
+			   "--initial-cluster-token: correct the token or the path";
 	else if (catalog->history_count == 0 && catalog->has_files)
 		text = "--archive-remote has backups or WAL parts of an unknown cluster: correct the path, "
 			   "or restore them with rusdctl snapshot restore --archive-remote";
 	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
-		text = "--archive-remote records an earlier restore, but its backups are gone";
+		text = "--archive-remote records an earlier restore, but its backups are gone: check that "
+			   "the volume is mounted, and whether the bucket was emptied";
 	else if (catalog->history_count == 0 && catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0)
 		text = "--archive-remote records an earlier cluster, but has no backup of it: check that "
 			   "the volume is mounted";

@@ -126,13 +126,13 @@ sign_in_archive(char sign[CANDIDATE_REASON_BYTES])
 	if (is_found)
 		(void) snprintf(
 			sign, CANDIDATE_REASON_BYTES,
-			"this member has no data, but --archive-dir has those of an earlier cluster: "
+			"this member has no data, but --archive-dir has backups or WAL of an earlier cluster: "
 			"check that the volume is mounted, or restore with rusdctl snapshot restore "
 			"--archive" SIGN_OVERRIDE_ADVICE);
 	else if (errno != ENOENT)
 		(void) snprintf(
 			sign, CANDIDATE_REASON_BYTES,
-			"this member has no data, and cannot tell whether --archive-dir has those of "
+			"this member has no data, and cannot tell whether --archive-dir has backups or WAL of "
 			"an earlier cluster (%s): make it readable" SIGN_OVERRIDE_ADVICE,
 			strerror(errno));
 }
@@ -170,12 +170,12 @@ sign_in_call(const WaitingCall *call, char sign[CANDIDATE_REASON_BYTES])
 	if (is_leader ? others > 0 : listed > 0)
 		return;
 	sign_remember();
-	(void) snprintf(sign, CANDIDATE_REASON_BYTES,
-					"this member has no data, but %s%s, which is not in --initial-cluster, has "
-					"called it: check that the volume is mounted, or list all members of that "
-					"cluster and rejoin it%s",
-					is_leader ? "a leader" : "a member with data at ", call->member_urls,
-					sign_advice());
+	(void) snprintf(
+		sign, CANDIDATE_REASON_BYTES,
+		"this member has no data, but %s%s, which is not in --initial-cluster, has connected to "
+		"it: check that the volume is mounted, or list all members of that "
+		"cluster and rejoin it%s",
+		is_leader ? "a leader" : "a member with data at ", call->member_urls, sign_advice());
 }
 
 void
@@ -191,7 +191,7 @@ sign_in_report(const char *name, const ProbeReport *report, char sign[CANDIDATE_
 			"this member has no data, but %s %s an earlier cluster: check that the volume "
 			"is mounted, or restore the same backup here, or join that cluster with member "
 			"add and --initial-cluster-state=existing" SIGN_OVERRIDE_ADVICE,
-			name, has_data ? "has those of" : "has seen a sign of");
+			name, has_data ? "has the data of" : "has seen a sign of");
 }
 
 bool

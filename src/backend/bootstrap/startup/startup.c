@@ -196,7 +196,8 @@ hear_founders(const InitialCluster *cluster, const NodeBootstrap *start, Founder
 			(callers != 0 ? &cluster->members[__builtin_ctzll(callers)] : founders->stalled)
 				->urls[0]
 				.text,
-			callers != 0 ? "has data and calls this one" : "accepts connections and may have data");
+			callers != 0 ? "has data and connects to this member"
+						 : "accepts connections and may have data");
 	}
 }
 
@@ -518,6 +519,13 @@ recover_member(Shm *shm, StartupOrders *orders, char *message, size_t message_si
 	return RUSD_NOT_FOUND;
 }
 
+/* At startup, RUSD_INVALID also stands for refusals, which have nothing to do with an encoding. */
+static const char *
+failure_text(Status status)
+{
+	return status == RUSD_INVALID ? "invalid configuration or data directory" : status_text(status);
+}
+
 does_not_return void
 startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
 {
@@ -554,7 +562,7 @@ startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
 	if (status == RUSD_OK && (status = checkpoint_mark_stored(shm, my_fs)) != RUSD_OK)
 		snprintf(message, sizeof(message), "could not read the map of used pages");
 	if (status != RUSD_OK)
-		log_stop("the node cannot start", LOG_TEXT("error", status_text(status)),
+		log_stop("the node cannot start", LOG_TEXT("error", failure_text(status)),
 				 LOG_TEXT("detail", message));
 	if (!is_after_crash)
 		settle_orders();

@@ -51,16 +51,18 @@ has_rival(Candidate *c, ProbeHistory history, uint64_t now_ns)
 	for (size_t i = 0; i < lengthof(c->callers); i++)
 		if (now_ns < c->callers[i].until_ns &&
 			probe_histories_differ(c->callers[i].history, history))
-			rival = "a leader that calls this member";
+			rival = "a leader that has contacted this member";
 	for (uint32_t i = 0; i < c->list->count; i++)
 		if (probe_histories_differ(c->running[i], history))
 			rival = c->list->members[i].name;
 	if (rival != NULL)
-		(void) snprintf(c->reason, sizeof(c->reason),
-						"two histories are in reach, and this member joins neither: %s has other "
-						"data than the leader of cluster %" PRIx64 "; compare the members with "
-						"rusdctl endpoint status, and stop those of the history that you give up",
-						rival, history.cluster_id);
+		(void) snprintf(
+			c->reason, sizeof(c->reason),
+			"two clusters with different histories are reachable, and this member joins neither: "
+			"%s does not share the history of the leader of cluster %" PRIx64
+			"; compare the members with rusdctl endpoint status, and stop the members of the "
+			"unwanted cluster",
+			rival, history.cluster_id);
 	return rival != NULL;
 }
 
@@ -77,7 +79,8 @@ note_caller(Candidate *c, ProbeHistory history, uint64_t now_ns)
 static Sighting
 classify_report(const Candidate *c, const ProbeReport *report, const char **text)
 {
-	*text = "responds with another --name or --initial-cluster-token";
+	*text = "responds with another --name or --initial-cluster-token: compare the flags of both "
+			"members";
 	if (report->state == PROBE_MEMBER && report->leader_id != 0 && report->token != c->report.token)
 		return SIGHTING_DATA;
 	if (report->state == PROBE_MEMBER && report->leader_id != 0)
@@ -109,7 +112,7 @@ classify_report(const Candidate *c, const ProbeReport *report, const char **text
 	if (report->token != c->report.token ||
 		strcmp(report->name, c->list->members[c->next].name) != 0)
 		return SIGHTING_MISMATCH;
-	*text = "runs with --initial-cluster-state=new";
+	*text = "runs with --initial-cluster-state=new: use auto on all members";
 	if (report->member_id == 0)
 		return SIGHTING_MISMATCH;
 	/* A restored cluster is not an empty one, so neither the archive nor that flag is in its way. */
@@ -119,7 +122,7 @@ classify_report(const Candidate *c, const ProbeReport *report, const char **text
 			"cluster";
 	if ((report->flags & PROBE_FORBIDS) != 0)
 		return SIGHTING_SIGN;
-	*text = "has seen a sign of an earlier cluster: see why it waits";
+	*text = "has seen a sign of an earlier cluster: its server log says which, and what to do";
 	if ((report->flags & PROBE_SAW_CLUSTER) != 0 && !c->is_ordered)
 		return SIGHTING_SIGN;
 	return SIGHTING_EMPTY;
@@ -255,9 +258,12 @@ may_join(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
 	const ProbeReport *own = &c->report;
 
 	if (request->name != probe_digest(own->name))
-		explain_request(c, request, "expects another --name at this URL");
+		explain_request(c, request,
+						"expects another --name at this URL: correct --name or the declared list");
 	else if (request->token != own->token)
-		explain_request(c, request, "has another --initial-cluster-token");
+		explain_request(
+			c, request,
+			"has another --initial-cluster-token: use its token if this member is to join it");
 	else if (probe_histories_differ(PROBE_HISTORY(own), PROBE_HISTORY(request)))
 		(void) snprintf(
 			c->reason, sizeof(c->reason),

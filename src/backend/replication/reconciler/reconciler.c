@@ -148,8 +148,9 @@ peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
 		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES, "could not read the members: %s",
 						status_text(status));
 	else if (2 * running > voters)
-		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES,
-						"a majority of the voters is running: see why they elect no leader");
+		(void) snprintf(
+			check->refusal, FORCE_OUTCOME_BYTES,
+			"a majority of the voters is running: their server logs show why they elect no leader");
 	else
 		return false;
 	return true;

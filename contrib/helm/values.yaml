@@ -1,4 +1,5 @@
 # doc/kubernetes.md describes installation, scaling, backup and recovery.
+# "make docs" copies the comment above each value to doc/helm-values.md.
 
 # Number of members. Change it here, never with "kubectl scale".
 replicas: 3
@@ -6,9 +7,11 @@ replicas: 3
 image:
   # No image is published: build it with "make image", and push it to your registry.
   repository: localhost/rusd/etcd
-  # Default: the chart's appVersion.
+  # Tag of the image. Default: the chart's appVersion.
   tag: ""
+  # When the kubelet pulls the image.
   pullPolicy: IfNotPresent
+# Secrets for pulling images, each as {name: NAME}.
 imagePullSecrets: []
 
 global:
@@ -17,41 +20,51 @@ global:
   # Added to imagePullSecrets. Each is a name, or {name: NAME}.
   imagePullSecrets: []
 
-# Default: the release name, followed by "-rusd" unless it contains that word. If a release has
-# this chart as a dependency more than once, each instance needs its own name.
+# Name of the StatefulSet and the client Service, and prefix of the other objects. Default: the
+# release name, followed by "-rusd" unless it contains that word. If a release has this chart as a
+# dependency more than once, each instance needs its own name.
 fullnameOverride: ""
-# Part of the peer URLs, so it cannot be changed after installation.
+# DNS domain of the Kubernetes cluster. It is part of the peer URLs, so it cannot be changed after
+# installation.
 clusterDomain: cluster.local
 
-# For all objects and pods, except volume claims.
+# Labels for all objects and pods, except volume claims.
 commonLabels: {}
+# Annotations for all objects and pods, except volume claims.
 commonAnnotations: {}
 
 # Storage quota, in bytes or as a quantity such as 8Gi.
 quotaBytes: 2147483648
 
-# Further flags, variables and mounts of the server, such as --auto-compaction-retention=1h.
+# Further flags of the server, such as --auto-compaction-retention=1h.
 extraArgs: []
+# Further environment variables of the server.
 extraEnv: []
+# ConfigMaps and Secrets from which the server gets further environment variables.
 extraEnvFrom: []
+# Further mounts of the server's container.
 extraVolumeMounts: []
-# Further parts of the members' pods. Containers default to securityContext below.
+# Further volumes of the members' pods.
 extraVolumes: []
+# Sidecars of the members. They get the value securityContext unless they have their own.
 extraContainers: []
+# Further init containers of the members. They get securityContext unless they have their own.
 extraInitContainers: []
 
 persistence:
-  # About four times the quota (doc/hardware.md), plus one snapshot if archive.enabled. Snapshots are
-  # not compressed: allow three times the data for Kubernetes objects, and at most 16 times.
-  # To change the size, see doc/kubernetes.md#growing-volumes.
+  # Size of each member's volume: about four times the quota (doc/hardware.md), plus one snapshot if
+  # archive.enabled. Snapshots are not compressed: allow three times the data for Kubernetes
+  # objects, and at most 16 times. To change the size, see doc/kubernetes.md#growing-volumes.
   size: 10Gi
-  # Default: the cluster's default class. Cannot be changed after installation.
+  # Storage class of the volumes. Default: the cluster's default class. Cannot be changed after
+  # installation.
   storageClass: ""
   # Convert the etcd data on the existing claims data-NAME-N, where NAME is fullnameOverride, and
   # never start an empty cluster. See doc/kubernetes.md#migrating-from-etcd.
   takeOverEtcd: false
 
-# rusd sizes its buffers from the memory limit. A lower limit also lowers the default request.
+# Resources of the server's container. rusd sizes its buffers from the memory limit. A lower limit
+# also lowers the default request.
 resources:
   requests:
     cpu: 100m
@@ -62,6 +75,7 @@ resources:
 auth:
   # Secret with the root password. It turns authentication on, also for existing data.
   existingSecret: ""
+  # Key of the root password in auth.existingSecret.
   passwordKey: password
 
 # An existingSecret needs ca.crt, tls.crt and tls.key. The certificate must allow server and client
@@ -69,55 +83,69 @@ auth:
 # NAME.NAMESPACE.svc.CLUSTERDOMAIN, and any other name that they use.
 tls:
   peer:
-    # Cannot be changed after installation. Without existingSecret or certManager, members derive
-    # their certificate from the Secret NAME-peer-secret, which Kubernetes fills.
+    # Use mutual TLS between members. Cannot be changed after installation. Without existingSecret
+    # or certManager, members derive their certificate from the Secret NAME-peer-secret, which
+    # Kubernetes fills.
     enabled: true
+    # Secret with your own peer certificate.
     existingSecret: ""
     certManager:
+      # Have cert-manager issue the peer certificate.
       enabled: false
       # {name, kind, group} of an issuer that signs nothing else. Default: a CA for this purpose.
       issuerRef: {}
   # With existingSecret or certManager, clients must use TLS.
   client:
+    # Secret with your own certificate for the client port.
     existingSecret: ""
     certManager:
+      # Have cert-manager issue the certificate for the client port.
       enabled: false
-      # Default: a new CA, whose Issuer NAME-client-ca can also sign your clients' certificates.
-      # Another issuer must provide ca.crt.
+      # {name, kind, group} of an issuer, which must provide ca.crt. Default: a new CA, whose Issuer
+      # NAME-client-ca can also sign your clients' certificates.
       issuerRef: {}
-      # In addition to the names of the Service and the members.
+      # Names in the certificate, in addition to those of the Service and the members.
       dnsNames: []
-    # Require a client certificate from that CA.
+    # Require each client to present a certificate from the CA in ca.crt.
     clientCertAuth: false
 
 service:
+  # Type of the client Service.
   type: ClusterIP
-  # "None" makes the client Service headless.
+  # Address of the client Service. Default: assigned by Kubernetes. "None" makes it headless.
   clusterIP: ""
+  # Annotations of the client Service.
   annotations: {}
 
 # Admits only members to the peer port. Outgoing connections are not restricted.
 networkPolicy:
+  # Create the NetworkPolicy.
   enabled: false
-  # NetworkPolicy peers, such as {podSelector: {matchLabels: {app: web}}}.
-  # Default: the pods of this namespace.
+  # NetworkPolicy peers that may use the client port, such as {podSelector: {matchLabels: {app:
+  # web}}}. Default: the pods of this namespace.
   clients: []
-  # Default: any source.
+  # NetworkPolicy peers that may use the metrics port. Default: any source.
   metrics: []
 
-# For members and Jobs. It needs no permissions, and its token is not mounted.
+# The service account of members and Jobs. It needs no permissions, and its token is not mounted.
 serviceAccount:
+  # Create the service account.
   create: false
-  # Default: NAME with create, and otherwise the namespace's default account.
+  # Name of the account. Default: NAME with create, and otherwise the namespace's default account.
   name: ""
+  # Annotations of the created account.
   annotations: {}
 
 # "hard" requires a node for each member, and "soft" prefers one. affinity replaces both.
 antiAffinity: soft
+# Affinity of the members' pods, instead of antiAffinity.
 affinity: {}
+# Constraints that spread the members' pods, for example over zones.
 topologySpreadConstraints: []
+# Annotations of the members' pods.
 podAnnotations: {}
 podDisruptionBudget:
+  # Create a PodDisruptionBudget that lets only one member be evicted at a time.
   enabled: true
 # Time allowed for WAL recovery before the container is restarted.
 startupTimeoutSeconds: 600
@@ -128,13 +156,17 @@ minReadySeconds: 30
 # others. It must cover the time that a changed ConfigMap takes to reach a pod, usually up to 90 s.
 shutdownWaitSeconds: 150
 
-# These apply to members and Jobs.
+# Node selector of members and Jobs.
 nodeSelector: {}
+# Tolerations of members and Jobs.
 tolerations: []
+# Priority class of members and Jobs.
 priorityClassName: ""
+# Labels for the pods of members and Jobs.
 podLabels: {}
 # Omit runAsUser, runAsGroup and fsGroup, so that OpenShift assigns them.
 openshift: false
+# Security context for the pods of members and Jobs.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 2379
@@ -143,6 +175,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
+# Security context for the containers of members and Jobs.
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
@@ -161,71 +194,91 @@ declareHook:
   # A Job that declares the members before an upgrade. It exists only for members that do not read
   # the mounted list: with an image.tag before rusd 0.16, or if the upgrade from it changes replicas.
   enabled: true
+  # Time limit of the Job. If the Job fails, Helm changes no pod.
   timeoutSeconds: 240
 
-# Both need the Prometheus operator.
+# The ServiceMonitor and the PrometheusRule need the Prometheus operator.
 metrics:
   serviceMonitor:
+    # Create a ServiceMonitor that scrapes the members.
     enabled: false
+    # Scrape interval.
     interval: 30s
+    # Labels by which your Prometheus selects the ServiceMonitor.
     labels: {}
   prometheusRule:
-    # The rules cover all members that a Prometheus scrapes, so enable them in one release.
+    # Install the alerts of doc/alerts.md. They cover all members that a Prometheus scrapes, so
+    # enable them in only one release.
     enabled: false
+    # Labels by which your Prometheus selects the PrometheusRule.
     labels: {}
 
 # Where backups are stored.
 s3:
   # BUCKET or BUCKET/PREFIX. The bucket must exist.
   path: ""
-  # Empty for AWS.
+  # URL of the S3 service. Empty for AWS.
   endpoint: ""
+  # Region of the bucket, if the service needs one.
   region: ""
   # One of rclone's S3 providers, such as AWS, Minio or Ceph.
   provider: Other
   # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become variables of
   # rclone, so it can hold further RCLONE_ options.
   existingSecret: ""
-  # Alternatively, a service account with a workload identity, for the pods that use the bucket.
+  # Instead of existingSecret, a service account with a workload identity, for the pods that use the
+  # bucket.
   serviceAccountName: ""
-  # With archive.enabled, its program runs in rusd's container, so it must be statically linked.
+  # Image of rclone. With archive.enabled, its program runs in rusd's container, so it must be
+  # statically linked.
   image: docker.io/rclone/rclone:1.73.3
 
 # Continuous archiving of the WAL and of full backups to the directory NAME.NAMESPACE in s3.path.
 # Releases with the same name and namespace in different Kubernetes clusters need different paths.
 # rclone takes about 100 MiB of each member's memory limit.
 archive:
+  # Archive continuously. Requires s3.path.
   enabled: false
   # How long a write may wait to be archived. A member uploads at most one object in this time.
   timeout: 5s
+  # Interval between full backups.
   backupInterval: 6h
-  # Older backups and their WAL are deleted; 0 keeps all. The defaults reach back 42 hours.
+  # Number of full backups to keep. Older ones and their WAL are deleted; 0 keeps all. The defaults
+  # reach back 42 hours.
   backupKeep: 8
   # If all members are empty and the archive is not, restore its latest state. Otherwise they wait.
   autoRestore: true
   # A CronJob that restores the archive, into ephemeral storage of about three times a snapshot.
   # The alert RusdBackupUnproven expects it at least daily.
   rehearsal:
+    # Create the CronJob, if archive.enabled.
     enabled: true
+    # When to rehearse, in cron format.
     schedule: "17 3 * * *"
+    # Time limit of one rehearsal.
     timeoutSeconds: 3000
 
 # Scheduled snapshots in etcd's format, named after the pod that made them. The pod needs ephemeral
 # storage for one, which can exceed the quota. Give each namespace its own s3.path.
 backup:
+  # Create a CronJob that uploads snapshots. Requires s3.path.
   enabled: false
+  # When to take a snapshot, in cron format.
   schedule: "0 * * * *"
   # After each upload, delete this release's scheduled snapshots older than this, such as 14d.
   # Empty: keep all.
   maxAge: ""
+  # Time limit for taking and uploading one snapshot.
   timeoutSeconds: 3000
 
 restore:
-  # Members that are all empty restore the archive to this time, such as "2026-12-21T13:03:20Z", or
-  # to this revision. Either applies once.
+  # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". A
+  # target applies only once: see doc/backup.md#restoring-an-earlier-state.
   toTime: ""
+  # A revision to restore the archive to, instead of toTime; 0: none.
   toRevision: 0
   # A snapshot file in s3.path with which a new release starts. Requires replicas: 1.
   snapshot: ""
-  # Raise the snapshot's revision and mark it as compacted, so that clients reload their caches.
+  # Raise the revision of restore.snapshot by this much and mark it as compacted, so that clients
+  # reload their caches.
   bumpRevision: 0

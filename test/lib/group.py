@@ -27,6 +27,7 @@ class Group:
         name = "rusd-%s.%d.%d" % (name, os.getpid(), next(SERIAL))
         self.path: Optional[str] = "/sys/fs/cgroup%s/%s" % ("/memory" if self.old else "", name)
         self.cores = "/sys/fs/cgroup/cpu/" + name      # version 1 has a tree of groups for each kind of limit
+        self.blkio = "/sys/fs/cgroup/blkio/" + name
         try:
             os.mkdir(self.path)
         except OSError:
@@ -59,6 +60,23 @@ class Group:
             with contextlib.suppress(ProcessLookupError), open(os.path.join(place, "cgroup.procs"), "w") as f:
                 f.write(pid)                        # of a backend, it may have ended
         return True
+
+    def throttled_periods(self) -> int:
+        with open(os.path.join(self.cores if self.old else self.path, "cpu.stat")) as f:
+            return int(dict(map(str.split, f))["nr_throttled"])
+
+    def limit_iops(self, volume: str, writes: int) -> None:
+        """Limits the writes per second to the device of this directory.  With version 1, the first call must precede wrapper()."""
+        device = os.stat(volume).st_dev
+        place, name, text = (self.blkio, "blkio.throttle.write_iops_device", "%d:%d %d") if self.old else (self.path, "io.max", "%d:%d wiops=%d")
+        os.makedirs(place, exist_ok=True)
+        with open(os.path.join(place, name), "r+") as f:
+            f.write(text % (os.major(device), os.minor(device), writes))
+
+    def wrapper(self) -> list[str]:
+        """Returns a command that executes its arguments in the group."""
+        places = [self.path, self.blkio] if os.path.exists(self.blkio) else [self.path]
+        return [word for place in places for word in ("/bin/sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', place)]
 
     def read(self, name: str) -> str:
         with open(os.path.join(self.path or "", name)) as f:
@@ -101,7 +119,7 @@ class Group:
 
     def try_remove(self) -> bool:
         try:
-            for place in (self.cores, self.path or ""):
+            for place in (self.cores, self.blkio, self.path or ""):
                 if os.path.exists(place):
                     os.rmdir(place)
         except OSError:
@@ -119,7 +137,7 @@ class Grouped(Node):
     def argv(self) -> list[str]:
         if self.group.path is None:
             return super().argv()
-        return ["/bin/sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', self.group.path, *super().argv()]
+        return [*self.group.wrapper(), *super().argv()]
 
     def bound(self) -> int:
         """Returns how much memory the server says that it can use at most."""

@@ -175,6 +175,8 @@ class Node:
     """One server.  program is the path of rusd or etcd; flags come after those that place it.  tls: a Tls, by which it is reached at an https URL
     (its own certificate is among the flags)."""
 
+    client_host = "127.0.0.1"
+
     def __init__(self, program: str, flags: Iterable[str] = (), environment: dict[str, str] | None = None, directory: str | None = None,
                  start: bool = True, ports: Sequence[int] | None = None, tls: Tls | None = None) -> None:
         self.program = os.path.abspath(program) if os.sep in program else program
@@ -341,9 +343,9 @@ class Node:
 
     def get(self, path: str, timeout: float = PATIENCE) -> tuple[int, str]:
         if self.tls:
-            c = http.client.HTTPSConnection("127.0.0.1", self.client, timeout=timeout, context=self.tls.context())
+            c = http.client.HTTPSConnection(self.client_host, self.client, timeout=timeout, context=self.tls.context())
         else:
-            c = http.client.HTTPConnection("127.0.0.1", self.client, timeout=timeout)
+            c = http.client.HTTPConnection(self.client_host, self.client, timeout=timeout)
         try:
             c.request("GET", path)
             answer = c.getresponse()

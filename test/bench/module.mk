@@ -29,7 +29,11 @@ bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load list
 bench-report: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
 	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
 		--load $(BUILD)/test/bench/load $(BENCH)
-.PHONY: bench bench-report
+
+# Unlike the benchmarks, it passes or fails.  "set -f" keeps the shell from expanding patterns of cells.
+check-degraded: $(BUILD)/rusd
+	@set -f; test/bench/degraded.py --server $(BUILD)/rusd $(DEGRADED)
+.PHONY: bench bench-report check-degraded
 
 # Wakes, rings and the start of a backend, without the rest of the node.
 $(BUILD)/test/bench/bench_ipc: $(BUILD)/test/bench/bench_ipc.o $(BUILD)/librusd.a

@@ -4,8 +4,11 @@ test/cluster/lines.py
 """
 from __future__ import annotations
 
+import base64
+import itertools
 import socket
 import struct
+import subprocess
 from typing import Iterator, Tuple
 
 import pytest
@@ -74,6 +77,59 @@ def test_slow_reader_is_served(program: str) -> None:
                     break
             check(received > PIECE * PIECES, "%d bytes came" % received)
         client.close()
+
+
+@pytest.mark.alone
+@pytest.mark.parametrize("dedicated", [0, 8])
+def test_watches_survive_an_outage(program: str, dedicated: int) -> None:
+    """[session-6] A gRPC and a gateway client are cut off with an event pending, and then get that event and the next."""
+    def receive(line: socket.socket, text: bytes) -> None:
+        received = b""
+        while text not in received:
+            data = line.recv(1 << 16)
+            check(data != b"", "the connection was closed")
+            received += data
+
+    def blackhole(action: str) -> None:
+        subprocess.run(["ip", "route", action, "blackhole", "127.0.0.2", "table", "local"], check=True)
+
+    watch = b'{"create_request":{"key":"YQ=="}}'
+    with Node(program, ["--grpc-keepalive-timeout=%ds" % TIMEOUT, "--max-dedicated-backends=%d" % dedicated]) as server:
+        client, address = Client(server.endpoint), ("127.0.0.1", server.client)
+        revision = client.put(b"a", b"before").header.revision
+        request = client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"a", start_revision=revision))
+        with socket.create_connection(address, PATIENCE, ("127.0.0.2", 0)) as grpc, socket.create_connection(address, PATIENCE, ("127.0.0.2", 0)) as gateway:
+            grpc.sendall(call(b"/etcdserverpb.Watch/Watch", request.SerializeToString()))
+            gateway.sendall(b"POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s" % (len(watch), watch))
+            receive(grpc, b"before")
+            receive(gateway, b'"created":true')
+            blackhole("add")
+            client.put(b"a", b"during")
+            wait_until(lambda: silence(gateway) > 4 * TIMEOUT, "the outage has lasted")
+            blackhole("del")
+            for value in (b"during", b"after"):
+                receive(grpc, value)
+                receive(gateway, base64.b64encode(value))
+                client.put(b"a", b"after")
+
+
+def test_unread_input_satisfies_the_keepalive(program: str) -> None:
+    """[session-6] A client that keeps sending is alive, although the server reads nothing while its output is blocked."""
+    with Node(program, ["--grpc-keepalive-interval=%ds" % TIMEOUT, "--grpc-keepalive-timeout=%ds" % (4 * TIMEOUT)]) as server:
+        client = Client(server.endpoint)
+        client.put(b"piece", b"x" * PIECE)
+        with socket.socket() as line:
+            def sends_for_long() -> bool:
+                line.sendall(frame(6, 1, 0, bytes(8)))
+                return silence(line) > 7 * TIMEOUT
+
+            line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+            line.settimeout(PATIENCE)
+            line.connect(("127.0.0.1", server.client))
+            line.sendall(call(b"/etcdserverpb.KV/Range", client.message("RangeRequest", key=b"piece").SerializeToString()))
+            wait_until(sends_for_long, "a ping would have timed out", every=0.2)
+            response = itertools.takewhile(lambda header: not (header[0] == 1 and header[1] & 1), frames(line))
+            check(sum(length for kind, _, length in response if kind == 0) > PIECE, "the response is incomplete")
 
 
 def test_stop_does_not_wait_for_a_reader(program: str) -> None:

@@ -1,16 +1,14 @@
 /*
  * line.c
- *	  The socket to a client, and whether the client is still there.
+ *	  The socket to a client.
  *
  * src/backend/api/session/line.c
  */
 #include "rusd.h"
 
-#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "base/utils/socket.h"
@@ -25,19 +23,17 @@
 /* See line_limit_input(). */
 #define INPUT_AUTOTUNED (256 * 1024)
 /*
- * After this idle time the kernel sends a probe, and then another one after each interval.  A packet
- * may be lost, so the client is gone only if it answers none of them.
+ * An idle connection survives an outage of 4 minutes, and a dead one is closed after 5.  That is no
+ * less than with etcd, whose probe interval depends on the Go version.
  */
 #define KEEPALIVE_IDLE_S 30
-#define KEEPALIVE_INTERVAL_S 10
-#define KEEPALIVE_PROBES 3
+#define KEEPALIVE_INTERVAL_S 30
+#define KEEPALIVE_PROBES 9
 
 void
-line_set_up(Line *line, int socket, int64_t limit_ms)
+line_set_up(Line *line, int socket)
 {
-	*line = (Line){.socket = socket,
-				   .limit_ns = limit_ms > 0 ? (uint64_t) limit_ms * NS_PER_MS : UINT64_MAX,
-				   .next_ns = UINT64_MAX};
+	*line = (Line){.socket = socket};
 	socket_set_up(socket);
 	socket_set(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
 	socket_set(socket, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
@@ -92,47 +88,10 @@ line_input(Line *line, uint64_t now_ns)
 						   info.tcpi_state == TCP_CLOSE_WAIT || info.tcpi_state == TCP_CLOSE};
 }
 
-void
-line_sent(Line *line, uint64_t now_ns)
-{
-	if (line->next_ns == UINT64_MAX && line->limit_ns != UINT64_MAX)
-		line->next_ns = now_ns + line->limit_ns;
-}
-
-/*
- * Returns true if the client is gone.  An answer may still be on its way, so it is not enough to
- * check the connection once.  The client is gone if data were unanswered at the previous check and
- * also at this one, and if nothing has come from the client between the two checks.
- */
 bool
-line_judge(Line *line, LineState state, uint64_t now_ns)
+line_has_input(const Line *line)
 {
-	if (state.unanswered && line->silent_ns != 0 && state.last_heard_ns >= now_ns - line->silent_ns)
-		return true;
-	line->silent_ns = state.unanswered ? now_ns : 0;
-	line->next_ns = state.waits ? now_ns + line->limit_ns : UINT64_MAX;
-	return false;
-}
+	char byte;
 
-bool
-line_is_dead(Line *line, uint64_t now_ns)
-{
-	struct tcp_info info;
-	socklen_t length = sizeof(info);
-	int queued = 0;
-	LineState state;
-
-	if (likely(now_ns < line->next_ns))
-		return false;
-	/* A unix socket has no TCP_INFO, but reports at once when the client is gone. */
-	if (getsockopt(line->socket, IPPROTO_TCP, TCP_INFO, &info, &length) != 0 ||
-		ioctl(line->socket, SIOCOUTQ, &queued) != 0)
-	{
-		line->limit_ns = line->next_ns = UINT64_MAX;
-		return false;
-	}
-	state = (LineState){.waits = queued > 0,
-						.unanswered = info.tcpi_unacked > 0 || info.tcpi_probes > 0,
-						.last_heard_ns = (uint64_t) info.tcpi_last_ack_recv * NS_PER_MS};
-	return line_judge(line, state, now_ns);
+	return recv(line->socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
 }

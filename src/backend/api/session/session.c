@@ -105,6 +105,7 @@ net_limits(const Session *session)
 	bool is_mixed = tls && serves != SERVES_GRPC;
 	bool own_keepalive =
 		!is_mixed && config.grpc_keepalive_interval > 0 && config.grpc_keepalive_timeout > 0;
+	uint64_t default_interval_ns = is_mixed ? INT64_MAX : UINT64_C(7200) * 1000 * NS_PER_MS;
 
 	return (NetLimits){
 		.message_max = config_message_max(),
@@ -117,8 +118,8 @@ net_limits(const Session *session)
 		.keepalive_min_ns = config.grpc_keepalive_min_time > 0
 								? (uint64_t) config.grpc_keepalive_min_time
 								: UINT64_C(300) * 1000 * NS_PER_MS,
-		.keepalive_interval_ns = own_keepalive ? (uint64_t) config.grpc_keepalive_interval
-											   : UINT64_C(7200) * 1000 * NS_PER_MS,
+		.keepalive_interval_ns =
+			own_keepalive ? (uint64_t) config.grpc_keepalive_interval : default_interval_ns,
 		.keepalive_timeout_ns = own_keepalive ? (uint64_t) config.grpc_keepalive_timeout
 											  : UINT64_C(20) * 1000 * NS_PER_MS,
 		.pings_are_free = is_mixed,
@@ -634,7 +635,10 @@ serve(Session *session)
 	see_other_file(session);
 	front_turn(session->rpc, now_ns);
 	(void) session_take_events(session);
-	due_ns = net_session_timers(session->net, now_ns);
+	/* Under backpressure the socket is not read, so the response to a ping may be waiting there. */
+	if (unlikely(now_ns >= session->timers_ns) && line_has_input(&session->line))
+		net_session_note_unread(session->net, now_ns);
+	due_ns = session->timers_ns = net_session_timers(session->net, now_ns);
 	if (unlikely(stop_requested || session->is_cut_off || session->rpc->is_terminated))
 	{
 		drain(session, now_ns);
@@ -642,18 +646,9 @@ serve(Session *session)
 	}
 	flush(session);
 	if (session->took)
-	{
-		line_sent(&session->line, now_ns);
 		client_is_active(session);
-	}
-	if (line_is_dead(&session->line, now_ns))
-	{
-		log_debug("closed a connection", LOG_TEXT("remote-addr", session->from->peer),
-				  LOG_TEXT("reason", "client stopped responding"));
-		session->lost = true;
-	}
 	memory_ns = tend_memory(session);
-	due_ns = Min(due_ns, Min(memory_ns, session->line.next_ns));
+	due_ns = Min(due_ns, memory_ns);
 	due_ns = Min(due_ns, front_next_due(session->rpc));
 	atomic_store_explicit(&my_area->streams, net_session_streams(session->net),
 						  memory_order_relaxed);
@@ -808,10 +803,11 @@ session_begin(Session *session, const Connection *connection, const Stream *secu
 	session->clock = &clock_os;
 	session->cores = cpu_share_cores(proc_cores());
 	session->give_back_ns = UINT64_MAX;
+	session->timers_ns = UINT64_MAX;
 	session->titled = "";
 	snprintf(client.address, sizeof(client.address), "%s", connection->peer);
 	published_client_write(&my_area->client, &client);
-	line_set_up(&session->line, connection->socket, config.grpc_keepalive_timeout / NS_PER_MS);
+	line_set_up(&session->line, connection->socket);
 	line_limit_output(&session->line, session->is_pooled ? POOLED_OUTPUT_BYTES / 2 : BUFFER_BYTES);
 	INJECT("backend-start");
 	session->handshake_deadline_ns = session_read_clock(session) + TLS_HANDSHAKE_NS;

@@ -64,6 +64,7 @@ typedef struct Session
 	uint64_t now_ns; /* what session_read_clock() has returned last */
 	/* When to take the next turn even if nothing happens.  0: at once; UINT64_MAX: never. */
 	uint64_t due_ns;
+	uint64_t timers_ns;  /* when net's next timer is due */
 	int wanted;          /* what to wait for at the socket: WAIT_..., except what is in `reads` */
 	int reads;           /* after any of these, session_hear() reads */
 	size_t unsent_start; /* the first byte in `output` that is still to be written */

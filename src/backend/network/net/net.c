@@ -266,6 +266,13 @@ net_session_set_input_age(NetSession *session, uint64_t age_ns)
 	session->input_age_ns = age_ns;
 }
 
+void
+net_session_note_unread(NetSession *session, uint64_t now_ns)
+{
+	session->received_ns = now_ns;
+	session->h2.pings.is_out = false;
+}
+
 bool
 net_session_wants_read(const NetSession *session)
 {

@@ -269,6 +269,8 @@ extern Status net_session_receive(NetSession *session, const uint8_t *data, size
  * the grpc-timeout of their calls.
  */
 extern void net_session_set_input_age(NetSession *session, uint64_t age_ns);
+/* The client has sent bytes that are not read yet.  For the keepalive, they count as received. */
+extern void net_session_note_unread(NetSession *session, uint64_t now_ns);
 /*
  * Call this when the client has closed its side.  Returns false if an HTTP/1.1 answer must still be
  * sent.

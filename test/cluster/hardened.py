@@ -22,6 +22,7 @@ SMALL_WAL = ["--snapshot-catchup-entries=1", "--wal-segment-size=1MiB", "--max-r
 HELPER_FAILING = 'rusd_condition{condition="helper-failing"}'
 QUOTA = "etcd_server_quota_backend_bytes"
 GIB = 1 << 30
+DEACTIVATE = 2
 
 
 def filtered(name):
@@ -143,6 +144,76 @@ def test_full_under_limit(program):
         client.call("KV/Compact", client.message("CompactionRequest", revision=deleted.header.revision, physical=True))
         wait_until(lambda: not error_of(client.put, b"new", b"value"), "writes resume")
         check(not node.logged("reinitializing shared memory"), "a process has crashed")
+
+
+def start_limited(cluster, names):
+    """Starts the cluster with the smallest address space on these members.  Returns their lowered quota in MB."""
+    with Node(cluster.members["m0"].program, start=False) as probe:
+        limit = start_at_minimum(probe, "--as")
+    for name in names:
+        run_under(cluster.members[name], "prlimit", "--as=%d" % limit)
+    cluster.start()
+    return int(cluster.members[names[0]].metrics()[QUOTA]) // 1000000
+
+
+@pytest.mark.plain
+@pytest.mark.parametrize("mode", ["serve", "etcd"])
+def test_limit_of_one_member(program, mode):
+    """[consensus-30] A limited leader steps aside, and then serves beyond its quota without an alarm or a compaction."""
+    with Cluster(program, 3, flags=["--quota-mode=" + mode, "--quota-history=1s"]) as cluster:
+        quota, limited = start_limited(cluster, ["m0"]), cluster.members["m0"]
+        cluster.lead("m0")
+        clients = [Client(member.endpoint) for member in cluster.members.values()]
+        for count in range(quota * 3 // 2):
+            clients[count % 3].put(b"key%d" % count, noise(1000000))
+        check(cluster.wait_leader() != "m0", "the limited member still leads")
+        check(clients[0].range(b"key0", revision=2).count == 1, "history is lost")
+        wait_until(lambda: "outgrown a process limit" in str(limited.told_status().errors), "the member reports its limit")
+        limited.stop()
+        limited.start()
+        cluster.all_write(b"new")
+        cluster.hashes_agree()
+
+
+@pytest.mark.plain
+@pytest.mark.parametrize("mode", ["serve", "etcd"])
+def test_limit_of_all_members(program, mode):
+    """[consensus-30] Without a successor, the leader enforces its quota.  One member without the limit ends that."""
+    with Cluster(program, 3, flags=["--quota-mode=" + mode]) as cluster:
+        quota = start_limited(cluster, list(cluster.members))
+        cluster.lead("m0")
+        clients, count = [Client(member.endpoint) for member in cluster.members.values()], 0
+        term = cluster.members["m0"].told_status().raftTerm
+        while not (error := error_of(clients[count % 3].put, b"key%d" % count, noise(1000000))):
+            count += 1
+            check(count < quota * 5 // 4, "the quota is not enforced")
+        check("database space exceeded" in error[1], "after %d puts: %s" % (count, error))
+        check(cluster.members["m0"].told_status().raftTerm == term, "leadership has moved between equal members")
+        cluster.members["m1"].stop()
+        run_under(cluster.members["m1"])
+        cluster.members["m1"].launch()
+        wait_until(lambda: cluster.leader() == "m1", "the member without a limit leads")
+        if mode == "etcd":
+            for alarm in clients[0].call("Maintenance/Alarm", clients[0].message("AlarmRequest")).alarms:
+                clients[0].call("Maintenance/Alarm", clients[0].message("AlarmRequest", action=DEACTIVATE, memberID=alarm.memberID, alarm=alarm.alarm))
+        cluster.all_write(b"new")
+
+
+@pytest.mark.plain
+@pytest.mark.busy
+def test_follower_exhausts_its_limit(program):
+    """Only the follower stops when its data file is full, and it catches up under a higher limit."""
+    with Cluster(program, 3) as cluster:
+        quota, limited = start_limited(cluster, ["m0"]), cluster.members["m0"]
+        cluster.lead("m1")
+        client, value = Client(cluster.members["m1"].endpoint), noise(1000000)
+        for count in range(quota * 11 // 2):
+            client.put(b"key%d" % count, value)
+        check(limited.wait() == 4 and limited.logged("ulimit -v and -f"), "exit status %d" % limited.process.returncode)
+        client.put(b"new", b"value")
+        run_under(limited)
+        limited.start()
+        cluster.hashes_agree()
 
 
 @pytest.mark.plain

@@ -611,7 +611,7 @@ quota_fits(const Rpc *rpc, uint64_t cost)
 	uint64_t quota = config_quota();
 
 	return cost == 0 || quota == UINT64_MAX || store_serves_when_full(rpc->shm) ||
-		   store_quota_used(rpc->shm) + cost < quota;
+		   store_quota_used(rpc->shm) + cost < store_quota_enforced(rpc->shm, quota);
 }
 
 /*

@@ -29,11 +29,17 @@ static int config_refuse(const char *error);
 static uint64_t lowered_quota;
 
 uint64_t
+config_quota_requested(void)
+{
+	if (config.quota_backend_bytes == 0)
+		return QUOTA_DEFAULT;
+	return config.quota_backend_bytes < 0 ? UINT64_MAX : (uint64_t) config.quota_backend_bytes;
+}
+
+uint64_t
 config_quota(void)
 {
-	int64_t quota = config_quota_told();
-
-	return quota < 0 ? UINT64_MAX : (uint64_t) quota;
+	return lowered_quota != 0 ? lowered_quota : config_quota_requested();
 }
 
 void

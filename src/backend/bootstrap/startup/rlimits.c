@@ -4,8 +4,8 @@
  *
  * Shared memory is mostly untouched, but it counts in full as address space, and its two memfds count
  * as files.  Its size depends on the number of slots and of frames, so both are lowered.  The quota
- * is lowered with the frames.  The node then rejects writes in time, as with any small quota, and the
- * applier never runs out of pages.
+ * is lowered with the frames.  A leader then transfers leadership or rejects writes in time
+ * (consensus/capacity.c).
  *
  * src/backend/bootstrap/startup/rlimits.c
  */

@@ -170,7 +170,7 @@ fullness_tick(Consensus *c)
 	Fullness *fullness = &c->fullness;
 	int64_t oldest;
 	bool is_short = (root->alarms & ROOT_FULL) != 0 || c->disk_is_full ||
-					(!c->append.is_replaying && quota_is_near(c->options.quota, bytes_used(c)));
+					(!c->append.is_replaying && quota_is_near(capacity_quota(c), bytes_used(c)));
 
 	/* Otherwise nothing would be compacted for 10 minutes after a restart. */
 	c->reserve.old_revision =
@@ -234,7 +234,7 @@ fullness_changes(const Consensus *c, FullState *state)
 	/* Clear a state that was announced before the switch to --quota-mode=etcd. */
 	if (c->options.quota == 0)
 		return announced != FULL_NOT;
-	*state = reserve_state(c->options.quota, bytes_used(c), (FullState) announced);
+	*state = reserve_state(capacity_quota(c), bytes_used(c), (FullState) announced);
 	/* Only the leader needs disk space to accept client writes. */
 	if (*state == FULL_NOT && c->raft.role == ROLE_LEADER && c->fullness.disk_refused_ns != 0)
 		*state = FULL_SERVES;
@@ -587,7 +587,7 @@ announce_step(Consensus *c)
 	{
 		full.body.state = state;
 		full.body.quota_pages =
-			(uint32_t) Min(c->options.quota / SHM_FRAME_BYTES, (uint64_t) UINT32_MAX);
+			(uint32_t) Min(capacity_quota(c) / SHM_FRAME_BYTES, (uint64_t) UINT32_MAX);
 		c->own.requests[OWN_FULL].is_done = false;
 		propose_own(c, OWN_FULL, ENTRY_FULL, &full, sizeof(full));
 	}

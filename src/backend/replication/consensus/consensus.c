@@ -331,6 +331,7 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 	 * these are not refused, but wait for the new leader.
 	 */
 	handover_full_disk(c);
+	capacity_step(c);
 
 	/*
 	 * Messages are read before the ticks.  If this process has stood still, a message from the

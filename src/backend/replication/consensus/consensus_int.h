@@ -374,6 +374,19 @@ extern bool handover_waits(const Consensus *c);
 /* Is this process about to leave?  Then it takes no more proposals. */
 extern bool handover_is_leaving(const Consensus *c);
 
+/* ==== capacity.c: a quota that a process limit has lowered ==== */
+
+typedef struct Capacity
+{
+	bool is_low;      /* the data is so near the lowered quota that this member should not lead */
+	bool is_enforced; /* the lowered quota applies to the cluster */
+	uint64_t next_transfer_ns;
+} Capacity;
+
+extern void capacity_step(Consensus *c);
+/* ConsensusOptions.quota, or the lowered quota while that is enforced. */
+extern uint64_t capacity_quota(const Consensus *c);
+
 /* ==== judge.c: refuses proposals before they get an index, and reserves pages for the others ==== */
 
 /*
@@ -1244,6 +1257,7 @@ struct Consensus
 	Stalls stalls;
 	Tell tell;
 	Compactor compactor;
+	Capacity capacity;
 	Fullness fullness;
 	Levels levels;
 	Promotion promotion;

@@ -106,8 +106,8 @@ let_go(Consensus *c, const RaftMessage *message)
 
 	sending->kind = PEER_RAFT;
 	sending->raft = *message;
-	/* A member with a full disk reports that it is ill, because it would be a bad leader. */
-	sending->raft.is_ill |= c->disk_is_full;
+	/* A member that lacks space reports that it is ill, because it would be a bad leader. */
+	sending->raft.is_ill |= c->disk_is_full || c->capacity.is_low;
 	if (message->kind == MESSAGE_HEARTBEAT)
 		sending->raft.reject = stalls_cannot_replicate(c, message->to);
 	if (FAULT(message_before_flush))

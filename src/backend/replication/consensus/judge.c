@@ -569,7 +569,7 @@ judge_ration(Consensus *c, const ProposalPiece *piece, const RequestId *id, cons
 {
 	uint64_t used = c->append.root.pages_used * SHM_FRAME_BYTES;
 	uint64_t least = atomic_load_explicit(&c->shm->root->full_quota_pages, memory_order_relaxed);
-	uint64_t quota = c->options.quota;
+	uint64_t quota = capacity_quota(c);
 	ReserveWrite write;
 	/* A short put that keeps a large value leaves as much history as a long one.  Other work needs no pages. */
 	uint64_t kept = Min(piece->work, Min(piece->pages_needed, UINT32_MAX) * SHM_FRAME_BYTES);

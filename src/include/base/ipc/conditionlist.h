@@ -43,6 +43,7 @@ RUSD_CONDITION(NOT_REPLICATING, "not-replicating", UNREADY, NONE, "the leader ca
 RUSD_CONDITION(PEER_REFUSED, "peer-refused", WARNING, MEMBER, "a peer link was refused: see the server log; check that peer's certificate, cluster ID and version")
 RUSD_CONDITION(PEER_CANNOT_RECONNECT, "peer-cannot-reconnect", WARNING, MEMBER, "a peer link is open, but new connections to that peer fail: see the server log before restarting a member")
 RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", WARNING, NONE, "an entry is too large for this member: raise --max-request-bytes; it stops replicating until it restarts with the value that the other members use")
+RUSD_CONDITION(PROCESS_LIMIT, "process-limit", WARNING, NONE, "the data has outgrown a process limit of this member: raise ulimit -v or -f; it still serves, but stops when its data file is full")
 RUSD_CONDITION(AWAITING_SNAPSHOT, "awaiting-snapshot", UNREADY, NONE, "waiting for a snapshot from the leader; use other members until this one has caught up: rusdctl activity shows the progress")
 RUSD_CONDITION(SNAPSHOT_FAILING, "snapshot-failing", WARNING, MEMBER, "a snapshot transfer has failed: see the server log; the transfer is retried, and its receiver lags until then")
 RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", WARNING, NONE, "waiting for disk space to receive a snapshot; this member cannot catch up until its disk can hold a second copy of the data")

@@ -84,6 +84,8 @@ typedef struct ShmControl
 	 * be woken for each answer.
 	 */
 	_Atomic uint64_t settled_term;
+	/* Alarms use config_quota_requested() instead of config_quota() [consensus-30]. */
+	_Atomic bool lowered_quota_is_waived;
 } ShmControl;
 
 /* Only raft may call this. */

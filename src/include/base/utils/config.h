@@ -33,6 +33,8 @@ typedef struct Config
 extern Config config;
 
 /* --quota-backend-bytes, or etcd's default if that is 0.  UINT64_MAX: there is no limit. */
+extern uint64_t config_quota_requested(void);
+/* The same, unless config_lower_quota() has overridden it. */
 extern uint64_t config_quota(void);
 /* Overrides --quota-backend-bytes, for this process and its future children. */
 extern void config_lower_quota(uint64_t bytes);

@@ -56,6 +56,7 @@ typedef struct ConsensusOptions
 	 */
 	uint64_t quota;
 	uint64_t history_ns;
+	uint64_t lowered_quota; /* what the process limits allow, in either mode; 0: the full quota */
 	/*
 	 * When a part of the archive is this old, it ends and the next part begins.  An empty part does
 	 * not end.  0: the log is not archived.

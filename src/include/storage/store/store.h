@@ -252,6 +252,8 @@ extern Status store_estimate(const Snapshot *snapshot, uint32_t kind, const uint
 extern bool store_serves_when_full(const Shm *shm);
 /* The bytes that count for the quota. */
 extern uint64_t store_quota_used(const Shm *shm);
+/* The size at which a member with this quota raises an alarm under etcd's rules [consensus-30]. */
+extern uint64_t store_quota_enforced(const Shm *shm, uint64_t quota);
 /*
  * Judges a proposal while the alarms of the root have ROOT_FULL_SERVES.  *flags tells what would become of it in
  * the present state: PROPOSAL_GOES_ON, also with PROPOSAL_CREATES, or PROPOSAL_GROWS.  `holds` is

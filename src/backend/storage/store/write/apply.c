@@ -173,7 +173,7 @@ is_over_quota(const Store *store, const EntryBody *body)
 	if (store_serves_when_full(store->shm))
 		return false;
 	cost = entry_cost(body);
-	return cost > 0 && size + cost >= (uint64_t) store->quota;
+	return cost > 0 && size + cost >= store_quota_enforced(store->shm, (uint64_t) store->quota);
 }
 
 static Status

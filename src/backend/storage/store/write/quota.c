@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "../store_int.h"
+#include "base/ipc/control.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
@@ -200,6 +201,14 @@ store_quota_used(const Shm *shm)
 		return atomic_load_explicit(&shm->positions->size_pages, memory_order_relaxed) * PAGE_BYTES;
 	shm_root_read(shm, &root);
 	return root.pages_used * PAGE_BYTES;
+}
+
+uint64_t
+store_quota_enforced(const Shm *shm, uint64_t quota)
+{
+	return atomic_load_explicit(&shm->control->lowered_quota_is_waived, memory_order_relaxed)
+			   ? config_quota_requested()
+			   : quota;
 }
 
 /* ==== byte budgets ==== */

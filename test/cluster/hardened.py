@@ -209,7 +209,7 @@ def test_follower_exhausts_its_limit(program):
         client, value = Client(cluster.members["m1"].endpoint), noise(1000000)
         for count in range(quota * 11 // 2):
             client.put(b"key%d" % count, value)
-        check(limited.wait() == 4 and limited.logged("ulimit -v and -f"), "exit status %d" % limited.process.returncode)
+        check(limited.wait() == 1 and limited.logged("has reached its size limit"), "exit status %d" % limited.process.returncode)
         client.put(b"new", b"value")
         run_under(limited)
         limited.start()

@@ -18,6 +18,7 @@
 
 #include "base/ipc/positions.h"
 #include "base/ipc/shmem.h"
+#include "base/utils/log.h"
 #include "pagecache_int.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/pagecache/space.h"
@@ -407,8 +408,11 @@ free_pages(PageSpace *space, uint64_t step)
 	{
 		uint64_t end = Min(AlignUp(space->end + 1, step), space->shm->layout.frame_count);
 
-		/* there are as many free pages as pages_free says [pagecache-4] */
-		Check(space->end < end);
+		/* [pagecache-4] A committed entry is applied even if pages_free is too low for it. */
+		if (space->end >= end)
+			log_stop("the data file has reached its size limit: raise --quota-backend-bytes, or "
+					 "ulimit -v and -f",
+					 LOG_UNSIGNED("limit-bytes", end * PAGE_BYTES));
 		while (space->end < end)
 			bitmap_add(&space->free, space->end++);
 		space->reached = Max(space->reached, end);

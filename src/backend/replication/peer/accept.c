@@ -19,6 +19,7 @@
 #include "rusd.h"
 
 #include <signal.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -54,6 +55,15 @@
 #define CODE_INVALID_ARGUMENT 3
 #define CODE_UNIMPLEMENTED 12
 
+/* A received message that waits for space in the ring. */
+typedef struct QueuedMessage
+{
+	STAILQ_ENTRY(QueuedMessage) next;
+	ProposalPiece piece;
+	uint32_t offset; /* of the first byte that is not in the ring */
+	uint8_t bytes[];
+} QueuedMessage;
+
 typedef struct Acceptor
 {
 	const char *address;
@@ -74,6 +84,8 @@ typedef struct Acceptor
 	/* The configuration's change count when the other member was last looked up. */
 	uint64_t members;
 	ProposalWriter writer;
+	/* At most the messages that one read completes, because the wire is paused meanwhile. */
+	STAILQ_HEAD(, QueuedMessage) backlog;
 	bool must_wake; /* a message for which raft must be woken is in the ring */
 } Acceptor;
 
@@ -182,6 +194,7 @@ welcome(Acceptor *acceptor)
 		{PEER_REQUEST_MAX, request_max}, {PEER_LEVEL, level}, {PEER_BORROWS, "1"}};
 
 	acceptor->is_accepted = true;
+	acceptor->wire->disk_bound_peer = acceptor->is_control ? 0 : hello->from;
 	atomic_store_explicit(&my_area->counted_member, hello->from, memory_order_relaxed);
 	snprintf(request_max, sizeof(request_max), "%" PRIu32, consensus_request_max(&my_shm->layout));
 	snprintf(level, sizeof(level), "%d", RUSD_LEVEL);
@@ -287,6 +300,38 @@ peer_accept_on_open(void *arg, const char *path, const NetLinkField *fields, uin
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+/* The handler must not wait for the ring, because nghttp2 cannot send pings from a callback. */
+static void
+backlog_add(Acceptor *acceptor, const ProposalPiece *piece, const uint8_t *data, uint32_t offset)
+{
+	QueuedMessage *message = malloc(sizeof(*message) + piece->total_length);
+
+	if (message == NULL)
+	{
+		acceptor->wire->is_lost = true;
+		return;
+	}
+	message->piece = *piece;
+	message->offset = offset;
+	memcpy(message->bytes + offset, data + offset, piece->total_length - offset);
+	STAILQ_INSERT_TAIL(&acceptor->backlog, message, next);
+}
+
+static void
+backlog_drain(Acceptor *acceptor)
+{
+	QueuedMessage *message;
+
+	acceptor->must_wake |= !STAILQ_EMPTY(&acceptor->backlog);
+	while ((message = STAILQ_FIRST(&acceptor->backlog)) != NULL &&
+		   proposal_put(&acceptor->writer, &message->piece, message->bytes, &message->offset))
+	{
+		STAILQ_REMOVE_HEAD(&acceptor->backlog, next);
+		free(message);
+	}
+	acceptor->wire->is_paused = message != NULL;
+}
+
 static void
 peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 {
@@ -314,18 +359,9 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		acceptor->wire->is_lost = true;
 		return;
 	}
-	/* Wait until there is room. */
-	while (!proposal_put(&acceptor->writer, &piece, data, &offset))
-	{
-		proposal_wake(&acceptor->writer);
-		if (stop_requested)
-		{
-			acceptor->wire->is_lost = true;
-			return;
-		}
-		(void) latch_wait(my_latch, SLEEP_MS, WAIT_EVENT_PEER_RING);
-		latch_reset(my_latch);
-	}
+	if (!STAILQ_EMPTY(&acceptor->backlog) ||
+		!proposal_put(&acceptor->writer, &piece, data, &offset))
+		backlog_add(acceptor, &piece, data, offset);
 	acceptor->must_wake |=
 		frame->kind != PEER_RAFT || !peer_message_can_wait(my_shm, frame->raft_kind, frame->term,
 														   (frame->flags & FRAME_REJECT) != 0);
@@ -355,7 +391,7 @@ is_silent(const Acceptor *acceptor, uint64_t now_ns)
 {
 	if (!acceptor->is_accepted)
 		return !acceptor->is_unused && now_ns - acceptor->begun_ns > HANDSHAKE_NS;
-	return now_ns - acceptor->wire->heard_ns > (uint64_t) Max(config.raft_read_timeout, 1);
+	return peer_wire_has_timed_out(acceptor->wire, now_ns, (uint64_t) config.raft_read_timeout);
 }
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -395,6 +431,7 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 									  .on_message = peer_accept_on_message,
 									  .on_end = peer_accept_on_end};
 
+	STAILQ_INIT(&acceptor.backlog);
 	acceptor.wire = wire;
 	acceptor.address = address;
 	acceptor.lent_to = lent_to;
@@ -431,11 +468,12 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 			break;
 		/* Sends a ping each second.  The answers tell peer_find_double() that the member lives. */
 		if (acceptor.is_accepted)
-			(void) peer_wire_is_silent(wire, now);
+			peer_wire_ping(wire, now);
 		peer_wire_wait(wire, is_blocked, acceptor.came_ns != 0 ? DOUBLE_MS : SLEEP_MS,
 					   WAIT_EVENT_PEER_RECEIVE);
 		if (acceptor.came_ns != 0 && !acceptor.has_ended)
 			peer_accept_judge(&acceptor);
+		backlog_drain(&acceptor);
 		if (acceptor.must_wake)
 			proposal_wake(&acceptor.writer);
 		acceptor.must_wake = false;

@@ -12,6 +12,7 @@
  */
 #include "rusd.h"
 
+#include <netinet/tcp.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -20,6 +21,7 @@
 #include "base/ipc/root.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
+#include "base/utils/socket.h"
 #include "peer_int.h"
 #include "storage/wal/recovery.h"
 
@@ -182,6 +184,11 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 		else if (file >= 0)
 		{
 			stream_plain(&local, file);
+			/* The two ends now detect failures.  This only ends a relay that cannot drain. */
+			socket_set(
+				wire->socket, IPPROTO_TCP, TCP_USER_TIMEOUT,
+				(int) Min(PEER_GRACE_MAX_MS + config.raft_write_timeout / (int64_t) NS_PER_MS,
+						  INT_MAX));
 			atomic_store_explicit(&my_area->link_loan, 0, memory_order_release);
 			close(listener);
 			in->to = out->from = &local;

@@ -137,6 +137,7 @@ peer_fetch_on_open(void *arg, const char *path, const NetLinkField *fields, uint
 	(void) fields;
 	(void) count;
 	fetch->is_open = true;
+	fetch->wire.disk_bound_peer = fetch->from;
 	peer_route_leads(&fetch->route);
 	log_info("fetching a snapshot from a peer", LOG_ID("remote-peer-id", fetch->from));
 }

@@ -57,6 +57,11 @@ typedef struct PeerWire
 	 * accepting side.
 	 */
 	uint64_t renew_ns;
+	uint64_t silent_ns;  /* how long this process has listened since heard_ns */
+	uint64_t checked_ns; /* when silent_ns was last updated */
+	/* The member at the other end, if its process does disk I/O between pings; otherwise 0. */
+	uint64_t disk_bound_peer;
+	bool is_paused;       /* backpressure: nothing is read, but pings are still sent */
 	bool is_lost;         /* the connection has to be closed */
 	HistoryIdentity sent; /* what the hello of a dialled connection has said */
 } PeerWire;
@@ -70,10 +75,15 @@ extern void peer_wire_set_up(int socket);
 extern void peer_wire_wait(PeerWire *wire, bool is_blocked, int limit_ms, WaitEvent event);
 /* Sends what is queued, as far as the socket takes it.  Returns true if unsent bytes are left. */
 extern bool peer_wire_flush(PeerWire *wire);
-/*
- * Sends a ping each second.  Returns true if no answer came in time.  The connection then counts as
- * lost.
- */
+/* Sends a ping if one is due: at most one a second, and only after input or while paused. */
+extern void peer_wire_ping(PeerWire *wire, uint64_t now_ns);
+/* [peer-9] Has the connection stopped delivering?  If so, closing it discards its unsent data. */
+extern bool peer_wire_has_timed_out(PeerWire *wire, uint64_t now_ns, uint64_t timeout_ns);
+/* Has the other host's TCP acknowledged all that was sent?  True for a Unix socket. */
+extern bool peer_wire_is_acknowledged(const PeerWire *wire);
+/* The most that a slow network or a peer's disk adds to a timeout. */
+#define PEER_GRACE_MAX_MS 60000
+/* Pings, and applies --raft-write-timeout. */
 extern bool peer_wire_is_silent(PeerWire *wire, uint64_t now_ns);
 /* The longest time that a process may sleep between two calls of peer_wire_is_silent(). */
 #define PEER_WIRE_SLEEP_MS 1000

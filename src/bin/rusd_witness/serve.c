@@ -256,7 +256,9 @@ client_serve(Client *client, uint64_t now_ns)
 		if (status != RUSD_OK || !start_http2(client, now_ns))
 			return false;
 	}
+	/* Input comes first: after a disk stall, the response to a keepalive ping may be waiting. */
+	if (!write_output(client) || !client_read_input(client, now_ns))
+		return false;
 	(void) net_session_timers(client->net, now_ns);
-	return write_output(client) && client_read_input(client, now_ns) &&
-		   !net_session_is_done(client->net);
+	return write_output(client) && !net_session_is_done(client->net);
 }

@@ -49,6 +49,11 @@
 
 /* The response timeout is two election timeouts, but at least this. */
 #define RESPONSE_TIMEOUT_MIN_MS 2000
+/*
+ * A witness that has received the request gets this much longer.  It may need several syncs, and a
+ * repeated request would only queue behind them.
+ */
+#define SLOW_WITNESS_NS (15000 * NS_PER_MS)
 /* The interval between checks while the witness is healthy, and while it is not. */
 #define CHECK_INTERVAL_MS 30000
 #define CHECK_RETRY_MS 5000
@@ -205,19 +210,12 @@ response_timeout_ns(void)
 	return (uint64_t) Max(RESPONSE_TIMEOUT_MIN_MS, 2 * config.election_timeout) * NS_PER_MS;
 }
 
-static Status
-request_from_server(WitnessClient *client)
+static void
+await_response(WitnessClient *client, uint64_t timeout_ns)
 {
 	PeerWire *wire = &client->wire;
-	uint8_t message[WITNESS_MESSAGE_MAX];
-	Bytes bytes = {message, witness_request_write(client->request, message)};
-	uint64_t now, end;
+	uint64_t now, end = clock_os.monotonic_ns(&clock_os) + timeout_ns;
 
-	if (begin_call(client) != RUSD_OK || net_link_put(wire->link, &bytes, 1) != RUSD_OK)
-		return RUSD_IO;
-	net_link_finish(wire->link);
-	snprintf(client->error, sizeof(client->error), "timed out or connection closed");
-	end = clock_os.monotonic_ns(&clock_os) + response_timeout_ns();
 	while (!client->has_ended && !wire->is_lost && !stop_requested &&
 		   (now = clock_os.monotonic_ns(&clock_os)) < end)
 	{
@@ -227,6 +225,22 @@ request_from_server(WitnessClient *client)
 			peer_wire_wait(wire, is_blocked, (int) ((end - now) / NS_PER_MS) + 1,
 						   WAIT_EVENT_WITNESS);
 	}
+}
+
+static Status
+request_from_server(WitnessClient *client)
+{
+	PeerWire *wire = &client->wire;
+	uint8_t message[WITNESS_MESSAGE_MAX];
+	Bytes bytes = {message, witness_request_write(client->request, message)};
+
+	if (begin_call(client) != RUSD_OK || net_link_put(wire->link, &bytes, 1) != RUSD_OK)
+		return RUSD_IO;
+	net_link_finish(wire->link);
+	snprintf(client->error, sizeof(client->error), "timed out or connection closed");
+	await_response(client, response_timeout_ns());
+	if (!client->has_ended && peer_wire_is_acknowledged(wire))
+		await_response(client, SLOW_WITNESS_NS);
 	return client->has_ended && client->has_reply ? RUSD_OK : RUSD_IO;
 }
 

@@ -657,12 +657,21 @@ resolve_stop(void)
 
 static bool (*should_cancel)(void *arg);
 static void *cancel_arg;
+static bool caller_sleeps; /* in should_cancel() */
 
 void
 resolve_give_up_if(bool (*condition)(void *arg), void *arg)
 {
 	should_cancel = condition;
 	cancel_arg = arg;
+	caller_sleeps = false;
+}
+
+void
+resolve_wait_in(bool (*wait)(void *arg), void *arg)
+{
+	resolve_give_up_if(wait, arg);
+	caller_sleeps = wait != NULL;
 }
 
 static void
@@ -691,7 +700,7 @@ searches_run(Resolver *resolver, Search *searches, size_t count, uint64_t deadli
 		if (unfinished == 0)
 			return;
 		/* Sending one query may have received the response to another. */
-		channels_process(resolver, resolver->sent == sent ? TICK_MS : 0);
+		channels_process(resolver, resolver->sent == sent && !caller_sleeps ? TICK_MS : 0);
 	}
 }
 

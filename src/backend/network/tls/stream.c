@@ -214,15 +214,25 @@ stream_peer_name(const Stream *stream, char *buffer, size_t size)
 	return buffer;
 }
 
-int64_t
-stream_remote_expires(const Stream *stream)
+void
+stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size)
 {
-	X509 *certificate = stream->ssl == NULL ? NULL : SSL_get0_peer_certificate(stream->ssl);
+	const STACK_OF(X509) *chain = SSL_get0_verified_chain(stream->ssl);
+	const uint8_t *end = buffer + size;
 
-	if (certificate == NULL)
-		return INT64_MAX;
-	return Min(certificate_expires(certificate),
-			   chain_expires(SSL_get_peer_cert_chain(stream->ssl)));
+	for (int i = 0; i < sk_X509_num(chain); i++)
+	{
+		X509 *certificate = sk_X509_value(chain, i);
+		const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
+		int length = i2d_ASN1_INTEGER(serial, NULL);
+		/* As in a handshake, a CRL does not apply to a root CA. */
+		bool is_root = i > 0 && (X509_get_extension_flags(certificate) & EXFLAG_SS) != 0;
+
+		if (is_root || length <= 0 || length > UINT8_MAX || length >= end - buffer)
+			continue;
+		*buffer++ = (uint8_t) length;
+		(void) i2d_ASN1_INTEGER(serial, &buffer);
+	}
 }
 
 /*

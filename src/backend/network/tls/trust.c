@@ -163,31 +163,54 @@ trust_release(TlsContext *context)
 
 /* ---- revocation ---- */
 
-bool
-trust_is_revoked(const TlsContext *context, const X509 *certificate)
+static bool
+lists_serial(const TrustImage *image, Bytes der)
 {
-	const TrustImage *image = image_of(context);
 	uint32_t low = 2 * image->ca_count, high = low + image->serial_count;
-	uint8_t *der = NULL;
-	int length, order = 1;
+	int order = 1;
 
-	if (low == high)
-		return false;
-	length = i2d_ASN1_INTEGER(X509_get0_serialNumber(certificate), &der);
-	if (length <= 0)
-		return true;
 	while (low < high && order != 0)
 	{
 		uint32_t middle = low + (high - low) / 2;
 
-		order = compare_bytes(image_string(image, middle), (Bytes){der, (size_t) length});
+		order = compare_bytes(image_string(image, middle), der);
 		if (order < 0)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	OPENSSL_free(der);
 	return order == 0;
+}
+
+bool
+trust_is_revoked(const TlsContext *context, const X509 *certificate)
+{
+	uint8_t *der = NULL;
+	bool is_revoked;
+	int length;
+
+	if (image_of(context)->serial_count == 0)
+		return false;
+	length = i2d_ASN1_INTEGER(X509_get0_serialNumber(certificate), &der);
+	is_revoked = length <= 0 || lists_serial(image_of(context), (Bytes){der, (size_t) length});
+	OPENSSL_free(der);
+	return is_revoked;
+}
+
+bool
+tls_context_revokes(const TlsContext *context, Bytes serials)
+{
+	if (context == NULL || context->trust.data == NULL)
+		return false;
+	while (serials.length > 0 && serials.data[0] != 0 && serials.data[0] < serials.length)
+	{
+		Bytes der = {serials.data + 1, serials.data[0]};
+
+		if (lists_serial(image_of(context), der))
+			return true;
+		bytes_skip(&serials, 1 + der.length);
+	}
+	return false;
 }
 
 /* ---- CAs ---- */

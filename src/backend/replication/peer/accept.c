@@ -463,7 +463,7 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 		}
 		/* If the link was refused, the loop runs until the refusal is sent. */
 		if (wire->is_lost || (acceptor.has_ended && !is_blocked) || is_silent(&acceptor, now) ||
-			has_lost_its_place(&acceptor) || (wire->renew_ns != 0 && now >= wire->renew_ns) ||
+			has_lost_its_place(&acceptor) ||
 			(acceptor.is_accepted && !peer_level_suffices(acceptor.hello.level)))
 			break;
 		/* Sends a ping each second.  The answers tell peer_find_double() that the member lives. */
@@ -506,6 +506,7 @@ peer_accept_main(const Connection *connection)
 	tls_expect_hosts(peer_places_hosts);
 	if (!session_secure(connection, &wire.stream))
 		_exit(0);
+	peer_revocation_register(&wire.stream);
 	if (resolves)
 		confine(CONFINE_PEER_INCOMING);
 	switch (hear_speech(&wire.stream))

@@ -172,7 +172,7 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 	atomic_store_explicit(&my_area->link_lender, lender, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_loan, name, memory_order_release);
 	peer_wake_links_to(my_shm, lender);
-	while (!stop_requested && !relay_is_done(in) && !relay_is_done(out))
+	while (!stop_requested && !relay_is_done(in) && !relay_is_done(out) && !peer_is_revoked())
 	{
 		bool progressed;
 		int file;

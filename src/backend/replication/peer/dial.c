@@ -20,12 +20,6 @@
 
 #define ADDRESS_LEAST_MS 1000
 #define IDENTITY_POLL_MS 5
-/*
- * A connection is replaced some time before a certificate expires.  The less time is left, the
- * sooner the next connection is replaced.  If less time than this is left, the connection is not
- * replaced any more.
- */
-#define RENEW_LEAST_S 2
 
 typedef struct DialWait
 {
@@ -56,8 +50,8 @@ poll_with_latch(const OutboundWait *wait, int socket, int waits, int64_t timeout
  * because firewalls and certificates of other members may accept only this address.  Loopback
  * addresses do not count.
  */
-static bool
-bind_own_address(int file, int family)
+bool
+peer_bind_own_address(int file, int family)
 {
 	ConfigUrl urls[CONFIG_URLS_MAX];
 	int count = config_gate("SetMemberLocalAddr")
@@ -81,25 +75,6 @@ bind_own_address(int file, int family)
 	return true;
 }
 
-/*
- * A connection is replaced after 80 to 90 percent of the time until a certificate of either side
- * expires.  The percentage is random, so that not all links of a node reconnect at the same moment.
- */
-static uint64_t
-time_to_renew(const Stream *stream)
-{
-	int64_t ends =
-		Min(tls_context_expires(tls_contexts_get(TLS_TO_PEERS)), stream_remote_expires(stream));
-	int64_t now = (int64_t) (clock_os.wall_ns(&clock_os) / (1000 * NS_PER_MS));
-	uint64_t left_ms;
-
-	if (ends == INT64_MAX || ends - now < RENEW_LEAST_S)
-		return UINT64_MAX;
-	left_ms = (uint64_t) (ends - now) * 1000;
-	return clock_os.monotonic_ns(&clock_os) +
-		   (left_ms * 7 / 10 + peer_jitter((uint32_t) Min(left_ms / 5, UINT32_MAX))) * NS_PER_MS;
-}
-
 static Status
 connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 {
@@ -114,7 +89,7 @@ connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 	if (route->places.has_loan || ms < ADDRESS_LEAST_MS)
 		ms = ADDRESS_LEAST_MS;
 	dial.wait.deadline = outbound_now() + Min(ms, INT_MAX) * (int64_t) NS_PER_MS;
-	status = outbound_connect(&wire->stream, route->address, bind_own_address, &dial.wait);
+	status = outbound_connect(&wire->stream, route->address, peer_bind_own_address, &dial.wait);
 	wire->socket = wire->stream.socket;
 	*error = status == RUSD_STOPPED   ? "no response, but the peer offers a reverse connection"
 			 : status == RUSD_TIMEOUT ? OUTBOUND_TIMED_OUT
@@ -155,7 +130,7 @@ peer_reach(PeerRoute *route, PeerWire *wire)
 							 clock_os.monotonic_ns(&clock_os));
 		if (status == RUSD_OK)
 		{
-			wire->renew_ns = !wire->stream.has_tls ? UINT64_MAX : time_to_renew(&wire->stream);
+			peer_revocation_register(&wire->stream);
 			return RUSD_OK;
 		}
 		if (!stop_requested)

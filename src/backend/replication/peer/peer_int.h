@@ -14,6 +14,8 @@
  *	  dial.c	connects to another member
  *	  route.c	chooses the next address to try
  *	  places.c	collects the URLs where a member may be
+ *	  trial.c	tests whether an open link could be reopened
+ *	  revocation.c	closes connections whose certificates are revoked
  *	  wire.c	moves bytes between a NetLink and its socket
  *
  * src/backend/replication/peer/peer_int.h
@@ -52,11 +54,6 @@ typedef struct PeerWire
 	 * added the time to the metrics.
 	 */
 	uint64_t round_trip_ns;
-	/*
-	 * When the dialling side replaces the connection, because a certificate expires soon.  0 on the
-	 * accepting side.
-	 */
-	uint64_t renew_ns;
 	uint64_t silent_ns;  /* how long this process has listened since heard_ns */
 	uint64_t checked_ns; /* when silent_ns was last updated */
 	/* The member at the other end, if its process does disk I/O between pings; otherwise 0. */
@@ -337,6 +334,40 @@ extern void peer_wake_links_to(Shm *shm, uint64_t member_id);
 extern bool peer_history_differs(const PeerWire *wire, int grpc_code, const char *text);
 /* Returns a random time between ms / 2 and ms, so that not all processes connect at once. */
 extern uint32_t peer_jitter(uint32_t ms);
+
+/* For outbound_connect(). */
+extern bool peer_bind_own_address(int file, int family);
+
+/* ---- trial.c ---- */
+#define PEER_TRIAL_TICK_MS 5000
+
+typedef struct PeerTrial
+{
+	const PeerRoute *route; /* of the open link */
+	/* Serves the open link, sleeping for at most limit_ms.  Returns false to cancel the trial. */
+	bool (*serve_link)(void *arg, int limit_ms);
+	void *arg;
+	PeerPlaces places;      /* the first stored_count are tried */
+	uint64_t configuration; /* the change count at which `places` was read */
+	uint32_t tls_version;
+	uint64_t tick_ns;
+	uint64_t due_ns;
+	uint32_t failures; /* consecutive */
+	bool is_cancelled;
+} PeerTrial;
+
+/* Call this when a link has opened, with the first three fields set. */
+extern void peer_trial_reset(PeerTrial *trial);
+/* Call this at least every tick while the link is open. */
+extern void peer_trial_run_if_due(PeerTrial *trial, uint64_t now_ns);
+
+/* ---- revocation.c ---- */
+/* Publishes the peer's certificates on this process's connection.  NULL: it has closed. */
+extern void peer_revocation_register(const Stream *stream);
+/* Checks all connections of this member against the CRL, if that is due.  Reads the TLS files. */
+extern void peer_revocation_scan(uint64_t now_ns);
+/* Must this process close its connection? */
+extern bool peer_is_revoked(void);
 
 /* ---- serve.c ---- */
 /*

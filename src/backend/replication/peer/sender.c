@@ -91,6 +91,7 @@ typedef struct Sender
 	uint64_t flushed;
 	PageAccess access;
 	PeerRoute route;
+	PeerTrial trial;
 	uint32_t level; /* RUSD_LEVEL of the other side's program */
 	bool is_open;   /* the other side has accepted the stream */
 	bool has_ended;
@@ -470,6 +471,7 @@ peer_sender_on_open(void *arg, const char *path, const NetLinkField *fields, uin
 	}
 	sender->is_open = true;
 	peer_route_leads(&sender->route);
+	peer_trial_reset(&sender->trial);
 	atomic_store_explicit(&my_area->link_request_max, peer_answer_request_max(fields, count),
 						  memory_order_relaxed);
 	sender->level = level;
@@ -589,38 +591,53 @@ back_off(Sender *sender)
 	sender->retry_ms = Min(sender->retry_ms * 2, RETRY_MAX_MS);
 }
 
+/* One iteration of the link's event loop.  Returns false once the connection must be closed. */
+static bool
+serve_link(void *arg, int limit_ms)
+{
+	Sender *sender = arg;
+	PeerWire *wire = &sender->wire;
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+	bool is_blocked;
+
+	if (wire->is_lost || sender->has_ended || stop_requested)
+		return false;
+	if (sender->kind == LINK_ENTRIES)
+		peer_revocation_scan(now);
+	if (sender->is_open)
+		take_messages(sender);
+	else
+		drop_messages(sender);
+	is_blocked = peer_wire_flush(wire);
+	if (wire->is_lost || peer_wire_is_silent(wire, now) ||
+		(sender->is_open && !peer_level_suffices(sender->level)))
+	{
+		wire->is_lost = true;
+		return false;
+	}
+	if (wire->round_trip_ns > 0 && sender->kind == LINK_CONTROL)
+		observe_peer(my_area, ROUND_TRIP, wire->round_trip_ns);
+	wire->round_trip_ns = 0;
+	peer_wire_wait(wire, is_blocked, wait_for_flush(sender) ? 0 : limit_ms, WAIT_EVENT_PEER_SEND);
+	return true;
+}
+
 static void
 run_link(Sender *sender)
 {
 	PeerWire *wire = &sender->wire;
 
 	wire->heard_ns = clock_os.monotonic_ns(&clock_os);
-	while (!wire->is_lost && !sender->has_ended && !stop_requested)
+	sender->trial.route = &sender->route;
+	sender->trial.serve_link = serve_link;
+	sender->trial.arg = sender;
+	while (serve_link(sender, PEER_WIRE_SLEEP_MS))
 	{
-		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		bool is_blocked;
-
-		if (sender->is_open)
-			take_messages(sender);
-		else
-			drop_messages(sender);
-		is_blocked = peer_wire_flush(wire);
-		if (wire->is_lost || peer_wire_is_silent(wire, now) ||
-			(sender->is_open && !peer_level_suffices(sender->level)))
-			break;
-		if (wire->round_trip_ns > 0 && sender->kind == LINK_CONTROL)
-			observe_peer(my_area, ROUND_TRIP, wire->round_trip_ns);
-		wire->round_trip_ns = 0;
-		if (unlikely(now >= wire->renew_ns) && !is_blocked && sender->is_open)
-		{
-			log_info("reconnecting to a member because a certificate expires soon",
-					 LOG_ID("remote-peer-id", sender->to), LOG_TEXT("link", sender->name));
-			stream_shutdown(&wire->stream);
-			return;
-		}
-		peer_wire_wait(wire, is_blocked, wait_for_flush(sender) ? 0 : PEER_WIRE_SLEEP_MS,
-					   WAIT_EVENT_PEER_SEND);
+		/* Heartbeats must not wait for TLS files or handshakes. */
+		if (sender->is_open && sender->kind == LINK_ENTRIES)
+			peer_trial_run_if_due(&sender->trial, wire->checked_ns);
 	}
+	(void) condition_clear(my_area, CONDITION_PEER_CANNOT_RECONNECT);
 	/*
 	 * Clear link_is_up before any pause, because other processes trust the data of the link while
 	 * it is set.
@@ -693,6 +710,8 @@ peer_send_main(void)
 	{
 		Status status;
 
+		if (sender->kind == LINK_ENTRIES)
+			peer_revocation_scan(clock_os.monotonic_ns(&clock_os));
 		sender->is_open = sender->has_ended = false;
 		status = peer_connect(&sender->route,
 							  sender->kind == LINK_CONTROL ? PEER_PATH_CONTROL : PEER_PATH_ENTRIES,

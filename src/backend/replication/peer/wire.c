@@ -104,7 +104,9 @@ peer_wire_wait(PeerWire *wire, bool is_blocked, int limit_ms, WaitEvent event)
 									 wire->stream.pending ? 0 : limit_ms, event);
 	/* Reset the latch before the caller looks for work, so that no wake-up is lost. */
 	latch_reset(my_latch);
-	if (wire->is_paused)
+	if (peer_is_revoked())
+		wire->is_lost = true;
+	else if (wire->is_paused)
 		restart_timeout(wire, clock_os.monotonic_ns(&clock_os));
 	else if ((happened & reading) != 0 || wire->stream.pending)
 		receive_input(wire);
@@ -218,6 +220,7 @@ peer_wire_close(PeerWire *wire)
 {
 	if (wire->link != NULL)
 		net_link_destroy(wire->link);
+	peer_revocation_register(NULL);
 	stream_close(&wire->stream);
 	if (wire->socket >= 0)
 		close(wire->socket);

@@ -76,6 +76,7 @@ typedef struct WitnessClient
 	PageAccess access;
 	PeerRoute route;
 	PeerWire wire;
+	PeerTrial trial;
 	WitnessVote vote;
 	WitnessCheck check;
 	uint32_t quick_checks; /* how many remain */
@@ -200,6 +201,7 @@ begin_call(WitnessClient *client)
 		return RUSD_IO;
 	}
 	peer_route_leads(&client->route);
+	peer_trial_reset(&client->trial);
 	return net_link_dial(authority, path, NULL, 0, &handlers, WITNESS_MESSAGE_MAX,
 						 &client->wire.link);
 }
@@ -254,6 +256,7 @@ static void
 drop_connection(WitnessClient *client)
 {
 	peer_wire_close(&client->wire);
+	(void) condition_clear(my_area, CONDITION_PEER_CANNOT_RECONNECT);
 	client->vote.known = (WitnessStored){.number = 0};
 }
 
@@ -732,6 +735,17 @@ fence_main(WitnessClient *client)
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
+/* A vote request cancels a trial. */
+static bool
+serve_idle_link(void *arg, int limit_ms)
+{
+	WitnessClient *client = arg;
+
+	peer_wire_wait(&client->wire, peer_wire_flush(&client->wire), limit_ms, WAIT_EVENT_WITNESS);
+	read_vote_requests(client);
+	return !client->has_vote_request && !client->wire.is_lost && !stop_requested;
+}
+
 /* Sleeps until there is work, and detects that the witness has closed the connection. */
 static void
 wait_for_work(WitnessClient *client, uint64_t now_ns)
@@ -747,9 +761,13 @@ wait_for_work(WitnessClient *client, uint64_t now_ns)
 		latch_reset(my_latch);
 		return;
 	}
-	peer_wire_wait(wire, peer_wire_flush(wire), limit_ms, WAIT_EVENT_WITNESS);
-	/* Also disconnect before a certificate expires.  The next request reconnects. */
-	if (wire->is_lost || now_ns >= wire->renew_ns)
+	/* A trial resets the latch, so the caller must look for work before this process sleeps. */
+	if (now_ns >= client->trial.tick_ns)
+		peer_trial_run_if_due(&client->trial, now_ns);
+	else
+		peer_wire_wait(wire, peer_wire_flush(wire), Min(limit_ms, PEER_TRIAL_TICK_MS),
+					   WAIT_EVENT_WITNESS);
+	if (wire->is_lost)
 		drop_connection(client);
 }
 
@@ -769,6 +787,9 @@ peer_witness_main(void)
 		fence_main(client);
 	process_title("peer witness %" PRIx64, client->witness_id);
 	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, client->witness_id);
+	client->trial.route = &client->route;
+	client->trial.serve_link = serve_idle_link;
+	client->trial.arg = client;
 	client->check = (WitnessCheck){
 		.cluster_id = my_shm->recovered->cluster_id,
 		.witness_id = client->witness_id,

@@ -55,6 +55,8 @@ extern bool resolve_names(const char *address, bool (*fits)(void *arg, const cha
 extern void resolve_stop(void);
 /* Lookups of this process time out as soon as condition() is true.  NULL removes the condition. */
 extern void resolve_give_up_if(bool (*condition)(void *arg), void *arg);
+/* Likewise, but lookups only poll: wait() must sleep briefly, and can serve other sockets. */
+extern void resolve_wait_in(bool (*wait)(void *arg), void *arg);
 
 #define SRV_TARGET_BYTES 256
 #define SRV_ERROR_BYTES 512

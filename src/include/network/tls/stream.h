@@ -104,10 +104,10 @@ extern bool stream_forbids_h2(const Stream *stream);
 /* Returns the last common name in the other side's verified certificate, or "" if there is none. */
 extern const char *stream_peer_name(const Stream *stream, char *buffer, size_t size);
 /*
- * Returns the earliest time at which one of the other side's certificates expires, in seconds since
- * 1970.  Returns INT64_MAX if the other side has shown no certificate.
+ * Writes the serial numbers of the other side's verified chain for tls_context_revokes(), leaf first
+ * and as many as fit.  Each is a length byte and DER.  The caller must zero the buffer first.
  */
-extern int64_t stream_remote_expires(const Stream *stream);
+extern void stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size);
 
 extern ssize_t tls_read(Stream *stream, uint8_t *buffer, size_t max);
 extern ssize_t tls_write(Stream *stream, const uint8_t *data, size_t length);

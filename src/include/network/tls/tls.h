@@ -103,6 +103,8 @@ extern void tls_missing_ciphers(const char *list, char *missing, size_t size);
  * since 1970.  Returns INT64_MAX if the context has no certificate.
  */
 extern int64_t tls_context_expires(const TlsContext *context);
+/* Do its CRLs list one of these stream_peer_serials()?  `context` may be NULL. */
+extern bool tls_context_revokes(const TlsContext *context, Bytes serials);
 
 /*
  * For check_address in this process.  list() returns the host names of the expected clients,

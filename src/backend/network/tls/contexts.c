@@ -440,6 +440,46 @@ warn_of_end(Side *side)
 	warn_of_file(side, side->options.ca_file, side->ca_expiry.expires, now);
 }
 
+/* Clients may use other CAs and names than this member knows, so only dates count for them. */
+static const char *
+find_renewal_defect(const Side *side, TlsContext *next)
+{
+	ConfigUrl urls[URLS_MAX];
+	const char *hosts[URLS_MAX + 1] = {NULL};
+	uint32_t usage = XKU_SSL_SERVER | XKU_SSL_CLIENT;
+	int count = 0;
+
+	if (side == &sides[TLS_CLIENTS])
+		usage = 0;
+	else if (*config.peer_client_cert_file != '\0')
+		usage = side->options.listens ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
+	if ((usage & XKU_SSL_SERVER) != 0 && config_is_set("initial-advertise-peer-urls"))
+		count = config_urls(config.initial_advertise_peer_urls, urls, URLS_MAX);
+	for (int i = 0; i < count; i++)
+		hosts[i] = config_url_host(&urls[i]);
+	return tls_renewal_defect(side->context, next, usage, hosts);
+}
+
+/* Fails if `next` must not be used.  Sets *defect if it has been given the current certificate. */
+static Status
+check_reload(const Side *side, TlsContext *next, bool is_retry, const char **defect, char *message,
+			 size_t size)
+{
+	/* A block that has become malformed is probably half-written [tls-7]. */
+	if (*message != '\0' && !side->has_skipped_blocks)
+		return RUSD_INVALID;
+	*defect = find_renewal_defect(side, next);
+	if (*defect == NULL)
+		return RUSD_OK;
+	/* New CAs and CRLs take effect regardless.  Without any, a retry has nothing to install. */
+	if (is_retry && compare_bytes(side->context->trust, next->trust) == 0)
+		return RUSD_AGAIN;
+	if (tls_renewal_undo(side->context, next) == RUSD_OK)
+		return RUSD_OK;
+	tls_message_add(message, size, "out of memory");
+	return RUSD_NO_MEMORY;
+}
+
 /*
  * Makes a new context for a side from its files.  If that fails, the old context stays, and the
  * reason is logged unless this is a retry with the same files.
@@ -451,15 +491,13 @@ tls_contexts_load(Side *side, bool is_retry)
 	TlsContext *context;
 	Status status = tls_context_create(&side->options, &context, message, sizeof(message));
 	bool first = side->context == NULL;
+	const char *defect = NULL;
 
-	/* A block that has become malformed is probably half-written [tls-7]. */
-	if (status == RUSD_OK && *message != '\0' && !first && !side->has_skipped_blocks)
-	{
-		tls_context_destroy(context);
-		status = RUSD_INVALID;
-	}
+	if (status == RUSD_OK && !first)
+		status = check_reload(side, context, is_retry, &defect, message, sizeof(message));
 	if (status != RUSD_OK)
 	{
+		tls_context_destroy(context);
 		if (first)
 			log_error("could not set up TLS", LOG_TEXT("for", side->name),
 					  LOG_TEXT("error", message));
@@ -473,7 +511,7 @@ tls_contexts_load(Side *side, bool is_retry)
 	if (side->has_skipped_blocks)
 		log_warn("skipped a malformed PEM block", LOG_TEXT("for", side->name),
 				 LOG_TEXT("error", message));
-	side->retry_ns = 0;
+	side->retry_ns = defect == NULL ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
 	tls_context_destroy(side->context);
 	side->context = context;
 	side->version++;
@@ -490,6 +528,10 @@ tls_contexts_load(Side *side, bool is_retry)
 				 LOG_BOOL("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
 				 LOG_BOOL("client-cert-auth",
 						  side->options.demand_certificate || *side->options.ca_file != '\0'));
+	else if (defect != NULL)
+		log_error("could not reload TLS files: keeping the previous certificate",
+				  LOG_TEXT("for", side->name), LOG_TEXT("cert", side->options.cert_file),
+				  LOG_TEXT("error", defect));
 	else
 		log_info("reloaded TLS files", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file));

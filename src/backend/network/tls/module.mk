@@ -9,5 +9,6 @@ SERVER_OBJS += src/backend/network/tls/files.o
 SERVER_OBJS += src/backend/network/tls/input.o
 SERVER_OBJS += src/backend/network/tls/library.o
 SERVER_OBJS += src/backend/network/tls/pem.o
+SERVER_OBJS += src/backend/network/tls/renewal.o
 SERVER_OBJS += src/backend/network/tls/secret.o
 SERVER_OBJS += src/backend/network/tls/stream.o

@@ -161,6 +161,17 @@ extern bool tls_verify_chain(X509_STORE_CTX *request, uint32_t usage, int64_t no
 /* libssl's verification callback: checks the chain, revocation and names. */
 extern int tls_verify(X509_STORE_CTX *store_context, void *arg);
 
+/* ---- renewal.c ---- */
+/*
+ * [tls-10] Returns why the certificate of `next` would fail where that of `current` works, or NULL.
+ * `usage` is a set of XKU_SSL_* in which the CAs of `next` should accept it, and `hosts` is a
+ * NULL-terminated list of the names under which it is reached.
+ */
+extern const char *tls_renewal_defect(const TlsContext *current, TlsContext *next, uint32_t usage,
+									  const char *const *hosts);
+/* Gives `next`, which has made no handshake, the certificate and key of `current`. */
+must_check extern Status tls_renewal_undo(const TlsContext *current, TlsContext *next);
+
 /* ---- certificate.c ---- */
 #define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX})
 

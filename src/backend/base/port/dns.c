@@ -595,12 +595,16 @@ static void
 search_fail(Search *search)
 {
 	search->lookup->error = NO_SUCH_HOST;
+	search->lookup->is_negative = true;
 	for (size_t i = 0; i < 2 * search->count; i++)
 	{
 		const Query *query = &search->candidates[i / 2].queries[i % 2];
 
 		if (query->error != NULL && query_negative(query) < 0)
+		{
 			search->lookup->error = query->error;
+			search->lookup->is_negative = false;
+		}
 	}
 	search->is_finished = true;
 }

@@ -150,6 +150,7 @@ resolve_until(const char *host, const char *port, uint64_t deadline_ns,
 	resolve_free(found.list);
 	snprintf(error, RESOLVE_ERROR_BYTES, "lookup %s: %s", host,
 			 found.out_of_memory ? strerror(ENOMEM) : lookup.error);
+	errno = lookup.is_negative ? ENOENT : EAGAIN;
 	return NULL;
 }
 

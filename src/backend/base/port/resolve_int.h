@@ -51,6 +51,7 @@ typedef struct DnsLookup
 	DnsVisitor *visit;
 	void *arg;
 	const char *error; /* the result: NULL if there were records */
+	bool is_negative;  /* the error is that the name does not exist */
 } DnsLookup;
 
 /*

@@ -284,7 +284,8 @@ typedef struct PeerRoute
 	bool borrows; /* the last link uses a connection that the member has lent */
 	char error[STREAM_ERROR_SIZE];
 	/* What the route remembers of earlier rounds. */
-	char good[CONFIG_URL_SIZE]; /* the URL of the last link */
+	char good[CONFIG_URL_SIZE];      /* the URL of the last link */
+	struct addrinfo *good_addresses; /* what `good` resolved to */
 	PeerPast pasts[CONFIG_URLS_MAX];
 } PeerRoute;
 

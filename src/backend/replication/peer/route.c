@@ -130,6 +130,12 @@ peer_route_leads(PeerRoute *route)
 	route->is_under_way = false;
 	route->address = NULL;
 	route->borrows = peer_route_has_loan(route);
+	if (!route->borrows && route->found != NULL)
+	{
+		resolve_free(route->good_addresses);
+		route->good_addresses = route->found;
+		route->found = NULL;
+	}
 	if (route->borrows && !has_borrowed)
 		log_warn("using a reverse connection because this member cannot connect to the peer: check "
 				 "firewalls and this member's certificate",
@@ -234,11 +240,17 @@ next_place(PeerRoute *route)
 	if (peer_route_has_loan(route))
 	{
 		/* If there is none any more, another process of this node has taken it. */
-		route->found = peer_loan_find(route->access->shm, route->to);
+		route->address = route->found = peer_loan_find(route->access->shm, route->to);
 		return true;
 	}
-	route->found = resolve_url(route, error);
-	if (route->found == NULL)
+	route->address = route->found = resolve_url(route, error);
+	if (route->found != NULL)
+		return true;
+	/* Like serve-stale (RFC 8767): a DNS outage, unlike a negative response, revokes no address. */
+	if (errno == EAGAIN && strcmp(route->url->text, route->good) == 0 &&
+		peer_loans_of(route->access->shm, route->to, NULL) == 0)
+		route->address = route->good_addresses;
+	else
 		peer_route_tell(route, past, error);
 	return true;
 }
@@ -252,7 +264,6 @@ peer_route_next(PeerRoute *route)
 	{
 		if (!next_place(route))
 			return NULL;
-		route->address = route->found;
 	}
 	return route->address;
 }

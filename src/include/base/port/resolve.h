@@ -20,7 +20,8 @@
 
 /*
  * `host` is a name, or an address without brackets.  The caller should try all addresses in their
- * order, and must free them with resolve_free().  If the result is NULL, `error` says why.
+ * order, and must free them with resolve_free().  If the result is NULL, `error` says why, and
+ * errno is ENOENT if the name does not exist, or EAGAIN if DNS has failed.
  */
 extern struct addrinfo *resolve(const char *host, const char *port,
 								char error[RESOLVE_ERROR_BYTES]);

@@ -707,8 +707,7 @@ def test_loan_is_taken_back(program: str) -> None:
 
 
 def test_certificates_are_renewed(program: str) -> None:
-    """New certificates are in place before the old ones end.  The links are made again with them, and no link is refused after the old ones have
-    ended."""
+    """New certificates are in place before the old ones end.  No link is interrupted, and new links work after the old ones have ended."""
     life = 30
     with tempfile.TemporaryDirectory(prefix="rusd-certs.") as directory:
         authority = Authority(directory, "authority")
@@ -719,15 +718,15 @@ def test_certificates_are_renewed(program: str) -> None:
             cluster.start()
             for member in members_of(cluster):
                 member.tells("a certificate expires soon", "%s does not warn of it" % member.name)
-                # A link that connects after the renewal has no reason to reconnect.
                 wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= 4, "%s has all its links" % member.name)
             made = {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
             authority.issue("member", ip="127.0.0.1")
-            for member in members_of(cluster):
-                wait_until(lambda m=member: sum("reconnecting to a member" in line for line in m.log()) >= 4, "%s makes its links anew" % member.name)
-                wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= made[m] + 4, "they are there again")
             write_until(members_of(cluster)[0], b"renewed", b"1")
             wait_until(lambda: time.time() > began + life + 1, "the old certificate ends")
+            assert made == {m: sum("established TCP streaming connection" in line for line in m.log()) for m in members_of(cluster)}
+            send([pid for member in members_of(cluster) for pid in member.titled("control from") + member.titled("entries from")], signal.SIGKILL)
+            for member in members_of(cluster):
+                wait_until(lambda m=member: sum("established TCP streaming connection" in line for line in m.log()) >= made[m] + 4, "the links reopen")
             for member in members_of(cluster):
                 write_until(member, b"renewed", member.name.encode())
                 # A member that starts asks the others for a short time only.  On a busy machine it gives up within the handshake.

@@ -87,6 +87,7 @@ config_url_resolve(const ConfigUrl *url, char error[RESOLVE_ERROR_BYTES])
 	if (strcmp(url->host, "none") == 0 || gives_up(gives_up_arg))
 	{
 		snprintf(error, RESOLVE_ERROR_BYTES, "lookup none: not known");
+		errno = ENOENT;
 		return NULL;
 	}
 	assert_int_equal(getaddrinfo("127.0.0.1", url->port, &hints, &found), 0);
@@ -157,6 +158,7 @@ new_route(const char *hosts, uint32_t stored)
 
 	if (route.found != NULL)
 		resolve_free(route.found);
+	resolve_free(route.good_addresses);
 	memset(&route, 0, sizeof(route));
 	peer_route_to(&route, &access, 7, "control");
 	known.came_ns = 0;

@@ -446,39 +446,6 @@ obtain_vote(WitnessClient *client, RaftMessage *response)
 	return status;
 }
 
-static void
-handle_vote_request(WitnessClient *client)
-{
-	bool was_connected = client->wire.link != NULL;
-	RaftMessage response;
-	Status status;
-
-	Assert(client->has_vote_request && !client->is_copy);
-	client->has_vote_request = false;
-	mark_request_pending();
-	status = obtain_vote(client, &response);
-	/* The witness may have closed the old connection, or restarted. */
-	if (status == RUSD_IO && was_connected && !stop_requested)
-		status = obtain_vote(client, &response);
-	report_reachability(client, status != RUSD_IO);
-	if (status == RUSD_OK)
-	{
-		if (response.kind == MESSAGE_VOTE_ANSWER && !response.reject)
-			count(my_area, COUNTER_WITNESS_VOTES, 1);
-		atomic_store_explicit(&my_area->witness_term, response.term, memory_order_relaxed);
-		report_awaited_member(client, response.reject ? awaited_member(client) : 0);
-		send_to_raft(&response);
-	}
-	else
-		client->check_due_ns = Min(client->check_due_ns, clock_os.monotonic_ns(&clock_os) +
-															 (uint64_t) CHECK_RETRY_MS * NS_PER_MS);
-	if (status == RUSD_NOT_FOUND || status == RUSD_DAMAGED)
-	{
-		report_awaited_member(client, 0);
-		report_health(client, witness_health_of(&client->vote.known));
-	}
-}
-
 /* Keeps the latest vote request.  Raft sends a witness nothing else, and never entries. */
 static void
 read_vote_requests(WitnessClient *client)
@@ -503,6 +470,55 @@ read_vote_requests(WitnessClient *client)
 		}
 		client->vote_request = message.raft;
 		client->has_vote_request = true;
+	}
+}
+
+/*
+ * Raft repeats a PRE_VOTE while a slow witness works on it.  The grant covers the repetition, which
+ * would delay the VOTE until raft has replaced it with the next PRE_VOTE.
+ */
+static void
+drop_repeated_pre_vote(WitnessClient *client)
+{
+	uint64_t term = client->vote_request.term;
+
+	read_vote_requests(client);
+	if (client->vote_request.kind == MESSAGE_PRE_VOTE && client->vote_request.term == term)
+		client->has_vote_request = false;
+}
+
+static void
+handle_vote_request(WitnessClient *client)
+{
+	bool was_connected = client->wire.link != NULL;
+	RaftMessage response;
+	Status status;
+
+	Assert(client->has_vote_request && !client->is_copy);
+	client->has_vote_request = false;
+	mark_request_pending();
+	status = obtain_vote(client, &response);
+	/* The witness may have closed the old connection, or restarted. */
+	if (status == RUSD_IO && was_connected && !stop_requested)
+		status = obtain_vote(client, &response);
+	report_reachability(client, status != RUSD_IO);
+	if (status == RUSD_OK)
+	{
+		if (response.kind == MESSAGE_VOTE_ANSWER && !response.reject)
+			count(my_area, COUNTER_WITNESS_VOTES, 1);
+		atomic_store_explicit(&my_area->witness_term, response.term, memory_order_relaxed);
+		report_awaited_member(client, response.reject ? awaited_member(client) : 0);
+		if (client->vote_request.kind == MESSAGE_PRE_VOTE && !response.reject)
+			drop_repeated_pre_vote(client);
+		send_to_raft(&response);
+	}
+	else
+		client->check_due_ns = Min(client->check_due_ns, clock_os.monotonic_ns(&clock_os) +
+															 (uint64_t) CHECK_RETRY_MS * NS_PER_MS);
+	if (status == RUSD_NOT_FOUND || status == RUSD_DAMAGED)
+	{
+		report_awaited_member(client, 0);
+		report_health(client, witness_health_of(&client->vote.known));
 	}
 }
 

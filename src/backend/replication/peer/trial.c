@@ -12,6 +12,7 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/latch.h"
 #include "base/ipc/root.h"
 #include "base/utils/log.h"
 #include "network/outbound/outbound.h"
@@ -43,12 +44,12 @@ yield_to_link(void *arg)
 static Status
 poll_trial_socket(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns)
 {
-	struct pollfd polled = {.fd = socket, .events = waits == STREAM_WRITABLE ? POLLOUT : POLLIN};
-
 	(void) timeout_ns;
 	if (yield_to_link(((const TrialWait *) wait)->trial))
 		return RUSD_STOPPED;
-	return poll(&polled, 1, 0) > 0 ? RUSD_OK : RUSD_AGAIN;
+	return (latch_wait_socket(my_latch, socket, waits, 0, WAIT_EVENT_PEER_CONNECT) & waits) != 0
+			   ? RUSD_OK
+			   : RUSD_AGAIN;
 }
 
 static bool

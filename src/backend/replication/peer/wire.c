@@ -8,8 +8,10 @@
  */
 #include "rusd.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -196,6 +198,7 @@ peer_wire_has_timed_out(PeerWire *wire, uint64_t now_ns, uint64_t timeout_ns)
 {
 	const struct linger reset = {.l_onoff = 1};
 	uint64_t since_ns = Min(Max(wire->checked_ns, wire->heard_ns), now_ns);
+	int queued;
 
 	/* A longer gap between two calls is a pause of this process, not of the peer. */
 	wire->silent_ns += Min(now_ns - since_ns, PING_INTERVAL_NS + PING_INTERVAL_NS / 2);
@@ -203,7 +206,8 @@ peer_wire_has_timed_out(PeerWire *wire, uint64_t now_ns, uint64_t timeout_ns)
 	if (likely(wire->silent_ns <= timeout_ns) || wire->silent_ns - timeout_ns <= grace_ns(wire))
 		return false;
 	/* After an orderly close, the kernel's queue would compete with the next connection. */
-	(void) setsockopt(wire->socket, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	if (ioctl(wire->socket, SIOCOUTQ, &queued) == 0 && queued > 0)
+		(void) setsockopt(wire->socket, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	return true;
 }
 

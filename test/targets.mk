@@ -11,7 +11,7 @@ PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rf
 
 server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build)
+world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build)
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: server-programs test-programs world-programs large-programs
 
@@ -47,7 +47,8 @@ $(call suite, check-operator,             all,              test/operator)
 $(call suite, check-chart,                all,              test/kubernetes/chart.py)
 $(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/release_steps.py)
 $(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
-$(call suite, check-processes,            server-programs,  test/cluster)
+$(call suite, check-processes,            server-programs $(SLOW_RELEASES),  test/cluster)
+$(call suite, check-upgrade,              all $(RELEASES) $(SLOW_RELEASES),  test/cluster/upgrade.py)
 
 # $(call cluster,NAME,FILES IN test/cluster)
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
@@ -60,7 +61,7 @@ $(call cluster, histories,    checkers pasts)
 $(call cluster, members,      members transfer moved locks rights corrupt identity locktable)
 $(call cluster, tls,          tls tls_library tls_files peer_secret)
 $(call cluster, wal-repair,   wal_repair)
-$(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover upgrade watches witness,$(call cluster,$(name),$(name)))
+$(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover watches witness,$(call cluster,$(name),$(name)))
 
 SIMULATE := test/sim/simulate.py
 SIMULATOR = $(if $(FAULT),faults-build,$(BUILD)/test/sim/simulator)

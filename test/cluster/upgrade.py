@@ -20,7 +20,7 @@ import pytest
 from cluster import ELECTION_MS, Cluster, Member
 from identity import MISMATCH, common_history, history_of
 from membership import QUIET, Joiner, add, members, url
-from node import TOP, Client, Node, check, error_of, missing, wait_until
+from node import TOP, Client, Node, check, defined, error_of, missing, noise, wait_until
 from writers import Writers, hashes_agree
 
 pytestmark = pytest.mark.quick
@@ -28,9 +28,11 @@ pytestmark = pytest.mark.quick
 # Commits of the earlier releases that module.mk builds.
 EARLIER = "b69914c"             # feature level 1
 PREVIOUS = "5079c60"            # the last one without history IDs
-LAST = "c6ff8e1"                # the last one before this version
+LEVEL_15 = "c6ff8e1"
+LAST = "f6b53d1"                # the last one before this version
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
+SHORT_WAL = ["--snapshot-catchup-entries=0", "--wal-keep-size=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]
 
 
 def released(commit: str) -> str:
@@ -202,9 +204,69 @@ def test_from_the_previous_release(program: str, previous: str, ctl: str) -> Non
         refused_by_its_directory(nodes[1], previous)
 
 
+def wal_segments(member: Member) -> set[str]:
+    return {name for name in os.listdir(member.stored + "/wal") if re.fullmatch(r"[0-9a-f]{16}-[0-9a-f]{16}", name)}
+
+
+def catch_up(cluster: Cluster, writers: Writers, leader: Member, follower: Member, by_snapshot: bool) -> None:
+    """The follower misses writes, and gets them from this leader."""
+    def snapshots() -> int:
+        return sum("fetched a snapshot from a peer" in line for line in follower.log())
+
+    cluster.lead(leader.name)
+    follower.stop()
+    term, fetched = leader.told_status().raftTerm, snapshots()
+    writers.wait_progress("%s is down" % follower.name)
+    client, needed = Client(leader.endpoint), wal_segments(leader)
+    check(needed, "the leader has no WAL")
+
+    def is_far_behind() -> bool:
+        for number in range(20):
+            client.put(b"bulk-%d" % number, noise(60000, number))
+        return not by_snapshot or not needed & wal_segments(leader)
+    wait_until(is_far_behind, "the leader removes the WAL that %s needs" % follower.name, every=0.5)
+    client.close()
+    cluster.start([follower])
+    cluster.all_write(b"mixed")
+    cluster.hashes_agree()
+    check((snapshots() > fetched) == by_snapshot, "%s fetched %d snapshots" % (follower.name, snapshots() - fetched))
+    check(leader.told_status().raftTerm == term, "%s lost its leadership while %s caught up" % (leader.name, follower.name))
+
+
+@pytest.mark.parametrize("by_snapshot", [pytest.param(False, id="wal"), pytest.param(True, id="snapshot", marks=pytest.mark.slow)])
 @pytest.mark.busy
-def test_from_the_last_release(program: str, last: str, ctl: str) -> None:
+def test_from_the_last_release(program: str, last: str, by_snapshot: bool) -> None:
+    """Rolling upgrade and rollback under load.  With either majority, each version leads, and a follower of the other version catches up."""
+    with Cluster(last, 3, flags=["--log-level=info"] + SHORT_WAL * by_snapshot) as cluster:
+        cluster.start()
+        nodes = list(cluster.members.values())
+        level = version_of(nodes[0])
+        writers = Writers(nodes, rest=0.01)
+        try:
+            # A stopped leader transfers its leadership, and a killed one causes an election.  The peers of m1 have different versions.
+            for to, number in (program, signal.SIGTERM), (last, signal.SIGKILL):
+                for member in nodes:
+                    cluster.lead(member.name)
+                    check(member.stop(number) == -number, "%s did not end by the signal" % member.name)
+                    writers.wait_progress("the leader %s is down" % member.name)
+                    member.program = to
+                    cluster.start([member])
+                    if member is not nodes[-1]:
+                        catch_up(cluster, writers, member, nodes[-1], by_snapshot)
+                        catch_up(cluster, writers, nodes[-1], member, by_snapshot)
+                    lease_and_watch(cluster)
+                check(all(version_of(x) == level for x in nodes), "the level has changed")
+        finally:
+            writers.finish()
+        writers.all_is_there(nodes)
+        hashes_agree(nodes)
+
+
+@pytest.mark.parametrize("commit", [LAST, pytest.param(LEVEL_15, marks=pytest.mark.slow)])
+@pytest.mark.busy
+def test_with_automatic_membership(program: str, commit: str, ctl: str) -> None:
     """Upgrade, rollback and a second upgrade under load and automatic membership.  In between, each version takes in an empty member of the other."""
+    last = released(commit)
     # The server refuses "member declare --clear" after two election timeouts, and rusdctl waits only 5 s per call.
     with Cluster(last, 3, flags=["--initial-cluster-state=auto"], election_ms=ELECTION_MS) as cluster:
         cluster.start()
@@ -223,9 +285,11 @@ def test_from_the_last_release(program: str, last: str, ctl: str) -> None:
                     wait_until(lambda: ask_ctl(ctl, nodes[0], "member", "list").stdout.count("false") == 3, "three voters", every=0.1)
                     writers.wait_progress("%s runs %s" % (member.name, to))
             wait_until(lambda: all(version_of(x) == level for x in nodes), "all members have the old level")
-            check("level" in ask_ctl(ctl, nodes[0], "member", "declare", "--clear").stderr, "the list is removed before finish-upgrade")
+            if commit == LEVEL_15:
+                check("level" in ask_ctl(ctl, nodes[0], "member", "declare", "--clear").stderr, "the list is removed before finish-upgrade")
             finish_upgrade(ctl, nodes[0])
-            wait_until(lambda: all(version_of(x) != level for x in nodes), "the level rises")
+            highest = defined("RUSD_LEVEL", "base/format/entry.h")
+            wait_until(lambda: all(version_of(x) == highest for x in nodes), "all members have the highest level")
             writers.wait_progress("the upgrade is finished")
         finally:
             writers.finish()

@@ -26,6 +26,7 @@ suite = $(eval $(call suite_rule,$(strip $(1)),$(2),$(3)))
 MANUAL := --tiers=manual
 ALL_OFFLINE := --tiers=quick,smoke,slow,long
 REST := --tiers=smoke,slow
+BASELINE_SERVER = build/released/rusd-$(shell printf %.7s '$(or $(BASELINE),$(LAST_RELEASE))')
 
 # ---- tiers ----
 $(call suite, check,        test-programs,   --tiers=quick)
@@ -43,6 +44,7 @@ $(call suite, check-conformance,          all,              test/conformance/rep
 $(call suite, check-conformance-follower, all,              test/conformance/follower.py)
 $(call suite, check-monitoring,           all,              test/monitoring)
 $(call suite, check-released,             all,              test/released)
+$(call suite, check-compat,               all $$(BASELINE_SERVER),  test/released/behaviour.py --tiers=long)
 $(call suite, check-operator,             all,              test/operator)
 $(call suite, check-chart,                all,              test/kubernetes/chart.py)
 $(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/release_steps.py)
@@ -112,7 +114,7 @@ simulators:
 # ---- the rotation: what CI adds to check and check-smoke, in shards of similar duration ----
 SLOW_SHARDS := 1 2 3
 ASAN_SHARDS := 1 2 3 4 5 6
-SHARDS := $(SLOW_SHARDS:%=slow-%) $(ASAN_SHARDS:%=asan-%) modes clang fuzz
+SHARDS := $(SLOW_SHARDS:%=slow-%) $(ASAN_SHARDS:%=asan-%) modes clang fuzz compat
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 
 $(foreach k,$(SLOW_SHARDS),$(call suite, shard-slow-$(k), world-programs, --tiers=slow --shard=$(k)/$(words $(SLOW_SHARDS))))
@@ -125,6 +127,7 @@ shard-modes:
 shard-clang:
 	+@$(call in_turn,'CC=clang check-unit' 'CC=clang check-regress' check-sim-compilers)
 shard-fuzz: check-fuzz
+shard-compat: check-compat
 
 check-shard:
 	+@$(call in_turn,$(SHARD:%=shard-%))

@@ -1,0 +1,139 @@
+"""What worked with the last release, or with the commit in BASELINE, still works (make check-compat).
+
+test/released/behaviour.py
+"""
+from __future__ import annotations
+
+import fnmatch
+import os
+import shlex
+from pathlib import Path
+
+import pytest
+import yaml
+
+import baseline
+import derived
+from node import TOP, Failure, check, missing
+from upgrade import LAST, released
+
+pytestmark = [pytest.mark.long, pytest.mark.plain, pytest.mark.timeout(1800)]
+
+COMMIT = (os.environ.get("BASELINE") or LAST)[:7]
+SUITES = baseline.suites(COMMIT)
+PERMITTED = yaml.safe_load(Path(TOP, "test/released/differences.yaml").read_text()).get(COMMIT, [])
+
+
+@pytest.fixture(autouse=True)
+def history():
+    if not SUITES:
+        check(COMMIT == LAST, "BASELINE: %s is not in the git history" % COMMIT)
+        missing("the git history")
+
+
+def check_suite(commit, suite, build, edits, test=None):
+    """The suite passes with all edits, and fails without any one of them."""
+    report = baseline.failures(commit, suite, build, edits, test)
+    check(not report, "behaviour differs from %s (see test/released/differences.yaml):\n%s" % (commit, report))
+    for edit in edits:
+        others = [other for other in edits if other is not edit]
+        check(baseline.failures(commit, suite, build, others, edit.get("test", test)), "stale entry: %s" % edit)
+
+
+def check_values(old, new, entries):
+    """Each changed value has an entry, and each entry a changed value."""
+    def permits(entry, name):
+        return fnmatch.fnmatchcase(name, entry["value"]) and ("corrected" in entry or name in new and new[name] > old[name])
+
+    changed = [name for name in old if name not in new or new[name] != old[name]]
+    problems = ["%s was %r and is %r" % (name, old[name], new.get(name)) for name in changed if not any(permits(entry, name) for entry in entries)]
+    problems += ["stale entry: %s" % entry for entry in entries if not any(permits(entry, name) for name in changed)]
+    check(not problems, "see test/released/differences.yaml:\n" + "\n".join(problems))
+
+
+def permitted(key, prefix):
+    return [entry for entry in PERMITTED if entry.get(key, "").startswith(prefix)]
+
+
+def test_entries():
+    """An entry that no test selects could never become stale."""
+    for entry in PERMITTED:
+        if "suite" in entry:
+            assert entry["suite"] in SUITES
+            reason = entry.keys() - {"suite", "test", "file", "old", "new"}
+            assert reason in ({"corrected"}, {"lifted"}, {"reworded"})
+        else:
+            assert entry["value"].startswith(("server/", "chart/"))
+            reason = entry.keys() - {"value"}
+            assert reason in ({"corrected"}, {"lifted"})
+        assert entry[reason.pop()]
+
+
+@pytest.mark.parametrize("suite", SUITES, ids=lambda suite: Path(suite).stem)
+def test_suite(suite, build):
+    check_suite(COMMIT, suite, build, permitted("suite", suite))
+
+
+def test_server_limits(program):
+    check_values(derived.of_server(released(COMMIT)), derived.of_server(program), permitted("value", "server/"))
+
+
+def test_chart_values():
+    old = baseline.extract(COMMIT, "contrib") / "contrib/helm"
+    check_values(derived.of_chart(old), derived.of_chart(TOP + "/contrib/helm"), permitted("value", "chart/"))
+
+
+# ---- deliberate breaks ----
+
+@pytest.fixture
+def broken(build, tmp_path):
+    """Returns a build directory in which a script replaces one program.  $real is the original."""
+    def replace(name, script):
+        for other in {"rusd", "rusdctl"} - {name}:
+            (tmp_path / other).symlink_to(Path(build, other))
+        (tmp_path / name).write_text("#!/bin/bash\nset -o pipefail\nreal=%s\n%s\n" % (shlex.quote(build + "/" + name), script))
+        (tmp_path / name).chmod(0o755)
+        return str(tmp_path)
+    return replace
+
+
+RENAMED_FIELD = {"suite": baseline.SCRIPTS, "file": "test/regress/expected/json.out", "old": '"mod_revision"', "new": '"modRevision"'}
+
+
+def test_break_output_format(broken):
+    build = broken("rusdctl", '''"$real" "$@" | sed 's/"mod_revision"/"modRevision"/g' ''')
+    with pytest.raises(Failure, match=r'(?m)^\+.*"modRevision"'):
+        check_suite(LAST, baseline.SCRIPTS, build, [], "test_script[json]")
+    check_suite(LAST, baseline.SCRIPTS, build, [RENAMED_FIELD], "test_script[json]")
+
+
+def test_break_default(program, broken):
+    build = broken("rusd", 'RUSD_MAX_CONNECTIONS=500 exec "$real" "$@"')
+    old, new = (derived.of_setup(server, 256, "plain") for server in (program, build + "/rusd"))
+    lifted = [{"value": "server/*/max-connections", "lifted": "more connections"}]
+    for entries in [], lifted:
+        with pytest.raises(Failure, match=r"256MiB/plain/max-connections was \d+ and is 500"):
+            check_values(old, new, entries)
+    check_values(new, old, lifted)
+
+
+def test_break_refusal(broken):
+    build = broken("rusd", '[[ $* != *--auto-tls* ]] || { echo "refusing to start" >&2; exit 1; }; exec "$real" "$@"')
+    with pytest.raises(Failure, match="ended with status 1: refusing to start"):
+        check_suite(LAST, "test/regress/flags.py", build, [], "test_made_certificate")
+
+
+def test_stale_entries(build):
+    edit = {"suite": "test/regress/usage.py", "old": '"permission denied" in', "new": '"denied" in'}
+    with pytest.raises(Failure, match="stale entry"):
+        check_suite(LAST, edit["suite"], build, [edit], "test_rights")
+    with pytest.raises(Failure, match="stale entry"):
+        check_values({"limit": 1}, {"limit": 1}, [{"value": "limit", "corrected": "it was wrong"}])
+
+
+@pytest.mark.parametrize("old, new, is_free", [
+    ("Set a key", "Store a key", True), ("no such file", "file not found", True), ("key is not provided", "no key", False),
+    ("[exit 2]", "[exit 1]", False), ("OK\n", "OK\n! saved\n", False), ("OK", "ok", False)])
+def test_only_wording_is_free(old, new, is_free):
+    text = "$ help put\nSet a key\nUsage:\n$ put k v\nOK\n$ put ''\n! Error: etcdserver: key is not provided\n[exit 1]\n$ inspect x\n! no such file\n[exit 2]\n"
+    assert (baseline.without_wording(text) == baseline.without_wording(text.replace(old, new))) == is_free

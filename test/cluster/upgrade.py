@@ -233,7 +233,7 @@ def catch_up(cluster: Cluster, writers: Writers, leader: Member, follower: Membe
     check(leader.told_status().raftTerm == term, "%s lost its leadership while %s caught up" % (leader.name, follower.name))
 
 
-@pytest.mark.parametrize("by_snapshot", [pytest.param(False, id="wal"), pytest.param(True, id="snapshot", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("by_snapshot", [pytest.param(False, id="wal", marks=pytest.mark.smoke), pytest.param(True, id="snapshot", marks=pytest.mark.slow)])
 @pytest.mark.busy
 def test_from_the_last_release(program: str, last: str, by_snapshot: bool) -> None:
     """Rolling upgrade and rollback under load.  With either majority, each version leads, and a follower of the other version catches up."""

@@ -81,7 +81,7 @@ chaos_plan(World *world)
 	uint64_t span = world->options.chaos_ns;
 
 	world->fault_count = FAULTS_MIN + (uint32_t) sim_below(random, SIM_FAULTS - FAULTS_MIN + 1);
-	if (world->options.disasters)
+	if (world->options.disasters || world->options.is_liveness)
 		world->fault_count /= 4;
 	for (uint32_t i = 0; i < world->fault_count; i++)
 	{
@@ -114,8 +114,8 @@ pause_actors(Member *member, uint32_t first, uint32_t count, uint64_t until)
 		member->actors[i].not_before = Max(member->actors[i].not_before, until);
 }
 
-static void
-stall_disk(Member *member, uint64_t until)
+void
+chaos_stall_disk(Member *member, uint64_t until)
 {
 	pause_actors(member, PROC_WALWRITER, 1, until);
 	pause_actors(member, PROC_CHECKPOINTER, 1, until);
@@ -159,7 +159,7 @@ begin_on_running(World *world, PlannedFault *fault, Member *member)
 			break;
 		case CHAOS_DISK_STALL:
 			sim_tell(world, member, SIM_DISK_STALLED, fault->length / SIM_MS, 0);
-			stall_disk(member, until);
+			chaos_stall_disk(member, until);
 			break;
 		default:
 			break;

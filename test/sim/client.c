@@ -190,6 +190,8 @@ take_reply(Client *client, Member *member, const Reply *reply)
 			scale_take_reply(member, op);
 		if (!op->given_up)
 			sim_tell(world, member, SIM_ANSWER, client->number, (uint64_t) reply->revision);
+		if (reply->status == RUSD_OK)
+			liveness_note_write(member, op);
 		member->settled_put |= world->healed && op->began >= world->heal_at;
 		return;
 	}

@@ -394,7 +394,8 @@ start_node(Member *member, char *message, size_t message_size)
 static uint64_t
 quota_of(const Member *member)
 {
-	return member->world->options.seed % 2 == 0 || member->world->options.disasters
+	return member->world->options.seed % 2 == 0 || member->world->options.disasters ||
+				   member->world->options.is_liveness
 			   ? 0
 			   : (QUOTA_PAGES + 2 * member->number) * PAGE_BYTES;
 }
@@ -410,7 +411,7 @@ make_parts(Member *member)
 		.heartbeat_ns = HEARTBEAT_NS,
 		.peers = &member->peers,
 		.raft = {.election_ticks = ELECTION_TICKS,
-				 .ill_ticks = 3 * ELECTION_TICKS,
+				 .ill_ticks = (member->world->options.is_liveness ? 2 : 3) * ELECTION_TICKS,
 				 .window_bytes = WINDOW_BYTES,
 				 .message_bytes = SIM_MESSAGE_BYTES},
 		.quota = quota_of(member),
@@ -651,6 +652,16 @@ sync_time(const Member *member)
 	return member->sync_ns / 2 + sim_below(&member->world->schedule, member->sync_ns);
 }
 
+/* While faults last, every sync of the walwriter takes its time, and no wakeup shortens it. */
+static void
+wait_for_syncs(Member *member, uint64_t count)
+{
+	uint64_t *until = &member->actors[PROC_WALWRITER].not_before;
+
+	for (uint64_t i = 0; i < count && liveness_is_frozen(member->world); i++)
+		*until = Max(*until, member->world->now) + sync_time(member);
+}
+
 /*
  * A write and its sync take time: they begin with what is appended at one moment, and are seen to be done at a
  * later one, when more may have been appended.  That is put out of its sight for the step.
@@ -660,12 +671,17 @@ run_walwriter(Member *member)
 {
 	ShmPositions *positions = member->shm->positions;
 	uint64_t appended = atomic_load(&positions->appended);
+	uint64_t syncs = member->disk->syncs + (member->io_end != 0 ? member->io_syncs : 0);
 	Status status;
 	int sleep_ms;
 
 	if (member->io_end == 0 && appended > atomic_load(&positions->flushed))
 	{
 		member->io_end = appended;
+		/* A vote also waits for both copies of wal/state. */
+		member->io_syncs =
+			atomic_load(&positions->vote_end) > atomic_load(&positions->flushed) ? 3 : 1;
+		wait_for_syncs(member, member->io_syncs);
 		world_wake(member, PROC_WALWRITER, member->world->now + sync_time(member));
 		return RUSD_OK;
 	}
@@ -677,6 +693,7 @@ run_walwriter(Member *member)
 	sleep_ms = wal_writer_sleep_ms(member->walwriter);
 	atomic_store(&positions->appended, appended);
 	member->io_end = 0;
+	wait_for_syncs(member, member->disk->syncs - Min(syncs, member->disk->syncs));
 	if (status == RUSD_AGAIN && !member->disk->is_cut)
 		corrupt_note_flush(member);
 	if (status == RUSD_OK || appended > atomic_load(&positions->flushed))

@@ -5,6 +5,7 @@
 #	make check-sim-disasters        SEEDS=500 FIRST=1: corruption, lost volumes, restores, forced clusters
 #	make check-sim-repairs          SEEDS=40 FIRST=1: corruption that members must repair by themselves
 #	make check-sim-auto             SEEDS=500 FIRST=1: --initial-cluster-state=auto with scaling and lost volumes
+#	make check-sim-liveness         SEEDS=500 FIRST=1: progress while faults last
 #	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone, also with lost logs
 #	make check-scenarios            named scenarios of the core, told and compared; RECORD=1 writes expected/
 #	make check-mutations-core       each mistake that lies in the core is caught there
@@ -24,7 +25,7 @@ $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/te
 # ---- whole clusters: doc/simulator.md ----
 SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o observe.o client.o workload.o chaos.o model.o \
 	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o \
-	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o)
+	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o liveness.o stream.o)
 
 $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)

@@ -154,8 +154,20 @@ put_on_wire(World *world, SimParcel *parcel, const SimLink *link, uint32_t to)
 	uint64_t delay = link->delay_ns / 2 + sim_below(&world->wire, link->delay_ns + 1);
 	uint32_t place = 0;
 
+	if (liveness_is_frozen(world) && link != &world->witness.link)
+	{
+		const Member *from = &world->members[parcel->message.raft.from - SIM_FIRST_ID];
+		uint64_t arrival = stream_send(from, &world->members[to], &parcel->message);
+
+		if (arrival == 0)
+		{
+			free(parcel);
+			return;
+		}
+		delay = arrival - world->now;
+	}
 	/* Now and then something is stuck for a while, and comes when nobody expects it any more. */
-	if (sim_below(&world->wire, 1000) < 2)
+	else if (sim_below(&world->wire, 1000) < 2)
 		delay += sim_below(&world->wire, 3 * SIM_SECOND);
 	while (place < world->wire_count && world->on_wire[place] != NULL)
 		place++;
@@ -234,7 +246,7 @@ witness_take(World *world, SimParcel *parcel)
 		witness->has_record = FAULT(witness_forgets);
 		witness->record = (WitnessRecord){0};
 	}
-	if (!witness->has_record || witness_is_away(world))
+	if (!witness->has_record || witness_is_away(world) || liveness_excludes(world, question.from))
 	{
 		free(parcel);
 		return;
@@ -392,6 +404,7 @@ peer_is_connected(PeerOps *self, uint64_t from)
 
 	return number < world->member_count && world->members[number].state == MEMBER_UP &&
 		   hello_connects(&world->members[number], member) &&
+		   !(liveness_is_frozen(world) && world->links[number][member->number].blocked > 0) &&
 		   !sim_percent(&world->wire, world->links[number][member->number].breaks);
 }
 
@@ -428,6 +441,21 @@ appends_entries(const PeerMessage *message)
 		   message->entries.length > 0;
 }
 
+/* Must the parcel stay in the inbox while the WAL takes no entries? */
+static bool
+waits_for_wal(const Member *member, const SimParcel *parcel)
+{
+	if (appends_entries(&parcel->message))
+		return true;
+	for (const SimParcel *earlier = member->inbox.first;
+		 earlier != parcel && liveness_is_frozen(member->world); earlier = earlier->next)
+	{
+		if (stream_follows(&parcel->message, &earlier->message))
+			return true;
+	}
+	return false;
+}
+
 static bool
 peer_receive(PeerOps *self, bool appends, PeerMessage *message)
 {
@@ -440,7 +468,7 @@ peer_receive(PeerOps *self, bool appends, PeerMessage *message)
 	if (sim_below(&member->world->schedule, LONG_TURNS) == 0)
 		world_pass(member, sim_below(&member->world->schedule, 80 * SIM_MS));
 	link = &member->inbox.first;
-	while (*link != NULL && !appends && appends_entries(&(*link)->message))
+	while (*link != NULL && !appends && waits_for_wal(member, *link))
 	{
 		before = *link;
 		link = &before->next;
@@ -502,7 +530,8 @@ peer_level(PeerOps *self, uint64_t to)
 {
 	World *world = member_of(self)->world;
 	uint64_t seed = world->options.seed;
-	bool is_upgraded = seed % 3 != 0 || world->first_entries > world->first_members ||
+	bool is_upgraded = seed % 3 != 0 || world->options.is_liveness ||
+					   world->first_entries > world->first_members ||
 					   world->now > seed % 31 * SIM_SECOND;
 
 	if (world->options.disasters)

@@ -12,6 +12,7 @@
  *	  network.c		messages between members
  *	  transfer.c	state snapshots between them
  *	  chaos.c		faults: which, when, to whom
+ *	  liveness.c	faults that last, and the progress despite them; stream.c their connections
  *	  client.c		backends with their rings; workload.c what they want
  *	  model.c		what the database must hold; checks of answers
  *	  logcheck.c	the logs, watched from outside; checks of consensus
@@ -396,6 +397,19 @@ extern bool workload_has_progress(World *world);
 extern bool workload_choose(Member *member, Client *client, ClientOp *op);
 
 /* ---- between members: network.c ----------------------------------------------------------------- */
+/* A connection while faults last. */
+typedef struct SimStream
+{
+	uint64_t idle_at; /* its queue is empty then */
+	uint64_t blocked_until;
+	/* It has carried the entries after first_index, in this term and to this incarnation. */
+	uint64_t term;
+	uint64_t incarnation;
+	uint64_t first_index;
+	uint64_t last_index;
+	uint64_t resent_bytes;
+} SimStream;
+
 typedef struct SimLink /* one way */
 {
 	uint32_t blocked;  /* so many faults hold it closed */
@@ -403,6 +417,11 @@ typedef struct SimLink /* one way */
 	uint32_t doubling; /* thousandths */
 	uint32_t breaks;   /* hundredths of all looks at its connection find none */
 	uint64_t delay_ns; /* about */
+	/* While faults last: */
+	uint32_t largest;    /* deliverable message; 0: any */
+	uint64_t busy_until; /* entries, a proposal or a snapshot are arriving */
+	SimStream control;
+	SimStream entries;
 } SimLink;
 
 typedef struct SimParcel SimParcel;
@@ -446,6 +465,53 @@ extern void network_release(Member *member);
 /* Hands a response of the witness to the member. */
 extern void network_deliver(Member *member, const RaftMessage *message);
 extern void network_arrive(World *world, uint32_t to, uint32_t place);
+
+/* ---- faults that last: liveness.c, stream.c ----------------------------------------------------- */
+typedef enum LivenessPhase
+{
+	LIVENESS_WAITING,
+	LIVENESS_FROZEN,
+	LIVENESS_THAWED
+} LivenessPhase;
+
+typedef struct SimLiveness
+{
+	LivenessPhase phase;
+	uint32_t core; /* a bit for each member */
+	uint32_t down;
+	uint64_t sync_ns;   /* of the slowest disk */
+	uint64_t delay_ns;  /* one way */
+	uint64_t bandwidth; /* bytes per second */
+	bool has_equal_disks;
+	bool has_outside_clients;
+	bool wants_pause;
+	/* When the faults froze: */
+	uint64_t frozen_at;
+	uint64_t first_term;
+	uint64_t commit_index;
+	uint64_t op_gap;
+	/* Progress since then: */
+	uint64_t written_at;
+	uint64_t term;      /* of the leader; 0: there is none */
+	uint64_t stable_at; /* the end of its current period */
+	uint32_t writes;    /* in that period */
+	bool is_stable;     /* that is its second period */
+	bool must_stay;
+} SimLiveness;
+
+/* Runs periodically after the chaos.  Returns true while faults last. */
+extern bool liveness_step(World *world);
+extern bool liveness_is_frozen(const World *world);
+/* Is there a core, to which this member does not belong? */
+extern bool liveness_excludes(const World *world, uint64_t member_id);
+/* The write was acknowledged. */
+extern void liveness_note_write(const Member *member, const ClientOp *op);
+
+/* Returns when the message arrives, or 0 if it is lost. */
+extern uint64_t stream_send(const Member *from, const Member *to, const PeerMessage *message);
+extern uint64_t stream_time(const World *world, uint64_t bytes);
+/* Must the message wait for an earlier one with entries? */
+extern bool stream_follows(const PeerMessage *message, const PeerMessage *earlier);
 
 /* ---- state snapshots: transfer.c ------------------------------------------------------------------ */
 typedef struct SimTransfer /* to a member */
@@ -667,7 +733,8 @@ struct Member
 	uint64_t clock_rate;
 	SimDisk *disk;
 	uint64_t sync_ns;
-	uint64_t io_end; /* walwriter has begun to write up to here; 0: nothing */
+	uint64_t io_end;   /* walwriter has begun to write up to here; 0: nothing */
+	uint64_t io_syncs; /* that write has waited for so many syncs */
 	Shm *shm;
 	Consensus *consensus;
 	WalWriter *walwriter;
@@ -834,6 +901,7 @@ extern bool chaos_is_left_out(const World *world, FaultClass class);
 extern void chaos_plan(World *world);
 extern void chaos_begin(World *world, uint32_t fault);
 extern void chaos_finish(World *world, uint32_t fault);
+extern void chaos_stall_disk(Member *member, uint64_t until);
 /* All that is wrong with disks, clocks and network is put right; members that are down start. */
 extern void chaos_heal(World *world);
 
@@ -870,6 +938,7 @@ struct SimOptions
 	bool disasters;
 	bool is_auto;         /* implies `disasters`, but has other ones */
 	bool is_repairs;      /* implies `disasters`, and has only corruption */
+	bool is_liveness;     /* every fourth seed implies `is_repairs` */
 	uint64_t chaos_ns;    /* faults and operations end then */
 	uint32_t without;     /* bits of FaultClass: left out */
 	uint32_t fault_limit; /* only so many of the planned faults */
@@ -895,6 +964,7 @@ struct World
 	SimShare share;
 	SimBackup backup;
 	SimOperator admin;
+	SimLiveness liveness;
 	SimHosts *hosts; /* NULL without automatic membership */
 	uint32_t split;  /* these members, a bit for each, are cut off from the others */
 	uint64_t split_until;

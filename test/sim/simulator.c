@@ -2,7 +2,8 @@
  * simulator.c
  *	  Seeds: runs them in processes side by side, counts, and cuts down those that fail.
  *
- *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME] [--disasters | --repairs | --auto]
+ *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME]
+ *				  [--disasters | --repairs | --auto | --liveness]
  *		simulator --seed S [--trace] [what cutting down has found]
  *
  * A process that dies takes one seed with it, which counts as failed.  So does a seed that never ends.
@@ -274,6 +275,8 @@ cut_down(const Range *range, uint64_t seed)
 	}
 	if (options.disasters)
 		printf(options.is_auto ? " --auto" : options.is_repairs ? " --repairs" : " --disasters");
+	if (options.is_liveness)
+		printf(" --liveness");
 	if (options.members != 0)
 		printf(" --members %u", options.members);
 	if (range->fault != NULL)
@@ -437,6 +440,10 @@ take_option(Command *command, int option, const char *text)
 			range->options.is_repairs = option == 'r';
 			range->options.chaos_ns = option == 'a' ? AUTO_NS : DISASTERS_NS;
 			break;
+		case 'L':
+			range->options.is_liveness = true;
+			range->options.chaos_ns = DISASTERS_NS;
+			break;
 		case 'c':
 			range->counts = true;
 			break;
@@ -455,23 +462,16 @@ take_option(Command *command, int option, const char *text)
 int
 main(int argc, char **argv)
 {
-	static const struct option long_options[] = {{"seeds", required_argument, NULL, 'n'},
-												 {"first", required_argument, NULL, 'f'},
-												 {"jobs", required_argument, NULL, 'j'},
-												 {"seed", required_argument, NULL, 's'},
-												 {"trace", no_argument, NULL, 't'},
-												 {"fault", required_argument, NULL, 'F'},
-												 {"without", required_argument, NULL, 'w'},
-												 {"faults", required_argument, NULL, 'l'},
-												 {"ops", required_argument, NULL, 'o'},
-												 {"members", required_argument, NULL, 'm'},
-												 {"counts", no_argument, NULL, 'c'},
-												 {"cut-down", no_argument, NULL, 'C'},
-												 {"first-failure", no_argument, NULL, '1'},
-												 {"disasters", no_argument, NULL, 'd'},
-												 {"auto", no_argument, NULL, 'a'},
-												 {"repairs", no_argument, NULL, 'r'},
-												 {NULL, 0, NULL, 0}};
+	static const struct option long_options[] = {
+		{"seeds", required_argument, NULL, 'n'},   {"first", required_argument, NULL, 'f'},
+		{"jobs", required_argument, NULL, 'j'},    {"seed", required_argument, NULL, 's'},
+		{"trace", no_argument, NULL, 't'},         {"fault", required_argument, NULL, 'F'},
+		{"without", required_argument, NULL, 'w'}, {"faults", required_argument, NULL, 'l'},
+		{"ops", required_argument, NULL, 'o'},     {"members", required_argument, NULL, 'm'},
+		{"counts", no_argument, NULL, 'c'},        {"cut-down", no_argument, NULL, 'C'},
+		{"first-failure", no_argument, NULL, '1'}, {"disasters", no_argument, NULL, 'd'},
+		{"auto", no_argument, NULL, 'a'},          {"repairs", no_argument, NULL, 'r'},
+		{"liveness", no_argument, NULL, 'L'},      {NULL, 0, NULL, 0}};
 	Command command = {
 		.range = {.options = {.chaos_ns = CHAOS_NS, .fault_limit = SIM_FAULTS, .op_percent = 100},
 				  .first = 1,

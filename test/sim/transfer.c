@@ -196,7 +196,8 @@ can_reach(Member *member)
 
 	return sender->state == MEMBER_UP && hello_connects(member, sender) &&
 		   world->links[member->number][sender->number].blocked == 0 &&
-		   world->links[sender->number][member->number].blocked == 0;
+		   world->links[sender->number][member->number].blocked == 0 &&
+		   world->links[sender->number][member->number].largest == 0;
 }
 
 /* RUSD_OK: both ends are there. */
@@ -312,6 +313,14 @@ move_chunk(Member *member)
 	size_t length = 0;
 	Status status = transfer_send_next(transfer->send, chunk, sizeof(chunk), &length);
 
+	if (liveness_is_frozen(member->world))
+	{
+		SimLink *link = &member->world->links[sender_of(member)->number][member->number];
+
+		/* Unlike messages, pages have their real size. */
+		pace = SIM_MS + stream_time(member->world, length / 16);
+		link->busy_until = Max(link->busy_until, member->world->now + pace);
+	}
 	if (status == RUSD_END)
 	{
 		finish(member);

@@ -27,9 +27,9 @@ uint64_t
 workload_gap(const World *world)
 {
 	uint64_t clients = (world->options.is_auto ? 3 : world->first_members) * SIM_CLIENTS;
-	uint64_t ops = world->options.is_repairs  ? REPAIR_OPS
-				   : world->options.disasters ? DISASTER_OPS
-											  : OPS_AIMED_AT;
+	uint64_t ops = world->options.is_repairs || world->options.is_liveness ? REPAIR_OPS
+				   : world->options.disasters                              ? DISASTER_OPS
+																		   : OPS_AIMED_AT;
 
 	return world->options.chaos_ns * clients / ops * 100 / world->options.op_percent;
 }
@@ -37,7 +37,9 @@ workload_gap(const World *world)
 static uint64_t
 ops_wanted(const World *world)
 {
-	return world->options.disasters ? 0 : OPS_WANTED * world->options.op_percent / 100;
+	return world->options.disasters || world->options.is_liveness
+			   ? 0
+			   : OPS_WANTED * world->options.op_percent / 100;
 }
 
 static Bytes
@@ -56,6 +58,9 @@ value_bytes(World *world, uint64_t number, uint8_t *buffer, size_t size)
 						  : kind < 98 ? sim_below(&world->work, 1000)
 									  : sim_below(&world->work, size - 16));
 
+	/* These do not pass an MTU black hole. */
+	if (liveness_is_frozen(world) && number % 4 != 0)
+		length = Max(length, size / 2);
 	memset(buffer, 'x', length);
 	snprintf((char *) buffer, 17, "%016" PRIx64, number);
 	buffer[16] = 'x';
@@ -251,7 +256,8 @@ choose_kind(World *world, const Member *member, ClientOp *op)
 	SimEventKind told;
 
 	op->number = 0;
-	if (world->first_members > 1 && share >= (world->options.is_repairs ? 988 : 995) &&
+	if (world->first_members > 1 &&
+		share >= (world->options.is_repairs || world->options.is_liveness ? 988 : 995) &&
 		choose_change(world, member, op, &told))
 		return told;
 	if (share < 300 || share < 480)
@@ -309,6 +315,14 @@ workload_choose(Member *member, Client *client, ClientOp *op)
 		/* Backends of learners offer nothing else. */
 		op->kind = OP_IS_LOCAL_READ;
 		told = SIM_READ_LOCAL;
+	}
+	else if (liveness_excludes(world, member->id) && !world->liveness.has_outside_clients)
+		return false;
+	else if (liveness_is_frozen(world))
+	{
+		op->kind = OP_IS_PUT;
+		op->number = world->next_number++;
+		told = SIM_PUT;
 	}
 	else if (world->options.disasters && operator_choose(member, op))
 		told = op->change == MEMBER_ADD      ? SIM_ADD

@@ -223,7 +223,8 @@ handle(World *world, const WorldEvent *event)
 			run_actor(world, event);
 			break;
 		case EVENT_START:
-			if (world->members[event->member].state == MEMBER_DOWN)
+			if (world->members[event->member].state == MEMBER_DOWN &&
+				(world->liveness.down >> event->member & 1) == 0)
 				member_start(&world->members[event->member]);
 			break;
 		case EVENT_FAULT:
@@ -255,10 +256,15 @@ handle(World *world, const WorldEvent *event)
 			world->heal_at = world->now;
 			world->healed = true;
 			chaos_heal(world);
+			if (world->options.is_liveness)
+				(void) liveness_step(world);
 			world_add_event(world, world->now + SETTLE_LOOK_NS, EVENT_CHECK, 0, 0);
 			break;
 		case EVENT_CHECK:
-			look_for_progress(world);
+			if (world->options.is_liveness && liveness_step(world))
+				world_add_event(world, world->now + SETTLE_LOOK_NS, EVENT_CHECK, 0, 0);
+			else
+				look_for_progress(world);
 			break;
 	}
 }
@@ -309,6 +315,7 @@ draw_members(World *world)
 	static const uint8_t sizes[] = {1, 1, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7};
 	static const uint8_t small[] = {1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 5};
 	static const uint8_t repairing[] = {2, 3, 3, 5, 5};
+	static const uint8_t lasting[] = {2, 2, 3, 3, 3, 3, 3, 4, 5, 5};
 
 	if (world->options.is_auto)
 		return 1;
@@ -316,6 +323,8 @@ draw_members(World *world)
 		return world->options.members;
 	if (world->options.is_repairs)
 		return repairing[sim_below(&world->chaos, lengthof(repairing))];
+	if (world->options.is_liveness)
+		return lasting[sim_below(&world->chaos, lengthof(lasting))];
 	if (world->options.disasters)
 		return small[sim_below(&world->chaos, lengthof(small))];
 	return sizes[sim_below(&world->chaos, lengthof(sizes))];
@@ -328,6 +337,9 @@ begin(World *world, const SimOptions *options)
 
 	current_world = world;
 	world->options = *options;
+	if (options->is_liveness && options->seed % 4 == 0)
+		world->options.disasters = world->options.is_repairs = true;
+	world->liveness = (SimLiveness){.phase = LIVENESS_WAITING};
 	world->schedule.state = sim_random(&seeds);
 	world->work.state = sim_random(&seeds);
 	world->chaos.state = sim_random(&seeds);
@@ -381,7 +393,8 @@ world_run(World *world, const SimOptions *options)
 	{
 		WorldEvent event = pop_event(world);
 
-		if (world->settled && (options->disasters || event.at > LIFE_NS + SIM_SECOND))
+		if (world->settled &&
+			(options->disasters || options->is_liveness || event.at > LIFE_NS + SIM_SECOND))
 			break;
 		world->now = event.at;
 		handle(world, &event);

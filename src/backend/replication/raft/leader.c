@@ -9,7 +9,7 @@
 
 #include "raft_int.h"
 
-/* After this many ticks without an answer, a message or its answer counts as lost. */
+/* After this many ticks without an answer, a message or its answer may be lost. */
 #define LOST_TICKS 3
 /* A member that runs has answered within this many ticks. */
 #define ANSWER_TICKS 2
@@ -221,18 +221,33 @@ raft_repair_logs(Raft *raft)
 			raft_floor_impose(raft, &raft->progress[i]);
 }
 
+/* Does the rejection concern entries that were acknowledged or sent again since? */
+static bool
+rejection_is_outdated(const RaftProgress *progress, const RaftMessage *message)
+{
+	if (message->refused_at <= progress->match || progress->state == PROGRESS_SNAPSHOT)
+		return true;
+	if (progress->waits && message->round < progress->sent_round)
+		return true;
+	if (message->refused_at == progress->probed_index)
+		return message->round <= progress->outdated_round;
+	return progress->state == PROGRESS_PROBE && message->refused_at != progress->next - 1;
+}
+
+static void
+stop_waiting(const Raft *raft, RaftProgress *progress)
+{
+	progress->waits = false;
+	progress->outdated_round = raft->round;
+}
+
 static void
 step_back(Raft *raft, RaftProgress *progress, const RaftMessage *message)
 {
 	uint64_t last = raft_index_of_term(raft, message->index, message->log_term);
 	uint64_t term;
 
-	/*
-	 * Ignore an old answer.  Either the entries were acknowledged since then, or the answer belongs
-	 * to an older probe.
-	 */
-	if (message->refused_at <= progress->match || progress->state == PROGRESS_SNAPSHOT ||
-		(progress->state == PROGRESS_PROBE && message->refused_at != progress->next - 1))
+	if (rejection_is_outdated(progress, message))
 		return;
 	progress->state = PROGRESS_PROBE;
 	/*
@@ -245,12 +260,13 @@ step_back(Raft *raft, RaftProgress *progress, const RaftMessage *message)
 	if (raft_term_at(raft, last, &term) && term > message->log_term)
 		last--;
 	progress->next = Max(last, progress->match) + 1;
-	progress->waits = false;
+	stop_waiting(raft, progress);
 }
 
 static void
-move_on(Raft *raft, RaftProgress *progress, uint64_t match, RaftUpdate *update)
+move_on(Raft *raft, RaftProgress *progress, const RaftMessage *answer, RaftUpdate *update)
 {
+	uint64_t match = answer->index;
 	bool news = match > progress->match;
 	/* The commit may put other members into use.  Then `progress` belongs to another member. */
 	uint64_t member = progress->id;
@@ -262,22 +278,19 @@ move_on(Raft *raft, RaftProgress *progress, uint64_t match, RaftUpdate *update)
 		progress->match_round = raft->round + 1;
 	}
 	progress->waited_ticks = 0;
-	/*
-	 * While the leader waits for an answer, progress->next is the first entry in its message.  If
-	 * that entry is acknowledged, the answer has come.
-	 */
-	if (progress->match >= progress->next)
-		progress->waits = false;
+	/* The awaited message begins at `next`, and may have been cut before sent_index. */
+	if (progress->waits && (match >= progress->sent_index ||
+							(match >= progress->next && answer->round >= progress->sent_round)))
+		stop_waiting(raft, progress);
 	progress->next = Max(progress->next, progress->match + 1);
 	if (progress->state == PROGRESS_SNAPSHOT && progress->match + 1 < raft->first_index)
 		return;
-	if (progress->state != PROGRESS_REPLICATE && (news || match == progress->match))
+	if (progress->state != PROGRESS_REPLICATE && match == progress->match && !progress->waits)
 	{
 		progress->state = PROGRESS_REPLICATE;
 		progress->next = progress->match + 1;
 		progress->sent_end = 0;
 		progress->acked_end = 0;
-		progress->waits = false;
 	}
 	acked_end = raft_end_at(raft, progress->match);
 	if (acked_end > 0)
@@ -306,7 +319,7 @@ raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *u
 		return;
 	if (!message->reject)
 	{
-		move_on(raft, progress, message->index, update);
+		move_on(raft, progress, message, update);
 		if (unlikely(raft->witness.is_returning))
 			raft_return_to_members(raft, update);
 	}
@@ -328,16 +341,14 @@ raft_receive_heartbeat_answer(Raft *raft, const RaftMessage *message, RaftUpdate
 	progress->floor_id = message->read_id;
 	if (has_lost_log(raft, progress, message, message->index + 1, update))
 		return;
-	/*
-	 * A message or its answer was lost, or the member's disk is slow.  The member has the entries
-	 * up to message->index, so ask for an acknowledgement instead of sending them again.
-	 */
-	if (progress->waited_ticks >= LOST_TICKS && progress->state != PROGRESS_SNAPSHOT &&
+	if (Min(progress->waited_ticks, progress->probed_ticks) >= LOST_TICKS &&
+		progress->state != PROGRESS_SNAPSHOT &&
 		(progress->waits || progress->match + 1 < progress->next))
 	{
-		progress->state = PROGRESS_PROBE;
-		progress->next = Min(progress->next, Max(progress->match, message->index) + 1);
-		progress->waits = false;
+		if (FAULT(late_entries_resent))
+			offer_again(raft, progress);
+		else
+			raft_send_loss_probe(raft, progress, update);
 	}
 	raft_confirm_reads(raft, update);
 }
@@ -359,6 +370,7 @@ raft_snapshot_sent(Raft *raft, const RaftEvent *event)
 	progress->waits = true;
 	progress->waited_ticks = 0;
 	progress->next = Max(progress->match, progress->snapshot) + 1;
+	progress->sent_index = progress->next - 1;
 }
 
 bool
@@ -435,6 +447,7 @@ raft_leader_tick(Raft *raft, RaftUpdate *update)
 
 		progress->silent_ticks++;
 		progress->waited_ticks++;
+		progress->probed_ticks++;
 		/* No report has come for a long time: the offer or the report was lost. */
 		if (progress->state == PROGRESS_SNAPSHOT &&
 			progress->waited_ticks >= 10 * raft->options.election_ticks)

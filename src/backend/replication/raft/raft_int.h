@@ -152,6 +152,8 @@ raft_floor_bars(const Raft *raft)
 /* ---- send.c: what a leader sends to the other members --------------------------------------- */
 extern void raft_send_appends(Raft *raft, bool holds_news, RaftUpdate *update);
 extern void raft_send_heartbeats(Raft *raft, RaftUpdate *update);
+/* Finds out whether the entries in flight are lost, without sending them again. */
+extern void raft_send_loss_probe(Raft *raft, RaftProgress *progress, RaftUpdate *update);
 /* Informs a member that is being removed that its removal is committed. */
 extern void raft_send_last(Raft *raft, uint64_t member_id, RaftUpdate *update);
 

@@ -60,7 +60,7 @@ wants_append(const Raft *raft, const RaftProgress *progress, bool holds_news)
 	if (progress->next > raft->appended_index)
 		return !holds_news && lacks_news(raft, progress);
 	return progress->sent_end - progress->acked_end < raft->options.window_bytes &&
-		   (!progress->waits || sizes_are_known(raft, progress->next));
+		   !progress->waits;
 }
 
 /* Returns the index of the last entry whose term has found room in the message. */
@@ -94,7 +94,6 @@ fill_entries(const Raft *raft, const RaftProgress *progress, RaftMessage *messag
 {
 	uint64_t end = progress->sent_end;
 
-	message->last_index = message->index;
 	if (progress->next > raft->appended_index ||
 		progress->sent_end - progress->acked_end >= raft->options.window_bytes)
 		return end; /* if the window is full, a probe has no entries */
@@ -123,18 +122,42 @@ fill_entries(const Raft *raft, const RaftProgress *progress, RaftMessage *messag
 	return end;
 }
 
-static void
-send_append(Raft *raft, RaftProgress *progress, RaftUpdate *update)
+static RaftMessage *
+begin_append(Raft *raft, const RaftProgress *progress, uint64_t after, RaftUpdate *update)
 {
 	RaftMessage *message = raft_message(raft, update, MESSAGE_APPEND, progress->id);
-	uint64_t end;
 
-	message->index = progress->next - 1;
-	Check(raft_term_at(raft, message->index, &message->log_term));
+	message->index = message->last_index = after;
+	Check(raft_term_at(raft, after, &message->log_term));
 	message->round = raft->round;
 	message->log_end = raft->appended;
 	message->depends_on = 0;
-	end = fill_entries(raft, progress, message);
+	return message;
+}
+
+/*
+ * [raft-27] Like TCP's tail loss probe: an empty append follows the entries on their connection,
+ * however slow that is.  The member rejects it if they are lost, and otherwise acknowledges them again.
+ */
+void
+raft_send_loss_probe(Raft *raft, RaftProgress *progress, RaftUpdate *update)
+{
+	if (progress->next < raft->first_index)
+		return;
+	progress->probed_index = progress->next - 1;
+	if (progress->waits)
+		progress->probed_index = Max(progress->probed_index, progress->sent_index);
+	progress->probed_ticks = 0;
+	(void) begin_append(raft, progress, progress->probed_index, update);
+}
+
+static void
+send_append(Raft *raft, RaftProgress *progress, RaftUpdate *update)
+{
+	RaftMessage *message = begin_append(raft, progress, progress->next - 1, update);
+	uint64_t end = fill_entries(raft, progress, message);
+
+	progress->sent_index = message->last_index;
 	/* If a message has no entries, only the commit index is new, and the member need not answer. */
 	message->is_news =
 		progress->state == PROGRESS_REPLICATE && message->last_index == message->index;
@@ -144,6 +167,7 @@ send_append(Raft *raft, RaftProgress *progress, RaftUpdate *update)
 	if (progress->state == PROGRESS_PROBE || message->may_be_cut)
 	{
 		progress->waits = true;
+		progress->sent_round = raft->round;
 		progress->waited_ticks = 0;
 		return;
 	}
@@ -169,6 +193,7 @@ offer_snapshot(Raft *raft, RaftProgress *progress, RaftUpdate *update)
 	(void) raft_term_at(raft, message->index, &message->log_term);
 	message->depends_on = 0;
 	progress->state = PROGRESS_SNAPSHOT;
+	progress->waits = false;
 	progress->snapshot = raft->applied_index;
 	/*
 	 * If the member may still be fetching the state of an earlier offer, on_its_way stays the index

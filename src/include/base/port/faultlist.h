@@ -93,3 +93,4 @@ RUSD_FAULT(auto_stale_probe, "a leader acts on a probe from before the last memb
 RUSD_FAULT(auto_join_as_voter, "a leader adds a candidate as a voter")
 RUSD_FAULT(auto_remove_unchecked, "a leader removes a voter although no majority of the others is up to date")
 RUSD_FAULT(auto_hook_does_not_wait, "member declare returns before the removals are committed")
+RUSD_FAULT(late_entries_resent, "a leader sends entries again that are still in flight")

@@ -344,6 +344,11 @@ typedef struct RaftProgress
 	 */
 	uint64_t match_round;
 	uint64_t next;
+	uint64_t sent_index; /* the last entry that the latest APPEND has named, even if it was cut */
+	uint64_t sent_round; /* of the latest APPEND that has set `waits` */
+	/* Rejections of loss probes at probed_index are outdated up to outdated_round. */
+	uint64_t probed_index;
+	uint64_t outdated_round;
 	uint64_t acked_round; /* the newest round that the member has answered */
 	uint64_t sent_end;    /* REPLICATE: the end of the batch that holds the entry `next` - 1 */
 	uint64_t acked_end;   /* REPLICATE: the end of the last batch that `match` covers */
@@ -354,6 +359,7 @@ typedef struct RaftProgress
 	uint64_t sent_commit;  /* the newest commit index that was sent to the member */
 	uint32_t silent_ticks; /* ticks since the last message of the member */
 	uint32_t waited_ticks; /* ticks since the oldest message without an answer */
+	uint32_t probed_ticks; /* ticks since the last loss probe */
 	bool waits;            /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;
 	bool is_gone;    /* the last value of RaftEvent.gone for this member */

@@ -17,6 +17,10 @@
  * The witness has a vote, too, but is asked for it only if the members' votes make no majority.  It
  * may be far away, and whoever has its vote must lead a term without it later (witness.c).
  *
+ * Waiting for a disk loses no election [raft-25].  While a member flushes a term or vote, its timer
+ * stops and it denies pre-votes.  A candidate that times out thus cannot raise the term before its
+ * voters have responded, and it still counts their votes.
+ *
  * Departure from Raft: vote messages and their answers tell what the sender knows to be committed.
  * A change of members is in use when it is committed, not when it is appended.  So two members that
  * count votes must never be more than one change apart, and the newest commit index in these
@@ -68,6 +72,8 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 	raft->leader_id = leader;
 	raft->elapsed = 0;
 	raft_new_timeout(raft);
+	if (term > raft->hard_state.term || leader != 0)
+		raft->term_votes = 0;
 	if (term > raft->hard_state.term)
 	{
 		raft->hard_state.term = term;
@@ -115,6 +121,7 @@ become_leader(Raft *raft, RaftUpdate *update)
 		  term_untagged(raft->last_term) < raft->hard_state.term);
 	raft->role = ROLE_LEADER;
 	raft->leader_id = raft->member_id;
+	raft->term_votes = 0;
 	raft->leader_elapsed = 0;
 	raft->round = 0;
 	raft->round_wanted = false;
@@ -223,6 +230,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	update->role_changed = true;
 	if (!pre_vote)
 	{
+		raft->term_votes = 0;
 		raft->hard_state.term++;
 		raft->hard_state.vote = raft->member_id;
 		raft->owed_index = 0;
@@ -268,6 +276,8 @@ count_votes(Raft *raft, RaftUpdate *update)
 	bool is_early = raft->role == ROLE_PRE_CANDIDATE && needs_witness &&
 					(raft->elapsed == 0 || (raft->rejected & ~witness) != 0);
 
+	if (raft->role == ROLE_CANDIDATE && !FAULT(slow_vote_is_lost))
+		raft->term_votes = raft->granted;
 	if (count_bits(raft->granted) >= raft_majority(raft) && !is_early)
 	{
 		if (raft->role == ROLE_CANDIDATE)
@@ -283,6 +293,15 @@ count_votes(Raft *raft, RaftUpdate *update)
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
 
+/* Before it first asks the witness, a candidate waits for members whose disks are as slow as its own. */
+static uint32_t
+witness_delay(const Raft *raft)
+{
+	if (witness_bit(raft) == 0 || raft->witness.asked_term == raft->hard_state.term)
+		return 0;
+	return raft_vote_ticks(raft, raft->flush_ticks);
+}
+
 void
 raft_election_tick(Raft *raft, RaftUpdate *update)
 {
@@ -292,7 +311,7 @@ raft_election_tick(Raft *raft, RaftUpdate *update)
 		count_votes(raft, update);
 	else if (raft->role == ROLE_CANDIDATE &&
 			 (raft->granted & vote_bit(raft, raft->member_id)) != 0 &&
-			 raft->witness.asked_ticks >= raft->options.election_ticks / 2)
+			 raft->witness.asked_ticks >= raft->options.election_ticks / 2 + witness_delay(raft))
 		raft_ask_witness(raft, MESSAGE_VOTE, update);
 }
 
@@ -308,9 +327,27 @@ raft_count_own_vote(Raft *raft, RaftUpdate *update)
 	if (raft->role != ROLE_CANDIDATE || raft->flushed < raft->hard_state_end)
 		return;
 	if ((raft->granted & own) == 0)
+	{
 		raft->witness.asked_ticks = 0;
+		raft->timeout += witness_delay(raft);
+	}
 	raft->granted |= own;
 	count_votes(raft, update);
+}
+
+/*
+ * This is as if the timer had not expired.  Term, vote, log and configuration are unchanged, because
+ * whatever changes them clears term_votes.
+ */
+static void
+resume_election(Raft *raft, RaftUpdate *update)
+{
+	Check(raft->hard_state.vote == raft->member_id && raft->leader_id == 0);
+	raft->role = ROLE_CANDIDATE;
+	raft->granted = raft->term_votes;
+	raft->rejected = 0;
+	raft->elapsed = 0;
+	update->role_changed = true;
 }
 
 void
@@ -319,6 +356,8 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE_ANSWER;
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
 
+	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0)
+		resume_election(raft, update);
 	if (raft->role != (pre_vote ? ROLE_PRE_CANDIDATE : ROLE_CANDIDATE) || message->term != asked)
 		return;
 	if (message->reject && message->read_id != 0)
@@ -336,6 +375,7 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 void
 raft_give_up_election(Raft *raft, RaftUpdate *update)
 {
+	raft->term_votes = 0;
 	if (raft->role == ROLE_CANDIDATE || raft->role == ROLE_PRE_CANDIDATE)
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
@@ -382,7 +422,8 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 
 	if (pre_vote)
 	{
-		grant = grant && message->term > raft->hard_state.term && !raft_is_stalled(raft);
+		grant = grant && message->term > raft->hard_state.term && !raft_is_stalled(raft) &&
+				!raft_is_flushing_vote(raft);
 		if (grant && gives_way(raft, message))
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 	}

@@ -112,6 +112,22 @@ may_campaign(const Raft *raft)
 		   raft->snapshot.installing == 0 && (!raft->is_ill || is_last_resort);
 }
 
+static void
+measure_disk(Raft *raft)
+{
+	if (raft->flushed < raft->stall_mark)
+	{
+		raft->stall_ticks++;
+		raft->flush_ticks = Max(raft->flush_ticks, raft->stall_ticks);
+		return;
+	}
+	/* An idle disk gives no new sample. */
+	if (raft->stall_mark != raft->appended)
+		raft->flush_ticks = Max(raft->flush_ticks * 3 / 4, raft->stall_ticks);
+	raft->stall_mark = raft->appended;
+	raft->stall_ticks = 0;
+}
+
 /*
  * If this member is the only voter, it begins its election at the first tick.  If its disk makes no
  * progress, it does not stand for election, because it could not make its vote durable.
@@ -125,6 +141,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->is_removed |= event->is_removed && !FAULT(removed_member_campaigns);
 	if (raft->is_removed)
 	{
+		raft->term_votes = 0;
 		if (raft->role != ROLE_FOLLOWER)
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 		return;
@@ -136,20 +153,15 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->leaderless_ticks = raft->leader_id == 0 ? raft->leaderless_ticks + 1 : 0;
 	if (raft->leader_id != 0)
 		raft->floor_voter = 0;
-	if (raft->flushed >= raft->stall_mark)
-	{
-		raft->stall_mark = raft->appended;
-		raft->stall_ticks = 0;
-	}
-	else
-		raft->stall_ticks++;
+	measure_disk(raft);
 	if (raft->role == ROLE_LEADER)
 	{
 		raft_note_gone(raft, event->gone);
 		raft_leader_tick(raft, update);
 		return;
 	}
-	raft->elapsed++;
+	if (raft->leader_id != 0 || !raft_is_flushing_vote(raft))
+		raft->elapsed++;
 	if (raft->leader_id != 0)
 		raft->deserted_ticks = event->is_deserted ? raft->deserted_ticks + 1 : 0;
 	/*

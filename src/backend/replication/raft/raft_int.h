@@ -75,6 +75,13 @@ raft_is_stalled(const Raft *raft)
 	return raft->stall_ticks >= raft->options.election_ticks;
 }
 
+/* [raft-25] Is a new term or vote still on its way to the disk? */
+static inline bool
+raft_is_flushing_vote(const Raft *raft)
+{
+	return raft->flushed < raft->hard_state_end && !FAULT(slow_vote_is_lost);
+}
+
 /* ---- members.c: the configuration in use, and changes of it --------------------------------- */
 extern void raft_progress_reset(Raft *raft, RaftProgress *progress, uint64_t id);
 /*

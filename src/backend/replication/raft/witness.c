@@ -29,6 +29,13 @@
 
 /* ---- member liveness ------------------------------------------------------------------------- */
 
+/* A member is not late if its disk is merely as slow as the leader's. */
+static uint32_t
+disk_allowance(const Raft *raft)
+{
+	return raft_vote_ticks(raft, raft->flush_ticks);
+}
+
 /*
  * Taking the vote rules out failover until the next term, so a member that is connected and merely late
  * gets a whole election timeout.  Any longer, and check-quorum could depose the leader before it asks.
@@ -55,7 +62,7 @@ is_nearly_caught_up(const Raft *raft, const RaftProgress *progress)
 		   progress->state == PROGRESS_REPLICATE && !progress->has_lost_log &&
 		   (progress->match == raft->last_index ||
 			(raft->appended - progress->acked_end < raft->options.window_bytes &&
-			 progress->waited_ticks <= raft->options.election_ticks / 2));
+			 progress->waited_ticks <= raft->options.election_ticks / 2 + disk_allowance(raft)));
 }
 
 static bool
@@ -108,7 +115,8 @@ commit_is_stalled(Raft *raft)
 
 	witness->seen_commit = raft->commit_index;
 	witness->still_ticks = waits ? witness->still_ticks + 1 : 0;
-	return witness->still_ticks >= STALL_TIMEOUTS * raft->options.election_ticks;
+	return witness->still_ticks >=
+		   STALL_TIMEOUTS * raft->options.election_ticks + disk_allowance(raft);
 }
 
 /*
@@ -218,7 +226,7 @@ plan_return_to_members(Raft *raft, RaftUpdate *update)
 		return;
 	}
 	witness->together_ticks++;
-	if (witness->is_returning && since_last >= timeout)
+	if (witness->is_returning && since_last >= timeout + disk_allowance(raft))
 	{
 		/* The members have not caught up, and proposals must not wait any longer. */
 		witness->together_ticks = 0;

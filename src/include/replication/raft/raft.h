@@ -476,10 +476,14 @@ typedef struct Raft
 	uint64_t stall_mark;
 	/* Ticks for which `flushed` has been below stall_mark.  0: `flushed` has reached stall_mark. */
 	uint32_t stall_ticks;
-	bool is_ill; /* the value of RaftEvent.is_ill at the last tick */
+	uint32_t
+		flush_ticks; /* recent flush latency: the peak of stall_ticks, decaying with each flush */
+	bool is_ill;     /* the value of RaftEvent.is_ill at the last tick */
 	/* The next two fields are used by a candidate. */
 	uint64_t granted; /* the votes: a bit for each place in the configuration */
 	uint64_t rejected;
+	/* `granted` of this term's election, which outlasts its timeout.  0: it cannot be won. */
+	uint64_t term_votes;
 	/* The fields from here to read_count are used by a leader. */
 	/* The first entry of the leader's term; 0: this member does not lead. */
 	uint64_t term_first_index;
@@ -576,6 +580,16 @@ extern void raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update);
 extern bool raft_term_at(const Raft *raft, uint64_t index, uint64_t *term);
 /* Returns the last entry that is durable on this member, or 0 [raft-2]. */
 extern uint64_t raft_last_durable(const Raft *raft);
+
+/*
+ * How long a vote may take on a disk with this flush latency: a sync in progress, and three more.
+ * The limit keeps the memory of a long pause from delaying a failover.
+ */
+static inline uint32_t
+raft_vote_ticks(const Raft *raft, uint32_t flush_ticks)
+{
+	return 4 * Min(flush_ticks, 4 * raft->options.election_ticks);
+}
 
 static inline bool
 raft_has_vote_floor(const Raft *raft)

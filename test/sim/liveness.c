@@ -34,8 +34,12 @@ count_members(uint32_t members)
 }
 
 static bool
-requests_change(const Member *member)
+has_pending_change(const Member *member)
 {
+	const MemberLog *log = &member->log;
+
+	if (log->change_count > 0 && log->changes[log->change_count - 1] > log->committed_index)
+		return true;
 	for (uint32_t i = 0; i < SIM_CLIENTS * SIM_OPS; i++)
 	{
 		const ClientOp *op = &member->clients[i / SIM_OPS].ops[i % SIM_OPS];
@@ -58,8 +62,7 @@ membership_is_stable(const World *world)
 
 		if (!model_has_member(world->history, i) || member->state == MEMBER_GONE)
 			continue;
-		if (member->state != MEMBER_UP || member->stopping != 0 || member->log.change_count > 0 ||
-			requests_change(member) ||
+		if (member->state != MEMBER_UP || member->stopping != 0 || has_pending_change(member) ||
 			(model->members[i] == MODEL_VOTER &&
 			 member->control.configuration_index != model->configuration_index))
 			return false;

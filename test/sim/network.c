@@ -408,6 +408,18 @@ peer_is_connected(PeerOps *self, uint64_t from)
 		   !sim_percent(&world->wire, world->links[number][member->number].breaks);
 }
 
+static uint64_t
+peer_receiving_ns(PeerOps *self, uint64_t from)
+{
+	const Member *member = member_of(self);
+	const World *world = member->world;
+	uint32_t number = number_of_member(world, from);
+
+	return number < world->member_count
+			   ? Min(world->links[number][member->number].busy_until, world->now)
+			   : 0;
+}
+
 static void
 peer_snapshot_wanted(PeerOps *self, uint64_t from, uint64_t index)
 {
@@ -553,6 +565,7 @@ network_connect(Member *member)
 							  .request_max = peer_request_max,
 							  .level = peer_level,
 							  .is_connected = peer_is_connected,
+							  .receiving_ns = peer_receiving_ns,
 							  .snapshot_wanted = peer_snapshot_wanted,
 							  .snapshot_fetched = peer_snapshot_fetched,
 							  .repair_fetched = peer_repair_fetched,

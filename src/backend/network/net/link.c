@@ -149,6 +149,12 @@ queue_extend(ByteQueue *queue, size_t length)
 
 /* ---- sending ---- */
 
+bool
+net_link_has_partial(const NetLink *link)
+{
+	return link->prefix_have > 0;
+}
+
 size_t
 net_link_unsent(const NetLink *link)
 {

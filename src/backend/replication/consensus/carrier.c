@@ -500,6 +500,23 @@ carrier_is_connected(PeerOps *self, uint64_t from)
 	return link_count_from(carrier_of(self)->shm, from) > 0;
 }
 
+static uint64_t
+carrier_receiving_ns(PeerOps *self, uint64_t from)
+{
+	const Shm *shm = carrier_of(self)->shm;
+	uint64_t latest = 0;
+
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT);
+		 slot < shm_first_backend(&shm->layout); slot = slot_next_live(shm, slot + 1))
+	{
+		uint64_t partial_ns = atomic_load(&shm->areas[slot]->link_partial_ns);
+
+		if (atomic_load(&shm->areas[slot]->counted_member) == from)
+			latest = Max(latest, partial_ns);
+	}
+	return latest;
+}
+
 /* ---- states ----------------------------------------------------------------------------------- */
 
 static void
@@ -576,6 +593,7 @@ carrier_create(Shm *shm, uint32_t request_max)
 							 .request_max = carrier_request_max,
 							 .level = carrier_level,
 							 .is_connected = carrier_is_connected,
+							 .receiving_ns = carrier_receiving_ns,
 							 .snapshot_wanted = carrier_snapshot_wanted,
 							 .snapshot_fetched = carrier_snapshot_fetched,
 							 .repair_fetched = carrier_repair_fetched,

@@ -199,6 +199,7 @@ take_ticks(Consensus *c)
 		handover_tell(&c->raft,
 					  c->health.is_corrupt ? "it has found corruption" : "leader is stalled");
 	c->inbox.told_nonsense = false;
+	blackhole_tick(c);
 	stalls_tick(c);
 	tell_log_needed(c);
 	tell_progress(c);
@@ -208,6 +209,7 @@ take_ticks(Consensus *c)
 	reads_tick(c);
 	compactor_tick(c);
 	fullness_tick(c);
+	c->tick_turn = c->turn;
 	return true;
 }
 

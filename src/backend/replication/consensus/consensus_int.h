@@ -1021,6 +1021,8 @@ typedef struct Stalls
 	bool any_raised;
 } Stalls;
 
+/* Counts a tick, unless there is no work or `index` has changed. */
+extern void watch_count(Watch *watch, bool has_work, uint64_t index);
 /* Call once in each turn that has ticks, after health_look(). */
 extern void stalls_tick(Consensus *c);
 /* Call in each turn while any_raised is set, so that a condition ends together with its cause. */
@@ -1028,6 +1030,28 @@ extern void stalls_publish(Consensus *c);
 /* Returns the value of `reject` for a heartbeat to this member. */
 extern bool stalls_cannot_replicate(const Consensus *c, uint64_t member);
 extern void stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat);
+
+/* ==== blackhole.c: paths that carry heartbeats, but no entries or proposals ==== */
+
+typedef struct PathState
+{
+	Watch inbound;          /* nothing arrives */
+	Watch outbound;         /* nothing is acknowledged */
+	uint32_t blocked_ticks; /* for so long the follower counts as unable to forward */
+} PathState;
+
+typedef struct BlackHole
+{
+	/* The other fields are reset when these change. */
+	uint64_t term;
+	uint64_t configuration_index;
+	PathState leader;
+	uint32_t flags;                          /* for RaftHealth */
+	PathState followers[CONFIG_MEMBERS_MAX]; /* indexed like Raft.progress */
+} BlackHole;
+
+extern void blackhole_tick(Consensus *c);
+extern void blackhole_note_arrival(Consensus *c, const PeerMessage *message);
 
 /* ==== announce.c: entries that this member makes by itself ==== */
 
@@ -1219,6 +1243,7 @@ struct Consensus
 		index_limit; /* entries of clients behind this index wait for memory (backpressure.h) */
 	uint32_t level;  /* the cluster's level: which kinds of entries all members know (RUSD_LEVEL) */
 	uint64_t next_tick_ns;
+	uint64_t tick_turn; /* the turn of the previous tick */
 	/*
 	 * The value of ShmWalSegments.compacted that the core knows.  The log may lack entries up to
 	 * this index, because old segments were removed.
@@ -1255,6 +1280,7 @@ struct Consensus
 	Takeover takeover;
 	Health health;
 	Stalls stalls;
+	BlackHole blackhole;
 	Tell tell;
 	Compactor compactor;
 	Capacity capacity;

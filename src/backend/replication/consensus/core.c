@@ -110,6 +110,8 @@ let_go(Consensus *c, const RaftMessage *message)
 	sending->raft.is_ill |= c->disk_is_full || c->capacity.is_low;
 	if (message->kind == MESSAGE_HEARTBEAT)
 		sending->raft.reject = stalls_cannot_replicate(c, message->to);
+	if (message->kind == MESSAGE_HEARTBEAT_ANSWER)
+		sending->raft.health = (RaftHealth){c->raft.flush_ticks, c->blackhole.flags};
 	if (FAULT(message_before_flush))
 		sending->raft.depends_on = 0;
 	peers->send(peers, sending);
@@ -382,6 +384,7 @@ core_tick(Consensus *c, bool is_ill)
 	RaftEvent tick = {.kind = RAFT_TICK,
 					  .random = core_random(c),
 					  .is_ill = is_ill,
+					  .is_wal_full = c->append.full_turn >= c->tick_turn,
 					  .is_removed = atomic_load(&c->shm->requests->member_removed) != 0,
 					  .is_deserted = core_is_deserted(c),
 					  .gone = find_gone(c)};

@@ -191,6 +191,7 @@ inbox_take_message(Consensus *c, const PeerMessage *message)
 	if (message->kind == PEER_PROPOSE || message->kind == PEER_LEASES_ASK ||
 		(message->kind == PEER_RAFT && message->raft.kind == MESSAGE_READ))
 		c->outbox.asked_ns = c->now_ns;
+	blackhole_note_arrival(c, message);
 	switch (message->kind)
 	{
 		case PEER_PROPOSE:

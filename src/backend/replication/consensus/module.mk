@@ -2,6 +2,7 @@ SERVER_OBJS += src/backend/replication/consensus/backpressure.o
 SERVER_OBJS += src/backend/replication/consensus/announce.o
 SERVER_OBJS += src/backend/replication/consensus/append.o
 SERVER_OBJS += src/backend/replication/consensus/capacity.o
+SERVER_OBJS += src/backend/replication/consensus/blackhole.o
 SERVER_OBJS += src/backend/replication/consensus/carrier.o
 SERVER_OBJS += src/backend/replication/consensus/consensus.o
 SERVER_OBJS += src/backend/replication/consensus/core.o

@@ -36,8 +36,8 @@ peer_frame_encode(const PeerMessage *message, uint32_t body_length, void *head)
 					   (raft->may_be_cut ? FRAME_MAY_BE_CUT : 0) |
 					   (raft->to_learner ? FRAME_TO_LEARNER : 0) |
 					   (raft->may_create ? FRAME_MAY_CREATE : 0)),
-		.entry_kind = message->entry_kind,
-		.proposal_flags = message->flags,
+		.entry_kind = is_raft ? raft->health.flush_ticks : message->entry_kind,
+		.proposal_flags = is_raft ? raft->health.flags : message->flags,
 		.status = message->status,
 		.from = raft->from,
 		.to = raft->to,
@@ -111,16 +111,21 @@ peer_frame_decode(const uint8_t *bytes, size_t length, PeerMessage *message)
 	message->id = frame->id;
 	message->number = frame->number;
 	message->last_index = frame->kind == PEER_RAFT ? 0 : frame->last_index;
-	message->entry_kind = frame->entry_kind;
-	message->flags = frame->proposal_flags;
 	message->pages_needed = frame->pages_needed;
 	message->work = frame->kind == PEER_RAFT ? 0 : frame->refused_at;
 	message->user = frame->kind == PEER_RAFT ? 0 : frame->round;
 	message->status = (Status) frame->status;
 	if (message->kind == PEER_RAFT)
+	{
+		message->raft.health = (RaftHealth){frame->entry_kind, frame->proposal_flags};
 		message->entries = body;
+	}
 	else
+	{
+		message->entry_kind = frame->entry_kind;
+		message->flags = frame->proposal_flags;
 		message->payload = body;
+	}
 	return RUSD_OK;
 }
 

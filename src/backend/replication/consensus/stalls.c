@@ -22,8 +22,8 @@
 /* In election timeouts.  By then requests are about to time out, so this is more than load. */
 #define STALL_ELECTIONS 5
 
-static void
-stall_count(Watch *watch, bool has_work, uint64_t index)
+void
+watch_count(Watch *watch, bool has_work, uint64_t index)
 {
 	watch->ticks = has_work && index == watch->progress ? watch->ticks + 1 : 0;
 	watch->progress = index;
@@ -115,16 +115,16 @@ stalls_tick(Consensus *c)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		stall_count(&stalls->followers[i],
+		watch_count(&stalls->followers[i],
 					replicates_to(raft, i) && progress->match < raft->last_index &&
 						!receives_snapshot(c->shm, progress) &&
 						progress->silent_ticks <= raft->options.election_ticks,
 					progress->match);
 	}
-	stall_count(&stalls->commit, !is_explained && raft->commit_index < raft->last_index,
+	watch_count(&stalls->commit, !is_explained && raft->commit_index < raft->last_index,
 				raft->commit_index);
 	stalls->is_rejected &= raft->role == ROLE_FOLLOWER && raft->leader_id != 0;
-	stall_count(&stalls->rejected, stalls->is_rejected, raft->hard_state.term);
+	watch_count(&stalls->rejected, stalls->is_rejected, raft->hard_state.term);
 	stalls_publish(c);
 }
 

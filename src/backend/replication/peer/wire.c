@@ -79,6 +79,8 @@ receive_input(PeerWire *wire)
 		wire->is_lost = true;
 	if (wire->is_lost)
 		return;
+	if (net_link_has_partial(wire->link))
+		atomic_store_explicit(&my_area->link_partial_ns, now_ns, memory_order_relaxed);
 	/*
 	 * Each ping carries the time when it was sent.  Another ping may have left before the answer is
 	 * read, and the answer says nothing about that one.

@@ -1,7 +1,6 @@
 /*
  * leader.c
- *	  What a leader learns from the answers of the other members and from time, and how it hands
- *	  leadership over.
+ *	  What a leader learns from the answers of the other members and from time.
  *
  * src/backend/replication/raft/leader.c
  */
@@ -11,148 +10,6 @@
 
 /* After this many ticks without an answer, a message or its answer may be lost. */
 #define LOST_TICKS 3
-/* A member that runs has answered within this many ticks. */
-#define ANSWER_TICKS 2
-/*
- * If a target is silent for this many ticks, or does not take over within them although its log is
- * complete, the leader tries another one.
- */
-#define TARGET_TICKS 3
-
-/* ==== handing leadership over ==== */
-
-/*
- * Raft 3.10.  The target begins an election as soon as its log is complete and the leader has told
- * it to.  If the leader itself has chosen the target, and that one does not take over, the leader
- * tries the next one.  A member that has just stopped is the usual reason: its log may still be the
- * longest.  A member that answers, and only needs time to complete its log, is given that time.
- */
-
-void
-raft_note_gone(Raft *raft, uint64_t gone)
-{
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-		raft->progress[i].is_gone = (gone >> i & 1) != 0;
-}
-
-static bool
-could_lead(const Raft *raft, const RaftProgress *progress)
-{
-	uint32_t place = (uint32_t) (progress - raft->progress);
-
-	return raft_is_voter(raft, place) && !raft_is_witness(raft, place) &&
-		   progress->id != raft->member_id && !progress->is_ill && !progress->has_lost_log &&
-		   progress->silent_ticks < raft->options.election_ticks;
-}
-
-static bool
-is_better_target(const RaftProgress *progress, const RaftProgress *than)
-{
-	bool answers = progress->silent_ticks < ANSWER_TICKS;
-
-	if (progress->is_gone != than->is_gone)
-		return than->is_gone;
-	if (answers != (than->silent_ticks < ANSWER_TICKS))
-		return answers;
-	return progress->match > than->match;
-}
-
-/* Returns the best member that was not a target yet, or NULL. */
-static RaftProgress *
-choose_target(Raft *raft)
-{
-	RaftProgress *best = NULL;
-
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-	{
-		RaftProgress *progress = &raft->progress[i];
-
-		/* A member that has acknowledged nothing in this term is perhaps not running. */
-		if (could_lead(raft, progress) && progress->match > 0 && !progress->was_target &&
-			(best == NULL || is_better_target(progress, best)))
-			best = progress;
-	}
-	return best;
-}
-
-static void
-forget_targets(Raft *raft)
-{
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-		raft->progress[i].was_target = false;
-}
-
-/* The target was chosen, or has acknowledged entries.  Tells it to begin, if it has all. */
-static void
-go_on_with_transfer(Raft *raft, const RaftProgress *target, RaftUpdate *update)
-{
-	raft->target_ticks = 0;
-	if (target->match == raft->last_index)
-		raft_message(raft, update, MESSAGE_TIMEOUT_NOW, target->id);
-}
-
-static void
-hand_to(Raft *raft, RaftProgress *target, RaftUpdate *update)
-{
-	target->was_target = true;
-	raft->transfer_to = target->id;
-	go_on_with_transfer(raft, target, update);
-}
-
-Status
-raft_transfer(Raft *raft, uint64_t member, RaftUpdate *update)
-{
-	RaftProgress *target;
-
-	if (raft->role != ROLE_LEADER)
-		return RUSD_NO_LEADER;
-	if (member == 0 && raft->transfer_to != 0)
-	{
-		raft->transfer_is_free = true;
-		return RUSD_OK;
-	}
-	forget_targets(raft);
-	target = member == 0 ? choose_target(raft) : raft_progress_of(raft, member);
-	if (target == NULL || !could_lead(raft, target))
-		return RUSD_NOT_FOUND;
-	if (raft->transfer_to == target->id)
-		return RUSD_OK;
-	raft->transfer_is_free = member == 0;
-	raft->transfer_ticks = 0;
-	hand_to(raft, target, update);
-	return RUSD_OK;
-}
-
-static void
-transfer_tick(Raft *raft, RaftUpdate *update)
-{
-	const RaftProgress *target = raft_progress_of(raft, raft->transfer_to);
-	RaftProgress *next;
-	bool is_catching_up;
-
-	if (raft->transfer_to == 0)
-		return;
-	if (++raft->transfer_ticks >= raft->options.election_ticks)
-	{
-		raft->transfer_to = 0;
-		return;
-	}
-	raft->target_ticks++;
-	is_catching_up = target->match < raft->last_index && target->silent_ticks < TARGET_TICKS &&
-					 could_lead(raft, target);
-	if (!raft->transfer_is_free ||
-		(!target->is_gone && (raft->target_ticks < TARGET_TICKS || is_catching_up)))
-		return;
-	next = choose_target(raft);
-	if (next == NULL)
-	{
-		/* All were tried.  By now one of the first may be able to take over. */
-		forget_targets(raft);
-		next = choose_target(raft);
-	}
-	if (next != NULL)
-		hand_to(raft, next, update);
-}
 
 /* ==== answers ==== */
 
@@ -307,7 +164,7 @@ move_on(Raft *raft, RaftProgress *progress, const RaftMessage *answer, RaftUpdat
 		return;
 	raft_count_commit(raft, update);
 	if (raft->role == ROLE_LEADER && raft->transfer_to == member)
-		go_on_with_transfer(raft, raft_progress_of(raft, member), update);
+		raft_continue_transfer(raft, raft_progress_of(raft, member), update);
 }
 
 void
@@ -339,6 +196,7 @@ raft_receive_heartbeat_answer(Raft *raft, const RaftMessage *message, RaftUpdate
 	if (progress == NULL)
 		return;
 	progress->floor_id = message->read_id;
+	progress->health = message->health;
 	if (has_lost_log(raft, progress, message, message->index + 1, update))
 		return;
 	if (Min(progress->waited_ticks, progress->probed_ticks) >= LOST_TICKS &&
@@ -422,24 +280,8 @@ waits_for_witness(const Raft *raft)
 		   quorum_is_heard(raft, 2 * raft->options.election_ticks - 1);
 }
 
-/*
- * Hands over leadership if disk, applier or page reads make no progress.  If no other member could
- * lead, a member with a working disk leads on: the others may still lack what only its log has.
- */
-static void
-watch_own_health(Raft *raft, RaftUpdate *update)
-{
-	bool is_ill = raft->is_ill ||
-				  (raft->options.ill_ticks != 0 && raft->stall_ticks >= raft->options.ill_ticks);
-
-	if (!is_ill || raft->voters_count == 1 || raft->transfer_to != 0 || FAULT(stalled_leader_stays))
-		return;
-	if (raft_transfer(raft, 0, update) == RUSD_NOT_FOUND && !raft->is_ill)
-		raft_become_follower(raft, raft->hard_state.term, 0, update);
-}
-
 void
-raft_leader_tick(Raft *raft, RaftUpdate *update)
+raft_leader_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
@@ -463,8 +305,7 @@ raft_leader_tick(Raft *raft, RaftUpdate *update)
 			return;
 		}
 	}
-	transfer_tick(raft, update);
-	watch_own_health(raft, update);
+	raft_handover_tick(raft, event, update);
 	if (raft->role == ROLE_LEADER && raft->witness.id != 0)
 		raft_witness_tick(raft, update);
 	if (raft->role == ROLE_LEADER)

@@ -15,9 +15,6 @@
  */
 #define DESERTED_TICKS 2
 
-/* After so many election timeouts without a leader, an ill member stands for election. */
-#define LAST_RESORT_TIMEOUTS 8
-
 Status
 raft_init(Raft *raft, const RaftStart *start)
 {
@@ -106,10 +103,11 @@ static bool
 may_campaign(const Raft *raft)
 {
 	bool is_last_resort =
-		raft->leaderless_ticks >= LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
+		raft->leaderless_ticks >= RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 
 	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) && !raft_floor_bars(raft) &&
-		   raft->snapshot.installing == 0 && (!raft->is_ill || is_last_resort);
+		   raft->snapshot.installing == 0 && raft->abstain_ticks == 0 &&
+		   (!raft->is_ill || is_last_resort);
 }
 
 static void
@@ -148,6 +146,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	}
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
+	raft->abstain_ticks -= raft->abstain_ticks > 0;
 	raft->witness.asked_ticks++;
 	raft->witness.calm_ticks -= raft->witness.calm_ticks > 0;
 	raft->leaderless_ticks = raft->leader_id == 0 ? raft->leaderless_ticks + 1 : 0;
@@ -157,7 +156,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	if (raft->role == ROLE_LEADER)
 	{
 		raft_note_gone(raft, event->gone);
-		raft_leader_tick(raft, update);
+		raft_leader_tick(raft, event, update);
 		return;
 	}
 	if (raft->leader_id != 0 || !raft_is_flushing_vote(raft))
@@ -507,9 +506,8 @@ raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 			raft_note_gone(raft, event->gone);
 			update->propose_status = raft_transfer(raft, event->member, update);
 			break;
-		case RAFT_STEP_DOWN:
-			if (raft->role == ROLE_LEADER)
-				raft_become_follower(raft, raft->hard_state.term, 0, update);
+		case RAFT_RESIGN:
+			raft_resign(raft, event->cut_off, update);
 			break;
 		case RAFT_TAG_TERMS:
 			raft->tags_terms = true;

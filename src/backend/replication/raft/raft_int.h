@@ -220,18 +220,28 @@ extern void raft_return_to_members(Raft *raft, RaftUpdate *update);
  */
 extern Status raft_validate_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update);
 
-/* ---- leader.c: answers, time, handing leadership over --------------------------------------- */
+/* ---- handover.c: leadership transfer and resignation ---------------------------------------- */
+/* After so many election timeouts without a leader, a bad leader is better than none. */
+#define RAFT_LAST_RESORT_TIMEOUTS 8
+
+/* `member` is 0 if the leader may choose. */
+extern Status raft_transfer(Raft *raft, uint64_t member, RaftUpdate *update);
+/* Takes in the value of RaftEvent.gone. */
+extern void raft_note_gone(Raft *raft, uint64_t gone);
+/* The target was chosen, or has acknowledged entries.  Tells it to begin, if it has all. */
+extern void raft_continue_transfer(Raft *raft, const RaftProgress *target, RaftUpdate *update);
+extern void raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update);
+/* Handles RAFT_RESIGN. */
+extern void raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update);
+
+/* ---- leader.c: responses and time ----------------------------------------------------------- */
 extern void raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *update);
 extern void raft_receive_heartbeat_answer(Raft *raft, const RaftMessage *message,
 										  RaftUpdate *update);
 extern void raft_snapshot_sent(Raft *raft, const RaftEvent *event);
 /* Handles RAFT_REPAIR_LOGS. */
 extern void raft_repair_logs(Raft *raft);
-extern void raft_leader_tick(Raft *raft, RaftUpdate *update);
-/* `member` is 0 if the leader may choose. */
-extern Status raft_transfer(Raft *raft, uint64_t member, RaftUpdate *update);
-/* Takes in the value of RaftEvent.gone. */
-extern void raft_note_gone(Raft *raft, uint64_t gone);
+extern void raft_leader_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update);
 
 /* ---- follower.c: messages of a leader, and installing a state ------------------------------- */
 extern void raft_receive_append(Raft *raft, const RaftEvent *event, RaftUpdate *update);

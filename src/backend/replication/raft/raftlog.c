@@ -274,15 +274,15 @@ raft_message(Raft *raft, RaftUpdate *update, RaftMessageKind kind, uint64_t to)
 
 	Check(update->message_count < RAFT_MESSAGES_MAX);
 	message = &update->messages[update->message_count++];
-	*message =
-		(RaftMessage){.kind = kind,
-					  .from = raft->member_id,
-					  .to = to,
-					  .term = raft->hard_state.term,
-					  .commit_index = raft->commit_index,
-					  .commit_term = raft->commit_term,
-					  .is_ill = raft_is_stalled(raft) || raft->is_ill || raft_has_vote_floor(raft),
-					  .depends_on = raft->hard_state_end};
+	*message = (RaftMessage){.kind = kind,
+							 .from = raft->member_id,
+							 .to = to,
+							 .term = raft->hard_state.term,
+							 .commit_index = raft->commit_index,
+							 .commit_term = raft->commit_term,
+							 .is_ill = raft_is_stalled(raft) || raft->is_ill ||
+									   raft_has_vote_floor(raft) || raft->abstain_ticks > 0,
+							 .depends_on = raft->hard_state_end};
 	return message;
 }
 

@@ -136,6 +136,8 @@ typedef struct BackendArea
 	_Atomic uint64_t link_loan;
 	/* When this link sent the newest ping that has been answered, in ns of the monotonic clock. */
 	_Atomic uint64_t link_answered_ns;
+	/* When a read last ended within a message, which shows that a slow link is still delivering. */
+	_Atomic uint64_t link_partial_ns;
 	/*
 	 * For LINK_ACCEPTED and LINK_LENT: the other member's incarnation; 0: not known.  Stored before
 	 * link_member.

@@ -95,3 +95,5 @@ RUSD_FAULT(auto_remove_unchecked, "a leader removes a voter although no majority
 RUSD_FAULT(auto_hook_does_not_wait, "member declare returns before the removals are committed")
 RUSD_FAULT(late_entries_resent, "a leader sends entries again that are still in flight")
 RUSD_FAULT(slow_vote_is_lost, "an election times out while its votes are being flushed")
+RUSD_FAULT(resigns_without_successor, "a leader with a slow disk steps down although no member would do better")
+RUSD_FAULT(cut_off_leader_stays, "a leader stays although only its heartbeats reach a majority")

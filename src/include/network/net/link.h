@@ -73,6 +73,8 @@ extern void net_link_refuse(NetLink *link, int grpc_code, const char *text);
  * that its frames need.
  */
 extern Status net_link_receive(NetLink *link, const uint8_t *data, size_t length);
+/* Has a message begun to arrive, and not ended? */
+extern bool net_link_has_partial(const NetLink *link);
 /*
  * Queues a copy of all parts as one message, which must not be empty.  The queue has no limit, so
  * the caller must look at net_link_unsent() before.

@@ -64,6 +64,7 @@ typedef struct PeerFrame
 	uint8_t raft_kind;
 	uint8_t run_count;
 	uint8_t flags; /* FRAME_... */
+	/* In PEER_RAFT these two are the RaftHealth: older programs send 0 there, and ignore it. */
 	uint32_t entry_kind;
 	uint32_t proposal_flags;
 	uint32_t status;

@@ -174,6 +174,8 @@ struct PeerOps
 	uint32_t (*level)(PeerOps *self, uint64_t to);
 	/* Is there a connection that the member `from` has made to this one? */
 	bool (*is_connected)(PeerOps *self, uint64_t from);
+	/* When did a part of a long message or snapshot from that member last arrive?  0: never. */
+	uint64_t (*receiving_ns)(PeerOps *self, uint64_t from);
 	/*
 	 * Asks the member `from` for its state, which must include the entry `index`.  Replaces the
 	 * previous request.

@@ -62,6 +62,20 @@ typedef enum RaftMessageKind
  */
 #define RAFT_AFTER_TURN UINT64_MAX
 
+/*
+ * What a follower reports in a HEARTBEAT_ANSWER, so that the leader can judge whether another member
+ * would do better.  The caller fills it in.  Older versions send zeros.
+ */
+typedef struct RaftHealth
+{
+	uint32_t flush_ticks; /* Raft.flush_ticks */
+	uint32_t flags;
+} RaftHealth;
+
+#define HEALTH_NO_QUORUM 1      /* without the leader, it is connected to no majority */
+#define HEALTH_STARVED 2        /* it could take entries, but none have arrived for a while */
+#define HEALTH_CANNOT_FORWARD 4 /* its proposals have not reached the leader for a while */
+
 typedef struct RaftMessage
 {
 	RaftMessageKind kind;
@@ -103,6 +117,7 @@ typedef struct RaftMessage
 	uint64_t read_id;
 	/* In an APPEND_ANSWER with `reject`, this is the `index` of the APPEND that was refused. */
 	uint64_t refused_at;
+	RaftHealth health;
 	RaftRun runs[RAFT_MESSAGE_RUNS];
 	uint32_t run_count;
 	bool reject;
@@ -156,7 +171,8 @@ typedef enum RaftEventKind
 	 * update.propose_status.
 	 */
 	RAFT_TRANSFER,
-	RAFT_STEP_DOWN, /* stop leading, whoever leads next */
+	/* The leader has no majority without the members in `cut_off`.  It resigns if that can help. */
+	RAFT_RESIGN,
 	RAFT_TAG_TERMS, /* all members understand tagged terms: use them for new entries */
 	/* All members understand vote floors: replicate again to a member that has lost entries. */
 	RAFT_REPAIR_LOGS,
@@ -204,12 +220,15 @@ typedef struct RaftEvent
 	 * configuration in use: that member has no connection to this one.
 	 */
 	uint64_t gone;
-	uint64_t member;            /* used in TRANSFER and SNAPSHOT_SENT */
-	uint64_t read_id;           /* READ: id of the earlier READ that this one repeats; 0: none */
-	bool failed;                /* used in SNAPSHOT_SENT and SNAPSHOT_INSTALLED */
-	bool holds_news;            /* TURN: no message goes out only to say what is committed */
-	bool hard_state;            /* APPENDED: the newest hard state of the core is in the log too */
-	const RaftMessage *message; /* used in RECEIVE */
+	/* RESIGN: a bit for each member that exchanges heartbeats with the leader, but no entries. */
+	uint64_t cut_off;
+	bool is_wal_full; /* TICK: entries have had to wait for WAL space since the last tick */
+	uint64_t member;  /* used in TRANSFER and SNAPSHOT_SENT */
+	uint64_t read_id; /* READ: id of the earlier READ that this one repeats; 0: none */
+	bool failed;      /* used in SNAPSHOT_SENT and SNAPSHOT_INSTALLED */
+	bool holds_news;  /* TURN: no message goes out only to say what is committed */
+	bool hard_state;  /* APPENDED: the newest hard state of the core is in the log too */
+	const RaftMessage *message;             /* used in RECEIVE */
 	const RaftConfiguration *configuration; /* used in SNAPSHOT_INSTALLED */
 	/* PROPOSE: the entry's change of members.  RECEIVE: all such changes in the message. */
 	RaftChange changes[RAFT_CHANGES_MAX];
@@ -360,7 +379,8 @@ typedef struct RaftProgress
 	uint32_t silent_ticks; /* ticks since the last message of the member */
 	uint32_t waited_ticks; /* ticks since the oldest message without an answer */
 	uint32_t probed_ticks; /* ticks since the last loss probe */
-	bool waits;            /* a probe, or a message with may_be_cut, has no answer yet */
+	RaftHealth health;
+	bool waits; /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;
 	bool is_gone;    /* the last value of RaftEvent.gone for this member */
 	bool was_target; /* leadership was to be handed over to this member, in the latest attempt */
@@ -479,6 +499,8 @@ typedef struct Raft
 	uint32_t
 		flush_ticks; /* recent flush latency: the peak of stall_ticks, decaying with each flush */
 	bool is_ill;     /* the value of RaftEvent.is_ill at the last tick */
+	uint32_t abstain_ticks; /* it has resigned, and does not campaign for so long */
+	uint32_t resignations;  /* since another member has led */
 	/* The next two fields are used by a candidate. */
 	uint64_t granted; /* the votes: a bit for each place in the configuration */
 	uint64_t rejected;
@@ -501,6 +523,8 @@ typedef struct Raft
 	uint32_t transfer_ticks; /* since the handover began */
 	/* Ticks since that member was chosen, has acknowledged entries, or was told to take over. */
 	uint32_t target_ticks;
+	uint32_t target_vote_ticks; /* what its disk may need to begin an election */
+	uint32_t tenure_ticks;      /* since this leader was elected */
 	/* The newest term in which this leader was to be removed, and tried to hand over first. */
 	uint64_t left_in_term;
 	/* progress[n] is about configuration.members[n], this member included. */

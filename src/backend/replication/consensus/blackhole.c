@@ -1,0 +1,155 @@
+/*
+ * blackhole.c
+ *	  Detects network paths that carry heartbeats, but no entries or proposals.
+ *
+ * Check-quorum does not notice a leader behind an MTU black hole, because heartbeats are small and
+ * have their own connection.  A timeout alone would mistake a thin link or a slow disk for one.  So
+ * both ends must agree: the sender has something to deliver, and the receiver could take it but gets
+ * no byte of it.  Followers report their end in heartbeat responses (RaftHealth).
+ *
+ * src/backend/replication/consensus/blackhole.c
+ */
+#include "rusd.h"
+
+#include "base/port/fault.h"
+#include "base/utils/log.h"
+#include "consensus_int.h"
+
+/* In election timeouts.  This outlasts several TCP retransmissions. */
+#define BLOCKED_ELECTIONS 3
+/* A new connection works until its first large proposal, so a report counts for this long. */
+#define REMEMBERED_ELECTIONS 15
+/* An unhealthy follower may only have a slow disk, so it counts toward a majority for this long. */
+#define STALLED_ELECTIONS 20
+
+static bool
+blockage_lasts(const Consensus *c, const Watch *watch)
+{
+	return watch->ticks >= BLOCKED_ELECTIONS * c->raft.options.election_ticks;
+}
+
+/* Has nothing arrived from the member for a while, although this one `is_ready` for it? */
+static bool
+path_is_quiet(const Consensus *c, PathState *path, uint64_t member, bool is_ready)
+{
+	PeerOps *peers = c->options.peers;
+	uint64_t arrived_ns = peers->receiving_ns(peers, member);
+
+	watch_count(&path->inbound, is_ready, Max(arrived_ns, path->inbound.progress));
+	return blockage_lasts(c, &path->inbound);
+}
+
+/* A member has no connection from the witness, and assumes that it can be reached. */
+static bool
+has_quorum_without_leader(const Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	PeerOps *peers = c->options.peers;
+	uint32_t votes = raft->witness.votes;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		uint64_t id = raft->configuration.members[i].id;
+
+		votes += !raft->configuration.members[i].is_learner && id != raft->leader_id &&
+				 (id == raft->member_id || peers->is_connected(peers, id));
+	}
+	return votes > raft->voters_count / 2;
+}
+
+static void
+check_path_to_leader(Consensus *c)
+{
+	BlackHole *state = &c->blackhole;
+	const Raft *raft = &c->raft;
+	PathState *path = &state->leader;
+	bool is_ready = !append_is_full(c) && raft->stall_ticks == 0 && raft->snapshot.installing == 0;
+	bool has_proposals = c->requests.sent_count > 0 || c->forward.full_turn >= c->tick_turn;
+
+	/* While proposals are open, a FENCE follows them in each election timeout. */
+	watch_count(&path->outbound, has_proposals, 0);
+	state->flags = has_quorum_without_leader(c) ? 0 : HEALTH_NO_QUORUM;
+	if (path_is_quiet(c, path, raft->leader_id, is_ready))
+		state->flags |= HEALTH_STARVED;
+	if (blockage_lasts(c, &path->outbound))
+		state->flags |= HEALTH_CANNOT_FORWARD;
+}
+
+static bool
+follower_is_cut_off(const Consensus *c, const RaftProgress *progress, PathState *path)
+{
+	uint32_t flags = progress->health.flags;
+
+	path->blocked_ticks -= path->blocked_ticks > 0;
+	if (path_is_quiet(c, path, progress->id, !append_is_full(c)) &&
+		(flags & HEALTH_CANNOT_FORWARD) != 0)
+		path->blocked_ticks = REMEMBERED_ELECTIONS * c->raft.options.election_ticks;
+	watch_count(&path->outbound, progress->match < c->raft.last_index, progress->match);
+	return path->blocked_ticks > 0 ||
+		   (blockage_lasts(c, &path->outbound) && (flags & HEALTH_STARVED) != 0);
+}
+
+static void
+check_paths_to_followers(Consensus *c)
+{
+	BlackHole *state = &c->blackhole;
+	const Raft *raft = &c->raft;
+	RaftEvent resign = {.kind = RAFT_RESIGN};
+	uint32_t usable = 1 + raft_holds_witness(raft);
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		const RaftProgress *progress = &raft->progress[i];
+
+		if (progress->id == raft->member_id || raft->configuration.members[i].is_learner)
+			continue;
+		if (progress->silent_ticks >= raft->options.election_ticks)
+			state->followers[i] = (PathState){0};
+		else if (follower_is_cut_off(c, progress, &state->followers[i]))
+			resign.cut_off |= UINT64_C(1) << i;
+		else
+			usable += !progress->is_ill || state->followers[i].outbound.ticks <
+											   STALLED_ELECTIONS * raft->options.election_ticks;
+	}
+	if (resign.cut_off == 0 || usable > raft->voters_count / 2 || FAULT(cut_off_leader_stays))
+		return;
+	if (core_step(c, &resign)->role_changed)
+		log_warn("resigned as leader because heartbeats reach a majority, but writes do not: "
+				 "check the MTU and firewalls between the members",
+				 LOG_ID("local-member-id", raft->member_id),
+				 LOG_UNSIGNED("term", raft->hard_state.term));
+}
+
+void
+blackhole_tick(Consensus *c)
+{
+	BlackHole *state = &c->blackhole;
+	const Raft *raft = &c->raft;
+
+	if (raft->leader_id == 0 || state->term != raft->hard_state.term ||
+		state->configuration_index != raft->configuration.index)
+		*state = (BlackHole){.term = raft->hard_state.term,
+							 .configuration_index = raft->configuration.index};
+	if (raft->role == ROLE_LEADER)
+		check_paths_to_followers(c);
+	else if (raft->leader_id != 0)
+		check_path_to_leader(c);
+}
+
+void
+blackhole_note_arrival(Consensus *c, const PeerMessage *message)
+{
+	BlackHole *state = &c->blackhole;
+
+	if (message->entries.length > 0)
+		state->leader.inbound.ticks = 0;
+	else if (message->kind == PEER_FENCED)
+		state->leader.outbound.ticks = 0;
+	else if (message->kind == PEER_PROPOSE || message->kind == PEER_FENCE)
+	{
+		uint32_t i = raft_configuration_find(&c->raft.configuration, message->raft.from);
+
+		if (i < c->raft.configuration.member_count)
+			state->followers[i].inbound.ticks = 0;
+	}
+}

@@ -257,6 +257,7 @@ a_leader_repairs_a_lost_log(void **state)
 								  .term = 4,
 								  .reject = true,
 								  .refused_at = said(&world, MESSAGE_APPEND, A)->index,
+								  .round = said(&world, MESSAGE_APPEND, A)->round,
 								  .index = 5,
 								  .log_term = 3});
 	step(&world, TURN);

@@ -17,7 +17,7 @@
  * The witness has a vote, too, but is asked for it only if the members' votes make no majority.  It
  * may be far away, and whoever has its vote must lead a term without it later (witness.c).
  *
- * Waiting for a disk loses no election [raft-25].  While a member flushes a term or vote, its timer
+ * Waiting for a disk loses no election [raft-25].  While a member flushes its vote, its timer
  * stops and it denies pre-votes.  A candidate that times out thus cannot raise the term before its
  * voters have responded, and it still counts their votes.
  *
@@ -76,6 +76,7 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 		raft->term_votes = 0;
 	if (term > raft->hard_state.term)
 	{
+		raft->deferred_to = raft->deferral_ticks = 0;
 		raft->hard_state.term = term;
 		raft->hard_state.vote = 0;
 		raft->owed_index = 0;
@@ -232,6 +233,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	if (!pre_vote)
 	{
 		raft->term_votes = 0;
+		raft->deferred_to = 0;
 		raft->hard_state.term++;
 		raft->hard_state.vote = raft->member_id;
 		raft->owed_index = 0;
@@ -294,13 +296,20 @@ count_votes(Raft *raft, RaftUpdate *update)
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
 
-/* Before it first asks the witness, a candidate waits for members whose disks are as slow as its own. */
+/*
+ * Before it first asks the witness, a candidate gives the members time to flush their votes.  If it
+ * has led before, it knows their disks.  Otherwise it assumes that they are like its own.
+ */
 static uint32_t
 witness_delay(const Raft *raft)
 {
+	uint32_t slowest = raft->flush_ticks;
+
 	if (witness_bit(raft) == 0 || raft->witness.asked_term == raft->hard_state.term)
 		return 0;
-	return raft_vote_ticks(raft, raft->flush_ticks);
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		slowest = Max(slowest, raft->progress[i].health.flush_ticks);
+	return raft_vote_ticks(raft, slowest);
 }
 
 void
@@ -357,7 +366,8 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE_ANSWER;
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
 
-	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0)
+	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0 &&
+		(vote_bit(raft, message->from) & ~raft->term_votes) != 0)
 		resume_election(raft, update);
 	if (raft->role != (pre_vote ? ROLE_PRE_CANDIDATE : ROLE_CANDIDATE) || message->term != asked)
 		return;
@@ -411,6 +421,21 @@ gives_way(const Raft *raft, const RaftMessage *message)
 }
 
 /*
+ * A candidate is silent until its vote is durable.  If that takes longer than the election timeout,
+ * others would become candidates too and split the vote.  Each member gets this chance once per term,
+ * because it may be unable to hear the responses.
+ */
+static void
+defer_to(Raft *raft, uint64_t candidate)
+{
+	uint64_t bit = vote_bit(raft, candidate);
+
+	if ((bit & ~raft->deferred_to) != 0 && !FAULT(slow_vote_is_lost))
+		raft->deferral_ticks = raft_vote_ticks(raft, raft->flush_ticks);
+	raft->deferred_to |= bit;
+}
+
+/*
  * raft.c has already handled requests with a lower term, and requests that are ignored because there
  * is a leader.
  */
@@ -427,6 +452,8 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 				!raft_is_flushing_vote(raft);
 		if (grant && gives_way(raft, message))
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
+		if (grant && raft->role != ROLE_PRE_CANDIDATE)
+			defer_to(raft, message->from);
 	}
 	else
 	{

@@ -107,7 +107,7 @@ may_campaign(const Raft *raft)
 
 	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) && !raft_floor_bars(raft) &&
 		   raft->snapshot.installing == 0 && raft->abstain_ticks == 0 &&
-		   (!raft->is_ill || is_last_resort);
+		   raft->deferral_ticks == 0 && (!raft->is_ill || is_last_resort);
 }
 
 static void
@@ -147,6 +147,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
 	raft->abstain_ticks -= raft->abstain_ticks > 0;
+	raft->deferral_ticks -= raft->deferral_ticks > 0;
 	raft->witness.asked_ticks++;
 	raft->witness.calm_ticks -= raft->witness.calm_ticks > 0;
 	raft->leaderless_ticks = raft->leader_id == 0 ? raft->leaderless_ticks + 1 : 0;
@@ -159,7 +160,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		raft_leader_tick(raft, event, update);
 		return;
 	}
-	if (raft->leader_id != 0 || !raft_is_flushing_vote(raft))
+	if (raft->leader_id != 0 || raft->hard_state.vote == 0 || !raft_is_flushing_vote(raft))
 		raft->elapsed++;
 	if (raft->leader_id != 0)
 		raft->deserted_ticks = event->is_deserted ? raft->deserted_ticks + 1 : 0;

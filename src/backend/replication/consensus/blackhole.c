@@ -96,6 +96,7 @@ check_paths_to_followers(Consensus *c)
 	const Raft *raft = &c->raft;
 	RaftEvent resign = {.kind = RAFT_RESIGN};
 	uint32_t usable = 1 + raft_holds_witness(raft);
+	bool has_stalled = false;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
@@ -107,11 +108,15 @@ check_paths_to_followers(Consensus *c)
 			state->followers[i] = (PathState){0};
 		else if (follower_is_cut_off(c, progress, &state->followers[i]))
 			resign.cut_off |= UINT64_C(1) << i;
+		else if (progress->is_ill && state->followers[i].outbound.ticks >=
+										 STALLED_ELECTIONS * raft->options.election_ticks)
+			has_stalled = true;
 		else
-			usable += !progress->is_ill || state->followers[i].outbound.ticks <
-											   STALLED_ELECTIONS * raft->options.election_ticks;
+			usable++;
 	}
-	if (resign.cut_off == 0 || usable > raft->voters_count / 2 || FAULT(cut_off_leader_stays))
+	/* Silence alone is left to check-quorum. */
+	if ((resign.cut_off == 0 && !has_stalled) || usable > raft->voters_count / 2 ||
+		FAULT(cut_off_leader_stays))
 		return;
 	if (core_step(c, &resign)->role_changed)
 		log_warn("resigned as leader because heartbeats reach a majority, but writes do not: "

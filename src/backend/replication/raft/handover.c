@@ -259,7 +259,8 @@ raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update)
 		if (!could_lead(raft, progress))
 			continue;
 		fit |= UINT64_C(1) << i;
-		if ((cut_off >> i & 1) != 0 && (successor == NULL || is_better_target(progress, successor)))
+		if ((cut_off == 0 || (cut_off >> i & 1) != 0) &&
+			(successor == NULL || is_better_target(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, fit))

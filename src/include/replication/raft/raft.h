@@ -171,7 +171,7 @@ typedef enum RaftEventKind
 	 * update.propose_status.
 	 */
 	RAFT_TRANSFER,
-	/* The leader has no majority without the members in `cut_off`.  It resigns if that can help. */
+	/* A majority hears the leader, but cannot write with it.  It resigns if that can help. */
 	RAFT_RESIGN,
 	RAFT_TAG_TERMS, /* all members understand tagged terms: use them for new entries */
 	/* All members understand vote floors: replicate again to a member that has lost entries. */

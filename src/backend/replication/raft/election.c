@@ -296,20 +296,13 @@ count_votes(Raft *raft, RaftUpdate *update)
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
 
-/*
- * Before it first asks the witness, a candidate gives the members time to flush their votes.  If it
- * has led before, it knows their disks.  Otherwise it assumes that they are like its own.
- */
+/* Before it first asks the witness, a candidate gives the members time to flush their votes. */
 static uint32_t
 witness_delay(const Raft *raft)
 {
-	uint32_t slowest = raft->flush_ticks;
-
 	if (witness_bit(raft) == 0 || raft->witness.asked_term == raft->hard_state.term)
 		return 0;
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-		slowest = Max(slowest, raft->progress[i].health.flush_ticks);
-	return raft_vote_ticks(raft, slowest);
+	return raft_disk_allowance(raft);
 }
 
 void

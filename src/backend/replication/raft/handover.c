@@ -18,11 +18,6 @@
  * complete, the leader tries another one.
  */
 #define TARGET_TICKS 3
-/*
- * A better disk is so many times faster.  Less is no evidence: on equal disks, a flush waits for one
- * sync at best, and for about six around a new WAL segment.
- */
-#define FASTER_FACTOR 8
 #define BACKOFF_STEPS_MAX 6
 
 /* ==== handing leadership over ==== */
@@ -214,7 +209,7 @@ others_have_better_disks(const Raft *raft, bool is_wal_full)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (progress->health.flush_ticks > raft->stall_ticks / FASTER_FACTOR)
+		if (progress->health.flush_ticks > raft->stall_ticks / RAFT_FLUSH_SPREAD)
 			continue;
 		faster |= UINT64_C(1) << i;
 		is_proven |= could_lead(raft, progress) && progress->match > raft_last_durable(raft);

@@ -119,9 +119,11 @@ measure_disk(Raft *raft)
 		raft->flush_ticks = Max(raft->flush_ticks, raft->stall_ticks);
 		return;
 	}
-	/* An idle disk gives no new sample. */
-	if (raft->stall_mark != raft->appended)
-		raft->flush_ticks = Max(raft->flush_ticks * 3 / 4, raft->stall_ticks);
+	/* A flush that is faster than chance can explain shows that a stall is over. */
+	if (raft->is_timing_flush)
+		raft->flush_ticks = Max(raft->stall_ticks, Min(raft->flush_ticks * 7 / 8,
+													   raft->stall_ticks * RAFT_FLUSH_SPREAD));
+	raft->is_timing_flush = raft->stall_mark != raft->appended;
 	raft->stall_mark = raft->appended;
 	raft->stall_ticks = 0;
 }

@@ -75,6 +75,12 @@ raft_is_stalled(const Raft *raft)
 	return raft->stall_ticks >= raft->options.election_ticks;
 }
 
+/*
+ * Flush latencies on equal disks differ by up to this factor.  A flush waits for one sync at best, and
+ * for about six around a new WAL segment.
+ */
+#define RAFT_FLUSH_SPREAD 8
+
 /* [raft-25] Is a new term or vote still on its way to the disk? */
 static inline bool
 raft_is_flushing_vote(const Raft *raft)
@@ -121,6 +127,13 @@ static inline uint32_t
 raft_care_ticks(const Raft *raft)
 {
 	return 10 * raft->options.election_ticks;
+}
+
+/* A member is not late if its disk is merely as slow as this one, or as slow as usual. */
+static inline uint32_t
+raft_disk_allowance(const Raft *raft)
+{
+	return raft_vote_ticks(raft, Max(raft->flush_ticks, raft->witness.usual_ticks));
 }
 
 /* Members must be near for so many election timeouts before a leader does without the witness again. */

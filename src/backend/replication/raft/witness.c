@@ -29,11 +29,19 @@
 
 /* ---- member liveness ------------------------------------------------------------------------- */
 
-/* A member is not late if its disk is merely as slow as the leader's. */
-static uint32_t
-disk_allowance(const Raft *raft)
+/* Only followers that keep up count, so that a stalled disk cannot extend its own allowance. */
+static void
+note_usual_latency(Raft *raft)
 {
-	return raft_vote_ticks(raft, raft->flush_ticks);
+	uint32_t slowest = 0;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		if (!raft_is_voter(raft, i) || raft->progress[i].match < raft->commit_index)
+			continue;
+		slowest = Max(slowest, raft->progress[i].health.flush_ticks);
+		raft->witness.usual_ticks = slowest;
+	}
 }
 
 /*
@@ -62,7 +70,8 @@ is_nearly_caught_up(const Raft *raft, const RaftProgress *progress)
 		   progress->state == PROGRESS_REPLICATE && !progress->has_lost_log &&
 		   (progress->match == raft->last_index ||
 			(raft->appended - progress->acked_end < raft->options.window_bytes &&
-			 progress->waited_ticks <= raft->options.election_ticks / 2 + disk_allowance(raft)));
+			 progress->waited_ticks <=
+				 raft->options.election_ticks / 2 + raft_disk_allowance(raft)));
 }
 
 static bool
@@ -113,10 +122,12 @@ commit_is_stalled(Raft *raft)
 	bool waits =
 		raft->commit_index == witness->seen_commit && raft_last_durable(raft) > raft->commit_index;
 
+	if (raft->commit_index != witness->seen_commit || raft_holds_witness(raft))
+		note_usual_latency(raft);
 	witness->seen_commit = raft->commit_index;
 	witness->still_ticks = waits ? witness->still_ticks + 1 : 0;
 	return witness->still_ticks >=
-		   STALL_TIMEOUTS * raft->options.election_ticks + disk_allowance(raft);
+		   STALL_TIMEOUTS * raft->options.election_ticks + raft_disk_allowance(raft);
 }
 
 /*
@@ -226,7 +237,7 @@ plan_return_to_members(Raft *raft, RaftUpdate *update)
 		return;
 	}
 	witness->together_ticks++;
-	if (witness->is_returning && since_last >= timeout + disk_allowance(raft))
+	if (witness->is_returning && since_last >= timeout + raft_disk_allowance(raft))
 	{
 		/* The members have not caught up, and proposals must not wait any longer. */
 		witness->together_ticks = 0;

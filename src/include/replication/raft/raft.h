@@ -409,6 +409,7 @@ typedef struct RaftWitness
 	/* The leader takes no proposals until the other members have its whole log. */
 	bool is_returning;
 	uint64_t seen_commit;    /* the commit index at the last tick */
+	uint32_t usual_ticks;    /* the followers' flush latency when commits last advanced */
 	uint32_t still_ticks;    /* ticks without a commit although entries wait for other members */
 	uint32_t together_ticks; /* ticks in a row in which a majority without the witness was near */
 	/* The next two outlive a term.  So many election timeouts must lie between two returns. */
@@ -496,9 +497,10 @@ typedef struct Raft
 	uint64_t stall_mark;
 	/* Ticks for which `flushed` has been below stall_mark.  0: `flushed` has reached stall_mark. */
 	uint32_t stall_ticks;
-	uint32_t
-		flush_ticks; /* recent flush latency: the peak of stall_ticks, decaying with each flush */
-	bool is_ill;     /* the value of RaftEvent.is_ill at the last tick */
+	/* Recent flush latency: the peak of stall_ticks, which decays with each flush. */
+	uint32_t flush_ticks;
+	bool is_timing_flush;   /* stall_mark has advanced, so reaching it gives a sample */
+	bool is_ill;            /* the value of RaftEvent.is_ill at the last tick */
 	uint32_t abstain_ticks; /* it has resigned, and does not campaign for so long */
 	uint32_t resignations;  /* since another member has led */
 	uint32_t

@@ -19,7 +19,7 @@
 #define BLOCKED_ELECTIONS 3
 /* A new connection works until its first large proposal, so a report counts for this long. */
 #define REMEMBERED_ELECTIONS 15
-/* An unhealthy follower may only have a slow disk, so it counts toward a majority for this long. */
+/* An unhealthy or silent follower may only be waiting for its disk, so it counts for this long. */
 #define STALLED_ELECTIONS 20
 
 static bool
@@ -78,7 +78,8 @@ check_path_to_leader(Consensus *c)
 static bool
 follower_is_cut_off(const Consensus *c, const RaftProgress *progress, PathState *path)
 {
-	uint32_t flags = progress->health.flags;
+	uint32_t flags =
+		progress->silent_ticks < c->raft.options.election_ticks ? progress->health.flags : 0;
 
 	path->blocked_ticks -= path->blocked_ticks > 0;
 	if (path_is_quiet(c, path, progress->id, !append_is_full(c)) &&
@@ -89,30 +90,38 @@ follower_is_cut_off(const Consensus *c, const RaftProgress *progress, PathState 
 		   (blockage_lasts(c, &path->outbound) && (flags & HEALTH_STARVED) != 0);
 }
 
+/* The leader asks the witness by itself if commits stall. */
+static bool
+witness_can_help(const Raft *raft)
+{
+	return raft_holds_witness(raft) || (raft->witness.votes && raft->witness.still_ticks > 0 &&
+										raft_learner_is_ready(raft, raft->witness.id));
+}
+
 static void
 check_paths_to_followers(Consensus *c)
 {
 	BlackHole *state = &c->blackhole;
 	const Raft *raft = &c->raft;
 	RaftEvent resign = {.kind = RAFT_RESIGN};
-	uint32_t usable = 1 + raft_holds_witness(raft);
+	uint32_t usable = 1 + witness_can_help(raft);
 	bool has_stalled = false;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
 		const RaftProgress *progress = &raft->progress[i];
+		PathState *path = &state->followers[i];
+		bool responds = progress->silent_ticks < raft->options.election_ticks;
 
 		if (progress->id == raft->member_id || raft->configuration.members[i].is_learner)
 			continue;
-		if (progress->silent_ticks >= raft->options.election_ticks)
-			state->followers[i] = (PathState){0};
-		else if (follower_is_cut_off(c, progress, &state->followers[i]))
+		if (follower_is_cut_off(c, progress, path) && responds)
 			resign.cut_off |= UINT64_C(1) << i;
-		else if (progress->is_ill && state->followers[i].outbound.ticks >=
-										 STALLED_ELECTIONS * raft->options.election_ticks)
-			has_stalled = true;
+		else if ((responds && !progress->is_ill) ||
+				 path->outbound.ticks < STALLED_ELECTIONS * raft->options.election_ticks)
+			usable += !progress->is_gone;
 		else
-			usable++;
+			has_stalled |= responds;
 	}
 	/* Silence alone is left to check-quorum. */
 	if ((resign.cut_off == 0 && !has_stalled) || usable > raft->voters_count / 2 ||

@@ -76,7 +76,6 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 		raft->term_votes = 0;
 	if (term > raft->hard_state.term)
 	{
-		raft->deferred_to = raft->deferral_ticks = 0;
 		raft->hard_state.term = term;
 		raft->hard_state.vote = 0;
 		raft->owed_index = 0;
@@ -233,7 +232,6 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	if (!pre_vote)
 	{
 		raft->term_votes = 0;
-		raft->deferred_to = 0;
 		raft->hard_state.term++;
 		raft->hard_state.vote = raft->member_id;
 		raft->owed_index = 0;
@@ -414,21 +412,6 @@ gives_way(const Raft *raft, const RaftMessage *message)
 }
 
 /*
- * A candidate is silent until its vote is durable.  If that takes longer than the election timeout,
- * others would become candidates too and split the vote.  Each member gets this chance once per term,
- * because it may be unable to hear the responses.
- */
-static void
-defer_to(Raft *raft, uint64_t candidate)
-{
-	uint64_t bit = vote_bit(raft, candidate);
-
-	if ((bit & ~raft->deferred_to) != 0 && !FAULT(slow_vote_is_lost))
-		raft->deferral_ticks = raft_vote_ticks(raft, raft->flush_ticks);
-	raft->deferred_to |= bit;
-}
-
-/*
  * raft.c has already handled requests with a lower term, and requests that are ignored because there
  * is a leader.
  */
@@ -445,8 +428,6 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 				!raft_is_flushing_vote(raft);
 		if (grant && gives_way(raft, message))
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
-		if (grant && raft->role != ROLE_PRE_CANDIDATE)
-			defer_to(raft, message->from);
 	}
 	else
 	{

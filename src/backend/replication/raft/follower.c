@@ -29,7 +29,6 @@ hear(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	}
 	raft->elapsed = 0;
 	raft->abstain_ticks = raft->resignations = 0;
-	raft->deferred_to = raft->deferral_ticks = 0;
 }
 
 /* ---- entries -------------------------------------------------------------------------------- */

@@ -107,7 +107,7 @@ may_campaign(const Raft *raft)
 
 	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) && !raft_floor_bars(raft) &&
 		   raft->snapshot.installing == 0 && raft->abstain_ticks == 0 &&
-		   raft->deferral_ticks == 0 && (!raft->is_ill || is_last_resort);
+		   (!raft->is_ill || is_last_resort);
 }
 
 static void
@@ -131,6 +131,19 @@ measure_disk(Raft *raft)
 }
 
 /*
+ * [raft-25] The timer starts when this member's vote is durable.  The other voters' disks may be as
+ * slow, so the timeout grows by the time that this took.  A candidate's voters only begin then.
+ */
+static void
+run_election_timer(Raft *raft)
+{
+	if (raft->leader_id != 0 || raft->hard_state.vote == 0 || !raft_is_flushing_vote(raft))
+		raft->elapsed++;
+	else if (raft->stall_ticks > 0 && raft->timeout < raft_vote_ticks(raft, UINT32_MAX))
+		raft->timeout += raft->role == ROLE_CANDIDATE ? 2 : 1;
+}
+
+/*
  * If this member is the only voter, it begins its election at the first tick.  If its disk makes no
  * progress, it does not stand for election, because it could not make its vote durable.
  */
@@ -151,7 +164,6 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
 	raft->abstain_ticks -= raft->abstain_ticks > 0;
-	raft->deferral_ticks -= raft->deferral_ticks > 0;
 	raft->witness.asked_ticks++;
 	raft->witness.calm_ticks -= raft->witness.calm_ticks > 0;
 	raft->leaderless_ticks = raft->leader_id == 0 ? raft->leaderless_ticks + 1 : 0;
@@ -164,8 +176,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		raft_leader_tick(raft, event, update);
 		return;
 	}
-	if (raft->leader_id != 0 || raft->hard_state.vote == 0 || !raft_is_flushing_vote(raft))
-		raft->elapsed++;
+	run_election_timer(raft);
 	if (raft->leader_id != 0)
 		raft->deserted_ticks = event->is_deserted ? raft->deserted_ticks + 1 : 0;
 	/*

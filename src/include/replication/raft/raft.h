@@ -503,9 +503,6 @@ typedef struct Raft
 	bool is_ill;            /* the value of RaftEvent.is_ill at the last tick */
 	uint32_t abstain_ticks; /* it has resigned, and does not campaign for so long */
 	uint32_t resignations;  /* since another member has led */
-	uint32_t
-		deferral_ticks;   /* it does not campaign while another member may be flushing its vote */
-	uint64_t deferred_to; /* a bit for each member that has had that chance in this term */
 	/* The next three fields are used by a candidate. */
 	uint64_t granted; /* the votes: a bit for each place in the configuration */
 	uint64_t rejected;

@@ -450,6 +450,9 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	answer = raft_message(raft, update, pre_vote ? MESSAGE_PRE_VOTE_ANSWER : MESSAGE_VOTE_ANSWER,
 						  message->from);
 	answer->reject = !grant;
+	/* Its longer log has won this member no election, so it must not keep others from the witness. */
+	answer->is_ill |=
+		raft->leaderless_ticks >= RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 	raft_floor_report(raft, answer);
 	if (pre_vote && grant)
 	{

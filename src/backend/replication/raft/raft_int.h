@@ -178,6 +178,9 @@ extern void raft_send_loss_probe(Raft *raft, RaftProgress *progress, RaftUpdate 
 extern void raft_send_last(Raft *raft, uint64_t member_id, RaftUpdate *update);
 
 /* ---- election.c: roles and votes ------------------------------------------------------------ */
+/* After so many election timeouts without a leader, a bad leader is better than none. */
+#define RAFT_LAST_RESORT_TIMEOUTS 8
+
 /* Asks the witness for its vote, or whether it would give it, unless this member is to be removed. */
 extern void raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update);
 /* Asks for the vote, unless the last question of this term may still be answered. */
@@ -234,9 +237,6 @@ extern void raft_return_to_members(Raft *raft, RaftUpdate *update);
 extern Status raft_validate_voters(Raft *raft, const RaftConfiguration *next, RaftUpdate *update);
 
 /* ---- handover.c: leadership transfer and resignation ---------------------------------------- */
-/* After so many election timeouts without a leader, a bad leader is better than none. */
-#define RAFT_LAST_RESORT_TIMEOUTS 8
-
 /* `member` is 0 if the leader may choose. */
 extern Status raft_transfer(Raft *raft, uint64_t member, RaftUpdate *update);
 /* Takes in the value of RaftEvent.gone. */

@@ -100,7 +100,7 @@ chaos_plan(World *world)
 	}
 	if (world->options.is_auto)
 		scale_plan(world);
-	else if (world->options.disasters)
+	else if (world->options.disasters && !world->options.is_liveness)
 		disaster_plan(world);
 }
 

@@ -201,6 +201,18 @@ strike_with_corruption(Member *member, const PlannedFault *fault)
 		member_stop(member, 2);
 }
 
+void
+disaster_corrupt(Member *member)
+{
+	World *world = member->world;
+	PlannedFault *fault = &world->faults[world->fault_count++];
+
+	Check(world->fault_count <= SIM_FAULTS);
+	*fault = (PlannedFault){.class = CHAOS_CORRUPTION, .argument = sim_random(&world->chaos)};
+	copy_volume(member, &fault->copies[member->number]);
+	strike_with_corruption(member, fault);
+}
+
 static void
 strike_member(Member *member, PlannedFault *fault)
 {

@@ -67,7 +67,7 @@ membership_is_stable(const World *world)
 			 member->control.configuration_index != model->configuration_index))
 			return false;
 	}
-	return world->history_count == 1 && history_is_intact(world);
+	return true;
 }
 
 static Member *
@@ -101,7 +101,7 @@ witness_accepts(const World *world, uint32_t members)
 	return witness->is_there && witness->has_record;
 }
 
-/* Returns a smallest majority of intact voters, often without the leader, or 0 if there is none. */
+/* Returns a smallest majority of voters, often without the leader, or 0 if there is none. */
 static uint32_t
 choose_majority(World *world)
 {
@@ -116,8 +116,7 @@ choose_majority(World *world)
 	{
 		const Member *member = &world->members[i];
 
-		if (model->members[i] == MODEL_VOTER && member->state == MEMBER_UP &&
-			!member->volume.is_corrupt && member->corruption_at_start == NULL)
+		if (model->members[i] == MODEL_VOTER && member->state == MEMBER_UP)
 			chosen |= 1u << i;
 	}
 	if (witness_accepts(world, chosen) && sim_percent(&world->chaos, 70))
@@ -214,14 +213,17 @@ freeze(World *world, uint32_t majority)
 		liveness->first_term = Max(liveness->first_term, member->control.term);
 		if (is_in(majority, i) || !model_has_member(world->history, i))
 			continue;
-		if (sim_percent(&world->chaos, member->volume.is_corrupt ? 30 : 70))
+		if (sim_percent(&world->chaos, world->options.is_repairs ? 30 : 70))
 		{
 			disable_member(member);
 			continue;
 		}
 		liveness->core |= 1u << i;
-		if (repair_is_pending(member))
+		if (world->options.is_repairs && !chaos_is_left_out(world, CHAOS_CORRUPTION))
+		{
 			sim_tell(world, member, SIM_CORE_WITH_REPAIR, 0, 0);
+			disaster_corrupt(member);
+		}
 		if (world->history->model.members[i] == MODEL_LEARNER)
 			sim_tell(world, member, SIM_CORE_WITH_LEARNER, 0, 0);
 	}

@@ -587,6 +587,8 @@ typedef struct VolumeCopy
 extern void disaster_plan(World *world);
 extern void disaster_prepare(World *world, PlannedFault *fault);
 extern void disaster_strike(World *world, PlannedFault *fault);
+/* Corrupts the member now, without a plan. */
+extern void disaster_corrupt(Member *member);
 extern void disaster_clear(World *world);
 
 extern void corrupt_member(Member *member, const PlannedFault *fault);

@@ -171,7 +171,7 @@ SIM_EVENT(FROZEN, true, "the faults last from now on; the core has the bits {a}"
 SIM_EVENT(SLOWED_DOWN, true, "a sync takes up to {a} ms, and a connection carries {b} bytes per second")
 SIM_EVENT(CORE_WITH_WITNESS, true, "the majority includes the witness")
 SIM_EVENT(CORE_WITH_LEARNER, true, "is a learner in the core")
-SIM_EVENT(CORE_WITH_REPAIR, true, "repairs itself in the core")
+SIM_EVENT(CORE_WITH_REPAIR, true, "is in the core, and has to repair itself")
 SIM_EVENT(STAYS_DOWN, true, "stays down")
 SIM_EVENT(STAYS_ISOLATED, true, "stays isolated")
 SIM_EVENT(STAYS_MUTE, true, "stays unable to send")

@@ -43,6 +43,11 @@ def test_auto(simulate, seeds):
     simulate(seeds, "--auto")
 
 
+@pytest.mark.parametrize("seeds", seed_ranges(200, quick=150, slow=500, long=20000))
+def test_liveness(simulate, seeds):
+    simulate(seeds, "--liveness")
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

@@ -16,7 +16,7 @@ test_identity_EXTRA := test/unit/fixtures/members_fixture.o test/unit/fixtures/i
 UNIT_TESTS += test_link
 test_link_EXTRA := test/unit/fixtures/ipc_fixture.o
 # Process raft of several members: what test_consensus links, and a fixture.
-MEMBERS_TESTS := test_members test_members_compaction test_members_fairqueue test_members_forward test_members_handover test_members_input test_members_leases test_members_repair
+MEMBERS_TESTS := test_members test_members_compaction test_members_fairqueue test_members_forward test_members_handover test_members_input test_members_leases test_members_liveness test_members_repair
 UNIT_TESTS += $(MEMBERS_TESTS)
 $(foreach test,$(MEMBERS_TESTS),$(eval $(test)_OBJS = $$(test_consensus_OBJS)) \
 	$(eval $(test)_EXTRA := test/unit/fixtures/members_fixture.o test/unit/fixtures/ipc_fixture.o))

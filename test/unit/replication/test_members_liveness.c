@@ -1,0 +1,193 @@
+/*
+ * test_members_liveness.c
+ *	  Several members of a cluster: progress on slow disks and bad network paths.
+ *
+ * test/unit/replication/test_members_liveness.c
+ */
+#include "rusd.h"
+
+#include "../fixtures/cmocka_all.h"
+#include "../fixtures/members_fixture.h"
+
+static Node *
+next_node(const Node *node)
+{
+	return &node->net->nodes[(node - node->net->nodes + 1) % MEMBERS];
+}
+
+static void
+stall_all_disks(Net *net, bool is_stalled)
+{
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		net->nodes[i].disk_stands = is_stalled;
+}
+
+static void
+assert_leader_stays(Net *net, int count)
+{
+	Node *leads = leader(net);
+
+	for (int i = 0; i < count; i++)
+	{
+		ticks(net, 1);
+		assert_int_equal(control(leads).role, ROLE_LEADER);
+		assert_int_equal(control(next_node(leads)).leader_id, leads->id);
+	}
+}
+
+static void
+assert_writes(Node *node)
+{
+	Backend backend = begin_backend(node);
+	uint64_t sequence = propose(&backend, 10);
+
+	ticks(node->net, 2);
+	assert_int_equal(times_applied(node, &backend, sequence), 1);
+}
+
+/* [raft-25] The candidate's disk is fast, so nothing tells it how long to wait. */
+static void
+a_slow_voter_costs_no_second_term(void **state)
+{
+	Net *net = begin_ready();
+	Node *old = leader(net), *fast = next_node(old), *slow = next_node(fast);
+	uint64_t term = control(old).term;
+
+	(void) state;
+	ticks(net, ELECTION);
+	old->paused = slow->paused = true;
+	ticks(net, 2 * ELECTION);
+	slow->paused = false;
+	slow->disk_stands = net->deserted[slow - net->nodes] = true;
+	ticks(net, 60 * ELECTION);
+	assert_int_equal(control(fast).term, term + 1);
+	slow->disk_stands = net->deserted[slow - net->nodes] = false;
+	ticks(net, 1);
+	assert_ptr_equal(leader(net), fast);
+	assert_int_equal(control(fast).term, term + 1);
+	assert_writes(fast);
+	end_net(net);
+}
+
+/* [raft-26] */
+static void
+a_pause_of_all_disks_causes_no_election(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend backend = begin_backend(leads);
+
+	(void) state;
+	stall_all_disks(net, true);
+	(void) propose(&backend, 10);
+	assert_leader_stays(net, 60 * ELECTION);
+	/* The disks do not resume at the same moment. */
+	stall_all_disks(net, false);
+	leads->disk_stands = true;
+	assert_leader_stays(net, 3);
+	leads->disk_stands = false;
+	assert_leader_stays(net, 5 * ELECTION);
+	assert_writes(leads);
+	end_net(net);
+}
+
+/* [raft-26] The successor would need the vote and the disk of this leader. */
+static void
+a_stalled_leader_stays_without_another_majority(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net), *third = next_node(next_node(leads));
+	Backend backend = begin_backend(leads);
+
+	(void) state;
+	leads->disk_stands = third->disk_stands = true;
+	(void) propose(&backend, 10);
+	assert_leader_stays(net, 30 * ELECTION);
+	third->disk_stands = false;
+	for (int i = 0; i < ELECTION; i++)
+	{
+		(void) propose(&backend, 10);
+		ticks(net, 1);
+	}
+	assert_ptr_not_equal(leader(net), leads);
+	end_net(net);
+}
+
+/* [raft-26] */
+static void
+a_leader_resigns_behind_a_black_hole_but_not_a_thin_link(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend backend = begin_backend(leads);
+
+	(void) state;
+	leads->is_behind_black_hole = net->is_trickling = true;
+	(void) propose(&backend, 10);
+	assert_leader_stays(net, 60 * ELECTION);
+	net->is_trickling = false;
+	ticks(net, 4 * ELECTION);
+	assert_ptr_not_equal(leader(net), leads);
+	assert_writes(leader(net));
+	assert_leader_stays(net, 60 * ELECTION);
+	end_net(net);
+}
+
+/* [raft-26] The leader has nothing to commit, so it relies on the followers' reports. */
+static void
+a_leader_resigns_if_a_majority_cannot_forward(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend first = begin_backend(next_node(leads)), second = begin_backend(next_node(first.node));
+	uint64_t sequence;
+
+	(void) state;
+	leads->is_behind_black_hole = true;
+	sequence = propose(&first, 10);
+	assert_leader_stays(net, 10 * ELECTION);
+	(void) propose(&second, 10);
+	ticks(net, 4 * ELECTION);
+	assert_ptr_not_equal(leader(net), leads);
+	assert_int_equal(answer(&first).sequence, sequence);
+	assert_writes(first.node);
+	end_net(net);
+}
+
+/* [raft-27] */
+static void
+entries_are_sent_again_only_after_a_rejection(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net), *far = next_node(leads);
+	Backend backend = begin_backend(leads);
+	uint64_t sequence = propose(&backend, 1000);
+	uint32_t copies = 0;
+
+	(void) state;
+	far->has_slow_entries = true;
+	ticks(net, 10 * ELECTION);
+	for (uint32_t i = 0; i < far->inbox_count; i++)
+		copies += far->inbox[i].message.entries.length > 1000;
+	assert_int_equal(copies, 1);
+	lose_all(far);
+	far->has_slow_entries = false;
+	ticks(net, ELECTION / 2);
+	assert_int_equal(times_applied(far, &backend, sequence), 1);
+	end_net(net);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_slow_voter_costs_no_second_term),
+		cmocka_unit_test(a_pause_of_all_disks_causes_no_election),
+		cmocka_unit_test(a_stalled_leader_stays_without_another_majority),
+		cmocka_unit_test(a_leader_resigns_behind_a_black_hole_but_not_a_thin_link),
+		cmocka_unit_test(a_leader_resigns_if_a_majority_cannot_forward),
+		cmocka_unit_test(entries_are_sent_again_only_after_a_rejection),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

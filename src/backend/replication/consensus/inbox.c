@@ -168,6 +168,10 @@ take_raft(Consensus *c, const PeerMessage *message)
 	/* A process that is about to exit waits until its whole log is flushed, so it drops entries. */
 	if (message->entries.length > 0)
 		return handover_is_leaving(c) || take_append(c, message);
+	/* It also drops the probes for them, or the leader would send them again and again. */
+	if (message->raft.kind == MESSAGE_APPEND && message->raft.index > c->raft.last_index &&
+		handover_is_leaving(c))
+		return true;
 	/*
 	 * The read index must also cover writes that were committed after this turn had begun, because
 	 * clients may have been told of them.

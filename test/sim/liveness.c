@@ -213,6 +213,7 @@ freeze(World *world, uint32_t majority)
 		liveness->first_term = Max(liveness->first_term, member->control.term);
 		if (is_in(majority, i) || !model_has_member(world->history, i))
 			continue;
+		liveness->spare_members++;
 		if (sim_percent(&world->chaos, world->options.is_repairs ? 30 : 70))
 		{
 			disable_member(member);
@@ -266,11 +267,11 @@ election_time(const SimLiveness *liveness)
 	return 2 * SIM_SECOND + 10 * liveness->sync_ns + 8 * liveness->delay_ns;
 }
 
-/* Each member outside the core may win an election before its fault shows. */
+/* Each member beyond the majority may split a vote, and win an election before its fault shows. */
 static uint64_t
 elections_max(const World *world)
 {
-	return 4 + 2 * (world->member_count - count_members(world->liveness.core));
+	return 4 + 2 * world->liveness.spare_members;
 }
 
 /* It includes the time until a client of the core makes its next large write. */
@@ -290,6 +291,9 @@ check_leadership(World *world, const Member *leader)
 	if (term > liveness->first_term + elections_max(world))
 		sim_violation(world, leader, "elections are bounded",
 					  "term %" PRIu64 " follows term %" PRIu64, term, liveness->first_term);
+	/* A leader that has asked the witness needs a new term to do without it. */
+	if (leader != NULL && leader->control.asked_witness)
+		liveness->must_stay = false;
 	if (term == liveness->term && leader != NULL)
 		return;
 	if (liveness->must_stay)
@@ -359,7 +363,6 @@ check_progress(World *world)
 	liveness->is_stable = true;
 	liveness->stable_at = world->now + election_time(liveness);
 	liveness->writes = 0;
-	/* A leader that has asked the witness needs a new term to do without it. */
 	liveness->must_stay = liveness->has_equal_disks && is_in(liveness->core, leader->number) &&
 						  !leader->volume.is_corrupt && !leader->control.asked_witness;
 	if (liveness->wants_pause)

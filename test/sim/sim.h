@@ -479,9 +479,10 @@ typedef struct SimLiveness
 	LivenessPhase phase;
 	uint32_t core; /* a bit for each member */
 	uint32_t down;
-	uint64_t sync_ns;   /* of the slowest disk */
-	uint64_t delay_ns;  /* one way */
-	uint64_t bandwidth; /* bytes per second */
+	uint32_t spare_members; /* beyond the smallest majority */
+	uint64_t sync_ns;       /* of the slowest disk */
+	uint64_t delay_ns;      /* one way */
+	uint64_t bandwidth;     /* bytes per second */
 	bool has_equal_disks;
 	bool has_outside_clients;
 	bool wants_pause;

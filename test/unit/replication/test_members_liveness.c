@@ -154,6 +154,25 @@ a_leader_resigns_if_a_majority_cannot_forward(void **state)
 	end_net(net);
 }
 
+/* [raft-26] Without a backoff, there would be an election every three timeouts. */
+static void
+resignations_back_off_if_all_paths_are_bad(void **state)
+{
+	Net *net = begin_ready();
+	Backend backend = begin_backend(leader(net));
+	uint64_t term = control(backend.node).term;
+
+	(void) state;
+	net->lose_entries = true;
+	(void) propose(&backend, 10);
+	ticks(net, 200 * ELECTION);
+	assert_in_range(control(backend.node).term - term, 1, 5 * MEMBERS);
+	net->lose_entries = false;
+	ticks(net, 10 * ELECTION);
+	assert_writes(leader(net));
+	end_net(net);
+}
+
 /* [raft-27] */
 static void
 entries_are_sent_again_only_after_a_rejection(void **state)
@@ -186,6 +205,7 @@ main(void)
 		cmocka_unit_test(a_stalled_leader_stays_without_another_majority),
 		cmocka_unit_test(a_leader_resigns_behind_a_black_hole_but_not_a_thin_link),
 		cmocka_unit_test(a_leader_resigns_if_a_majority_cannot_forward),
+		cmocka_unit_test(resignations_back_off_if_all_paths_are_bad),
 		cmocka_unit_test(entries_are_sent_again_only_after_a_rejection),
 	};
 

@@ -76,6 +76,7 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 		raft->term_votes = 0;
 	if (term > raft->hard_state.term)
 	{
+		raft->tenure_ticks = 0;
 		raft->hard_state.term = term;
 		raft->hard_state.vote = 0;
 		raft->owed_index = 0;
@@ -123,7 +124,6 @@ become_leader(Raft *raft, RaftUpdate *update)
 	raft->leader_id = raft->member_id;
 	raft->term_votes = 0;
 	raft->leader_elapsed = 0;
-	raft->tenure_ticks = 0;
 	raft->round = 0;
 	raft->round_wanted = false;
 	raft->transfer_to = 0;
@@ -232,6 +232,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	if (!pre_vote)
 	{
 		raft->term_votes = 0;
+		raft->tenure_ticks = 0;
 		raft->hard_state.term++;
 		raft->hard_state.vote = raft->member_id;
 		raft->owed_index = 0;

@@ -222,7 +222,6 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 {
 	bool is_stalled = raft->options.ill_ticks != 0 && raft->stall_ticks >= raft->options.ill_ticks;
 
-	raft->tenure_ticks++;
 	transfer_tick(raft, update);
 	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
 		return;
@@ -233,9 +232,28 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 }
 
 /*
+ * Resigning does not help if all paths are bad, so it backs off exponentially: a member that has
+ * resigned before must lead for this long first.
+ */
+static uint32_t
+backoff_ticks(const Raft *raft)
+{
+	return RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks << raft->resignations;
+}
+
+void
+raft_resignation_tick(Raft *raft)
+{
+	raft->abstain_ticks -= raft->abstain_ticks > 0;
+	raft->tenure_ticks += raft->leader_id != 0;
+	/* The current leader has outlasted its own backoff, which is about the same. */
+	if (raft->tenure_ticks > 4 * backoff_ticks(raft))
+		raft->resignations = 0;
+}
+
+/*
  * A transfer cannot work, because no successor can get the whole log.  The leader's longer log would
- * win the next election too, so it abstains.  If it is elected again nevertheless, resigning has only
- * interrupted reads, and the next attempt backs off exponentially.
+ * win the next election too, so it abstains.
  */
 void
 raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update)
@@ -245,7 +263,7 @@ raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update)
 	uint64_t fit = cut_off;
 
 	Check(raft->role == ROLE_LEADER);
-	if (raft->resignations > 0 && raft->tenure_ticks < abstention << raft->resignations)
+	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft))
 		return;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{

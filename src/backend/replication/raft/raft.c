@@ -163,7 +163,7 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	}
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
-	raft->abstain_ticks -= raft->abstain_ticks > 0;
+	raft_resignation_tick(raft);
 	raft->witness.asked_ticks++;
 	raft->witness.calm_ticks -= raft->witness.calm_ticks > 0;
 	raft->leaderless_ticks = raft->leader_id == 0 ? raft->leaderless_ticks + 1 : 0;

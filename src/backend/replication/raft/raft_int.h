@@ -244,6 +244,8 @@ extern void raft_note_gone(Raft *raft, uint64_t gone);
 /* The target was chosen, or has acknowledged entries.  Tells it to begin, if it has all. */
 extern void raft_continue_transfer(Raft *raft, const RaftProgress *target, RaftUpdate *update);
 extern void raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update);
+/* Call it on each tick, in any role. */
+extern void raft_resignation_tick(Raft *raft);
 /* Handles RAFT_RESIGN. */
 extern void raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update);
 

@@ -502,7 +502,8 @@ typedef struct Raft
 	bool is_timing_flush;   /* stall_mark has advanced, so reaching it gives a sample */
 	bool is_ill;            /* the value of RaftEvent.is_ill at the last tick */
 	uint32_t abstain_ticks; /* it has resigned, and does not campaign for so long */
-	uint32_t resignations;  /* since another member has led */
+	uint32_t resignations;  /* since a leader has lasted */
+	uint32_t tenure_ticks;  /* for so long this term has had a leader */
 	/* The next three fields are used by a candidate. */
 	uint64_t granted; /* the votes: a bit for each place in the configuration */
 	uint64_t rejected;
@@ -526,7 +527,6 @@ typedef struct Raft
 	/* Ticks since that member was chosen, has acknowledged entries, or was told to take over. */
 	uint32_t target_ticks;
 	uint32_t target_vote_ticks; /* what its disk may need to begin an election */
-	uint32_t tenure_ticks;      /* since this leader was elected */
 	/* The newest term in which this leader was to be removed, and tried to hand over first. */
 	uint64_t left_in_term;
 	/* progress[n] is about configuration.members[n], this member included. */

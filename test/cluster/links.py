@@ -18,14 +18,13 @@ import transfer
 from certs import Authority
 from cluster import Cluster
 from hostnames import NameServer, call_by_name
-from node import Client, Node, Tls, alive, change_members, children_of, missing, send, standing_still, wait_until
+from node import Client, Node, Tls, alive, change_members, children_of, error_of, missing, send, standing_still, wait_until
 from witness import FAILOVER_MS, Witness, two, wait_well
 
 pytestmark = pytest.mark.slow
 
 INFO = ["--log-level=info"]
 CANNOT_RECONNECT = "peer-cannot-reconnect"
-VOTES = "rusd_witness_votes_total"
 LIFETIME = 25                   # seconds; enough for a cluster to start
 STALL = 10                      # seconds; longer than the timeouts of a link
 
@@ -269,13 +268,13 @@ def test_slow_witness(options, directory):
     with Witness(options.witness) as witness, two(options.server, witness.url, election_ms=1000) as cluster:
         leader, follower = wait_well(cluster)
         cluster.all_write(b"k")
-        votes = follower.metrics()[VOTES]
         witness.kill()
         witness.argv[:0] = [shutil.which("strace") or missing("strace"), "-o", os.path.join(directory, "trace"), "-e", "trace=fsync",
                             "-e", "inject=fsync:delay_exit=2100ms"]
         witness.start()
         try:
             leader.stop(signal.SIGKILL)
-            wait_until(lambda: follower.metrics()[VOTES] > votes, "the witness votes", every=0.2)
+            with contextlib.closing(Client(follower.endpoint)) as client:
+                wait_until(lambda: error_of(client.put, b"after", b"1", timeout=5) is None, "the other member takes writes")
         finally:
             send(children_of(witness.process.pid), signal.SIGKILL)

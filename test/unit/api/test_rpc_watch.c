@@ -1131,6 +1131,28 @@ test_leader_is_lost(void **state)
 	assert_int_equal(handled(METHOD_WATCH, 14), 1);
 }
 
+/* RPC-7 */
+static void
+test_slow_election(void **state)
+{
+	Client *client = open_stream(bytes_of("true"));
+	Status status;
+
+	(void) state;
+	create_watch(client, "a", "", 0);
+	control.leader_id = 0;
+	control.is_electing = true;
+	set_control();
+	for (int i = 0; i < 15; i++)
+		later(rpc->election_ns);
+	assert_null(take(client, &status));
+	assert_int_equal(status, RUSD_AGAIN);
+	later(rpc->election_ns);
+	assert_null(take(client, &status));
+	assert_int_equal(status, RUSD_NO_LEADER);
+	call_end(client);
+}
+
 /*
  * If there is no memory for a new watch, only that one is refused.  If there is none for an event, the
  * event waits for it.
@@ -1242,6 +1264,7 @@ main(void)
 		TEST(test_overtaken),
 		TEST(test_notifications),
 		TEST(test_leader_is_lost),
+		TEST(test_slow_election),
 		TEST(test_no_memory),
 		TEST(test_large_event_is_progress),
 		TEST(test_no_snapshot_for_a_while),

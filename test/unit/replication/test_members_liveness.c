@@ -61,10 +61,13 @@ a_slow_voter_costs_no_second_term(void **state)
 	slow->disk_stands = net->deserted[slow - net->nodes] = true;
 	ticks(net, 60 * ELECTION);
 	assert_int_equal(control(fast).term, term + 1);
+	assert_true(control(fast).is_electing);
+	assert_false(control(slow).is_electing);
 	slow->disk_stands = net->deserted[slow - net->nodes] = false;
 	ticks(net, 1);
 	assert_ptr_equal(leader(net), fast);
 	assert_int_equal(control(fast).term, term + 1);
+	assert_false(control(fast).is_electing);
 	assert_writes(fast);
 	end_net(net);
 }

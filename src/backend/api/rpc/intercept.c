@@ -12,6 +12,8 @@
 
 /* If this many checks in a row find no leader, all streams that need a leader are ended. */
 #define LEADER_MISSES_MAX 3
+/* On slow disks an election takes longer than that, and no other member could serve the stream. */
+#define ELECTION_MISSES_MAX 16
 
 /*
  * May a learner answer this call (RPC-3)?  With --learner-serves it answers all that changes no data
@@ -156,5 +158,6 @@ leader_watch_turn(Rpc *rpc)
 	rpc->leader_check_ns = rpc->now_ns + rpc->election_ns;
 	rpc->leader_misses =
 		intercept_leader_is_known(rpc, rpc_control(rpc)) ? 0 : rpc->leader_misses + 1;
-	return rpc->leader_misses >= LEADER_MISSES_MAX;
+	return rpc->leader_misses >=
+		   (rpc_control(rpc)->is_electing ? ELECTION_MISSES_MAX : LEADER_MISSES_MAX);
 }

@@ -43,18 +43,8 @@ path_is_quiet(const Consensus *c, PathState *path, uint64_t member, bool is_read
 static bool
 has_quorum_without_leader(const Consensus *c)
 {
-	const Raft *raft = &c->raft;
-	PeerOps *peers = c->options.peers;
-	uint32_t votes = raft->witness.votes;
-
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-	{
-		uint64_t id = raft->configuration.members[i].id;
-
-		votes += !raft->configuration.members[i].is_learner && id != raft->leader_id &&
-				 (id == raft->member_id || peers->is_connected(peers, id));
-	}
-	return votes > raft->voters_count / 2;
+	return core_connected_voters(c, c->raft.leader_id) + c->raft.witness.votes >
+		   c->raft.voters_count / 2;
 }
 
 static void

@@ -112,28 +112,6 @@ consensus_destroy(Consensus *c)
 	free(c);
 }
 
-/*
- * When all members stop at once, the last ones have nobody who could elect a leader.  The witness cannot
- * take over, and has no connection.
- */
-static bool
-majority_is_connected(const Consensus *c)
-{
-	const RaftConfiguration *configuration = &c->raft.configuration;
-	PeerOps *peers = c->options.peers;
-	uint32_t connected = 0;
-
-	for (uint32_t i = 0; i < configuration->member_count; i++)
-	{
-		uint64_t id = configuration->members[i].id;
-
-		if (!configuration->members[i].is_learner &&
-			(id == c->raft.member_id || peers->is_connected(peers, id)))
-			connected++;
-	}
-	return connected > c->raft.voters_count / 2;
-}
-
 bool
 consensus_is_finished(const Consensus *c)
 {
@@ -141,9 +119,12 @@ consensus_is_finished(const Consensus *c)
 
 	if (!handover_is_leaving(c))
 		return false;
-	/* A leader waits for another one, but not longer than an election takes. */
+	/*
+ * A leader waits for another one, but not longer than an election takes.  When all members stop at
+ * once, the last ones cannot elect one.
+ */
 	if (c->raft.role == ROLE_LEADER && c->now_ns < c->handover.leads_until &&
-		majority_is_connected(c))
+		core_connected_voters(c, 0) > c->raft.voters_count / 2)
 		return false;
 	/* On a full disk, a corrupt segment may never get a successor for the remaining records. */
 	if (wal_must_switch(wal) && c->now_ns >= c->handover.leads_until)

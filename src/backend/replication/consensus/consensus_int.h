@@ -332,6 +332,8 @@ extern const RaftUpdate *core_step(Consensus *c, const RaftEvent *event);
 extern void core_tick(Consensus *c, bool is_ill);
 /* Has the leader lost all connections that it had made to this member? */
 extern bool core_is_deserted(const Consensus *c);
+/* Counts the connected voters, including this member, but neither `except` nor the witness. */
+extern uint32_t core_connected_voters(const Consensus *c, uint64_t except);
 
 /*
  * Sends the messages that waited for the entries of this turn, unless a record still waits for room

@@ -393,6 +393,23 @@ core_tick(Consensus *c, bool is_ill)
 	report_blocking_floor(c);
 }
 
+uint32_t
+core_connected_voters(const Consensus *c, uint64_t except)
+{
+	const RaftConfiguration *configuration = &c->raft.configuration;
+	PeerOps *peers = c->options.peers;
+	uint32_t connected = 0;
+
+	for (uint32_t i = 0; i < configuration->member_count; i++)
+	{
+		uint64_t id = configuration->members[i].id;
+
+		connected += !configuration->members[i].is_learner && id != except &&
+					 (id == c->raft.member_id || peers->is_connected(peers, id));
+	}
+	return connected;
+}
+
 bool
 core_is_deserted(const Consensus *c)
 {

@@ -220,6 +220,16 @@ root_auth_delays_serving(const Consensus *c)
 	return c->options.root_password_hash != NULL && !c->root_auth.is_settled;
 }
 
+static bool
+election_is_in_progress(const Consensus *c)
+{
+	const Raft *raft = &c->raft;
+
+	return raft->leader_id == 0 && raft->hard_state.vote != 0 &&
+		   raft->hard_state.term > term_untagged(raft->last_term) &&
+		   core_connected_voters(c, 0) + raft->witness.votes > raft->voters_count / 2;
+}
+
 bool
 tell_control(Consensus *c)
 {
@@ -233,6 +243,7 @@ tell_control(Consensus *c)
 							.member_id = raft->member_id,
 							.term = raft->hard_state.term,
 							.leader_id = raft->leader_id,
+							.is_electing = election_is_in_progress(c),
 							.commit_index = raft->commit_index,
 							.last_index = raft->last_index,
 							.last_term = raft->last_term,

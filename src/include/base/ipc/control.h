@@ -17,6 +17,8 @@ typedef struct ControlState
 	uint64_t member_id;
 	uint64_t term;
 	uint64_t leader_id; /* 0: not known */
+	/* 1: this member has voted in an undecided election, and is connected to a majority. */
+	uint64_t is_electing;
 	uint64_t commit_index;
 	/* The next two fields are the index and the term of the newest entry in the log. */
 	uint64_t last_index;

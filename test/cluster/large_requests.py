@@ -15,7 +15,6 @@ import tempfile
 
 import pytest
 
-from cluster import Cluster
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, children_of, error_of, free_ports, title_of, wait_until
 
 pytestmark = pytest.mark.slow
@@ -135,24 +134,3 @@ def test_unfinished_ones_are_bounded(program: str, unfinished: bytes, counter: s
         other.close()
         for one in sockets:
             one.close()
-
-
-def test_one_member_with_a_lower_limit(program: str) -> None:
-    """[consensus-13] A follower's lower limit rejects a request only while the quorum needs that follower."""
-    with Cluster(program, 3, flags=["--max-request-bytes=10000000"]) as cluster:
-        first, second, small = cluster.members.values()
-        small.flags = []
-        cluster.start()
-        cluster.lead(first.name)
-        client, value = Client(first.endpoint), b"x" * 6000000
-        second.stop()
-        client.put(b"small", b"value")
-        check("request is too large" in str(error_of(client.put, b"large", value)), "the request is not rejected")
-        second.start()
-        client.put(b"large", value)
-        client.put(b"small", b"value")
-        small.tells("entry from a peer is too large", "the member names its limit")
-        small.stop()
-        small.flags = first.flags
-        small.start()
-        cluster.hashes_agree()

@@ -97,11 +97,11 @@ what_a_leader_refuses_is_told(void **state)
 }
 
 /*
- * [consensus-13]: an entry is refused if a majority could never take it, nor any entry behind it.
- * One follower's limit does not count.
+ * [consensus-13]: the leader and the followers refuse an entry for which the log of any member has
+ * no room.  That member could never take it, nor any entry behind it.
  */
 static void
-entry_must_fit_a_majority(void **state)
+what_one_log_has_no_room_for_is_refused(void **state)
 {
 	Net *net = begin_ready();
 	Node *asked[] = {leader(net), follower(net)};
@@ -112,8 +112,7 @@ entry_must_fit_a_majority(void **state)
 		Backend backend = begin_backend(asked[i]);
 		Reply reply;
 
-		/* Limits both followers.  The ids are 1 to 3. */
-		net->request_max[asked[1]->id - 1] = 18000;
+		/* Sets the limit of the third member.  The ids are 1 to 3. */
 		net->request_max[6 - asked[0]->id - asked[1]->id - 1] = 18000;
 		(void) propose(&backend, 19000);
 		settle(net);
@@ -123,8 +122,7 @@ entry_must_fit_a_majority(void **state)
 		(void) propose(&backend, 17000);
 		settle(net);
 		assert_int_equal(times_applied(asked[i], &backend, 2), 1);
-		net->request_max[asked[1]->id - 1] = 0;
-		net->level[asked[1]->id - 1] = 1;
+		memset(net->request_max, 0, sizeof(net->request_max));
 		(void) propose(&backend, 19000);
 		settle(net);
 		assert_int_equal(times_applied(asked[i], &backend, 3), 1);
@@ -243,7 +241,7 @@ main(void)
 		cmocka_unit_test(a_proposal_is_forwarded_once),
 		cmocka_unit_test(a_follower_takes_local_requests),
 		cmocka_unit_test(what_a_leader_refuses_is_told),
-		cmocka_unit_test(entry_must_fit_a_majority),
+		cmocka_unit_test(what_one_log_has_no_room_for_is_refused),
 		cmocka_unit_test(what_is_lost_on_the_way_is_found_out),
 		cmocka_unit_test(without_a_leader_proposals_wait_in_their_rings),
 		cmocka_unit_test(what_a_later_term_leaves_behind_was_not_appended),

@@ -312,39 +312,23 @@ judge_kind_is_local(uint32_t kind)
 	return kind < ENTRY_KIND_END && (kinds[kind] & KIND_LOCAL);
 }
 
-/*
- * [consensus-13] A member whose WAL buffers are too small for an entry cannot take any later entry
- * either.  So the leader accepts such an entry only if a healthy majority remains.
- */
+/* A member whose log segments are too small for an entry cannot take any later entry either. */
 static bool
-can_be_replicated(const Consensus *c, uint32_t length)
+fits_everywhere(const Consensus *c, uint32_t length)
 {
-	const Raft *raft = &c->raft;
+	const RaftConfiguration *configuration = &c->raft.configuration;
 	PeerOps *peers = c->options.peers;
-	uint32_t remaining = 1;
-	bool excludes_voter = false;
 
-	if (length > c->options.request_max)
-		return false;
 	/* The log of every member has room for a proposal of one piece. */
-	if (likely(length <= PROPOSAL_PIECE_MAX))
-		return true;
-	if (raft->role != ROLE_LEADER)
-		return raft->leader_id == 0 || length <= peers->request_max(peers, raft->leader_id);
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	for (uint32_t i = 0; length > PROPOSAL_PIECE_MAX && i < configuration->member_count; i++)
 	{
-		uint64_t member = raft->configuration.members[i].id;
+		uint64_t member = configuration->members[i].id;
 
-		if (member == raft->member_id || raft->configuration.members[i].is_learner ||
-			configuration_has_witness_at(&raft->configuration, i))
-			continue;
-		if (length > peers->request_max(peers, member))
-			excludes_voter = true;
-		else if (peers->level(peers, member) != 0 && !raft->progress[i].is_ill &&
-				 !stalls_cannot_replicate(c, member))
-			remaining++;
+		if (member != c->raft.member_id && !configuration_has_witness_at(configuration, i) &&
+			length > peers->request_max(peers, member))
+			return false;
 	}
-	return !excludes_voter || remaining > raft->voters_count / 2;
+	return length <= c->options.request_max;
 }
 
 /*
@@ -357,7 +341,7 @@ judge_kind(const Consensus *c, const ProposalPiece *piece)
 {
 	if (handover_is_leaving(c))
 		return RUSD_STOPPED;
-	if (!can_be_replicated(c, piece->total_length))
+	if (!fits_everywhere(c, piece->total_length))
 		return RUSD_REQUEST_TOO_LARGE;
 	/* A member that does not know the kind could take neither this entry nor any later one. */
 	if (unlikely(entry_level(piece->kind) > c->level))

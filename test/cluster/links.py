@@ -5,9 +5,11 @@ test/cluster/links.py
 from __future__ import annotations
 
 import contextlib
+import http.client
 import os
 import shutil
 import signal
+import ssl
 import subprocess
 import time
 
@@ -147,7 +149,7 @@ def test_wrong_ca_file(program, directory):
 
 
 def test_revocation_closes_links(program, directory):
-    """The revoked member has no CRL itself.  A bad renewal does not delay the CRL."""
+    """The revoked member has no CRL itself.  Neither a bad renewal nor a revoked HTTP client delays the CRL."""
     ca = Authority(directory, "ca")
     with Cluster(program, 3, scheme="https") as cluster:
         files = {name: ca.issue(name, ip="127.0.0.1") for name in cluster.members}
@@ -157,8 +159,18 @@ def test_revocation_closes_links(program, directory):
         cluster.start()
         links = all_links(cluster)
         ca.issue(others[0].name, ip="127.0.0.9")
-        ca.revoke(files[revoked.name][0])
-        wait_until(lambda: [len(incoming(m)) for m in cluster.members.values()] == [2, 2, 0], "the revoked member has no links")
+        monitor, context = ca.issue("monitor", ip="127.0.0.1"), ssl.create_default_context(cafile=ca.cert)
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(*monitor)
+        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", others[1].routed, context=context)) as connection:
+            def links_are_closed():
+                connection.request("GET", "/version")
+                connection.getresponse().read()
+                return [len(incoming(m)) for m in cluster.members.values()] == [2, 2, 0]
+
+            assert not links_are_closed()
+            ca.revoke(files[revoked.name][0], monitor[0])
+            wait_until(links_are_closed, "the revoked member has no links")
         with contextlib.closing(Client(others[0].endpoint)) as client:
             transfer.put(client, b"k", b"1")
         assert all(set(incoming(member)) <= set(links) for member in others)

@@ -512,6 +512,7 @@ peer_accept_main(const Connection *connection)
 	switch (hear_speech(&wire.stream))
 	{
 		case SPEAKS_HTTP:
+			peer_revocation_register(NULL);
 			close(listener);
 			confine(CONFINE_BACKEND);
 			front_peer_page = (FrontPeerPage){.path = PROBE_PATH, .serve = serve_probe};

@@ -11,6 +11,7 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/link.h"
 #include "base/ipc/slot.h"
 #include "base/port/crc32c.h"
 #include "base/utils/log.h"
@@ -18,6 +19,8 @@
 #include "peer_int.h"
 
 #define INTERVAL_NS (1000 * NS_PER_MS)
+/* Revoked chains are published in rotation, so that a stuck process shields no other. */
+#define ROTATION_NS (3 * INTERVAL_NS)
 #define SERIALS_BYTES sizeof(my_area->link_serials)
 
 static uint64_t own_digest; /* 0 without a CRL or a TLS connection */
@@ -44,7 +47,8 @@ void
 peer_revocation_scan(uint64_t now_ns)
 {
 	static uint64_t due_ns;
-	uint64_t revoked = 0;
+	uint64_t revoked[LINK_SLOTS];
+	uint32_t count = 0;
 
 	if (*config.peer_crl_file == '\0' || now_ns < due_ns)
 		return;
@@ -58,9 +62,9 @@ peer_revocation_scan(uint64_t now_ns)
 			continue;
 		memcpy(serials, my_shm->areas[slot]->link_serials, sizeof(serials));
 		if (tls_context_revokes(tls_contexts_get(TLS_TO_PEERS), (Bytes){serials, sizeof(serials)}))
-			revoked = digest_serials(serials);
+			revoked[count++] = digest_serials(serials);
 	}
-	atomic_store(&my_area->link_revoked, revoked);
+	atomic_store(&my_area->link_revoked, count == 0 ? 0 : revoked[now_ns / ROTATION_NS % count]);
 }
 
 bool

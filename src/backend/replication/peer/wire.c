@@ -69,8 +69,11 @@ receive_input(PeerWire *wire)
 	{
 		wire->is_lost = wire->is_lost || (errno != EAGAIN && errno != EINTR);
 		/* On a running link, a part of a TLS record is progress too. */
-		if (wire->pinged_ns != 0)
+		if (wire->pinged_ns != 0 && !wire->is_lost)
+		{
 			restart_timeout(wire, now_ns);
+			atomic_store_explicit(&my_area->link_partial_ns, now_ns, memory_order_relaxed);
+		}
 		return;
 	}
 	restart_timeout(wire, now_ns);

@@ -176,6 +176,35 @@ resignations_back_off_if_all_paths_are_bad(void **state)
 	end_net(net);
 }
 
+/* Lets one sync of two election timeouts pass on all disks. */
+static void
+sync_slowly(Net *net)
+{
+	stall_all_disks(net, true);
+	ticks(net, 2 * ELECTION);
+	stall_all_disks(net, false);
+	settle(net);
+	stall_all_disks(net, true);
+}
+
+static void
+leadership_can_be_moved_to_a_slow_disk(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net), *target = next_node(leads);
+	Backend backend = begin_backend(leads);
+
+	(void) state;
+	(void) propose(&backend, 10);
+	sync_slowly(net);
+	(void) propose(&backend, 10);
+	ticks(net, 2 * ELECTION);
+	(void) question_put(&backend.writer, QUESTION_TRANSFER, target->id);
+	sync_slowly(net);
+	assert_ptr_equal(leader(net), target);
+	end_net(net);
+}
+
 /* [raft-27] */
 static void
 entries_are_sent_again_only_after_a_rejection(void **state)
@@ -209,6 +238,7 @@ main(void)
 		cmocka_unit_test(a_leader_resigns_behind_a_black_hole_but_not_a_thin_link),
 		cmocka_unit_test(a_leader_resigns_if_a_majority_cannot_forward),
 		cmocka_unit_test(resignations_back_off_if_all_paths_are_bad),
+		cmocka_unit_test(leadership_can_be_moved_to_a_slow_disk),
 		cmocka_unit_test(entries_are_sent_again_only_after_a_rejection),
 	};
 

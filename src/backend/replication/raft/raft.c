@@ -123,6 +123,7 @@ measure_disk(Raft *raft)
 	if (raft->is_timing_flush)
 		raft->flush_ticks = Max(raft->stall_ticks, Min(raft->flush_ticks * 7 / 8,
 													   raft->stall_ticks * RAFT_FLUSH_SPREAD));
+	raft->finished_ticks = raft->flush_ticks;
 	/* What has shared the end of a slow flush says nothing about the next one. */
 	raft->is_timing_flush =
 		raft->appended > (raft->stall_ticks > 0 ? raft->flushed : raft->stall_mark);

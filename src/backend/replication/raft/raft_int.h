@@ -68,11 +68,12 @@ raft_run(const Raft *raft, uint32_t place)
 	return &raft->runs[(raft->run_first + place) % raft->run_capacity];
 }
 
-/* Has the disk made no progress for an election timeout, though there is something to flush? */
+/* Has a flush taken an election timeout longer than is usual on this disk? */
 static inline bool
 raft_is_stalled(const Raft *raft)
 {
-	return raft->stall_ticks >= raft->options.election_ticks;
+	return raft->stall_ticks >=
+		   raft->options.election_ticks + raft_vote_ticks(raft, raft->finished_ticks);
 }
 
 /*

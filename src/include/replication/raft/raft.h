@@ -499,11 +499,12 @@ typedef struct Raft
 	uint32_t stall_ticks;
 	/* Recent flush latency: the peak of stall_ticks, which decays with each flush. */
 	uint32_t flush_ticks;
-	bool is_timing_flush;   /* stall_mark has advanced, so reaching it gives a sample */
-	bool is_ill;            /* the value of RaftEvent.is_ill at the last tick */
-	uint32_t abstain_ticks; /* it has resigned, and does not campaign for so long */
-	uint32_t resignations;  /* since a leader has lasted */
-	uint32_t tenure_ticks;  /* for so long this term has had a leader */
+	uint32_t finished_ticks; /* the same without the flush in progress */
+	bool is_timing_flush;    /* stall_mark has advanced, so reaching it gives a sample */
+	bool is_ill;             /* the value of RaftEvent.is_ill at the last tick */
+	uint32_t abstain_ticks;  /* it has resigned, and does not campaign for so long */
+	uint32_t resignations;   /* since a leader has lasted */
+	uint32_t tenure_ticks;   /* for so long this term has had a leader */
 	/* The next three fields are used by a candidate. */
 	uint64_t granted; /* the votes: a bit for each place in the configuration */
 	uint64_t rejected;
